@@ -18,8 +18,10 @@ func streamLevels(levels map[string]Level) map[string]Level {
 	for subject, level := range levels {
 		if name, isStream := strings.CutPrefix(subject, KindStream+"/"); isStream {
 			// A stream can be named with and without a prefix, and no spelling may undo the restriction of another.
-			resource := KindCollection + "/" + bareStreamName(name)
-			streams[resource] = intersectLevels(cmp.Or(streams[resource], ReadWrite), level)
+			for _, stored := range storedStreamNames(name) {
+				resource := KindCollection + "/" + stored
+				streams[resource] = intersectLevels(cmp.Or(streams[resource], ReadWrite), level)
+			}
 		}
 	}
 	if len(streams) == 0 {
@@ -35,11 +37,22 @@ func bareStreamName(name string) string {
 	return strings.TrimPrefix(strings.TrimPrefix(name, "c8globals."), "c8locals.")
 }
 
+// storedStreamNames lists the names under which the stream of a level can be stored. It has a prefix if its bare name is taken.
+func storedStreamNames(name string) []string {
+	switch bare := bareStreamName(name); {
+	case bare == Default:
+		return []string{bare}
+	case bare != name:
+		return []string{bare, name}
+	}
+	return []string{name, "c8globals." + name, "c8locals." + name}
+}
+
 // withoutStreamPrefixes adds, under the bare name of each stream, the level that streamLevels chooses for it.
 func withoutStreamPrefixes(levels map[string]Level) map[string]Level {
 	out := maps.Clone(levels)
 	for resource, l := range onlyStreamLevels(levels) {
-		if name, ok := strings.CutPrefix(resource, KindCollection+"/"); ok {
+		if name, ok := strings.CutPrefix(resource, KindCollection+"/"); ok && name == bareStreamName(name) {
 			out[KindStream+"/"+name] = l
 		}
 	}

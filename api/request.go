@@ -28,6 +28,10 @@ type Request struct {
 	Peer        string // the client's address, for the audit log
 	BodyBytes   int    // received before admission, which charges them to the tenant
 
+	// NamesStream says that Resource is the name of a stream of the kind StreamKind. Do replaces it by the stored name.
+	NamesStream bool
+	StreamKind  StreamKind
+
 	Target Target // used to choose a region: a geo-partition of the fabric that only some locations store
 	// NotFoundIsRefusal is for protocols that answer "not authorised" when a fabric or collection is missing or hidden from the
 	// caller. The audit log then records a refusal too.
@@ -252,6 +256,7 @@ func (r *Request) preflight() error {
 	if err := r.authenticate(); err != nil {
 		return err
 	}
+	r.resolveStream()
 	if err := r.router().holdWrite(); err != nil {
 		return err
 	}

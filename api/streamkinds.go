@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/selvedge-db/selvedge/compute/pipeline"
 	"github.com/selvedge-db/selvedge/compute/pipelinerunner"
 	"github.com/selvedge-db/selvedge/stream"
 )
@@ -23,10 +24,10 @@ const (
 
 // SplitStreamKind separates the name of a stream from the prefix that tells its kind.
 func SplitStreamKind(topic string) (name string, kind StreamKind) {
-	if name, ok := strings.CutPrefix(topic, "c8globals."); ok {
+	if name, ok := strings.CutPrefix(topic, pipeline.GlobalPrefix); ok {
 		return name, GlobalStream
 	}
-	if name, ok := strings.CutPrefix(topic, "c8locals."); ok {
+	if name, ok := strings.CutPrefix(topic, pipeline.LocalPrefix); ok {
 		return name, LocalStream
 	}
 	return topic, AnyStream

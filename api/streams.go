@@ -15,6 +15,7 @@ import (
 	"github.com/selvedge-db/selvedge/compute/presence"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
+	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/stream"
 	"github.com/selvedge-db/selvedge/stream/delivery"
@@ -173,8 +174,16 @@ func (s Streams) Create(ctx context.Context, c *Call, r StreamInfo) (StreamInfo,
 	if err := mayCreate(c, r.Local); err != nil { // a call forwarded by another location may not create an unreplicated stream
 		return r, err
 	}
-	if err := checkName("stream", r.Name, false); err != nil {
+	if err := CheckStreamName(r.Name, r.Local); err != nil {
 		return r, err
+	}
+	if name, kind := SplitStreamKind(r.Name); kind != AnyStream {
+		if r.Placement != nil {
+			return r, Fail(CollectionExists, "%s: a placed stream needs a name of its own", quote(name))
+		}
+		if err := c.Fabric.Require(ctx, feature.ReferenceWorkers); err != nil {
+			return r, AsError(err)
+		}
 	}
 	if err := checkCountLimit(s.service, c, "collections", func() int64 { return collectionsOf(c.Fabric) }); err != nil {
 		return r, err

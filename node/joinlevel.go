@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/selvedge-db/selvedge/access"
+	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/enduser"
 	"github.com/selvedge-db/selvedge/api/site"
 	"github.com/selvedge-db/selvedge/compute/function"
@@ -29,6 +30,8 @@ func joinLevel(f *fabric.Fabric, offered uint32) (uint32, error) {
 	}{
 		{feature.ReferenceWorkers, pipelinerunner.NeedsConnectors},
 		{feature.ReferenceWorkers, func(f *fabric.Fabric) (bool, error) { _, ok := f.Collection(reserved.StreamTTL); return ok, nil }},
+		{feature.ReferenceWorkers, pipelinerunner.NeedsWorkers},
+		{feature.ReferenceWorkers, api.HasPrefixedStreams},
 		{feature.Sets, hasSets},
 		{feature.Sets, hasReadOnlyOrCopy},
 		{feature.Deploys, enduser.HasExtendedIssuers},

@@ -107,6 +107,7 @@ func TestJoinNeedsTheLevelOfStoredFeatures(t *testing.T) {
 		{"strong documents", storeCollection(fabric.CollectionSpec{Extra: map[string]string{schema.ExtraPromises: strong.Text()}}, nil), feature.MergedDefinitions},
 		{"a large pattern", storeCollection(fabric.CollectionSpec{Extra: map[string]string{schema.ExtraSchema: `{"level":"strict","rule":{"pattern":"\\pL{50}"}}`}}, nil), feature.LargeClasses},
 		{"a pipeline in language 2", storePipeline("@App:language('2') CREATE STREAM s (k STRING); INSERT INTO o SELECT k FROM s;"), feature.Cells},
+		{"a pipeline with a cache", storePipeline("CREATE STREAM s (k STRING); INSERT INTO o SELECT cache:put(k, k) AS k FROM s;"), feature.ReferenceWorkers},
 		{"a bounded counter", storeCollection(fabric.CollectionSpec{}, map[string]value.Value{"n": bounded}), feature.Promises},
 		{"a stream", storeCollection(fabric.CollectionSpec{Stream: &fabric.StreamSpec{}}, nil), feature.Strippable},
 		{"a compacted stream", storeCollection(fabric.CollectionSpec{Stream: &fabric.StreamSpec{Compact: 1}}, nil), feature.Strippable},

@@ -45,19 +45,19 @@ type DeployRequest struct {
 	Restart    *bool    // whether changed queries may lose their windows and aggregates; nil allows it with a warning
 	Stored     bool     // Text is copied from a stored pipeline, so the checks of new programs do not apply
 
+	Worker      bool // it is sent in the form of the reference system, whose rules a new program with @App:qlVersion('2') then has
 	KeepStopped bool // a stopped pipeline stays stopped, even if Active is set
 }
 
-// ProgramName checks a program, and returns its @App:name.
+// ProgramName returns the @App:name of a program.
 func ProgramName(text string) (string, error) {
-	plan, err := pipelinerunner.Compile(text)
-	switch {
-	case err != nil:
-		return "", api.Fail(api.PipelineInvalid, "%v", err)
-	case plan.Program.Name == "":
-		return "", api.Fail(api.PipelineInvalid, "it has no name; write @App:name('...') above it")
+	if name := pipeline.ReadOutline(text).Name; name != "" {
+		return name, nil
 	}
-	return plan.Program.Name, nil
+	if _, err := pipelinerunner.Compile(text); err != nil {
+		return "", api.Fail(api.PipelineInvalid, "%v", err)
+	}
+	return "", api.Fail(api.PipelineInvalid, "it has no name; write @App:name('...') above it")
 }
 
 // Deploy creates a pipeline or replaces its program. It checks the program, creates the missing streams, collections and subscription, and
@@ -65,6 +65,9 @@ func ProgramName(text string) (string, error) {
 // collections in it.
 func (p Verbs) Deploy(ctx context.Context, c *api.Call, r DeployRequest) (info Info, err error) {
 	env := functions.CallEnv(p.service, c)
+	if err := p.completeText(c, &r); err != nil {
+		return Info{}, err
+	}
 	plan, err := p.checkDeployment(ctx, c, &r)
 	if err != nil {
 		return Info{}, err
@@ -74,37 +77,13 @@ func (p Verbs) Deploy(ctx context.Context, c *api.Call, r DeployRequest) (info I
 		return Info{}, api.AsError(err)
 	}
 	defer changeset.Release(ctx, unlock)
-	previous, startsPatch, err := p.replacedPipeline(c, r.Name)
+	next, err := p.prepare(ctx, c, &r, plan)
 	if err != nil {
 		return Info{}, err
 	}
-	if err := checkIfNew(ctx, c, &r, previous, plan); err != nil {
-		return Info{}, err
-	}
-	d := pipelinerunner.Definition{Name: r.Name, Text: r.Text, User: c.Identity.User, DeployedAt: p.service.Now(), Stopped: !r.Active}
-	if d.Locations, err = p.locationList(c, r.Locations); err != nil {
-		return Info{}, err
-	}
-	if previous != nil {
-		// Forget the sinks of earlier programs if they have received all their rows.
-		pipelinerunner.Retirement{Fabric: c.Fabric, Now: d.DeployedAt}.BeforeReplacing(previous, d.Text)
-		d.Stopped = d.Stopped || r.KeepStopped && previous.Stopped
-		if r.Locations == nil {
-			d.Locations = previous.Locations
-		}
-	}
-	// A pipeline with a geo-partitioned input runs separately in each geo-partition (region). Scope records that.
-	d.Scope, err = p.chooseScope(c, &d, previous, plan)
-	if err := cmp.Or(err, d.CheckLocations()); err != nil {
-		return Info{}, err
-	}
-	abandonedStream, err := inheritState(c.Fabric, &d, previous, plan, partition.NewID(p.service.Compute.Rand))
-	if err != nil {
-		return Info{}, err
-	}
-	warnings, err := p.checkStateLoss(c, &r, previous, plan, abandonedStream != "")
-	if err != nil {
-		return Info{}, err
+	d, previous, startsPatch, abandonedStream, warnings := next.Definition, next.previous, next.startsPatch, next.abandonedStream, next.warnings
+	if len(warnings) > 0 {
+		p.service.Compute.Logger.Warn("the new program drops windows and totals of the previous deployment", "pipeline", r.Name, "fabric", c.FabricName, "warning", warnings[0])
 	}
 	// NotFound means that the pipeline was dropped concurrently. The deployment then creates it again.
 	if _, err := storeMovedStarts(ctx, c, r.Name, "", startsPatch); err != nil && fabric.CodeOf(err) != fabric.NotFound {
@@ -132,6 +111,52 @@ func (p Verbs) Deploy(ctx context.Context, c *api.Call, r DeployRequest) (info I
 	})
 	info.Created, info.Warnings = created, slices.Concat(warnings, advice, localInputWarnings(c.Fabric, &d), d.Scope.ShardWarnings(c.Fabric, plan), d.Scope.RegionWarnings(c.Fabric, plan))
 	return info, err
+}
+
+// deployment is a checked definition that is not stored yet.
+type deployment struct {
+	pipelinerunner.Definition
+	previous        *pipelinerunner.Definition // nil for a new pipeline
+	startsPatch     value.Value                // see replacedPipeline
+	abandonedStream string                     // see inheritState
+	warnings        []string                   // of lost state
+}
+
+// prepare checks a request against the stored pipelines, and builds its definition. It changes nothing.
+func (p Verbs) prepare(ctx context.Context, c *api.Call, r *DeployRequest, plan *flow.Plan) (*deployment, error) {
+	previous, startsPatch, err := p.replacedPipeline(c, r.Name)
+	if err != nil {
+		return nil, err
+	}
+	if err := checkIfNew(ctx, c, r, previous, plan); err != nil {
+		return nil, err
+	}
+	d := pipelinerunner.Definition{Name: r.Name, Text: r.Text, User: c.Identity.User, DeployedAt: p.service.Now(), Stopped: !r.Active}
+	if d.Locations, err = p.locationList(c, r.Locations); err != nil {
+		return nil, err
+	}
+	if previous != nil {
+		// Forget the sinks of earlier programs if they have received all their rows.
+		pipelinerunner.Retirement{Fabric: c.Fabric, Now: d.DeployedAt}.BeforeReplacing(previous, d.Text)
+		d.Stopped = d.Stopped || r.KeepStopped && previous.Stopped
+		if r.Locations == nil {
+			d.Locations = previous.Locations
+		}
+	}
+	// A pipeline with a geo-partitioned input runs separately in each geo-partition (region). Scope records that.
+	d.Scope, err = p.chooseScope(c, &d, previous, plan)
+	if err := cmp.Or(err, d.CheckLocations()); err != nil {
+		return nil, err
+	}
+	abandonedStream, err := inheritState(c.Fabric, &d, previous, plan, partition.NewID(p.service.Compute.Rand))
+	if err != nil {
+		return nil, err
+	}
+	warnings, err := checkStateLoss(r, previous, plan, abandonedStream != "")
+	if err != nil {
+		return nil, err
+	}
+	return &deployment{d, previous, startsPatch, abandonedStream, warnings}, nil
 }
 
 // abandon removes the subscription that a deployment has given up, unless the runner does that later.
@@ -272,7 +297,7 @@ func skipWarnings(c *api.Call, stored *pipelinerunner.Definition, startsPatch va
 
 // checkStateLoss refuses a program that drops windows or aggregates if the caller
 // has forbidden that, and returns a warning otherwise.
-func (p Verbs) checkStateLoss(c *api.Call, r *DeployRequest, previous *pipelinerunner.Definition, next *flow.Plan, dropsSubscription bool) ([]string, error) {
+func checkStateLoss(r *DeployRequest, previous *pipelinerunner.Definition, next *flow.Plan, dropsSubscription bool) ([]string, error) {
 	if previous == nil {
 		return nil, nil
 	}
@@ -291,7 +316,6 @@ func (p Verbs) checkStateLoss(c *api.Call, r *DeployRequest, previous *pipeliner
 	if r.Restart != nil && !*r.Restart {
 		return nil, api.Fail(api.PipelineRestarts, "%s", warning)
 	}
-	p.service.Compute.Logger.Warn("the new program drops windows and totals of the previous deployment", "pipeline", r.Name, "fabric", c.FabricName, "of", lost)
 	return []string{warning}, nil
 }
 
@@ -335,12 +359,8 @@ func setStartPositions(ctx context.Context, c *api.Call, d, previous *pipelineru
 
 // provision creates the streams, the collections and the subscription of a pipeline, unless they exist.
 func (p Verbs) provision(ctx context.Context, c *api.Call, d, previous *pipelinerunner.Definition, plan *flow.Plan) error {
-	// Each check fails if the program uses a feature that the release at some location lacks.
-	for _, require := range []func(context.Context, *fabric.Fabric, *pipeline.Program) error{
-		pipelinerunner.RequireSchedules, pipelinerunner.RequireStateTables, pipelinerunner.RequireTopics, pipelinerunner.RequireWebhooks, d.Scope.RequireShardJoins} {
-		if err := require(ctx, c.Fabric, plan.Program); err != nil {
-			return api.AsError(err)
-		}
+	if err := checkProvision(ctx, c, d, plan.Program); err != nil {
+		return err
 	}
 	// A new subscription must not inherit the position and state of a leftover.
 	if _, err := p.removeLeftovers(ctx, c, d.Name, pipelinerunner.ReplacementGrace, d.SubscribedStream(plan)); err != nil {
@@ -377,6 +397,19 @@ func (p Verbs) provision(ctx context.Context, c *api.Call, d, previous *pipeline
 	return err
 }
 
+// checkProvision refuses a program for which provision would fail half-way.
+func checkProvision(ctx context.Context, c *api.Call, d *pipelinerunner.Definition, program *pipeline.Program) error {
+	// Each check fails if the program uses a feature that the release at some location lacks.
+	for _, require := range []func(context.Context, *fabric.Fabric, *pipeline.Program) error{
+		pipelinerunner.RequireSchedules, pipelinerunner.RequireStateTables, pipelinerunner.RequireTopics, pipelinerunner.RequireWebhooks, pipelinerunner.RequireWorkers,
+		d.Scope.RequireShardJoins} {
+		if err := require(ctx, c.Fabric, program); err != nil {
+			return api.AsError(err)
+		}
+	}
+	return checkTargets(c, d, program)
+}
+
 func subscriptionSpec(d *pipelinerunner.Definition, plan *flow.Plan) api.SubscriptionSpec {
 	placement := plan.Program.Placement
 	if d.Scope.Gathers() {
@@ -392,8 +425,13 @@ func checkTarget(c *api.Call, s *pipeline.Stream) error {
 	}
 	switch coll, exists := c.Fabric.Collection(s.Target); {
 	case s.ChangesOf != "":
+		if _, exists := c.Fabric.Collection(s.ChangesOf); !exists {
+			return api.CheckName("collection", s.ChangesOf, false)
+		}
+	case !exists && s.Table:
+		return api.CheckName("table", s.Target, false)
 	case !exists:
-		return api.CheckName(targetKind(s.Table), s.Target, false)
+		return api.CheckStreamName(s.Target, s.Local)
 	case (coll.Stream == nil) != s.Table:
 		return api.Fail(api.BadParameter, "%s is a %s, and the program uses it as a %s", errcode.Quote(s.Target), targetKind(!s.Table), targetKind(s.Table))
 	case coll.Derived:

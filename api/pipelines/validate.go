@@ -1,21 +1,21 @@
 package pipelines
 
 import (
-	"cmp"
 	"context"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/compute/pipeline"
 	"github.com/selvedge-db/selvedge/compute/pipelinerunner"
+	"github.com/selvedge-db/selvedge/errcode"
 )
 
-// Validate returns the error that Deploy would give, and changes nothing. For a caller who may not deploy, it checks only the
-// program and its locations, because the other errors would tell what the fabric contains.
-func (p Verbs) Validate(ctx context.Context, c *api.Call, r DeployRequest) (err error) {
-	d := pipelinerunner.Definition{Name: r.Name, Text: r.Text}
-	if d.Locations, err = p.locationList(c, r.Locations); err != nil {
-		return err
-	}
+// Validate returns the error that Deploy would give, and changes nothing. For a caller who may not deploy, it checks only the text
+// and the locations, because the other errors tell what the fabric contains.
+func (p Verbs) Validate(ctx context.Context, c *api.Call, r DeployRequest) error {
 	if c.RequireAdmin() != nil {
+		if r.Worker && pipeline.ReadOutline(r.Text).Ported {
+			r.Text = pipeline.Additions{ReferenceRules: true}.AddTo(r.Text)
+		}
 		plan, err := checkProgram(&r)
 		if err != nil {
 			return err
@@ -23,23 +23,36 @@ func (p Verbs) Validate(ctx context.Context, c *api.Call, r DeployRequest) (err 
 		if err := plan.Program.CheckDeploy(); err != nil {
 			return api.Fail(api.PipelineInvalid, "%v", err)
 		}
-		return d.CheckLocations()
+		return p.CheckLocations(c, r.Text, r.Locations)
+	}
+	if err := p.completeText(c, &r); err != nil {
+		return err
 	}
 	plan, err := p.checkDeployment(ctx, c, &r)
 	if err != nil {
 		return err
 	}
-	previous, _, err := p.replacedPipeline(c, r.Name)
+	next, err := p.prepare(ctx, c, &r, plan)
 	if err != nil {
 		return err
 	}
-	if err := checkIfNew(ctx, c, &r, previous, plan); err != nil {
-		return err
+	return checkProvision(ctx, c, &next.Definition, plan.Program)
+}
+
+// checkTargets refuses a program whose streams and collections do not fit the existing ones or each other, or cannot be created.
+func checkTargets(c *api.Call, d *pipelinerunner.Definition, program *pipeline.Program) error {
+	isTable := map[string]bool{}
+	for _, s := range pipelinerunner.Targets(d.Name, program) {
+		if d.Scope.Regional() && pipelinerunner.IsOwnStream(d.Name, s.Target) {
+			continue
+		}
+		if err := checkTarget(c, s); err != nil {
+			return err
+		}
+		if table, seen := isTable[s.Target]; seen && table != s.Table {
+			return api.Fail(api.BadParameter, "the program uses %s as a stream and as a table: rename one of them", errcode.Quote(s.Target))
+		}
+		isTable[s.Target] = s.Table
 	}
-	d.Scope, err = p.chooseScope(c, &d, previous, plan)
-	err = cmp.Or(err, d.CheckLocations())
-	for _, target := range pipelinerunner.Targets(d.Name, plan.Program) {
-		err = cmp.Or(err, checkTarget(c, target))
-	}
-	return err
+	return nil
 }

@@ -27,6 +27,7 @@ var callRules = map[string]string{
 	"IN_RANGE":    `@a0 != null && @a1 != null && @a2 != null && IN_RANGE(@a0, @a1, @a2, @a3, @a4)`,
 	typeNameCall:  typeNameRule(),
 	pathStepsCall: pathStepsRule,
+	otherTextCall: `@a0 == null ? null : JSON_STRINGIFY(@a0)`,
 	presentCall:   `@a0 != null`,
 	quotientCall:  `@a0 == null || @a1 == null || @a1 == 0 ? null : (@a0 - @a0 % @a1) / @a1`,
 	logicNot:      `@a0 == null ? null : !@a0`,

@@ -114,7 +114,7 @@ func (c *checker) annotate(annotation, option, text string) (hint string) {
 	case "description":
 		c.Description = text
 	case "qlversion": // marks a ported program; the version itself is only validated
-		c.compatMode = true
+		c.compatMode, c.qlVersion = true, text
 		if text != "1" && text != "2" {
 			return "versions of the language are '1' and '2'"
 		}
@@ -153,9 +153,30 @@ func (c *checker) annotate(annotation, option, text string) (hint string) {
 			return "write the name of a stream"
 		}
 	default:
-		return knownAnnotations()
+		return c.annotateAddition(option, text)
 	}
 	return hint
+}
+
+// annotateAddition applies one of the annotations that a deployment can add.
+func (c *checker) annotateAddition(option, text string) (hint string) {
+	switch strings.ToLower(option) {
+	case "rules":
+		if c.ReferenceRules, c.compatMode = true, true; text != "reference" {
+			return "write @App:rules('reference'), or leave it out"
+		}
+		if !c.explicitLanguage {
+			c.Language = 2
+		}
+	case "separate":
+		if c.separate = append(c.separate, text); !strings.HasPrefix(text, GlobalPrefix) && !strings.HasPrefix(text, LocalPrefix) {
+			return "write the name of a stream after " + GlobalPrefix + " or " + LocalPrefix
+		}
+	default:
+		return knownAnnotations()
+	}
+	c.requireWorkers()
+	return ""
 }
 
 // parseDuration parses a duration such as "5 sec" into milliseconds. For an invalid one it returns a hint.

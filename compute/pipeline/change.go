@@ -53,7 +53,7 @@ func (c *checker) table(n name) *Stream {
 // addChangeQuery adds a query that joins the stream rows with the table. It updates or deletes the matching documents or, if insert is set,
 // inserts a document for each row without a match.
 func (c *checker) addChangeQuery(s *statement, rows name, table *Stream, insert bool) {
-	q := &Query{Into: table, Change: s.change.kind}
+	q := &Query{Into: table, Change: s.change.kind, changesTable: true}
 	r := &resolver{checker: c, query: q, stage: rows.text}
 	tableName := name{table.Name, s.into.at}
 	if r.resolveJoin(&statement{from: rows, join: &joinClause{other: tableName, alias: tableName, on: s.change.on, outer: [2]bool{insert, false}}}); c.err != nil {
@@ -79,6 +79,10 @@ func (c *checker) addChangeQuery(s *statement, rows name, table *Stream, insert 
 	}
 	for i := 0; q.Change != Remove && i < len(set); i++ {
 		w := set[i]
+		if w.text == keyField && j.Field == keyField && ast.Same(r.inputExpr(w.expr), j.Equals) { // ON has said that already
+			c.requireWorkers()
+			continue
+		}
 		if table.fieldIndex(w.text) < 0 || slices.ContainsFunc(q.Select, func(existing Column) bool { return existing.Name == w.text }) {
 			c.fail(w.at, table.Name+" has no field "+w.text+" to be set", "it has "+formatFieldNames(table.Fields)+"; name a field once, and the key after ON")
 			return
@@ -96,9 +100,9 @@ func (c *checker) addChangeQuery(s *statement, rows name, table *Stream, insert 
 			e = r.resolveRunningTotal(w.expr) // its + and - treat null as 0
 		}
 		e = r.cast(e, table, table.fieldIndex(w.text))
-		if q.Select = append(q.Select, Column{w.text, e}); !table.Local && c.Placement == ByOrigin && readsDocument {
+		if q.Select = append(q.Select, Column{w.text, e}); c.writesConcurrently(table) && readsDocument {
 			message, hint := j.explainInvalidSet(w.text, e)
-			c.fail(w.at, message, hint)
+			c.fail(w.at, message, c.concurrentWritesHint(hint))
 		}
 	}
 	if insert && j.Equals != nil && !slices.ContainsFunc(q.Select, func(existing Column) bool { return existing.Name == j.Field }) {
@@ -130,8 +134,8 @@ func (c *checker) keyOf(s *statement, j *Join, foundKey ast.Expr, insert bool) a
 		return j.Equals
 	case !insert:
 		return foundKey
-	case !j.Table.Local && c.Placement == ByOrigin:
-		c.fail(s.into.at, "each location would insert a document of its own into "+j.Table.Name, "write @App:placement('one') above the program, or name the key after ON: "+j.Table.Name+"._key == ...")
+	case c.writesConcurrently(j.Table):
+		c.fail(s.into.at, "each location would insert a document of its own into "+j.Table.Name, c.concurrentWritesHint("write @App:placement('one') above the program")+", or name the key after ON: "+j.Table.Name+"._key == ...")
 	}
 	return newKey(s.at)
 }

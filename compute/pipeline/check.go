@@ -46,13 +46,14 @@ func read(src string, language int, placement Placement) *checker {
 	}
 	p.program(c)
 	if c.err, c.usesNewerSyntax = p.err, c.usesNewerSyntax || p.usesNewerSyntax; c.err == nil {
+		c.parsed = true
 		c.check()
 	}
 	return c
 }
 
 func newChecker(p *Program) *checker {
-	return &checker{Program: p, doubleLiterals: map[ast.Expr]bool{}, callTypes: map[ast.Expr]Type{}, differences: map[string]bool{}}
+	return &checker{Program: p, doubleLiterals: map[ast.Expr]bool{}, callTypes: map[ast.Expr]Type{}, differences: map[string]bool{}, cacheCalls: map[string]int{}}
 }
 
 // inferPlacement returns the placement for a program that declares none and for which the default is wrong. Otherwise it returns "".
@@ -61,17 +62,22 @@ func (c *checker) inferPlacement() Placement {
 		return q.Window != nil || q.Pattern != nil || q.StreamJoin != nil || q.Rate != nil
 	}
 	switch {
-	// Nothing is inferred if the author chose a placement or unreplicated state, or for a native version 1 program without CREATE
-	// AGGREGATION.
-	case c.explicitPlacement || c.LocalState || c.Language == 1 && !c.compatMode && c.aggregations == nil:
-	case slices.ContainsFunc(c.Streams, func(s *Stream) bool { return s.Input && s.Local }):
+	// Nothing is inferred if the author chose a placement or unreplicated state, or for a native version 1 program that needs no other.
+	case c.explicitPlacement || c.LocalState || c.Language == 1 && !c.compatMode && c.aggregations == nil && !c.hasFeedback && !c.UsesCache && !c.readsLocalStream():
+	case c.readsLocalStream():
 		return Everywhere // the program reads an unreplicated stream, so it runs at each location
 	case c.err != nil: // the default placement may have caused the error; if not, the second pass reports it again
+		return SingleLocation
+	case c.UsesCache && c.Placement == ByOrigin: // each slice would have a cache of its own
 		return SingleLocation
 	case c.classic && c.Placement == ByOrigin && slices.ContainsFunc(c.Queries, combinesEvents): // its author expects to see all events
 		return SingleLocation
 	}
 	return ""
+}
+
+func (c *checker) readsLocalStream() bool {
+	return slices.ContainsFunc(c.Streams, func(s *Stream) bool { return s.Local && s.read && !s.written && !s.Table })
 }
 
 // defaultLateness is the default for how late events may arrive, in milliseconds.
@@ -84,6 +90,11 @@ type checker struct {
 	fieldless         []*Stream // declarations whose streams are inferred from their AS SELECT instead
 	explicitPlacement bool      // the program declares its placement
 	err               *parse.Error
+	parsed            bool           // the text has no syntax error
+	hasFeedback       bool           // queries form a cycle through a table
+	qlVersion         string         // the argument of @App:qlVersion
+	separate          []string       // the arguments of @App:separate
+	cacheCalls        map[string]int // the offset of a call of each function of a cache
 
 	// Selvedge also accepts programs written for another vendor's service. compatMode marks one: it has @App:qlVersion or is classic.
 	compatMode         bool
@@ -142,6 +153,7 @@ func (c *checker) declare(p *parser, s *Stream) {
 	s.stored = s.stored || s.form != formStream
 	if s.ChangesOf != "" { // the source reads the change events of a collection
 		s.ChangesOf, s.Target = s.Target, rows.EventsOf(s.Target)
+		c.NeedsWorkers = c.NeedsWorkers || s.fieldIndex(WholeDocument) >= 0
 	}
 	if hint := s.completeOptions(); hint != "" {
 		p.fail(s.at, s.Name+" is not complete", hint)
@@ -185,11 +197,7 @@ func (c *checker) check() {
 	c.setTriggerPlacement()
 	remaining := slices.Clone(c.statements)
 	for len(remaining) > 0 && c.err == nil {
-		// A query is checked after all queries that write its input, so that their fields are known. Rows pass the
-		// queries in this order.
-		i := slices.IndexFunc(remaining, func(s *statement) bool {
-			return !slices.ContainsFunc(remaining, func(other *statement) bool { return s.reads(other.into.text) || c.readsFaultsOf(s, other) })
-		})
+		i := c.nextStatement(remaining)
 		if i < 0 {
 			c.fail(remaining[0].at, remaining[0].from.text+" depends on a cycle of queries", "a program cannot contain a cycle: write to another stream")
 			break
@@ -199,6 +207,8 @@ func (c *checker) check() {
 	}
 	if c.err == nil {
 		c.markInputsAndOutputs()
+		c.checkFeedback()
+		c.checkCaches()
 		c.checkOptions()
 		c.checkTopicSources()
 	}
@@ -224,25 +234,7 @@ func (c *checker) checkQuery(s *statement) {
 	if c.err != nil {
 		return
 	}
-	q.Filter = simplifyCondition(r.inputExpr(s.filters))
-	r.resolveWindow(s)
-	r.setWindowEvents(s)
-	if q.Window == nil {
-		q.Filter = conjoin(q.Filter, simplifyCondition(r.inputExpr(s.where)))
-	}
-	for _, w := range r.columns(s) {
-		if slices.ContainsFunc(q.Select, func(existing Column) bool { return existing.Name == w.text }) {
-			c.fail(w.at, "the column "+w.text+" is there twice", "rename one of them with AS")
-		}
-		q.Select = append(q.Select, Column{w.text, r.resultExpr(w.expr)})
-	}
-	if q.Window != nil && s.where != nil {
-		r.resolveWhere(s)
-	}
-	if s.having != nil {
-		q.Having = conjoin(q.Having, simplifyCondition(r.havingExpr(s.having)))
-	}
-	if c.err != nil {
+	if r.resolveClauses(s); c.err != nil {
 		return
 	}
 	if q.Into == nil {
@@ -257,12 +249,46 @@ func (c *checker) checkQuery(s *statement) {
 		c.inheritOptions(q.Into)
 		c.Streams = append(c.Streams, q.Into)
 	}
+	written := slices.Clone(q.Select)
 	c.orderColumns(s, q)
+	c.orderEvaluation(s, q, written)
 	for i := range q.Select {
 		q.Select[i].Expr = r.cast(q.Select[i].Expr, q.Into, i)
 	}
 	q.Into.written = true
 	c.Queries = append(c.Queries, q)
+}
+
+// resolveClauses resolves the conditions, the window and the columns of a query.
+func (r *resolver) resolveClauses(s *statement) {
+	q := r.query
+	q.Filter = simplifyCondition(r.inputExpr(s.filters))
+	var added []Column
+	if s.processor != nil {
+		added = r.resolveProcessor(s)
+	} else {
+		r.resolveWindow(s)
+	}
+	r.setWindowEvents(s)
+	if q.Window == nil {
+		q.Filter = conjoin(q.Filter, simplifyCondition(r.inputExpr(s.where)))
+	}
+	for _, w := range r.columns(s) {
+		hasName := func(existing Column) bool { return existing.Name == w.text }
+		if slices.ContainsFunc(q.Select, hasName) {
+			r.fail(w.at, "the column "+w.text+" is there twice", "rename one of them with AS")
+		}
+		if !slices.ContainsFunc(added, hasName) {
+			q.Select = append(q.Select, Column{w.text, r.resultExpr(w.expr)})
+		}
+	}
+	q.Select = append(q.Select, added...)
+	if q.Window != nil && s.where != nil {
+		r.resolveWhere(s)
+	}
+	if s.having != nil {
+		q.Having = conjoin(q.Having, simplifyCondition(r.havingExpr(s.having)))
+	}
 }
 
 // columns returns the columns of a statement, with the fields of its input in place of *.

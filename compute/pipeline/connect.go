@@ -36,6 +36,7 @@ func (c *checker) markInputsAndOutputs() {
 			}
 		}
 	}
+	c.applySeparate()
 	for _, s := range c.Streams {
 		c.linkConnector(s)
 		c.checkPlacement(s)
@@ -46,9 +47,9 @@ func (c *checker) markInputsAndOutputs() {
 		if slices.ContainsFunc(q.Into.lookupFields, func(field string) bool { return field != keyField }) && !slices.ContainsFunc(q.Select, func(column Column) bool { return column.Name == keyField }) {
 			q.Select = append(q.Select, Column{keyField, newKey(q.Into.at)})
 		}
-		if q.Into.Table && !q.Into.Local && q.Window != nil && c.Placement == ByOrigin && q.Into.fieldIndex("_key") >= 0 {
+		if q.Into.Table && c.writesConcurrently(q.Into) && q.Window != nil && q.Into.fieldIndex("_key") >= 0 {
 			c.fail(q.Into.at, "each location has results of its own for the events that were published there, and would overwrite those of the others in "+q.Into.Name,
-				"write @App:placement('one') or 'key' above the program, or leave _key out")
+				c.concurrentWritesHint("write @App:placement('one') or 'key' above the program")+", or leave _key out")
 		}
 	}
 	for _, s := range c.Streams {
@@ -86,6 +87,8 @@ func (c *checker) checkPlacement(s *Stream) {
 		c.fail(s.at, "the program runs at several locations, and "+s.Name+" would fire at each of them", "write @App:placement('one') above the program, or give the trigger a pipeline of its own")
 	case everywhere && s.Output && s.Sink.Kind != "" && s.Sink.Kind != ToLog:
 		c.fail(s.at, "each location would send the rows of "+s.Name, "choose a placement other than 'everywhere'")
+	case everywhere && s.Output && s.Sink.Kind == "" && !s.Local && s.Connector == nil && c.hasOnlyLocalSources(s):
+		c.requireWorkers()
 	case everywhere && s.Output && s.Sink.Kind == "" && !s.Local:
 		kind := "STREAM"
 		if s.Table {

@@ -67,6 +67,10 @@ func (r *resolver) resolveTokenizer(s *statement) {
 		for k := range tokenizers {
 			known = append(known, tokenizers[k].Signature())
 		}
+		for k := range processors {
+			known = append(known, "#"+processors[k].Name)
+		}
+		known = slices.Compact(known)
 		r.fail(s.tokenizer.at, "unknown function "+abbreviate(s.tokenizer.text)+"() after a stream", cmp.Or(refusedFunctionHint(s.tokenizer.text), "known are "+strings.Join(known, ", ")))
 		return
 	}
@@ -76,6 +80,7 @@ func (r *resolver) resolveTokenizer(s *statement) {
 		r.fail(s.tokenizer.at, t.Name+"() has the wrong number of arguments", "write "+t.Signature())
 		return
 	}
+	r.checkPath(&f, s.tokenizer.args)
 	from := r.input(s.from)
 	if s.alias.text == "" {
 		s.alias = s.from

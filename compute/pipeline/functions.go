@@ -27,7 +27,7 @@ type Function struct {
 
 // Functions lists all functions by family.
 func Functions() []Function {
-	all := slices.Concat(functions, addedFunctions)
+	all := slices.Concat(functions, addedFunctions, workerFunctions)
 	slices.SortStableFunc(all, func(a, b Function) int {
 		return strings.Compare(strings.ToLower(a.qualifiedName()), strings.ToLower(b.qualifiedName()))
 	})
@@ -111,6 +111,7 @@ func expand(text string, pos ast.Pos, bindings map[string]ast.Expr) ast.Expr {
 func pathExpr(pos ast.Pos, e ast.Expr) ast.Expr {
 	text, constant := stringLiteral(e)
 	if text == "$" || strings.Contains(text, "[") {
+		text = strings.TrimSuffix(text, "[*]") // all elements of a list are that list
 		return &ast.Literal{Pos: pos, Value: splitPath(strings.TrimPrefix(text, "$"))}
 	}
 	parts := expand(computedPath, pos, map[string]ast.Expr{"path": e})
@@ -152,6 +153,12 @@ func (f *Function) acceptsArgCount(args int) bool {
 // precedence there. If there is no such function, it records an error and returns nil.
 func (c *checker) lookupFunction(e *ast.Call) *Function {
 	n := len(e.Args)
+	if e.Name == alignedStart.Name && n == 2 {
+		return &alignedStart
+	}
+	if f := findFunctionIn(referenceFunctions, e.Name, n); c.ReferenceRules && f.acceptsArgCount(n) {
+		return f
+	}
 	if f := findFunctionIn(language2Functions, e.Name, n); c.Language == 2 && f.acceptsArgCount(n) {
 		c.recordDifference(f.qualifiedName() + "() can have other results")
 		return f
@@ -165,10 +172,15 @@ func (c *checker) lookupFunction(e *ast.Call) *Function {
 		c.usesNewerSyntax = true // older releases reject the program
 		return added
 	}
-	if f := cmp.Or(original, added); f != nil {
+	newest := findFunctionIn(workerFunctions, e.Name, n)
+	if newest.acceptsArgCount(n) {
+		c.requireWorkers()
+		return newest
+	}
+	if f := cmp.Or(original, added, newest); f != nil {
 		c.fail(e.Pos.Offset, f.qualifiedName()+"() has the wrong number of arguments", "write "+f.Signature())
 	} else if c.err == nil { // only the first error is reported, and a suggestion is costly
-		c.fail(e.Pos.Offset, "unknown function "+abbreviate(e.Name)+"()", cmp.Or(refusedFunctionHint(e.Name), suggestFunction(e.Name)))
+		c.fail(e.Pos.Offset, "unknown function "+abbreviate(e.Name)+"()", cmp.Or(refusedFunctionHint(e.Name), processorHint(e.Name), suggestFunction(e.Name)))
 	}
 	return nil
 }

@@ -143,7 +143,7 @@ func (r *resolver) resultType(f *Function, args []ast.Expr) Type {
 	case "coalesce", "default", "minimum", "maximum":
 		return r.typeOf(args...)
 	case "currentTimeMillis", "sizeOfSet", "str:length", "str:charFrequency", "str:strcmp", "math:round", "math:signum", "math:parseInt", "math:parseLong", "math:getExponent",
-		"time:dateDiff", "time:extract", "time:timestampInMilliseconds", "time:truncate", "json:getInt", "json:getLong", "list:size", "list:indexOf", "list:lastIndexOf", "map:size":
+		"time:dateDiff", "time:extract", "time:timestampInMilliseconds", "time:truncate", "json:getInt", "json:getLong", "list:size", "list:indexOf", "list:lastIndexOf", "map:size", "cache:count":
 		return Long
 	}
 	return ""

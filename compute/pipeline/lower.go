@@ -15,6 +15,7 @@ import (
 // So a delay of 5 seconds becomes an extra query that emits the rows leaving a sliding window of 5 seconds.
 func (c *checker) lower() {
 	for _, s := range slices.Clone(c.statements) {
+		c.lowerProcessors(s)
 		c.refuseUnusedWindows(s)
 		c.inheritDeclaredWindows(s)
 		if s.join != nil {
@@ -101,7 +102,7 @@ func (c *checker) lowerWindow(s *statement) {
 	case "delay":
 		c.insertUpstream(s, &statement{window: withSameArgs("SLIDING_TIME"), events: ExpiredEvents})
 	case "unique:deduplicate":
-		c.insertUpstream(s, &statement{window: withSameArgs("SLIDING_TIME"), groups: keys, having: isFirst, ordered: true})
+		c.lowerDeduplicate(s, &w, isFirst)
 	case "unique:first", "unique:ever":
 		for _, a := range w.args {
 			if keys = append(keys, a.expr); a.expr == nil {
@@ -132,19 +133,8 @@ func (c *checker) insertUpstream(s, upstream *statement) {
 	if s.join != nil || s.tokenizer != nil || s.stages != nil || s.events != CurrentEvents {
 		c.fail(s.window.at, "this window takes one plain stream and has no expired events", ownQueryHint)
 	}
-	intermediate := "the rows of " + s.from.text + " for " + s.into.text
-	if s.partitionBlock != nil { // in a PARTITION WITH block, which runs per key, # marks a stream private to the block
-		intermediate = "#" + intermediate
-	}
-	// A redeployed program finds its stored state by target, so target omits the suffix below, which depends on statement order.
-	upstream.target = intermediate
-	for slices.ContainsFunc(c.statements, func(other *statement) bool { return other.into.text == intermediate }) {
-		intermediate += "'"
-	}
-	upstream.at, upstream.selectAll, upstream.partitionBlock, upstream.into = s.at, true, s.partitionBlock, name{intermediate, s.at}
-	upstream.from, upstream.alias, upstream.filters = s.from, s.alias, s.filters
-	s.alias, s.from, s.filters, s.window = cmp.Or(s.alias, s.from), upstream.into, nil, nil
-	c.statements, c.usesNewerSyntax = append(c.statements, upstream), true // older releases reject these windows
+	upstream.filters, s.filters, s.window = s.filters, nil, nil
+	c.chainUpstream(s, upstream)
 }
 
 // lowerExternalTime makes the first argument of a window the event time of its input.
@@ -164,9 +154,24 @@ func (c *checker) lowerExternalTime(s *statement, w *windowCall) {
 	}
 	if w.args = w.args[1:]; len(w.args) == 2 {
 		if _, isField := w.args[1].expr.(*ast.Ref); isField {
-			c.reportMistake(w.args[1].at, "the start time of a window has no effect", "leave it out: periods begin at multiples of their size")
+			c.checkStartTime(s, w)
 			w.args = w.args[:1]
 		}
 	}
 	s.window, c.usesNewerSyntax = w, true
 }
+
+// checkStartTime handles a field as the start time of a window, whose periods begin at multiples of their size. With the reference
+// rules, a row that asks for other periods is a fault.
+func (c *checker) checkStartTime(s *statement, w *windowCall) {
+	start, size := w.args[1], w.args[0].ms
+	if !c.ReferenceRules || size <= 0 {
+		c.reportMistake(start.at, "the start time of a window has no effect", "leave it out: periods begin at multiples of their size")
+		return
+	}
+	s.filters = conjoin(s.filters, callOf(posAt(start.at), alignedStart.Name, start.expr, &ast.Literal{Pos: posAt(start.at), Value: value.Int(size)}))
+}
+
+// alignedStart has a name that programs cannot write.
+var alignedStart = Function{Name: "aligned start", Params: "start, size",
+	Definition: `ASSERT(@start == null || @start % @size == 0, 'the start time of the window is not a multiple of its size: leave it out')`}

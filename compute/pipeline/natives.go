@@ -47,6 +47,7 @@ var strictNatives = map[string]evalFunc{
 	"PSEUDONYM":     pseudonym,
 	typeNameCall:    typeName,
 	pathStepsCall:   pathSteps,
+	otherTextCall:   func(c *fn.Context, args []value.Value) value.Value { return fn.Call(c, "JSON_STRINGIFY", args) },
 }
 
 // lookupNative returns the Go implementation of a function that C8QL lacks, or nil.
@@ -56,6 +57,9 @@ func lookupNative(name string) evalFunc {
 	}
 	if eval := strictNatives[name]; eval != nil {
 		return unlessNull(eval, value.Null())
+	}
+	if eval := shapeNatives[name]; eval != nil {
+		return eval
 	}
 	switch name {
 	case logicBetween:

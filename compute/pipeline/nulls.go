@@ -84,6 +84,8 @@ func withoutGuards(e ast.Expr) ast.Expr {
 	return ast.Rewrite(e, func(e ast.Expr) ast.Expr {
 		if call, ok := e.(*ast.Call); ok && (call.Name == nullGuard || call.Name == typeNameCall || call.Name == pathStepsCall) {
 			return call.Args[0]
+		} else if ok && call.Name == otherTextCall {
+			return nullLiteral(call.Pos.Offset)
 		}
 		return e
 	})

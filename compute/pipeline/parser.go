@@ -57,8 +57,10 @@ type statement struct {
 	within         int64   // WITHIN of a pattern, in milliseconds
 	alias          name    // the alias of from
 	join           *joinClause
-	tokenizer      *eachCall // an UNNEST, such as #list:tokenize(items)
-	filters, where ast.Expr  // the conditions in [...] after the input, and the one after WHERE
+	tokenizer      *eachCall        // an UNNEST, such as #list:tokenize(items)
+	processors     []*processorCall // the stream processors after the input
+	processor      *processorCall   // the one that a generated statement runs
+	filters, where ast.Expr         // the conditions in [...] after the input, and the one after WHERE
 	window         *windowCall
 	selectAll      bool   // SELECT *
 	firstRow       bool   // * stands for the first row of a group, not the last
@@ -94,9 +96,11 @@ type selectColumn struct {
 type windowCall struct {
 	name
 	args       []argument
-	unique     ast.Expr // the key by which a UNIQUE window deduplicates rows; nil for other windows
-	sessionKey ast.Expr // the key of a session, once a query has moved it from args to its groups
-	unbounded  bool     // the window counts rows and has no size limit
+	unique     ast.Expr   // the key by which a UNIQUE window deduplicates rows; nil for other windows
+	sessionKey ast.Expr   // the key of a session, once a query has moved it from args to its groups
+	latency    argument   // of a session, likewise
+	kind       WindowKind // replaces the kind that the name stands for, unless it is empty
+	unbounded  bool       // the window counts rows and has no size limit
 }
 
 // argument is an argument of a window: a duration or an expression.
@@ -430,7 +434,7 @@ func (p *parser) inputClauses(s *statement) {
 			p.next()
 			s.window = p.window()
 		case s.tokenizer == nil && s.join == nil && p.isSymbol("#") && !p.tokens[0].is("WINDOW"):
-			s.tokenizer = p.tokenizerCall()
+			p.streamCall(s)
 		case s.window == nil && (p.isSymbol("#") || p.current.is("WINDOW")): // #window.time(5 sec)
 			s.window = p.windowClause()
 		case s.alias.text == "" && s.join == nil && p.acceptKeyword("AS"):

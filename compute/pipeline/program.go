@@ -28,6 +28,9 @@ type Program struct {
 	LocalState       bool  // with the placement ByOrigin, operator state is not replicated
 	AcrossRegions    bool  // windows and totals cover the events of all regions of a placed input
 	Scripts          []Script
+	NeedsWorkers     bool // it has a construct that releases without feature.ReferenceWorkers refuse
+	ReferenceRules   bool // UNIQUE:DEDUPLICATE and the geo: functions have the meaning of the reference system
+	UsesCache        bool // a query calls cache: or memcache:
 
 	src              string
 	explicitLanguage bool     // the program declares its language
@@ -71,7 +74,7 @@ const (
 	ByOrigin       Placement = "origin" // events that were published at one location, which handles them
 	ByKey          Placement = "key"    // events with the same message key, from all locations
 	SingleLocation Placement = "one"    // all events of all locations, handled at one location
-	// Everywhere is for programs that write only local streams and collections: each location handles the events of all locations.
+	// Everywhere: each location handles all events that it has. Only rows from local streams can go to outputs that are not local.
 	Everywhere Placement = "everywhere"
 )
 
@@ -187,6 +190,10 @@ type Query struct {
 	Rate          *Rate          // nil when rows are emitted at once
 	Change        Change         // what rows do to a table
 	Ordered       bool           // its running or sliding window needs rows in event-time order, in both language versions
+	UsesCache     bool           // it calls cache: or memcache:, and has no state of its own
+	ColumnOrder   []int          // with UsesCache, the indexes of the first columns of Select in the order in which they are computed
+
+	changesTable bool // it is generated from UPDATE or DELETE
 }
 
 // Change is what a row does to a table.
@@ -312,6 +319,8 @@ type Window struct {
 	Months     int64      // of a tumbling window that follows the calendar, whose Size is then approximate; otherwise 0
 	Keys       []ast.Expr // the grouping expressions
 	Aggregates []AggregateCall
+
+	Latency int64 // the milliseconds for which a session waits for late rows, beyond the lateness
 
 	Hop    int64              // of a hopping window, in milliseconds; it divides Size
 	Zone   *time.Location     // of a tumbling or hopping window of whole days; nil for UTC

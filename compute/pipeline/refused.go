@@ -16,9 +16,6 @@ const (
 	bridgeHint       = "use the type 'kafka', 'mqtt', 's3' or 'http', or a stream that your own client reads or writes"
 	serviceHint      = "write a function in JavaScript, which can answer requests"
 	scriptHint       = "declare a function in JavaScript with CREATE FUNCTION"
-	cacheHint        = "keep the values in a table, with UPDATE OR INSERT INTO and JOIN"
-	movementHint     = "compare consecutive places with a pattern and geo:contains() or geo:distance()"
-	shapeHint        = "combine geo:intersects(), geo:contains() and geo:distance()"
 	collectHint      = "select list:collect(), and pass the list to a function of CREATE FUNCTION"
 	foreverHint      = "write min() or max() in a query without a window"
 	finiteHint       = "write IS NULL: a result that is not a finite number is null"
@@ -45,15 +42,11 @@ var refusedWindows = map[string]string{
 
 // refusedFunctions maps unsupported functions to hints. A key that ends in a colon covers a whole namespace.
 var refusedFunctions = map[string]string{
-	"cache:": cacheHint, "memcache:": cacheHint,
 	"js:": scriptHint, "sentiment:": scriptHint, "pol2cart": scriptHint, "json:setelement": scriptHint, "map:combinebykey": scriptHint,
-	"geo:crosses": movementHint, "geo:proximity": movementHint, "geo:stationary": movementHint, "geo:locationapproximate": movementHint,
-	"geo:touches": shapeHint, "geo:overlaps": shapeHint, "geo:closestpoints": shapeHint,
-	"map:collect": collectHint, "list:merge": collectHint, "json:groupasobject": collectHint, "frequency": collectHint,
+	"geo:proximity": "join the stream with itself, with geo:distance() after ON",
+	"map:collect":   collectHint, "list:merge": collectHint, "json:groupasobject": collectHint, "frequency": collectHint,
 	"minforever": foreverHint, "maxforever": foreverHint, "math:isnan": finiteHint, "math:isinfinite": finiteHint,
 	"streamingml:": "send the rows to a model with a sink of the type 'http-call', and read its replies",
-	"reorder:":     "write event.time = 'field' in the options of the source, and @App:lateness('10 sec'): windows and patterns of language 2 sort their events",
-	"context:":     "write the value as a constant, and choose the locations of the pipeline when you deploy it",
 	"fx":           "write the rows to a stream that triggers the function",
 	"log":          "write the rows to a sink of the type 'log', or math:log() for a logarithm",
 }

@@ -237,6 +237,8 @@ func (r *resolver) expandCall(e *ast.Call, args []ast.Expr) ast.Expr {
 	if f == nil || r.err != nil {
 		return e
 	}
+	r.noteCacheCall(f, e.Pos.Offset)
+	r.checkPath(f, args)
 	if f.Definition == convertDefinition { // a type conversion
 		args[1] = r.conversionType(e.Pos, args[1])
 	}

@@ -1,6 +1,7 @@
 package pipeline
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"time"
@@ -28,7 +29,7 @@ var windows = []WindowForm{
 	{Batch, []string{"TUMBLING_LENGTH", "lengthBatch"}, true, "TUMBLING_LENGTH(2)", "Consecutive batches of 2 rows. Emits a row for each group when the batch is full.", "3"},
 	{Sliding, []string{"SLIDING_TIME", "time"}, false, "SLIDING_TIME(4 sec)", "The group's rows of the last 4 seconds. Emits a row for each input row.", "1, 3, 6"},
 	{LastRows, []string{"SLIDING_LENGTH", "length"}, true, "SLIDING_LENGTH(2)", "The group's last 2 rows. Emits a row for each input row.", "1, 3, 6"},
-	{Session, []string{"SESSION"}, false, "SESSION(2 sec)", "The group's rows until a gap of 2 seconds. Emits a row after the gap.", "3, 4"},
+	{Session, []string{"SESSION"}, false, "SESSION(2 sec)", "The group's rows until a gap of 2 seconds. Emits a row after the gap. `SESSION(2 sec, key, 1 sec)` groups by a key, and waits 1 second longer for late rows.", "3, 4"},
 	{Hopping, []string{"HOPPING_TIME", "hopping"}, false, "HOPPING_TIME(4 sec, 2 sec)", "Periods of 4 seconds, one of which begins every 2 seconds. Emits a row for each group when a period ends.", "3, 3, 4, 4"},
 	{Tumbling, []string{"CRON"}, false, "CRON('*/3 * * * * ?')", "The periods between the times of a schedule. Emits a row for each group when the period ends.", "3, 4"},
 }
@@ -49,7 +50,10 @@ func (r *resolver) resolveWindow(s *statement) {
 	form := &windows[i]
 	r.checkSessionKey(s)
 	s.consumeSecondWindowArg(form.Kind)
-	w, call := &Window{Kind: form.Kind}, *s.window
+	w, call := &Window{Kind: cmp.Or(s.window.kind, form.Kind)}, *s.window
+	if call.latency.at != 0 {
+		r.setLatency(w, call.latency)
+	}
 	if call.unique != nil {
 		w.Unique = r.inputExpr(call.unique)
 	}
@@ -124,6 +128,21 @@ func (r *resolver) setWindowSize(w *Window, call *windowCall, form *WindowForm) 
 	}
 }
 
+// setLatency reads the third argument of a session. A bare number means milliseconds.
+func (r *resolver) setLatency(w *Window, a argument) {
+	r.requireWorkers()
+	if w.Latency = a.ms; a.expr == nil {
+		return
+	}
+	whole := false
+	if l, ok := a.expr.(*ast.Literal); ok {
+		w.Latency, whole = l.Value.Int64()
+	}
+	if !whole || w.Latency < 0 || w.Latency > maxDuration {
+		r.fail(a.at, "the latency of a session is not a time", "write SESSION(1 min, key, 20 sec)")
+	}
+}
+
 // setCronSchedule reads the schedule of a CRON window.
 func (r *resolver) setCronSchedule(w *Window, call *windowCall) {
 	text := ""
@@ -163,6 +182,9 @@ func stringLiteral(e ast.Expr) (string, bool) {
 // consumeSecondWindowArg handles the second argument that other systems allow in a window. A session key moves to GROUP BY, and
 // a start offset of 0 is dropped.
 func (s *statement) consumeSecondWindowArg(kind WindowKind) {
+	if args := s.window.args; kind == Session && len(args) == 3 {
+		s.window.latency, s.window.args = args[2], args[:2]
+	}
 	if len(s.window.args) != 2 {
 		return
 	}

@@ -47,6 +47,9 @@ func TargetMismatches(f *fabric.Fabric, program *pipeline.Program) (mismatches [
 			mismatches = append(mismatches, "the collection "+s.Target+" exists, and would keep its periods beyond their retention: create a ttl index of 0 seconds on its field expireAt")
 		}
 	}
+	if mismatch := replicatedInput(f, program); mismatch != "" {
+		mismatches = append(mismatches, mismatch)
+	}
 	return mismatches
 }
 

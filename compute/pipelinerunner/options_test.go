@@ -48,7 +48,7 @@ func TestExistingTargetsMustDoWhatTheProgramSays(t *testing.T) {
 	t.Parallel()
 	atLocation(t, func(l *location) {
 		l.createCollection(api.CollectionRequest{Name: "g_HOURS"})
-		l.createStream("o")
+		l.deploy("CREATE STREAM o (v LONG); FROM o INSERT INTO copies") // its readers keep a local o from being separate
 		const hourly = " SELECT count() AS n FROM s AGGREGATE EVERY hour"
 		for program, want := range map[string]string{
 			"CREATE AGGREGATION g WITH (purge.retentionPeriod.hours = '1 day', purge.enable = 'true')" + hourly: "ttl index",

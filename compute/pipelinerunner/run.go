@@ -146,6 +146,10 @@ func (r *pipelineRun) inputView() (*fabric.View, error) {
 		closeView(v)
 		return nil, delivery.ErrRepositioned
 	}
+	if mismatch := replicatedInput(r.Fabric, r.program.plan.Program); mismatch != "" { // the stream was created anew
+		closeView(v)
+		return nil, errcode.Fail(errcode.PipelineInvalid, "%s", mismatch)
+	}
 	return v, nil
 }
 

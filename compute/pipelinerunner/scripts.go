@@ -50,6 +50,9 @@ func attachScripts(ctx context.Context, env *compute.Env, name string, program *
 // ported from other systems assign to variables that they do not declare.
 func scriptFunction(env *compute.Env, pipelineName string, script *pipeline.Script) *sandbox.Function {
 	source := "const run = new Function('data', " + value.String(script.Body).String() + ")\nexport default (...data) => run(data) ?? null"
+	if script.TakesArguments() {
+		source = "const run = new Function(" + value.String(script.Body).String() + ")\nexport default (...data) => run(...data) ?? null"
+	}
 	return &sandbox.Function{Key: fmt.Sprintf("%s/%s/pipeline/%s/%s/%x", env.Tenant, env.Name, pipelineName, script.Name, sha256.Sum256([]byte(source))),
 		Name: script.Name + ".js", Tenant: env.Tenant, Export: "default", Source: func() (string, error) { return source, nil }}
 }

@@ -168,7 +168,7 @@ func (r *partitionRun) attempt(ctx context.Context, cpuSlot rows.Turn, limit int
 		closeView(v)
 		return false, err
 	}
-	step := flow.Step{Now: r.Clock.WallMs(), Random: r.Rand.Uint64, Find: Tables{View: v}.Find}
+	step := flow.Step{Now: r.Clock.WallMs(), Random: r.Rand.Uint64, Location: r.Location, Find: Tables{View: v}.Find}
 	if writer != nil {
 		writer.attach(&step)
 	}

@@ -81,7 +81,7 @@ const trialHorizon = 10 * 365 * 24 * int64(time.Hour/time.Millisecond)
 // Run passes messages through a program, and adds the rows and faults to the trial. It then advances the time until the windows of the program close.
 func (t *Trial) Run(ctx context.Context, plan *flow.Plan, in TrialInput) (err error) {
 	messages, run, now := in.Messages, plan.NewTrial(), in.Now
-	step := flow.Step{Now: now, Upto: now, Random: in.Random, Find: in.findStored}
+	step := flow.Step{Now: now, Upto: now, Random: in.Random, Location: in.Env.Location, Find: in.findStored}
 	shards := attachShards(ctx, in.OpenShards, in.CPUSlot, in.ShardedTables, &step)
 	defer func() {
 		if failed := shards.end(); failed != nil {

@@ -32,6 +32,7 @@ func (p Publish) Address() Address {
 // Run implements Command.
 func (p Publish) Run(ctx context.Context, s *api.Service, c *api.Call) ([]string, error) {
 	streams := api.StreamsOf(s)
+	p.Stream = streams.StoredName(c, p.Stream, p.Kind)
 	if err := streams.CheckKindUnlessImplied(c, p.Stream, p.Kind); err != nil {
 		return nil, err
 	}

@@ -89,6 +89,9 @@ func (q *request) readOperation() (err error) {
 	op := q.operation
 	q.api.Resource, q.api.Transaction, q.api.Peer = q.resource(), q.transaction(), q.address()
 	q.api.Target = op.rows.target(q)
+	if q.api.NamesStream = op.Tag == "streams" && op.ID != "createStream" && op.resource < q.path.n; q.api.NamesStream {
+		q.api.StreamKind, _ = q.streamKind() // checkStreamKind reports the error
+	}
 	if q.envelope.Region, err = op.rows.namedRegion(q); err != nil {
 		return err
 	}

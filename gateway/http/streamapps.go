@@ -20,7 +20,7 @@ func (q *request) streamAppValue(p *pipelines.Info) value.Value {
 	if len(regions) == 0 {
 		regions = q.fabricLocationNames()
 	}
-	return value.Object(str("name", p.Name), str("definition", p.Text), member("isActive", value.Bool(p.Active)), member("regions", textArray(regions)))
+	return value.Object(str("name", p.Name), str("definition", pipelines.WrittenText(p.Text)), member("isActive", value.Bool(p.Active)), member("regions", textArray(regions)))
 }
 
 // fabricLocationNames returns the names of the locations that hold the fabric.
@@ -47,7 +47,7 @@ func (q *request) readStreamApp(name string) (r pipelines.DeployRequest, err err
 		return r, err
 	}
 	f := object(body)
-	r = pipelines.DeployRequest{Name: name, Text: f.want("definition"), Active: f.flag("isActive", true), Locations: f.names("regions")}
+	r = pipelines.DeployRequest{Name: name, Text: f.want("definition"), Active: f.flag("isActive", true), Locations: f.names("regions"), Worker: true}
 	r.KeepStopped = name != "" && f.flagOr("isActive") == nil
 	slices.Sort(r.Locations)
 	r.Locations = slices.Compact(r.Locations)

@@ -27,6 +27,9 @@ func (q *request) checkStreamKind() error {
 	if o.Tag != "streams" || o.ID == "createStream" || o.ID == "getStreamsTTL" || o.ID == "setStreamsTTL" {
 		return nil
 	}
+	if q.api.NamesStream {
+		q.path.seg[o.resource] = q.api.Resource
+	}
 	kind, err := q.streamKind()
 	if err != nil || kind == api.AnyStream {
 		return err
@@ -36,4 +39,12 @@ func (q *request) checkStreamKind() error {
 		return streams.CheckKind(&q.call, name, kind)
 	}
 	return streams.CheckKindUnlessImplied(&q.call, name, kind)
+}
+
+func (q *request) topicName(s *api.StreamInfo) string {
+	name, _ := api.SplitStreamKind(s.Name)
+	if s.Local {
+		return localTopic + name
+	}
+	return globalTopic + name
 }

@@ -65,13 +65,6 @@ func (q *request) createStreamPassword() error {
 	return q.ok(http.StatusOK, str("otp", otp))
 }
 
-func (q *request) topicName(s *api.StreamInfo) string {
-	if s.Local {
-		return localTopic + s.Name
-	}
-	return globalTopic + s.Name
-}
-
 func (q *request) streamValue(s *api.StreamInfo) value.Value {
 	return value.Object(withPlacement(s.Placement, str("_key", s.Name), str("topic", q.topicName(s)), str("db", q.call.FabricName), str("tenant", q.call.Tenant),
 		member("local", value.Bool(s.Local)), member("type", value.Int(4)), str("retention", api.RetentionText(s.Retention)), member("compact", value.Bool(s.Compact)))...)
@@ -116,7 +109,11 @@ func (q *request) createStream() error {
 	if err != nil {
 		return err
 	}
-	created, err := api.StreamsOf(q.server.service).CreateWithTTL(q.ctx, &q.call, api.StreamInfo{Name: q.path.at(1), Local: kind == api.LocalStream, Retention: retention, Compact: compact, Placement: placement})
+	name, err := api.StreamsOf(q.server.service).NameForNew(&q.call, q.path.at(1), kind)
+	if err != nil {
+		return err
+	}
+	created, err := api.StreamsOf(q.server.service).CreateWithTTL(q.ctx, &q.call, api.StreamInfo{Name: name, Local: kind == api.LocalStream, Retention: retention, Compact: compact, Placement: placement})
 	if err != nil {
 		return err
 	}

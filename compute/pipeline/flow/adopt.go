@@ -47,6 +47,9 @@ func (p *Plan) OpenFrom(previous *Plan, table *state.Table, stored []byte) (*Run
 			from.drop(table)
 		}
 	}
+	if previous.Program.UsesCache && !p.Program.UsesCache {
+		droppedRanges(table).Set(deletePhase, []byte(cachePrefix), nil)
+	}
 	r.buildNewChains()
 	for i := range p.triggers {
 		name := p.triggers[i].stream.Name
@@ -78,6 +81,9 @@ func (p *Plan) LostStates(next *Plan) (out []string) {
 	var kept []int
 	if next != nil {
 		kept = next.matchQueries(p)
+	}
+	if p.Program.UsesCache && (next == nil || !next.Program.UsesCache) {
+		out = append(out, "the cache")
 	}
 	for i := range p.queries {
 		q := &p.queries[i]

@@ -66,7 +66,10 @@ func (e *Event) decodeFields(input *pipeline.Stream, row []value.Value) (hasRow 
 		if input.Topic.Sets(i) { // Match has filled this field from the topic
 			continue
 		}
-		x, _ := v.Get(f.Name)
+		x, found := v.Get(f.Name)
+		if !found && f.Name == pipeline.WholeDocument && input.ChangesOf != "" {
+			x = value.String(v.String())
+		}
 		if !hasType(x, f.Type) {
 			return false, fmt.Errorf("the field %s is %s, want %s", f.Name, abbreviate(x), f.Type)
 		}

@@ -45,6 +45,7 @@ func (e *Erasure) Step(r *Run, subjects Subjects) Result {
 	if e.r == nil {
 		e.r = r
 		e.planDelayed()
+		e.planCaches()
 		for i := range r.chains {
 			for _, op := range r.chains[i].all {
 				op.planErasure(e)

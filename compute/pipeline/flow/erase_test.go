@@ -119,6 +119,14 @@ func erasureQueries() map[string]bool {
 		queries["a.note AS x, b.note AS y FROM "+from] = exact
 	}
 	queries["note FROM s WINDOW DELAY(1 sec)"] = true
+	for _, query := range []string{"note FROM s#unique:deduplicate(mail, 10 sec, 'passed')", "note FROM s#geo:crosses(mail, 0, 0, geo:point(0, 0))",
+		"memcache:get(mail) AS a, memcache:put(mail, note) AS b FROM s", "cache:get(mail) AS a, cache:put(mail, note) AS b FROM s"} {
+		queries[query] = true
+	}
+	for _, query := range []string{"note FROM s#reorder:kslack(eventTimestamp(), 500)", "cache:get(k) AS a, cache:put('all', cache:get(k)) AS b, cache:put(k, note) AS c FROM s",
+		"note FROM s#geo:locationApproximate(k, 1, 1, 'ENTER', mail, 1, 0)"} {
+		queries[query] = false
+	}
 	return queries
 }
 

@@ -115,6 +115,8 @@ func (q *query) inputRequirement(downstream orderRequirement) (d orderRequiremen
 	}
 	switch w := q.Window; {
 	case w == nil:
+	case w.Kind == pipeline.KSlack: // it sorts the rows itself, by their arrival
+		d, reorders = orderRequirement{}, false
 	case w.Kind == pipeline.Running && !q.Ordered: // a running aggregate over all rows so far
 		reorders = d.deterministic && !d.immediate
 		d.ordered = reorders

@@ -75,6 +75,9 @@ func (p *Plan) namedFingerprint() uint64 {
 	for _, t := range p.triggers {
 		fmt.Fprintf(h, "\ntrigger %q", t.stream.Name)
 	}
+	if p.Program.UsesCache {
+		fmt.Fprint(h, "\ncache")
+	}
 	roles := map[string]int{}
 	for i := range p.queries {
 		roles[p.queries[i].identity.signature]++

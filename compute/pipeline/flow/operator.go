@@ -169,6 +169,10 @@ func newWindow(g windowBase) operator {
 		return &runningTotals{g}
 	case pipeline.Session:
 		return newSessionWindow(g)
+	case pipeline.KSlack:
+		return newSlackBuffer(g)
+	case pipeline.Deduplicate, pipeline.Crosses, pipeline.Stationary, pipeline.Beacons:
+		return newKeyedProcessor(g)
 	}
 	g.storesRows = true
 	if tracksDepartures(g.q.Window) { // a sliding window that must act on each row that leaves it
@@ -187,7 +191,7 @@ func (q *query) isPartitioned() bool { return len(q.PartitionKeys) > 0 }
 
 // ignoresTime reports whether the windows of the query are never closed by the passing of time.
 func (q *query) ignoresTime() bool {
-	return q.Window.Kind == pipeline.Batch || q.Window.Kind == pipeline.LastRows || q.Window.Kind == pipeline.Running
+	return q.Window.Kind == pipeline.Batch || q.Window.Kind == pipeline.LastRows || q.Window.Kind == pipeline.Running || q.Window.Size == 0
 }
 
 // closeInterval is how often, in event time, the windows of a query are checked. Sessions can end at any time, so they are checked more often.

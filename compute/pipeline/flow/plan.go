@@ -122,7 +122,9 @@ func (p *Plan) computeLags() {
 				}
 			}
 		}
-		q.ownLag = q.patternLag
+		if q.ownLag = q.patternLag; q.Window != nil {
+			q.lag += q.Window.Latency
+		}
 		if q.Window != nil && q.Window.Kind == pipeline.Session {
 			q.ownLag += q.Window.Size + q.closeInterval() // the session gap, plus the time between checks for ended sessions
 		}
@@ -320,16 +322,28 @@ func (q *query) compile(shape *closure.Shape, source *pipeline.Query) (err error
 			return err
 		}
 	}
+	return q.compileColumns(shape, out)
+}
+
+func (q *query) compileColumns(shape *closure.Shape, out *closure.Compiler) (err error) {
 	row := &ast.Object{}
-	for _, column := range source.Select {
+	var computed []*ast.Variable
+	for _, column := range q.Select {
 		eval, err := out.Eval(column.Expr)
 		if err != nil {
 			return err
 		}
 		q.fields = append(q.fields, eval)
+		if q.UsesCache { // emit then gets the result of columnsInOrder
+			computed = append(computed, &ast.Variable{Name: column.Name, ID: len(computed)})
+			column.Expr = &ast.Ref{Name: column.Name, Var: computed[len(computed)-1]}
+		}
 		row.Members = append(row.Members, ast.ObjectMember{Name: column.Name, Value: column.Expr})
 	}
-	if source.Into.Output {
+	if q.UsesCache {
+		out = compilerFor(shape, computed)
+	}
+	if q.Into.Output {
 		q.emit, err = out.Emit(row)
 	}
 	return err

@@ -43,6 +43,8 @@ type Step struct {
 	Events []Event
 	Now    int64         // the time that functions see
 	Random func() uint64 // may be nil
+	// Location is the name of the location that runs the step.
+	Location string
 	// Upto is the publication time up to which the input is complete after this step, except for the sources in Unread. It is 0 if unknown.
 	Upto           int64
 	UptoObservedAt int64          // the time at which Upto was looked up; with 0 the step emits no provisional rows
@@ -158,6 +160,8 @@ type Run struct {
 	subjects  Subjects // Step.Subjects
 	erasing   bool     // rows leave their windows without a result
 	rowOwners owners   // of the buffered row that is being emitted, for its fault
+	// cacheOwners are the owners of the current row of a query that calls a cache, and of the entries that it has read.
+	cacheOwners owners
 
 	lastPrefetch missCount // the counters as of the last decision whether to prefetch
 }
@@ -275,7 +279,7 @@ func (r *Run) beginStep(s *Step, out *Result) {
 		r.fail(fmt.Errorf("the expressions take more than %d MiB", maxEventMemory>>20))
 		return r.rowErr
 	}
-	r.env = &closure.Env{Failed: &r.rowErr, Grow: grow, Context: &fn.Context{NowMs: s.Now, Random: s.Random, Script: s.Script, Grow: grow, Fail: r.fail}}
+	r.env = &closure.Env{Failed: &r.rowErr, Grow: grow, Context: &fn.Context{NowMs: s.Now, Random: s.Random, Script: scriptsOf(r, s), Grow: grow, Fail: r.fail}}
 	r.plan.shape.Begin(r.env, value.Object())
 }
 
@@ -323,6 +327,10 @@ func (r *Run) fanOut(readers []streamReader, row []value.Value, m eventMeta) {
 
 // deliver passes a row to one reader of its stream.
 func (r *Run) deliver(reader *streamReader, row []value.Value, m eventMeta) {
+	if r.plan.Program.UsesCache {
+		defer func(outer owners) { r.cacheOwners = outer }(r.cacheOwners)
+		r.cacheOwners = m.owners
+	}
 	if reader.partitionKey != nil {
 		before := r.partitionKey
 		defer func() { r.partitionKey = before }()
@@ -367,6 +375,10 @@ func (r *Run) isolateFaults(depth uint8, do func()) {
 // filterRow applies the filter of a query to a row of its input, and passes the row on to the window or the output.
 func (r *Run) filterRow(queryIndex int, row []value.Value, m eventMeta) {
 	q := &r.plan.queries[queryIndex]
+	if q.UsesCache {
+		defer func(outer owners) { r.cacheOwners = outer }(r.cacheOwners)
+		r.cacheOwners = r.cacheOwners.union(m.owners) // a join has added those of a document
+	}
 	if q.filter != nil && !q.filter(r.env, row) {
 		return
 	}
@@ -394,6 +406,10 @@ func (r *Run) output(queryIndex int, row []value.Value, m eventMeta) {
 // emit computes the columns that a query selects, and passes them on.
 func (r *Run) emit(queryIndex int, row []value.Value, m eventMeta) {
 	q := &r.plan.queries[queryIndex]
+	if q.UsesCache {
+		row = q.columnsInOrder(r, row)
+		m = m.with(r.cacheOwners)
+	}
 	if q.emit != nil {
 		if failIfOverHardLimit(r) {
 			return
@@ -426,6 +442,10 @@ func (r *Run) emit(queryIndex int, row []value.Value, m eventMeta) {
 	for i, field := range q.fields {
 		if q.emit != nil { // a second evaluation could give another UUID or random number
 			fields[i], _ = value.Lazy(r.out.Rows[len(r.out.Rows)-1].Text).Get(q.Select[i].Name)
+			continue
+		}
+		if q.UsesCache {
+			fields[i] = row[i]
 			continue
 		}
 		fields[i] = field(r.env, row)

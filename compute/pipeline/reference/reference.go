@@ -11,7 +11,7 @@ import (
 // families are the headings, in order.
 var families = []struct{ name, title string }{
 	{"", "Core"}, {"str", "Text"}, {"math", "Numbers"}, {"time", "Time"}, {"json", "JSON"}, {"list", "Lists"}, {"map", "Objects"}, {"regex", "Regular expressions"}, {"geo", "Places"},
-	{"unitconversion", "Units"}, {"pii", "Pseudonyms"},
+	{"unitconversion", "Units"}, {"pii", "Pseudonyms"}, {"context", "Context"}, {"cache", "Cache"}, {"memcache", "Cache with expiry"},
 }
 
 // writeDeclarations writes the sections about statements.
@@ -81,6 +81,10 @@ Totals are the aggregate functions over the rows of a window. They ignore nulls.
 	for _, t := range pipeline.Tokenizers() {
 		fmt.Fprintf(&b, "| `%s` | %s | `%s` |\n", t.Signature(), t.Doc, strings.Trim(t.KeyField+"`, `"+t.ValueField, "`, "))
 	}
+	b.WriteString("\n## Stream processors\n\nThey also follow the name of a stream, and can have a window or a join after them. A shape is GeoJSON, also as a text or of the type `Circle` with a `radius` in metres.\n\n| processor | what it does | fields |\n| --- | --- | --- |\n")
+	for _, p := range pipeline.Processors() {
+		fmt.Fprintf(&b, "| `%s` | %s | %s |\n", p.Signature(), p.Doc, strings.TrimPrefix("`"+strings.Join(p.Fields, "`, `")+"`", "``"))
+	}
 	for _, f := range families {
 		fmt.Fprintf(&b, "\n## %s\n\n| function | what it gives | example |\n| --- | --- | --- |\n", f.title)
 		if f.name == "" {
@@ -94,6 +98,10 @@ Totals are the aggregate functions over the rows of a window. They ignore nulls.
 	}
 	b.WriteString("\n## Functions in language 2\n\nThese replace the functions above that have the same name and number of arguments.\n\n| function | what it gives | example |\n| --- | --- | --- |\n")
 	for _, f := range pipeline.Language2Functions() {
+		fmt.Fprintf(&b, "| `%s` | %s | `%s` → `%s` |\n", f.Signature(), f.Doc, f.Example, f.Result)
+	}
+	b.WriteString("\n## Functions with the reference rules\n\nThese replace the functions above in a program with `@App:rules('reference')`.\n\n| function | what it gives | example |\n| --- | --- | --- |\n")
+	for _, f := range pipeline.ReferenceFunctions() {
 		fmt.Fprintf(&b, "| `%s` | %s | `%s` → `%s` |\n", f.Signature(), f.Doc, f.Example, f.Result)
 	}
 	return []byte(b.String())

@@ -1,0 +1,83 @@
+package pipelines
+
+import (
+	"slices"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/compute/pipeline"
+	"github.com/selvedge-db/selvedge/compute/pipelinerunner"
+)
+
+// WrittenText returns a stored program without the annotations that deployments have added.
+func WrittenText(text string) string { return pipeline.Written(text) }
+
+// completeText adds to the program of a request what its meaning depends on: the rules of a worker of the reference system, and the
+// stored names of its streams. Both stay as they are when a pipeline is deployed again.
+func (p Verbs) completeText(c *api.Call, r *DeployRequest) error {
+	if err := c.RequireAdmin(); err != nil || r.Stored {
+		return err
+	}
+	previous, err := pipelinerunner.Find(c.Fabric, r.Name)
+	if err != nil {
+		return api.AsError(err)
+	}
+	var stored pipeline.Outline
+	if previous != nil {
+		stored = pipeline.ReadOutline(previous.Text)
+	}
+	given := pipeline.ReadOutline(r.Text)
+	if !given.Parsed {
+		return nil // the error is reported for the text as it is
+	}
+	added := pipeline.ReadAdditions(r.Text)
+	isNew := previous == nil && r.Worker && given.Ported
+	keeps := stored.ReferenceRules && !given.NamesLanguage && (r.Worker || given.Ported)
+	if !given.ReferenceRules && (isNew || keeps) {
+		added.ReferenceRules = true
+		given = pipeline.ReadOutline(added.AddTo(r.Text))
+	}
+	for _, s := range given.Streams {
+		separate, err := p.isSeparate(c, s, given.Streams, stored.Streams)
+		if err != nil {
+			return err
+		}
+		if separate {
+			added.Separate = append(added.Separate, pipeline.PrefixedName(s.Target, s.Local))
+		}
+	}
+	r.Text = added.AddTo(r.Text)
+	return nil
+}
+
+// isSeparate reports whether a stream of a program is stored under its prefixed name. all are the streams and tables of the program, and
+// stored those of the program that it replaces.
+func (p Verbs) isSeparate(c *api.Call, s *pipeline.Stream, all, stored []*pipeline.Stream) (bool, error) {
+	if !s.CanBeSeparate() {
+		return false, nil
+	}
+	plain, exists := c.Fabric.Collection(s.Target)
+	isStream := exists && plain.Stream != nil
+	if isStream && slices.ContainsFunc(stored, func(old *pipeline.Stream) bool { return old.Target == s.Target && old.Local == s.Local }) {
+		return false, nil
+	}
+	_, prefixed := c.Fabric.Collection(pipeline.PrefixedName(s.Target, s.Local))
+	usesAs := func(is func(other *pipeline.Stream) bool) bool {
+		return slices.ContainsFunc(all, func(other *pipeline.Stream) bool {
+			return (other.Target == s.Target || other.ChangesOf == s.Target) && is(other)
+		})
+	}
+	switch {
+	case prefixed:
+		return true, nil
+	case exists && plain.Placement != nil:
+		return false, nil
+	case !isStream && (exists || usesAs(func(other *pipeline.Stream) bool { return other.Table || other.ChangesOf != "" })):
+		return true, nil
+	case usesAs(func(other *pipeline.Stream) bool { return other.Local != s.Local && (other.Output || s.Output) }):
+		return s.Local != (exists && plain.Local), nil
+	case isStream && s.Output && s.Local && !plain.Local:
+		implied, err := api.StreamsOf(p.service).KindIsImplied(c, s.Target) // then its readers expect these rows
+		return !implied, err
+	}
+	return false, nil
+}

@@ -1,0 +1,112 @@
+package pipeline
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// The meaning of a program can depend on how and where it was first deployed. The deployment records that as annotations after the text,
+// so that the text alone decides for all later readers, and the lines of errors stay the same.
+const addedSeparator = "\n; -- added by the deployment\n"
+
+// The prefixes of the names under which streams are stored if their plain name is taken.
+const (
+	GlobalPrefix = "c8globals."
+	LocalPrefix  = "c8locals."
+)
+
+// Additions is what a deployment records after a program.
+type Additions struct {
+	ReferenceRules bool     // see Program.ReferenceRules
+	Separate       []string // the streams that are stored under a name with a prefix, by that name
+}
+
+// Written returns a stored program without what deployments have added.
+func Written(text string) string {
+	written, _ := cutAdded(text)
+	return written
+}
+
+// cutAdded separates the added lines from a program. If other lines follow them, the user has edited the text, and it has none.
+func cutAdded(text string) (written, added string) {
+	at := strings.LastIndex(text, addedSeparator)
+	if at < 0 || !addedLines.MatchString(text[at+len(addedSeparator):]) {
+		return text, ""
+	}
+	return text[:at], text[at+len(addedSeparator):]
+}
+
+var addedLines = regexp.MustCompile(`^(@App:(rules|separate)\('[^']*'\)\s*)*$`)
+
+// AddTo returns a program with the additions in place of its earlier ones.
+func (a Additions) AddTo(text string) string {
+	var lines []string
+	if a.ReferenceRules {
+		lines = append(lines, "@App:rules('reference')\n")
+	}
+	for _, name := range a.Separate {
+		lines = append(lines, "@App:separate('"+name+"')\n")
+	}
+	if text = Written(text); len(lines) == 0 {
+		return text
+	}
+	slices.Sort(lines)
+	return text + addedSeparator + strings.Join(slices.Compact(lines), "")
+}
+
+// ReadAdditions returns what deployments have added to a program.
+func ReadAdditions(text string) Additions {
+	_, added := cutAdded(text)
+	c := read(added, 1, "")
+	return Additions{c.ReferenceRules, c.separate}
+}
+
+// Outline is what a deployment needs to know of a program to choose its Additions. The program may be invalid without them.
+type Outline struct {
+	Parsed         bool // it has no syntax error; otherwise the other fields are empty
+	Name           string
+	ReferenceRules bool
+	NamesLanguage  bool
+	Ported         bool      // it names no language, and has @App:qlVersion('2') or is a classic program that would be refused as it is
+	Streams        []*Stream // the streams and tables that it uses in the fabric
+}
+
+// ReadOutline reads a program as far as it is valid.
+func ReadOutline(text string) Outline {
+	if len(text) > MaxTextBytes {
+		return Outline{}
+	}
+	c := read(text, 1, "")
+	if !c.parsed {
+		return Outline{}
+	}
+	if placement := c.inferPlacement(); placement != "" {
+		c = read(text, 1, placement)
+	}
+	streams := slices.DeleteFunc(c.Streams, func(s *Stream) bool { return !s.Table && (!s.Input && !s.Output || s.Sink.Kind != "") })
+	ported := c.qlVersion == "2" || c.classic && c.deployErr != nil
+	return Outline{true, c.Name, c.ReferenceRules, c.explicitLanguage, ported && !c.explicitLanguage, streams}
+}
+
+// PrefixedName returns the name under which a stream is stored if its plain name is taken.
+func PrefixedName(name string, local bool) string {
+	if local {
+		return LocalPrefix + name
+	}
+	return GlobalPrefix + name
+}
+
+// CanBeSeparate reports whether @App:separate can apply to a stream.
+func (s *Stream) CanBeSeparate() bool {
+	return !s.Table && s.ChangesOf == "" && s.Sink.Kind == "" && s.Connector == nil && s.Topic == nil && !strings.ContainsAny(s.Target, `.'`)
+}
+
+// applySeparate renames the streams that @App:separate names.
+func (c *checker) applySeparate() {
+	for _, s := range c.Streams {
+		if name := PrefixedName(s.Target, s.Local); (s.Input || s.Output) && s.CanBeSeparate() && slices.Contains(c.separate, name) {
+			s.Target = name
+		}
+	}
+}

@@ -1,0 +1,46 @@
+package pipelinerunner
+
+import (
+	"context"
+	"slices"
+
+	"github.com/selvedge-db/selvedge/compute/pipeline"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/feature"
+)
+
+// RequireWorkers fails if the program has a part of the language that some location cannot read.
+func RequireWorkers(ctx context.Context, f *fabric.Fabric, program *pipeline.Program) error {
+	if !program.NeedsWorkers {
+		return nil
+	}
+	return f.Require(ctx, feature.ReferenceWorkers)
+}
+
+// NeedsWorkers reports whether a pipeline of the fabric has a part of the language that needs feature.ReferenceWorkers.
+func NeedsWorkers(f *fabric.Fabric) (bool, error) {
+	all, err := List(f)
+	return slices.ContainsFunc(all, func(d Definition) bool {
+		program, err := pipeline.Read(d.Text)
+		return err == nil && program.NeedsWorkers
+	}), err
+}
+
+// replicatedInput describes an input that feeds a global output as a local stream, but is replicated. Each location would then write the
+// rows of all. It returns "" if there is none.
+func replicatedInput(f *fabric.Fabric, program *pipeline.Program) string {
+	if program.Placement != pipeline.Everywhere || !program.NeedsWorkers {
+		return ""
+	}
+	for _, input := range program.Streams {
+		if coll, exists := f.Collection(input.Target); !input.Input || !exists || coll.Local {
+			continue
+		}
+		for _, s := range program.Streams {
+			if s.Output && !s.Local && s.Sink.Kind == "" && program.Feeds(input, s) {
+				return "the program declares " + input.Target + " as local, but it is replicated, so each location would write its rows to " + s.Target + ": declare it as global"
+			}
+		}
+	}
+	return ""
+}
