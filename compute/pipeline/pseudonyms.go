@@ -17,7 +17,7 @@ var pseudonymTemplates = map[string]string{
 	"ADDRESS_CITY": "^~~ton", "ADDRESS_STATE": "^~~shire", "ADDRESS_COUNTRY": "^~~land", "ADDRESS_ZIPCODE": "#####",
 	"ADDRESS_STREETADDRESS": "1## ^~ Street", "ADDRESS_FULLADDRESS": "1## ^~ Street, ##### ^~ton",
 	"INTERNET_EMAILADDRESS": "~~.~~~@example.org", "INTERNET_UUID": "########-####-4###-8###-############",
-	"PHONENUMBER_PHONENUMBER": "555-###-####", "ID_SSN": "000-##-####",
+	"PHONENUMBER_PHONENUMBER": "555-###-####", "PHONENUMBER_CELLPHONE": "555-###-####", "ID_SSN": "000-##-####",
 }
 
 // pseudonym derives a fake string from the hash of args[0], using the template of the kind args[1].
@@ -48,6 +48,9 @@ func pseudonym(_ *fn.Context, args []value.Value) value.Value {
 func (c *checker) checkPseudonym(offset int, args []ast.Expr) {
 	if kind, _ := stringLiteral(args[1]); pseudonymTemplates[strings.ToUpper(kind)] == "" {
 		c.fail(offset, "pii:fake() has no such kind", "write one of "+shortenedList(slices.Sorted(maps.Keys(pseudonymTemplates))))
+	}
+	if kind, _ := stringLiteral(args[1]); strings.EqualFold(kind, "PHONENUMBER_CELLPHONE") {
+		c.requireWorkers()
 	}
 	if len(args) == 2 || Text(args[2]) != "true" {
 		c.warn("pii:fake() derives its result from the value, so a reader can confirm a guess of the value: add a secret text to it with str:concat(), or pass true for random results")
