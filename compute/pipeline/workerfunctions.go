@@ -75,10 +75,10 @@ func (r *resolver) noteCacheCall(f *Function, at int) {
 
 // checkCaches reports the uses of caches that cannot give the intended results.
 func (c *checker) checkCaches() {
-	for _, family := range []string{"cache", "memcache"} {
-		at, reads := c.cacheCalls[family+":get"]
-		if _, writes := c.cacheCalls[family+":put"]; reads && !writes {
-			c.reportMistake(at, "each pipeline has its own "+family+", and this one puts nothing into it", "share values through a table, with UPDATE OR INSERT INTO and JOIN")
+	for _, pair := range [][2]string{{"cache:get", "cache:put"}, {"memcache:get", "memcache:put"}} {
+		at, reads := c.cacheCalls[pair[0]]
+		if _, writes := c.cacheCalls[pair[1]]; reads && !writes {
+			c.reportMistake(at, "each pipeline has its own cache, and this one puts nothing into it", "share values through a table, with UPDATE OR INSERT INTO and JOIN")
 		}
 	}
 }
