@@ -4,7 +4,7 @@ short_warmup=$((warmup < 2 ? warmup : 2))
 events=${BENCH_EVENTS:-3000000} documents=${BENCH_DOCUMENTS:-1000000}
 compared="$rounds × $seconds s after $warmup s" brief="$short s after $short_warmup s"
 
-sections=(comparisons core import streams mqtt compute applications streaming promises roles machines forwarding planet regions sharding capacity text vectors files jobs)
+sections=(comparisons core import streams mqtt compute applications streaming promises roles machines forwarding planet regions sharding capacity text vectors files resp jobs)
 declare -A parts_of=(
 	[comparisons]='insert set queries ycsb jetstream visibility catch-up apply'
 	[core]='insert set queries reads replicate bootstrap series footprint console'
@@ -25,6 +25,7 @@ declare -A parts_of=(
 	[text]='text-search text-insert text-memory'
 	[vectors]='vectors-128 vectors-768'
 	[files]=files
+	[resp]=resp
 	[jobs]='maintenance lifecycle'
 )
 
@@ -302,6 +303,7 @@ texts=${BENCH_TEXTS:-300000}
 part_text_search() { TEXTS=$texts peer text "$rounds × $brief, $texts texts"; }
 part_text_insert() { TEXTS=$texts peer textinsert "$compared"; }
 part_text_memory() { TEXTS=$((10 * texts)) peer textmemory "$((10 * texts)) texts"; }
+part_resp() { peer resp "$compared"; }
 part_files() { peer files "$rounds rounds"; }
 
 # compare_vectors COUNT DIMENSION

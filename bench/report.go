@@ -41,6 +41,7 @@ func partOf(name string) (part, error) {
 		"jobs":         {"<!-- end of figures of large jobs -->", jobTables()},
 		"promises":     {"<!-- end of figures of promises -->", promiseTables()},
 		"files":        single("files", fileRows()),
+		"resp":         single("Redis commands", redisRows()),
 		"applications": single("applications", applicationRows()),
 		"compute":      single("functions and pipelines", computeRows()),
 		"import":       single("imports", importRows()),

@@ -39,6 +39,7 @@ type redisKey struct {
 	own      keyDocument // the string and the expiry
 	members  map[memberName]*keyDocument
 	changed  []*keyDocument // own and members, in the order of their first change
+	lastRead *keyDocument   // most commands read a member before they write it
 	stored   *keyindex.Head // nil until it is read
 	added    [rediskey.List + 1]int64
 	trees    [rediskey.List + 1]*keyindex.Tree
@@ -163,12 +164,14 @@ func (t *KeyTx) document(k *redisKey, typ rediskey.Type, member string) *keyDocu
 }
 
 func (t *KeyTx) member(k *redisKey, name memberName) *keyDocument {
-	d := k.members[name]
-	if d == nil {
-		d = new(keyDocument)
-		t.read(k, d, rediskey.ID{Key: k.own.id.Key, Type: name.typ, Member: name.digest})
+	if d := k.members[name]; d != nil {
+		return d
 	}
-	return d
+	if id := (rediskey.ID{Key: k.own.id.Key, Type: name.typ, Member: name.digest}); k.lastRead == nil || k.lastRead.id != id {
+		k.lastRead = new(keyDocument)
+		t.read(k, k.lastRead, id)
+	}
+	return k.lastRead
 }
 
 // head returns what the store has of a key, and has not been removed by prefix.
@@ -503,7 +506,7 @@ func (k *redisKey) clear() {
 	for _, d := range k.changed {
 		d.now, d.change = rediskey.Content{}, rediskey.Removal()
 	}
-	k.own.now, k.cleared, k.pending = rediskey.Content{}, true, nil
+	k.own.now, k.cleared, k.pending, k.lastRead = rediskey.Content{}, true, nil, nil
 	clear(k.added[:])
 	clear(k.trees[:])
 }

@@ -50,11 +50,16 @@ func (x *Index) expiryKey(atMs int64, d rediskey.Digest) []byte {
 	return append(layout.Long(x.key(expiryLetter, 8+len(d)), uint64(atMs)), d[:]...)
 }
 
+// view uses Get, which passes the store's record cache and key filters.
 func (x *Index) view(key []byte, read func([]byte) error) (bool, error) {
 	if x.Reader == nil {
 		return false, nil
 	}
-	return x.Reader.View(key, read)
+	data, found, err := x.Reader.Get(key)
+	if !found || err != nil {
+		return false, err
+	}
+	return true, read(data)
 }
 
 func corrupt(key []byte, cause error) error {

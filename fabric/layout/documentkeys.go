@@ -2,12 +2,12 @@ package layout
 
 import "bytes"
 
-// DocumentKeys is the set of the keys of document records, in all fabrics.
+// DocumentKeys is the set of the keys of document records and of the indexes of Redis keys, in all fabrics.
 type DocumentKeys struct{}
 
 // Contains reports whether a key is in the set.
 func (DocumentKeys) Contains(key []byte) bool {
-	return len(key) > PrefixLen && key[0] == 'f' && key[PrefixLen] == Documents
+	return len(key) > PrefixLen && key[0] == 'f' && (key[PrefixLen] == Documents || key[PrefixLen] == RedisKeys)
 }
 
 // Overlaps is false only if [lower, upper) has no key of the set. It is exact for ranges within one fabric.
@@ -16,6 +16,9 @@ func (DocumentKeys) Overlaps(lower, upper []byte) bool {
 	if !ok || !bytes.HasPrefix(upper, lower[:PrefixLen]) {
 		return string(lower) < "g" && string(upper) > "f" // the keys of all fabrics begin with 'f'
 	}
-	space := NewKeys(fabric).Space(nil, Documents)
-	return bytes.Compare(lower, End(space)) < 0 && bytes.Compare(upper, space) > 0
+	overlaps := func(letter byte) bool {
+		space := NewKeys(fabric).Space(nil, letter)
+		return bytes.Compare(lower, End(space)) < 0 && bytes.Compare(upper, space) > 0
+	}
+	return overlaps(Documents) || overlaps(RedisKeys)
 }

@@ -17,7 +17,7 @@ const (
 
 // filter is a scalable Bloom filter: a full layer is followed by a larger one. The bits of a key lie in one word of a layer.
 type filter struct {
-	complete atomic.Bool // the filter has all stored keys of its prefix
+	completed atomic.Uint64 // the Epoch from which the filter has all stored keys of its prefix; 0 before
 
 	mu        sync.Mutex
 	layers    [][]uint64

@@ -3,7 +3,7 @@
 //
 // A key space (the keys with one prefix; see Space) gets a Bloom filter once its failed lookups have cost more than a scan of
 // it. Writes add their keys before they become visible, and the scan adds the older keys, so the filter has no false negatives.
-// It says nothing about snapshots, which may have keys that were deleted before the scan.
+// It says nothing about snapshots from before the end of the scan, which may have keys that were deleted meanwhile.
 //
 // Keys are never removed. When the filters outgrow their budget or a scan fails, all are dropped, and the spaces that still need
 // one get a new one.
@@ -39,6 +39,7 @@ type Set struct {
 	budget   int64
 	current  atomic.Pointer[generation]
 	closed   atomic.Bool
+	epoch    atomic.Uint64
 	building sync.Mutex      // held by the one build that may run, and from Close on
 	tooLarge map[Space]int64 // the stored bytes of spaces that overflowed the budget; guarded by building
 	writes   sync.RWMutex    // read-locked during each write, so that build can wait for writes that began before its filter existed
@@ -69,9 +70,22 @@ func (s *Set) Close() {
 func (s *Set) dropAll() { s.current.Store(&generation{map[Space]*filter{}, new(atomic.Int64)}) }
 
 // Absent is true only if the store does not have the key.
-func (s *Set) Absent(key []byte) bool {
+func (s *Set) Absent(key []byte) bool { return s.AbsentAt(key, s.Epoch()) }
+
+// Epoch counts the filters that were completed.
+type Epoch uint64
+
+// Epoch returns the current one. A snapshot takes it before it is opened.
+func (s *Set) Epoch() Epoch { return Epoch(s.epoch.Load()) }
+
+// AbsentAt is Absent for a snapshot.
+func (s *Set) AbsentAt(key []byte, snapshot Epoch) bool {
 	f := s.current.Load().filterFor(key)
-	return f != nil && f.complete.Load() && !f.mayContain(key)
+	if f == nil {
+		return false
+	}
+	completed := Epoch(f.completed.Load())
+	return completed != 0 && completed <= snapshot && !f.mayContain(key)
 }
 
 func (g *generation) filterFor(key []byte) *filter {
@@ -170,7 +184,7 @@ func (s *Set) build(space Space) {
 		s.dropAll()
 		return
 	}
-	f.complete.Store(true)
+	f.completed.Store(s.epoch.Add(1))
 }
 
 // scan reports whether it has added all stored keys of a space. After a failure, lookups go on searching the store.

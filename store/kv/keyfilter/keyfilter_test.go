@@ -195,3 +195,18 @@ func TestEveryShardGetsItsFilter(t *testing.T) {
 		}
 	})
 }
+
+func TestEarlierSnapshotsDoNotUseAFilter(t *testing.T) {
+	t.Parallel()
+	s := &fakeStore{keys: 100}
+	set := New(s, 1<<20)
+	var during Epoch
+	s.duringScan = func() error {
+		during = set.Epoch()
+		return nil
+	}
+	set.build(Space(key(0)))
+	if deleted := key(100); set.AbsentAt(deleted, during) || !set.AbsentAt(deleted, set.Epoch()) {
+		t.Error("a snapshot from before the end of the scan must search the store, and a later one must not")
+	}
+}

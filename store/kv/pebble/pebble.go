@@ -157,7 +157,9 @@ func (d *DB) leave() {
 }
 
 // Get implements kv.Reader.
-func (d *DB) Get(key []byte) ([]byte, bool, error) { return get(d, d.db, d.records.Version(), key) }
+func (d *DB) Get(key []byte) ([]byte, bool, error) {
+	return get(d, d.db, d.records.Version(), d.filters.Epoch(), key)
+}
 
 // View implements kv.Reader.
 func (d *DB) View(key []byte, read func([]byte) error) (bool, error) {

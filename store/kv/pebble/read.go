@@ -9,24 +9,22 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/selvedge-db/selvedge/store/kv"
+	"github.com/selvedge-db/selvedge/store/kv/keyfilter"
 	"github.com/selvedge-db/selvedge/store/kv/recordcache"
 )
 
-func get(d *DB, r pebble.Reader, version recordcache.Version, key []byte) ([]byte, bool, error) {
+func get(d *DB, r pebble.Reader, version recordcache.Version, epoch keyfilter.Epoch, key []byte) ([]byte, bool, error) {
 	if err := d.enter(); err != nil {
 		return nil, false, err
 	}
 	defer d.leave()
 	return d.records.Get(key, version, func() ([]byte, bool, error) {
-		current := r == d.db // the filters say nothing about snapshots
-		if current && d.filters.Absent(key) {
+		if d.filters.AbsentAt(key, epoch) {
 			return nil, false, nil
 		}
 		v, closer, err := r.Get(key)
 		if errors.Is(err, pebble.ErrNotFound) {
-			if current {
-				d.filters.Missed(key)
-			}
+			d.filters.Missed(key)
 			return nil, false, nil
 		}
 		if err != nil {
@@ -194,6 +192,7 @@ type snapshot struct {
 	d       *DB
 	s       *pebble.Snapshot
 	version recordcache.Version
+	epoch   keyfilter.Epoch
 	err     error
 	closed  atomic.Bool
 
@@ -241,7 +240,7 @@ func (d *DB) Snapshot() kv.Snapshot {
 		return &snapshot{d: d, err: err}
 	}
 	defer d.leave()
-	s := &snapshot{d: d}
+	s := &snapshot{d: d, epoch: d.filters.Epoch()}
 	s.version = d.records.Snapshot(func() { s.s = d.db.NewSnapshot() })
 	return s
 }
@@ -257,7 +256,7 @@ func (s *snapshot) Get(key []byte) ([]byte, bool, error) {
 	if err := s.usable(); err != nil {
 		return nil, false, err
 	}
-	return get(s.d, s.s, s.version, key)
+	return get(s.d, s.s, s.version, s.epoch, key)
 }
 
 func (s *snapshot) View(key []byte, read func([]byte) error) (bool, error) {
