@@ -36,6 +36,7 @@ var tested = map[string]string{
 	"guides/embeddings.md":       "sh yaml js c8ql",
 	"guides/files.md":            "sh yaml js",
 	"guides/exporting.md":        "sh",
+	"guides/redis.md":            "sh",
 	"guides/devices.md":          "sh sql js ini yaml",
 	"guides/demos.md":            "sh c8ql",
 	"guides/go-client.md":        "sh go text",

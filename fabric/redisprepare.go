@@ -351,7 +351,10 @@ func keyChangeOf(w *Write) (key string, change *rediskey.Change, _ *Error) {
 	if w.Op == Remove {
 		return key, change, nil
 	}
-	content, err := rediskey.FromDocument(key, w.Document.Without("_id").Without("_key").Without("_rev"))
+	fields := slices.DeleteFunc(slices.Clone(w.Document.Members()), func(m value.Member) bool {
+		return m.Name == "_id" || m.Name == "_key" || m.Name == "_rev" || m.Value.IsNull() // a table has nulls for the fields of other types
+	})
+	content, err := rediskey.FromDocument(key, value.Object(fields...))
 	if err != nil {
 		return key, nil, failure(BadKey, "a _key that begins with ~ is that of a Redis key, and this document is none: %v", err)
 	}

@@ -1,0 +1,22 @@
+package docs_test
+
+import (
+	"strconv"
+	"strings"
+	"testing"
+)
+
+// TestRedisPage runs the commands of guides/redis.md.
+func TestRedisPage(t *testing.T) {
+	t.Parallel()
+	s := newStory(t, 4)
+	ports := strings.NewReplacer("6379", strconv.Itoa(s.port+2), "6380", strconv.Itoa(s.port+3))
+	for _, b := range blocks(t, "guides/redis.md") {
+		if b.text = ports.Replace(b.text); b.kind == "sh server" {
+			s.serve(t, strings.Fields(b.text))
+		} else {
+			s.script(t, b)
+		}
+	}
+	s.enough(t, 20, 7)
+}
