@@ -9,7 +9,7 @@ import (
 )
 
 // The record of a Redis key's document has version 2, and the head and the text of any other (document.go). Without an extension it is
-// rediskey.Uniform. The text of a hidden one is {}, or the name of the key.
+// rediskey.Uniform. A hidden one has the text {}.
 //
 //	extension: length (uvarint) | truncated (1) | values | sums | expiries, each list with its count
 //	value:     stamp (12) | 1 if the text shows it, else 0 and its bytes
@@ -121,13 +121,9 @@ func appendKeyDocument(dst []byte, d *crdt.Document, offsets []int) ([]byte, []i
 		dst = append(dst, extension...)
 	}
 	text := len(dst)
-	switch {
-	case exists:
+	if exists {
 		dst = content.AppendJSON(dst)
-	case len(d.Key().Expiries) > 0: // a removal, which has no names, can uncover an expiry
-		names := rediskey.Content{Names: content.Names}
-		dst = names.AppendJSON(dst)
-	default:
+	} else {
 		dst = append(dst, "{}"...)
 	}
 	binary.LittleEndian.PutUint32(dst[start+hashAt:], ContentHash(dst[text:]))

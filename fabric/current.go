@@ -1,6 +1,11 @@
 package fabric
 
-import "github.com/selvedge-db/selvedge/store/kv"
+import (
+	"strings"
+
+	"github.com/selvedge-db/selvedge/fabric/layout"
+	"github.com/selvedge-db/selvedge/store/kv"
+)
 
 // minBulkChanges is the size from which a log entry is likely to come from a scan, in the order of its keys.
 const minBulkChanges = 16
@@ -29,4 +34,46 @@ func readAscending(c *Core) (end func()) {
 		lookups.Close()
 		c.lookups = nil
 	}
+}
+
+// eachRecord visits the records of a collection, the open group included. The slices may be kept.
+func (c *Core) eachRecord(collection uint32, visit func(dkey, record []byte) error) error {
+	space := c.keys.DocumentSpace(collection)
+	return c.eachRecordFrom(space, c.inOpenGroup(space), visit)
+}
+
+// inOpenGroup copies the records with a prefix that the open group has written, since a visit may add to them.
+func (c *Core) inOpenGroup(space []byte) map[string][]byte {
+	ahead := map[string][]byte{}
+	for key, record := range c.overlay {
+		if strings.HasPrefix(key, string(space)) {
+			ahead[key] = record
+		}
+	}
+	return ahead
+}
+
+// eachRecordFrom is eachRecord for the store keys with a prefix, of which ahead has those of the open group.
+func (c *Core) eachRecordFrom(space []byte, ahead map[string][]byte, visit func(dkey, record []byte) error) error {
+	err := each(c.db, space, layout.End(space), func(key, data []byte) error {
+		if _, ok := ahead[string(key)]; ok {
+			return nil
+		}
+		data, err := c.truncations.unfinished.Apply(key, data)
+		if err != nil {
+			return err
+		}
+		return visit(append([]byte(nil), key...), append([]byte(nil), data...))
+	})
+	if err != nil {
+		return err
+	}
+	for _, key := range sortedKeys(ahead) {
+		if ahead[key] != nil {
+			if err := visit([]byte(key), ahead[key]); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }

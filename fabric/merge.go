@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"encoding/binary"
 	"fmt"
-	"strings"
 
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/codec"
@@ -173,6 +172,7 @@ type merging struct {
 	visibility *visibility
 	// endedExpiry has copies of the collections that lose ttl indexes, with only those indexes.
 	endedExpiry []*schema.Collection
+	openKeys    map[string]map[string][]byte // see keysInOpenGroup
 }
 
 // undo takes back what a refused entry did, so that the entries after it in the group find what is in the batch.
@@ -545,41 +545,5 @@ func (c *Core) reviewCollection(collection *schema.Collection) error {
 		return err
 	}
 	c.seq.Amend(changes)
-	return nil
-}
-
-// eachRecord visits the records of a collection, the open group included. The slices may be kept.
-func (c *Core) eachRecord(collection uint32, visit func(dkey, record []byte) error) error {
-	return c.eachRecordFrom(c.keys.DocumentSpace(collection), visit)
-}
-
-// eachRecordFrom is eachRecord for the store keys with a prefix.
-func (c *Core) eachRecordFrom(space []byte, visit func(dkey, record []byte) error) error {
-	ahead := map[string][]byte{} // as it is now: a visit may add to the overlay
-	for key, record := range c.overlay {
-		if strings.HasPrefix(key, string(space)) {
-			ahead[key] = record
-		}
-	}
-	err := each(c.db, space, layout.End(space), func(key, data []byte) error {
-		if _, ok := ahead[string(key)]; ok {
-			return nil
-		}
-		data, err := c.truncations.unfinished.Apply(key, data)
-		if err != nil {
-			return err
-		}
-		return visit(append([]byte(nil), key...), append([]byte(nil), data...))
-	})
-	if err != nil {
-		return err
-	}
-	for _, key := range sortedKeys(ahead) {
-		if ahead[key] != nil {
-			if err := visit([]byte(key), ahead[key]); err != nil {
-				return err
-			}
-		}
-	}
 	return nil
 }

@@ -56,16 +56,18 @@ type keyQueue struct {
 // keyJob is a KeyWrite in a queue.
 type keyJob struct {
 	KeyWrite
-	taken   atomic.Bool // by a commit, or by its caller, who gives up
+	ctx     context.Context // of its caller
+	taken   atomic.Bool     // by a commit, or by its caller, who gives up
 	done    chan struct{}
 	receipt Receipt
 	err     error
 }
 
 const (
-	// A shared commit takes no further job once it has this many documents or bytes.
+	// A shared commit takes no further job once it has this many documents or bytes, or has taken this long.
 	sharedKeyWrites = 4096
 	sharedKeyBytes  = maxSharedBytes
+	sharedKeyTime   = 50 * time.Millisecond
 	// keyCommitTimeout bounds a shared commit, which has no single caller whose deadline could.
 	keyCommitTimeout = 2 * time.Minute
 )
@@ -120,7 +122,7 @@ func (k *Keys) Write(ctx context.Context, collection string, w KeyWrite) (Receip
 	if err := k.enable(ctx); err != nil {
 		return Receipt{}, err
 	}
-	job := &keyJob{KeyWrite: w, done: make(chan struct{})}
+	job := &keyJob{KeyWrite: w, ctx: ctx, done: make(chan struct{})}
 	q := k.enqueue(collection, job)
 	defer k.leave(q)
 	select {
@@ -194,7 +196,9 @@ type keyCommit struct {
 	fabric     *Fabric
 	collection string
 	jobs       []*keyJob
-	ran        int // how many of them the last preparation has taken
+	ran        int           // how many of them the last preparation has taken
+	limit      int           // how many it may take
+	deadline   time.Duration // monotonic
 
 	mu    sync.Mutex // held by a preparation, which the sequencer may begin after the commit has timed out
 	ended bool
@@ -234,6 +238,7 @@ func (c *keyCommit) run() (left []*keyJob) {
 
 // prepare runs the jobs that have not failed. Failures are rare, so it starts again after one, and needs no savepoints.
 func (c *keyCommit) prepare(core *Core, wallMs int64) (*Prepared, error) {
+	c.limit, c.deadline = len(c.jobs), c.fabric.cfg.Env.Clock.Monotonic()+sharedKeyTime
 	for {
 		p, err := core.PrepareKeys(c.collection, wallMs, c.runJobs)
 		if !errors.Is(err, errJobFailed) {
@@ -243,9 +248,13 @@ func (c *keyCommit) prepare(core *Core, wallMs int64) (*Prepared, error) {
 }
 
 func (c *keyCommit) runJobs(t *KeyTx) error {
-	for c.ran = 0; c.ran < len(c.jobs) && t.writes < sharedKeyWrites && t.bytes < sharedKeyBytes; c.ran++ {
+	for c.ran = 0; c.ran < c.limit && t.writes+int(t.cleared) < sharedKeyWrites && t.bytes < sharedKeyBytes; c.ran++ {
 		job := c.jobs[c.ran]
 		if job.err != nil {
+			continue
+		}
+		if job.ctx.Err() != nil {
+			job.err = timedOut(job.ctx, "nothing was written")
 			continue
 		}
 		if job.Watch != nil && job.Watch.hasChanged(c.fabric, t) {
@@ -254,6 +263,9 @@ func (c *keyCommit) runJobs(t *KeyTx) error {
 		}
 		if job.err = c.fabric.pipeline.latch(job.run(t)); t.prepared.Lacks() {
 			job.err = errNeedsHome
+		}
+		if c.fabric.cfg.Env.Clock.Monotonic() > c.deadline {
+			c.limit = c.ran + 1
 		}
 		if job.err != nil {
 			t.err = nil

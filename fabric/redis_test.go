@@ -113,16 +113,23 @@ func TestRedisKeysAreRefusedWhereTheyWouldBreakARule(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
-	err := f.Keys().Read(t.Context(), "r", func(tx *fabric.KeyTx) error { runScript(tx, "SET k v"); return nil })
-	if err == nil || f.JoinLevel() == feature.Redis {
-		t.Errorf("a read has written: %v", err)
+	if f.Keys().Read(t.Context(), "r", func(tx *fabric.KeyTx) error { runScript(tx, "SET k v"); return nil }) == nil {
+		t.Error("a read has written")
+	}
+	mustRedis(t, f, "r", "MSET a 1 b 2")
+	var found fabric.Index
+	if err := f.SchemaUpdate(t.Context(), fabric.CreateIndex("r", fabric.IndexSpec{Name: "gone", Type: "ttl", Fields: []string{"at"}, ExpireAfter: 1}, &found)); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := tryRedis(t.Context(), f, "r", "INCR a", nil); fabric.CodeOf(err) != fabric.BadArgument || mustRedis(t, f, "r", "GET a;DEL b;DBSIZE") != "1 1 1" {
+		t.Errorf("a later rule must refuse only the writes that add something: %v", err)
 	}
 }
 
 func TestExportedKeysCanBeImported(t *testing.T) {
 	t.Parallel()
 	from, to := openRedis(t), openRedis(t)
-	mustRedis(t, from, "r", "SET s \xff\"\n EXAT 4000000000;INCRBYFLOAT n 1.5;HSET h \xfe v;FILL set 200;ZADD z inf a -0 b 1e30 c;RPUSH l a c;LINSERT l BEFORE c b;EXPIREAT l 4000000001")
+	mustRedis(t, from, "r", "SET s \xff\"\n EXAT 4000000000;INCRBYFLOAT n 1.5;HSET h \xfe v;FILL set 200;ZADD z inf a -0 b 1e30 c;RPUSH l a c;LINSERT l BEFORE c b;EXPIREAT l 4000000001;EXPIRE h 9;PERSIST h")
 	chunk := fabric.Chunk{}
 	v := from.View()
 	err := v.Each("r", "", false, func(d fabric.Document) bool {
@@ -204,18 +211,39 @@ func TestSalvageKeepsTheMeaningOfRedisCommands(t *testing.T) {
 	mustRedis(t, w.evicted, "r", "GET nothing")
 	after := w.evicted.Seen().Newest()
 	for _, script := range []string{"INCRBY n 2;SET limit 0 NX;INCR limit;SET mine a;SET both a;SADD s a;RPUSH l a;ZINCRBY z 0.5 m;FILL big 1100;SET t 1 EXAT 4000000000",
+		"SET kept 1;EXPIRE kept 1000;SADD keptset a;EXPIRE keptset 1000",
 		"INCRBY n 3;SET mine b;DEL big;SET gone a", "DEL gone;DEL both"} {
 		mustRedis(t, w.evicted, "r", script)
 	}
 	mustRedis(t, w.survivor, "r", "INCRBY n 10;SET limit 0 NX;INCR limit;SET both theirs;SADD s b;RPUSH l b;ZINCRBY z 1 m;SADD big m1 theirs;SET t 1 EXAT 4000000009")
+	mustRedis(t, w.survivor, "r", "SET kept 1;SADD keptset b;EXPIRE keptset 5;PERSIST keptset")
 	for range 2 { // a repeat changes nothing
 		w.recommitAfter(after)
-		const read, want = "MGET n limit mine both gone;SMEMBERS s;LLEN l;ZSCORE z m;SMEMBERS big;EXPIRETIME t", "[15 2 b theirs nil] [a b] 2 1.5 [m1 theirs] 4000000009"
+		const read, want = "MGET n limit mine both gone;SMEMBERS s;LLEN l;ZSCORE z m;SMEMBERS big;EXPIRETIME t;TTL kept;TTL keptset",
+			"[15 2 b theirs nil] [a b] 2 1.5 [m1 theirs] 4000000009 -1 -1"
 		if got := mustRedis(t, w.survivor, "r", read); got != want {
 			t.Errorf("got  %s\nwant %s", got, want)
 		}
 	}
 	if got := w.conflicts(); strings.Count(got, "\n") != 2 || !strings.Contains(got, `{"key":"both","type":"string","value":"a"}`) || !strings.Contains(got, `"removes"`) {
 		t.Errorf("the conflicts are %s", got)
+	}
+}
+
+func TestWaitersWakeInTheirOrder(t *testing.T) {
+	t.Parallel()
+	f := openRedis(t)
+	first, second := f.Keys().NewWaiter("r", []string{"jobs"}, 1), f.Keys().NewWaiter("r", []string{"jobs"}, 2)
+	defer second.Close()
+	if second.IsBehind() {
+		t.Error("a waiter that has not tried yet holds up the next")
+	}
+	first.Block()
+	mustRedis(t, f, "r", "RPUSH jobs a b")
+	if first.IsBehind() || !second.IsBehind() || len(first.Ready()) != 1 || len(second.Ready()) != 0 {
+		t.Error("the push must wake the first waiter alone")
+	}
+	if first.Close(); second.IsBehind() || len(second.Ready()) != 1 {
+		t.Error("the first waiter must wake the second")
 	}
 }

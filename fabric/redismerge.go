@@ -87,10 +87,33 @@ func (m *merging) removeKeys(ch *codec.Change) error {
 	}
 	removal := rediskey.Removal()
 	one := codec.Change{Kind: codec.Document, Collection: ch.Collection, Generation: ch.Generation, Ops: []crdt.Op{crdt.KeyOp(&removal)}}
-	return m.core.eachRecordFrom(m.core.keys.Document(nil, coll.Number, ch.Key), func(dkey, record []byte) error {
+	space := m.core.keys.Document(nil, coll.Number, ch.Key)
+	return m.core.eachRecordFrom(space, m.keysInOpenGroup(space), func(dkey, record []byte) error {
 		one.Key = string(dkey[documentKeyOffset:])
 		return m.key(&one, &writing{collection: coll, key: one.Key, dkey: dkey}, record)
 	})
+}
+
+// keysInOpenGroup returns the records of the open group that have a prefix. The removals of an entry come first in it and do not
+// overlap, so one pass serves them all.
+func (m *merging) keysInOpenGroup(space []byte) map[string][]byte {
+	const length = documentKeyOffset + rediskey.KeyChars
+	if len(space) != length {
+		return m.core.inOpenGroup(space)
+	}
+	if m.openKeys == nil {
+		m.openKeys = map[string]map[string][]byte{}
+		for dkey, record := range m.core.overlay {
+			if len(dkey) < length {
+				continue
+			}
+			if m.openKeys[dkey[:length]] == nil {
+				m.openKeys[dkey[:length]] = map[string][]byte{}
+			}
+			m.openKeys[dkey[:length]][dkey] = record
+		}
+	}
+	return m.openKeys[string(space)]
 }
 
 // key merges the change of a Redis key's document into its record.

@@ -8,7 +8,6 @@ import (
 	"github.com/selvedge-db/selvedge/codec"
 	"github.com/selvedge-db/selvedge/crdt"
 	"github.com/selvedge-db/selvedge/crdt/rediskey"
-	"github.com/selvedge-db/selvedge/fabric/index"
 	"github.com/selvedge-db/selvedge/fabric/keyindex"
 	"github.com/selvedge-db/selvedge/fabric/layout"
 	"github.com/selvedge-db/selvedge/fabric/schema"
@@ -32,12 +31,16 @@ func keyCollection(s *schema.Schema, name string) (*schema.Collection, *Error) {
 		return nil, failure(CollectionNotFound, "collection %q does not exist", name).in(name, "")
 	}
 	if reason := whyNoKeys(c); reason != "" {
-		return nil, failure(BadArgument, "the collection cannot hold Redis keys, because it %s: use a plain collection of documents", reason).in(name, "")
+		return nil, noKeysError(c, reason)
 	}
 	return c, nil
 }
 
-// whyNoKeys names a rule of the collection that the documents of keys would break or bypass.
+func noKeysError(c *schema.Collection, reason string) *Error {
+	return failure(BadArgument, "the collection cannot hold Redis keys, because it %s: use a plain collection of documents", reason).in(c.Name, "")
+}
+
+// whyNoKeys names what rules out all commands on a collection.
 func whyNoKeys(c *schema.Collection) string {
 	promises := &c.Promises
 	switch {
@@ -45,17 +48,26 @@ func whyNoKeys(c *schema.Collection) string {
 		return "has edges, key-values, points or messages"
 	case c.Placement != nil:
 		return "is sharded or placed in regions"
-	case c.Expiring():
-		return "has a ttl index"
-	case c.Validator != nil || c.GeneratesKeys || !c.CRDT.Empty():
-		return "has a schema, generated keys or merge rules"
-	case len(promises.Unique)+len(promises.Check)+len(promises.Reference)+len(promises.Increasing)+len(c.ReferencedBy) > 0,
-		slices.ContainsFunc(c.Indexes, func(x schema.Index) bool { return x.Unique }):
-		return "has unique values, checks or references"
+	case len(promises.Reference)+len(c.ReferencedBy) > 0:
+		return "has references"
 	case promises.Strong() && promises.Home != schema.HomeDocument && promises.Home != schema.HomeCollection:
 		return "takes the home of each document from a field"
 	}
 	return ""
+}
+
+// checkTakesKeys refuses a write that would bypass a rule of the collection. The rule may be newer than some keys, which can still be
+// read and removed, and still expire.
+func checkTakesKeys(c *schema.Collection) *Error {
+	switch promises := &c.Promises; {
+	case c.Expiring():
+		return noKeysError(c, "has a ttl index")
+	case c.Validator != nil || c.GeneratesKeys || !c.CRDT.Empty():
+		return noKeysError(c, "has a schema, generated keys or merge rules")
+	case len(promises.Unique)+len(promises.Check)+len(promises.Increasing) > 0, slices.ContainsFunc(c.Indexes, func(x schema.Index) bool { return x.Unique }):
+		return noKeysError(c, "has unique values or checks")
+	}
+	return nil
 }
 
 func writableKeyCollection(s *schema.Schema, name string) (*schema.Collection, *Error) {
@@ -110,7 +122,8 @@ func (c *Core) PrepareKeys(collection string, wallMs int64, run func(*KeyTx) err
 
 // beginJob gives the next function that runs in the transaction the limits of a transaction of its own.
 func (t *KeyTx) beginJob() {
-	t.maxWrites, t.maxBytes = t.writes+t.core.limits.Writes, t.bytes+t.core.limits.BatchBytes
+	limits := &t.core.limits
+	t.maxWrites, t.maxBytes, t.maxCleared = t.writes+limits.Writes, t.bytes+limits.BatchBytes, t.cleared+limits.maxKeyMembers()
 }
 
 func keyHome(digest rediskey.Digest) string {
@@ -130,11 +143,11 @@ func requireKeyHome(c constraintCheck, coll *schema.Collection, digest rediskey.
 func (t *KeyTx) finish() error {
 	c, p := t.core, t.prepared
 	if t.flushed {
-		t.fail(t.removeByPrefix(rediskey.Prefix))
+		t.fail(t.removeByPrefix(rediskey.Prefix, t.keys...))
 	}
 	for _, k := range t.keys {
 		if k.cleared && !t.flushed {
-			t.fail(t.removeByPrefix(keyHome(k.own.id.Key)))
+			t.fail(t.removeByPrefix(keyHome(k.own.id.Key), k))
 		}
 		p.Reads = append(p.Reads, keyindex.Guard(t.coll.Number, k.own.id.Key))
 		if at := k.own.stored.ExpiresMs; at > t.nowMs && at < rediskey.Never-keyExpiryGraceMs && (p.AliveUntil == 0 || at+keyExpiryGraceMs < p.AliveUntil) {
@@ -170,19 +183,18 @@ func (t *KeyTx) finish() error {
 }
 
 func (t *KeyTx) writingOf(d *keyDocument) writing {
-	w := writing{collection: t.coll, key: string(d.storeKey[documentKeyOffset:]), dkey: d.storeKey, old: d.record, oldExpiry: index.Never, dirty: true,
+	w := writing{collection: t.coll, key: string(d.storeKey[documentKeyOffset:]), dkey: d.storeKey, dirty: true,
 		redis: redisWrite{change: &d.change, document: d}}
-	if w.stored = d.record != nil && !codec.RecordHidden(d.record); w.stored {
-		w.existed, w.oldValue = true, value.Lazy(codec.RecordText(d.record))
-	}
+	t.fail(w.before(d.record))
+	w.existed = w.stored
 	if d.record != nil && !codec.RecordSettled(d.record) { // folding may rewrite it meanwhile, and forget its note
 		t.prepared.Reads = append(t.prepared.Reads, guard(d.storeKey))
 	}
 	return w
 }
 
-// removeByPrefix logs one removal, and applies it to the stored documents that the transaction does not write itself.
-func (t *KeyTx) removeByPrefix(prefix string) error {
+// removeByPrefix logs one removal, and applies it to the stored documents that the transaction does not write itself in the given keys.
+func (t *KeyTx) removeByPrefix(prefix string, keys ...*redisKey) error {
 	c, p := t.core, t.prepared
 	change := codec.Change{Kind: codec.KeyRemoval, Collection: t.coll.StoredName(), Generation: t.coll.Generation, Key: prefix}
 	if t.coll.Local {
@@ -191,11 +203,9 @@ func (t *KeyTx) removeByPrefix(prefix string) error {
 		p.Body = codec.AppendChange(p.Body, change)
 	}
 	written := map[string]bool{}
-	for _, k := range t.keys {
-		if t.flushed || keyHome(k.own.id.Key) == prefix {
-			for _, d := range k.changed {
-				written[string(d.storeKey)] = true
-			}
+	for _, k := range keys {
+		for _, d := range k.changed {
+			written[string(d.storeKey)] = true
 		}
 	}
 	lower := c.keys.Document(nil, t.coll.Number, prefix)
@@ -270,6 +280,9 @@ func finishKey(c *Core, p *Prepared, d *writing) error {
 	default:
 		p.Body = d.appendChange(p.Body, ops)
 	}
+	if d.redis.document == nil && d.exists && len(d.text) > c.limits.DocumentBytes { // a command has checked its own
+		return failure(TooLarge, "the document has %d bytes, at most %d are allowed", len(d.text), c.limits.DocumentBytes).in(d.collection.Name, d.key)
+	}
 	if err := indexable(p, d, d.value, len(d.text)); err != nil {
 		return err
 	}
@@ -306,6 +319,9 @@ func prepareKeyWrite(c *Core, p *Prepared, collection string, w *Write, position
 		return refusal.in(collection, key)
 	}
 	coll, refusal := writableKeyCollection(p.schema, collection)
+	if refusal == nil && change.Writes() {
+		refusal = checkTakesKeys(coll)
+	}
 	if refusal != nil {
 		return refusal
 	}
@@ -359,6 +375,9 @@ func keyChangeOf(w *Write) (key string, change *rediskey.Change, _ *Error) {
 		return key, nil, failure(BadKey, "a _key that begins with ~ is that of a Redis key, and this document is none: %v", err)
 	}
 	change.Names, change.HasValue, change.Value, change.ExpiresMs = content.Names, content.HasValue, content.Value, content.ExpiresMs
+	if !content.Exists() {
+		change.ExpiresMs = rediskey.Never
+	}
 	return key, change, nil
 }
 

@@ -1,6 +1,8 @@
 package fabric
 
 import (
+	"cmp"
+
 	"github.com/selvedge-db/selvedge/codec"
 	"github.com/selvedge-db/selvedge/crdt"
 	"github.com/selvedge-db/selvedge/crdt/rediskey"
@@ -73,7 +75,7 @@ func (d *documentReplay) keyWrite(change rediskey.Change, untouched bool) (write
 			change.HasValue, change.Value = false, "" // a counter that both have started at 0
 		}
 		change.Clear = change.HasValue
-		if change.ExpiresMs <= current.ExpiresMs {
+		if change.ExpiresMs <= cmp.Or(current.ExpiresMs, rediskey.Never) {
 			change.ClearExpiry, change.ExpiresMs = false, 0
 		}
 		if !change.Writes() {

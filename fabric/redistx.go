@@ -28,8 +28,10 @@ type KeyTx struct {
 	validates bool                 // it is sequenced even without writes, to compare what it has read
 	writes    int                  // changed documents
 	bytes     int                  // of the names and values that it has written
-	// maxWrites and maxBytes are the limits of the current job, since several jobs share a transaction.
+	cleared   int64                // members that it removes by their prefix
+	// maxWrites, maxBytes and maxCleared are the limits of the current job, since several jobs share a transaction.
 	maxWrites, maxBytes int
+	maxCleared          int64
 	tags                uint32 // list positions made so far
 }
 
@@ -318,6 +320,11 @@ func (t *KeyTx) writable(name string) *redisKey {
 
 // set gives a document its new content. The caller describes the change.
 func (t *KeyTx) set(k *redisKey, d *keyDocument, next rediskey.Content) {
+	if next.Type != rediskey.None {
+		if refusal := checkTakesKeys(t.coll); refusal != nil {
+			t.fail(refusal)
+		}
+	}
 	if !d.dirty {
 		d.dirty, k.changed = true, append(k.changed, d)
 		if t.writes++; t.writes > t.maxWrites {
@@ -483,7 +490,10 @@ func (t *KeyTx) remove(k *redisKey) {
 	for typ := rediskey.Hash; typ <= rediskey.List; typ++ {
 		members += t.size(k, typ)
 	}
-	if members > int64(min(maxListedRemovals, t.maxWrites-t.writes)) {
+	if members > int64(min(maxListedRemovals, t.core.limits.Writes/2)) {
+		if t.cleared += members; t.cleared > t.maxCleared && t.cleared > members { // merges can make one key larger
+			t.fail(tooLarge(TruncateLimit, "the command removes more than %d members: use several commands", t.core.limits.maxKeyMembers()))
+		}
 		k.clear()
 		return
 	}

@@ -167,6 +167,7 @@ type KeyWaiter struct {
 	names   map[watchedKey]string
 	arrival int64
 	ready   chan struct{}
+	blocked atomic.Bool // a try has found nothing
 }
 
 // NewWaiter queues a waiter behind those with an earlier arrival. The caller then makes its first try, and must close it.
@@ -187,6 +188,24 @@ func (k *Keys) NewWaiter(collection string, keys []string, arrival int64) *KeyWa
 		waiting.waiters[key] = slices.Insert(queue, at, w)
 	}
 	return w
+}
+
+// Block follows a try that has found nothing.
+func (w *KeyWaiter) Block() { w.blocked.Store(true) }
+
+// IsBehind reports whether a blocked waiter precedes this one at each of its keys, so that a try could only overtake it. Waiters that are
+// not blocked do not count, or the workers of a full queue would pop one after the other, each in a commit of its own.
+func (w *KeyWaiter) IsBehind() bool {
+	waiting := w.keys.observed()
+	waiting.mu.Lock()
+	defer waiting.mu.Unlock()
+	for key := range w.names {
+		queue := waiting.waiters[key]
+		if !slices.ContainsFunc(queue[:slices.Index(queue, w)], func(earlier *KeyWaiter) bool { return earlier.blocked.Load() }) {
+			return false
+		}
+	}
+	return true
 }
 
 // Ready signals that a key may have elements.

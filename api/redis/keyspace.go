@@ -29,6 +29,7 @@ func (k *keyspace) Err() error { return cmp.Or(k.err, k.Keyspace.Err()) }
 func (k *keyspace) count(bytes int) bool {
 	k.readBytes += int64(bytes)
 	k.fail(k.execution.service.CheckReadBytes(k.readBytes))
+	k.fail(k.execution.ctx.Err()) // the other writers of the collection may be waiting
 	return k.err == nil
 }
 
@@ -61,7 +62,11 @@ func (k *keyspace) ScanKeys(cursor uint64, count int, visit func(key string, t r
 	if k.fail(checkOperations(k.execution.call, "exportCollection")); k.err != nil {
 		return 0
 	}
-	return k.Keyspace.ScanKeys(cursor, count, visit)
+	return k.Keyspace.ScanKeys(cursor, count, func(key string, t rediskey.Type) {
+		if k.count(len(key)) {
+			visit(key, t)
+		}
+	})
 }
 
 // mayGrow fails at the tenant's storage limit, where removals still run.

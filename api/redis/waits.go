@@ -55,6 +55,7 @@ func TryPop(ctx context.Context, s *api.Service, c *api.Call, p Pop) (PopResult,
 	if err := countKeys(new(int), keys); err != nil {
 		return PopResult{}, err
 	}
+	batch := Batch{Collection: p.Collection, Commands: [][]string{p.Command}, Write: true}
 	held, w := take[*waiter](ctx, s, c, p.Waiter)
 	if held == nil {
 		var err error
@@ -63,8 +64,13 @@ func TryPop(ctx context.Context, s *api.Service, c *api.Call, p Pop) (PopResult,
 			w.Close()
 			return PopResult{}, errTooManyLeases()
 		}
+		// A caller without the rights gets its refusal from the try.
+		if w.IsBehind() && (&execution{call: c, Batch: batch}).authorize() == nil {
+			held.Return()
+			return PopResult{Reply: redis.Reply{Kind: redis.KindNullArray}, Waiter: held.ID}, nil
+		}
 	}
-	replies, err := Run(ctx, s, c, Batch{Collection: p.Collection, Commands: [][]string{p.Command}, Write: true})
+	replies, err := Run(ctx, s, c, batch)
 	if err != nil {
 		held.Drop()
 		return PopResult{}, err
@@ -73,7 +79,7 @@ func TryPop(ctx context.Context, s *api.Service, c *api.Call, p Pop) (PopResult,
 		held.Drop()
 		return PopResult{Reply: replies[0]}, nil
 	}
-	if w.ready {
+	if w.Block(); w.ready {
 		w.ready = false
 		w.Pass()
 	}

@@ -50,6 +50,9 @@ func (r *Rows) Change(c circuit.Change) error {
 	}
 	pair := c.Value.Items() // withKeys has rewritten the query to return [source of the key, row]
 	key := pair[0].Str()
+	if strings.HasPrefix(key, "~") { // only the documents of Redis keys may have such a key
+		key = escape(key, false)
+	}
 	switch r.Plan.keys {
 	case fromDocumentAndOrdinal:
 		key = NumberedKey(key, c.Ordinal)

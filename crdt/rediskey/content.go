@@ -17,6 +17,7 @@ import (
 //
 //	{"expiresMs":1767225600000,"key":"session","type":"string","value":"abc"}
 //	{"expiresMs":1767225600000,"key":"cart"}
+//	{"key":"persisted"}
 //	{"key":"cart","member":"apples","type":"hash","value":"3"}
 //	{"key":"tags","member":"new","type":"set"}
 //	{"key":"board","member":"p1","score":12.5,"type":"zset"}
@@ -30,7 +31,7 @@ type Content struct {
 	ExpiresMs int64 // 0 for none
 }
 
-// Exists reports whether there is a document.
+// Exists reports whether commands see anything in the document.
 func (c *Content) Exists() bool { return c.HasValue || c.ExpiresMs != 0 }
 
 // AppendJSON appends the canonical text.
@@ -167,7 +168,7 @@ func FromDocument(key string, document value.Value) (Content, error) {
 	switch {
 	case err != nil:
 		return c, err
-	case !c.Exists() || !value.Equal(c.Document(), document):
+	case !value.Equal(c.Document(), document):
 		return c, errors.New("it lacks a field, or has one of another type")
 	case string(c.ID().AppendKey(nil)) != key:
 		return c, errors.New("its _key is that of other names")

@@ -163,8 +163,8 @@ func (s *State) expiresMs() int64 {
 	return 0
 }
 
-// Exists reports whether the document shows anything.
-func (s *State) Exists() bool { return len(s.Values)+len(s.Sums) > 0 || s.expiresMs() != 0 }
+// Exists reports whether there is a document. That of a container stays after PERSIST, so that salvage can tell that it has happened.
+func (s *State) Exists() bool { return len(s.Values)+len(s.Sums)+len(s.Expiries) > 0 }
 
 // Content returns what the document shows.
 func (s *State) Content() Content {
@@ -187,7 +187,7 @@ func (s *State) EachStamp(f func(clock.Stamp) bool) bool {
 		!slices.ContainsFunc(s.Expiries, func(e Expiry) bool { return !f(e.Stamp) })
 }
 
-// Uniform returns the state in which one transaction has written all of a content. A string without an expiry is that of a plain SET.
+// Uniform returns the state in which one transaction has written all of a content. A key without an expiry is that of a plain SET, or of PERSIST.
 func Uniform(c Content, stamp clock.Stamp) *State {
 	s := &State{Names: c.Names}
 	if c.HasValue {
