@@ -144,9 +144,9 @@ race: race-units race-node
 race-units: test-binary
 	$(RACETEST) $(filter-out ./gateway/http,$(RACE))
 
-# Fills the build cache for race-units.
+# Fills the build cache for race-units and race-node.
 race-compile:
-	GOGC=400 CGO_ENABLED=1 $(GO) list $(RACEFLAGS) -export -test $(RACE) >/dev/null
+	GOGC=400 CGO_ENABLED=1 $(GO) list $(RACEFLAGS) -export -test $(RACE) ./node >/dev/null
 
 race-node: test-binary
 	$(RACETEST) -run '$(RACE_RUN)' -parallel 4 ./node
@@ -156,17 +156,17 @@ race-node: test-binary
 # .ci/run adds `packages` as CI_EXTRA. It installs a service, which developers may not want on their own machines.
 ci: export CI := true
 ci: export SELVEDGE_KILLS ?= 20
-# Under the detector, all tests of node and gateway/http would not fit into the hour, so the last commit to Go code chooses a third.
-ci: export RACE_RUN = ^Test[$(shell git log -1 --format=%H -- '*.go' | awk '{ print /[0-4]$$/ ? "A-F" : /[5-9]$$/ ? "G-Q" : "^A-Q" }')]
+# Under the detector, all tests of node and gateway/http would not fit into the hour, so the last commit to Go code chooses a sixth.
+ci: export RACE_RUN = ^Test[$(shell git log -1 --format=%H -- '*.go' | awk '{ print /[0-2]$$/ ? "A-C" : /[3-5]$$/ ? "D-F" : /[6-7]$$/ ? "G-L" : /[8-9]$$/ ? "M-Q" : /[a-c]$$/ ? "R" : "^A-R" }')]
 ci: build
 	$(MAKE) -k -j2 ci-foreground ci-background
 
 ci-foreground:
-	$(MAKE) -j1 format test race-node test-stories console-check console-lint jsc8 arangojs redis openapi client-js $(CI_EXTRA) console race-units
+	$(MAKE) -j1 format test test-stories console-check console-lint jsc8 arangojs redis openapi client-js $(CI_EXTRA) console race-node race-units
 
 # These checks have no deadlines, so they run while the others wait.
 ci-background:
-	nice -n 19 $(MAKE) -j1 vet static test-sim race-compile test-arm64 quickjs-check
+	nice -n 19 $(MAKE) -j1 vet static race-compile test-sim test-arm64 quickjs-check
 
 # Published clients, and a public validator of OpenAPI documents, against the real binary.
 jsc8 arangojs redis openapi: %: build apptest/%/$(INSTALLED)
