@@ -47,10 +47,12 @@ type KeyWrite struct {
 // keyQueue holds the writes of one collection.
 type keyQueue struct {
 	collection string
-	jobs       []*keyJob // guarded by Keys.mu, as the next two
+	jobs       []*keyJob // guarded by Keys.mu, as the next three
 	running    bool      // its goroutine runs
 	users      int
-	turn       semaphore // held from the preparation of a commit to its end
+	gatherTo   int           // the number of jobs that ends the wait of gather; 0 outside it
+	gathered   chan struct{} // capacity 1
+	turn       semaphore     // held from the preparation of a commit to its end
 }
 
 // keyJob is a KeyWrite in a queue.
@@ -68,6 +70,8 @@ const (
 	sharedKeyWrites = 4096
 	sharedKeyBytes  = maxSharedBytes
 	sharedKeyTime   = 50 * time.Millisecond
+	// maxKeyGatherTime bounds the wait for further jobs, which is also at most half the time of the last commit.
+	maxKeyGatherTime = 3 * time.Millisecond
 	// keyCommitTimeout bounds a shared commit, which has no single caller whose deadline could.
 	keyCommitTimeout = 2 * time.Minute
 )
@@ -144,13 +148,17 @@ func (k *Keys) enqueue(collection string, job *keyJob) *keyQueue {
 	defer k.mu.Unlock()
 	q := k.queues[collection]
 	if q == nil {
-		q = &keyQueue{collection: collection, turn: make(semaphore, 1)}
+		q = &keyQueue{collection: collection, turn: make(semaphore, 1), gathered: make(chan struct{}, 1)}
 		if k.queues == nil {
 			k.queues = map[string]*keyQueue{}
 		}
 		k.queues[collection] = q
 	}
 	q.jobs, q.users = append(q.jobs, job), q.users+1
+	if len(q.jobs) == q.gatherTo {
+		q.gatherTo = 0
+		q.gathered <- struct{}{}
+	}
 	if !q.running {
 		q.running, q.users = true, q.users+1
 		go k.serve(q)
@@ -186,9 +194,47 @@ func (k *Keys) serve(q *keyQueue) {
 				commit.jobs = append(commit.jobs, job)
 			}
 		}
-		left = commit.run()
+		began := k.fabric.cfg.Env.Clock.Monotonic()
+		receipt, err := commit.commit()
+		callers := len(commit.jobs) + k.length(q)
+		left = commit.answer(receipt, err)
 		q.turn.release()
+		if len(left) == 0 && callers >= minDelayCallers {
+			k.gather(q, callers, min((k.fabric.cfg.Env.Clock.Monotonic()-began)/2, maxKeyGatherTime))
+		}
 	}
+}
+
+func (k *Keys) length(q *keyQueue) int {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return len(q.jobs)
+}
+
+// gather waits briefly for the next writes of the callers that were just answered. Otherwise the callers would form two halves that
+// take turns, and each sync would serve only one of them.
+func (k *Keys) gather(q *keyQueue, callers int, limit time.Duration) {
+	k.mu.Lock()
+	enough := callers - callers/8
+	if len(q.jobs) >= enough {
+		k.mu.Unlock()
+		return
+	}
+	q.gatherTo = enough
+	k.mu.Unlock()
+	timer := k.fabric.cfg.Env.Clock.Timer(limit)
+	defer timer.Stop()
+	select {
+	case <-q.gathered:
+		return
+	case <-timer.C():
+	}
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if q.gatherTo == 0 { // the last one came with the timer
+		<-q.gathered
+	}
+	q.gatherTo = 0
 }
 
 // keyCommit is the commit that some jobs share.
@@ -204,8 +250,7 @@ type keyCommit struct {
 	ended bool
 }
 
-// run commits the jobs and answers them. It returns those that did not fit.
-func (c *keyCommit) run() (left []*keyJob) {
+func (c *keyCommit) commit() (Receipt, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), keyCommitTimeout)
 	defer cancel()
 	c.ran = len(c.jobs)
@@ -220,10 +265,15 @@ func (c *keyCommit) run() (left []*keyJob) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.ended = true
+	return receipt, err
+}
+
+// answer ends the jobs that the commit has taken, and returns the others.
+func (c *keyCommit) answer(receipt Receipt, err error) (left []*keyJob) {
 	if CodeOf(err) == TooLarge && c.ran > 1 { // the commit as a whole was refused, perhaps for one job's document
 		for _, job := range c.jobs[:c.ran] {
 			alone := keyCommit{fabric: c.fabric, collection: c.collection, jobs: []*keyJob{job}}
-			alone.run()
+			alone.answer(alone.commit())
 		}
 		return c.jobs[c.ran:]
 	}
