@@ -183,12 +183,12 @@ func updateKeyIndexes(c *Core, wallMs int64) error {
 	var updates []*keyindex.Update
 	for _, commit := range c.seq.TakeKeyChanges() {
 		var u *keyindex.Update
-		for i := range commit.Changes {
-			change := &commit.Changes[i]
+		for i := range commit {
+			change := &commit[i]
 			if u == nil || u.Collection != change.Collection {
 				u, updates = keyUpdateFor(c, updates, change.Collection)
 			}
-			if err := u.Apply(change, commit.Stamp); err != nil {
+			if err := u.Apply(change); err != nil {
 				return err
 			}
 		}
@@ -225,26 +225,28 @@ func keyUpdateFor(c *Core, updates []*keyindex.Update, collection uint32) (*keyi
 // reportClash writes the conflict record of a container that another type hides. Its documents stay until the key is deleted.
 func reportClash(c *Core, coll *schema.Collection, clash *keyindex.Clash, wallMs int64) error {
 	const maxSampleBytes = 1 << 20
+	read := func(id rediskey.ID) ([]byte, error) {
+		return c.current(id.AppendKey(c.keys.DocumentSpace(coll.Number)))
+	}
+	shown, err := read(clash.Shown)
+	if err != nil {
+		return err
+	}
+	kept, lost := ConflictSide{Value: value.Lazy(codec.RecordText(shown)), Present: true}, ConflictSide{Present: true}
+	kept.Stamp, _ = codec.RecordRev(shown)
 	var members []value.Value
-	size := 0
-	for _, sortKey := range clash.HiddenSample {
-		id := rediskey.ID{Key: clash.Key, Type: clash.Hidden, Member: rediskey.MemberOf(clash.Hidden, sortKey)}
-		record, err := c.current(id.AppendKey(c.keys.DocumentSpace(coll.Number)))
+	for i, size := 0, 0; i < len(clash.Hidden) && size < maxSampleBytes; i++ {
+		record, err := read(clash.Hidden[i])
 		if err != nil {
 			return err
 		}
-		if members, size = append(members, value.Lazy(codec.RecordText(record))), size+len(record); size > maxSampleBytes {
-			break
-		}
+		stamp, _ := codec.RecordRev(record)
+		members, size, lost.Stamp = append(members, value.Lazy(codec.RecordText(record))), size+len(record), maxStamp(lost.Stamp, stamp)
 	}
-	typeOf := func(t rediskey.Type) value.Value {
-		return value.Object(value.Member{Name: "type", Value: value.String(t.String())})
-	}
-	lost := typeOf(clash.Hidden).With("size", value.Int(clash.HiddenSize)).With("members", value.OwnItems(members))
-	r := ConflictRecord{Collection: coll.Name, Key: keyHome(clash.Key), Path: clash.Hidden.String(), Reason: "concurrent", At: wallMs,
-		Kept: ConflictSide{Value: typeOf(clash.Shown), Present: true, Stamp: clash.Stamp}, Lost: ConflictSide{Value: lost, Present: true, Stamp: clash.Stamp}}
+	lost.Value = value.Object(value.Member{Name: "size", Value: value.Int(clash.HiddenSize)}, value.Member{Name: "members", Value: value.OwnItems(members)})
+	r := ConflictRecord{Collection: coll.Name, Key: keyHome(clash.Shown.Key), Path: clash.Hidden[0].Type.String(), Reason: "concurrent", At: wallMs, Kept: kept, Lost: lost}
 	c.counters.Conflicts++
-	c.seq.Set(c.keys.Conflict(clash.Stamp, r.place()), appendConflict(nil, &r))
+	c.seq.Set(c.keys.Conflict(lost.Stamp, r.place()), appendConflict(nil, &r))
 	return nil
 }
 

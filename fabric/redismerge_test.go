@@ -154,7 +154,9 @@ func TestRedisMergeTable(t *testing.T) {
 			records, _, err := r.core.Conflicts("", "", 10)
 			lost := ""
 			for _, record := range records {
-				lost += string(value.AppendJSON(nil, record.Lost.Value))
+				if lost += string(value.AppendJSON(nil, record.Lost.Value)); record.Lost.Stamp.Origin == record.Kept.Stamp.Origin {
+					t.Errorf("%s against %s: both sides of the conflict are of one location", c.earlier, c.later)
+				}
 			}
 			if got := r.redis(c.read); err != nil || got != c.want || !strings.Contains(lost, c.lost) || c.lost == "" && lost != "" {
 				t.Errorf("%s | %s against %s, at %s: %s gives %s, want %s; lost %s, want %s; %v", c.before, c.earlier, c.later, r.name, c.read, got, c.want, lost, c.lost, err)

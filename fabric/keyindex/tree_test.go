@@ -7,7 +7,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/crdt/rediskey"
 	"github.com/selvedge-db/selvedge/fabric/keyindex"
 	"github.com/selvedge-db/selvedge/fabric/layout"
@@ -51,7 +50,7 @@ func TestTreeAgreesWithASortedSlice(t *testing.T) {
 						change.Before.SortKey = model[at]
 						model = slices.Delete(model, at, at+1)
 					}
-					must(t, update.Apply(&change, clock.Stamp{}))
+					must(t, update.Apply(&change))
 				}
 				batch := db.NewBatch()
 				_, err := update.Flush(batch)

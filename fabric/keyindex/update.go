@@ -2,8 +2,8 @@ package keyindex
 
 import (
 	"encoding/binary"
+	"errors"
 
-	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/crdt/rediskey"
 	"github.com/selvedge-db/selvedge/fabric/layout"
 )
@@ -66,7 +66,6 @@ type keyUpdate struct {
 	digest       rediskey.Digest
 	before, head Head
 	trees        [rediskey.List + 1]*Tree
-	stamp        clock.Stamp // of the last change
 }
 
 type expiryUpdate struct {
@@ -76,19 +75,16 @@ type expiryUpdate struct {
 
 // Clash is a container that a key of another type has begun to hide, or that has changed while it is hidden.
 type Clash struct {
-	Key          rediskey.Digest
-	Shown        rediskey.Type
-	Hidden       rediskey.Type
-	HiddenSize   int64
-	HiddenSample []string // its first sort keys
-	Stamp        clock.Stamp
+	Shown      rediskey.ID   // the first document of the type that shows
+	Hidden     []rediskey.ID // the first ones of the container
+	HiddenSize int64
 }
 
-// clashSample bounds Clash.HiddenSample.
+// clashSample bounds Clash.Hidden.
 const clashSample = 100
 
 // Apply takes the next change.
-func (u *Update) Apply(c *Change, stamp clock.Stamp) error {
+func (u *Update) Apply(c *Change) error {
 	if c.Type == rediskey.None {
 		*u = Update{Index: Index{Keys: u.Keys, Collection: u.Collection}}
 		return nil
@@ -111,7 +107,7 @@ func (u *Update) Apply(c *Change, stamp clock.Stamp) error {
 	if err != nil {
 		return err
 	}
-	if k.stamp = stamp; c.Type == rediskey.String {
+	if c.Type == rediskey.String {
 		k.head.Sizes[c.Type] = int64(min(len(c.After.SortKey), 1))
 		return nil
 	}
@@ -181,27 +177,36 @@ func (u *Update) Flush(w Writer) (clashes []Clash, err error) {
 	return clashes, err
 }
 
-func (u *Update) appendClashes(clashes []Clash, k *keyUpdate) (_ []Clash, err error) {
+func (u *Update) appendClashes(clashes []Clash, k *keyUpdate) ([]Clash, error) {
 	shown := k.head.Type()
 	for typ := shown + 1; typ <= rediskey.List; typ++ {
-		size, t := k.head.Sizes[typ], k.trees[typ]
+		size := k.head.Sizes[typ]
 		if size == 0 || size <= k.before.Sizes[typ] && k.before.Type() != typ {
 			continue
 		}
-		if t == nil {
-			if t, err = u.Tree(k.digest, typ, &k.head); err != nil {
-				return nil, err
-			}
-		}
-		c := Clash{Key: k.digest, Shown: shown, Hidden: typ, HiddenSize: size, Stamp: k.stamp}
-		err := t.Range(0, false, func(key string) bool {
-			c.HiddenSample = append(c.HiddenSample, key)
-			return len(c.HiddenSample) < clashSample
-		})
-		if err != nil {
+		first, errShown := u.firstDocuments(k, shown, 1)
+		hidden, errHidden := u.firstDocuments(k, typ, clashSample)
+		if err := errors.Join(errShown, errHidden); err != nil {
 			return nil, err
 		}
-		clashes = append(clashes, c)
+		clashes = append(clashes, Clash{Shown: first[0], Hidden: hidden, HiddenSize: size})
 	}
 	return clashes, nil
+}
+
+func (u *Update) firstDocuments(k *keyUpdate, typ rediskey.Type, limit int) (ids []rediskey.ID, err error) {
+	if typ == rediskey.String {
+		return []rediskey.ID{{Key: k.digest, Type: typ}}, nil
+	}
+	t := k.trees[typ]
+	if t == nil {
+		if t, err = u.Tree(k.digest, typ, &k.head); err != nil {
+			return nil, err
+		}
+	}
+	err = t.Range(0, false, func(sortKey string) bool {
+		ids = append(ids, rediskey.ID{Key: k.digest, Type: typ, Member: rediskey.MemberOf(typ, sortKey)})
+		return len(ids) < limit
+	})
+	return ids, err
 }

@@ -1,21 +1,12 @@
 package sequencer
 
-import (
-	"github.com/selvedge-db/selvedge/clock"
-	"github.com/selvedge-db/selvedge/fabric/keyindex"
-)
+import "github.com/selvedge-db/selvedge/fabric/keyindex"
 
-// KeyChanges is what one commit does to the documents of Redis keys.
-type KeyChanges struct {
-	Stamp   clock.Stamp
-	Changes []keyindex.Change
-}
-
-func (m *Machine) addKeyChanges(changes []keyindex.Change, stamp clock.Stamp) {
+func (m *Machine) addKeyChanges(changes []keyindex.Change) {
 	if len(changes) == 0 {
 		return
 	}
-	m.keyChanges = append(m.keyChanges, KeyChanges{stamp, changes})
+	m.keyChanges = append(m.keyChanges, changes)
 	for i := range changes {
 		c := &changes[i]
 		if i == 0 || c.Collection != changes[i-1].Collection {
@@ -27,8 +18,8 @@ func (m *Machine) addKeyChanges(changes []keyindex.Change, stamp clock.Stamp) {
 	}
 }
 
-// TakeKeyChanges returns those of the open group, for its caller to update the index of keys before Seal.
-func (m *Machine) TakeKeyChanges() []KeyChanges {
+// TakeKeyChanges returns what each commit of the open group does to Redis keys, for the caller to update their index before Seal.
+func (m *Machine) TakeKeyChanges() [][]keyindex.Change {
 	changes := m.keyChanges
 	m.keyChanges = nil
 	return changes

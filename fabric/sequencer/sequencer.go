@@ -140,8 +140,8 @@ type Machine struct {
 
 	deletions  *Deletions // nil unless they are tracked
 	folds      foldAdditions
-	keyChanges []KeyChanges // of the open group
-	serial     uint64       // the last one given to a Put
+	keyChanges [][]keyindex.Change // of the open group
+	serial     uint64              // the last one given to a Put
 }
 
 // State is what a machine starts from.
@@ -411,7 +411,7 @@ func (m *Machine) add(p *Prepared, stamp clock.Stamp) {
 	for _, w := range p.Writers {
 		w.Write(m.batch, stamp)
 	}
-	m.addKeyChanges(p.Keys, stamp)
+	m.addKeyChanges(p.Keys)
 	for _, c := range p.Counts {
 		m.counts[c.Collection] += c.Delta
 		m.changed[c.Collection] = true
