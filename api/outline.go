@@ -55,6 +55,9 @@ func outlineOf(s *Service, ref regional.Ref, f *fabric.Fabric, stream string) (o
 	in := &Call{Tenant: ref.Tenant, FabricName: ref.Fabric, Fabric: f}
 	if mismatch := StreamsOf(s).CheckKind(in, name, kind); mismatch != nil {
 		if implied, err := StreamsOf(s).KindIsImplied(in, name); !implied {
+			if StreamsOf(s).StoredName(in, name, kind) != name {
+				mismatch = Fail(BadParameter, "a level on %s would also open the other stream named %s: use a role for one of them, or set the level on %[2]s for both", quote(stream), quote(name))
+			}
 			return o, cmp.Or(err, mismatch)
 		}
 	}

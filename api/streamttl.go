@@ -11,6 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/fabric/schema"
+	"github.com/selvedge-db/selvedge/rows"
 	"github.com/selvedge-db/selvedge/stream"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -70,11 +71,12 @@ func (s Streams) CreateWithTTL(ctx context.Context, c *Call, r StreamInfo) (_ St
 	return s.Create(ctx, c, r)
 }
 
-// isQueueName reports whether a name is that of a stream in which the server keeps pending work or faults. A short TTL must not delete those.
+// isQueueName reports whether a name is that of a stream in which the server keeps pending work, changes or faults. A short TTL must not delete those.
 func isQueueName(name string) bool {
 	_, ofPipeline := pipelinerunner.OwnerOf(name)
+	_, ofCollection := rows.PublisherOf(name)
 	suffixes := []string{trigger.FaultsSuffix, trigger.RequestsSuffix, trigger.ScheduleSuffix, trigger.TimersSuffix, pipelinerunner.LogSuffix}
-	return ofPipeline || name == TopicsStream || slices.ContainsFunc(suffixes, func(suffix string) bool { return strings.HasSuffix(name, suffix) })
+	return ofPipeline || ofCollection || name == TopicsStream || slices.ContainsFunc(suffixes, func(suffix string) bool { return strings.HasSuffix(name, suffix) })
 }
 
 // SetTTL sets the retention of the fabric's streams of a kind, and of those that are created later. It returns the names of the streams

@@ -73,7 +73,11 @@ func checkDeadLetter(c *Call, cursor *stream.Cursor, spec *SubscriptionSpec) err
 	if err := mayRequest(c, spec.DeadLetter); err != nil { // protects the outboxes, request streams and timer streams of functions and pipelines
 		return err
 	}
-	if err := checkName("dead-letter stream", spec.DeadLetter, false); err != nil {
+	name := spec.DeadLetter
+	if _, exists := c.Fabric.Collection(name); exists { // it can be stored with the prefix of its kind
+		name, _ = SplitStreamKind(name)
+	}
+	if err := checkName("dead-letter stream", name, false); err != nil {
 		return AsError(err).WithHelp("Set `deadLetter` to a valid name of a stream. Its default is STREAM-SUBSCRIPTION-DLQ.")
 	}
 	if coll, ok := c.Fabric.Collection(spec.DeadLetter); ok && coll.Stream == nil || spec.DeadLetter == cursor.Name {

@@ -176,6 +176,18 @@ func pipelineTargets(name, text string) (out []string) {
 	return out
 }
 
+// completedPipelines returns the declared pipelines with the annotations that a deployment adds, so that they compare with the stored ones.
+func (p *plan) completedPipelines() map[string]definition.Pipeline {
+	completed := map[string]definition.Pipeline{}
+	for name, want := range p.want.Pipelines {
+		if have, exists := p.have.Pipelines[name]; exists && have.Program != want.Program {
+			want.Program = pipelines.Of(p.target.service).CompletedText(p.target.call, name, want.Program)
+		}
+		completed[name] = want
+	}
+	return completed
+}
+
 func (p *plan) planPipelines() {
 	checkDrop := func(name string) error {
 		d, err := pipelinerunner.Find(p.target.call.Fabric, name)
@@ -184,7 +196,8 @@ func (p *plan) planPipelines() {
 		}
 		return pipelinerunner.CheckDrop(p.target.call.Fabric, d)
 	}
-	for _, s := range planUpserts(p, kindPipeline, "pipelines", p.have.Pipelines, p.want.Pipelines) {
+	completed := p.completedPipelines()
+	for _, s := range planUpserts(p, kindPipeline, "pipelines", p.have.Pipelines, completed) {
 		want := p.want.Pipelines[s.Name]
 		if compiled, err := pipelinerunner.Compile(want.Program); err == nil { // the deployment reports an error
 			for _, warning := range slices.Concat(compiled.Program.Mistakes, compiled.Program.LanguageWarnings(), compiled.IdleWarnings()) {
@@ -192,7 +205,7 @@ func (p *plan) planPipelines() {
 			}
 		}
 		if s.Action == definition.Update {
-			s.Destructive = lostState(p.target.call.Fabric, s.Name, want.Program)
+			s.Destructive = lostState(p.target.call.Fabric, s.Name, completed[s.Name].Program)
 		}
 		s.check = func(context.Context) error {
 			err := pipelines.Of(p.target.service).CheckLocations(p.target.call, want.Program, want.Locations)

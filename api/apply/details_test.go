@@ -171,3 +171,14 @@ func TestPlanWarnsAboutStoredRows(t *testing.T) {
 	}
 	wantDetails(t, changes, "!checked")
 }
+
+func TestAddedAnnotationsAreNoChange(t *testing.T) {
+	t.Parallel()
+	w := newFixture(t)
+	declare := func(column string) Request {
+		return w.declare(`{"collections":{"x":{}},"pipelines":{"p":{"program":"CREATE STREAM x (v LONG); INSERT INTO o SELECT ` + column + ` AS v FROM x"}}}`)
+	}
+	w.must(errorOf(w.apply(declare("v"))))
+	w.wantUnchanged(declare("v"))
+	w.must(errorOf(w.apply(declare("v + 1")))) // it would be refused if it lost state
+}

@@ -11,6 +11,15 @@ import (
 // WrittenText returns a stored program without the annotations that deployments have added.
 func WrittenText(text string) string { return pipeline.Written(text) }
 
+// CompletedText returns a program as a deployment would store it now, or as it is if that fails.
+func (p Verbs) CompletedText(c *api.Call, name, text string) string {
+	r := DeployRequest{Name: name, Text: text}
+	if p.completeText(c, &r) != nil {
+		return text
+	}
+	return r.Text
+}
+
 // completeText adds to the program of a request what its meaning depends on: the rules of a worker of the reference system, and the
 // stored names of its streams. Both stay as they are when a pipeline is deployed again.
 func (p Verbs) completeText(c *api.Call, r *DeployRequest) error {
@@ -31,7 +40,8 @@ func (p Verbs) completeText(c *api.Call, r *DeployRequest) error {
 	}
 	added := pipeline.ReadAdditions(r.Text)
 	isNew := previous == nil && r.Worker && given.Ported
-	keeps := stored.ReferenceRules && !given.NamesLanguage && (r.Worker || given.Ported)
+	keeps := stored.ReferenceRules && given.NamedLanguage == 0 && (r.Worker || given.Ported) ||
+		previous != nil && given.NamedLanguage == 2 && pipeline.ReadAdditions(previous.Text).ReferenceRules
 	if !given.ReferenceRules && (isNew || keeps) {
 		added.ReferenceRules = true
 		given = pipeline.ReadOutline(added.AddTo(r.Text))
@@ -75,6 +85,8 @@ func (p Verbs) isSeparate(c *api.Call, s *pipeline.Stream, all, stored []*pipeli
 		return true, nil
 	case usesAs(func(other *pipeline.Stream) bool { return other.Local != s.Local && (other.Output || s.Output) }):
 		return s.Local != (exists && plain.Local), nil
+	case isStream && s.Output && s.Global && plain.Local:
+		return true, nil
 	case isStream && s.Output && s.Local && !plain.Local:
 		implied, err := api.StreamsOf(p.service).KindIsImplied(c, s.Target) // then its readers expect these rows
 		return !implied, err

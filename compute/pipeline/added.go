@@ -67,8 +67,8 @@ type Outline struct {
 	Parsed         bool // it has no syntax error; otherwise the other fields are empty
 	Name           string
 	ReferenceRules bool
-	NamesLanguage  bool
-	Ported         bool      // it names no language, and has @App:qlVersion('2') or is a classic program that would be refused as it is
+	NamedLanguage  int       // 0 if it names none
+	Ported         bool      // it names no language, and has @App:qlVersion('2') or is a classic program that needs the reference rules
 	Streams        []*Stream // the streams and tables that it uses in the fabric
 }
 
@@ -85,8 +85,12 @@ func ReadOutline(text string) Outline {
 		c = read(text, 1, placement)
 	}
 	streams := slices.DeleteFunc(c.Streams, func(s *Stream) bool { return !s.Table && (!s.Input && !s.Output || s.Sink.Kind != "") })
-	ported := c.qlVersion == "2" || c.classic && c.deployErr != nil
-	return Outline{true, c.Name, c.ReferenceRules, c.explicitLanguage, ported && !c.explicitLanguage, streams}
+	ported := c.qlVersion == "2" || c.classic && (c.deployErr != nil || c.usesReferenceForms)
+	o := Outline{Parsed: true, Name: c.Name, ReferenceRules: c.ReferenceRules, Ported: ported && !c.explicitLanguage, Streams: streams}
+	if c.explicitLanguage {
+		o.NamedLanguage = c.Language
+	}
+	return o
 }
 
 // PrefixedName returns the name under which a stream is stored if its plain name is taken.

@@ -26,6 +26,9 @@ func Read(src string) (*Program, error) {
 	if placement := c.inferPlacement(); placement != "" {
 		c = read(src, 1, placement)
 		c.usesNewerSyntax = true // older releases cannot run the program
+		if c.Language == 1 && !c.compatMode && c.aggregations == nil {
+			c.requireWorkers() // no earlier release infers a placement for such a program
+		}
 		c.warn("the program names no placement and runs with '" + string(placement) + "': write @App:placement above it to choose one")
 	}
 	c.checkComments()
@@ -99,6 +102,7 @@ type checker struct {
 	// Selvedge also accepts programs written for another vendor's service. compatMode marks one: it has @App:qlVersion or is classic.
 	compatMode         bool
 	classic            bool                    // the program uses that service's older syntax with @source, @sink or @store
+	usesReferenceForms bool                    // it has a field _json or a script with arguments, which get their meaning from the reference rules
 	pendingAnnotations []annotationCall        // annotations that wait for their declaration
 	hints              []annotationCall        // the annotations that have no effect
 	aggregations       map[string]*aggregation // by name
@@ -153,7 +157,7 @@ func (c *checker) declare(p *parser, s *Stream) {
 	s.stored = s.stored || s.form != formStream
 	if s.ChangesOf != "" { // the source reads the change events of a collection
 		s.ChangesOf, s.Target = s.Target, rows.EventsOf(s.Target)
-		c.NeedsWorkers = c.NeedsWorkers || s.fieldIndex(WholeDocument) >= 0
+		c.usesReferenceForms = c.usesReferenceForms || s.fieldIndex(WholeDocument) >= 0
 	}
 	if hint := s.completeOptions(); hint != "" {
 		p.fail(s.at, s.Name+" is not complete", hint)
@@ -207,6 +211,8 @@ func (c *checker) check() {
 	}
 	if c.err == nil {
 		c.markInputsAndOutputs()
+		c.markWholeDocuments()
+		c.checkBucketLoops()
 		c.checkFeedback()
 		c.checkCaches()
 		c.checkOptions()

@@ -20,7 +20,7 @@ func Declarations() []Declaration { return slices.Clone(declarations) }
 
 var declarations = []Declaration{
 	{formStream, "CREATE STREAM readings (machine STRING, temperature DOUBLE)", "A stream of the fabric, if the program only reads it or only writes it. One that the program both writes and reads is internal. With `CREATE STREAM GLOBAL` its rows are also published, but the program still reads only its own."},
-	{formSource, "CREATE SOURCE sales WITH (type = 'database') (_key STRING, sum DOUBLE)", "A stream that is only read, or the changes of a collection: each write gives a row with the new document, and a removal gives none. A field `_json STRING` has the whole document as text. The collection publishes its [events](../guides/change-feeds.md#every-change-with-the-document-before-it) from then on."},
+	{formSource, "CREATE SOURCE sales WITH (type = 'database') (_key STRING, sum DOUBLE)", "A stream that is only read, or the changes of a collection: each write gives a row with the new document, and a removal gives none. With the reference rules, a field `_json STRING` has the whole document as text. The collection publishes its [events](../guides/change-feeds.md#every-change-with-the-document-before-it) from then on."},
 	{formSink, "CREATE SINK lines WITH (type = 'log') (machine STRING)", "A stream that is only written, or another destination for rows."},
 	{formTable, "CREATE TABLE machines (_key STRING, most DOUBLE)", "A collection. Each row is a document; a field `_key` is its key, and a row with the same key replaces it."},
 	{formStore, "CREATE STORE halls WITH (type = 'database') (_key STRING)", "The same as `CREATE TABLE`."},

@@ -116,7 +116,7 @@ var functions = []Function{
 	{"json", "getInt", "json, path", "The whole number at a path.", jsonInteger, `json:getInt(json:toObject('{"a": 2}'), '$.a')`, `2`},
 	{"json", "getLong", "json, path", "The whole number at a path.", jsonInteger, `json:getLong(json:toObject('{"a": 1.5}'), '$.a')`, `null`},
 	{"json", "getObject", "json, path", "The value at a path.", jsonAt, `json:getObject(json:toObject('{"a": [1]}'), '$.a')`, `[1]`},
-	{"json", "getString", "json, path", "The string at a path, or the JSON text of another value there.", `IS_STRING(` + jsonAt + `) ? ` + jsonAt + ` : OTHER_TEXT(` + jsonAt + `)`, `json:getString(json:toObject('{"a": [{"b": "c"}]}'), '$.a[0].b')`, `"c"`},
+	{"json", "getString", "json, path", "The string at a path.", `IS_STRING(` + jsonAt + `) ? ` + jsonAt + ` : null`, `json:getString(json:toObject('{"a": [{"b": "c"}]}'), '$.a[0].b')`, `"c"`},
 	{"json", "isExists", "json, path", "Whether there is something at a path that is not null.", jsonAt + ` != null`, `json:isExists(json:toObject('{"a": 2}'), '$.b')`, `false`},
 	{"json", "toObject", "text", "JSON text parsed as a value.", `JSON_PARSE(@text)`, `json:toObject('[1]')`, `[1]`},
 	{"json", "toString", "value", "The value as JSON text.", `JSON_STRINGIFY(@value)`, `json:toString(list:create(1, 2))`, `"[1,2]"`},

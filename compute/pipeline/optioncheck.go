@@ -26,7 +26,7 @@ func (c *checker) inheritOptions(s *Stream) {
 			return s.fieldIndex(name)
 		}
 		s.Key, s.Time = field("key", declared.keyName), field("event.time", declared.timeName)
-		s.Local = declared.Local
+		s.Local, s.Global = declared.Local, declared.Global
 		c.NeedsOptions = c.NeedsOptions || s.Key >= 0 || s.Local
 	}
 }

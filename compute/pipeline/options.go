@@ -46,7 +46,7 @@ func (c *checker) applyOption(s *Stream, option, text string) (hint string) {
 		if text != "global" && text != "local" {
 			return "it is 'global' or 'local'"
 		}
-		s.Local = text == "local"
+		s.Local, s.Global = text == "local", text == "global"
 	case "subscription.initial.position":
 		if !strings.EqualFold(text, "earliest") && !strings.EqualFold(text, "latest") {
 			return "it is 'Earliest' or 'Latest'"

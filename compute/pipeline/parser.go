@@ -245,7 +245,7 @@ func (p *parser) create(c *checker) {
 		p.acceptKeyword("STREAM")
 	}
 	if p.current.is("GLOBAL") || p.current.is("LOCAL") {
-		s.Local, s.stored = p.current.is("LOCAL"), true
+		s.Local, s.Global, s.stored = p.current.is("LOCAL"), p.current.is("GLOBAL"), true
 		p.next()
 	}
 	n := p.name("a name")

@@ -106,6 +106,7 @@ type Stream struct {
 	ChangesOf string // the collection whose change events it carries; empty for other streams
 	Table     bool   // a collection
 	Local     bool   // not replicated: each location has its own
+	Global    bool   // the program says that it is replicated, and does not leave that open
 	Fields    []Field
 	// Input and Output say whether the program reads or writes it in the fabric. Other streams exist only within the program.
 	Input, Output bool
@@ -114,6 +115,8 @@ type Stream struct {
 	Sink          Sink     // where its rows go, unless that is a stream or collection
 	Key           int      // the field that is the key of messages, -1 for none
 	Time          int      // the field that has the time of events, -1 for none
+
+	WholeDocument bool // its field _json gets the changed document as text
 
 	Aggregated   bool       // a table of CREATE AGGREGATION, whose documents expire at the time in their field expireAt
 	Purged       bool       // such a table with a retention period

@@ -368,3 +368,21 @@ func (c *checker) checkClientIDs(s *Stream) {
 		c.fail(s.at, s.Name+" shares its client.id with another source or sink", "give each its own, or leave client.id out")
 	}
 }
+
+// checkBucketLoops refuses an S3 sink whose objects would be read by a source that feeds it.
+func (c *checker) checkBucketLoops() {
+	for _, source := range c.Streams {
+		if !source.isRemote(S3) || source.form != formSource {
+			continue
+		}
+		for _, sink := range c.Streams {
+			if !sink.isRemote(S3) || sink.form != formSink {
+				continue
+			}
+			from, to := source.Remote(), sink.Remote()
+			if from.URL.Host == to.URL.Host && from.Bucket == to.Bucket && strings.HasPrefix(to.Path+"/", from.Path) && c.Feeds(source, sink) {
+				c.fail(sink.at, source.Name+" would read the objects of "+sink.Name+" without end", "give the source an object.path that does not cover that of the sink")
+			}
+		}
+	}
+}

@@ -29,7 +29,7 @@ func (c *checker) readScript(p *parser) {
 		p.fail(n.at, "a function cannot be named "+abbreviate(n.text), "give it a name of its own, of letters, digits and _")
 	}
 	c.Scripts, c.usesNewerSyntax = append(c.Scripts, Script{Name: n.text, Body: p.current.text, Returns: returns}), true
-	c.NeedsWorkers = c.NeedsWorkers || c.Scripts[len(c.Scripts)-1].TakesArguments()
+	c.usesReferenceForms = c.usesReferenceForms || argumentsWord.MatchString(p.current.text) && !dataWord.MatchString(p.current.text)
 	p.next()
 }
 
@@ -47,12 +47,7 @@ func (s *Script) call(pos ast.Pos, args []ast.Expr) ast.Expr {
 	return callOf(pos, castPrefix+string(s.Returns.widened()), out)
 }
 
-// TakesArguments reports whether a script reads its arguments from the object arguments, and not from the array data.
-func (s *Script) TakesArguments() bool {
-	return argumentsWord.MatchString(s.Body) && !dataWord.MatchString(s.Body)
-}
-
-var argumentsWord, dataWord = regexp.MustCompile(`\barguments\b`), regexp.MustCompile(`\bdata\s*[\[.,;)]|\bdata\s*$`)
+var argumentsWord, dataWord = regexp.MustCompile(`\barguments\b`), regexp.MustCompile(`\bdata\b`)
 
 // The parts of JavaScript in which braces do not count.
 var (

@@ -42,6 +42,7 @@ var referenceFunctions = []Function{
 	{"geo", "intersects", "shape, other", "Whether two shapes have a point in common.", `SHAPE_INTERSECTS`, `geo:intersects(geo:point(1, 1), ` + exampleFence + `)`, `true`},
 	{"geo", "withinDistance", "shape, other, metres", "Whether the nearest points of two shapes, not their centres, are within a distance.", `NULL_GUARD(SHAPE_GAP(@shape, @other) <= @metres, @shape, @other, @metres)`, `geo:withinDistance(geo:point(1, 3), ` + exampleFence + `, 112000)`, `true`},
 	{"geo", "withinDistance", "longitude, latitude, shape, metres", "The same for a point.", `NULL_GUARD(SHAPE_GAP(` + givenPoint + `, @shape) <= @metres, @longitude, @latitude, @shape, @metres)`, `geo:withinDistance(3, 1, ` + exampleFence + `, 110000)`, `false`},
+	{"json", "getString", "json, path", "The string at a path, or the JSON text of another value there.", `IS_STRING(` + jsonAt + `) ? ` + jsonAt + ` : OTHER_TEXT(` + jsonAt + `)`, `json:getString(json:toObject('{"a": 7}'), '$.a')`, `"7"`},
 }
 
 // requireWorkers records that the program needs feature.ReferenceWorkers.
@@ -63,6 +64,13 @@ func (c *checker) checkPath(f *Function, args []ast.Expr) {
 
 // WholeDocument is the field in which a source of changes gets the document as JSON text, unless the document has such a field.
 const WholeDocument = "_json"
+
+// markWholeDocuments fills the field WholeDocument only under the reference rules, because other programs expect null in it.
+func (c *checker) markWholeDocuments() {
+	for _, s := range c.Streams {
+		s.WholeDocument = c.ReferenceRules && s.ChangesOf != ""
+	}
+}
 
 // noteCacheCall records a call of a function, if it is one of a cache.
 func (r *resolver) noteCacheCall(f *Function, at int) {

@@ -41,6 +41,8 @@ type sinkLink struct {
 	broker  *remote.Broker // likewise, for MQTT
 	sent    sentMark
 	maxRows int // the most rows in the next Kafka transaction; it shrinks to isolate a row that Kafka refuses
+
+	uploadRows int // the most rows in the next scan for S3, after a batch was cut; 0 for flush.size
 }
 
 // runSink sends rows until the context ends or a batch fails.

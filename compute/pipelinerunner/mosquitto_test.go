@@ -1,6 +1,7 @@
 package pipelinerunner_test
 
 import (
+	"errors"
 	"fmt"
 	"net"
 	"os"
@@ -38,7 +39,7 @@ func TestMosquitto(t *testing.T) {
 		t.Logf("other brokers are not tested: install Mosquitto (%v)", err)
 		return
 	}
-	for name, test := range map[string]func(*testing.T, *mosquitto){"guide": runOvens, "source": loseNoMessage, "sink": keepRowsDuringOutage} {
+	for name, test := range map[string]func(*testing.T, *mosquitto){"guide": runOvens, "source": loseNoMessage, "sink": keepRowsDuringOutage, "QoS": reportLowerQoS} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			test(t, newMosquitto(t))
@@ -168,4 +169,13 @@ func keepRowsDuringOutage(t *testing.T, m *mosquitto) {
 	}
 	m.awaitMessages("p-faults", "cannot be a level", "cannot be a topic", "the broker refuses the message")
 	m.awaitStatus("")
+}
+
+func reportLowerQoS(_ *testing.T, m *mosquitto) {
+	m.killBroker()
+	config, err := os.ReadFile(m.config)
+	m.check(errors.Join(err, os.WriteFile(m.config, append(config, "max_qos 0\n"...), 0o600)))
+	m.startBroker()
+	m.deploy(copyProgram(m.options("in")))
+	m.awaitStatus("grants only QoS 0")
 }

@@ -1,6 +1,7 @@
 package pipelinerunner
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -88,7 +89,7 @@ func brokerPublication(sink *pipeline.Stream, m *delivery.Message) (p remote.Pub
 // uploadBatch writes the next rows to S3 once they are many or old enough, and reports whether more may be waiting.
 func (l *sinkLink) uploadBatch(ctx context.Context) (more bool, err error) {
 	options, repeats := l.stream.Remote(), l.state.Batch > 0
-	limit := options.FlushRows
+	limit := cmp.Or(l.uploadRows, options.FlushRows)
 	if repeats {
 		limit = l.state.Batch
 	}
@@ -105,7 +106,14 @@ func (l *sinkLink) uploadBatch(ctx context.Context) (more bool, err error) {
 		// The pauses grow with the age, so that the rows are not scanned again for each that arrives.
 		return true, env.Sleep(ctx, l.Clock, min(options.Interval-age, max(minFlushCheck, age/4)))
 	}
+	read := len(scanned.Messages)
 	objects := l.objects(ctx, out, &scanned)
+	// After a cut the scans are short and then grow, so that a backlog with many folders is not read again for each batch.
+	if kept := len(scanned.Messages); kept < read || kept == l.uploadRows {
+		l.uploadRows = min(2*kept, options.FlushRows)
+	} else {
+		l.uploadRows = 0
+	}
 	if l.state.Batch != len(scanned.Messages) {
 		next := l.state
 		next.Batch = len(scanned.Messages)

@@ -44,7 +44,7 @@ func TestS3(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for name, test := range map[string]func(*bucket){"guide": runArchive, "source": readObjectsOnce, "positions": resumeWithinObjects, "sink": repeatUpload} {
+	for name, test := range map[string]func(*bucket){"guide": runArchive, "source": readObjectsOnce, "positions": resumeWithinObjects, "sink": repeatUpload, "folders": writeManyFolders} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			b := &bucket{location: newNetworkedLocation(t, loopback), client: client, url: "http://" + address}
@@ -175,4 +175,15 @@ func repeatUpload(b *bucket) {
 		b.t.Errorf("the objects are %q, want %q", got, want)
 	}
 	b.awaitMessages("p-faults", "cannot be a part of object.path")
+}
+
+// writeManyFolders has more folders than one batch takes.
+func writeManyFolders(b *bucket) {
+	b.deploy(sendProgram(b.options("many/{{v}}") + ", flush.interval = '1 sec'"))
+	rows := make([]string, 120)
+	for i := range rows {
+		rows[i] = fmt.Sprintf(`{"v":%d,"w":"a"}`, i)
+	}
+	b.publish("s", rows...)
+	b.await(func() (any, bool) { n := len(b.contents("many/")); return n, n == len(rows) })
 }

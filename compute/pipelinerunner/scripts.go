@@ -29,7 +29,7 @@ type scriptCalls struct {
 	ctx       context.Context
 	env       *compute.Env
 	pipeline  string // empty in a dry run, which shares no variables with a running pipeline
-	declared  []pipeline.Script
+	program   *pipeline.Program
 	functions map[string]*sandbox.Function
 
 	elapsed, cpuTime time.Duration
@@ -38,8 +38,8 @@ type scriptCalls struct {
 
 // attachScripts lets a step call the functions of a program. The caller checks the field err after the step.
 func attachScripts(ctx context.Context, env *compute.Env, name string, program *pipeline.Program, step *flow.Step) *scriptCalls {
-	s := &scriptCalls{ctx: ctx, env: env, pipeline: name, declared: program.Scripts}
-	if len(s.declared) > 0 {
+	s := &scriptCalls{ctx: ctx, env: env, pipeline: name, program: program}
+	if len(program.Scripts) > 0 {
 		s.functions = map[string]*sandbox.Function{}
 		step.Script, step.Overdue = s.call, func() bool { return s.err != nil || s.elapsed >= maxScriptStepTime }
 	}
@@ -48,10 +48,12 @@ func attachScripts(ctx context.Context, env *compute.Env, name string, program *
 
 // scriptFunction wraps a body in a module. It uses the constructor Function to leave JavaScript's strict mode, because programs
 // ported from other systems assign to variables that they do not declare.
-func scriptFunction(env *compute.Env, pipelineName string, script *pipeline.Script) *sandbox.Function {
+func scriptFunction(env *compute.Env, pipelineName string, program *pipeline.Program, i int) *sandbox.Function {
+	script := &program.Scripts[i]
 	source := "const run = new Function('data', " + value.String(script.Body).String() + ")\nexport default (...data) => run(data) ?? null"
-	if script.TakesArguments() {
-		source = "const run = new Function(" + value.String(script.Body).String() + ")\nexport default (...data) => run(...data) ?? null"
+	if program.ReferenceRules { // the body finds its arguments in both data and arguments
+		body := value.String("return function () {" + script.Body + "\n}")
+		source = "const bind = new Function('data', " + body.String() + ")\nexport default (...data) => bind(data)(...data) ?? null"
 	}
 	return &sandbox.Function{Key: fmt.Sprintf("%s/%s/pipeline/%s/%s/%x", env.Tenant, env.Name, pipelineName, script.Name, sha256.Sum256([]byte(source))),
 		Name: script.Name + ".js", Tenant: env.Tenant, Export: "default", Source: func() (string, error) { return source, nil }}
@@ -59,7 +61,7 @@ func scriptFunction(env *compute.Env, pipelineName string, script *pipeline.Scri
 
 // call implements flow.Step.Script.
 func (s *scriptCalls) call(name string, args []value.Value) ([]byte, error) {
-	i := slices.IndexFunc(s.declared, func(d pipeline.Script) bool { return d.Name == name })
+	i := slices.IndexFunc(s.program.Scripts, func(d pipeline.Script) bool { return d.Name == name })
 	event := value.AppendJSON(nil, value.Array(args...))
 	switch {
 	case s.err != nil:
@@ -72,7 +74,7 @@ func (s *scriptCalls) call(name string, args []value.Value) ([]byte, error) {
 		return nil, fmt.Errorf("functions have computed for more than %s for one event: call %s for fewer rows", maxScriptEventTime, name)
 	}
 	if s.functions[name] == nil {
-		s.functions[name] = scriptFunction(s.env, s.pipeline, &s.declared[i])
+		s.functions[name] = scriptFunction(s.env, s.pipeline, s.program, i)
 	}
 	start := s.env.Clock.Monotonic()
 	result, err := s.env.Sandbox.Run(s.ctx, s.functions[name], event, scriptHost{})
@@ -103,7 +105,7 @@ func scriptError(ctx context.Context, name string, cause error) (causedByScript 
 // CheckScripts refuses a program with a function that is not valid JavaScript.
 func CheckScripts(ctx context.Context, env compute.Env, program *pipeline.Program) error {
 	for i := range program.Scripts {
-		if _, err := env.Sandbox.Run(ctx, scriptFunction(&env, "", &program.Scripts[i]), nil, scriptHost{}); err != nil {
+		if _, err := env.Sandbox.Run(ctx, scriptFunction(&env, "", program, i), nil, scriptHost{}); err != nil {
 			causedByScript, err := scriptError(ctx, program.Scripts[i].Name, err)
 			if causedByScript {
 				return errcode.Fail(errcode.PipelineInvalid, "%v", err)

@@ -165,3 +165,43 @@ func TestStartTimeOfAWorkersWindowMustBeAligned(t *testing.T) {
 		}
 	})
 }
+
+func TestGlobalOutputIsSeparateFromALocalStream(t *testing.T) {
+	t.Parallel()
+	atLocation(t, func(l *location) {
+		_, err := api.StreamsOf(l.service).Create(l.t.Context(), l.rootCall(), api.StreamInfo{Name: "x", Local: true})
+		l.check(err)
+		for range 2 {
+			l.check(l.validateAndDeploy("CREATE STREAM s (v LONG); CREATE STREAM GLOBAL x (v LONG); FROM s INSERT INTO x"))
+			l.publish("s", `{"v":1}`)
+			l.advance(2 * time.Second)
+		}
+		l.wantMessages("c8globals.x", `{"v":1} {"v":1}`)
+	})
+}
+
+func TestWorkerKeepsItsRulesWhenItNamesItsLanguage(t *testing.T) {
+	t.Parallel()
+	atLocation(t, func(l *location) {
+		for i, annotation := range []string{"", "@App:language('2') ", "@App:language('1') "} {
+			l.check(l.validateAndDeploy(annotation + "@App:qlVersion('2') CREATE STREAM s (v LONG); FROM s INSERT INTO o"))
+			if text := l.info().Text; strings.Contains(text, "@App:rules") != (i < 2) {
+				t.Errorf("the stored text is %s", text)
+			}
+		}
+	})
+}
+
+func TestArgumentsAreSpreadOnlyUnderTheReferenceRules(t *testing.T) {
+	t.Parallel()
+	for annotation, want := range map[string]string{"": `{"a":"[[3]]","b":"[1,3]"}`, "@App:rules('reference') ": `{"a":"[3]","b":"[1,3]"}`} {
+		atLocation(t, func(l *location) {
+			l.deploy(annotation + `CREATE FUNCTION listed[javascript] RETURN STRING { return JSON.stringify([...arguments]) };
+				CREATE FUNCTION counted[javascript] RETURN STRING { return JSON.stringify([arguments.length, data?.[0]]) };
+				CREATE STREAM s (v LONG); INSERT INTO o SELECT listed(v) AS a, counted(v) AS b FROM s`)
+			l.publish("s", `{"v":3}`)
+			l.advance(2 * time.Second)
+			l.wantMessages("o", want)
+		})
+	}
+}

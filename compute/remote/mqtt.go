@@ -136,9 +136,12 @@ func (s *Source) readBroker(ctx context.Context, from Position) error {
 		}
 	}
 	const retainedIfNew = 1 // a session that continues does not get the retained messages again
-	_, err = b.client.Subscribe(b.ended, &paho.Subscribe{Subscriptions: []paho.SubscribeOptions{{Topic: cfg.Path, QoS: cfg.QoS, RetainHandling: retainedIfNew}}})
+	granted, err := b.client.Subscribe(b.ended, &paho.Subscribe{Subscriptions: []paho.SubscribeOptions{{Topic: cfg.Path, QoS: cfg.QoS, RetainHandling: retainedIfNew}}})
 	if err != nil {
 		return cmp.Or(b.Err(), err)
+	}
+	if len(granted.Reasons) > 0 && granted.Reasons[0] < cfg.QoS {
+		return errors.New("the broker grants only QoS 0, with which messages can be lost: change the broker, or write quality.of.service = '0'")
 	}
 	s.setConnected()
 	subscribed := Message{Position: &Position{Of: from.Of}}

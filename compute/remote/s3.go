@@ -16,6 +16,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/compute/pipeline"
 	"github.com/selvedge-db/selvedge/rowfile/parquetfile"
+	"github.com/selvedge-db/selvedge/value"
 )
 
 // transferTimeout ends a request that hangs, unless it is the download of a whole object.
@@ -78,6 +79,12 @@ func (o *Object) key(sinkID string) string {
 	return path.Join(o.folder, time.UnixMilli(o.first).UTC().Format("20060102T150405.000Z")+"-"+digest(24, sinkID, string(o.ids))+"."+extension)
 }
 
+// samples has a value of each type. The declared types decide about the columns of Parquet, because readers expect one schema in a folder.
+var samples = map[pipeline.Type]value.Value{
+	pipeline.String: value.String(""), pipeline.Int: value.Int(0), pipeline.Long: value.Int(0), pipeline.Double: value.Float(0.5), pipeline.Float: value.Float(0.5),
+	pipeline.Bool: value.Bool(false), pipeline.Object: value.Object(),
+}
+
 func (o *Object) encode() ([]byte, error) {
 	switch o.sink.Format() {
 	case pipeline.JSON:
@@ -89,6 +96,9 @@ func (o *Object) encode() ([]byte, error) {
 	w, err := parquetfile.NewWriter(&file, "")
 	if err != nil {
 		return nil, err
+	}
+	for _, f := range o.sink.Fields {
+		w.Declare(f.Name, samples[f.Type])
 	}
 	for _, row := range o.rows {
 		if err := w.Write(row); err != nil {

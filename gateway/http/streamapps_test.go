@@ -49,7 +49,8 @@ func TestTTLOfAllStreams(t *testing.T) {
 	w.good(202, "POST", base+"/streams/old?retention=9d", "")
 	w.good(202, "POST", base+"/streams/near?global=false", "")
 	w.deployPipeline("p", "CREATE STREAM s (v LONG); INSERT INTO o SELECT v FROM s;")
-	if got := w.good(200, "POST", base+"/streams/ttl/3600?global=True", "").String(); !strings.Contains(got, "p-faults") {
+	w.deployPipeline("changes", "CREATE SOURCE docs WITH (type = 'database') (v LONG); INSERT INTO o SELECT v FROM docs;")
+	if got := w.good(200, "POST", base+"/streams/ttl/3600?global=True", "").String(); !strings.Contains(got, "p-faults") || !strings.Contains(got, "docs:events") {
 		t.Errorf("the reply %s does not name the stream that is left out", got)
 	}
 	w.good(202, "POST", base+"/streams/new", "")

@@ -88,3 +88,18 @@ func TestStrictestSpellingOfAStreamLevelHolds(t *testing.T) {
 	w.good(200, "PUT", levels+"c8globals.y", `{"grant":"ro"}`)
 	w.bad(403, 11, "POST", base+"/streams/y/publish", "1", ann...)
 }
+
+func TestLocalStreamBesideAGlobalOneIsNotMistakenForIt(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.createUser("ann")
+	for _, stream := range []string{"y", "dead", "dead?global=false"} {
+		w.good(202, "POST", base+"/streams/"+stream, "")
+	}
+	w.good(200, "PUT", "/_api/user/ann/database/_system/stream/*", `{"grant":"ro"}`)
+	w.bad(400, 10, "PUT", "/_api/user/ann/database/_system/stream/c8locals.dead", `{"grant":"rw"}`)
+	w.openSocket(w.listen(), "consumer/persistent/demo/c8global._system/c8globals.y/s?maxRedeliverCount=1&deadLetterTopic=c8locals.dead&")
+	if got := w.good(200, "PUT", base+"/streams/y/subscriptions/s", "{}").String(); !strings.Contains(got, `"c8locals.dead"`) {
+		t.Errorf("the subscription is %s", got)
+	}
+}

@@ -113,7 +113,8 @@ func (q *request) readConsumerOptions() (r api.ConsumerRequest, err error) {
 		return r, err
 	}
 	kind := q.query.choice("subscriptionType")
-	deadLetter, _ := api.SplitStreamKind(q.query.choice("deadLetterTopic"))
+	deadLetter, deadLetterKind := api.SplitStreamKind(q.query.choice("deadLetterTopic"))
+	deadLetter = api.StreamsOf(q.server.service).StoredName(&q.call, deadLetter, deadLetterKind)
 	const absent = -1
 	timeout, err := q.query.number("ackTimeoutMillis", absent, 0, 1<<30)
 	if err != nil {

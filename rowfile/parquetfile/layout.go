@@ -42,6 +42,7 @@ type memberStats struct {
 	name                  string
 	kind                  columnKind
 	present, nulls        int64
+	declaredDouble        bool // its numbers are doubles, however they are written
 	hasWideInteger        bool // a double would round one of the integers
 	hasNonCanonicalNumber bool // a double would write one of the numbers differently
 }
@@ -75,6 +76,10 @@ func (s *memberStats) add(v value.Value) {
 
 // addNumber updates the flags for a number, and returns the narrowest kind of column that preserves its value.
 func (s *memberStats) addNumber(v value.Value) columnKind {
+	if s.declaredDouble {
+		s.hasNonCanonicalNumber = s.hasNonCanonicalNumber || !isShortest(v)
+		return kindDouble
+	}
 	digits := v.Digits()
 	if n, err := strconv.ParseInt(digits, 10, 64); err == nil && digits != "-0" {
 		s.hasWideInteger = s.hasWideInteger || n >= 1<<53 || n <= -1<<53

@@ -56,6 +56,21 @@ func parseJSON(text []byte) (value.Value, error) {
 	return value.Parse(text, value.Limits{Depth: 1000, Bytes: math.MaxInt32})
 }
 
+// Declare gives a member a column of the type of a sample, so that files with different documents have the same schema. Call it before
+// Write. A value that does not fit still widens the column.
+func (w *Writer) Declare(name string, sample value.Value) {
+	if lower := strings.ToLower(name); w.members[lower] == nil && w.hasColumnFor(name) {
+		stats := memberStats{name: name}
+		stats.add(sample)
+		w.members[lower] = &memberStats{name: name, kind: stats.kind, declaredDouble: stats.kind == kindDouble}
+	}
+}
+
+// hasColumnFor reports whether a new member can have a column.
+func (w *Writer) hasColumnFor(name string) bool {
+	return len(w.members) < maxWrittenColumns && name != "" && len(name) <= maxWrittenName && !strings.Contains(name, "\x00")
+}
+
 // Write adds a JSON object.
 func (w *Writer) Write(document []byte) error {
 	if w.spool == nil {
@@ -72,7 +87,7 @@ func (w *Writer) Write(document []byte) error {
 	for _, m := range object.Members() {
 		lower := strings.ToLower(m.Name)
 		stats := w.members[lower]
-		if stats == nil && len(w.members) < maxWrittenColumns && m.Name != "" && len(m.Name) <= maxWrittenName && !strings.Contains(m.Name, "\x00") {
+		if stats == nil && w.hasColumnFor(m.Name) {
 			stats = &memberStats{name: strings.Clone(m.Name)}
 			w.members[strings.Clone(lower)] = stats
 		}

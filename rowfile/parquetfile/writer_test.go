@@ -125,3 +125,22 @@ func TestEditedColumnOverridesRestColumn(t *testing.T) {
 		t.Errorf("%s, %v; want %s", got, err, want)
 	}
 }
+
+func TestDeclaredColumnsDoNotDependOnTheValues(t *testing.T) {
+	t.Parallel()
+	for _, document := range []string{`{"d":1,"n":null}`, `{"d":1.5,"n":2}`, `{"d":10000000000000000}`, `{"d":null,"n":2}`} {
+		w, err := NewWriter(new(bytes.Buffer), t.TempDir())
+		if err != nil {
+			t.Fatal(err)
+		}
+		w.Declare("d", value.Float(0.5))
+		w.Declare("n", value.Int(0))
+		err = w.Write([]byte(document))
+		if columns := w.buildTable().columns; err != nil || columns["d"].kind != kindDouble || columns["n"].kind != kindInteger {
+			t.Errorf("%s gives the columns %v, %v", document, columns, err)
+		}
+		if err := w.Close(); err != nil {
+			t.Error(err)
+		}
+	}
+}

@@ -67,7 +67,7 @@ func (e *Event) decodeFields(input *pipeline.Stream, row []value.Value) (hasRow 
 			continue
 		}
 		x, found := v.Get(f.Name)
-		if !found && f.Name == pipeline.WholeDocument && input.ChangesOf != "" {
+		if !found && f.Name == pipeline.WholeDocument && input.WholeDocument {
 			x = value.String(v.String())
 		}
 		if !hasType(x, f.Type) {

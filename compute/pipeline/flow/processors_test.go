@@ -131,14 +131,15 @@ func TestReferenceFunctionExamples(t *testing.T) {
 
 func TestGetStringGivesTheTextOfOtherValues(t *testing.T) {
 	t.Parallel()
-	plan := compile(t, "CREATE STREAM s (o OBJECT); INSERT INTO b SELECT json:getString(o, '$.a') AS y, count() AS n FROM s GROUP BY json:getString(o, '$.a')")
+	plan := compile(t, "@App:rules('reference') CREATE STREAM s (o OBJECT); INSERT INTO b SELECT json:getString(o, '$.a') AS y, count() AS n FROM s GROUP BY json:getString(o, '$.a')")
 	for a, want := range map[string]string{`23`: `"23"`, `{"c":"NY"}`: `"{\"c\":\"NY\"}"`, `"x"`: `"x"`, `true`: `"true"`, `null`: `null`} {
 		if rows, _ := runStep(plan.New(), 0, event(1, `{"o":{"a":`+a+`}}`)); !slices.Equal(rows, []string{`b{"n":1,"y":` + want + "}"}) {
 			t.Errorf("%s gives %v", a, rows)
 		}
 	}
-	if key := pipeline.Text(plan.Program.Queries[0].Window.Keys[0]); !strings.HasSuffix(key, ": null") {
-		t.Errorf("stored groups would not be found under %s", key)
+	plan = compile(t, "CREATE STREAM s (o OBJECT); INSERT INTO b SELECT json:getString(o, '$.a') AS y FROM s")
+	if rows, _ := runStep(plan.New(), 0, event(1, `{"o":{"a":23}}`)); !slices.Equal(rows, []string{`b{"y":null}`}) {
+		t.Errorf("without the reference rules a number gives %v", rows)
 	}
 }
 
@@ -152,4 +153,24 @@ func FuzzShapeText(f *testing.F) {
 			t.Errorf("%v %v", rows, faults)
 		}
 	})
+}
+
+// If these bytes change, the stored cells need a new version.
+func TestCellsOfCachesAndReorderingKeepTheirFormat(t *testing.T) {
+	t.Parallel()
+	for query, want := range map[string]string{
+		"cache:put(k, v) AS a, memcache:put(k, v) AS b FROM s": " 80006b650061=feffffffffffffffff01023230 80006b6d61=924e023230 80006b6e=0001 80006b74=800000000000138961 80006b74800000000000138961=",
+		"v FROM s#reorder:kslack(v, 5000)":                     " 0177670000=28feffffffffffffffff01281406 017768000080000000000000140103=060002323013393232333337323033363835343737353830370566616c736503226122023230 017778=80000000000013890000800000000000000a0101 017778800000000000138b000080000000000000140103=",
+	} {
+		run := newCellRun(t, compile(t, "CREATE STREAM s (k STRING, v LONG); INSERT INTO o SELECT "+query), nil)
+		run.do(0, event(1, `{"k":"a","v":10}`), event(2, `{"k":"a","v":0}`), event(3, `{"k":"a","v":20}`))
+		var got string
+		err := run.store.Memory.Scan(nil, []byte{0xff}, false, func(key, cell []byte) bool {
+			got += fmt.Sprintf(" %x=%x", key, cell)
+			return true
+		})
+		if err != nil || got != want {
+			t.Errorf("%s stores <%s>, %v", query, got, err)
+		}
+	}
 }
