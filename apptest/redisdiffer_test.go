@@ -267,6 +267,14 @@ func (c *redisComparison) single(args []string) {
 		c.count(name, c.scan(args))
 	default:
 		c.count(name, c.both(args...))
+		c.reclaim(args)
+	}
+}
+
+// reclaim makes Redis drop a key that SET has given a past expiry. Until then its DBSIZE counts it.
+func (c *redisComparison) reclaim(args []string) {
+	if args[0] == "set" && len(args) > 1 {
+		c.theirs.do("exists", args[1])
 	}
 }
 
@@ -280,7 +288,8 @@ func (c *redisComparison) transaction(dice *redisDice) {
 	var queued [][]string
 	for range dice.IntN(8) {
 		args := dice.command()
-		if isRandomCommand(args[0]) || isRangeOfNames(args) || strings.HasSuffix(args[0], "scan") {
+		countsDeadKeys := args[0] == "dbsize" && slices.ContainsFunc(queued, func(earlier []string) bool { return earlier[0] == "set" })
+		if isRandomCommand(args[0]) || isRangeOfNames(args) || strings.HasSuffix(args[0], "scan") || countsDeadKeys {
 			continue
 		}
 		if reply := c.both(args...); reply.kind == '-' {
@@ -301,6 +310,7 @@ func (c *redisComparison) transaction(dice *redisDice) {
 	for i, args := range queued {
 		c.compare(append(args, "(in a transaction)"), ours.items[i], theirs.items[i])
 		c.count(args[0], theirs.items[i])
+		c.reclaim(args)
 	}
 }
 
