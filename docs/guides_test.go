@@ -15,7 +15,7 @@ import (
 
 // storied guides have tests of their own: those of commands and programs here, ten-locations.md, promises.md, permissions.md, mqtt.md, events.md, fleet.md and regional-shop.md in apptest,
 // first-application.md in cmd/selvedge, javascript.md, ticket-shop.md and delivery.md in client/js, react.md in apptest/console, end-users.md in gateway/http, kafka.md, pipeline-calls.md and event-time.md in compute/pipelinerunner. The console's tour has nothing to run.
-var storied = map[string]bool{"quickstart.md": true, "go-client.md": true, "clients.md": true, "demos.md": true, "devices.md": true, "command-line.md": true, "exporting.md": true, "files.md": true, "importing.md": true, "sharding.md": true,
+var storied = map[string]bool{"quickstart.md": true, "redis.md": true, "go-client.md": true, "clients.md": true, "demos.md": true, "devices.md": true, "command-line.md": true, "exporting.md": true, "files.md": true, "importing.md": true, "sharding.md": true,
 	"search.md": true, "embeddings.md": true,
 	"bundling.md": true, "migrations.md": true, // cmd/selvedge/bundle and gateway/http
 	"redis-scripts.md":    true,                              // apptest
@@ -33,7 +33,7 @@ func TestGuides(t *testing.T) {
 		t.Fatalf("found %d guides: %v", len(files), err)
 	}
 	for _, file := range append(files, "reference/c8ql.md", "reference/search.md", "reference/redis.md") {
-		if storied[filepath.Base(file)] {
+		if storied[filepath.Base(file)] && file != "reference/redis.md" { // only the guide of that name has a story
 			continue
 		}
 		t.Run(strings.TrimSuffix(filepath.Base(file), ".md"), func(t *testing.T) {
