@@ -63,8 +63,10 @@ func TestTreeAgreesWithASortedSlice(t *testing.T) {
 			}
 			it, err := db.Scan(layout.Prefix(1), layout.Prefix(2))
 			must(t, err)
-			if it.Next() && it.Next() { // only the count stays
-				t.Errorf("the empty index has the record %q", it.Key())
+			for it.Next() {
+				if len(it.Key()) > len(index.Keys.RedisSpace(9))+1 { // only the count stays
+					t.Errorf("the empty index has the record %q", it.Key())
+				}
 			}
 			must(t, it.Close())
 		})
