@@ -58,8 +58,12 @@ type Remote struct {
 	CleanSession       bool
 	Retain             bool
 	KeepAlive, Timeout time.Duration
+	LocalDurability    bool // a source acknowledges messages before a second location has them
+	hasDurability      bool // the program has that option
 
-	Headers []KafkaHeader // of the request for server-sent events
+	// Server-sent events.
+	Headers     []KafkaHeader
+	IdleTimeout time.Duration // the silence after which the source connects again
 
 	// S3.
 	Bucket, Region            string
@@ -81,7 +85,8 @@ const LevelPrefix = "level."
 var remoteProperties = map[Protocol][]string{MQTT: {"topic"}, SSE: {"id", "event"}, S3: {"key", "row"}}
 
 func (s *Stream) setRemote(p Protocol, kind SinkKind) {
-	s.ensureConnector().Remote = &Remote{Protocol: p, QoS: 1, KeepAlive: time.Minute, Timeout: 30 * time.Second, Interval: time.Minute, FlushRows: maxFlushRows}
+	s.ensureConnector().Remote = &Remote{Protocol: p, QoS: 1, KeepAlive: time.Minute, Timeout: 30 * time.Second, IdleTimeout: 5 * time.Minute,
+		Interval: time.Minute, FlushRows: maxFlushRows}
 	s.Sink.Kind = kind
 }
 
@@ -169,6 +174,9 @@ func (r *Remote) applyMQTTOption(isSource bool, option, setting string) (hint st
 		if r.Retain, hint = parseChoice(setting, "true", "false"); r.Retain && isSource {
 			hint = "leave it out: only a sink retains messages"
 		}
+	case "durability":
+		r.LocalDurability, hint = parseChoice(setting, "local", "2")
+		r.hasDurability = true
 	case "keep.alive":
 		r.KeepAlive, hint = parseSeconds(setting)
 	case "connection.timeout":
@@ -189,6 +197,14 @@ func parseSeconds(setting string) (d time.Duration, hint string) {
 	return time.Duration(n) * time.Second, ""
 }
 
+func parseInterval(setting string) (d time.Duration, hint string) {
+	ms, _ := parseDuration(setting)
+	if ms < time.Second.Milliseconds() || ms > (24*time.Hour).Milliseconds() {
+		return 0, "write a time from '1 sec' to '24 hours'"
+	}
+	return time.Duration(ms) * time.Millisecond, ""
+}
+
 // setHTTPAddress accepts an address without credentials and fields.
 func (r *Remote) setHTTPAddress(setting string) (ok bool) {
 	u, err := url.Parse(setting)
@@ -207,6 +223,8 @@ func (r *Remote) applySSEOption(option, setting string) (hint string, known bool
 		if !r.setHTTPAddress(setting) {
 			hint = "write an address such as 'https://example.org/events', without a password"
 		}
+	case "idle.timeout":
+		r.IdleTimeout, hint = parseInterval(setting)
 	case "headers":
 		for part := range strings.SplitSeq(setting, ",") {
 			found := headerRegexp.FindStringSubmatch(strings.Trim(part, "' "))
@@ -251,10 +269,7 @@ func (r *Remote) applyS3Option(isSource bool, option, setting string) (hint stri
 	case strings.HasPrefix(option, "credential.provider"):
 		hint = "write aws.access.key and aws.secret.key.secret: a pipeline never uses the credentials of its machine"
 	case option == "poll.interval" && isSource, option == "flush.interval" && !isSource:
-		ms, _ := parseDuration(setting)
-		if r.Interval = time.Duration(ms) * time.Millisecond; ms < time.Second.Milliseconds() || ms > (24*time.Hour).Milliseconds() {
-			hint = "write a time from '1 sec' to '24 hours'"
-		}
+		r.Interval, hint = parseInterval(setting)
 	case isSource:
 		return "", false
 	case option == "flush.size":
@@ -291,6 +306,8 @@ func (r *Remote) complete(s *Stream) (hint string) {
 		return "write an address with TLS, or leave out the options ssl.*"
 	case (r.CertificateSecret == "") != (r.KeySecret == ""):
 		return "write both ssl.certificate.secret and ssl.key.secret"
+	case r.hasDurability && (s.form != formSource || r.QoS == 0 || r.CleanSession):
+		return "leave out durability: only a source with a session and quality.of.service = '1' holds back acknowledgements"
 	case r.Protocol == SSE:
 		return ""
 	case r.Protocol == MQTT && s.form == formSource:

@@ -12,6 +12,7 @@ import (
 	"github.com/selvedge-db/selvedge/codec"
 	"github.com/selvedge-db/selvedge/compute/kafka"
 	"github.com/selvedge-db/selvedge/compute/pipeline"
+	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/rows"
 	"github.com/selvedge-db/selvedge/stream"
@@ -125,7 +126,7 @@ func (l *sourceLink) commitBatch(ctx context.Context) error {
 }
 
 // commitSource commits the messages of a source with its next state, unless neither is new.
-func (l *sourceLink) commitSource(ctx context.Context, cpuSlot rows.Turn, out *Output, next linkState) error {
+func (l *sourceLink) commitSource(ctx context.Context, cpuSlot rows.Turn, out *Output, next linkState, cells ...fabric.CellsWrite) error {
 	if len(out.batches) == 0 && reflect.DeepEqual(next, l.state) {
 		return nil
 	}
@@ -137,7 +138,7 @@ func (l *sourceLink) commitSource(ctx context.Context, cpuSlot rows.Turn, out *O
 	if closeView(v); err != nil {
 		return err
 	}
-	return l.commit(ctx, cpuSlot, out, subscription.Before(nextBatch), next)
+	return l.commit(ctx, cpuSlot, out, subscription.Before(nextBatch), next, cells...)
 }
 
 // copyRecords publishes the events of a batch of fetched records, and a fault (dead letter) for each record that fails.

@@ -234,9 +234,9 @@ func (l *link) newOutput() *Output {
 	return &Output{pipeline: l.def.Name, maxMessageBytes: l.Fabric.Limits().DocumentBytes}
 }
 
-// commit stores messages, the position in the link's stream and the state in one transaction.
+// commit stores messages, the position in the link's stream and the state, with any changes of its table, in one transaction.
 // cpuSlot is nil if the caller holds no CPU slot of the tenant.
-func (l *link) commit(ctx context.Context, cpuSlot rows.Turn, out *Output, upto subscription.ID, state linkState) error {
+func (l *link) commit(ctx context.Context, cpuSlot rows.Turn, out *Output, upto subscription.ID, state linkState, cells ...fabric.CellsWrite) error {
 	ctx, cancel := context.WithTimeout(ctx, commitTimeout)
 	defer cancel()
 	// Readers of the pipeline's own streams need permission to read the data's sources. Record those again, since a stream that was
@@ -256,7 +256,7 @@ func (l *link) commit(ctx context.Context, cpuSlot rows.Turn, out *Output, upto 
 		return err
 	}
 	// A restarted link keeps the term, so nothing would fence a commit that is still in flight. Certain waits for the outcome even after ctx ends.
-	if _, err := l.Fabric.Commit(ctx, fabric.Transaction{Turn: cpuSlot, Messages: out.Messages(), Positions: positions, Certain: true}); err != nil {
+	if _, err := l.Fabric.Commit(ctx, fabric.Transaction{Turn: cpuSlot, Messages: out.Messages(), Positions: positions, Cells: cells, Certain: true}); err != nil {
 		return stream.CommitError(err)
 	}
 	onCommitted()

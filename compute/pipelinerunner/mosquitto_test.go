@@ -39,7 +39,8 @@ func TestMosquitto(t *testing.T) {
 		t.Logf("other brokers are not tested: install Mosquitto (%v)", err)
 		return
 	}
-	for name, test := range map[string]func(*testing.T, *mosquitto){"guide": runOvens, "source": loseNoMessage, "sink": keepRowsDuringOutage, "QoS": reportLowerQoS} {
+	for name, test := range map[string]func(*testing.T, *mosquitto){"guide": runOvens, "source": loseNoMessage, "sink": keepRowsDuringOutage, "QoS": reportLowerQoS,
+		"second copy": acknowledgeAfterSecondCopy, "TLS": connectWithTLS, "stored": continueStoredSession} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			test(t, newMosquitto(t))
@@ -128,7 +129,7 @@ func loseNoMessage(t *testing.T, m *mosquitto) {
 
 	m.stop()
 	m.send("a/b", `{"v":2}`, false)
-	readUncommitted(t, options, brokerPassword, remote.Position{}, 1)
+	readUncommitted(t, options, brokerPassword, nil, 1)
 	m.start()
 	m.awaitEach("out", ":2}")
 	for i := range 300 { // more than the broker sends without acknowledgements

@@ -34,17 +34,23 @@ func sendProgram(options string) string {
 	return "@App:name('p') CREATE STREAM s (v LONG, w STRING); CREATE SINK r WITH (" + options + ") (v LONG, w STRING); INSERT INTO r SELECT * FROM s;"
 }
 
-// readUncommitted returns the next n messages of a source, and closes it like a location that crashes before their commit. All secrets are the given one.
-func readUncommitted(t *testing.T, options, secret string, from remote.Position, n int) (messages []remote.Message) {
+// readUncommitted returns the n messages of a source that follow some committed ones, and closes it like a location that crashes before their commit.
+// All secrets are the given one.
+func readUncommitted(t *testing.T, options, secret string, committed []remote.Message, n int) (messages []remote.Message) {
 	t.Helper()
 	program, err := pipeline.Read(copyProgram(options))
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := program.Streams[0]
+	s, from, objects := program.Streams[0], remote.Position{}, remote.Objects{}
+	for _, m := range committed {
+		if from = *m.Position; objects.Add(m.Object.ID[:], m.Object.Stored()) != nil {
+			t.Fatalf("%+v cannot be stored", m.Object)
+		}
+	}
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	source := remote.OpenSource(ctx, &remote.Config{Remote: s.Remote(), Stream: s, Secrets: map[string]string{s.Remote().Secret: secret}, Clock: env.RealClock(),
+	source := remote.OpenSource(ctx, &remote.Config{Remote: s.Remote(), Stream: s, Secrets: map[string]string{s.Remote().Secret: secret}, Clock: env.RealClock(), Objects: objects,
 		Dial: func(ctx context.Context, address string) (net.Conn, error) {
 			return env.Real().Net.Dial(ctx, "tcp", address)
 		}}, from)

@@ -1,20 +1,45 @@
 package pipelinerunner
 
 import (
+	"cmp"
 	"context"
 
+	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/codec"
 	"github.com/selvedge-db/selvedge/compute/remote"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/state"
 	"github.com/selvedge-db/selvedge/value"
 )
 
+const (
+	// objectsTable names the state table in which the subscription of a link has the remote.Objects of a source of S3.
+	objectsTable = "objects"
+	// unacknowledgedSuffix follows the name of a pipeline in the key of Config.failures that says why a source of MQTT waits.
+	unacknowledgedSuffix = ":unacknowledged"
+)
+
+// unacknowledged holds the committed messages that a broker still keeps.
+type unacknowledged struct {
+	acks    []func()
+	commits clock.Vector // that have the messages
+	status  error        // what the pipeline shows while they wait for long
+}
+
 // runRemoteSource copies the messages of another MQTT broker, of server-sent events or of S3, until the context ends or the source fails.
-func (l *sourceLink) runRemoteSource(ctx context.Context) error {
+func (l *sourceLink) runRemoteSource(ctx context.Context) (err error) {
 	if err := l.readSecrets(ctx); err != nil {
 		return l.recordFailure(ctx, err)
 	}
-	source := remote.OpenSource(ctx, l.remoteConfig(), l.state.Position)
+	cfg := l.remoteConfig()
+	if cfg.Objects, err = l.loadObjects(); err != nil {
+		return err
+	}
+	source := remote.OpenSource(ctx, cfg, l.state.Position)
 	defer source.Close()
+	waiting := &unacknowledged{status: statusError(l.system() + " of " + l.stream.Name + ", at " + l.Location +
+		": the broker gets no acknowledgements until a second location has the messages, unless the source has durability = 'local'")}
+	defer l.failures.CompareAndDelete(l.def.Name+unacknowledgedSuffix, waiting.status)
 	for l.eventsSinceCheck = maxSourceBacklog; ; {
 		if err := l.waitForCapacity(ctx); err != nil {
 			return err
@@ -27,17 +52,43 @@ func (l *sourceLink) runRemoteSource(ctx context.Context) error {
 		if failure != nil {
 			return l.recordFailure(ctx, failure)
 		}
-		if err := l.commitMessages(ctx, source, connected); err != nil {
-			return err
+		if len(waiting.acks) <= remote.MaxUnacknowledged { // a broker may ignore that limit
+			if err := l.commitMessages(ctx, source, connected, waiting); err != nil {
+				return err
+			}
 		}
 		if connected {
 			l.clearFailure()
 		}
+		if err := l.acknowledge(ctx, waiting); err != nil {
+			return err
+		}
 	}
 }
 
-// commitMessages commits the waiting messages with the position after them, and then acknowledges them.
-func (l *sourceLink) commitMessages(ctx context.Context, source *remote.Source, connected bool) error {
+// acknowledge lets the broker delete messages once they would survive the loss of this location. If that takes long, it sets the status
+// and leaves them for the next call. An error would end the connection instead, and the broker would repeat them on each new one.
+func (l *sourceLink) acknowledge(ctx context.Context, waiting *unacknowledged) error {
+	if len(waiting.acks) > 0 && !l.stream.Remote().LocalDurability {
+		limited, cancel := context.WithTimeout(ctx, secondCopyTimeout)
+		defer cancel()
+		key := l.def.Name + unacknowledgedSuffix
+		if l.DB.AwaitSecondCopy(limited, waiting.commits) != nil {
+			l.failures.Store(key, waiting.status)
+			<-limited.Done() // an error that comes at once must not make the caller spin
+			return ctx.Err()
+		}
+		l.failures.CompareAndDelete(key, waiting.status)
+	}
+	for _, ack := range waiting.acks {
+		ack()
+	}
+	waiting.acks = nil
+	return nil
+}
+
+// commitMessages commits the queued messages with the position after them, and adds those that need an acknowledgement to waiting.
+func (l *sourceLink) commitMessages(ctx context.Context, source *remote.Source, connected bool, waiting *unacknowledged) error {
 	cpuSlot, releaseCPU := l.DB.AcquireCPU(ctx)
 	defer releaseCPU(0)
 	out, next := l.newOutput(), linkState{Position: l.state.Position}
@@ -45,9 +96,13 @@ func (l *sourceLink) commitMessages(ctx context.Context, source *remote.Source, 
 		next.Failure, next.FailedAt = l.state.Failure, l.state.FailedAt
 	}
 	var acks []func()
+	objects := map[remote.ObjectID]*remote.ObjectChange{}
 	source.Take(func(m *remote.Message) bool {
 		if l.copyMessage(out, m); m.Position != nil {
 			next.Position = *m.Position
+		}
+		if m.Object != nil {
+			objects[m.Object.ID] = m.Object
 		}
 		if m.Ack != nil {
 			acks = append(acks, m.Ack)
@@ -55,13 +110,68 @@ func (l *sourceLink) commitMessages(ctx context.Context, source *remote.Source, 
 		count, bytes := out.size()
 		return count < maxLinkRecords && bytes < maxLinkBytes
 	})
-	if err := l.commitSource(ctx, cpuSlot, out, next); err != nil {
+	cells, err := l.objectWrites(objects, l.state.Position.Changes > 0 && next.Position.Of != l.state.Position.Of)
+	if err != nil {
 		return err
 	}
-	for _, ack := range acks {
-		ack()
+	if err := l.commitSource(ctx, cpuSlot, out, next, cells...); err != nil || len(acks) == 0 {
+		return err
 	}
+	self, _ := l.Fabric.Membership()
+	waiting.acks, waiting.commits = append(waiting.acks, acks...), clock.VectorOf(clock.Row{Origin: self, Time: l.Fabric.Seen().At(self)})
 	return nil
+}
+
+// openObjects returns a view, which the caller closes, and the table of the source's objects.
+func (l *sourceLink) openObjects() (*fabric.View, fabric.TableID, error) {
+	v, coll, err := l.owned.Log.Open()
+	if err != nil {
+		return nil, fabric.TableID{}, err
+	}
+	return v, fabric.SubscriptionTable(fabric.SubscriptionKey(coll, l.subscription.Name), l.subscription.ID, objectsTable), nil
+}
+
+func (l *sourceLink) loadObjects() (remote.Objects, error) {
+	v, id, err := l.openObjects()
+	if err != nil {
+		return nil, err
+	}
+	defer closeView(v)
+	objects := remote.Objects{}
+	scanErr := l.Fabric.Streams().Tables().Reader(v, id).Scan(nil, nil, false, func(key, stored []byte) bool {
+		err = objects.Add(key, stored)
+		return err == nil
+	})
+	return objects, cmp.Or(scanErr, err)
+}
+
+// objectWrites returns the writes that store some changes. With drop they first delete all that the table has.
+func (l *sourceLink) objectWrites(changes map[remote.ObjectID]*remote.ObjectChange, drop bool) ([]fabric.CellsWrite, error) {
+	if len(changes) == 0 && !drop {
+		return nil, nil
+	}
+	v, id, err := l.openObjects()
+	if err != nil {
+		return nil, err
+	}
+	defer closeView(v)
+	tables := l.Fabric.Streams().Tables()
+	var table *state.Table
+	if drop {
+		table = state.NewTable(tables.Cache(), 0)
+		table.Begin(&state.Memory{})
+	} else if table, err = tables.Open(v, id); err != nil {
+		return nil, err
+	}
+	defer table.Close()
+	for _, c := range changes {
+		if stored := c.Stored(); stored != nil {
+			table.Put(c.ID[:], stored)
+		} else {
+			table.Delete(c.ID[:])
+		}
+	}
+	return []fabric.CellsWrite{{Table: id, Changes: table.Changes(), Drop: drop}}, table.Err()
 }
 
 // copyMessage publishes the events of a message, or else a fault.

@@ -42,7 +42,7 @@ type Config struct {
 	// RoundTrip estimates the delay between two locations. It has to give the same result at all locations.
 	RoundTrip func(a, b *member.Member) time.Duration
 
-	// failures has the errors of the work that runs beside a pipeline's steps, by the pipeline's name and OutboxSuffix or expiredSuffix.
+	// failures has the errors of the work that runs beside a pipeline's steps, by the pipeline's name and OutboxSuffix, expiredSuffix or unacknowledgedSuffix.
 	failures *sync.Map
 }
 
@@ -78,7 +78,8 @@ func (r *Runner) Status(name string) error {
 		err, _ := stored.(error)
 		return err
 	}
-	return cmp.Or(r.supervisor.Status(name), r.supervisor.FirstStatus(name+linkInfix), r.supervisor.FirstStatus(name+"/"), failure(OutboxSuffix), failure(expiredSuffix))
+	return cmp.Or(r.supervisor.Status(name), r.supervisor.FirstStatus(name+linkInfix), r.supervisor.FirstStatus(name+"/"), failure(OutboxSuffix), failure(expiredSuffix),
+		failure(unacknowledgedSuffix))
 }
 
 // BlockedReason says why a pipeline does not run at this location, or is empty. The runner may be nil.

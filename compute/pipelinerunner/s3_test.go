@@ -44,7 +44,8 @@ func TestS3(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for name, test := range map[string]func(*bucket){"guide": runArchive, "source": readObjectsOnce, "positions": resumeWithinObjects, "sink": repeatUpload, "folders": writeManyFolders} {
+	for name, test := range map[string]func(*bucket){"guide": runArchive, "source": readObjectsOnce, "positions": resumeWithinObjects, "sink": repeatUpload, "folders": writeManyFolders,
+		"stored": continueStoredBatch} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			b := &bucket{location: newNetworkedLocation(t, loopback), client: client, url: "http://" + address}
@@ -87,7 +88,7 @@ func runArchive(b *bucket) {
 	b.put("uploads/1.jsonl", `{"line":"a","parts":1}`+"\n"+`{"line":"b","parts":2}`+"\n")
 	b.deploy(guideProgram(b.t, "connectors.md", 2, b.url))
 	b.await(func() (any, bool) { got := b.contents("history/"); return got, len(got) == 2 })
-	got := readUncommitted(b.t, b.options("history/line=b/")+", map.type = 'parquet'", bucketSecret, remote.Position{}, 1)[0]
+	got := readUncommitted(b.t, b.options("history/line=b/")+", map.type = 'parquet'", bucketSecret, nil, 1)[0]
 	if string(got.Payload) != `{"line":"b","parts":2}` || !strings.HasSuffix(got.Key, ".parquet") {
 		b.t.Errorf("%s has %s, %v", got.Key, got.Payload, got.Err)
 	}
@@ -136,10 +137,10 @@ func resumeWithinObjects(b *bucket) {
 	}
 	b.put("parquet/1", file.String())
 	for format, rows := range map[string]int{"csv": 4, "parquet": 2} {
-		var at remote.Position
+		var committed []remote.Message
 		for i := range rows {
-			m := readUncommitted(b.t, b.options(format+"/")+", map.type = '"+format+"'", bucketSecret, at, 1)[0]
-			if at = *m.Position; !bytes.HasPrefix(m.Payload, fmt.Appendf(nil, `{"v":%d`, i)) {
+			m := readUncommitted(b.t, b.options(format+"/")+", map.type = '"+format+"'", bucketSecret, committed, 1)[0]
+			if committed = append(committed, m); !bytes.HasPrefix(m.Payload, fmt.Appendf(nil, `{"v":%d`, i)) {
 				b.t.Errorf("row %d of %s is %.50s, %v", i, format, m.Payload, m.Err)
 			}
 		}

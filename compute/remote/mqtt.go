@@ -26,10 +26,10 @@ import (
 const (
 	// sessionExpiry is how long a broker keeps the messages of a source that is not connected.
 	sessionExpiry = 7 * 24 * time.Hour
-	// receiveMaximum is how many messages a broker may send before the source acknowledges one.
-	receiveMaximum = 100
-	ackInterval    = 10 * time.Millisecond
-	maxPacketBytes = MaxMessageBytes + 256<<10 // leaves room for the topic and the properties
+	// MaxUnacknowledged is how many messages a broker may send before the source acknowledges one.
+	MaxUnacknowledged = 100
+	ackInterval       = 10 * time.Millisecond
+	maxPacketBytes    = MaxMessageBytes + 256<<10 // leaves room for the topic and the properties
 )
 
 // clientID has at most the 23 letters and digits that every broker accepts.
@@ -87,7 +87,7 @@ func connect(ctx context.Context, cfg *Config, keepSession bool, receive func(co
 		}})
 	request := &paho.Connect{ClientID: cfg.clientID(), CleanStart: !keepSession, KeepAlive: uint16(cfg.KeepAlive.Seconds()),
 		Username: cfg.User, UsernameFlag: cfg.User != "", Password: []byte(cfg.Secrets[cfg.Secret]), PasswordFlag: cfg.Secret != "",
-		Properties: &paho.ConnectProperties{ReceiveMaximum: new(uint16(receiveMaximum)), RequestProblemInfo: true}}
+		Properties: &paho.ConnectProperties{ReceiveMaximum: new(uint16(MaxUnacknowledged)), RequestProblemInfo: true}}
 	if keepSession {
 		request.Properties.SessionExpiryInterval = new(uint32(sessionExpiry.Seconds()))
 	}
@@ -98,6 +98,9 @@ func connect(ctx context.Context, cfg *Config, keepSession bool, receive func(co
 	_ = b.session.Close() // it holds only memory
 	if b.ack != nil && b.ack.ReasonCode >= firstFailure {
 		return nil, fmt.Errorf("the broker refuses the connection: %s", (&packets.Connack{ReasonCode: b.ack.ReasonCode}).Reason())
+	}
+	if cfg.TLS && cfg.CertificateSecret == "" { // in TLS 1.3 a server refuses a client only after the handshake
+		return nil, fmt.Errorf("the server demands ssl.certificate.secret, or is no broker of MQTT 5: %w", err)
 	}
 	return nil, fmt.Errorf("the server does not answer like a broker of MQTT 5: %w", err)
 }
@@ -121,7 +124,7 @@ func (s *Source) readBroker(ctx context.Context, from Position) error {
 	keepSession := !cfg.CleanSession
 	b, err := connect(ctx, cfg, keepSession, func(ctx context.Context, p paho.PublishReceived) {
 		m := brokerMessage(filter, p.Packet)
-		if keepSession {
+		if keepSession && p.Packet.QoS > 0 {
 			m.Ack = func() { _ = p.Client.Ack(p.Packet) } // after a failure the broker sends the message again
 		}
 		_ = s.emit(ctx, m) // likewise

@@ -1,11 +1,11 @@
 // Package remote connects the sources and sinks of pipelines to other MQTT brokers, to server-sent events and to S3. It stores nothing:
-// the caller commits each message together with its Position, and passes that to the next Source.
+// the caller commits each message together with its Position and Object, and passes those to the next Source.
 //
 // # Guarantees
 //
 //   - Every connection is opened by Config.Dial, to the host that the program names.
 //   - A source of S3 yields each row once, and so does one of server-sent events if the server numbers them and honours Last-Event-ID.
-//   - A source of MQTT acknowledges a message only after its commit, so a crash can repeat it.
+//   - A source of MQTT acknowledges a message only when the caller says so, so a crash can repeat it.
 //   - A source holds a bounded number of bytes, whatever the other system sends. A message above MaxMessageBytes arrives as an error.
 //
 // An error ends a Source or a Broker. The caller opens a new one.
@@ -19,6 +19,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"strings"
 	"sync"
 	"time"
 
@@ -49,6 +50,7 @@ type Config struct {
 	Secrets map[string]string // the values by name
 	Dial    func(ctx context.Context, address string) (net.Conn, error)
 	Clock   env.Clock
+	Objects Objects // the stored entries of a source of S3, which then owns the map
 }
 
 func (c *Config) tlsConfig() (*tls.Config, error) {
@@ -77,21 +79,21 @@ func digest(n int, texts ...string) string {
 type Position struct {
 	// Of identifies what is read. A source ignores the position of an earlier program that read something else.
 	Of string `json:"of"`
-	// Mark is the topic filter of the MQTT session, the id of the last event, or the objects that have been read.
+	// Mark is the topic filter of the MQTT session, or the id of the last event.
 	Mark string `json:"mark,omitempty"`
-	// Rows of Object have been read, and others remain.
-	Object string `json:"object,omitempty"`
-	Rows   int    `json:"rows,omitempty"`
+	// Changes counts the changes of the Objects, so that the position changes with them. They are void under another Of.
+	Changes uint64 `json:"changes,omitempty"`
 }
 
-// Message is what a source has read. Without Properties it is no message, and has only a Position or an Err.
+// Message is what a source has read. Without Properties it is no message, and has only the members after them.
 type Message struct {
 	Key        string
 	Payload    []byte
-	Properties value.Value // the transport properties, as an object
-	Err        error       // what is wrong with the message, or was lost; it becomes a dead letter
-	Position   *Position   // after the message; nil if it has not changed
-	Ack        func()      // unless nil, it is to be called after the commit
+	Properties value.Value   // the transport properties, as an object
+	Err        error         // what is wrong with the message, or was lost; it becomes a dead letter
+	Position   *Position     // after the message; nil if it has not changed
+	Object     *ObjectChange // unless nil, it is to be stored with the Position
+	Ack        func()        // unless nil, it is to be called once the message cannot be lost
 }
 
 // Source reads in the background.
@@ -118,7 +120,7 @@ func OpenSource(ctx context.Context, cfg *Config, from Position) *Source {
 	case pipeline.MQTT:
 		read, of = s.readBroker, digest(16, cfg.URL.Host, cfg.clientID())
 	case pipeline.S3:
-		read, of = s.readBucket, digest(16, cfg.Bucket, cfg.Path) // a bucket can have several endpoints
+		read, of = s.readBucket, digest(16, strings.ToLower(cfg.URL.Host), cfg.Bucket, cfg.Path)
 	}
 	if from.Of != of {
 		from = Position{Of: of}
@@ -179,7 +181,7 @@ func (m *Message) size() int {
 	for _, p := range m.Properties.Members() {
 		size += len(p.Value.Str())
 	}
-	if m.Position != nil && m.Position.Object == "" { // the rows of an object share their mark
+	if m.Position != nil {
 		size += len(m.Position.Mark)
 	}
 	return size

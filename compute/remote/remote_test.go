@@ -3,7 +3,6 @@ package remote
 import (
 	"bufio"
 	"bytes"
-	"encoding/json"
 	"fmt"
 	"strings"
 	"testing"
@@ -85,32 +84,4 @@ func FuzzPackets(f *testing.F) {
 			}
 		}
 	})
-}
-
-func TestProgressIsBoundedAndSkipsNoUnreadObject(t *testing.T) {
-	t.Parallel()
-	var p progress
-	late := object{Modified: 3, Key: "late"}
-	for i := range maxRemembered + 10 {
-		p.remember(object{Modified: int64(i), Key: "k", etag: fmt.Sprint(i)})
-	}
-	if p.compact([]object{late}); p.Upto.compare(late) >= 0 {
-		t.Errorf("%v covers the unread %v", p.Upto, late)
-	}
-	if p.compact(nil); len(p.Read) != maxRemembered || p.Upto.Modified != 9 {
-		t.Errorf("%d objects are remembered after %v", len(p.Read), p.Upto)
-	}
-}
-
-func TestStoredPositionIsRead(t *testing.T) {
-	t.Parallel()
-	var at Position
-	var p progress
-	err := json.Unmarshal([]byte(`{"of":"1f","mark":"{\"upto\":{\"modified\":5,\"key\":\"a\"},\"read\":[\"2e\"]}","object":"3d","rows":7}`), &at)
-	if err == nil {
-		err = json.Unmarshal([]byte(at.Mark), &p)
-	}
-	if err != nil || at != (Position{Of: "1f", Mark: p.String(), Object: "3d", Rows: 7}) || p.Upto != (object{Modified: 5, Key: "a"}) {
-		t.Errorf("got %+v and %+v, %v", at, p, err)
-	}
 }

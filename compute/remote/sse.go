@@ -32,7 +32,7 @@ const (
 	maxRetry     = 5 * time.Minute
 )
 
-// readEvents connects again whenever the server ends its response.
+// readEvents connects again whenever the server ends its response, or is silent for too long.
 func (s *Source) readEvents(ctx context.Context, from Position) error {
 	transport, err := s.cfg.transport()
 	if err != nil {
@@ -42,22 +42,43 @@ func (s *Source) readEvents(ctx context.Context, from Position) error {
 	client := &http.Client{Transport: transport, CheckRedirect: s.cfg.checkRedirect}
 	p := eventParser{lastID: from.Mark, retry: defaultRetry}
 	for {
-		body, err := s.cfg.requestEvents(ctx, client, p.lastID)
-		if err != nil {
-			return err
-		}
-		s.setConnected()
-		err = p.parse(body, func(m Message) error {
-			m.Position = &Position{Of: from.Of, Mark: p.lastID}
-			return s.emit(ctx, m)
-		})
-		if _ = body.Close(); err != nil { // the response is over, so closing it loses nothing
+		if err := s.readResponse(ctx, client, &p, from.Of); err != nil {
 			return err
 		}
 		if err := env.Sleep(ctx, s.cfg.Clock, p.retry); err != nil {
 			return err
 		}
 	}
+}
+
+// readResponse makes one request, and emits its events.
+func (s *Source) readResponse(ctx context.Context, client *http.Client, p *eventParser, of string) error {
+	request, end := context.WithCancel(ctx)
+	defer end()
+	body, err := s.cfg.requestEvents(request, client, p.lastID)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = body.Close() }() // the response is over, so closing it loses nothing
+	s.setConnected()
+	return p.parse(idleReader{body, s.cfg.IdleTimeout, end}, func(m Message) error {
+		m.Position = &Position{Of: of, Mark: p.lastID}
+		return s.emit(ctx, m)
+	})
+}
+
+// idleReader ends a request when one Read takes longer than a limit. The time between reads, in which the source waits for its caller, does not count.
+type idleReader struct {
+	body  io.Reader
+	limit time.Duration
+	end   func()
+}
+
+func (r idleReader) Read(p []byte) (int, error) {
+	idle, cancel := context.WithTimeout(context.Background(), r.limit)
+	defer cancel()
+	defer context.AfterFunc(idle, r.end)()
+	return r.body.Read(p)
 }
 
 // checkRedirect keeps the request, and so its credentials, at the server that the program names.

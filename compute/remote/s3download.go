@@ -33,7 +33,7 @@ type download struct {
 
 func (d *download) get(ctx context.Context, options minio.GetObjectOptions) (body io.ReadCloser, err error) {
 	if err = options.SetMatchETag(d.object.etag); err == nil {
-		body, _, _, err = d.bucket.client.GetObject(ctx, d.bucket.cfg.Bucket, d.object.Key, options)
+		body, _, _, err = d.bucket.client.GetObject(ctx, d.bucket.cfg.Bucket, d.object.key, options)
 	}
 	return body, err
 }
@@ -81,37 +81,41 @@ func (d *download) readRange(p []byte, offset int64) (int, error) {
 	return n, errors.Join(err, body.Close())
 }
 
-// readObject emits the rows of an object that follow a position. What is wrong with its content becomes a message with an error.
-func (s *Source) readObject(ctx context.Context, b *Bucket, o object, at Position) error {
-	d, row, key := &download{ctx: ctx, bucket: b, object: o}, 0, strings.ToValidUTF8(o.Key, "\uFFFD")
-	emit := func(document []byte, rowErr error) error {
-		if row++; row <= at.Rows || d.err != nil { // a failed transfer may have cut the row
-			return errors.Join(d.err, ctx.Err())
-		}
-		s.setConnected()
-		at.Rows = row
-		return s.emit(ctx, Message{Key: key, Payload: document, Err: rowErr, Position: new(at),
-			Properties: value.Object(text("key", key), value.Member{Name: "row", Value: value.Int(int64(row))})})
+// readObject emits the rows of an object that follow those of its entry. What is wrong with its content becomes a message with an error.
+// failure is why the download has not reached the end.
+func (r *bucketReader) readObject(ctx context.Context, o object) (failure, err error) {
+	e := r.entries[o.id]
+	if e.phase == finished { // the listing had it twice
+		return nil, nil
 	}
-	read := readFile
-	if s.cfg.Stream.Format() == pipeline.CSV {
+	d, row, emitted := &download{ctx: ctx, bucket: r.bucket, object: o}, 0, e.rows
+	read, source := readFile, r.source.cfg.Stream
+	if source.Format() == pipeline.CSV {
 		read = readCSV
 	}
-	err := read(s.cfg.Stream, d, emit)
+	err = read(source, d, func(document []byte, rowErr error) error {
+		if row++; row <= emitted || d.err != nil { // a failed transfer may have cut the row
+			return errors.Join(d.err, ctx.Err())
+		}
+		emitted = row
+		return r.emit(ctx, o.message(row, document, rowErr), ObjectChange{o.id, begun, row})
+	})
 	if d.body != nil {
 		_ = d.body.Close() // the rows have been read
 	}
-	switch code := minio.ToErrorResponse(d.err).Code; {
-	case code == minio.NoSuchKey, code == minio.PreconditionFailed, code == "InvalidObjectState":
-		err, d.err = fmt.Errorf("it was deleted, replaced or archived: %w", d.err), nil
-	case d.err != nil:
-		return fmt.Errorf("reading the object %q: %w", o.Key, d.err)
+	if d.err != nil || ctx.Err() != nil {
+		return d.err, ctx.Err()
 	}
+	var last Message
 	if err != nil {
-		row = at.Rows // the error may precede the rows that were to be skipped
-		return emit(nil, fmt.Errorf("the rest of the object cannot be read: %w", err))
+		last = o.message(emitted+1, nil, fmt.Errorf("the rest of the object cannot be read: %w", err))
 	}
-	return nil
+	return nil, r.emit(ctx, last, ObjectChange{ID: o.id, phase: finished})
+}
+
+func (o object) message(row int, document []byte, err error) Message {
+	key := strings.ToValidUTF8(o.key, "\uFFFD")
+	return Message{Key: key, Payload: document, Err: err, Properties: value.Object(text("key", key), value.Member{Name: "row", Value: value.Int(int64(row))})}
 }
 
 func readCSV(source *pipeline.Stream, d *download, emit func([]byte, error) error) error {
@@ -128,9 +132,9 @@ func readCSV(source *pipeline.Stream, d *download, emit func([]byte, error) erro
 
 // readFile reads JSON or Parquet.
 func readFile(source *pipeline.Stream, d *download, emit func([]byte, error) error) error {
-	in, options := rowfile.Input{Name: d.object.Key, Stream: d}, rowfile.Options{Format: rowfile.JSONL, Budget: memoryBudget{}}
+	in, options := rowfile.Input{Name: d.object.key, Stream: d}, rowfile.Options{Format: rowfile.JSONL, Budget: memoryBudget{}}
 	if source.Format() == pipeline.Parquet {
-		in, options.Format = rowfile.Input{Name: d.object.Key, At: d, Size: d.object.size}, rowfile.Parquet
+		in, options.Format = rowfile.Input{Name: d.object.key, At: d, Size: d.object.size}, rowfile.Parquet
 	} else if strings.HasSuffix(strings.TrimSuffix(strings.TrimSuffix(in.Name, ".gz"), ".zst"), ".json") {
 		options.Format = rowfile.JSON
 	}
