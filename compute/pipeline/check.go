@@ -64,14 +64,16 @@ func (c *checker) inferPlacement() Placement {
 	combinesEvents := func(q *Query) bool {
 		return q.Window != nil || q.Pattern != nil || q.StreamJoin != nil || q.Rate != nil
 	}
+	// Each slice would have a cache of its own, and geo:proximity would not compare objects of different slices.
+	sharesState := c.UsesCache || slices.ContainsFunc(c.Queries, func(q *Query) bool { return q.Window != nil && q.Window.Kind == Proximity })
 	switch {
 	// Nothing is inferred if the author chose a placement or unreplicated state, or for a native version 1 program that needs no other.
-	case c.explicitPlacement || c.LocalState || c.Language == 1 && !c.compatMode && c.aggregations == nil && !c.hasFeedback && !c.UsesCache && !c.readsLocalStream():
+	case c.explicitPlacement || c.LocalState || c.Language == 1 && !c.compatMode && c.aggregations == nil && !c.hasFeedback && !sharesState && !c.readsLocalStream():
 	case c.readsLocalStream():
 		return Everywhere // the program reads an unreplicated stream, so it runs at each location
 	case c.err != nil: // the default placement may have caused the error; if not, the second pass reports it again
 		return SingleLocation
-	case c.UsesCache && c.Placement == ByOrigin: // each slice would have a cache of its own
+	case sharesState && c.Placement == ByOrigin:
 		return SingleLocation
 	case c.classic && c.Placement == ByOrigin && slices.ContainsFunc(c.Queries, combinesEvents): // its author expects to see all events
 		return SingleLocation

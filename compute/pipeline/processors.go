@@ -20,6 +20,7 @@ const (
 	Crosses     WindowKind = "crosses"     // argument: whether the key's object is inside its fence
 	Stationary  WindowKind = "stationary"  // arguments: a shape, and a radius in metres
 	Beacons     WindowKind = "beacons"     // arguments: those of geo:locationApproximate after the key
+	Proximity   WindowKind = "proximity"   // arguments: those of geo:proximity
 	KSlack      WindowKind = "kslack"      // arguments: the timestamp, the largest slack, and whether to drop late rows; Size is the timeout
 )
 
@@ -49,6 +50,8 @@ var processors = []Processor{
 	{"geo:stationary", "id, longitude, latitude, metres", "Passes the row with which an object stays within a radius of its last place (true), and the one with which it leaves that circle (false).",
 		[]string{"stationary"}, Stationary, []string{givenPoint, `@metres`}, []Type{Bool}},
 	{"geo:stationary", "id, shape, metres", "The same for an object with an extent.", []string{"stationary"}, Stationary, []string{`@shape`, `@metres`}, []Type{Bool}},
+	{"geo:proximity", "id, longitude, latitude, metres", "Passes a row once for each other object whose last place it has come within a distance of (true), or has left (false).",
+		[]string{"proximityWith", "inCloseProximity"}, Proximity, []string{`@id == null ? null : TO_STRING(@id)`, `@longitude`, `@latitude`, `@metres`}, []Type{String, Bool}},
 	{"geo:locationApproximate", "id, latitude, longitude, proximity, beacon, weight, timestamp",
 		"The weighted mean of the places of an object's beacons, at most 100. A beacon counts until its `proximity` is 'EXIT', or for 5 minutes after its `timestamp` in milliseconds.",
 		[]string{"averagedLatitude", "averagedLongitude", "averageExist"}, Beacons,
@@ -142,6 +145,7 @@ func (r *resolver) resolveProcessor(s *statement) (added []Column) {
 		return added
 	case KSlack:
 		args = r.slackArguments(call, w, given)
+	case Proximity: // it compares the objects with each other, so they form one group
 	default:
 		s.groups = call.args[:1]
 	}

@@ -43,8 +43,7 @@ var refusedWindows = map[string]string{
 // refusedFunctions maps unsupported functions to hints. A key that ends in a colon covers a whole namespace.
 var refusedFunctions = map[string]string{
 	"js:": scriptHint, "sentiment:": scriptHint, "pol2cart": scriptHint, "json:setelement": scriptHint, "map:combinebykey": scriptHint,
-	"geo:proximity": "join the stream with itself, with geo:distance() after ON",
-	"map:collect":   collectHint, "list:merge": collectHint, "json:groupasobject": collectHint, "frequency": collectHint,
+	"map:collect": collectHint, "list:merge": collectHint, "json:groupasobject": collectHint, "frequency": collectHint,
 	"minforever": foreverHint, "maxforever": foreverHint, "math:isnan": finiteHint, "math:isinfinite": finiteHint,
 	"streamingml:": "send the rows to a model with a sink of the type 'http-call', and read its replies",
 	"fx":           "write the rows to a stream that triggers the function",

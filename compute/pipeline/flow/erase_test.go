@@ -124,7 +124,7 @@ func erasureQueries() map[string]bool {
 		queries[query] = true
 	}
 	for _, query := range []string{"note FROM s#reorder:kslack(eventTimestamp(), 500)", "cache:get(k) AS a, cache:put('all', cache:get(k)) AS b, cache:put(k, note) AS c FROM s",
-		"note FROM s#geo:locationApproximate(k, 1, 1, 'ENTER', mail, 1, 0)"} {
+		"note, proximityWith FROM s#geo:proximity(mail, 1, 1, 5)", "note FROM s#geo:locationApproximate(k, 1, 1, 'ENTER', mail, 1, 0)"} {
 		queries[query] = false
 	}
 	return queries

@@ -171,6 +171,8 @@ func newWindow(g windowBase) operator {
 		return newSessionWindow(g)
 	case pipeline.KSlack:
 		return newSlackBuffer(g)
+	case pipeline.Proximity:
+		return &proximity{g}
 	case pipeline.Deduplicate, pipeline.Crosses, pipeline.Stationary, pipeline.Beacons:
 		return newKeyedProcessor(g)
 	}

@@ -26,6 +26,8 @@ func TestProcessorsAndCaches(t *testing.T) {
 		{"", "str:concat(k, v, crosses) AS x FROM s#geo:crosses(k, v, 1, " + squareFence + ")", "0 a 5,1 a 1,2 b 1,3 a 2,4 a null,5 a 3,6 a 4", `"a1true" "b1true" "a3false"`},
 		{"", "count() AS x FROM s[k == 'a']#geo:crosses(k, geo:point(1, v), " + squareFence + ")[crosses] WINDOW TUMBLING_TIME(1 min)", "0 a 1,1 b 1,2 a 3,3 a 1", "2"},
 		{"", "str:concat(v, stationary) AS x FROM s#geo:stationary(k, v, 0, 150000.0)", "0 a 0,1 a 5,2 a 6,3 a 4,4 a 7,5 a 7", `"6true" "7false" "7true"`},
+		{"", "str:concat(k, proximityWith, inCloseProximity) AS x FROM s#geo:proximity(k, v, 0, 150000.0)", "0 a 0,1 b 2,2 c 4,3 a 3,4 a 3,5 b 9,6 a null,7 a 999,8 a 8",
+			`"abtrue" "actrue" "bafalse" "abtrue" "acfalse"`},
 		{"", "math:round(averagedLongitude) AS x FROM s#geo:locationApproximate('me', 0, math:abs(v), ifThenElse(v < 0, 'EXIT', 'ENTER'), k, 1.0, eventTimestamp())",
 			"0 a 2,1 b 4,2 a 8,3 a -8,400 c 20,401 c -20", "2 3 6 4 20 null"},
 		{"", "math:round(closestPointOf2From1Longitude) AS x FROM s#geo:closestPoints(v, 1, " + squareFence + ")", "0 a 1,1 a 7,2 a -3", "1 2 0"},
@@ -76,6 +78,7 @@ func TestProcessorsAreIndependentOfStepsAndFreeTheirState(t *testing.T) {
 		"* FROM s#reorder:kslack(eventTimestamp(), 700)":                                            200,
 		"sum(v) AS n FROM s#reorder:kslack(eventTimestamp(), 900, 200) WINDOW TUMBLING_TIME(1 sec)": 200,
 		"* FROM s#geo:stationary(k, v, 0, 150000)":                                                  400,
+		"* FROM s#geo:proximity(k, v, 0, 150000)":                                                   800,
 		"k, count() AS n FROM s WINDOW SESSION(200 ms, k, 100 ms)":                                  0,
 		"cache:get(k) AS a, cache:put(k, v) AS b, v == 0 AND cache:purge() AS c FROM s":             200,
 	} {
