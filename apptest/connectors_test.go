@@ -63,7 +63,7 @@ func (f *numberFeeds) check(c *client.Client) {
 // awaitLinkOwners waits until a location runs the connectors of the pipeline.
 func awaitLinkOwners(t *testing.T, c *client.Client, location string) {
 	t.Helper()
-	for _, name := range []string{"p-a-inbox", "p-b-inbox", "p-c-inbox", "p-d-outbox"} {
+	for _, name := range []string{"p-a-inbox", "p-b-inbox", "p-c-inbox", "p-d-outbox", "p-e-outbox"} {
 		until(t, "the owner of "+name, func() string {
 			all, err := c.Stream(name).Subscriptions(t.Context())
 			for _, s := range all {
@@ -76,7 +76,7 @@ func awaitLinkOwners(t *testing.T, c *client.Client, location string) {
 	}
 }
 
-// TestConnectorsAcrossLocations moves a pipeline with sources of MQTT, server-sent events and S3 to another location, and then loses
+// TestConnectorsAcrossLocations moves a pipeline with sources and sinks of MQTT, server-sent events and S3 to another location, and then loses
 // that location with commits that no other has.
 func TestConnectorsAcrossLocations(t *testing.T) {
 	t.Parallel()
@@ -93,7 +93,7 @@ func TestConnectorsAcrossLocations(t *testing.T) {
 	feeds := &numberFeeds{t: t, broker: connectPaho(t, port, "feed"), bucket: s3test.Start(t)}
 	events := httptest.NewServer(feeds)
 	t.Cleanup(events.Close)
-	consumer := connectPaho(t, port, "consumer").subscribe("out", 1)
+	consumer, archive := connectPaho(t, port, "consumer").subscribe("out", 1), s3test.Start(t)
 
 	m := newMesh(t, []string{"SELVEDGE_FUNCTIONS_NETWORKS=127.0.0.1/32"})
 	m.files, m.names, m.processes = m.files[:2], m.names[:2], m.processes[:2]
@@ -106,8 +106,9 @@ func TestConnectorsAcrossLocations(t *testing.T) {
 CREATE SOURCE a WITH (type = 'mqtt', url = 'tcp://127.0.0.1:%d', topic = 'in/+') (v LONG); INSERT INTO from_mqtt SELECT v FROM a;
 CREATE SOURCE b WITH (type = 'sse', receiver.url = '%s') (v LONG); INSERT INTO from_sse SELECT v FROM b;
 CREATE SOURCE c WITH (%s) (v LONG); INSERT INTO from_s3 SELECT v FROM c;
-CREATE SINK d WITH (type = 'mqtt', url = 'tcp://127.0.0.1:%[1]d', topic = 'out', map.payload = '{{v}}') (v LONG); INSERT INTO d SELECT v FROM c;`,
-		port, events.URL, feeds.bucket.Options()))
+CREATE SINK d WITH (type = 'mqtt', url = 'tcp://127.0.0.1:%[1]d', topic = 'out', map.payload = '{{v}}') (v LONG); INSERT INTO d SELECT v FROM c;
+CREATE SINK e WITH (type = 's3', endpoint.url = '%[4]s', bucket.name = 'archive', flush.size = '1') (v LONG); INSERT INTO e SELECT v FROM c;`,
+		port, events.URL, feeds.bucket.Options(), archive.URL))
 	must(t, err)
 	feeds.add()
 	feeds.check(there)
@@ -134,4 +135,12 @@ CREATE SINK d WITH (type = 'mqtt', url = 'tcp://127.0.0.1:%[1]d', topic = 'out',
 	for sent := map[string]bool{}; int64(len(sent)) < feeds.last.Load(); {
 		sent[string(consumer.next().Payload)] = true
 	}
+	until(t, "all numbers in the archive", func() string {
+		for n := range feeds.last.Load() {
+			if got := archive.Contents(); !strings.Contains(got, fmt.Sprintf(`{"v":%d}`, n+1)) {
+				return "only " + got
+			}
+		}
+		return ""
+	})
 }

@@ -1,4 +1,4 @@
-// Package s3test imitates the listings and downloads of an S3 bucket. It is for tests that need what a real server cannot give: chosen
+// Package s3test imitates an S3 bucket. It is for tests that need what a real server cannot give: a quick start, chosen
 // modification times, failures of single objects, and very many objects.
 package s3test
 
@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"fmt"
+	"io"
 	"maps"
 	"net/http"
 	"net/http/httptest"
@@ -67,6 +68,16 @@ func (b *Bucket) Delete(key string) {
 	b.keys = nil
 }
 
+// Contents returns the contents of all objects, one after the other in any order.
+func (b *Bucket) Contents() (all string) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for _, o := range b.objects {
+		all += o.Content
+	}
+	return all
+}
+
 // Listings counts the listings that have begun, without those that limit their pages.
 func (b *Bucket) Listings() int {
 	b.mu.Lock()
@@ -81,6 +92,10 @@ func (b *Bucket) serve(w http.ResponseWriter, r *http.Request) {
 	switch o, exists := b.objects[key]; {
 	case key == "":
 		b.list(w, r)
+	case r.Method == http.MethodPut:
+		if content, err := io.ReadAll(r.Body); err == nil {
+			b.objects[key], b.keys = Object{Content: string(content)}, nil
+		}
 	case !exists || o.Status != 0:
 		w.WriteHeader(cmp.Or(o.Status, http.StatusNotFound))
 	default:
