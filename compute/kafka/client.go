@@ -163,28 +163,31 @@ func (c *client) call(ctx context.Context, do func(context.Context) error) error
 	return fmt.Errorf("the brokers do not answer within %s", callTimeout)
 }
 
-// describeTopics fetches the metadata of topics. It fails if one does not exist.
-func (c *client) describeTopics(ctx context.Context, names []string) (map[string]kmsg.MetadataResponseTopic, error) {
+// describeTopics fetches the metadata of topics, and the id of their cluster, which may be empty. It fails if one does not exist.
+func (c *client) describeTopics(ctx context.Context, names []string) (_ map[string]kmsg.MetadataResponseTopic, cluster string, _ error) {
 	q := kmsg.NewPtrMetadataRequest()
 	for _, name := range names {
 		q.Topics = append(q.Topics, kmsg.MetadataRequestTopic{Topic: &name})
 	}
 	got, err := q.RequestWith(ctx, c)
 	if err != nil {
-		return nil, err
+		return nil, "", err
 	}
 	out := map[string]kmsg.MetadataResponseTopic{}
 	for _, name := range names {
 		i := slices.IndexFunc(got.Topics, func(t kmsg.MetadataResponseTopic) bool { return t.Topic != nil && *t.Topic == name })
 		if i < 0 || got.Topics[i].ErrorCode == kerr.UnknownTopicOrPartition.Code {
-			return nil, fmt.Errorf("the topic %s does not exist: create it", name)
+			return nil, "", fmt.Errorf("the topic %s does not exist: create it", name)
 		}
 		if err := kerr.ErrorForCode(got.Topics[i].ErrorCode); err != nil {
-			return nil, fmt.Errorf("the topic %s: %w", name, err)
+			return nil, "", fmt.Errorf("the topic %s: %w", name, err)
 		}
 		out[name] = got.Topics[i]
 	}
-	return out, nil
+	if got.ClusterID != nil {
+		cluster = *got.ClusterID
+	}
+	return out, cluster, nil
 }
 
 // groupOffsets returns what a consumer group has committed. It fails while a transaction with such offsets is open.

@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"cmp"
 	"context"
 	"encoding/hex"
 	"fmt"
@@ -20,8 +21,17 @@ type Offsets map[string]TopicOffsets
 
 // TopicOffsets are the positions at which a source resumes in one topic.
 type TopicOffsets struct {
-	ID         string             `json:"id,omitempty"` // differs after the topic was created again; old brokers have none
+	ID         string             `json:"id,omitempty"`      // differs after the topic was created again; old brokers have none
+	Cluster    string             `json:"cluster,omitempty"` // the id of the cluster, which tells topics without an ID apart
 	Partitions map[int32]Position `json:"partitions"`
+}
+
+// isOfAnother reports whether the offsets are known to belong to another topic than the one with these ids.
+func (t TopicOffsets) isOfAnother(id, cluster string) bool {
+	if t.ID != "" && id != "" {
+		return t.ID != id
+	}
+	return t.Cluster != "" && cluster != "" && t.Cluster != cluster
 }
 
 // Position is the offset that follows a record.
@@ -103,7 +113,7 @@ func (s *Source) refresh(ctx context.Context) error {
 // discover lists the partitions to read, and the topics that the source has never read.
 func (s *Source) discover(ctx context.Context) (ids []partitionID, newTopics map[string]bool, err error) {
 	cfg := &s.client.cfg
-	topics, err := s.client.describeTopics(ctx, cfg.Topics)
+	topics, cluster, err := s.client.describeTopics(ctx, cfg.Topics)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -115,7 +125,7 @@ func (s *Source) discover(ctx context.Context) (ids []partitionID, newTopics map
 		}
 		known := s.offsets[name]
 		newTopics[name] = known.Partitions == nil
-		replaced := known.ID != "" && id != "" && known.ID != id
+		replaced := known.isOfAnother(id, cluster)
 		if replaced {
 			if err := s.reportLoss("the topic " + name + " was created again, or is in another cluster"); err != nil {
 				return nil, nil, err
@@ -124,8 +134,10 @@ func (s *Source) discover(ctx context.Context) (ids []partitionID, newTopics map
 			maps.DeleteFunc(s.queues, func(id partitionID, _ *queue) bool { return id.topic == name })
 		}
 		if newTopics[name] || replaced {
-			s.offsets[name] = TopicOffsets{ID: id, Partitions: map[int32]Position{}}
+			known = TopicOffsets{ID: id, Partitions: map[int32]Position{}}
 		}
+		known.Cluster = cmp.Or(cluster, known.Cluster)
+		s.offsets[name] = known
 		if len(cfg.Partitions) > 0 && int(slices.Max(cfg.Partitions)) >= len(topic.Partitions) {
 			return nil, nil, fmt.Errorf("the topic %s has %d partitions: correct partition.no.list", name, len(topic.Partitions))
 		}

@@ -65,7 +65,8 @@ func OpenSource(ctx context.Context, cfg Config, from Offsets) (*Source, error) 
 func (o Offsets) clone() Offsets {
 	out := Offsets{}
 	for name, t := range o {
-		out[name] = TopicOffsets{ID: t.ID, Partitions: maps.Clone(t.Partitions)}
+		t.Partitions = maps.Clone(t.Partitions)
+		out[name] = t
 	}
 	return out
 }
