@@ -29,7 +29,7 @@ type Backend struct {
 	stop      context.CancelFunc
 	lifetime  context.Context
 	abort     context.CancelFunc
-	timeouts  *timeout.Poller // for requests to other locations
+	timeouts  *timeout.Poller // for brief commands of connections, and requests to other locations
 
 	keepFence sync.Once
 	fence     Fence // for parts, which may begin when the Transport has given the backend up

@@ -163,13 +163,13 @@ func (s *Session) runHere(ctx context.Context, b *Backend, fence Fence, a *comma
 	if s.viaOwner {
 		ctx = api.ViaOwner(ctx)
 	}
-	attempt := ctx
-	if !s.borrowed || b.Service.Routes != nil {
+	attempt, polled := ctx, a.Brief && s.hasPlainDeadline(b)
+	if !polled && (!s.borrowed || b.Service.Routes != nil) {
 		attempt, r.Abort = context.WithCancel(ctx)
 		defer r.Abort()
 		defer context.AfterFunc(b.lifetime, r.Abort)()
 	}
-	timed, cancel, err := b.Service.WithDeadline(attempt, r.Operation, s.trip.Deadline)
+	timed, cancel, err := s.withDeadline(attempt, b, polled)
 	if err != nil {
 		return err
 	}
@@ -182,11 +182,30 @@ func (s *Session) runHere(ctx context.Context, b *Backend, fence Fence, a *comma
 		s.Routing.Redirect = to.Redirect
 		return to
 	}
-	if aborted := err != nil && attempt.Err() != nil && ctx.Err() == nil; aborted || fence.Err() != nil {
+	if aborted := err != nil && (attempt.Err() != nil || polled && b.lifetime.Err() != nil) && ctx.Err() == nil; aborted || fence.Err() != nil {
 		*r.Call = api.Call{} // its session token could name writes that the takeover has lost
 		return ErrInDoubt
 	}
 	return err
+}
+
+// hasPlainDeadline reports whether a connection's command ends only with the default deadline, its context or the backend. Then a
+// timeout.Poller can watch it, which costs a fraction of a timer and two registrations.
+func (s *Session) hasPlainDeadline(b *Backend) bool {
+	op := s.trip.Operation
+	return s.connection && b.Service.Routes == nil && s.trip.Deadline == "" && !op.LongRunning && !op.Stepwise
+}
+
+func (s *Session) withDeadline(ctx context.Context, b *Backend, polled bool) (context.Context, context.CancelFunc, error) {
+	if !polled {
+		return b.Service.WithDeadline(ctx, s.trip.Operation, s.trip.Deadline)
+	}
+	d, err := b.Service.TimeoutOf(s.trip.Operation, "")
+	if err != nil {
+		return nil, nil, err
+	}
+	timed, cancel := b.timeouts.Coarse(ctx, d)
+	return api.FailFast(timed), cancel, nil
 }
 
 // newAttempt resets the request of the session.

@@ -31,6 +31,7 @@ type Address struct {
 	Level     uint32 // the feature level of the peers that know the command, if that is above feature.Commands
 
 	NotFoundIsRefusal bool // as in api.Request
+	Brief             bool // it ends by itself, so it may notice the end of its context a little late
 }
 
 // Splitter is a command that names many rows, which may lie in several regions. Its methods neither read nor write rows.

@@ -22,10 +22,13 @@ func (Redis) Name() string { return "redis" }
 
 // Address implements Command.
 func (r Redis) Address() Address {
+	operation := "readRedis"
 	if r.Write {
-		return redisAddress("runRedis", r.Collection)
+		operation = "runRedis"
 	}
-	return redisAddress("readRedis", r.Collection)
+	a := redisAddress(operation, r.Collection)
+	a.Brief = true
+	return a
 }
 
 // Run implements Command.
