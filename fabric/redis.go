@@ -9,9 +9,11 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/selvedge-db/selvedge/codec"
 	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/rows"
+	"github.com/selvedge-db/selvedge/value"
 )
 
 // RedisMarker is an empty system collection. It exists in a fabric that has had Redis keys, and keeps older versions out.
@@ -93,6 +95,19 @@ func (k *Keys) Read(ctx context.Context, collection string, run func(*KeyTx) err
 		}
 	}
 	return f.pipeline.latch(err)
+}
+
+// WasStrong reports whether the last collection of a name was strong when it was dropped.
+func (k *Keys) WasStrong(collection string) (bool, error) {
+	v := k.fabric.View()
+	defer func() { _ = v.Close() }()
+	s := v.state.schema
+	catalog, _ := s.Collection(schema.Replicated)
+	record, found, err := v.reader.Get(v.core.keys.Document(nil, catalog.Number, schema.Key(collection, s.Newest(collection))))
+	if !found || err != nil {
+		return false, err
+	}
+	return schema.IsDroppedStrong(value.Lazy(codec.RecordText(record))), nil
 }
 
 // enable creates RedisMarker, unless some member cannot merge keys.

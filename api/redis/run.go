@@ -129,6 +129,11 @@ func checkOperations(c *api.Call, ids ...string) error {
 }
 
 func (x *execution) create() error {
+	if strong, err := x.call.Fabric.Keys().WasStrong(x.Collection); err != nil {
+		return err
+	} else if strong { // a plain one would give a lock to several locations
+		return api.Fail(api.BadParameter, "the collection %s was strong and has been dropped: create it again, strong or not", x.Collection)
+	}
 	err := x.call.Request().DoNested(operation.Find("createCollection"), x.Collection, func() error {
 		_, err := x.service.CreateCollection(x.ctx, x.call, api.CollectionRequest{Name: x.Collection})
 		return err

@@ -183,6 +183,16 @@ func Read(doc value.Value, numbers Numbers) (c *Collection, dropped bool, err er
 	return c, false, c.readDeclarations(doc)
 }
 
+// IsDroppedStrong reports whether a schema document is that of a strong collection that has been dropped.
+func IsDroppedStrong(doc value.Value) bool {
+	extra := map[string]string{}
+	for _, m := range members(doc, "extra") {
+		extra[m.Name] = m.Value.Str()
+	}
+	promises := PromisesOf(extra)
+	return flag(doc, "dropped") && promises.Strong()
+}
+
 func (c *Collection) readIndexes(doc value.Value, numbers Numbers) {
 	if c.Type == EdgeCollection {
 		x := Index{IndexSpec: IndexSpec{Name: Edge, Type: Edge, Fields: []string{"_from", "_to"}}}

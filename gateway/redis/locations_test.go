@@ -42,4 +42,10 @@ func TestStrongDatabase(t *testing.T) {
 	fra.Expect("DEL lock", "1")
 	heal()
 	lon.Await("SET lock lon NX", "OK")
+
+	p.administer("DELETE /collection/redis0", "")
+	fra.Expect("GET lock; SET lock fra NX", "nil; -ERR")
+	p.administer(`POST /collection {"name":"redis0"}`, "")
+	p.administer("DELETE /collection/redis0", "")
+	fra.Expect("SET lock fra NX", "OK")
 }
