@@ -1,6 +1,7 @@
 package fabric
 
 import (
+	"maps"
 	"strings"
 
 	"github.com/selvedge-db/selvedge/fabric/layout"
@@ -24,6 +25,28 @@ func (c *Core) current(dkey []byte) ([]byte, error) {
 		return nil, err
 	}
 	return c.truncations.unfinished.Apply(dkey, record) // the store masks only for sealed groups
+}
+
+// largeOverlay is the number of records above which an overlay is made for one group.
+const largeOverlay = 8192
+
+// growOverlay makes room for many records at once, which saves hashing each key again and again.
+func growOverlay(overlay map[string][]byte, records int) map[string][]byte {
+	if records <= max(largeOverlay, len(overlay)) {
+		return overlay
+	}
+	grown := make(map[string][]byte, len(overlay)+records)
+	maps.Copy(grown, overlay)
+	return grown
+}
+
+// emptyOverlay returns the overlay of the next group. A map keeps its size, so clearing a large one would slow every later group.
+func emptyOverlay(overlay map[string][]byte) map[string][]byte {
+	if len(overlay) > largeOverlay {
+		return map[string][]byte{}
+	}
+	clear(overlay)
+	return overlay
 }
 
 // readAscending makes Core.current faster for ascending keys. The caller ends it before the open group is sealed.

@@ -184,13 +184,13 @@ func (m *merging) undo() {
 
 // overlay shows a record to what comes after it in the entry.
 func (m *merging) overlay(dkey, record []byte) {
-	overlay, key := m.core.overlay, string(dkey)
-	if old, ok := overlay[key]; ok {
-		m.undone = append(m.undone, func() { overlay[key] = old })
+	c, key := m.core, string(dkey)
+	if old, ok := c.overlay[key]; ok {
+		m.undone = append(m.undone, func() { c.overlay[key] = old })
 	} else {
-		m.undone = append(m.undone, func() { delete(overlay, key) })
+		m.undone = append(m.undone, func() { delete(c.overlay, key) })
 	}
-	overlay[key] = record
+	c.overlay[key] = record
 }
 
 func (m *merging) change(ch *codec.Change, number int) error {

@@ -140,6 +140,7 @@ type unsentTransaction struct {
 	reads          []strongRead // of single-writer documents
 	queued         unsentEntries
 	shared         bool   // its documents were independent writes of a bulk request
+	unstableMs     int64  // see Prepared.noteUnstableKey
 	refusal        string // why it is never committed again; usually empty
 }
 
@@ -200,6 +201,7 @@ func (r *Recommit) decodeEntry(stamp clock.Stamp, record []byte) (*unsentTransac
 			old.reads = decodeReads(&before[i])
 		} else if isSharedMarker(&before[i]) {
 			old.shared = true
+			old.unstableMs, _ = before[i].Ops[0].Value.Int64()
 		} else if d := old.document(&before[i]); d != nil {
 			d.before = append(d.before, before[i].Ops...)
 		}
@@ -282,7 +284,7 @@ func (r *Recommit) plan(old *unsentTransaction) (p recommitPlan, err error) {
 		// After a refused write to it, the transaction may still have seen content that was never committed.
 		untouched := replay.lastWrite == r.recommitted[d.documentID] || old.seen.Covers(replay.lastWrite)
 		if d.keyChange() != nil {
-			untouched = untouched || replay.lastWrite.Origin == old.stamp.Origin || replay.rev == ""
+			untouched = r.keyIsUntouched(old, replay)
 		}
 		var w []Write
 		if w, p.refusal = replay.repeat(untouched && !refused); p.refusal != "" {

@@ -18,12 +18,16 @@ import (
 //
 // That would be wrong for a shared commit, which batches independent writes of a bulk request (bulk.go). Its log record therefore carries
 // a marker in the part that is never replicated (Prepared.Local). The marker is encoded as a change of the document sharedKey in the
-// system collection _owners.
+// system collection _owners. Its value is true, or Prepared.unstableMs.
 const sharedKey = "shared"
 
 func markShared(p *Prepared) {
+	mark := value.Bool(true)
+	if p.unstableMs != 0 {
+		mark = value.Int(p.unstableMs)
+	}
 	p.Local = codec.AppendChange(p.Local, codec.Change{Kind: codec.Document, Collection: OwnersCollection, Key: sharedKey,
-		Ops: []crdt.Op{{Kind: crdt.OpAssign, Path: value.Path{sharedKey}, Value: value.Bool(true)}}})
+		Ops: []crdt.Op{{Kind: crdt.OpAssign, Path: value.Path{sharedKey}, Value: mark}}})
 }
 
 func isSharedMarker(ch *codec.Change) bool {
@@ -43,7 +47,8 @@ func (r *Recommit) recommitEachDocument(ctx context.Context, old *unsentTransact
 	}
 	worst, done := RecommitSkipped, map[string]clock.Stamp{}
 	for i, d := range old.docs {
-		single := &unsentTransaction{stamp: old.stamp, idempotencyKey: old.idempotencyKey + "#" + strconv.Itoa(i), seen: old.seen, docs: []*unsentDocument{d}, clientRecords: records[d.key]}
+		single := &unsentTransaction{stamp: old.stamp, idempotencyKey: old.idempotencyKey + "#" + strconv.Itoa(i), seen: old.seen, unstableMs: old.unstableMs,
+			docs: []*unsentDocument{d}, clientRecords: records[d.key]}
 		outcome, err := r.recommitTransaction(ctx, single)
 		if err != nil {
 			return RecommitSkipped, err

@@ -15,7 +15,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// What the sequencing side does for Redis keys: it merges removals by prefix, reads increments back from the log, and updates the index
+// What the sequencing side does for Redis keys: it merges their changes, reads increments back from the log, and updates the index
 // of keys when a group is sealed. Only then, because the trees of many commits and entries share their upper pages.
 
 // redisState is what a core keeps in memory about Redis keys. It belongs to the sequencing side.
@@ -76,46 +76,6 @@ func (r *redisState) forgetStable(stable clock.Vector) {
 // isKeyChange reports whether a change is that of a Redis key's document, which has one operation.
 func isKeyChange(ch *codec.Change) bool { return len(ch.Ops) == 1 && ch.Ops[0].Kind == crdt.OpKey }
 
-// removeKeys merges a removal by prefix.
-func (m *merging) removeKeys(ch *codec.Change) error {
-	coll, ok := m.core.schema.Identified(schema.Identity{Name: ch.Collection, Generation: ch.Generation})
-	if !ok {
-		return nil
-	}
-	if !rediskey.IsKey(ch.Key) {
-		return errors.New("a removal of Redis keys names other documents")
-	}
-	removal := rediskey.Removal()
-	one := codec.Change{Kind: codec.Document, Collection: ch.Collection, Generation: ch.Generation, Ops: []crdt.Op{crdt.KeyOp(&removal)}}
-	space := m.core.keys.Document(nil, coll.Number, ch.Key)
-	return m.core.eachRecordFrom(space, m.keysInOpenGroup(space), func(dkey, record []byte) error {
-		one.Key = string(dkey[documentKeyOffset:])
-		return m.key(&one, &writing{collection: coll, key: one.Key, dkey: dkey}, record)
-	})
-}
-
-// keysInOpenGroup returns the records of the open group that have a prefix. The removals of an entry come first in it and do not
-// overlap, so one pass serves them all.
-func (m *merging) keysInOpenGroup(space []byte) map[string][]byte {
-	const length = documentKeyOffset + rediskey.KeyChars
-	if len(space) != length {
-		return m.core.inOpenGroup(space)
-	}
-	if m.openKeys == nil {
-		m.openKeys = map[string]map[string][]byte{}
-		for dkey, record := range m.core.overlay {
-			if len(dkey) < length {
-				continue
-			}
-			if m.openKeys[dkey[:length]] == nil {
-				m.openKeys[dkey[:length]] = map[string][]byte{}
-			}
-			m.openKeys[dkey[:length]][dkey] = record
-		}
-	}
-	return m.openKeys[string(space)]
-}
-
 // key merges the change of a Redis key's document into its record.
 func (m *merging) key(ch *codec.Change, d *writing, old []byte) error {
 	writes := ch.Ops[0].Key.Writes()
@@ -159,6 +119,10 @@ func keyEffects(p *sequencer.Prepared, d *writing) error {
 	id, ok := rediskey.ParseID(d.key)
 	if !ok {
 		return corrupt(d.dkey, errors.New("it is not the key of a Redis key's document"))
+	}
+	if d.redis.byPrefix && id.Type != rediskey.String && !d.exists {
+		addRemovedMember(p, d, id)
+		return nil
 	}
 	entry := func(shown bool, record []byte) (keyindex.Entry, error) {
 		if !shown {

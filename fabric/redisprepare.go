@@ -1,7 +1,6 @@
 package fabric
 
 import (
-	"bytes"
 	"errors"
 	"slices"
 
@@ -9,7 +8,6 @@ import (
 	"github.com/selvedge-db/selvedge/crdt"
 	"github.com/selvedge-db/selvedge/crdt/rediskey"
 	"github.com/selvedge-db/selvedge/fabric/keyindex"
-	"github.com/selvedge-db/selvedge/fabric/layout"
 	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -172,6 +170,7 @@ func (t *KeyTx) finish() error {
 	if err := c.prepareInto(p, Transaction{}); err != nil {
 		return err
 	}
+	p.Counts = sumCounts(p.Counts)
 	if err := t.releaseHomes(); err != nil {
 		return err
 	}
@@ -193,44 +192,6 @@ func (t *KeyTx) writingOf(d *keyDocument) writing {
 	return w
 }
 
-// removeByPrefix logs one removal, and applies it to the stored documents that the transaction does not write itself in the given keys.
-func (t *KeyTx) removeByPrefix(prefix string, keys ...*redisKey) error {
-	c, p := t.core, t.prepared
-	change := codec.Change{Kind: codec.KeyRemoval, Collection: t.coll.StoredName(), Generation: t.coll.Generation, Key: prefix}
-	if t.coll.Local {
-		p.Local = codec.AppendChange(p.Local, change)
-	} else {
-		p.Body = codec.AppendChange(p.Body, change)
-	}
-	written := map[string]bool{}
-	for _, k := range keys {
-		for _, d := range k.changed {
-			written[string(d.storeKey)] = true
-		}
-	}
-	lower := c.keys.Document(nil, t.coll.Number, prefix)
-	return each(t.index.Reader, lower, layout.End(lower), func(storeKey, record []byte) (err error) {
-		if written[string(storeKey)] {
-			return nil
-		}
-		d := keyDocument{storeKey: bytes.Clone(storeKey), change: rediskey.Removal()}
-		if !codec.RecordHidden(record) {
-			d.record = bytes.Clone(record)
-		} else if d.record, _, err = t.index.Reader.Get(storeKey); err != nil { // a scan abridges the records that a truncation masks
-			return err
-		}
-		w := t.writingOf(&d)
-		w.redis = redisWrite{change: &d.change, unlogged: true}
-		if err := c.finish(p, &w); err != nil {
-			return err
-		}
-		if t.coll.EventStream != nil || t.coll.Transition != nil {
-			w.redis.finished, p.docs = true, append(p.docs, &w)
-		}
-		return nil
-	})
-}
-
 // releaseHomes returns the homes of absent keys to the collection's owner, or each lock would leave a record behind.
 func (t *KeyTx) releaseHomes() error {
 	if t.coll.Promises.Home != schema.HomeDocument {
@@ -250,7 +211,7 @@ type redisWrite struct {
 	change   *rediskey.Change // of a local transaction; nil for any other document
 	document *keyDocument     // nil unless its entries in the index are known
 	head     *keyindex.Head   // see keyindex.Change
-	unlogged bool             // a removal by prefix stands for the change
+	byPrefix bool             // a removal by prefix stands for the change in the log
 	finished bool
 	purged   bool // nothing need be kept of the record
 }
@@ -264,6 +225,7 @@ func finishKey(c *Core, p *Prepared, d *writing) error {
 	if err != nil {
 		return corrupt(d.dkey, err)
 	}
+	p.noteUnstableKey(d)
 	ops := []crdt.Op{crdt.KeyOp(d.redis.change)}
 	if _, err := doc.Merge(crdt.Pending, nil, ops[0], nil); err != nil {
 		return err
@@ -274,7 +236,7 @@ func finishKey(c *Core, p *Prepared, d *writing) error {
 	d.value, d.redis.purged = value.Lazy(d.text), canPurgeKey(doc, d.collection, p.seen)
 	_, d.hash = codec.RecordRev(d.record)
 	switch {
-	case d.redis.unlogged:
+	case d.redis.byPrefix:
 	case d.collection.Local:
 		p.Local = d.appendChange(p.Local, ops)
 	default:

@@ -54,6 +54,30 @@ func (r *Recommit) expandKeyRemovals(old *unsentTransaction) error {
 	return nil
 }
 
+// keyIsUntouched reports whether a document has nothing of another location that a transaction had not seen.
+func (r *Recommit) keyIsUntouched(old *unsentTransaction, d *documentReplay) bool {
+	last := d.lastWrite
+	if d.rev == "" || last == r.recommitted[d.documentID] {
+		return true
+	}
+	if last.Origin != old.stamp.Origin && !old.seen.Covers(last) {
+		return false
+	}
+	if old.unstableMs == 0 || last.Time.Millis() < old.unstableMs {
+		return true
+	}
+	// The last write was not stable then. So a number may have an older increment that the transaction had not seen, and whose stamp is folded.
+	current, err := rediskey.FromDocument(d.key, d.current)
+	return err == nil && !rediskey.IsNumber(current.Value)
+}
+
+// noteUnstableKey keeps for salvage the time of the oldest write that a commit builds on, and that some location may not have seen.
+func (p *Prepared) noteUnstableKey(d *writing) {
+	if last, _ := codec.RecordRev(d.old); d.stored && !p.seen.foldable(d.collection).Covers(last) {
+		p.unstableMs = min(last.Time.Millis(), cmp.Or(p.unstableMs, last.Time.Millis()))
+	}
+}
+
 // keyWrite returns the write that repeats a change, or why it cannot be repeated. untouched means that no other location has written the
 // document since.
 func (d *documentReplay) keyWrite(change rediskey.Change, untouched bool) (writes []Write, refusal string) {

@@ -15,6 +15,7 @@ package changelog
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/codec"
@@ -89,6 +90,10 @@ func AppendRecord(dst []byte, r *Record) []byte {
 			last = t.Stamp
 		}
 		dst = codec.AppendUvarint(dst, uint64(len(t.Changes)))
+		if n := len(t.Changes); n > 0 { // growing step by step would copy a large record several times
+			const fixedBytes = 8
+			dst = slices.Grow(dst, n*(fixedBytes+len(t.Changes[n-1].Name)+min(len(t.Changes[n-1].Key), len(t.Changes[n/2].Key))))
+		}
 		for j := range t.Changes {
 			dst = appendChange(dst, &t.Changes[j], t.Stamp)
 		}

@@ -190,6 +190,28 @@ func (t *Tree) remove(p *page, key string, depth int) error {
 	return nil
 }
 
+// removeAll frees the pages level by level. It reads only one of the leaves, since they all have the same depth.
+func (t *Tree) removeAll() error {
+	for level, depth := []*page{t.root}, 0; !level[0].isLeaf(); depth++ {
+		var below []*page
+		for _, p := range level {
+			for i := range p.children {
+				if t.freed = append(t.freed, p.children[i].number); len(below) > 0 && below[0].isLeaf() {
+					continue
+				}
+				c, err := t.child(p, i, depth)
+				if err != nil {
+					return err
+				}
+				below = append(below, c)
+			}
+		}
+		level = below
+	}
+	t.root = &page{dirty: true}
+	return nil
+}
+
 func (t *Tree) dropChild(p *page, i int) {
 	t.freed = append(t.freed, p.children[i].number)
 	p.keys, p.children = slices.Delete(p.keys, i, i+1), slices.Delete(p.children, i, i+1)

@@ -35,6 +35,9 @@ type Change struct {
 	Type          rediskey.Type
 	Before, After Entry
 	Head          *Head // as the store has it, if the writer has read it
+	// Removed has the texts of members that a removal by prefix has taken, in place of Before and After. They are seldom parsed,
+	// because they are usually all that the container has.
+	Removed [][]byte
 }
 
 // Guard returns the hash by which readers of a key notice the writes of all its documents.
@@ -100,7 +103,7 @@ func (u *Update) Apply(c *Change) error {
 			u.FirstExpiryMs = after
 		}
 	}
-	if c.Before.SortKey == c.After.SortKey {
+	if c.Before.SortKey == c.After.SortKey && c.Removed == nil {
 		return nil
 	}
 	k, err := u.open(c)
@@ -116,7 +119,26 @@ func (u *Update) Apply(c *Change) error {
 			return err
 		}
 	}
+	if c.Removed != nil {
+		return removeMembers(k.trees[c.Type], c.Removed)
+	}
 	return k.trees[c.Type].Move(c.Before.SortKey, c.After.SortKey)
+}
+
+func removeMembers(t *Tree, texts [][]byte) error {
+	if t.Size() == int64(len(texts)) {
+		return t.removeAll()
+	}
+	for _, text := range texts {
+		content, err := rediskey.ParseContent(text)
+		if err != nil {
+			return corrupt(t.pageKey(0), err)
+		}
+		if err := t.Move(content.SortKey(content.ID()), ""); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (u *Update) open(c *Change) (k *keyUpdate, err error) {

@@ -383,11 +383,12 @@ func (m *Machine) RaiseSerial(serial uint64) { m.serial = max(m.serial, serial) 
 
 // add puts the effects into the batch.
 func (m *Machine) add(p *Prepared, stamp clock.Stamp) {
+	forgets := len(p.Deletes) > 2*m.recent.limit // they would displace all that is remembered anyway
 	// Deletes first: within one commit a value may go from one document to another.
 	for i := range p.Deletes {
 		m.batch.Delete(p.Deletes[i].Key)
 		m.deletions.addKey(p.Deletes[i].Key)
-		if p.Deletes[i].Guard != 0 {
+		if p.Deletes[i].Guard != 0 && !forgets {
 			m.recent.wrote(p.Deletes[i].Guard, m.number)
 		}
 	}
@@ -416,7 +417,7 @@ func (m *Machine) add(p *Prepared, stamp clock.Stamp) {
 		m.counts[c.Collection] += c.Delta
 		m.changed[c.Collection] = true
 	}
-	if len(p.Emptied) > 0 {
+	if len(p.Emptied) > 0 || forgets {
 		m.recent.floor = m.number // hashes do not tell which reads had the prefixes
 	}
 	if !p.Unseen {

@@ -1,0 +1,186 @@
+package fabric
+
+import (
+	"bytes"
+	"errors"
+	"slices"
+
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/codec"
+	"github.com/selvedge-db/selvedge/crdt"
+	"github.com/selvedge-db/selvedge/crdt/rediskey"
+	"github.com/selvedge-db/selvedge/fabric/keyindex"
+	"github.com/selvedge-db/selvedge/fabric/layout"
+	"github.com/selvedge-db/selvedge/fabric/schema"
+	"github.com/selvedge-db/selvedge/fabric/sequencer"
+)
+
+// A large Redis key, or all keys of a collection, are removed by the prefix of their documents. The log has one change for that, and each
+// location applies it to the documents that it has.
+
+// removeByPrefix logs one removal, and applies it to the stored documents that the transaction does not write itself in the given keys.
+func (t *KeyTx) removeByPrefix(prefix string, keys ...*redisKey) error {
+	c, p := t.core, t.prepared
+	change := codec.Change{Kind: codec.KeyRemoval, Collection: t.coll.StoredName(), Generation: t.coll.Generation, Key: prefix}
+	if t.coll.Local {
+		p.Local = codec.AppendChange(p.Local, change)
+	} else {
+		p.Body = codec.AppendChange(p.Body, change)
+	}
+	written := map[string]bool{}
+	for _, k := range keys {
+		for _, d := range k.changed {
+			written[string(d.storeKey)] = true
+		}
+	}
+	members, err := storedMembers(t.index, prefix)
+	if err != nil {
+		return err
+	}
+	reserveRemovals(&p.Prepared, members+len(written))
+	purge := keyPurge{core: c, coll: t.coll, state: p.seen, out: &p.Prepared}
+	lower := c.keys.Document(nil, t.coll.Number, prefix)
+	return each(t.index.Reader, lower, layout.End(lower), func(storeKey, record []byte) error {
+		switch {
+		case written[string(storeKey)]:
+			return nil
+		case purge.applies(record):
+			return purge.remove(bytes.Clone(storeKey), bytes.Clone(record))
+		}
+		return t.removeStored(bytes.Clone(storeKey), record)
+	})
+}
+
+func (t *KeyTx) removeStored(storeKey, record []byte) (err error) {
+	d := keyDocument{storeKey: storeKey, change: rediskey.Removal()}
+	if !codec.RecordHidden(record) {
+		d.record = bytes.Clone(record)
+	} else if d.record, _, err = t.index.Reader.Get(storeKey); err != nil { // a scan abridges the records that a truncation masks
+		return err
+	}
+	w := t.writingOf(&d)
+	w.redis = redisWrite{change: &d.change, byPrefix: true}
+	if err := t.core.finish(t.prepared, &w); err != nil {
+		return err
+	}
+	if t.coll.EventStream != nil || t.coll.Transition != nil {
+		w.redis.finished, t.prepared.docs = true, append(t.prepared.docs, &w)
+	}
+	return nil
+}
+
+// removeKeys merges a removal by prefix.
+func (m *merging) removeKeys(ch *codec.Change) error {
+	coll, ok := m.core.schema.Identified(schema.Identity{Name: ch.Collection, Generation: ch.Generation})
+	if !ok {
+		return nil
+	}
+	if !rediskey.IsKey(ch.Key) {
+		return errors.New("a removal of Redis keys names other documents")
+	}
+	removal := rediskey.Removal()
+	one := codec.Change{Kind: codec.Document, Collection: ch.Collection, Generation: ch.Generation, Ops: []crdt.Op{crdt.KeyOp(&removal)}}
+	space := m.core.keys.Document(nil, coll.Number, ch.Key)
+	members, err := storedMembers(keyindex.Index{Reader: m.core.db, Keys: m.core.keys, Collection: coll.Number}, ch.Key)
+	if err != nil {
+		return err
+	}
+	reserveRemovals(&m.out, members)
+	m.core.overlay = growOverlay(m.core.overlay, members)
+	purge := keyPurge{core: m.core, coll: coll, state: &m.core.pub, out: &m.out, stamp: m.entry.Stamp}
+	defer func() { m.out.Counts = sumCounts(m.out.Counts) }()
+	return m.core.eachRecordFrom(space, m.keysInOpenGroup(space), func(dkey, record []byte) error {
+		if purge.applies(record) {
+			m.core.counters.Merged++
+			m.overlay(dkey, nil)
+			return purge.remove(dkey, record)
+		}
+		one.Key = string(dkey[documentKeyOffset:])
+		return m.key(&one, &writing{collection: coll, key: one.Key, dkey: dkey, redis: redisWrite{byPrefix: true}}, record)
+	})
+}
+
+// keysInOpenGroup returns the records of the open group that have a prefix. The removals of an entry come first in it and do not
+// overlap, so one pass serves them all.
+func (m *merging) keysInOpenGroup(space []byte) map[string][]byte {
+	const length = documentKeyOffset + rediskey.KeyChars
+	if len(space) != length {
+		return m.core.inOpenGroup(space)
+	}
+	if m.openKeys == nil {
+		m.openKeys = map[string]map[string][]byte{}
+		for dkey, record := range m.core.overlay {
+			if len(dkey) < length {
+				continue
+			}
+			if m.openKeys[dkey[:length]] == nil {
+				m.openKeys[dkey[:length]] = map[string][]byte{}
+			}
+			m.openKeys[dkey[:length]][dkey] = record
+		}
+	}
+	return m.openKeys[string(space)]
+}
+
+// storedMembers estimates how many documents a prefix has.
+func storedMembers(index keyindex.Index, prefix string) (int, error) {
+	id, ok := rediskey.ParseID(prefix)
+	if !ok {
+		keys, err := index.Count()
+		return int(keys), err
+	}
+	head, err := index.Head(id.Key)
+	members := 1
+	for _, size := range head.Sizes {
+		members += int(size)
+	}
+	return members, err
+}
+
+// reserveRemovals makes room at once, because growing these lists step by step takes longer than filling them.
+func reserveRemovals(p *sequencer.Prepared, documents int) {
+	p.Deletes, p.Changes, p.Counts = slices.Grow(p.Deletes, documents), slices.Grow(p.Changes, documents), slices.Grow(p.Counts, documents)
+}
+
+// keyPurge removes the documents that every location has seen whole. Nothing of them can survive, so it need not decode and merge them.
+type keyPurge struct {
+	core     *Core
+	coll     *schema.Collection
+	state    *published
+	out      *sequencer.Prepared
+	stamp    clock.Stamp // of a merged entry; zero for a local commit
+	document writing
+}
+
+func (p *keyPurge) applies(record []byte) bool {
+	written, _ := codec.RecordRev(record)
+	return codec.RecordQuiet(record) && p.state.foldable(p.coll).Covers(written) &&
+		!p.coll.Linked() && p.coll.EventStream == nil && p.coll.Transition == nil
+}
+
+// remove keeps its arguments.
+func (p *keyPurge) remove(dkey, record []byte) error {
+	d := &p.document
+	*d = writing{collection: p.coll, key: string(dkey[documentKeyOffset:]), dkey: dkey, hash: removedKeyHash(), redis: redisWrite{byPrefix: true, purged: true}}
+	if err := d.before(record); err != nil {
+		return err
+	}
+	change := d.change(0)
+	change.Stamp = p.stamp
+	p.out.Changes = append(p.out.Changes, change)
+	return p.core.effects(p.out, d, nil, 0)
+}
+
+func removedKeyHash() uint32 { return codec.ContentHash([]byte("{}")) }
+
+// addRemovedMember is keyEffects for a member that a removal by prefix has taken.
+func addRemovedMember(p *sequencer.Prepared, d *writing, id rediskey.ID) {
+	if !d.stored {
+		return
+	}
+	last := len(p.Keys) - 1
+	if last < 0 || p.Keys[last].Removed == nil || p.Keys[last].Collection != d.collection.Number || p.Keys[last].Key != id.Key || p.Keys[last].Type != id.Type {
+		p.Keys, last = append(p.Keys, keyindex.Change{Collection: d.collection.Number, Key: id.Key, Type: id.Type}), last+1
+	}
+	p.Keys[last].Removed = append(p.Keys[last].Removed, codec.RecordText(d.old))
+}

@@ -1,0 +1,82 @@
+package fabric_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/layout"
+	"github.com/selvedge-db/selvedge/fabric/member"
+)
+
+// Members that all locations have seen are removed without a merge, and a whole tree without its leaves.
+func TestRemovalByPrefixOfStableAndRecentMembers(t *testing.T) {
+	t.Parallel()
+	const size = 3000 // the trees have three levels
+	var scored, elements strings.Builder
+	for i := range size {
+		fmt.Fprintf(&scored, " %d m%d", i%7, i)
+		fmt.Fprintf(&elements, " m%d", i)
+	}
+	fill := "ZADD z" + scored.String() + ";RPUSH l" + elements.String() + ";SET s v;EXPIRE z 1000"
+	for _, c := range []struct{ remover, other, want string }{
+		{"DEL z l s", "GET s", "0 [] []"},
+		{"FLUSHDB", "GET s", "0 [] []"},
+		{"ZADD z 9 recent;RPUSH l recent|DEL z l;ZADD z 1 m1;RPUSH l again", "GET s", "3 [m1] [again]"},
+		{"FLUSHDB", "ZINCRBY z 1 m5;ZADD z 2 new;LSET l 7 changed", "2 [m5 new] [changed]"},
+	} {
+		p := newRedisPlanet(t, 1, 2)
+		a, b := p.all[0], p.all[1]
+		a.mustSchema(fabric.CreateIndex("r", fabric.IndexSpec{Name: "by_score", Type: "persistent", Fields: []string{"score"}}, &fabric.Index{}))
+		a.redis(fill)
+		replicateAndMaintain(p.all)
+		replicateAndMaintain(p.all)
+		for script := range strings.SplitSeq(c.remover, "|") {
+			a.redis(script)
+		}
+		b.redis(c.other)
+		p.finish()
+		for _, r := range p.all {
+			if r.checkKeys(); r.redis("DBSIZE;ZRANGE z 0 -1;LRANGE l 0 -1") != c.want {
+				t.Errorf("%s against %s: %s has %.200s, want %s", c.remover, c.other, r.name, r.redis("DBSIZE;ZRANGE z 0 -1;LRANGE l 0 -1"), c.want)
+			}
+			coll := r.collectionNamed("r")
+			if left := r.bytesInSpace(layout.NewKeys(3).RedisSpace(coll.Number)); left > 1000 {
+				t.Errorf("%s: the index of %s keeps %d bytes", c.remover, r.name, left)
+			}
+		}
+	}
+}
+
+func TestSalvagedRemovalSparesAnEarlierIncrementThatItHadNotSeen(t *testing.T) {
+	t.Parallel()
+	p := newRedisPlanet(t, 1, 2)
+	survivor, evicted := p.all[0], p.all[1]
+	evicted.redis("SET stable 1")
+	replicateAndMaintain(p.all)
+	replicateAndMaintain(p.all)
+	survivor.redis("INCRBY n 10;INCRBY m 10")
+	evicted.wall += 10
+	evicted.redis("INCR n;INCR m;SET text a")
+	survivor.pull(evicted, evicted.self, 100)
+	end := survivor.core.VisibleVector().At(evicted.self)
+	evicted.redis("DEL n text stable;INCR m")
+	evicted.redis("DEL m")
+	for _, change := range []member.Change{{Kind: member.Evict, Origin: evicted.self}, {Kind: member.End, Origin: evicted.self, Epoch: survivor.core.Members().Epoch(), End: end}} {
+		survivor.do(func() error { _, err := survivor.core.AppendMember(change, survivor.wall); return err })
+	}
+	replicateAndMaintain(p.all[:1])
+
+	old, current := openRunning(t, evicted.moveToPebble(), configOf(3)), openRunning(t, survivor.moveToPebble(), configOf(3))
+	recommit := fabric.Recommit{Fabric: current, IsSystemCollection: func(name string) bool { return strings.HasPrefix(name, "_") }}
+	noError(t, old.EachUnsent(end, func(stamp clock.Stamp, record []byte) error {
+		_, err := recommit.ReplayEntry(t.Context(), stamp, record)
+		return err
+	}))
+	conflicts, _, err := current.Conflicts(t.Context(), "", "", 10)
+	if got := mustRedis(t, current, "r", "MGET n m text stable"); got != "[11 12 nil nil]" || len(conflicts) != 2 || err != nil {
+		t.Errorf("the keys are %s, with %d conflicts; %v", got, len(conflicts), err)
+	}
+}
