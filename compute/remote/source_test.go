@@ -115,8 +115,9 @@ func TestBrokenDownloadRepeatsNoRow(t *testing.T) {
 	content := strings.Repeat(row(1)+strings.Repeat(" ", 100<<10)+"\n", 40)
 	b.Put("a", s3test.Object{Content: content, CutAt: len(content) - 10})
 	c.open(b.Options())
-	c.await(func() bool { return len(c.got) > 0 && strings.HasPrefix(c.got[len(c.got)-1], "a: ") })
-	rows := len(c.got) - 1
+	isFault := func(got string) bool { return strings.HasPrefix(got, "a: ") }
+	c.await(func() bool { return slices.ContainsFunc(c.got, isFault) })
+	rows := len(slices.DeleteFunc(c.got, isFault)) // a later attempt may get further, and fail again
 	if c.got = nil; rows == 0 {
 		t.Error("no row precedes the failure")
 	}
@@ -154,28 +155,24 @@ func TestOutageOfTheStoreSetsNoObjectAside(t *testing.T) {
 	}
 }
 
-// TestObjectWithAnEarlyTimeIsRead has 100,000 objects. At the short size, most of them count as read from the start.
+// TestObjectWithAnEarlyTimeIsRead has more objects than a page of a listing.
 func TestObjectWithAnEarlyTimeIsRead(t *testing.T) {
 	t.Parallel()
-	const objects = 100_000
-	b, c, unread := s3test.Start(t), newCaller(t), testsize.Of(1100, objects)
+	b, c, objects := s3test.Start(t), newCaller(t), testsize.Of(1100, 100_000)
 	b.Put("first", s3test.Object{Content: row(-1)})
 	c.open(b.Options())
 	c.expect(b, row(-1))
 	c.source.Close()
 	for i := range objects {
-		key, o := fmt.Sprint(i), s3test.Object{Content: row(i), Modified: int64(10 + i)}
-		if b.Put(key, o); i >= unread {
-			c.entries[objectID(key, o.ETag())] = (&ObjectChange{phase: finished}).Stored()
-		}
+		b.Put(fmt.Sprint(i), s3test.Object{Content: row(i), Modified: int64(10 + i)})
 	}
 	c.open(b.Options())
 	c.await(func() bool { return len(c.got) > 0 }) // the listing is over
 	b.Delete("first")
 	b.Put("slow", s3test.Object{Content: row(-2), Modified: 1})
-	c.await(func() bool { return len(c.got) > unread })
-	if c.got = slices.DeleteFunc(c.got, func(got string) bool { return got == row(-2) }); len(c.got) != unread || len(c.entries) != objects+1 {
-		t.Fatalf("%d other rows and %d entries, want %d and %d", len(c.got), len(c.entries), unread, objects+1)
+	c.await(func() bool { return len(c.got) > objects })
+	if c.got = slices.DeleteFunc(c.got, func(got string) bool { return got == row(-2) }); len(c.got) != objects || len(c.entries) != objects+1 {
+		t.Fatalf("%d other rows and %d entries, want %d and %d", len(c.got), len(c.entries), objects, objects+1)
 	}
 	for i, got := range c.got {
 		if got != row(i) {
