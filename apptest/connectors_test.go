@@ -103,7 +103,7 @@ func TestConnectorsAcrossLocations(t *testing.T) {
 	}
 	here, there := at(t, m.port), at(t, m.port+1)
 	_, err = here.DeployPipeline(t.Context(), "p", fmt.Sprintf(`@App:name('p')
-CREATE SOURCE a WITH (type = 'mqtt', url = 'tcp://127.0.0.1:%d', topic = 'in/+') (v LONG); INSERT INTO from_mqtt SELECT v FROM a;
+CREATE SOURCE a WITH (type = 'mqtt', url = 'tcp://127.0.0.1:%d', topic = 'in/+', durability = '2') (v LONG); INSERT INTO from_mqtt SELECT v FROM a;
 CREATE SOURCE b WITH (type = 'sse', receiver.url = '%s') (v LONG); INSERT INTO from_sse SELECT v FROM b;
 CREATE SOURCE c WITH (%s) (v LONG); INSERT INTO from_s3 SELECT v FROM c;
 CREATE SINK d WITH (type = 'mqtt', url = 'tcp://127.0.0.1:%[1]d', topic = 'out', map.payload = '{{v}}') (v LONG); INSERT INTO d SELECT v FROM c;

@@ -58,7 +58,7 @@ type Remote struct {
 	CleanSession       bool
 	Retain             bool
 	KeepAlive, Timeout time.Duration
-	LocalDurability    bool // a source acknowledges messages before a second location has them
+	AwaitsSecondCopy   bool // a source acknowledges messages only once a second location has them
 	hasDurability      bool // the program has that option
 
 	// Server-sent events.
@@ -175,7 +175,7 @@ func (r *Remote) applyMQTTOption(isSource bool, option, setting string) (hint st
 			hint = "leave it out: only a sink retains messages"
 		}
 	case "durability":
-		r.LocalDurability, hint = parseChoice(setting, "local", "2")
+		r.AwaitsSecondCopy, hint = parseChoice(setting, "2", "local")
 		r.hasDurability = true
 	case "keep.alive":
 		r.KeepAlive, hint = parseSeconds(setting)

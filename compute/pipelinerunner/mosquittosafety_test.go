@@ -27,7 +27,7 @@ func acknowledgeAfterSecondCopy(t *testing.T, m *mosquitto) {
 	m.restartWith(isolate)
 	options := m.options("a") + ", client.id = 'source'"
 	m.send("a", `{"v":1}`, true)
-	m.deploy(copyProgram(options))
+	m.deploy(copyProgram(options + ", durability = '2'"))
 	m.awaitMessages("out", ":1}")
 	m.awaitStatus("until a second location has the messages")
 	m.stop()
@@ -51,7 +51,7 @@ func acknowledgeAfterSecondCopy(t *testing.T, m *mosquitto) {
 	}
 
 	healed.Store(false)
-	m.deploy(copyProgram(options + ", durability = 'local'"))
+	m.deploy(copyProgram(options)) // by default, a location that is cut off goes on
 	sendMany(2000)
 	m.awaitEach("out", ":2199}")
 }

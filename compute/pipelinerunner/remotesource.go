@@ -38,7 +38,7 @@ func (l *sourceLink) runRemoteSource(ctx context.Context) (err error) {
 	source := remote.OpenSource(ctx, cfg, l.state.Position)
 	defer source.Close()
 	waiting := &unacknowledged{status: statusError(l.system() + " of " + l.stream.Name + ", at " + l.Location +
-		": the broker gets no acknowledgements until a second location has the messages, unless the source has durability = 'local'")}
+		": the broker gets no acknowledgements until a second location has the messages, because the source has durability = '2'")}
 	defer l.failures.CompareAndDelete(l.def.Name+unacknowledgedSuffix, waiting.status)
 	for l.eventsSinceCheck = maxSourceBacklog; ; {
 		if err := l.waitForCapacity(ctx); err != nil {
@@ -66,10 +66,10 @@ func (l *sourceLink) runRemoteSource(ctx context.Context) (err error) {
 	}
 }
 
-// acknowledge lets the broker delete messages once they would survive the loss of this location. If that takes long, it sets the status
+// acknowledge lets the broker delete messages. If they must first reach a second location and that takes long, it sets the status
 // and leaves them for the next call. An error would end the connection instead, and the broker would repeat them on each new one.
 func (l *sourceLink) acknowledge(ctx context.Context, waiting *unacknowledged) error {
-	if len(waiting.acks) > 0 && !l.stream.Remote().LocalDurability {
+	if len(waiting.acks) > 0 && l.stream.Remote().AwaitsSecondCopy {
 		limited, cancel := context.WithTimeout(ctx, secondCopyTimeout)
 		defer cancel()
 		key := l.def.Name + unacknowledgedSuffix
@@ -110,7 +110,9 @@ func (l *sourceLink) commitMessages(ctx context.Context, source *remote.Source, 
 		count, bytes := out.size()
 		return count < maxLinkRecords && bytes < maxLinkBytes
 	})
-	cells, err := l.objectWrites(objects, l.state.Position.Changes > 0 && next.Position.Of != l.state.Position.Of)
+	// Entries can outlast their position, because a source of Kafka with the same name replaces only that.
+	from, to := l.state.Position, next.Position
+	cells, err := l.objectWrites(objects, from.Of != to.Of && (from.Changes > 0 || to.Changes > 0))
 	if err != nil {
 		return err
 	}

@@ -82,6 +82,19 @@ func TestStoredPositionInABucket(t *testing.T) {
 	}
 }
 
+// A source of Kafka leaves the entries of an earlier source with its name.
+func TestEntriesWithoutAPositionAreDropped(t *testing.T) {
+	t.Parallel()
+	b, l := s3test.Start(t), newNetworkedLocation(t, loopback)
+	b.Put("a", s3test.Object{Content: `{"v":1}`})
+	l.stop()
+	l.deploy(copyProgram(b.Options()))
+	l.storeLinkState("p-r-inbox", `{"offsets":{"in":{"partitions":{}}}}`, state.Cell{Key: make([]byte, 16), Value: []byte("b\x01")})
+	l.start()
+	l.awaitMessages("out", ":1}")
+	l.awaitEntries("f\x00")
+}
+
 func TestStoredPositionInEvents(t *testing.T) {
 	t.Parallel()
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
