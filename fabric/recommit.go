@@ -44,6 +44,8 @@ type Recommit struct {
 	// refused holds the documents that refused transactions wrote, and that later ones may have seen. The value is true if the
 	// transaction created or removed the document, so that the key now names a different one.
 	refused map[documentID]bool
+	// touchedKeys holds the documents of Redis keys in which an earlier transaction has missed a write. Later ones have built on that.
+	touchedKeys map[documentID]bool
 }
 
 // RecommitOutcome is the outcome for one unsent transaction.

@@ -56,24 +56,34 @@ func (r *Recommit) expandKeyRemovals(old *unsentTransaction) error {
 
 // keyIsUntouched reports whether a document has nothing of another location that a transaction had not seen.
 func (r *Recommit) keyIsUntouched(old *unsentTransaction, d *documentReplay) bool {
+	if d.rev == "" || d.lastWrite == r.recommitted[d.documentID] {
+		return true
+	}
+	if old.mayHaveMissed(d) {
+		if r.touchedKeys == nil {
+			r.touchedKeys = map[documentID]bool{}
+		}
+		r.touchedKeys[d.documentID] = true
+	}
+	return !r.touchedKeys[d.documentID]
+}
+
+func (t *unsentTransaction) mayHaveMissed(d *documentReplay) bool {
 	last := d.lastWrite
-	if d.rev == "" || last == r.recommitted[d.documentID] {
+	if last.Origin != t.stamp.Origin && !t.seen.Covers(last) {
 		return true
 	}
-	if last.Origin != old.stamp.Origin && !old.seen.Covers(last) {
+	if t.unstableMs == 0 || last.Time.Millis() < t.unstableMs {
 		return false
-	}
-	if old.unstableMs == 0 || last.Time.Millis() < old.unstableMs {
-		return true
 	}
 	// The last write was not stable then. So a number may have an older increment that the transaction had not seen, and whose stamp is folded.
 	current, err := rediskey.FromDocument(d.key, d.current)
-	return err == nil && !rediskey.IsNumber(current.Value)
+	return err != nil || rediskey.IsNumber(current.Value)
 }
 
 // noteUnstableKey keeps for salvage the time of the oldest write that a commit builds on, and that some location may not have seen.
 func (p *Prepared) noteUnstableKey(d *writing) {
-	if last, _ := codec.RecordRev(d.old); d.stored && !p.seen.foldable(d.collection).Covers(last) {
+	if last, _ := codec.RecordRev(d.old); d.old != nil && !p.seen.foldable(d.collection).Covers(last) {
 		p.unstableMs = min(last.Time.Millis(), cmp.Or(p.unstableMs, last.Time.Millis()))
 	}
 }

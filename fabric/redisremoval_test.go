@@ -57,13 +57,16 @@ func TestSalvagedRemovalSparesAnEarlierIncrementThatItHadNotSeen(t *testing.T) {
 	evicted.redis("SET stable 1")
 	replicateAndMaintain(p.all)
 	replicateAndMaintain(p.all)
-	survivor.redis("INCRBY n 10;INCRBY m 10")
+	survivor.redis("INCRBY n 10;INCRBY m 10;INCRBY again 10;INCRBY expiring 10")
 	evicted.wall += 10
-	evicted.redis("INCR n;INCR m;SET text a")
+	evicted.redis("INCR n;INCR m;SET text a;INCR again;INCR expiring")
+	evicted.redis("DEL again")
 	survivor.pull(evicted, evicted.self, 100)
 	end := survivor.core.VisibleVector().At(evicted.self)
 	evicted.redis("DEL n text stable;INCR m")
-	evicted.redis("DEL m")
+	evicted.wall += 10
+	evicted.redis("DEL m;SET again 5;EXPIRE expiring 100")
+	evicted.redis("DEL expiring")
 	for _, change := range []member.Change{{Kind: member.Evict, Origin: evicted.self}, {Kind: member.End, Origin: evicted.self, Epoch: survivor.core.Members().Epoch(), End: end}} {
 		survivor.do(func() error { _, err := survivor.core.AppendMember(change, survivor.wall); return err })
 	}
@@ -76,7 +79,7 @@ func TestSalvagedRemovalSparesAnEarlierIncrementThatItHadNotSeen(t *testing.T) {
 		return err
 	}))
 	conflicts, _, err := current.Conflicts(t.Context(), "", "", 10)
-	if got := mustRedis(t, current, "r", "MGET n m text stable"); got != "[11 12 nil nil]" || len(conflicts) != 2 || err != nil {
+	if got := mustRedis(t, current, "r", "MGET n m again expiring text stable"); got != "[11 12 10 11 nil nil]" || len(conflicts) != 4 || err != nil {
 		t.Errorf("the keys are %s, with %d conflicts; %v", got, len(conflicts), err)
 	}
 }
