@@ -17,7 +17,8 @@
 // Users and keys may have more members, which limit them:
 //
 //	roles       {FABRIC: [ROLE, ...]}; there once roles were set, also when it is empty
-//	grants      {FABRIC: {"database": LEVEL, "collection/NAME": LEVEL, "stream/NAME": LEVEL, "restql/NAME": LEVEL}}
+//	grants      {FABRIC: {"database": LEVEL, "collection/NAME": LEVEL, "stream/NAME": LEVEL, "restql/NAME": LEVEL}};
+//	            streamlevels.go has two more kinds for streams
 //	attributes  {NAME: VALUE}, for the conditions of roles and for queries
 //	billing     LEVEL; it limits nothing here
 //	assigned:…  {fabric, creations}, also in roles: the fabric that a write was meant for; see lateassignments.go

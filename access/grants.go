@@ -10,6 +10,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/access/policy"
 	"github.com/selvedge-db/selvedge/internal/feature"
+	"github.com/selvedge-db/selvedge/internal/streamname"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -173,6 +174,14 @@ func (b *rolebook) HasImplicitDefault(h Holder) (bool, error) {
 
 // Level returns a holder's effective level on a subject, from roles or grants.
 func (b *rolebook) Level(h Holder, s Subject) (Level, error) {
+	if _, local, _ := streamname.Split(s.Name); local {
+		return b.LevelOfKind(h, s, policy.LocalStream)
+	}
+	return b.LevelOfKind(h, s, 0)
+}
+
+// LevelOfKind is Level for a caller that knows the kind of the stream, if the subject is one.
+func (b *rolebook) LevelOfKind(h Holder, s Subject, kind policy.StreamKind) (Level, error) {
 	id := Identity{Tenant: h.Tenant, User: h.Name}
 	if h.IsAPIKey {
 		id.KeyID = h.Name
@@ -185,6 +194,7 @@ func (b *rolebook) Level(h Holder, s Subject) (Level, error) {
 	if _, err := b.findPrivileges(h); err != nil {
 		return "", err
 	}
+	stream := policy.Stream{Name: s.Name, Kind: kind}
 	if s.Kind == KindStream {
 		s.Name = bareStreamName(s.Name)
 	}
@@ -195,7 +205,7 @@ func (b *rolebook) Level(h Holder, s Subject) (Level, error) {
 	case entitled.unrestricted:
 		return ReadWrite, nil
 	case entitled.levels != nil && len(entitled.roles) == 0:
-		return levelAt(capLevels(withoutStreamPrefixes(entitled.levels), withoutStreamPrefixes(entitled.caps)), s), nil
+		return levelAt(capLevels(withBareNames(entitled.levels, kind, false), withBareNames(entitled.caps, kind, true)), s), nil
 	}
 	r, err := b.buildRights(id.Tenant, s.Fabric, entitled)
 	if err != nil {
@@ -206,7 +216,7 @@ func (b *rolebook) Level(h Holder, s Subject) (Level, error) {
 	case KindCollection:
 		right = r.Collection(s.Name).Right()
 	case KindStream:
-		right = r.WithStreamLookup(func(string) bool { return true }).Collection(s.Name).Right()
+		right = r.WithStreamLookup(func(string) policy.Stream { return stream }).Collection(s.Name).Right()
 	case KindWorker:
 		right = r.Worker(s.Name)
 	}
@@ -223,16 +233,17 @@ func (b *rolebook) Level(h Holder, s Subject) (Level, error) {
 
 // SetGrant gives a holder a level. An empty level revokes the grant.
 func (b *rolebook) SetGrant(ctx context.Context, h Holder, s Subject, l Level) error {
-	if err := h.checkRestrictable(); err != nil {
-		return err
-	}
-	if err := checkLevel(l, s.Kind == KindStream); err != nil {
-		return err
-	}
-	if err := b.system.Require(ctx, feature.Roles); err != nil {
+	if err := b.checkGrant(ctx, h, s, l); err != nil {
 		return err
 	}
 	return b.assign(ctx, h, s.Fabric, nil, map[string]Level{s.resource(): l})
+}
+
+func (b *rolebook) checkGrant(ctx context.Context, h Holder, s Subject, l Level) error {
+	if err := cmp.Or(h.checkRestrictable(), checkLevel(l, s.Kind == KindStream)); err != nil {
+		return err
+	}
+	return b.system.Require(ctx, feature.Roles)
 }
 
 // levelsPatch returns the patch that stores the levels of one fabric. An empty level removes its member.

@@ -3,6 +3,8 @@ package access
 import (
 	"strings"
 	"testing"
+
+	"github.com/selvedge-db/selvedge/access/policy"
 )
 
 // grant gives the user ann access levels, each written as FABRIC[/KIND/NAME]=LEVEL.
@@ -51,7 +53,7 @@ func TestGrantsInAllFabricsOnlyNarrow(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			r = r.WithStreamLookup(func(name string) bool { return name == "s" })
+			r = r.WithStreamLookup(func(name string) policy.Stream { return map[string]policy.Stream{"s": {Name: "s"}}[name] })
 			got[i] = [5]string{r.Fabric().String(), r.Worker("c").String(),
 				r.Collection("c").Right().String(), r.Collection("_c").Right().String(), r.Collection("s").Right().String()}
 		}
@@ -73,5 +75,30 @@ func TestWriteOnlyLevelBesideARole(t *testing.T) {
 	}
 	if got, err := a.Level(ann, Subject{"shop", KindStream, "s"}); got != WriteOnly {
 		t.Errorf("level %q, %v, want wo", got, err)
+	}
+}
+
+// A level that an earlier version stored on a prefixed name covered the only stream of that name.
+func TestEarlierLevelsOnPrefixedNamesDoNotWiden(t *testing.T) {
+	t.Parallel()
+	for levels, want := range map[string][policy.StreamKinds]Level{ // global, local, and both as a pair
+		"shop/stream/c8locals.s=none":                           {NoAccess, NoAccess, NoAccess, NoAccess},
+		"shop/stream/*=ro shop/stream/c8locals.s=rw":            {ReadWrite, ReadWrite, ReadOnly, ReadWrite},
+		"shop/stream/c8globals.s=rw shop/stream/c8locals.s=ro":  {ReadOnly, ReadOnly, ReadOnly, ReadOnly},
+		"shop/collection/s=none shop/stream/c8globals.s=wo":     {WriteOnly, WriteOnly, WriteOnly, NoAccess},
+		"*/stream/c8globals.s=ro shop/stream/c8locals.other=rw": {ReadOnly, ReadOnly, ReadOnly, ReadOnly},
+	} {
+		a := openWithUsers(t, "ann")
+		grant(t, a, levels)
+		r, err := a.Rights(Identity{Tenant: "t", User: "ann"}, "shop")
+		if err != nil {
+			t.Fatal(err)
+		}
+		for kind := range policy.StreamKinds {
+			got := r.WithStreamLookup(func(string) policy.Stream { return policy.Stream{Name: "c8globals.s", Kind: kind} }).Collection("s").Right()
+			if l := want[kind]; got.Has(policy.Read) != (l == ReadWrite || l == ReadOnly) || got.Has(policy.Write) != (l == ReadWrite || l == WriteOnly) {
+				t.Errorf("%s gives %s to a stream of kind %d, want %s", levels, got, kind, l)
+			}
+		}
 	}
 }

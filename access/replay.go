@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/selvedge-db/selvedge/access/policy"
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/feature"
@@ -83,21 +84,27 @@ func narrowsInheritedLevel(doc value.Value, v version) bool {
 	before, after := privilegesOf(doc), privilegesOf(withSetting(doc, v.path, v.value))
 	for _, fabricName := range append(slices.Collect(maps.Keys(after.grants)), "") { // "" stands for the fabrics without grants
 		old, changed := before.effectiveLevels(fabricName), after.effectiveLevels(fabricName)
-		if fabricName != Default && (widens(old[0], changed[0]) || widens(old[1], changed[1])) {
-			return false
+		for i := range old {
+			if fabricName != Default && widens(old[i], changed[i]) {
+				return false
+			}
 		}
 	}
 	return true
 }
 
-// effectiveLevels returns the capped levels in a fabric, and those that apply to its streams.
-func (h *privileges) effectiveLevels(fabricName string) [2]map[string]Level {
+// effectiveLevels returns the capped levels in a fabric, and those that apply to each kind of its streams.
+func (h *privileges) effectiveLevels(fabricName string) []map[string]Level {
 	levels, caps := h.grants.levelsIn(fabricName, h.roles == nil), h.grants.capsIn(fabricName)
-	capped, streams := capLevels(levels, caps), cappedStreamLevels(levels, caps)
-	if streams == nil {
-		streams = capped
+	out, byKind := []map[string]Level{capLevels(levels, caps)}, levelsOfStreamKinds(levels, caps)
+	for kind := range int(policy.StreamKinds) {
+		streams := byKind[kind%len(byKind)]
+		if streams == nil {
+			streams = out[0]
+		}
+		out = append(out, streams)
 	}
-	return [2]map[string]Level{capped, streams}
+	return out
 }
 
 // widens reports whether a change of levels allows more on any resource.

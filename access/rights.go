@@ -209,14 +209,19 @@ func (b *rolebook) buildRights(tenant, fabric string, entitled entitlements) (*p
 	}
 	attributes := entitled.attributes.With("tenant", value.String(tenant))
 	rights, err := rightsWithLevels(roles, capLevels(entitled.levels, entitled.caps), attributes)
-	// Streams may have other levels than collections, and then need a second set of rights.
-	levels := cappedStreamLevels(entitled.levels, entitled.caps)
-	if err != nil || levels == nil {
+	// Streams may have other levels than collections, and then need rights of their own.
+	byKind := levelsOfStreamKinds(entitled.levels, entitled.caps)
+	if err != nil || len(byKind) == 1 && byKind[0] == nil {
 		return rights, err
 	}
-	streams, err := rightsWithLevels(roles, levels, attributes)
-	if err != nil {
-		return nil, err
+	streams := make([]*policy.Rights, len(byKind))
+	for i, levels := range byKind {
+		if streams[i] = rights; levels == nil {
+			continue
+		}
+		if streams[i], err = rightsWithLevels(roles, levels, attributes); err != nil {
+			return nil, err
+		}
 	}
 	return rights.WithStreams(streams), nil
 }

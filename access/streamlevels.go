@@ -1,62 +1,150 @@
 package access
 
 import (
+	"bytes"
 	"cmp"
+	"context"
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/selvedge-db/selvedge/access/policy"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/feature"
+	"github.com/selvedge-db/selvedge/internal/streamname"
 )
 
 // A user's grants map resources to access levels, as in {"collection/*": rw, "stream/orders": ro}. A message stream is stored as a
 // collection, and inherits the level of collections unless a grant on streams overrides it. This file builds a second map for checking
 // access to streams, in which "stream/orders" is rekeyed as "collection/orders", so that the same checks serve both.
 
+// A level on a prefixed name, such as c8locals.orders, is stored under one of these kinds of resources. They differ in what the level
+// means for the stream of the other kind.
+//
+//	              while that is the only one   beside a stream of the level's kind
+//	kindExisting  nothing                      nothing
+//	kindExpected  covers it                    nothing
+//	KindStream    covers it                    can lower its level
+//
+// Clients may use the only stream of a name with either prefix. KindStream is what earlier versions stored, which knew only one stream.
+const (
+	kindExisting = "existing-stream" // the stream existed when the level was set
+	kindExpected = "expected-stream" // it did not
+)
+
+var streamResourceKinds = [...]string{KindStream, kindExisting, kindExpected}
+
 // streamLevels returns the access levels (rw, ro, ...) that apply to streams, keyed like those of collections. It returns nil
-// if no level names a stream.
-func streamLevels(levels map[string]Level) map[string]Level {
-	streams := map[string]Level{}
+// if no level has the bare name of a stream.
+func streamLevels(levels map[string]Level) (out map[string]Level) {
 	for subject, level := range levels {
-		if name, isStream := strings.CutPrefix(subject, KindStream+"/"); isStream {
-			// A stream can be named with and without a prefix, and no spelling may undo the restriction of another.
-			for _, stored := range storedStreamNames(name) {
-				resource := KindCollection + "/" + stored
-				streams[resource] = intersectLevels(cmp.Or(streams[resource], ReadWrite), level)
+		if name, isStream := strings.CutPrefix(subject, KindStream+"/"); isStream && name == bareStreamName(name) {
+			if out == nil {
+				out = maps.Clone(levels)
 			}
+			out[KindCollection+"/"+name] = level
 		}
 	}
-	if len(streams) == 0 {
-		return nil
-	}
-	out := maps.Clone(levels)
-	maps.Copy(out, streams)
 	return out
 }
 
 // bareStreamName removes the prefixes that clients written for Macrometa, a service whose API Selvedge supports, add to stream names.
-func bareStreamName(name string) string {
-	return strings.TrimPrefix(strings.TrimPrefix(name, "c8globals."), "c8locals.")
+func bareStreamName(name string) string { return streamname.Bare(streamname.Bare(name)) }
+
+// isPrefixedStream reports whether a resource is a stream with a prefixed name.
+func isPrefixedStream(resource string) bool {
+	kind, name, _ := strings.Cut(resource, "/")
+	return name != bareStreamName(name) && slices.Contains(streamResourceKinds[:], kind)
 }
 
-// storedStreamNames lists the names under which the stream of a level can be stored. It has a prefix if its bare name is taken.
-func storedStreamNames(name string) []string {
-	switch bare := bareStreamName(name); {
-	case bare == Default:
-		return []string{bare}
-	case bare != name:
-		return []string{bare, name}
+// withBareNames adds, under the bare names, what the levels on prefixed names mean for the streams of a kind. No spelling may undo the
+// restriction of another. areCaps says that the levels are only upper bounds.
+func withBareNames(levels map[string]Level, kind policy.StreamKind, areCaps bool) map[string]Level {
+	out, lowering := maps.Clone(levels), map[string]Level{}
+	for resource, l := range levels {
+		if !isPrefixedStream(resource) {
+			continue
+		}
+		stored, name, _ := strings.Cut(resource, "/")
+		_, local, _ := streamname.Split(name)
+		name = bareStreamName(name)
+		switch bare := KindStream + "/" + name; {
+		case local == (kind&policy.LocalStream != 0), name == Default, stored != kindExisting && kind&policy.PairedStream == 0, stored == KindStream && areCaps:
+			out[bare] = intersectLevels(cmp.Or(out[bare], ReadWrite), l)
+		case stored == KindStream:
+			lowering[name] = intersectLevels(cmp.Or(lowering[name], ReadWrite), l)
+		}
 	}
-	return []string{name, "c8globals." + name, "c8locals." + name}
-}
-
-// withoutStreamPrefixes adds, under the bare name of each stream, the level that streamLevels chooses for it.
-func withoutStreamPrefixes(levels map[string]Level) map[string]Level {
-	out := maps.Clone(levels)
-	for resource, l := range onlyStreamLevels(levels) {
-		if name, ok := strings.CutPrefix(resource, KindCollection+"/"); ok && name == bareStreamName(name) {
-			out[KindStream+"/"+name] = l
+	for name, l := range lowering {
+		if has := streamLevelAt(out, name); intersectLevels(has, l) != has {
+			out[KindStream+"/"+name] = intersectLevels(has, l)
 		}
 	}
 	return out
+}
+
+// streamLevelAt returns the level of a stream by its bare name, which it may inherit from collections.
+func streamLevelAt(levels map[string]Level, name string) Level {
+	if streams := streamLevels(levels); streams != nil {
+		levels = streams
+	}
+	return levelAt(levels, Subject{Kind: KindCollection, Name: name})
+}
+
+// levelsOfStreamKinds returns cappedStreamLevels for each policy.StreamKind, or one for all if no level has a prefix.
+func levelsOfStreamKinds(levels, caps map[string]Level) (out []map[string]Level) {
+	if !slices.ContainsFunc(slices.AppendSeq(slices.Collect(maps.Keys(levels)), maps.Keys(caps)), isPrefixedStream) {
+		return append(out, cappedStreamLevels(levels, caps))
+	}
+	for kind := range policy.StreamKinds {
+		out = append(out, cappedStreamLevels(withBareNames(levels, kind, false), withBareNames(caps, kind, true)))
+	}
+	return out
+}
+
+// SetStreamGrant is SetGrant for a stream. exists says that the fabric has a stream of the kind that the prefix of the name tells.
+func (b *rolebook) SetStreamGrant(ctx context.Context, h Holder, s Subject, l Level, exists bool) error {
+	if !isPrefixedStream(s.resource()) {
+		return b.SetGrant(ctx, h, s, l)
+	}
+	if err := b.checkGrant(ctx, h, s, l); err != nil {
+		return err
+	}
+	held, err := b.findPrivileges(h)
+	if err != nil {
+		return err
+	}
+	changes := map[string]Level{}
+	for _, kind := range streamResourceKinds {
+		if resource := kind + "/" + s.Name; held.grants[s.Fabric][resource] != "" {
+			changes[resource] = ""
+		}
+	}
+	switch {
+	case l == "" || bareStreamName(s.Name) == Default || b.system.FeatureLevel() < feature.ReferenceWorkers:
+	case exists:
+		s.Kind = kindExisting
+	default:
+		s.Kind = kindExpected
+	}
+	changes[s.resource()] = l
+	return b.assign(ctx, h, s.Fabric, nil, changes)
+}
+
+// HasLevelsOfOneStream reports whether a system fabric has a level that needs feature.ReferenceWorkers.
+func HasLevelsOfOneStream(system *fabric.Fabric) (found bool, err error) {
+	v := system.View()
+	defer func() { _ = v.Close() }()
+	for _, collection := range []string{usersCollection, keysCollection} {
+		if _, exists := v.Collection(collection); !exists || found || err != nil {
+			continue
+		}
+		err = v.Each(collection, "", false, func(d fabric.Document) bool {
+			found = bytes.Contains(d.Text, []byte(`"`+kindExisting+"/")) || bytes.Contains(d.Text, []byte(`"`+kindExpected+"/"))
+			return !found
+		})
+	}
+	return found, err
 }
 
 // cappedStreamLevels is streamLevels with caps: the upper bounds that grants for all fabrics impose. It rekeys levels and caps before it

@@ -256,7 +256,7 @@ func (s *Service) CreateCollection(ctx context.Context, c *Call, r CollectionReq
 	if err := r.addFileOptions(ctx, c.Fabric, &spec); err != nil {
 		return CollectionInfo{}, err
 	}
-	if err := place(ctx, &spec, r.Placement, s, c); err != nil {
+	if err := r.locate(ctx, s, c, &spec); err != nil {
 		return CollectionInfo{}, err
 	}
 	if err := r.addPromises(ctx, c, &spec); err != nil {

@@ -8,7 +8,7 @@ import (
 // checkDeadLetterStream refuses a non-empty ordinary stream as a dead-letter stream, unless the caller administers it. Reading dead letters needs the right to
 // read their source, so the stream's current readers could lose access.
 func checkDeadLetterStream(c *Call, name string) error {
-	if c.Rights.Collection(name).Right().Has(policy.Admin) {
+	if name = c.streamName(name); c.Rights.Collection(name).Right().Has(policy.Admin) {
 		return nil
 	}
 	v := c.Fabric.View()

@@ -88,7 +88,7 @@ func Report(c *Call, reply *locationroute.Reply) {
 func effectiveRights(c *Call, rights *policy.Rights) *policy.Rights {
 	global := parentOf(c.Fabric) // the fabric itself, even if the call runs in one of its regions
 	// A misspelt restriction in a role denies access to its collection.
-	rights = derived.Restrict(c.Fabric, rolereview.WithoutMisspelt(global, rights))
+	rights = derived.Restrict(c.Fabric, rolereview.WithoutMisspelt(global, rights), c.mqtt)
 	if c.mqtt {
 		return derived.WithTopics(c.Fabric, rights) // applies the topic patterns of the caller's roles
 	}

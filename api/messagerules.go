@@ -5,6 +5,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/access/policy"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/streamname"
 	"github.com/selvedge-db/selvedge/stream"
 	"github.com/selvedge-db/selvedge/stream/delivery"
 	"github.com/selvedge-db/selvedge/stream/subscription"
@@ -16,7 +17,7 @@ import (
 
 // RestrictsReading reports whether the caller sees only some messages or fields of a stream.
 func (c *Call) RestrictsReading(name string) bool {
-	return c.Rights.RestrictsMessages(name, policy.Read)
+	return c.Rights != nil && c.Rights.RestrictsMessages(c.streamName(name), policy.Read)
 }
 
 // checkRulesApply refuses a restricted caller whose rules cannot select any message of a stream.
@@ -34,8 +35,11 @@ func checkRulesApply(c *Call, name string, right policy.Right) error {
 
 // checkContent refuses a message that the caller may not publish, although it may publish to the stream.
 func checkContent(c *Call, name string, m *StreamMessage, retain bool) error {
-	if err := checkTriggerForm(c, name, m); err != nil || !c.Rights.RestrictsMessages(name, policy.Write) {
+	if err := checkTriggerForm(c, streamname.Bare(name), m); err != nil || c.Rights == nil {
 		return err
+	}
+	if name = c.streamName(name); !c.Rights.RestrictsMessages(name, policy.Write) {
+		return nil
 	}
 	content, _ := value.Parse(m.Payload, value.DefaultLimits) // other formats have no fields
 	return orNil(c.Rights.CheckMessage(name, m.Key, content, retain))
@@ -51,7 +55,7 @@ func (c *Call) messageFilter(name string) delivery.Filter {
 	if !c.RestrictsReading(name) {
 		return nil
 	}
-	rights := c.Rights
+	rights, name := c.Rights, c.streamName(name)
 	return func(m *delivery.Message) (visible bool, err error) {
 		m.Payload, visible, err = rights.RedactMessage(name, string(m.Key), m.Payload)
 		return visible, orNil(err)
@@ -65,7 +69,7 @@ func (c *Call) deliveryFilter(name string) delivery.Filter {
 	if c.Fabric.Scope.Region == "" {
 		return rules
 	}
-	if coll, ok := c.Fabric.Collection(name); !ok || !coll.Local || len(stream.Sources(coll)) == 0 {
+	if coll, ok := c.Fabric.FindStream(name); !ok || !coll.Local || len(stream.Sources(coll)) == 0 {
 		return rules
 	}
 	outsider := c.calledFrom

@@ -1,11 +1,12 @@
 package api
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 
+	"github.com/selvedge-db/selvedge/access/policy"
+	"github.com/selvedge-db/selvedge/api/derived"
 	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
@@ -20,10 +21,14 @@ const methodOutline = "fabric.outline"
 type Outline struct {
 	Collections []string // without hidden ones
 	Counted     int64    // how many of them count towards the tenant's limit
+
+	// These describe the stream that the caller has named.
+	Stream     policy.Stream // zero if there is none
+	OtherKind  bool          // the name has a prefix, and the only stream is of the other kind
+	KindIsOpen bool          // clients may use that stream with either prefix
 }
 
-// Outline describes a fabric of this location, in any replica set. If stream begins with a kind, such as c8locals., the call fails
-// when the stream of that name was declared with the other kind.
+// Outline describes a fabric of this location, in any replica set, and one of its streams unless that name is empty.
 func (s *Service) Outline(ctx context.Context, tenant, name, stream string) (o Outline, err error) {
 	ref := regional.Ref{Tenant: tenant, Fabric: name}
 	f, err := s.planet.Fabric(tenant, name)
@@ -53,12 +58,11 @@ func serveOutlines(s *Service) {
 func outlineOf(s *Service, ref regional.Ref, f *fabric.Fabric, stream string) (o Outline, err error) {
 	name, kind := SplitStreamKind(stream)
 	in := &Call{Tenant: ref.Tenant, FabricName: ref.Fabric, Fabric: f}
-	if mismatch := StreamsOf(s).CheckKind(in, name, kind); mismatch != nil {
-		if implied, err := StreamsOf(s).KindIsImplied(in, name); !implied {
-			if StreamsOf(s).StoredName(in, name, kind) != name {
-				mismatch = Fail(BadParameter, "a level on %s would also open the other stream named %s: use a role for one of them, or set the level on %[2]s for both", quote(stream), quote(name))
+	if coll, ok := f.Collection(StreamsOf(s).StoredName(in, name, kind)); ok && coll.Stream != nil {
+		if o.Stream, o.OtherKind = derived.Describe(f, coll), !kind.Includes(coll.Local); o.OtherKind {
+			if o.KindIsOpen, err = StreamsOf(s).KindIsImplied(in, coll.Name); err != nil {
+				return o, err
 			}
-			return o, cmp.Or(err, mismatch)
 		}
 	}
 	v := f.View()

@@ -210,7 +210,7 @@ func reauthenticate(ctx context.Context, s *Service, c *Call, e Envelope, watche
 
 // countVisible counts the documents of a collection that the caller sees.
 func (s *Service) countVisible(ctx context.Context, c *Call, name string) (int64, error) {
-	if StreamsOf(s).Exists(c, name) {
+	if isStream(c, name) {
 		return countMessages(ctx, c, name)
 	}
 	state, err := guard.Store(s.states.of(c).store, c.Rights).Snapshot(ctx)
@@ -295,7 +295,7 @@ func (j *joined) view() rows.Transaction {
 // commitAsCaller commits a transaction within the caller's rights, and charges the tenant for it.
 func (s *Service) commitAsCaller(ctx context.Context, c *Call, t fabric.Transaction) (fabric.Receipt, error) {
 	for i := range t.Messages {
-		if err := checkCopiesPossible(c, t.Messages[i].Stream); err != nil { // refuses a demand for remote copies of an unreplicated stream
+		if err := checkCopiesPossible(c, c.streamName(t.Messages[i].Stream)); err != nil { // refuses a demand for remote copies of an unreplicated stream
 			return fabric.Receipt{}, err
 		}
 	}

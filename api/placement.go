@@ -86,6 +86,14 @@ func commitCreation(ctx context.Context, s *Service, c *Call, spec fabric.Collec
 	return err
 }
 
+// locate gives a new collection its place among the names of streams, and among regions.
+func (r *CollectionRequest) locate(ctx context.Context, s *Service, c *Call, spec *fabric.CollectionSpec) error {
+	if err := separateFromStream(ctx, c, spec, r.Placement != nil); err != nil {
+		return err
+	}
+	return place(ctx, spec, r.Placement, s, c)
+}
+
 // reservesNames is false if an older location would ignore a reservation, or if there has never been a location to race with.
 func reservesNames(s *Service, f *fabric.Fabric) bool {
 	_, hasReserved := f.Collection(fabric.ReservationsCollection)

@@ -8,6 +8,7 @@ import (
 	"github.com/selvedge-db/selvedge/compute/function"
 	"github.com/selvedge-db/selvedge/compute/pipelinerunner"
 	"github.com/selvedge-db/selvedge/compute/trigger"
+	"github.com/selvedge-db/selvedge/internal/streamname"
 )
 
 // Functions and pipelines can have more rights than a caller. These checks prevent privilege escalation through their input streams or saved queries.
@@ -15,6 +16,7 @@ import (
 // mayRequest lets only administrators of the fabric publish to a pipeline's outbox (its queue of sink calls), to a function's timers, or to the outgoing HTTP
 // requests of a function with secrets. Such a request is sent with the secrets' values.
 func mayRequest(c *Call, stream string) error {
+	stream = streamname.Bare(stream)
 	if name, ok := pipelinerunner.OwnerOf(stream); ok {
 		return checkOutboxPublish(c, name, stream)
 	}

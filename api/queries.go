@@ -121,7 +121,7 @@ func (c *Call) reach(collection string, write bool) error {
 	if err := c.may(collection, right); err != nil {
 		return err
 	}
-	if write && (Streams{}).Exists(c, collection) {
+	if write && isStream(c, collection) {
 		if err := mayRequest(c, collection); err != nil {
 			return err
 		}

@@ -16,7 +16,7 @@ import (
 // RegionsOfKeys lists the regions, hidden ones included, in which a placed stream can have the keys that an MQTT filter matches.
 // namesSubject reports that the filter has the name of a data subject, which only its region may store.
 func (s Streams) RegionsOfKeys(c *Call, streamName, filter string) (regions []string, namesSubject bool, _ error) {
-	coll, ok := c.Fabric.Collection(streamName)
+	coll, ok := c.Fabric.FindStream(streamName)
 	if !ok || coll.Placement == nil {
 		return nil, false, nil
 	}

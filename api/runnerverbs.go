@@ -85,7 +85,7 @@ func (r *RunnerVerbs) PublishWith(ctx context.Context, writes []fabric.Write, to
 // Subscribe implements compute.Database.
 func (r *RunnerVerbs) Subscribe(ctx context.Context, stream, subscription, from string) error {
 	spec := SubscriptionSpec{Type: "shared"}
-	if coll, ok := r.fabric.Collection(stream); ok && !coll.Local {
+	if coll, ok := r.fabric.FindStream(stream); ok && !coll.Local {
 		spec.Scope = ScopeGlobal // the stream is replicated, so all locations share one subscription
 	}
 	_, err := StreamsOf(r.service).Subscribe(ctx, r.Call(subscription), stream, subscription, from, spec)

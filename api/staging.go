@@ -39,15 +39,18 @@ func PublishStaged(ctx context.Context, s *Service, c *Call, name, to string, re
 		return CollectionInfo{}, Fail(RenameRefused, "%s can only become %s", quote(name), quote(target))
 	}
 	catalog := SearchCatalog(s, c)
-	err := cmp.Or(checkNoReaders(c.Fabric, name), catalog.PrepareCollection(ctx, to))
-	if _, exists := c.Fabric.Collection(to); exists && replace {
+	target := fabric.CollectionSpec{Name: to}
+	err := cmp.Or(separateFromStream(ctx, c, &target, false), checkNoReaders(c.Fabric, name), catalog.PrepareCollection(ctx, to))
+	if _, exists := c.Fabric.Collection(to); exists && replace && !target.Separate {
 		if !c.Rights.AllowsOperation("dropCollection") {
 			return CollectionInfo{}, Fail(Forbidden, "a role of the caller denies the operation dropCollection, which replacing %s needs", quote(to))
 		}
 		err = cmp.Or(err, checkNoReaders(c.Fabric, to))
 	}
 	if err == nil {
-		publish := func() error { return fabric.Staging{Fabric: c.Fabric, Target: to}.Publish(ctx, name, replace) }
+		publish := func() error {
+			return fabric.Staging{Fabric: c.Fabric, Target: to, Separate: target.Separate}.Publish(ctx, name, replace)
+		}
 		err = s.after(c, catalog.WithLinksCopied(ctx, to, name, publish))
 	}
 	if err != nil {

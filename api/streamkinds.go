@@ -9,6 +9,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/compute/pipeline"
 	"github.com/selvedge-db/selvedge/compute/pipelinerunner"
+	"github.com/selvedge-db/selvedge/internal/streamname"
 	"github.com/selvedge-db/selvedge/stream"
 )
 
@@ -24,11 +25,11 @@ const (
 
 // SplitStreamKind separates the name of a stream from the prefix that tells its kind.
 func SplitStreamKind(topic string) (name string, kind StreamKind) {
-	if name, ok := strings.CutPrefix(topic, pipeline.GlobalPrefix); ok {
-		return name, GlobalStream
-	}
-	if name, ok := strings.CutPrefix(topic, pipeline.LocalPrefix); ok {
+	switch name, local, prefixed := streamname.Split(topic); {
+	case local:
 		return name, LocalStream
+	case prefixed:
+		return name, GlobalStream
 	}
 	return topic, AnyStream
 }
@@ -38,9 +39,15 @@ func (k StreamKind) Includes(local bool) bool { return k == AnyStream || local =
 
 // CheckKind fails with CollectionNotFound if the name belongs to a stream of the other kind.
 func (s Streams) CheckKind(c *Call, name string, kind StreamKind) error {
-	if coll, ok := c.Fabric.Collection(name); !ok || kind.Includes(coll.Local) || !s.Exists(c, name) {
+	if coll, ok := c.Fabric.FindStream(name); !ok || kind.Includes(coll.Local) || !s.Exists(c, name) {
 		return nil
 	}
+	return OtherKindError(name, kind)
+}
+
+// OtherKindError is the error of a request that names a stream with the wrong kind.
+func OtherKindError(name string, kind StreamKind) error {
+	name = streamname.Bare(name)
 	return Fail(CollectionNotFound, "there is no %s stream %s: the stream of that name is not %s", kind, quote(name), kind).
 		WithHelp("Correct the prefix `c8locals.` or `c8globals.` and the parameter `global`, or leave them out.")
 }
@@ -60,17 +67,20 @@ func (s Streams) CheckKindUnlessImplied(c *Call, name string, kind StreamKind) e
 // KindIsImplied reports whether the server may have chosen another kind for a stream than its clients expect. It chooses that of dead
 // letters. The streams of a pipeline are global by default here, and local in the reference system.
 func (s Streams) KindIsImplied(c *Call, name string) (bool, error) {
-	coll, ok := c.Fabric.Collection(name)
+	coll, ok := c.Fabric.FindStream(name)
 	if derived := ok && len(stream.Sources(coll)) > 0; derived || !ok || coll.Local {
 		return derived, nil
 	}
 	all, err := pipelinerunner.ListInherited(c.Fabric)
+	if name = coll.StoredName(); coll.KeepsPrefix() { // programs mean this stream only by that name
+		name = coll.Name
+	}
 	return slices.ContainsFunc(all, func(d pipelinerunner.Definition) bool {
 		return strings.Contains(d.Text, name) && s.service.streamUses.has(d.Text, name)
 	}), orNil(err)
 }
 
-// streamUses remembers which programs read or write which streams, so that publishing a message compiles none.
+// streamUses remembers which programs use which streams without declaring them as global, so that publishing a message compiles none.
 type streamUses struct {
 	mu    sync.Mutex
 	known map[streamUse]bool
@@ -92,7 +102,9 @@ func (u *streamUses) has(program, name string) bool {
 		return used
 	}
 	plan, err := pipelinerunner.Compile(program)
-	used = err == nil && (pipelinerunner.Reads(plan, name) || slices.Contains(pipelinerunner.OutputNames(plan), name))
+	used = err == nil && slices.ContainsFunc(plan.Program.Streams, func(s *pipeline.Stream) bool {
+		return (s.Input || s.Output) && !s.Table && !s.Global && (s.Target == name || s.Target == streamname.GlobalPrefix+name)
+	})
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	if u.known == nil || len(u.known) >= maxStreamUses {

@@ -1,47 +1,97 @@
 package api
 
 import (
+	"context"
 	"slices"
 
-	"github.com/selvedge-db/selvedge/compute/pipeline"
+	"github.com/selvedge-db/selvedge/access/policy"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/feature"
+	"github.com/selvedge-db/selvedge/internal/streamname"
+	"github.com/selvedge-db/selvedge/stream"
 )
 
-// Collections and streams share one set of stored names. A stream whose name is taken by a collection, or by a stream of the other kind,
-// is stored under the name with the prefix of its kind, such as c8locals.orders. No other name of a user has a dot.
+// A collection, a local stream and a global stream can share a name. The streams that lose it get the prefix of their kind, as in
+// c8locals.orders; package schema has the rules. Rights belong to that unique name, so the verbs resolve a name before they check them.
 
-// StoredName returns the name under which the stream that a request means is stored, or the name itself if there is none.
+// StoredName returns the unique name of the stream that a request means, or the name itself if there is none.
 func (s Streams) StoredName(c *Call, name string, kind StreamKind) string {
-	plain, exists := c.Fabric.Collection(name)
-	isStream := exists && plain.Stream != nil
-	if name == "" || isStream && kind.Includes(plain.Local) {
-		return name
+	coll, exists := c.Fabric.FindStream(name)
+	isStream := exists && coll.Stream != nil
+	if isStream && kind.Includes(coll.Local) {
+		return coll.Name
 	}
 	for _, local := range [...]bool{kind == LocalStream, kind != LocalStream} {
-		prefixed := pipeline.PrefixedName(name, local)
-		if _, ok := c.Fabric.Collection(prefixed); ok {
-			return prefixed
-		}
-		if isStream {
-			break
+		if other, ok := c.Fabric.FindStream(streamname.Prefixed(name, local)); ok {
+			return other.Name
 		}
 	}
 	return name
 }
 
+// streamName returns the unique name of the stream that a name means. Unlike Streams.StoredName, it tries no other kind.
+func (c *Call) streamName(name string) string {
+	if coll, exists := c.Fabric.FindStream(name); exists {
+		return coll.Name
+	}
+	return name
+}
+
+// isStream reports whether a name means a visible stream where a collection is expected.
+func isStream(c *Call, name string) bool {
+	coll, exists := c.Fabric.Collection(name)
+	return exists && coll.Stream != nil && Streams{}.Exists(c, name)
+}
+
+// LastingName returns the name of a stream that is the same at all locations, and does not change when a collection takes its name.
+func LastingName(f *fabric.Fabric, name string) string {
+	if coll, exists := f.FindStream(name); exists && !coll.KeepsPrefix() {
+		return streamname.Bare(name)
+	}
+	return name
+}
+
 // NameForNew returns the name under which to create a stream. If the stream exists, creating it under that name fails.
-func (s Streams) NameForNew(c *Call, name string, kind StreamKind) (string, error) {
+func (s Streams) NameForNew(c *Call, name string, kind StreamKind) string {
 	stored := s.StoredName(c, name, kind)
 	other, exists := c.Fabric.Collection(stored)
 	if !exists || other.Placement != nil || !c.exists(stored) || other.Stream != nil && kind.Includes(other.Local) {
-		return stored, nil
+		return stored
 	}
-	if other.Stream != nil {
-		if implied, err := s.KindIsImplied(c, stored); implied || err != nil { // clients of both kinds use that stream
-			return stored, err
-		}
+	return streamname.Prefixed(name, kind == LocalStream)
+}
+
+// CheckBesideStream refuses a new collection with the name of a stream that cannot give it up.
+func CheckBesideStream(ctx context.Context, c *Call, name string) error {
+	other, exists := c.Fabric.Collection(name)
+	const help = "Choose another name for the collection, or drop the stream first."
+	switch {
+	case !exists || other.Stream == nil:
+		return nil
+	case !c.Rights.WithStreamLookup(nil).Collection(name).Right().Has(policy.Admin): // the right to the stream is not enough
+		return AsError(policy.Missing(policy.Admin, name))
+	case other.Placement != nil:
+		return Fail(CollectionExists, "%s is a placed stream, which cannot share its name", quote(name)).WithHelp(help)
+	case name == TopicsStream || len(stream.Sources(other)) > 0:
+		return Fail(CollectionExists, "%s is a stream that the server fills, which cannot share its name", quote(name)).WithHelp(help)
 	}
-	return pipeline.PrefixedName(name, kind == LocalStream), nil
+	if err := checkNoViewReads(c.Fabric, name); err != nil {
+		return err
+	}
+	return orNil(c.Fabric.Require(ctx, feature.ReferenceWorkers))
+}
+
+// separateFromStream lets a new collection take the name of a stream, if there is one.
+func separateFromStream(ctx context.Context, c *Call, spec *fabric.CollectionSpec, placed bool) error {
+	if other, exists := c.Fabric.Collection(spec.Name); !exists || other.Stream == nil {
+		return nil
+	}
+	if placed {
+		return Fail(CollectionExists, "%s is a stream, and a placed collection needs a name of its own", quote(spec.Name)).
+			WithHelp("Choose another name for the collection, or drop the stream first.")
+	}
+	spec.Separate = true
+	return CheckBesideStream(ctx, c, spec.Name)
 }
 
 // CheckStreamName refuses a name that a new local or global stream cannot be stored under.
@@ -53,11 +103,11 @@ func CheckStreamName(stored string, local bool) error {
 	return checkName("stream", name, false)
 }
 
-// HasPrefixedStreams reports whether a fabric has a stream that is stored under a prefixed name.
+// HasPrefixedStreams reports whether a fabric has a stream whose prefixed name an earlier version would not know.
 func HasPrefixedStreams(f *fabric.Fabric) (bool, error) {
 	return slices.ContainsFunc(f.Schema().All(), func(c *fabric.Collection) bool {
-		_, kind := SplitStreamKind(c.Name)
-		return kind != AnyStream
+		_, besideReplicated := f.Schema().FindReplicated(c.StoredName())
+		return c.Name != streamname.Bare(c.Name) && (c.KeepsPrefix() || besideReplicated && !c.Local)
 	}), nil
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/selvedge-db/selvedge/compute/presence"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
+	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/stream"
@@ -23,7 +24,7 @@ import (
 )
 
 // A stream is a collection that holds messages. Streams and other collections
-// share one namespace, the same rights, and the tenant's limit on collections.
+// share the same rights and the tenant's limit on collections. streamnames.go says how they share names.
 
 // Streams has the operations on streams.
 type Streams struct{ service *Service }
@@ -111,11 +112,14 @@ func streamInfo(coll *fabric.Collection) StreamInfo {
 }
 
 // CanPublish reports whether the caller's roles allow publishing any message to a stream. That needs no right to read it.
-func CanPublish(c *Call, stream string) bool { return c.Rights.Collection(stream).WritesAll() }
+func CanPublish(c *Call, stream string) bool {
+	return c.Rights == nil || c.Rights.Collection(c.streamName(stream)).WritesAll()
+}
 
 // openStream returns a read snapshot, which the caller closes with shut, and the stream's definition. The right must cover all
 // messages.
 func openStream(c *Call, name string, right policy.Right) (*fabric.View, *fabric.Collection, error) {
+	name = c.streamName(name)
 	if err := c.open(name); err != nil {
 		return nil, nil, err
 	}
@@ -130,6 +134,7 @@ func openStream(c *Call, name string, right policy.Right) (*fabric.View, *fabric
 
 // openMessages is openStream for the verbs that apply the caller's rules for rows and fields.
 func openMessages(c *Call, name string, right policy.Right) (*fabric.View, *fabric.Collection, error) {
+	name = c.streamName(name)
 	if err := c.open(name); err != nil {
 		return nil, nil, err
 	}
@@ -144,7 +149,7 @@ func openMessages(c *Call, name string, right policy.Right) (*fabric.View, *fabr
 
 func viewStream(c *Call, name string) (*fabric.View, *fabric.Collection, error) {
 	v := c.Fabric.View()
-	coll, ok := v.Collection(name)
+	coll, ok := v.FindStream(name)
 	if !ok || coll.Stream == nil {
 		shut(v)
 		if ok {
@@ -157,8 +162,8 @@ func viewStream(c *Call, name string) (*fabric.View, *fabric.Collection, error) 
 
 // Exists reports whether a stream of this name exists and is visible to the caller.
 func (s Streams) Exists(c *Call, name string) bool {
-	coll, ok := c.Fabric.Collection(name)
-	return ok && coll.Stream != nil && !reserved.Hidden(name) && c.exists(name)
+	coll, ok := c.Fabric.FindStream(name)
+	return ok && coll.Stream != nil && !reserved.Hidden(name) && c.exists(coll.Name)
 }
 
 // Create makes a stream. Zero Retention is the default.
@@ -230,12 +235,12 @@ type StreamChange = fabric.StreamChange
 
 // Change changes how long the messages of a stream are kept.
 func (s Streams) Change(ctx context.Context, c *Call, name string, change StreamChange) (StreamInfo, error) {
-	v, _, err := openStream(c, name, policy.Admin)
+	v, coll, err := openStream(c, name, policy.Admin)
 	if err != nil {
 		return StreamInfo{}, err
 	}
 	shut(v)
-	if err := c.Fabric.Streams().Alter(ctx, name, change); err != nil {
+	if err := c.Fabric.Streams().Alter(ctx, coll.Name, change); err != nil {
 		return StreamInfo{}, AsError(err)
 	}
 	return s.Get(ctx, c, name)
@@ -243,15 +248,22 @@ func (s Streams) Change(ctx context.Context, c *Call, name string, change Stream
 
 // Drop removes a stream with its messages and subscriptions, and disconnects its consumers.
 func (s Streams) Drop(ctx context.Context, c *Call, name string) error {
-	v, _, err := openStream(c, name, policy.Admin)
+	v, coll, err := openStream(c, name, policy.Admin)
 	if err != nil {
 		return err
 	}
 	shut(v)
-	if err := pipelinerunner.CheckStreamDrop(c.Fabric, name); err != nil {
+	if err := pipelinerunner.CheckStreamDrop(c.Fabric, coll.Name); err != nil {
 		return err
 	}
-	return s.service.after(c, c.Fabric.SchemaUpdate(ctx, fabric.DropCollection(name))) // after advances the read-your-writes token
+	drop := func(all *schema.Schema) ([]fabric.Write, error) { // a collection may have taken the name since the checks
+		current, exists := all.Identified(coll.Identity())
+		if !exists {
+			return nil, Fail(CollectionNotFound, "there is no stream %s", quote(name))
+		}
+		return fabric.DropCollection(current.Name)(all)
+	}
+	return s.service.after(c, c.Fabric.SchemaUpdate(ctx, drop)) // after advances the read-your-writes token
 }
 
 // StreamMessage is a message that is published or read. ID, Published and Failed are set by the database.

@@ -16,6 +16,9 @@ const deadLetterSuffix = "-DLQ"
 // DefaultDeadLetter names the dead-letter stream of a subscription that declares none.
 func DefaultDeadLetter(streamName, subscription string) string {
 	subscription, _, _ = strings.Cut(subscription, outsiderMark)
+	if name, kind := SplitStreamKind(streamName); kind != AnyStream {
+		streamName = name + "-" + string(kind)
+	}
 	return strings.ReplaceAll(streamName, ":", "-") + "-" + subscription + deadLetterSuffix
 }
 
@@ -43,7 +46,7 @@ func applySpecChange(c *Call, cursor *stream.Cursor, stored *SubscriptionSpec, c
 	}
 	// A dead-letter stream that the change leaves as it was is cleared in two cases. Without a limit on attempts there are no dead letters.
 	// And if it is the default stream, checkDeadLetter must fill it in again: it would require the right to write a stream that the spec names.
-	if spec.DeadLetter == before.DeadLetter && (spec.Attempts == 0 || spec.DeadLetter == DefaultDeadLetter(cursor.Name, cursor.Subscription)) {
+	if spec.DeadLetter == before.DeadLetter && (spec.Attempts == 0 || spec.DeadLetter == DefaultDeadLetter(LastingName(c.Fabric, cursor.Name), cursor.Subscription)) {
 		spec.DeadLetter = ""
 	}
 	if err := spec.Validate(cursor.Subscription); err != nil {
@@ -64,8 +67,8 @@ func checkDeadLetter(c *Call, cursor *stream.Cursor, spec *SubscriptionSpec) err
 	case spec.Attempts == 0:
 		return nil
 	case spec.DeadLetter == "":
-		spec.DeadLetter = DefaultDeadLetter(cursor.Name, cursor.Subscription)
-	case c.Rights != nil && !c.Rights.Collection(spec.DeadLetter).Right().Has(policy.Write):
+		spec.DeadLetter = DefaultDeadLetter(LastingName(c.Fabric, cursor.Name), cursor.Subscription)
+	case c.Rights != nil && !c.Rights.Collection(c.streamName(spec.DeadLetter)).Right().Has(policy.Write):
 		return AsError(policy.Missing(policy.Write, spec.DeadLetter))
 	case !CanPublish(c, spec.DeadLetter):
 		return Fail(Forbidden, "a role restricts what the caller publishes to %s, and dead letters are not checked: leave out deadLetter", quote(spec.DeadLetter))
@@ -74,13 +77,13 @@ func checkDeadLetter(c *Call, cursor *stream.Cursor, spec *SubscriptionSpec) err
 		return err
 	}
 	name := spec.DeadLetter
-	if _, exists := c.Fabric.Collection(name); exists { // it can be stored with the prefix of its kind
+	if _, exists := c.Fabric.FindStream(name); exists { // it can be stored with the prefix of its kind
 		name, _ = SplitStreamKind(name)
 	}
 	if err := checkName("dead-letter stream", name, false); err != nil {
 		return AsError(err).WithHelp("Set `deadLetter` to a valid name of a stream. Its default is STREAM-SUBSCRIPTION-DLQ.")
 	}
-	if coll, ok := c.Fabric.Collection(spec.DeadLetter); ok && coll.Stream == nil || spec.DeadLetter == cursor.Name {
+	if coll, ok := c.Fabric.FindStream(spec.DeadLetter); ok && coll.Stream == nil || c.Fabric.Schema().SameStream(spec.DeadLetter, cursor.Name) {
 		return Fail(BadParameter, "deadLetter %s: want another stream, or one that does not exist yet", quote(spec.DeadLetter))
 	}
 	if coll, ok := parentOf(c.Fabric).Collection(spec.DeadLetter); ok && (coll.Placement != nil || c.Fabric.Scope.Region != "") {

@@ -22,7 +22,7 @@ func (s Streams) locate(c *Call, streamName, name string) (*subscriptionRef, err
 	}
 	shut(v)
 	coordinator, err := s.service.delivery(c.Tenant, c.FabricName)
-	return &subscriptionRef{Cursor: stream.NewLog(c.Fabric, streamName, coll.ID()).Cursor(name), coordinator: coordinator}, err
+	return &subscriptionRef{Cursor: stream.NewLog(c.Fabric, coll.Name, coll.ID()).Cursor(name), coordinator: coordinator}, err
 }
 
 // resolve is locate followed by authorize, which is authorizeManage or authorizeConsume. A subscription that does not exist passes, and the caller reports that it is missing.

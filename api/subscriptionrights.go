@@ -43,7 +43,7 @@ func creatorOf(c *Call) string {
 }
 
 func administersStream(c *Call, stream string) bool {
-	return c.Rights.Collection(stream).Right().Has(policy.Admin)
+	return c.Rights.Collection(c.streamName(stream)).Right().Has(policy.Admin)
 }
 
 // refuseWorkerSubscription refuses access to the subscription of a function or pipeline, even to administrators: seeking or consuming it would cause messages to
@@ -128,7 +128,7 @@ func admitSubscription(c *Call, stream string, total, limit int, countOwn func(c
 
 // admitDeadLetters refuses a subscription whose new dead-letter stream would exceed the tenant's limit on collections.
 func (s Streams) admitDeadLetters(c *Call, spec *SubscriptionSpec) error {
-	if _, exists := c.Fabric.Collection(spec.DeadLetter); exists || spec.DeadLetter == "" {
+	if _, exists := c.Fabric.FindStream(spec.DeadLetter); exists || spec.DeadLetter == "" {
 		return nil
 	}
 	return checkCountLimit(s.service, c, "collections", func() int64 { return collectionsOf(c.Fabric) })

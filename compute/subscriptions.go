@@ -9,7 +9,7 @@ import (
 	"github.com/selvedge-db/selvedge/stream/partition"
 )
 
-// SubscriptionID identifies a subscription in a fabric.
+// SubscriptionID identifies a subscription in a fabric. Stream is one of the names of the stream.
 type SubscriptionID struct{ Stream, Name string }
 
 // StoredSubscriptions lists the subscriptions whose names have a prefix: this location's own (View.Positions), and those that

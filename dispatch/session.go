@@ -213,6 +213,7 @@ func (s *Session) newAttempt(a *command.Address) *api.Request {
 	r := s.request
 	*r.Call, *r.Envelope = api.Call{}, s.Envelope
 	*r = api.Request{Operation: s.trip.Operation, Envelope: r.Envelope, Call: r.Call, Resource: cmp.Or(a.Resource, a.Target.Collection),
+		NamesStream: a.NamesStream, StreamKind: a.StreamKind,
 		Transaction: s.Transaction, Peer: s.Client, BodyBytes: s.BodyBytes, Target: a.Target, Admitted: s.admitted, NotFoundIsRefusal: a.NotFoundIsRefusal}
 	return r
 }

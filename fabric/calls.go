@@ -118,7 +118,14 @@ func (f *Fabric) SchemaUpdate(ctx context.Context, change SchemaChange) error {
 
 // CreateCollection creates a collection with CRDT declarations by path.
 func (f *Fabric) CreateCollection(ctx context.Context, spec CollectionSpec, declarations map[string]value.Value) (*Collection, error) {
-	return f.CreateCollectionBy(ctx, spec, CreateCollection(spec, declarations))
+	return f.CreateCollectionBy(ctx, spec, func(s *schema.Schema) ([]Write, error) {
+		spec, level := spec, lastKnownLevel(f) // for a stream, it is known once CreateCollectionBy has required one
+		spec.OneRange = feature.Lacks(level, feature.ReferenceWorkers)
+		if spec.Stream != nil && spec.Extra[schema.ExtraPlacement] == "" {
+			spec.Separate = level >= feature.ReferenceWorkers
+		}
+		return CreateCollection(spec, declarations)(s)
+	})
 }
 
 // CreateCollectionBy is like CreateCollection, but commits the given change, which must create the collection.
@@ -142,6 +149,9 @@ func (f *Fabric) CreateCollectionBy(ctx context.Context, spec CollectionSpec, cr
 	}
 	learnStrippable(f) // the first messages are to be strippable, too
 	c, ok := f.Collection(spec.Name)
+	if spec.Stream != nil {
+		c, ok = f.FindStream(spec.Name)
+	}
 	if !ok {
 		return nil, failure(CollectionNotFound, "collection %q was dropped at once", spec.Name).in(spec.Name, "")
 	}

@@ -142,7 +142,7 @@ func CreateCollection(spec CollectionSpec, declarations map[string]value.Value) 
 		if spec.Type != DocumentCollection && spec.Type != EdgeCollection {
 			return nil, failure(BadArgument, "collection type %d is not known: 2 is documents, 3 is edges", spec.Type)
 		}
-		if _, ok := s.Collection(spec.Name); ok {
+		if s.Occupant(&spec) != nil {
 			return nil, failure(CollectionExists, "collection %q exists already", spec.Name).in(spec.Name, "")
 		}
 		if err := checkNotReserved(s, spec.Name, spec.Extra[schema.ExtraPlacement]); err != nil && !spec.Local && !NeedsReservation(&spec) {
@@ -167,9 +167,12 @@ func CreateCollection(spec CollectionSpec, declarations map[string]value.Value) 
 		if err := checkNewPromises(s, &spec, declarations); err != nil {
 			return nil, err
 		}
-		generation := s.NextGeneration(spec.Name, spec.Local)
-		doc := schema.DocumentOf(spec, generation, declarations)
-		return []Write{NewWrite(Insert, home(spec.Local), schema.Key(spec.Name, generation), doc)}, nil
+		id := s.NewIdentity(&spec)
+		doc := schema.DocumentOf(spec, id.Generation, declarations)
+		if doc = doc.With("name", value.String(id.Name)); id.Name != spec.Name && !s.OnlyCollectionHas(id.Name) {
+			doc = schema.WithOption(doc, schema.ExtraMovedTo, spec.Name)
+		}
+		return []Write{NewWrite(Insert, home(spec.Local), schema.Key(id.Name, id.Generation), doc)}, nil
 	}
 }
 

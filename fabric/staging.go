@@ -18,6 +18,8 @@ import (
 type Staging struct {
 	Fabric *Fabric
 	Target string // the final name
+	// Separate publishes the collection beside a stream of that name, as CollectionSpec.Separate does.
+	Separate bool
 }
 
 // Create creates the collection under the temporary name spec.Name. It drops those that earlier attempts have left for the target.
@@ -55,7 +57,8 @@ func dropWrite(c *Collection) Write {
 func (g Staging) Publish(ctx context.Context, name string, replace bool) error {
 	return g.Fabric.SchemaUpdate(ctx, func(s *schema.Schema) (writes []Write, _ error) {
 		staged, found := s.Collection(name)
-		old, exists := s.Collection(g.Target)
+		old := s.Occupant(&CollectionSpec{Name: g.Target, Separate: g.Separate})
+		exists := old != nil
 		shadowed, _ := s.FindReplicated(g.Target)
 		switch {
 		case !found || !staged.Staged() || staged.StoredName() != g.Target:

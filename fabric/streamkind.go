@@ -211,7 +211,7 @@ func (streamKind) digest(ctx context.Context, v *View, coll *schema.Collection) 
 		return at+retentionMs > v.wallMs && at >= coll.Stream.CompleteFromMs && !stamp.Less(r.truncated)
 	}
 	add := func(g messages.Tombstone) {
-		buffer = codec.AppendStamp(append(append(buffer[:0], coll.Name...), 0), g.Stamp)
+		buffer = codec.AppendStamp(append(append(buffer[:0], coll.StoredName()...), 0), g.Stamp)
 		sum += xxhash.Sum64(layout.Long(buffer, g.Hash))
 	}
 	err = r.each(0, func(b *Batch) bool {

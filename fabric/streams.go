@@ -121,9 +121,21 @@ type pendingBatch struct {
 	stream uint32 // number of the collection
 }
 
+// FindStream is Collection for a name that means a stream; see schema.Schema.FindStream.
+func (f *Fabric) FindStream(name string) (*Collection, bool) {
+	c, ok := f.Schema().FindStream(name)
+	return c, ok && c.Number >= schema.FirstNumber
+}
+
+// FindStream is Collection for a name that means a stream; see schema.Schema.FindStream.
+func (v *View) FindStream(name string) (*Collection, bool) {
+	c, ok := v.state.schema.FindStream(name)
+	return c, ok && c.Number >= schema.FirstNumber
+}
+
 // streamOf finds a stream that a request names.
 func streamOf(s *schema.Schema, name string) (*schema.Collection, *Error) {
-	coll, ok := s.Collection(name)
+	coll, ok := s.FindStream(name)
 	if !ok || coll.Number < schema.FirstNumber {
 		return nil, failure(CollectionNotFound, "stream %q does not exist", name).in(name, "")
 	}
@@ -213,7 +225,7 @@ func (p *Prepared) publish(c *Core, coll *schema.Collection, m *MessagesWrite) *
 // addBatch adds a batch of messages to the transaction's log entry: to its replicated part, p.Body, or for an unreplicated stream to p.Local.
 // It also adds the batch to the stream's storage and message count. The reply waits for the disk sync unless the stream has AllowAsync.
 func (p *Prepared) addBatch(c *Core, coll *schema.Collection, data []byte, count int) {
-	change := codec.Change{Kind: codec.Messages, Collection: coll.Name, Generation: coll.Generation, Data: data}
+	change := codec.Change{Kind: codec.Messages, Collection: coll.StoredName(), Generation: coll.Generation, Data: data}
 	if coll.Local {
 		p.Local = codec.AppendChange(p.Local, change)
 	} else {

@@ -32,6 +32,7 @@ func joinLevel(f *fabric.Fabric, offered uint32) (uint32, error) {
 		{feature.ReferenceWorkers, func(f *fabric.Fabric) (bool, error) { _, ok := f.Collection(reserved.StreamTTL); return ok, nil }},
 		{feature.ReferenceWorkers, pipelinerunner.NeedsWorkers},
 		{feature.ReferenceWorkers, api.HasPrefixedStreams},
+		{feature.ReferenceWorkers, access.HasLevelsOfOneStream},
 		{feature.Sets, hasSets},
 		{feature.Sets, hasReadOnlyOrCopy},
 		{feature.Deploys, enduser.HasExtendedIssuers},

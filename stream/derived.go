@@ -9,6 +9,7 @@ import (
 	"github.com/selvedge-db/selvedge/codec"
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/streamname"
 	"github.com/selvedge-db/selvedge/stream/delivery"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -48,7 +49,7 @@ func Sources(coll *fabric.Collection) (sources []string) {
 	if coll.Stream == nil {
 		return nil
 	}
-	if coll.Name == LogStream || coll.Name == MetricStream {
+	if coll.StoredName() == LogStream || coll.StoredName() == MetricStream {
 		sources = append(sources, AllWorkers)
 	}
 	for option := range coll.Extra {
@@ -62,31 +63,31 @@ func Sources(coll *fabric.Collection) (sources []string) {
 // AddSources records sources of a stream, together with their own sources, because a source may be dropped first. It does nothing when
 // there is no such stream.
 func AddSources(ctx context.Context, f *fabric.Fabric, stream string, sources ...string) error {
-	coll, ok := f.Collection(stream)
+	coll, ok := f.FindStream(stream)
 	if !ok || coll.Stream == nil {
 		return nil
 	}
 	all := slices.Clone(sources)
 	for _, source := range sources {
-		if from, ok := f.Collection(source); ok {
+		if from, ok := f.FindStream(source); ok {
 			all = append(all, Sources(from)...)
 		}
 	}
 	added := map[string]string{}
 	for _, source := range all {
-		if source != stream && coll.Extra[SourceOption+source] == "" {
+		if !f.Schema().SameStream(source, stream) && coll.Extra[SourceOption+source] == "" {
 			added[SourceOption+source] = "true"
 		}
 	}
 	if len(added) == 0 {
 		return nil
 	}
-	return f.SchemaUpdate(ctx, fabric.SetProperties(stream, fabric.Properties{Extra: added}))
+	return f.SchemaUpdate(ctx, fabric.SetProperties(coll.Name, fabric.Properties{Extra: added}))
 }
 
 // Ensure creates a stream with the default retention unless the name is in use. The messages of a local stream are not replicated.
 func Ensure(ctx context.Context, f *fabric.Fabric, name string, local bool) error {
-	if _, ok := f.Collection(name); ok {
+	if _, ok := f.FindStream(name); ok {
 		return nil
 	}
 	spec := fabric.CollectionSpec{Name: name, Type: fabric.DocumentCollection, Model: "DOC", Local: local, Stream: &fabric.StreamSpec{}}
@@ -141,7 +142,7 @@ func (l Log) DeadLetters(ctx context.Context, subscription string, spec *Spec, d
 		if d.Properties != nil {
 			properties, _ = value.Parse(d.Properties, value.DefaultLimits) // publishing has validated them
 		}
-		properties = properties.With("REAL_TOPIC", value.String(l.Name)).With(subscriptionProperty, value.String(name)).
+		properties = properties.With("REAL_TOPIC", value.String(streamname.Bare(l.Name))).With(subscriptionProperty, value.String(name)).
 			With("ORIGIN_MESSAGE_ID", value.String(MessageID(d)+suffix)).Without(outsiderProperty)
 		if outsider != "" {
 			properties = properties.With(outsiderProperty, value.String(outsider))

@@ -54,7 +54,7 @@ func NewLog(f *fabric.Fabric, name, id string) Log {
 
 // OpenLog returns the handle of the stream that has the name now.
 func OpenLog(f *fabric.Fabric, name string) (Log, error) {
-	coll, ok := f.Collection(name)
+	coll, ok := f.FindStream(name)
 	switch {
 	case !ok:
 		return Log{}, errcode.Fail(errcode.CollectionNotFound, "there is no stream %s", errcode.Quote(name))
@@ -74,7 +74,7 @@ func (l Log) Open() (*fabric.View, *fabric.Collection, error) {
 		return nil, nil, delivery.ErrStalePosition
 	}
 	v := l.Fabric.View()
-	coll, ok := v.Collection(l.Name)
+	coll, ok := v.FindStream(l.Name)
 	if !ok || coll.Stream == nil || l.ID != "" && coll.ID() != l.ID {
 		closeView(v)
 		return nil, nil, delivery.ErrGone
@@ -114,7 +114,7 @@ func (l Log) Changed() <-chan struct{} {
 
 // Truncated implements delivery.Stream.
 func (l Log) Truncated() clock.Stamp {
-	coll, ok := l.Fabric.Collection(l.Name)
+	coll, ok := l.Fabric.FindStream(l.Name)
 	if !ok || l.IsStale() { // the next Read reports the error
 		return clock.Stamp{}
 	}

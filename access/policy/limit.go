@@ -80,7 +80,7 @@ func (r *Rights) SeesEverything() bool {
 			return false
 		}
 	}
-	return r.defaultUser.SeesAll() && r.streams.SeesEverything()
+	return r.defaultUser.SeesAll() && !slices.ContainsFunc(r.streams, func(s *Rights) bool { return !s.SeesEverything() })
 }
 
 // ReadsAllWorkers reports whether the caller may read the text of every saved query,

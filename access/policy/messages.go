@@ -3,6 +3,7 @@ package policy
 import (
 	"slices"
 
+	"github.com/selvedge-db/selvedge/internal/streamname"
 	"github.com/selvedge-db/selvedge/query/predicate"
 	"github.com/selvedge-db/selvedge/rows"
 	"github.com/selvedge-db/selvedge/value"
@@ -18,7 +19,7 @@ func messageDocument(stream, key string, content value.Value) value.Value {
 	if key == "" {
 		return content.Without("_key").Without("_id")
 	}
-	return content.With("_key", value.String(key)).With("_id", value.String(stream+"/"+key))
+	return content.With("_key", value.String(key)).With("_id", value.String(streamname.Bare(stream)+"/"+key))
 }
 
 // appliesToStream reports whether the rules that cover a stream were written for it. Those of "*" were written for documents, and a

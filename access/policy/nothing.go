@@ -1,5 +1,7 @@
 package policy
 
+import "slices"
+
 // Nothing reports whether the caller has no right to the fabric or anything in it. The
 // fabric then does not exist for the caller.
 func (r *Rights) Nothing() bool {
@@ -14,5 +16,5 @@ func (r *Rights) Nothing() bool {
 	for _, right := range r.workers {
 		granted |= right
 	}
-	return granted == 0 && (r.streams == nil || r.streams.Nothing())
+	return granted == 0 && !slices.ContainsFunc(r.streams, func(s *Rights) bool { return !s.Nothing() })
 }

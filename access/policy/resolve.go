@@ -33,7 +33,7 @@ type resolveInputs struct {
 // Resolved is the part of a caller's rights that depends on the values of its memberships. It is immutable.
 type Resolved struct {
 	rights  *Rights
-	streams *Resolved         // for Rights.streams, the separate rights to streams; nil if streams have the rights of collections
+	streams []*Resolved       // for Rights.streams, the separate rights to streams; nil if streams have the rights of collections
 	digests map[string]string // the hash of each membership's value, by ID
 	shape   string            // the IDs that have values; part of the key of cached query plans (Rights.Shape)
 	digest  string            // the concatenation of digests
@@ -97,8 +97,8 @@ func (r *Rights) Resolve(values map[string]value.Value) *Resolved {
 	topics := sha256.New()
 	digestTopics(topics, out.rights.topics)
 	out.topics = string(topics.Sum(nil))
-	if r.streams != nil {
-		out.streams = r.streams.Resolve(values)
+	for _, s := range r.streams {
+		out.streams = append(out.streams, s.Resolve(values))
 	}
 	return out
 }
@@ -129,9 +129,7 @@ func (r *Rights) Current() (*Rights, error) {
 func (r *Rights) withResolved(resolved *Resolved) *Rights {
 	out := *r
 	out.resolved, out.parameters, out.topics = resolved, resolved.rights.parameters, resolved.rights.topics
-	if r.streams != nil {
-		out.streams = r.streams.withResolved(resolved.streams)
-	}
+	out.streams = r.mapStreams(func(i int, s *Rights) *Rights { return s.withResolved(resolved.streams[i]) })
 	return &out
 }
 

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"unicode"
 
+	"github.com/selvedge-db/selvedge/internal/streamname"
 	"github.com/selvedge-db/selvedge/query/parse"
 	"github.com/selvedge-db/selvedge/rows"
 	"github.com/selvedge-db/selvedge/value"
@@ -229,7 +230,7 @@ func (r *Rights) WithoutMisspelt(exists func(collection string) bool, collection
 			continue
 		}
 		if intended := u.role.intendedCollection(u.collection, collections()); intended != "" {
-			withdrawn = append(withdrawn, intended)
+			withdrawn = append(withdrawn, intended, streamname.Prefixed(intended, false), streamname.Prefixed(intended, true))
 		}
 	}
 	return r.Without(withdrawn)

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/selvedge-db/selvedge/internal/streamname"
 	"github.com/selvedge-db/selvedge/query/predicate"
 	"github.com/selvedge-db/selvedge/rows"
 	"github.com/selvedge-db/selvedge/value"
@@ -29,8 +30,10 @@ type Rights struct {
 	shape         string      // see Shape
 	fingerprint   string
 	limit         *Limit                 // withdraws rights depending on the data; may be nil
-	streams       *Rights                // nil if streams have the rights of collections
-	isStream      func(name string) bool // nil without streams
+	streams       []*Rights              // nil if streams have the rights of collections; see WithStreams
+	findStream    StreamLookup           // nil if the names alone decide
+	byRoles       map[string]*Collection // collections before Without
+	namesPrefixed bool                   // a role has a rule for the prefixed name of a stream
 	topics        []topicGrant           // rights to MQTT topics, by pattern
 	topicStreams  *topicStreams          // nil unless the caller is an MQTT client with patterns
 	resolveInputs *resolveInputs         // nil without memberships
@@ -97,7 +100,9 @@ func build(roles []Role, attributes value.Value, memberships map[string]value.Va
 	delete(r.collections, wildcard)
 	for name := range r.collections {
 		r.collections[name] = combine(roles, name, r.attributes, memberships)
+		r.namesPrefixed = r.namesPrefixed || name != streamname.Bare(name)
 	}
+	r.byRoles = r.collections
 	// The name "_" stands for any system collection that no role names.
 	r.defaultUser, r.defaultSystem = combine(roles, wildcard, r.attributes, memberships), combine(roles, "_", r.attributes, memberships)
 	for name := range r.workers {
@@ -163,9 +168,13 @@ func (r *Rights) withoutTopics(name string) *Collection {
 	if target, _, ok := StagedTarget(name); ok {
 		return r.staged(target)
 	}
-	isStream := r.isStream != nil && r.isStream(name)
+	var stream Stream
+	if r.findStream != nil {
+		stream = r.findStream(name)
+	}
+	isStream := stream.Name != ""
 	if publisher, ok := rows.PublisherOf(name); ok { // name is a change stream, and publisher is its collection
-		if isStream && !r.streams.granted(name).right.Has(Read) {
+		if isStream && !r.ofStreams(stream.Kind).granted(name).right.Has(Read) {
 			return &Collection{}
 		}
 		if own, restricted := r.collections[name]; restricted && !own.SeesAll() { // only roles of earlier versions have such an entry
@@ -173,7 +182,7 @@ func (r *Rights) withoutTopics(name string) *Collection {
 		}
 		name = publisher
 	} else if isStream {
-		return r.limit.apply(name, r.streams.granted(name))
+		return r.limit.apply(stream.Name, r.ofStreams(stream.Kind).grantedStream(stream))
 	}
 	return r.limit.apply(name, r.granted(name))
 }
@@ -253,6 +262,7 @@ func combine(roles []Role, name string, attributes value.Value, memberships map[
 	c := &Collection{}
 	var hiddenByAny *mask
 	for i := range roles {
+		name := roles[i].ruleName(name)
 		right := roles[i].collectionRight(name)
 		c.right |= right
 		if right&(Read|Write) == 0 {

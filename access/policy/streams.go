@@ -1,28 +1,109 @@
 package policy
 
-// WithStreams returns rights that apply r to collections and the argument to streams. It serves the access levels of package
-// access, such as rw and ro, which distinguish the two; roles do not. r must not be nil.
-func (r *Rights) WithStreams(streams *Rights) *Rights {
+import (
+	"slices"
+
+	"github.com/selvedge-db/selvedge/internal/streamname"
+)
+
+// StreamKind tells which access levels apply to a stream. It is a set of flags, and less than StreamKinds.
+type StreamKind uint8
+
+// The flags of a StreamKind.
+const (
+	LocalStream  StreamKind = 1 << iota
+	PairedStream            // a stream of the other locality has the same name
+	StreamKinds
+)
+
+// Stream describes the stream that a name means. It is zero if the name means none.
+type Stream struct {
+	Name string // the unique name, which may have a prefix
+	Kind StreamKind
+}
+
+// StreamLookup finds the stream that a name means.
+type StreamLookup func(name string) Stream
+
+// WithStreams returns rights that apply r to collections and the argument to streams. That has one element for all streams, or one for
+// each StreamKind. It serves the access levels of package access, such as rw and ro, which distinguish those; roles do not. r must not be nil.
+func (r *Rights) WithStreams(streams []*Rights) *Rights {
 	out := *r
 	out.streams = streams
-	out.shape, out.fingerprint = r.shape+"-"+streams.shape, r.fingerprint+"-"+streams.fingerprint // keys for sharing query plans and results
+	for _, s := range streams {
+		out.shape, out.fingerprint = out.shape+"-"+s.shape, out.fingerprint+"-"+s.fingerprint // keys for sharing query plans and results
+	}
 	return &out
 }
 
-// WithStreamLookup lets the rights distinguish streams from collections, which share a
-// namespace. Without it, every name counts as a collection.
-func (r *Rights) WithStreamLookup(isStream func(name string) bool) *Rights {
-	if r == nil || r.streams == nil {
+// ofStreams returns the rights that apply to the streams of a kind.
+func (r *Rights) ofStreams(kind StreamKind) *Rights {
+	if r.streams == nil {
+		return r
+	}
+	return r.streams[int(kind)%len(r.streams)]
+}
+
+// mapStreams returns a changed copy of r.streams.
+func (r *Rights) mapStreams(change func(i int, s *Rights) *Rights) []*Rights {
+	out := slices.Clone(r.streams)
+	for i, s := range out {
+		out[i] = change(i, s)
+	}
+	return out
+}
+
+// WithStreamLookup lets the rights distinguish streams from collections and from each other. Without it, every name counts as a collection.
+func (r *Rights) WithStreamLookup(find StreamLookup) *Rights {
+	if r == nil || r.streams == nil && !r.namesPrefixed {
 		return r
 	}
 	out := *r
-	out.isStream = isStream
+	out.findStream = find
+	return &out
+}
+
+// ruleName returns the name by which a role means a collection or stream. A stream keeps the rules of its bare name when it gets a
+// prefix, unless the role has rules for the prefixed name.
+func (r *Role) ruleName(name string) string {
+	if _, named := r.collections[name]; named || r.hasRestriction(name) {
+		return name
+	}
+	return streamname.Bare(name)
+}
+
+// grantedStream is granted for a stream. The rules for its prefixed name also hold while it has the plain name. But if it is alone, they
+// only restrict it, because earlier versions stored such rules without any effect.
+func (r *Rights) grantedStream(s Stream) *Collection {
+	own := r.granted(s.Name)
+	if !r.namesPrefixed || s.Name != streamname.Bare(s.Name) || r.collections[s.Name] != r.byRoles[s.Name] { // the last: see Without
+		return own
+	}
+	prefixed := r.granted(streamname.Prefixed(s.Name, s.Kind&LocalStream != 0))
+	var out Collection
+	switch {
+	case s.Kind&PairedStream != 0, prefixed == own:
+		return prefixed
+	case own.Whole():
+		out = *prefixed
+	case prefixed.Whole():
+		out = *own
+	}
+	if out.right &= own.right & prefixed.right; !out.right.Has(Read) {
+		out.reads, out.seesAll, out.everHidden = nil, false, nil
+	}
+	if out.streamRight &= out.right; !out.right.Has(Write) {
+		out.writes, out.changesAll = nil, false
+	}
 	return &out
 }
 
 // granted returns the rights that the roles give to a collection or stream, before any are withdrawn for reasons in the data (Limit).
 func (r *Rights) granted(name string) *Collection {
 	c, named := r.collections[name]
+	if bare := streamname.Bare(name); !named && bare != name {
+		c, named = r.byRoles[bare]
+	}
 	switch {
 	case named:
 	case isSystemCollection(name):

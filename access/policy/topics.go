@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/selvedge-db/selvedge/internal/streamname"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -207,6 +208,7 @@ func (r *Rights) topicRight(stream string) (right Right) {
 	if r.topicStreams == nil || isSystemCollection(stream) {
 		return 0
 	}
+	stream = streamname.Bare(stream) // topics have no prefix
 	for i := range r.topics {
 		g := &r.topics[i]
 		if first := &g.levels[0]; stream == r.topicStreams.fallback || first.wildcard != "" || first.has(stream) {

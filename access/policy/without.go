@@ -18,9 +18,7 @@ func (r *Rights) Without(collections []string) *Rights {
 	if r != nil {
 		out = *r
 	}
-	if out.streams != nil {
-		out.streams = out.streams.Without(collections)
-	}
+	out.streams = out.mapStreams(func(_ int, s *Rights) *Rights { return s.Without(collections) })
 	kept := out.collections
 	out.collections = make(map[string]*Collection, len(kept)+len(collections))
 	maps.Copy(out.collections, kept)

@@ -65,7 +65,9 @@ func (p *plan) planStreams() {
 	for _, name := range sortedKeys(declared) {
 		have, want := p.have.Streams[name], declared[name]
 		collection, events := rows.PublisherOf(name)
-		if !events {
+		if coll, ok := p.target.call.Fabric.FindStream(name); ok && coll.Name != name {
+			p.problems.addf([]string{"streams", name}, "the fabric has this stream under the name %q: declare it so", coll.Name)
+		} else if !events {
 			p.checkKind(kindStream, "streams", name) // refuses a name that a collection or materialized query has too
 		} else if !collections[collection].Events {
 			p.problems.addf([]string{"streams", name}, "this stream needs the collection %q with events: true", collection)

@@ -7,6 +7,7 @@
 package derived
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"sync"
@@ -15,6 +16,7 @@ import (
 	"github.com/selvedge-db/selvedge/compute/queryworker"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
+	"github.com/selvedge-db/selvedge/internal/streamname"
 	"github.com/selvedge-db/selvedge/rows"
 	"github.com/selvedge-db/selvedge/stream"
 	"github.com/selvedge-db/selvedge/stream/retained"
@@ -24,37 +26,79 @@ import (
 type limit struct {
 	fabric *fabric.Fabric
 	roles  *policy.Rights // without the limit
+	// onlyStreams says that a name means the stream, even if a collection has it too.
+	onlyStreams bool
 
 	mu       sync.Mutex
 	readable map[string]bool // streams that the call was allowed to read
 }
 
 // Restrict returns the rights for one API call: those that the caller's roles grant, less those that this package withdraws.
-// Administrators of the fabric keep all rights.
-func Restrict(f *fabric.Fabric, rights *policy.Rights) *policy.Rights {
+// Administrators of the fabric keep all rights. onlyStreams is for protocols that know no collections.
+func Restrict(f *fabric.Fabric, rights *policy.Rights, onlyStreams bool) *policy.Rights {
 	if f == nil || rights.Fabric().Has(policy.Admin) {
 		return rights
 	}
-	rights = rights.WithStreamLookup(func(name string) bool {
-		coll, ok := find(f, name)
-		return ok && coll.Stream != nil
-	})
-	l := &limit{fabric: f, roles: rights}
-	return rights.WithLimit(&policy.Limit{Withdrawn: l.withdrawnRights, Tightened: l.hasTightened, FieldSources: l.fieldCopies, Compacted: l.isCompacted, Sharded: l.sharded})
+	l := &limit{fabric: f, onlyStreams: onlyStreams}
+	l.roles = rights.WithStreamLookup(l.lookupStream)
+	return l.roles.WithLimit(&policy.Limit{Withdrawn: l.withdrawnRights, Tightened: l.hasTightened, FieldSources: l.fieldCopies, Compacted: l.isCompacted, Sharded: l.sharded})
+}
+
+func (l *limit) lookupStream(name string) policy.Stream {
+	coll, _ := l.find(name)
+	return Describe(l.fabric, coll)
+}
+
+// Describe returns what rights need to know of a stream. It is zero if coll is nil or no stream.
+func Describe(f *fabric.Fabric, coll *fabric.Collection) (s policy.Stream) {
+	if coll == nil || coll.Stream == nil {
+		return s
+	}
+	if s.Name = coll.Name; coll.Local {
+		s.Kind |= policy.LocalStream
+	}
+	if own, _ := f.Schema().Identified(coll.Identity()); own == nil && f.Scope.Region != "" && f.Scope.Parent() != nil {
+		f = f.Scope.Parent()
+	}
+	if f.Schema().HasBothKinds(coll.StoredName()) {
+		s.Kind |= policy.PairedStream
+	}
+	return s
+}
+
+// find looks up what the call means by a name.
+func (l *limit) find(name string) (*fabric.Collection, bool) {
+	if l.onlyStreams || name != streamname.Bare(name) {
+		return findWith((*fabric.Fabric).FindStream, l.fabric, name)
+	}
+	return find(l.fabric, name)
+}
+
+// toStream returns the caller's rights to the stream that a name means, even if a collection has the name too. If there is none,
+// it returns those that a stream of that name would have.
+func (l *limit) toStream(name string) *policy.Collection {
+	coll, _ := findWith((*fabric.Fabric).FindStream, l.fabric, name)
+	s := Describe(l.fabric, coll)
+	s.Name = cmp.Or(s.Name, name)
+	return l.roles.WithStreamLookup(func(string) policy.Stream { return s }).Collection(name)
 }
 
 func (l *limit) isCompacted(name string) bool {
-	coll, ok := find(l.fabric, name)
+	coll, ok := l.find(name)
 	return ok && coll.Stream != nil && coll.Stream.Compact != 0
 }
 
 // find looks a collection up in a fabric. Rows that only certain locations may store are kept in a separate fabric, a region. A call
 // in a region can also read the main fabric (the parent), so find falls back to that.
 func find(f *fabric.Fabric, name string) (*fabric.Collection, bool) {
-	coll, ok := f.Collection(name)
+	return findWith((*fabric.Fabric).Collection, f, name)
+}
+
+func findWith(lookup func(*fabric.Fabric, string) (*fabric.Collection, bool), f *fabric.Fabric, name string) (*fabric.Collection, bool) {
+	coll, ok := lookup(f, name)
 	if !ok && f.Scope.Region != "" {
 		if parent := f.Scope.Parent(); parent != nil {
-			return parent.Collection(name)
+			return lookup(parent, name)
 		}
 	}
 	return coll, ok
@@ -76,10 +120,10 @@ func (l *limit) withdrawnRights(name string) policy.Right {
 			return policy.Write | policy.Admin
 		}
 	}
-	coll, ok := find(l.fabric, name)
+	coll, ok := l.find(name)
 	var withdrawn policy.Right
 	// Subscribers receive the documents of retained messages, so writing one is publishing.
-	if ok && coll.Extra[fabric.RetainsOption] != "" && !l.roles.Collection(strings.TrimSuffix(name, stream.RetainedSuffix)).WritesAll() {
+	if ok && coll.Extra[fabric.RetainsOption] != "" && !l.toStream(strings.TrimSuffix(name, stream.RetainedSuffix)).WritesAll() {
 		withdrawn = policy.Write | policy.Admin
 	}
 	if ok && !l.seesSources(coll, nil) {
@@ -101,7 +145,7 @@ func (l *limit) hasTightened() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for name := range l.readable {
-		if coll, ok := find(l.fabric, name); ok && !l.seesSources(coll, nil) {
+		if coll, ok := findWith((*fabric.Fabric).FindStream, l.fabric, name); ok && !l.seesSources(coll, nil) {
 			return true
 		}
 	}
@@ -131,7 +175,19 @@ func (l *limit) seesSource(source string, visited map[string]bool) bool {
 		return true
 	}
 	visited[source] = true
-	if !l.roles.Collection(source).SeesAll() {
+	if named, ok := findWith((*fabric.Fabric).FindStream, l.fabric, source); ok && named.Name != source { // the name can mean this stream or a collection
+		if !l.seesSource(named.Name, visited) {
+			return false
+		}
+		if source != streamname.Bare(source) {
+			return true
+		}
+	}
+	roles := l.roles
+	if coll, ok := find(l.fabric, source); ok && coll.Stream == nil && l.onlyStreams {
+		roles = roles.WithStreamLookup(nil)
+	}
+	if !roles.Collection(source).SeesAll() {
 		return false
 	}
 	if publisher, isChangeStream := rows.PublisherOf(source); isChangeStream {
@@ -140,7 +196,17 @@ func (l *limit) seesSource(source string, visited map[string]bool) bool {
 	if coll, ok := find(l.fabric, source); ok {
 		return l.seesSources(coll, visited)
 	}
-	return l.roles.WithStreamLookup(func(string) bool { return true }).Collection(source).SeesAll() // the dropped source may have been a stream
+	bare, local, prefixed := streamname.Split(source)
+	for _, kind := range []policy.StreamKind{0, policy.LocalStream} { // the dropped source may have been a stream
+		dropped := policy.Stream{Name: bare, Kind: kind}
+		if prefixed {
+			dropped.Name = source
+		}
+		if (!prefixed || local == (kind == policy.LocalStream)) && !l.roles.WithStreamLookup(func(string) policy.Stream { return dropped }).Collection(source).SeesAll() {
+			return false
+		}
+	}
+	return true
 }
 
 // WithTopics returns the rights of an MQTT client, whose roles can also grant access by topic filter. The rights must come from
@@ -150,7 +216,7 @@ func WithTopics(f *fabric.Fabric, rights *policy.Rights) *policy.Rights {
 		return rights
 	}
 	return rights.WithTopics(stream.TopicsStream, func(name string) policy.Right {
-		coll, ok := f.Collection(name)
+		coll, ok := f.FindStream(name)
 		switch _, isChangeStream := rows.PublisherOf(name); {
 		case !ok || coll.Stream == nil || isChangeStream:
 			return 0

@@ -85,11 +85,10 @@ func checkLanguage(d *DeployRequest) (err error) {
 	return err
 }
 
-// checkStream checks that the stream that triggers the function exists, and that the name of its dead-letter stream is usable. A stream is a
-// kind of collection, so the two share one namespace.
+// checkStream checks that the stream that triggers the function exists, and that the name of its dead-letter stream is usable.
 func (f Verbs) checkStream(c *api.Call, d *DeployRequest) error {
 	deadLetters := d.Name + trigger.FaultsSuffix
-	if coll, ok := c.Fabric.Collection(deadLetters); ok && coll.Stream == nil || deadLetters == d.Stream {
+	if coll, ok := c.Fabric.FindStream(deadLetters); ok && coll.Stream == nil || deadLetters == d.Stream {
 		return api.Fail(api.BadParameter, "messages that the function cannot handle go to the stream %s, and another collection has this name: choose another name for the function", errcode.Quote(deadLetters))
 	}
 	if d.Stream != "" && d.Schedule == "" && !api.StreamsOf(f.service).Exists(c, d.Stream) {
@@ -128,7 +127,7 @@ func checkSchedule(c *api.Call, d *DeployRequest) error {
 		return api.Fail(api.BadParameter, "%v", err)
 	}
 	d.Stream = d.Name + trigger.ScheduleSuffix
-	if coll, ok := c.Fabric.Collection(d.Stream); ok && (coll.Stream == nil || coll.Local) {
+	if coll, ok := c.Fabric.FindStream(d.Stream); ok && (coll.Stream == nil || coll.Local) {
 		return api.Fail(api.BadParameter, "the scheduled runs of the function go to the stream %s, and another collection has this name: choose another name for the function", errcode.Quote(d.Stream))
 	}
 	return nil

@@ -189,7 +189,7 @@ func prepareFunction(ctx context.Context, c *api.Call, d *DeployRequest) error {
 		}
 	}
 	// A subscription that all locations share stores the state of its partitions in the collection reserved.Partitions.
-	if coll, ok := c.Fabric.Collection(d.Stream); len(ownStreams) > 0 || ok && !coll.Local {
+	if coll, ok := c.Fabric.FindStream(d.Stream); len(ownStreams) > 0 || ok && !coll.Local {
 		return errcode.OrNil(reserved.Ensure(ctx, c.Fabric, reserved.Partitions))
 	}
 	return nil

@@ -73,7 +73,7 @@ func (h *functionHost) export(stream string, m api.StreamMessage) error {
 	if err := api.StreamsOf(s).CheckMessage(inParent, stream, m); err != nil {
 		return err
 	}
-	if coll, ok := inParent.Fabric.Collection(stream); ok && coll.Local {
+	if coll, ok := inParent.Fabric.FindStream(stream); ok && coll.Local {
 		return api.Fail(api.WrongScope, "%s is a local stream, which region %s cannot reach", errcode.Quote(stream), regionName)
 	}
 	row := export.Row{Target: stream, Value: string(m.Payload), Subject: h.subject, Key: m.Key, EventTime: m.EventTime, Due: m.Due}

@@ -35,7 +35,7 @@ func checkHosts(c *api.Call, d *DeployRequest) error {
 		}
 	}
 	name := d.Name + trigger.RequestsSuffix
-	if coll, ok := c.Fabric.Collection(name); ok && (coll.Stream == nil || coll.Local) {
+	if coll, ok := c.Fabric.FindStream(name); ok && (coll.Stream == nil || coll.Local) {
 		return api.Fail(api.BadParameter, "the requests of the function go to the stream %s, and another collection has this name: choose another name for the function", errcode.Quote(name))
 	}
 	return nil

@@ -221,7 +221,7 @@ func (s *Store) Remove(ctx context.Context, streamName, name string) error {
 			covered := s.StreamsForFilter(sub.Filter) // unless the first level is a wildcard, the last stream has the filter's topics
 			first, _, _ := strings.Cut(sub.Filter, "/")
 			moved := !sub.isShared() && first != "#" && first != "+" && len(covered) > 0 && covered[len(covered)-1].ID == source.ID
-			return sub.Stream == streamName || moved
+			return sub.Stream == source.Name || moved
 		})
 		var w writeBatch
 		if len(next.Subscriptions) == 0 {

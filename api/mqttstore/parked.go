@@ -152,7 +152,7 @@ func decodeCell(key, data []byte) (delivery.Message, error) {
 // stream, or embeds the content if the original has outlived the retention period.
 func (s *Stream) unparkedMessage(m *delivery.Message, nowMs int64) Message {
 	out := s.message(m)
-	coll, ok := s.log.Fabric.Collection(s.Name)
+	coll, ok := s.log.Fabric.FindStream(s.Name)
 	if ok && coll.Stream != nil && nowMs-m.Stamp.Time.Millis() < coll.Stream.EffectiveRetention().Milliseconds() {
 		if id, err := s.log.Locate(stream.MessageID(m)); err == nil {
 			out.id = id
@@ -224,7 +224,7 @@ func (n *Session) setParkedTables(w *writeBatch, tables map[string]tableSummary)
 			continue
 		}
 		s, exists := n.store.StreamByID(id) // dropping a stream also drops its tables
-		if coll, ok := n.store.fabric.Collection(s.Name); exists && ok {
+		if coll, ok := n.store.fabric.FindStream(s.Name); exists && ok {
 			w.cells = append(w.cells, fabric.CellsWrite{Table: parkedTable(coll, n.name), Drop: true})
 		}
 	}

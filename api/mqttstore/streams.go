@@ -13,6 +13,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/messages"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
+	"github.com/selvedge-db/selvedge/internal/streamname"
 	"github.com/selvedge-db/selvedge/stream"
 	"github.com/selvedge-db/selvedge/stream/delivery"
 	"github.com/selvedge-db/selvedge/stream/retained"
@@ -51,19 +52,20 @@ type Stream struct {
 const idSeparator = "\x00"
 
 func (s *Store) newStream(coll *fabric.Collection) Stream {
-	l := stream.NewLog(s.fabric, coll.Name, coll.ID())
+	name := streamname.Bare(coll.Name) // topics and sessions do not change when a collection takes the name
+	l := stream.NewLog(s.fabric, name, coll.ID())
 	placed := coll.Placement != nil && s.fabric.Scope.Region == ""
-	return Stream{Name: coll.Name, ID: coll.Name + idSeparator + coll.Identity().Text(), Placed: placed, PlacedByKey: placed && coll.Placement.By != "",
+	return Stream{Name: name, ID: name + idSeparator + coll.Identity().Text(), Placed: placed, PlacedByKey: placed && coll.Placement.By != "",
 		log: l, local: coll.Local, numbering: l.Core.Streams().NumberingEpoch(coll)}
 }
 
 // HasPlaced reports whether a stream may be Placed.
 func (s *Store) HasPlaced() bool { return s.fabric.Scope.Region == "" && s.fabric.Schema().HasPlaced() }
 
-// Stream finds a stream by its name.
+// Stream finds a stream by its name. Of a local and a global stream of one name, topics reach only the one that the plain name means.
 func (s *Store) Stream(name string) (Stream, bool) {
-	coll, ok := s.fabric.Collection(name)
-	if !ok || coll.Stream == nil || reserved.Hidden(name) {
+	coll, ok := s.fabric.FindStream(name)
+	if !ok || coll.Stream == nil || reserved.Hidden(name) || !s.fabric.Schema().SameStream(name, streamname.Bare(name)) {
 		return Stream{}, false
 	}
 	return s.newStream(coll), true
@@ -93,10 +95,11 @@ func (s *Store) StreamsForFilter(filter string) (out []Stream) {
 	}
 	for _, coll := range s.fabric.Schema().Streams(0, math.MaxInt) {
 		isDerived := coll.Publisher.Name != "" || len(stream.Sources(coll)) > 0 // Publisher is the collection whose changes it carries
-		if coll.Name == api.TopicsStream || isDerived {
+		name := streamname.Bare(coll.Name)
+		if name == api.TopicsStream || isDerived {
 			continue
 		}
-		if found, ok := s.Stream(coll.Name); ok && found.ID == s.newStream(coll).ID { // an unreplicated stream can shadow a replicated one of the same name
+		if found, ok := s.Stream(name); ok && found.ID == s.newStream(coll).ID { // an unreplicated stream can shadow a replicated one of the same name
 			out = append(out, found)
 		}
 	}
@@ -412,7 +415,7 @@ func (s *Stream) Retained(ctx context.Context, prefix, after string) (out []Mess
 func (s *Stream) hasNewerInOtherStream(v *fabric.View, m *retained.Message) (bool, error) {
 	other, key := api.TopicsStream, stream.TopicOf(s.Name, m.Key)
 	if s.Name == api.TopicsStream {
-		other, key = stream.SplitTopic(m.Key, func(name string) bool { coll, ok := v.Collection(name); return ok && coll.Stream != nil })
+		other, key = stream.SplitTopic(m.Key, func(name string) bool { coll, ok := v.FindStream(name); return ok && coll.Stream != nil })
 	}
 	if other == s.Name {
 		return false, nil

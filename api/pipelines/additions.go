@@ -6,6 +6,7 @@ import (
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/compute/pipeline"
 	"github.com/selvedge-db/selvedge/compute/pipelinerunner"
+	"github.com/selvedge-db/selvedge/internal/streamname"
 )
 
 // WrittenText returns a stored program without the annotations that deployments have added.
@@ -47,48 +48,55 @@ func (p Verbs) completeText(c *api.Call, r *DeployRequest) error {
 		given = pipeline.ReadOutline(added.AddTo(r.Text))
 	}
 	for _, s := range given.Streams {
-		separate, err := p.isSeparate(c, s, given.Streams, stored.Streams)
+		separate, err := p.isSeparate(c, s, &given, stored.Streams)
 		if err != nil {
 			return err
 		}
 		if separate {
-			added.Separate = append(added.Separate, pipeline.PrefixedName(s.Target, s.Local))
+			added.Separate = append(added.Separate, streamname.Prefixed(s.Target, s.Local))
 		}
 	}
 	r.Text = added.AddTo(r.Text)
 	return nil
 }
 
-// isSeparate reports whether a stream of a program is stored under its prefixed name. all are the streams and tables of the program, and
-// stored those of the program that it replaces.
-func (p Verbs) isSeparate(c *api.Call, s *pipeline.Stream, all, stored []*pipeline.Stream) (bool, error) {
+// isSeparate reports whether a program means a stream by its prefixed name. stored are the streams and tables of the program that it
+// replaces. They keep their names, because the state of the pipeline refers to those.
+func (p Verbs) isSeparate(c *api.Call, s *pipeline.Stream, program *pipeline.Outline, stored []*pipeline.Stream) (bool, error) {
 	if !s.CanBeSeparate() {
 		return false, nil
 	}
-	plain, exists := c.Fabric.Collection(s.Target)
-	isStream := exists && plain.Stream != nil
-	if isStream && slices.ContainsFunc(stored, func(old *pipeline.Stream) bool { return old.Target == s.Target && old.Local == s.Local }) {
-		return false, nil
+	prefixedName := streamname.Prefixed(s.Target, s.Local)
+	for _, name := range []string{s.Target, prefixedName} {
+		usedIt := func(old *pipeline.Stream) bool { return !old.Table && old.Target == name && old.Local == s.Local }
+		if isStream(c, name) && slices.ContainsFunc(stored, usedIt) {
+			return name == prefixedName, nil
+		}
 	}
-	_, prefixed := c.Fabric.Collection(pipeline.PrefixedName(s.Target, s.Local))
+	plain, exists := c.Fabric.Collection(s.Target)
+	ofStream := exists && plain.Stream != nil
+	_, prefixed := c.Fabric.Collection(prefixedName)
 	usesAs := func(is func(other *pipeline.Stream) bool) bool {
-		return slices.ContainsFunc(all, func(other *pipeline.Stream) bool {
+		return slices.ContainsFunc(program.Streams, func(other *pipeline.Stream) bool {
 			return (other.Target == s.Target || other.ChangesOf == s.Target) && is(other)
 		})
 	}
+	kindCounts := ofStream && (s.Output || program.ReferenceRules) // other programs read whichever stream has the name
 	switch {
 	case prefixed:
 		return true, nil
 	case exists && plain.Placement != nil:
 		return false, nil
-	case !isStream && (exists || usesAs(func(other *pipeline.Stream) bool { return other.Table || other.ChangesOf != "" })):
+	case !ofStream && (exists || usesAs(func(other *pipeline.Stream) bool { return other.Table || other.ChangesOf != "" })):
 		return true, nil
-	case usesAs(func(other *pipeline.Stream) bool { return other.Local != s.Local && (other.Output || s.Output) }):
+	case usesAs(func(other *pipeline.Stream) bool {
+		return other.CanBeSeparate() && other.Local != s.Local && (other.Output || s.Output)
+	}):
 		return s.Local != (exists && plain.Local), nil
-	case isStream && s.Output && s.Global && plain.Local:
+	case kindCounts && s.Global && plain.Local:
 		return true, nil
-	case isStream && s.Output && s.Local && !plain.Local:
-		implied, err := api.StreamsOf(p.service).KindIsImplied(c, s.Target) // then its readers expect these rows
+	case kindCounts && s.Local && !plain.Local:
+		implied, err := api.StreamsOf(p.service).KindIsImplied(c, s.Target) // then the other pipeline means the same stream
 		return !implied, err
 	}
 	return false, nil

@@ -16,6 +16,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/changeset"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
+	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/stream"
 	"github.com/selvedge-db/selvedge/stream/partition"
 	"github.com/selvedge-db/selvedge/value"
@@ -324,7 +325,7 @@ func missingTargets(f *fabric.Fabric, name string, program *pipeline.Program) (m
 	ownStreams := []string{name + pipelinerunner.FaultsSuffix, name + pipelinerunner.LogSuffix, name + pipelinerunner.OutboxSuffix, stream.TopicsStream}
 	for _, s := range pipelinerunner.Targets(name, program) {
 		target := cmp.Or(s.ChangesOf, s.Target)
-		if _, exists := f.Collection(target); !exists && !slices.Contains(missing, target) && !slices.Contains(ownStreams, target) {
+		if _, exists := existingTarget(f, s); !exists && !slices.Contains(missing, target) && !slices.Contains(ownStreams, target) {
 			missing = append(missing, target)
 		}
 	}
@@ -369,7 +370,7 @@ func (p Verbs) provision(ctx context.Context, c *api.Call, d, previous *pipeline
 	if err := reserved.Ensure(ctx, c.Fabric, reserved.Pipelines); err != nil {
 		return api.AsError(err)
 	}
-	for _, target := range pipelinerunner.Targets(d.Name, plan.Program) {
+	for _, target := range tablesFirst(pipelinerunner.Targets(d.Name, plan.Program)) {
 		if d.Scope.Regional() && pipelinerunner.IsOwnStream(d.Name, target.Target) {
 			continue // each region creates its own dead-letter, log and outbox streams
 		}
@@ -397,6 +398,19 @@ func (p Verbs) provision(ctx context.Context, c *api.Call, d, previous *pipeline
 	return err
 }
 
+// tablesFirst orders targets so that a stream finds the table of its name. The plain name then means it wherever a stream is expected.
+func tablesFirst(targets []*pipeline.Stream) []*pipeline.Stream {
+	var tables, streams []*pipeline.Stream
+	for _, s := range targets {
+		if s.Table || s.ChangesOf != "" {
+			tables = append(tables, s)
+		} else {
+			streams = append(streams, s)
+		}
+	}
+	return append(tables, streams...)
+}
+
 // checkProvision refuses a program for which provision would fail half-way.
 func checkProvision(ctx context.Context, c *api.Call, d *pipelinerunner.Definition, program *pipeline.Program) error {
 	// Each check fails if the program uses a feature that the release at some location lacks.
@@ -407,7 +421,7 @@ func checkProvision(ctx context.Context, c *api.Call, d *pipelinerunner.Definiti
 			return api.AsError(err)
 		}
 	}
-	return checkTargets(c, d, program)
+	return checkTargets(ctx, c, d, program)
 }
 
 func subscriptionSpec(d *pipelinerunner.Definition, plan *flow.Plan) api.SubscriptionSpec {
@@ -418,22 +432,38 @@ func subscriptionSpec(d *pipelinerunner.Definition, plan *flow.Plan) api.Subscri
 	return api.SubscriptionSpec{Type: subscriptionTypeFor[placement], Scope: stream.ScopeGlobal, Pipeline: d.Name}
 }
 
+// existingTarget is pipelinerunner.FindTarget, except for what the target can be created beside.
+func existingTarget(f *fabric.Fabric, s *pipeline.Stream) (*fabric.Collection, bool) {
+	coll, exists := pipelinerunner.FindTarget(f, s)
+	switch {
+	case !exists:
+		return nil, false
+	case s.Table || s.ChangesOf != "":
+		return coll, coll.Stream == nil
+	case s.Local && len(s.Fields) > 0 && coll.Placement == nil:
+		// A location that joins later creates its stream beside the collection.
+		return coll, coll.Stream != nil || feature.Lacks(f.FeatureLevel(), feature.ReferenceWorkers)
+	}
+	return coll, true
+}
+
 // checkTarget checks that a stream or collection of a program fits the existing one, if any.
-func checkTarget(c *api.Call, s *pipeline.Stream) error {
-	if name := cmp.Or(s.ChangesOf, s.Target); reserved.Hidden(name) {
+func checkTarget(ctx context.Context, c *api.Call, s *pipeline.Stream) error {
+	name := cmp.Or(s.ChangesOf, s.Target)
+	if reserved.Hidden(name) {
 		return api.Fail(api.BadParameter, "%s is a system collection", errcode.Quote(name))
 	}
-	switch coll, exists := c.Fabric.Collection(s.Target); {
+	switch coll, exists := existingTarget(c.Fabric, s); {
 	case s.ChangesOf != "":
-		if _, exists := c.Fabric.Collection(s.ChangesOf); !exists {
-			return api.CheckName("collection", s.ChangesOf, false)
+		if !exists {
+			return cmp.Or(api.CheckName("collection", name, false), api.CheckBesideStream(ctx, c, name))
 		}
 	case !exists && s.Table:
-		return api.CheckName("table", s.Target, false)
+		return cmp.Or(api.CheckName("table", name, false), api.CheckBesideStream(ctx, c, name))
 	case !exists:
 		return api.CheckStreamName(s.Target, s.Local)
-	case (coll.Stream == nil) != s.Table:
-		return api.Fail(api.BadParameter, "%s is a %s, and the program uses it as a %s", errcode.Quote(s.Target), targetKind(!s.Table), targetKind(s.Table))
+	case coll.Stream == nil && !s.Table:
+		return api.Fail(api.BadParameter, "%s is a table, and the program uses it as a stream", errcode.Quote(s.Target))
 	case coll.Derived:
 		return api.Fail(api.BadParameter, "%s is a materialized query, whose rows are computed and cannot be written", errcode.Quote(s.Target))
 	}
@@ -442,9 +472,11 @@ func checkTarget(c *api.Call, s *pipeline.Stream) error {
 
 // ensureTarget creates a stream or collection of a program, or checks that the existing one fits.
 func (p Verbs) ensureTarget(ctx context.Context, c *api.Call, s *pipeline.Stream) error {
-	err := checkTarget(c, s)
-	switch _, exists := c.Fabric.Collection(s.Target); {
-	case err != nil:
+	err := checkTarget(ctx, c, s)
+	if err != nil {
+		return err
+	}
+	switch _, exists := existingTarget(c.Fabric, s); {
 	case s.ChangesOf != "":
 		return p.ensureChangeFeed(ctx, c, s.ChangesOf)
 	case exists:
@@ -461,16 +493,9 @@ func (p Verbs) ensureTarget(ctx context.Context, c *api.Call, s *pipeline.Stream
 	return nil
 }
 
-func targetKind(table bool) string {
-	if table {
-		return "table"
-	}
-	return "stream"
-}
-
 // ensureChangeFeed makes a collection publish its changes, and creates it if it does not exist.
 func (p Verbs) ensureChangeFeed(ctx context.Context, c *api.Call, collection string) (err error) {
-	if coll, exists := c.Fabric.Collection(collection); !exists {
+	if coll, exists := c.Fabric.Collection(collection); !exists || coll.Stream != nil {
 		_, err = p.service.CreateCollection(ctx, c, api.CollectionRequest{Name: collection, Events: true})
 	} else if !coll.Events {
 		_, err = p.service.SetProperties(ctx, c, collection, api.PropertiesChange{Events: new(true)})

@@ -25,7 +25,7 @@ func (p Verbs) HTTPSource(c *api.Call, name, source string) (HTTPSource, error) 
 	if err != nil {
 		return HTTPSource{}, err
 	}
-	if coll, exists := c.Fabric.Collection(s.Target); exists && coll.Placement != nil {
+	if coll, exists := c.Fabric.FindStream(s.Target); exists && coll.Placement != nil {
 		return HTTPSource{}, api.Fail(api.BadParameter, "the key of a message chooses its region or shard in %s: publish to /_api/streams/%s/messages", errcode.Quote(s.Target), s.Target)
 	}
 	return HTTPSource{Stream: s.Target, source: s}, nil

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/selvedge-db/selvedge/api"
@@ -170,10 +171,29 @@ func (p Verbs) describe(c *api.Call, d *pipelinerunner.Definition) Info {
 	if err != nil && out.BlockedReason == "" {
 		out.BlockedReason = api.AsError(err).Message
 	}
+	if out.BlockedReason == "" && out.Active && d.Scope.RunsIn(c.Fabric) && pipelinerunner.WaitsForAllLocations(c.Fabric, plan) {
+		out.BlockedReason = p.unreachablePublishers(c)
+	}
 	out.Connections = d.Connections(&p.service.Compute.Log(c.Tenant, c.FabricName).PipelineTraffic, plan, &progress, out.Backlog)
 	mayReadAll := func(name string) bool { return c.Rights.Collection(name).SeesAll() }
 	compute.HideCounts(out.Connections, mayReadAll)
 	return out
+}
+
+// unreachablePublishers names the locations that keep the watermark from advancing, or returns "".
+func (p Verbs) unreachablePublishers(c *api.Call) string {
+	mesh, err := p.service.Planet().MeshState(c.Tenant, c.FabricName)
+	var names []string
+	for i := range mesh.Locations {
+		if l := &mesh.Locations[i]; l.State == "down" || l.State == "evicting" {
+			names = append(names, l.Name)
+		}
+	}
+	if err != nil || len(names) == 0 {
+		return ""
+	}
+	return "it takes events in the order of their times, and cannot reach " + strings.Join(names, ", ") +
+		", which may have earlier ones: newer events are held until that location is reachable or evicted. With @App:placement('origin') each location runs on alone"
 }
 
 // progress reads the stored states of a pipeline, and adds the partitions and the backlog of its subscription to out.
@@ -286,7 +306,8 @@ func (p Verbs) removeLeftovers(ctx context.Context, c *api.Call, name string, gr
 	collections := v.Collections()
 	_ = v.Close()
 	for _, coll := range collections {
-		if coll.Stream == nil || len(streams) > 0 && !slices.Contains(streams, coll.Name) {
+		isThis := func(name string) bool { return c.Fabric.Schema().SameStream(name, coll.Name) }
+		if coll.Stream == nil || len(streams) > 0 && !slices.ContainsFunc(streams, isThis) {
 			continue
 		}
 		subscription, err := pipelinerunner.Leftover(c.Fabric, name, coll.Name, grace)

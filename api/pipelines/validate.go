@@ -40,19 +40,24 @@ func (p Verbs) Validate(ctx context.Context, c *api.Call, r DeployRequest) error
 }
 
 // checkTargets refuses a program whose streams and collections do not fit the existing ones or each other, or cannot be created.
-func checkTargets(c *api.Call, d *pipelinerunner.Definition, program *pipeline.Program) error {
+func checkTargets(ctx context.Context, c *api.Call, d *pipelinerunner.Definition, program *pipeline.Program) error {
 	isTable := map[string]bool{}
 	for _, s := range pipelinerunner.Targets(d.Name, program) {
 		if d.Scope.Regional() && pipelinerunner.IsOwnStream(d.Name, s.Target) {
 			continue
 		}
-		if err := checkTarget(c, s); err != nil {
+		if err := checkTarget(ctx, c, s); err != nil {
 			return err
 		}
-		if table, seen := isTable[s.Target]; seen && table != s.Table {
+		if table, seen := isTable[s.Target]; seen && table != s.Table && !isStream(c, s.Target) {
 			return api.Fail(api.BadParameter, "the program uses %s as a stream and as a table: rename one of them", errcode.Quote(s.Target))
 		}
 		isTable[s.Target] = s.Table
 	}
 	return nil
+}
+
+func isStream(c *api.Call, name string) bool {
+	coll, exists := c.Fabric.FindStream(name)
+	return exists && coll.Stream != nil
 }

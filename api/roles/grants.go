@@ -1,6 +1,7 @@
 package roles
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -111,7 +112,29 @@ func (v Verbs) Level(ctx context.Context, c *api.Call, h api.Holder, resource Su
 	if err != nil {
 		return "", api.AsError(err)
 	}
-	return l, v.requireResource(ctx, c, resource)
+	if err := v.requireResource(ctx, c, resource); err != nil {
+		return l, err
+	}
+	outline, err := v.streamOutline(ctx, c, resource)
+	if err != nil || outline.Stream.Name == "" {
+		return l, err
+	}
+	return v.streamLevel(h, resource, &outline)
+}
+
+// streamOutline describes the stream that a resource names. It is zero for other resources.
+func (v Verbs) streamOutline(ctx context.Context, c *api.Call, resource Subject) (api.Outline, error) {
+	if resource.Kind != KindStream || resource.Fabric == access.Default || resource.Name == access.Default {
+		return api.Outline{}, nil
+	}
+	return v.service.Outline(ctx, c.Tenant, resource.Fabric, resource.Name)
+}
+
+// streamLevel returns the level of the existing stream that a resource names.
+func (v Verbs) streamLevel(h api.Holder, resource Subject, o *api.Outline) (Level, error) {
+	resource.Name = o.Stream.Name
+	l, err := v.service.Access().LevelOfKind(h, resource, o.Stream.Kind)
+	return l, errcode.OrNil(err)
 }
 
 // requireResource refuses fabrics and collections that do not exist for the caller. A stream can get a level before it is created.
@@ -158,26 +181,26 @@ func (v Verbs) SetLevel(ctx context.Context, c *api.Call, h api.Holder, resource
 	if err := v.requireResource(ctx, c, resource); err != nil {
 		return err
 	}
-	if err := v.checkStreamKind(ctx, c, h, resource, l); err != nil {
-		return err
+	if name, kind := api.SplitStreamKind(resource.Name); resource.Kind == KindStream && kind != api.AnyStream {
+		return v.setPrefixedLevel(ctx, c, h, resource, l, api.OtherKindError(name, kind))
 	}
 	return errcode.OrNil(v.service.Access().SetGrant(ctx, h, resource, l))
 }
 
-// checkStreamKind refuses a level on a local stream that would open the global one of that name, and the reverse.
-func (v Verbs) checkStreamKind(ctx context.Context, c *api.Call, h api.Holder, resource Subject, l Level) error {
-	_, kind := api.SplitStreamKind(resource.Name)
-	if resource.Kind != KindStream || kind == api.AnyStream || resource.Fabric == access.Default || l == "" || l == access.NoAccess {
-		return nil
+// setPrefixedLevel sets a level on a local or a global stream. It returns mismatch if the level would open the only stream of the name,
+// which is of the other kind.
+func (v Verbs) setPrefixedLevel(ctx context.Context, c *api.Call, h api.Holder, resource Subject, l Level, mismatch error) error {
+	opens := l != "" && l != access.NoAccess
+	o, err := v.streamOutline(ctx, c, resource)
+	if err != nil && opens { // a revocation must work while the fabric is not served
+		return err
 	}
-	_, mismatch := v.service.Outline(ctx, c.Tenant, resource.Fabric, resource.Name)
-	if mismatch == nil {
-		return nil
+	if opens && o.OtherKind && !o.KindIsOpen {
+		if has, err := v.streamLevel(h, resource, &o); has != l || err != nil { // a program may grant on both kinds
+			return cmp.Or(err, mismatch)
+		}
 	}
-	if has, err := v.service.Access().Level(h, resource); has == l || err != nil { // a program may grant on both kinds
-		return errcode.OrNil(err)
-	}
-	return mismatch
+	return errcode.OrNil(v.service.Access().SetStreamGrant(ctx, h, resource, l, o.Stream.Name != "" && !o.OtherKind))
 }
 
 // LevelWarnings warns of a level that looks like a grant but is only an upper bound.

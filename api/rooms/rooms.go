@@ -34,7 +34,7 @@ func (r Verbs) find(c *api.Call, stream, name string, right policy.Right) (rooms
 		return nil, "", false, api.Fail(api.BadParameter, "the name of a room must have 1 to %d bytes, not %d", maxRoomNameBytes, len(name))
 	}
 	rooms, local, err = api.StreamsOf(r.service).Rooms(c, stream, right)
-	return rooms, stream + "/" + name, local, err
+	return rooms, api.LastingName(c.Fabric, stream) + "/" + name, local, err
 }
 
 // Guests lists the guests of a room at all reachable locations.

@@ -184,7 +184,7 @@ func (b *Batch) write(r *Row) fabric.Write {
 
 func (b *Batch) message(parent *fabric.Fabric, r *Row) codec.Message {
 	key := r.Key
-	if coll, ok := parent.Collection(r.Target); ok && coll.Stream != nil && coll.Stream.Compact != 0 && !r.Plain {
+	if coll, ok := parent.FindStream(r.Target); ok && coll.Stream != nil && coll.Stream.Compact != 0 && !r.Plain {
 		key = b.qualifyKey(key)
 	}
 	properties := value.Lazy([]byte(cmp.Or(r.Properties, "{}")))

@@ -105,7 +105,7 @@ func messageOf(f *fabric.Fabric, event value.Value) (source string, m stream.Lea
 func storedMessage(f *fabric.Fabric, name string, stamp clock.Stamp, index uint32) (m delivery.Message, found bool, err error) {
 	v := f.View()
 	defer func() { _ = v.Close() }()
-	coll, ok := v.Collection(name)
+	coll, ok := v.FindStream(name)
 	if !ok || coll.Stream == nil {
 		return m, false, nil
 	}

@@ -14,7 +14,7 @@ const ExpiryCheckInterval = time.Minute
 
 // CountExpired returns how many messages expired before the named subscription handled them, and an id that changes when the count restarts.
 func CountExpired(v *fabric.View, log stream.Log, name string) (id string, count int64, err error) {
-	coll, exists := v.Collection(log.Name)
+	coll, exists := v.FindStream(log.Name)
 	if !exists || coll.Stream == nil {
 		return "", 0, nil
 	}

@@ -4,22 +4,18 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/selvedge-db/selvedge/internal/streamname"
 )
 
 // The meaning of a program can depend on how and where it was first deployed. The deployment records that as annotations after the text,
 // so that the text alone decides for all later readers, and the lines of errors stay the same.
 const addedSeparator = "\n; -- added by the deployment\n"
 
-// The prefixes of the names under which streams are stored if their plain name is taken.
-const (
-	GlobalPrefix = "c8globals."
-	LocalPrefix  = "c8locals."
-)
-
 // Additions is what a deployment records after a program.
 type Additions struct {
 	ReferenceRules bool     // see Program.ReferenceRules
-	Separate       []string // the streams that are stored under a name with a prefix, by that name
+	Separate       []string // the streams that the program means by their prefixed names
 }
 
 // Written returns a stored program without what deployments have added.
@@ -93,14 +89,6 @@ func ReadOutline(text string) Outline {
 	return o
 }
 
-// PrefixedName returns the name under which a stream is stored if its plain name is taken.
-func PrefixedName(name string, local bool) string {
-	if local {
-		return LocalPrefix + name
-	}
-	return GlobalPrefix + name
-}
-
 // CanBeSeparate reports whether @App:separate can apply to a stream.
 func (s *Stream) CanBeSeparate() bool {
 	return !s.Table && s.ChangesOf == "" && s.Sink.Kind == "" && s.Connector == nil && s.Topic == nil && !strings.ContainsAny(s.Target, `.'`)
@@ -109,7 +97,7 @@ func (s *Stream) CanBeSeparate() bool {
 // applySeparate renames the streams that @App:separate names.
 func (c *checker) applySeparate() {
 	for _, s := range c.Streams {
-		if name := PrefixedName(s.Target, s.Local); (s.Input || s.Output) && s.CanBeSeparate() && slices.Contains(c.separate, name) {
+		if name := streamname.Prefixed(s.Target, s.Local); (s.Input || s.Output) && s.CanBeSeparate() && slices.Contains(c.separate, name) {
 			s.Target = name
 		}
 	}

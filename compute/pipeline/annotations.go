@@ -3,6 +3,8 @@ package pipeline
 import (
 	"slices"
 	"strings"
+
+	"github.com/selvedge-db/selvedge/internal/streamname"
 )
 
 // A pipeline is a stream-processing program in an SQL-like language. Annotations configure the whole program, as in @App:name('x'), or the
@@ -169,8 +171,8 @@ func (c *checker) annotateAddition(option, text string) (hint string) {
 			c.Language = 2
 		}
 	case "separate":
-		if c.separate = append(c.separate, text); !strings.HasPrefix(text, GlobalPrefix) && !strings.HasPrefix(text, LocalPrefix) {
-			return "write the name of a stream after " + GlobalPrefix + " or " + LocalPrefix
+		if c.separate = append(c.separate, text); text == streamname.Bare(text) {
+			return "write the name of a stream after " + streamname.GlobalPrefix + " or " + streamname.LocalPrefix
 		}
 	default:
 		return knownAnnotations()

@@ -1,6 +1,7 @@
 package pipeline
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 
@@ -42,7 +43,7 @@ func (c *checker) checkChangeStatement(s *statement) {
 
 // table returns the declared table with a name. If there is none, it records an error and returns nil.
 func (c *checker) table(n name) *Stream {
-	t := c.stream(n.text)
+	t := cmp.Or(c.stream(n.text+sharedTableSuffix), c.stream(n.text))
 	if t == nil || !t.Table {
 		c.fail(n.at, n.text+" is not a table of the program", "declare it first: CREATE TABLE "+n.text+" (_key STRING, ...);")
 		return nil
@@ -55,12 +56,12 @@ func (c *checker) table(n name) *Stream {
 func (c *checker) addChangeQuery(s *statement, rows name, table *Stream, insert bool) {
 	q := &Query{Into: table, Change: s.change.kind, changesTable: true}
 	r := &resolver{checker: c, query: q, stage: rows.text}
-	tableName := name{table.Name, s.into.at}
-	if r.resolveJoin(&statement{from: rows, join: &joinClause{other: tableName, alias: tableName, on: s.change.on, outer: [2]bool{insert, false}}}); c.err != nil {
+	tableName, alias := name{table.Name, s.into.at}, name{table.declaredName(), s.into.at}
+	if r.resolveJoin(&statement{from: rows, join: &joinClause{other: tableName, alias: alias, on: s.change.on, outer: [2]bool{insert, false}}}); c.err != nil {
 		return
 	}
 	j := q.Join // it finds the documents whose j.Field equals the expression j.Equals
-	foundKey := ref(posAt(s.at), q.From.Row[q.From.stageFieldIndex(table.Name, keyField)])
+	foundKey := ref(posAt(s.at), q.From.Row[q.From.stageFieldIndex(alias.text, keyField)])
 	q.Select = []Column{{keyField, c.keyOf(s, j, foundKey, insert)}}
 	set := s.change.set
 	if set == nil || insert {

@@ -151,11 +151,11 @@ func (c *checker) stream(name string) *Stream {
 }
 
 func (c *checker) declare(p *parser, s *Stream) {
-	if c.stream(s.Name) != nil {
+	s.Table = s.form == formTable || s.form == formStore
+	if other := c.stream(s.Name); other != nil && !c.shareName(s, other) {
 		p.fail(s.at, s.Name+" is declared twice", "give each stream and table a name of its own")
 		return
 	}
-	s.Table = s.form == formTable || s.form == formStore
 	s.stored = s.stored || s.form != formStream
 	if s.ChangesOf != "" { // the source reads the change events of a collection
 		s.ChangesOf, s.Target = s.Target, rows.EventsOf(s.Target)
@@ -198,6 +198,7 @@ func (c *checker) check() {
 	if len(c.statements) == 0 {
 		c.fail(len(c.src), "the program has no query", "write INSERT INTO results SELECT ... FROM ...")
 	}
+	c.resolveSharedNames()
 	c.lower() // rewrites the constructs that have no runtime operator
 	// A program that reads only triggers (streams of timer events) defaults to SingleLocation, so that each fires once.
 	c.setTriggerPlacement()

@@ -202,7 +202,7 @@ func (d *Definition) SetStarts(v *fabric.View, previous *Definition, plan *flow.
 // advanceOutboxStart clears the start time inherited from the previous definition if the outbox already has its subscription.
 // Another location may be removing that subscription, and a new one from the old start would send all rows again.
 func (d *Definition) advanceOutboxStart(v *fabric.View) error {
-	coll, exists := v.Collection(d.Name + OutboxSuffix)
+	coll, exists := v.FindStream(d.Name + OutboxSuffix)
 	if _, subscribed := v.Collection(fabric.PartitionsCollection); !exists || !subscribed {
 		return nil
 	}
@@ -220,7 +220,7 @@ func SkipsBacklog(f *fabric.Fabric, d *Definition) bool {
 		return false // a newer release wrote the program
 	}
 	subscribed := d.SubscribedStream(plan)
-	_, exists := f.Collection(subscribed)
+	_, exists := f.FindStream(subscribed)
 	lost, err := lostSubscription(f, d, plan)
 	return err == nil && lost && exists && Reads(plan, subscribed) && StartFrom(plan, subscribed) == stream.FromLatest
 }

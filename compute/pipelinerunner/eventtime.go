@@ -67,6 +67,20 @@ func (p *Processor) needsUpto() bool {
 	return mergesSources || plan.Program.ProvisionalDelay > 0
 }
 
+// readsOnlyLocal reports whether a program has inputs, and only this location publishes to them.
+func readsOnlyLocal(f *fabric.Fabric, plan *flow.Plan) bool {
+	return len(plan.Inputs) > 0 && !slices.ContainsFunc(plan.Inputs, func(s *pipeline.Stream) bool {
+		coll, exists := f.FindStream(s.Target)
+		return !exists || !coll.Local
+	})
+}
+
+// WaitsForAllLocations reports whether a program holds rows back while any location of the fabric is unreachable.
+func WaitsForAllLocations(f *fabric.Fabric, plan *flow.Plan) bool {
+	p := plan.Program
+	return p.Placement != pipeline.ByOrigin && p.ProvisionalDelay == 0 && len(plan.Inputs) > 0 && plan.HoldsRows() && !readsOnlyLocal(f, plan)
+}
+
 // nextStepDelay returns how long to wait before the next step (transaction) if no message arrives.
 func (p *Processor) nextStepDelay() time.Duration {
 	ms, shortest := p.run.MillisUntilDue(), minWait

@@ -87,7 +87,7 @@ func (r Retirement) drained(d *Definition) bool {
 		return false // a location that lacks the definition still runs an earlier program
 	}
 	log := stream.NewLog(f, d.Name+OutboxSuffix, "")
-	coll, exists := v.Collection(log.Name)
+	coll, exists := v.FindStream(log.Name)
 	if !exists {
 		return true
 	}

@@ -59,7 +59,7 @@ type input struct {
 
 // inputStream finds a stream that a pipeline reads.
 func inputStream(v *fabric.View, name string) (*fabric.Collection, error) {
-	coll, ok := v.Collection(name)
+	coll, ok := v.FindStream(name)
 	if !ok || coll.Stream == nil {
 		return nil, errcode.Fail(errcode.CollectionNotFound, "the stream %s, which the pipeline reads, does not exist", errcode.Quote(name))
 	}

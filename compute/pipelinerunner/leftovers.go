@@ -46,7 +46,7 @@ func Leftover(f *fabric.Fabric, name, streamName string, grace time.Duration) (*
 		return nil, err
 	}
 	if d != nil {
-		if plan, err := Compile(d.Text); err != nil || d.SubscribedStream(plan) == streamName {
+		if plan, err := Compile(d.Text); err != nil || f.Schema().SameStream(d.SubscribedStream(plan), streamName) {
 			return nil, nil
 		}
 	}
@@ -91,7 +91,7 @@ func (r *Runner) abandonTasks(d Definition) []compute.Task {
 		if next == nil || !KeepsAbandoned(f) {
 			return err
 		}
-		if plan, err := r.Plan(next); err != nil || next.SubscribedStream(plan) == subscribed || currentID() != id {
+		if plan, err := r.Plan(next); err != nil || f.Schema().SameStream(next.SubscribedStream(plan), subscribed) || currentID() != id {
 			return nil
 		}
 		return r.cfg.DB.Unsubscribe(ctx, subscribed, name)

@@ -13,7 +13,7 @@ func (d *Definition) Missed(f *fabric.Fabric, plan *flow.Plan) (sum int64, err e
 	defer closeView(v)
 	counted := map[string]bool{} // several sources can read one stream
 	for _, input := range plan.Inputs {
-		coll, exists := v.Collection(input.Target)
+		coll, exists := v.FindStream(input.Target)
 		if !exists || coll.Stream == nil || counted[input.Target] {
 			continue
 		}

@@ -38,7 +38,7 @@ func CheckNewProgram(ctx context.Context, f *fabric.Fabric, program *pipeline.Pr
 // TargetMismatches describes the existing outputs that lack a property which the program declares.
 func TargetMismatches(f *fabric.Fabric, program *pipeline.Program) (mismatches []string) {
 	for _, s := range program.Streams {
-		coll, exists := f.Collection(s.Target)
+		coll, exists := FindTarget(f, s)
 		switch {
 		case !exists || !s.Output || s.Sink.Kind != "":
 		case s.Local && !coll.Local:

@@ -31,7 +31,7 @@ func (r *Runner) orphanTasks(d Definition) []compute.Task {
 	}
 	f := r.cfg.Fabric
 	inputID := func() string {
-		if coll, exists := f.Collection(d.SubscribedStream(plan)); exists {
+		if coll, exists := f.FindStream(d.SubscribedStream(plan)); exists {
 			return coll.ID()
 		}
 		return ""
@@ -98,7 +98,7 @@ func (r *Runner) retractOrphans(ctx context.Context, name string, plan *flow.Pla
 func findRetractions(f *fabric.Fabric, name, streamName string, isOrphan func(clock.Stamp) bool) (retractions []codec.Message, err error) {
 	v := f.View()
 	defer closeView(v)
-	coll, exists := v.Collection(streamName)
+	coll, exists := v.FindStream(streamName)
 	if !exists || coll.Stream == nil {
 		return nil, nil
 	}

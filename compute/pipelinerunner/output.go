@@ -136,7 +136,7 @@ func retractsInDroppedStream(v *fabric.View, row *flow.Row) bool {
 	if row.Revision == nil || row.Revision.Kind != flow.Retracted {
 		return false
 	}
-	c, exists := v.Collection(row.Into.Target)
+	c, exists := v.FindStream(row.Into.Target)
 	return !exists || c.Stream == nil
 }
 

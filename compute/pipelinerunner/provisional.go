@@ -47,7 +47,7 @@ func CheckStreamDrop(f *fabric.Fabric, name string) error {
 	for i := range all {
 		d := &all[i]
 		plan, err := Compile(d.Text)
-		if err != nil || d.SubscribedStream(plan) != name {
+		if err != nil || !f.Schema().SameStream(d.SubscribedStream(plan), name) {
 			continue
 		}
 		if err := checkDiscard(f, d, plan, "the pipeline "+errcode.Quote(d.Name)+" needs the stream "+errcode.Quote(name)); err != nil {
@@ -89,7 +89,7 @@ func isProvisional(text string) bool {
 
 // hasProvisionalRows reports whether a partition has rows that it has neither replaced nor retracted.
 func hasProvisionalRows(f *fabric.Fabric, v *fabric.View, name, subscribed string) (bool, error) {
-	coll, exists := v.Collection(subscribed)
+	coll, exists := v.FindStream(subscribed)
 	if !exists || coll.Stream == nil {
 		return false, nil
 	}

@@ -139,7 +139,7 @@ func (sc Scope) globalTargets(parent *fabric.Fabric, pipelineName string, plan *
 	global, partial := map[*pipeline.Stream]export.Content{}, sc.perShardStreams(plan.Program)
 	for _, s := range Targets(pipelineName, plan.Program) {
 		name := cmp.Or(s.ChangesOf, s.Target)
-		coll, exists := parent.Collection(name)
+		coll, exists := FindTarget(parent, s)
 		switch placement, quoted := scope.Placement(parent, name), errcode.Quote(name); {
 		case IsOwnStream(pipelineName, name) && (placement != nil || s.Table):
 			return nil, sc.refuse("needs the name %s for a stream of its own: choose another name for the pipeline", quoted)

@@ -166,7 +166,7 @@ func (r *pipelineRun) beginRegionStep(gathered []string) (*regionStep, error) {
 			f = parent
 		}
 		// An output with an empty Sink.Kind is a stream or collection, not an external sink.
-		if _, exists := f.Collection(s.Target); !exists && (s.Table || s.Output && s.Sink.Kind == "") {
+		if _, exists := FindTarget(f, s); !exists && (s.Table || s.Output && s.Sink.Kind == "") {
 			return nil, errcode.Fail(errcode.CollectionNotFound, "%s, which the pipeline uses, is not at this location", errcode.Quote(s.Target))
 		}
 	}

@@ -167,7 +167,7 @@ func (r *pipelineRun) sleep(ctx context.Context, timer env.Timer, delay time.Dur
 func (r *pipelineRun) watch(ctx context.Context, name string) {
 	for ctx.Err() == nil {
 		var changed <-chan struct{}
-		coll, exists := r.Fabric.Collection(name)
+		coll, exists := r.Fabric.FindStream(name)
 		if exists {
 			changed = r.Fabric.Streams().Watch(coll)
 		}

@@ -64,7 +64,7 @@ func (o *Output) publishRow(v *fabric.View, row *flow.Row, m *codec.Message) err
 			return err
 		}
 		name, key := stream.SplitTopic(topic, func(name string) bool {
-			c, ok := v.Collection(name)
+			c, ok := v.FindStream(name)
 			return ok && c.Stream != nil && !reserved.Hidden(name)
 		})
 		if c, ok := v.Collection(name); ok && c.Placement != nil {

@@ -6,6 +6,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/compute/pipeline/flow"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/feature"
@@ -110,8 +111,11 @@ func (r *partitionRun) read(ctx context.Context) error {
 // publishedUpto returns the watermark: the Unix millisecond up to which this location has all messages of the partition.
 func (r *partitionRun) publishedUpto() int64 {
 	if r.owned == nil {
-		const allPublishers = 0
-		return r.Fabric.Streams().PublishedUpto(allPublishers).Millis()
+		var publisher clock.Origin // 0 stands for all
+		if readsOnlyLocal(r.Fabric, r.program.plan) {
+			publisher, _ = r.Fabric.Membership()
+		}
+		return r.Fabric.Streams().PublishedUpto(publisher).Millis()
 	}
 	upto := r.Fabric.Streams().PublishedUpto(r.owned.Origin).Millis()
 	if r.timeLimit != 0 {

@@ -1,6 +1,7 @@
 package pipelinerunner
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -41,6 +42,15 @@ func Targets(name string, program *pipeline.Program) (targets []*pipeline.Stream
 		}
 	}
 	return targets
+}
+
+// FindTarget finds the stream or table of a program in a fabric, or the collection whose changes it reads. If there is none, it finds
+// whatever else has the name.
+func FindTarget(f *fabric.Fabric, s *pipeline.Stream) (*fabric.Collection, bool) {
+	if s.Table || s.ChangesOf != "" {
+		return f.Collection(cmp.Or(s.ChangesOf, s.Target))
+	}
+	return f.FindStream(s.Target)
 }
 
 // AddSources records the lineage of a pipeline's implicit streams (faults, late events, log and outbox) for access control. The "sources" of a

@@ -33,7 +33,7 @@ func replicatedInput(f *fabric.Fabric, program *pipeline.Program) string {
 		return ""
 	}
 	for _, input := range program.Streams {
-		if coll, exists := f.Collection(input.Target); !input.Input || !exists || coll.Local {
+		if coll, exists := f.FindStream(input.Target); !input.Input || !exists || coll.Local {
 			continue
 		}
 		for _, s := range program.Streams {

@@ -99,10 +99,8 @@ func TestValidationPredictsRefusals(t *testing.T) {
 		l.createCollection(api.CollectionRequest{Name: "docs"})
 		const local = "CREATE STREAM LOCAL s (v LONG); CREATE TABLE t (_key STRING, v LONG); "
 		for program, want := range map[string]string{
-			"CREATE STREAM LOCAL g (v LONG); CREATE TABLE t (v LONG); INSERT INTO t SELECT v FROM g":             "declare it as global",
 			local + "CREATE STREAM g (v LONG); INSERT INTO t SELECT 'a' AS _key, v FROM g; FROM s INSERT INTO o": "not local",
 			local + "UPDATE t SET v = t.v + v ON t._key == 'a' SELECT v FROM s":                                  "second pipeline",
-			"CREATE STREAM s (v LONG); CREATE TABLE g (v LONG); FROM s INSERT INTO g":                            "is a stream",
 			"CREATE STREAM s (v LONG); FROM s INSERT INTO `a b`":                                                 "a b",
 			"CREATE STREAM s (v LONG); CREATE TABLE _users (v LONG); FROM s INSERT INTO _users":                  "system",
 			"CREATE STREAM s (v LONG); INSERT INTO o SELECT cache:get('a') AS v FROM s":                          "puts nothing",

@@ -34,7 +34,7 @@ func (t *trigger) reportExpired(ctx context.Context) (time.Duration, error) {
 	if err != nil {
 		return 0, err
 	}
-	coll, ok := f.Collection(c.Stream)
+	coll, ok := f.FindStream(c.Stream)
 	if err := stream.EnsureDerived(ctx, f, c.DeadLetters, ok && coll.Local, c.Stream); err != nil { // a user may have dropped it
 		return 0, err
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/internal/backoff"
+	"github.com/selvedge-db/selvedge/internal/streamname"
 	"github.com/selvedge-db/selvedge/stream"
 )
 
@@ -72,6 +73,13 @@ func storedTriggers(env compute.Env) (triggers []*trigger, subscriptions map[com
 	for i := range functions {
 		for _, t := range triggersOf(env, &functions[i]) {
 			triggers, subscriptions[t.subscription()] = append(triggers, t), true
+			if coll, ok := env.Fabric.FindStream(t.consumer.Stream); ok { // a stored subscription has the name that the stream had when it was read
+				for _, name := range []string{coll.StoredName(), streamname.Prefixed(coll.StoredName(), coll.Local)} {
+					if name != coll.StoredName() || !coll.KeepsPrefix() {
+						subscriptions[compute.SubscriptionID{Stream: name, Name: t.consumer.Subscription}] = true
+					}
+				}
+			}
 		}
 	}
 	return triggers, subscriptions, err

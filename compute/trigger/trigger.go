@@ -113,7 +113,7 @@ func Declare(ctx context.Context, env compute.Env, fn *function.Function) error 
 func positionAt(f *fabric.Fabric, name string, at clock.Time) (string, error) {
 	v := f.View()
 	defer func() { _ = v.Close() }()
-	coll, exists := v.Collection(name)
+	coll, exists := v.FindStream(name)
 	if at == 0 || !exists {
 		return stream.FromLatest, nil
 	}

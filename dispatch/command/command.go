@@ -30,7 +30,9 @@ type Address struct {
 	Target    api.Target
 	Level     uint32 // the feature level of the peers that know the command, if that is above feature.Commands
 
-	NotFoundIsRefusal bool // as in api.Request
+	NamesStream       bool // as in api.Request, like the next two
+	StreamKind        api.StreamKind
+	NotFoundIsRefusal bool
 	Brief             bool // it ends by itself, so it may notice the end of its context a little late
 }
 

@@ -22,7 +22,7 @@ func (Publish) Name() string { return "publish" }
 
 // Address implements Command.
 func (p Publish) Address() Address {
-	a := Address{Operation: "publishMessages", Target: api.Target{Collection: p.Stream}}
+	a := Address{Operation: "publishMessages", Target: api.Target{Collection: p.Stream}, NamesStream: true, StreamKind: p.Kind}
 	if p.Single {
 		a.Operation = "publishMessage"
 	}

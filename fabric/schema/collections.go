@@ -41,7 +41,8 @@ type Schema struct {
 
 // nameEntry is what the schema knows of a name.
 type nameEntry struct {
-	newest uint32 // highest generation, dropped ones included
+	newest           [globalStreamRange + 1]uint32 // the highest generation in each range, dropped ones included
+	newestReplicated uint32                        // the same in the ordinary range, without local collections
 	// live lists the live collections with that name; the name resolves to the first. The slice is replaced, never
 	// modified.
 	live []*Collection
@@ -164,10 +165,10 @@ func (s *Schema) Referring(to string) (out []*Collection) {
 	return out
 }
 
-// Newest is the highest generation that the name has had, 0 for none.
+// Newest is the highest generation that the name has had, 0 for none. It does not count the ranges of streams.
 func (s *Schema) Newest(name string) uint32 {
 	n, _ := s.lookupName(name)
-	return n.newest
+	return n.newest[ordinaryRange]
 }
 
 // Builder builds a Schema, from scratch or from an existing one.
@@ -175,7 +176,7 @@ type Builder struct {
 	schema *Schema
 	// own has the collections that are in no other schema, and may still be changed.
 	own map[*Collection]bool
-	// relink has the names whose foreign keys may have changed.
+	// relink has the names whose foreign keys or streams may have changed.
 	relink []string
 }
 
@@ -285,17 +286,21 @@ func (b *Builder) Remove(id Identity) {
 }
 
 // Seen records that a generation exists or existed.
-func (b *Builder) Seen(name string, generation uint32) {
-	n, known := b.schema.lookupName(name)
-	if !known || generation > n.newest {
-		n.newest = max(n.newest, generation)
-		b.schema.byName.ReplaceOrInsert(name, n)
+func (b *Builder) Seen(name string, generation uint32, local bool) {
+	n, _ := b.schema.lookupName(name)
+	r := rangeOf(generation)
+	if n.newest[r] = max(n.newest[r], generation); r == ordinaryRange && !local {
+		n.newestReplicated = max(n.newestReplicated, generation)
 	}
+	b.schema.byName.ReplaceOrInsert(name, n)
 }
 
 // Schema returns the finished schema. It also returns, in order of number, the collections that are in no earlier schema. They may be
 // changed until the schema is published to other goroutines.
 func (b *Builder) Schema() (*Schema, []*Collection) {
+	for _, name := range slices.Clone(b.relink) {
+		b.nameStreams(name)
+	}
 	b.schema.link(b.collectForRelink())
 	changed := make([]*Collection, 0, len(b.own))
 	for c := range b.own {

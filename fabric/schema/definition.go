@@ -275,7 +275,7 @@ func (s *Schema) Definitions() iter.Seq2[string, *Definition] {
 
 // Record notes c's name and generation as used, and keeps its Definition, if any. For a dropped collection, call it instead of Add.
 func (b *Builder) Record(c *Collection) {
-	b.Seen(c.StoredName(), c.Generation)
+	b.Seen(c.StoredName(), c.Generation, c.Local)
 	if c.Definition != nil {
 		b.schema.definitions.ReplaceOrInsert(c.Key(), c.Definition)
 	}

@@ -140,7 +140,7 @@ func Read(doc value.Value, numbers Numbers) (c *Collection, dropped bool, err er
 	if c.Name == "" || !ok || generation < 0 || generation > 1<<31 {
 		return nil, false, fmt.Errorf("schema document without name or generation: %.200s", value.AppendJSON(nil, doc))
 	}
-	c.Generation = uint32(generation)
+	c.Generation, c.Local = uint32(generation), flag(doc, "local")
 	if flag(doc, "dropped") {
 		return c, true, nil
 	}
@@ -149,7 +149,7 @@ func Read(doc value.Value, numbers Numbers) (c *Collection, dropped bool, err er
 	if model := textAt(doc, "model"); model != c.Model {
 		c.Model = strings.Clone(model)
 	}
-	c.Local, c.System, c.HasStream = flag(doc, "local"), flag(doc, "system"), flag(doc, "stream")
+	c.System, c.HasStream = flag(doc, "system"), flag(doc, "stream")
 	c.WaitForSync, c.AllowAsync, c.Expires = flag(doc, "waitForSync"), flag(doc, "allowAsync"), flag(doc, "expires")
 	c.Number = numbers.CollectionNumber(c.Identity())
 	stream := ""

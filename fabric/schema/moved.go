@@ -3,6 +3,8 @@ package schema
 import (
 	"cmp"
 	"slices"
+
+	"github.com/selvedge-db/selvedge/internal/streamname"
 )
 
 // ExtraMovedTo is the key in Collection.Extra that holds the new name of a renamed (moved) collection. If "a" is renamed to "b", users
@@ -31,13 +33,16 @@ func (s *Schema) NameOf(stored string, generation uint32) string {
 	return stored
 }
 
-// NextGeneration returns the generation of a new collection; local means that its contents are not replicated. It is normally the
+// nextGeneration returns the generation of a new collection; local means that its contents are not replicated. It is normally the
 // highest so far plus one, but 0 if a replicated collection reuses the old name of a renamed, replicated one. A location that ignores
 // ExtraMovedTo resolves a name to its highest generation, and its users must still find the renamed collection.
-func (s *Schema) NextGeneration(name string, local bool) uint32 {
+func (s *Schema) nextGeneration(name string, local bool) uint32 {
 	n, _ := s.lookupName(name)
-	if !local && slices.ContainsFunc(n.moved, func(c *Collection) bool { return !c.Local && !c.Staged() }) {
+	if !local && slices.ContainsFunc(n.moved, func(c *Collection) bool { return !c.Local && !c.Staged() && streamname.Bare(c.Name) != name }) {
 		return 0
 	}
-	return n.newest + 1
+	if c, ok := s.FindStream(streamname.Prefixed(name, true)); ok && !local && c.Generation == n.newest[ordinaryRange] {
+		return n.newestReplicated + 1 // other locations do not know the local stream, and their creations must merge with this one
+	}
+	return n.newest[ordinaryRange] + 1
 }

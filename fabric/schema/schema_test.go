@@ -168,7 +168,7 @@ func TestNamesGoToOneCollection(t *testing.T) {
 		for _, in := range c.added {
 			b.Add(in)
 		}
-		b.Seen("c", 9)
+		b.Seen("c", 9, false)
 		s, _ := b.Schema()
 		if got, ok := s.Collection("c"); !ok || got.Number != c.want {
 			t.Errorf("%s: %+v", name, got)

@@ -28,7 +28,7 @@ const operationsWithoutData = `listCollections getCollection getCollectionProper
 const verbsWithoutData = `CanPublishAll CheckDestination CheckTopicScope Create Declare Exists MayConsume MayPublish MayRead MayReadInRegions PublishAll RegionsOfKeys RegisterFilterHolder Subscribe Subscriptions Subscription Unsubscribe`
 
 // The database also fills these streams, but not with copies of other data. The last two suffixes belong to documents, not streams.
-const streamsWithoutCopies = `-schedule mqtt :expired :map`
+const streamsWithoutCopies = `-schedule mqtt :expired :map :unacknowledged`
 
 // sourceMatches returns the first group of each match in the Go files of some folders, tests left out.
 func sourceMatches(t *testing.T, pattern string, folders ...string) (found []string) {

@@ -20,7 +20,11 @@ func (q *request) streamAppValue(p *pipelines.Info) value.Value {
 	if len(regions) == 0 {
 		regions = q.fabricLocationNames()
 	}
-	return value.Object(str("name", p.Name), str("definition", pipelines.WrittenText(p.Text)), member("isActive", value.Bool(p.Active)), member("regions", textArray(regions)))
+	out := value.Object(str("name", p.Name), str("definition", pipelines.WrittenText(p.Text)), member("isActive", value.Bool(p.Active)), member("regions", textArray(regions)))
+	if p.BlockedReason != "" {
+		out = out.With("waits", value.String(p.BlockedReason))
+	}
+	return out
 }
 
 // fabricLocationNames returns the names of the locations that hold the fabric.

@@ -1,10 +1,13 @@
 package http
 
 import (
+	"cmp"
 	"strings"
 	"testing"
 
+	"github.com/selvedge-db/selvedge/access"
 	"github.com/selvedge-db/selvedge/gateway/openapi"
+	"github.com/selvedge-db/selvedge/value"
 )
 
 func TestStreamOfTheOtherKindIsNotFound(t *testing.T) {
@@ -92,14 +95,117 @@ func TestStrictestSpellingOfAStreamLevelHolds(t *testing.T) {
 func TestLocalStreamBesideAGlobalOneIsNotMistakenForIt(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	w.createUser("ann")
 	for _, stream := range []string{"y", "dead", "dead?global=false"} {
 		w.good(202, "POST", base+"/streams/"+stream, "")
 	}
-	w.good(200, "PUT", "/_api/user/ann/database/_system/stream/*", `{"grant":"ro"}`)
-	w.bad(400, 10, "PUT", "/_api/user/ann/database/_system/stream/c8locals.dead", `{"grant":"rw"}`)
 	w.openSocket(w.listen(), "consumer/persistent/demo/c8global._system/c8globals.y/s?maxRedeliverCount=1&deadLetterTopic=c8locals.dead&")
 	if got := w.good(200, "PUT", base+"/streams/y/subscriptions/s", "{}").String(); !strings.Contains(got, `"c8locals.dead"`) {
 		t.Errorf("the subscription is %s", got)
 	}
+}
+
+func TestLevelOnAPrefixedNameCoversOneStream(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	ann := w.createUser("ann")
+	const levels = "/_api/user/ann/database/_system/stream/"
+	expect := func(name, local, global string) {
+		t.Helper()
+		for topic, want := range map[string]string{"c8locals." + name: local, "c8globals." + name: global} {
+			if want == "" {
+				continue
+			}
+			got := w.call("POST", base+"/streams/"+topic+"/publish", "1", ann...)
+			if shown := w.call("GET", levels+topic, "").body; (got.status == 202) != (want == "rw") || !strings.Contains(shown, `"`+want+`"`) {
+				t.Errorf("%s gives %d and shows %s, want %s", topic, got.status, shown, want)
+			}
+		}
+	}
+	w.good(200, "PUT", levels+"c8locals.early", `{"grant":"none"}`)
+	for _, stream := range []string{"early", "early?global=false", "x", "x?global=false", "y?global=false", "y?global=true"} {
+		w.good(202, "POST", base+"/streams/"+stream, "")
+	}
+	expect("early", "none", "rw")
+	w.good(200, "PUT", levels+"*", `{"grant":"ro"}`)
+	for _, name := range []string{"x", "y"} {
+		w.good(200, "PUT", levels+"c8locals."+name, `{"grant":"rw"}`)
+		expect(name, "rw", "ro")
+		w.good(200, "PUT", levels+"c8globals."+name, `{"grant":"none"}`)
+		expect(name, "rw", "none")
+		w.good(200, "PUT", levels+name, `{"grant":"ro"}`)
+		expect(name, "ro", "none")
+		w.sendAsRoot("DELETE", levels+name, "")
+		w.sendAsRoot("DELETE", levels+"c8globals."+name, "")
+		w.good(202, "DELETE", base+"/streams/c8locals."+name, "")
+		expect(name, "", "ro")
+	}
+}
+
+func TestRightsToAStreamOutlastACollectionOfItsName(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	ann, bob := w.createUser("ann"), w.createUser("bob")
+	w.good(202, "POST", base+"/streams/x", "")
+	w.sendAsRoot("PUT", "/_api/user/ann/database/_system/collection/*", `{"grant":"none"}`)
+	w.sendAsRoot("PUT", "/_api/user/ann/database/_system/stream/x", `{"grant":"rw"}`)
+	w.sendAsRoot("PUT", "/_api/user/bob/database/_system/collection/x", `{"grant":"ro"}`)
+	w.bad(403, 11, "POST", base+"/collection", `{"name":"x"}`, ann...)
+	w.sendAsRoot("POST", base+"/collection", `{"name":"x"}`)
+	for _, topic := range []string{"x", "c8globals.x"} {
+		w.good(202, "POST", base+"/streams/"+topic+"/publish", "1", ann...)
+		w.bad(403, 11, "POST", base+"/streams/"+topic+"/publish", "1", bob...)
+	}
+	w.bad(404, 1203, "POST", base+"/document/x", "{}", ann...)
+}
+
+func TestRoleRulesOfAStreamHoldUnderBothNames(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.good(202, "POST", base+"/streams/x", "")
+	w.good(202, "POST", base+"/streams/x/messages", `[{"key":"secret","value":{}}]`)
+	users := map[string][]string{}
+	for name, rules := range map[string]string{
+		"closed": `{"collections":{"*":["read"],"c8globals.x":[]}}`,
+		"byid":   `{"collections":{"x":["read"]},"rows":{"x":"d._id != 'x/secret'"}}`,
+	} {
+		users[name] = w.createUser(name)
+		rights, err := value.Parse([]byte(rules), value.DefaultLimits)
+		a := w.server.service.Access()
+		holder := access.Holder{Tenant: "demo", Name: name}
+		if err := cmp.Or(err, a.SetRole(t.Context(), "demo", "_system", access.Role{Name: name, Rules: rights}), a.SetRoles(t.Context(), holder, "_system", []string{name})); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, change := range [][3]string{{"POST", "/collection", `{"name":"x"}`}, {"DELETE", "/collection/x"}} {
+		w.sendAsRoot(change[0], base+change[1], change[2])
+		for name, user := range users {
+			if got := w.call("GET", base+"/streams/x/messages?after=earliest", "", user...); strings.Contains(got.body, "secret") || (got.status == 200) != (name == "byid") {
+				t.Errorf("after %s, %s gets %d %s", change[0], name, got.status, got.body)
+			}
+		}
+	}
+}
+
+func TestPlainNameDoesNotPassToTheOtherKind(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	for _, kind := range []string{"?global=false", "?global=true"} {
+		w.good(202, "POST", base+"/streams/y"+kind, "")
+		w.good(200, "PUT", base+"/streams/y/subscriptions/s"+kind, `{"type":"shared","attempts":1}`)
+	}
+	w.good(200, "GET", base+"/streams/y-s-DLQ", "")
+	w.good(200, "GET", base+"/streams/y-global-s-DLQ", "")
+	w.good(202, "DELETE", base+"/streams/c8locals.y", "")
+	f, _ := w.server.service.Planet().Fabric("demo", "_system")
+	if coll, found := f.FindStream("y"); found {
+		t.Errorf("a pipeline or function would get %s", coll.Name)
+	}
+}
+
+func TestSomeStreamsKeepTheirName(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.good(202, "POST", base+"/streams/x", "")
+	w.good(200, "PUT", base+"/streams/x/subscriptions/s", `{"type":"shared","attempts":1,"deadLetter":"dead"}`)
+	w.bad(409, 1207, "POST", base+"/collection", `{"name":"dead"}`)
 }

@@ -109,10 +109,7 @@ func (q *request) createStream() error {
 	if err != nil {
 		return err
 	}
-	name, err := api.StreamsOf(q.server.service).NameForNew(&q.call, q.path.at(1), kind)
-	if err != nil {
-		return err
-	}
+	name := api.StreamsOf(q.server.service).NameForNew(&q.call, q.path.at(1), kind)
 	created, err := api.StreamsOf(q.server.service).CreateWithTTL(q.ctx, &q.call, api.StreamInfo{Name: name, Local: kind == api.LocalStream, Retention: retention, Compact: compact, Placement: placement})
 	if err != nil {
 		return err

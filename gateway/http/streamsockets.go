@@ -55,12 +55,9 @@ func (q *request) ensureTopic() error {
 	if streams.Exists(&q.call, name) || q.path.topicKind == api.AnyStream {
 		return nil
 	}
-	name, err := streams.NameForNew(&q.call, name, q.path.topicKind)
-	if err != nil {
-		return err
-	}
+	name = streams.NameForNew(&q.call, name, q.path.topicKind)
 	q.path.seg[7], q.api.Resource = name, name
-	err = q.api.DoNested(operation.Find("createStream"), name, func() error {
+	err := q.api.DoNested(operation.Find("createStream"), name, func() error {
 		_, err := streams.CreateWithTTL(q.ctx, &q.call, api.StreamInfo{Name: name, Local: q.path.topicKind == api.LocalStream})
 		return err
 	})

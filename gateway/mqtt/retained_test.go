@@ -3,6 +3,7 @@ package mqtt
 import (
 	"testing"
 
+	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -41,5 +42,33 @@ func TestSubscribersGetAnEditedRetainedDocument(t *testing.T) {
 		p := b.newPeer(5, "reader")
 		p.subscribe("news/a", 0)
 		p.expect(`news/a={"n":2} retain`)
+	})
+}
+
+func TestTopicsOutlastACollectionWithTheNameOfTheirStream(t *testing.T) {
+	t.Parallel()
+	withBroker(t, func(t *testing.T, b *broker) {
+		writer, reader := b.newPeer(5, "writer"), b.newPeer(5, "reader")
+		writer.publish(flagQoS1|flagRetain, "news/a=kept")
+		reader.subscribe("news/b", 0)
+		key := b.keyWithRight("owner", "read")
+		session := b.createOfflineSession("lamp", key, "news/#")
+		_, err := b.service.CreateCollection(t.Context(), b.callAs(rootKey), api.CollectionRequest{Name: "news"})
+		must(t, err)
+
+		writer.publish(flagQoS1, "news/b=new")
+		reader.expect("news/b=new")
+		late := b.newPeer(5, "late")
+		late.subscribe("+/a", 0)
+		late.expect("news/a=kept retain")
+		b.removeSession("c8globals.news", session, key)
+
+		h := b.connectWithRules(`"rows":{"news":"d.to == @user"}`)
+		ann := b.mustHandshake(h)
+		ann.expectRefusal(0, `news/c={"to":"bob"}`)
+		closed := b.keyWithRole("closed", `{"collections":{"news":["read"],"c8globals.news":[]}}`)
+		if code := b.connect("closed", closed, 0).subscribe("news/#", 0); code < 0x80 {
+			t.Errorf("a role that closes the stream subscribes with the code %#x", code)
+		}
 	})
 }

@@ -115,7 +115,7 @@ var shapes = map[string]string{
 		slowStreamingQueryThreshold: number, maxQueryStringLength: integer}`,
 	"Function":          `{name: string, signature: string, summary: string, kind: string, deterministic: boolean, example: string, doc: string, family: string}`,
 	"Worker":            `{_key: string, name: string, value: string, parameter?: {...}, type: string, fabric: string, tenant: string, userid: string}`,
-	"StreamApps":        `{...Ok, streamApps: [{name: string, definition: string, isActive: boolean, regions: [string]}], warnings?: [string]}`,
+	"StreamApps":        `{...Ok, streamApps: [{name: string, definition: string, isActive: boolean, regions: [string], waits?: string}], warnings?: [string]}`,
 	"ApplicationObject": `{kind: string, name: string}`,
 	"ApplicationChange": `{action: string, kind: string, name: string, details: [string], destructive?: string}`,
 	"ApplicationDeploy": `{number: integer, version: string, startedAt: integer, endedAt?: integer, user: string, location: string, outcome: string, failure?: {code: string, step?: string, message: string}, changeCount: integer, migrations?: [string], rollbackTo?: integer, restorable: boolean}`,

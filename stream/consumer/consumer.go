@@ -67,7 +67,7 @@ func waitDelay(checks int) time.Duration {
 
 // Declare creates the dead-letter stream and the subscription, unless they exist. A new subscription starts at from.
 func (c Consumer) Declare(ctx context.Context, from string) error {
-	coll, ok := c.Fabric.Collection(c.Stream)
+	coll, ok := c.Fabric.FindStream(c.Stream)
 	if !ok {
 		return errcode.Fail(errcode.CollectionNotFound, "there is no stream %s", errcode.Quote(c.Stream))
 	}
@@ -164,7 +164,7 @@ func Retry(m *stream.LeasedMessage, minDelay time.Duration) error {
 // DeadLetter acknowledges a message and publishes a fault for it, in one transaction. The fault holds
 // the reason, the message as an event, and the JSON fields in handlerFields, which identify the handler.
 func (c Consumer) DeadLetter(ctx context.Context, m *stream.LeasedMessage, reason string, handlerFields ...value.Member) error {
-	coll, ok := c.Fabric.Collection(c.Stream)
+	coll, ok := c.Fabric.FindStream(c.Stream)
 	if err := stream.EnsureDerived(ctx, c.Fabric, c.DeadLetters, ok && coll.Local, c.Stream); err != nil { // a user may have dropped it
 		return MarkUnavailable(err)
 	}

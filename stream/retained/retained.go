@@ -38,7 +38,7 @@ func isRetainedCollection(coll *fabric.Collection) bool {
 func Ensure(ctx context.Context, f *fabric.Fabric, streamName string) error {
 	name := streamName + stream.RetainedSuffix
 	if _, ok := f.Collection(name); !ok {
-		coll, ok := f.Collection(streamName)
+		coll, ok := f.FindStream(streamName)
 		if !ok {
 			return errcode.Fail(errcode.CollectionNotFound, "there is no stream %s", errcode.Quote(streamName))
 		}

@@ -108,6 +108,17 @@ func (p *Plan) planReordering() {
 	}
 }
 
+// HoldsRows reports whether a query has results only after the watermark has passed their rows.
+func (p *Plan) HoldsRows() bool {
+	for i := range p.queries {
+		q := &p.queries[i]
+		if w := q.Window; q.reorders || w != nil && (w.Kind == pipeline.Tumbling || w.Kind == pipeline.Hopping || w.Kind == pipeline.Session) {
+			return true
+		}
+	}
+	return false
+}
+
 // inputRequirement returns what a language 2 query requires of its input, given the requirement on its results. It walks the operators backwards.
 func (q *query) inputRequirement(downstream orderRequirement) (d orderRequirement, reorders bool) {
 	if d = downstream; q.Rate != nil {
