@@ -189,9 +189,9 @@ func TestRoleRulesOfAStreamHoldUnderBothNames(t *testing.T) {
 func TestPlainNameDoesNotPassToTheOtherKind(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	for _, kind := range []string{"?global=false", "?global=true"} {
-		w.good(202, "POST", base+"/streams/y"+kind, "")
-		w.good(200, "PUT", base+"/streams/y/subscriptions/s"+kind, `{"type":"shared","attempts":1}`)
+	for _, kind := range [][2]string{{"false", "c8locals.y"}, {"true", "c8globals.y"}} {
+		w.good(202, "POST", base+"/streams/y?global="+kind[0], "")
+		w.good(200, "PUT", base+"/streams/"+kind[1]+"/subscriptions/s", `{"type":"shared","attempts":1}`)
 	}
 	w.good(200, "GET", base+"/streams/y-s-DLQ", "")
 	w.good(200, "GET", base+"/streams/y-global-s-DLQ", "")
