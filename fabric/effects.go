@@ -32,9 +32,11 @@ func (c *Core) effects(p *sequencer.Prepared, d *writing, stamps []int, wallMs i
 			return err
 		}
 	}
-	if d.redis.purged {
+	switch {
+	case d.redis.cleared:
+	case d.redis.purged:
 		p.Deletes = append(p.Deletes, sequencer.Put{Key: d.dkey, Guard: guard(d.dkey)})
-	} else {
+	default:
 		p.Puts = append(slices.Grow(p.Puts, 1+len(d.collection.Indexes)), sequencer.Put{Key: d.dkey, Value: d.record, Stamps: stamps, Guard: guard(d.dkey)})
 	}
 	if !d.redis.purged && !codec.RecordQuiet(d.record) && (d.old == nil || codec.RecordSettled(d.old)) {

@@ -101,7 +101,7 @@ func (c *Core) present(p *Prepared, d *writing, old []byte) error {
 
 func (d *writing) parseOld() (err error) {
 	if codec.RecordOfKey(d.old) { // it is flat, and seldom read
-		d.oldValue, d.parsed = value.Lazy(codec.RecordText(d.old)), true
+		d.oldValue, d.parsed = value.LazyObject(codec.RecordText(d.old)), true
 		return nil
 	}
 	if d.oldValue, err = value.Parse(codec.RecordText(d.old), storedLimits); err != nil {

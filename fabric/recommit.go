@@ -201,9 +201,11 @@ func (r *Recommit) decodeEntry(stamp clock.Stamp, record []byte) (*unsentTransac
 	for i := range before {
 		if isReadList(&before[i]) {
 			old.reads = decodeReads(&before[i])
-		} else if isSharedMarker(&before[i]) {
+		} else if isSalvageMarker(&before[i], sharedKey) {
 			old.shared = true
-			old.unstableMs, _ = before[i].Ops[0].Value.Int64()
+		} else if isSalvageMarker(&before[i], unstableKey) {
+			at, _ := before[i].Ops[0].Value.Int64()
+			old.unstableMs = min(at, cmp.Or(old.unstableMs, at))
 		} else if d := old.document(&before[i]); d != nil {
 			d.before = append(d.before, before[i].Ops...)
 		}

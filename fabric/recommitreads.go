@@ -76,7 +76,9 @@ func isReadList(ch *codec.Change) bool {
 // commit holds independent writes of a bulk request.
 func loggedReads(local []byte) ([]codec.Change, error) {
 	changes, err := codec.DecodeChanges(local)
-	return slices.DeleteFunc(changes, func(ch codec.Change) bool { return !isReadList(&ch) && !isSharedMarker(&ch) }), err
+	return slices.DeleteFunc(changes, func(ch codec.Change) bool {
+		return !isReadList(&ch) && !isSalvageMarker(&ch, sharedKey) && !isSalvageMarker(&ch, unstableKey)
+	}), err
 }
 
 func decodeReads(ch *codec.Change) (out []strongRead) {

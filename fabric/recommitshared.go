@@ -18,20 +18,18 @@ import (
 //
 // That would be wrong for a shared commit, which batches independent writes of a bulk request (bulk.go). Its log record therefore carries
 // a marker in the part that is never replicated (Prepared.Local). The marker is encoded as a change of the document sharedKey in the
-// system collection _owners. Its value is true, or Prepared.unstableMs.
+// system collection _owners.
 const sharedKey = "shared"
 
-func markShared(p *Prepared) {
-	mark := value.Bool(true)
-	if p.unstableMs != 0 {
-		mark = value.Int(p.unstableMs)
-	}
-	p.Local = codec.AppendChange(p.Local, codec.Change{Kind: codec.Document, Collection: OwnersCollection, Key: sharedKey,
-		Ops: []crdt.Op{{Kind: crdt.OpAssign, Path: value.Path{sharedKey}, Value: mark}}})
+func markShared(p *Prepared) { addSalvageMarker(p, sharedKey, value.Bool(true)) }
+
+func addSalvageMarker(p *Prepared, key string, v value.Value) {
+	p.Local = codec.AppendChange(p.Local, codec.Change{Kind: codec.Document, Collection: OwnersCollection, Key: key,
+		Ops: []crdt.Op{{Kind: crdt.OpAssign, Path: value.Path{key}, Value: v}}})
 }
 
-func isSharedMarker(ch *codec.Change) bool {
-	return ch.Kind == codec.Document && ch.Collection == OwnersCollection && ch.Key == sharedKey && len(ch.Ops) == 1
+func isSalvageMarker(ch *codec.Change, key string) bool {
+	return ch.Kind == codec.Document && ch.Collection == OwnersCollection && ch.Key == key && len(ch.Ops) == 1
 }
 
 // recommitEachDocument commits the documents of a shared commit again, one transaction each. It returns RecommitRefused if one of them was
@@ -47,7 +45,11 @@ func (r *Recommit) recommitEachDocument(ctx context.Context, old *unsentTransact
 	}
 	worst, done := RecommitSkipped, map[string]clock.Stamp{}
 	for i, d := range old.docs {
-		single := &unsentTransaction{stamp: old.stamp, idempotencyKey: old.idempotencyKey + "#" + strconv.Itoa(i), seen: old.seen, unstableMs: old.unstableMs,
+		part := strconv.Itoa(i)
+		if d.keyChange() != nil { // a removal by prefix lists fewer documents in each attempt
+			part = d.key
+		}
+		single := &unsentTransaction{stamp: old.stamp, idempotencyKey: old.idempotencyKey + "#" + part, seen: old.seen, unstableMs: old.unstableMs,
 			docs: []*unsentDocument{d}, clientRecords: records[d.key]}
 		outcome, err := r.recommitTransaction(ctx, single)
 		if err != nil {

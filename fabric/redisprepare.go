@@ -176,6 +176,7 @@ func (t *KeyTx) finish() error {
 	}
 	if len(p.Body) > 0 {
 		markShared(p) // salvage treats each document alone, as merging does
+		markUnstable(p)
 	}
 	p.Quiet = t.validates && p.Empty()
 	return nil
@@ -214,6 +215,7 @@ type redisWrite struct {
 	byPrefix bool             // a removal by prefix stands for the change in the log
 	finished bool
 	purged   bool // nothing need be kept of the record
+	cleared  bool // it is purged with its range
 }
 
 // finishKey is Core.finish for the document of a Redis key.
@@ -241,6 +243,9 @@ func finishKey(c *Core, p *Prepared, d *writing) error {
 		p.Local = d.appendChange(p.Local, ops)
 	default:
 		p.Body = d.appendChange(p.Body, ops)
+	}
+	if d.redis.document == nil && !d.redis.byPrefix { // the commands of a commit share one marker
+		markUnstable(p)
 	}
 	if d.redis.document == nil && d.exists && len(d.text) > c.limits.DocumentBytes { // a command has checked its own
 		return failure(TooLarge, "the document has %d bytes, at most %d are allowed", len(d.text), c.limits.DocumentBytes).in(d.collection.Name, d.key)

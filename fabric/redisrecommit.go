@@ -8,6 +8,7 @@ import (
 	"github.com/selvedge-db/selvedge/crdt/rediskey"
 	"github.com/selvedge-db/selvedge/fabric/layout"
 	"github.com/selvedge-db/selvedge/fabric/schema"
+	"github.com/selvedge-db/selvedge/value"
 )
 
 // Recommit replays the changes of Redis keys with the meaning that they have in a merge. Increments add up, and the longer expiry
@@ -85,6 +86,16 @@ func (t *unsentTransaction) mayHaveMissed(d *documentReplay) bool {
 func (p *Prepared) noteUnstableKey(d *writing) {
 	if last, _ := codec.RecordRev(d.old); d.old != nil && !p.seen.foldable(d.collection).Covers(last) {
 		p.unstableMs = min(last.Time.Millis(), cmp.Or(p.unstableMs, last.Time.Millis()))
+	}
+}
+
+// unstableKey names the marker that keeps Prepared.unstableMs in the log. A record can have several.
+const unstableKey = "unstable"
+
+func markUnstable(p *Prepared) {
+	if p.unstableMs != 0 && len(p.Body) > 0 {
+		addSalvageMarker(p, unstableKey, value.Int(p.unstableMs))
+		p.unstableMs = 0
 	}
 }
 

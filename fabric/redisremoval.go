@@ -40,33 +40,56 @@ func (t *KeyTx) removeByPrefix(prefix string, keys ...*redisKey) error {
 	reserveRemovals(&p.Prepared, members+len(written))
 	purge := keyPurge{core: c, coll: t.coll, state: p.seen, out: &p.Prepared}
 	lower := c.keys.Document(nil, t.coll.Number, prefix)
+	if members > rangeDeletionFactor*c.limits.TruncateDocs {
+		p.Cleared = append(p.Cleared, sequencer.Cleared{Prefix: lower, Keys: make([]string, 0, members)})
+		purge.cleared = &p.Cleared[len(p.Cleared)-1]
+	} else {
+		p.Deletes = slices.Grow(p.Deletes, members)
+	}
 	return each(t.index.Reader, lower, layout.End(lower), func(storeKey, record []byte) error {
 		switch {
 		case written[string(storeKey)]:
 			return nil
-		case purge.applies(record):
-			return purge.remove(bytes.Clone(storeKey), bytes.Clone(record))
+		case !purge.applies(record):
+			return t.removeStored(&purge.document, bytes.Clone(storeKey), record)
+		case purge.cleared == nil:
+			storeKey = bytes.Clone(storeKey)
 		}
-		return t.removeStored(bytes.Clone(storeKey), record)
+		return purge.remove(storeKey, bytes.Clone(record))
 	})
 }
 
-func (t *KeyTx) removeStored(storeKey, record []byte) (err error) {
-	d := keyDocument{storeKey: storeKey, change: rediskey.Removal()}
+// rangeDeletionFactor times Limits.TruncateDocs is the number of members above which the store deletes their range. That walks the whole
+// cache of records, so it is too slow for few.
+const rangeDeletionFactor = 32
+
+// removeStored merges the removal into one document. It overwrites w.
+func (t *KeyTx) removeStored(w *writing, storeKey, record []byte) (err error) {
+	d := &keyDocument{storeKey: storeKey, change: rediskey.Removal()}
 	if !codec.RecordHidden(record) {
 		d.record = bytes.Clone(record)
 	} else if d.record, _, err = t.index.Reader.Get(storeKey); err != nil { // a scan abridges the records that a truncation masks
 		return err
 	}
-	w := t.writingOf(&d)
+	*w = t.writingOf(d)
 	w.redis = redisWrite{change: &d.change, byPrefix: true}
-	if err := t.core.finish(t.prepared, &w); err != nil {
+	t.prepared.Puts = roomByDoubling(t.prepared.Puts)
+	if err := t.core.finish(t.prepared, w); err != nil {
 		return err
 	}
 	if t.coll.EventStream != nil || t.coll.Transition != nil {
-		w.redis.finished, t.prepared.docs = true, append(t.prepared.docs, &w)
+		w.redis.finished = true
+		t.prepared.docs = append(t.prepared.docs, new(*w))
 	}
 	return nil
+}
+
+// roomByDoubling makes room for a few more elements. append grows a long list in small steps, which copies it many times.
+func roomByDoubling[T any](list []T) []T {
+	if cap(list)-len(list) < 2 {
+		return slices.Grow(list, len(list))
+	}
+	return list
 }
 
 // removeKeys merges a removal by prefix.
@@ -86,6 +109,7 @@ func (m *merging) removeKeys(ch *codec.Change) error {
 		return err
 	}
 	reserveRemovals(&m.out, members)
+	m.out.Deletes = slices.Grow(m.out.Deletes, members)
 	m.core.overlay = growOverlay(m.core.overlay, members)
 	purge := keyPurge{core: m.core, coll: coll, state: &m.core.pub, out: &m.out, stamp: m.entry.Stamp}
 	defer func() { m.out.Counts = sumCounts(m.out.Counts) }()
@@ -139,7 +163,7 @@ func storedMembers(index keyindex.Index, prefix string) (int, error) {
 
 // reserveRemovals makes room at once, because growing these lists step by step takes longer than filling them.
 func reserveRemovals(p *sequencer.Prepared, documents int) {
-	p.Deletes, p.Changes, p.Counts = slices.Grow(p.Deletes, documents), slices.Grow(p.Changes, documents), slices.Grow(p.Counts, documents)
+	p.Changes, p.Counts = slices.Grow(p.Changes, documents), slices.Grow(p.Counts, documents)
 }
 
 // keyPurge removes the documents that every location has seen whole. Nothing of them can survive, so it need not decode and merge them.
@@ -148,7 +172,8 @@ type keyPurge struct {
 	coll     *schema.Collection
 	state    *published
 	out      *sequencer.Prepared
-	stamp    clock.Stamp // of a merged entry; zero for a local commit
+	stamp    clock.Stamp        // of a merged entry; zero for a local commit
+	cleared  *sequencer.Cleared // nil if the store deletes each document by itself
 	document writing
 }
 
@@ -158,10 +183,14 @@ func (p *keyPurge) applies(record []byte) bool {
 		!p.coll.Linked() && p.coll.EventStream == nil && p.coll.Transition == nil
 }
 
-// remove keeps its arguments.
+// remove keeps the record, and also the key unless the store deletes a range.
 func (p *keyPurge) remove(dkey, record []byte) error {
-	d := &p.document
-	*d = writing{collection: p.coll, key: string(dkey[documentKeyOffset:]), dkey: dkey, hash: removedKeyHash(), redis: redisWrite{byPrefix: true, purged: true}}
+	d, key := &p.document, string(dkey)
+	*d = writing{collection: p.coll, key: key[documentKeyOffset:], dkey: dkey, hash: removedKeyHash(),
+		redis: redisWrite{byPrefix: true, purged: true, cleared: p.cleared != nil}}
+	if p.cleared != nil {
+		p.cleared.Keys = append(p.cleared.Keys, key)
+	}
 	if err := d.before(record); err != nil {
 		return err
 	}
@@ -182,5 +211,5 @@ func addRemovedMember(p *sequencer.Prepared, d *writing, id rediskey.ID) {
 	if last < 0 || p.Keys[last].Removed == nil || p.Keys[last].Collection != d.collection.Number || p.Keys[last].Key != id.Key || p.Keys[last].Type != id.Type {
 		p.Keys, last = append(p.Keys, keyindex.Change{Collection: d.collection.Number, Key: id.Key, Type: id.Type}), last+1
 	}
-	p.Keys[last].Removed = append(p.Keys[last].Removed, codec.RecordText(d.old))
+	p.Keys[last].Removed = append(roomByDoubling(p.Keys[last].Removed), codec.RecordText(d.old))
 }

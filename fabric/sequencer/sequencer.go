@@ -57,12 +57,19 @@ type Writer interface {
 	Write(batch kv.Batch, stamp clock.Stamp)
 }
 
+// Cleared deletes all keys with a prefix by one operation, before the Deletes and Puts of its commit.
+type Cleared struct {
+	Prefix []byte
+	Keys   []string // those that exist, and are in neither list
+}
+
 // Prepared is a commit ready to be sequenced.
 type Prepared struct {
 	Snapshot     uint64   // number of the last commit that was visible when reading began
 	Reads        []uint64 // hashes of the keys read, present or absent
 	Puts         []Put
 	Deletes      []Put
+	Cleared      []Cleared
 	Writers      []Writer
 	Emptied      [][]byte // prefixes whose keys all count as written
 	Counts       []Count
@@ -384,6 +391,9 @@ func (m *Machine) RaiseSerial(serial uint64) { m.serial = max(m.serial, serial) 
 // add puts the effects into the batch.
 func (m *Machine) add(p *Prepared, stamp clock.Stamp) {
 	forgets := len(p.Deletes) > 2*m.recent.limit // they would displace all that is remembered anyway
+	for _, c := range p.Cleared {
+		m.DeleteRange(c.Prefix, layout.End(c.Prefix))
+	}
 	// Deletes first: within one commit a value may go from one document to another.
 	for i := range p.Deletes {
 		m.batch.Delete(p.Deletes[i].Key)
@@ -417,7 +427,7 @@ func (m *Machine) add(p *Prepared, stamp clock.Stamp) {
 		m.counts[c.Collection] += c.Delta
 		m.changed[c.Collection] = true
 	}
-	if len(p.Emptied) > 0 || forgets {
+	if len(p.Emptied)+len(p.Cleared) > 0 || forgets {
 		m.recent.floor = m.number // hashes do not tell which reads had the prefixes
 	}
 	if !p.Unseen {

@@ -99,6 +99,9 @@ func (w *written) note(p *Prepared, number uint64) {
 			w.add(change{number: number, key: prefix, cut: true})
 		}
 	}
+	for _, c := range p.Cleared {
+		w.add(change{number: number, key: c.Prefix, cut: true})
+	}
 	for _, c := range p.Counts {
 		if c.Delta != 0 {
 			w.add(change{number: number, collection: c.Collection})
@@ -194,7 +197,7 @@ func (s *Scanned) Concerns(p *Prepared) bool {
 			}
 		}
 	}
-	return false
+	return slices.ContainsFunc(p.Cleared, func(c Cleared) bool { return s.Meets(Range{c.Prefix, layout.End(c.Prefix)}) })
 }
 
 // Meets says whether something in a stretch of keys was read.
