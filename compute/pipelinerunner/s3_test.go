@@ -45,7 +45,7 @@ func TestS3(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, test := range map[string]func(*bucket){"guide": runArchive, "source": readObjectsOnce, "positions": resumeWithinObjects, "sink": repeatUpload, "folders": writeManyFolders,
-		"stored": continueStoredBatch} {
+		"stored": continueStoredBatch, "format": correctFormat} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			b := &bucket{location: newNetworkedLocation(t, loopback), client: client, url: "http://" + address}
@@ -117,6 +117,18 @@ func readObjectsOnce(b *bucket) {
 	b.awaitMessages("out", ":1}", ":2}", ":3}", ":4}")
 	b.put("in/a.jsonl", `{"v":5}`)
 	b.awaitMessages("out", ":1}", ":2}", ":3}", ":4}", ":5}")
+}
+
+func correctFormat(b *bucket) {
+	var file bytes.Buffer
+	w, err := parquetfile.NewWriter(&file, b.t.TempDir())
+	b.check(err)
+	b.check(errors.Join(w.Write([]byte(`{"v":1}`)), w.Close()))
+	b.put("typed/1", file.String())
+	b.deploy(copyProgram(b.options("typed/")))
+	b.awaitMessages("p-faults", "the input is parquet; correct map.type")
+	b.deploy(copyProgram(b.options("typed/") + ", map.type = 'parquet'"))
+	b.awaitMessages("out", ":1}")
 }
 
 // resumeWithinObjects crashes after each row. The Parquet file is large enough to be read in ranges.

@@ -121,6 +121,9 @@ func OpenSource(ctx context.Context, cfg *Config, from Position) *Source {
 		read, of = s.readBroker, digest(16, cfg.URL.Host, cfg.clientID())
 	case pipeline.S3:
 		read, of = s.readBucket, digest(16, strings.ToLower(cfg.URL.Host), cfg.Bucket, cfg.Path)
+		if format := cfg.Stream.Format(); format != pipeline.JSON { // a corrected map.type reads the objects again
+			of = digest(16, of, fmt.Sprint(format))
+		}
 	}
 	if from.Of != of {
 		from = Position{Of: of}

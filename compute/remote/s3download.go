@@ -147,7 +147,12 @@ func readFile(source *pipeline.Stream, d *download, emit func([]byte, error) err
 	}
 	r, err := rowfile.Open(in, options)
 	if err != nil {
-		return errors.New(strings.Replace(err.Error(), "--format", "map.type", 1))
+		if rest, ofFormat := strings.CutPrefix(err.Error(), "--format "); ofFormat { // the advice is for the command line
+			_, rest, _ = strings.Cut(rest, ": ")
+			problem, _, _ := strings.Cut(rest, ";")
+			return fmt.Errorf("%s; correct map.type", problem)
+		}
+		return err
 	}
 	defer func() { _ = r.Close() }() // it only reads
 	for {
