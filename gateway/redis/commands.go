@@ -183,5 +183,6 @@ func errorReply(err error) redis.Reply {
 	case e.Code == errcode.HomeUnreachable, e.Code == errcode.ShuttingDown, e.Code == errcode.Overloaded, e.RetryAfter > 0:
 		code = "TRYAGAIN"
 	}
-	return redis.Error(code + " " + e.Error())
+	text, _, _ := strings.Cut(e.Error(), "; Selvedge-") // this protocol has no such headers
+	return redis.Error(code + " " + text)
 }
