@@ -81,7 +81,7 @@ func TestWriteOnlyLevelBesideARole(t *testing.T) {
 // A level that an earlier version stored on a prefixed name covered the only stream of that name.
 func TestEarlierLevelsOnPrefixedNamesDoNotWiden(t *testing.T) {
 	t.Parallel()
-	for levels, want := range map[string][policy.StreamKinds]Level{ // global, local, and both as a pair
+	for levels, want := range map[string][4]Level{ // global, local, and both as a pair
 		"shop/stream/c8locals.s=none":                           {NoAccess, NoAccess, NoAccess, NoAccess},
 		"shop/stream/*=ro shop/stream/c8locals.s=rw":            {ReadWrite, ReadWrite, ReadOnly, ReadWrite},
 		"shop/stream/c8globals.s=rw shop/stream/c8locals.s=ro":  {ReadOnly, ReadOnly, ReadOnly, ReadOnly},
@@ -94,9 +94,9 @@ func TestEarlierLevelsOnPrefixedNamesDoNotWiden(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		for kind := range policy.StreamKinds {
+		for i, kind := range []policy.StreamKind{0, policy.LocalStream, policy.PairedStream, policy.PairedStream | policy.LocalStream} {
 			got := r.WithStreamLookup(func(string) policy.Stream { return policy.Stream{Name: "c8globals.s", Kind: kind} }).Collection("s").Right()
-			if l := want[kind]; got.Has(policy.Read) != (l == ReadWrite || l == ReadOnly) || got.Has(policy.Write) != (l == ReadWrite || l == WriteOnly) {
+			if l := want[i]; got.Has(policy.Read) != (l == ReadWrite || l == ReadOnly) || got.Has(policy.Write) != (l == ReadWrite || l == WriteOnly) {
 				t.Errorf("%s gives %s to a stream of kind %d, want %s", levels, got, kind, l)
 			}
 		}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -219,7 +220,9 @@ func (b *rolebook) buildRights(tenant, fabric string, entitled entitlements) (*p
 		if streams[i] = rights; levels == nil {
 			continue
 		}
-		if streams[i], err = rightsWithLevels(roles, levels, attributes); err != nil {
+		if same := slices.IndexFunc(byKind[:i], func(other map[string]Level) bool { return maps.Equal(other, levels) }); same >= 0 {
+			streams[i] = streams[same]
+		} else if streams[i], err = rightsWithLevels(roles, levels, attributes); err != nil {
 			return nil, err
 		}
 	}

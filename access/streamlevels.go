@@ -21,12 +21,12 @@ import (
 // A level on a prefixed name, such as c8locals.orders, is stored under one of these kinds of resources. They differ in what the level
 // means for the stream of the other kind.
 //
-//	              while that is the only one   beside a stream of the level's kind
-//	kindExisting  nothing                      nothing
-//	kindExpected  covers it                    nothing
-//	KindStream    covers it                    can lower its level
+//	              if it takes either prefix   else, while it is the only one   beside a stream of the level's kind
+//	kindExisting  nothing                     nothing                          nothing
+//	kindExpected  covers it                   can lower its level              nothing
+//	KindStream    covers it                   covers it                        can lower its level
 //
-// Clients may use the only stream of a name with either prefix. KindStream is what earlier versions stored, which knew only one stream.
+// KindStream is what earlier versions stored, which knew only one stream.
 const (
 	kindExisting = "existing-stream" // the stream existed when the level was set
 	kindExpected = "expected-stream" // it did not
@@ -68,15 +68,17 @@ func withBareNames(levels map[string]Level, kind policy.StreamKind, areCaps bool
 		stored, name, _ := strings.Cut(resource, "/")
 		_, local, _ := streamname.Split(name)
 		name = bareStreamName(name)
+		alone := kind&policy.PairedStream == 0
 		switch bare := KindStream + "/" + name; {
-		case local == (kind&policy.LocalStream != 0), name == Default, stored != kindExisting && kind&policy.PairedStream == 0, stored == KindStream && areCaps:
+		case local == (kind&policy.LocalStream != 0), name == Default, stored == KindStream && (alone || areCaps),
+			stored == kindExpected && alone && kind&policy.ImpliedStream != 0:
 			out[bare] = intersectLevels(cmp.Or(out[bare], ReadWrite), l)
-		case stored == KindStream:
+		case stored == KindStream, stored == kindExpected && alone:
 			lowering[name] = intersectLevels(cmp.Or(lowering[name], ReadWrite), l)
 		}
 	}
 	for name, l := range lowering {
-		if has := streamLevelAt(out, name); intersectLevels(has, l) != has {
+		if has := streamLevelAt(out, name, areCaps); intersectLevels(has, l) != has {
 			out[KindStream+"/"+name] = intersectLevels(has, l)
 		}
 	}
@@ -84,20 +86,49 @@ func withBareNames(levels map[string]Level, kind policy.StreamKind, areCaps bool
 }
 
 // streamLevelAt returns the level of a stream by its bare name, which it may inherit from collections.
-func streamLevelAt(levels map[string]Level, name string) Level {
-	if streams := streamLevels(levels); streams != nil {
-		levels = streams
+func streamLevelAt(levels map[string]Level, name string, areCaps bool) Level {
+	l := cmp.Or(levels[KindStream+"/"+name], levels[KindCollection+"/"+name], levels[KindStream+"/"+Default], levels[KindCollection+"/"+Default], levels[""])
+	if areCaps {
+		return cmp.Or(l, ReadWrite)
 	}
-	return levelAt(levels, Subject{Kind: KindCollection, Name: name})
+	return cmp.Or(l, NoAccess)
 }
 
-// levelsOfStreamKinds returns cappedStreamLevels for each policy.StreamKind, or one for all if no level has a prefix.
-func levelsOfStreamKinds(levels, caps map[string]Level) (out []map[string]Level) {
-	if !slices.ContainsFunc(slices.AppendSeq(slices.Collect(maps.Keys(levels)), maps.Keys(caps)), isPrefixedStream) {
-		return append(out, cappedStreamLevels(levels, caps))
+// levelsOfKind returns the levels, or the caps, as they apply to the streams of a kind. If a stream shares its name, a level on the
+// collection of that name can only lower its level.
+func levelsOfKind(levels map[string]Level, kind policy.StreamKind, areCaps bool) map[string]Level {
+	if kind&policy.SharedName != 0 {
+		inherited := streamLevelAt(levels, Default, areCaps)
+		levels = maps.Clone(levels)
+		for resource, l := range levels {
+			if name, ok := strings.CutPrefix(resource, KindCollection+"/"); ok && name != Default && !strings.HasPrefix(name, "_") {
+				levels[resource] = intersectLevels(l, inherited)
+			}
+		}
 	}
-	for kind := range policy.StreamKinds {
-		out = append(out, cappedStreamLevels(withBareNames(levels, kind, false), withBareNames(caps, kind, true)))
+	return withBareNames(levels, kind, areCaps)
+}
+
+// levelsOfStreamKinds returns cappedStreamLevels for each policy.StreamKind, or for as few as Rights.WithStreams needs. A nil element
+// stands for the levels of collections.
+func levelsOfStreamKinds(levels, caps map[string]Level) (out []map[string]Level) {
+	kinds := policy.StreamKinds
+	if !slices.ContainsFunc(slices.AppendSeq(slices.Collect(maps.Keys(levels)), maps.Keys(caps)), isPrefixedStream) {
+		kinds = policy.SharedName + 1
+	}
+	collections := capLevels(levels, caps)
+	for kind := range kinds {
+		own, ownCaps := levelsOfKind(levels, kind, false), levelsOfKind(caps, kind, true)
+		streams := cappedStreamLevels(own, ownCaps)
+		if streams == nil {
+			if streams = capLevels(own, ownCaps); maps.Equal(streams, collections) {
+				streams = nil
+			}
+		}
+		out = append(out, streams)
+	}
+	if len(out) == 2 && maps.Equal(out[0], out[1]) {
+		return out[:1]
 	}
 	return out
 }

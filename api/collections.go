@@ -371,7 +371,7 @@ func (s *Service) DropCollection(ctx context.Context, c *Call, name string) (Col
 	if err := checkNoReaders(c.Fabric, name); err != nil {
 		return info, err
 	}
-	if err = c.Fabric.SchemaUpdate(ctx, fabric.DropCollection(name)); err == nil {
+	if err = c.Fabric.SchemaUpdate(ctx, dropSparingStream(name)); err == nil {
 		_ = SearchCatalog(s, c).Unlink(ctx, name) // readers skip a link that remains, and commitCreation removes it
 	}
 	return info, s.after(c, err)

@@ -99,7 +99,7 @@ func (s *Service) RunAs(c *Call, fn *function.Function) (restore func(), err err
 			err = s.states.bindMemberships(c)
 		}
 	}
-	c.Rights = effectiveRights(c, c.Rights)
+	c.Rights = effectiveRights(s, c, c.Rights)
 	restore = func() { c.Identity, c.Rights = identity, rights }
 	if err != nil {
 		restore()

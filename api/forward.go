@@ -85,10 +85,15 @@ func Report(c *Call, reply *locationroute.Reply) {
 
 // effectiveRights applies the restrictions that depend on the contents of the fabric. For a forwarded call it also hides unreplicated (local) collections and the
 // materialized queries over them, because their documents do not exist at the location that the client contacted.
-func effectiveRights(c *Call, rights *policy.Rights) *policy.Rights {
+func effectiveRights(s *Service, c *Call, rights *policy.Rights) *policy.Rights {
 	global := parentOf(c.Fabric) // the fabric itself, even if the call runs in one of its regions
+	f := c.Fabric                // the rights can outlive the call
+	isImplied := func(stream string) bool {
+		implied, _ := StreamsOf(s).KindIsImplied(&Call{Fabric: f}, stream) // false after an error, which gives fewer rights
+		return implied
+	}
 	// A misspelt restriction in a role denies access to its collection.
-	rights = derived.Restrict(c.Fabric, rolereview.WithoutMisspelt(global, rights), c.mqtt)
+	rights = derived.Restrict(f, rolereview.WithoutMisspelt(global, rights), c.mqtt, isImplied)
 	if c.mqtt {
 		return derived.WithTopics(c.Fabric, rights) // applies the topic patterns of the caller's roles
 	}

@@ -20,6 +20,20 @@ func (c *Call) RestrictsReading(name string) bool {
 	return c.Rights != nil && c.Rights.RestrictsMessages(c.streamName(name), policy.Read)
 }
 
+// RestrictsWriting reports whether the caller may publish only some messages or fields to a stream.
+func (c *Call) RestrictsWriting(name string) bool {
+	return c.Rights != nil && c.Rights.RestrictsMessages(c.streamName(name), policy.Write)
+}
+
+// lastingRights returns the rights and the name under which to judge the messages of a stream for longer than the call.
+func (c *Call) lastingRights(name string) (*policy.Rights, string) {
+	coll, exists := c.Fabric.FindStream(name)
+	if !exists {
+		return c.Rights, name
+	}
+	return c.Rights.Following(streamname.Prefixed(streamname.Bare(coll.Name), coll.Local)), coll.Name
+}
+
 // checkRulesApply refuses a restricted caller whose rules cannot select any message of a stream.
 func checkRulesApply(c *Call, name string, right policy.Right) error {
 	if err := c.Rights.CheckStreamRules(name, right); err != nil {
@@ -55,7 +69,7 @@ func (c *Call) messageFilter(name string) delivery.Filter {
 	if !c.RestrictsReading(name) {
 		return nil
 	}
-	rights, name := c.Rights, c.streamName(name)
+	rights, name := c.lastingRights(name)
 	return func(m *delivery.Message) (visible bool, err error) {
 		m.Payload, visible, err = rights.RedactMessage(name, string(m.Key), m.Payload)
 		return visible, orNil(err)
@@ -92,8 +106,9 @@ func (s Consumers) wantedBy(c *Call, name string) func(*delivery.Message) bool {
 		return nil
 	}
 	first := &Call{Identity: c.Identity, Tenant: c.Tenant, FabricName: c.FabricName, Fabric: c.Fabric, Rights: c.Rights, forwarded: c.forwarded}
+	rights, name := c.lastingRights(name)
 	return func(m *delivery.Message) bool {
-		_, visible, err := first.Rights.RedactMessage(name, string(m.Key), m.Payload)
+		_, visible, err := rights.RedactMessage(name, string(m.Key), m.Payload)
 		return visible || err != nil || s.service.CheckRightsUnchanged(first) != nil
 	}
 }

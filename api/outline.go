@@ -23,9 +23,8 @@ type Outline struct {
 	Counted     int64    // how many of them count towards the tenant's limit
 
 	// These describe the stream that the caller has named.
-	Stream     policy.Stream // zero if there is none
-	OtherKind  bool          // the name has a prefix, and the only stream is of the other kind
-	KindIsOpen bool          // clients may use that stream with either prefix
+	Stream    policy.Stream // zero if there is none
+	OtherKind bool          // the name has a prefix, and the only stream is of the other kind
 }
 
 // Outline describes a fabric of this location, in any replica set, and one of its streams unless that name is empty.
@@ -59,10 +58,12 @@ func outlineOf(s *Service, ref regional.Ref, f *fabric.Fabric, stream string) (o
 	name, kind := SplitStreamKind(stream)
 	in := &Call{Tenant: ref.Tenant, FabricName: ref.Fabric, Fabric: f}
 	if coll, ok := f.Collection(StreamsOf(s).StoredName(in, name, kind)); ok && coll.Stream != nil {
-		if o.Stream, o.OtherKind = derived.Describe(f, coll), !kind.Includes(coll.Local); o.OtherKind {
-			if o.KindIsOpen, err = StreamsOf(s).KindIsImplied(in, coll.Name); err != nil {
-				return o, err
-			}
+		implied, err := StreamsOf(s).KindIsImplied(in, coll.Name)
+		if err != nil {
+			return o, err
+		}
+		if o.Stream, o.OtherKind = derived.Describe(f, coll), !kind.Includes(coll.Local); implied {
+			o.Stream.Kind |= policy.ImpliedStream
 		}
 	}
 	v := f.View()

@@ -141,7 +141,7 @@ func (s *Service) CheckRightsUnchanged(c *Call) error {
 	if err != nil {
 		return AsError(err)
 	}
-	if current = effectiveRights(c, current); current != c.Rights && current.RolesFingerprint() != c.Rights.RolesFingerprint() {
+	if current = effectiveRights(s, c, current); current != c.Rights && current.RolesFingerprint() != c.Rights.RolesFingerprint() {
 		return errRightsChanged()
 	}
 	if c.mqtt {

@@ -173,7 +173,7 @@ func (s *Scopes) resume(ctx context.Context, in regional.Inbound, caller regiona
 		return nil, err
 	}
 	if caller.Unrestricted && caller.InFunction { // a server-side function without roles has more rights than its caller
-		c.Rights = effectiveRights(c, nil)
+		c.Rights = effectiveRights(s.service, c, nil)
 		return c, nil
 	}
 	return c, s.service.entitle(c) // loads the caller's rights

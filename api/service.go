@@ -533,7 +533,7 @@ func (s *Service) entitle(c *Call) (err error) {
 	if name := parentName(c.FabricName); name != SystemFabric && c.Rights.Nothing() && !(c.mqtt && c.Rights.HasTopics()) {
 		return NoFabric(name)
 	}
-	c.Rights = effectiveRights(c, c.Rights)
+	c.Rights = effectiveRights(s, c, c.Rights)
 	return nil
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/access/policy"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/internal/streamname"
 	"github.com/selvedge-db/selvedge/stream"
@@ -92,6 +93,46 @@ func separateFromStream(ctx context.Context, c *Call, spec *fabric.CollectionSpe
 	}
 	spec.Separate = true
 	return CheckBesideStream(ctx, c, spec.Name)
+}
+
+// dropSparingStream is fabric.DropCollection, which also drops streams. But its repetition spares the stream that has got the name back.
+func dropSparingStream(name string) fabric.SchemaChange {
+	return func(all *schema.Schema) ([]fabric.Write, error) {
+		if coll, exists := all.Collection(name); exists && name == streamname.Bare(name) && all.MetCollection(coll) {
+			return nil, Fail(CollectionNotFound, "there is no collection %s, only a stream", quote(name)).WithHelp("To drop that too, use `DELETE /streams/NAME`.")
+		}
+		return fabric.DropCollection(name)(all)
+	}
+}
+
+// CheckHasPlainName refuses a stream that was created beside one of the other kind. A repeated drop of that one would otherwise take it.
+func (s Streams) CheckHasPlainName(c *Call, stored string) error {
+	if coll, exists := c.Fabric.FindStream(stored); exists && coll.KeepsPrefix() && coll.Name != streamname.Bare(coll.Name) && s.Exists(c, stored) {
+		return Fail(CollectionNotFound, "there is no stream %s, only %s", quote(streamname.Bare(stored)), quote(coll.Name)).WithHelp("Name it with its prefix.")
+	}
+	return nil
+}
+
+// checkBesideOtherKind has the checks for a new stream with a prefixed name.
+func checkBesideOtherKind(ctx context.Context, c *Call, r *StreamInfo) error {
+	name, kind := SplitStreamKind(r.Name)
+	if kind == AnyStream {
+		return nil
+	}
+	// The other stream no longer has the level on this name afterwards, so who is restricted by that may not create it.
+	created := policy.Stream{Name: r.Name, Kind: policy.SharedName | policy.PairedStream}
+	if kind == LocalStream {
+		created.Kind |= policy.LocalStream
+	}
+	switch {
+	case !c.Rights.WithStreamLookup(func(string) policy.Stream { return created }).Collection(r.Name).Right().Has(policy.Admin):
+		return AsError(policy.Missing(policy.Admin, r.Name))
+	case r.Placement != nil:
+		return Fail(CollectionExists, "%s: a placed stream needs a name of its own", quote(name))
+	case !kind.Includes(r.Local) && Streams{}.Exists(c, r.Name):
+		return Fail(CollectionExists, "%s is a %s stream", quote(name), kind).WithHelp("To create one of the other kind beside it, set `global`.")
+	}
+	return orNil(c.Fabric.Require(ctx, feature.ReferenceWorkers))
 }
 
 // CheckStreamName refuses a name that a new local or global stream cannot be stored under.

@@ -16,7 +16,6 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/fabric/schema"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/stream"
 	"github.com/selvedge-db/selvedge/stream/delivery"
@@ -179,16 +178,11 @@ func (s Streams) Create(ctx context.Context, c *Call, r StreamInfo) (StreamInfo,
 	if err := mayCreate(c, r.Local); err != nil { // a call forwarded by another location may not create an unreplicated stream
 		return r, err
 	}
-	if err := CheckStreamName(r.Name, r.Local); err != nil {
+	if err := checkBesideOtherKind(ctx, c, &r); err != nil {
 		return r, err
 	}
-	if name, kind := SplitStreamKind(r.Name); kind != AnyStream {
-		if r.Placement != nil {
-			return r, Fail(CollectionExists, "%s: a placed stream needs a name of its own", quote(name))
-		}
-		if err := c.Fabric.Require(ctx, feature.ReferenceWorkers); err != nil {
-			return r, AsError(err)
-		}
+	if err := CheckStreamName(r.Name, r.Local); err != nil {
+		return r, err
 	}
 	if err := checkCountLimit(s.service, c, "collections", func() int64 { return collectionsOf(c.Fabric) }); err != nil {
 		return r, err

@@ -168,7 +168,7 @@ func CreateCollection(spec CollectionSpec, declarations map[string]value.Value) 
 			return nil, err
 		}
 		id := s.NewIdentity(&spec)
-		doc := schema.DocumentOf(spec, id.Generation, declarations)
+		doc := s.WithEndedGeneration(schema.DocumentOf(spec, id.Generation, declarations), id)
 		if doc = doc.With("name", value.String(id.Name)); id.Name != spec.Name && !s.OnlyCollectionHas(id.Name) {
 			doc = schema.WithOption(doc, schema.ExtraMovedTo, spec.Name)
 		}

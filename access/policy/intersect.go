@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/selvedge-db/selvedge/internal/streamname"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -45,7 +46,7 @@ func (r Role) WithVersions(versions []Role) Role {
 // opensStream reports whether the rules of the role, and those of all its versions, apply to a stream.
 func (r *Role) opensStream(name string) bool {
 	for i := range r.versions {
-		if !r.versions[i].appliesToStream(name) {
+		if v := &r.versions[i]; !v.appliesToStream(v.ruleName(name)) {
 			return false
 		}
 	}
@@ -72,12 +73,12 @@ func commonRules(versions []Role) value.Value {
 			if _, named := r.collections[name]; !named && (name == graphsCollection || name == savedQueriesCollection) {
 				return 0 // naming it would lift the filter that this version has
 			}
-			return r.collectionRight(name) &^ Run
+			return r.collectionRight(r.ruleName(name)) &^ Run
 		})
 		collections = append(collections, value.Member{Name: name, Value: rights})
 		// Rules that all versions have from "*" stay there, because naming a stream would open it.
-		namesRows := slices.ContainsFunc(versions, func(r Role) bool { return r.rows[name] != nil })
-		namesFields := slices.ContainsFunc(versions, func(r Role) bool { _, named := r.fields[name]; return named })
+		namesRows := slices.ContainsFunc(versions, func(r Role) bool { return r.rows[r.ruleName(name)] != nil })
+		namesFields := slices.ContainsFunc(versions, func(r Role) bool { _, named := r.fields[r.ruleName(name)]; return named })
 		if condition := commonCondition(versions, name); namesRows {
 			rows = append(rows, value.Member{Name: name, Value: value.String(condition)})
 		}
@@ -98,7 +99,7 @@ func commonRules(versions []Role) value.Value {
 func commonCondition(versions []Role, collection string) string {
 	var texts []string
 	for _, r := range versions {
-		if c := entryFor(r.rows, collection); c != nil {
+		if c := entryFor(r.rows, r.ruleName(collection)); c != nil {
 			text := c.String()
 			if strings.Contains(text, "//") { // a comment must not swallow the next condition
 				text += "\n"
@@ -115,8 +116,12 @@ func commonFields(versions []Role, collection string) value.Value {
 	var all []fieldRules
 	var hide, change []string
 	for _, r := range versions {
+		collection := r.ruleName(collection)
 		all = append(all, entryFor(r.fields, collection))
 		entry, named := r.text.At(value.Path{"fields", collection})
+		if !named {
+			entry, named = r.text.At(value.Path{"fields", streamname.Bare(collection)})
+		}
 		if !named && !isSystemCollection(collection) {
 			entry, _ = r.text.At(value.Path{"fields", wildcard})
 		}

@@ -19,6 +19,8 @@ func TestIntersect(t *testing.T) {
 		{`{"fields":{"o":{"change":["a"]}}}`, `{"fields":{"o":{"change":["b"]}}}`, "fields", `{"o":{"change":[]}}`},
 		{`{"rows":{"*":"d.a"},"collections":{"s":["read"]}}`, `{"rows":{"*":"d.b"}}`, "rows", `{"*":"(d.a) AND (d.b)"}`},
 		{`{"fields":{"*":{"hide":["a"]}}}`, `{"collections":{"s":["read"]}}`, "fields", `{"*":{"hide":["a"]}}`},
+		{`{"collections":{"*":["read"],"o":[]}}`, `{"collections":{"*":["read"],"c8globals.o":["read"]}}`, "collections", `{"*":["read"],"c8globals.o":[],"o":[]}`},
+		{`{"rows":{"o":"d.a"}}`, `{"collections":{"c8globals.o":["read"]}}`, "rows", `{"c8globals.o":"(d.a)","o":"(d.a)"}`},
 		{`{"topics":{"a":["publish","subscribe"],"b":["publish"]}}`, `{"topics":{"a":["publish"]}}`, "topics", `{"a":["publish"]}`},
 		{`{"operations":{"deny":["x"]}}`, `{"operations":{"deny":["y"]}}`, "operations", `{"deny":["x","y"]}`},
 		{`{"fabric":["read"],"memberships":{"t":{"collection":"m","where":{"user":"@user"},"select":"t"}}}`, `{"fabric":["read"]}`, "fabric", `null`},

@@ -125,6 +125,8 @@ func (r *Role) reviewCollection(out *Review, name string, catalog Catalog) {
 	r.reviewOverride(out, name)
 	if slices.Contains(catalog.Collections, name) {
 		r.reviewFields(out, name, catalog)
+	} else if bare := streamname.Bare(name); slices.Contains(catalog.Collections, bare) {
+		out.warn(`%s: no stream is stored under this name; while a stream %q shares its name with nothing, only a rule for %[2]q can open it`, entryPath, bare)
 	} else if intended := r.intendedCollection(name, catalog.Collections); intended != "" {
 		out.addDefect(`%s: the fabric has no such collection, and this would leave %q unrestricted; did you mean %[2]q? If not, name %q under "collections" too`, entryPath, intended, name)
 	} else if !isSystemCollection(name) {
@@ -147,12 +149,16 @@ func (r *Role) impliesRead(collection string) bool {
 	return r.hasRestriction(collection) && !fabric && !named && (!hasWildcard || isSystemCollection(collection))
 }
 
-// reviewOverride warns when the entry of a collection shows fields that the entry "*" hides.
+// reviewOverride warns when the entry of a collection shows fields that the entry "*" hides, or that of its bare name.
 func (r *Role) reviewOverride(out *Review, name string) {
 	own, ok := r.fields[name]
-	for _, path := range r.fields[wildcard].hide {
+	replaced := streamname.Bare(name)
+	if _, named := r.fields[replaced]; !named || replaced == name {
+		replaced = wildcard
+	}
+	for _, path := range r.fields[replaced].hide {
 		if ok && !isSystemCollection(name) && !slices.ContainsFunc(own.hide, path.HasPrefix) {
-			out.warn(`fields.%s: this entry replaces that of "*", so %q is not hidden here; add it to "hide"`, name, path.String())
+			out.warn(`fields.%s: this entry replaces that of %q, so %q is not hidden here; add it to "hide"`, name, replaced, path.String())
 		}
 	}
 }

@@ -31,6 +31,7 @@ type Rights struct {
 	fingerprint   string
 	limit         *Limit                 // withdraws rights depending on the data; may be nil
 	streams       []*Rights              // nil if streams have the rights of collections; see WithStreams
+	streamLevels  bool                   // access levels name streams
 	findStream    StreamLookup           // nil if the names alone decide
 	byRoles       map[string]*Collection // collections before Without
 	namesPrefixed bool                   // a role has a rule for the prefixed name of a stream
@@ -40,6 +41,8 @@ type Rights struct {
 	resolved      *Resolved              // nil until the memberships are looked up
 	source        Source                 // nil if the memberships are frozen
 	ofFunction    bool
+
+	restrictedStreams []string // those of all roles
 }
 
 // FunctionPrefix begins the attribute user of a function that runs with its own roles.
@@ -103,6 +106,9 @@ func build(roles []Role, attributes value.Value, memberships map[string]value.Va
 		r.namesPrefixed = r.namesPrefixed || name != streamname.Bare(name)
 	}
 	r.byRoles = r.collections
+	for i := range roles {
+		r.restrictedStreams = append(r.restrictedStreams, roles[i].restrictedStreams...)
+	}
 	// The name "_" stands for any system collection that no role names.
 	r.defaultUser, r.defaultSystem = combine(roles, wildcard, r.attributes, memberships), combine(roles, "_", r.attributes, memberships)
 	for name := range r.workers {
@@ -174,7 +180,8 @@ func (r *Rights) withoutTopics(name string) *Collection {
 	}
 	isStream := stream.Name != ""
 	if publisher, ok := rows.PublisherOf(name); ok { // name is a change stream, and publisher is its collection
-		if isStream && !r.ofStreams(stream.Kind).granted(name).right.Has(Read) {
+		// Only access levels can close a change stream by itself. A role opens it with its collection.
+		if isStream && r.streamLevels && !r.ofStreams(stream.Kind).granted(name).right.Has(Read) {
 			return &Collection{}
 		}
 		if own, restricted := r.collections[name]; restricted && !own.SeesAll() { // only roles of earlier versions have such an entry

@@ -54,6 +54,8 @@ type Role struct {
 	topics               []topicRule
 	deny                 []string // the IDs of denied API operations
 	versions             []Role   // see WithVersions
+
+	restrictedStreams []string // the prefixed names that have their own rules for rows or fields
 }
 
 // fieldRules holds a role's restrictions on the fields of a collection.
@@ -122,6 +124,7 @@ func ParseRole(v value.Value) (Role, error) {
 	if p.err() != nil {
 		return Role{}, p.err()
 	}
+	r.inheritBareRules()
 	return r, nil
 }
 

@@ -11,8 +11,10 @@ type StreamKind uint8
 
 // The flags of a StreamKind.
 const (
-	LocalStream  StreamKind = 1 << iota
-	PairedStream            // a stream of the other locality has the same name
+	SharedName    StreamKind = 1 << iota // its name has a prefix, or has been that of a collection
+	LocalStream                          // it is not replicated
+	PairedStream                         // a stream of the other locality has the same name
+	ImpliedStream                        // clients may use it with either prefix; only needed if Rights.HasLevelsByKind
 	StreamKinds
 )
 
@@ -25,15 +27,34 @@ type Stream struct {
 // StreamLookup finds the stream that a name means.
 type StreamLookup func(name string) Stream
 
-// WithStreams returns rights that apply r to collections and the argument to streams. That has one element for all streams, or one for
-// each StreamKind. It serves the access levels of package access, such as rw and ro, which distinguish those; roles do not. r must not be nil.
+// WithStreams returns rights that apply r to collections and the argument to streams. That has an element for each StreamKind, or for the
+// first one or two if the other flags make no difference. It serves the access levels of package access, such as rw and ro, which distinguish
+// those; roles do not. r must not be nil.
 func (r *Rights) WithStreams(streams []*Rights) *Rights {
 	out := *r
-	out.streams = streams
+	out.streams, out.streamLevels = streams, streams[0] != r || len(streams) == int(StreamKinds)
 	for _, s := range streams {
 		out.shape, out.fingerprint = out.shape+"-"+s.shape, out.fingerprint+"-"+s.fingerprint // keys for sharing query plans and results
 	}
 	return &out
+}
+
+// HasLevelsByKind reports whether local and global streams can have different rights by access levels.
+func (r *Rights) HasLevelsByKind() bool { return r != nil && len(r.streams) == int(StreamKinds) }
+
+// Following returns rights in which the plain name of a stream keeps meaning it, even if a collection takes that name later.
+func (r *Rights) Following(prefixed string) *Rights {
+	if r == nil || r.findStream == nil {
+		return r
+	}
+	return r.WithStreamLookup(func(name string) Stream {
+		if name == streamname.Bare(prefixed) {
+			if s := r.findStream(prefixed); s.Name != "" {
+				return s
+			}
+		}
+		return r.findStream(name)
+	})
 }
 
 // ofStreams returns the rights that apply to the streams of a kind.
@@ -72,6 +93,26 @@ func (r *Role) ruleName(name string) string {
 	return streamname.Bare(name)
 }
 
+// inheritBareRules completes the rules for each prefixed name with those of its bare name. A right for c8globals.orders must not lift the
+// rules for the rows and fields of orders.
+func (r *Role) inheritBareRules() {
+	for _, name := range r.namedCollections() {
+		if r.hasRestriction(name) && name != streamname.Bare(name) {
+			r.restrictedStreams = append(r.restrictedStreams, name)
+		}
+		inherit(r.collections, name)
+		inherit(r.rows, name)
+		inherit(r.fields, name)
+	}
+}
+
+func inherit[T any](entries map[string]T, name string) {
+	entry, found := entries[streamname.Bare(name)]
+	if _, own := entries[name]; found && !own {
+		entries[name] = entry
+	}
+}
+
 // grantedStream is granted for a stream. The rules for its prefixed name also hold while it has the plain name. But if it is alone, they
 // only restrict it, because earlier versions stored such rules without any effect.
 func (r *Rights) grantedStream(s Stream) *Collection {
@@ -79,14 +120,15 @@ func (r *Rights) grantedStream(s Stream) *Collection {
 	if !r.namesPrefixed || s.Name != streamname.Bare(s.Name) || r.collections[s.Name] != r.byRoles[s.Name] { // the last: see Without
 		return own
 	}
-	prefixed := r.granted(streamname.Prefixed(s.Name, s.Kind&LocalStream != 0))
+	prefixedName := streamname.Prefixed(s.Name, s.Kind&LocalStream != 0)
+	prefixed := r.granted(prefixedName)
 	var out Collection
 	switch {
 	case s.Kind&PairedStream != 0, prefixed == own:
 		return prefixed
 	case own.Whole():
 		out = *prefixed
-	case prefixed.Whole():
+	case prefixed.Whole(), !slices.Contains(r.restrictedStreams, prefixedName):
 		out = *own
 	}
 	if out.right &= own.right & prefixed.right; !out.right.Has(Read) {

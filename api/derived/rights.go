@@ -28,6 +28,7 @@ type limit struct {
 	roles  *policy.Rights // without the limit
 	// onlyStreams says that a name means the stream, even if a collection has it too.
 	onlyStreams bool
+	isImplied   func(stream string) bool // see policy.ImpliedStream
 
 	mu       sync.Mutex
 	readable map[string]bool // streams that the call was allowed to read
@@ -35,21 +36,30 @@ type limit struct {
 
 // Restrict returns the rights for one API call: those that the caller's roles grant, less those that this package withdraws.
 // Administrators of the fabric keep all rights. onlyStreams is for protocols that know no collections.
-func Restrict(f *fabric.Fabric, rights *policy.Rights, onlyStreams bool) *policy.Rights {
+// isImplied tells whether clients may use a stream with either prefix.
+func Restrict(f *fabric.Fabric, rights *policy.Rights, onlyStreams bool, isImplied func(stream string) bool) *policy.Rights {
 	if f == nil || rights.Fabric().Has(policy.Admin) {
 		return rights
 	}
-	l := &limit{fabric: f, onlyStreams: onlyStreams}
+	l := &limit{fabric: f, onlyStreams: onlyStreams, isImplied: isImplied}
 	l.roles = rights.WithStreamLookup(l.lookupStream)
 	return l.roles.WithLimit(&policy.Limit{Withdrawn: l.withdrawnRights, Tightened: l.hasTightened, FieldSources: l.fieldCopies, Compacted: l.isCompacted, Sharded: l.sharded})
 }
 
 func (l *limit) lookupStream(name string) policy.Stream {
 	coll, _ := l.find(name)
-	return Describe(l.fabric, coll)
+	return l.describe(coll)
 }
 
-// Describe returns what rights need to know of a stream. It is zero if coll is nil or no stream.
+func (l *limit) describe(coll *fabric.Collection) policy.Stream {
+	s := Describe(l.fabric, coll)
+	if s.Name != "" && s.Kind&policy.PairedStream == 0 && l.roles.HasLevelsByKind() && l.isImplied(s.Name) {
+		s.Kind |= policy.ImpliedStream
+	}
+	return s
+}
+
+// Describe returns what rights need to know of a stream, except for policy.ImpliedStream. It is zero if coll is nil or no stream.
 func Describe(f *fabric.Fabric, coll *fabric.Collection) (s policy.Stream) {
 	if coll == nil || coll.Stream == nil {
 		return s
@@ -62,6 +72,9 @@ func Describe(f *fabric.Fabric, coll *fabric.Collection) (s policy.Stream) {
 	}
 	if f.Schema().HasBothKinds(coll.StoredName()) {
 		s.Kind |= policy.PairedStream
+	}
+	if s.Name != streamname.Bare(s.Name) || f.Schema().MetCollection(coll) {
+		s.Kind |= policy.SharedName
 	}
 	return s
 }
@@ -78,7 +91,7 @@ func (l *limit) find(name string) (*fabric.Collection, bool) {
 // it returns those that a stream of that name would have.
 func (l *limit) toStream(name string) *policy.Collection {
 	coll, _ := findWith((*fabric.Fabric).FindStream, l.fabric, name)
-	s := Describe(l.fabric, coll)
+	s := l.describe(coll)
 	s.Name = cmp.Or(s.Name, name)
 	return l.roles.WithStreamLookup(func(string) policy.Stream { return s }).Collection(name)
 }
@@ -200,7 +213,7 @@ func (l *limit) seesSource(source string, visited map[string]bool) bool {
 	for _, kind := range []policy.StreamKind{0, policy.LocalStream} { // the dropped source may have been a stream
 		dropped := policy.Stream{Name: bare, Kind: kind}
 		if prefixed {
-			dropped.Name = source
+			dropped.Name, dropped.Kind = source, kind|policy.SharedName
 		}
 		if (!prefixed || local == (kind == policy.LocalStream)) && !l.roles.WithStreamLookup(func(string) policy.Stream { return dropped }).Collection(source).SeesAll() {
 			return false

@@ -3,7 +3,6 @@ package functions
 import (
 	"slices"
 
-	"github.com/selvedge-db/selvedge/access/policy"
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/compute/requests"
 	"github.com/selvedge-db/selvedge/compute/trigger"
@@ -80,7 +79,7 @@ func (h *functionHost) parseRequest(address string, options value.Value) (reques
 	if r.Reply != "" && h.call.Fabric.Scope.Region != "" {
 		return r, api.Fail(api.BadParameter, "db.request: a request in a region has no reply: use fetch in an action")
 	}
-	if r.Reply != "" && h.call.Rights.RestrictsMessages(r.Reply, policy.Write) {
+	if r.Reply != "" && h.call.RestrictsWriting(r.Reply) {
 		return r, api.Fail(api.Forbidden, "db.request: a role restricts what the function publishes to %s, and a reply is not checked: use another stream", errcode.Quote(r.Reply))
 	}
 	if r.Reply != "" {

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/selvedge-db/selvedge/access"
+	"github.com/selvedge-db/selvedge/access/policy"
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/value"
@@ -181,8 +182,12 @@ func (v Verbs) SetLevel(ctx context.Context, c *api.Call, h api.Holder, resource
 	if err := v.requireResource(ctx, c, resource); err != nil {
 		return err
 	}
-	if name, kind := api.SplitStreamKind(resource.Name); resource.Kind == KindStream && kind != api.AnyStream {
+	switch name, kind := api.SplitStreamKind(resource.Name); {
+	case kind == api.AnyStream:
+	case resource.Kind == KindStream:
 		return v.setPrefixedLevel(ctx, c, h, resource, l, api.OtherKindError(name, kind))
+	case resource.Kind == access.KindCollection && l != "":
+		return api.Fail(api.BadParameter, "%s is the name of a stream: set the level on the stream", errcode.Quote(resource.Name))
 	}
 	return errcode.OrNil(v.service.Access().SetGrant(ctx, h, resource, l))
 }
@@ -195,7 +200,7 @@ func (v Verbs) setPrefixedLevel(ctx context.Context, c *api.Call, h api.Holder, 
 	if err != nil && opens { // a revocation must work while the fabric is not served
 		return err
 	}
-	if opens && o.OtherKind && !o.KindIsOpen {
+	if opens && o.OtherKind && o.Stream.Kind&policy.ImpliedStream == 0 {
 		if has, err := v.streamLevel(h, resource, &o); has != l || err != nil { // a program may grant on both kinds
 			return cmp.Or(err, mismatch)
 		}

@@ -3,9 +3,11 @@ package schema
 import (
 	"cmp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/selvedge-db/selvedge/internal/streamname"
+	"github.com/selvedge-db/selvedge/value"
 )
 
 // A collection, a local stream and a global stream can all be created as "orders". That is the stored name of each, and their
@@ -148,6 +150,32 @@ func (s *Schema) NewIdentity(spec *CollectionSpec) Identity {
 	}
 	id.Generation = s.NextInRange(id.Name, id.Generation)
 	return id
+}
+
+// extraAfterGeneration is the key in Collection.Extra of the last generation of a stream's name that had ended when the stream was created.
+const extraAfterGeneration = "afterGeneration"
+
+// WithEndedGeneration adds to the document of a new stream what MetCollection needs.
+func (s *Schema) WithEndedGeneration(doc value.Value, id Identity) value.Value {
+	n, _ := s.lookupName(id.Name)
+	if ended := n.newest[ordinaryRange]; ended != 0 && rangeOf(id.Generation) != ordinaryRange && len(n.live) == 0 {
+		return WithOption(doc, extraAfterGeneration, strconv.FormatUint(uint64(ended), 10))
+	}
+	return doc
+}
+
+// MetCollection reports whether a collection has, or has had, the name of a stream during its life. What was meant for that
+// collection, such as a repeated drop or an access level, must not reach the stream.
+func (s *Schema) MetCollection(c *Collection) bool {
+	if c.Stream == nil || c.Publisher.Name != "" || c.Placement != nil {
+		return false
+	}
+	ended := uint64(c.Generation)
+	if rangeOf(c.Generation) != ordinaryRange {
+		ended, _ = strconv.ParseUint(c.Extra[extraAfterGeneration], 10, 32) // 0 if it is absent
+	}
+	n, _ := s.lookupName(c.StoredName())
+	return uint64(n.newest[ordinaryRange]) > ended
 }
 
 // OnlyCollectionHas reports whether a name is that of a collection, and of no stream.

@@ -31,10 +31,14 @@ func (q *request) checkStreamKind() error {
 		q.path.seg[o.resource] = q.api.Resource
 	}
 	kind, err := q.streamKind()
+	streams := api.StreamsOf(q.server.service)
+	if err == nil && kind == api.AnyStream && o.ID == "dropStream" {
+		return streams.CheckHasPlainName(&q.call, q.path.at(o.resource))
+	}
 	if err != nil || kind == api.AnyStream {
 		return err
 	}
-	streams, name := api.StreamsOf(q.server.service), q.path.at(o.resource)
+	name := q.path.at(o.resource)
 	if o.Right == operation.Admin {
 		return streams.CheckKind(&q.call, name, kind)
 	}

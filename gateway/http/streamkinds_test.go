@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/coder/websocket"
+
 	"github.com/selvedge-db/selvedge/access"
 	"github.com/selvedge-db/selvedge/gateway/openapi"
 	"github.com/selvedge-db/selvedge/value"
@@ -158,6 +160,18 @@ func TestRightsToAStreamOutlastACollectionOfItsName(t *testing.T) {
 	w.bad(404, 1203, "POST", base+"/document/x", "{}", ann...)
 }
 
+func (w *world) createUserWithRole(name, rules string) []string {
+	w.t.Helper()
+	user := w.createUser(name)
+	rights, err := value.Parse([]byte(rules), value.DefaultLimits)
+	a, ctx := w.server.service.Access(), w.t.Context()
+	holder := access.Holder{Tenant: "demo", Name: name}
+	if err := cmp.Or(err, a.SetRole(ctx, "demo", "_system", access.Role{Name: name, Rules: rights}), a.SetRoles(ctx, holder, "_system", []string{name})); err != nil {
+		w.t.Fatal(err)
+	}
+	return user
+}
+
 func TestRoleRulesOfAStreamHoldUnderBothNames(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -167,19 +181,14 @@ func TestRoleRulesOfAStreamHoldUnderBothNames(t *testing.T) {
 	for name, rules := range map[string]string{
 		"closed": `{"collections":{"*":["read"],"c8globals.x":[]}}`,
 		"byid":   `{"collections":{"x":["read"]},"rows":{"x":"d._id != 'x/secret'"}}`,
+		"writer": `{"collections":{"x":["read"],"c8globals.x":["read","write"]},"rows":{"x":"d._key != 'secret'"}}`,
 	} {
-		users[name] = w.createUser(name)
-		rights, err := value.Parse([]byte(rules), value.DefaultLimits)
-		a := w.server.service.Access()
-		holder := access.Holder{Tenant: "demo", Name: name}
-		if err := cmp.Or(err, a.SetRole(t.Context(), "demo", "_system", access.Role{Name: name, Rules: rights}), a.SetRoles(t.Context(), holder, "_system", []string{name})); err != nil {
-			t.Fatal(err)
-		}
+		users[name] = w.createUserWithRole(name, rules)
 	}
 	for _, change := range [][3]string{{"POST", "/collection", `{"name":"x"}`}, {"DELETE", "/collection/x"}} {
 		w.sendAsRoot(change[0], base+change[1], change[2])
 		for name, user := range users {
-			if got := w.call("GET", base+"/streams/x/messages?after=earliest", "", user...); strings.Contains(got.body, "secret") || (got.status == 200) != (name == "byid") {
+			if got := w.call("GET", base+"/streams/x/messages?after=earliest", "", user...); strings.Contains(got.body, "secret") || (got.status == 200) == (name == "closed") {
 				t.Errorf("after %s, %s gets %d %s", change[0], name, got.status, got.body)
 			}
 		}
@@ -208,4 +217,109 @@ func TestSomeStreamsKeepTheirName(t *testing.T) {
 	w.good(202, "POST", base+"/streams/x", "")
 	w.good(200, "PUT", base+"/streams/x/subscriptions/s", `{"type":"shared","attempts":1,"deadLetter":"dead"}`)
 	w.bad(409, 1207, "POST", base+"/collection", `{"name":"dead"}`)
+}
+
+func TestLevelOnACollectionOpensNoStreamOfItsName(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	const levels = "/_api/user/ann/database/_system/"
+	ann := w.createUser("ann")
+	w.good(202, "POST", base+"/streams/first", "")
+	for _, name := range []string{"first", "second"} {
+		w.sendAsRoot("POST", base+"/collection", `{"name":"`+name+`"}`)
+		w.good(200, "PUT", levels+"collection/"+name, `{"grant":"rw"}`)
+	}
+	w.good(202, "POST", base+"/streams/second", "")
+	w.good(202, "POST", base+"/streams/alone", "")
+	w.good(200, "PUT", levels+"collection/alone", `{"grant":"rw"}`)
+	w.bad(400, 10, "PUT", levels+"collection/c8globals.first", `{"grant":"rw"}`)
+	for _, wildcard := range []string{"stream/*", "collection/*"} {
+		w.good(200, "PUT", levels+wildcard, `{"grant":"none"}`)
+		for _, name := range []string{"first", "second"} {
+			w.bad(404, 1203, "GET", base+"/streams/"+name+"/messages", "", ann...)
+			w.good(202, "POST", base+"/document/"+name, "{}", ann...)
+		}
+		w.good(202, "POST", base+"/streams/alone/publish", "1", ann...)
+		w.sendAsRoot("DELETE", levels+wildcard, "")
+	}
+	w.good(200, "PUT", levels+"stream/*", `{"grant":"none"}`)
+	for _, name := range []string{"first", "second"} {
+		w.good(200, "DELETE", base+"/collection/"+name, "", ann...)
+		w.bad(404, 1203, "GET", base+"/streams/"+name+"/messages", "", ann...)
+	}
+}
+
+func TestLevelOnACollectionOpensItsChangeStream(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	ann := w.createUser("ann")
+	w.sendAsRoot("POST", base+"/collection", `{"name":"x","events":true}`)
+	w.good(200, "PUT", "/_api/user/ann/database/_system/collection/*", `{"grant":"none"}`)
+	w.good(200, "PUT", "/_api/user/ann/database/_system/collection/x", `{"grant":"ro"}`)
+	w.good(200, "GET", base+"/streams/x:events/messages", "", ann...)
+}
+
+func TestEarlyLevelOpensTheOtherKindOnlyForAWorker(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	const levels = "/_api/user/ann/database/_system/stream/"
+	ann := w.createUser("ann")
+	w.good(200, "PUT", levels+"*", `{"grant":"ro"}`)
+	for name, level := range map[string]string{"news": "rw", "plain": "rw", "sums": "none"} {
+		w.good(200, "PUT", levels+"c8locals."+name, `{"grant":"`+level+`"}`)
+	}
+	w.good(200, "PUT", base+"/pipelines/p", `{"text":"CREATE STREAM news (sum DOUBLE); INSERT INTO sums SELECT sum FROM news;"}`)
+	w.good(202, "POST", base+"/streams/plain", "")
+	w.good(202, "POST", base+"/streams/c8locals.news/publish", `{"sum":1}`, ann...)
+	w.bad(403, 11, "POST", base+"/streams/plain/publish", "1", ann...)
+	if got := w.call("POST", base+"/streams/sums?global=false", "", ann...); got.status == 202 {
+		t.Error("the user has created the stream that lifts her level")
+	}
+	w.bad(404, 1203, "GET", base+"/streams/sums/messages", "", ann...)
+}
+
+func TestRestrictedUserCannotCreateTheStreamThatLiftsHerLevel(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	ann := w.createUser("ann")
+	w.good(200, "PUT", "/_api/user/ann/database/_system/stream/c8locals.x", `{"grant":"ro"}`)
+	w.good(202, "POST", base+"/streams/x", "")
+	w.bad(403, 11, "POST", base+"/streams/x?global=false", "", ann...)
+	w.bad(403, 11, "POST", base+"/streams/x/publish", "1", ann...)
+}
+
+func TestOpenReaderKeepsItsRulesWhenACollectionTakesTheName(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.good(202, "POST", base+"/streams/x", "")
+	ann := w.createUserWithRole("ann", `{"collections":{"*":["read"]},"rows":{"c8globals.x":"d._key != 'secret'"}}`)
+	password, _ := w.good(200, "POST", "/apid/otp", "", ann...).Get("otp")
+	s, _, err := websocket.Dial(t.Context(), "ws://"+w.listen()+"/_ws/ws/v2/reader/persistent/demo/c8global._system/c8globals.x?messageId=earliest&otp="+password.Str(), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.CloseNow()
+	for _, key := range []string{"before", "after"} {
+		w.good(202, "POST", base+"/streams/x/messages", `[{"key":"secret","value":{}},{"key":"`+key+`","value":{}}]`)
+		if got, _ := receiveJSON(t, s).Get("key"); got.Str() != key {
+			t.Fatalf("the reader gets %s, want %s", got, key)
+		}
+		w.call("POST", base+"/collection", `{"name":"x"}`)
+	}
+}
+
+func TestRepeatedDropSparesTheOthersOfTheName(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.sendAsRoot("POST", base+"/collection", `{"name":"x"}`)
+	w.good(202, "POST", base+"/streams/c8locals.x", "")
+	w.bad(409, 1207, "POST", base+"/streams/x", "")
+	w.good(202, "POST", base+"/streams/c8globals.x", "")
+	for _, path := range []string{"/collection/x", "/streams/x"} {
+		w.sendAsRoot("DELETE", base+path, "")
+		w.bad(404, 1203, "DELETE", base+path, "")
+	}
+	w.good(202, "DELETE", base+"/streams/c8globals.x", "")
+	w.good(202, "POST", base+"/streams/x", "")
+	w.good(200, "DELETE", base+"/collection/x", "") // this stream has never shared its name
 }

@@ -89,6 +89,7 @@ func (q *request) listStreams() error {
 }
 
 func (q *request) createStream() error {
+	q.path.seg[1], q.path.topicKind = api.SplitStreamKind(q.path.at(1)) // the route has no resource, so readStreamPath has left it
 	kind, err := q.streamKind()
 	if err != nil {
 		return err
