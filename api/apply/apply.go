@@ -152,6 +152,7 @@ func (a *Application) compare(ctx context.Context, r Request) (*plan, error) {
 	if err != nil {
 		return nil, err
 	}
+	have.spellStreamsAs(want.Streams, &stored)
 	if source.rollback != nil {
 		source.rollback.amend(a.live, have, want, &stored)
 	}

@@ -55,8 +55,9 @@ type contents struct {
 	Digests map[string]string `json:"digests,omitempty"` // hashes of the static files; Files is set only in declared contents
 
 	modules         sharedModules
-	autoCreated     map[string]bool // collections and streams that the database creates for other objects
-	pipelineTargets map[string]bool // collections and streams that pipelines name, and create if they are missing
+	autoCreated     map[string]bool   // collections and streams that the database creates for other objects
+	pipelineTargets map[string]bool   // collections and streams that pipelines name, and create if they are missing
+	plainNames      map[string]string // the names that spellStreamsAs has replaced, by their replacements
 }
 
 func object(kind, name string) definition.Object { return definition.Object{Kind: kind, Name: name} }
@@ -105,7 +106,7 @@ func (c *contents) files() map[string]map[string]string {
 	return map[string]map[string]string{filesName: withSiteOptions(c.Digests, c.Site)}
 }
 
-// kindOf returns the kind of the collection, stream or materialized query with a name, or "". The three share one namespace.
+// kindOf returns the kind of the collection, stream or materialized query with a name, or "". A collection precedes a stream.
 func (c *contents) kindOf(name string) string {
 	switch {
 	case hasKey(c.Collections, name):

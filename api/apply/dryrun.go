@@ -142,6 +142,7 @@ func (r *dryRun) checkOutcome(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	after.spellStreamsAs(p.want.Streams, &record{})
 	// Plan again from the result. A step that is still needed shows a difference from the definition.
 	residual := newPlan(t, after, p.want, nil)
 	residual.remoteLeftovers = p.remoteLeftovers    // undeclared local collections and streams that other locations still have

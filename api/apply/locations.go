@@ -93,7 +93,8 @@ func (p *plan) mayLoseData(kind, name string) bool {
 	if p.newlyPlaced[sourceCollection(name)] {
 		return false
 	}
-	return p.target.mayHoldData(name) || p.locationUnreachable && p.have.kindOf(name) == kind && !p.local[object(kind, name)]
+	exists := p.have.kindOf(name) == kind || kind == kindStream && hasKey(p.have.Streams, name)
+	return p.target.mayHoldData(name) || p.locationUnreachable && exists && !p.local[object(kind, name)]
 }
 
 // rolesPositionName is the key of a version vector that one apply leaves for the next. Roles and the definitions of regions

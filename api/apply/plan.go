@@ -8,6 +8,8 @@ import (
 
 	"github.com/selvedge-db/selvedge/api/definition"
 	"github.com/selvedge-db/selvedge/api/migration"
+	"github.com/selvedge-db/selvedge/internal/feature"
+	"github.com/selvedge-db/selvedge/internal/streamname"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -169,6 +171,7 @@ func (p *plan) classifyUndeclared(o definition.Object) bool {
 	case p.managed[o]:
 		return true
 	case (o.Kind == kindStream || o.Kind == kindCollection) && (p.have.autoCreated[o.Name] || p.have.pipelineTargets[o.Name]):
+	case o.Kind == kindStream && p.have.pipelineTargets[streamname.Prefixed(o.Name, p.have.Streams[o.Name].Local)]:
 	default:
 		p.unmanaged = append(p.unmanaged, o)
 	}
@@ -184,11 +187,15 @@ func objectsAfter[T any](p *plan, kind string, have, want map[string]T) map[stri
 	return out
 }
 
-// checkKind refuses a name that collections, streams and materialized queries would share.
+// checkKind refuses a name that objects of different kinds would share. A collection and a stream may, once all locations support that.
 func (p *plan) checkKind(kind, section, name string) {
-	if other := p.want.kindOf(name); other != kind {
+	clashes := func(other string) bool {
+		return other != "" && other != kind &&
+			(other == kindMaterialized || kind == kindMaterialized || feature.Lacks(p.target.call.Fabric.FeatureLevel(), feature.ReferenceWorkers))
+	}
+	if other := p.want.kindOf(name); clashes(other) {
 		p.problems.addf([]string{section, name}, "a %s is declared with the same name", other)
-	} else if other := p.have.kindOf(name); other != "" && other != kind {
+	} else if other := p.have.kindOf(name); clashes(other) {
 		p.problems.addf([]string{section, name}, "the fabric has %s %q, whose kind cannot be altered: choose another name, or remove it first", other, name)
 	}
 }

@@ -81,16 +81,18 @@ func (t *target) resourceOf(s *step) string {
 }
 
 // mayHoldData reports whether a collection or stream may have contents. A geo-partitioned one (Placement) always may, because its rows are
-// stored in separate fabrics that are not counted here.
+// stored in separate fabrics that are not counted here. If a collection and a stream share the name, either counts.
 func (t *target) mayHoldData(name string) bool {
 	v := t.call.Fabric.View()
 	defer func() { _ = v.Close() }()
-	coll, ok := v.Collection(name)
-	if !ok {
-		return false
+	holds := func(coll *fabric.Collection, exists bool) bool {
+		if !exists {
+			return false
+		}
+		n, err := v.Estimate(coll)
+		return n > 0 || err != nil || coll.Placement != nil
 	}
-	n, err := v.Estimate(coll)
-	return n > 0 || err != nil || coll.Placement != nil
+	return holds(v.Collection(name)) || holds(v.FindStream(name))
 }
 
 func (t *target) collections() []fabric.Collection {
@@ -117,7 +119,7 @@ func (t *target) readCollections(ctx context.Context, c *contents) (err error) {
 		case coll.Derived || strings.HasPrefix(coll.Name, "_"): // materialized queries and system collections
 			continue
 		case coll.Stream != nil:
-			c.Streams[coll.Name], err = t.readStream(ctx, &coll)
+			c.Streams[declaredName(t.call.Fabric, &coll)], err = t.readStream(ctx, &coll)
 		default:
 			c.Collections[coll.Name], err = collectionOf(&coll)
 		}

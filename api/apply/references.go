@@ -22,7 +22,7 @@ import (
 func danglingReferences(ctx context.Context, t *target, c *contents) (found problems) {
 	secrets := setOf(c.Secrets)
 	exists := map[string]func(string) bool{
-		kindCollection: func(name string) bool { return name == "" || strings.HasPrefix(name, "_") || c.kindOf(name) != "" },
+		kindCollection: func(name string) bool { return name == "" || strings.HasPrefix(name, "_") || c.hasName(name) },
 		kindRole:       func(name string) bool { return hasKey(c.Roles, name) || access.IsBuiltInRole(name) },
 		kindSecret:     func(name string) bool { return secrets[name] },
 		kindQuery:      func(name string) bool { return hasKey(c.Queries, name) },
@@ -117,7 +117,7 @@ func reviewRoles(t *target, c *contents) (found problems) {
 		}
 		for section, entries := range map[string]map[string]value.Value{"collections": r.Collections, "fields": r.Fields, "rows": r.Rows} {
 			for collection := range entries {
-				if collection != "*" && !strings.HasPrefix(collection, "_") && !c.autoCreated[collection] && c.kindOf(collection) == "" {
+				if collection != "*" && !strings.HasPrefix(collection, "_") && !c.autoCreated[collection] && !c.hasName(collection) {
 					found.addf([]string{"roles", name, section, collection}, "the collection or stream %q is not declared", collection)
 				}
 			}

@@ -49,6 +49,7 @@ func (a *Application) Status(ctx context.Context) (Status, error) {
 	if err != nil {
 		return Status{}, err
 	}
+	have.spellStreamsAs(stored.Contents.Streams, &stored)
 	p := newLivePlan(a.live, have.withCodeDigests(), &stored.Contents, &stored)
 	p.planObjects(ctx)
 	out := Status{Version: last.Version, AppliedAt: last.AppliedAt, User: last.User, State: last.State,
@@ -69,6 +70,7 @@ func (a *Application) Pull(ctx context.Context) (*definition.Definition, error) 
 	if err != nil {
 		return nil, err
 	}
+	have.spellStreamsAs(stored.Contents.Streams, &stored)
 	// Omit the shards, streams and collections that the database creates by itself, unless an apply has declared them or a function reads the stream.
 	needed := setOf(stored.Managed)
 	have.omitImpliedShards(a.live.locations(ctx), needed)

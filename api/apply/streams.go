@@ -11,6 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/definition"
 	"github.com/selvedge-db/selvedge/fabric/schema"
+	"github.com/selvedge-db/selvedge/internal/streamname"
 	"github.com/selvedge-db/selvedge/rows"
 )
 
@@ -62,13 +63,13 @@ func (p *plan) planStreams() {
 		}
 	}
 	maps.Copy(declared, p.want.Streams)
-	for _, name := range sortedKeys(declared) {
+	for _, name := range p.want.plainFirst(sortedKeys(declared)) {
 		have, want := p.have.Streams[name], declared[name]
 		collection, events := rows.PublisherOf(name)
-		if coll, ok := p.target.call.Fabric.FindStream(name); ok && coll.Name != name {
-			p.problems.addf([]string{"streams", name}, "the fabric has this stream under the name %q: declare it so", coll.Name)
+		if prefixed := streamname.Prefixed(name, want.Local); hasKey(p.have.Streams, prefixed) || hasKey(declared, prefixed) {
+			p.problems.addf([]string{"streams", name}, "this is the stream %q: declare it only under that name", prefixed)
 		} else if !events {
-			p.checkKind(kindStream, "streams", name) // refuses a name that a collection or materialized query has too
+			p.checkKind(kindStream, "streams", name) // refuses a name that a materialized query has too
 		} else if !collections[collection].Events {
 			p.problems.addf([]string{"streams", name}, "this stream needs the collection %q with events: true", collection)
 		}
@@ -78,7 +79,8 @@ func (p *plan) planStreams() {
 			continue
 		}
 		p.add(definition.Create, object(kindStream, name), []string{"streams", name}, placementDetails(want.Placement)).setRun(phaseStreams, "createStream", func(ctx context.Context, t *target) error {
-			return errorOf(t.streams().Create(ctx, t.call, api.StreamInfo{Name: name, Local: want.Local, Retention: retentionOf(want), Compact: want.Compact, Placement: placementRequest(want.Placement)}))
+			newName := t.nameForNewStream(cmp.Or(p.want.plainNames[name], name), want.Local)
+			return errorOf(t.streams().Create(ctx, t.call, api.StreamInfo{Name: newName, Local: want.Local, Retention: retentionOf(want), Compact: want.Compact, Placement: placementRequest(want.Placement)}))
 		})
 	}
 	for _, s := range planRemovals(p, kindStream, "streams", p.have.Streams, declared) {
