@@ -40,7 +40,7 @@ func (f Verbs) check(ctx context.Context, c *api.Call, d *DeployRequest) error {
 			return api.AsError(err)
 		}
 	}
-	return cmp.Or(f.checkStream(c, d), trigger.CheckStreams(c.Fabric, d.Name), CheckSecrets(ctx, c, d.Secrets))
+	return cmp.Or(f.checkStream(ctx, c, d), trigger.CheckStreams(c.Fabric, d.Name), CheckSecrets(ctx, c, d.Secrets))
 }
 
 // checkOptions validates the parts of a deployment that need no other object to exist, and fills in its defaults.
@@ -86,12 +86,15 @@ func checkLanguage(d *DeployRequest) (err error) {
 }
 
 // checkStream checks that the stream that triggers the function exists, and that the name of its dead-letter stream is usable.
-func (f Verbs) checkStream(c *api.Call, d *DeployRequest) error {
+func (f Verbs) checkStream(ctx context.Context, c *api.Call, d *DeployRequest) error {
 	deadLetters := d.Name + trigger.FaultsSuffix
 	if coll, ok := c.Fabric.FindStream(deadLetters); ok && coll.Stream == nil || deadLetters == d.Stream {
 		return api.Fail(api.BadParameter, "messages that the function cannot handle go to the stream %s, and another collection has this name: choose another name for the function", errcode.Quote(deadLetters))
 	}
 	if d.Stream != "" && d.Schedule == "" && !api.StreamsOf(f.service).Exists(c, d.Stream) {
+		if active, err := function.Find(ctx, c.Fabric, d.Name); err == nil && active.Stream == d.Stream && active.StreamName(c.Fabric) != d.Stream {
+			return nil // its stream has lost the plain name in a merge
+		}
 		if collection, isChangeStream := rows.PublisherOf(d.Stream); isChangeStream && c.CheckExists(collection) == nil {
 			return api.Fail(api.BadParameter, "the collection %s does not publish its changes: set `events` of the collection to true (selvedge collection events %s), then deploy again", errcode.Quote(collection), collection)
 		}

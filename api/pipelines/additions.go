@@ -48,7 +48,7 @@ func (p Verbs) completeText(c *api.Call, r *DeployRequest) error {
 		given = pipeline.ReadOutline(added.AddTo(r.Text))
 	}
 	for _, s := range given.Streams {
-		separate, err := p.isSeparate(c, s, &given, stored.Streams)
+		separate, err := p.isSeparate(c, s, &given, previous, stored.Streams)
 		if err != nil {
 			return err
 		}
@@ -62,14 +62,14 @@ func (p Verbs) completeText(c *api.Call, r *DeployRequest) error {
 
 // isSeparate reports whether a program means a stream by its prefixed name. stored are the streams and tables of the program that it
 // replaces. They keep their names, because the state of the pipeline refers to those.
-func (p Verbs) isSeparate(c *api.Call, s *pipeline.Stream, program *pipeline.Outline, stored []*pipeline.Stream) (bool, error) {
+func (p Verbs) isSeparate(c *api.Call, s *pipeline.Stream, program *pipeline.Outline, previous *pipelinerunner.Definition, stored []*pipeline.Stream) (bool, error) {
 	if !s.CanBeSeparate() {
 		return false, nil
 	}
 	prefixedName := streamname.Prefixed(s.Target, s.Local)
 	for _, name := range []string{s.Target, prefixedName} {
 		usedIt := func(old *pipeline.Stream) bool { return !old.Table && old.Target == name && old.Local == s.Local }
-		if isStream(c, name) && slices.ContainsFunc(stored, usedIt) {
+		if isStream(c, previous.StreamName(c.Fabric, name)) && slices.ContainsFunc(stored, usedIt) {
 			return name == prefixedName, nil
 		}
 	}

@@ -91,7 +91,7 @@ func (p Verbs) Deploy(ctx context.Context, c *api.Call, r DeployRequest) (info I
 		return Info{}, api.AsError(err)
 	}
 	warnings = append(warnings, skipWarnings(c, previous, startsPatch)...)
-	created, advice := missingTargets(c.Fabric, r.Name, plan.Program), programWarnings(c, plan)
+	created, advice := missingTargets(c.Fabric, &d, plan.Program), programWarnings(c, plan)
 	defer changeset.Release(ctx, func() { pipelinerunner.ReleaseUnusedLinks(ctx, env, &d) }) // on failure, removes the subscriptions that provision made for Kafka
 	if err := p.provision(ctx, c, &d, previous, plan); err != nil {
 		return Info{}, err
@@ -153,6 +153,7 @@ func (p Verbs) prepare(ctx context.Context, c *api.Call, r *DeployRequest, plan 
 	if err != nil {
 		return nil, err
 	}
+	d.RecordStreamKinds(c.Fabric, previous, plan)
 	warnings, err := checkStateLoss(r, previous, plan, abandonedStream != "")
 	if err != nil {
 		return nil, err
@@ -176,7 +177,7 @@ func inheritState(f *fabric.Fabric, d, previous *pipelinerunner.Definition, plan
 	if err == nil && abandonedStream != "" {
 		err = pipelinerunner.CheckDrop(f, previous)
 	}
-	return abandonedStream, err
+	return previous.StreamName(f, abandonedStream), err
 }
 
 // commitDefinition commits a change of a definition. Once the commit is queued, it waits for the outcome even if ctx ends.
@@ -321,9 +322,10 @@ func checkStateLoss(r *DeployRequest, previous *pipelinerunner.Definition, next 
 }
 
 // missingTargets names the streams and collections that a deployment will create, except for implicit ones such as dead letters.
-func missingTargets(f *fabric.Fabric, name string, program *pipeline.Program) (missing []string) {
+func missingTargets(f *fabric.Fabric, d *pipelinerunner.Definition, program *pipeline.Program) (missing []string) {
+	name := d.Name
 	ownStreams := []string{name + pipelinerunner.FaultsSuffix, name + pipelinerunner.LogSuffix, name + pipelinerunner.OutboxSuffix, stream.TopicsStream}
-	for _, s := range pipelinerunner.Targets(name, program) {
+	for _, s := range d.Targets(f, program) {
 		target := cmp.Or(s.ChangesOf, s.Target)
 		if _, exists := existingTarget(f, s); !exists && !slices.Contains(missing, target) && !slices.Contains(ownStreams, target) {
 			missing = append(missing, target)
@@ -337,7 +339,7 @@ func checkIfNew(ctx context.Context, c *api.Call, r *DeployRequest, previous *pi
 	if r.Stored || previous != nil && previous.Text == r.Text {
 		return nil
 	}
-	return pipelinerunner.CheckNewProgram(ctx, c.Fabric, plan.Program)
+	return pipelinerunner.CheckNewProgram(ctx, c.Fabric, previous, plan.Program)
 }
 
 // programWarnings warns of names that look misspelt, of joins that need an index, of missing saved queries, and of risky defaults.
@@ -364,13 +366,13 @@ func (p Verbs) provision(ctx context.Context, c *api.Call, d, previous *pipeline
 		return err
 	}
 	// A new subscription must not inherit the position and state of a leftover.
-	if _, err := p.removeLeftovers(ctx, c, d.Name, pipelinerunner.ReplacementGrace, d.SubscribedStream(plan)); err != nil {
+	if _, err := p.removeLeftovers(ctx, c, d.Name, pipelinerunner.ReplacementGrace, d.SubscribedName(c.Fabric, plan)); err != nil {
 		return err
 	}
 	if err := reserved.Ensure(ctx, c.Fabric, reserved.Pipelines); err != nil {
 		return api.AsError(err)
 	}
-	for _, target := range tablesFirst(pipelinerunner.Targets(d.Name, plan.Program)) {
+	for _, target := range tablesFirst(d.Targets(c.Fabric, plan.Program)) {
 		if d.Scope.Regional() && pipelinerunner.IsOwnStream(d.Name, target.Target) {
 			continue // each region creates its own dead-letter, log and outbox streams
 		}
@@ -380,7 +382,7 @@ func (p Verbs) provision(ctx context.Context, c *api.Call, d, previous *pipeline
 	}
 	// The dead-letter, log and outbox streams can expose data that the pipeline reads. Record where it comes from, so that their readers
 	// need permission to read those sources too.
-	if err := pipelinerunner.AddSources(ctx, c.Fabric, d.Name, plan.Program); err != nil || d.Scope.Regional() {
+	if err := d.AddSources(ctx, c.Fabric, plan.Program); err != nil || d.Scope.Regional() {
 		return errcode.OrNil(err)
 	}
 	// Each Kafka source or sink (a link) gets a subscription of its own.
@@ -394,7 +396,8 @@ func (p Verbs) provision(ctx context.Context, c *api.Call, d, previous *pipeline
 	if subscribed == "" { // each location runs the pipeline independently, without a subscription
 		return errcode.OrNil(reserved.Ensure(ctx, c.Fabric, reserved.PipelineStates))
 	}
-	_, err := api.StreamsOf(p.service).Subscribe(ctx, c, subscribed, d.Scope.Subscription(d.Name), pipelinerunner.StartFrom(plan, subscribed), subscriptionSpec(d, plan))
+	_, err := api.StreamsOf(p.service).Subscribe(ctx, c, d.StreamName(c.Fabric, subscribed), d.Scope.Subscription(d.Name),
+		pipelinerunner.StartFrom(plan, subscribed), subscriptionSpec(d, plan))
 	return err
 }
 

@@ -46,7 +46,7 @@ func (p Verbs) findHTTPSource(c *api.Call, name, source string) (*pipeline.Strea
 	if i < 0 {
 		return nil, api.Fail(api.CollectionNotFound, "no query of the pipeline %s reads a source %s of the type http", errcode.Quote(name), errcode.Quote(source))
 	}
-	return plan.Inputs[i], nil
+	return d.Resolve(c.Fabric, plan.Inputs[i]), nil
 }
 
 // Messages maps the body of a request to the messages for the source's stream.

@@ -70,7 +70,7 @@ func localInputWarnings(f *fabric.Fabric, d *pipelinerunner.Definition) (warning
 		return nil
 	}
 	for _, s := range plan.Inputs {
-		if coll, exists := f.FindStream(s.Target); exists && coll.Local {
+		if coll, exists := f.FindStream(d.StreamName(f, s.Target)); exists && coll.Local {
 			warnings = append(warnings, fmt.Sprintf("%s is a local stream: messages published to it at locations other than %s are not handled",
 				errcode.Quote(s.Target), strings.Join(d.LocationNames(), ", ")))
 		}

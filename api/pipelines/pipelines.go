@@ -164,14 +164,14 @@ func (p Verbs) describe(c *api.Call, d *pipelinerunner.Definition) Info {
 	progress, err := p.progress(c, d, plan, &out)
 	out.Counts, out.State = progress.Counts, progress.Status
 	out.Backlog += progress.Backlog
-	out.Warnings = slices.Concat(plan.StatusWarnings(out.Counts), pipelinerunner.TargetMismatches(c.Fabric, plan.Program), d.Scope.ShardWarnings(c.Fabric, plan))
+	out.Warnings = slices.Concat(plan.StatusWarnings(out.Counts), pipelinerunner.TargetMismatches(c.Fabric, d, plan.Program), d.Scope.ShardWarnings(c.Fabric, plan))
 	if err == nil {
 		out.Missed, err = d.Missed(c.Fabric, plan)
 	}
 	if err != nil && out.BlockedReason == "" {
 		out.BlockedReason = api.AsError(err).Message
 	}
-	if out.BlockedReason == "" && out.Active && d.Scope.RunsIn(c.Fabric) && pipelinerunner.WaitsForAllLocations(c.Fabric, plan) {
+	if out.BlockedReason == "" && out.Active && d.Scope.RunsIn(c.Fabric) && d.WaitsForAllLocations(c.Fabric, plan) {
 		out.BlockedReason = p.unreachablePublishers(c)
 	}
 	out.Connections = d.Connections(&p.service.Compute.Log(c.Tenant, c.FabricName).PipelineTraffic, plan, &progress, out.Backlog)
@@ -206,7 +206,7 @@ func (p Verbs) progress(c *api.Call, d *pipelinerunner.Definition, plan *flow.Pl
 		}
 		return d.LocalProgress(c.Fabric, plan)
 	}
-	subscription, err := pipelineSubscription(c, d.Scope.Subscription(d.Name), subscribed)
+	subscription, err := pipelineSubscription(c, d.Scope.Subscription(d.Name), d.StreamName(c.Fabric, subscribed))
 	if err != nil || subscription == nil {
 		return empty, stream.Translate(err)
 	}
@@ -292,7 +292,7 @@ func (p Verbs) Drop(ctx context.Context, c *api.Call, name string) error {
 	if plan, err := pipelinerunner.Compile(d.Text); err == nil { // otherwise a later version of Selvedge wrote the program
 		db := functions.CallEnv(p.service, c).DB
 		// ReleaseLinks removes the subscriptions of the pipeline's Kafka connectors.
-		if err := cmp.Or(p.unsubscribe(ctx, c, name, d.SubscribedStream(plan)), pipelinerunner.ReleaseLinks(ctx, db, d, nil)); err != nil {
+		if err := cmp.Or(p.unsubscribe(ctx, c, name, d.SubscribedName(c.Fabric, plan)), pipelinerunner.ReleaseLinks(ctx, db, d, nil)); err != nil {
 			return err
 		}
 	}

@@ -42,7 +42,7 @@ func (p Verbs) Resume(ctx context.Context, c *api.Call, name string) (Info, erro
 		if err != nil {
 			return Info{}, err
 		}
-		created, advice := missingTargets(c.Fabric, name, plan.Program), programWarnings(c, plan)
+		created, advice := missingTargets(c.Fabric, d, plan.Program), programWarnings(c, plan)
 		// The pipeline's subscription stores how far it has read, and is lost if, for example, the input stream is dropped. In that case, move the
 		// start positions in the definition, so that the pipeline repeats no output.
 		movedStarts, err := pipelinerunner.MoveLostStarts(c.Fabric, d, p.service.Now())

@@ -42,7 +42,7 @@ func (p Verbs) Validate(ctx context.Context, c *api.Call, r DeployRequest) error
 // checkTargets refuses a program whose streams and collections do not fit the existing ones or each other, or cannot be created.
 func checkTargets(ctx context.Context, c *api.Call, d *pipelinerunner.Definition, program *pipeline.Program) error {
 	isTable := map[string]bool{}
-	for _, s := range pipelinerunner.Targets(d.Name, program) {
+	for _, s := range d.Targets(c.Fabric, program) {
 		if d.Scope.Regional() && pipelinerunner.IsOwnStream(d.Name, s.Target) {
 			continue
 		}

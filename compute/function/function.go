@@ -91,6 +91,8 @@ type Function struct {
 	// milliseconds. A new version with the same stream keeps it. Created is when the name was
 	// first deployed. Both are set only on the active version.
 	Since, Created int64
+	// globalStream says that Stream meant a global stream where the function was attached to it. It is set only on the active version.
+	globalStream bool
 	// SwitchedAt is the last switch of the application before Find returned this version.
 	SwitchedAt int64
 }
@@ -240,6 +242,9 @@ func activate(ctx context.Context, fab *fabric.Fabric, now int64, next, previous
 		next.Since = previous.Since
 	}
 	head := singleField("use", value.String(fmt.Sprint(next.Version, " ", next.Since, " ", next.Created)))
+	if next.globalStream = attachesToGlobal(fab, next, previous); next.globalStream {
+		head = head.With(globalStreamField, value.String(next.Stream))
+	}
 	if allReadMarks(ctx, fab, next.Name) {
 		return head.With(marksField, value.Bool(true))
 	}

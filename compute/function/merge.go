@@ -9,6 +9,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/changeset"
 	"github.com/selvedge-db/selvedge/internal/feature"
+	"github.com/selvedge-db/selvedge/stream"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -77,8 +78,35 @@ func MarkSubscribed(ctx context.Context, fab *fabric.Fabric, f *Function) error 
 	return markHead(ctx, fab, f.Name, fmt.Sprint(subscribedPrefix, f.Since), value.Array(value.String(f.Stream), value.Int(f.Since), value.Int(f.Created)))
 }
 
-// setTimes sets Since and Created of the active version.
+// globalStreamField is set in the head, to Function.Stream, if that is a global stream. At another location, the plain name can mean a
+// local stream that was created concurrently.
+const globalStreamField = "globalStream"
+
+// attachesToGlobal reports whether a version that replaces another gets globalStreamField.
+func attachesToGlobal(fab *fabric.Fabric, next, previous *Function) bool {
+	if next.Stream == "" || feature.Lacks(fab.FeatureLevel(), feature.ReferenceWorkers) {
+		return false
+	}
+	name := next.Stream
+	if previous.Stream == name {
+		name = previous.StreamName(fab)
+	}
+	coll, exists := fab.FindStream(name)
+	return exists && coll.Stream != nil && !coll.Local && coll.Placement == nil
+}
+
+// StreamName returns the name under which this location has the stream of the active version.
+func (f *Function) StreamName(fab *fabric.Fabric) string {
+	if f.globalStream {
+		return stream.GlobalName(fab, f.Stream)
+	}
+	return f.Stream
+}
+
+// setTimes sets Since and Created of the active version, and the kind of its stream.
 func (active activeVersion) setTimes(f *Function) {
+	global, _ := active.head.Get(globalStreamField)
+	f.globalStream = f.Stream != "" && global.Str() == f.Stream
 	f.Since, f.Created = active.since, active.created
 	for _, m := range active.head.Members() { // sorted, so the latest wins
 		if record := m.Value.Items(); strings.HasPrefix(m.Name, subscribedPrefix) && len(record) == 3 && record[0].Str() == f.Stream {

@@ -186,7 +186,7 @@ func (d *Definition) SetStarts(v *fabric.View, previous *Definition, plan *flow.
 		if s.Target == d.SubscribedStream(plan) {
 			continue
 		}
-		start, err := startPosition(v, s.Target, StartFrom(plan, s.Target))
+		start, err := startPosition(v, d.StreamName(v, s.Target), StartFrom(plan, s.Target))
 		if err != nil {
 			return err
 		}
@@ -220,7 +220,7 @@ func SkipsBacklog(f *fabric.Fabric, d *Definition) bool {
 		return false // a newer release wrote the program
 	}
 	subscribed := d.SubscribedStream(plan)
-	_, exists := f.FindStream(subscribed)
+	_, exists := f.FindStream(d.StreamName(f, subscribed))
 	lost, err := lostSubscription(f, d, plan)
 	return err == nil && lost && exists && Reads(plan, subscribed) && StartFrom(plan, subscribed) == stream.FromLatest
 }
@@ -245,10 +245,10 @@ func MoveLostStarts(f *fabric.Fabric, d *Definition, now int64) (patch value.Val
 	var starts []fabric.InputPosition
 	old := d.startPositions()
 	for _, s := range plan.Inputs {
-		if _, err := inputStream(v, s.Target); err != nil || s.Target == d.SubscribedStream(plan) {
+		if _, err := inputStream(v, d.StreamName(v, s.Target)); err != nil || s.Target == d.SubscribedStream(plan) {
 			continue // SetStarts adds a missing input once it is created
 		}
-		start, err := startPosition(v, s.Target, StartFrom(plan, s.Target))
+		start, err := startPosition(v, d.StreamName(v, s.Target), StartFrom(plan, s.Target))
 		if err != nil {
 			return value.Null(), stream.Translate(err)
 		}
@@ -273,7 +273,7 @@ func MoveLostStarts(f *fabric.Fabric, d *Definition, now int64) (patch value.Val
 
 // lostSubscription reports whether a stored pipeline should have a subscription of its input in this fabric, and has none.
 func lostSubscription(f *fabric.Fabric, d *Definition, plan *flow.Plan) (bool, error) {
-	subscribed := d.SubscribedStream(plan)
+	subscribed := d.SubscribedName(f, plan)
 	if subscribed == "" || d.Scope.Regional() {
 		return false, nil // the positions are in each location's own state, or in the fabric's regions
 	}

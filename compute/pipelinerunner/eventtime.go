@@ -68,17 +68,17 @@ func (p *Processor) needsUpto() bool {
 }
 
 // readsOnlyLocal reports whether a program has inputs, and only this location publishes to them.
-func readsOnlyLocal(f *fabric.Fabric, plan *flow.Plan) bool {
+func (d *Definition) readsOnlyLocal(f *fabric.Fabric, plan *flow.Plan) bool {
 	return len(plan.Inputs) > 0 && !slices.ContainsFunc(plan.Inputs, func(s *pipeline.Stream) bool {
-		coll, exists := f.FindStream(s.Target)
+		coll, exists := f.FindStream(d.StreamName(f, s.Target))
 		return !exists || !coll.Local
 	})
 }
 
 // WaitsForAllLocations reports whether a program holds rows back while any location of the fabric is unreachable.
-func WaitsForAllLocations(f *fabric.Fabric, plan *flow.Plan) bool {
+func (d *Definition) WaitsForAllLocations(f *fabric.Fabric, plan *flow.Plan) bool {
 	p := plan.Program
-	return p.Placement != pipeline.ByOrigin && p.ProvisionalDelay == 0 && len(plan.Inputs) > 0 && plan.HoldsRows() && !readsOnlyLocal(f, plan)
+	return p.Placement != pipeline.ByOrigin && p.ProvisionalDelay == 0 && len(plan.Inputs) > 0 && plan.HoldsRows() && !d.readsOnlyLocal(f, plan)
 }
 
 // nextStepDelay returns how long to wait before the next step (transaction) if no message arrives.
@@ -153,7 +153,7 @@ type numberedStamp struct {
 // lastBatches returns the last batch of each origin that has published beyond the input's last read. It may include other
 // origins. The partitions share the result and extend it, so a backlog is scanned only once.
 func (p *Program) lastBatches(v *fabric.View, in *input) ([]numberedStamp, error) {
-	c, err := inputStream(v, in.name)
+	c, err := in.find(v)
 	if err != nil {
 		return nil, err
 	}

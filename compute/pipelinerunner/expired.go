@@ -45,7 +45,7 @@ func (r *pipelineRun) reportExpired(ctx context.Context) error {
 		return err
 	}
 	// AddSources records whose data the stream of faults may contain, because its readers need permission to read that too.
-	if err := errors.Join(reserved.Ensure(ctx, r.Fabric, reserved.PipelineStates), AddSources(ctx, r.Fabric, d.Name, r.program.plan.Program)); err != nil {
+	if err := errors.Join(reserved.Ensure(ctx, r.Fabric, reserved.PipelineStates), d.AddSources(ctx, r.Fabric, r.program.plan.Program)); err != nil {
 		return err
 	}
 	_, err = r.Fabric.Commit(ctx, t)

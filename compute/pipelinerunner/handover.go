@@ -147,7 +147,7 @@ func (s *subscriptionRun) hasBacklog(v *fabric.View, part partition.Partition, r
 	if err != nil {
 		return false, err
 	}
-	coll, err := inputStream(v, s.program.subscribed)
+	coll, err := inputStream(v, s.program.def.StreamName(v, s.program.subscribed))
 	if err != nil {
 		return false, err
 	}

@@ -39,7 +39,7 @@ func (r *partitionRun) idleTimeLeft() time.Duration {
 // hasMessages reports whether the partition may have unread messages in the input. It advances skippedUpto past the batches of
 // other partitions, so that each is examined only once.
 func (in *input) hasMessages(v *fabric.View, program *Program) (has bool) {
-	c, err := inputStream(v, in.name)
+	c, err := in.find(v)
 	// An index below MaxUint32 means that the last batch may be only partly processed.
 	if err != nil || c.ID() != in.streamID || in.consumed.Index != math.MaxUint32 {
 		return true

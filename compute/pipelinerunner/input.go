@@ -32,7 +32,8 @@ const maxDoublings = 2
 
 // input reads one stream for one partition.
 type input struct {
-	name      string
+	name      string // as the program has it
+	def       *Definition
 	streamID  string             // fabric.Collection.ID
 	index     int                // in flow.Plan.Inputs; -1 for a subscribed stream that the program does not read
 	fromKafka bool               // its messages can have a lead
@@ -66,21 +67,26 @@ func inputStream(v *fabric.View, name string) (*fabric.Collection, error) {
 	return coll, nil
 }
 
+// find looks up the stream of an input.
+func (in *input) find(v *fabric.View) (*fabric.Collection, error) {
+	return inputStream(v, in.def.StreamName(v, in.name))
+}
+
 // openInputs positions a partition in all inputs of a program, and in the subscribed stream.
 func openInputs(v *fabric.View, program *Program, part partition.Partition, cursor *Cursor, positions []fabric.InputPosition) ([]*input, error) {
 	var inputs []*input
 	for i, s := range program.plan.Inputs {
-		inputs = append(inputs, &input{name: s.Target, index: i, fromKafka: s.Kafka() != nil})
+		inputs = append(inputs, &input{name: s.Target, def: &program.def, index: i, fromKafka: s.Kafka() != nil})
 	}
 	if cursor != nil && !slices.ContainsFunc(inputs, func(in *input) bool { return in.name == program.subscribed }) {
-		inputs = append(inputs, &input{name: program.subscribed, index: -1})
+		inputs = append(inputs, &input{name: program.subscribed, def: &program.def, index: -1})
 	}
 	for _, in := range inputs {
 		if cursor != nil && in.name == program.subscribed {
 			in.streamID, in.filter, in.consumed, in.stored = cursor.StreamID, cursor.Tracker, cursor.Upto, cursor.Upto
 			continue
 		}
-		c, err := inputStream(v, in.name)
+		c, err := in.find(v)
 		if err != nil {
 			return nil, err
 		}
@@ -96,7 +102,7 @@ func openInputs(v *fabric.View, program *Program, part partition.Partition, curs
 // read reads the durable messages of the partition that follow the consumed ones.
 func (in *input) read(v *fabric.View, program *Program, durableEnd func(*fabric.Collection) (uint64, error)) error {
 	in.events, in.messages, in.hasMore, in.readEnd = resetSlice(in.events), resetSlice(in.messages), false, in.consumed
-	c, err := inputStream(v, in.name)
+	c, err := in.find(v)
 	if err != nil {
 		return err
 	}
@@ -183,7 +189,7 @@ func (in *input) scan(v *fabric.View, c *fabric.Collection, program *Program, en
 // advance converts the consumed position, whose batch numbers are local, to a checkpoint that is valid at every location.
 func (in *input) advance(v *fabric.View) (fabric.InputPosition, error) {
 	position := fabric.InputPosition{StreamID: in.streamID}
-	c, err := inputStream(v, in.name)
+	c, err := in.find(v)
 	if err == nil {
 		position.Checkpoint, in.nextTracker, err = in.tracker.Advance(v, c, &subscription.Position{Upto: in.consumed})
 	}

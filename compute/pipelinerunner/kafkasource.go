@@ -94,7 +94,7 @@ func (l *sourceLink) waitForCapacity(ctx context.Context) error {
 // backlog counts the source's unprocessed messages. A pipeline subscribes to one input. For any other source, the count
 // is the total of the remaining inputs.
 func (l *sourceLink) backlog(ctx context.Context) (int64, error) {
-	subscribed, name := l.def.SubscribedStream(l.plan), SubscriptionPrefix+l.def.Name
+	subscribed, name := l.def.SubscribedName(l.Fabric, l.plan), SubscriptionPrefix+l.def.Name
 	if subscribed == l.stream.Target {
 		return l.DB.Backlog(ctx, subscribed, name)
 	}

@@ -46,7 +46,7 @@ func Leftover(f *fabric.Fabric, name, streamName string, grace time.Duration) (*
 		return nil, err
 	}
 	if d != nil {
-		if plan, err := Compile(d.Text); err != nil || f.Schema().SameStream(d.SubscribedStream(plan), streamName) {
+		if plan, err := Compile(d.Text); err != nil || f.Schema().SameStream(d.SubscribedName(f, plan), streamName) {
 			return nil, nil
 		}
 	}
@@ -75,9 +75,10 @@ func (r *Runner) abandonTasks(d Definition) []compute.Task {
 	if err != nil {
 		return nil
 	}
-	f, subscribed, name := r.cfg.Fabric, d.SubscribedStream(plan), SubscriptionPrefix+d.Name
+	f, name := r.cfg.Fabric, SubscriptionPrefix+d.Name
+	subscribed := func() string { return d.SubscribedName(f, plan) }
 	currentID := func() string {
-		if s, err := partition.Lookup(stream.NewLog(f, subscribed, ""), name); err == nil && s != nil && s.Spec.Pipeline == d.Name {
+		if s, err := partition.Lookup(stream.NewLog(f, subscribed(), ""), name); err == nil && s != nil && s.Spec.Pipeline == d.Name {
 			return s.ID
 		}
 		return "" // sweepLeftovers makes up for an error
@@ -91,10 +92,10 @@ func (r *Runner) abandonTasks(d Definition) []compute.Task {
 		if next == nil || !KeepsAbandoned(f) {
 			return err
 		}
-		if plan, err := r.Plan(next); err != nil || f.Schema().SameStream(next.SubscribedStream(plan), subscribed) || currentID() != id {
+		if plan, err := r.Plan(next); err != nil || f.Schema().SameStream(next.SubscribedName(f, plan), subscribed()) || currentID() != id {
 			return nil
 		}
-		return r.cfg.DB.Unsubscribe(ctx, subscribed, name)
+		return r.cfg.DB.Unsubscribe(ctx, subscribed(), name)
 	})
 	return []compute.Task{{Name: d.Name + "/subscription", Version: id, Run: func(context.Context, func()) error { return nil }, Cleanup: cleanup}}
 }

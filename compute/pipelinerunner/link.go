@@ -241,7 +241,7 @@ func (l *link) commit(ctx context.Context, cpuSlot rows.Turn, out *Output, upto 
 	defer cancel()
 	// Readers of the pipeline's own streams need permission to read the data's sources. Record those again, since a stream that was
 	// dropped and recreated has lost them.
-	if err := AddSources(ctx, l.Fabric, l.def.Name, l.plan.Program); err != nil {
+	if err := l.def.AddSources(ctx, l.Fabric, l.plan.Program); err != nil {
 		return stream.CommitError(err)
 	}
 	// The partition can move to another location and back within one term (ownership epoch), so fencing alone would miss that location's commits.

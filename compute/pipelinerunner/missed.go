@@ -13,13 +13,13 @@ func (d *Definition) Missed(f *fabric.Fabric, plan *flow.Plan) (sum int64, err e
 	defer closeView(v)
 	counted := map[string]bool{} // several sources can read one stream
 	for _, input := range plan.Inputs {
-		coll, exists := v.FindStream(input.Target)
+		coll, exists := v.FindStream(d.StreamName(v, input.Target))
 		if !exists || coll.Stream == nil || counted[input.Target] {
 			continue
 		}
 		counted[input.Target] = true
 		if input.Target == d.SubscribedStream(plan) {
-			_, n, err := outbox.CountExpired(v, stream.NewLog(f, input.Target, ""), d.Scope.Subscription(d.Name))
+			_, n, err := outbox.CountExpired(v, stream.NewLog(f, d.StreamName(v, input.Target), ""), d.Scope.Subscription(d.Name))
 			if err != nil {
 				return sum, err
 			}

@@ -11,12 +11,12 @@ import (
 	"github.com/selvedge-db/selvedge/internal/feature"
 )
 
-// CheckNewProgram refuses a new or changed program that would not do what it says in this fabric.
-func CheckNewProgram(ctx context.Context, f *fabric.Fabric, program *pipeline.Program) error {
+// CheckNewProgram refuses a new or changed program that would not do what it says in this fabric. previous is nil for a new pipeline.
+func CheckNewProgram(ctx context.Context, f *fabric.Fabric, previous *Definition, program *pipeline.Program) error {
 	if err := program.CheckDeploy(); err != nil {
 		return errcode.Fail(errcode.PipelineInvalid, "%v", err)
 	}
-	if mismatches := TargetMismatches(f, program); len(mismatches) > 0 {
+	if mismatches := TargetMismatches(f, previous, program); len(mismatches) > 0 {
 		return errcode.Fail(errcode.PipelineInvalid, "%s", mismatches[0])
 	}
 	if program.NeedsConnectors() {
@@ -35,10 +35,10 @@ func CheckNewProgram(ctx context.Context, f *fabric.Fabric, program *pipeline.Pr
 	return nil
 }
 
-// TargetMismatches describes the existing outputs that lack a property which the program declares.
-func TargetMismatches(f *fabric.Fabric, program *pipeline.Program) (mismatches []string) {
+// TargetMismatches describes the existing outputs that lack a property which the program declares. deployed may be nil.
+func TargetMismatches(f *fabric.Fabric, deployed *Definition, program *pipeline.Program) (mismatches []string) {
 	for _, s := range program.Streams {
-		coll, exists := FindTarget(f, s)
+		coll, exists := FindTarget(f, deployed.Resolve(f, s))
 		switch {
 		case !exists || !s.Output || s.Sink.Kind != "":
 		case s.Local && !coll.Local:
@@ -47,7 +47,7 @@ func TargetMismatches(f *fabric.Fabric, program *pipeline.Program) (mismatches [
 			mismatches = append(mismatches, "the collection "+s.Target+" exists, and would keep its periods beyond their retention: create a ttl index of 0 seconds on its field expireAt")
 		}
 	}
-	if mismatch := replicatedInput(f, program); mismatch != "" {
+	if mismatch := replicatedInput(f, deployed, program); mismatch != "" {
 		mismatches = append(mismatches, mismatch)
 	}
 	return mismatches

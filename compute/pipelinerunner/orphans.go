@@ -31,7 +31,7 @@ func (r *Runner) orphanTasks(d Definition) []compute.Task {
 	}
 	f := r.cfg.Fabric
 	inputID := func() string {
-		if coll, exists := f.FindStream(d.SubscribedStream(plan)); exists {
+		if coll, exists := f.FindStream(d.SubscribedName(f, plan)); exists {
 			return coll.ID()
 		}
 		return ""
@@ -45,7 +45,7 @@ func (r *Runner) orphanTasks(d Definition) []compute.Task {
 		if err := r.cfg.AwaitStable(ctx); err != nil { // another location may have replaced some rows
 			return err
 		}
-		return r.retractOrphans(ctx, d.Name, plan, seen)
+		return r.retractOrphans(ctx, &d, plan, seen)
 	}
 	// The cleanup covers a dropped pipeline, and one that is resumed before run has finished.
 	cleanup := r.cfg.CleanupWhenStable(func(ctx context.Context, seen clock.Vector) error {
@@ -56,13 +56,13 @@ func (r *Runner) orphanTasks(d Definition) []compute.Task {
 		if inputID() == listedID && slices.ContainsFunc(all, func(next Definition) bool { return next.Name == d.Name && next.createdAt == d.createdAt }) {
 			return nil
 		}
-		return r.retractOrphans(ctx, d.Name, plan, seen)
+		return r.retractOrphans(ctx, &d, plan, seen)
 	})
 	return []compute.Task{{Name: d.Name + "/orphans", Version: [3]string{d.createdAt, d.Text, listedID}, Run: run, Cleanup: cleanup}}
 }
 
 // retractOrphans retracts the open provisional rows among some commits. The anchor stands in for locations that have left.
-func (r *Runner) retractOrphans(ctx context.Context, name string, plan *flow.Plan, commits clock.Vector) error {
+func (r *Runner) retractOrphans(ctx context.Context, d *Definition, plan *flow.Plan, commits clock.Vector) error {
 	r.retracting.Lock()
 	defer r.retracting.Unlock()
 	f := r.cfg.Fabric
@@ -75,12 +75,13 @@ func (r *Runner) retractOrphans(ctx context.Context, name string, plan *flow.Pla
 		if !s.Output {
 			continue
 		}
-		retractions, err := findRetractions(f, name, s.Target, isOrphan)
+		name := d.Resolve(f, s).Target
+		retractions, err := findRetractions(f, d.Name, name, isOrphan)
 		for err == nil && len(retractions) > 0 {
 			out, n := Output{maxMessageBytes: f.Limits().DocumentBytes}, 0
 			for size := 0; n < min(len(retractions), retractionsPerCommit) && size < out.maxMessageBytes; n++ {
 				size += len(retractions[n].Payload)
-				err = errors.Join(err, out.publish(s.Target, &retractions[n]))
+				err = errors.Join(err, out.publish(name, &retractions[n]))
 			}
 			if err == nil {
 				_, err = f.Commit(ctx, fabric.Transaction{Messages: out.Messages(), Certain: true})

@@ -124,7 +124,7 @@ func (r *pipelineRun) sendOutbox(ctx context.Context) {
 	grant := d.Grant()
 	sender := outbox.Sender{Env: r.Env, Name: d.Name, Grant: func(context.Context) (outbox.Grant, error) { return grant, nil },
 		Consumer: r.Consumer(d.Name+OutboxSuffix, d.outboxSubscription(), d.Name+FaultsSuffix, d.outboxStart()), Inputs: r.program.plan.Inputs,
-		AddSources: func(ctx context.Context) error { return AddSources(ctx, r.Fabric, d.Name, r.program.plan.Program) }}
+		AddSources: func(ctx context.Context) error { return d.AddSources(ctx, r.Fabric, r.program.plan.Program) }}
 	clearFailure := func() { r.failures.Delete(d.Name + OutboxSuffix) }
 	defer clearFailure()
 	sender.Consumer.OnHealthy = clearFailure

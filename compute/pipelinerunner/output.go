@@ -57,7 +57,7 @@ func (p *Processor) buildOutput(v *fabric.View, r *flow.Result, messages []*deli
 	depth := -1
 	for i := range r.Rows {
 		row := &r.Rows[i]
-		if retractsInDroppedStream(v, row) {
+		if retractsInDroppedStream(v, &p.program.def, row) {
 			continue
 		}
 		out.setSubject(v, nil, row.Text) // in a region, notes which person the row is about
@@ -131,12 +131,12 @@ func rowMessage(row *flow.Row, properties []byte) codec.Message {
 }
 
 // retractsInDroppedStream reports whether a row is a retraction for a stream that has since been dropped. The pipeline must not
-// wait for that stream, because the current program may no longer write to it.
-func retractsInDroppedStream(v *fabric.View, row *flow.Row) bool {
+// wait for that stream, because the current program may no longer write to it. d is nil for a dropped pipeline.
+func retractsInDroppedStream(v *fabric.View, d *Definition, row *flow.Row) bool {
 	if row.Revision == nil || row.Revision.Kind != flow.Retracted {
 		return false
 	}
-	c, exists := v.FindStream(row.Into.Target)
+	c, exists := v.FindStream(d.StreamName(v, row.Into.Target))
 	return !exists || c.Stream == nil
 }
 

@@ -117,7 +117,7 @@ func (d *Definition) backlog(v *fabric.View, plan *flow.Plan, part partition.Par
 		if input.Target == d.SubscribedStream(plan) {
 			continue
 		}
-		coll, err := inputStream(v, input.Target)
+		coll, err := inputStream(v, d.StreamName(v, input.Target))
 		if err != nil {
 			return sum, byStream, err
 		}

@@ -47,7 +47,7 @@ func CheckStreamDrop(f *fabric.Fabric, name string) error {
 	for i := range all {
 		d := &all[i]
 		plan, err := Compile(d.Text)
-		if err != nil || !f.Schema().SameStream(d.SubscribedStream(plan), name) {
+		if err != nil || !f.Schema().SameStream(d.SubscribedName(f, plan), name) {
 			continue
 		}
 		if err := checkDiscard(f, d, plan, "the pipeline "+errcode.Quote(d.Name)+" needs the stream "+errcode.Quote(name)); err != nil {
@@ -62,7 +62,7 @@ func checkDiscard(f *fabric.Fabric, d *Definition, plan *flow.Plan, errorPrefix 
 	stable := f.Core().Stable() // the writes that every location has; read first, so that the view includes them
 	v := f.View()
 	defer closeView(v)
-	switch open, err := hasProvisionalRows(f, v, d.Name, d.SubscribedStream(plan)); {
+	switch open, err := hasProvisionalRows(f, v, d.Name, d.SubscribedName(v, plan)); {
 	case err != nil:
 		return errcode.From(stream.Translate(err))
 	case open:
@@ -133,7 +133,7 @@ func retractLocalRows(f *fabric.Fabric, v *fabric.View, stored *fabric.Document)
 	out := Output{maxMessageBytes: f.Limits().DocumentBytes}
 	for i := range rows {
 		// Depth is a hop count, whose limit stops loops between pipelines.
-		if row := &rows[i]; !retractsInDroppedStream(v, row) && row.Depth < consumer.MaxDepth {
+		if row := &rows[i]; !retractsInDroppedStream(v, nil, row) && row.Depth < consumer.MaxDepth {
 			m := rowMessage(row, withRevision(nextDepthProperties(row.Depth), name.Str(), partition.Whole().Name, row.Revision))
 			_ = out.publish(row.Into.Target, &m) // if it is too large, so was the provisional row
 		}

@@ -71,7 +71,7 @@ func (r *pipelineRun) run(ctx context.Context, clearFailure func()) error {
 			return r.runStopped(ctx, clearFailure)
 		}
 	}
-	for _, target := range Targets(r.program.def.Name, r.program.plan.Program) {
+	for _, target := range r.program.def.Targets(r.Fabric, r.program.plan.Program) {
 		if !target.Local {
 			continue // the deployment has created it for all locations
 		}
@@ -146,7 +146,7 @@ func (r *pipelineRun) inputView() (*fabric.View, error) {
 		closeView(v)
 		return nil, delivery.ErrRepositioned
 	}
-	if mismatch := replicatedInput(r.Fabric, r.program.plan.Program); mismatch != "" { // the stream was created anew
+	if mismatch := replicatedInput(r.Fabric, &r.program.def, r.program.plan.Program); mismatch != "" { // the stream was created anew
 		closeView(v)
 		return nil, errcode.Fail(errcode.PipelineInvalid, "%s", mismatch)
 	}
@@ -167,7 +167,7 @@ func (r *pipelineRun) sleep(ctx context.Context, timer env.Timer, delay time.Dur
 func (r *pipelineRun) watch(ctx context.Context, name string) {
 	for ctx.Err() == nil {
 		var changed <-chan struct{}
-		coll, exists := r.Fabric.FindStream(name)
+		coll, exists := r.Fabric.FindStream(r.program.def.StreamName(r.Fabric, name))
 		if exists {
 			changed = r.Fabric.Streams().Watch(coll)
 		}

@@ -143,7 +143,7 @@ func (r *Runner) sourcesTask(d Definition) compute.Task {
 		if f.WritesRefused() != nil {
 			return compute.ErrRestart
 		}
-		return AddSources(ctx, f, d.Name, program)
+		return d.AddSources(ctx, f, program)
 	}}
 }
 

@@ -112,7 +112,7 @@ func (r *partitionRun) read(ctx context.Context) error {
 func (r *partitionRun) publishedUpto() int64 {
 	if r.owned == nil {
 		var publisher clock.Origin // 0 stands for all
-		if readsOnlyLocal(r.Fabric, r.program.plan) {
+		if r.program.def.readsOnlyLocal(r.Fabric, r.program.plan) {
 			publisher, _ = r.Fabric.Membership()
 		}
 		return r.Fabric.Streams().PublishedUpto(publisher).Millis()
@@ -233,10 +233,13 @@ func (r *partitionRun) commit(ctx context.Context, cpuSlot rows.Turn, out *Outpu
 	ctx, cancel := context.WithTimeout(ctx, commitTimeout)
 	defer cancel()
 	t := fabric.Transaction{Turn: cpuSlot, Writes: out.exports, Messages: out.Messages()}
+	for i := range t.Messages {
+		t.Messages[i].Stream = r.program.def.StreamName(r.Fabric, t.Messages[i].Stream)
+	}
 	// Reading the pipeline's own streams, such as its dead letters, requires permission to read the sources of their data. A stream
 	// that was dropped and recreated has lost its list of sources, so restore that before publishing.
 	if len(t.Messages) > 0 {
-		if err := AddSources(ctx, r.Fabric, r.program.def.Name, r.program.plan.Program); err != nil {
+		if err := r.program.def.AddSources(ctx, r.Fabric, r.program.plan.Program); err != nil {
 			return stream.CommitError(err)
 		}
 	}

@@ -39,7 +39,7 @@ type subscriptionRun struct {
 }
 
 func (r *pipelineRun) openSubscription(ctx context.Context) (*subscriptionRun, error) {
-	log, err := stream.OpenLog(r.Fabric, r.program.subscribed)
+	log, err := stream.OpenLog(r.Fabric, r.program.def.StreamName(r.Fabric, r.program.subscribed))
 	if err != nil {
 		return nil, err
 	}
@@ -59,7 +59,7 @@ func (r *pipelineRun) openSubscription(ctx context.Context) (*subscriptionRun, e
 	}
 	s := &subscriptionRun{pipelineRun: r, subscription: subscription, partitionSet: r.Streams.Set(subscription), owned: map[string]*partitionRun{}, watches: map[string]*partition.Watch{}}
 	for _, in := range r.program.plan.Inputs {
-		if in.Target != log.Name {
+		if in.Target != r.program.subscribed {
 			s.watches[in.Target] = &partition.Watch{}
 		}
 	}
@@ -240,7 +240,7 @@ func (s *subscriptionRun) pollInput(v *fabric.View, name string, now time.Durati
 	if watch == nil {
 		return false, nil // Set.Poll watches the subscribed stream
 	}
-	coll, err := inputStream(v, name)
+	coll, err := inputStream(v, s.program.def.StreamName(v, name))
 	if err != nil {
 		return false, err
 	}

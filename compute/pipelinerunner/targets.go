@@ -56,7 +56,8 @@ func FindTarget(f *fabric.Fabric, s *pipeline.Stream) (*fabric.Collection, bool)
 // AddSources records the lineage of a pipeline's implicit streams (faults, late events, log and outbox) for access control. The "sources" of a
 // stream are the collections and streams whose data it may contain, and a reader of the stream needs permission to read them too.
 // The source stream.WorkerSource+name stands for the pipeline's program text.
-func AddSources(ctx context.Context, f *fabric.Fabric, name string, program *pipeline.Program) error {
+func (d *Definition) AddSources(ctx context.Context, f *fabric.Fabric, program *pipeline.Program) error {
+	name := d.Name
 	var inputs, tables []string
 	sinks := map[string]bool{}
 	for _, s := range program.Streams {
@@ -64,7 +65,7 @@ func AddSources(ctx context.Context, f *fabric.Fabric, name string, program *pip
 		case s.Table:
 			tables = append(tables, s.Target)
 		case s.Input:
-			inputs = append(inputs, s.Target)
+			inputs = append(inputs, d.StreamName(f, s.Target))
 		case s.Output:
 			sinks[string(s.Sink.Kind)] = true
 		}

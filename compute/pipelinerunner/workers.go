@@ -27,13 +27,13 @@ func NeedsWorkers(f *fabric.Fabric) (bool, error) {
 }
 
 // replicatedInput describes an input that feeds a global output as a local stream, but is replicated. Each location would then write the
-// rows of all. It returns "" if there is none.
-func replicatedInput(f *fabric.Fabric, program *pipeline.Program) string {
+// rows of all. It returns "" if there is none. deployed may be nil.
+func replicatedInput(f *fabric.Fabric, deployed *Definition, program *pipeline.Program) string {
 	if program.Placement != pipeline.Everywhere || !program.NeedsWorkers {
 		return ""
 	}
 	for _, input := range program.Streams {
-		if coll, exists := f.FindStream(input.Target); !input.Input || !exists || coll.Local {
+		if coll, exists := f.FindStream(deployed.Resolve(f, input).Target); !input.Input || !exists || coll.Local {
 			continue
 		}
 		for _, s := range program.Streams {

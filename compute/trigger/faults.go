@@ -18,7 +18,9 @@ func FaultOwner(env compute.Env, fn *function.Function) faults.Owner {
 	// A trigger of kindRequests only sends the HTTP requests queued in the function's outbox stream.
 	triggers := slices.DeleteFunc(triggersOf(env, fn), func(t *trigger) bool { return t.kind == kindRequests })
 	find := func(streamName string) int {
-		return slices.IndexFunc(triggers, func(t *trigger) bool { return t.consumer.Stream == streamName })
+		return slices.IndexFunc(triggers, func(t *trigger) bool {
+			return t.stream == streamName || env.Fabric.Schema().SameStream(t.consumer.Stream, streamName)
+		})
 	}
 	return faults.Owner{Kind: faults.Function, Name: fn.Name, FaultStream: fn.Name + FaultsSuffix, OutboxStream: fn.Name + RequestsSuffix, Since: fn.Created, Function: fn,
 		Consumes: func(streamName string) bool { return find(streamName) >= 0 },

@@ -116,7 +116,7 @@ func (r *runner) tasksOf(t *trigger) (tasks []compute.Task) {
 	}
 	switch t.kind {
 	case kindStream:
-		if add("", t.consume); t.consumer.Stream == t.function+ScheduleSuffix {
+		if add("", t.consume); t.stream == t.function+ScheduleSuffix {
 			add("/schedule", t.pollingTask(schedulePollInterval, t.fireSchedule))
 		}
 	case kindTimers:

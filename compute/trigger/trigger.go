@@ -69,6 +69,7 @@ type trigger struct {
 	env      compute.Env
 	function string
 	kind     kind
+	stream   string // as the function has it; the consumer may need a prefix at this location
 	consumer consumer.Consumer
 }
 
@@ -76,7 +77,10 @@ type trigger struct {
 func triggersOf(env compute.Env, fn *function.Function) (out []*trigger) {
 	add := func(k kind, streamName string, since int64) {
 		c := env.Consumer(streamName, Subscription(fn.Name, since), fn.Name+FaultsSuffix, since)
-		out = append(out, &trigger{env: env, function: fn.Name, kind: k, consumer: c})
+		if k == kindStream {
+			c.Stream = fn.StreamName(env.Fabric)
+		}
+		out = append(out, &trigger{env: env, function: fn.Name, kind: k, stream: streamName, consumer: c})
 	}
 	exists := func(collection string) bool { _, ok := env.Fabric.Collection(collection); return ok }
 	requests, timers := fn.Name+RequestsSuffix, fn.Name+TimersSuffix
@@ -151,7 +155,7 @@ func (t *trigger) currentFunction(ctx context.Context) (*function.Function, erro
 // isNeededBy reports whether this version of the function still uses the trigger's subscription.
 func (t *trigger) isNeededBy(fn *function.Function) bool {
 	if t.kind == kindStream {
-		return t.consumer.Stream == fn.Stream && t.consumer.Since == fn.Since
+		return t.stream == fn.Stream && t.consumer.Since == fn.Since
 	}
 	return t.consumer.Since == fn.Created
 }
@@ -250,7 +254,7 @@ func (h handler) callAction(ctx context.Context, fn *function.Function, m *strea
 
 // invocation builds the function call for a message. It fails if the chain of functions and pipelines that caused the message is too long.
 func (h handler) invocation(fn *function.Function, m *stream.LeasedMessage) (compute.Invocation, error) {
-	name, depth := h.consumer.Stream, consumer.Depth(&m.Message)+1
+	name, depth := h.stream, consumer.Depth(&m.Message)+1
 	if depth > consumer.MaxDepth {
 		return compute.Invocation{}, errcode.Fail(errcode.FunctionFailed, "%s: the message comes from a chain of more than %d functions and pipelines: end the loop", fn.Name, consumer.MaxDepth)
 	}

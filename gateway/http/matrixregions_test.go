@@ -45,7 +45,7 @@ func (m *readMatrix) provision(f *fabric.Fabric) {
 				err = errors.Join(err, stream.Ensure(ctx, f, s.Target, false))
 			}
 		}
-		err = errors.Join(err, pipelinerunner.AddSources(ctx, f, d.Name, program))
+		err = errors.Join(err, d.AddSources(ctx, f, program))
 	}
 	remind, missing := function.Find(ctx, f, "remind")
 	if err := errors.Join(err, missing, trigger.Provision(ctx, m.config.Env.Clock, f, &remind),

@@ -187,7 +187,9 @@ func (s *Set) Open(p Partition, busy func() bool) (*Owned, error) {
 	// The checkpoint is compared too, because the home can move to another location and back without a new term.
 	checkpoint, _ := doc.Get("reached")
 	sameReplicaAndTerm := o != nil && o.Log.Core == s.sub.Log.Core && o.term == r.Term
-	if !sameReplicaAndTerm || checkpoint.Str() != "" && checkpoint.Str() != o.checkpoint {
+	// A merge can take the plain name from a stream, and the handle of the cached partition then finds nothing.
+	if !sameReplicaAndTerm || !s.sub.Log.Fabric.Schema().SameStream(o.Log.Name, s.sub.Log.Name) ||
+		checkpoint.Str() != "" && checkpoint.Str() != o.checkpoint {
 		o = &Owned{Partition: p, Log: s.sub.Log, sub: s.sub, self: self, term: r.Term, checkpoint: fabric.CheckpointText(&r.Checkpoint)}
 		// Begin translates the checkpoint, which is valid at every location, into a position in the local copy of the stream.
 		if o.Tracker, o.Position, o.failedAttempts, err = Begin(v, coll, p, r.Checkpoint); err != nil {

@@ -1,0 +1,93 @@
+package node_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
+
+// A plain name that fra deploys means a local stream at lon. If lon creates the global stream too, the name means nothing at fra.
+func TestDeploymentsKeepTheirGlobalStreamsAfterACut(t *testing.T) {
+	t.Parallel()
+	for name, prefixed := range map[string]bool{"hidden": false, "prefixed": true} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			fra, lon := startWorkerSites(t)
+			const (
+				program = "CREATE STREAM x (v INT); CREATE STREAM y (v INT); CREATE TABLE t (v INT); " +
+					"INSERT INTO t SELECT v FROM x; INSERT INTO t SELECT v FROM y; INSERT INTO out SELECT v FROM x;"
+				function = `{"stream":"x","code":"export default (event, db) => { db.publish('copies', event.value) } // %d"}`
+			)
+			// The system collections must exist before the cut.
+			fra.deploy("first", "CREATE STREAM s (v INT); INSERT INTO copies SELECT v FROM s;")
+			fra.expect(2, "PUT", "/functions/first", `{"stream":"s","code":"export default () => {}"}`)
+			duringCut(fra, lon, func() {
+				for _, stream := range []string{"x", "y", "out"} {
+					if lon.expect(2, "POST", "/streams/"+stream+"?global=false", ""); prefixed {
+						lon.expect(2, "POST", "/streams/"+stream+"?global=true", "")
+					}
+				}
+				fra.deploy("p", program)
+				fra.expect(2, "PUT", "/functions/f", fmt.Sprintf(function, 0))
+				fra.publishValue("x", `{"v":1}`) // both are at work when the names change
+				fra.publishValue("y", `{"v":1}`)
+				fra.awaitRows("RETURN LENGTH(t)", "[2]")
+				fra.await("GET", "/streams/copies/messages?after=earliest", "", `{"v":1}`)
+			})
+			sent := 1
+			passes := func() {
+				t.Helper()
+				lon.publishValue("c8locals.x", `{"v":100}`)
+				for _, site := range []workerSite{fra, lon} {
+					sent++
+					message := fmt.Sprintf(`{"v":%d}`, sent)
+					site.publishValue("c8globals.x", message)
+					site.publishValue("c8globals.y", message)
+					site.awaitRows("RETURN [LENGTH(t), MAX(FOR d IN t RETURN d.v)]", fmt.Sprintf("[[%d,%d]]", 2*sent, sent))
+					for _, stream := range []string{"c8globals.out", "copies"} {
+						site.await("GET", "/streams/"+stream+"/messages?after=earliest", "", message)
+					}
+				}
+			}
+			passes()
+			for i, site := range []workerSite{fra, lon} {
+				site.deploy("p", program+strings.Repeat(" ", i+1))
+				site.expect(2, "PUT", "/functions/f", fmt.Sprintf(function, i+1))
+				passes()
+				if status := site.expect(2, "GET", "/pipelines/p", ""); strings.Contains(status, "App:separate") {
+					t.Errorf("the program has other streams: %s", status)
+				}
+			}
+			for stream, want := range map[string]int{"c8locals.out": 0, "c8globals.out": sent, "copies": sent} {
+				if want > 0 {
+					lon.await("GET", "/streams/"+stream+"/messages?after=earliest", "", fmt.Sprintf(`{"v":%d}`, sent))
+				}
+				if text := lon.expect(2, "GET", "/streams/"+stream+"/messages?after=earliest", ""); strings.Count(text, `{"v":`) != want {
+					t.Errorf("%s has %s", stream, text)
+				}
+			}
+		})
+	}
+}
+
+func TestPipelineKeepsItsLocalStreamsAfterACut(t *testing.T) {
+	t.Parallel()
+	fra, lon := startWorkerSites(t)
+	lon.deploy("first", "CREATE STREAM s (v INT); INSERT INTO copies SELECT v FROM s;")
+	duringCut(fra, lon, func() {
+		fra.deployWorker("POST", "p", "CREATE STREAM LOCAL x (v INT); CREATE STREAM LOCAL out (v INT); INSERT INTO out SELECT v FROM x;")
+		lon.expect(2, "POST", "/streams/x?global=true", "")
+		lon.expect(2, "POST", "/streams/out?global=true", "")
+	})
+	lon.await("GET", "/streams", "", "c8locals.x")
+	for _, site := range []workerSite{fra, lon} {
+		site.publishValue("c8globals.x", `{"v":100}`)
+		site.publishValue("c8locals.x", `{"v":1}`)
+		site.await("GET", "/streams/c8locals.out/messages?after=earliest", "", `{"v":1}`)
+		for stream, want := range map[string]int{"c8locals.out": 1, "c8globals.out": 0} {
+			if text := site.expect(2, "GET", "/streams/"+stream+"/messages?after=earliest", ""); strings.Count(text, `{"v":`) != want {
+				t.Errorf("%s has %s", stream, text)
+			}
+		}
+	}
+}
