@@ -91,3 +91,20 @@ func TestPipelineKeepsItsLocalStreamsAfterACut(t *testing.T) {
 		}
 	}
 }
+
+func TestWorkerReadsTheLocalStreamOfItsName(t *testing.T) {
+	t.Parallel()
+	fra, lon := startWorkerSites(t)
+	for _, stream := range []string{"c8locals.alone", "c8locals.first", "c8globals.first"} {
+		fra.expect(2, "POST", "/streams/"+stream, "")
+	}
+	for _, name := range []string{"alone", "first"} {
+		program := strings.ReplaceAll("@App:name('X') @App:qlVersion('2') CREATE STREAM X (v LONG); CREATE TABLE GLOBAL tX (v LONG); INSERT INTO tX SELECT v FROM X;", "X", name)
+		for i, site := range []workerSite{fra, lon} { // the second deployment keeps the kind
+			site.expect(2, "PUT", "/streamapps/"+name, `{"definition":"`+program+`"}`)
+			lon.await("GET", "/streams/c8locals."+name, "", `"local":true`)
+			site.publishValue("c8locals."+name, `{"v":1}`)
+			lon.awaitRows("RETURN LENGTH(t"+name+")", fmt.Sprintf("[%d]", i+1))
+		}
+	}
+}

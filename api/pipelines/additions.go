@@ -47,6 +47,10 @@ func (p Verbs) completeText(c *api.Call, r *DeployRequest) error {
 		added.ReferenceRules = true
 		given = pipeline.ReadOutline(added.AddTo(r.Text))
 	}
+	if local := localInputs(c, &given, previous, stored.Streams); len(local) > 0 {
+		added.Local = append(added.Local, local...)
+		given = pipeline.ReadOutline(added.AddTo(r.Text))
+	}
 	for _, s := range given.Streams {
 		separate, err := p.isSeparate(c, s, &given, previous, stored.Streams)
 		if err != nil {
@@ -58,6 +62,25 @@ func (p Verbs) completeText(c *api.Call, r *DeployRequest) error {
 	}
 	r.Text = added.AddTo(r.Text)
 	return nil
+}
+
+// localInputs lists the inputs of a worker that have no declared kind, and whose plain name means a local stream. The reference system
+// makes such streams local. An input that the replaced program had keeps its kind.
+func localInputs(c *api.Call, program *pipeline.Outline, previous *pipelinerunner.Definition, stored []*pipeline.Stream) (names []string) {
+	for _, s := range program.Streams {
+		if !program.ReferenceRules || !s.Input || s.Local || s.Global || !s.CanBeSeparate() {
+			continue
+		}
+		coll, exists := c.Fabric.FindStream(s.Target)
+		local := exists && coll.Stream != nil && coll.Local
+		if slices.ContainsFunc(stored, func(old *pipeline.Stream) bool { return old.Input && streamname.Bare(old.Target) == s.Target }) {
+			local = slices.Contains(pipeline.ReadAdditions(previous.Text).Local, s.Target)
+		}
+		if local {
+			names = append(names, s.Target)
+		}
+	}
+	return names
 }
 
 // isSeparate reports whether a program means a stream by its prefixed name. stored are the streams and tables of the program that it

@@ -362,7 +362,7 @@ func setStartPositions(ctx context.Context, c *api.Call, d, previous *pipelineru
 
 // provision creates the streams, the collections and the subscription of a pipeline, unless they exist.
 func (p Verbs) provision(ctx context.Context, c *api.Call, d, previous *pipelinerunner.Definition, plan *flow.Plan) error {
-	if err := checkProvision(ctx, c, d, plan.Program); err != nil {
+	if err := checkProvision(ctx, c, d, plan); err != nil {
 		return err
 	}
 	// A new subscription must not inherit the position and state of a leftover.
@@ -415,7 +415,8 @@ func tablesFirst(targets []*pipeline.Stream) []*pipeline.Stream {
 }
 
 // checkProvision refuses a program for which provision would fail half-way.
-func checkProvision(ctx context.Context, c *api.Call, d *pipelinerunner.Definition, program *pipeline.Program) error {
+func checkProvision(ctx context.Context, c *api.Call, d *pipelinerunner.Definition, plan *flow.Plan) error {
+	program := plan.Program
 	// Each check fails if the program uses a feature that the release at some location lacks.
 	for _, require := range []func(context.Context, *fabric.Fabric, *pipeline.Program) error{
 		pipelinerunner.RequireSchedules, pipelinerunner.RequireStateTables, pipelinerunner.RequireTopics, pipelinerunner.RequireWebhooks, pipelinerunner.RequireWorkers,
@@ -423,6 +424,9 @@ func checkProvision(ctx context.Context, c *api.Call, d *pipelinerunner.Definiti
 		if err := require(ctx, c.Fabric, program); err != nil {
 			return api.AsError(err)
 		}
+	}
+	if coll, exists := c.Fabric.FindStream(d.SubscribedName(c.Fabric, plan)); exists && coll.Stream != nil && coll.Local && !d.Scope.Regional() {
+		return api.Fail(api.BadParameter, "%s is a local stream, and the program reads it as a global one: write CREATE STREAM LOCAL", errcode.Quote(coll.Name))
 	}
 	return checkTargets(ctx, c, d, program)
 }

@@ -36,7 +36,7 @@ func (p Verbs) Validate(ctx context.Context, c *api.Call, r DeployRequest) error
 	if err != nil {
 		return err
 	}
-	return checkProvision(ctx, c, &next.Definition, plan.Program)
+	return checkProvision(ctx, c, &next.Definition, plan)
 }
 
 // checkTargets refuses a program whose streams and collections do not fit the existing ones or each other, or cannot be created.

@@ -16,6 +16,7 @@ const addedSeparator = "\n; -- added by the deployment\n"
 type Additions struct {
 	ReferenceRules bool     // see Program.ReferenceRules
 	Separate       []string // the streams that the program means by their prefixed names
+	Local          []string // the streams that are local although the program leaves that open
 }
 
 // Written returns a stored program without what deployments have added.
@@ -33,7 +34,7 @@ func cutAdded(text string) (written, added string) {
 	return text[:at], text[at+len(addedSeparator):]
 }
 
-var addedLines = regexp.MustCompile(`^(@App:(rules|separate)\('[^']*'\)\s*)*$`)
+var addedLines = regexp.MustCompile(`^(@App:(rules|separate|local)\('[^']*'\)\s*)*$`)
 
 // AddTo returns a program with the additions in place of its earlier ones.
 func (a Additions) AddTo(text string) string {
@@ -43,6 +44,9 @@ func (a Additions) AddTo(text string) string {
 	}
 	for _, name := range a.Separate {
 		lines = append(lines, "@App:separate('"+name+"')\n")
+	}
+	for _, name := range a.Local {
+		lines = append(lines, "@App:local('"+name+"')\n")
 	}
 	if text = Written(text); len(lines) == 0 {
 		return text
@@ -55,7 +59,7 @@ func (a Additions) AddTo(text string) string {
 func ReadAdditions(text string) Additions {
 	_, added := cutAdded(text)
 	c := read(added, 1, "")
-	return Additions{c.ReferenceRules, c.separate}
+	return Additions{c.ReferenceRules, c.separate, c.local}
 }
 
 // Outline is what a deployment needs to know of a program to choose its Additions. The program may be invalid without them.
@@ -99,6 +103,15 @@ func (c *checker) applySeparate() {
 	for _, s := range c.Streams {
 		if name := streamname.Prefixed(s.Target, s.Local); (s.Input || s.Output) && s.CanBeSeparate() && slices.Contains(c.separate, name) {
 			s.Target = name
+		}
+	}
+}
+
+// applyLocal makes the streams local that @App:local names.
+func (c *checker) applyLocal() {
+	for _, s := range c.Streams {
+		if !s.Global && s.CanBeSeparate() && slices.Contains(c.local, s.Target) {
+			s.Local = true
 		}
 	}
 }

@@ -174,6 +174,10 @@ func (c *checker) annotateAddition(option, text string) (hint string) {
 		if c.separate = append(c.separate, text); text == streamname.Bare(text) {
 			return "write the name of a stream after " + streamname.GlobalPrefix + " or " + streamname.LocalPrefix
 		}
+	case "local":
+		if c.local = append(c.local, text); text == "" || text != streamname.Bare(text) {
+			return "write the name of a stream without a prefix"
+		}
 	default:
 		return knownAnnotations()
 	}

@@ -99,6 +99,7 @@ type checker struct {
 	hasFeedback       bool           // queries form a cycle through a table
 	qlVersion         string         // the argument of @App:qlVersion
 	separate          []string       // the arguments of @App:separate
+	local             []string       // those of @App:local
 	cacheCalls        map[string]int // the offset of a call of each function of a cache
 
 	// Selvedge also accepts programs written for another vendor's service. compatMode marks one: it has @App:qlVersion or is classic.
@@ -199,6 +200,7 @@ func (c *checker) check() {
 		c.fail(len(c.src), "the program has no query", "write INSERT INTO results SELECT ... FROM ...")
 	}
 	c.resolveSharedNames()
+	c.applyLocal()
 	c.lower() // rewrites the constructs that have no runtime operator
 	// A program that reads only triggers (streams of timer events) defaults to SingleLocation, so that each fires once.
 	c.setTriggerPlacement()

@@ -51,6 +51,7 @@ var annotations = []Annotation{
 	{"language", "@App:language('2')", "The [version of the language](../guides/pipeline-languages.md). The default is 1."},
 	{"rules", "@App:rules('reference')", "Language 2, with the [rules of the reference system](../guides/pipeline-languages.md#workers-of-the-reference-system)."},
 	{"separate", "@App:separate('c8globals.orders')", "The program's global stream `orders` is the one [with this name](../guides/streams.md#local-and-global-names). Deployments add it where it is needed."},
+	{"local", "@App:local('orders')", "The program's stream `orders` is local, unless it is declared as `GLOBAL`. Deployments of [workers](../guides/pipeline-languages.md#workers-of-the-reference-system) add it."},
 	// origin groups events by the location that published them, and key by their message key. With one, a single location processes
 	// all events; with everywhere, each location does.
 	{"placement", "@App:placement('one')", "Which events are processed together: `origin`, `key`, `one` or `everywhere`."},

@@ -72,7 +72,9 @@ func TestValidationRefusesWhatADeploymentWould(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	w.good(200, "PUT", base+"/streamapps/first", `{"definition":"@App:name('first') CREATE STREAM s (v LONG); CREATE TABLE t (v LONG); INSERT INTO t SELECT v FROM s;"}`)
+	w.good(202, "POST", base+"/streams/c8locals.near", "")
 	for _, program := range []string{
+		"CREATE STREAM near (v LONG); INSERT INTO o SELECT v FROM near;",
 		"CREATE SOURCE r WITH (type = 'sse', receiver.url = 'https://feed.example', authorization.secret = 'absent') (v LONG); INSERT INTO o SELECT v FROM r;",
 		"CREATE STREAM s (v LONG); CREATE SINK o WITH (type = 'http', publisher.url = 'https://a.example', headers = 'Host: b') (v LONG); INSERT INTO o SELECT v FROM s;",
 		"CREATE STREAM s (v LONG); CREATE TABLE LOCAL t (v LONG); INSERT INTO t SELECT v FROM s;",

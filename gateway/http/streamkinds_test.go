@@ -1,15 +1,12 @@
 package http
 
 import (
-	"cmp"
 	"strings"
 	"testing"
 
 	"github.com/coder/websocket"
 
-	"github.com/selvedge-db/selvedge/access"
 	"github.com/selvedge-db/selvedge/gateway/openapi"
-	"github.com/selvedge-db/selvedge/value"
 )
 
 func TestStreamOfTheOtherKindIsNotFound(t *testing.T) {
@@ -160,18 +157,6 @@ func TestRightsToAStreamOutlastACollectionOfItsName(t *testing.T) {
 	w.bad(404, 1203, "POST", base+"/document/x", "{}", ann...)
 }
 
-func (w *world) createUserWithRole(name, rules string) []string {
-	w.t.Helper()
-	user := w.createUser(name)
-	rights, err := value.Parse([]byte(rules), value.DefaultLimits)
-	a, ctx := w.server.service.Access(), w.t.Context()
-	holder := access.Holder{Tenant: "demo", Name: name}
-	if err := cmp.Or(err, a.SetRole(ctx, "demo", "_system", access.Role{Name: name, Rules: rights}), a.SetRoles(ctx, holder, "_system", []string{name})); err != nil {
-		w.t.Fatal(err)
-	}
-	return user
-}
-
 func TestRoleRulesOfAStreamHoldUnderBothNames(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -183,7 +168,7 @@ func TestRoleRulesOfAStreamHoldUnderBothNames(t *testing.T) {
 		"byid":   `{"collections":{"x":["read"]},"rows":{"x":"d._id != 'x/secret'"}}`,
 		"writer": `{"collections":{"x":["read"],"c8globals.x":["read","write"]},"rows":{"x":"d._key != 'secret'"}}`,
 	} {
-		users[name] = w.createUserWithRole(name, rules)
+		users[name] = w.caller(name, rules)
 	}
 	for _, change := range [][3]string{{"POST", "/collection", `{"name":"x"}`}, {"DELETE", "/collection/x"}} {
 		w.sendAsRoot(change[0], base+change[1], change[2])
@@ -292,7 +277,7 @@ func TestOpenReaderKeepsItsRulesWhenACollectionTakesTheName(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	w.good(202, "POST", base+"/streams/x", "")
-	ann := w.createUserWithRole("ann", `{"collections":{"*":["read"]},"rows":{"c8globals.x":"d._key != 'secret'"}}`)
+	ann := w.caller("ann", `{"collections":{"*":["read"]},"rows":{"c8globals.x":"d._key != 'secret'"}}`)
 	password, _ := w.good(200, "POST", "/apid/otp", "", ann...).Get("otp")
 	s, _, err := websocket.Dial(t.Context(), "ws://"+w.listen()+"/_ws/ws/v2/reader/persistent/demo/c8global._system/c8globals.x?messageId=earliest&otp="+password.Str(), nil)
 	if err != nil {
