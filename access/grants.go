@@ -204,6 +204,13 @@ func (b *rolebook) LevelOfKind(h Holder, s Subject, kind policy.StreamKind) (Lev
 		return "", err
 	case entitled.unrestricted:
 		return ReadWrite, nil
+	case entitled.levels != nil && len(entitled.roles) == 0 && s.Kind == KindStream && s.Name != Default:
+		byKind := levelsOfStreamKinds(entitled.levels, entitled.caps)
+		levels := byKind[int(kind)%len(byKind)]
+		if levels == nil {
+			levels = capLevels(entitled.levels, entitled.caps)
+		}
+		return levelAt(levels, Subject{Kind: KindCollection, Name: s.Name}), nil
 	case entitled.levels != nil && len(entitled.roles) == 0:
 		return levelAt(capLevels(withBareNames(entitled.levels, kind, false), withBareNames(entitled.caps, kind, true)), s), nil
 	}

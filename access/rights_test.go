@@ -185,7 +185,7 @@ func TestGrants(t *testing.T) {
 	if a.rightOnCollection(t, ann, "other", "c") != 0 || a.rightOnCollection(t, ann, "shop", "c") != reads {
 		t.Error("wrong rights after a default grant for fabrics")
 	}
-	for s, want := range map[Subject]Level{orders: NoAccess, {"shop", KindCollection, "c"}: ReadOnly, shop: NoAccess, {"shop", KindStream, "s"}: NoAccess} {
+	for s, want := range map[Subject]Level{orders: NoAccess, {"shop", KindCollection, "c"}: ReadOnly, shop: NoAccess, {"shop", KindStream, "s"}: ReadOnly} {
 		if l, err := a.Level(holder, s); err != nil || l != want {
 			t.Errorf("the level of %+v is %s, want %s: %v", s, l, want, err)
 		}

@@ -105,10 +105,22 @@ func dropSparingStream(name string) fabric.SchemaChange {
 	}
 }
 
-// CheckHasPlainName refuses a stream that was created beside one of the other kind. A repeated drop of that one would otherwise take it.
-func (s Streams) CheckHasPlainName(c *Call, stored string) error {
-	if coll, exists := c.Fabric.FindStream(stored); exists && coll.KeepsPrefix() && coll.Name != streamname.Bare(coll.Name) && s.Exists(c, stored) {
-		return Fail(CollectionNotFound, "there is no stream %s, only %s", quote(streamname.Bare(stored)), quote(coll.Name)).WithHelp("Name it with its prefix.")
+// CheckDropWithoutKind keeps a repeated drop of a plain name from taking the stream of the other kind.
+func (s Streams) CheckDropWithoutKind(c *Call, stored string) error {
+	if !s.Exists(c, stored) {
+		return nil
+	}
+	const help = "Name the stream with the prefix `c8locals.` or `c8globals.`."
+	name := streamname.Bare(stored)
+	coll, exists := c.Fabric.FindStream(stored)
+	if !exists {
+		return nil
+	}
+	if coll.KeepsPrefix() && coll.Name != name {
+		return Fail(CollectionNotFound, "there is no stream %s, only %s", quote(name), quote(coll.Name)).WithHelp(help)
+	}
+	if other, ok := c.Fabric.FindStream(streamname.Prefixed(name, !coll.Local)); ok && !other.KeepsPrefix() { // they were created at different locations
+		return Fail(BadParameter, "%s is a local and a global stream", quote(name)).WithHelp(help)
 	}
 	return nil
 }

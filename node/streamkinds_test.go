@@ -108,3 +108,16 @@ func TestWorkerReadsTheLocalStreamOfItsName(t *testing.T) {
 		}
 	}
 }
+
+func TestDropsSpareTheStreamThatAnotherLocationCreated(t *testing.T) {
+	t.Parallel()
+	fra, lon := startWorkerSites(t)
+	lon.expect(2, "POST", "/streams/c8locals.out", "")
+	fra.deploy("p", "CREATE STREAM s (v INT); INSERT INTO out SELECT v FROM s;")
+	lon.await("GET", "/pipelines/p", "", `"active":true`)
+	lon.expect(4, "DELETE", "/streams/out", "", "a local and a global stream")
+	lon.expect(2, "DELETE", "/streams/c8globals.out", "")
+	lon.publishValue("s", `{"v":1}`)
+	lon.await("GET", "/pipelines/p", "", `c8globals.out`)
+	lon.expect(2, "GET", "/streams/c8locals.out/messages?after=earliest", "", `"result":[]`)
+}

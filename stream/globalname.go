@@ -11,13 +11,15 @@ type Finder interface {
 }
 
 // GlobalName returns the name under which this location has the global stream that was deployed with a plain name. That needs a prefix
-// if a local stream of the name was created concurrently. If there is no such global stream, GlobalName returns the plain name.
+// if a local stream of the name was created concurrently. If there is neither, GlobalName returns the plain name.
 func GlobalName(in Finder, name string) string {
-	if coll, exists := in.FindStream(name); exists && coll.Stream != nil && !coll.Local {
+	coll, exists := in.FindStream(name)
+	isStream := exists && coll.Stream != nil
+	if isStream && !coll.Local {
 		return name
 	}
 	prefixed := streamname.Prefixed(name, false)
-	if _, exists := in.FindStream(prefixed); exists {
+	if _, exists := in.FindStream(prefixed); exists || isStream {
 		return prefixed
 	}
 	return name

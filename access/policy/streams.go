@@ -14,7 +14,7 @@ const (
 	SharedName    StreamKind = 1 << iota // its name has a prefix, or has been that of a collection
 	LocalStream                          // it is not replicated
 	PairedStream                         // a stream of the other locality has the same name
-	ImpliedStream                        // clients may use it with either prefix; only needed if Rights.HasLevelsByKind
+	ImpliedStream                        // clients may use it with either prefix; see Rights.DependsOnImplied
 	StreamKinds
 )
 
@@ -39,8 +39,10 @@ func (r *Rights) WithStreams(streams []*Rights) *Rights {
 	return &out
 }
 
-// HasLevelsByKind reports whether local and global streams can have different rights by access levels.
-func (r *Rights) HasLevelsByKind() bool { return r != nil && len(r.streams) == int(StreamKinds) }
+// DependsOnImplied reports whether the flag ImpliedStream changes the rights to the streams of a kind.
+func (r *Rights) DependsOnImplied(kind StreamKind) bool {
+	return r != nil && r.ofStreams(kind).fingerprint != r.ofStreams(kind|ImpliedStream).fingerprint
+}
 
 // Following returns rights in which the plain name of a stream keeps meaning it, even if a collection takes that name later.
 func (r *Rights) Following(prefixed string) *Rights {

@@ -57,6 +57,16 @@ func (c *contents) plainFirst(names []string) []string {
 	return append(plain, slices.DeleteFunc(names, func(name string) bool { return !keepsPrefix(name) })...)
 }
 
+// spellingOfNew drops the prefix of a declared stream that is the only one of its name, so that the plain name means it too.
+func (p *plan) spellingOfNew(name string, local bool) string {
+	bare := streamname.Bare(name)
+	isTaken := func(other string) bool { return hasKey(p.want.Streams, other) || hasKey(p.have.Streams, other) }
+	if hasKey(p.want.plainNames, name) || !isTaken(bare) && !isTaken(streamname.Prefixed(bare, !local)) {
+		return bare
+	}
+	return name
+}
+
 // nameForNewStream returns the name under which the verb creates a declared stream: with a prefix if a collection has the name.
 func (t *target) nameForNewStream(name string, local bool) string {
 	if coll, exists := t.call.Fabric.Collection(name); !exists || coll.Stream != nil {

@@ -61,3 +61,14 @@ func TestPulledSharedNamesApplyToAnEmptyFabric(t *testing.T) {
 		t.Errorf("the copy is %s, want %s", encode(copied), encode(pulled))
 	}
 }
+
+func TestOnlyStreamOfANameGetsThePlainOne(t *testing.T) {
+	t.Parallel()
+	w := newFixture(t)
+	r := w.declare(`{"streams":{"c8globals.x":{"subscriptions":{"s":{}}}}}`)
+	w.must(errorOf(w.apply(r)))
+	w.wantUnchanged(r)
+	if _, exists := w.rootCall().Fabric.FindStream("x"); !exists {
+		t.Error("the plain name means no stream")
+	}
+}

@@ -68,6 +68,8 @@ func (p *plan) planStreams() {
 		collection, events := rows.PublisherOf(name)
 		if prefixed := streamname.Prefixed(name, want.Local); hasKey(p.have.Streams, prefixed) || hasKey(declared, prefixed) {
 			p.problems.addf([]string{"streams", name}, "this is the stream %q: declare it only under that name", prefixed)
+		} else if _, local, prefixed := streamname.Split(name); prefixed && local != want.Local {
+			p.problems.addf([]string{"streams", name}, "the prefix of this stream needs local: %t", local)
 		} else if !events {
 			p.checkKind(kindStream, "streams", name) // refuses a name that a materialized query has too
 		} else if !collections[collection].Events {
@@ -78,8 +80,9 @@ func (p *plan) planStreams() {
 			p.alterStream(name, have, want)
 			continue
 		}
+		spelling := p.spellingOfNew(name, want.Local)
 		p.add(definition.Create, object(kindStream, name), []string{"streams", name}, placementDetails(want.Placement)).setRun(phaseStreams, "createStream", func(ctx context.Context, t *target) error {
-			newName := t.nameForNewStream(cmp.Or(p.want.plainNames[name], name), want.Local)
+			newName := t.nameForNewStream(spelling, want.Local)
 			return errorOf(t.streams().Create(ctx, t.call, api.StreamInfo{Name: newName, Local: want.Local, Retention: retentionOf(want), Compact: want.Compact, Placement: placementRequest(want.Placement)}))
 		})
 	}

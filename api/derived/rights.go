@@ -29,6 +29,7 @@ type limit struct {
 	// onlyStreams says that a name means the stream, even if a collection has it too.
 	onlyStreams bool
 	isImplied   func(stream string) bool // see policy.ImpliedStream
+	implied     sync.Map                 // its answers, because it reads all pipelines
 
 	mu       sync.Mutex
 	readable map[string]bool // streams that the call was allowed to read
@@ -53,7 +54,15 @@ func (l *limit) lookupStream(name string) policy.Stream {
 
 func (l *limit) describe(coll *fabric.Collection) policy.Stream {
 	s := Describe(l.fabric, coll)
-	if s.Name != "" && s.Kind&policy.PairedStream == 0 && l.roles.HasLevelsByKind() && l.isImplied(s.Name) {
+	if s.Name == "" || !l.roles.DependsOnImplied(s.Kind) {
+		return s
+	}
+	implied, known := l.implied.Load(s.Name)
+	if !known {
+		implied = l.isImplied(s.Name)
+		l.implied.Store(s.Name, implied)
+	}
+	if implied == true {
 		s.Kind |= policy.ImpliedStream
 	}
 	return s
@@ -73,7 +82,7 @@ func Describe(f *fabric.Fabric, coll *fabric.Collection) (s policy.Stream) {
 	if f.Schema().HasBothKinds(coll.StoredName()) {
 		s.Kind |= policy.PairedStream
 	}
-	if s.Name != streamname.Bare(s.Name) || f.Schema().MetCollection(coll) {
+	if f.Schema().SharesName(coll) {
 		s.Kind |= policy.SharedName
 	}
 	return s

@@ -47,7 +47,7 @@ func (p Verbs) completeText(c *api.Call, r *DeployRequest) error {
 		added.ReferenceRules = true
 		given = pipeline.ReadOutline(added.AddTo(r.Text))
 	}
-	if local := localInputs(c, &given, previous, stored.Streams); len(local) > 0 {
+	if local := localInputs(c, &given, stored.Streams); len(local) > 0 {
 		added.Local = append(added.Local, local...)
 		given = pipeline.ReadOutline(added.AddTo(r.Text))
 	}
@@ -66,15 +66,15 @@ func (p Verbs) completeText(c *api.Call, r *DeployRequest) error {
 
 // localInputs lists the inputs of a worker that have no declared kind, and whose plain name means a local stream. The reference system
 // makes such streams local. An input that the replaced program had keeps its kind.
-func localInputs(c *api.Call, program *pipeline.Outline, previous *pipelinerunner.Definition, stored []*pipeline.Stream) (names []string) {
+func localInputs(c *api.Call, program *pipeline.Outline, stored []*pipeline.Stream) (names []string) {
 	for _, s := range program.Streams {
 		if !program.ReferenceRules || !s.Input || s.Local || s.Global || !s.CanBeSeparate() {
 			continue
 		}
 		coll, exists := c.Fabric.FindStream(s.Target)
 		local := exists && coll.Stream != nil && coll.Local
-		if slices.ContainsFunc(stored, func(old *pipeline.Stream) bool { return old.Input && streamname.Bare(old.Target) == s.Target }) {
-			local = slices.Contains(pipeline.ReadAdditions(previous.Text).Local, s.Target)
+		if i := slices.IndexFunc(stored, func(old *pipeline.Stream) bool { return old.Input && old.Name == s.Name && streamname.Bare(old.Target) == s.Target }); i >= 0 {
+			local = stored[i].Local
 		}
 		if local {
 			names = append(names, s.Target)

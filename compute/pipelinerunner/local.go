@@ -15,7 +15,7 @@ import (
 // A pipeline is a stream-processing program. Usually each input message is processed at one location. With the placement "everywhere",
 // each location processes all messages by itself, as the single partition partition.Whole, so its state is not replicated.
 //
-// That state has two parts. The checkpoint record is the document {"name": NAME, "state": BASE64} in the collection
+// That state has two parts. The checkpoint record is the document {"name": NAME, "state": BASE64, "kinds": KINDS} in the collection
 // reserved.PipelineStates, under the id of the pipeline. Bulky state, such as open windows, is in a key-value table, whose entries are
 // called cells.
 
@@ -58,6 +58,9 @@ func (d *Definition) localState(v *fabric.View) ([]byte, error) {
 
 func (d *Definition) localStateWrite(state []byte) fabric.Write {
 	doc := value.Object(value.Member{Name: "name", Value: value.String(d.Name)}, value.Member{Name: "state", Value: value.String(base64.StdEncoding.EncodeToString(state))})
+	if d.streamKinds != "" { // for retractLocalRows
+		doc = doc.With("kinds", value.String(d.streamKinds))
+	}
 	return fabric.NewWrite(fabric.Upsert, reserved.PipelineStates, d.id, doc)
 }
 

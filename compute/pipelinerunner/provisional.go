@@ -130,12 +130,13 @@ func retractLocalRows(f *fabric.Fabric, v *fabric.View, stored *fabric.Document)
 		return t, err
 	}
 	name, _ := value.Lazy(stored.Text).Get("name")
-	out := Output{maxMessageBytes: f.Limits().DocumentBytes}
+	kinds, _ := value.Lazy(stored.Text).Get("kinds")
+	dropped, out := &Definition{streamKinds: kinds.Str()}, Output{maxMessageBytes: f.Limits().DocumentBytes}
 	for i := range rows {
 		// Depth is a hop count, whose limit stops loops between pipelines.
-		if row := &rows[i]; !retractsInDroppedStream(v, nil, row) && row.Depth < consumer.MaxDepth {
+		if row := &rows[i]; !retractsInDroppedStream(v, dropped, row) && row.Depth < consumer.MaxDepth {
 			m := rowMessage(row, withRevision(nextDepthProperties(row.Depth), name.Str(), partition.Whole().Name, row.Revision))
-			_ = out.publish(row.Into.Target, &m) // if it is too large, so was the provisional row
+			_ = out.publish(dropped.StreamName(v, row.Into.Target), &m) // if it is too large, so was the provisional row
 		}
 	}
 	fence := fabric.NewWrite(fabric.Update, reserved.PipelineStates, stored.Key, value.Object(value.Member{Name: "retracted", Value: value.String(rows[0].Revision.ID)}))

@@ -152,30 +152,36 @@ func (s *Schema) NewIdentity(spec *CollectionSpec) Identity {
 	return id
 }
 
-// extraAfterGeneration is the key in Collection.Extra of the last generation of a stream's name that had ended when the stream was created.
+// extraAfterGeneration is the key in Collection.Extra of the last replicated generation of a stream's name that had ended when the
+// stream was created.
 const extraAfterGeneration = "afterGeneration"
 
 // WithEndedGeneration adds to the document of a new stream what MetCollection needs.
 func (s *Schema) WithEndedGeneration(doc value.Value, id Identity) value.Value {
 	n, _ := s.lookupName(id.Name)
-	if ended := n.newest[ordinaryRange]; ended != 0 && rangeOf(id.Generation) != ordinaryRange && len(n.live) == 0 {
+	if ended := n.newestReplicated; ended != 0 && rangeOf(id.Generation) != ordinaryRange && len(n.live) == 0 {
 		return WithOption(doc, extraAfterGeneration, strconv.FormatUint(uint64(ended), 10))
 	}
 	return doc
 }
 
-// MetCollection reports whether a collection has, or has had, the name of a stream during its life. What was meant for that
-// collection, such as a repeated drop or an access level, must not reach the stream.
+// MetCollection reports whether a collection may have had the name of a stream during its life. A repeated drop of that collection
+// must not reach the stream.
 func (s *Schema) MetCollection(c *Collection) bool {
 	if c.Stream == nil || c.Publisher.Name != "" || c.Placement != nil {
 		return false
 	}
-	ended := uint64(c.Generation)
-	if rangeOf(c.Generation) != ordinaryRange {
-		ended, _ = strconv.ParseUint(c.Extra[extraAfterGeneration], 10, 32) // 0 if it is absent
-	}
 	n, _ := s.lookupName(c.StoredName())
+	if rangeOf(c.Generation) == ordinaryRange { // a collection can get the generation of a local stream, see nextGeneration
+		return n.newest[ordinaryRange] > c.Generation || c.Local && n.newestReplicated == c.Generation
+	}
+	ended, _ := strconv.ParseUint(c.Extra[extraAfterGeneration], 10, 32) // 0 if it is absent
 	return uint64(n.newest[ordinaryRange]) > ended
+}
+
+// SharesName reports whether a stream has a prefix, or a name that has been that of a collection. Access levels outlast their collection.
+func (s *Schema) SharesName(c *Collection) bool {
+	return c.Name != streamname.Bare(c.Name) || c.Extra[extraAfterGeneration] != "" && c.Publisher.Name == "" || s.MetCollection(c)
 }
 
 // OnlyCollectionHas reports whether a name is that of a collection, and of no stream.

@@ -33,7 +33,7 @@ func (q *request) checkStreamKind() error {
 	kind, err := q.streamKind()
 	streams := api.StreamsOf(q.server.service)
 	if err == nil && kind == api.AnyStream && o.ID == "dropStream" {
-		return streams.CheckHasPlainName(&q.call, q.path.at(o.resource))
+		return streams.CheckDropWithoutKind(&q.call, q.path.at(o.resource))
 	}
 	if err != nil || kind == api.AnyStream {
 		return err

@@ -215,6 +215,10 @@ func TestLevelOnACollectionOpensNoStreamOfItsName(t *testing.T) {
 		w.good(200, "PUT", levels+"collection/"+name, `{"grant":"rw"}`)
 	}
 	w.good(202, "POST", base+"/streams/second", "")
+	w.sendAsRoot("POST", base+"/collection", `{"name":"former"}`)
+	w.good(200, "PUT", levels+"collection/former", `{"grant":"rw"}`)
+	w.sendAsRoot("DELETE", base+"/collection/former", "")
+	w.good(202, "POST", base+"/streams/former", "")
 	w.good(202, "POST", base+"/streams/alone", "")
 	w.good(200, "PUT", levels+"collection/alone", `{"grant":"rw"}`)
 	w.bad(400, 10, "PUT", levels+"collection/c8globals.first", `{"grant":"rw"}`)
@@ -224,7 +228,13 @@ func TestLevelOnACollectionOpensNoStreamOfItsName(t *testing.T) {
 			w.bad(404, 1203, "GET", base+"/streams/"+name+"/messages", "", ann...)
 			w.good(202, "POST", base+"/document/"+name, "{}", ann...)
 		}
+		w.bad(404, 1203, "GET", base+"/streams/former/messages", "", ann...)
 		w.good(202, "POST", base+"/streams/alone/publish", "1", ann...)
+		for name, want := range map[string]string{"first": `"none"`, "former": `"none"`, "alone": `"rw"`} {
+			if shown := w.call("GET", levels+"stream/"+name, "").body; !strings.Contains(shown, want) {
+				t.Errorf("with %s, %s shows %s, want %s", wildcard, name, shown, want)
+			}
+		}
 		w.sendAsRoot("DELETE", levels+wildcard, "")
 	}
 	w.good(200, "PUT", levels+"stream/*", `{"grant":"none"}`)
