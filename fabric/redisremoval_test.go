@@ -31,6 +31,7 @@ func TestRemovalByPrefixOfStableAndRecentMembers(t *testing.T) {
 		{"FLUSHDB", "GET s", "0 [] []"},
 		{"ZADD z 9 recent;RPUSH l recent|DEL z l;ZADD z 1 m1;RPUSH l again", "GET s", "3 [m1] [again]"},
 		{"FLUSHDB", "ZINCRBY z 1 m5;ZADD z 2 new;LSET l 7 changed", "2 [m5 new] [changed]"},
+		{"DEL z l s", "ZINCRBY z 1 m5;ZADD z 2 new;LSET l 7 changed", "2 [m5 new] [changed]"},
 	}
 	for i, c := range slices.Repeat(cases, 2) {
 		p := newRedisPlanet(t, uint64(i/len(cases)), 2) // with the first seed the store deletes ranges
@@ -39,10 +40,12 @@ func TestRemovalByPrefixOfStableAndRecentMembers(t *testing.T) {
 		a.redis(fill)
 		replicateAndMaintain(p.all)
 		replicateAndMaintain(p.all)
-		for script := range strings.SplitSeq(c.remover, "|") {
-			a.redis(script)
-		}
 		b.redis(c.other)
+		for script := range strings.SplitSeq(c.remover, "|") {
+			a.writeKeys(func(tx *fabric.KeyTx) error { runScript(tx, script); return nil })
+		}
+		a.pull(b, b.self, 100) // a merge in the same group must see the removal
+		a.do(func() error { return nil })
 		p.finish()
 		for _, r := range p.all {
 			if r.checkKeys(); r.redis("DBSIZE;ZRANGE z 0 -1;LRANGE l 0 -1") != c.want {

@@ -73,9 +73,10 @@ func localInputs(c *api.Call, program *pipeline.Outline, stored []*pipeline.Stre
 		}
 		coll, exists := c.Fabric.FindStream(s.Target)
 		local := exists && coll.Stream != nil && coll.Local
-		if i := slices.IndexFunc(stored, func(old *pipeline.Stream) bool {
+		isSame := func(old *pipeline.Stream) bool {
 			return old.Input && old.Name == s.Name && streamname.Bare(old.Target) == s.Target
-		}); i >= 0 {
+		}
+		if i := slices.IndexFunc(stored, isSame); i >= 0 {
 			local = stored[i].Local
 		}
 		if local {
