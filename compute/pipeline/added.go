@@ -109,9 +109,15 @@ func (c *checker) applySeparate() {
 
 // applyLocal makes the streams local that @App:local names.
 func (c *checker) applyLocal() {
-	for _, s := range c.Streams {
-		if !s.Global && s.CanBeSeparate() && slices.Contains(c.local, s.Target) {
-			s.Local = true
+	for _, name := range c.local {
+		found := false
+		for _, s := range c.Streams {
+			if s.Target == name && s.CanBeSeparate() {
+				s.Local, found = !s.Global, true
+			}
+		}
+		if !found {
+			c.fail(max(strings.LastIndex(c.src, "@App:local"), 0), "the program declares no stream "+name, "remove @App:local('"+name+"')")
 		}
 	}
 }
