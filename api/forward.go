@@ -87,13 +87,8 @@ func Report(c *Call, reply *locationroute.Reply) {
 // materialized queries over them, because their documents do not exist at the location that the client contacted.
 func effectiveRights(s *Service, c *Call, rights *policy.Rights) *policy.Rights {
 	global := parentOf(c.Fabric) // the fabric itself, even if the call runs in one of its regions
-	f := c.Fabric                // the rights can outlive the call
-	isImplied := func(stream string) bool {
-		implied, _ := StreamsOf(s).KindIsImplied(&Call{Fabric: f}, stream) // false after an error, which gives fewer rights
-		return implied
-	}
 	// A misspelt restriction in a role denies access to its collection.
-	rights = derived.Restrict(f, rolereview.WithoutMisspelt(global, rights), c.mqtt, isImplied)
+	rights = derived.Restrict(c.Fabric, rolereview.WithoutMisspelt(global, rights), c.mqtt, StreamsOf(s))
 	if c.mqtt {
 		return derived.WithTopics(c.Fabric, rights) // applies the topic patterns of the caller's roles
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/compute/pipeline"
 	"github.com/selvedge-db/selvedge/compute/pipelinerunner"
+	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/streamname"
 	"github.com/selvedge-db/selvedge/stream"
 )
@@ -78,6 +79,12 @@ func (s Streams) KindIsImplied(c *Call, name string) (bool, error) {
 	return slices.ContainsFunc(all, func(d pipelinerunner.Definition) bool {
 		return strings.Contains(d.Text, name) && s.service.streamUses.has(d.Text, name)
 	}), orNil(err)
+}
+
+// TakesEitherPrefix implements derived.Streams. It is false after an error, which gives fewer rights.
+func (s Streams) TakesEitherPrefix(f *fabric.Fabric, name string) bool {
+	implied, _ := s.KindIsImplied(&Call{Fabric: f}, name)
+	return implied
 }
 
 // streamUses remembers which programs use which streams without declaring them as global, so that publishing a message compiles none.

@@ -22,14 +22,19 @@ import (
 	"github.com/selvedge-db/selvedge/stream/retained"
 )
 
+// Streams tells what only the layer above knows of a stream.
+type Streams interface {
+	TakesEitherPrefix(f *fabric.Fabric, name string) bool // see policy.ImpliedStream
+}
+
 // limit withdraws from one call the right to read derived streams whose sources it cannot see in full.
 type limit struct {
 	fabric *fabric.Fabric
 	roles  *policy.Rights // without the limit
 	// onlyStreams says that a name means the stream, even if a collection has it too.
 	onlyStreams bool
-	isImplied   func(stream string) bool // see policy.ImpliedStream
-	implied     sync.Map                 // its answers, because it reads all pipelines
+	streams     Streams
+	implied     sync.Map // the answers of streams, which reads all pipelines for each
 
 	mu       sync.Mutex
 	readable map[string]bool // streams that the call was allowed to read
@@ -37,12 +42,11 @@ type limit struct {
 
 // Restrict returns the rights for one API call: those that the caller's roles grant, less those that this package withdraws.
 // Administrators of the fabric keep all rights. onlyStreams is for protocols that know no collections.
-// isImplied tells whether clients may use a stream with either prefix.
-func Restrict(f *fabric.Fabric, rights *policy.Rights, onlyStreams bool, isImplied func(stream string) bool) *policy.Rights {
+func Restrict(f *fabric.Fabric, rights *policy.Rights, onlyStreams bool, streams Streams) *policy.Rights {
 	if f == nil || rights.Fabric().Has(policy.Admin) {
 		return rights
 	}
-	l := &limit{fabric: f, onlyStreams: onlyStreams, isImplied: isImplied}
+	l := &limit{fabric: f, onlyStreams: onlyStreams, streams: streams}
 	l.roles = rights.WithStreamLookup(l.lookupStream)
 	return l.roles.WithLimit(&policy.Limit{Withdrawn: l.withdrawnRights, Tightened: l.hasTightened, FieldSources: l.fieldCopies, Compacted: l.isCompacted, Sharded: l.sharded})
 }
@@ -59,7 +63,7 @@ func (l *limit) describe(coll *fabric.Collection) policy.Stream {
 	}
 	implied, known := l.implied.Load(s.Name)
 	if !known {
-		implied = l.isImplied(s.Name)
+		implied = l.streams.TakesEitherPrefix(l.fabric, s.Name)
 		l.implied.Store(s.Name, implied)
 	}
 	if implied == true {
