@@ -137,9 +137,10 @@ export class Journal {
   /** bind gives the queue to the first caller and database, and notes the addresses of a client that has both. */
   bind(caller: string, fabric: string, addresses: string[]): Promise<void> {
     return this.locked(async () => {
-      const { state } = this
-      if ((state.caller ?? caller) !== caller || (state.fabric ?? fabric) !== fabric || addresses.every((address) => state.addresses?.includes(address))) return
-      await this.commit({ caller, fabric, addresses: [...new Set([...state.addresses ?? [], ...addresses])] }, [])
+      const { caller: ownCaller = caller, fabric: ownFabric = fabric, addresses: known = [] } = this.state
+      // Another database has taken these addresses over, so the cache must not show there again.
+      if (ownFabric !== fabric) await this.commit({ addresses: known.filter((address) => !addresses.includes(address)) }, [])
+      else if (ownCaller === caller && addresses.some((address) => !known.includes(address))) await this.commit({ caller, fabric, addresses: [...new Set([...known, ...addresses])] }, [])
     })
   }
 

@@ -23,7 +23,7 @@ const refusesContent = (error: unknown, statuses: number[]): error is SelvedgeEr
   error instanceof SelvedgeError && (error.status === 413 || (error.number !== 0 && error.code !== 'write-conflict' && statuses.includes(error.status)))
 
 const wrongInstallation = (problem: string): SelvedgeError =>
-  failure(409, 'wrong-installation', `${problem}. Give each installation its own value of the option name`)
+  failure(409, 'wrong-installation', `${problem}. Set the option name for each installation`)
 
 const covered = new WeakMap<object, string>()
 

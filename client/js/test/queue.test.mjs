@@ -15,7 +15,7 @@ function setup(t, stored = []) {
     if (!url.includes('/queue/')) return Response.json({ result: [server.others.push(server.requests.length)] })
     const { pin, entries = [] } = JSON.parse(body)
     if (pin) server.requests.push({ pin, entries })
-    return Response.json({ pin: server.pin, caller: server.caller, fabric: url.includes(':2/') ? 'other' : 'own', urls: server.urls, results: entries.slice(0, server.prefix).map(({ seq }) => ({ seq })) })
+    return Response.json({ pin: server.pin, caller: server.caller, fabric: url.includes(':2/') ? 'other' : server.fabric ?? 'own', urls: server.urls, results: entries.slice(0, server.prefix).map(({ seq }) => ({ seq })) })
   })
   const storage = {
     values: new Map(stored), traffic: 0, capacity: Infinity,
@@ -219,6 +219,22 @@ test('a changed ticket without a user is reported, and the earlier one continues
   assert.match((await paused(db)).message, /ticket without the attribute user/)
   server.caller = 'kim'
   await db.queue.flush()
+})
+
+test('a page is told when another database has taken over its address, and then no longer shows the cache', { timeout: 5_000 }, async (t) => {
+  const { server, open } = setup(t)
+  const query = 'FOR d IN c RETURN d'
+  Object.assign(server, { online: true, rows: [{ _id: 'c/a', _key: 'a' }] })
+  const before = open()
+  await first(before.live(query))
+  await before.queue.flush()
+  before.queue.close()
+  server.fabric = 'new'
+  const after = open()
+  await assert.rejects(async () => { for await (const rows of after.live(query)) assert.equal(rows[0]._key, 'a') }, { code: 'wrong-installation' })
+  after.queue.close()
+  server.online = false
+  await assert.rejects(open().collection('c').get('a'), { status: 0 })
 })
 
 test('a page shows neither the cached rows nor the pending writes of another installation', { timeout: 5_000 }, async (t) => {
