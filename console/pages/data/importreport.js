@@ -9,6 +9,8 @@ import { columnNames } from './upload.js'
 
 const SHOWN_COLUMNS = 30
 const SHOWN_BAD_ROWS = 100
+const NOT_UNIQUE = 1210
+const BAD_EDGE = 1233
 const TYPES = [['text', 'text'], ['number', 'number'], ['boolean', 'true or false'], ['decimal-comma', 'number with a decimal comma']]
 
 /** @param {string[]} texts */
@@ -67,12 +69,12 @@ export function counts({ rows, created, updated, ignored, errors, undecided = 0 
  * @param {boolean} lacksPrefix whether the rows are edges and a collection of their ends was not given
  */
 export function rejectedRows(collection, { errors, undecided = 0, badRows }, text, lacksPrefix) {
-  const messages = badRows.map((row) => row.errorMessage).join('\n')
+  const numbers = new Set(badRows.map((row) => row.errorNum))
   const file = () => new Blob([elements(member(text, 'badRows')).join('\n') + '\n'], { type: 'application/x-ndjson' })
   const verdict = [errors > undecided && 'rejected', undecided > 0 && 'undecided'].filter(Boolean).join(' or ')
   return [h('h4', null, `${plural(errors, 'row')} ${verdict}`),
-    lacksPrefix && /needs _(from|to)/.test(messages) ? h('p', { data: { testid: 'data-import-ends' } }, 'If _from or _to is only a key, enter its collection in "Collection of _from" or "Collection of _to" above.') : null,
-    /unique constraint/.test(messages) ? h('p', { data: { testid: 'data-import-there' } }, 'Some keys exist already. "If the key exists" above says what happens to such rows.') : null,
+    lacksPrefix && numbers.has(BAD_EDGE) ? h('p', { data: { testid: 'data-import-ends' } }, 'If _from or _to is only a key, enter its collection in "Collection of _from" or "Collection of _to" above.') : null,
+    numbers.has(NOT_UNIQUE) ? h('p', { data: { testid: 'data-import-there' } }, 'Some keys exist already. "If the key exists" above says what happens to such rows.') : null,
     h('ul', { class: 'data-failed', data: { testid: 'data-import-failed' } }, badRows.slice(0, SHOWN_BAD_ROWS).map((row) => h('li', null, badRowText(row)))),
     errors > SHOWN_BAD_ROWS ? h('p', { class: 'muted' }, `The first ${SHOWN_BAD_ROWS} are shown, and the report has ${count(badRows.length)}.`) : null,
     h('div', { class: 'row' }, button('data-import-report', 'Save the report', () => save(file(), `${collection}-rejected.jsonl`)))]

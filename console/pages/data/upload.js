@@ -5,7 +5,7 @@ const SAMPLE = 2 << 20 // bytes of a larger file that the preview is made from
 const ATTEMPTS = 30 // at a location that is overloaded
 
 /**
- * @typedef {{line: number, errorMessage: string, document?: object}} BadRow
+ * @typedef {{line: number, errorNum: number, errorMessage: string, document?: object}} BadRow
  * @typedef {{format: string, compression?: string, encoding?: string, delimiter?: string, decimal?: string, headerLine?: number, linesAboveHeader?: number, linesAboveRows?: number, sheet?: string, sheetWidth?: number, columns?: {name: string, type: string}[]}} Detected
  * @typedef {{rows: number, created: number, updated: number, ignored: number, errors: number, undecided?: number, badRows?: BadRow[], detected?: Detected, warnings?: string[]}} Report
  * @typedef {Report & {documents: Map<string, string>[], whole: boolean}} Preview the documents have the JSON text of each member
