@@ -31,6 +31,9 @@ func (s *csvSource) warnOfHeader(found *sample, alternative byte) {
 	}
 	line, names := r.detected.HeaderLine, h.names
 	s.warnOfWiderHeader(found)
+	if first, last, ok := skippedTable(found.cells[:h.above+h.rows-1]); ok {
+		r.warnOfSkippedTable(found.records[first].line, found.records[last].lastLine, found.records[first].line-found.firstLine)
+	}
 	switch bodyCells := found.cells[h.above+h.rows:]; {
 	case h.rows == 2:
 		r.warnf("lines %d and %d are read as one header; --skip-lines %d takes the names from line %[1]d alone", line, found.records[h.above+1].line, r.detected.LinesAboveHeader)

@@ -91,6 +91,25 @@ func narrowerHeader(records [][]string, at int) (top int, ok bool) {
 	return top, hasPlaceholder(records[at]) || !beginsOtherTable(records[top+1:end], records[at:])
 }
 
+// skippedTable finds the last run of records that could be a table, among those above the last row of the header. Its shape cannot tell it
+// from notes such as "Source,shop", so the import says that it leaves them out.
+func skippedTable(above [][]string) (first, last int, ok bool) {
+	for last = len(above) - 1; last > 0; last-- {
+		for first = last + 1; first > 0 && countNonBlank(above[first-1]) > 1; {
+			first--
+		}
+		if first < last {
+			return first, last, true
+		}
+	}
+	return 0, 0, false
+}
+
+// warnOfSkippedTable takes the numbers of the first and the last line of a skippedTable, and the value of --skip-lines that reads it.
+func (r *Reader) warnOfSkippedTable(first, last, skip int) {
+	r.warnf("lines %d to %d are not imported as rows; if they are a part of the table, import again with --skip-lines %d", first, last, skip)
+}
+
 var leadingDate = regexp.MustCompile(`^ *\d+[-./]\d+[-./]\d+`)
 
 // beginsOtherTable reports whether the first of the lower records is a header, and so does not continue the upper ones.

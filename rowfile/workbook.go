@@ -230,6 +230,9 @@ func (s *sheetSource) readHeader(head []xlsx.Row, merges []xlsx.Range) (names []
 			}
 		}
 	}
+	if from, to, ok := skippedTable(records[:h.above+h.rows-1]); ok {
+		s.reader.warnOfSkippedTable(first+from, first+to, first+from-1)
+	}
 	top := first + h.above
 	s.reader.detected.LinesAboveHeader, s.reader.detected.LinesAboveRows = top-1, top+h.rows-1
 	switch s.reader.detected.HeaderLine = top; {

@@ -249,3 +249,25 @@ func TestTextsThatAreMeantAsNumbersWarn(t *testing.T) {
 		}
 	}
 }
+
+// Padding hides whether narrow rows above a wider one are a table or notes.
+func TestSkippedRowsThatMayBeATableAreNamed(t *testing.T) {
+	t.Parallel()
+	const want = "lines 2 to 4 are not imported as rows; if they are a part of the table, import again with --skip-lines 1"
+	lines := []string{"Members,,,", "name,city,,", "Ana,Bonn,,", "Bob,Ulm,,", "Cid,Hof,new,vip", "Dan,Rom,1,2", "Eva,Bern,2,3"}
+	rows, one := "", 1
+	for _, line := range lines {
+		rows += rowXML(strings.Split(line, ",")...)
+	}
+	readers := []func(rowfile.Options) outcome{func(o rowfile.Options) outcome { return readSheet(o, rows) }}
+	for _, delimiter := range []string{",", ";", "\t", "|"} {
+		text := strings.ReplaceAll(strings.Join(lines, "\n")+"\n", ",", delimiter)
+		readers = append(readers, func(o rowfile.Options) outcome { return readAsFile("", text, o) })
+	}
+	for i, read := range readers {
+		read(rowfile.Options{}).wantWarnings(t, want)
+		if got := read(rowfile.Options{SkipLines: &one}); got.err != nil || len(got.rows) != 5 || strings.Contains(got.warnings, "not imported") {
+			t.Errorf("input %d with the advised option: %+v", i, got)
+		}
+	}
+}
