@@ -54,7 +54,7 @@ type TextSearch struct {
 type VectorSearch struct {
 	Vector    []float64
 	Limit     int          // positive
-	Probes    int          // the least number of clusters to visit
+	Probes    int          // the least number of clusters to visit, or search.AllProbes
 	Visible   *Visibility  // nil for all documents
 	Interrupt func() error // as in TextSearch
 	// OrderOnly allows scores that are only precise enough to order these hits among themselves. Otherwise they are exact.

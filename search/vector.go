@@ -54,6 +54,9 @@ func (m Metric) Score(a, b []float64) float64 {
 	return ab / math.Sqrt(aa*bb)
 }
 
+// AllProbes is the number of probes that makes a search exact.
+const AllProbes = math.MaxInt32
+
 // VectorIndex is the definition of a vector index. It is immutable.
 type VectorIndex struct {
 	Path      value.Path

@@ -13,11 +13,11 @@ type notedOrder struct {
 	rows.Transaction
 	rows.Searcher
 	orderOnly bool
-	limit     int // of the last request
+	probes    int // of the last request
 }
 
 func (n *notedOrder) Nearest(c *rows.Collection, x *rows.Index, q rows.VectorSearch) ([]search.Hit, error) {
-	n.orderOnly, n.limit = n.orderOnly || q.OrderOnly, q.Limit
+	n.orderOnly, n.probes = n.orderOnly || q.OrderOnly, q.Probes
 	return n.Searcher.Nearest(c, x, q)
 }
 
@@ -42,18 +42,15 @@ func TestVectorScoresAreExactWhereTheyAreUsed(t *testing.T) {
 	}
 }
 
-// The ranking of an approximate search depends on how many hits it is asked for.
-func TestPagesOfAVectorSearchShareOneRanking(t *testing.T) {
+func TestPagesOfAVectorSearchAreExact(t *testing.T) {
 	t.Parallel()
 	l := fables(t)
-	var limits []int
-	for _, page := range []string{"0, 2", "2, 2", "900, 50"} {
+	for limit, exact := range map[string]bool{"2": false, "0, 2": true, "2, 2": true, "1010, 10": true} {
 		state := l.begin().Transaction
 		noted := &notedOrder{Transaction: state, Searcher: rows.Searches(state)}
-		l.check(l.run(query.Request{Text: "FOR d IN books SORT APPROX_NEAR_L2(d.v, [0, 0, 0]) LIMIT " + page + " RETURN d", Transaction: noted}).err)
-		limits = append(limits, noted.limit)
-	}
-	if limits[0] == 0 || limits[0] != limits[1] || limits[0] != limits[2] {
-		t.Errorf("the pages ask the index for %v hits", limits)
+		l.check(l.run(query.Request{Text: "FOR d IN books SORT APPROX_NEAR_L2(d.v, [0, 0, 0], {nProbe: 2}) LIMIT " + limit + " RETURN d", Transaction: noted}).err)
+		if noted.probes == 0 || (noted.probes == search.AllProbes) != exact {
+			t.Errorf("LIMIT %s asks for %d probes", limit, noted.probes)
+		}
 	}
 }

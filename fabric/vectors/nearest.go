@@ -30,7 +30,8 @@ type Request struct {
 	OrderOnly bool
 }
 
-// Nearest returns about the nearest vectors, ordered by search.CompareRank. It returns fewer than the limit only if there are no more.
+// Nearest returns about the nearest vectors, or exactly those with search.AllProbes, ordered by search.CompareRank.
+// It returns fewer than the limit only if there are no more.
 func (x Index) Nearest(r kv.Reader, q Request) ([]search.Hit, error) {
 	if err := x.Definition.Validate(q.Vector); err != nil {
 		return nil, err
@@ -54,7 +55,7 @@ func (x Index) Nearest(r kv.Reader, q Request) ([]search.Hit, error) {
 	p := pool.Get().(*probe)
 	defer p.release(pool)
 	for k := max(q.Limit, minNeighbours); ; k *= 4 {
-		p.start(s, q, k, live <= exactVectors)
+		p.start(s, q, k, live <= exactVectors || q.Probes == search.AllProbes)
 		if err := p.run(); err != nil {
 			return nil, err
 		}

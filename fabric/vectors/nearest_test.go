@@ -73,6 +73,33 @@ func TestSmallIndexIsExact(t *testing.T) {
 	}
 }
 
+// The two indexes stand for locations that got the same vectors in another order.
+func TestAllProbesAreExact(t *testing.T) {
+	t.Parallel()
+	for _, metric := range metrics() {
+		next := gaussian(48, 0, 1)
+		changes := next.changes(2*exactVectors, 1)
+		here, there := newFixture(t, metric, 48), newFixture(t, metric, 48)
+		here.merge(changes, 500)
+		slices.Reverse(changes)
+		there.merge(changes, 700)
+		for range 4 {
+			vector := next()
+			_, want := here.search(vector, 1200, nil)
+			for i, limit := range []int{10, 20, 100, 1200} {
+				f := []*fixture{here, there}[i%2]
+				q := f.request(vector, limit, nil)
+				q.Probes, q.OrderOnly = search.AllProbes, i < 2
+				got, err := f.Nearest(f.db, q)
+				f.must(err)
+				if !slices.EqualFunc(got, want[:limit], func(a, b search.Hit) bool { return a.Key == b.Key }) {
+					t.Errorf("%v: the first %d hits are not the nearest", metric, limit)
+				}
+			}
+		}
+	}
+}
+
 func TestLimitIsFilled(t *testing.T) {
 	t.Parallel()
 	f, next := newFixture(t, search.L2, 12), withCopies(topics(12, 20, 0))

@@ -94,19 +94,12 @@ func (x *vectorSearch) start() (err error) {
 	return x.t.failed
 }
 
-// pagedHits is how many hits each page within them asks for. The index searches harder for more hits, so pages that asked only for
-// their own would be cut from different rankings.
-const pagedHits = 1000
-
 // load asks for enough hits to fill the limit twice, if as many pass as have so far.
 func (x *vectorSearch) load() (err error) {
 	if len(x.page) > 0 {
 		x.request.Limit *= min(max(2*x.wanted/max(x.frame.sortedRows, 1), pageGrowth), pageGrowth*pageGrowth)
 	} else if x.request.Limit = x.wanted; x.s.Nearest.Ties || x.s.fetch.filter != nil {
 		x.request.Limit = 2*x.wanted + 1
-	}
-	if x.s.Nearest.Paged && x.wanted <= pagedHits && len(x.page) == 0 {
-		x.request.Limit = pagedHits
 	}
 	for _, hit := range x.page {
 		if x.seen == nil {

@@ -20,7 +20,6 @@ type Nearest struct {
 	Cutoff  ast.Expr // a filter on the score that no farther document passes once one has failed; may be nil
 	// OrderOnly says that one page of hits fills the limit, and that only the sort reads their scores.
 	OrderOnly bool
-	Paged     bool // the LIMIT has an offset, so other queries read other pages of the same ranking
 }
 
 // vectorScan marks the scan of an exact vector search, which the rule use-vector-index may replace.
@@ -92,7 +91,11 @@ func useVectorIndex(b *builder, p *Plan) bool {
 	}
 	n := &Search{
 		Source: scan.Collection.Name, Links: []searchexpr.Link{mark.link}, Scores: []Score{mark.score}, Fetch: scan.Fetch, Wanted: b.wanted(limit),
-		Nearest: &Nearest{Probes: mark.probes, Ties: mark.ties, Paged: limit.Offset != nil, MaxHits: max(minHits, int(b.size(scan.Collection))/scanRatio)},
+		Nearest: &Nearest{Probes: mark.probes, Ties: mark.ties, MaxHits: max(minHits, int(b.size(scan.Collection))/scanRatio)},
+	}
+	// An approximate ranking depends on the number of hits and on the history of the location's index, so its pages would not fit together.
+	if limit.Offset != nil {
+		n.Nearest.Probes = search.AllProbes
 	}
 	later := p.setFrom(i)
 	for _, between := range slices.Clone(p.nodes[i+1 : at]) {
