@@ -28,7 +28,7 @@ const measureInterval = 50 * time.Millisecond
 func NewLimited(underlying FS, folder string, bytes int64) *Limited {
 	l := &Limited{Fault: NewFault(underlying), folder: folder, bytes: bytes}
 	l.Plan(func(_ int64, op Op) error {
-		if op.needsRoom() && l.free() == 0 {
+		if op.needsRoom() && l.free(measureInterval) == 0 {
 			return syscall.ENOSPC
 		}
 		return nil
@@ -36,10 +36,11 @@ func NewLimited(underlying FS, folder string, bytes int64) *Limited {
 	return l
 }
 
-func (l *Limited) free() int64 {
+// free measures the folder, unless the last measurement is younger than maxAge.
+func (l *Limited) free(maxAge time.Duration) int64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if time.Since(l.measuredAt) > measureInterval {
+	if time.Since(l.measuredAt) >= maxAge {
 		l.used = FolderBytes(l.folder)
 		l.measuredAt = time.Now()
 	}
@@ -57,8 +58,8 @@ func FolderBytes(folder string) (bytes int64) {
 	return bytes
 }
 
-// GetDiskUsage implements FS.
+// GetDiskUsage implements FS. Like a real disk, it reports the space that is free now.
 func (l *Limited) GetDiskUsage(string) (vfs.DiskUsage, error) {
-	free := l.free()
+	free := l.free(0)
 	return vfs.DiskUsage{AvailBytes: uint64(free), TotalBytes: uint64(l.bytes), UsedBytes: uint64(l.bytes - free)}, nil
 }
