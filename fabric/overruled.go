@@ -178,7 +178,7 @@ func (ps *Promises) scanForTruncation(ctx context.Context, coll *schema.Collecti
 		return nil
 	}
 	ts := &ps.core.truncations
-	if large, err := ts.storeExceeds(coll, ts.tooManyToRewrite); !large || err != nil {
+	if large, err := ts.storeExceeds(coll, ts.tooManyToRewrite()); !large || err != nil {
 		return err
 	}
 	if err := ps.scanForDrop(ctx, coll); err != nil || !coll.RetainsReferenced() {

@@ -32,6 +32,7 @@ type replica struct {
 	mixed    bool // it does not know that others read what it does
 	region   string
 	round    int // Options.BuildRound
+	disk     fabric.Disk
 	flight   []*fabric.Group
 	reports  []report // what it said of itself, by the end of its log
 	promised clock.Vector
@@ -57,7 +58,7 @@ func (r *replica) open() {
 	if r.wrap != nil {
 		db = r.wrap(db)
 	}
-	core, err := fabric.OpenCore(db, fabric.Options{Number: 3, Random: r.random.Uint64, Limits: r.limits, Compile: compileCheck, Mixed: r.mixed, Region: r.region, BuildRound: r.round})
+	core, err := fabric.OpenCore(db, fabric.Options{Number: 3, Random: r.random.Uint64, Limits: r.limits, Compile: compileCheck, Mixed: r.mixed, Region: r.region, BuildRound: r.round, Disk: r.disk})
 	if err != nil {
 		r.t.Fatalf("%s: %v", r.name, err)
 	}

@@ -3,10 +3,37 @@ package fabric
 import (
 	"context"
 	"strings"
+	"time"
+
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/rows"
 )
 
 // While its disk is at the reserve, a location refuses writes under the name DiskGate. If its own data has filled the disk, only a
 // removal can end that. So a commit passes this refusal if it only removes documents, or if its context says that it frees space.
+//
+// But a removal takes room before it frees any: its tombstone keeps the content until all locations have applied it. So large removals
+// and the sweep of a truncation go only as far as the Disk allows, and continue when folding and compactions have freed space.
+
+// Disk tells how much more the store of a fabric can take.
+type Disk interface {
+	// IsLowOnSpace reports whether the disk is at its reserve or near it.
+	IsLowOnSpace() bool
+	// HasRoom reports whether work that may use a part of the reserve can write that many bytes.
+	HasRoom(bytes int64) bool
+}
+
+type unlimitedDisk struct{}
+
+func (unlimitedDisk) IsLowOnSpace() bool { return false }
+func (unlimitedDisk) HasRoom(int64) bool { return true }
+
+const (
+	// smallRemovalBytes is how much a removal may write without a look at the disk.
+	smallRemovalBytes = 256 << 10
+	// roomWait is how long a transaction of a truncation waits for the space of the earlier ones.
+	roomWait = 15 * time.Second
+)
 
 type reserveKey struct{}
 
@@ -46,10 +73,15 @@ func (p *commitPipeline) prepareAdmitted(ctx context.Context, c *commitOptions, 
 		return ctx, nil, nil, refusal
 	}
 	core, t, err := p.prepareAfterBuilds(ctx, c.turn, prepare)
-	if refusal != nil {
-		if !c.useReserve && !usesReserve(ctx) && CodeOf(err) != NotFound && (err != nil || !t.onlyRemoves()) {
-			return ctx, nil, nil, refusal
+	if refusal != nil && !c.useReserve && !usesReserve(ctx) && CodeOf(err) != NotFound && (err != nil || t.removals() == 0) {
+		return ctx, nil, nil, refusal
+	}
+	if err == nil && (usesReserve(ctx) || refusal != nil && !c.useReserve) {
+		if err := p.admitRemovals(ctx, c.turn, core.truncations.disk, t); err != nil {
+			return ctx, nil, nil, err
 		}
+	}
+	if refusal != nil {
 		ctx, c.useReserve = WithReserve(ctx), true
 	}
 	if err != nil {
@@ -58,17 +90,39 @@ func (p *commitPipeline) prepareAdmitted(ctx context.Context, c *commitOptions, 
 	return ctx, core, t, nil
 }
 
-// onlyRemoves reports whether the transaction removes documents, and stores none but those that the system keeps about it.
-func (p *Prepared) onlyRemoves() bool {
-	removes := false
+// admitRemovals refuses a transaction whose tombstones do not fit on the disk. The removal of one document always passes. Only
+// operations that use the reserve wait for room, because upkeep, which frees it, commits removals too.
+func (p *commitPipeline) admitRemovals(ctx context.Context, turn rows.Turn, disk Disk, t *Prepared) error {
+	count, bytes := t.removals(), int64(0)
+	for i := range t.Puts {
+		bytes += int64(len(t.Puts[i].Key) + len(t.Puts[i].Value))
+	}
+	if count <= 1 || count < minBulkPuts && bytes <= smallRemovalBytes {
+		return nil
+	}
+	pause := func(ctx context.Context) error { return env.Sleep(ctx, p.cfg.Env.Clock, upkeepInterval) }
+	for waited := time.Duration(0); !disk.HasRoom(bytes); waited += upkeepInterval {
+		if !usesReserve(ctx) || waited >= roomWait || waitWithoutTurn(ctx, turn, pause) != nil {
+			return failure(ReadOnly, "the disk has no room to remove %d documents at once, because they keep their space until all locations "+
+				"have applied the removal: remove fewer at a time, drop the collection, or free room", count)
+		}
+	}
+	return nil
+}
+
+// removals counts the documents that the transaction removes. It is 0 if that stores any but those that the system keeps about it.
+func (p *Prepared) removals() (count int) {
 	for _, d := range p.docs {
 		switch {
 		case !d.changed || strings.HasPrefix(d.collection.Name, "_"):
 		case d.exists:
-			return false
+			return 0
 		default:
-			removes = true
+			count++
 		}
 	}
-	return removes && len(p.points) == 0
+	if len(p.points) > 0 {
+		return 0
+	}
+	return count
 }

@@ -91,10 +91,10 @@ func (ts *truncations) plan(coll *schema.Collection, mayDefer bool) ([]byte, err
 			return nil, tooLarge(TruncateLimit, "collection %s refers to other shards or regions: remove its documents in parts", coll.Name).in(coll.Name, "")
 		}
 	}
-	limits := &ts.core.limits
-	exceeds, err := ts.exceeds(coll, func(_, size int) bool { return size > limits.TruncateBytes })
+	limit := ts.affordable(ts.core.limits.TruncateBytes)
+	exceeds, err := ts.exceeds(coll, func(_, size int) bool { return size > limit })
 	if err == nil && exceeds {
-		err = tooLarge(TruncateLimit, "collection %s holds more than the %d bytes that can be emptied at once: drop it and create it anew, or remove documents in parts", coll.Name, limits.TruncateBytes).in(coll.Name, "")
+		err = tooLarge(TruncateLimit, "collection %s holds more than the %d bytes that can be emptied at once: drop it and create it anew, or remove documents in parts", coll.Name, limit).in(coll.Name, "")
 	}
 	if err != nil || !mayDefer || !coll.HoldsDocuments() {
 		return nil, err
@@ -123,13 +123,22 @@ func canMask(coll *schema.Collection, fields []string) bool {
 		!slices.ContainsFunc(fields, func(name string) bool { return coll.CRDT.Below(value.Path{name}) })
 }
 
-// isLarge reports whether rewriting all records of a collection would hold up other commits.
+// isLarge reports whether rewriting all records of a collection would hold up other commits, or overrun the disk.
 func (ts *truncations) isLarge(coll *schema.Collection) (bool, error) {
-	return ts.exceeds(coll, ts.tooManyToRewrite)
+	return ts.exceeds(coll, ts.tooManyToRewrite())
 }
 
-func (ts *truncations) tooManyToRewrite(records, size int) bool {
-	return records > ts.core.limits.TruncateDocs || size > largeCollectionBytes
+func (ts *truncations) tooManyToRewrite() func(records, size int) bool {
+	limit := ts.affordable(largeCollectionBytes)
+	return func(records, size int) bool { return records > ts.core.limits.TruncateDocs || size > limit }
+}
+
+// affordable lowers a limit on the bytes that one step rewrites, if the disk has no room for so many.
+func (ts *truncations) affordable(bytes int) int {
+	if ts.disk.HasRoom(int64(bytes)) {
+		return bytes
+	}
+	return min(bytes, smallRemovalBytes)
 }
 
 // exceeds counts the records of a collection, tombstones included, and their bytes until they are too many.

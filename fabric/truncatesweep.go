@@ -28,6 +28,7 @@ const (
 type truncations struct {
 	core       *Core
 	store      *truncation.Store // Core.db
+	disk       Disk
 	unfinished truncation.States // as sequenced
 	changed    bool              // readers need new states when the open group is applied
 	// maskedBy overrides the state for records that the open group has written. It keeps a removal from being reported twice.
@@ -145,7 +146,7 @@ func (ts *truncations) droppedSpaces() (spaces [][]byte) {
 	return spaces
 }
 
-// upkeep does one round for the first truncation that has work left.
+// upkeep does one round for the first truncation that has work left, and room for it.
 func (ts *truncations) upkeep(wallMs int64) (more bool, err error) {
 	c := ts.core
 	if err := ts.reportOverwritten(wallMs); err != nil { // the round may end the sweep
@@ -153,12 +154,21 @@ func (ts *truncations) upkeep(wallMs int64) (more bool, err error) {
 	}
 	for _, number := range slices.Sorted(maps.Keys(ts.unfinished)) {
 		state := ts.unfinished[number]
-		wasSweeping := state.Sweeping()
+		wasSweeping, hasRoom := state.Sweeping(), true
 		work := sequencer.Prepared{Quiet: true, Snapshot: c.seq.Number()}
 		switch coll, exists := ts.collection(number); {
+		case state.Sweeping() && exists && !ts.isStable(coll) && ts.disk.IsLowOnSpace():
+			continue // its tombstones would take room, and could not be folded yet
 		case state.Sweeping():
-			if state.Next, err = ts.sweep(coll, !exists, &work, wallMs); err != nil {
+			if hasRoom = !exists || ts.disk.HasRoom(sweepRoundBytes); !hasRoom {
+				c.upkeep.stableFresh = true // folding frees the tombstones of earlier rounds
+			}
+			from := state.Next
+			if state.Next, err = ts.sweep(coll, !exists, hasRoom, &work, wallMs); err != nil {
 				return false, err
+			}
+			if state.Next != "" && state.Next == from {
+				continue
 			}
 			if state.Next == "" {
 				state.Pending = nil
@@ -181,17 +191,23 @@ func (ts *truncations) upkeep(wallMs int64) (more bool, err error) {
 			c.upkeep.stableFresh = true // folding may have passed the last tombstones
 		}
 		work.Puts = append(work.Puts, ts.record(number))
-		return true, c.quietly(&work)
+		return hasRoom, c.quietly(&work) // without room, deletions go on slowly, so that compactions keep up
 	}
 	return false, nil
 }
 
+// isStable reports whether no entry can arrive that is concurrent with the truncations of a collection.
+func (ts *truncations) isStable(coll *schema.Collection) bool {
+	pub, stamp := &ts.core.pub, ts.unfinished[coll.Number].Stamp
+	return pub.foldable(coll).Covers(stamp) && !pub.mayRestamp(coll, stamp)
+}
+
 // sweep replaces the next masked records, and returns the key at which to continue, or "" at the end. It leaves tombstones while a
 // concurrent write or a reference can restore the documents, and where CRDT fields may outlive them, which folding judges. Of a
-// dropped collection it only reports the removals.
-func (ts *truncations) sweep(coll *schema.Collection, dropped bool, work *sequencer.Prepared, wallMs int64) (next string, err error) {
+// dropped collection it only reports the removals. Without room it stops before the first tombstone.
+func (ts *truncations) sweep(coll *schema.Collection, dropped, hasRoom bool, work *sequencer.Prepared, wallMs int64) (next string, err error) {
 	c, state := ts.core, ts.unfinished[coll.Number]
-	final := c.pub.foldable(coll).Covers(state.Stamp) && len(coll.ReferencedBy) == 0 && !c.pub.mayRestamp(coll, state.Stamp)
+	final := ts.isStable(coll) && len(coll.ReferencedBy) == 0
 	records, size := 0, 0
 	var removals removalList
 	err = each(ts.store.DB, c.keys.Document(nil, coll.Number, state.Next), layout.End(c.keys.DocumentSpace(coll.Number)), func(dkey, record []byte) (err error) {
@@ -203,13 +219,18 @@ func (ts *truncations) sweep(coll *schema.Collection, dropped bool, work *sequen
 		if _, written := c.overlay[string(dkey)]; written || !state.Masks(record) {
 			return nil
 		}
+		deletes := final && (codec.RecordQuiet(record) || !codec.RecordHidden(record) && coll.Declared.Empty())
+		if !deletes && !hasRoom {
+			next = string(dkey[documentKeyOffset:])
+			return errStopScan
+		}
 		removals.add(coll, dkey, record)
 		if dropped {
 			return nil
 		}
 		ts.noteMerged(dkey, truncation.State{})
 		put := sequencer.Put{Key: bytes.Clone(dkey), Guard: guard(dkey)}
-		if final && (codec.RecordQuiet(record) || !codec.RecordHidden(record) && coll.Declared.Empty()) {
+		if deletes {
 			work.Deletes = append(work.Deletes, put)
 			c.counters.Purges++
 			return nil
@@ -221,6 +242,24 @@ func (ts *truncations) sweep(coll *schema.Collection, dropped bool, work *sequen
 	if errors.Is(err, errStopScan) {
 		err = nil
 	}
+	if err == nil && records > 0 && len(work.Deletes) == records && ts.disk.IsLowOnSpace() {
+		ts.deleteSwept(coll.Number, state.Next, next)
+	}
 	removals.record(c.seq)
 	return next, err
+}
+
+// deleteSwept deletes by range what a round has deleted key by key. The store can only guess what single deletions free, and may put
+// off their compaction. It knows that of a range, and drops the tables within it, which takes no room.
+func (ts *truncations) deleteSwept(collection uint32, from, to string) {
+	c := ts.core
+	space := c.keys.DocumentSpace(collection)
+	if len(c.inOpenGroup(space)) > 0 { // the round has not seen a document that the group inserts
+		return
+	}
+	upper := layout.End(space)
+	if to != "" {
+		upper = c.keys.Document(nil, collection, to)
+	}
+	c.seq.DeleteRange(c.keys.Document(nil, collection, from), upper)
 }

@@ -151,6 +151,9 @@ func isIdle(f *Fabric) bool {
 	if core.promises.owners.hasWork(state.members) || core.redis.expiry.isNear(f.pipeline.wall()) {
 		return false
 	}
+	if core.truncations.store.Sweeping() {
+		return false // it may wait for room on the disk
+	}
 	for _, coll := range state.schema.WithUpkeep() {
 		if coll.Expiring() && core.expiry.isNear(f.pipeline.wall()) || coll.Series != nil {
 			return false // data expires or is compacted over time

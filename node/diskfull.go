@@ -160,3 +160,19 @@ func (n *Node) pauseReplication(paused bool) {
 		}
 	}
 }
+
+// copyStoppedAdvice follows the title of a fabric.
+const copyStoppedAdvice = "is not copied any further, because the disk is near its reserve: free room, or enlarge the disk"
+
+// admitCopy stops the copy of a fabric before the other fabrics would refuse writes. The first chunks may use the reserve, because
+// they are all of a small fabric, and delete the data that the copy replaces.
+func (h *hosted) admitCopy(begun bool) bool {
+	n := h.node
+	stop := !n.db.HasRoom(0) || begun && n.db.IsLowOnSpace()
+	if !h.copyStopped.Swap(stop) && stop {
+		title, tenant := h.titled()
+		n.log.Error("a fabric "+copyStoppedAdvice, "fabric", h.reg.Name, "folder", n.cfg.Data)
+		n.note(api.EventError, fabric.DiskGate, tenant, "%s %s", title, copyStoppedAdvice)
+	}
+	return !stop
+}

@@ -61,7 +61,7 @@ func TestRemovalsFreeADiskThatOwnDataHasFilled(t *testing.T) {
 	cfg := s.config("fra")
 	cfg.Limits.DiskReserve, cfg.Limits.Memtable = reserve, 512<<10
 	start := func() caller {
-		n, err := node.StartOnDisk(within(t), cfg, currentDisk{disk.NewLimited(disk.Real(), cfg.Data, capacity), cfg.Data, capacity})
+		n, err := node.StartOnDisk(within(t), cfg, disk.NewLimited(disk.Real(), cfg.Data, capacity))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -74,8 +74,6 @@ func TestRemovalsFreeADiskThatOwnDataHasFilled(t *testing.T) {
 	makeCollection(t, junk, "t")
 	c.expect(201, "", "POST", api+"cursor", `{"query":"FOR k IN ['a', 'b', 'c'] INSERT {_key: k} INTO t"}`)
 	c.expect(201, "", "PUT", api+"files/t/a/f", "x")
-	makeCollection(t, junk, "small") // a truncation needs free room for twice its documents, which t would not have
-	c.expect(202, "", "POST", api+"document/small", `{}`)
 	random, pad := rand.NewChaCha8([32]byte{}), make([]byte, 96<<10)
 	insert := func() error {
 		_, _ = random.Read(pad)
@@ -98,23 +96,17 @@ func TestRemovalsFreeADiskThatOwnDataHasFilled(t *testing.T) {
 	c.expect(200, "", "DELETE", api+"files/t/a/f", "")
 	c.expect(202, "", "DELETE", api+"document/t/a", "")
 	c.expect(201, "", "POST", api+"cursor", `{"query":"REMOVE 'b' IN t"}`, "Idempotency-Key", "once")
-	c.expect(200, "", "PUT", api+"collection/small/truncate", "", "Idempotency-Key", "twice")
+	c.expect(200, "", "PUT", api+"collection/t/truncate", "", "Idempotency-Key", "twice")
+	eventually(t, "the space of the documents", func() bool {
+		if free := capacity - disk.FolderBytes(cfg.Data); free < cfg.Limits.DiskReserve/8 {
+			t.Fatalf("the truncation has left only %d bytes free", free)
+		}
+		return c.to.Health().ReadOnly == ""
+	})
 	c.expect(200, "", "DELETE", api+"collection/t", "")
 	c.expect(200, "", "DELETE", "/_api/database/junk", "")
 	eventually(t, "free space", func() bool { return c.to.Health().ReadOnly == "" && disk.FolderBytes(cfg.Data) < capacity/4 })
 	makeCollection(t, s.at("fra", "_system"), "c")
-}
-
-// currentDisk reports the free space as it is now, like a real disk. The figure of disk.Limited is up to 50 ms old, and in that
-// time a compaction can write more than so small a reserve.
-type currentDisk struct {
-	*disk.Limited
-	folder   string
-	capacity int64
-}
-
-func (d currentDisk) GetDiskUsage(string) (vfs.DiskUsage, error) {
-	return vfs.DiskUsage{AvailBytes: uint64(max(0, d.capacity-disk.FolderBytes(d.folder))), TotalBytes: uint64(d.capacity)}, nil
 }
 
 // shrinkingDisk reports a chosen amount of free space.
@@ -159,4 +151,35 @@ func TestReplicationLeavesHalfOfTheReserve(t *testing.T) {
 	}
 	small.free.Store(1 << 30)
 	eventually(t, "the delayed write", func() bool { return has("late") })
+}
+
+func TestCopyOfAFabricStopsAtTheReserve(t *testing.T) {
+	t.Parallel()
+	const reserve, documents = 64 << 20, 24
+	s, small := newServed(t, 1, "fra", "syd"), &shrinkingDisk{FS: disk.Real()}
+	fra := caller{t, s.nodes["fra"]}
+	fra.expect(201, "", "POST", "/_api/database", `{"name":"shop","options":{"dcList":"fra"}}`)
+	makeCollection(t, s.at("fra", "shop"), "c")
+	for range documents {
+		fra.expect(202, "", "POST", "/_fabric/shop/_api/document/c", `{"pad":"`+strings.Repeat("x", 256<<10)+`"}`)
+	}
+	small.free.Store(reserve * 5 / 4)
+	cfg := s.config("syd")
+	cfg.Limits.DiskReserve = reserve
+	syd, err := node.StartOnDisk(within(t), cfg, small)
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.nodes["syd"] = syd
+	s.awaitContact()
+	fra.expect(200, "", "PUT", "/_api/database/locations/shop", `{"locations":["fra","syd"]}`)
+	stopped := func() bool {
+		return strings.Contains(strings.Join(syd.Health().Reasons, " "), "not copied any further")
+	}
+	eventually(t, "the end of the copy", stopped)
+	makeCollection(t, s.at("syd", "_system"), "c")
+
+	small.free.Store(1 << 30)
+	s.at("syd", "shop")
+	eventually(t, "a health without the copy", func() bool { return !stopped() })
 }

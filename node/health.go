@@ -85,6 +85,9 @@ func (n *Node) warnings() (reasons []string) {
 	if n.guard.disk.pausesReplication.Load() {
 		reasons = append(reasons, "the disk has no room for the writes of other locations, so reads here are stale: free room")
 	}
+	if slices.ContainsFunc(n.all(), func(h *hosted) bool { return h.copyStopped.Load() }) {
+		reasons = append(reasons, "a fabric "+copyStoppedAdvice)
+	}
 	reasons = append(reasons, n.renewal.Reasons()...)
 	if n.started.Load() {
 		reasons = append(reasons, n.sets.warnings()...)

@@ -58,6 +58,7 @@ type hosted struct {
 	rejectedFor atomic.Uint32                        // replication.Reason, when this incarnation must not go on
 	rejection   atomic.Pointer[replication.Rejected] // of a delegated fabric
 	rejoining   atomic.Bool                          // as a new incarnation, from before that is asked for until the fabric's data is here
+	copyStopped atomic.Bool                          // the disk has no room for the rest of the fabric's data
 	departure   departure
 	purger      regionPurger // zero if another machine runs the fabric
 	salvaging   sync.Mutex
@@ -105,7 +106,7 @@ func (n *Node) host(reg registration, joining bool, known []string, first ...fun
 	var err error
 	h.fabric, err = fabric.Open(fabric.Config{Name: reg.Name, Scope: n.regions.scope(h), Peers: scopePeers{n.regions, h.reg.ref()}, DB: n.db.of(reg.Number), ApplyWaits: n.shared.followed != nil, Env: n.fabricEnv(), Trust: n.guard.trust, System: n.systemFor(reg.ID), Feature: h.feature, Fresh: h.fresh, QueueLimit: int(n.cfg.Limits.Queue),
 		Options: fabric.Options{Number: reg.Number, Limits: n.cfg.Limits.ofFabric(), ReadOnly: n.db.ReadOnly() != nil, Compile: compileCheck, TailBytes: n.shared.tailBytes,
-			RecentKeys: n.shared.recentKeys, StateCache: n.shared.stateCache, SearchCache: n.shared.searchCache,
+			RecentKeys: n.shared.recentKeys, StateCache: n.shared.stateCache, SearchCache: n.shared.searchCache, Disk: n.db,
 			OnUpkeepError: func(err error) { n.log.Warn("upkeep failed", "fabric", reg.Name, "error", err) }},
 		Confirmed: n.memories.isConfirmed(reg.ID), CheckGrowth: n.web.growthCheck(reg.Tenant), OnDurable: h.durable, OnFailure: n.storeFailed})
 	if err != nil {
@@ -185,7 +186,7 @@ func (h *hosted) drive() {
 			Join: clock.Stamp(reg.Join), Feature: n.level, MaxAhead: n.cfg.Limits.ClockOffset.Milliseconds(),
 			Plans: n.shared.plans, OneProcess: n.shared.exchange != nil, Decoded: n.shared.decoded, PromptSnapshot: h.fabric.Scope.Region != ""},
 		Fabric: h.fabric, Clock: &n.guard.trusted, Log: n.log, Send: h.send, Load: n.shared.load,
-		OnRejected: h.rejected, OnClock: n.guard.heard, OnInstalled: h.installed, OnAlarm: h.alarmed, OnDial: h.dial, Lead: n.guard.lead}
+		OnRejected: h.rejected, OnClock: n.guard.heard, OnInstalled: h.installed, OnAlarm: h.alarmed, OnDial: h.dial, Lead: n.guard.lead, AdmitCopy: h.admitCopy}
 	config.Machine.SuspendIdle = reg.ID != systemID // the heartbeats of that fabric compare the clocks
 	config.ReadOnly = n.db.ReadOnly() != nil
 	if reg.ID != systemID { // revoked permissions and dropped fabrics must still arrive
@@ -426,6 +427,7 @@ func (h *hosted) installed() {
 	h.fabric.AllowWrites("joining")
 	h.rejectedFor.Store(0)
 	h.rejoining.Store(false)
+	h.copyStopped.Store(false)
 	h.node.changed.Add(1)
 	h.serve()
 	if f := h.forwarder.Load(); f != nil {

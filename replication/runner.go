@@ -47,6 +47,8 @@ type RunnerConfig struct {
 	ReadOnly bool
 	// Paused tells what Progress.Paused is, unless it is nil. Call Runner.Durable when that changes.
 	Paused func() bool
+	// AdmitCopy, unless nil, decides whether the runner requests more chunks of a snapshot. begun is false for the first ones.
+	AdmitCopy func(begun bool) bool
 	// Load is shared by the runners of a process with Config.OneProcess, and nil elsewhere.
 	Load *ProcessLoad
 	// Founders tells what Progress.Founders is.
@@ -353,6 +355,9 @@ func (r *Runner) effect(e Effect) {
 	log := r.cfg.Log
 	switch e := e.(type) {
 	case Send:
+		if request, ok := e.Message.(SnapshotRequest); ok && r.cfg.AdmitCopy != nil && !r.cfg.AdmitCopy(request.From > 0) {
+			return // the machine repeats it
+		}
 		class := mesh.Control
 		if e.Message.Bulk() {
 			class = mesh.Entries

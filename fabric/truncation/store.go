@@ -86,6 +86,9 @@ func (s *Store) PublishWith(states States, apply func() (kv.Pending, error)) (kv
 // Unfinished reports whether the store has states that older programs cannot read.
 func (s *Store) Unfinished() bool { return len(s.current.Load().states) > 0 }
 
+// Sweeping reports whether any collection may have masked records.
+func (s *Store) Sweeping() bool { return s.current.Load().states.Sweeping() }
+
 // await returns the current epoch. A read belongs to it if it is still current afterwards.
 func (s *Store) await() *epoch {
 	for {

@@ -127,8 +127,25 @@ func (l *lifecycle) copyIfBehind(s *stores) error {
 		}
 		if err := l.copyFromAny(s); errors.Is(err, kv.ErrFormat) || errors.Is(err, kv.ErrFull) {
 			return err
+		} else if errors.Is(err, replicated.ErrNoRoom) {
+			l.awaitRoom(s)
 		} else if err != nil {
 			l.cfg.Log.Warn("the data has not been copied yet", "error", err)
+		}
+	}
+}
+
+// noRoomPause is how long a copy that did not fit waits for free space. Then it is repeated anyway, because the data may have shrunk.
+const noRoomPause = 5 * time.Minute
+
+// awaitRoom keeps the stores open, so that they free the space of the data which the copy has replaced.
+func (l *lifecycle) awaitRoom(s *stores) {
+	l.cfg.Log.Error(replicated.ErrNoRoom.Error(), "folder", l.cfg.Data)
+	l.state.update(func(v *view) { v.copying, v.activity = false, "its disk has no room for a copy of the data" })
+	clock := l.cfg.Env.Clock
+	for until := clock.Monotonic() + noRoomPause; clock.Monotonic() < until; {
+		if env.Sleep(s.ctx, clock, progressInterval) != nil || !s.data.IsLowOnSpace() {
+			return
 		}
 	}
 }
@@ -137,7 +154,7 @@ func (l *lifecycle) copyFromAny(s *stores) error {
 	err := errors.New("no other machine with the data answers")
 	for _, p := range l.peers.all() {
 		if p.poll(s.ctx).isReplicating() {
-			if err = l.copyFrom(p, s); err == nil {
+			if err = l.copyFrom(p, s); err == nil || errors.Is(err, replicated.ErrNoRoom) {
 				break
 			}
 		}

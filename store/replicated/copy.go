@@ -15,6 +15,9 @@ import (
 
 var errPartial = errors.New("the store holds an unfinished copy; use that of another machine")
 
+// ErrNoRoom means that a copy was stopped before it filled the disk.
+var ErrNoRoom = errors.New("the copy of the data has stopped at the reserve of the disk: free room, or enlarge the disk")
+
 // SendCopy writes a consistent copy of a store.
 func SendCopy(store *pebble.DB, to io.Writer) (err error) {
 	snapshot := store.Snapshot()
@@ -57,7 +60,8 @@ func sendBatches(store *pebble.DB, it kv.Iterator, to io.Writer) error {
 }
 
 // ReceiveCopy replaces the contents of a store, which no Replica may be using. It changes nothing unless the copy belongs to
-// the raft group and the log can continue from it. progress is called with the bytes received so far.
+// the raft group and the log can continue from it. progress is called with the bytes received so far. It fails with ErrNoRoom
+// if the disk is too small.
 func ReceiveCopy(store *pebble.DB, log *Log, group uint64, from io.Reader, progress func(bytes int64)) error {
 	frame, err := readFrame(from)
 	if err != nil {
@@ -85,6 +89,9 @@ func ReceiveCopy(store *pebble.DB, log *Log, group uint64, from io.Reader, progr
 		}
 		if len(frame) == 0 {
 			return applySynced(store, position.addTo(store.NewBatch()))
+		}
+		if !store.HasRoom(int64(len(frame))) {
+			return ErrNoRoom
 		}
 		if b, err = decodeBatch(store, frame); err != nil {
 			return err

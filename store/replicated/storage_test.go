@@ -6,11 +6,14 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/hashicorp/raft"
 
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/env/disk"
 	"github.com/selvedge-db/selvedge/store/kv"
 	"github.com/selvedge-db/selvedge/store/kv/kvtest"
+	"github.com/selvedge-db/selvedge/store/kv/pebble"
 )
 
 func newStateMachine(t testing.TB) *stateMachine {
@@ -111,6 +114,32 @@ func TestCopyInSeveralFrames(t *testing.T) {
 	must(t, Detach(store))
 	if p, err := PositionOf(store); err != nil || p != (Position{}) {
 		t.Errorf("after Detach: %+v, %v", p, err)
+	}
+}
+
+// fixedDisk always has the same free space.
+type fixedDisk struct {
+	disk.FS
+	free uint64
+}
+
+func (d fixedDisk) GetDiskUsage(string) (vfs.DiskUsage, error) {
+	return vfs.DiskUsage{AvailBytes: d.free, TotalBytes: 1 << 30}, nil
+}
+
+func TestCopyStopsAtTheReserve(t *testing.T) {
+	t.Parallel()
+	const reserve = 4 * maxPartBytes
+	store, err := pebble.Open(dataFolder, pebble.Options{FS: fixedDisk{disk.Memory(), reserve}, ReserveBytes: reserve})
+	must(t, err)
+	defer func() { must(t, store.Close()) }()
+	source := soleMember(t).Store
+	kvtest.Put(t, source, "a", strings.Repeat("a", maxPartBytes))
+	var stream bytes.Buffer
+	must(t, SendCopy(source, &stream))
+	wantError(t, ReceiveCopy(store, openLog(t), testGroup, &stream, func(int64) {}), ErrNoRoom)
+	if p, err := PositionOf(store); err != nil || !p.Partial || store.WrittenBytes() >= maxPartBytes {
+		t.Errorf("the store has taken %d bytes, and is at %+v, %v", store.WrittenBytes(), p, err)
 	}
 }
 

@@ -37,6 +37,7 @@ type reclaimer struct {
 	minGain      int64         // bytes
 	maxLogs      int           // how many write-ahead logs Pebble keeps, with those for reuse
 	idleLogBytes int64         // how much room they may take in an idle store
+	maxUnflushed int64         // the size of all memtables
 	wake         chan struct{} // signals a deletion; capacity 1
 
 	mu     sync.Mutex
@@ -45,7 +46,8 @@ type reclaimer struct {
 }
 
 func newReclaimer(d *DB, o Options) *reclaimer {
-	return &reclaimer{store: d, minGain: o.MemtableBytes / minGainDivisor, maxLogs: o.Memtables + 2, idleLogBytes: o.MemtableBytes * 3 / 2, wake: make(chan struct{}, 1)}
+	return &reclaimer{store: d, minGain: o.MemtableBytes / minGainDivisor, maxLogs: o.Memtables + 2, idleLogBytes: o.MemtableBytes * 3 / 2,
+		maxUnflushed: o.MemtableBytes * int64(o.Memtables), wake: make(chan struct{}, 1)}
 }
 
 // note records the deletions of a batch.
@@ -61,10 +63,22 @@ func (r *reclaimer) note(b *pebble.Batch) {
 		}
 	}
 	if r.keys+len(r.ranges) > before {
-		select {
-		case r.wake <- struct{}{}:
-		default:
-		}
+		r.signal()
+	}
+}
+
+// requestFlush has the same effect as a deletion: the next round flushes if the disk is low on space.
+func (r *reclaimer) requestFlush() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.keys = max(r.keys, 1)
+	r.signal()
+}
+
+func (r *reclaimer) signal() {
+	select {
+	case r.wake <- struct{}{}:
+	default:
 	}
 }
 

@@ -21,7 +21,9 @@ const (
 
 	// Compactions leave this fraction of the reserve free.
 	floorDivisor = 4
-	// They look at the disk each time that they have written this much.
+	// HasRoom leaves this many eighths of it, which is more than the half at which a location stops applying the writes of others.
+	keptEighths = 5
+	// Compactions look at the disk each time that they have written this much.
 	floorCheckBytes = 1 << 20
 	// starvedPause delays the next compaction after one was stopped, because Pebble would repeat it at once.
 	starvedPause = 5 * time.Second
@@ -75,6 +77,28 @@ func (g *guard) admitCompaction(bytes int) error {
 // isLowOnSpace reports whether writes are refused for lack of space, or soon will be.
 func (g *guard) isLowOnSpace() bool {
 	return g.reserve.bytes > 0 && (g.starvedWithin(starvedMemory) > 0 || !g.hasFree(g.reserve.bytes*3/2))
+}
+
+// IsLowOnSpace reports whether the disk is at its reserve or near it.
+func (d *DB) IsLowOnSpace() bool { return d.guard.isLowOnSpace() }
+
+// HasRoom reports whether work that may use a part of the reserve can write that many bytes. They count twice, for the log and for the
+// flush. Earlier writes that await their flush count too.
+func (d *DB) HasRoom(bytes int64) bool {
+	reserve := d.guard.reserve.bytes
+	needed := reserve/8*keptEighths + 2*bytes
+	if reserve == 0 || d.guard.hasFree(needed+d.reclaim.maxUnflushed) || d.enter() != nil { // a closed store refuses the write itself
+		return true
+	}
+	defer d.leave()
+	unflushed := int64(d.db.Metrics().WAL.Size)
+	if d.guard.hasFree(needed + unflushed) {
+		return true
+	}
+	if unflushed >= d.reclaim.minGain { // an idle store would keep them, and they may shrink to nothing
+		d.reclaim.requestFlush()
+	}
+	return false
 }
 
 // CompactionsLackRoom reports whether the disk has too little room for compactions that are overdue. More data would then stall all
