@@ -45,6 +45,11 @@ func prepareSchemaInto(c *Core, p *Prepared, change SchemaChange) (*Prepared, er
 		if err := w.prepare(); err != nil {
 			return nil, err
 		}
+		if coll, ok := p.schema.Described(writes[i].Collection, writes[i].Key); ok && !p.inOrder && p.orphanChecks != nil {
+			for _, m := range writes[i].Document.Members() {
+				c.promises.scanForMergeRules(p.orphanChecks.ctx, coll, m.Name, m.Value)
+			}
+		}
 		expelled, err := c.expelled(p, w.expels)
 		if err != nil {
 			return nil, err

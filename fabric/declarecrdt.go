@@ -1,7 +1,9 @@
 package fabric
 
 import (
+	"bytes"
 	"context"
+	"encoding/binary"
 	"errors"
 	"slices"
 	"strings"
@@ -27,6 +29,56 @@ func changesViews(was, now *schema.Collection) (changes bool) {
 		})
 	}
 	return changes
+}
+
+// eachUnfolded visits the records that still have stamps, and possibly others. A new rule can change no other view: folding replaces
+// the state of a field by its value, and a rule that contradicts another is concurrent with the writes under that, so they are not folded.
+func eachUnfolded(c *Core, coll *schema.Collection, visit func(dkey, record []byte) error) error {
+	if large, err := exceedsOneRound(c, coll); err != nil {
+		return err
+	} else if !large { // the queue of the fabric may be longer
+		return c.eachRecord(coll.Number, visit)
+	}
+	documents, queue := c.keys.DocumentSpace(coll.Number), c.keys.Space(nil, layout.Folding)
+	dkeys := c.inOpenGroup(documents)
+	err := each(c.db, queue, layout.End(queue), func(qkey, _ []byte) error {
+		fixed, key, ok := layout.Tail(qkey, 12)
+		if !ok {
+			return corrupt(qkey, errors.New("an entry of the queue of folding without a collection"))
+		}
+		if binary.BigEndian.Uint32(fixed[8:]) == coll.Number {
+			dkeys[string(documents)+string(key)] = nil
+		}
+		return nil
+	})
+	if err == nil && coll.Linked() { // the documents that references retain or hide keep their stamps outside the queue
+		err = c.promises.eachOverruled(coll, func(dkey []byte) error { dkeys[string(dkey)] = nil; return nil })
+	}
+	if err != nil {
+		return err
+	}
+	for _, dkey := range sortedKeys(dkeys) {
+		record, err := c.current([]byte(dkey))
+		if err == nil && record != nil {
+			err = visit([]byte(dkey), bytes.Clone(record))
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// scanForMergeRules completes the keys that eachUnfolded needs, if a write of v to a member of the schema document can change merge rules.
+// It runs without the sequencing lock. After an error, eachUnfolded reads the same data and reports it.
+func (ps *Promises) scanForMergeRules(ctx context.Context, coll *schema.Collection, member string, v value.Value) {
+	if !coll.Linked() || coll.CRDT.Empty() && !coll.HadPromises() {
+		return
+	}
+	text := string(value.AppendJSON(nil, v))
+	if member == "crdt" && text != "{}" || strings.Contains(text, schema.Increasing) || len(coll.Promises.Increasing) > 0 {
+		_ = ps.scanOverruled(ctx, coll)
+	}
 }
 
 // schemaChecks lets a schema change compare itself with existing documents outside the sequencing lock.

@@ -75,6 +75,39 @@ func TestDeclarationReviewsOverruledIncreasingField(t *testing.T) {
 	}
 }
 
+func TestChangedMergeRulesReadOnlyUnfoldedDocuments(t *testing.T) {
+	t.Parallel()
+	const documents = 200
+	all, reads := newUnlinkedShop(t, 1)
+	a, b := all[0], all[1]
+	a.mustSchema(fabric.CreateCollection(fabric.CollectionSpec{Name: "c", Type: 2}, nil))
+	a.mustSchema(declareCRDT(t, "c", "n", `{"type":"max"}`))
+	a.must(numberedWrites(t, documents, `{"n":%d}`)...)
+	healAndActivate(all)
+	for name, change := range map[string]func(){
+		"max becomes increasing": func() { noError(t, a.declare("c", "false", `{"increasing":["n"]}`)) },
+		"declarations disagree": func() {
+			for i, r := range all {
+				r.mustSchema(declareCRDT(t, "c", "best", fmt.Sprintf(`{"type":"max","by":"%c"}`, 'x'+i)))
+			}
+			b.must(write(t, fabric.Update, "c", "100", `{"best":{"x":2,"y":1}}`))
+			b.must(write(t, fabric.Update, "c", "100", `{"best":{"x":1,"y":2}}`))
+			b.must(write(t, fabric.Update, "c", "101", `{"best":{"x":1,"y":2}}`))
+			a.must(write(t, fabric.Update, "c", "101", `{"best":{"x":2,"y":1}}`))
+		},
+	} {
+		*reads = 0
+		change()
+		if exchange(all); *reads > documents {
+			t.Errorf("%s: %d reads at both replicas", name, *reads)
+		}
+		if a.digest(a.wall).Hash != b.digest(a.wall).Hash {
+			t.Errorf("%s: %s", name, differences(t, a, b, a.wall))
+		}
+		healAndActivate(all)
+	}
+}
+
 // digest compares the count with the documents.
 func TestCountIsExactThroughoutTTLBuild(t *testing.T) {
 	t.Parallel()

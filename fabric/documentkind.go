@@ -240,6 +240,7 @@ func (k documentKind) drop(c *Core, dropped *schema.Collection, work *sequencer.
 	for i := range dropped.Indexes {
 		c.endIndex(dropped, dropped.Indexes[i].Name, hasRecords, work)
 	}
+	c.endIndex(dropped, expiryBuildName, false, work)
 	c.promises.overruled.forget(dropped.Number)
 	space := c.keys.DocumentSpace(dropped.Number)
 	for key := range c.overlay { // the writes of the open group commit; nil marks a deletion

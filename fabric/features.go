@@ -57,6 +57,8 @@ func (f *Fabric) JoinLevel() uint32 {
 	switch {
 	case versionsMayDiffer && allMaySupport(feature.Repairs) && slices.ContainsFunc(f.Schema().All(), mergesRetained):
 		return feature.Repairs // objects are assigned whole
+	case fillsReplicatedExpiry(f.Schema()):
+		return feature.Repairs // an older version would never finish the build
 	case hasRedisKeys(f.Schema()):
 		return feature.Redis
 	case hasFilesOrQueues(f.Schema()):

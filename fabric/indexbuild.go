@@ -22,7 +22,7 @@ const (
 type indexBuild struct {
 	core         *Core
 	collection   *schema.Collection
-	index        *schema.Index
+	index        *schema.Index // nil to add only expiry entries
 	work         *sequencer.Prepared
 	encoder      *index.Encoder
 	space        []byte // the prefix of the index's store keys
@@ -64,6 +64,9 @@ func (b indexBuild) scan(from filling, end []byte) (filling, error) {
 
 // add adds the entries of one document. It keeps neither argument.
 func (b indexBuild) add(dkey, record []byte) error {
+	if b.index == nil {
+		return b.addExpiry(dkey, record)
+	}
 	space, entries, err := b.entries(dkey, record)
 	for _, entry := range entries {
 		put := sequencer.Put{Key: slices.Concat(space, entry)}

@@ -539,13 +539,10 @@ func (c *Core) showDeclarations(ch redefinition) error {
 	if ch.was == nil || ch.now == nil || !changesViews(ch.was, ch.now) {
 		return nil
 	}
-	return c.reviewCollection(ch.now)
-}
-
-func (c *Core) reviewCollection(collection *schema.Collection) error {
+	collection := ch.now
 	m := merging{core: c, wallMs: c.seq.Clock().Now().Millis()}
 	m.out.Quiet, m.out.Snapshot = true, c.seq.Number()
-	err := c.eachRecord(collection.Number, func(dkey, record []byte) error {
+	err := eachUnfolded(c, ch.was, func(dkey, record []byte) error {
 		if codec.RecordQuiet(record) {
 			return nil // it has no CRDT state
 		}

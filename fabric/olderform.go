@@ -25,7 +25,7 @@ func (s *Snapshot) ForLevel(level uint32) error {
 		return failure(UpgradeNeeded, "the location that asks for a snapshot runs a version that cannot read state tables: upgrade it")
 	}
 	// JoinLevel does not cover this: the member that admitted the receiver may have finished earlier. The receiver asks again.
-	if s.unfinished && level < feature.Layouts {
+	if s.unfinished && level < feature.Layouts || s.fillsExpiry && level < feature.Repairs {
 		return failure(UpgradeNeeded, "the location that asks for a snapshot runs a version that cannot complete a new reference, a ttl index or a truncation: "+
 			"wait until this location has, or upgrade that one")
 	}

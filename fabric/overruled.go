@@ -156,6 +156,9 @@ func (ps *Promises) scanForWithdrawal(ctx context.Context, coll *schema.Collecti
 // scanForRedefinition prepares for another location's write of the schema document of a collection.
 func (ps *Promises) scanForRedefinition(ctx context.Context, coll *schema.Collection, ops []crdt.Op) {
 	for _, op := range ops {
+		if len(op.Path) > 0 {
+			ps.scanForMergeRules(ctx, coll, op.Path[0], op.Value)
+		}
 		if len(op.Path) != 2 {
 			continue
 		}
@@ -164,12 +167,20 @@ func (ps *Promises) scanForRedefinition(ctx context.Context, coll *schema.Collec
 			_ = ps.scanForWithdrawal(ctx, coll, schema.PromisesOf(map[string]string{name: op.Value.Str()}).Reference)
 		case member == schema.SettingsMember && strings.Contains(name, schema.ExtraPromises): // of a placed collection
 			_ = ps.scanForWithdrawal(ctx, coll, nil)
-		case member == "indexes" && (op.Kind == crdt.OpUnset || op.Value.IsNull()):
-			if x, ok := coll.IndexNamed(name); ok && x.Type == schema.TTL {
-				finishExpiryBuild(ctx, ps.fabric, coll.Number)
-			}
+		}
+		if buildsExpiry(coll) && endsTTLIndex(coll, op) {
+			finishExpiryBuild(ctx, ps.fabric, coll.Number)
 		}
 	}
+}
+
+// endsTTLIndex reports whether an operation on two names in the schema document of a collection may drop one of its ttl indexes.
+func endsTTLIndex(coll *schema.Collection, op crdt.Op) bool {
+	member, name := op.Path[0], op.Path[1]
+	return slices.ContainsFunc(coll.Indexes, func(x schema.Index) bool {
+		return x.Type == schema.TTL && (member == "indexes" && name == x.Name && (op.Kind == crdt.OpUnset || op.Value.IsNull()) ||
+			member == schema.SettingsMember && strings.HasSuffix(name, " indexes/"+x.Name) && op.Value.Str() == "null") // of a placed collection
+	})
 }
 
 // scanForTruncation completes the keys that a truncation needs if it is deferred.
@@ -189,14 +200,24 @@ func (ps *Promises) scanForTruncation(ctx context.Context, coll *schema.Collecti
 
 // scanForEntries scans for the schema changes and truncations among the entries of other locations. It ignores errors, because the merge
 // then reads the same data, and reports them.
-func (ps *Promises) scanForEntries(entries []codec.Entry) {
+//
+// It returns for how many entries it has scanned, at least one. It stops before the second change of a schema document, for which the
+// first must be applied: that may create the index which the second drops.
+func (ps *Promises) scanForEntries(entries []codec.Entry) int {
 	ctx, s := context.Background(), ps.core.state.Load().schema
+	redefined := map[string]int{} // the first entry that writes each schema document
 	for i := range entries {
 		if !mayDropOrTruncate(entries[i].Body) {
 			continue
 		}
 		changes, _ := codec.DecodeChanges(entries[i].Body)
 		for _, ch := range changes {
+			if ch.Collection == schema.Replicated {
+				if first, ok := redefined[ch.Key]; ok && first < i {
+					return i
+				}
+				redefined[ch.Key] = i
+			}
 			if coll, ok := s.Identified(schema.Identity{Name: ch.Collection, Generation: ch.Generation}); ok && ch.Kind == codec.Truncate {
 				_ = ps.scanForTruncation(ctx, coll)
 			} else if coll, ok := s.Described(ch.Collection, ch.Key); ok && droppedCollection(&ch) != "" {
@@ -206,6 +227,7 @@ func (ps *Promises) scanForEntries(entries []codec.Entry) {
 			}
 		}
 	}
+	return len(entries)
 }
 
 // mayDropOrTruncate spares most entries a second decoding. A change begins with its kind, and the length and name of its collection.

@@ -189,9 +189,14 @@ func (f *Fabric) applyRemote(b remoteBatch) ([]Refusal, error) {
 	}
 	b.clock = f.cfg.Env.Clock
 	arbiter := f.pipeline.arbiter
-	f.Core().promises.scanForEntries(b.entries)
 	var err error
-	for first := true; len(b.entries) > 0 && err == nil; first = false {
+	later := b.entries
+	b.entries = nil
+	for first := true; len(b.entries)+len(later) > 0 && err == nil; first = false {
+		if len(b.entries) == 0 {
+			scanned := f.Core().promises.scanForEntries(later)
+			b.entries, later = later[:scanned], later[scanned:]
+		}
 		before, asked := len(b.refused), b.clock.Monotonic()
 		if !first { // only a backlog yields, so that single entries are visible without delay
 			arbiter.Yield(asked)
@@ -209,7 +214,7 @@ func (f *Fabric) applyRemote(b remoteBatch) ([]Refusal, error) {
 				err = latched
 			}
 		}
-		if err == nil && len(b.entries) > 0 {
+		if err == nil && len(b.entries)+len(later) > 0 {
 			err = f.Failure()
 		}
 	}

@@ -56,7 +56,10 @@ func (c *Core) readCollection(record []byte) (coll *schema.Collection, dropped b
 	if err != nil {
 		return nil, false, fmt.Errorf("schema document: %w: %w", kv.ErrCorrupt, err)
 	}
-	return schema.Read(doc, c.numbers)
+	if coll, dropped, err = schema.Read(doc, c.numbers); err == nil && !dropped {
+		_, coll.FillsExpiry = c.numbers.indexes[expiryBuildID(coll)]
+	}
+	return coll, dropped, err
 }
 
 // schemaDocument names a schema document.

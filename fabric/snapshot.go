@@ -58,6 +58,7 @@ type Snapshot struct {
 	cells  bool            // its chunks have chunkVersionCells
 
 	unfinished     bool // it has the build of a reference or ttl index, or a truncation, that the receiver must complete
+	fillsExpiry    bool // likewise, the build that follows the drop of a ttl index
 	hasSearchIndex bool // those of local collections stay here
 }
 
@@ -70,7 +71,7 @@ func (c *Core) OpenSnapshot(id string) (*Snapshot, error) {
 	stored := c.truncations.store.DB // the receiver gets the states of truncations, and masks the records itself
 	s := &Snapshot{core: c, id: id, reader: stored.Snapshot(), vector: c.pub.vector, number: c.pub.number, local: map[uint32]bool{}, cells: c.tables.levelStored}
 	s.unfinished = buildsReferences(c.pub.schema) || buildsReplicatedExpiry(c.pub.schema) || c.truncations.store.Unfinished()
-	s.hasSearchIndex = hasReplicatedSearchIndex(c.pub.schema)
+	s.fillsExpiry, s.hasSearchIndex = fillsReplicatedExpiry(c.pub.schema), hasReplicatedSearchIndex(c.pub.schema)
 	s.leave(c.keys.Space(nil, layout.Order))
 	s.leave(c.keys.Space(nil, layout.Redo))
 	for _, name := range []byte{layout.StateIdentity, layout.StatePartial, layout.StateLine, layout.StateBase} {

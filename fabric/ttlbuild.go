@@ -9,15 +9,23 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/layout"
 	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/fabric/sequencer"
+	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/value"
 )
 
 // A new ttl index applies at once, because readers compute a document's expiry from its content. The expiry entries, by which upkeep
 // finds expired documents and a count leaves them out, are written by the build of the index. Until it is ready, a count reads the documents.
+//
+// The drop of a ttl index may leave another rule, for which the entries are built again. That build is stored like an index without
+// entries of its own, under a name that no index can have, and its record is deleted at the end.
+
+const expiryBuildName = "#expiry"
+
+func expiryBuildID(coll *schema.Collection) string { return indexID(coll.Identity(), expiryBuildName) }
 
 // buildsExpiry reports whether some documents of a collection may lack their expiry entry.
 func buildsExpiry(coll *schema.Collection) bool {
-	return slices.ContainsFunc(coll.Indexes, func(x schema.Index) bool { return x.Type == schema.TTL && !x.Ready })
+	return coll.FillsExpiry || slices.ContainsFunc(coll.Indexes, func(x schema.Index) bool { return x.Type == schema.TTL && !x.Ready })
 }
 
 // buildsReplicatedExpiry reports whether a snapshot may lack expiry entries, which an older version would never add.
@@ -25,8 +33,16 @@ func buildsReplicatedExpiry(s *schema.Schema) bool {
 	return slices.ContainsFunc(s.WithUpkeep(), func(coll *schema.Collection) bool { return !coll.Local && buildsExpiry(coll) })
 }
 
-// defersExpiry reports whether the expiry entries of a changed rule are left to the build of a ttl index.
+// fillsReplicatedExpiry is buildsReplicatedExpiry for the builds that follow a drop, which need feature.Repairs.
+func fillsReplicatedExpiry(s *schema.Schema) bool {
+	return slices.ContainsFunc(s.WithUpkeep(), func(coll *schema.Collection) bool { return !coll.Local && coll.FillsExpiry })
+}
+
+// defersExpiry reports whether the expiry entries of a changed rule are left to a build.
 func defersExpiry(c *Core, was, now *schema.Collection) (bool, error) {
+	if now.FillsExpiry || dropsTTL(was, now) {
+		return now.FillsExpiry, nil
+	}
 	isFilledAtOnce := func(x schema.Index) bool { return x.Type == schema.TTL && x.Unique && !x.Ready }
 	if was.Expires != now.Expires || !slices.ContainsFunc(now.Indexes, isPlainTTL) || slices.ContainsFunc(now.Indexes, isFilledAtOnce) {
 		return false, nil
@@ -43,29 +59,57 @@ func dropsTTL(was, now *schema.Collection) bool {
 	})
 }
 
-// restartExpiryBuild has a remaining ttl index built again after the drop of another, which may have decided when documents expire.
+// restartExpiryBuild begins the build that follows the drop of a ttl index, and begins it again after any further change of the rule.
 func restartExpiryBuild(c *Core, was, now *schema.Collection) error {
-	if was == nil || !dropsTTL(was, now) || sameExpiry(was, now) {
+	if was == nil || sameExpiry(was, now) {
 		return nil
 	}
-	if deferred, err := defersExpiry(c, was, now); !deferred || err != nil {
+	if now.FillsExpiry {
+		delete(c.filling, c.numbers.indexes[expiryBuildID(now)].number)
+		return nil
+	}
+	ps := &c.promises
+	mixed := ps.fabric == nil && ps.mixed || ps.fabric != nil && lastKnownLevel(ps.fabric) < feature.Repairs
+	if mixed || !dropsTTL(was, now) || !now.Expiring() {
+		return nil
+	}
+	var err error
+	if now.FillsExpiry, err = exceedsOneRound(c, now); now.FillsExpiry {
+		c.numbers.IndexNumber(now.Identity(), expiryBuildName, schema.TTL)
+	}
+	return err
+}
+
+// fillExpiry does one round of that build.
+func fillExpiry(c *Core, coll *schema.Collection) error {
+	space, number := c.keys.DocumentSpace(coll.Number), c.numbers.indexes[expiryBuildID(coll)].number
+	from, begun := c.filling[number]
+	if !begun {
+		from.next = space
+	}
+	work := sequencer.Prepared{Quiet: true, Snapshot: c.seq.Number()}
+	to, err := indexBuild{core: c, collection: coll, work: &work}.scan(from, layout.End(space))
+	if err != nil {
 		return err
 	}
-	x := &now.Indexes[slices.IndexFunc(now.Indexes, isPlainTTL)]
-	if !c.outdated(now, x) {
-		c.numbers.setIndex(indexID(now.Identity(), x.Name), indexNumber{x.Number, index.Filling})
+	if to.next != nil {
+		c.filling[number] = to
+		return c.quietly(&work)
 	}
-	x.Ready = false
-	delete(c.filling, x.Number)
-	return nil
+	c.endIndex(coll, expiryBuildName, false, &work)
+	if err := c.quietly(&work); err != nil {
+		return err
+	}
+	return reloadCollection(c, coll)
 }
 
 // finishExpiryBuild runs upkeep until a collection has all its expiry entries, so that the drop of a ttl index need not read all
 // documents under the sequencing lock. It gives up if upkeep has nothing to do.
 func finishExpiryBuild(ctx context.Context, f *Fabric, collection uint32) {
+	isUnfinished := func(x schema.Index) bool { return isPlainTTL(x) && !x.Ready }
 	for ctx.Err() == nil && f.Failure() == nil && f.pipeline.gate.closed() == nil {
 		coll, ok := f.Schema().Numbered(collection)
-		if !ok || !slices.ContainsFunc(coll.Indexes, func(x schema.Index) bool { return isPlainTTL(x) && !x.Ready }) || !f.upkeepRound(false) {
+		if !ok || !coll.FillsExpiry && !slices.ContainsFunc(coll.Indexes, isUnfinished) || !f.upkeepRound(false) {
 			return
 		}
 	}

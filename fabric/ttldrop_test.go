@@ -3,11 +3,15 @@ package fabric_test
 import (
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/selvedge-db/selvedge/codec"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/index"
+	"github.com/selvedge-db/selvedge/fabric/layout"
 	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/internal/testsize"
@@ -237,4 +241,97 @@ func TestReferenceWaitsForTheDropOfAPlacedTTLIndex(t *testing.T) {
 	exchange(all)
 	a.learn(all)
 	a.mustSchema(setReferences("customer->customers"))
+}
+
+func TestDropOfATTLIndexBesideExpireAtReadsFewDocuments(t *testing.T) {
+	t.Parallel()
+	const documents = 200
+	all, reads := newUnlinkedShop(t, 1)
+	a := all[0]
+	a.mustSchema(fabric.CreateCollection(fabric.CollectionSpec{Name: "c", Type: 2, Expires: true}, nil))
+	a.mustSchema(createTTL())
+	a.must(numberedWrites(t, documents, `{"n":%d,"at":`+itoa(laterSeconds)+`,"expireAt":`+itoa(laterSeconds+500)+`}`)...)
+	healAndActivate(all)
+	*reads = 0
+	a.dropFirstIndex()
+	if exchange(all); *reads > documents/2 {
+		t.Errorf("%d reads", *reads)
+	}
+	if snapshot, err := a.core.OpenSnapshot("older"); err != nil || fabric.CodeOf(snapshot.ForLevel(feature.Repairs-1)) != fabric.UpgradeNeeded || snapshot.Close() != nil {
+		t.Errorf("an older version gets a snapshot without all expiry entries: %v", err)
+	}
+	record, _, err := a.db.Get(append(layout.NewKeys(3).State(layout.StateIndex), a.definitionOf("c").Identity().Text()+"\x00#expiry"...))
+	if err != nil || len(record) != 5 || record[4] != index.Filling {
+		t.Errorf("the build is stored as %x, %v", record, err)
+	}
+	a.upkeepOnce()
+	a.must(put(t, "c", "101", `{"expireAt":`+itoa(laterSeconds+500)+`}`), remove("c", "299"))
+	all[1].crash()
+	all = append(all, newReplica(t, "late", 3))
+	a.join(all[2])
+	exchange(all)
+	for _, r := range all {
+		r.digest((laterSeconds + 500) * 1000) // it compares the count with the documents
+		r.upkeep()
+		r.crash()
+		for _, after := range []int64{499, 500} {
+			r.wall = (laterSeconds + after) * 1000
+			if r.digest(r.wall); r.definitionOf("c").FillsExpiry || int64(r.count("c")) != (500-after)*(documents-1) {
+				t.Errorf("%s has %d documents after %d s", r.name, r.count("c"), after)
+			}
+		}
+	}
+}
+
+// longScans counts the scans that reach a number of records.
+type longScans struct {
+	autoSyncDB
+	records int
+	count   *atomic.Int64
+}
+
+func (db longScans) Scan(lower, upper []byte) (kv.Iterator, error) {
+	it, err := db.DB.Scan(lower, upper)
+	return &longScan{it, db.records, db.count}, err
+}
+
+type longScan struct {
+	kv.Iterator
+	left  int
+	count *atomic.Int64
+}
+
+func (it *longScan) Next() bool {
+	if it.left--; it.left == 0 {
+		it.count.Add(1)
+	}
+	return it.Iterator.Next()
+}
+
+func TestTTLIndexThatArrivesWithItsDropIsBuiltInRounds(t *testing.T) {
+	t.Parallel()
+	const documents = 200
+	all, _ := newUnlinkedShop(t, 1)
+	a, b := all[0], all[1]
+	a.mustSchema(collectionOf("c"))
+	a.must(numberedWrites(t, documents, `{"n":%d}`)...)
+	healAndActivate(all)
+	end := b.core.Progress(b.wall).Vector.At(a.self)
+	past, err := b.core.Past(a.self, end)
+	noError(t, err)
+	a.mustSchema(createTTL())
+	a.upkeep()
+	a.dropFirstIndex()
+	data, _, err := a.core.ReadLog(a.self, end, 4096)
+	noError(t, err)
+	batch, err := codec.DecodeBatch(data, past)
+	noError(t, err)
+
+	cfg, db := configOf(3), longScans{autoSyncDB{b.db}, documents, new(atomic.Int64)}
+	cfg.Options.BuildRound = 10
+	f := openRunning(t, db, cfg)
+	refused, err := f.ApplyRemote(batch.Entries)
+	if coll, _ := f.Collection("c"); err != nil || len(refused) > 0 || len(batch.Entries) != 2 || len(coll.Indexes) > 0 || db.count.Load() > 0 {
+		t.Errorf("%d scans have read all documents: %v, %v", db.count.Load(), refused, err)
+	}
 }

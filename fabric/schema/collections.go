@@ -153,7 +153,7 @@ func userCollections(t *btreemap.BTreeMap[uint32, *Collection]) []*Collection {
 
 // needsUpkeep decides what WithUpkeep lists.
 func (c *Collection) needsUpkeep() bool {
-	return c.Series != nil || c.Expiring() || !c.Promises.Empty() || len(c.PendingEscrow) > 0 ||
+	return c.Series != nil || c.Expiring() || c.FillsExpiry || !c.Promises.Empty() || len(c.PendingEscrow) > 0 ||
 		slices.ContainsFunc(c.Indexes, func(x Index) bool { return !x.Ready || x.IsSearch() })
 }
 
