@@ -26,7 +26,7 @@ import (
 
 // Record is what a location stores of a local subscription:
 //
-//	version | Spec, Begun and ReplayEnd as JSON, with its length | Done | Position
+//	version | Spec, Begun, ReplayEnd and ahead as JSON, with its length | Done | Position
 type Record struct {
 	Spec     Spec
 	Done     clock.Vector // for each origin, the time up to which its batches are acknowledged
@@ -36,6 +36,7 @@ type Record struct {
 	// ReplayEnd is the number after the batches that a snapshot has renumbered, until Position has passed them. Their order may have changed,
 	// so acknowledged ones can follow Position.
 	ReplayEnd uint64
+	ahead     ackedAhead
 }
 
 // recordHead is the JSON of a Record. Older versions read only the members of Spec.
@@ -43,18 +44,19 @@ type recordHead struct {
 	Spec
 	Begun     []string `json:"begun,omitempty"` // message ids
 	ReplayEnd uint64   `json:"replayEnd,omitempty"`
+	Ahead     []byte   `json:"ahead,omitempty"`
 }
 
 const recordVersion = 1
 
-// covers reports whether a message is acknowledged according to Done and Begun.
+// covers reports whether a message is acknowledged according to Done, Begun and ahead.
 func (r *Record) covers(stamp clock.Stamp, index uint32) bool {
 	last, begun := r.Begun[stamp]
-	return r.Done.Covers(stamp) || begun && index <= last
+	return r.Done.Covers(stamp) || begun && index <= last || r.ahead.covers(parking.Ref{Stamp: stamp, Index: index})
 }
 
 func (r *Record) encode() ([]byte, error) {
-	head := recordHead{Spec: r.Spec, ReplayEnd: r.ReplayEnd}
+	head := recordHead{Spec: r.Spec, ReplayEnd: r.ReplayEnd, Ahead: r.ahead.encode()}
 	for stamp, index := range r.Begun {
 		head.Begun = append(head.Begun, MessageID(&delivery.Message{Stamp: stamp, ID: subscription.ID{Index: index}}))
 	}
@@ -88,7 +90,7 @@ func DecodeRecord(data []byte) (r Record, err error) {
 	return r, nil
 }
 
-func (r *Record) decodeHead(text []byte) error {
+func (r *Record) decodeHead(text []byte) (err error) {
 	var head recordHead
 	if err := json.Unmarshal(text, &head); err != nil {
 		return err
@@ -104,7 +106,8 @@ func (r *Record) decodeHead(text []byte) error {
 		}
 		r.Begun[stamp] = index
 	}
-	return nil
+	r.ahead, err = decodeAckedAhead(head.Ahead)
+	return err
 }
 
 // Cursor is a local subscription with its stored position. It implements delivery.Stream. All messages up to Position.Upto are
@@ -115,8 +118,9 @@ type Cursor struct {
 	Record
 	Wanted       func(*delivery.Message) bool // see delivery.Config
 	firstUnacked uint64                       // batches before this number are acknowledged, and counted in Done
-	parked       ParkedTable                  // set by Load
-	dropParked   bool                         // set by Seek: the next transaction drops the parked messages
+	passed       passedBatches
+	parked       ParkedTable // set by Load
+	dropParked   bool        // set by Seek: the next transaction drops the parked messages
 }
 
 // Cursor returns the cursor of a subscription, which may not exist. Load reads its record.
@@ -139,7 +143,7 @@ func (c *Cursor) Load() (found bool, err error) {
 		if p.Name != c.Subscription {
 			return p.Name < c.Subscription
 		}
-		found = true
+		found, c.passed = true, passedBatches{}
 		if c.Record, visitErr = DecodeRecord(p.Data); visitErr != nil {
 			return false
 		}
@@ -161,13 +165,13 @@ func (c *Cursor) LoadExisting() error {
 }
 
 // renumber rebuilds the position after a snapshot. It goes back to the first unacknowledged message. Start skips the later ones that the record
-// covers, but those that were acknowledged out of order are delivered again.
+// covers.
 func (c *Cursor) renumber(v *fabric.View, coll *fabric.Collection) error {
 	_, next, err := v.Bounds(coll)
-	if err != nil {
+	if err = errors.Join(err, c.boundReplay(v, coll)); err != nil {
 		return err
 	}
-	c.firstUnacked, c.ReplayEnd, c.Position = next, next, subscription.Position{Upto: subscription.Before(next)}
+	c.firstUnacked, c.Position = next, subscription.Position{Upto: subscription.Before(next)}
 	return v.Batches(coll, 0, func(b fabric.Batch) bool {
 		if b.Stamp.Time <= c.Done.At(b.Stamp.Origin) {
 			return true
@@ -216,7 +220,7 @@ func (c *Cursor) Seek(v *fabric.View, coll *fabric.Collection, from string) erro
 	}
 	c.dropParked = bytes > 0
 	c.Done, c.Position, c.firstUnacked = nil, subscription.Position{Upto: after}, after.Number
-	c.Begun, c.ReplayEnd = nil, 0
+	c.Begun, c.ReplayEnd, c.ahead, c.passed = nil, 0, ackedAhead{}, passedBatches{}
 	if from == FromLatest {
 		c.Done = v.Vector()
 	} else if from != "" && from != FromEarliest && !coll.Local { // a snapshot does not renumber an unreplicated stream
@@ -294,6 +298,7 @@ func (c *Cursor) CommitWrites(commit *parking.Commit) (writes []fabric.PositionW
 	t.Positions[0].Cells = c.parked.Writes(commit)
 	return t.Positions, func() {
 		c.Done, c.Position, c.Begun, c.ReplayEnd, c.firstUnacked = next.Done, next.Position, next.Begun, next.ReplayEnd, next.firstUnacked
+		c.ahead, c.passed = next.ahead, next.passed
 	}, nil
 }
 
@@ -314,11 +319,14 @@ func (c *Cursor) Transaction() (t fabric.Transaction, err error) {
 			return true
 		})
 	}
+	if err == nil && c.ReplayEnd == openReplay {
+		err = c.boundReplay(v, coll)
+	}
 	if c.firstUnacked = max(c.firstUnacked, needed); c.firstUnacked >= c.ReplayEnd {
 		c.ReplayEnd = 0
 	}
 	if err == nil {
-		err = c.noteBegun(v, coll, needed)
+		err = errors.Join(c.noteBegun(v, coll, needed), c.noteAhead(v, coll, needed))
 	}
 	data, encodeErr := c.encode()
 	t.Positions = []fabric.PositionWrite{{Stream: c.Name, StreamID: coll.ID(), Name: c.Subscription, FirstNeeded: needed, Data: data}}

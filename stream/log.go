@@ -12,7 +12,7 @@
 //
 //   - Readers see only messages that are durable.
 //   - A position is committed in the same transaction as the dead letters, or as the writes, that it accounts for.
-//   - A stored position survives the installation of a snapshot. Some acknowledged messages may then be delivered again.
+//   - A stored position survives the installation of a snapshot.
 //
 // # Errors
 //

@@ -2,6 +2,7 @@ package stream
 
 import (
 	"maps"
+	"reflect"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -15,6 +16,7 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/store/kv/memory"
 	"github.com/selvedge-db/selvedge/stream/delivery"
+	"github.com/selvedge-db/selvedge/stream/parking"
 )
 
 func check(t *testing.T, err error) {
@@ -170,14 +172,87 @@ func TestSeekIntoABatchSurvivesRenumbering(t *testing.T) {
 	}
 }
 
+// pull leases the available messages of the subscription "mail", and acknowledges those with some payloads. It returns all payloads.
+func pull(t *testing.T, f *fabric.Fabric, limit int, acknowledged string) (payloads string) {
+	subscriptions := delivery.NewSubscriptions(env.Real().Clock)
+	defer subscriptions.Close()
+	l, err := OpenLog(f, "s")
+	check(t, err)
+	c := l.Cursor("mail")
+	check(t, c.LoadExisting())
+	got, err := c.Pull(t.Context(), subscriptions, PullRequest{Max: limit, MaxBytes: 100, Lease: time.Minute, Wait: time.Second}, c.LoadExisting)
+	check(t, err)
+	for i := range got.Messages {
+		m := &got.Messages[i].Message
+		if payloads += string(m.Payload); strings.Contains(acknowledged, string(m.Payload)) {
+			check(t, l.Cursor("mail").AcknowledgeLease(t.Context(), subscriptions, got.Lease, []Acknowledgement{{ID: MessageID(m)}}))
+		}
+	}
+	return payloads
+}
+
+func installSnapshot(t *testing.T, f *fabric.Fabric) {
+	snapshot, err := f.OpenSnapshot(t.Context())
+	check(t, err)
+	for index, last := 0, false; !last; index++ {
+		var chunk []byte
+		chunk, last, err = snapshot.Chunk(index)
+		check(t, err)
+		check(t, f.InstallChunk(fabric.SnapshotMark{ID: snapshot.ID(), Next: uint32(index)}, chunk, last, snapshot.Vector(), 1))
+	}
+	check(t, snapshot.Close())
+}
+
+func TestAcknowledgementsOutOfOrderSurviveSnapshots(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		l := logWith(t, "a", "bcd", "e", "f", "ghi", "j")
+		c := l.Cursor("mail")
+		c.Spec = Spec{Type: "shared"}
+		declare, err := c.Transaction()
+		check(t, err)
+		_, err = l.Fabric.Commit(t.Context(), declare)
+		check(t, err)
+		// The second round stores a position that is behind what the first has acknowledged.
+		for _, round := range []struct{ want, acknowledged string }{{"abcdefghij", "cehg"}, {"ab", "b"}, {"adfij", "aj"}, {"dfi", "dfi"}, {"", ""}} {
+			if got := pull(t, l.Fabric, max(1, len(round.want)), round.acknowledged); got != round.want {
+				t.Fatalf("it delivers %q, want %q", got, round.want)
+			}
+			installSnapshot(t, l.Fabric)
+		}
+	})
+}
+
+// A snapshot can come from a location that lacks messages which this one had. They arrive again later.
+func TestAcknowledgementsOutlastASnapshotThatIsBehind(t *testing.T) {
+	t.Parallel()
+	l := logWith(t, "a")
+	v, coll, err := l.Open()
+	check(t, err)
+	defer closeView(v)
+	c := l.Cursor("mail")
+	c.Done = v.Vector().With(2, 10)
+	check(t, c.renumber(v, coll))
+	_, err = c.Transaction()
+	check(t, err)
+	wanted := c.Start(0).Config.Wanted
+	for at, want := range map[clock.Time]bool{10: false, 11: true} {
+		m := delivery.Message{Stamp: clock.Stamp{Time: at, Origin: 2}}
+		if m.ID.Number = 2; (wanted == nil || wanted(&m)) != want {
+			t.Errorf("the delivery of the message of time %d is not %v", at, want)
+		}
+	}
+}
+
 func TestRecordKeepsItsFormat(t *testing.T) {
 	t.Parallel()
 	r := Record{Begun: map[clock.Stamp]uint32{{Time: 1 << 20, Origin: 2}: 3}, ReplayEnd: 4}
+	r.ahead = ackedAhead{frontier{2: {Stamp: clock.Stamp{Time: 5, Origin: 2}, Index: 1}}, map[parking.Ref]bool{{Stamp: clock.Stamp{Time: 5, Origin: 2}}: true}}
 	data, err := r.encode()
 	check(t, err)
-	const sample = `{"type":"","begun":["0000000000100000-00000002-3"],"replayEnd":4}`
+	const sample = `{"type":"","begun":["0000000000100000-00000002-3"],"replayEnd":4,"ahead":"AQIFAQIAAA=="}`
 	back, err := DecodeRecord(data)
-	if !strings.Contains(string(data), sample) || err != nil || !maps.Equal(back.Begun, r.Begun) || back.ReplayEnd != r.ReplayEnd {
+	if !strings.Contains(string(data), sample) || err != nil || !maps.Equal(back.Begun, r.Begun) || back.ReplayEnd != r.ReplayEnd || !reflect.DeepEqual(back.ahead, r.ahead) {
 		t.Errorf("%q is read as %+v, %v", data, back, err)
 	}
 }
