@@ -303,6 +303,9 @@ func patchProperties(s *schema.Schema, c *schema.Collection, props Properties) (
 	if err == nil && c.Expiring() {
 		err = checkLasting(&c.CollectionSpec, c.Declared, declared)
 	}
+	if err == nil {
+		err = checkRetainedRules(c, declared)
+	}
 	if err != nil {
 		return none, err
 	}

@@ -101,6 +101,9 @@ func checkChangedPromises(s *schema.Schema, c *Collection, props *Properties) er
 		if err := checkPromises(s, &next); err != nil {
 			return err
 		}
+		if err := checkRetainedRules(c, next.CRDT); err != nil { // it now has those of the increasing fields
+			return err
+		}
 	}
 	if text := next.Promises.Text(); text != c.Promises.Text() {
 		if props.Extra = maps.Clone(props.Extra); props.Extra == nil {

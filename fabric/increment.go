@@ -90,9 +90,10 @@ func (d *writing) resolveIncrement(w *Write, content value.Value, generated bool
 
 // difference returns the operations that turn the stored document into the new one.
 func (d *writing) difference() ([]crdt.Op, error) {
-	ops, err := crdt.Difference(d.oldValue, d.existed, d.value, d.exists, d.collection.CRDT)
+	rules := d.mergeRules()
+	ops, err := crdt.Difference(d.oldValue, d.existed, d.value, d.exists, rules)
 	for _, path := range d.incremented {
-		ops = crdt.CountFromZero(ops, path, d.collection.CRDT.At(path))
+		ops = crdt.CountFromZero(ops, path, rules.At(path))
 	}
 	return ops, err
 }

@@ -41,6 +41,34 @@ func withRetainedUnit(declared []schema.Unit, assignsWhole bool) (units []schema
 	return append(units, message)
 }
 
+// isInsideMessage reports whether a merge rule for a path would mix the members of two retained messages.
+func isInsideMessage(path value.Path) bool { return len(path) > 1 && isMessageField(path[0]) }
+
+// checkRetainedRules refuses new merge rules inside retained messages. declared has those of the collection after the change.
+func checkRetainedRules(coll *schema.Collection, declared crdt.Declarations) (err error) {
+	declared.Visit(func(path value.Path, _ crdt.Declaration) {
+		if mergesRetained(coll) && isInsideMessage(path) && coll.CRDT.At(path).Type == crdt.Register {
+			err = failure(BadArgument, "field %s is part of a retained message, which wins or loses whole: copy the messages to another collection, and declare the rule there", path).
+				in(coll.Name, "")
+		}
+	})
+	return err
+}
+
+// mergeRules returns the rules that a write follows. Earlier versions have accepted rules inside retained messages, which have no effect
+// unless they keep a promise.
+func (d *writing) mergeRules() (rules crdt.Declarations) {
+	if !d.assignsWhole || d.collection.CRDT.Empty() {
+		return d.collection.CRDT
+	}
+	d.collection.CRDT.Visit(func(path value.Path, rule crdt.Declaration) {
+		if !isInsideMessage(path) || rule.Sides != 0 || rule.Type == crdt.Increasing {
+			rules, _ = rules.With(path, rule) // they fit together in the collection
+		}
+	})
+	return rules
+}
+
 // mergesRetained reports whether a collection has retained messages that other locations can write too.
 func mergesRetained(coll *schema.Collection) bool {
 	return coll.Extra[RetainsOption] != "" && !coll.Local

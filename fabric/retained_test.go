@@ -7,6 +7,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/store/kv/memory"
+	"github.com/selvedge-db/selvedge/value"
 )
 
 func TestTheLaterRetainedMessageWinsEachOfItsFields(t *testing.T) {
@@ -17,16 +18,41 @@ func TestTheLaterRetainedMessageWinsEachOfItsFields(t *testing.T) {
 		`{"check":["value.limit > value.watts"]}`,
 		`{"check":["value.watts > floor.watts"]}`,
 	} {
-		t.Run(invariants, func(t *testing.T) { checkLaterRetainedMessageWins(t, invariants) })
+		t.Run(invariants, func(t *testing.T) { checkLaterRetainedMessageWins(t, invariants, nil) })
+	}
+	for _, rule := range []string{"counter", "max"} { // as earlier versions have accepted them
+		t.Run(rule, func(t *testing.T) {
+			checkLaterRetainedMessageWins(t, "", map[string]value.Value{"value.watts": parse(t, `{"type":"`+rule+`"}`)})
+		})
 	}
 }
 
-func checkLaterRetainedMessageWins(t *testing.T, invariants string) {
+func TestMergeRuleInsideARetainedMessageIsRefused(t *testing.T) {
+	t.Parallel()
+	const name = "s-retained"
+	a := newReplica(t, "a", 1)
+	a.found()
+	counter := func(field string) map[string]value.Value {
+		return map[string]value.Value{field: parse(t, `{"type":"counter"}`)}
+	}
+	a.mustSchema(fabric.CreateCollection(fabric.RetainedSpec(name, false), counter("value.old")))
+	for field, refused := range map[string]bool{"value.watts": true, "value.old": false, "views": false} {
+		err := a.schema(fabric.SetProperties(name, fabric.Properties{CRDT: counter(field)}))
+		if (fabric.CodeOf(err) == fabric.BadArgument) != refused {
+			t.Errorf("a rule for %s gives %v", field, err)
+		}
+	}
+	if err := a.declare(name, "false", `{"increasing":["value.meter.total"]}`); fabric.CodeOf(err) != fabric.BadArgument {
+		t.Errorf("an increasing field gives %v", err)
+	}
+}
+
+func checkLaterRetainedMessageWins(t *testing.T, invariants string, rules map[string]value.Value) {
 	const name, later = "s-retained", `{"key":"k","value":{"on":false,"watts":1}}`
 	a, b := newReplica(t, "a", 1), newReplica(t, "b", 2)
 	all := []*replica{a, b}
 	a.found()
-	a.mustSchema(fabric.CreateCollection(fabric.CollectionSpec{Name: name, Type: fabric.DocumentCollection, Extra: map[string]string{fabric.RetainsOption: "true"}}, nil))
+	a.mustSchema(fabric.CreateCollection(fabric.CollectionSpec{Name: name, Type: fabric.DocumentCollection, Extra: map[string]string{fabric.RetainsOption: "true"}}, rules))
 	if invariants != "" {
 		noError(t, a.declare(name, "false", invariants))
 	}

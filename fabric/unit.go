@@ -14,14 +14,14 @@ func (d *writing) completeUnits(ops []crdt.Op) []crdt.Op {
 		return ops
 	}
 	inserted := slices.ContainsFunc(ops, func(op crdt.Op) bool { return len(op.Path) == 0 })
-	units := d.collection.Units
+	units, rules := d.collection.Units, d.mergeRules()
 	retains := mergesRetained(d.collection)
 	if retains {
 		units = withRetainedUnit(units, d.assignsWhole)
 	}
 	for _, u := range units {
 		// Locations can declare a merge rule and a constraint for one field concurrently. The merge rule then wins.
-		topFields := slices.DeleteFunc(slices.Clone(u.TopLevelFields), func(top string) bool { return d.collection.CRDT.Below(value.Path{top}) })
+		topFields := slices.DeleteFunc(slices.Clone(u.TopLevelFields), func(top string) bool { return rules.Below(value.Path{top}) })
 		inUnit := func(op crdt.Op) bool { return len(op.Path) > 0 && slices.Contains(topFields, op.Path[0]) }
 		if !inserted && !slices.ContainsFunc(ops, inUnit) {
 			continue
