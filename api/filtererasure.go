@@ -21,8 +21,9 @@ import (
 // EraseFiltersMethod is the call to a region or its parent that takes a FilterErasure as JSON.
 const EraseFiltersMethod = "erase-filters.1"
 
-// FilterSubjectsMethod is the call to a parent that returns, as JSON, the hashes of the data subjects that the MQTT filters at that
-// location name, by region. It also registers the location again, because an eviction or a restore can lose the registration.
+// FilterSubjectsMethod is the call to a parent that takes the names of regions. It returns, by region, the hashes of the data subjects
+// that the MQTT filters at that location name. Both are JSON. It also registers the location again, because an eviction or a
+// restore can lose the registration.
 const FilterSubjectsMethod = "filter-subjects.1"
 
 // FilterErasure asks a location to end the MQTT subscriptions whose filters name some data subjects.
@@ -34,6 +35,12 @@ type FilterErasure struct {
 // filterHolderPrefix and a location make a key in the parent's reserved.Confirmations.
 func filterHolderPrefix(regionName string) string { return "f:" + regionName + ":" }
 
+// FilterChecker is implemented by a regional.Directory that looks for the erasures which have not seen a registration in time.
+type FilterChecker interface {
+	// CheckFilters starts that for a parent that this machine runs.
+	CheckFilters(tenant, fabric string)
+}
+
 // RegisterFilterHolder records that this location stores a filter in a parent, if that names a data subject of one of its regions.
 func (s Streams) RegisterFilterHolder(ctx context.Context, c *Call, filter string) error {
 	if c.Fabric.Scope.Region != "" || readsOneGlobalStream(c.Fabric, filter) {
@@ -43,6 +50,9 @@ func (s Streams) RegisterFilterHolder(ctx context.Context, c *Call, filter strin
 	for _, subject := range SubjectsOfFilter(filter) {
 		if name, _ := region.OfKey(subject); err == nil && (slices.Contains(readable, name) || slices.Contains(hidden, name)) {
 			err = registerForPurges(ctx, c.Fabric, filterHolderPrefix(name)+s.service.Scopes.location)
+			if checker, ok := s.service.Regions.(FilterChecker); ok {
+				checker.CheckFilters(c.Tenant, c.FabricName)
+			}
 		}
 	}
 	return err
@@ -93,21 +103,21 @@ func (s Streams) serveFilterSubjects(ctx context.Context, in regional.Inbound) (
 	if sessions == nil {
 		return nil, Fail(ReadOnly, "the MQTT gateway has not started yet")
 	}
-	regions, err := s.service.Regions.List(in.Tenant, in.Ref.Fabric)
-	if err != nil {
-		return nil, err
+	var regions []string
+	if json.Unmarshal(in.Body, &regions) != nil {
+		return nil, Fail(BadParameter, "the request for the data subjects of MQTT filters is malformed")
 	}
 	hashes := map[string][]string{}
 	collect := func(filter string) (isErased bool) {
 		for _, subject := range SubjectsOfFilter(filter) {
 			name, _ := region.OfKey(subject)
-			if slices.ContainsFunc(regions, func(r regional.Info) bool { return r.Name == name }) && !readsOneGlobalStream(in.Fabric, filter) {
+			if slices.Contains(regions, name) && !readsOneGlobalStream(in.Fabric, filter) {
 				hashes[name] = append(hashes[name], region.RecordKey(subject))
 			}
 		}
 		return false
 	}
-	err = (*sessions).EraseFilters(ctx, &Call{Tenant: in.Tenant, FabricName: in.FabricName(), Fabric: in.Fabric}, collect)
+	err := (*sessions).EraseFilters(ctx, &Call{Tenant: in.Tenant, FabricName: in.FabricName(), Fabric: in.Fabric}, collect)
 	if err == nil {
 		_, err = groupsWithFilters(in.Fabric, collect)
 	}

@@ -64,6 +64,7 @@ type hosted struct {
 	salvaging   sync.Mutex
 	again       sync.Mutex // held while transactions of an ended incarnation are committed again
 	salvaged    bool       // what only this incarnation had is in a file; guarded by salvaging
+	filterCheck filterCheckQueue
 	witnessed   witnessed
 	watched     watched
 	reported    reported

@@ -12,7 +12,6 @@ import (
 	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/layout"
-	"github.com/selvedge-db/selvedge/internal/env"
 )
 
 // purgeFiltersMethod is api.EraseFiltersMethod for a parent, followed by a purge of the files.
@@ -57,66 +56,6 @@ func absentFilterHolders(parent *fabric.Fabric, regionName string) ([]string, er
 	names, err := inView(parent, func(v *fabric.View) ([]string, error) { return api.FilterHolders(v, regionName) })
 	present := namesOfMembers(parent.Status().Members.Remaining())
 	return slices.DeleteFunc(names, func(name string) bool { return slices.Contains(present, name) }), err
-}
-
-// purgeFiltersAfterRejoin ends the filters that name subjects whose erasure this location has missed, because it was evicted from the
-// parent h or restored from a backup. It runs once for each membership, and retries until all regions that the filters name have answered.
-func (h *hosted) purgeFiltersAfterRejoin(ctx context.Context) {
-	n, f, status := h.node, h.fabric, h.fabric.Status()
-	if !hasRejoined(status, n.cfg.Location.Name) || n.shared.isolatedTenant != "" {
-		return
-	}
-	select {
-	case <-n.serving:
-	case <-ctx.Done():
-		return
-	}
-	record := fabric.RecordWrite{Key: purgedOriginKey, Data: []byte(status.Self.String())}
-	stored, _ := inView(f, func(v *fabric.View) ([]byte, error) { // after a failure, the work is repeated
-		data, _, err := f.Streams().Record(v, record.Key)
-		return slices.Clone(data), err
-	})
-	if slices.Equal(stored, record.Data) || !h.isParent() {
-		return
-	}
-	for attempt := 1; f.Status().Self == status.Self && env.Sleep(ctx, n.env.Clock, purgeRetry().Delay(attempt)) == nil; attempt++ {
-		err := h.purgeMissedFilters(ctx)
-		if err == nil {
-			_, err = f.Commit(ctx, fabric.Transaction{Records: []fabric.RecordWrite{record}})
-		}
-		if err == nil {
-			return
-		}
-		n.log.Info("the check of MQTT filters for erased data subjects is waiting", "fabric", h.reg.ID, "for", err)
-	}
-}
-
-func (h *hosted) purgeMissedFilters(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, time.Hour) // a compaction
-	defer cancel()
-	d, here, parent := h.node.regions, h.node.cfg.Location.Name, h.reg.ref()
-	var named map[string][]string
-	reply, err := d.CallAt(ctx, here, parent, api.FilterSubjectsMethod, nil)
-	if err == nil {
-		err = json.Unmarshal(reply, &named)
-	}
-	regions, listErr := d.List(parent.Tenant, parent.Fabric)
-	if err = errors.Join(err, listErr); err != nil {
-		return err
-	}
-	for _, r := range regions {
-		// Without such a filter the files are purged all the same, because they may have one that was removed.
-		holders, failed := filterHolders(h, r.Name)
-		if failed == nil && slices.Contains(holders, here) {
-			erasure := api.FilterErasure{Region: r.Name}
-			if erasure.Subjects, failed = d.erasedAmong(ctx, regional.Ref{Tenant: parent.Tenant, Fabric: parent.Fabric, Region: r.Name}, named[r.Name]); failed == nil {
-				body, _ := json.Marshal(erasure) // it always encodes
-				_, failed = d.CallAt(ctx, here, parent, purgeFiltersMethod, body)
-			}
-		}
-		err = errors.Join(err, failed)
-	}
-	return err
 }
 
 // erasedAmong asks a region which of some subjects are erased. The result is sorted.

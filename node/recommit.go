@@ -90,7 +90,7 @@ func (h *hosted) commitAgain() {
 			if h.fabric.Scope.Region != "" {
 				n.go_(func(context.Context) { h.purger.purgeAfterRejoin(ctx) })
 			} else {
-				n.go_(func(context.Context) { h.purgeFiltersAfterRejoin(ctx) })
+				h.startFilterCheck()
 			}
 			if title, tenant := h.titled(); recommit.Dropped > 0 {
 				n.note(api.EventWarn, "salvage", tenant, "unreplicated writes to %s: %s dropped, because their data subjects have moved or were erased",

@@ -58,6 +58,55 @@ func TestRestoredOutsiderEndsTheFiltersOfErasedSubjects(t *testing.T) {
 	}
 }
 
+func TestRestoredOutsiderEndsTheFiltersOfAnEndedRegion(t *testing.T) {
+	t.Parallel()
+	s, f := newShop(t, "fra", "lon"), regionFabric{t: t}
+	create := func(name string) {
+		s.shopRequest("fra", "POST", "/regions", `{"name":"`+name+`","locations":["fra"],"outside":"forward"}`)
+		s.awaitStatus(200, "lon", "GET", "/regions/"+name, "")
+	}
+	outsider := f.connectTo(s.nodes["lon"].URL(), "shop", true, "\xc2")
+	for name, topic := range map[string]string{"eu": "ended-canary", "ch": "ended-canary", "us": "kept-canary"} {
+		create(name)
+		outsider.subscribe("+/"+name+":ana/"+topic, true)
+	}
+	eventually(t, "lon has noted the regions", func() bool { return len(f.filesWith(s.config("lon").Data, `{"regions":{"ch":{"creations":["`)) > 0 })
+	backup := s.backUp("lon")
+	s.shopRequest("fra", "DELETE", "/regions/eu", "")
+	s.shopRequest("fra", "DELETE", "/regions/ch", "")
+	create("ch")
+	s.restoreFrom(backup, "lon", false)
+	eventually(t, "the filters are in no file", func() bool { return len(f.filesWith(s.config("lon").Data, "ended-canary")) == 0 })
+	if len(f.filesWith(s.config("lon").Data, "kept-canary")) == 0 {
+		t.Error("the filter of a living subject is gone")
+	}
+}
+
+func (f regionFabric) cutOff(location string) {
+	for _, other := range []string{"fra", "lon"} {
+		f.must(f.planet.Links().Cut(location, other, false))
+	}
+}
+
+func TestOutsiderEndsTheFiltersThatItStoredDuringACut(t *testing.T) {
+	t.Parallel()
+	folder := t.TempDir()
+	s := startSystemFabric(t, "fra,lon,nyc", folder)
+	sendAtFra(s.regionFabric, "POST", "/regions", `{"name":"eu","locations":["fra"],"outside":"forward"}`)
+	s.awaitReplication()
+	s.cutOff("nyc")
+	outsider := s.connectDevice("nyc", s.name, true)
+	outsider.subscribe("+/eu:ana/erased-canary", true)
+	outsider.subscribe("+/eu:bob/kept-canary", true)
+	_, err := client.Subjects{Client: s.client("fra")}.AwaitErasure(within(t), "eu:ana", true)
+	s.must(err)
+	s.planet.Links().HealAll()
+	eventually(t, "the filter is in no file", func() bool { return len(s.filesWith(folder, "erased-canary")) == 0 })
+	if len(s.filesWith(folder, "kept-canary")) == 0 {
+		t.Error("the filter of a living subject is gone")
+	}
+}
+
 func TestReceiptNamesAnEvictedOutsiderWithFilters(t *testing.T) {
 	t.Parallel()
 	p := startRegionPlanet(t)
