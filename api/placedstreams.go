@@ -1,10 +1,6 @@
 package api
 
-import (
-	"strings"
-
-	"github.com/selvedge-db/selvedge/region"
-)
+import "strings"
 
 // CheckStreamKind is Streams.CheckKindUnlessImplied for a placed stream.
 func (p *PlacedRows) CheckStreamKind(kind StreamKind) error {
@@ -48,17 +44,6 @@ func (s Streams) CanPublishAll(c *Call, list []Publication) bool {
 		}
 	}
 	return true
-}
-
-// MayKeep reports whether the call's fabric may hold a copy of a message until it is published. A region's messages must stay in the
-// region. Shards set no such rule, but the erasure of a data subject would miss a copy outside its shard.
-func (s Streams) MayKeep(c *Call, m *Publication) bool {
-	placed := s.service.Scopes.Placed(c, m.Stream)
-	if placed == nil {
-		return true
-	}
-	_, namesSubject := region.CutShard(m.Key)
-	return placed.Placement.ShardBy != "" && !namesSubject && placed.MayStore()
 }
 
 // CheckDestination refuses an MQTT message that cannot reach its stream from this connection, whatever the caller's rights.

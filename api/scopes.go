@@ -94,6 +94,9 @@ func parentOf(f *fabric.Fabric) *fabric.Fabric {
 	return f.Scope.Parent()
 }
 
+// Location returns the name of this location.
+func (s *Scopes) Location() string { return s.location }
+
 // Parent returns the same caller in the parent, for reading. Outside a region it returns c.
 func (s *Scopes) Parent(c *Call) *Call {
 	if c.Fabric == nil || c.Fabric.Scope.Region == "" {

@@ -2,14 +2,11 @@ package node
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"slices"
 	"time"
 
 	"github.com/selvedge-db/selvedge/access"
-	"github.com/selvedge-db/selvedge/api"
-	"github.com/selvedge-db/selvedge/api/mqttstore"
 	"github.com/selvedge-db/selvedge/cluster"
 	"github.com/selvedge-db/selvedge/cluster/listing"
 	"github.com/selvedge-db/selvedge/compute/presence"
@@ -332,26 +329,19 @@ func (n *Node) ProbeFounder(ctx context.Context, address, name string) error {
 	return err
 }
 
-// CopyWills stores a second record of each MQTT will of the system fabric. No connection removes it, as after a crash.
-func (n *Node) CopyWills(ctx context.Context) (count int, err error) {
-	f := n.fabricByID(systemID).fabric
-	store := mqttstore.ForWills(&mqttstore.Config{}, &api.Call{Fabric: f})
-	keys, err := store.Wills()
-	if err != nil || len(keys) == 0 {
-		return 0, err
+// WillRecords returns the records of MQTT wills that a fabric has at this location.
+func (n *Node) WillRecords(name string) (records []fabric.RecordWrite, _ error) {
+	f, err := n.Fabric("demo", name)
+	if err != nil {
+		return nil, err
 	}
-	var t fabric.Transaction
-	for _, key := range keys {
-		will, err := store.Will(key)
-		if err != nil {
-			return 0, err
-		}
-		data, err := json.Marshal(will)
-		if err != nil {
-			return 0, err
-		}
-		t.Records = append(t.Records, fabric.RecordWrite{Key: key + "-copy", Data: data})
-	}
-	_, err = f.Commit(ctx, t)
-	return len(keys), err
+	return inView(f, func(v *fabric.View) ([]fabric.RecordWrite, error) {
+		scanErr := f.Streams().EachRecordKey(v, "mqtt/v", "mqtt/y", func(key string) bool {
+			var data []byte
+			data, _, err = f.Streams().Record(v, key)
+			records = append(records, fabric.RecordWrite{Key: key, Data: append([]byte{}, data...)})
+			return err == nil
+		})
+		return records, errors.Join(err, scanErr)
+	})
 }

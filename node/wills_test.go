@@ -3,9 +3,12 @@ package node_test
 import (
 	"bufio"
 	"io"
+	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
 
+	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/value"
@@ -23,25 +26,98 @@ func (f regionFabric) connectWithWill(location, client, topic string) regionDevi
 	return d
 }
 
-func TestWillToAShardedStreamIsRecovered(t *testing.T) {
+// storedWills has the records of wills, by location and fabric.
+type storedWills map[[2]string][]fabric.RecordWrite
+
+func (f regionFabric) storedWills() storedWills {
+	all := storedWills{}
+	collect := func(location, name string) {
+		records, err := f.planet.Node(location).WillRecords(name)
+		if f.must(err); len(records) > 0 {
+			all[[2]string{location, name}] = records
+		}
+	}
+	collect("nyc", f.name)
+	for _, r := range f.listed("fra") {
+		for _, location := range r.Locations {
+			collect(location, f.ref(r.Name).FabricName())
+		}
+	}
+	return all
+}
+
+func (f regionFabric) awaitNoWills() {
+	f.t.Helper()
+	eventually(f.t, "all records of wills are deleted", func() bool { return len(f.storedWills()) == 0 })
+}
+
+// crashWith restarts nyc with records that a crash would have left.
+func (f regionFabric) crashWith(wills storedWills) {
+	f.t.Helper()
+	for place, records := range wills {
+		_, err := at(f.t, f.planet.Dev, place[0], place[1]).Commit(within(f.t), fabric.Transaction{Records: records})
+		f.must(err)
+	}
+	f.must(f.planet.Restart(within(f.t), "nyc"))
+	f.awaitReplication()
+}
+
+func TestWillToARegionIsPublishedOnceAfterACrash(t *testing.T) {
 	t.Parallel()
-	s := startSystemFabric(t, "fra", t.TempDir())
-	sendAtFra(s.regionFabric, "POST", "/regions", `{"name":"eu","locations":["fra"]}`)
+	folder := t.TempDir()
+	s := startSystemFabric(t, "fra,lon,nyc", folder)
+	sendAtFra(s.regionFabric, "POST", "/regions", `{"name":"eu","locations":["fra","lon"],"outside":"forward"}`)
 	s.expect(`fra POST /streams/placed {"placement":{"by":"_key"}}`, 202, "")
 	s.expect(`fra POST /streams/state {"placement":{"shardBy":"_key","shards":2}}`, 202, "")
-	// The parent may not store the wills of a region, or of a data subject.
-	devices := []regionDevice{s.connectWithWill("fra", "a", "state/lamp"), s.connectWithWill("fra", "b", "placed/eu:ana"),
-		s.connectWithWill("fra", "c", "state/s1of2:ana")}
-	if count, err := s.planet.Node("fra").CopyWills(within(t)); count != 1 || err != nil {
-		t.Fatalf("%d wills are stored, want 1: %v", count, err)
+	s.awaitReplication()
+	shard, err := (&region.Placement{ShardBy: "_key", Shards: 2}).RegionOfValue(value.String("lamp"))
+	s.must(err)
+	regions := map[string]string{"state/lamp": shard, "state/" + shard + ":lamp": shard, "placed/eu:bob/will-canary": "eu"}
+	var devices []regionDevice
+	for topic := range regions {
+		devices = append(devices, s.connectWithWill("nyc", strconv.Itoa(len(devices)), topic))
+	}
+	wills, parent := s.storedWills(), [2]string{"nyc", s.name}
+	const sample = `{"stream":"placed","key":"eu:bob/will-canary","payload":"b2Zm","properties":null,"tag":`
+	if found := s.filesWith(folder, sample); len(found) == 0 || len(wills[parent]) != len(regions) {
+		t.Fatalf("the stored wills are %q", wills)
 	}
 	for _, d := range devices {
 		_, err := d.conn.Write([]byte{0xe0, 0}) // DISCONNECT
 		s.must(err)
 		_, _ = io.Copy(io.Discard, d.in) // the location closes the connection
 	}
-	s.must(s.planet.Restart(within(t), "fra"))
-	shard, err := (&region.Placement{ShardBy: "_key", Shards: 2}).RegionOfValue(value.String("lamp"))
-	s.must(err)
-	s.expect(`fra GET /streams/state/messages?after=earliest&wait=20`, 200, `"key":"lamp"`, region.Header, shard)
+	s.awaitNoWills()
+	// The second crash comes after the publication, and before nyc has removed its records.
+	for _, left := range []storedWills{wills, {parent: wills[parent]}} {
+		s.crashWith(left)
+		s.awaitNoWills()
+		s.awaitReplication()
+		for topic, name := range regions {
+			stream, key, _ := strings.Cut(topic, "/")
+			reply := s.expectStatus(200, "fra", "GET", "/streams/"+stream+"/messages?after=earliest", "", region.Header, name)
+			if count := strings.Count(reply.body, `"key":"`+key+`"`); count != 1 {
+				t.Errorf("the will to %s is published %d times", topic, count)
+			}
+		}
+	}
+	if found := s.filesWith(filepath.Join(folder, "nyc"), "will-canary"); len(found) > 0 {
+		t.Errorf("the outsider has stored the topic: %v", found)
+	}
+	s.connectWithWill("nyc", "erased", "placed/eu:ana/erased-canary")
+	eraseAna(s.regionFabric, folder, "erased-canary")
+}
+
+func TestWillWaitsForItsRegion(t *testing.T) {
+	t.Parallel()
+	s := startSystemFabric(t, "fra,lon,nyc", t.TempDir())
+	sendAtFra(s.regionFabric, "POST", "/regions", `{"name":"eu","locations":["fra"],"outside":"forward"}`)
+	s.expect(`fra POST /streams/placed {"placement":{"by":"_key"}}`, 202, "")
+	s.awaitReplication()
+	s.cutOff("nyc")
+	s.connectWithWill("nyc", "a", "placed/eu:ana")
+	s.planet.Links().HealAll()
+	eventually(t, "the region has the will", func() bool { return len(s.storedWills()) == 2 })
+	s.must(s.planet.Restart(within(t), "nyc")) // a stop publishes the will
+	s.expect(`fra GET /streams/placed/messages?after=earliest&wait=20`, 200, `"key":"eu:ana"`, region.Header, "eu")
 }

@@ -44,7 +44,8 @@ func keysOf(subjects *fabric.SubjectSet) erasedKeys {
 
 // Erasers returns what a fabric.Erasure needs to remove data subjects from the records of sessions.
 func Erasers() []fabric.RecordEraser {
-	return []fabric.RecordEraser{{Prefix: headPrefix, Erase: eraseFromHead}, {Prefix: progressPrefix, Erase: eraseFromProgress}, {Prefix: willPrefix, Erase: eraseWill}}
+	return []fabric.RecordEraser{{Prefix: headPrefix, Erase: eraseFromHead}, {Prefix: progressPrefix, Erase: eraseFromProgress},
+		{Prefix: willPrefix, Erase: eraseWill}, {Prefix: willCopyPrefix, Erase: eraseWill}}
 }
 
 func eraseFromHead(data []byte, subjects *fabric.SubjectSet) ([]byte, error) {

@@ -29,6 +29,8 @@
 //	mqtt/c OWNER          the number of sessions of a credential
 //	mqtt/m STREAM NAME    one for each stream in which the session has only shared subscriptions
 //	mqtt/w CLIENT CONN    the will of a connection, as JSON, also without a persistent session; CLIENT is a hash (wills.go)
+//	mqtt/v LOCATION KEY   in a region: the message of a will that a location stores under KEY in the parent (regionwills.go)
+//	mqtt/x REGION KEY     a removed will whose message a region may still have
 //	fabric.HoldKey(...)   the pin, one for each stream of which the session needs messages
 package mqttstore
 
@@ -58,6 +60,8 @@ const (
 	countPrefix      = "mqtt/c"
 	memberPrefix     = "mqtt/m"
 	willPrefix       = "mqtt/w"
+	willCopyPrefix   = "mqtt/v"
+	endedWillPrefix  = "mqtt/x"
 )
 
 // Record is a write to one of a session's records. api.Streams.PublishAll can commit it atomically with published messages.

@@ -5,11 +5,11 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
-	"slices"
 
 	"github.com/selvedge-db/selvedge/access"
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/value"
 )
 
 // Will is the message that is due for a client if its connection ends abnormally. It is stored for as long as the connection lasts, so
@@ -25,12 +25,38 @@ type Will struct {
 	Delay  uint32 `json:"delay,omitempty"`  // seconds
 	Expiry uint32 `json:"expiry,omitempty"` // of the message, in seconds
 
+	// Region is set if the topic is in a placed or sharded stream. Of the message, the record then has only Stream; see regionwills.go.
+	Region string `json:"region,omitempty"`
+	// PublishedAt is the member of Region that may have published the will. No other may do so.
+	PublishedAt string `json:"publishedAt,omitempty"`
+
+	WillMessage
+}
+
+// WillMessage is the message of a will.
+type WillMessage struct {
 	Stream     string          `json:"stream"`
 	Key        string          `json:"key"`
 	Payload    []byte          `json:"payload"`
+	JSON       bool            `json:"json,omitempty"`
 	Properties json.RawMessage `json:"properties"`
 	QoS        byte            `json:"qos,omitempty"`
 	Retain     bool            `json:"retain,omitempty"`
+	Tag        uint64          `json:"tag,omitempty"` // api.MessageTag.Client
+}
+
+// WillMessageOf is the inverse of WillMessage.Publication.
+func WillMessageOf(p *api.Publication) WillMessage {
+	return WillMessage{Stream: p.Stream, Key: p.Key, Payload: p.Payload, JSON: p.JSON, Properties: value.AppendJSON(nil, p.Properties), QoS: p.Tag.QoS,
+		Retain: p.Retain, Tag: p.Tag.Client}
+}
+
+// Publication returns the message to publish.
+func (m *WillMessage) Publication() api.Publication {
+	p := api.Publication{Stream: m.Stream, Retain: m.Retain, StreamMessage: api.StreamMessage{Key: m.Key, Payload: m.Payload, JSON: m.JSON,
+		Tag: api.MessageTag{MQTT: true, QoS: m.QoS, Retain: m.Retain, Client: m.Tag}}}
+	p.Properties, _ = value.Parse(m.Properties, value.DefaultLimits) // WillMessageOf has encoded them
+	return p
 }
 
 // ForWills returns a store for the wills of a fabric alone. It may be in use beside the one of New.
@@ -53,32 +79,56 @@ func willsOf(bearer, client string) string {
 	return willPrefix + hex.EncodeToString(sum[:16])
 }
 
-// ReplaceWill deletes the wills of the earlier connections of a client, and stores w unless it is nil. It returns the key of w, or "" if
-// there is none. connection must differ between the connections of a client.
-func (s *Store) ReplaceWill(c *api.Call, client, connection string, w *Will) (key string, err error) {
-	prefix := willsOf(c.Identity.Bearer(), client)
-	earlier, err := s.keysWith(prefix)
-	if err != nil {
-		return "", err
-	}
+// WillKey returns the key for the will of a connection. connection must differ between the connections of a client.
+func WillKey(c *api.Call, client, connection string) string {
+	return willsOf(c.Identity.Bearer(), client) + connection
+}
+
+// ReplaceWill deletes the wills of the earlier connections of a client, and stores w under a key of WillKey unless it is nil.
+func (s *Store) ReplaceWill(c *api.Call, client, key string, w *Will) error {
 	var batch writeBatch
-	for _, key := range earlier {
-		batch.remove(key)
-	}
 	if w != nil && (s.erased == nil || !s.erased(w.Key)) {
-		w.Client, w.Bearer, key = client, c.Identity.Bearer(), prefix+connection
-		if w.Chain == nil {
+		var err error
+		if w.Client, w.Bearer = client, c.Identity.Bearer(); w.Chain == nil {
 			if w.Standing, err = access.StandingOf(s.service.Access(), c.Identity); err != nil {
-				return "", api.AsError(err)
+				return api.AsError(err)
 			}
 		}
-		data, err := json.Marshal(w)
-		if err != nil {
-			return "", err
-		}
-		batch.put(key, data)
+		batch.records = s.willWrites(key, w)
 	}
-	return key, s.commit(&batch)
+	earlier, err := s.keysWith(willsOf(c.Identity.Bearer(), client))
+	if err != nil {
+		return err
+	}
+	for _, other := range earlier {
+		if other != key {
+			batch.records = append(batch.records, s.WillRemoval(other)...)
+		}
+	}
+	return s.commit(&batch)
+}
+
+// PutWill stores a new state of a will that ReplaceWill has completed.
+func (s *Store) PutWill(key string, w *Will) error {
+	return s.commit(&writeBatch{records: s.willWrites(key, w)})
+}
+
+// WillRemoval returns the writes that delete a will, for the transaction that publishes it.
+func (s *Store) WillRemoval(key string) []Record { return s.willWrites(key, nil) }
+
+// willWrites returns the writes that store a will, or delete it for nil. They list the copies that become unused.
+func (s *Store) willWrites(key string, w *Will) []Record {
+	writes, next := []Record{{Key: key}}, Will{}
+	if w != nil {
+		if next = *w; next.Region != "" {
+			next.WillMessage = WillMessage{Stream: w.Stream}
+		}
+		writes[0].Data, _ = json.Marshal(&next) // texts, numbers and encoded JSON cannot fail
+	}
+	if old, _ := s.Will(key); old != nil && old.Region != "" && old.Region != next.Region { // an unreadable record must not prevent its removal
+		writes = append(writes, Record{Key: endedWillKey(old.Region, key), Data: []byte{}})
+	}
+	return writes
 }
 
 // Wills returns the keys of all stored wills.
@@ -117,14 +167,20 @@ func (s *Store) AuthorizationOf(w *Will) (string, error) {
 	return header, nil
 }
 
-// RemoveWill deletes a will. Record{Key: key} does the same in the transaction that publishes it.
+// RemoveWill deletes a will.
 func (s *Store) RemoveWill(key string) error {
-	if keys, err := s.keysWith(key); err == nil && !slices.Contains(keys, key) { // its publication has removed it
+	if !s.mayHave(key) { // its publication has removed it
 		return nil
 	}
-	var batch writeBatch
-	batch.remove(key)
-	return s.commit(&batch)
+	return s.commit(&writeBatch{records: s.WillRemoval(key)})
+}
+
+// mayHave reports whether a record exists, or cannot be read.
+func (s *Store) mayHave(key string) bool {
+	v := s.fabric.View()
+	defer closeView(v)
+	_, found, err := s.fabric.Streams().Record(v, key)
+	return found || err != nil
 }
 
 // eraseWill empties the record of a will whose topic belongs to an erased subject.

@@ -120,6 +120,7 @@ func (n *session) watchAccess() {
 		n.stop(err)
 		return
 	}
+	n.checkWillCopy()
 	due, checkNow := context.WithTimeout(rightsChanged, interval)
 	stopWatchingSession, stopWatchingAuthority := context.AfterFunc(n.ctx, checkNow), context.AfterFunc(authorityChanged, checkNow)
 	n.goroutines.Add(1)

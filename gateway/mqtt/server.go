@@ -92,6 +92,7 @@ func New(cfg Config) (*Server, error) {
 	s.buffers.New = func() any { return new(bytes.Buffer) }
 	s.service.Sessions.Register(storedSessions{s})
 	partFeed.Handle(s.service, s.servePart)
+	mqttstore.ServeWillCopies(s.stores)
 	s.wills = newWillScheduler(s)
 	s.metrics.initDescriptions()
 	return s, cfg.Registry.Register(&s.metrics)
@@ -197,14 +198,15 @@ func (s *Server) deadlineIn(d time.Duration) time.Time {
 
 // metrics are counted with atomics.
 type metrics struct {
-	open, received, sent, refused   atomic.Int64
-	connections, messages, refusals *prometheus.Desc
+	open, received, sent, refused, unstoredWills atomic.Int64
+	connections, messages, refusals, wills       *prometheus.Desc
 }
 
 func (m *metrics) initDescriptions() {
 	m.connections = prometheus.NewDesc("selvedge_mqtt_connections", "MQTT clients that are connected.", nil, nil)
 	m.messages = prometheus.NewDesc("selvedge_mqtt_messages_total", "Messages that MQTT clients published (in) and received (out).", []string{"direction"}, nil)
 	m.refusals = prometheus.NewDesc("selvedge_mqtt_refused_total", "MQTT connections, messages and subscriptions that were refused.", nil, nil)
+	m.wills = prometheus.NewDesc("selvedge_mqtt_unstored_wills", "Wills of connected MQTT clients that are not on disk yet, so that a crash would lose them.", nil, nil)
 }
 
 // Describe implements prometheus.Collector.
@@ -212,6 +214,7 @@ func (m *metrics) Describe(to chan<- *prometheus.Desc) {
 	to <- m.connections
 	to <- m.messages
 	to <- m.refusals
+	to <- m.wills
 }
 
 // Collect implements prometheus.Collector.
@@ -220,6 +223,7 @@ func (m *metrics) Collect(to chan<- prometheus.Metric) {
 	to <- prometheus.MustNewConstMetric(m.messages, prometheus.CounterValue, float64(m.received.Load()), "in")
 	to <- prometheus.MustNewConstMetric(m.messages, prometheus.CounterValue, float64(m.sent.Load()), "out")
 	to <- prometheus.MustNewConstMetric(m.refusals, prometheus.CounterValue, float64(m.refused.Load()))
+	to <- prometheus.MustNewConstMetric(m.wills, prometheus.GaugeValue, float64(m.unstoredWills.Load()))
 }
 
 // codeOf returns the reason code for an error.

@@ -1,7 +1,9 @@
 package mqtt
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -12,7 +14,6 @@ import (
 	"github.com/selvedge-db/selvedge/api/mqttstore"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/region"
-	"github.com/selvedge-db/selvedge/value"
 )
 
 // A will is on disk before CONNACK, and leaves it with its publication, a normal DISCONNECT or the client's next connection. So the wills
@@ -22,51 +23,93 @@ const (
 	// maxCatchUpWait is how long recovered wills wait for the other locations, to which their clients may have moved.
 	maxCatchUpWait    = 30 * time.Second
 	willRecoveryPause = time.Second
+	willStorePause    = time.Second
 	willWriteBackoff  = 10 * time.Second
+	// willCopyTimeout is how long CONNACK waits for the region of a will.
+	willCopyTimeout = 2 * time.Second
 )
+
+// errOlderLocation keeps a will to a placed or sharded stream from being stored.
+var errOlderLocation = errors.New("a location of the fabric runs version 0.4.0 or earlier: finish the upgrade")
 
 // storeWill stores the will of a connection in place of those of the client's earlier ones. A failure refuses no client: the will is still
 // published unless the location crashes before a retry succeeds.
 func (n *session) storeWill() {
 	all, w := n.server.wills, n.will
-	var stored *mqttstore.Will
 	if w != nil {
 		m, _ := n.toPublication(&w.packet) // readWill has checked it
-		if api.StreamsOf(n.server.service).MayKeep(&n.call, &m) {
-			stored = &mqttstore.Will{Chain: n.envelope.Device.Chain(), SignedInAt: n.server.service.Now(), ConnectedAt: w.connectedAt,
-				Delay: min(w.packet.Properties.WillDelayInterval, n.expirySeconds), Expiry: w.packet.Properties.MessageExpiryInterval,
-				Stream: m.Stream, Key: m.Key, Payload: m.Payload, Properties: value.AppendJSON(nil, m.Properties), QoS: m.Tag.QoS, Retain: m.Retain}
-		}
+		w.stored = &mqttstore.Will{Chain: n.envelope.Device.Chain(), SignedInAt: n.server.service.Now(), ConnectedAt: w.connectedAt,
+			Delay: min(w.packet.Properties.WillDelayInterval, n.expirySeconds), Expiry: w.packet.Properties.MessageExpiryInterval,
+			WillMessage: mqttstore.WillMessageOf(&m)}
+		w.store, w.record = n.hub.store, mqttstore.WillKey(&n.call, n.clientID, fmt.Sprint(all.runMark(), all.connections.Add(1)))
 	}
-	connection := fmt.Sprint(all.runMark(), all.connections.Add(1))
-	key, err := n.hub.store.ReplaceWill(&n.call, n.clientID, connection, stored)
-	if err != nil {
-		n.server.log.Warn("the will of an MQTT client is not stored, so a crash would lose it", "client", n.clientID, "error", err)
-	}
-	if w != nil {
-		w.store, w.record = n.hub.store, key // even after an error, because the commit may have taken effect
-	}
-	if err != nil && key != "" {
-		call := n.copyCall()
-		n.goroutines.Go(func() { n.retryStoreWill(call, connection, stored) })
+	c := n.copyCall()
+	if err := n.writeWill(c, w); err != nil {
+		n.retryStoreWill(c, w, err)
 	}
 }
 
-// retryStoreWill keeps trying to store a will for as long as its connection lasts.
-func (n *session) retryStoreWill(c *api.Call, connection string, stored *mqttstore.Will) {
-	for env.Sleep(n.ctx, n.server.clock, willWriteBackoff) == nil {
-		if _, err := n.hub.store.ReplaceWill(c, n.clientID, connection, stored); err == nil {
-			return
-		}
+// writeWill is one attempt of storeWill. w is nil for a connection without a will.
+func (n *session) writeWill(c *api.Call, w *will) (err error) {
+	defer n.server.wills.deleteEndedCopies(c)
+	if w == nil {
+		return n.hub.store.ReplaceWill(c, n.clientID, "", nil)
 	}
+	if !w.recorded {
+		if placed := n.server.service.Scopes.Placed(c, w.stored.Stream); placed != nil {
+			if w.stored.Region, err = placed.RegionOfMessage(w.stored.Key); err == nil && !mqttstore.MayCopyWills(c) {
+				err = errOlderLocation
+			}
+		}
+		if err != nil {
+			return cmp.Or(w.store.ReplaceWill(c, n.clientID, w.record, nil), err)
+		}
+		if err := w.store.ReplaceWill(c, n.clientID, w.record, w.stored); err != nil {
+			return err
+		}
+		w.recorded = true
+	}
+	if w.stored.Region != "" {
+		ctx, cancel := context.WithTimeout(n.ctx, willCopyTimeout)
+		defer cancel()
+		w.copyAt, err = n.server.willCopies(c, w.stored.Region).Store(ctx, w.record, &w.stored.WillMessage, false)
+	}
+	return err
+}
+
+// retryStoreWill reports why a will is not stored, and keeps trying for as long as its connection lasts.
+func (n *session) retryStoreWill(c *api.Call, w *will, err error) {
+	s := n.server
+	if w != nil {
+		s.log.Warn("the will of an MQTT client is not stored yet, so a crash would lose it", "client", n.clientID, "error", err)
+		s.metrics.unstoredWills.Add(1)
+		w.storing.Store(true)
+	}
+	n.goroutines.Go(func() {
+		for err != nil {
+			pause := willStorePause
+			if errors.Is(err, errOlderLocation) {
+				pause = willWriteBackoff
+			}
+			if env.Sleep(n.ctx, s.clock, pause) != nil {
+				break
+			}
+			err = n.writeWill(c, w)
+		}
+		if w != nil {
+			s.metrics.unstoredWills.Add(-1)
+			w.storing.Store(false)
+		}
+	})
 }
 
 // runMark is part of the keys of the wills that this server has stored.
 func (all *willScheduler) runMark() string { return fmt.Sprintf(":%x:", all.server.stores.Started) }
 
 // removeRecord deletes a stored will. It keeps trying while the location is unavailable, because the next start would publish the will.
-func (all *willScheduler) removeRecord(store *mqttstore.Store, key string) {
+func (all *willScheduler) removeRecord(c *api.Call, store *mqttstore.Store, key string) {
 	if store.RemoveWill(key) == nil {
+		all.deleteEndedCopies(c)
 		return
 	}
 	all.mu.Lock()
@@ -79,10 +122,11 @@ func (all *willScheduler) removeRecord(store *mqttstore.Store, key string) {
 			timer := all.server.clock.Timer(willWriteBackoff)
 			select {
 			case <-timer.C():
-			case <-all.closing:
+			case <-all.lifetime.Done():
 				closing = true
 			}
 			if timer.Stop(); store.RemoveWill(key) == nil {
+				all.deleteEndedCopies(c)
 				return
 			}
 		}
@@ -97,6 +141,7 @@ func (s *Server) RecoverWills(ctx context.Context, c *api.Call) {
 	if err != nil {
 		s.log.Warn("the stored wills of MQTT clients cannot be read", "fabric", c.FabricName, "error", err)
 	}
+	s.wills.deleteEndedCopies(c)
 	since := s.clock.WallMs()
 	for len(keys) > 0 {
 		if store.HasCaughtUp(since) || s.clock.WallMs() >= since+maxCatchUpWait.Milliseconds() {
@@ -132,12 +177,10 @@ func (s *Server) recoverWill(ctx context.Context, c *api.Call, store *mqttstore.
 }
 
 func (s *Server) recoveredWill(c *api.Call, stored *mqttstore.Will) *will {
-	w := &will{recovered: stored, connectedAt: stored.ConnectedAt, size: len(stored.Payload) + len(stored.Properties) + willOverhead,
+	w := &will{stored: stored, recovered: true, connectedAt: stored.ConnectedAt, size: len(stored.Payload) + len(stored.Properties) + willOverhead,
 		key: sessionKeyOf(c, stored.Bearer, stored.Client), client: stored.Client, envelope: api.Envelope{Tenant: c.Tenant, MQTT: true}}
 	w.packet.Properties.MessageExpiryInterval = stored.Expiry
-	w.message = api.Publication{Stream: stored.Stream, Retain: stored.Retain, StreamMessage: api.StreamMessage{Key: stored.Key, Payload: stored.Payload,
-		JSON: isJSON(stored.Payload), Tag: api.MessageTag{MQTT: true, QoS: stored.QoS, Retain: stored.Retain, Client: tagOf(w.key)}}}
-	w.message.Properties, _ = value.Parse(stored.Properties, value.DefaultLimits) // storeWill has encoded them
+	w.message, w.lacksMessage, w.repeatable = stored.Publication(), stored.Region != "", stored.Region != ""
 	if stored.Chain != nil {
 		w.envelope.Device = credential.StoredCertificate(s.authorities, stored.Chain, time.UnixMilli(stored.SignedInAt))
 	}
@@ -149,9 +192,9 @@ func (s *Server) recoveredWill(c *api.Call, stored *mqttstore.Will) *will {
 
 // signInRecovered gives a recovered will a fresh token of its client, because a delay can outlast any token.
 func (w *will) signInRecovered() (err error) {
-	if w.recovered == nil || w.envelope.Device != nil {
+	if !w.recovered || w.envelope.Device != nil {
 		return nil
 	}
-	w.envelope.Authorization, err = w.store.AuthorizationOf(w.recovered)
+	w.envelope.Authorization, err = w.store.AuthorizationOf(w.stored)
 	return err
 }

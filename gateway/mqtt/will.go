@@ -29,10 +29,17 @@ type will struct {
 	connectedAt int64 // orders its connection among those of the client; 0 until the connection is accepted
 	discarded   bool  // the client has disconnected normally
 
-	store     *mqttstore.Store
-	record    string          // its key in store; empty if it is not stored
-	recovered *mqttstore.Will // set if its connection has ended with an earlier process
-	lifetime  context.Context // ends its delay without an effect
+	store        *mqttstore.Store
+	record       string          // its key in store
+	stored       *mqttstore.Will // the content of that record
+	recovered    bool            // its connection has ended with an earlier process
+	lacksMessage bool            // it is recovered, and its region has yet to supply the message
+	repeatable   bool            // an attempt with an unknown outcome can be repeated, because a region publishes it only once
+	lifetime     context.Context // ends its delay without an effect
+
+	storing  atomic.Bool // a goroutine retries to store it, and owns stored and the next two fields
+	recorded bool        // store has its record
+	copyAt   string      // the member of its region that has the message
 
 	// These fields are set when the connection ends. They are copies, so that a delayed will does not keep the session in memory.
 	key, client string
@@ -63,8 +70,9 @@ var errWillDropped = errors.New("the delay of the will was ended")
 type willScheduler struct {
 	server   *Server
 	registry *clientregistry.Registry
-	maxBytes int           // of the delayed wills of a tenant
-	closing  chan struct{} // closed by close
+	maxBytes int // of the delayed wills of a tenant
+	lifetime context.Context
+	end      context.CancelFunc // called by close
 	waiters  sync.WaitGroup
 
 	connections atomic.Uint64 // numbers the stored wills
@@ -72,12 +80,16 @@ type willScheduler struct {
 	mu      sync.Mutex
 	delayed map[string]*will // by session key
 	bytes   map[string]int   // of the delayed wills, by tenant
-	closed  bool
+	// deleting has the fabrics, as keys like those of Server.hubs, for which deleteEndedCopies runs. True asks for another round.
+	deleting map[any]bool
+	closed   bool
 }
 
 func newWillScheduler(s *Server) *willScheduler {
-	return &willScheduler{server: s, registry: clientregistry.New(s.clock, s.log), maxBytes: maxDelayedWillBytes, closing: make(chan struct{}),
-		delayed: map[string]*will{}, bytes: map[string]int{}}
+	all := &willScheduler{server: s, registry: clientregistry.New(s.clock, s.log), maxBytes: maxDelayedWillBytes,
+		delayed: map[string]*will{}, bytes: map[string]int{}, deleting: map[any]bool{}}
+	all.lifetime, all.end = context.WithCancel(context.Background())
+	return all
 }
 
 // readWill stores the will of CONNECT. A client with a device credential, or with roles that restrict its topics, is refused
@@ -144,12 +156,12 @@ func (n *session) releaseWill() {
 	if n.will = nil; w == nil || w.connectedAt == 0 {
 		return
 	}
+	w.key, w.client, w.request, w.envelope, w.attachment = n.key, n.clientID, n.request, n.envelope, n.attachment
+	w.request.Envelope, w.request.Call = &w.envelope, n.copyCall()
 	if w.discarded {
 		n.server.wills.finish(w, nil)
 		return
 	}
-	w.key, w.client, w.request, w.envelope, w.attachment = n.key, n.clientID, n.request, n.envelope, n.attachment
-	w.request.Envelope, w.request.Call = &w.envelope, n.copyCall()
 	var code packets.Code
 	if w.message, code = n.toPublication(&w.packet); code != packets.CodeSuccess {
 		n.server.wills.finish(w, code)
@@ -173,14 +185,15 @@ func (all *willScheduler) schedule(w *will, delay time.Duration) {
 	}
 }
 
-// retryDelay returns the time until the next attempt after an error, or 0 if there is none. A missed deadline is final, because the will may
-// have been committed.
+// retryDelay returns the time until the next attempt after an error, or 0 if there is none. Unless the will is repeatable, a missed
+// deadline is final, because the will may have been committed.
 func (w *will) retryDelay(err error) time.Duration {
 	if wait := api.RateLimitDelay(err); wait > 0 || err == nil {
 		return wait
 	}
 	e := api.AsError(err)
-	if e.Status != http.StatusServiceUnavailable || w.waited >= maxWillWait || e.InDoubt && (e.Code == api.RegionUnreachable || e.Code == api.ShuttingDown) {
+	notWritten := e.Status == http.StatusServiceUnavailable && (!e.InDoubt || e.Code != api.RegionUnreachable && e.Code != api.ShuttingDown)
+	if dispatch.IsRefusal(err) || !notWritten && !w.repeatable || w.waited >= maxWillWait {
 		return 0
 	}
 	wait := max(time.Duration(e.RetryAfter)*time.Second, time.Second, min(w.waited, time.Minute))
@@ -231,7 +244,7 @@ func (all *willScheduler) publishAfter(ctx context.Context, w *will, delay time.
 			}
 			_, err := all.tryPublish(w, true)
 			return err
-		case <-all.closing:
+		case <-all.lifetime.Done():
 			timer.Stop()
 			_, err := all.tryPublish(w, true)
 			return err
@@ -265,17 +278,22 @@ func (all *willScheduler) tryPublish(w *will, due bool) (superseded bool, err er
 		if superseded = all.registry.Latest(r.Call, w.key) > w.connectedAt; superseded || !due {
 			return nil
 		}
+		if found, err := all.loadMessage(ctx, r.Call, w); !found {
+			return err
+		}
 		m := w.message
 		if seconds := w.packet.Properties.MessageExpiryInterval; seconds > 0 {
 			m.Properties = m.Properties.With(expiresAt, value.String(expiryText(s.clock.WallMs(), seconds)))
 		}
-		if w.record != "" { // one transaction, so that no crash repeats the will; a shard cannot share it
-			err := s.publish(ctx, r, &transaction{messages: []api.Publication{m}, records: []mqttstore.Record{{Key: w.record}}})
-			if !errors.Is(err, errNotAtomic) {
-				return err
-			}
+		t := &transaction{messages: []api.Publication{m}, records: w.store.WillRemoval(w.record)} // so that no crash repeats the will
+		if err := s.publish(ctx, r, t); !errors.Is(err, errNotAtomic) {
+			w.repeatable = false
+			return err
 		}
-		return s.produce(ctx, r, dispatch.Messages{List: []api.Publication{m}})[0].Err
+		if stream := s.service.Scopes.Placed(r.Call, t.messages[0].Stream); stream != nil && (w.repeatable || mqttstore.MayCopyWills(r.Call)) {
+			return all.publishInRegion(ctx, r, w, t.messages[0], stream)
+		}
+		return s.produce(ctx, r, dispatch.Messages{List: t.messages})[0].Err
 	})
 	return superseded, err
 }
@@ -286,18 +304,16 @@ func (all *willScheduler) finish(w *will, err error) {
 	if err != nil {
 		all.server.log.Warn("the will of an MQTT client was not published", "client", w.client, "error", err)
 	}
-	if w.record != "" && (err == nil || dispatch.IsRefusal(err) && api.RateLimitDelay(err) == 0) {
-		all.removeRecord(w.store, w.record)
+	if err == nil || dispatch.IsRefusal(err) && api.RateLimitDelay(err) == 0 {
+		all.removeRecord(w.request.Call, w.store, w.record)
 	}
 }
 
 // close publishes the delayed wills at once, and waits for them.
 func (all *willScheduler) close() {
 	all.mu.Lock()
-	if !all.closed {
-		all.closed = true
-		close(all.closing)
-	}
+	all.closed = true
+	all.end()
 	all.mu.Unlock()
 	all.waiters.Wait()
 	all.registry.Close()

@@ -133,7 +133,7 @@ func TestWillIsRemovedAfterADisconnectWhileWritesWereRefused(t *testing.T) {
 
 func TestWillIsStoredOnceWritesAreAllowedAgain(t *testing.T) {
 	t.Parallel()
-	withBroker(t, func(_ *testing.T, b *broker) {
+	withBroker(t, func(t *testing.T, b *broker) {
 		b.fabric.RefuseWrites("disk", "the disk is full")
 		connect := func(client string) *peer {
 			return b.handshake(connectPacket{level: 4, client: client, will: "news/" + client + "=off"}, "CONNACK 00")
@@ -141,8 +141,12 @@ func TestWillIsStoredOnceWritesAreAllowedAgain(t *testing.T) {
 		connect("left").disconnect()
 		open := connect("gone")
 		time.Sleep(time.Minute)
+		unstored := b.server.metrics.unstoredWills.Load()
 		b.fabric.AllowWrites("disk")
-		time.Sleep(time.Minute)
+		time.Sleep(2 * time.Second)
+		if left := b.server.metrics.unstoredWills.Load(); unstored != 1 || left != 0 {
+			t.Errorf("the metric counts %d wills during the refusal, and %d after it", unstored, left)
+		}
 		b.crash(open)
 		watcher := b.newWatcher()
 		b.recoverWills()
