@@ -16,6 +16,10 @@ func (d *Document) Fold(stable clock.Vector, decls Declarations) (purge bool) {
 		return d.foldKey(stable)
 	}
 	d.showCounters(decls)
+	if i, found := d.root.find(freedMember); found && !d.Exists() && !d.Stable(stable) {
+		freed := *d.root.Children[i].Node
+		defer d.root.put(freedMember, &freed)
+	}
 	d.root.fold(stable, decls.root)
 	return d.root.State == Absent && d.Stable(stable) && len(d.Counters()) == 0
 }

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"encoding/binary"
 	"fmt"
-	"slices"
 
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/codec"
@@ -273,6 +272,7 @@ func (m *merging) document(ch *codec.Change) error {
 	if err := m.mergeTruncations(d, doc); err != nil {
 		return err
 	}
+	d.freesUnique = keepFreedValues(doc, ch.Ops)
 	log := &logReader{core: c, change: ch}
 	var losses []crdt.Loss
 	for i := range ch.Ops {
@@ -286,7 +286,6 @@ func (m *merging) document(ch *codec.Change) error {
 		}
 	}
 	m.losses(d, doc, losses)
-	d.freesUnique = len(collection.Promises.Unique) > 0 && slices.ContainsFunc(ch.Ops, removesDocument)
 	c.counters.Merged++
 	told := len(m.out.Changes)
 	if err := m.store(d, doc); err != nil || !onlyEscrowOps(ch.Ops) {
@@ -337,7 +336,9 @@ func (m *merging) write(d *writing, doc *crdt.Document, shown bool) error {
 	}
 	d.text = codec.RecordText(d.record)
 	_, d.hash = codec.RecordRev(d.record)
-	m.reportFreedValues(d)
+	if shown && (!d.stored || d.freesUnique) {
+		m.reportFreedValues(freedValues(d, doc, m.wallMs))
+	}
 	return m.finish(d)
 }
 

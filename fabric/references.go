@@ -83,6 +83,13 @@ func (p *Prepared) enforceReferences(c *Core) error {
 		if n.written || n.shown == n.stored {
 			continue
 		}
+		freed, err := n.freedValues(p.wallMs) // while a reference is being built, a local write can be the first to find a child
+		if err != nil {
+			return err
+		}
+		for i := range freed {
+			p.putConflict(c, &freed[i])
+		}
 		n.flipVisibility()
 		if err := c.effects(&p.Prepared, n.writing, nil, p.wallMs); err != nil {
 			return err
@@ -300,6 +307,11 @@ func (m *merging) resolveReferences() error {
 				return err
 			}
 		case n.shown != n.stored:
+			freed, err := n.freedValues(m.wallMs)
+			if err != nil {
+				return err
+			}
+			m.reportFreedValues(freed)
 			n.flipVisibility()
 			if err := m.finish(n.writing); err != nil {
 				return err

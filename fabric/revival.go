@@ -1,11 +1,12 @@
 package fabric
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/selvedge-db/selvedge/codec"
 	"github.com/selvedge-db/selvedge/crdt"
-	"github.com/selvedge-db/selvedge/fabric/schema"
+	"github.com/selvedge-db/selvedge/value"
 )
 
 // A removal that one location has acknowledged alone can be undone by what another did concurrently: an update, a new child, or the
@@ -38,23 +39,52 @@ func (m *merging) reportRetained(n *visibilityNode) error {
 	return nil
 }
 
-// reportFreedValues records the unique values that a merged removal takes from a document that stays visible. It cannot keep them,
-// because another document may have them by now. Only a location that had the cause of the revival before the removal still knows the
-// values, as the location of that cause always does.
-func (m *merging) reportFreedValues(d *writing) {
-	// While a reference is being built, its sweep may yet show the document.
-	if !d.freesUnique || !d.exists && !slices.ContainsFunc(d.collection.ReferencedBy, isBuilding) {
-		return
+// keepFreedValues has a document remember the fields that the operations unset before they remove it, which are its unique values.
+// It reports whether there are such operations.
+func keepFreedValues(doc *crdt.Document, ops []crdt.Op) bool {
+	if len(ops) < 2 || !slices.ContainsFunc(ops, removesDocument) {
+		return false
 	}
-	for _, field := range slices.Concat(d.collection.Promises.Unique...) {
-		path, _, err := schema.FieldPath(field)
-		old := valueAt(d.oldValue, path)
-		if err != nil || old.IsNull() || !valueAt(d.value, path).IsNull() {
+	for _, op := range ops {
+		if op.Kind == crdt.OpUnset && len(op.Path) > 0 {
+			doc.KeepFreed(op.Path)
+		}
+	}
+	return true
+}
+
+// freedValues returns the records of the unique values that a visible document has lost to a removal. It cannot get them back, because
+// another document may have them by now. A record belongs at the stamp of its kept side, the removal: the value may be weeks old, and a
+// reader of the feed would not go back that far.
+func freedValues(d *writing, doc *crdt.Document, wallMs int64) (records []ConflictRecord) {
+	freed, written := doc.Freed()
+	for _, field := range freed {
+		path, err := value.ParsePath(field.Name)
+		if err != nil || !valueAt(d.value, path).IsNull() {
 			continue
 		}
-		written, _ := codec.RecordRev(d.old)
-		// The value may be weeks old, and a reader of the feed would not go back that far.
-		m.conflictAt(m.entry.Stamp, ConflictRecord{Collection: d.collection.Name, Key: d.key, Path: path.String(), Reason: reasonRevived, At: m.wallMs,
-			Kept: ConflictSide{Stamp: m.entry.Stamp}, Lost: ConflictSide{Value: old, Present: true, Stamp: written}})
+		removed := cmp.Or(registerStamp(doc.Root(), path), doc.Touched())
+		records = append(records, ConflictRecord{Collection: d.collection.Name, Key: d.key, Path: field.Name, Reason: reasonRevived, At: wallMs,
+			Kept: ConflictSide{Stamp: removed}, Lost: ConflictSide{Value: field.Value, Present: true, Stamp: cmp.Or(written, removed)}})
+	}
+	return records
+}
+
+// freedValues returns those records for a stored document whose visibility references have just flipped.
+func (n *visibilityNode) freedValues(wallMs int64) ([]ConflictRecord, error) {
+	if !n.shown || n.alive {
+		return nil, nil
+	}
+	doc, err := codec.DecodeDocument(n.old)
+	if err != nil {
+		return nil, corrupt(n.dkey, err)
+	}
+	return freedValues(n.writing, doc, wallMs), nil
+}
+
+// reportFreedValues stores records of freedValues.
+func (m *merging) reportFreedValues(records []ConflictRecord) {
+	for _, r := range records {
+		m.conflictAt(r.Kept.Stamp, r)
 	}
 }

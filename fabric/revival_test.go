@@ -44,11 +44,97 @@ func TestRevivedDocumentReportsItsUniqueValues(t *testing.T) {
 			b.advance(20_000)
 			b.must(revive)
 			exchange(all)
-			if got := b.lostFor("users", "revived"); len(got) != 1 || got[0][:9] != "1.email=1" || b.text("users", "1") == "" {
-				t.Errorf("%s, truncation %v: the user is %s, and the conflicts are %q", name, truncates, b.text("users", "1"), got)
+			for _, r := range all {
+				if got := r.lostFor("users", "revived"); len(got) != 1 || got[0][:9] != "1.email=1" || r.text("users", "1") == "" {
+					t.Errorf("%s, truncation %v: %s has the user %s, and the conflicts %q", name, truncates, r.name, r.text("users", "1"), got)
+				}
 			}
 			(&planet{t: t, all: all}).finish()
 		}
+	}
+}
+
+// emailWorkload gives each person of a referenceWorkload an email: a unique value that is higher than all earlier ones.
+type emailWorkload struct {
+	owner    *replica // of the unique values
+	last     int64
+	shown    map[string]int64 // the latest email that was seen, by replica and key
+	revivals int
+}
+
+// complete lets only the owner insert people, and no write clear an email.
+func (e *emailWorkload) complete(r *replica, writes []fabric.Write) []fabric.Write {
+	for i := range writes {
+		switch w := &writes[i]; {
+		case e == nil || w.Collection != "people" || w.Op == fabric.Remove:
+		case r == e.owner && r.text("people", w.Key) == "" || r == e.owner && w.Op == fabric.Upsert:
+			e.last++
+			w.Document = w.Document.With("email", value.Int(e.last))
+		default:
+			w.Op = fabric.Update
+		}
+	}
+	return writes
+}
+
+// check fails if a replica shows a person without an email, and has no conflict record with the latest one.
+func (e *emailWorkload) check(r *replica) {
+	if e == nil {
+		return
+	}
+	conflicts, _, err := r.core.Conflicts("people", "", 1000)
+	noError(r.t, err)
+	v := r.core.NewView(r.wall)
+	defer func() { _ = v.Close() }()
+	noError(r.t, v.Each("people", "", false, func(d fabric.Document) bool {
+		if email, has := value.Lazy(d.Text).Get("email"); has {
+			e.shown[r.name+d.Key], _ = email.Int64()
+			return true
+		}
+		e.revivals++
+		if !slices.ContainsFunc(conflicts, func(c fabric.ConflictRecord) bool {
+			lost, _ := c.Lost.Value.Int64()
+			return c.Key == d.Key && c.Path == "email" && lost >= max(e.shown[r.name+d.Key], 1)
+		}) {
+			r.t.Fatalf("%s shows people/%s as %s, and no conflict record has the email %d or a later one", r.name, d.Key, d.Text, e.shown[r.name+d.Key])
+		}
+		return true
+	}))
+}
+
+func TestEveryLocationReportsTheUniqueValuesOfRevivedDocuments(t *testing.T) {
+	t.Parallel()
+	revivals := 0
+	for seed := range testsize.Of[uint64](12, 100) {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			w := newReferenceWorkload(t, seed, "->")
+			a := w.all[0]
+			promises := a.definitionOf("people").Promises
+			promises.Owner, promises.Unique = a.self, [][]string{{"email"}}
+			a.mustSchema(fabric.SetProperties("people", fabric.Properties{Extra: map[string]string{schema.ExtraPromises: promises.Text()}}))
+			replicateAndMaintain(w.all)
+			a.deferTruncations()
+			w.all[2].deferTruncations()
+			w.emails = &emailWorkload{owner: a, shown: map[string]int64{}}
+			for range 300 {
+				switch w.step(); w.rng.IntN(30) {
+				case 0, 1:
+					exchange(w.all)
+				case 2:
+					r := w.all[w.rng.IntN(3)]
+					r.truncateUnlessRefused("orders")
+					r.truncateUnlessRefused("people")
+				}
+			}
+			w.finish()
+			for _, r := range w.all {
+				w.emails.check(r)
+			}
+			revivals += w.emails.revivals
+		})
+	}
+	if revivals == 0 {
+		t.Error("no person has returned without an email")
 	}
 }
 

@@ -199,16 +199,25 @@ type referenceWorkload struct {
 	*planet
 	collections   map[string][]string // each collection with the targets of its references
 	allowDangling bool                // references may be broken: they are declared late
+	emails        *emailWorkload      // nil unless people have a unique key
+}
+
+// newEmptyWorkload returns a workload whose first replica has created the fabric or region. The others have not joined yet.
+func newEmptyWorkload(t *testing.T, seed uint64, region string) *referenceWorkload {
+	p := &planet{t: t, rng: rand.New(rand.NewPCG(seed, 2))}
+	for i := range 3 {
+		r := newReplica(t, fmt.Sprint("r", i+1), seed*100+uint64(i))
+		r.region = region
+		r.open()
+		p.all = append(p.all, r)
+	}
+	p.all[0].found()
+	return &referenceWorkload{planet: p, collections: map[string][]string{"countries": nil, "people": {"people", "countries"}, "orders": {"people", "countries"}}}
 }
 
 func newReferenceWorkload(t *testing.T, seed uint64, arrow string) *referenceWorkload {
-	p := &planet{t: t, rng: rand.New(rand.NewPCG(seed, 2))}
-	for i := range 3 {
-		p.all = append(p.all, newReplica(t, fmt.Sprint("r", i+1), seed*100+uint64(i)))
-	}
-	first := p.all[0]
-	first.found() // creates the fabric
-	w := &referenceWorkload{planet: p, collections: map[string][]string{"countries": nil, "people": {"people", "countries"}, "orders": {"people", "countries"}}}
+	w := newEmptyWorkload(t, seed, "")
+	first := w.all[0]
 	for _, name := range []string{"countries", "people", "orders"} {
 		var references []string
 		for _, to := range w.collections[name] {
@@ -217,7 +226,7 @@ func newReferenceWorkload(t *testing.T, seed uint64, arrow string) *referenceWor
 		first.mustSchema(collectionOf(name, references...))
 	}
 	first.upkeep()
-	first.join(p.all[1:]...)
+	first.join(w.all[1:]...)
 	return w
 }
 
@@ -226,7 +235,7 @@ func (w *referenceWorkload) step() {
 	r.wall += int64(w.rng.IntN(300))
 	switch n := w.rng.IntN(100); {
 	case n < 55:
-		r.write(w.randomWrites()...)
+		r.write(w.emails.complete(r, w.randomWrites())...)
 	case n < 84:
 		if o := w.all[w.rng.IntN(len(w.all))]; r != o {
 			r.pull(o, w.all[w.rng.IntN(len(w.all))].self, 1+w.rng.IntN(20))
@@ -243,6 +252,7 @@ func (w *referenceWorkload) step() {
 		r.crash()
 	}
 	w.check(r)
+	w.emails.check(r)
 }
 
 // randomWrites returns up to three writes for one transaction.

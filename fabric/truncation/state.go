@@ -144,6 +144,7 @@ func (s State) ClearFields(doc *crdt.Document, after clock.Stamp) error {
 
 // Clear merges the removal of the field and of its document, and returns the conflicts in the field.
 func (f Field) Clear(doc *crdt.Document, seen clock.Vector) ([]crdt.Loss, error) {
+	doc.KeepFreed(value.Path{f.Name})
 	losses, err := doc.Merge(f.Stamp, seen, crdt.Op{Kind: crdt.OpUnset, Path: value.Path{f.Name}}, nil)
 	if err == nil { // like any write of a field, that has restored the document
 		_, err = doc.Merge(f.Stamp, seen, crdt.Op{Kind: crdt.OpUnset}, nil)
