@@ -51,7 +51,7 @@ const (
 	methodFound       = "found-shard"
 
 	setTimeout       = 10 * time.Second
-	loginTimeout     = 2 * time.Second // leaves time for the request if the first set hangs
+	loginTimeout     = 2 * time.Second // leaves time for the request if a set hangs
 	setRetryInterval = 20 * time.Millisecond
 )
 
@@ -110,11 +110,15 @@ func (s *Sets) ask(ctx context.Context, set string, r setRequest) (reply setRepl
 	return reply, err
 }
 
-// askFirst takes no context, so that a client's short deadline cannot keep a wrong password from being counted.
 func (s *Sets) askFirst(r setRequest, timeout time.Duration) (setReply, error) {
+	return s.askWithin(machineroute.FirstSet, r, timeout)
+}
+
+// askWithin takes no context, so that a client's short deadline cannot keep a wrong password from being counted.
+func (s *Sets) askWithin(set string, r setRequest, timeout time.Duration) (setReply, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
-	return s.ask(ctx, machineroute.FirstSet, r)
+	return s.ask(ctx, set, r)
 }
 
 // mayAsk reports whether this is an owner, and another set serves the request's fabric.
@@ -201,41 +205,45 @@ func (s *Sets) answerInFabric(ctx context.Context, r setRequest) (reply setReply
 	return reply, err
 }
 
-// checkLogin throttles a password. A further set shows the outcome only after the first has counted it, or else all others that answer.
+// checkLogin throttles a password. It shows the outcome only after the other sets that answer have counted it.
 func (s *Sets) checkLogin(key throttle.Key, signIn func() error) error {
-	return s.service.logins.Check(key, s.service.clock.Monotonic(), func() error {
-		err := signIn()
-		if s.service.Routes.InFirstSet() || err != nil && !errors.Is(err, access.ErrUnauthorized) {
-			return err
-		}
-		_, refusal := s.askFirst(setRequest{Method: methodLogin, Login: key, WrongPassword: err != nil}, loginTimeout)
-		if refusal != nil && !hasCode(refusal, errcode.PasswordLimit) && s.Several() {
-			refusal = s.countLogin(key, err != nil)
-		}
-		if hasCode(refusal, errcode.PasswordLimit) {
-			return refusal
-		}
-		return err
-	})
+	logins, now := &s.service.logins, s.service.clock.Monotonic()
+	if !s.Several() {
+		return logins.Check(key, now, signIn)
+	}
+	others := func(wrong, everywhere bool) (bool, error) { return s.countLogin(key, wrong, everywhere) }
+	return logins.CheckAmong(s.Transport.Count(), others, key, now, signIn)
 }
 
-// countLogin has each further set count a password, and returns a refusal of any.
-func (s *Sets) countLogin(key throttle.Key, wrong bool) error {
-	ctx, cancel := context.WithTimeout(context.Background(), loginTimeout)
-	defer cancel()
+// countLogin implements throttle.Others.
+func (s *Sets) countLogin(key throttle.Key, wrong, everywhere bool) (complete bool, _ error) {
 	var refusal atomic.Pointer[Error]
-	s.Transport.EachOther(func(set string) {
+	var missed atomic.Bool
+	count := func(set string) {
+		r := setRequest{Method: methodCountLogin, Login: key, WrongPassword: wrong}
 		if set == machineroute.FirstSet {
-			return
+			r.Method = methodLogin // a further set of 0.4.0 would pass this one on, so that it counts twice
 		}
-		if _, err := s.ask(ctx, set, setRequest{Method: methodCountLogin, Login: key, WrongPassword: wrong}); hasCode(err, errcode.PasswordLimit) {
+		if _, err := s.askWithin(set, r, loginTimeout); hasCode(err, errcode.PasswordLimit) {
 			refusal.Store(AsError(err))
+		} else if err != nil && !hasCode(err, errcode.Unauthorized) {
+			missed.Store(true)
 		}
-	})
-	if err := refusal.Load(); err != nil {
-		return err
 	}
-	return nil
+	if !everywhere && !s.service.Routes.InFirstSet() {
+		count(machineroute.FirstSet)
+	}
+	if everywhere || missed.Load() {
+		s.Transport.EachOther(func(set string) {
+			if everywhere || set != machineroute.FirstSet {
+				count(set)
+			}
+		})
+	}
+	if err := refusal.Load(); err != nil {
+		return !missed.Load(), err
+	}
+	return !missed.Load(), nil
 }
 
 // verifyToken identifies the holder of a provider token. A request on a read replica goes to the fabric's machine by itself if that fails.

@@ -278,7 +278,7 @@ func dataRows() []Row {
 		{Misdirected, 421, 421, "this host name is not served here", "Use localhost, an IP address, or one of these with api- in front; or add the name to `http.hosts` in the configuration.", 0},
 		{DevOnly, 403, 30008, "only possible in dev", "Use `selvedge dev` to emulate links. Links between real locations depend on the actual network.", 0},
 		{NotAvailable, 501, 9, "not available in this version", "The message names an alternative, if there is one.", 0},
-		{PasswordLimit, 429, 30049, "too many wrong passwords", "Wait for the time in `Retry-After`, at most a minute, then use the right password. This limit never applies to API keys.", 1},
+		{PasswordLimit, 429, 30049, "too many wrong passwords", "Wait for the time in `Retry-After`, then use the right password. This limit never applies to API keys.", 1},
 		{UserNotFound, 404, 1703, "user not found", "Check the name; GET /user lists the users of the tenant.", 0},
 		{UserExists, 409, 1702, "duplicate user", "Choose another name, or change the user with PATCH /user/NAME.", 0},
 		{EmailExists, 409, 100012, "duplicate e-mail address", "Use another address. Each belongs to one user of the planet, and addresses are case-insensitive.", 0},

@@ -58,27 +58,74 @@ func Network(address string) string {
 type failures struct {
 	count int
 	last  time.Duration // monotonic
+	// unshared are those of count that another replica set may not know. Each counts once for every set, because all sets can be in
+	// that state together.
+	unshared, sets int
+}
+
+// wait returns the delay after the last failure.
+func (f failures) wait() time.Duration {
+	weight := 1 // of the next attempt
+	if f.unshared > 0 {
+		weight = f.sets
+	}
+	used := f.count + f.unshared*(weight-1)
+	if used+weight <= freeFailures {
+		return 0
+	}
+	wait := minDelay << min(max(used-freeFailures, 0), 10)
+	return min(min(wait, maxDelay)*time.Duration(weight), failureTTL)
 }
 
 func (f failures) remainingDelay(now time.Duration) time.Duration {
-	if f.count < freeFailures {
+	if f.wait() == 0 {
 		return 0
 	}
 	return f.nextAttempt() - now
 }
 
 // nextAttempt returns the time from which another login is allowed.
-func (f failures) nextAttempt() time.Duration {
-	if f.count < freeFailures {
-		return f.last
-	}
-	wait := minDelay << min(f.count-freeFailures, 10)
-	return f.last + min(wait, maxDelay)
-}
+func (f failures) nextAttempt() time.Duration { return f.last + f.wait() }
 
 // Check runs a login with a password, unless the caller has to wait. Concurrent attempts reveal no more than sequential ones: those that
 // finish after the last free failure are refused, right or wrong.
 func (l *Logins) Check(key Key, now time.Duration, signIn func() error) error {
+	return l.check(key, now, 1, signIn)
+}
+
+// Others has the other replica sets of a location count an attempt. It returns whether all have answered, and a refusal of any.
+// Without everywhere, the attempt is a right password with no failures to reset, so the first set's answer is enough.
+type Others func(wrong, everywhere bool) (complete bool, refusal error)
+
+// CheckAmong is Check at one of several replica sets. While one does not answer, this set allows only its share of the attempts, and at
+// least one.
+func (l *Logins) CheckAmong(sets int, others Others, key Key, now time.Duration, signIn func() error) error {
+	err := l.check(key, now, sets, func() error {
+		if err := signIn(); err != nil {
+			return err
+		}
+		l.mu.Lock()
+		hasFailed := l.failures[key].count > 0
+		l.mu.Unlock()
+		_, refusal := others(false, hasFailed)
+		return refusal
+	})
+	if !errors.Is(err, access.ErrUnauthorized) {
+		return err
+	}
+	// The failure already counts here, so that no attempts pass while a set hangs.
+	complete, refusal := others(true, true)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if f := l.failures[key]; complete && f.unshared > 0 {
+		f.unshared--
+		l.failures[key] = f
+	}
+	return cmp.Or(refusal, err)
+}
+
+// check records a failure as unshared if there are several sets.
+func (l *Logins) check(key Key, now time.Duration, sets int, signIn func() error) error {
 	l.mu.Lock()
 	refused := l.checkDelay(key, now)
 	l.mu.Unlock()
@@ -94,6 +141,10 @@ func (l *Logins) Check(key Key, now time.Duration, signIn func() error) error {
 	if err == nil || errors.Is(err, access.ErrUnauthorized) {
 		l.record(key, now, err == nil)
 	}
+	if f := l.failures[key]; sets > 1 && errors.Is(err, access.ErrUnauthorized) {
+		f.unshared, f.sets = f.unshared+1, sets
+		l.failures[key] = f
+	}
 	return err
 }
 
@@ -103,6 +154,9 @@ func (l *Logins) checkDelay(key Key, now time.Duration) error {
 		return nil
 	}
 	err := errcode.Fail(errcode.PasswordLimit, "%d or more wrong passwords in a row from this address", freeFailures)
+	if f := l.failures[key]; f.unshared > 0 {
+		err = errcode.Fail(errcode.PasswordLimit, "%d wrong passwords in a row from this address, and another replica set has not confirmed its count", f.count)
+	}
 	err.RetryAfter = int((wait + time.Second - 1) / time.Second)
 	return err
 }
@@ -114,7 +168,7 @@ func (l *Logins) record(key Key, now time.Duration, succeeded bool) {
 	}
 	old := l.failures[key]
 	if now-old.last > failureTTL {
-		old.count = 0
+		old = failures{}
 	}
 	if len(l.failures) >= maxKeys && old.count == 0 {
 		l.evict(now)
@@ -122,7 +176,8 @@ func (l *Logins) record(key Key, now time.Duration, succeeded bool) {
 	if l.failures == nil {
 		l.failures = map[Key]failures{}
 	}
-	l.failures[key] = failures{old.count + 1, now}
+	old.count, old.last = old.count+1, now
+	l.failures[key] = old
 }
 
 // evict makes room. It drops the expired entries, and then others until a tenth of the map is free. It goes in the order of

@@ -4,6 +4,7 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -120,5 +121,60 @@ func TestEvictionKeepsActiveDelays(t *testing.T) {
 		if g.checkDelay(Key{byte(i)}, now) == nil {
 			t.Fatalf("failures of other users ended the delay of user %d", i)
 		}
+	}
+}
+
+// guesses returns how many wrong passwords the sets of a location answer in an hour or at once, if those of one group reach each other.
+func guesses(groups string, duration time.Duration) (answered int) {
+	sets := make([]Logins, len(groups))
+	for now := time.Hour; now <= time.Hour+duration; now += time.Second {
+		for attempt := range freeFailures * len(sets) {
+			at := attempt % len(sets)
+			others := func(bool, bool) (complete bool, refusal error) {
+				for i := range sets {
+					if i != at && groups[i] == groups[at] {
+						if err := sets[i].Check(Key{}, now, wrongPassword); !errors.Is(err, access.ErrUnauthorized) {
+							refusal = err
+						}
+					}
+				}
+				return strings.Count(groups, groups[at:at+1]) == len(sets), refusal
+			}
+			if errors.Is(sets[at].CheckAmong(len(sets), others, Key{}, now, wrongPassword), access.ErrUnauthorized) {
+				answered++
+			}
+		}
+	}
+	return answered
+}
+
+func wrongPassword() error { return access.ErrUnauthorized }
+
+func TestSetsShareTheAttempts(t *testing.T) {
+	t.Parallel()
+	for groups, want := range map[string]int{"a": 10, "aaa": 10, "ab": 10, "abc": 9, "abb": 7, "abcdefghijkl": 12} {
+		if got := guesses(groups, 0); got != want {
+			t.Errorf("the groups %s answer %d guesses at once, want %d", groups, got, want)
+		}
+	}
+	// Each set can be at the beginning of a delay.
+	if cut, alone := guesses("abc", time.Hour), guesses("a", time.Hour); cut > alone+3 || cut < alone/2 {
+		t.Errorf("three sets answer %d guesses in an hour, and one answers %d", cut, alone)
+	}
+}
+
+func TestNoAttemptsPassWhileASetHangs(t *testing.T) {
+	t.Parallel()
+	var l Logins
+	answered := 0
+	var meanwhile Others
+	meanwhile = func(bool, bool) (bool, error) {
+		answered++
+		_ = l.CheckAmong(2, meanwhile, Key{}, time.Hour, wrongPassword)
+		return false, nil
+	}
+	_ = l.CheckAmong(2, meanwhile, Key{}, time.Hour, wrongPassword)
+	if err := l.CheckAmong(2, meanwhile, Key{}, time.Hour, func() error { return nil }); answered != freeFailures/2 || err == nil {
+		t.Errorf("%d guesses are answered, and then the right one gets %v", answered, err)
 	}
 }
