@@ -24,11 +24,21 @@ type AuditCounters = audit.Counters
 // openAudit makes the audit log of the location.
 func (s *Service) openAudit(cfg *Config) *audit.Log {
 	return audit.New(audit.Config{Clock: s.clock, Location: cfg.Planet.Local().Name, Retention: s.limits.AuditAge, System: s.auditFabric,
+		LocationMs: s.locationMs, Random: cfg.Env.Rand.Uint64,
 		OnFailure: func(lost uint64, err error) {
 			if cfg.Log != nil {
 				cfg.Log.Error("the audit log is not complete: entries cannot be written, or were lost", "lost", lost, "error", err)
 			}
 		}})
+}
+
+// locationMs is this machine's wall clock, unless that is far from the owner's. The estimate of the owner's lags by the time of a reply.
+func (s *Service) locationMs() int64 {
+	own, owners := s.clock.WallMs(), s.tenants.Unix().Milliseconds()
+	if max(own-owners, owners-own) > time.Second.Milliseconds() {
+		return owners
+	}
+	return own
 }
 
 // auditFabric finds where a tenant's audit log goes: its _system fabric if this location stores that, else the operator's (access.Home).

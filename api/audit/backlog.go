@@ -2,8 +2,8 @@ package audit
 
 import "sync"
 
-// Backlog keeps the entries that a machine could not deliver as a follower, until it follows again or becomes the owner. A batch
-// whose reply was lost is then recorded twice. The zero value is ready, and it is safe for concurrent use.
+// Backlog keeps the entries that a machine could not deliver as a follower, until it follows again or becomes the owner.
+// The zero value is ready, and it is safe for concurrent use.
 type Backlog struct {
 	mu    sync.Mutex
 	batch Batch

@@ -24,13 +24,14 @@
 //   - Record never waits for the disk. Entries are written soon, in the order of the calls, and by Close at the latest.
 //   - No entry is lost silently. A failed commit is retried; entries that find no room in memory, or remain at Close, are counted and
 //     reported.
-//   - Identical refusals, sign-ins and failures to create a stream on first use become one entry per minute. A token bucket limits
-//     distinct refusals to Burst at once and Refill more per minute; further ones are counted in one entry without a caller.
+//   - Identical refusals, sign-ins and failures to create a stream on first use become one entry per minute and machine. A token bucket
+//     limits each machine's distinct refusals to Burst at once and Refill more per minute; further ones are counted in one entry without a caller.
 //   - A tenant whose fabric accepts no entries does not delay other tenants or use their room.
 //   - Entries name definitions and accounts, never data, because the log also reaches locations that do not store the fabric concerned.
 //   - An idle log runs no goroutine.
 //   - In a location of several machines only the leader writes. Each follower queues its entries in a Relay. A further replica
-//     set stores them in a Spool while the first set is down.
+//     set stores them in a Spool while the first set is down. An entry gets its key where it happens, so a repeat after a lost
+//     reply changes nothing, whichever leader gets it.
 //
 // # What is not guaranteed
 //

@@ -12,6 +12,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/value"
 )
 
 // Bounds of the log.
@@ -32,6 +33,9 @@ type Config struct {
 	Clock     env.Clock
 	Location  string
 	Retention time.Duration // the retention of entries
+	// LocationMs is the wall clock of the machine that writes the log, as far as this one knows it. It dates the entries of a Relay.
+	LocationMs func() int64
+	Random     func() uint64
 	// System finds the fabric that has the log of a tenant.
 	System func(tenant string) (*fabric.Fabric, error)
 	// OnFailure is called when entries cannot be written or were lost.
@@ -56,12 +60,12 @@ type Log struct {
 	relay atomic.Pointer[Relay]
 
 	mu            sync.Mutex
-	queue         []*record         // not written yet
-	coalescing    map[Entry]*record // entries of this minute in which repeats are counted
-	minute        int64             // the minute of those entries
-	refusalBudget int               // how many more distinct refusals may be logged
-	lastSeq       uint64            // the sequence number of the last record; the last part of its key
-	running       bool              // the writer's goroutine is running
+	queue         []*record                // not written yet
+	coalescing    map[coalescingID]*record // entries of this minute in which repeats are counted
+	minute        int64                    // the minute of those entries
+	refusalBudget int                      // how many more distinct refusals may be logged
+	lastSeq       uint64                   // the sequence number of the last record; the last part of its key
+	running       bool                     // the writer's goroutine is running
 	closed        bool
 	failing       map[string]time.Duration // tenants whose last commit failed, with the time of the retry
 	failingQueued int                      // queued entries of those tenants, which have a limit of their own
@@ -71,6 +75,8 @@ type Log struct {
 	ctx           context.Context // ends the commits
 	cancel        context.CancelFunc
 	writer        sync.WaitGroup
+
+	storeMu sync.Mutex // keeps a lower count from a spool from overwriting a higher one
 
 	reportMu       sync.Mutex // an exiting writer may still be reporting when the next one starts
 	reported       uint64     // lost entries that were reported
@@ -84,11 +90,27 @@ type record struct {
 	firstAt, lastAt int64 // Unix milliseconds
 	count           int64
 	dirty           bool // the count has grown since the record was queued
+	relayed         bool // another machine has chosen the key, and may send it again
+}
+
+// coalescingID has the content of an entry of this machine, or the key of a relayed one.
+type coalescingID struct {
+	Entry
+	relayedKey string
+}
+
+func entryKey(at int64, location, process string, number uint64) string {
+	return fmt.Sprintf("%013d-%s-%s-%08d", at, location, process, number)
+}
+
+// refilled returns a budget of distinct refusals after some minutes.
+func refilled(budget int, minutes int64) int {
+	return min(Burst, budget+int(min(max(minutes, 0), Burst))*Refill)
 }
 
 // New makes a log. Close ends it.
 func New(cfg Config) *Log {
-	l := &Log{cfg: cfg, processID: strconv.FormatInt(cfg.Clock.WallMs(), 36), coalescing: map[Entry]*record{}, failing: map[string]time.Duration{}, minute: cfg.Clock.WallMs() / msPerMinute, refusalBudget: Burst,
+	l := &Log{cfg: cfg, processID: strconv.FormatInt(cfg.Clock.WallMs(), 36), coalescing: map[coalescingID]*record{}, failing: map[string]time.Duration{}, minute: cfg.Clock.WallMs() / msPerMinute, refusalBudget: Burst,
 		wake: make(chan struct{}, 1), closing: make(chan struct{})}
 	l.ctx, l.cancel = context.WithCancel(context.Background())
 	return l
@@ -104,7 +126,7 @@ func (l *Log) Record(e Entry) {
 	e = e.truncated()
 	e.Coalesce = e.Coalesce || e.refused()
 	if r := l.relay.Load(); r != nil {
-		r.record(e, l.cfg.Clock.Monotonic(), 1)
+		r.record(e, 0, 1)
 		return
 	}
 	l.mu.Lock()
@@ -116,34 +138,41 @@ func (l *Log) Record(e Entry) {
 
 // enqueue queues an entry that has happened count times. The caller holds mu.
 func (l *Log) enqueue(e Entry, at, count int64) {
-	if r := l.coalescing[e]; e.Coalesce && r != nil {
+	if r := l.coalescing[coalescingID{Entry: e}]; e.Coalesce && r != nil {
 		r.count, r.lastAt, r.dirty = r.count+count, max(r.lastAt, at), true
 		return
 	}
 	if e.refused() && l.refusalBudget <= 0 {
 		// A flood of refusals must not fill the log, so drop the details and count them by status only.
 		e = Entry{Status: e.Status, Coalesce: true}
-		if r := l.coalescing[e]; r != nil {
+		if r := l.coalescing[coalescingID{Entry: e}]; r != nil {
 			r.count, r.lastAt, r.dirty = r.count+count, max(r.lastAt, at), true
 			return
 		}
 	} else if e.refused() {
 		l.refusalBudget--
 	}
-	_, failing := l.failing[e.logTenant()]
-	if l.closed || failing && l.failingQueued >= maxQueued || !failing && len(l.queue)-l.failingQueued >= maxQueued {
+	l.lastSeq++
+	r := &record{Entry: e, key: entryKey(at, l.cfg.Location, l.processID, l.lastSeq), firstAt: at, lastAt: at, count: count}
+	if !l.push(r, coalescingID{Entry: e}) {
 		l.lost.Add(uint64(count))
-		return
+	}
+}
+
+// push queues a new record, unless there is no room. The caller holds mu.
+func (l *Log) push(r *record, id coalescingID) (queued bool) {
+	_, failing := l.failing[r.logTenant()]
+	if l.closed || failing && l.failingQueued >= maxQueued || !failing && len(l.queue)-l.failingQueued >= maxQueued {
+		return false
 	}
 	if failing {
 		l.failingQueued++
 	}
-	l.lastSeq++
-	r := &record{Entry: e, key: fmt.Sprintf("%013d-%s-%s-%08d", at, l.cfg.Location, l.processID, l.lastSeq), firstAt: at, lastAt: at, count: count}
-	if l.queue = append(l.queue, r); e.Coalesce {
-		l.coalescing[e] = r
+	if l.queue = append(l.queue, r); r.Coalesce {
+		l.coalescing[id] = r
 	}
 	l.wakeWriter()
+	return true
 }
 
 // wakeWriter starts or wakes the writer if the queue is not empty.
@@ -184,8 +213,7 @@ func (l *Log) advanceMinute(now int64) {
 	if now/msPerMinute == l.minute {
 		return
 	}
-	passed := min(max(now/msPerMinute-l.minute, 0), Burst)
-	l.refusalBudget = min(Burst, l.refusalBudget+int(passed)*Refill)
+	l.refusalBudget = refilled(l.refusalBudget, now/msPerMinute-l.minute)
 	l.minute = now / msPerMinute
 	l.queueDirty()
 	clear(l.coalescing)
@@ -349,6 +377,11 @@ func (l *Log) store(list []record) error {
 	}
 	ctx, cancel := context.WithTimeout(l.ctx, writeTimeout)
 	defer cancel()
+	l.storeMu.Lock()
+	defer l.storeMu.Unlock()
+	if list = withoutStored(ctx, f, list); len(list) == 0 {
+		return nil
+	}
 	writes := make([]fabric.Write, len(list))
 	for range writeAttempts {
 		for i := range list {
@@ -366,4 +399,32 @@ func (l *Log) store(list []record) error {
 		l.commits.Add(1)
 	}
 	return err // of the last commit, which did not find the collection either
+}
+
+// withoutStored drops the relayed records of which the log or the list has as high a count. One that cannot be read is written again.
+func withoutStored(ctx context.Context, f *fabric.Fabric, list []record) (kept []record) {
+	highest := map[string]int64{}
+	for _, r := range list {
+		if r.relayed {
+			count, known := highest[r.key]
+			if !known {
+				count = storedCount(ctx, f, r.key)
+			}
+			if highest[r.key] = max(count, r.count); r.count <= count {
+				continue
+			}
+		}
+		kept = append(kept, r)
+	}
+	return kept
+}
+
+func storedCount(ctx context.Context, f *fabric.Fabric, key string) int64 {
+	d, found, err := f.Get(ctx, Collection, key)
+	if !found || err != nil {
+		return 0
+	}
+	member, _ := value.Lazy(d.Text).Get("count")
+	count, _ := member.Int64()
+	return max(count, 1)
 }

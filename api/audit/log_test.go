@@ -36,7 +36,7 @@ func newFixture(t *testing.T) *fixture {
 		t.Fatal(err)
 	}
 	w := &fixture{fabric: f}
-	w.Log = New(Config{Clock: e.Clock, Location: "fra", Retention: time.Hour, OnFailure: func(uint64, error) { w.reports.Add(1) }, System: func(string) (*fabric.Fabric, error) {
+	w.Log = New(Config{Clock: e.Clock, Location: "fra", Retention: time.Hour, LocationMs: e.Clock.WallMs, Random: e.Rand.Uint64, OnFailure: func(uint64, error) { w.reports.Add(1) }, System: func(string) (*fabric.Fabric, error) {
 		if w.unavailable.Load() {
 			return nil, errUnavailable
 		}

@@ -33,7 +33,7 @@ func NewSpool(relay *Relay, store SpoolStore) *Spool { return &Spool{relay: rela
 func (s *Spool) Save() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	b, log := s.relay.take(false), s.relay.log
+	b, log := s.relay.take(), s.relay.log
 	if len(b.Entries) == 0 && b.Lost == 0 {
 		return nil
 	}
@@ -74,8 +74,11 @@ func (l *Log) WriteSpooled(ctx context.Context, b Batch) error {
 	byTenant := map[string][]record{}
 	for i, e := range b.Entries {
 		at := e.At.Milliseconds()
-		key := fmt.Sprintf("%013d-%s-%s-%08d", at, l.cfg.Location, b.ID, i)
-		byTenant[e.logTenant()] = append(byTenant[e.logTenant()], record{Entry: e.Entry, key: key, firstAt: at, lastAt: at, count: e.Count})
+		r := record{Entry: e.Entry, key: entryKey(at, l.cfg.Location, b.ID, uint64(i)), firstAt: at, lastAt: at, count: e.Count}
+		if e.Record != nil {
+			r = e.record()
+		}
+		byTenant[e.logTenant()] = append(byTenant[e.logTenant()], r)
 	}
 	for _, records := range byTenant {
 		for list := range slices.Chunk(records, maxBatch) {

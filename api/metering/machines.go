@@ -30,6 +30,9 @@ func (p *periods) inPeriod(unix time.Duration, c *Counters) (used rates) {
 	return used
 }
 
+// Unix returns the wall clock of the first set's owner, as of the last exchange plus the time since.
+func (m *Meter) Unix() time.Duration { return m.unix() }
+
 func (m *Meter) unix() time.Duration { return m.Now() + time.Duration(m.unixOffset.Load()) }
 
 // Report is the tenants' usage on a follower since its last report. In a location with several machines, one (the owner) keeps
