@@ -135,4 +135,13 @@ func CheckRoom(s *Service, c *Call, bytes int64) error {
 }
 
 // TakeRoom counts the next bytes of an upload as stored, unless they would take the tenant beyond its limit.
-func TakeRoom(c *Call, bytes int64) error { return limitError(c, c.work.TakeRoom(bytes)) }
+func TakeRoom(ctx context.Context, s *Service, c *Call, bytes int64) (err error) {
+	if bytes > 0 && c.work.HasStorageLimit() && (s.Sets.CallOwner != nil || s.Sets.Several()) {
+		r := setRequest{Method: methodTakeRoom, Tenant: c.work.Tenant.Name, Bytes: bytes}
+		c.work.Wait(ctx, func() { err = s.Sets.takeRoom(ctx, r) })
+		if !hasCode(err, errcode.UpgradeNeeded) { // with an owner of 0.4.0, each machine decides alone
+			return err
+		}
+	}
+	return limitError(c, c.work.TakeRoom(bytes))
+}

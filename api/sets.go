@@ -12,6 +12,7 @@ import (
 	"github.com/selvedge-db/selvedge/access"
 	"github.com/selvedge-db/selvedge/api/enduser"
 	"github.com/selvedge-db/selvedge/api/machineroute"
+	"github.com/selvedge-db/selvedge/api/metering"
 	"github.com/selvedge-db/selvedge/api/ratelimit"
 	"github.com/selvedge-db/selvedge/api/throttle"
 	"github.com/selvedge-db/selvedge/errcode"
@@ -34,8 +35,14 @@ type SetTransport interface {
 type Sets struct {
 	Transport SetTransport // nil in a location of one machine
 
+	Name string // of this set
+	// CallOwner passes a message to Serve on the owner of this set. Only a follower has it.
+	CallOwner func(ctx context.Context, message []byte) ([]byte, error)
+	// ReportUsage returns when the first set has counted the usage of this further set.
+	ReportUsage func(context.Context) error
+
 	service *Service
-	stored  sync.Map // by tenant, a *sync.Map with the last stored bytes of each set
+	stored  sync.Map // by tenant, a *sync.Map with an *atomic.Int64 for each set; see lastStored
 }
 
 const (
@@ -44,6 +51,8 @@ const (
 	methodUsePassword = "use-password"
 	methodUsage       = "usage"
 	methodStorage     = "storage"
+	methodTakeRoom    = "take-room"
+	methodShareRoom   = "share-room"
 	methodVerifyToken = "verify-token"
 	methodRevocation  = "revocation"
 	methodFingerprint = "fingerprint"
@@ -65,6 +74,9 @@ type setRequest struct {
 	WrongPassword  bool
 	Credential     enduser.Credential
 	Identity       access.Identity
+	Set            string // that takes room
+	Bytes          int64
+	Share          metering.Share
 }
 
 type setReply struct {
@@ -75,6 +87,7 @@ type setReply struct {
 	Fingerprint string
 	Shard       string
 	Limits      ratelimit.Limits
+	ShareUse    metering.ShareUse
 	NoCopy      bool // stands for enduser.ErrFabricNotLocal
 }
 
@@ -94,11 +107,15 @@ func (s *Sets) ask(ctx context.Context, set string, r setRequest) (reply setRepl
 	if s.service.Routes.Follower() {
 		return reply, Fail(ShuttingDown, "this machine no longer owns its set")
 	}
+	return r.send(func(message []byte) ([]byte, error) { return s.Transport.Call(ctx, set, message) })
+}
+
+func (r *setRequest) send(call func(message []byte) ([]byte, error)) (reply setReply, err error) {
 	var message bytes.Buffer
 	if err := gob.NewEncoder(&message).Encode(r); err != nil {
 		return reply, err
 	}
-	body, err := s.Transport.Call(ctx, set, message.Bytes())
+	body, err := call(message.Bytes())
 	if hasCode(err, ShuttingDown) { // the request that asks has written nothing, so it is not in doubt
 		e := *AsError(err)
 		e.InDoubt = false
@@ -172,6 +189,10 @@ func (s *Sets) answer(ctx context.Context, r setRequest) (reply setReply, err er
 		reply.Usage, err = service.Usage(&Call{Tenant: r.Tenant}, r.Tenant, r.Span)
 	case methodStorage:
 		reply.StoredBytes = estimateStoredBytes(service, r.Tenant)
+	case methodTakeRoom:
+		err = s.takeRoom(ctx, r)
+	case methodShareRoom:
+		reply.ShareUse, err = service.tenants.SetShare(r.Tenant, r.Share, func() error { return s.ReportUsage(ctx) })
 	case methodFound:
 		reply.Shard = service.found.get(&Call{Tenant: r.Tenant, FabricName: r.Fabric, Identity: r.Identity}, r.Memo)
 	case methodVerifyToken, methodRevocation, methodFingerprint, methodLimits:
@@ -282,28 +303,3 @@ func (s *Sets) foundShard(ctx context.Context, c *Call, memo string) string {
 	})
 	return s.service.found.get(c, memo)
 }
-
-// storedBytes estimates what a tenant stores in all sets. A set that is down counts with its last answer.
-func (s *Sets) storedBytes(tenant string) int64 {
-	total := estimateStoredBytes(s.service, tenant)
-	if !s.Several() {
-		return total
-	}
-	ctx, cancel := context.WithTimeout(context.Background(), setTimeout)
-	defer cancel()
-	entry, _ := s.stored.LoadOrStore(tenant, new(sync.Map))
-	last := entry.(*sync.Map)
-	var elsewhere atomic.Int64
-	s.Transport.EachOther(func(set string) {
-		if reply, err := s.ask(ctx, set, setRequest{Method: methodStorage, Tenant: tenant}); err == nil {
-			last.Store(set, reply.StoredBytes)
-		}
-		if stored, known := last.Load(set); known {
-			elsewhere.Add(stored.(int64))
-		}
-	})
-	return total + elsewhere.Load()
-}
-
-// ForgetTenant follows the removal of a tenant.
-func (s *Sets) ForgetTenant(tenant string) { s.stored.Delete(tenant) }

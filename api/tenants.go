@@ -87,7 +87,17 @@ func (s *Service) MeasureTenants() {
 	if !s.Routes.InFirstSet() { // the first set sends the results
 		return
 	}
-	s.tenants.MeasureStorage(s.Sets.storedBytes)
+	if s.Sets.Several() && s.FlushFollowers != nil {
+		s.FlushFollowers() // an upload that is measured first and reported later would count twice
+	}
+	var measured []string
+	s.tenants.MeasureStorage(func(tenant string) int64 {
+		measured = append(measured, tenant)
+		return s.Sets.storedBytes(tenant)
+	})
+	for _, tenant := range measured {
+		s.tenants.DivideRoom(tenant, otherSets{&s.Sets})
+	}
 	s.tenants.EvictIdle(24 * time.Hour)
 }
 

@@ -11,10 +11,12 @@ import (
 	"github.com/selvedge-db/selvedge/api/audit"
 	"github.com/selvedge-db/selvedge/api/metering"
 	"github.com/selvedge-db/selvedge/api/ratelimit"
+	"github.com/selvedge-db/selvedge/errcode"
 	web_ "github.com/selvedge-db/selvedge/gateway/http"
 	"github.com/selvedge-db/selvedge/gateway/mqtt"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/rpc"
+	"github.com/selvedge-db/selvedge/node/regioncall"
 )
 
 // In a location with several machines, each serves requests, but tenants' usage, the audit log and the metrics (together, the "accounts")
@@ -82,6 +84,7 @@ func (t *followerTally) set(http web_.Tally, mqttTally mqtt.Tally) {
 func collectAccounting(n *Node, conn *rpc.Conn) {
 	c := newAccountCollector(n.web, conn)
 	handleReports(n.web, conn, func() *accountCollector { return c })
+	handleRawSetCall(conn, callService, n.web.service.Sets.Serve)
 	if totals, err := json.Marshal(c.tenants.Exchange(metering.Report{})); err != nil || conn.Notify(topicTotals, totals) != nil {
 		conn.Close()
 	}
@@ -169,6 +172,7 @@ func reportAccounting(n *Node, conn *rpc.Conn) (flush func(context.Context)) {
 	_, log := n.web.service.Accounting()
 	r := newAccountReporter(n.web, conn, log.StartRelay(n.shared.auditBacklog))
 	conn.Listen(topicTotals, r.applyTotals)
+	n.web.service.Sets.CallOwner = r.callService
 	rpc.HandleJSON(conn, callScrape, func(ctx context.Context, s scrapeRequest) ([]scrapedSeries, error) { return s.collect(ctx, n) })
 	n.go_(r.relayAudit)
 	n.go_(func(ctx context.Context) {
@@ -179,6 +183,19 @@ func reportAccounting(n *Node, conn *rpc.Conn) (flush func(context.Context)) {
 		}
 	})
 	return r.close
+}
+
+// callService implements api.Sets.CallOwner.
+func (r *accountReporter) callService(ctx context.Context, message []byte) ([]byte, error) {
+	body, _ := json.Marshal(message) // it always encodes
+	reply, err := r.owner.Call(ctx, callService, body)
+	if _, isUnknown := errors.AsType[rpc.RemoteError](err); isUnknown { // the errors of the service are in the reply
+		return nil, api.Fail(errcode.UpgradeNeeded, "the owner runs an older version: upgrade it")
+	}
+	if err != nil {
+		return nil, api.Fail(api.ShuttingDown, "the owner of this machine's set has not answered").WithCause(err)
+	}
+	return regioncall.DecodeReply(reply)
 }
 
 func (r *accountReporter) close(ctx context.Context) {

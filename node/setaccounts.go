@@ -157,3 +157,11 @@ func (t setTransport) EachOther(call func(set string)) {
 func (t setTransport) Call(ctx context.Context, set string, message []byte) ([]byte, error) {
 	return t.node.sets.links.call(ctx, set, callService, message)
 }
+
+// reportUsage implements api.Sets.ReportUsage.
+func (t setTransport) reportUsage(ctx context.Context) error {
+	if r := t.node.sets.accounts.reporter.Load(); r != nil {
+		return r.usage.Do(ctx)
+	}
+	return errSetUnreachable
+}

@@ -121,7 +121,8 @@ func (n *Node) openWeb() error {
 	registry.MustRegister(&collector{n}, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	service.FlushFollowers, service.PinFabric = n.web.flushFollowers, n.delegator.pin
 	if n.routes != nil {
-		service.Sets.Transport = setTransport{n}
+		transport := setTransport{n}
+		service.Sets.Transport, service.Sets.Name, service.Sets.ReportUsage = transport, n.cfg.Machine.Set, transport.reportUsage
 	}
 	shared, err := loadPages()
 	if err != nil {

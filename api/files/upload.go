@@ -207,7 +207,7 @@ func (u *Upload) copy(ctx context.Context, w io.Writer, body io.Reader) (end int
 		} else if end > r.From+r.Length {
 			return end, nil
 		}
-		if err := cmp.Or(ctx.Err(), api.TakeRoom(f.call, int64(len(data)))); err != nil {
+		if err := cmp.Or(ctx.Err(), api.TakeRoom(ctx, f.service, f.call, int64(len(data)))); err != nil {
 			return end, err
 		}
 		paused := work.Pause()

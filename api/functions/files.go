@@ -167,12 +167,12 @@ func (h *functionHost) putFile(ref apifiles.Ref, doc, encoded, options value.Val
 	if err := api.CheckRoom(h.service, h.call, int64(len(data))); err != nil {
 		return nil, err
 	}
-	file, err := files.Store(h.ctx, h.call.Fabric, h.call.Tx(), ownerOf(ref), mediaType, data)
-	if err == nil {
-		_, err = h.write(api.Operation{Kind: "update", Collection: ref.Collection, Key: ref.Key, Document: files.Attach(ref.Name, file)})
+	if err := api.TakeRoom(h.ctx, h.service, h.call, int64(len(data))); err != nil {
+		return nil, err
 	}
-	if err == nil {
-		h.call.Work().AddStored(file.Size) // no TakeRoom, which would refuse the write above if the file fills the quota
+	file, err := files.Store(h.ctx, h.call.Fabric, h.call.Tx(), ownerOf(ref), mediaType, data)
+	if err == nil { // the file may have filled the quota
+		_, err = h.writeAdmitted(api.Operation{Kind: "update", Collection: ref.Collection, Key: ref.Key, Document: files.Attach(ref.Name, file)})
 	}
 	return value.AppendJSON(nil, file.Value()), err
 }

@@ -250,6 +250,11 @@ func (h *functionHost) write(o api.Operation) ([]byte, error) {
 	if err := h.call.CheckStorage(); err != nil && o.Kind != "remove" && o.Kind != "kvdelete" {
 		return nil, err
 	}
+	return h.writeAdmitted(o)
+}
+
+// writeAdmitted is write without the check of the tenant's storage.
+func (h *functionHost) writeAdmitted(o api.Operation) ([]byte, error) {
 	o.Options = api.DefaultWriteOptions()
 	if o.Kind == "increment" {
 		o.Kind, o.Options.Overwrite, o.Options.Silent = "insert", api.OverwriteIncrement, true

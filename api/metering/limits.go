@@ -207,35 +207,45 @@ func (w *Work) CheckRoom(bytes int64) error {
 	if w.Tenant == nil {
 		return nil
 	}
-	l := w.Tenant.limits()
-	if l == nil || l.StoredBytes <= 0 {
-		return nil
+	return w.Tenant.checkRoom(bytes)
+}
+
+// HasStorageLimit reports whether the request's tenant has one.
+func (w *Work) HasStorageLimit() bool { return w.Tenant != nil && w.Tenant.storageLimit() > 0 }
+
+func (t *Tenant) storageLimit() int64 {
+	if l := t.limits(); l != nil {
+		return l.StoredBytes
 	}
-	if stored := w.Tenant.storedBytes.Load(); stored >= l.StoredBytes || bytes > l.StoredBytes-stored {
-		return &LimitError{"stored-bytes", stored, l.StoredBytes, "bytes", 0}
+	return 0
+}
+
+func (t *Tenant) checkRoom(bytes int64) error {
+	limit := t.storageLimit()
+	if stored := t.storedBytes.Load(); limit > 0 && (stored >= limit || bytes > limit-stored) {
+		return &LimitError{"stored-bytes", stored, limit, "bytes", 0}
 	}
 	return nil
 }
 
-// TakeRoom is CheckRoom and AddStored in one step, so that concurrent uploads cannot exceed the limit together.
+// TakeRoom checks bytes like CheckRoom and counts them as stored in one step, so that concurrent uploads cannot exceed the limit
+// together. The next measurement corrects the sum, also if the write has failed. It ignores other machines: see Meter.TakeRoom.
 func (w *Work) TakeRoom(bytes int64) error {
 	if w.Tenant == nil || bytes == 0 {
 		return nil
 	}
-	w.Tenant.storageMu.Lock()
-	defer w.Tenant.storageMu.Unlock()
-	err := w.CheckRoom(bytes)
-	if err == nil {
-		w.Tenant.addStoredLocked(bytes)
-	}
-	return err
+	return w.Tenant.takeRoom(bytes, 0)
 }
 
-// AddStored counts the bytes of a file at once. The next measurement corrects the sum, also if the write has failed.
-func (w *Work) AddStored(bytes int64) {
-	if w.Tenant != nil {
-		w.Tenant.addStored(bytes)
+// takeRoom leaves so many reserved bytes free.
+func (t *Tenant) takeRoom(bytes, reserved int64) error {
+	t.storageMu.Lock()
+	defer t.storageMu.Unlock()
+	err := t.checkRoom(bytes + reserved)
+	if err == nil {
+		t.addStoredLocked(bytes)
 	}
+	return err
 }
 
 func (t *Tenant) addStored(bytes int64) {
@@ -263,10 +273,14 @@ func (t *Tenant) measure(stored func(tenant string) int64) {
 
 // MeasureIfUnknown measures a tenant with a storage limit whose size is not known yet, as after a start.
 func (w *Work) MeasureIfUnknown(stored func(tenant string) int64) {
-	if t := w.Tenant; t != nil && t.storedBytes.Load() == 0 {
-		if l := t.limits(); l != nil && l.StoredBytes > 0 {
-			t.measure(stored)
-		}
+	if w.Tenant != nil {
+		w.Tenant.measureIfUnknown(stored)
+	}
+}
+
+func (t *Tenant) measureIfUnknown(stored func(tenant string) int64) {
+	if t.storedBytes.Load() == 0 && t.storageLimit() > 0 {
+		t.measure(stored)
 	}
 }
 

@@ -11,7 +11,7 @@
 // A location can run on several machines. The counters of their leader include those of the followers.
 // A follower sends Meter.Report to Follower.Exchange, and passes the answer to Meter.Apply.
 // The leader of a further replica set has both roles, because it reports to that of the first set.
-// Between two exchanges each machine can admit all that is left of a limit.
+// Between two exchanges each machine can admit all that is left of a limit. Uploads are the exception: see Meter.TakeRoom.
 //
 // # Limits
 //
@@ -113,6 +113,7 @@ type Tenant struct {
 	followerStreams  atomic.Int64 // open at the machines that report to this one
 	streamsElsewhere atomic.Int64 // open in the rest of the location
 	reported         increment    // on a follower, the counters at the last report; guarded by Meter.exchangeMu
+	room             room
 }
 
 // forgotten marks a Tenant as evicted from the Meter. No number of requests brings inProgress from this value above zero, so a request that

@@ -2,7 +2,9 @@ package settest
 
 import (
 	"errors"
+	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/selvedge-db/selvedge/api/metering"
@@ -47,4 +49,51 @@ func TestUsageReportCountsOnceAcrossARestart(t *testing.T) {
 		}
 		p.stop("fra/a1")
 	}
+}
+
+// Set b runs one fabric on its follower, so that an upload there passes through both owners.
+func TestSetsShareStoredBytesAndWrongPasswords(t *testing.T) {
+	t.Parallel()
+	p := newPlanet(t, "fra/a1", "fra/b1", "fra/b2")
+	p.call("fra/a1", "_system", `PUT /plan/small {"limits": {"stored-bytes": 1000000}}`)
+	p.call("fra/a1", "_system", `POST /tenant {"name": "acme", "email": "root@acme.example", "passwd": "hay stack", "plan": "small"}`)
+	first := p.fixture.Owner("fra")
+	for _, set := range []string{"a", "b"} {
+		p.call("fra/a1", "acme/_system", `POST /database {"name": "in-`+set+`"}`)
+		p.eventually(func() error { return first.MoveToSet(p.ctx(), "acme", "in-"+set, set, true) })
+		p.call("fra/a1", "acme/in-"+set, `POST /collection {"name": "c"}`)
+		p.call("fra/a1", "acme/in-"+set, `POST /document/c {"_key": "k"}`)
+	}
+	p.eventually(func() error {
+		_, err := p.try("fra/a1", "_system", `POST /machines/b2/fabrics {"tenant": "acme", "fabric": "in-b"}`)
+		return err
+	})
+	files := 0
+	upload := func(machine string, kilobytes int) error {
+		files++
+		_, err := p.try(machine, "acme/in-"+machine[4:5], fmt.Sprintf("PUT /files/c/k/f%d %s", files, strings.Repeat("x", kilobytes*1000)), "Content-Type: text/plain")
+		return err
+	}
+	p.must(upload("fra/b2", 600)) // more than its share
+	p.wantError(upload("fra/a1", 600), " 429 ", "stored-bytes")
+
+	first.Service().MeasureTenants()
+	heal := p.cut("fra/a", "fra/b")
+	for _, machine := range []string{"fra/a1", "fra/b2"} {
+		p.must(upload(machine, 150))
+	}
+	p.wantError(upload("fra/a1", 60), " 503 ", "share of stored-bytes", "set b does not answer")
+	p.wantError(upload("fra/b2", 60), " 503 ", "share of stored-bytes", "set a does not answer")
+	for _, machine := range []string{"fra/a1", "fra/b1"} {
+		var err error
+		for range 9 { // too few for a set alone, but enough for a stalled host to meet a delay
+			if _, err = p.try(machine, "acme/in-"+machine[4:5], "GET /collection", "Authorization: Basic ZXZlOndyb25n"); err == nil || !strings.Contains(err.Error(), " 401 ") {
+				break
+			}
+		}
+		p.wantError(err, "password-limit", "another replica set")
+	}
+	heal()
+	p.eventually(func() error { return upload("fra/b2", 60) })
+	p.wantError(upload("fra/a1", 60), " 429 ", "stored-bytes")
 }

@@ -1,0 +1,190 @@
+package metering
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+)
+
+// Uploads at all replica sets of a location must fit into one storage limit, also while the sets are cut off from each other. So the first
+// set divides the room that is left into equal shares. A further set takes from its share without asking, and asks the first for more.
+// When the first set's own share is too small, it recalls the others and divides again. A set that does not answer keeps its share.
+
+// Sets is how the first replica set reaches the further ones.
+type Sets interface {
+	Count() int // of all sets
+	// EachOther calls a function for all further sets concurrently, and waits for the calls.
+	EachOther(func(set string))
+	// SetShare calls Meter.SetShare at a set.
+	SetShare(set, tenant string, share Share) (ShareUse, error)
+	// Stored measures a tenant in all sets.
+	Stored(tenant string) int64
+}
+
+// Share is what a further set may upload without asking. One of no bytes is a recall, which precedes each other share of its round.
+type Share struct{ Round, Bytes int64 }
+
+// ShareUse is the answer to a recall.
+type ShareUse struct {
+	Bytes int64 // taken since the last recall
+	IsNew bool  // the set remembers no earlier share, so it may have stored bytes that it has never reported
+}
+
+// SilentSetError means that bytes may fit into the limit, but only with the share of a set that does not answer.
+type SilentSetError struct{ Set string }
+
+// Error names the set.
+func (e *SilentSetError) Error() string { return fmt.Sprintf("set %s does not answer", e.Set) }
+
+// room is a tenant's state in the division.
+type room struct {
+	mu    sync.Mutex // the first set holds it during a round
+	round int64
+
+	// At the first set:
+	held   map[string]int64 // by further set, the most that it may still take; a set that has never answered is missing
+	sets   int              // Sets.Count at the last round, or 0 if held lacks a set
+	silent []string         // at the last recall
+
+	// At a further set:
+	share           int64
+	taken, reported int64 // from all shares so far; and the part that a recall has reported
+}
+
+func (r *room) reserved() (bytes int64) {
+	for _, share := range r.held {
+		bytes += share
+	}
+	return bytes
+}
+
+// TakeRoom is Work.TakeRoom at the owner of the first set, for an upload at any machine. It fails with *LimitError or *SilentSetError.
+func (m *Meter) TakeRoom(tenant string, bytes int64, sets Sets) error {
+	t := m.enter(tenant)
+	defer t.inProgress.Add(-1)
+	r := &t.room
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if sets.Count() <= 1 || t.storageLimit() <= 0 {
+		t.measureIfUnknown(sets.Stored)
+		return t.takeRoom(bytes, 0)
+	}
+	if r.sets == sets.Count() && t.takeRoom(bytes, r.reserved()) == nil {
+		return nil
+	}
+	if err := t.checkRoom(bytes); err != nil {
+		return err
+	}
+	t.recallShares(sets)
+	defer t.grantShares(sets)
+	if len(r.silent) == 0 {
+		return t.takeRoom(bytes, 0)
+	}
+	if r.sets == 0 || t.takeRoom(bytes, r.reserved()) != nil {
+		return &SilentSetError{slices.Min(r.silent)}
+	}
+	return nil
+}
+
+// DivideRoom renews the shares of a tenant after a measurement, so that the further sets have them before a cut.
+func (m *Meter) DivideRoom(tenant string, sets Sets) {
+	t := m.enter(tenant)
+	defer t.inProgress.Add(-1)
+	if sets.Count() > 1 && t.storageLimit() > 0 {
+		t.room.mu.Lock()
+		defer t.room.mu.Unlock()
+		t.recallShares(sets)
+		t.grantShares(sets)
+	}
+}
+
+// recallShares begins a round. Afterwards the stored bytes include all that the answering sets have taken.
+func (t *Tenant) recallShares(sets Sets) {
+	r, count := &t.room, sets.Count()
+	before, wasSilent, isStale := r.held, r.silent, false
+	r.round, r.held, r.sets, r.silent = max(r.round+1, int64(t.meter.unix())), map[string]int64{}, count, nil
+	var mu sync.Mutex
+	sets.EachOther(func(set string) {
+		use, err := sets.SetShare(set, t.Name, Share{Round: r.round})
+		mu.Lock()
+		defer mu.Unlock()
+		share, known := before[set]
+		if err == nil {
+			r.held[set], isStale = 0, isStale || use.IsNew || !known || slices.Contains(wasSilent, set)
+			return
+		}
+		if r.silent = append(r.silent, set); known {
+			r.held[set] = share
+		} else {
+			r.sets = 0
+		}
+	})
+	if isStale {
+		t.measure(sets.Stored)
+	}
+}
+
+// grantShares ends a round. A share counts as held also if its answer is lost.
+func (t *Tenant) grantShares(sets Sets) {
+	r := &t.room
+	if r.sets == 0 {
+		return
+	}
+	answered := maps.Clone(r.held)
+	maps.DeleteFunc(answered, func(set string, _ int64) bool { return slices.Contains(r.silent, set) })
+	share := Share{r.round, (t.storageLimit() - t.storedBytes.Load() - r.reserved()) / int64(len(answered)+1)}
+	if share.Bytes <= 0 {
+		return
+	}
+	for set := range answered {
+		r.held[set] = share.Bytes
+	}
+	sets.EachOther(func(set string) {
+		if _, ok := answered[set]; ok {
+			_, _ = sets.SetShare(set, t.Name, share)
+		}
+	})
+}
+
+var errOutdatedShare = errors.New("the share was recalled before it arrived")
+
+// SetShare runs at the owner of a further set. report must return when the first set has counted a Report that began after the call.
+func (m *Meter) SetShare(tenant string, share Share, report func() error) (use ShareUse, err error) {
+	t := m.enter(tenant)
+	defer t.inProgress.Add(-1)
+	r := &t.room
+	r.mu.Lock()
+	if share.Bytes > 0 && share.Round != r.round {
+		r.mu.Unlock()
+		return use, errOutdatedShare
+	}
+	use, taken := ShareUse{r.taken - r.reported, r.round == 0}, r.taken
+	r.round, r.share = share.Round, share.Bytes
+	r.mu.Unlock()
+	if use.Bytes == 0 {
+		return use, nil
+	}
+	if err := report(); err != nil {
+		return ShareUse{}, err
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.reported = max(r.reported, taken)
+	return use, nil
+}
+
+// TakeShare is Work.TakeRoom at the owner of a further set. After false, the caller asks the first set.
+func (m *Meter) TakeShare(tenant string, bytes int64) bool {
+	t := m.enter(tenant)
+	defer t.inProgress.Add(-1)
+	r := &t.room
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if bytes > r.share || t.takeRoom(bytes, 0) != nil {
+		return false
+	}
+	r.share, r.taken = r.share-bytes, r.taken+bytes
+	return true
+}
