@@ -74,6 +74,24 @@ func (ref *subscriptionRef) whileIdle(ctx context.Context, change func() error) 
 	return stream.Translate(ref.coordinator.Subscriptions().WhileIdle(ctx, ref.Key(), change))
 }
 
+// ImportSubscription creates a local subscription from another copy of a fabric, unless its name is taken.
+func ImportSubscription(ctx context.Context, s *Service, tenant, fabricName string, t *stream.Transfer) (created bool, err error) {
+	f, err := s.planet.Fabric(tenant, fabricName)
+	if err != nil {
+		return false, err
+	}
+	coordinator, err := s.delivery(tenant, fabricName)
+	if err != nil {
+		return false, err
+	}
+	key := stream.NewLog(f, t.Stream, t.StreamID).Cursor(t.Name).Key()
+	err = coordinator.Subscriptions().WhileIdle(ctx, key, func() (err error) {
+		created, err = t.Import(ctx, f)
+		return err
+	})
+	return created, stream.Translate(err)
+}
+
 // declareLocal loads a local subscription that has no consumers, and changes or creates it.
 func (s Streams) declareLocal(ctx context.Context, c *Call, ref *subscriptionRef, from string, change SubscriptionChange) error {
 	stored, err := loadSpec(ref.Cursor)

@@ -94,7 +94,8 @@ type evictor struct {
 	fabricID string         // empty for the whole planet
 	steps    []evictionStep // the system fabric is last
 
-	silentSets []string // the remaining sets that have not answered, if a set is replaced
+	silentSets  []string          // the remaining sets that have not answered, if a set is replaced
+	localLosses map[string]string // by id, what that set loses of a fabric that survives
 }
 
 type evictionStep struct {
@@ -191,7 +192,7 @@ func (e *evictor) warnings(steps []evictionStep) (texts []string) {
 func (e *evictor) result() []api.EvictedFabric {
 	out := make([]api.EvictedFabric, len(e.steps))
 	for i, s := range e.steps {
-		out[i] = api.EvictedFabric{Tenant: s.fabric.Tenant, Fabric: s.fabric.Name, Outcome: s.Outcome, Warning: strings.Join(e.warnings(e.steps[i:i+1]), "; ")}
+		out[i] = api.EvictedFabric{Tenant: s.fabric.Tenant, Fabric: s.fabric.Name, Outcome: s.Outcome, Warning: cmp.Or(strings.Join(e.warnings(e.steps[i:i+1]), "; "), e.localLosses[s.fabric.ID])}
 		if s.TakeOver {
 			out[i].NewAnchor = s.Executor
 		}

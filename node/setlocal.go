@@ -4,46 +4,121 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
+	"net/http"
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/crdt"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/rpc"
+	"github.com/selvedge-db/selvedge/stream"
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// The successor of a replaced first set copies the system fabric from another location, and so lacks its local collections. A further set
-// writes them back from its old copy, which it has salvaged by then. Only the set that creates a collection fills it, so that a set which
-// returns late brings no removed documents back.
+// The successor of a replaced first set copies each tenant's system fabric from another location, and so lacks its local collections and
+// subscriptions. A further set writes them back from its old copy, which it has salvaged by then. Only the set that creates a collection
+// fills it, so that a set which returns late brings no removed documents back.
+const (
+	callCreateLocal        = "system.create-local"        // takes a localCollection; the reply says whether the first set has created it
+	callFillLocal          = "system.fill-local"          // takes localDocuments
+	callReturnSubscription = "system.return-subscription" // takes a localSubscription
+)
 
-// callCreateLocal takes a localCollection to the first set. The reply says whether that has created it.
-const callCreateLocal = "system.create-local"
+// localSource is the old copy of a system fabric.
+type localSource struct {
+	FirstSetID string // of the set that had the data
+	Scope      scopeID
+}
 
 type localCollection struct {
-	FirstSetID   string // of the set that had it
+	localSource
 	Spec         fabric.CollectionSpec
 	Declarations []byte // a JSON object with the merge rules
 	Indexes      []fabric.IndexSpec
 }
 
+type localDocuments struct {
+	localSource
+	Writes []systemWrite
+}
+
+type localSubscription struct {
+	localSource
+	stream.Transfer
+}
+
 // returnBatchBytes is about how much one commit writes back.
 const returnBatchBytes = 256 << 10
 
-// returnLocalCollections does nothing unless the first set was replaced.
-func (p *passiveCopy) returnLocalCollections(ctx context.Context) {
-	n, v := p.set.node, p.open.Load().fabric.View()
+// returnLocalData does nothing unless the first set was replaced.
+func (p *passiveCopy) returnLocalData(ctx context.Context) error {
+	s, n, h := p.set, p.set.node, p.open.Load()
+	if h == nil || p.reg.Name != systemID {
+		return nil
+	}
+	firstSetID := n.regions.setCatalog().sets[firstSet].ID
+	reg, _, err := n.registry.fabric(p.reg.ID)
+	if err == nil && p.reg.ID == systemID {
+		err = s.rememberFirstSet(firstSetID)
+	}
+	if err != nil {
+		return err
+	}
+	from, v := localSource{cmp.Or(reg.FirstSetID, firstSetID), p.reg.scopeID()}, h.fabric.View()
 	defer func() { _ = v.Close() }()
 	for _, c := range v.Collections() {
-		if !holdsLocalUserData(&c) || !c.HoldsDocuments() {
-			continue
-		}
-		if err := p.set.returnLocal(ctx, v, &c); err != nil {
-			n.log.Error("a local collection of the system fabric is only in the salvage file: import it from there", "collection", c.Name, "error", err)
+		if holdsLocalUserData(&c) && c.HoldsDocuments() {
+			if err := s.returnLocal(ctx, from, v, &c); err != nil {
+				n.log.Error("a local collection of a system fabric is only in the salvage file: import it from there", "fabric", p.reg.ID, "collection", c.Name, "error", err)
+			}
+		} else if c.Stream != nil && !c.Local {
+			if err := s.returnSubscriptions(ctx, from, h.fabric, v, &c); err != nil {
+				return err // the copy stays, because no salvage file has subscriptions
+			}
 		}
 	}
+	return nil
 }
 
-func (s *replicaSet) returnLocal(ctx context.Context, v *fabric.View, c *fabric.Collection) error {
-	request := localCollection{s.node.regions.setCatalog().sets[firstSet].ID, c.CollectionSpec, value.AppendJSON(nil, c.Declared.Value()), nil}
+// rememberFirstSet precedes a new copy of the directory, which may name another first set than the tenants' system fabrics are from.
+func (s *replicaSet) rememberFirstSet(id string) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	regs, err := s.node.registry.fabrics()
+	for _, reg := range regs {
+		if reg.Name == systemID && reg.ID != systemID && reg.FirstSetID == "" {
+			reg.FirstSetID = id
+			err = errors.Join(err, s.node.registry.set(reg))
+		}
+	}
+	return err
+}
+
+// returnSubscriptions leaves out those of pipelines, whose positions are of no use without their state.
+func (s *replicaSet) returnSubscriptions(ctx context.Context, from localSource, f *fabric.Fabric, v *fabric.View, c *fabric.Collection) error {
+	var positions []fabric.Position
+	if err := v.Positions(c, func(p fabric.Position) bool { positions = append(positions, p); return true }); err != nil {
+		return err
+	}
+	for _, p := range positions {
+		if r, err := stream.DecodeRecord(p.Data); err != nil || r.Spec.Pipeline != "" {
+			continue
+		}
+		transfer, err := stream.ExportSubscription(f, v, c, p)
+		if err == nil {
+			_, err = callSet[any](ctx, s, firstSet, callReturnSubscription, localSubscription{from, transfer})
+		}
+		if _, isOlder := errors.AsType[rpc.RemoteError](err); isOlder { // the errors of a known call are in its reply
+			s.node.log.Warn("the first set runs an older version: if it was replaced, create this local subscription again", "fabric", from.Scope.ID, "subscription", p.Name)
+		} else if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s *replicaSet) returnLocal(ctx context.Context, from localSource, v *fabric.View, c *fabric.Collection) error {
+	request := localCollection{from, c.CollectionSpec, value.AppendJSON(nil, c.Declared.Value()), nil}
 	request.Spec.CRDT = crdt.Declarations{}
 	for _, index := range c.Indexes {
 		if !index.Reference {
@@ -57,10 +132,8 @@ func (s *replicaSet) returnLocal(ctx context.Context, v *fabric.View, c *fabric.
 	var size int
 	var failure error
 	flush := func() bool {
-		reply, err := callSet[systemReply](ctx, s, firstSet, callCommitSystem, batch)
-		if batch, size, failure = nil, 0, err; reply.Refusal != nil {
-			failure = errors.New(reply.Refusal.Message)
-		}
+		_, failure = callSet[any](ctx, s, firstSet, callFillLocal, localDocuments{from, batch})
+		batch, size = nil, 0
 		return failure == nil
 	}
 	err := v.Each(c.Name, "", false, func(d fabric.Document) bool {
@@ -75,15 +148,60 @@ func (s *replicaSet) returnLocal(ctx context.Context, v *fabric.View, c *fabric.
 	return cmp.Or(err, failure)
 }
 
+// successorOf returns the fabric that this first set serves in place of a copy, or nil unless the copy is from a replaced set.
+func (s *replicaSet) successorOf(ctx context.Context, from localSource) (*hosted, error) {
+	n := s.node
+	id, _, idErr := n.registry.identity()
+	_, replaced, err := n.fabricByID(systemID).fabric.Get(ctx, locationsCollection, replacedSetKey(n.cfg.Location.Name, from.FirstSetID))
+	if err := cmp.Or(idErr, err); err != nil || !replaced || id.SetID == from.FirstSetID {
+		return nil, err
+	}
+	h := n.fabricByID(from.Scope.ID)
+	if h == nil {
+		return nil, noFabric(from.Scope.Name)
+	}
+	return h, nil
+}
+
+func (s *replicaSet) fillLocal(ctx context.Context, d localDocuments) (any, error) {
+	h, err := s.successorOf(ctx, d.localSource)
+	if h != nil {
+		_, err = commitSystemWrites(ctx, h.fabric, d.Writes)
+	}
+	return nil, err
+}
+
+// takeSubscription reports a refusal as an event, because its caller would repeat the call for ever.
+func (s *replicaSet) takeSubscription(ctx context.Context, sub localSubscription) (any, error) {
+	n := s.node
+	h, err := s.successorOf(ctx, sub.localSource)
+	if h == nil {
+		return nil, err
+	}
+	name := fmt.Sprintf("local subscription %q of stream %q in %s", sub.Name, sub.Stream, systemID)
+	switch created, err := api.ImportSubscription(ctx, n.web.service, h.reg.Tenant, h.reg.Name, &sub.Transfer); {
+	case err != nil && (ctx.Err() != nil || api.AsError(err).Status == http.StatusServiceUnavailable):
+		return nil, err
+	case err != nil:
+		n.note(api.EventWarn, "salvage", h.reg.Tenant, "%s does not return from the copy in another set, so create it again or check its position: %v", name, err)
+	case !created:
+		n.note(api.EventWarn, "salvage", h.reg.Tenant, "%s exists already, and keeps its position: if a consumer has created it anew, seek to the messages that it has missed", name)
+	case sub.Restart:
+		n.note(api.EventWarn, "salvage", h.reg.Tenant, "%s had too many parked messages to return with its position, and begins with the oldest message", name)
+	default:
+		n.note(api.EventInfo, "salvage", h.reg.Tenant, "%s returns from the copy in another set", name)
+	}
+	return nil, nil
+}
+
 // createLocal runs on the first set.
 func (s *replicaSet) createLocal(ctx context.Context, c localCollection) (created bool, err error) {
-	n, system := s.node, s.node.fabricByID(systemID).fabric
-	id, _, idErr := n.registry.identity()
-	_, replaced, err := system.Get(ctx, locationsCollection, replacedSetKey(n.cfg.Location.Name, c.FirstSetID))
+	h, err := s.successorOf(ctx, c.localSource)
 	rules, parseErr := value.Parse(c.Declarations, value.DefaultLimits)
-	if err := cmp.Or(idErr, err, parseErr); err != nil || !replaced || id.SetID == c.FirstSetID {
+	if err := cmp.Or(err, parseErr); err != nil || h == nil {
 		return false, err
 	}
+	n, system := s.node, h.fabric
 	declarations := map[string]value.Value{}
 	for _, m := range rules.Members() {
 		declarations[m.Name] = m.Value
@@ -95,7 +213,7 @@ func (s *replicaSet) createLocal(ctx context.Context, c localCollection) (create
 		_, _, err = system.CreateIndex(ctx, c.Spec.Name, c.Indexes[i])
 	}
 	if err == nil {
-		n.note(api.EventInfo, "salvage", n.tenant, "local collection %q of %s returns from the copy in another set", c.Spec.Name, systemID)
+		n.note(api.EventInfo, "salvage", h.reg.Tenant, "local collection %q of %s returns from the copy in another set", c.Spec.Name, systemID)
 	}
 	return err == nil, err
 }

@@ -49,6 +49,8 @@ type passiveCopy struct {
 
 	removableAt time.Duration // monotonic; reads that began before a handover end by then
 	slowUntil   time.Duration // monotonic; the source's commits do not wait for a copy whose last write has failed or was late
+
+	salvagedAt *physical.Position // keeps a repeated replace from writing the same salvage file again
 }
 
 func (reg *registration) name() fabricName { return fabricName{reg.Tenant, reg.Name} }
@@ -309,14 +311,19 @@ func (p *passiveCopy) replace(ctx context.Context, listed physical.Listed) error
 			return err
 		}
 	}
-	if err := p.salvageIfAhead(ctx); err != nil {
+	if p.salvagedAt == nil || *p.salvagedAt != status.Position {
+		if err := p.salvageIfAhead(ctx); err != nil {
+			return p.awaitSalvage(ctx, err)
+		}
+		p.salvagedAt = &status.Position
+	}
+	if err := p.returnLocalData(ctx); err != nil {
 		return p.awaitSalvage(ctx, err)
 	}
 	n.log.Info("a passive copy is too far behind, and is copied again", "fabric", p.reg.ID)
 	if !isOpenSystem {
 		return p.remove()
 	}
-	p.returnLocalCollections(ctx)
 	// All services hold the system fabric, so the next start replaces it.
 	reg := p.reg
 	reg.Joining = true

@@ -119,7 +119,7 @@ func (e *evictor) planSet(ctx context.Context, catalog *setCatalog) (writes []fa
 	fabrics := e.fabricsInScope(listings)
 	survey := e.survey(ctx, fabrics)
 	delete(survey.Reports, catalog.location)
-	e.silentSets = remaining.silent
+	e.silentSets, e.localLosses = remaining.silent, map[string]string{}
 	isAffected := func(l listing.Listing) bool {
 		_, survives := remaining.Report.Replicas[l.ID]
 		set := cmp.Or(remaining.HandedTo[l.ID], catalog.listedIn(l).Set)
@@ -150,6 +150,7 @@ func (e *evictor) planSet(ctx context.Context, catalog *setCatalog) (writes []fa
 		}
 		if step.Outcome != "" {
 			e.steps = append(e.steps, evictionStep{step, l})
+			e.localLosses[l.ID] = e.describeLocalLoss(l, remaining.Copies[l.ID])
 			refused = refused || step.Outcome == eviction.Blocked
 		}
 	}
@@ -157,6 +158,26 @@ func (e *evictor) planSet(ctx context.Context, catalog *setCatalog) (writes []fa
 		return nil, api.Fail(api.Refused, "%s", strings.Join(append(reasons, e.warnings(e.steps)...), "; "))
 	}
 	return writes, nil
+}
+
+// describeLocalLoss says what other locations cannot bring back of a scope. They do not even have the names of local data.
+func (e *evictor) describeLocalLoss(l listing.Listing, hasCopy bool) string {
+	const advice = "To keep them, restore the set from a backup instead of replacing it"
+	const ifCutOff = "A set that is only cut off goes on acknowledging writes, and saves them in salvage files when it returns"
+	title := e.describeFabric(l) + " at " + e.request.Locations[0]
+	switch {
+	case hasCopy && l.Name == systemID:
+		return fmt.Sprintf("%s gets its local collections of documents and its local subscriptions of global streams back from another set. Its local streams and "+
+			"time series go only to a salvage file there. The subscriptions of local streams, MQTT sessions and the state of local pipelines are lost. %s", title, advice)
+	case hasCopy:
+		return fmt.Sprintf("%s keeps the local data of a copy in another set, which may lack the last unreplicated writes. %s", title, ifCutOff)
+	}
+	doubt := ""
+	if len(e.silentSets) > 0 {
+		doubt = fmt.Sprintf(", unless a set that does not answer (%s) has a copy", strings.Join(e.silentSets, ", "))
+	}
+	return fmt.Sprintf("%s loses its local collections, local streams, local subscriptions, MQTT sessions and unreplicated writes%s. "+
+		"Only the lost set knows whether it has any. %s. %s", title, doubt, advice, ifCutOff)
 }
 
 // runningTargets returns the targets of an eviction that this location hears from. If set is not empty, only that set counts.

@@ -9,7 +9,9 @@ import (
 	"github.com/selvedge-db/selvedge/cluster/eviction"
 	"github.com/selvedge-db/selvedge/cluster/listing"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/state"
 	"github.com/selvedge-db/selvedge/replication/physical"
+	"github.com/selvedge-db/selvedge/stream"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -18,7 +20,7 @@ func TestMessagesAboutReplacedSets(t *testing.T) {
 	t.Parallel()
 	for got, want := range map[string]string{methodEnableSets: "enable-sets", methodReplaceSet: "replace-set", methodIsReplaced: "is-set-replaced",
 		methodSurveySet: "survey-set", callTraces: "members.traces", callStranded: "members.stranded", callNotesVersion: "dropped.version",
-		callCreateLocal: "system.create-local"} {
+		callCreateLocal: "system.create-local", callFillLocal: "system.fill-local", callReturnSubscription: "system.return-subscription"} {
 		if got != want {
 			t.Errorf("the call %s is now named %s", want, got)
 		}
@@ -38,7 +40,13 @@ func TestMessagesAboutReplacedSets(t *testing.T) {
 		{`{"replaced":true,"salvaged":true}`, identityRecord{Replaced: true, Salvaged: true}},
 		{`{"self":3,"sets":{"c":{"ID":"00ff"}}}`, savedSets{3, map[string]setRecord{"c": {ID: "00ff"}}}},
 		{`{"FirstSetID":"00ff","Spec":{"Name":"own","Local":true},"Declarations":"e30=","Indexes":[{"Name":"x"}]}`,
-			localCollection{"00ff", fabric.CollectionSpec{Name: "own", Local: true}, []byte("{}"), []fabric.IndexSpec{{Name: "x"}}}},
+			localCollection{localSource{FirstSetID: "00ff"}, fabric.CollectionSpec{Name: "own", Local: true}, []byte("{}"), []fabric.IndexSpec{{Name: "x"}}}},
+		{`{"FirstSetID":"00ff","Scope":{"ID":"x"},"Writes":[{"Key":"k","Document":"e30="}]}`,
+			localDocuments{localSource{"00ff", scopeID{ID: "x"}}, []systemWrite{{fabric.Write{Key: "k"}, []byte("{}")}}}},
+		{`{"FirstSetID":"00ff","Stream":"s","StreamID":"1","Name":"n","Record":"AQ==","Parked":[{"Key":"aA==","Value":"AQ=="}],"Restart":true}`,
+			localSubscription{localSource{FirstSetID: "00ff"}, stream.Transfer{Stream: "s", StreamID: "1", Name: "n", Record: []byte{1},
+				Parked: []state.Cell{{Key: []byte("h"), Value: []byte{1}}}, Restart: true}}},
+		{`{"firstSetID":"00ff"}`, registration{FirstSetID: "00ff"}},
 		{`{"Set":"b","ID":"00ff"}`, setIdentity{Set: "b", ID: "00ff"}},
 		{`{"Report":{"replicas":{"x":{"anchor":"fra"}}},"HandedTo":{"y":"a"},"Copies":{"y":true}}`, setSurvey{
 			Report: eviction.Report{Replicas: map[string]eviction.Replica{"x": {Anchor: "fra"}}}, HandedTo: map[string]string{"y": "a"}, Copies: map[string]bool{"y": true}}},

@@ -46,23 +46,29 @@ func (s *replicaSet) handleSystemCalls(conn *rpc.Conn) {
 		}
 		return r, err
 	}
-	handleSetCall(conn, callCommitSystem, func(ctx context.Context, writes []systemWrite) (_ systemReply, err error) {
-		var t fabric.Transaction
-		for _, w := range writes {
-			if w.Write.Document, err = value.Parse(w.Document, value.Limits{Bytes: len(w.Document)}); err != nil {
-				return systemReply{}, err
-			}
-			t.Writes = append(t.Writes, w.Write)
-		}
-		return reply(system.fabric.Commit(ctx, t))
+	handleSetCall(conn, callCommitSystem, func(ctx context.Context, writes []systemWrite) (systemReply, error) {
+		return reply(commitSystemWrites(ctx, system.fabric, writes))
 	})
 	handleSetCall(conn, callEnsureSystem, func(ctx context.Context, collection string) (systemReply, error) {
 		return reply(fabric.Receipt{}, reserved.Ensure(ctx, system.fabric, collection))
 	})
 	handleSetCall(conn, callCreateLocal, s.createLocal)
+	handleSetCall(conn, callFillLocal, s.fillLocal)
+	handleSetCall(conn, callReturnSubscription, s.takeSubscription)
 	handleSetCall(conn, callMarkSystem, func(ctx context.Context, _ any) (systemReply, error) {
 		return reply(fabric.Receipt{}, fabric.Mark(ctx, system.fabric))
 	})
+}
+
+func commitSystemWrites(ctx context.Context, f *fabric.Fabric, writes []systemWrite) (_ fabric.Receipt, err error) {
+	var t fabric.Transaction
+	for _, w := range writes {
+		if w.Write.Document, err = value.Parse(w.Document, value.Limits{Bytes: len(w.Document)}); err != nil {
+			return fabric.Receipt{}, err
+		}
+		t.Writes = append(t.Writes, w.Write)
+	}
+	return f.Commit(ctx, t)
 }
 
 // systemPrimary implements fabric.Primary for the passive copy of the system fabric.

@@ -135,7 +135,7 @@ func (e *evictionCommands) replace(ctx context.Context, c *client.Client, locati
 	writeDataLossWarnings(a.err, fabrics)
 	if e.set != "" {
 		fmt.Fprintln(a.err, "note: local collections and unreplicated writes survive only where another set has a copy of their fabric. "+
-			"If the set returns, it writes what only it has to salvage files in its data folder, and stops.")
+			"A set that is only cut off goes on acknowledging writes. When it returns, it writes what only it has to salvage files in its data folder, and stops.")
 	}
 	if err := e.confirm.ask(ctx, a, "A location that is only cut off must not be replaced. Replace "+names+"?"); err != nil {
 		return err

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/selvedge-db/selvedge/client"
 )
 
 // replacePlanet has syd, and fra, which loses a set.
@@ -169,9 +171,13 @@ func TestReplacedSetLosesNoAcknowledgedWrite(t *testing.T) {
 	p.create("shop", "*", "b")
 	p.create("solo", "fra", "b")
 	heal := p.cut("fra/b", "")
+	if plan := p.replaceInFra("b", true); !strings.Contains(plan["shop"].Warning, "goes on acknowledging writes") {
+		t.Errorf("the dry run does not say what is at stake: %v", plan)
+	}
 	p.replaceInFra("b", false)
+	p.await("fra/a1", "_system", "GET /mesh/events?since=0&limit=1000", "goes on acknowledging writes")
 	for _, fabric := range []string{"shop", "solo"} {
-		p.call("fra/b1", fabric, `POST /document/c {"_key": "cut-off"}`)
+		p.call("fra/b1", fabric, `POST /document/c {"_key": "cut-off", "text": "acknowledged alone"}`)
 	}
 	heal()
 	p.fixture.SimulatePause("fra.b")
@@ -180,7 +186,7 @@ func TestReplacedSetLosesNoAcknowledgedWrite(t *testing.T) {
 	}
 	p.awaitEnd("fra/b", "salvage files")
 	for _, fabric := range []string{"demo-shop", "demo-solo"} {
-		p.awaitSalvage("fra/b1", fabric, `"key":"cut-off"`, `"collection":"own","key":"old"`)
+		p.awaitSalvage("fra/b1", fabric, `"key":"cut-off"`, `"collection":"own","key":"old"`, `"acknowledged alone"`)
 	}
 }
 
@@ -221,6 +227,58 @@ func TestReplacementOfTheFirstSetKeepsWhatOthersHave(t *testing.T) {
 	p.await("fra/a1", "_system", "GET /document/own/old", `"n":1`)
 	p.await("fra/a1", "_system", "GET /index/own/by-n")
 	p.await("fra/a1", "_system", "GET /collection/own", `"isLocal":true`)
+}
+
+func TestReplacementOfTheFirstSetKeepsOrNamesLocalDataOfSystemFabrics(t *testing.T) {
+	t.Parallel()
+	const subscription = "/streams/events/subscriptions/mine"
+	p := replacePlanet{newPlanet(t, "syd/a1", "fra/a1", "fra/b1")}
+	for _, name := range []string{"acme", "bare"} {
+		p.call("fra/a1", "_system", fmt.Sprintf(`POST /tenant {"name": %q, "email": "root@%[1]s.example", "passwd": "hay stack"}`, name))
+	}
+	p.await("fra/a1", "acme/_system", `POST /collection {"name": "sharded", "placement": {"shardBy": "_key", "shards": 2}}`)
+	p.eventually(func() error { return p.fixture.Owner("fra").MoveToSet(p.ctx(), "acme", "_system.s1of2", "b", true) })
+	for _, fabric := range []string{"_system", "acme/_system"} {
+		for _, request := range []string{`POST /collection {"name": "own", "isLocal": true}`, `POST /document/own {"_key": "old"}`,
+			"POST /streams/events?global=true", "PUT " + subscription + ` {"type": "shared", "scope": "local"}`,
+			`POST /streams/events/messages [{"value": "handled"}, {"value": "parked", "due": 4102444800000}]`} {
+			p.call("fra/a1", fabric, request)
+		}
+		pulled := p.call("fra/a1", fabric, "POST "+subscription+"/pull?limit=10")
+		p.call("fra/a1", fabric, fmt.Sprintf(`POST %s/ack {"lease": %s, "ids": [%s]}`, subscription, field(pulled, "lease"), field(field(pulled, "result").Items()[0], "id")))
+		p.call("fra/a1", fabric, `POST /streams/events/messages [{"value": "waiting"}]`)
+		p.await("fra/a1", fabric, "GET /streams/events/backlog", `"backlog":2`)
+		p.call("fra/a1", fabric, `POST /collection {"name": "replicated"}`)
+		p.await("syd/a1", fabric, "GET /collection/replicated")
+	}
+	p.await("syd/a1", "bare/_system", "GET /collection")
+	p.syncDirectory("before")
+	p.stop("fra/a")
+
+	p.eventually(func() error {
+		plan, err := p.client("syd/a1", "_system").EvictFromPlanet(p.Context(), client.Eviction{Locations: []string{"fra"}, Set: "a", Replace: true, DryRun: true})
+		warnings := map[string]string{}
+		for _, f := range plan {
+			warnings[f.Tenant+"/"+f.Fabric] = f.Warning
+		}
+		for fabric, want := range map[string]string{"demo": "back from another set", "acme": "back from another set", "bare": "Only the lost set knows"} {
+			if got := warnings[fabric+"/_system"]; err == nil && (!strings.Contains(got, want) || !strings.Contains(got, "from a backup")) {
+				t.Errorf("the warning about %s is %q", fabric, got)
+			}
+		}
+		return err
+	})
+	p.replaceInFra("a", false)
+	p.await("syd/a1", "_system", "GET /mesh/events?since=0&limit=1000", `bare\" at fra loses its local collections`)
+	p.must(os.RemoveAll(p.find("fra/a1")[0].config.Data))
+	p.start("fra/a1")
+	for _, fabric := range []string{"_system", "acme/_system"} {
+		p.await("fra/a1", fabric, "GET /document/own/old")
+		p.await("fra/a1", fabric, "GET /streams/events/backlog", `"backlog":2`, `"shared"`)
+		if got := p.call("fra/a1", fabric, "POST "+subscription+"/pull?limit=10").String(); !strings.Contains(got, "waiting") || strings.Contains(got, "handled") {
+			t.Errorf("%s delivers %s", fabric, got)
+		}
+	}
 }
 
 func TestEvictedLocationWaitsForItsLateSet(t *testing.T) {
