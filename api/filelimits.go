@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/selvedge-db/selvedge/api/metering"
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/feature"
@@ -134,10 +135,11 @@ func CheckRoom(s *Service, c *Call, bytes int64) error {
 	return err
 }
 
-// TakeRoom counts the next bytes of an upload as stored, unless they would take the tenant beyond its limit.
-func TakeRoom(ctx context.Context, s *Service, c *Call, bytes int64) (err error) {
+// TakeRoom counts the next bytes of an upload as stored, unless they would take the tenant beyond its limit. ahead is as in
+// metering.Demand. A single machine ignores it, because its CheckRoom knows all uploads.
+func TakeRoom(ctx context.Context, s *Service, c *Call, bytes, ahead int64) (err error) {
 	if bytes > 0 && c.work.HasStorageLimit() && (s.Sets.CallOwner != nil || s.Sets.Several()) {
-		r := setRequest{Method: methodTakeRoom, Tenant: c.work.Tenant.Name, Bytes: bytes}
+		r := setRequest{Method: methodTakeRoom, Tenant: c.work.Tenant.Name, Demand: metering.Demand{Bytes: bytes, Ahead: ahead}}
 		c.work.Wait(ctx, func() { err = s.Sets.takeRoom(ctx, r) })
 		if !hasCode(err, errcode.UpgradeNeeded) { // with an owner of 0.4.0, each machine decides alone
 			return err

@@ -75,7 +75,7 @@ type setRequest struct {
 	Credential     enduser.Credential
 	Identity       access.Identity
 	Set            string // that takes room
-	Bytes          int64
+	Demand         metering.Demand
 	Share          metering.Share
 }
 

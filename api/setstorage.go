@@ -52,10 +52,10 @@ func (s *Sets) takeRoom(ctx context.Context, r setRequest) (err error) {
 	case s.CallOwner != nil:
 		_, err = r.send(func(message []byte) ([]byte, error) { return s.CallOwner(ctx, message) })
 	case s.service.Routes.InFirstSet():
-		if err = meter.TakeRoom(r.Tenant, r.Bytes, otherSets{s}); err == nil && r.Set != "" {
-			s.lastStored(r.Tenant, r.Set).Add(r.Bytes)
+		if err = meter.TakeRoom(r.Tenant, r.Demand, otherSets{s}); err == nil && r.Set != "" {
+			s.lastStored(r.Tenant, r.Set).Add(r.Demand.Bytes)
 		}
-	case !meter.TakeShare(r.Tenant, r.Bytes):
+	case !meter.TakeShare(r.Tenant, r.Demand):
 		r.Set = s.Name
 		if _, err = s.ask(ctx, machineroute.FirstSet, r); hasCode(err, ShuttingDown) {
 			err = &metering.SilentSetError{Set: machineroute.FirstSet}

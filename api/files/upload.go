@@ -207,7 +207,11 @@ func (u *Upload) copy(ctx context.Context, w io.Writer, body io.Reader) (end int
 		} else if end > r.From+r.Length {
 			return end, nil
 		}
-		if err := cmp.Or(ctx.Err(), api.TakeRoom(ctx, f.service, f.call, int64(len(data)))); err != nil {
+		ahead := int64(0)
+		if r.Length != Unknown && end-int64(len(data)) == max(u.Offset, r.From) { // the first bytes to be stored
+			ahead = r.From + r.Length - end
+		}
+		if err := cmp.Or(ctx.Err(), api.TakeRoom(ctx, f.service, f.call, int64(len(data)), ahead)); err != nil {
 			return end, err
 		}
 		paused := work.Pause()

@@ -167,7 +167,7 @@ func (h *functionHost) putFile(ref apifiles.Ref, doc, encoded, options value.Val
 	if err := api.CheckRoom(h.service, h.call, int64(len(data))); err != nil {
 		return nil, err
 	}
-	if err := api.TakeRoom(h.ctx, h.service, h.call, int64(len(data))); err != nil {
+	if err := api.TakeRoom(h.ctx, h.service, h.call, int64(len(data)), 0); err != nil {
 		return nil, err
 	}
 	file, err := files.Store(h.ctx, h.call.Fabric, h.call.Tx(), ownerOf(ref), mediaType, data)

@@ -26,6 +26,10 @@ type Sets interface {
 // Share is what a further set may upload without asking. One of no bytes is a recall, which precedes each other share of its round.
 type Share struct{ Round, Bytes int64 }
 
+// Demand is the next bytes of an upload. Ahead are further ones that must fit too, but are not taken yet, so that an upload which is too
+// large does not take the room of others before it fails.
+type Demand struct{ Bytes, Ahead int64 }
+
 // ShareUse is the answer to a recall.
 type ShareUse struct {
 	Bytes int64 // taken since the last recall
@@ -61,7 +65,7 @@ func (r *room) reserved() (bytes int64) {
 }
 
 // TakeRoom is Work.TakeRoom at the owner of the first set, for an upload at any machine. It fails with *LimitError or *SilentSetError.
-func (m *Meter) TakeRoom(tenant string, bytes int64, sets Sets) error {
+func (m *Meter) TakeRoom(tenant string, d Demand, sets Sets) error {
 	t := m.enter(tenant)
 	defer t.inProgress.Add(-1)
 	r := &t.room
@@ -69,20 +73,20 @@ func (m *Meter) TakeRoom(tenant string, bytes int64, sets Sets) error {
 	defer r.mu.Unlock()
 	if sets.Count() <= 1 || t.storageLimit() <= 0 {
 		t.measureIfUnknown(sets.Stored)
-		return t.takeRoom(bytes, 0)
+		return t.takeRoom(d.Bytes, d.Ahead)
 	}
-	if r.sets == sets.Count() && t.takeRoom(bytes, r.reserved()) == nil {
+	if r.sets == sets.Count() && t.takeRoom(d.Bytes, d.Ahead+r.reserved()) == nil {
 		return nil
 	}
-	if err := t.checkRoom(bytes); err != nil {
+	if err := t.checkRoom(d.Bytes + d.Ahead); err != nil {
 		return err
 	}
 	t.recallShares(sets)
 	defer t.grantShares(sets)
 	if len(r.silent) == 0 {
-		return t.takeRoom(bytes, 0)
+		return t.takeRoom(d.Bytes, d.Ahead)
 	}
-	if r.sets == 0 || t.takeRoom(bytes, r.reserved()) != nil {
+	if r.sets == 0 || t.takeRoom(d.Bytes, d.Ahead+r.reserved()) != nil {
 		return &SilentSetError{slices.Min(r.silent)}
 	}
 	return nil
@@ -176,15 +180,15 @@ func (m *Meter) SetShare(tenant string, share Share, report func() error) (use S
 }
 
 // TakeShare is Work.TakeRoom at the owner of a further set. After false, the caller asks the first set.
-func (m *Meter) TakeShare(tenant string, bytes int64) bool {
+func (m *Meter) TakeShare(tenant string, d Demand) bool {
 	t := m.enter(tenant)
 	defer t.inProgress.Add(-1)
 	r := &t.room
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if bytes > r.share || t.takeRoom(bytes, 0) != nil {
+	if d.Bytes+d.Ahead > r.share || t.takeRoom(d.Bytes, d.Ahead) != nil {
 		return false
 	}
-	r.share, r.taken = r.share-bytes, r.taken+bytes
+	r.share, r.taken = r.share-d.Bytes, r.taken+d.Bytes
 	return true
 }

@@ -49,11 +49,11 @@ func (l *setLocation) Stored(string) (total int64) {
 
 func (l *setLocation) upload(set int, bytes int64) (err error) {
 	switch {
-	case set > 0 && l.machines[set].TakeShare("one", bytes):
+	case set > 0 && l.machines[set].TakeShare("one", Demand{Bytes: bytes}):
 	case l.isCut[set]:
 		return &SilentSetError{"0"}
 	default:
-		if err = l.machines[0].TakeRoom("one", bytes, l); err != nil {
+		if err = l.machines[0].TakeRoom("one", Demand{Bytes: bytes}, l); err != nil {
 			return err
 		}
 		l.measured[set] += bytes
@@ -109,6 +109,9 @@ func TestSetsUseTheirSharesDuringACut(t *testing.T) {
 	want(1, 60, "")
 	want(0, 1, "2")
 	l.isCut[2] = false
+	if err := l.machines[0].TakeRoom("one", Demand{Bytes: 5, Ahead: 6}, l); err == nil {
+		t.Error("an upload begins although its rest does not fit")
+	}
 	want(0, 10, "")
 	if _, err := l.machines[1].SetShare("one", Share{Round: 1, Bytes: 5}, nil); err == nil {
 		t.Error("a set takes the share of an earlier round")

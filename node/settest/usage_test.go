@@ -77,8 +77,18 @@ func TestSetsShareStoredBytesAndWrongPasswords(t *testing.T) {
 	p.must(upload("fra/b2", 600)) // more than its share
 	p.wantError(upload("fra/a1", 600), " 429 ", "stored-bytes")
 
-	first.Service().MeasureTenants()
-	heal := p.cut("fra/a", "fra/b")
+	var heal func()
+	p.eventually(func() error { // a slow measurement delays the next, and the cut can fall into a division of the room
+		first.Service().MeasureTenants()
+		gatewayPlanet{p}.exchangeAccounts()
+		heal = p.cut("fra/a", "fra/b")
+		meter, _ := p.fixture.Owner("fra.b").Service().Accounting()
+		if stored := meter.LimitUsageOf("acme").StoredBytes; stored/10_000 != 60 || !meter.TakeShare("acme", metering.Demand{Ahead: 190_000}) {
+			heal()
+			return fmt.Errorf("set b lacks its share after %d bytes", stored)
+		}
+		return nil
+	})
 	for _, machine := range []string{"fra/a1", "fra/b2"} {
 		p.must(upload(machine, 150))
 	}
