@@ -41,6 +41,8 @@ type Erasure struct {
 	// AbandonedBefore returns the time before which a stream's messages are those of a dropped pipeline, in Unix milliseconds. The purge
 	// deletes such a message if it may hold a subject, instead of waiting for it. It may be nil.
 	AbandonedBefore func(stream string) int64
+	// IsUnlisted reports whether a message is a pipeline's, and may have values of subjects that it does not list. It may be nil.
+	IsUnlisted func(stream string, publishedMs int64, properties, payload []byte) bool
 }
 
 // RecordEraser lets an erasure rewrite the unreplicated state that a stream consumer has stored with RecordWrite. Only the consumer
@@ -227,6 +229,8 @@ func (e Erasure) removals(v *View, limit int, wanted func(*schema.Collection) bo
 				w.Op, w.Document = Upsert, value.Lazy(bytes.Clone(codec.RecordText(record))).Without("result")
 			case subject == "":
 				return nil
+			case coll.Name == exportsCollection && markers.hasOthers(listedInExport(record)):
+				return nil // the purge waits until it is sent
 			case coll.Name == exportsCollection && markers.state(subject) != SubjectErased,
 				coll.Name == timersCollection && markers.state(subject) == SubjectMoved:
 				return nil // a move must not lose pending output, or a timer that it has not taken along

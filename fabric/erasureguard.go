@@ -14,7 +14,6 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/state"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/store/kv"
-	"github.com/selvedge-db/selvedge/value"
 )
 
 // Once a person's data has been erased, a late write must not bring it back. The keys of the person's documents and messages share
@@ -109,21 +108,12 @@ func DerivedSubjects(key, properties []byte) []string {
 	if match := firedTimerKey.FindSubmatch(key); match != nil {
 		return []string{string(match[1])}
 	}
-	if !bytes.Contains(properties, []byte(SubjectsProperty)) {
-		return nil
-	}
-	list, _ := value.Lazy(properties).Get(SubjectsProperty)
-	return strings.FieldsFunc(list.Str(), func(r rune) bool { return r == '\n' })
+	return ListedSubjects(properties)
 }
 
 // anySubject reports whether the key of a message or one of its DerivedSubjects matches.
 func anySubject(m *codec.Message, matches func(key string) bool) bool {
 	return matches(string(m.Key)) || slices.ContainsFunc(DerivedSubjects(m.Key, m.Properties), matches)
-}
-
-// isOfErased reports whether a message must not be stored.
-func (r *subjectRecords) isOfErased(m *codec.Message) bool {
-	return anySubject(m, r.isErasedKey) || judgeShared(subjectsOfMessage(m), r.isErased) == mustGo
 }
 
 // withoutErased returns a valid batch without the messages of erased subjects, and how many are left.

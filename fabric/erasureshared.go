@@ -43,14 +43,18 @@ func subjectsOfMessage(m *codec.Message) []string {
 
 // subjectsOfExport is subjectsOfMessage for a document of exportsCollection.
 func subjectsOfExport(record []byte) []string {
+	if codec.RecordHidden(record) || stringMember(value.Lazy(codec.RecordText(record)), "subject") != "" {
+		return nil
+	}
+	return listedInExport(record)
+}
+
+// listedInExport is ListedSubjects for a document of exportsCollection.
+func listedInExport(record []byte) []string {
 	if codec.RecordHidden(record) {
 		return nil
 	}
-	row := value.Lazy(codec.RecordText(record))
-	if stringMember(row, "subject") != "" {
-		return nil
-	}
-	return strings.Split(stringMember(row, "subjects"), "\n")
+	return SplitSubjects(stringMember(value.Lazy(codec.RecordText(record)), "subjects"))
 }
 
 // judgeShared evaluates the conditions among some lines of SubjectsProperty.
@@ -120,14 +124,19 @@ func (s *sweep) judgeDerived(lines []string, stamp clock.Stamp, stream string) (
 		if stream != "" && s.abandonedBefore != nil && verdict.undecidedAt(s.abandonedBefore(stream)-1) {
 			return hash
 		}
-		if s.held[hash] == "" {
-			s.held[hash] = undecidedProblem(stream)
-		}
-		if !s.truncateAt.vector.Covers(stamp) { // a later copy, such as the fault of a request, needs a later mark
-			s.block(hash, s.held[hash])
-		}
+		s.hold(hash, stamp, undecidedProblem(stream))
 	}
 	return subject
+}
+
+// hold keeps the pass from finishing a subject because of a row with a stamp.
+func (s *sweep) hold(hash string, stamp clock.Stamp, problem string) {
+	if s.held[hash] == "" {
+		s.held[hash] = problem
+	}
+	if !s.truncateAt.vector.Covers(stamp) { // a later copy, such as the fault of a request, needs a later mark
+		s.block(hash, s.held[hash])
+	}
 }
 
 func undecidedProblem(stream string) string {

@@ -48,6 +48,7 @@ type sweep struct {
 	held     map[string]string // see Purge.Held
 
 	abandonedBefore func(stream string) int64 // see Erasure
+	isUnlisted      func(stream string, publishedMs int64, properties, payload []byte) bool
 
 	onlyPoints    bool
 	keepsMessages map[string]bool // the moved subjects whose messages stay until they expire
@@ -170,7 +171,10 @@ func (s *sweep) scansOf(coll *schema.Collection) ([]*sweepScan, error) {
 // so the final pass also searches its content.
 func (s *sweep) subjectOfMessage(m *codec.Message, searchContent bool) string {
 	if searchContent && s.final {
-		return s.set.OfCopy(string(m.Key), m.Key, m.Payload, m.Properties)
+		return s.set.ofDerived(s.records, string(m.Key), ListedSubjects(m.Properties), m.Key, m.Payload, m.Properties)
+	}
+	if searchContent && s.records.hasOthers(ListedSubjects(m.Properties)) { // it may be undelivered
+		return ""
 	}
 	return s.set.OfKey(string(m.Key))
 }
@@ -190,7 +194,7 @@ func (s *sweep) eraseMessages(scan *sweepScan) error {
 			geoPartitioned := coll.Placement != nil
 			subject := s.subjectOfMessage(m, !geoPartitioned)
 			if subject == "" && !geoPartitioned {
-				subject = s.judgeDerived(subjectsOfMessage(m), b.Stamp, coll.Name)
+				subject = s.judgeMessage(m, b.Stamp, coll.Name)
 			}
 			if subject == "" || s.keepsMessages[subject] && isPlacedStream(coll) {
 				return false
@@ -294,9 +298,6 @@ func (s *sweep) erasePoints(scan *sweepScan) error {
 func (s *sweep) eraseRedeliveryCopy(key, data []byte, outlivesMoves bool) {
 	m := parkedMessage(data)
 	subject := s.subjectOfMessage(&m, true)
-	if subject == "" {
-		subject, _ = s.set.sharedSubject(subjectsOfMessage(&m), s.records)
-	}
 	if subject != "" && !(outlivesMoves && s.keepsMessages[subject]) {
 		s.delete(key)
 	}

@@ -49,7 +49,7 @@ func (e Erasure) SweepPoints() *Purge { return &Purge{erasure: e, sweep: sweep{o
 // writes that remove its documents (Removals) must already be applied here, also to materialized views. Passes read little while they
 // are in step 2.
 func (e Erasure) Purge() *Purge {
-	return &Purge{erasure: e, sweep: sweep{final: true, abandonedBefore: e.AbandonedBefore}}
+	return &Purge{erasure: e, sweep: sweep{final: true, abandonedBefore: e.AbandonedBefore, isUnlisted: e.IsUnlisted}}
 }
 
 // Run runs the pass to its end, and returns when its changes are durable.

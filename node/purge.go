@@ -68,6 +68,9 @@ func (p regionPurger) purge(ctx context.Context, e fabric.Erasure) (done []strin
 	if e.Subjects, waitsFor, err = withoutHeldSubjects(p.fabric, e.Subjects); err != nil || len(e.Subjects) == 0 {
 		return nil, waitsFor, err
 	}
+	if e, waitsFor, err = withoutUndelivered(p.fabric, e, held); err != nil || len(e.Subjects) == 0 {
+		return nil, waitsFor, err
+	}
 	if err := migration.EraseMarkers(ctx, p.fabric, e.SubjectSet(p.fabric.Scope.Region)); err != nil {
 		return nil, "", err
 	}

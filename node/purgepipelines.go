@@ -2,33 +2,13 @@ package node
 
 import (
 	"cmp"
-	"context"
 	"maps"
 	"slices"
-	"time"
 
 	"github.com/selvedge-db/selvedge/api/applylock"
 	"github.com/selvedge-db/selvedge/compute/pipelinerunner"
 	"github.com/selvedge-db/selvedge/fabric"
-	"github.com/selvedge-db/selvedge/internal/env"
 )
-
-// pipelinesTimeout limits for how long the messages of an erased subject stay readable for the sake of pipelines.
-const pipelinesTimeout = 5 * time.Second
-
-// awaitPipelines gives pipelines a moment to search their state while the subjects' messages exist, by which they recognize the
-// values that an older version has stored.
-func (p regionPurger) awaitPipelines(ctx context.Context, hashes []string) {
-	ctx, cancel := context.WithTimeout(ctx, pipelinesTimeout)
-	defer cancel()
-	for attempt := 1; ; attempt++ {
-		holdups, err := pipelinerunner.Holdups(p.fabric, hashes)
-		maps.DeleteFunc(holdups, func(_ string, h pipelinerunner.Holdup) bool { return h.Undecided })
-		if err != nil || len(holdups) == 0 || env.Sleep(ctx, p.files.clock, purgeRetry().Delay(attempt)) != nil {
-			return // the purge checks again, and reports the error
-		}
-	}
-}
 
 // withoutHeldSubjects returns the subjects that have left the state of all pipelines and migrations, and what one of the others waits for.
 func withoutHeldSubjects(f *fabric.Fabric, hashes []string) (free []string, waitsFor string, err error) {
@@ -44,4 +24,18 @@ func withoutHeldSubjects(f *fabric.Fabric, hashes []string) (free []string, wait
 		return held
 	})
 	return free, waitsFor, cmp.Or(err, cursorErr)
+}
+
+// withoutUndelivered restricts an erasure to the subjects whose purge deletes no undelivered value of others, and adds the rest to held.
+func withoutUndelivered(f *fabric.Fabric, e fabric.Erasure, held map[string]string) (_ fabric.Erasure, waitsFor string, err error) {
+	if e.IsUnlisted, err = pipelinerunner.IsUnlisted(f); err != nil {
+		return e, "", err
+	}
+	problems, err := pipelinerunner.Undelivered(f, e)
+	maps.Copy(held, problems)
+	e.Subjects = slices.DeleteFunc(e.Subjects, func(hash string) bool {
+		waitsFor = cmp.Or(problems[hash], waitsFor)
+		return problems[hash] != ""
+	})
+	return e, waitsFor, err
 }

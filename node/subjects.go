@@ -99,7 +99,7 @@ func (s subjectService) runner(fabricName string, purger regionPurger) func(cont
 				}
 				return done, waitsFor, err
 			}
-			runner := subject.Runner{Member: s.member(e.Tenant, parent, e.Fabric), Purge: purge, BeforeSweep: purger.awaitPipelines,
+			runner := subject.Runner{Member: s.member(e.Tenant, parent, e.Fabric), Purge: purge,
 				RemovedMachines: func() ([]string, error) { return removed, nil }, Log: e.Log}
 			runner.Run(ctx)
 		}

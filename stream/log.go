@@ -22,6 +22,7 @@ package stream
 import (
 	"context"
 	"errors"
+	"math"
 	"strconv"
 	"strings"
 	"time"
@@ -162,6 +163,17 @@ func decodeBatch(b *fabric.Batch) ([]delivery.Message, error) {
 			Trace: messages.TraceAt(r.Producer.Name, count, len(out))})
 	}
 	return out, r.Err()
+}
+
+// EachMessage visits all messages of a stream, until visit fails.
+func EachMessage(v *fabric.View, coll *fabric.Collection, visit func(*delivery.Message) error) (err error) {
+	scanErr := EachBatch(v, coll, 0, math.MaxUint64, func(_ uint64, messages []delivery.Message) bool {
+		for i := 0; i < len(messages) && err == nil; i++ {
+			err = visit(&messages[i])
+		}
+		return err == nil
+	})
+	return errors.Join(err, scanErr)
 }
 
 // MessageID returns the id of a message in its scope. It is the same at every location. Clients see it with IDSuffix.

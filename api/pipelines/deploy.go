@@ -174,6 +174,7 @@ func (p Verbs) abandon(ctx context.Context, c *api.Call, name, subscribed string
 func inheritState(f *fabric.Fabric, d, previous *pipelinerunner.Definition, plan *flow.Plan, newID string) (abandonedStream string, err error) {
 	abandonedStream, err = d.InheritFrom(previous, plan, newID)
 	d.SetOutboxStart(f, previous)
+	d.RecordTracing(f, previous)
 	if err == nil && abandonedStream != "" {
 		err = pipelinerunner.CheckDrop(f, previous)
 	}

@@ -40,8 +40,6 @@ type Runner struct {
 	Member
 	// Purge removes subjects from the location's files. It returns the ones that it has purged, and what the rest are waiting for.
 	Purge func(context.Context, fabric.Erasure) (done []string, waitsFor string, err error)
-	// BeforeSweep is called before the messages of erased subjects are deleted. It may be nil.
-	BeforeSweep func(ctx context.Context, hashes []string)
 	// RemovedMachines lists the former machines of the location, which Purge does not reach. It may be nil.
 	RemovedMachines func() ([]string, error)
 	Log             *slog.Logger
@@ -289,9 +287,6 @@ func (r *Runner) sweep(ctx context.Context, earlier map[string]bool) (map[string
 		swept[hash] = true
 	}
 	if fresh := slices.DeleteFunc(erased, func(hash string) bool { return earlier[hash] }); err == nil && len(fresh) > 0 {
-		if r.BeforeSweep != nil {
-			r.BeforeSweep(ctx, fresh)
-		}
 		err = fabric.Erasure{Subjects: fresh}.Sweep().Run(ctx, r.Fabric)
 	}
 	if err != nil {

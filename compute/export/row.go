@@ -72,6 +72,14 @@ func ownerOf(key string) (o Owner) {
 	return o
 }
 
+// PipelineOf returns the pipeline that has queued the row with a key, or "" if a function has.
+func PipelineOf(key string) string {
+	if o := ownerOf(key); o.Kind == Pipeline {
+		return o.Name
+	}
+	return ""
+}
+
 // Content describes how much rows reveal, which decides whether they may leave the region. The zero value stands for arbitrary data.
 type Content struct {
 	AggregatesOnly bool     `json:"totals,omitempty"` // the rows hold only counts, sums and averages
@@ -110,7 +118,7 @@ type Row struct {
 	Value        string `json:"value"`              // JSON
 	Depth        int    `json:"depth,omitempty"`    // length of the chain of jobs that led to the row; limited, so that loops end
 	Subject      string `json:"subject,omitempty"`  // the person whom the row is about; erasing that person also removes the row
-	Subjects     string `json:"subjects,omitempty"` // like consumer.SubjectsProperty; it counts if Subject is empty
+	Subjects     string `json:"subjects,omitempty"` // like consumer.SubjectsProperty
 	Change       Change `json:"change,omitempty"`   // only in a row for a shard
 	// Before is null in JSON if the document must not exist, or an object of the values that it must still have. Empty for no condition.
 	Before string `json:"before,omitempty"`

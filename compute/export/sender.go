@@ -494,9 +494,11 @@ func (s *Sender) deadLetter(ctx context.Context, v *fabric.View, keys []string, 
 			value.Member{Name: "document", Value: value.Lazy([]byte(r.Value))}, value.Member{Name: "error", Value: value.String(reason)})
 		var properties []byte
 		if reason == erasedInShard {
-			content, r.Subject = content.Without("document"), ""
-		} else if r.Subjects != "" {
-			content = content.With("subjects", value.String(r.Subjects))
+			content, r.Subject, r.Subjects = content.Without("document"), "", fabric.SubjectsEnd
+		} else if listed := strings.TrimSuffix(r.Subjects, fabric.SubjectsEnd); listed != "" {
+			content = content.With("subjects", value.String(strings.TrimSuffix(listed, "\n")))
+		}
+		if r.Subjects != "" {
 			properties = value.AppendJSON(nil, value.Object().With(fabric.SubjectsProperty, value.String(r.Subjects)))
 		}
 		batch = codec.AppendMessage(batch, &codec.Message{Key: []byte(r.Subject), Properties: properties, Payload: value.AppendJSON(nil, content), JSON: true})

@@ -121,3 +121,21 @@ func storedMessage(f *fabric.Fabric, name string, stamp clock.Stamp, index uint3
 	})
 	return m, found, err
 }
+
+// EachUnretried visits the faults since o.Since that Retry has neither retried nor skipped, until visit fails.
+func (o *Owner) EachUnretried(v *fabric.View, visit func(*delivery.Message) error) error {
+	coll, exists := v.FindStream(o.FaultStream)
+	if !exists || coll.Stream == nil {
+		return nil
+	}
+	retried, _, err := readCursor(v, o)
+	if err != nil {
+		return err
+	}
+	return stream.EachMessage(v, coll, func(m *delivery.Message) error {
+		if retried.covers(m) || m.Stamp.Time.Millis() < o.Since {
+			return nil
+		}
+		return visit(m)
+	})
+}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/compute/pipeline/flow"
+	"github.com/selvedge-db/selvedge/compute/scope"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/stream/partition"
@@ -165,9 +166,12 @@ func (r *partitionRun) erase(ctx context.Context, evidence *inputEvidence) error
 	if evidence == nil {
 		evidence = &inputEvidence{}
 	}
-	var pass flow.Erasure
+	parent, err := scope.DefiningFabric(r.Fabric)
+	if err != nil {
+		return err
+	}
+	pass := flow.Erasure{Undecided: r.program.def.hasUntracedState(parent)}
 	for more := true; more; {
-		var err error
 		if more, err = r.eraseStep(ctx, &pass, evidence); err != nil {
 			return err
 		}
@@ -197,7 +201,7 @@ func (r *partitionRun) eraseStep(ctx context.Context, pass *flow.Erasure, eviden
 	}
 	subjects := newRegionSubjects(r.Fabric.Scope, v)
 	subjects.gathered = p.gatheredSources()
-	pass.Attribute = evidence.attributor(subjects, r.program.subscribed)
+	pass.OthersHave = evidence.ofOthers(subjects, r.program.subscribed)
 	result := pass.Step(p.run, subjects)
 	if !result.More {
 		writeMarks(p.cells.table, r.erasures.pending, pass.Undecided)
@@ -205,6 +209,6 @@ func (r *partitionRun) eraseStep(ctx context.Context, pass *flow.Erasure, eviden
 	if err := errors.Join(p.run.Err(), subjects.err); err != nil {
 		return false, errors.Join(errUnreadable, err)
 	}
-	p.region = nil // it belongs to the last ordinary step
+	p.region = &regionStep{scope: r.Fabric.Scope, subjects: subjects} // the pass emits only faults
 	return result.More, r.commit(ctx, cpuSlot, p.buildOutput(v, &result, nil), nil)
 }

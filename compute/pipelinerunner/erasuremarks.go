@@ -55,7 +55,8 @@ type Holdup struct {
 // String says what the erasure waits for. It contains no user data.
 func (h Holdup) String() string {
 	if h.Undecided {
-		return "pipeline " + h.Pipeline + ": its state has values of unknown origin or results of several subjects, which may include the data subject's; let its windows close, or drop it and deploy it again"
+		return "pipeline " + h.Pipeline + ": its state has values of unknown origin or results of several subjects, which may include the data subject's; " +
+			"drop it and deploy it again or, unless an older version has deployed it, let its windows close"
 	}
 	return "pipeline " + h.Pipeline + ": the data subject has not left its state yet; if that lasts, see its status"
 }

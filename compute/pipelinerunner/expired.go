@@ -61,6 +61,9 @@ func (r *pipelineRun) expiredReport() (t fabric.Transaction, err error) {
 		return t, err
 	}
 	out := Output{pipeline: d.Name, maxMessageBytes: r.program.maxMessageBytes}
+	if d.Scope.Regional() {
+		out.owners = []string{fabric.SubjectsEnd} // no erasure has to wait for this fault
+	}
 	out.addFault(0, "rows have expired before they reached their sinks: to outlast longer outages, raise the retention of the stream "+d.Name+OutboxSuffix,
 		value.Member{Name: "expired", Value: value.Int(count)}, value.Member{Name: "location", Value: value.String(r.Location)})
 	return fabric.Transaction{Writes: []fabric.Write{w}, Messages: out.Messages()}, nil

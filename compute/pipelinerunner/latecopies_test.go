@@ -30,8 +30,9 @@ func TestRegionStoresNoLateCopyOfDerivedMessage(t *testing.T) {
 	defer func() { check(f, f.Close()) }()
 	check(f, f.Create(ctx, member.Change{Kind: member.Create, Origin: 1, Fabric: "eu", Name: "fra"}))
 	check(f.CreateCollection(ctx, fabric.CollectionSpec{Name: fabric.SubjectsCollection, Type: fabric.DocumentCollection, System: true}, nil))
-	closed := fabric.NewWrite(fabric.Insert, fabric.SubjectsCollection, region.RecordKey("eu:ana"), value.Lazy(`{"state":"closed"}`))
-	check(f.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{closed}}))
+	closed := fabric.NewWrite(fabric.Insert, fabric.SubjectsCollection, region.RecordKey("eu:ana"), value.Lazy(`{"confirmed":[{"location":"fra"}],"state":"closed"}`))
+	waiting := fabric.NewWrite(fabric.Insert, fabric.SubjectsCollection, region.RecordKey("eu:cem"), value.Lazy(`{"state":"closed"}`))
+	check(f.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{closed, waiting}}))
 	timer := function.Timer{Due: 1, Region: "eu"}
 	new(function.Function).SetTimer(&timer, 1, 0xabc)
 	ana, bob := `["`+region.RecordKey("eu:ana")+`"]`, `["`+region.RecordKey("eu:bob")+`"]`
@@ -47,6 +48,10 @@ func TestRegionStoresNoLateCopyOfDerivedMessage(t *testing.T) {
 		"allErased":    {owners: []string{"[" + ana + ",[7,[" + ana + "]]]"}},
 		"shared":       {owners: []string{"[" + ana + "," + bob + "]"}, kept: true},
 		"undecided":    {owners: []string{"[" + ana + ",[7]]"}, kept: true},
+		"waiting":      {owners: []string{"eu:bob", "eu:cem"}, kept: true},
+		"waitingKey":   {key: "eu:cem", owners: []string{"[[]]", "eu:cem"}, kept: true},
+		"waitingAlone": {owners: []string{"eu:cem", fabric.SubjectsEnd}},
+		"keyOfOther":   {key: "eu:bob", owners: []string{"eu:bob", "eu:ana"}},
 		"prose":        {key: "about eu:ana", kept: true},
 	} {
 		check(f, stream.Ensure(ctx, f, name, false))

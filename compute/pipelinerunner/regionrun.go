@@ -129,6 +129,7 @@ type regionStep struct {
 	routedOutputs map[*pipeline.Stream]*region.Placement
 	gathered      []string
 	joined        []string
+	untraced      bool // the lists of subjects may be incomplete
 	nowMs         int64
 	idSuffix      string // see stream.IDSuffix
 	queue         *export.Queue
@@ -157,7 +158,7 @@ func (r *pipelineRun) beginRegionStep(gathered []string) (*regionStep, error) {
 			return nil, twoShardsError(bound)
 		}
 		r.checkedSchema, r.shardedTables = current, d.Scope.JoinedAcrossShards(parent, r.program.plan.Program)
-		r.routedOutputs = d.Scope.routedOutputs(parent, r.program.plan.Program)
+		r.routedOutputs, r.untraced = d.Scope.routedOutputs(parent, r.program.plan.Program), d.hasUntracedState(parent)
 	}
 	if !d.Scope.Regional() {
 		return nil, nil
@@ -174,7 +175,7 @@ func (r *pipelineRun) beginRegionStep(gathered []string) (*regionStep, error) {
 	}
 	queue := export.NewQueue(r.Fabric, export.Owner{Kind: export.Pipeline, Name: d.Name}, r.Rand.Uint64())
 	return &regionStep{scope: r.Fabric.Scope, parent: parent.View(), globalTargets: r.globalTargets, routedOutputs: r.routedOutputs,
-		gathered: gathered, joined: r.joinedShards(parent), idSuffix: stream.IDSuffix(r.Fabric), queue: queue}, nil
+		gathered: gathered, joined: r.joinedShards(parent), untraced: r.untraced, idSuffix: stream.IDSuffix(r.Fabric), queue: queue}, nil
 }
 
 // attach makes a step read global tables in the parent, and keeps it from writing them.
@@ -319,7 +320,7 @@ func (o *Output) exportMessage(name string, m *codec.Message) error {
 		return fmt.Errorf("the event is late, and only JSON can go from a shard to %s", errcode.Quote(name))
 	}
 	w, err := o.region.queue.Add(export.Row{Content: export.Content{Plain: true}, Target: name, Value: string(m.Payload), Subject: o.subject,
-		Key: string(m.Key), Properties: string(m.Properties), EventTime: m.EventTime})
+		Subjects: fabric.SubjectsEnd, Key: string(m.Key), Properties: string(m.Properties), EventTime: m.EventTime})
 	if err == nil {
 		o.exports = append(o.exports, w)
 	}

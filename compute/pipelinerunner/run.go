@@ -35,6 +35,7 @@ type pipelineRun struct {
 	globalTargets map[*pipeline.Stream]export.Content    // each with a description of its rows, for the residency policy
 	routedOutputs map[*pipeline.Stream]*region.Placement // the outputs whose rows may belong in other shards
 	shardedTables []string                               // Scope.JoinedAcrossShards for that schema
+	untraced      bool                                   // Definition.hasUntracedState for that schema
 
 	erasures   erasureWatch
 	gathered   []string // see listGathered

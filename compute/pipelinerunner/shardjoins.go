@@ -88,17 +88,26 @@ func shardsOf(p *region.Placement) []string {
 
 // storesJoined reports whether values of a table may reach the state of a program.
 func storesJoined(program *pipeline.Program, table string) bool {
-	joined := map[*pipeline.Stream]bool{}
+	joins := func(q *pipeline.Query) bool {
+		return q.Join != nil && q.Join.Table != nil && q.Join.Table.Target == table
+	}
+	return storesDerived(program, joins, joins)
+}
+
+// storesDerived reports whether some values may reach the state of a program. reads selects the queries that get them before their
+// window, and emits those that have them in their results.
+func storesDerived(program *pipeline.Program, reads, emits func(*pipeline.Query) bool) bool {
+	carries := map[*pipeline.Stream]bool{}
 	for _, q := range program.Queries { // the writers of a stream precede its readers
-		has := joined[q.From] || q.Each != nil && joined[q.Each.Stream] ||
-			q.Join != nil && (joined[q.Join.Stream] || q.Join.Table != nil && q.Join.Table.Target == table)
-		if has && (q.Window != nil || q.Rate != nil || q.UsesCache) || len(joined) > 0 && (q.Pattern != nil || q.StreamJoin != nil) {
+		gets := reads(q) || carries[q.From] || q.Each != nil && carries[q.Each.Stream] || q.Join != nil && carries[q.Join.Stream]
+		has := gets || emits(q)
+		if gets && q.Window != nil || has && (q.Rate != nil || q.UsesCache) || len(carries) > 0 && (q.Pattern != nil || q.StreamJoin != nil) {
 			return true
 		}
 		if has {
-			joined[q.Into] = true
+			carries[q.Into] = true
 			if q.Into.Faults != nil {
-				joined[q.Into.Faults] = true
+				carries[q.Into.Faults] = true
 			}
 		}
 	}

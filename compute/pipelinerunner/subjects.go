@@ -3,7 +3,6 @@ package pipelinerunner
 import (
 	"errors"
 	"hash/fnv"
-	"math"
 	"slices"
 	"strings"
 
@@ -118,32 +117,41 @@ func (s *regionSubjects) HashErased(hash []byte) bool {
 	return erased
 }
 
-// listOwners sets the subjects whose values the current row holds. A message that names its subject is erased with that one alone, and
-// needs no conditions.
+// listOwners sets the subjects whose values the current row holds. If the state has kept an erased one for the sake of others, the row
+// is not filed under it, which would discard the row.
 func (o *Output) listOwners(list func(flow.Subjects, int64) []string) {
 	if o.region == nil {
 		return
 	}
-	if o.owners = list(o.region.subjects, o.region.nowMs); o.subject != "" {
-		o.owners = slices.DeleteFunc(o.owners, func(line string) bool { return strings.HasPrefix(line, "[") })
+	o.owners = list(o.region.subjects, o.region.nowMs)
+	if !o.subjectErasedOrMoved || !o.region.subjects.Erased([]byte(o.subject)) {
+		return
+	}
+	if len(o.owners) > 1 && slices.Contains(o.owners, o.subject) || slices.Contains(o.owners, flow.UnknownSubjects(o.region.nowMs)) {
+		o.subject, o.subjectErasedOrMoved = "", false
 	}
 }
 
 // withSubjects adds consumer.SubjectsProperty to the properties of a queued request, a log line or a fault.
 func (o *Output) withSubjects(properties []byte) []byte {
-	if len(o.owners) == 0 {
+	list := o.ownerList()
+	if list == "" {
 		return properties
 	}
-	return value.AppendJSON(nil, value.Lazy(properties).With(consumer.SubjectsProperty, value.String(o.ownerList())))
+	return value.AppendJSON(nil, value.Lazy(properties).With(consumer.SubjectsProperty, value.String(list)))
 }
 
-func (o *Output) ownerList() string { return strings.Join(o.owners, "\n") }
+func (o *Output) ownerList() string {
+	if o.region == nil || o.region.untraced {
+		return strings.Join(o.owners, "\n")
+	}
+	return strings.Join(append(slices.Clip(o.owners), fabric.SubjectsEnd), "\n")
+}
 
-// inputEvidence attributes the values that the state holds without provenance, by the messages that the input still has. A value that
-// occurs only in messages of erased subjects is theirs, and one that occurs in another message is not. Any other was computed, or its
-// message has expired. Removing it could destroy the result of another subject, so it is undecided.
+// inputEvidence has the values in those messages of the input whose subjects are not erased. The state may keep such a value without
+// knowing its origin. It proves nothing that a value is missing, because the message of another subject may have expired.
 type inputEvidence struct {
-	verdicts map[uint64]flow.Verdict // by the hash of a value; nil until the first is needed
+	values map[uint64]bool // their hashes; nil until the first is needed
 }
 
 // maxEvidence bounds the memory of inputEvidence. Further values are undecided.
@@ -155,42 +163,28 @@ func evidenceKey(v value.Value) uint64 {
 	return h.Sum64()
 }
 
-// attributor returns a flow.Erasure.Attribute, which reports its errors in subjects.
-func (e *inputEvidence) attributor(subjects *regionSubjects, input string) func(value.Value) flow.Verdict {
-	return func(v value.Value) flow.Verdict {
-		if e.verdicts == nil {
-			e.verdicts = map[uint64]flow.Verdict{}
-			err := errors.Join(e.collect(subjects, input, flow.Remove), e.collect(subjects, input, flow.Keep))
+// ofOthers returns a flow.Erasure.OthersHave, which reports its errors in subjects.
+func (e *inputEvidence) ofOthers(subjects *regionSubjects, input string) func(value.Value) bool {
+	return func(v value.Value) bool {
+		if e.values == nil {
+			e.values = map[uint64]bool{}
+			err := e.collect(subjects, input)
 			subjects.err = errors.Join(subjects.err, err)
 		}
-		// A gathering pipeline may have got the same value from another shard.
-		if verdict, found := e.verdicts[evidenceKey(v)]; found && (verdict == flow.Keep || subjects.gathered == nil) {
-			return verdict
-		}
-		return flow.Undecided
+		return e.values[evidenceKey(v)]
 	}
 }
 
-// collect gives a verdict to the values in the messages of erased subjects (Remove), or to those in all others (Keep).
-func (e *inputEvidence) collect(subjects *regionSubjects, input string, verdict flow.Verdict) error {
+func (e *inputEvidence) collect(subjects *regionSubjects, input string) error {
 	coll, err := inputStream(subjects.view, input)
 	if err != nil {
 		return err
 	}
-	record := func(v value.Value) {
-		key := evidenceKey(v)
-		if _, known := e.verdicts[key]; known || len(e.verdicts) < maxEvidence {
-			e.verdicts[key] = verdict
+	return stream.EachMessage(subjects.view, coll, func(m *delivery.Message) error {
+		if subject := subjects.localName(subjects.namedIn(m.Key, m.Payload)); len(e.values) < maxEvidence && !subjects.Erased([]byte(subject)) {
+			content, _ := value.Parse(m.Payload, value.DefaultLimits) // other payloads have not reached the state
+			flow.EachScalar(content, func(v value.Value) { e.values[evidenceKey(v)] = true })
 		}
-	}
-	return stream.EachBatch(subjects.view, coll, 0, math.MaxUint64, func(_ uint64, messages []delivery.Message) bool {
-		for i := range messages {
-			content, _ := value.Parse(messages[i].Payload, value.DefaultLimits) // other payloads have not reached the state
-			subject := subjects.localName(subjects.namedIn(messages[i].Key, messages[i].Payload))
-			if subjects.Erased([]byte(subject)) == (verdict == flow.Remove) {
-				flow.EachScalar(content, record)
-			}
-		}
-		return true
+		return nil
 	})
 }

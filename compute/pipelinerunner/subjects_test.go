@@ -39,10 +39,10 @@ func TestUntrackedValuesAreAttributedByTheInput(t *testing.T) {
 	v := f.View()
 	defer closeView(v)
 	subjects := &regionSubjects{scope: fabric.Scope{Region: "eu"}, view: v, erased: map[string]bool{"eu:ana": true}}
-	attribute := new(inputEvidence).attributor(subjects, "visits")
-	for text, want := range map[string]flow.Verdict{"a@x": flow.Remove, "555": flow.Remove, "Oslo": flow.Keep, "A@X": flow.Undecided} {
-		if got := attribute(value.String(text)); got != want {
-			t.Errorf("%s has the verdict %d, want %d", text, got, want)
+	othersHave := new(inputEvidence).ofOthers(subjects, "visits")
+	for text, want := range map[string]bool{"a@x": false, "555": false, "Oslo": true, "A@X": false} {
+		if got := othersHave(value.String(text)); got != want {
+			t.Errorf("%s: got %t", text, got)
 		}
 	}
 	check(subjects.err)

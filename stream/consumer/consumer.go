@@ -180,14 +180,24 @@ func (c Consumer) DeadLetter(ctx context.Context, m *stream.LeasedMessage, reaso
 		}
 		return c.DB.Forward(ctx, m, c.DeadLetters, []Message{out})
 	}
-	var derived []string
+	var derived, listed, end []string
 	if c.Fabric.Scope.Region != "" {
-		derived = fabric.DerivedSubjects(m.Key, m.Properties)
+		derived, listed = fabric.DerivedSubjects(m.Key, m.Properties), fabric.ListedSubjects(m.Properties)
+	}
+	if slices.Contains(listed, fabric.SubjectsEnd) {
+		end = []string{fabric.SubjectsEnd}
 	}
 	if c.subjectErasedOrMoved(m, derived) { // the fault would bring erased data back
-		return MarkUnavailable(forward("", ErasedOrMovedReason, value.Object(envelope(c.Fabric, c.Stream, m)...)))
+		if shared, err := c.hasOthers(listed); err != nil {
+			return MarkUnavailable(err)
+		} else if !shared { // otherwise the purge waits for the fault
+			return MarkUnavailable(forward("", ErasedOrMovedReason, value.Object(envelope(c.Fabric, c.Stream, m)...), end...))
+		}
 	}
-	err := forward(string(m.Key), reason, Event(c.Fabric, c.Stream, m), derived...)
+	if len(derived) > 0 { // a fired timer has its subject in its key
+		listed = derived
+	}
+	err := forward(string(m.Key), reason, Event(c.Fabric, c.Stream, m), listed...)
 	if IsTooLarge(err) { // without a fault the message would block its subscription forever
 		subject := ""
 		if len(derived) > 0 { // the reason can quote personal data, so the fault's key must still name the data subject
@@ -195,7 +205,7 @@ func (c Consumer) DeadLetter(ctx context.Context, m *stream.LeasedMessage, reaso
 		} else if c.Fabric.Scope.Region != "" {
 			subject, _ = region.SubjectOf(string(m.Key))
 		}
-		err = forward(fmt.Sprintf("%.254s", subject), fmt.Sprintf("%.300s; the data is too large to be part of this fault", reason), value.Object(envelope(c.Fabric, c.Stream, m)...), derived...)
+		err = forward(fmt.Sprintf("%.254s", subject), fmt.Sprintf("%.300s; the data is too large to be part of this fault", reason), value.Object(envelope(c.Fabric, c.Stream, m)...), listed...)
 	}
 	return MarkUnavailable(err)
 }
@@ -223,6 +233,12 @@ func (c Consumer) subjectErasedOrMoved(m *stream.LeasedMessage, derived []string
 	}
 	fields := Content(m.Payload, m.JSON).Value.Members()
 	return slices.ContainsFunc(derived, isGone) || slices.ContainsFunc(fields, func(field value.Member) bool { return isGone(field.Value.Str()) })
+}
+
+func (c Consumer) hasOthers(listed []string) (bool, error) {
+	v := c.Fabric.View()
+	defer func() { _ = v.Close() }()
+	return c.Fabric.Scope.HasOthers(v, listed)
 }
 
 // IsTooLarge reports whether a transaction failed because of the size of its messages.

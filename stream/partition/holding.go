@@ -7,6 +7,8 @@ import (
 
 	"github.com/selvedge-db/selvedge/codec"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/stream"
+	"github.com/selvedge-db/selvedge/stream/delivery"
 )
 
 // Search looks for the messages with certain keys. It reports whether the stream has any, and whether the subscription has yet to pass one.
@@ -37,6 +39,37 @@ func (s *Subscription) Search(ctx context.Context, v *fabric.View, coll *fabric.
 		return !unhandled && ctx.Err() == nil
 	})
 	return found, unhandled, errors.Join(err, ctx.Err())
+}
+
+// EachUnhandled visits the messages that the subscription has not acknowledged, until visit fails. A parked one has no stamp and no id.
+func (s *Subscription) EachUnhandled(v *fabric.View, coll *fabric.Collection, visit func(*delivery.Message) error) error {
+	for _, p := range s.Partitions() {
+		r, _, err := s.readHeader(v, p)
+		if err != nil {
+			return err
+		}
+		err = stream.EachMessage(v, coll, func(m *delivery.Message) error {
+			if handled, _ := r.Checkpoint.IsHandled(m.Stamp, m.ID.Index); handled || !p.Contains(m.Stamp.Origin, m.Key) {
+				return nil
+			}
+			return visit(m)
+		})
+		if err != nil {
+			return err
+		}
+		parked := s.Log.Core.Streams().Tables().Reader(v, s.parkedTable(p).ID)
+		scanErr := parked.Scan([]byte{fabric.ParkedCopyCells}, []byte{fabric.ParkedCopyCells + 1}, false, func(_, data []byte) bool {
+			var m delivery.Message
+			if m, err = delivery.DecodeCopy(data); err == nil {
+				err = visit(&m)
+			}
+			return err == nil
+		})
+		if err := errors.Join(err, scanErr); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // Stores reports whether a name occurs in the subscription's parked messages, or in the state of its pipeline.

@@ -22,8 +22,8 @@ const (
 // Erasure is one pass that removes the rows and values of all erased subjects from the state of a run. It emits no rows for them.
 // The state is valid after each of its steps, but the pass has to begin again if the run processes an event in between.
 type Erasure struct {
-	// Attribute judges an untracked string, number or boolean.
-	Attribute func(value.Value) Verdict
+	// OthersHave reports whether a subject that is not erased is known to have supplied a string, number or boolean.
+	OthersHave func(value.Value) bool
 	// Undecided reports that the state keeps values with that verdict.
 	Undecided bool
 
@@ -153,39 +153,25 @@ func (e *Erasure) judgeHolder(o owners, key []byte, values ...value.Value) Verdi
 		if e.r.verdictOf(o) == Remove {
 			return Remove
 		}
-		return min(Undecided, e.byEvidence(value.OwnItems(all), false)) // the messages of its other holders may have expired
+		return e.byEvidence(all, false)
 	case len(o) > 0:
 		return e.r.verdictOf(o)
 	}
 	named, _ := e.named(all)
-	verdict := e.byEvidence(value.OwnItems(all), named)
-	switch {
-	case verdict == Undecided && named:
-		return Keep // it is filed under another subject
-	case verdict == Remove && slices.ContainsFunc(values, e.isListOfSeveral):
-		return Undecided
-	}
-	return verdict
+	return e.byEvidence(all, named)
 }
 
-// byEvidence judges untracked values. named says that their row names a subject.
-func (e *Erasure) byEvidence(values value.Value, named bool) (verdict Verdict) {
-	EachScalar(values, func(v value.Value) {
+// byEvidence judges values of unknown origin. It never removes them, because any subject may have contributed. named says that their row
+// names a subject, whose totals its numbers may be.
+func (e *Erasure) byEvidence(values []value.Value, named bool) (verdict Verdict) {
+	EachScalar(value.OwnItems(values), func(v value.Value) {
 		switch subject := e.r.subjects.Of(v.Str()); {
-		case named && v.Kind() != value.KindString: // the numbers of two subjects are often equal by chance
-		case subject == "":
-			verdict = max(verdict, e.Attribute(v))
-		case e.r.subjects.Erased([]byte(subject)):
-			verdict = Remove
+		case named && v.Kind() != value.KindString:
+		case subject == "" && !e.OthersHave(v), subject != "" && e.r.subjects.Erased([]byte(subject)):
+			verdict = Undecided
 		}
 	})
 	return verdict
-}
-
-// isListOfSeveral reports whether an untracked value lists items of erased subjects together with others.
-func (e *Erasure) isListOfSeveral(v value.Value) bool {
-	removes := func(item value.Value) bool { return e.byEvidence(item, false) == Remove }
-	return slices.ContainsFunc(v.Items(), removes) && slices.ContainsFunc(v.Items(), func(item value.Value) bool { return !removes(item) })
 }
 
 // EachScalar visits the strings, numbers and booleans in a value.

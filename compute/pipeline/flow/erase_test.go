@@ -50,21 +50,16 @@ func randomVisits(rnd *rand.Rand, from int64, people ...string) (events []flow.E
 	return events
 }
 
-func byName(v value.Value) flow.Verdict {
-	if strings.Contains(v.Str(), "ana") {
-		return flow.Remove
-	}
-	return flow.Keep
-}
+func notOfAna(v value.Value) bool { return !strings.Contains(v.Str(), "ana") }
 
 // erase runs a pass for eu:ana and others, and returns whether it has left values undecided.
-func (c *cellRun) erase(attribute func(value.Value) flow.Verdict, others ...string) (undecided bool) {
+func (c *cellRun) erase(othersHave func(value.Value) bool, others ...string) (undecided bool) {
 	erased := erasedSet{"eu:ana": true}
 	for _, name := range others {
 		erased[name] = true
 	}
 	c.subjects = erased
-	pass := flow.Erasure{Attribute: attribute}
+	pass := flow.Erasure{OthersHave: othersHave}
 	for more := true; more; c.commit() {
 		c.table.Begin(&c.store)
 		out := pass.Step(c.Run, c.subjects)
@@ -152,11 +147,12 @@ func TestErasureLeavesNoTraceInAnyOperator(t *testing.T) {
 	}
 }
 
-// mayWait reports whether a query can store a result that an erasure could remove only together with the values of others.
+// mayWait reports whether a query can store a result that an erasure could remove only together with the values of others. That
+// holds for all values of unknown origin.
 func mayWait(query string, tracked bool) bool {
 	selects, delays := strings.Contains(query, "max("), strings.Contains(query, "OUTPUT")
-	sharesKey := strings.Contains(query, "locationApproximate(k") || tracked && strings.Contains(query, "cache:get(k)")
-	return delays && (selects || strings.Contains(query, "list:collect")) || !tracked && selects || sharesKey
+	sharesKey := strings.Contains(query, "locationApproximate(k") || strings.Contains(query, "cache:get(k)")
+	return delays && (selects || strings.Contains(query, "list:collect")) || !tracked || sharesKey
 }
 
 func checkErasure(t *testing.T, plan *flow.Plan, seed uint64, tracked, exact, mayWait bool) (held bool) {
@@ -164,16 +160,16 @@ func checkErasure(t *testing.T, plan *flow.Plan, seed uint64, tracked, exact, ma
 	before := append(randomVisits(rnd, 1100, "ana", "bob", "cem"), visit(1340, "bob", "0", "0"))
 	after := randomVisits(rnd, 1350, "bob", "cem")
 	run, without := newCellRun(t, plan, nil), newCellRun(t, plan, nil)
-	var attribute func(value.Value) flow.Verdict // tracked state must not need it
+	var othersHave func(value.Value) bool // tracked state must not need it
 	if tracked {
 		run.subjects = erasedSet{}
 	} else {
-		attribute = byName
+		othersHave = notOfAna
 	}
 	run.do(0, before...)
 	without.do(0, slices.DeleteFunc(before, func(e flow.Event) bool { return string(e.Key) == "eu:ana" })...)
 	held = run.cellWith("ana") != ""
-	if undecided := run.erase(attribute); undecided {
+	if undecided := run.erase(othersHave); undecided {
 		if !mayWait || run.cellWith("ana") == "" {
 			t.Fatalf("seed %d: the erasure waits without a reason", seed)
 		}
@@ -230,7 +226,7 @@ func crowd(size int, k string) (events []flow.Event, names []string) {
 	return events, names
 }
 
-func unknownOrigin(value.Value) flow.Verdict { return flow.Undecided }
+func unknownOrigin(value.Value) bool { return false }
 
 func TestErasureWaitsInsteadOfLosingTheResultsOfOthers(t *testing.T) {
 	t.Parallel()
@@ -284,6 +280,23 @@ func TestErasureKeepsAKeyedValueOfSeveralSubjects(t *testing.T) {
 	}
 }
 
+// The input can have the value only from erased subjects, although others have contributed to it.
+func TestErasureResetsNoKeyedValueOfUnknownOrigin(t *testing.T) {
+	t.Parallel()
+	for query, want := range map[string]string{
+		"cache:get(k) AS a, cache:put(k, note) AS b FROM s":                                                             `"a":"99-ana"`,
+		"averageExist FROM s#geo:locationApproximate(k, 1, 0, ifThenElse(note == '-bob', 'EXIT', 'ENTER'), mail, 1, 0)": `"averageExist":true`,
+	} {
+		run := newCellRun(t, compile(t, visitStream+"INSERT INTO o SELECT "+query+";"), nil)
+		events, _ := crowd(1, "Oak")
+		run.do(0, events...)
+		waits := run.erase(notOfAna)
+		if rows := fmt.Sprint(run.do(0, visit(20, "bob", "", "Oak"))); !waits || !strings.Contains(rows, want) {
+			t.Errorf("%s: waits is %t, and it gives %s", query, waits, rows)
+		}
+	}
+}
+
 func TestCommonKeyDelaysAnErasureOnlyWithoutAKnownHolder(t *testing.T) {
 	t.Parallel()
 	run := newCellRun(t, compile(t, visitStream+"INSERT INTO o SELECT k, count() AS n FROM s GROUP BY k;"), nil)
@@ -293,9 +306,9 @@ func TestCommonKeyDelaysAnErasureOnlyWithoutAKnownHolder(t *testing.T) {
 	if run.erase(nil, names[:6]...) {
 		t.Error("the erasure waits although a listed holder is left")
 	}
-	for evidence, want := range []bool{flow.Keep: false, flow.Undecided: true, flow.Remove: true} {
-		if waits := run.erase(func(value.Value) flow.Verdict { return flow.Verdict(evidence) }, names...); waits != want {
-			t.Errorf("with the evidence %d, waits is %t", evidence, waits)
+	for _, othersHave := range []bool{true, false} {
+		if waits := run.erase(func(value.Value) bool { return othersHave }, names...); waits == othersHave {
+			t.Errorf("with the evidence %t, waits is %t", othersHave, waits)
 		}
 	}
 	if rows := run.do(0, visit(20, "bob", "", "Oak")); !slices.Equal(rows, []string{`o{"k":"Oak","n":13}`}) || run.erase(nil, names...) {
@@ -318,7 +331,7 @@ func TestRowsListTheirSubjectsAndConditions(t *testing.T) {
 		{"k, count() AS n FROM s GROUP BY k", 9, nil, hash("p6") + ",[7]]"},
 		{"k, count() AS n FROM s WINDOW SLIDING_LENGTH(5) GROUP BY k", 2, nil, "[" + hash("p1") + "," + hash("ana") + "]"},
 		{"max(note) AS m FROM s", 2, nil, both + " eu:ana"},
-		{"max(note) AS m FROM s", 2, erasedSet{"eu:ana": true}, both + " [[7]]"},
+		{"max(note) AS m FROM s", 2, erasedSet{"eu:ana": true}, both + " eu:ana"},
 		{"max(note) AS m FROM s WINDOW SLIDING_LENGTH(50)", 40, nil, "[[7]]"},
 	} {
 		run := newCellRun(t, compile(t, visitStream+"INSERT INTO o SELECT "+c.query+";"), nil)

@@ -155,11 +155,7 @@ func (o *branchingPattern) planErasure(e *Erasure) { o.planMatches(e, o.drop) }
 func (o *matches) planMatches(e *Erasure, drop func(*partialMatch)) {
 	e.eachCell(o.key(matchSpace), func(name, _ []byte) {
 		p := o.readByName(name)
-		var values []value.Value // the lists of a match are its rows, not results that others would lose
-		if len(p.owners) == 0 {
-			EachScalar(value.OwnItems(p.row[:len(p.row)-1]), func(v value.Value) { values = append(values, v) })
-		}
-		if e.removes(p.owners, o.r.partitionKey, values...) {
+		if e.removes(p.owners, o.r.partitionKey, p.row[:len(p.row)-1]...) {
 			drop(&p)
 		}
 	})

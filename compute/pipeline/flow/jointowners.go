@@ -133,11 +133,15 @@ func (o *windowBase) hashed(h holders) holders {
 // Subjects returns the lines of fabric.SubjectsProperty for a message that holds the row: the names of its subjects, and a condition
 // for each value that several have supplied. nowMs is the time of the step.
 func (r *Row) Subjects(s Subjects, nowMs int64) []string {
-	l := subjectLister{&Run{subjects: s}, nowMs}
 	if len(r.owners) == 0 {
-		return []string{l.unknown()}
+		return []string{UnknownSubjects(nowMs)}
 	}
-	return l.lines(r.owners)
+	return subjectLister{&Run{subjects: s}, nowMs}.lines(r.owners)
+}
+
+// UnknownSubjects returns the line of Row.Subjects for a row whose subjects are not recorded.
+func UnknownSubjects(nowMs int64) string {
+	return subjectLister{nowMs: nowMs}.allOf(untrackedValue).String()
 }
 
 // Subjects is Row.Subjects for the values that the error of a result row may quote.
@@ -151,17 +155,14 @@ type subjectLister struct {
 	nowMs int64
 }
 
-func (l subjectLister) unknown() string { return l.allOf(untrackedValue).String() }
-
+// lines writes a combinedMark that no contributor precedes as a condition that is never met.
 func (l subjectLister) lines(o owners) (lines []string) {
-	partial := false
 	for owner := range texts(o) {
 		switch {
 		case len(owner) == 0:
+		case bytes.Equal(owner, combinedMark) && len(lines) > 0: // those already stand for the other contributors
 		case bytes.Equal(owner, combinedMark):
-			partial = true
-		case partial && l.r.ownerVerdict(owner) == Remove: // the row has stayed for the others' sake, and so must its message
-			lines = append(lines, l.unknown())
+			lines = append(lines, "[[]]")
 		case owner[0] == jointOwner:
 			lines = append(lines, l.allOf(owner[1:]).String())
 		default:

@@ -8,7 +8,6 @@ import (
 
 	"github.com/selvedge-db/selvedge/compute/pipeline/flow"
 	"github.com/selvedge-db/selvedge/fabric/state"
-	"github.com/selvedge-db/selvedge/value"
 )
 
 // A subject's value comes with other owners in each of her joined rows, which must not make it look shared.
@@ -66,7 +65,7 @@ func TestErasureKeepsAnEqualNumberOfAnotherSubject(t *testing.T) {
 	run := newCellRun(t, compile(t, `CREATE STREAM s (who STRING, v INT);
 		INSERT INTO o SELECT max(2 * v) AS m FROM s WINDOW TUMBLING_TIME(1 sec) GROUP BY who;`), nil)
 	run.do(0, event(1, `{"who":"eu:ana","v":6}`), event(2, `{"who":"eu:bob","v":3}`))
-	undecided := run.erase(func(value.Value) flow.Verdict { return flow.Remove }) // only her message has a 6
+	undecided := run.erase(unknownOrigin) // only her message has a 6
 	if rows := run.do(60_000); undecided || !slices.Equal(rows, []string{`o{"m":6}`}) {
 		t.Errorf("the window gives %v; undecided: %t", rows, undecided)
 	}

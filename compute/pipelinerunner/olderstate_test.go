@@ -1,0 +1,111 @@
+package pipelinerunner
+
+import (
+	"cmp"
+	"strings"
+	"testing"
+
+	"github.com/selvedge-db/selvedge/codec"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/member"
+	"github.com/selvedge-db/selvedge/fabric/schema"
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/feature"
+	"github.com/selvedge-db/selvedge/region"
+	"github.com/selvedge-db/selvedge/store/kv/memory"
+	"github.com/selvedge-db/selvedge/stream"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+func succeeds(t *testing.T) func(any, error) {
+	return func(_ any, err error) {
+		if t.Helper(); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+func openSoleMember(t *testing.T, scope fabric.Scope, level uint32) *fabric.Fabric {
+	check := succeeds(t)
+	f, err := fabric.Open(fabric.Config{Name: "shop", DB: memory.New(memory.Options{}), Env: env.Real(), Options: fabric.Options{Number: 1},
+		Scope: scope, Feature: func() uint32 { return level }})
+	check(f, err)
+	t.Cleanup(func() { check(f, f.Close()) })
+	check(f, f.Create(t.Context(), member.Change{Kind: member.Create, Origin: 1, Fabric: "shop", Name: "fra"}))
+	return f
+}
+
+func TestOnlyOlderStateWithSharedValuesIsUntraced(t *testing.T) {
+	t.Parallel()
+	parent, mixed := openSoleMember(t, fabric.Scope{}, feature.Repairs), openSoleMember(t, fabric.Scope{}, feature.Repairs-1)
+	succeeds(t)(parent.CreateCollection(t.Context(), fabric.CollectionSpec{Name: "t", Type: fabric.DocumentCollection,
+		Extra: map[string]string{schema.ExtraPlacement: `{"shardBy":"_key","shards":2}`}}, nil))
+	const declared, join = `CREATE STREAM s (k STRING); CREATE TABLE t (_key STRING, v STRING); `, `INSERT INTO j SELECT t.v AS v FROM s JOIN t ON s.k == t._key; `
+	const count = `INSERT INTO c SELECT k, count() AS n FROM s GROUP BY k`
+	for text, want := range map[string]bool{
+		join:        false,
+		count + `;`: false,
+		join + `INSERT INTO o SELECT last(v) AS v FROM j;`:    true,
+		count + ` OUTPUT LAST EVERY 5 EVENTS;`:                true,
+		count + `; INSERT INTO o SELECT last(k) AS k FROM c;`: true,
+	} {
+		older := Definition{Name: "p", Text: declared + text, Scope: Scope{input: "s", firstDeployedAt: "5", shards: hiddenShards}}
+		replaced, anew, early := older, older, older
+		replaced.RecordTracing(parent, &older)
+		anew.RecordTracing(parent, nil)
+		early.RecordTracing(mixed, nil)
+		for name, d := range map[string]Definition{"older": older, "replaced": replaced, "anew": anew, "early": early} {
+			if stored := decodeFields("p", d.Document()); stored.hasUntracedState(parent) != (want && name != "anew") {
+				t.Errorf("%s: wrong for %s", text, name)
+			}
+		}
+	}
+	if d := decodeFields("p", value.Lazy(`{"placed":"s","placedSince":"5","text":"?","traced":"5"}`)); d.hasUntracedState(parent) {
+		t.Error("the stored mark is not read")
+	}
+}
+
+func TestMessagesOfOlderVersionsHoldAPurge(t *testing.T) {
+	t.Parallel()
+	const stateless, counting = `CREATE STREAM s (k STRING); INSERT INTO o SELECT k FROM s;`, `CREATE STREAM s (k STRING); INSERT INTO o SELECT k, count() AS n FROM s GROUP BY k;`
+	const line, older, newer = `{"prefix":"","row":{"k":"Elm"},"sink":"o"}`, `{"selvedge-subjects":"eu:bob"}`, `{"selvedge-subjects":"eu:bob\n[]"}`
+	for name, c := range map[string]struct {
+		program, stream, properties, payload string
+		holds, stays                         bool
+	}{
+		"line":      {counting, "p-log", older, line, true, true},
+		"unnamed":   {counting, "p-log", `{}`, line, true, true},
+		"request":   {counting, "p" + OutboxSuffix, `{}`, `{"url":"http://127.0.0.1/Elm"}`, true, true},
+		"fault":     {counting, "p-faults", `{}`, `{"error":"Elm","pipeline":"p"}`, true, true},
+		"newer":     {counting, "p-log", newer, line, false, true},
+		"stateless": {stateless, "p-log", older, line, false, true},
+		"function":  {counting, "f-faults", `{}`, `{"error":"Elm","function":"f"}`, false, true},
+		"dropped":   {counting, "q-log", older, line, false, false},
+	} {
+		check, ctx, hash := succeeds(t), t.Context(), region.RecordKey("eu:ana")
+		parent := openSoleMember(t, fabric.Scope{}, feature.Repairs)
+		f := openSoleMember(t, fabric.Scope{Region: "eu", Parent: func() *fabric.Fabric { return parent }}, feature.Repairs)
+		d := Definition{Name: "p", Text: c.program, DeployedAt: 5, createdAt: "5", Scope: Scope{input: "s", firstDeployedAt: "5"}}
+		check(parent.CreateCollection(ctx, fabric.CollectionSpec{Name: Collection, Type: fabric.DocumentCollection, System: true}, nil))
+		check(parent.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.Insert, Collection, d.Name, d.Document())}}))
+		check(f.CreateCollection(ctx, fabric.CollectionSpec{Name: fabric.SubjectsCollection, Type: fabric.DocumentCollection, System: true}, nil))
+		check(f, stream.Ensure(ctx, f, c.stream, false))
+		var out Output
+		out.add(c.stream, &codec.Message{Properties: []byte(c.properties), Payload: []byte(c.payload), JSON: true})
+		closed := fabric.NewWrite(fabric.Insert, fabric.SubjectsCollection, hash, value.Lazy(`{"state":"closed"}`))
+		check(f.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{closed}, Messages: out.Messages()}))
+		f.SetStable(f.Seen())
+
+		unlisted, err := IsUnlisted(f)
+		abandoned, listErr := AbandonedBefore(f)
+		pass := fabric.Erasure{Subjects: []string{hash}, Now: true, IsUnlisted: unlisted, AbandonedBefore: abandoned}.Purge()
+		check(f, cmp.Or(err, listErr, pass.Run(ctx, f)))
+		coll, _ := f.Collection(c.stream)
+		v := f.View()
+		left, err := v.Estimate(coll)
+		check(v, cmp.Or(err, v.Close()))
+		if strings.Contains(pass.Held[hash], c.stream+" has messages from an older version") != c.holds || len(pass.Done) == 0 != c.holds || left == 1 != c.stays {
+			t.Errorf("%s: done %v, held %v, waits for %q; %d messages are left", name, pass.Done, pass.Held, pass.WaitsFor, left)
+		}
+	}
+}
