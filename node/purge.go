@@ -1,11 +1,14 @@
 package node
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
 	"log/slog"
 	"maps"
+	"math"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -50,6 +53,8 @@ type regionPurger struct {
 	views    func() *matview.Views // the materialized views; nil while they do not run
 	files    filePurger
 	parent   parentPurger
+
+	beforeFiles func(context.Context) error // may be nil; it runs when only the files are left to purge
 }
 
 // purge removes erased or moved data subjects from all files of the location, and returns those that it has finished. It runs on
@@ -94,6 +99,11 @@ func (p regionPurger) purge(ctx context.Context, e fabric.Erasure) (done []strin
 	ready = slices.Sorted(slices.Values(ready))
 	first := pass.Done[0]
 	e.Subjects = slices.DeleteFunc(pass.Done, func(s string) bool { _, found := slices.BinarySearch(ready, s); return !found })
+	if p.beforeFiles != nil && len(e.Subjects) > 0 {
+		if behind = p.beforeFiles(ctx); behind != nil {
+			return nil, "the machines of the location: " + behind.Error(), nil
+		}
+	}
 	if pass.Done, behind = p.parent.purge(ctx, e, true, held); behind != nil {
 		return nil, "the global collections: " + behind.Error(), nil
 	} else if len(pass.Done) == 0 {
@@ -233,6 +243,11 @@ func newFilePurger(db *store, folder string, s *shared, log *slog.Logger) filePu
 	return p
 }
 
+// offlinePurger purges a restored store that no location has opened yet.
+func offlinePurger(db *pebble.DB, folder string) filePurger {
+	return filePurger{db: &store{DB: db, writer: db, purging: make(chan struct{}, 1)}, folder: folder}
+}
+
 // departedPrefix begins the keys that list departed regions: those that this location no longer stores, but whose bytes may still be
 // in its files. Each key ends in a region's number.
 const departedPrefix = "np"
@@ -248,10 +263,14 @@ func (p filePurger) run(ctx context.Context, r machine.PurgeRequest) (departed [
 		departed = append(departed, slices.Clone(it.Key()))
 		r.Ranges = append(r.Ranges, prefixRange(layout.Prefix(binary.BigEndian.Uint32(it.Key()[len(departedPrefix):]))))
 	}
-	if err := it.Close(); err != nil || len(r.Ranges)+len(r.Subjects) == 0 {
+	if err := it.Close(); err != nil {
 		return nil, err
 	}
-	if len(departed) > 0 && p.machine != nil { // after a move, no later purge of the scope compacts this store
+	missed, err := p.missedRanges(r)
+	if r.Ranges = append(r.Ranges, missed...); err != nil || len(r.Ranges)+len(r.Subjects) == 0 && !r.NoSalvage {
+		return nil, err
+	}
+	if len(departed)+len(missed) > 0 && p.machine != nil { // after a move, no later purge of the scope compacts this store
 		r.Ranges = append(r.Ranges, prefixRange(unsentSpace), prefixRange([]byte(physical.StateSpace)))
 	}
 	if len(r.Ranges) > 0 {
@@ -281,6 +300,29 @@ func (p filePurger) run(ctx context.Context, r machine.PurgeRequest) (departed [
 		return nil, ctx.Err()
 	}
 	return departed, purgeFolder(ctx, p.db.DB, p.folder, r)
+}
+
+// missedRanges returns the ranges of all copies that the set has deleted, if r is an erasure and a removed machine was taken back.
+// That machine has missed the purges of departed copies in the meantime, and nothing lists those any longer.
+func (p filePurger) missedRanges(r machine.PurgeRequest) (ranges []pebble.Range, _ error) {
+	removed, err := keySuffixes(p.db, removedMachinePrefix)
+	if err != nil || r.FabricID == "" || !machine.HasMember(p.machine, removed) {
+		return nil, err
+	}
+	regs, err := readRegistrations(p.db)
+	if err != nil {
+		return nil, err
+	}
+	slices.SortFunc(regs, func(a, b registration) int { return cmp.Compare(a.Number, b.Number) })
+	from := layout.Prefix(1)
+	for _, reg := range regs {
+		prefix := layout.Prefix(reg.Number)
+		if bytes.Compare(from, prefix) < 0 {
+			ranges = append(ranges, pebble.Range{Lower: from, Upper: prefix})
+		}
+		from = layout.Prefix(reg.Number + 1)
+	}
+	return append(ranges, pebble.Range{Lower: from, Upper: layout.End(layout.Prefix(math.MaxUint32))}), nil
 }
 
 // barrier commits a batch without data. The last Raft entry survives a purge, and could hold the erased data. A delegate's store can

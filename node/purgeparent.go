@@ -67,6 +67,12 @@ func (c parentCopies) origin() string {
 	return ""
 }
 
+// wereLogged reports whether the copies have replicated. Each location computes the rows of materialized queries by itself.
+func (c parentCopies) wereLogged() bool {
+	c.views = false
+	return c.origin() != ""
+}
+
 // held returns the erased subjects that the parent still stores, each with what the operator must do. A purge of the parent would be too early.
 func (p parentPurger) held(hashes []string) (map[string]string, error) {
 	c, parent, err := copiesInParent(p.region)

@@ -39,6 +39,8 @@ type viewPurge struct {
 	Pipelines bool `json:"pipelines,omitempty"`
 	// ReadMs says that the messages which may have what was read from the region up to that time must be gone first.
 	ReadMs int64 `json:"read,omitempty"`
+	// Logged says that the data has been in the parent's log, from which its salvage files are written.
+	Logged bool `json:"logged,omitempty"`
 }
 
 // parentPurger purges what the parent has derived from a region. The zero value does nothing.
@@ -130,11 +132,15 @@ func (p parentPurger) purge(ctx context.Context, e fabric.Erasure, files bool, h
 	if done, err = p.purgeEverywhere(ctx, parent, copies, e, files); err == nil && files && len(done) > 0 {
 		err = p.notePurgedSources(ctx, copies)
 	}
+	reason := "the log of the global collections has data from " + copies.origin() +
+		": all locations must be up, and purge it when the history has passed, or at once with `now`"
+	if err != nil {
+		reason += "; the last attempt has failed: " + err.Error()
+	}
 	slices.Sort(done)
 	for _, s := range e.Subjects {
 		if _, found := slices.BinarySearch(done, s); !found {
-			held[s] = "the log of the global collections has data from " + copies.origin() +
-				": all locations must be up, and purge it when the history has passed, or at once with `now`"
+			held[s] = reason
 		}
 	}
 	return done, err
@@ -153,7 +159,7 @@ func (p parentPurger) purgeEverywhere(ctx context.Context, parent *hosted, copie
 		}
 	}
 	request := viewPurge{Region: ref.Region, Marks: slices.Compact(slices.Sorted(maps.Values(marks))), Now: e.Now, Files: files,
-		After: parent.fabric.Seen(), Pipelines: copies.joins.InParent()}
+		After: parent.fabric.Seen(), Pipelines: copies.joins.InParent(), Logged: copies.wereLogged()}
 	if request.ReadMs, err = p.lastRead(e.Subjects); err != nil {
 		return nil, err
 	}
@@ -212,7 +218,7 @@ func (d *regionDirectory) serveViewPurge(ctx context.Context, in regional.Inboun
 	}
 	pass := fabric.PurgeViews(r.Marks, r.Now)
 	if err = pass.Run(ctx, h.fabric); err == nil && r.Files && len(pass.Done) > 0 {
-		err = purgeScope(ctx, h, scopePurge{})
+		err = purgeScope(ctx, h, scopePurge{NoSalvage: r.Logged})
 	}
 	if err != nil {
 		return nil, err

@@ -221,11 +221,13 @@ func (h *hosted) dropNow() {
 	if err := keepErasures(h); err != nil { // a damaged copy must not block its own drop
 		n.log.Error("the erasures of dropped regions could not be updated", "fabric", h.reg.ID, "error", err)
 	}
+	// A parent can have values of its regions. An outdated copy in a set can have those of regions that were dropped since.
+	mayHaveSubjects := h.fabric.Scope.Region != "" || h.isParent() || n.sets.hasOthers()
 	if err := h.close(); err != nil {
 		n.log.Warn("closing a fabric", "fabric", h.reg.ID, "error", err)
 	}
 	err := n.destroy(h.reg.Number)
-	if err == nil && h.fabric.Scope.Region != "" {
+	if err == nil && mayHaveSubjects {
 		files := newFilePurger(n.db, n.cfg.Data, &n.shared, n.log)
 		err = files.markDeparted(h.reg.Number)
 		n.go_(files.purgeDeparted)

@@ -83,6 +83,11 @@ func (r Restorer) detachCopies(restored registry) error {
 	return err
 }
 
+// removeCopy deletes a restored copy, and lists it for a purge, because its files may have subjects that have been erased since.
+func (r registry) removeCopy(reg registration, c *physical.Copy) error {
+	return errors.Join(c.Remove(), filePurger{db: &store{writer: r.db}}.markDeparted(reg.Number), r.remove(reg.ID))
+}
+
 func (r registry) detachCopy(reg registration, c *physical.Copy) error {
 	status := c.Status()
 	var core *fabric.Core
@@ -93,8 +98,7 @@ func (r registry) detachCopy(reg registration, c *physical.Copy) error {
 	isEmpty := status.Partial || err == nil && len(core.Members().Counted()) == 0
 	switch {
 	case (reg.Passive || !status.Serving) && (isEmpty || err != nil):
-		// The start purges its files, which may have subjects that have been erased since.
-		return errors.Join(c.Remove(), filePurger{db: &store{writer: r.db}}.markDeparted(reg.Number), r.remove(reg.ID))
+		return r.removeCopy(reg, c)
 	case isEmpty:
 		reg.Role = roleNone
 	case status.HandedOver:

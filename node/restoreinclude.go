@@ -12,6 +12,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/layout"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/env/disk"
+	"github.com/selvedge-db/selvedge/node/machine"
 	"github.com/selvedge-db/selvedge/replication/physical"
 	"github.com/selvedge-db/selvedge/store/kv/pebble"
 )
@@ -93,6 +94,9 @@ func (r Restorer) includeFrom(ctx context.Context, set string, names []string) (
 			}
 		}
 	}
+	if err == nil {
+		err = offlinePurger(to, r.Data).runAndUnlist(ctx, machine.PurgeRequest{})
+	}
 	if err = errors.Join(err, to.Close()); err != nil {
 		return names, err
 	}
@@ -120,7 +124,7 @@ func includeScope(reg registration, from, to registry) error {
 		if compareClaims(scopeClaim{Epoch: target.Copy(own.Number).Status().Epoch, Role: own.Role}, scopeClaim{Epoch: epoch, Role: reg.Role}) >= 0 {
 			return nil
 		}
-		if err := errors.Join(target.Copy(own.Number).Remove(), to.remove(own.ID)); err != nil {
+		if err := to.removeCopy(own, target.Copy(own.Number)); err != nil {
 			return err
 		}
 	}

@@ -38,7 +38,7 @@ const cleaningSuffix = ".cleaning"
 // cleanSalvageFiles rewrites the salvage files of a region without the data of r.Subjects. Calls for one folder must not overlap.
 func cleanSalvageFiles(fs disk.FS, folder string, r machine.PurgeRequest) error {
 	names, err := fs.List(folder)
-	if err != nil || len(r.Subjects) == 0 {
+	if err != nil || len(r.Subjects) == 0 && !r.NoSalvage {
 		return err
 	}
 	slices.Sort(names)
@@ -48,6 +48,8 @@ func cleanSalvageFiles(fs disk.FS, folder string, r machine.PurgeRequest) error 
 		case !strings.HasPrefix(name, salvageFilePrefix(r.FabricID)):
 		case strings.HasSuffix(name, cleaningSuffix):
 			err = fs.Remove(path)
+		case r.NoSalvage:
+			return fmt.Errorf("the salvage file %s may have data of erased subjects: take what you need from it, and delete it", name)
 		default:
 			subjects := fabric.Erasure{Subjects: r.Subjects}.SubjectSet(r.Region)
 			err = salvageCleaner{fs: fs, subjects: subjects, finished: strings.HasSuffix(name, ".jsonl")}.cleanFile(path)

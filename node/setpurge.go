@@ -44,6 +44,8 @@ type scopePurge struct {
 	Spaces   []byte   // of package layout; empty for all
 	Subjects []string // to remove from salvage files
 
+	NoSalvage bool `json:",omitempty"` // see machine.PurgeRequest
+
 	Position physical.Position // of the serving copy, after the deletions
 	Target   string            // of its move
 	Sets     []string          // those that the serving set knows
@@ -65,7 +67,7 @@ func (r scopePurge) request(number uint32) machine.PurgeRequest {
 }
 
 func (r scopePurge) salvageRequest() machine.PurgeRequest {
-	return machine.PurgeRequest{FabricID: r.Scope.ID, Region: refOf(r.Scope.Tenant, r.Scope.Name).Region, Subjects: r.Subjects}
+	return machine.PurgeRequest{FabricID: r.Scope.ID, Region: refOf(r.Scope.Tenant, r.Scope.Name).Region, Subjects: r.Subjects, NoSalvage: r.NoSalvage}
 }
 
 // purgeScope purges all copies of a scope that this machine runs, and further ranges of this set's store.

@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"encoding/json"
+	"slices"
 
 	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/cluster/subject"
@@ -93,9 +94,17 @@ func (s subjectService) runner(fabricName string, purger regionPurger) func(cont
 	return func(ctx context.Context, e compute.Env) {
 		if parent, name := region.SplitFabric(fabricName); name != "" {
 			var removed []string // other sets are asked only when there is a purge to confirm
+			addRemoved := func(ctx context.Context) error {
+				names, err := setPurger{s.directory.node}.removedMachines(ctx)
+				removed = slices.Compact(slices.Sorted(slices.Values(append(removed, names...))))
+				return err
+			}
+			purger := purger
+			purger.beforeFiles = addRemoved // a machine that is taken back during the purge may have missed it
 			purge := func(ctx context.Context, erasure fabric.Erasure) (done []string, waitsFor string, err error) {
+				removed = nil
 				if done, waitsFor, err = purger.purge(ctx, erasure); err == nil && len(done) > 0 {
-					removed, err = setPurger{s.directory.node}.removedMachines(ctx)
+					err = addRemoved(ctx)
 				}
 				return done, waitsFor, err
 			}

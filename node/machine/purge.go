@@ -25,6 +25,8 @@ type PurgeRequest struct {
 	FabricID string   `json:"fabric"`
 	Region   string   `json:"region"`   // the geo-partition of the fabric that held the data
 	Subjects []string `json:"subjects"` // the erased persons, as hashes
+	// NoSalvage makes the purge fail while the fabric has such a file, because it may hold the data under no person's name.
+	NoSalvage bool `json:"noSalvage,omitempty"`
 }
 
 // Purge returns when every member has truncated its log and purged its files. Any machine can call it. The error names a machine that has not.
@@ -68,6 +70,11 @@ func RemovedNames(m *Machine, ids []string) (names []string) {
 	}
 	slices.Sort(names)
 	return slices.Compact(names)
+}
+
+// HasMember reports whether one of some machines is a member. m is nil in a location of one machine.
+func HasMember(m *Machine, ids []string) bool {
+	return m != nil && slices.ContainsFunc(m.state.report().Members, func(member replicated.Member) bool { return slices.Contains(ids, member.ID) })
 }
 
 var errNoReplica = errors.New("the machine is not currently replicating the shared log")
