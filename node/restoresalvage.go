@@ -43,7 +43,7 @@ func (e *restoreElections) salvageUnmerged(ctx context.Context, c *candidate, ad
 func (e *restoreElections) salvage(c *candidate, after clock.Vector) error {
 	n, region := e.node, refOf(c.reg.Tenant, c.reg.Name).Region
 	name := fmt.Sprintf("%s%d.jsonl", salvageFilePrefix(c.reg.ID), n.env.Clock.WallMs())
-	s := salvageWriter{fs: n.db.Files(), name: n.shared.fs.PathJoin(n.cfg.Data, name)}
+	s := n.newSalvageWriter(name, c.reg.Name, c.core)
 	whole, err := s.addLogs(c.core, c.report.Copy, after)
 	if err == nil && (!whole || c.isUnknown || c.successor != "") { // only a location that joins keeps its local collections
 		err = s.addDocuments(c.core.NewView(n.env.Clock.WallMs()), !whole)
@@ -73,7 +73,7 @@ func (s *salvageWriter) addLogs(core *fabric.Core, of election.Copy, after clock
 			if stamp.Time > l.Head || fabric.WritesSubjectRecord(changes) || !holdsWrites(changes) { // see salvageWriter.write
 				return nil
 			}
-			return s.add(stamp, salvagedChanges(changes, core.AppendPoints))
+			return s.addEntry(core, stamp, changes)
 		})
 		if err != nil {
 			return false, fmt.Errorf("the log of %s: %w", l.Location, err)

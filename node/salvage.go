@@ -15,7 +15,7 @@ import (
 	"github.com/selvedge-db/selvedge/crdt"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/env/disk"
-	"github.com/selvedge-db/selvedge/value"
+	"github.com/selvedge-db/selvedge/region"
 )
 
 // Replication is asynchronous, so a location that is evicted during a network partition may hold acknowledged writes that no other
@@ -145,7 +145,7 @@ func (n *Node) writeSalvage(reg named, f *fabric.Fabric, extent salvageExtent) (
 		}
 	}
 	name = fmt.Sprintf("%s%d.jsonl", salvageFilePrefix(reg.ID), n.env.Clock.WallMs())
-	s := salvageWriter{fs: n.db.Files(), name: n.shared.fs.PathJoin(n.cfg.Data, name)}
+	s := n.newSalvageWriter(name, reg.Name, f.Core())
 	if err := s.write(f, extent); err != nil {
 		return "", fmt.Errorf("salvage: %w", err)
 	}
@@ -180,6 +180,14 @@ type salvageWriter struct {
 	file  disk.File
 	out   *bufio.Writer
 	count int
+	// hasSubjects says that the fabric is a region, or has collections in regions.
+	hasSubjects bool
+}
+
+// newSalvageWriter returns the writer of a file in the data folder, for a copy of the fabric or region with a name.
+func (n *Node) newSalvageWriter(file, scope string, core *fabric.Core) *salvageWriter {
+	_, regionName := region.SplitFabric(scope)
+	return &salvageWriter{fs: n.db.Files(), name: n.shared.fs.PathJoin(n.cfg.Data, file), hasSubjects: regionName != "" || mayHaveRegions(core)}
 }
 
 // write gives the file its final name once it is durable.
@@ -191,7 +199,7 @@ func (s *salvageWriter) write(f *fabric.Fabric, extent salvageExtent) error {
 			if fabric.WritesSubjectRecord(changes) {
 				return nil
 			}
-			return s.add(stamp, salvagedChanges(changes, f.AppendPoints))
+			return s.addEntry(f.Core(), stamp, changes)
 		})
 	}
 	if err == nil {
@@ -220,7 +228,7 @@ func (s *salvageWriter) finish(err error) error {
 	return disk.SyncDir(s.fs, s.fs.PathDir(s.name))
 }
 
-// addDocuments adds the documents of local collections, or those of all that are not derived from others.
+// addDocuments adds the documents of local collections, or those of all that are not derived from others, with their definitions.
 func (s *salvageWriter) addDocuments(v *fabric.View, all bool) (err error) {
 	defer func() { err = errors.Join(err, v.Close()) }()
 	for _, c := range v.Collections() {
@@ -236,7 +244,15 @@ func (s *salvageWriter) addDocuments(v *fabric.View, all bool) (err error) {
 			return err
 		}
 	}
-	return nil
+	if !all || s.count == 0 {
+		return nil
+	}
+	var failed error
+	err = v.EachDefinition(func(d fabric.Document) bool {
+		failed = s.add(d.Stamp, []salvagedChange{{Collection: d.Collection, Key: d.Key, Kind: crdt.OpInsert.String(), Value: d.Text}})
+		return failed == nil
+	})
+	return errors.Join(err, failed)
 }
 
 // salvagedDocument gives a point or a message the form that it has in a log entry.
@@ -264,28 +280,4 @@ func (s *salvageWriter) add(stamp clock.Stamp, changes []salvagedChange) error {
 	s.count++
 	_, err = s.out.Write(append(line, '\n'))
 	return err
-}
-
-// salvagedChanges converts the changes of a log entry to their form in the file. appendPoints renders time series points as JSON.
-func salvagedChanges(changes []codec.Change, appendPoints func(dst []byte, ch codec.Change) []byte) []salvagedChange {
-	out := []salvagedChange{}
-	for _, ch := range changes {
-		if ch.Kind == codec.Points {
-			out = append(out, salvagedChange{Kind: ch.Kind.String(), Collection: ch.Collection, Value: appendPoints(nil, ch)})
-			continue
-		}
-		if ch.Kind == codec.Messages {
-			out = append(out, salvagedChange{Kind: ch.Kind.String(), Collection: ch.Collection, Value: fabric.AppendMessages(nil, ch.Data)})
-			continue
-		}
-		if ch.Kind != codec.Document {
-			out = append(out, salvagedChange{Kind: ch.Kind.String(), Collection: ch.Collection, Key: ch.Key})
-			continue
-		}
-		for _, op := range ch.Ops {
-			out = append(out, salvagedChange{Collection: ch.Collection, Key: ch.Key, Kind: op.Kind.String(), Path: op.Path.String(),
-				Value: value.AppendJSON(nil, op.Described()), Number: op.Number})
-		}
-	}
-	return out
 }
