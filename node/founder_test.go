@@ -156,6 +156,8 @@ func TestWrongClockDoesNotHideASecondPlanet(t *testing.T) {
 		ahead.Store(-time.Hour.Milliseconds())
 		s.bent = map[string]env.Clock{"fra": steppedClock{env.RealClock(), ahead}}
 		s.start("fra")
+		makeCollection(t, s.at("fra", "_system"), "c")
+		put(t, s.at("fra", "_system"), "c", "acknowledged", 1)
 		if c.corrected {
 			ahead.Store(0)
 		}
@@ -169,9 +171,12 @@ func TestWrongClockDoesNotHideASecondPlanet(t *testing.T) {
 			// The health has only one reason, which can be the jump of the clock, so this reads the events.
 			want := "writes are refused: this location runs a second planet"
 			if c.corrected && c.restarted { // nothing tells it from an older planet
-				want = "is refused because it is younger"
+				want = "has lost its disk, it runs a second planet: export what was written here"
 			}
 			return slices.ContainsFunc(fra.Notable(nil, 100), func(e api.Event) bool { return strings.Contains(e.Text, want) })
 		})
+		if system, err := fra.Fabric("demo", "_system"); err != nil || !has(t, system, "c", "acknowledged") {
+			t.Errorf("%+v: the write cannot be exported: %v", c, err)
+		}
 	}
 }
