@@ -214,7 +214,7 @@ func TestErasureFollowsMovesBetweenDroppedRegions(t *testing.T) {
 	}
 }
 
-// The list has no line for uk, as after its drop.
+// Lists without any dropped region cannot say whether eu was created again, and has given the name of ana to another person.
 func TestRestoreFollowsTheMoveOfAnErasedSubject(t *testing.T) {
 	t.Parallel()
 	s := startSystemFabric(t, "fra", t.TempDir())
@@ -223,17 +223,26 @@ func TestRestoreFollowsTheMoveOfAnErasedSubject(t *testing.T) {
 	}
 	s.expect(`fra POST /collection {"name":"people","placement":{"by":"region"}}`, 200, "")
 	s.expect(`fra POST /document/people [{"_key":"ana","region":"eu","n":"moved-canary"},{"region":"uk","n":"kept-canary"}]`, 202, "")
-	_, err := client.Subjects{Client: s.client("fra")}.Move(within(t), "eu:ana", "uk")
+	ana, err := client.Subjects{Client: s.client("fra")}.Move(within(t), "eu:ana", "uk")
 	s.must(err)
 	r := node.Restorer{Backup: filepath.Join(t.TempDir(), "backup"), Data: t.TempDir(), Alone: true,
 		Erasures: map[node.RegionName][]string{{Tenant: "demo", Fabric: s.name, Region: "eu"}: {region.RecordKey("eu:ana")}}}
 	s.must(s.planet.Node("fra").Backup(within(t), r.Backup))
-	inferred := map[string]int{}
-	r.OnRegion = func(g node.RestoredRegion) { inferred[g.Region] = g.Inferred }
+	var undecided []node.UndecidedSubject
+	r.OnRegion = func(g node.RestoredRegion) { undecided = append(undecided, g.Undecided...) }
 	_, err = r.Run(within(t))
 	s.must(err)
-	if inferred["eu"] != 0 || inferred["uk"] != 1 {
-		t.Errorf("the subjects that may be alive are reported as %v", inferred)
+	if len(undecided) != 1 || undecided[0].Name != ana || len(s.filesWith(r.Data, "moved-canary")) == 0 {
+		t.Errorf("want %s kept and reported: %v", ana, undecided)
+	}
+
+	s.must(s.regions("fra").Drop(within(t), "uk", true))
+	lists, err := client.Subjects{Client: s.client("fra")}.DroppedErasures(within(t))
+	s.must(err)
+	r.Dropped = []node.DroppedErasures{{RegionName: node.RegionName{Tenant: "demo", Fabric: s.name, Region: "uk"}, Creations: lists[0].Dropped}}
+	r.Data, undecided = t.TempDir(), nil
+	if _, err = r.Run(within(t)); err != nil || len(undecided) > 0 {
+		t.Errorf("with the list of uk: %v, undecided: %v", err, undecided)
 	}
 	if moved, kept := s.filesWith(r.Data, "moved-canary"), s.filesWith(r.Data, "kept-canary"); len(moved) > 0 || len(kept) == 0 {
 		t.Errorf("the erased subject is in %v, and the other in %v", moved, kept)

@@ -21,46 +21,62 @@ type DroppedErasures struct {
 	ClosedMs  map[string]int64 // the time of each erasure by its hash, or zero if it is unknown
 }
 
-// allErasures returns r.Erasures, and those of r.Dropped that apply to the backup. dropped has the regions of the latter.
-func (r Restorer) allErasures(db kv.DB, regions []restoredRegion) (all map[RegionName][]string, dropped map[RegionName]bool, err error) {
+// listedErasures has hashes of erased names by region. A region that was created again may have given a name to another person, so a
+// restore erases only the certain ones, and leaves the others to the operator.
+type listedErasures struct {
+	certain  map[RegionName][]string // the person in the backup was erased
+	possible map[RegionName][]string // it includes the certain ones
+	dropped  map[RegionName]bool     // the regions that were dropped after the backup
+}
+
+// allErasures returns r.Erasures, and those of r.Dropped that apply to the backup.
+func (r Restorer) allErasures(db kv.DB, regions []restoredRegion) (all listedErasures, err error) {
+	all = listedErasures{map[RegionName][]string{}, map[RegionName][]string{}, map[RegionName]bool{}}
+	maps.Copy(all.certain, r.Erasures)
+	maps.Copy(all.possible, r.Erasures)
 	if len(r.Dropped) == 0 {
-		return r.Erasures, nil, nil
+		return all, nil
 	}
 	reg, _, err := newRegistry(db).fabric(systemID)
 	if err != nil {
-		return nil, nil, err
+		return all, err
 	}
 	system, err := fabric.OpenCore(db, fabric.Options{Number: reg.Number, Random: env.Real().Rand.Uint64})
 	if err != nil {
-		return nil, nil, err
+		return all, err
 	}
 	directory := system.NewView(env.RealClock().WallMs())
 	defer func() { err = errors.Join(err, directory.Close()) }()
-	all, dropped = map[RegionName][]string{}, map[RegionName]bool{}
-	maps.Copy(all, r.Erasures)
 	for _, list := range r.Dropped {
-		var live []string
+		var live, known []string // creations in the backup
+		name := list.RegionName
 		err := eachGeneration(directory, fabricName{list.Tenant, region.FabricName(list.Fabric, list.Region)}, func(d fabric.Document, doc value.Value) {
 			l := listing.Of(d.Key, doc)
-			live = append(live, l.CreationIDs(l.LiveFounders())...)
+			live, known = append(live, l.CreationIDs(l.LiveFounders())...), append(known, l.CreationIDs(slices.Collect(maps.Keys(l.Founders)))...)
 		})
 		if err != nil {
-			return nil, nil, err
+			return all, err
 		}
 		if len(live) > 0 && !slices.ContainsFunc(live, func(id string) bool { return slices.Contains(list.Creations, id) }) {
 			continue
 		}
 		var createdMs int64
-		if i := slices.IndexFunc(regions, func(g restoredRegion) bool { return g.name == list.RegionName }); i >= 0 {
+		if i := slices.IndexFunc(regions, func(g restoredRegion) bool { return g.name == name }); i >= 0 {
 			createdMs = regions[i].core.Members().Created().Time.Millis()
 		}
-		hashes := slices.Clone(all[list.RegionName])
+		var hashes []string
 		for hash, closedMs := range list.ClosedMs {
 			if closedMs == 0 || closedMs >= createdMs { // an earlier erasure belongs to an earlier creation
 				hashes = append(hashes, hash)
 			}
 		}
-		all[list.RegionName], dropped[list.RegionName] = hashes, true
+		if !all.dropped[name] { // the list of the live region can be that of a later creation
+			all.certain[name], all.dropped[name] = nil, true
+		}
+		all.possible[name] = slices.Concat(all.possible[name], hashes)
+		if hasLater := slices.ContainsFunc(list.Creations, func(id string) bool { return !slices.Contains(known, id) }); !hasLater {
+			all.certain[name] = append(all.certain[name], hashes...)
+		}
 	}
-	return all, dropped, nil
+	return all, nil
 }

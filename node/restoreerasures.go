@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/api/mqttstore"
+	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/cluster"
 	"github.com/selvedge-db/selvedge/cluster/election"
 	"github.com/selvedge-db/selvedge/cluster/subject"
@@ -43,10 +44,15 @@ type RestoredRegion struct {
 	Rejoins       bool // the region will copy data and erasures from its other members
 	ErasuresKnown bool // later erasures are known, from Restorer.Erasures or Restorer.Newest
 	Erased        int  // data subjects that the restore had to erase
-	// Inferred counts the subjects that are erased only because a list has a name that they had before a move. Their region has no
-	// list, so they may be alive.
-	Inferred int
-	Detached Detached
+	Detached      Detached
+	// Undecided has the subjects that stay although a list has their name or an earlier one, because that may have been another person's.
+	Undecided []UndecidedSubject
+}
+
+// UndecidedSubject is a restored data subject that may or may not have been erased since the backup.
+type UndecidedSubject struct {
+	Record string // the hash of its name in the backup
+	Name   string // empty if it has no documents there
 }
 
 // restoredRegion is a region in an offline store.
@@ -105,29 +111,30 @@ func (r Restorer) applyErasures(ctx context.Context, db *pebble.DB, folder strin
 	if err != nil {
 		return fmt.Errorf("read the erasures from the newest state of the backup: %w; give them with --erasures", err)
 	}
-	all, dropped, err := r.allErasures(db, regions)
+	known, err := r.allErasures(db, regions)
 	if err != nil {
 		return fmt.Errorf("find the dropped regions in the backup: %w", err)
 	}
-	var moved map[RegionName][]string
+	var moved listedErasures
 	if !temporary { // the lists of a temporary copy also have subjects that have only moved
-		if moved, err = r.movedErasures(newRegistry(db), regions, all, dropped); err != nil {
+		if moved, err = r.movedErasures(newRegistry(db), regions, known); err != nil {
 			return err
 		}
 	}
 	for _, g := range regions {
-		hashes, listed := all[g.name]
-		hashes = slices.Concat(hashes, moved[g.name])
-		if newest, found := later[g.reg.ID]; found {
-			hashes, listed = slices.Concat(hashes, newest), true
+		hashes, listed := known.certain[g.name]
+		hashes, possible := slices.Concat(hashes, moved.certain[g.name]), slices.Concat(known.possible[g.name], moved.possible[g.name])
+		for _, newest := range later[g.reg.ID] {
+			if possible = append(possible, newest.subjects...); newest.created == g.core.Members().Created() {
+				hashes, listed = append(hashes, newest.subjects...), true
+			}
 		}
 		report := RestoredRegion{RegionName: g.name, Rejoins: g.rejoins(), ErasuresKnown: listed}
-		if _, hasList := all[g.name]; !hasList {
-			report.Inferred = len(slices.Compact(slices.Sorted(slices.Values(moved[g.name]))))
-		}
 		var referenced map[string][]string
-		if !temporary && len(all) > 0 { // see IsolatedCopy.DetachErased
-			g.detach, referenced, err = g.detachments(nil, func(name string) []string { return all[RegionName{g.name.Tenant, g.name.Fabric, name}] })
+		if temporary { // its rows go to the running region, in which all these names are closed
+			hashes = slices.Concat(hashes, possible)
+		} else if report.Undecided, err = g.undecided(possible, hashes); err == nil && len(known.certain) > 0 { // see IsolatedCopy.DetachErased
+			g.detach, referenced, err = g.detachments(nil, func(name string) []string { return known.certain[RegionName{g.name.Tenant, g.name.Fabric, name}] })
 		}
 		if report.Rejoins {
 			g.reg.Erasures = &deferredErasures{hashes, referenced, !listed}
@@ -152,8 +159,36 @@ func (r Restorer) applyErasures(ctx context.Context, db *pebble.DB, folder strin
 	return nil
 }
 
+// undecided returns those of the possibly erased subjects that the restore keeps.
+func (g restoredRegion) undecided(possible, erased []string) (subjects []UndecidedSubject, _ error) {
+	closed, err := g.erasedSubjects()
+	erased = slices.Sorted(slices.Values(slices.Concat(erased, closed)))
+	state := subject.Open(g.core, g.name.Region, env.RealClock().WallMs())
+	defer state.Close()
+	possible = slices.DeleteFunc(slices.Compact(slices.Sorted(slices.Values(possible))), func(hash string) bool {
+		_, isErased := slices.BinarySearch(erased, hash)
+		hasLeft, _, failure := state.Purged(hash)
+		err = errors.Join(err, failure)
+		return isErased || hasLeft
+	})
+	if err != nil || len(possible) == 0 {
+		return nil, err
+	}
+	names, err := state.Names(possible)
+	for _, hash := range possible {
+		subjects = append(subjects, UndecidedSubject{hash, names[hash]})
+	}
+	return subjects, err
+}
+
+// newestErasures has the erased subjects of one creation of a region, in the newest state of a backup.
+type newestErasures struct {
+	created  clock.Stamp
+	subjects []string
+}
+
 // laterErasures restores the newest state of some regions into a temporary store, and returns their erased subjects by the ID of the region.
-func (r Restorer) laterErasures(ctx context.Context, wanted []restoredRegion) (_ map[string][]string, err error) {
+func (r Restorer) laterErasures(ctx context.Context, wanted []restoredRegion) (_ map[string][]newestErasures, err error) {
 	if r.Newest == nil || len(wanted) == 0 {
 		return nil, nil
 	}
@@ -180,9 +215,11 @@ func (r Restorer) laterErasures(ctx context.Context, wanted []restoredRegion) (_
 		return nil, err
 	}
 	regions, err := regionsIn(db, isWanted)
-	later := map[string][]string{}
+	later := map[string][]newestErasures{}
 	for i := 0; err == nil && i < len(regions); i++ {
-		later[regions[i].reg.ID], err = regions[i].erasedSubjects()
+		newest := newestErasures{created: regions[i].core.Members().Created()}
+		newest.subjects, err = regions[i].erasedSubjects()
+		later[regions[i].reg.ID] = []newestErasures{newest}
 	}
 	return later, err
 }
@@ -230,12 +267,8 @@ func (g restoredRegion) erase(ctx context.Context, listed []string, temporary bo
 
 // purge removes erased subjects from the files of the region's store.
 func (g restoredRegion) purge(ctx context.Context, db *pebble.DB, folder string, subjects []string) error {
-	journal, err := eraseJournal(db)
-	if err != nil {
-		return err
-	}
-	ranges := append(rangesOf(g.reg.ID, g.reg.Number), journal...)
-	return purgeFolder(ctx, db, folder, machine.PurgeRequest{Ranges: ranges, FabricID: g.reg.ID, Region: g.name.Region, Subjects: subjects})
+	r := machine.PurgeRequest{Ranges: rangesOf(g.reg.ID, g.reg.Number), FabricID: g.reg.ID, Region: g.name.Region, Subjects: subjects}
+	return offlinePurger(db, folder).runAndUnlist(ctx, r)
 }
 
 // becomeSoleMember evicts all members in the backup, and joins under a new replica id, which can then write every document. The

@@ -2,7 +2,6 @@ package node
 
 import (
 	"errors"
-	"maps"
 	"slices"
 
 	"github.com/selvedge-db/selvedge/cluster/listing"
@@ -14,27 +13,26 @@ import (
 // A restore follows the moves of erased subjects, because no list has their names in a region that was dropped before the erasure.
 //
 // A region that was created again may have given a moved subject's old name to another person, and a restore cannot always tell that it
-// was. An erasure closes the latest name first, so wherever a region that still exists has a list, only that list decides.
+// was. An erasure closes the latest name first, so wherever a region that still exists has a list, only that list decides. Where no list
+// decides and the name may have been reused, the subject stays, and is reported as undecided.
 
-// movedErasures returns the later names of the subjects in erased. dropped has the regions that were dropped after the backup.
-func (r Restorer) movedErasures(store registry, regions []restoredRegion, erased map[RegionName][]string, dropped map[RegionName]bool) (map[RegionName][]string, error) {
-	if len(erased) == 0 {
-		return nil, nil
+// movedErasures returns the later names of erased subjects.
+func (r Restorer) movedErasures(store registry, regions []restoredRegion, erased listedErasures) (listedErasures, error) {
+	moved := listedErasures{certain: map[RegionName][]string{}, possible: map[RegionName][]string{}}
+	if len(erased.possible) == 0 {
+		return moved, nil
 	}
 	recreated, err := r.recreatedRegions(store)
-	certain, ambiguous := maps.Clone(erased), map[RegionName][]string{}
-	for name := range recreated {
-		if dropped[name] { // otherwise the backup's moves are those of the creation that the list describes
-			ambiguous[name] = erased[name]
-			delete(certain, name)
-		}
+	lacksList := func(_, to RegionName) bool { _, listed := r.Erasures[to]; return !listed || erased.dropped[to] }
+	// Only lists that have a dropped region show that they would also have the earlier creations of another.
+	isCertain := func(from, to RegionName) bool {
+		return lacksList(from, to) && (erased.dropped[from] || erased.dropped[to])
 	}
-	moved := map[RegionName][]string{}
-	lacksList := func(to RegionName) bool { _, listed := r.Erasures[to]; return !listed || dropped[to] }
 	return moved, errors.Join(err,
-		addLaterNames(moved, regions, certain, lacksList),
-		addLaterNames(moved, regions, ambiguous, func(to RegionName) bool { return dropped[to] }),
-		addArrivals(moved, store, regions, erased, func(from, to RegionName) bool { return !recreated[from] && lacksList(to) || dropped[to] }))
+		addLaterNames(moved.possible, regions, erased.possible, lacksList),
+		addArrivals(moved.possible, store, regions, erased.possible, lacksList),
+		addLaterNames(moved.certain, regions, erased.certain, isCertain),
+		addArrivals(moved.certain, store, regions, erased.certain, func(from, to RegionName) bool { return !recreated[from] && isCertain(from, to) }))
 }
 
 // recreatedRegions returns the regions of which the lists or the backup know several creations.
@@ -56,7 +54,7 @@ func (r Restorer) recreatedRegions(store registry) (map[RegionName]bool, error) 
 }
 
 // addLaterNames follows the moves that the backup has of erased subjects.
-func addLaterNames(moved map[RegionName][]string, regions []restoredRegion, erased map[RegionName][]string, follows func(to RegionName) bool) error {
+func addLaterNames(moved map[RegionName][]string, regions []restoredRegion, erased map[RegionName][]string, follows func(from, to RegionName) bool) error {
 	for len(erased) > 0 {
 		next := map[RegionName][]string{}
 		for _, g := range regions {
@@ -66,7 +64,7 @@ func addLaterNames(moved map[RegionName][]string, regions []restoredRegion, eras
 				return err
 			}
 			for _, l := range links {
-				if name := (RegionName{g.name.Tenant, g.name.Fabric, l.Region}); follows(name) {
+				if name := (RegionName{g.name.Tenant, g.name.Fabric, l.Region}); follows(g.name, name) {
 					next[name], moved[name] = append(next[name], l.Record), append(moved[name], l.Record)
 				}
 			}

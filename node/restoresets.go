@@ -259,7 +259,7 @@ func (r Restorer) isolateFromSets(ctx context.Context, name fabricName) (isolate
 }
 
 // laterErasuresOfSets is laterErasures that also finds the regions that have moved to other sets since the restored time.
-func (r Restorer) laterErasuresOfSets(ctx context.Context, wanted []restoredRegion) (map[string][]string, error) {
+func (r Restorer) laterErasuresOfSets(ctx context.Context, wanted []restoredRegion) (map[string][]newestErasures, error) {
 	all, err := r.laterErasures(ctx, wanted)
 	for _, set := range slices.Sorted(maps.Keys(r.histories)) {
 		if all == nil || err != nil || set == cmp.Or(r.Set, firstSet) {
@@ -267,10 +267,10 @@ func (r Restorer) laterErasuresOfSets(ctx context.Context, wanted []restoredRegi
 		}
 		// Every set is read, because the history of one that has stopped can still have a region that has moved on.
 		r.Newest = func(ctx context.Context) (*backup.Plan, error) { return r.histories[set].Plan(ctx, backup.Point{}) }
-		var more map[string][]string
+		var more map[string][]newestErasures
 		more, err = r.laterErasures(ctx, wanted)
-		for id, hashes := range more {
-			all[id] = append(all[id], hashes...)
+		for id, newest := range more {
+			all[id] = append(all[id], newest...)
 		}
 	}
 	return all, err

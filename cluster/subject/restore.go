@@ -48,17 +48,22 @@ func (b ErasureReplay) Erase(ctx context.Context, hashes []string) error {
 	return nil
 }
 
-// findNames finds the names of those subjects that have documents, in one scan.
 func (b ErasureReplay) findNames(hashes []string) (map[string]string, error) {
-	v := b.Fabric.View()
-	writes, err := fabric.Erasure{Subjects: hashes}.Removals(v, math.MaxInt)
+	s := openView(b.Fabric.Core(), b.Fabric.Scope.Region, b.WallMs)
+	defer s.Close()
+	return s.Names(hashes)
+}
+
+// Names returns the names of those subjects that have documents, by their hashes. It scans the region once.
+func (s *State) Names(hashes []string) (map[string]string, error) {
+	writes, err := fabric.Erasure{Subjects: hashes}.Removals(s.view, math.MaxInt)
 	names := map[string]string{}
 	for i := range writes {
 		if name, ok := region.SubjectOf(writes[i].Key); ok {
 			names[region.RecordKey(name)] = name
 		}
 	}
-	return names, errors.Join(err, v.Close())
+	return names, err
 }
 
 // step plans the next transaction of a subject's erasure, and reports whether another must follow.

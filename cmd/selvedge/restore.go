@@ -152,6 +152,9 @@ func (o *restoreFlags) run(ctx context.Context, a *app) error {
 	if erased := reportErasures(a.err, r.Erasures, regions); len(erased) > 0 {
 		result["erased"] = erased
 	}
+	if undecided := undecidedSubjects(regions); len(undecided) > 0 {
+		result["undecided"] = undecided
+	}
 	if len(missing) > 0 {
 		result["missingFabrics"] = missing
 		fmt.Fprintf(a.err, "warning: the backup has no complete copy of these fabrics: %s; unless a running location has them, "+

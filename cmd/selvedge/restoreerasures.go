@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/hex"
 	"encoding/json"
@@ -10,6 +11,7 @@ import (
 	"maps"
 	"os"
 	"slices"
+	"strings"
 
 	"github.com/selvedge-db/selvedge/client"
 	"github.com/selvedge-db/selvedge/node"
@@ -107,10 +109,7 @@ func reportErasures(w io.Writer, lists map[node.RegionName][]string, regions []n
 	erased := map[string]int{}
 	for _, g := range regions {
 		reportDetached(w, g.String(), g.Detached)
-		if g.Inferred > 0 {
-			fmt.Fprintf(w, "warning: data subjects in %s that count as erased because a list has their name from before a move: %d; "+
-				"if that name was reused, they are alive: restore again with a list for %[1]s\n", g.RegionName, g.Inferred)
-		}
+		reportUndecided(w, g)
 		switch {
 		case g.Rejoins && g.ErasuresKnown:
 			fmt.Fprintf(w, "warning: the list for %s is not used unless all members of the region were restored: it otherwise takes the data and erasures of a running one\n", g.RegionName)
@@ -132,6 +131,34 @@ func reportErasures(w io.Writer, lists map[node.RegionName][]string, regions []n
 		}
 	}
 	return erased
+}
+
+// reportUndecided names the subjects that a restore has kept although they may be erased.
+func reportUndecided(w io.Writer, g node.RestoredRegion) {
+	var names []string
+	for _, s := range g.Undecided {
+		if s.Name != "" {
+			names = append(names, s.Name)
+		}
+	}
+	if others := len(g.Undecided) - len(names); others > 0 { // most are those of a later creation of the region
+		names = append(names, fmt.Sprintf("%d without documents in the backup, whose hashes --output json prints", others))
+	}
+	if len(names) > 0 {
+		fmt.Fprintf(w, "warning: these data subjects in %s are not erased, because the erased name in a list may have been another person's: %s; "+
+			"after the start, run `selvedge erase` for each one that must go\n", g.RegionName, strings.Join(names, ", "))
+	}
+}
+
+// undecidedSubjects returns the names of the undecided subjects by region, or the hashes of those without documents.
+func undecidedSubjects(regions []node.RestoredRegion) map[string][]string {
+	names := map[string][]string{}
+	for _, g := range regions {
+		for _, s := range g.Undecided {
+			names[g.String()] = append(names[g.String()], cmp.Or(s.Name, s.Record))
+		}
+	}
+	return names
 }
 
 // reportDetached prints what has become of the references of a region or collection to erased subjects of other regions.

@@ -45,15 +45,17 @@ func TestErasuresOfADroppedRegion(t *testing.T) {
 	l := startDevLocation(t)
 	const create, insert, drop = `POST /regions {"name":"eu","locations":["fra"]}`, `POST /document/people [{"_key":"eu:ana"},{"_key":"eu:bob"}]`, `DELETE /regions/eu`
 	first, second, list := filepath.Join(t.TempDir(), "first"), filepath.Join(t.TempDir(), "second"), filepath.Join(t.TempDir(), "list")
-	expectErased := func(backup, count string, regions ...string) {
+	expectErased := func(backup, count string, regions ...string) (warnings string) {
 		t.Helper()
 		export := l.command(t, append([]string{"erasures"}, regions...)...)
 		if err := os.WriteFile(list, []byte(export.out), 0o600); err != nil || export.err != "" {
 			t.Fatal(err, export.err)
 		}
-		if r := runWith(t, "", nil, "restore", backup, "--data", t.TempDir(), "--erasures", list); !strings.Contains(r.err, ".eu: "+count) {
+		r := runWith(t, "", nil, "restore", backup, "--data", t.TempDir(), "--erasures", list)
+		if !strings.Contains(r.err, ".eu: "+count) {
 			t.Errorf("want %s erased with %s: %s", count, export.out, r.err)
 		}
+		return r.err
 	}
 	l.send(t, create, `POST /collection {"name":"people","placement":{"by":"_key"}}`, insert)
 	l.command(t, "backup", first).want(t, exitDone)
@@ -67,4 +69,15 @@ func TestErasuresOfADroppedRegion(t *testing.T) {
 	expectErased(second, "0")
 	l.send(t, drop)
 	expectErased(second, "0", "eu")
+
+	// The erasure of a later bob says nothing about the one in the backup, also once that later region is dropped.
+	const undecided = "are not erased, because the erased name in a list may have been another person's: eu:bob;"
+	l.send(t, create, insert)
+	l.command(t, "erase", "eu:bob").want(t, exitDone)
+	for range 2 {
+		if warnings := expectErased(second, "0"); !strings.Contains(warnings, undecided) {
+			t.Errorf("the restore does not name bob: %s", warnings)
+		}
+		l.send(t, drop, create)
+	}
 }

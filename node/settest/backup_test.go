@@ -371,7 +371,11 @@ func TestRestoreKeepsOutErasedSubjectsAndLaterTenants(t *testing.T) {
 		p.call("fra/a1", "acme/private", request)
 	}
 
-	p.restore("fra", node.Restorer{Backup: folder, Set: "a", Erasures: map[node.RegionName][]string{{Tenant: tenant, Fabric: "shop", Region: "eu"}: {region.RecordKey("eu:ana")}}})
+	p.call("fra/a1", "shop", "DELETE /regions/us?force=true") // so that no list has ana's name in the backup
+	p.eventually(func() error { return p.replyHas("fra/a1", "shop", "GET /erasures/dropped", `"region":"us"`) })
+	r := p.restorerWithLists()
+	r.Backup, r.Set, r.Erasures = folder, "a", map[node.RegionName][]string{{Tenant: tenant, Fabric: "shop", Region: "eu"}: {region.RecordKey("eu:ana")}}
+	p.restore("fra", r)
 	p.start("")
 	p.wantRows("shop", "people", 1)
 	p.awaitNoCopy("acme", "private", "fra.b")

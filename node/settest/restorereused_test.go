@@ -35,12 +35,12 @@ func TestRestoreSparesAMovedSubjectWhoseNameWasReused(t *testing.T) {
 		t.Helper()
 		p.eventually(func() error { return p.replyHas("fra/a1", "shop", request, texts...) })
 	}
-	wantErased := func(r node.Restorer, folder, region string, want int) {
+	want := func(r node.Restorer, folder, region string, erased, undecided int) {
 		t.Helper()
-		got := map[string]int{region: -1}
-		r.Backup, r.Set, r.Data, r.OnRegion = folder, "a", t.TempDir(), func(g node.RestoredRegion) { got[g.Region] = g.Erased }
-		if _, err := r.Run(p.ctx()); err != nil || got[region] != want {
-			t.Errorf("erased %v, want %d in %s: %v", got, want, region, err)
+		got := map[string]node.RestoredRegion{}
+		r.Backup, r.Set, r.Data, r.OnRegion = folder, "a", t.TempDir(), func(g node.RestoredRegion) { got[g.Region] = g }
+		if _, err := r.Run(p.ctx()); err != nil || got[region].Erased != erased || len(got[region].Undecided) != undecided {
+			t.Errorf("%+v, want %d erased and %d undecided in %s: %v", got, erased, undecided, region, err)
 		}
 	}
 	p.create("shop", "a")
@@ -66,10 +66,13 @@ func TestRestoreSparesAMovedSubjectWhoseNameWasReused(t *testing.T) {
 
 	r := p.restorerWithLists("eu", "us")
 	for _, folder := range []string{beforeDrop, afterDrop} {
-		wantErased(r, folder, "us", 1)
-		wantErased(r, folder, "uk", 1)
+		want(r, folder, "us", 1, 0)
+		want(r, folder, "uk", 0, 1) // the erased cy may have been a second one, like ana
 	}
 	r.Dropped = nil
-	wantErased(r, afterDrop, "us", 1)
-	wantErased(r, beforeDrop, "us", 1) // nothing says that eu was created again
+	want(r, afterDrop, "us", 1, 0)
+	want(r, beforeDrop, "us", 1, 0) // nothing says that eu was created again
+	r = p.restorerWithLists("eu")
+	r.Dropped = nil
+	want(r, beforeDrop, "us", 0, 2)
 }
