@@ -59,6 +59,9 @@ func (ps *Promises) Activate() (change SchemaChange, more bool, err error) {
 		return change, false, nil
 	}
 	for _, coll := range c.pub.schema.WithUpkeep() { // the collections that need background maintenance
+		if change := ps.reviewSuspensions(coll); change != nil {
+			return change, false, nil
+		}
 		if change := ps.repair(coll); change != nil {
 			return change, false, nil
 		}

@@ -57,8 +57,8 @@ func prepareSchemaInto(c *Core, p *Prepared, change SchemaChange) (*Prepared, er
 		if len(expelled) > 0 && expelled[0].Op == removeExpiredOp {
 			writes[i].Document = schema.WithOption(writes[i].Document, schema.ExtraExpelled, "true")
 		}
-		if coll := w.expels; coll != nil && !coll.Local && (coll.Definition == nil || coll.DefinitionOnly()) { // unique indexes are local, so it drops a ttl index
-			writes[i].Document = p.withChangedOption(writes[i].Document, schema.ExtraTTLDropped)
+		if coll := w.expels; coll != nil && !coll.Local && !coll.DefinitionOnly() { // unique indexes are local, so it drops a ttl index
+			writes[i].Document = p.withChangedOption(writes[i].Document, schema.ExtraTTLDropped+p.seen.self.String())
 		}
 		writes, needsOwners = append(writes, expelled...), needsOwners || w.needsOwners
 		needsReservations = needsReservations || w.needsReservations

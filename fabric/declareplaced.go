@@ -123,15 +123,17 @@ func (s *schemaWrite) preparePlaced(current *schema.Definition) {
 		// Record what differs from region to region: when each new foreign key takes effect, and which location initially owns
 		// all unique values and single-writer documents. That is the region's membership coordinator, unless one is recorded already.
 		defaultOwner := p.seen.members.Anchor()
-		patch = current.AddScoped(patch, next, defaultOwner, now)
+		patch = current.AddScoped(patch, next, defaultOwner, now, func(r schema.Reference, inForce bool) bool {
+			return s.core.promises.suspends(p, r, inForce)
+		})
 		constraints := next.Promises()
 		s.needsOwners = s.needsOwners || !constraints.Empty()
-		// A new foreign key takes effect at the time now, which must be later than every earlier commit. Setting p.alone ensures
+		// A new or resumed foreign key takes effect at the time now, which must be later than every earlier commit. Setting p.alone ensures
 		// that: it makes this commit conflict with every concurrent one.
-		p.alone = p.alone || !slices.Equal(constraints.Reference, current.Promises().Reference)
+		coll, ok := p.schema.Identified(next.Identity)
+		p.alone = p.alone || !slices.Equal(constraints.Reference, current.Promises().Reference) || ok && hasSuspended(coll)
 		// If a ttl index is dropped or changed, remove the documents that have expired under it, so that they do not reappear.
 		endsExpiry := func(x Index) bool { return x.Type == schema.TTL && !current.SameIndex(next, x.Name) }
-		coll, ok := p.schema.Identified(next.Identity)
 		if ok && slices.ContainsFunc(coll.Indexes, endsExpiry) {
 			s.expels = coll
 		}

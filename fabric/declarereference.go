@@ -291,6 +291,11 @@ func (ps *Promises) recomputeVisibility(old *schema.Schema, touched []*schema.Co
 		if (!ok || !before.Linked()) && after.Linked() {
 			ps.overruled.markComplete(after.Number)
 		}
+		if ok && !sameExpiry(before, after) {
+			if err := v.markRetainedBy(before, after); err != nil {
+				return err
+			}
+		}
 		if !ok || isSubset(before.ReferencedBy, after.ReferencedBy) && isSubset(before.References, after.References) && isSubset(after.References, before.References) {
 			continue // a new incoming reference changes no document by itself
 		}

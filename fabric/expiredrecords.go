@@ -93,5 +93,5 @@ func (s expiredRecords) candidates() (map[string]bool, error) {
 			}
 		}
 	}
-	return keys, nil
+	return keys, addOrphanKeys(c, s.collection, keys)
 }

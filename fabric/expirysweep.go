@@ -35,13 +35,16 @@ func (c *Core) expelled(p *Prepared, collection *schema.Collection) ([]Write, er
 	var out []Write
 	err := records.each(func(dkey, record []byte) error {
 		d := &writing{collection: collection, key: string(dkey[documentKeyOffset:]), dkey: dkey}
-		if err := d.before(record); err != nil || !d.stored {
+		if err := d.before(record); err != nil {
 			return err
 		}
-		if d.oldExpiry <= p.judgedMs {
+		switch at := d.storedExpiry(); {
+		case at <= p.judgedMs && d.stored:
 			out = append(out, NewWrite(op, collection.Name, d.key, value.Null()))
-		} else if d.oldExpiry != index.Never && (p.AliveUntil == 0 || d.oldExpiry < p.AliveUntil) {
-			p.AliveUntil = d.oldExpiry
+		case at <= p.judgedMs:
+			out = append(out, NewWrite(removeOrphanOp, collection.Name, d.key, value.Null()))
+		case at != index.Never && (p.AliveUntil == 0 || at < p.AliveUntil):
+			p.AliveUntil = at
 		}
 		return nil
 	})

@@ -59,6 +59,8 @@ func (f *Fabric) JoinLevel() uint32 {
 		return feature.Repairs // objects are assigned whole
 	case fillsReplicatedExpiry(f.Schema()):
 		return feature.Repairs // an older version would never finish the build
+	case slices.ContainsFunc(f.Schema().WithUpkeep(), hasSuspended):
+		return feature.Repairs
 	case hasRedisKeys(f.Schema()):
 		return feature.Redis
 	case hasFilesOrQueues(f.Schema()):

@@ -164,6 +164,9 @@ func missingParentReason(fk *schema.ForeignKey, child value.Value, scope string)
 // checkUnreferenced refuses the removal of a document that others refer to.
 func (v *visibility) checkUnreferenced(p *Prepared, n *visibilityNode) error {
 	for _, fk := range n.collection.ReferencedBy {
+		if n.lapsed && fk.Since == schema.Suspended { // the copy of a ttl index's drop must not fail
+			continue
+		}
 		if fk.Unindexed {
 			return unindexedReferenceError(fk).in(n.collection.Name, n.key)
 		}
@@ -367,9 +370,10 @@ func canFoldRemoved(c *Core, d *writing, doc *crdt.Document) (bool, error) {
 }
 
 // decidesVisibility reports whether the documents of a collection can show or hide others. Only concurrent declarations let such ones
-// expire. They must then stay stored: each location purges in its own time, and would decide differently about the others.
+// expire. They must then stay stored: each location purges in its own time, and would decide differently about the others. So must
+// documents that the build of a reference may yet hide.
 func decidesVisibility(coll *schema.Collection) bool {
-	return len(coll.ReferencedBy) > 0 || slices.ContainsFunc(coll.References, func(fk *schema.ForeignKey) bool { return !fk.HideChild })
+	return len(coll.ReferencedBy) > 0 || slices.ContainsFunc(coll.References, func(fk *schema.ForeignKey) bool { return !fk.HideChild || isBuilding(fk) })
 }
 
 func hasNoOrphans(c *Core, d *writing) (bool, error) {

@@ -46,7 +46,7 @@ func (m *merging) expirePurged() error {
 		coll, _ := m.core.schema.Numbered(rule.Number)
 		err := expiredRecords{core: m.core, collection: coll, upToMs: m.entry.Stamp.Time.Millis()}.each(func(dkey, record []byte) error {
 			d := &writing{collection: rule, key: string(dkey[documentKeyOffset:]), dkey: dkey}
-			if err := d.before(record); err != nil || !d.expired(m.entry.Stamp.Time.Millis()) || m.merged(dkey) != nil {
+			if err := d.before(record); err != nil || d.storedExpiry() > m.entry.Stamp.Time.Millis() || m.merged(dkey) != nil {
 				return err
 			}
 			doc, err := codec.DecodeDocument(record)
@@ -84,24 +84,10 @@ var errTTLDropUnstable = errors.New("the drop of a ttl index has not reached all
 const ttlDropWait = 5 * time.Second
 
 // checkTTLDropStable refuses a new reference to a collection whose documents still expire at another location. A truncation there would
-// leave tombstones only where the expired documents are not purged yet, and the reference would retain those.
+// leave tombstones only where the expired documents are not purged yet, and the reference would retain those. A region suspends it instead.
 func (d *referenceDeclaration) checkTTLDropStable(fk *schema.ForeignKey) error {
-	// The options of a placed collection lack the scoped ones in the parent fabric, so only its record tells.
-	if fk.To.Extra[schema.ExtraTTLDropped] == "" && !fk.To.DefinitionOnly() || len(d.tx.seen.members.Counted()) < 2 {
-		return nil
-	}
-	definitions, _ := d.tx.schema.Collection(schema.Replicated)
-	key := d.core.keys.Document(nil, definitions.Number, fk.To.Key())
-	record, err := d.core.get(d.tx, key)
-	if err != nil {
+	if stable, err := isTTLDropStable(d.core, d.tx, fk.To); stable || err != nil {
 		return err
-	}
-	doc, err := codec.DecodeDocument(record)
-	if err != nil {
-		return corrupt(key, err)
-	}
-	if dropped := registerStamp(doc.Root(), value.Path{"extra", schema.ExtraTTLDropped}); dropped.IsZero() || d.tx.seen.stable.Covers(dropped) {
-		return nil
 	}
 	return failure(Overloaded, "invariants.reference: %s refers to %s, whose ttl index is not yet dropped at all locations: repeat the request when they are connected",
 		fk.Field, fk.To.Name).in(d.coll.Name, "").from(errTTLDropUnstable)

@@ -224,25 +224,6 @@ func TestReferenceWaitsForTheDropOfATTLIndex(t *testing.T) {
 	(&planet{t: t, all: all}).finish()
 }
 
-func TestReferenceWaitsForTheDropOfAPlacedTTLIndex(t *testing.T) {
-	t.Parallel()
-	all := []*replica{newReplica(t, "a", 1), newReplica(t, "b", 2)}
-	a := all[0]
-	a.found()
-	for _, name := range []string{"customers", "orders"} {
-		a.mustSchema(fabric.CreateCollection(fabric.CollectionSpec{Name: name, Type: 2, Extra: map[string]string{schema.ExtraPlacement: `{"here":["eu"]}`}}, nil))
-	}
-	a.join(all[1])
-	a.mustSchema(expiryOf("customers"))
-	a.mustSchema(fabric.DropIndex("customers", "t", new(fabric.Index)))
-	if err := a.schema(setReferences("customer->customers")); fabric.CodeOf(err) != fabric.Overloaded {
-		t.Errorf("a reference before the drop is everywhere: %v", err)
-	}
-	exchange(all)
-	a.learn(all)
-	a.mustSchema(setReferences("customer->customers"))
-}
-
 func TestDropOfATTLIndexBesideExpireAtReadsFewDocuments(t *testing.T) {
 	t.Parallel()
 	const documents = 200

@@ -164,7 +164,7 @@ func (v *visibility) applyChildRule() error {
 // eachChild visits the existing documents that refer to n under the child rule. space is as in eachReferrer.
 func (v *visibility) eachChild(n *visibilityNode, space byte, visit func(*visibilityNode)) error {
 	for _, f := range n.collection.ReferencedBy {
-		if !f.HideChild {
+		if !f.Hides() {
 			continue
 		}
 		if err := v.eachReferrer(f, n.key, space, func(child *visibilityNode) bool {
@@ -183,7 +183,7 @@ func (v *visibility) eachChild(n *visibilityNode, space byte, visit func(*visibi
 func (v *visibility) parentsShown(n *visibilityNode) (bool, error) {
 	for _, f := range n.collection.References {
 		key, ok := f.Target(n.value)
-		if !f.HideChild || !ok {
+		if !f.Hides() || !ok {
 			continue
 		}
 		if n.stored && v.nodes[string(v.core.keys.Document(nil, f.To.Number, key))] == nil && value.Identical(f.Value(n.oldValue), f.Value(n.value)) {
@@ -248,7 +248,7 @@ func (v *visibility) eachParent(n *visibilityNode, visit func(*visibilityNode)) 
 		newParent, refers := f.Target(n.value)
 		oldParent, referred := f.Target(n.oldValue)
 		referred = referred && n.stored
-		if n.alive && n.shown && referred && refers && newParent == oldParent {
+		if n.alive && n.shown && referred && refers && newParent == oldParent && !f.From.Expiring() {
 			continue // nothing changes for its parent
 		}
 		for _, side := range [...]struct {
@@ -269,6 +269,7 @@ func (v *visibility) eachParent(n *visibilityNode, visit func(*visibilityNode)) 
 }
 
 // isRetained reports whether a visible document refers to the removed n, through a foreign key that was declared before the removal.
+// A document that had expired by then does not count, because some locations may have purged it.
 func (v *visibility) isRetained(n *visibilityNode) (held bool, err error) {
 	removed, err := n.removalStamp()
 	for _, f := range n.collection.ReferencedBy {
@@ -279,7 +280,7 @@ func (v *visibility) isRetained(n *visibilityNode) (held bool, err error) {
 			continue
 		}
 		err = v.eachReferrer(f, n.key, layout.Indexes, func(child *visibilityNode) bool {
-			if held = child.shown; held {
+			if held = child.shown && !child.hasExpiredBy(removed); held {
 				n.retainedBy = child
 			}
 			return !held

@@ -1,6 +1,7 @@
 package schema
 
 import (
+	"math"
 	"slices"
 	"strings"
 
@@ -22,7 +23,7 @@ type ForeignKey struct {
 	// applies.
 	HideChild bool
 	// Since is when the foreign key was declared, or 0 if it was declared with its collection. Documents removed before then
-	// stay removed.
+	// stay removed. It is Suspended while merges ignore the foreign key.
 	Since clock.Time
 	// Index is the index on the referring field. On a large collection it is not Ready at first.
 	Index *Index
@@ -34,6 +35,13 @@ type ForeignKey struct {
 	ID     string // names the declaration in all scopes; empty unless MayCross
 	path   value.Path
 }
+
+// Suspended is the Since of a foreign key in a region whose members may differ in which expired parents they still store.
+// Commits enforce it, but it neither retains nor hides a document until it gets a time.
+const Suspended = clock.Time(math.MaxInt64)
+
+// Hides reports whether a child is hidden while its parent is.
+func (f *ForeignKey) Hides() bool { return f.HideChild && f.Since != Suspended }
 
 // ForeignKey returns the foreign key that r declares between two collections, without its index.
 func (r Reference) ForeignKey(from, to *Collection) (*ForeignKey, error) {

@@ -49,7 +49,7 @@ func (c *Collection) referenceIncompatibility(field string) string {
 	if at < 0 {
 		return "the drop of the collection that it refers to"
 	}
-	if f := all[at]; f.To.Expiring() || !f.HideChild && c.Expiring() {
+	if f := all[at]; f.To.Expiring() || f.Since == Suspended || !f.HideChild && c.Expiring() {
 		return "the expiry of documents"
 	}
 	return ""

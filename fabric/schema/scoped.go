@@ -35,8 +35,12 @@ const (
 // A version below feature.MergedDefinitions would merge a concurrent update of them differently, so it may not join.
 const ExtraExpelled = scopedPrefix + "expelled"
 
-// ExtraTTLDropped is a scoped option that each drop of a ttl index changes. Only the stamp of that write has a meaning.
-const ExtraTTLDropped = scopedPrefix + "ttlDropped"
+// ExtraTTLDropped, followed by an origin, is a scoped option that each drop of a ttl index there changes. Only the stamp of that write
+// has a meaning. Each origin has its own, because the later of two concurrent drops can reach all locations first.
+const ExtraTTLDropped = scopedPrefix + "ttlDropped:"
+
+// SinceOption names the scoped option that has the Since of the foreign key on a field.
+func SinceOption(field string) string { return scopedSince + field }
 
 // WithOption returns the write of a schema document that also sets an option.
 func WithOption(write value.Value, option, text string) value.Value {
@@ -100,7 +104,7 @@ func (d *Definition) withScoped(doc value.Value) value.Value {
 	p := d.Promises()
 	p.Owner = clock.Origin(d.scopedNumber(scopedOwner))
 	for i, foreignKey := range p.Reference {
-		p.Reference[i].Since = clock.Time(d.scopedNumber(scopedSince + foreignKey.Field))
+		p.Reference[i].Since = clock.Time(d.scopedNumber(SinceOption(foreignKey.Field)))
 	}
 	for name, number := range p.Numbers {
 		if version := d.scopedOption(scopedWithdrawn + name); version != "" {
@@ -112,8 +116,9 @@ func (d *Definition) withScoped(doc value.Value) value.Value {
 
 // AddScoped adds a region's scoped options to the patch that turns d into next. anchor is the location that coordinates the region's
 // membership. It becomes the owner if there is none, so that locations that copy the definition concurrently choose the same one. now
-// is later than every log entry that this location has.
-func (d *Definition) AddScoped(patch value.Value, next *Definition, anchor clock.Origin, now clock.Time) value.Value {
+// is later than every log entry that this location has. suspends reports whether a foreign key must be Suspended; inForce
+// says that it has a time already.
+func (d *Definition) AddScoped(patch value.Value, next *Definition, anchor clock.Origin, now clock.Time, suspends func(r Reference, inForce bool) bool) value.Value {
 	set := func(option, text string) { patch = withNested(patch, "extra", option, value.String(text)) }
 	if d.scopedOption(scopedOwner) == "" {
 		set(scopedOwner, strconv.FormatUint(uint64(anchor), 10))
@@ -125,9 +130,13 @@ func (d *Definition) AddScoped(patch value.Value, next *Definition, anchor clock
 		}
 	}
 	for _, foreignKey := range after.Reference {
+		option := SinceOption(foreignKey.Field)
 		declaredWithCollection := foreignKey.Since == 0 && d.settings == nil
-		if !declaredWithCollection && !slices.Contains(before.Reference, foreignKey) {
-			set(scopedSince+foreignKey.Field, strconv.FormatUint(uint64(now), 10))
+		inForce := slices.Contains(before.Reference, foreignKey) && clock.Time(d.scopedNumber(option)) != Suspended
+		if suspends(foreignKey, inForce) {
+			set(option, strconv.FormatUint(uint64(Suspended), 10))
+		} else if !inForce && !declaredWithCollection {
+			set(option, strconv.FormatUint(uint64(now), 10))
 		}
 	}
 	return patch
