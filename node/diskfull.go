@@ -132,10 +132,16 @@ func (n *Node) checkReserve() bool {
 	}
 	const advice = "free some room, or remove documents, files, collections or fabrics"
 	w, free, reserve := &n.guard.disk, int64(usage.AvailBytes), n.cfg.Limits.DiskReserve
+	where := "of disk are free"
+	if n.shared.owned != nil { // each commit needs a majority of the machines, and so does the removal that would free their disks
+		if shared, known := n.shared.owned.Machine.Members().MajorityFreeBytes(); known && shared < min(free, reserve) {
+			free, where = shared, "of disk are free on other machines of this location"
+		}
+	}
 	n.pauseReplication(free < reserve/2 && w.checkedAt.Load()-w.admittedAt > reserve/replicatedDivisor)
 	switch {
 	case free < reserve:
-		n.guard.refuse(fabric.DiskGate, fmt.Sprintf("only %d MiB of disk are free, %d MiB are kept in reserve: %s", free>>20, reserve>>20, advice))
+		n.guard.refuse(fabric.DiskGate, fmt.Sprintf("only %d MiB %s, %d MiB are kept in reserve: %s", free>>20, where, reserve>>20, advice))
 	case n.db.CompactionsLackRoom():
 		n.guard.refuse(fabric.DiskGate, fmt.Sprintf("only %d MiB of disk are free, which is too little to compact the store: %s", free>>20, advice))
 	default:

@@ -3,7 +3,9 @@ package node_test
 import (
 	"encoding/base64"
 	"errors"
+	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -11,9 +13,11 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/selvedge-db/selvedge/client"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/env/disk"
 	"github.com/selvedge-db/selvedge/node"
+	"github.com/selvedge-db/selvedge/node/machine"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -182,4 +186,33 @@ func TestCopyOfAFabricStopsAtTheReserve(t *testing.T) {
 	small.free.Store(1 << 30)
 	s.at("syd", "shop")
 	eventually(t, "a health without the copy", func() bool { return !stopped() })
+}
+
+func TestMachinesKeepTheirReserves(t *testing.T) {
+	t.Parallel()
+	g := newMachineGroup(t, nil)
+	g.start(0, 1)
+	g.createCollection(0)
+	owner, low := g.awaitOwner(0, 1), uint64(g.configs[0].Limits.DiskReserve/2)
+	g.freeBytes[2].Store(low)
+	started := make(chan error, 1)
+	go func() { started <- g.tryStart(2) }()
+	eventually(t, "the end of the copy", func() bool {
+		return slices.ContainsFunc(g.machines[owner].Members().List(), func(s machine.Status) bool { return strings.Contains(s.Detail, "no room for a copy") })
+	})
+	g.freeBytes[2].Store(0)
+	g.must(<-started)
+	eventually(t, "three voters", func() bool {
+		return !slices.ContainsFunc(g.machines[owner].Members().List(), func(s machine.Status) bool { return !s.Voter })
+	})
+
+	insert := func() error {
+		_, err := g.client(owner).Insert(within(t), "c", map[string]string{}, client.WriteOptions{})
+		return err
+	}
+	g.freeBytes[1-owner].Store(low)
+	g.freeBytes[2].Store(low)
+	eventually(t, "the refusal", func() bool { return strings.Contains(fmt.Sprint(insert()), "free on other machines") })
+	g.freeBytes[2].Store(0)
+	eventually(t, "a write while one machine lacks room", func() bool { return insert() == nil })
 }

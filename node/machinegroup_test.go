@@ -13,6 +13,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
+
 	"github.com/selvedge-db/selvedge/client"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/env/disk"
@@ -27,6 +29,7 @@ type machineGroup struct {
 	configs     [4]node.Config
 	machines    [4]*node.Machine
 	clockSkewMs [4]atomic.Int64                                // how far each machine's wall clock is ahead
+	freeBytes   [4]atomic.Uint64                               // what each machine's disk reports; 0 for the truth
 	replyBytes  atomic.Int64                                   // bytes that machines have received on connections that they dialled
 	isolated    atomic.Pointer[string]                         // the address of a machine that is cut off from the others
 	beforeWrite atomic.Pointer[func(from string, data []byte)] // runs before a machine writes to a connection that it dialled
@@ -60,7 +63,7 @@ func (g *machineGroup) tryStart(i int) (err error) {
 	e := env.Real()
 	e.Clock = steppedClock{e.Clock, &g.clockSkewMs[i]}
 	e.Net = isolatingNet{e.Net, g, g.configs[i].Machine.Listen}
-	g.machines[i], err = node.StartMachineOn(within(g.t), g.configs[i], e, disk.NewFull(disk.Real(), g.diskFullMarker(i)))
+	g.machines[i], err = node.StartMachineOn(within(g.t), g.configs[i], e, disk.NewFull(reportingDisk{disk.Real(), &g.freeBytes[i]}, g.diskFullMarker(i)))
 	return err
 }
 
@@ -180,6 +183,19 @@ func (g *machineGroup) wantNoAnswer(c *client.Client) {
 	if n, err := c.Count(short, "c"); err == nil {
 		g.t.Errorf("a machine that is cut off serves %d documents", n)
 	}
+}
+
+type reportingDisk struct {
+	disk.FS
+	free *atomic.Uint64
+}
+
+func (d reportingDisk) GetDiskUsage(path string) (vfs.DiskUsage, error) {
+	usage, err := d.FS.GetDiskUsage(path)
+	if free := d.free.Load(); free > 0 {
+		usage.AvailBytes = free
+	}
+	return usage, err
 }
 
 type steppedClock struct {

@@ -101,6 +101,26 @@ func (ms *Membership) List() (list []Status) {
 	return list
 }
 
+// MajorityFreeBytes returns the disk space that a majority of the voters has free. It returns false if too few of them replicate.
+func (ms *Membership) MajorityFreeBytes() (bytes int64, known bool) {
+	var free []int64
+	voters := 0
+	for _, m := range ms.state.report().Members {
+		if !m.Voter {
+			continue
+		}
+		voters++
+		if r := ms.peers.reportOf(m.ID); r.isReplicating() && r.FreeBytes > 0 { // 0 if its disk does not tell
+			free = append(free, r.FreeBytes)
+		}
+	}
+	if len(free) <= voters/2 {
+		return 0, false
+	}
+	slices.Sort(free)
+	return free[len(free)-1-voters/2], true
+}
+
 func stateOf(m replicated.Member, r *report) string {
 	switch {
 	case r != nil && !r.Hanging && (r.Copying || !m.Voter):
