@@ -106,44 +106,56 @@ func (p Page) beginsAfter(key string) bool {
 
 // KVTruncateGroup removes the entries of a group. It needs the rights of KVTruncate.
 func (s *Service) KVTruncateGroup(ctx context.Context, c *Call, collection, group string) error {
+	_, err := truncateGroup(ctx, s, c, collection, TruncateOptions{Group: group})
+	return err
+}
+
+func truncateGroup(ctx context.Context, s *Service, c *Call, collection string, o TruncateOptions) (split bool, err error) {
 	if err := c.may(collection, policy.Admin); err != nil {
-		return err
+		return false, err
 	}
 	if err := requireUnrestricted(c, collection); err != nil {
-		return err
+		return false, err
 	}
-	return s.writeGroup(ctx, c, group, fabric.NewWrite(fabric.Remove, collection, "", value.Null()))
+	return s.writeGroup(ctx, c, o.Group, fabric.NewWrite(fabric.Remove, collection, "", value.Null()), o.Atomic)
 }
 
 // KVRenameGroup moves the entries of a group that the caller sees into another group, which may have entries already.
 func (s *Service) KVRenameGroup(ctx context.Context, c *Call, collection, from, to string) error {
 	patch := value.Object(value.Member{Name: groupField, Value: value.String(to)})
-	return s.writeGroup(ctx, c, from, fabric.NewWrite(fabric.Update, collection, "", patch))
+	_, err := s.writeGroup(ctx, c, from, fabric.NewWrite(fabric.Update, collection, "", patch), false)
+	return err
 }
 
-// writeGroup applies a write to each entry of a group: in the call's transaction, or else in batches, so that a group can have any size.
-func (s *Service) writeGroup(ctx context.Context, c *Call, group string, w fabric.Write) error {
+// writeGroup applies a write to each entry of a group, in batches, so that a group can have any size. It takes one transaction if
+// atomic is set or the call has one. split reports that it has taken several.
+func (s *Service) writeGroup(ctx context.Context, c *Call, group string, w fabric.Write, atomic bool) (split bool, err error) {
 	if group == "" {
-		return Fail(BadParameter, "the name of the group is empty")
+		return false, Fail(BadParameter, "the name of the group is empty")
 	}
 	if err := c.checkWriteLevel(w.Collection); err != nil {
-		return err
+		return false, err
 	}
 	if err := awaitAllHomes(ctx, s, c, []string{w.Collection}); err != nil { // a stale copy lacks entries of the group
-		return err
+		return false, err
 	}
 	var keys []string
-	size, done := 0, 0
+	size, done, maxWrites := 0, 0, c.Fabric.Limits().Writes
 	flush := func() error {
 		_, err := s.atomically(ctx, c, rows.CommitOptions{Turn: cpuShareOf(c)}, func(j *joined) error { return j.writeMembers(group, keys, w) })
 		if err == nil {
+			split = split || done > 0 && len(keys) > 0
 			keys, size, done = keys[:0], 0, done+len(keys)
 		}
 		return err
 	}
-	err := s.eachEntry(ctx, c, w.Collection, group, func(d *Document) error {
+	err = s.eachEntry(ctx, c, w.Collection, group, func(d *Document) error {
 		keys, size = append(keys, d.Key), size+len(d.Text)
-		if c.joined != nil || len(keys) < groupBatchEntries && size < groupBatchBytes {
+		if atomic && len(keys) > maxWrites {
+			return Fail(TransactionTooLarge, "nothing was removed: the group has more than the %d entries of one transaction", maxWrites).
+				WithHelp("Truncate the group without atomic.")
+		}
+		if atomic || c.joined != nil || len(keys) < groupBatchEntries && size < groupBatchBytes {
 			return nil
 		}
 		return flush()
@@ -152,12 +164,12 @@ func (s *Service) writeGroup(ctx context.Context, c *Call, group string, w fabri
 		err = flush()
 	}
 	if err == nil || done == 0 {
-		return err
+		return split, err
 	}
 	e := *AsError(err)
 	e.Message += fmt.Sprintf("; the request stopped after %d entries of the group: repeat it for the rest", done)
 	e.InDoubt = true
-	return &e
+	return split, &e
 }
 
 // writeMembers applies a write to those of the keys that are still in the group.

@@ -200,6 +200,8 @@ type ImportRequest struct {
 	// Batch counts the calls before this one that wrote rows of the same request. Each has idempotency keys of its own.
 	Batch  int
 	Writer ImportWriter // nil unless the rows go to several regions
+	// Warnings gets those of the truncation, from Import or its Writer.
+	Warnings []string
 }
 
 // ImportWriter writes the documents of an import, after it has emptied the collection if the request says so.
@@ -214,6 +216,7 @@ type ImportReply struct {
 	Details                                      []string
 	Failed, Nums                                 []int
 	Errs                                         []*Error
+	Warnings                                     []string // also set if Import fails
 }
 
 const importDetailsMost = 1000
@@ -309,7 +312,7 @@ func (s *Service) Import(ctx context.Context, c *Call, r ImportRequest) (ImportR
 		return ImportReply{}, reply.Errs[0]
 	}
 	items, err := r.write(ctx, s, c, rows)
-	if err != nil {
+	if reply.Warnings = r.Warnings; err != nil {
 		return reply, err
 	}
 	for i := range items {
@@ -323,8 +326,12 @@ func (r *ImportRequest) write(ctx context.Context, s *Service, c *Call, document
 		return r.Writer(ctx, r, documents)
 	}
 	if r.Overwrite {
-		if _, err := s.Truncate(ctx, c, r.Collection); err != nil {
+		_, warning, err := TruncateAndWarn(ctx, s, c, r.Collection, TruncateOptions{})
+		if err != nil {
 			return nil, err
+		}
+		if warning != "" {
+			r.Warnings = append(r.Warnings, warning)
 		}
 	}
 	o, _ := r.writeOptions() // CheckImport has tested them

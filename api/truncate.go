@@ -10,8 +10,9 @@ import (
 
 // TruncateOptions are the options of TruncateAndWarn.
 type TruncateOptions struct {
-	KeyValue bool // the collection must hold key-values
-	Atomic   bool // fail, and remove nothing, rather than take several transactions
+	KeyValue bool   // the collection must hold key-values
+	Group    string // removes only the key-values of this group, and returns no CollectionInfo
+	Atomic   bool   // fail, and remove nothing, rather than take several transactions
 }
 
 // Truncate removes all documents of a collection.
@@ -22,6 +23,10 @@ func (s *Service) Truncate(ctx context.Context, c *Call, name string) (Collectio
 
 // TruncateAndWarn is Service.Truncate with options. It returns a warning if readers could see the collection half empty.
 func TruncateAndWarn(ctx context.Context, s *Service, c *Call, name string, o TruncateOptions) (info CollectionInfo, warning string, err error) {
+	if o.Group != "" {
+		split, err := truncateGroup(ctx, s, c, name, o)
+		return info, warnOfSplit(split), err
+	}
 	if o.KeyValue {
 		if err := c.keyValue(name); err != nil {
 			return info, "", err
@@ -49,8 +54,12 @@ func TruncateAndWarn(ctx context.Context, s *Service, c *Call, name string, o Tr
 		return info, "", c.joined.truncate(name)
 	}
 	split, err := c.Fabric.TruncateChecked(ctx, name, o.Atomic)
-	if split {
-		warning = "the truncation took several transactions, so readers could see the collection half empty; atomic=true refuses such a truncation"
+	return info, warnOfSplit(split), s.after(c, err)
+}
+
+func warnOfSplit(split bool) string {
+	if !split {
+		return ""
 	}
-	return info, warning, s.after(c, err)
+	return "the truncation took several transactions, so readers could see only a part of the rows; an atomic truncation is refused instead"
 }

@@ -199,19 +199,27 @@ func (c *Client) Truncate(ctx context.Context, name string) error {
 	return c.do(ctx, &call{method: http.MethodPut, path: schemaPath(name) + "/truncate"}, nil)
 }
 
-// TruncateOptions are the options of TruncateWith.
+// TruncateOptions are the options of TruncateWith, KVTruncateWith and KVGroup.TruncateWith.
 type TruncateOptions struct {
-	Atomic bool // fail, and remove nothing, if readers could see the collection half empty
+	Atomic bool // fail, and remove nothing, if readers could see only a part of the rows
 }
 
-// TruncateWith is Truncate with options. It returns a warning if readers could see the collection half empty.
+// TruncateWith is Truncate with options. It returns a warning if readers could see only a part of the rows.
 func (c *Client) TruncateWith(ctx context.Context, name string, o TruncateOptions) (warnings []string, err error) {
-	request := call{method: http.MethodPut, path: schemaPath(name) + "/truncate"}
+	return o.send(ctx, c.do, schemaPath(name), call{method: http.MethodPut, path: schemaPath(name) + "/truncate"})
+}
+
+// send sends a plain truncation of the collection at a path, or its atomic form.
+func (o TruncateOptions) send(ctx context.Context, do func(context.Context, *call, any) error, path string, request call) (warnings []string, err error) {
 	if o.Atomic {
-		request.query = url.Values{"atomic": {"true"}}
+		request.method, request.path = http.MethodPut, path+"/truncate-atomically"
 	}
 	var reply struct{ Warnings []string }
-	err = c.do(ctx, &request, &reply)
+	err = do(ctx, &request, &reply)
+	if refusal, ok := errors.AsType[*Error](err); ok && o.Atomic && refusal.Code == "route-not-found" {
+		return nil, &Error{Status: http.StatusConflict, Code: "upgrade-needed", Index: -1,
+			Message: "nothing was removed: a location or machine runs a version without atomic truncations: finish the upgrade, then repeat the request"}
+	}
 	return reply.Warnings, err
 }
 

@@ -106,6 +106,11 @@ func (c *Client) KVTruncate(ctx context.Context, collection string) error {
 	return c.do(ctx, &call{method: http.MethodPut, path: kvPath(collection) + "/truncate"}, nil)
 }
 
+// KVTruncateWith is KVTruncate with options. It returns a warning if readers could see only a part of the entries.
+func (c *Client) KVTruncateWith(ctx context.Context, collection string, o TruncateOptions) (warnings []string, err error) {
+	return o.send(ctx, c.do, kvPath(collection), call{method: http.MethodPut, path: kvPath(collection) + "/truncate"})
+}
+
 func page(offset, limit int) url.Values {
 	return url.Values{"offset": {strconv.Itoa(offset)}, "limit": {strconv.Itoa(limit)}}
 }

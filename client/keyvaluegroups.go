@@ -74,6 +74,12 @@ func (g KVGroup) Rename(ctx context.Context, to GroupID) error {
 
 // Truncate removes the entries.
 func (g KVGroup) Truncate(ctx context.Context) error {
+	_, err := g.TruncateWith(ctx, TruncateOptions{})
+	return err
+}
+
+// TruncateWith is Truncate with options. It returns a warning if readers could see only a part of the entries.
+func (g KVGroup) TruncateWith(ctx context.Context, o TruncateOptions) (warnings []string, err error) {
 	// A server without groups refuses this method. It would take PUT /truncate?groupID as a request for all entries.
-	return g.do(ctx, &call{method: http.MethodDelete, path: g.path + "/groups", query: url.Values{}}, nil)
+	return o.send(ctx, g.do, g.path, call{method: http.MethodDelete, path: g.path + "/groups", query: url.Values{}})
 }

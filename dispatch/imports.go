@@ -52,9 +52,11 @@ func (im *splitImport) write(ctx context.Context, r *api.ImportRequest, document
 	}
 	if r.Overwrite {
 		truncate := command.Truncate{Collection: r.Collection}
-		if _, err := truncate.Coordinate(ctx, im.rows, runnerOf[command.Truncate](im.backend, im.step(truncate.Address(), 0))); err != nil {
+		result, err := truncate.Coordinate(ctx, im.rows, runnerOf[command.Truncate](im.backend, im.step(truncate.Address(), 0)))
+		if err != nil {
 			return nil, err
 		}
+		r.Warnings = append(r.Warnings, truncate.Warnings(result)...)
 	}
 	insert := insertOf(r, documents)
 	parts, err := insert.Split(im.rows)

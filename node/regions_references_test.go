@@ -276,10 +276,10 @@ func TestTruncationOfShardsSaysWhatItDid(t *testing.T) {
 	sendAtFra(f, "POST", "/document/nodes", `[{"_key":"`+first+`"},{"_key":"`+second+`","up":"`+first+`"}]`)
 	sendAtFra(f, "PATCH", "/document/nodes/"+first, `{"up":"`+second+`"}`)
 
-	expectContains(t, f.expectStatus(400, "fra", "PUT", truncate+"?atomic=true", "").body, "nothing was removed")
+	expectContains(t, f.expectStatus(400, "fra", "PUT", truncate+"-atomically", "").body, "nothing was removed")
 	expectContains(t, sendAtFra(f, "GET", "/collection/nodes/count", ""), `"count":2`)
 	f.expectStatus(202, "nyc", "POST", "/document/people", `{}`)
-	if body := sendAtFra(f, "PUT", "/collection/people/truncate?atomic=true", ""); strings.Contains(body, "warnings") {
+	if body := sendAtFra(f, "PUT", "/collection/people/truncate-atomically", ""); strings.Contains(body, "warnings") {
 		t.Error(body)
 	}
 	expectContains(t, sendAtFra(f, "GET", "/collection/people/count", ""), `"count":0`)

@@ -3,7 +3,7 @@
 const aboutRows = [
   /^\/(changes|conflicts|cursor|export|home|import|live|mesh|provenance|rights|restql\/execute)\b/,
   /^\/query\b(?!\/functions)/,
-  /^\/collection\/[^/]+\/(count|figures|truncate)$/,
+  /^\/collection\/[^/]+\/(count|figures|truncate|truncate-atomically)$/,
   /^\/streams\/[^/]+\//,
 ]
 

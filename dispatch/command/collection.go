@@ -141,7 +141,7 @@ func (Truncate) Name() string { return "truncate" }
 
 // Address implements Command.
 func (t Truncate) Address() Address {
-	if t.KeyValue || t.Group != "" {
+	if t.ofKeyValues() {
 		return collectionAddress("truncateKeyValues", t.Collection)
 	}
 	return collectionAddress("truncateCollection", t.Collection)
@@ -149,15 +149,18 @@ func (t Truncate) Address() Address {
 
 // Run implements Command.
 func (t Truncate) Run(ctx context.Context, s *api.Service, c *api.Call) (Properties, error) {
-	if t.Group != "" {
-		return nil, s.KVTruncateGroup(ctx, c, t.Collection, t.Group)
-	}
-	info, warning, err := api.TruncateAndWarn(ctx, s, c, t.Collection, api.TruncateOptions{KeyValue: t.KeyValue})
-	if t.KeyValue {
+	return t.run(ctx, s, c, false)
+}
+
+func (t Truncate) run(ctx context.Context, s *api.Service, c *api.Call, atomic bool) (Properties, error) {
+	info, warning, err := api.TruncateAndWarn(ctx, s, c, t.Collection, api.TruncateOptions{KeyValue: t.KeyValue, Group: t.Group, Atomic: atomic})
+	if t.ofKeyValues() {
 		return warningsOf(warning), err
 	}
 	return append(PropertiesOf(&info), warningsOf(warning)...), err
 }
+
+func (t Truncate) ofKeyValues() bool { return t.KeyValue || t.Group != "" }
 
 const warningsName = "warnings"
 
@@ -171,7 +174,7 @@ func warningsOf(warning string) Properties {
 // warningsOfParts returns the warnings of a truncation that has succeeded in all regions.
 func warningsOfParts(parts []Part[Truncate, Properties]) Properties {
 	if len(parts) > 1 {
-		return warningsOf("each shard or region was emptied by itself, so readers could see the collection half empty; atomic=true refuses such a truncation")
+		return warningsOf("each shard or region was emptied by itself, so readers could see only a part of the rows; an atomic truncation is refused instead")
 	}
 	if len(parts) == 0 {
 		return nil
@@ -179,24 +182,40 @@ func warningsOfParts(parts []Part[Truncate, Properties]) Properties {
 	return slices.DeleteFunc(parts[0].Result, func(m value.Member) bool { return m.Name != warningsName })
 }
 
+// Warnings returns the warnings in the result of a truncation.
+func (Truncate) Warnings(result Properties) (warnings []string) {
+	list, _ := value.Object(result...).Get(warningsName)
+	for _, warning := range list.Items() {
+		warnings = append(warnings, warning.Str())
+	}
+	return warnings
+}
+
 // Coordinate implements Coordinator.
 func (t Truncate) Coordinate(ctx context.Context, rows *api.PlacedRows, run Runner[Truncate, Properties]) (Properties, error) {
 	if err := checkGroup(ctx, rows, t.Group); err != nil {
 		return nil, err
 	}
-	if t.Group != "" || admitAll(rows) != nil {
-		return nil, writeEverywhere(ctx, rows, run, t)
+	if err := admitAll(rows); err != nil {
+		return nil, err
 	}
 	var parts []Part[Truncate, Properties]
-	if err := rows.Truncate(ctx, func() (err error) {
+	truncateAll := func() (err error) {
 		if parts, err = broadcast(ctx, rows, run, t); err != nil {
 			return err
 		}
 		return combinedError(parts)
-	}); err != nil {
+	}
+	var err error
+	if t.Group != "" {
+		err = truncateAll()
+	} else {
+		err = rows.Truncate(ctx, truncateAll)
+	}
+	if err != nil {
 		return nil, err
 	}
-	if t.KeyValue {
+	if t.ofKeyValues() {
 		return warningsOfParts(parts), nil
 	}
 	info, err := rows.Describe(ctx)
@@ -213,23 +232,22 @@ func (t Truncate) Code(c *Coder) Truncate {
 // CodeResult implements Command.
 func (Truncate) CodeResult(c *Coder, p *Properties) { codeProperties(c, p) }
 
-// TruncateAtomically removes all rows of a collection at once, or none. It is no flag of Truncate, which older peers would ignore.
-type TruncateAtomically struct{ Collection string }
+// TruncateAtomically is Truncate that removes the rows at once, or none. It is no flag of Truncate, which older peers would ignore.
+type TruncateAtomically Truncate
 
 // Name implements Command.
 func (TruncateAtomically) Name() string { return "truncate-atomically" }
 
 // Address implements Command.
 func (t TruncateAtomically) Address() Address {
-	a := Truncate{Collection: t.Collection}.Address()
+	a := Truncate(t).Address()
 	a.Level = feature.Repairs
 	return a
 }
 
 // Run implements Command.
 func (t TruncateAtomically) Run(ctx context.Context, s *api.Service, c *api.Call) (Properties, error) {
-	info, _, err := api.TruncateAndWarn(ctx, s, c, t.Collection, api.TruncateOptions{Atomic: true})
-	return PropertiesOf(&info), err
+	return Truncate(t).run(ctx, s, c, true)
 }
 
 // Coordinate implements Coordinator.
@@ -238,7 +256,7 @@ func (t TruncateAtomically) Coordinate(ctx context.Context, rows *api.PlacedRows
 		return nil, errcode.Fail(errcode.WrongScope, "nothing was removed: the shards or regions of %s cannot be emptied at once", errcode.Quote(t.Collection)).
 			WithHelp("Drop the collection and create it again, or truncate it without atomic.")
 	}
-	if err := writeEverywhere(ctx, rows, run, t); err != nil {
+	if err := writeEverywhere(ctx, rows, run, t); err != nil || Truncate(t).ofKeyValues() {
 		return nil, err
 	}
 	info, err := rows.Describe(ctx)
@@ -247,8 +265,7 @@ func (t TruncateAtomically) Coordinate(ctx context.Context, rows *api.PlacedRows
 
 // Code implements Command.
 func (t TruncateAtomically) Code(c *Coder) TruncateAtomically {
-	c.String(&t.Collection)
-	return t
+	return TruncateAtomically(Truncate(t).Code(c))
 }
 
 // CodeResult implements Command.

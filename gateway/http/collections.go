@@ -71,20 +71,26 @@ func (q *request) setCollectionMetadata() error {
 }
 
 func (q *request) truncateCollection() error {
-	atomic, err := q.query.flag("atomic", false)
-	if err != nil {
-		return err
-	}
-	var properties command.Properties
-	if atomic {
-		properties, err = run(q, command.TruncateAtomically{Collection: q.path.at(1)})
-	} else {
-		properties, err = run(q, command.Truncate{Collection: q.path.at(1)})
-	}
+	properties, err := q.truncate(command.Truncate{Collection: q.path.at(1)})
 	if err != nil {
 		return err
 	}
 	return q.ok(http.StatusOK, properties...)
+}
+
+// atomicTruncation ends the path of an atomic truncation. It is no parameter, which older versions would ignore, and no operation of
+// its own, which the roles that deny truncations would allow.
+const atomicTruncation = "truncate-atomically"
+
+// truncate runs the form of a truncation that the path names.
+func (q *request) truncate(t command.Truncate) (command.Properties, error) {
+	if q.path.at(2) == atomicTruncation {
+		return run(q, command.TruncateAtomically(t))
+	}
+	if atomic, _ := q.query.flag("atomic", false); atomic {
+		return nil, api.Fail(api.BadParameter, "atomic is no parameter: send PUT to the path that ends in /%s", atomicTruncation)
+	}
+	return run(q, t)
 }
 
 // refreshCollection answers what clients call to have counts and indexes current, which they are at all times.

@@ -31,9 +31,19 @@ type importReport struct {
 	details                           []string
 	badRows                           []importRow // sorted by line
 	preview                           []value.Value
+	warnings                          []string // of the writes
 }
 
 func (r *importReport) written() int { return r.created + r.updated }
+
+// warn adds the warnings that no earlier batch had.
+func (r *importReport) warn(warnings []string) {
+	for _, warning := range warnings {
+		if !slices.Contains(r.warnings, warning) {
+			r.warnings = append(r.warnings, warning)
+		}
+	}
+}
 
 // add counts a batch. parsed holds the rows that were passed to the service,
 // and outcomes holds their results.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/selvedge-db/selvedge/api"
@@ -273,7 +274,8 @@ func (r *importRun) write(batch []importRow, longDeadline bool) error {
 	case r.request.Overwrite && r.report.rows+len(batch) > 0 && r.hasNoDocuments():
 		_, reply = api.PreviewImport(&r.request)
 	default:
-		if reply, err = q.server.service.Import(q.ctx, &q.call, r.request); err != nil {
+		reply, err = q.server.service.Import(q.ctx, &q.call, r.request)
+		if r.report.warn(reply.Warnings); err != nil {
 			if e := api.AsError(err); r.request.Complete && e.Index >= 0 && e.Index < len(parsed) {
 				return atLine(e, parsed[e.Index].line, e.Index)
 			}
@@ -342,7 +344,7 @@ func (r *importRun) failIfNoRowAccepted() error {
 func (r *importRun) sendReport(err error) error {
 	q := r.q
 	source := r.source.summary()
-	source.warnings = append(source.warnings, r.ignoredParameterWarnings()...)
+	source.warnings = slices.Concat(source.warnings, r.ignoredParameterWarnings(), r.report.warnings)
 	if err == nil && r.request.Overwrite && !r.dryRun { // the first write clears Overwrite
 		source.warnings = append(source.warnings, "the collection was not emptied, because no row is valid; details=true lists the errors")
 	}
@@ -355,7 +357,7 @@ func (r *importRun) sendReport(err error) error {
 		return q.plainOK(http.StatusCreated, members)
 	}
 	e := *api.AsError(err)
-	if r.report.fromFile || r.report.rows > 0 {
+	if r.report.fromFile || r.report.rows+len(r.report.warnings) > 0 {
 		q.errorMembers = members
 	}
 	if r.report.written() > 0 || r.report.undecidedErr != nil {

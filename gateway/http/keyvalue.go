@@ -36,7 +36,7 @@ func (q *request) truncateKeyValues() error {
 	if err != nil {
 		return err
 	}
-	warnings, err := run(q, command.Truncate{Collection: q.path.at(1), KeyValue: true, Group: group})
+	warnings, err := q.truncate(command.Truncate{Collection: q.path.at(1), KeyValue: true, Group: group})
 	if err != nil {
 		return err
 	}

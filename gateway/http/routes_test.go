@@ -9,7 +9,10 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-const base = "/_fabric/_system/_api"
+const (
+	base    = "/_fabric/_system/_api"
+	rootKey = "demo.root.secret"
+)
 
 func TestDocuments(t *testing.T) {
 	t.Parallel()

@@ -79,9 +79,9 @@ type world struct {
 	awaited    atomic.Pointer[replication.Want]       // the last wait
 	most       atomic.Pointer[api.TenantLimits]       // of each tenant, nil for none
 	arrives    atomic.Pointer[func(replication.Want)] // what happens during a wait
-}
 
-const rootKey = "demo.root.secret"
+	fabricLimits fabric.Limits // of the fabrics that are created from now on
+}
 
 // functionPool runs the functions of all worlds, as to make an engine takes long. It exists before any test begins: a pool that is
 // created in a synctest bubble cannot be used outside of it. For the same reason no test in a bubble may call a function.
@@ -189,7 +189,7 @@ func (w *world) openLocked(tenant, name string) *fabric.Fabric {
 	}
 	var opened atomic.Pointer[fabric.Fabric]
 	level := func() uint32 { return cmp.Or(w.level.Load(), feature.Current) }
-	f, err := fabric.Open(fabric.Config{Name: name, Feature: level, Scope: scope, DB: db, Env: env.Real(), Options: fabric.Options{Number: w.number, Compile: compileCheck}, OnDurable: func() {
+	f, err := fabric.Open(fabric.Config{Name: name, Feature: level, Scope: scope, DB: db, Env: env.Real(), Options: fabric.Options{Number: w.number, Limits: w.fabricLimits, Compile: compileCheck}, OnDurable: func() {
 		if f := opened.Load(); f != nil && w.settles.Load() {
 			f.SetStable(f.Seen())
 		}

@@ -3,7 +3,7 @@ import { h, replace } from '../../app/dom.js'
 import { segment } from '../../app/api.js'
 import { showTab } from '../../app/tabs.js'
 import { count } from '../../app/text.js'
-import { aborted, button, formDialog, problem, scope } from './parts.js'
+import { aborted, button, checkbox, formDialog, problem, scope } from './parts.js'
 import { KINDS, kindOf, link } from './store.js'
 import { follow } from './changes.js'
 import { createCollection } from './create.js'
@@ -172,18 +172,21 @@ function showHead(host, head) {
 }
 
 function truncate({ store, api, name, info, kind, signal, lost, kept }) {
+  const atomic = checkbox('data-truncate-atomic', 'Remove nothing unless all can go at once')
   formDialog({
     title: `Truncate ${name}`, testid: 'data-truncate-dialog', action: 'Truncate', danger: true, typed: name,
-    body: h('p', null, `This removes ${info.count === undefined ? 'all' : 'all ' + count(info.count)} ${KINDS[kind].word} of ${name}, ${reach(store.context)}. ${kind === 'stream' ? 'Subscriptions' : 'Indexes and declared types'} stay. It cannot be undone. Export the data first if you may need it again.`),
+    body: h('div', { class: 'col' }, h('p', null, `This removes ${info.count === undefined ? 'all' : 'all ' + count(info.count)} ${KINDS[kind].word} of ${name}, ${reach(store.context)}. ${kind === 'stream' ? 'Subscriptions' : 'Indexes and declared types'} stay. It cannot be undone. Export the data first if you may need it again.`), atomic.node),
     async run(own) {
+      let reply
       try {
-        await api.call('PUT', `/collection/${encodeURIComponent(name)}/truncate`, { timeout: 0, signal: own })
+        reply = await api.call('PUT', `/collection/${encodeURIComponent(name)}/${atomic.box.checked ? 'truncate-atomically' : 'truncate'}`, { timeout: 0, signal: own })
       } catch (error) {
         if (!lost(error)) throw error
         return
       }
       store.removed = null
-      store.context.toast('good', `${name} is empty`)
+      if (reply.warnings) store.context.toast('info', `${name} is empty, but ${reply.warnings.join('; ')}`)
+      else store.context.toast('good', `${name} is empty`)
       store.count(name, signal).catch(() => {})
       kept.reload?.()
     },
