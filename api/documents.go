@@ -61,6 +61,7 @@ type WriteReply struct {
 	Ignored                      bool // WriteAll skipped the insert, because its key exists
 	// Provisional says that the write raised an increasing field, and a write at another location may have raised it more.
 	Provisional  bool
+	LacksFiles   bool   // the document is a copy without the bytes of its files
 	NeverExpires bool   // a key-value has an expireAt, but its collection has no expiration
 	Message      string // the id of a message, which is all that the reply has then
 }
@@ -94,6 +95,8 @@ func (r *WriteReply) AppendJSON(dst []byte) []byte {
 	}
 	if r.NeverExpires {
 		dst = append(dst, `,"warnings":["expireAt is only stored: entries expire in a collection that was created with expiration=true"]`...)
+	} else if r.LacksFiles {
+		dst = append(dst, `,"warnings":["`+LacksFilesWarning+`"]`...)
 	}
 	if r.Provisional {
 		dst = append(dst, `,"provisional":true`...)
@@ -265,7 +268,8 @@ func (s *Service) commit(ctx context.Context, c *Call, w fabric.Write, o *WriteO
 }
 
 func replyOf(collection string, r *fabric.Result) WriteReply {
-	return WriteReply{Collection: collection, Key: r.Key, Rev: r.Rev, OldRev: r.OldRev, Old: r.Old, New: r.New, Created: r.Created, Provisional: r.Raised}
+	return WriteReply{Collection: collection, Key: r.Key, Rev: r.Rev, OldRev: r.OldRev, Old: r.Old, New: r.New, Created: r.Created, Provisional: r.Raised,
+		LacksFiles: r.LacksFiles}
 }
 
 // existing answers an insert that leaves what is there.

@@ -23,6 +23,9 @@ type Conflict struct {
 	Kept, Lost            ConflictSide
 	Reason                string
 	At                    int64
+	// Original is the id of the document that has the bytes of a file that was not copied. Only Service.Conflicts sets it, if this machine
+	// stores that document and the caller may read its collection.
+	Original string
 }
 
 // ConflictSide is one of the two writes. Without a value it removed the field
@@ -76,10 +79,16 @@ func (s *Service) Conflicts(ctx context.Context, c *Call, collection, since stri
 		if reserved.Hidden(r.Collection) || c.requireFullRead(r.Collection) != nil {
 			continue
 		}
-		out = append(out, Conflict{Collection: r.Collection, Key: r.Key, Path: r.Path, Reason: r.Reason, At: r.At,
-			Kept: side(r.Kept, state.Names), Lost: side(r.Lost, state.Names)})
+		out = append(out, conflictOf(r, state.Names))
 	}
-	return out, next, nil
+	return out, next, findOriginals(ctx, s, c, out)
+}
+
+func conflictOf(r fabric.ConflictRecord, names map[clock.Origin]string) Conflict {
+	if r.Reason == fabric.ReasonNotCopied { // one write is both sides
+		r.Lost.Stamp = r.Kept.Stamp
+	}
+	return Conflict{Collection: r.Collection, Key: r.Key, Path: r.Path, Reason: r.Reason, At: r.At, Kept: side(r.Kept, names), Lost: side(r.Lost, names)}
 }
 
 // stampOfRev is how many characters of a _rev name the write; the others are a

@@ -153,14 +153,14 @@ func (s *Service) writeOnce(ctx context.Context, c *Call, w *fabric.Write, o row
 				return err
 			}
 			if first != nil {
-				reply = WriteReply{Collection: w.Collection, Key: first.Key, Rev: first.Rev, OldRev: first.OldRev, Created: first.Created}
+				reply = WriteReply{Collection: w.Collection, Key: first.Key, Rev: first.Rev, OldRev: first.OldRev, Created: first.Created, LacksFiles: first.LacksFiles}
 				return nil
 			}
 		}
 		if reply, err = write(j); err != nil || !keyed {
 			return err
 		}
-		return StoreReply(key, j.state.Tx(), &storedWrite{reply.Key, reply.Rev, reply.OldRev, reply.Created}, s.Now())
+		return StoreReply(key, j.state.Tx(), &storedWrite{reply.Key, reply.Rev, reply.OldRev, reply.Created, reply.LacksFiles}, s.Now())
 	})
 	if err == nil {
 		reply.Rev, reply.New = string(revise([]byte(reply.Rev))), revise(reply.New)
@@ -170,10 +170,11 @@ func (s *Service) writeOnce(ctx context.Context, c *Call, w *fabric.Write, o row
 
 // storedWrite is the stored form of a WriteReply.
 type storedWrite struct {
-	Key     string `json:"key"`
-	Rev     string `json:"rev"`
-	OldRev  string `json:"oldRev,omitempty"`
-	Created bool   `json:"created,omitempty"`
+	Key        string `json:"key"`
+	Rev        string `json:"rev"`
+	OldRev     string `json:"oldRev,omitempty"`
+	Created    bool   `json:"created,omitempty"`
+	LacksFiles bool   `json:"lacksFiles,omitempty"`
 }
 
 // commitKey is the idempotency key of an interactive transaction. Its record outlives the process, unlike Service.finished.

@@ -398,7 +398,7 @@ func (j *joined) writeRestricted(w *fabric.Write) (WriteReply, error) {
 	if err != nil {
 		return WriteReply{}, err
 	}
-	reply := WriteReply{Collection: w.Collection, Key: result.Key, Created: result.Old.IsNull()}
+	reply := WriteReply{Collection: w.Collection, Key: result.Key, Created: result.Old.IsNull(), LacksFiles: result.LacksFiles}
 	if !result.Old.IsNull() {
 		reply.OldRev = bodyRev(result.Old)
 		reply.Rev = reply.OldRev

@@ -28,10 +28,12 @@ func (s *Service) RunTx(ctx context.Context, c *Call, acks stream.Acks, do func(
 		if err == nil && t.doomed != "" { // an earlier failure forbids the commit
 			err = Fail(TransactionAborted, "%s", t.doomed)
 		}
+		lacksFiles := err == nil && state.Tx().LacksFiles()
 		if err == nil {
 			err = acks.Commit(ctx, func(positions []fabric.PositionWrite) error { return commitWithPositions(ctx, c, t, positions) })
 		}
 		if err == nil {
+			c.LacksFiles = c.LacksFiles || lacksFiles
 			_ = state.Close()      // closing only releases memory
 			c.saw(c.Fabric.Seen()) // lets the client's later requests read this write
 			return state.Revise, nil

@@ -37,6 +37,7 @@ type Continuation struct {
 type ContinuationReceipt struct {
 	Session, Lost string
 	Time          time.Duration // processor time
+	LacksFiles    bool          `json:",omitempty"` // see Call.LacksFiles
 }
 
 // Of describes a call for Resume.
@@ -116,7 +117,7 @@ func (k Continuations) Run(ctx context.Context, c *Call, work func() (finished b
 		err = s.awaitDurability(ctx, c, true)
 	}
 	s.tenants.End(&c.work)
-	return ContinuationReceipt{string(s.AppendSession(nil, c)), strings.Join(c.lost, ", "), time.Duration(used.Load())}, err
+	return ContinuationReceipt{string(s.AppendSession(nil, c)), strings.Join(c.lost, ", "), time.Duration(used.Load()), c.LacksFiles}, err
 }
 
 // How long AwaitSecondCopy waits while another member is up, and while none is.
@@ -160,6 +161,7 @@ func (t *timeUsed) Charge(work time.Duration) time.Duration {
 // Merge extends the session of a call by a continuation, and charges its time to the limit of the end user or public function.
 func (k Continuations) Merge(c *Call, r ContinuationReceipt) {
 	k.service.Scopes.MergeSession(c, r.Session, r.Lost)
+	c.LacksFiles = c.LacksFiles || r.LacksFiles
 	c.saw(c.Fabric.Seen())
 	c.token = string(k.service.AppendSession(nil, c)) // the later reads of an action see its writes
 	if c.work.Budget != nil {

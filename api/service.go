@@ -408,6 +408,8 @@ type Call struct {
 	OwnSubscription string
 	// Detach returns the context of the request in a form that a disconnect of the client does not cancel. It may be nil.
 	Detach func() context.Context
+	// LacksFiles is set when code that the call runs, in any scope, has committed a copy of a document without the bytes of its files.
+	LacksFiles bool
 }
 
 // saw notes what a reply shows.

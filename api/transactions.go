@@ -463,7 +463,7 @@ func (j *joined) write(w *fabric.Write) (WriteReply, error) {
 		}
 		return WriteReply{}, j.redactError(err)
 	}
-	reply := WriteReply{Collection: w.Collection, Key: done.Key, Created: done.Old == nil}
+	reply := WriteReply{Collection: w.Collection, Key: done.Key, Created: done.Old == nil, LacksFiles: done.LacksFiles}
 	if done.Old != nil {
 		reply.OldRev = done.Old.Rev()
 		reply.Rev = reply.OldRev // what is removed, or stays as it was

@@ -354,6 +354,9 @@ func (r *ImportReply) fail(i int, err *Error) {
 }
 
 func (r *ImportReply) count(item *Item, at int) {
+	if item.Reply.LacksFiles && !slices.Contains(r.Warnings, LacksFilesWarning) {
+		r.Warnings = append(r.Warnings, LacksFilesWarning)
+	}
 	switch {
 	case item.Err != nil:
 		r.fail(at, item.Err)

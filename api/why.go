@@ -56,8 +56,7 @@ func (s *Service) Why(ctx context.Context, c *Call, collection, key string) (Why
 		return out, AsError(err)
 	}
 	for _, r := range lost {
-		out.Lost = append(out.Lost, LostWrite{r.ID, Conflict{Collection: r.Collection, Key: r.Key, Path: r.Path, Reason: r.Reason, At: r.At,
-			Kept: side(r.Kept, state.Names), Lost: side(r.Lost, state.Names)}})
+		out.Lost = append(out.Lost, LostWrite{r.ID, conflictOf(r.ConflictRecord, state.Names)})
 	}
 	if notFoundErr != nil && len(out.Lost) == 0 {
 		return out, notFoundErr

@@ -149,6 +149,8 @@ type Conflict struct {
 	Lost       ConflictSide `json:"lost"`
 	Reason     string       `json:"reason"`
 	At         Text         `json:"at"`
+	// Original is the id of the document that has the bytes of a file that was not copied, if the location can tell.
+	Original string `json:"original,omitempty"`
 }
 
 // ConflictSide is one of the two values of a Conflict. Rev is what the _rev

@@ -33,7 +33,7 @@ var notSent = map[string]string{
 }
 
 // addedLater has the fields that the released samples lack. Each has a test of its own.
-var addedLater = map[string]bool{"Stats.SpilledBytes": true, "Envelope.CopyRun": true, "Error.Reason": true}
+var addedLater = map[string]bool{"Stats.SpilledBytes": true, "Envelope.CopyRun": true, "Error.Reason": true, "WriteReply.LacksFiles": true}
 
 // filler gives every field a value of its own. Only the flag with the number onlyFlag is set, or all for 0.
 type filler struct {
@@ -151,6 +151,17 @@ func TestSpilledBytesTravelInUnusedBits(t *testing.T) {
 	command.Query{}.CodeResult(command.NewDecoder(c.Message()), &got)
 	if got.Stats != sent.Stats || !got.More || got.Counted {
 		t.Errorf("decoded as %+v", got)
+	}
+}
+
+func TestLacksFilesTravelsInAnUnusedBit(t *testing.T) {
+	t.Parallel()
+	var got command.WriteReply
+	c := command.NewEncoder(nil)
+	command.Write{}.CodeResult(c, &command.WriteReply{LacksFiles: true})
+	command.Write{}.CodeResult(command.NewDecoder(c.Message()), &got)
+	if string(c.Message()) != "\x01\x00\x00\x00\x00\x00\x00\x00\x20" || !got.LacksFiles {
+		t.Errorf("encoded as %q, decoded as %+v", c.Message(), got)
 	}
 }
 

@@ -159,20 +159,37 @@ func (p *Prepared) refuseMovedFiles() error {
 	return nil
 }
 
-// recordUncopied lists the files that a copy lacks in the conflicts of this location. That is the one report which reaches the
-// owner of every kind of write, also of a trigger or an import.
+// missingFiles returns the descriptors of other documents that the transaction has copied to a document, unless it has stored their
+// bytes or removed their entries since.
+func (d *writing) missingFiles() (missing []value.Member) {
+	for _, m := range d.uncopied {
+		entry, listed := d.value.At(value.Path{blob.Member, m.Name})
+		if hash, _ := m.Value.Get("sha256"); d.exists && listed && !hasBytesOf(entry, hash.Str()) {
+			missing = append(missing, m)
+		}
+	}
+	return missing
+}
+
+func (d *writing) lacksFiles() bool { return len(d.missingFiles()) > 0 }
+
+// LacksFiles reports whether the transaction has copied a document without the bytes of its files.
+func (t *Tx) LacksFiles() bool { return slices.ContainsFunc(t.state.docs, (*writing).lacksFiles) }
+
+// ReasonNotCopied is the ConflictRecord.Reason of a file whose bytes a copy lacks. The lost value is the descriptor of the original.
+const ReasonNotCopied = "not-copied"
+
+// recordUncopied lists the files that a copy lacks in the conflicts of this location. That report outlasts the reply, and also reaches
+// the owner of a trigger.
 func (c fileCheck) recordUncopied() {
 	d := c.d
-	for _, m := range d.uncopied {
+	for _, m := range d.missingFiles() {
 		path := value.Path{blob.Member, m.Name}
-		entry, listed := d.value.At(path)
-		if was, _ := d.oldValue.At(path); !d.changed || !d.exists || !listed || blob.IsNotCopied(was) && value.Identical(was, entry) {
+		entry, _ := d.value.At(path)
+		if was, _ := d.oldValue.At(path); !d.changed || blob.IsNotCopied(was) && value.Identical(was, entry) {
 			continue
 		}
-		if hash, _ := m.Value.Get("sha256"); hasBytesOf(entry, hash.Str()) { // the transaction has stored the file since
-			continue
-		}
-		c.p.putConflict(c.core, &ConflictRecord{Collection: d.collection.Name, Key: d.key, Path: path.String(), Reason: "not-copied", At: c.p.wallMs,
+		c.p.putConflict(c.core, &ConflictRecord{Collection: d.collection.Name, Key: d.key, Path: path.String(), Reason: ReasonNotCopied, At: c.p.wallMs,
 			Kept: ConflictSide{Value: entry, Present: true}, Lost: ConflictSide{Value: m.Value, Present: true}})
 	}
 }

@@ -112,7 +112,7 @@ func itemRecords(old *unsentTransaction) map[string]itemRecord {
 		key := ItemKey(request, first-first%ChunkItems+int(binary.BigEndian.Uint16(prefix)))
 		_, contentHash, _ := ParseRev(r.Rev)
 		record := codec.AppendUvarint(codec.AppendUvarint(idempotencyHash(key), uint64(until)), 1)
-		record = append(record, byte(b2i(r.Created)*resultCreated|b2i(r.Raised)*resultRaised))
+		record = append(record, r.flags())
 		record = codec.AppendBytes(codec.AppendBytes(record, r.Key), r.OldRev[chunkResultPrefixBytes:])
 		record = codec.AppendUint64(codec.AppendUint32(record, contentHash), binary.BigEndian.Uint64(prefix[2:]))
 		items[r.Key] = itemRecord{key, record}
@@ -150,7 +150,7 @@ func keepResults(record []byte, stamps map[string]clock.Stamp, nowMs int64) []by
 	for _, r := range results {
 		_, hash, _ := ParseRev(r.Rev)
 		// resultUnchanged makes room for a whole revision, whose stamp is not that of the record's commit.
-		out = append(out, byte(resultUnchanged|b2i(r.Created)*resultCreated|b2i(r.Raised)*resultRaised))
+		out = append(out, resultUnchanged|r.flags())
 		for _, text := range []string{r.Key, r.OldRev, FormatRev(stamps[r.Key], hash)} {
 			out = codec.AppendBytes(out, text)
 		}

@@ -278,7 +278,7 @@ func (t *Tx) write(d *writing, w *Write) (out TxWritten, err error) {
 	if err := t.core.prepareWrite(&t.state, w, 0); err != nil {
 		return out, err
 	}
-	out = TxWritten{Key: d.key, Old: was.document(d), LacksFiles: d.exists && len(d.uncopied) > 0}
+	out = TxWritten{Key: d.key, Old: was.document(d), LacksFiles: d.lacksFiles()}
 	if w.Op == Insert && w.IgnoreExisting && was.visible {
 		out.New = out.Old
 		return out, nil

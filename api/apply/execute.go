@@ -83,10 +83,13 @@ func (e *execution) stepsThrough(last phase) func(context.Context) error {
 			if e.isOutOfTime() && s.Kind != kindIssuer { // the new roles must not stay with the old issuers
 				return errUnfinished
 			}
-			if err := e.runStep(ctx, s); err != nil {
+			err := e.runStep(ctx, s)
+			if err == nil {
+				e.next, e.done = e.next+1, append(e.done, s.Change)
+			}
+			if e.warnOfCopies(s.Object); err != nil {
 				return e.stoppedAt(s.String(), err)
 			}
-			e.next, e.done = e.next+1, append(e.done, s.Change)
 		}
 		return nil
 	}

@@ -202,6 +202,9 @@ func (e *execution) catchUp(ctx context.Context, finished []migration.Migration,
 		}
 	}
 	p, err := e.target.migrations().CatchUp(ctx, e.lock, finished, budget)
+	if len(finished) > 0 { // the progress does not say which of them has written
+		e.warnOfCopies(object(kindMigration, finished[len(finished)-1].Name))
+	}
 	for _, s := range p.Skipped {
 		e.warnAboutMigration(s.Migration, fmt.Sprintf("it has skipped rows of %s that were written during the deploy, because %s", s.Collection, s.Reason))
 	}
@@ -212,8 +215,19 @@ func (e *execution) catchUp(ctx context.Context, finished []migration.Migration,
 	return err
 }
 
+// warnOfCopies warns if the batches since its last call have copied documents without their files.
+func (e *execution) warnOfCopies(o definition.Object) {
+	if c := e.target.call; c.LacksFiles {
+		c.LacksFiles = false
+		e.warnAbout(o, api.LacksFilesWarning)
+	}
+}
+
 func (e *execution) warnAboutMigration(name, text string) {
-	o := object(kindMigration, name)
+	e.warnAbout(object(kindMigration, name), text)
+}
+
+func (e *execution) warnAbout(o definition.Object, text string) {
 	i := slices.IndexFunc(e.done, func(c definition.Change) bool { return c.Object == o })
 	if i < 0 {
 		i, e.done = len(e.done), append(e.done, definition.Change{Action: definition.Run, Object: o})

@@ -163,6 +163,19 @@ func TestRollbackMigratesTheLastRowsOfItsTarget(t *testing.T) {
 	w.wantNoTransition()
 }
 
+func TestMigrationThatCopiesFilesWarns(t *testing.T) {
+	t.Parallel()
+	file := fmt.Sprintf("{id: 'file-%032d', size: 1, type: 'a/b', sha256: '%064d'}", 0, 0)
+	for code, warning := range map[string]string{
+		"INSERT {_files: {photo: " + file + "}} INTO a":                                 "lacks the bytes",
+		"export default (_, db) => { db.insert('a', {_files: {photo: " + file + "}}) }": "lacks the bytes",
+		"INSERT {} INTO a": "",
+	} {
+		w := newFixtureWith(t, engine())
+		w.applyWithWarning(w.declare(`{"collections":{"a":{}},"migrations":[`+declareMigration("copy", code)+`]}`), warning)
+	}
+}
+
 func TestRemovalOfACopiedRowWarns(t *testing.T) {
 	t.Parallel()
 	const collections, copyRows = `"collections":{"a":{},"b":{}}`, "FOR d IN a INSERT {_key: d._key} INTO b"

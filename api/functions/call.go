@@ -73,12 +73,15 @@ func (f Verbs) run(ctx context.Context, c *api.Call, code *program.Program, even
 	}
 	start := c.Work().Now()
 	host.hostTime = 0
-	c.InFunction = true
+	c.InFunction, c.LacksFiles = true, false
 	defer func() { c.InFunction = false }()
 	r, err := code.Run(ctx, f.service.Compute.Runner, event, host)
 	c.Work().Exclude(c.Work().Now() - start - host.hostTime - r.Time) // the rest of the time was spent waiting
 	if host.action != nil {
 		err = host.action.Finish(err)
+	}
+	if c.LacksFiles || err == nil && host.action == nil && c.Tx().LacksFiles() { // an action has committed already
+		r.Logs = append(r.Logs, quickjs.Line{Level: "warn", Text: api.LacksFilesWarning})
 	}
 	if len(r.Logs) > 0 || err != nil {
 		redactor, redactorErr := host.redactor()

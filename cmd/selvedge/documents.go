@@ -133,6 +133,9 @@ func (a *app) put(cmd *cobra.Command, handle string, document []byte, merge bool
 	if err != nil {
 		return fmt.Errorf("put %s: %w", handle, err)
 	}
+	for _, warning := range plain(meta.Warnings) {
+		fmt.Fprintf(a.err, "warning: %s\n", warning)
+	}
 	return a.print(meta, func(w io.Writer) { fmt.Fprintf(w, "%s %s\n", meta.ID, meta.Rev) })
 }
 

@@ -178,6 +178,9 @@ func writeConflicts(w io.Writer, list []client.Conflict, next string) {
 	}
 	t := &table{head: []string{"DOCUMENT", "FIELD", "KEPT", "FROM", "LOST", "FROM", "WHY", "FOUND"}}
 	for _, x := range list {
+		if x.Original != "" {
+			x.Reason += " from " + x.Original
+		}
 		t.add(x.Collection+"/"+x.Key, x.Path, short(sideText(x.Kept), 40), x.Kept.Location, short(sideText(x.Lost), 40), x.Lost.Location, x.Reason, whenText(x.At))
 	}
 	t.print(w)

@@ -139,5 +139,5 @@ func codeWriteReply(c *Coder, r *api.WriteReply) {
 	c.Strings(&r.Collection, &r.Key, &r.Rev, &r.OldRev, &r.Message)
 	c.Bytes(&r.Old)
 	c.Bytes(&r.New)
-	c.Bools(&r.Created, &r.Ignored, &r.Provisional, &r.NeverExpires)
+	c.Bools(&r.Created, &r.Ignored, &r.Provisional, &r.NeverExpires, &r.LacksFiles) // older versions ignore the last
 }

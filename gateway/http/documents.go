@@ -201,7 +201,7 @@ func (q *request) write(op api.Op) error {
 			url.PathEscape(collection) + "/" + url.PathEscape(reply.Key)
 		h["Location"] = vals[1:2:2]
 	}
-	if o.Silent {
+	if q.warnOfCopy(reply.LacksFiles); o.Silent {
 		return q.send(written(op, o.Sync), append(q.out[:0], "{}"...))
 	}
 	q.out = reply.AppendJSON(q.out[:0])
@@ -230,6 +230,7 @@ func (q *request) items(status int, done []api.Item, silent bool) error {
 	var nums []int
 	out := append(q.out[:0], '[')
 	for i := range done {
+		q.warnOfCopy(done[i].Reply.LacksFiles)
 		if e := done[i].Err; e != nil {
 			nums = append(nums, e.Num)
 			out = e.AppendItem(comma(out))
@@ -244,6 +245,13 @@ func (q *request) items(status int, done []api.Item, silent bool) error {
 	q.out = out
 	q.errorCodes(nums)
 	return q.send(status, out)
+}
+
+// warnOfCopy uses a header, because a silent write and the call of a function have no place for a warning in their bodies.
+func (q *request) warnOfCopy(lacksFiles bool) {
+	if lacksFiles {
+		q.w.Header().Set(warningHeader, api.LacksFilesWarning)
+	}
 }
 
 // errorCodes tells in the headers which errors the items of a bulk call had, and how many each: its status does not.

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/value"
 )
 
 func TestCopiesDescribeFilesWithoutTheirBytes(t *testing.T) {
@@ -53,5 +54,70 @@ func TestCopiesDescribeFilesWithoutTheirBytes(t *testing.T) {
 	w.good(202, "PATCH", base+"/document/archive/f", `{"_files":{"photo":null}}`)
 	if list := field(t, w.good(200, "GET", base+"/document/archive/f", ""), "_files"); list.Len() != 0 {
 		t.Errorf("_files is %s after the removal", list)
+	}
+}
+
+func TestEveryCopyOfAFileWarns(t *testing.T) {
+	t.Parallel()
+	w := newFileWorld(t, api.Limits{})
+	w.good(201, "PUT", photo, "secret")
+	w.good(202, "POST", base+"/graph", `{"name":"g","edgeDefinitions":[{"collection":"e","from":["c"],"to":["c"]}]}`)
+	list := `"_files":` + field(t, w.good(200, "GET", base+"/document/c/a", ""), "_files").String()
+	doc := "{" + list + "}"
+	const insert = "db.insert('c', {_files: db.get('c', 'a')._files})"
+	w.deploy("plain", "export default (_, db) => { "+insert+" }")
+	w.deploy("query", "export default (_, db) => { db.query(`INSERT {_files: DOCUMENT('c/a')._files} INTO c`) }")
+	w.deploy("action", "export default (_, db) => { db.transaction(() => { "+insert+" }) }", `,"action":true`)
+	w.deploy("whole", "export default (_, db, {files}) => { files.put('c', "+insert+"._key, 'photo', 'secret') }")
+	transaction := field(t, w.good(201, "POST", base+"/transaction/begin", `{"collections":{"write":["c"]}}`), "result.id").Str()
+	for _, c := range []struct {
+		request, body string
+		inHeader      bool
+		header        []string
+	}{
+		{request: "POST /document/c", body: doc},
+		{request: "POST /document/c", body: doc, header: []string{"Idempotency-Key", "the-same-copy-twice"}},
+		{request: "POST /document/c", body: doc, header: []string{"Idempotency-Key", "the-same-copy-twice"}},
+		{request: "POST /document/c", body: doc, header: []string{"x-gdn-trxid", transaction}},
+		{request: "POST /document/c?silent=true", body: doc, inHeader: true},
+		{request: "POST /document/c", body: "[{}," + doc + "]"},
+		{request: "POST /document/c?transaction=all", body: "[" + doc + "]"},
+		{request: "POST /document/c?silent=true", body: "[" + doc + "]", inHeader: true},
+		{request: "PATCH /document/c/b", body: doc},
+		{request: "PUT /document/c/b", body: doc},
+		{request: "POST /graph/g/vertex/c", body: doc},
+		{request: "POST /batch/atomic", body: `{"operations":[{"op":"insert","collection":"c","document":` + doc + `}]}`},
+		{request: "POST /import?collection=c", body: doc},
+		{request: "POST /transaction", body: `{"action":"function () { const c = require('internal').db.c; c.insert({_files: c.document('a')._files}) }"}`},
+		{request: "POST /functions/plain/call", inHeader: true},
+		{request: "POST /functions/query/call", inHeader: true},
+		{request: "POST /functions/action/call", inHeader: true},
+	} {
+		method, path, _ := strings.Cut(c.request, " ")
+		got := w.call(method, base+path, c.body, c.header...)
+		text := got.body
+		if c.inHeader {
+			text = got.header.Get(warningHeader)
+		}
+		if got.status >= 300 || !strings.Contains(text, api.LacksFilesWarning) {
+			t.Errorf("%s %v gives %d %s", c.request, c.header, got.status, got.body)
+		}
+	}
+	for _, name := range []string{"plain", "query", "action"} {
+		if got := w.good(200, "GET", base+"/functions/"+name+"/logs", "").String(); !strings.Contains(got, api.LacksFilesWarning) {
+			t.Errorf("the log of %s is %s", name, got)
+		}
+	}
+	if got := w.call("POST", base+"/functions/whole/call", ""); got.status != 200 || got.header.Get(warningHeader) != "" {
+		t.Errorf("a copy with its bytes gives %d %v %s", got.status, got.header, got.body)
+	}
+
+	conflict := func() value.Value { return field(t, w.good(200, "GET", base+"/conflicts", ""), "result").Items()[0] }
+	if got := conflict(); field(t, got, "original").Str() != "c/a" || field(t, got, "lost.location").Str() != field(t, got, "kept.location").Str() {
+		t.Errorf("the conflict is %s", got)
+	}
+	w.good(202, "DELETE", base+"/document/c/a", "")
+	if _, named := conflict().Get("original"); named {
+		t.Error("the conflict names a removed original")
 	}
 }

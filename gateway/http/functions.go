@@ -172,7 +172,7 @@ func (q *request) callFunction() error {
 	}
 	q.call.Detach = q.detach
 	result, err := q.functions().Call(q.ctx, &q.call, q.path.at(1), value.AppendJSON(nil, event))
-	if err != nil {
+	if q.warnOfCopy(q.call.LacksFiles); err != nil { // an action can fail after a commit
 		return err
 	}
 	return q.send(http.StatusOK, result)

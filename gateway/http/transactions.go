@@ -42,6 +42,9 @@ func (q *request) runScript() error {
 	if err != nil {
 		return err
 	}
+	if q.call.LacksFiles {
+		warnings = append(warnings, api.LacksFilesWarning)
+	}
 	return q.ok(http.StatusOK, append(warningsMember(warnings), member("result", value.Lazy(result)))...)
 }
 

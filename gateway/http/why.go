@@ -63,6 +63,10 @@ func conflictMembers(c *api.Conflict) []value.Member {
 		}
 		return value.Object(out...)
 	}
-	return []value.Member{str("collection", c.Collection), str("key", c.Key), str("path", c.Path), member("kept", side(&c.Kept)),
+	members := []value.Member{str("collection", c.Collection), str("key", c.Key), str("path", c.Path), member("kept", side(&c.Kept)),
 		member("lost", side(&c.Lost)), str("reason", c.Reason), member("at", value.Int(c.At))}
+	if c.Original != "" {
+		members = append(members, str("original", c.Original))
+	}
+	return members
 }

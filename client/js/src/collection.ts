@@ -19,7 +19,7 @@ export type Stored<T> = T & Meta & ('_files' extends keyof T ? unknown : { _file
 export type Draft<T> = Omit<T, keyof Meta> & { _key?: string }
 
 /** WriteResult has `new` and `old` when they were asked for. */
-export type WriteResult<T> = Meta & { _oldRev?: string, new?: Stored<T>, old?: Stored<T> }
+export type WriteResult<T> = Meta & { _oldRev?: string, new?: Stored<T>, old?: Stored<T>, warnings?: string[] }
 
 export interface WriteOptions {
   /** Include the document in the result, as it is after or was before the write. */

@@ -60,16 +60,17 @@ export async function insertDialog(host, { from, key: given = '', done, title })
     async run(signal) {
       const content = text.value
       requireJSON(content, { object: kind !== 'kv' })
-      done(kind === 'kv' ? await insertEntry(api, name, key.value.trim(), content, end?.value(), signal) : await insertDocument(api, name, key.value.trim(), content, signal))
+      done(kind === 'kv' ? await insertEntry(api, name, key.value.trim(), content, end?.value(), signal) : await insertDocument(host, key.value.trim(), content, signal))
     },
   })
   text = await editor(place, { language: 'json', value: from ? pretty(from) : startOf(host), label: 'Content', testid: 'data-insert-text' })
 }
 
-async function insertDocument(api, name, key, content, signal) {
+async function insertDocument({ api, name, context }, key, content, signal) {
   if (key !== '') requireKey(content, name, key)
   const body = key === '' ? content : withKey(content, key)
-  const { _key } = await api.call('POST', `/document/${encodeURIComponent(name)}`, { body, signal })
+  const { _key, warnings } = await api.call('POST', `/document/${encodeURIComponent(name)}`, { body, signal })
+  if (warnings) context.toast('info', `${_key} is saved, but ${warnings.join('; ')}`)
   return _key
 }
 
