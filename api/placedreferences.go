@@ -89,5 +89,5 @@ func withDetachedReferences(err error) error {
 	}
 	e.Message += "; the truncation had begun to set the references between the remaining rows to null"
 	e.InDoubt, e.Committed, e.RetryAfter = true, false, 0 // the client must treat it neither as without effect nor as done
-	return e.WithHelp("Remove the cause and repeat the truncation, or restore the collection from a backup.")
+	return e.WithHelp("Remove the cause and repeat the truncation. To keep the rows instead, take their references from the conflicts feed of each shard or region.")
 }

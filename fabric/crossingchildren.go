@@ -217,11 +217,14 @@ func (s *crossingStage) fenceChildren() error {
 // detachChildren ends one batch of references in each stage: it removes edges, and sets other fields to null.
 func (s *crossingStage) detachChildren() error {
 	var writes []Write
+	var cleared []ConflictRecord
 	size := 0
 	err := s.search.eachChild(s.view, func(fk *schema.ForeignKey, _ int, child Document) bool {
 		w := NewWrite(Update, fk.From.Name, child.Key, fk.Patch(value.Null()))
 		if fk.From.Type == EdgeCollection && (fk.Field == "_from" || fk.Field == "_to") {
 			w.Op, w.Document, w.IgnoreAbsent = Remove, value.Null(), true
+		} else if s.Request.Selection.OnlySelf { // a truncation; an erasure must keep no value
+			cleared = append(cleared, clearedReference(fk, child))
 		}
 		w.IfRev = child.Rev()
 		writes, size = append(writes, w), size+len(child.Text)
@@ -237,7 +240,7 @@ func (s *crossingStage) detachChildren() error {
 	}
 	s.again = true
 	slices.SortStableFunc(writes, func(a, b Write) int { return cmp.Compare(b2i(a.Op == Remove), b2i(b.Op == Remove)) })
-	err = s.core.prepareInto(s.p, Transaction{Writes: writes, IgnoreSubjects: true})
+	err = s.core.prepareInto(s.p, Transaction{Writes: writes, IgnoreSubjects: true, overwrites: cleared})
 	refusal, refused := errors.AsType[*Error](err)
 	switch {
 	case refused && (refusal.Code == RevConflict || refusal.Code == NotFound): // the next stage has a newer view

@@ -34,6 +34,8 @@ func lostWrites(ctx context.Context, c *Core, collection, key string) ([]LostWri
 		return nil, err
 	}
 	defer func() { _ = it.Close() }()
+	cleared := clearedFilter{core: c}
+	defer cleared.close()
 	var out []LostWrite
 	for n := 0; it.Next(); n++ {
 		if n%1024 == 0 && ctx.Err() != nil {
@@ -45,6 +47,11 @@ func lostWrites(ctx context.Context, c *Core, collection, key string) ([]LostWri
 		r, err := decodeConflict(it.Value())
 		if err != nil {
 			return nil, corrupt(it.Key(), err)
+		}
+		if obsolete, err := cleared.isObsolete(&r); err != nil {
+			return nil, err
+		} else if obsolete {
+			continue
 		}
 		if len(out) == 2*maxLostWrites {
 			out = slices.Delete(out, 0, maxLostWrites)

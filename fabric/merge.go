@@ -175,7 +175,7 @@ type merging struct {
 	endedExpiry []*schema.Collection
 	openKeys    map[string]map[string][]byte // see keysInOpenGroup
 	// conflictKeys maps the store keys of the entry's conflict records to their subjects.
-	conflictKeys map[string]string
+	conflictKeys conflictKeys
 }
 
 // undo takes back what a refused entry did, so that the entries after it in the group find what is in the batch.
@@ -448,20 +448,9 @@ func (m *merging) overtaken(collection *schema.Collection) error {
 
 func (m *merging) conflict(r ConflictRecord) { m.conflictAt(r.Lost.Stamp, r) }
 
-// conflictAt stores a record in the conflicts feed at the position of a stamp, and returns its store key. Among the documents of a large
-// transaction some have the same place, so a record whose place is taken moves on to the next.
+// conflictAt stores a record in the conflicts feed at the position of a stamp, and returns its store key.
 func (m *merging) conflictAt(stamp clock.Stamp, r ConflictRecord) (key []byte) {
-	if m.conflictKeys == nil {
-		m.conflictKeys = map[string]string{}
-	}
-	subject := r.subject()
-	for place := r.place(); ; place++ {
-		key = m.core.keys.Conflict(stamp, place)
-		if other, taken := m.conflictKeys[string(key)]; !taken || other == subject {
-			break
-		}
-	}
-	m.conflictKeys[string(key)] = subject
+	key = m.conflictKeys.choose(m.core, stamp, &r)
 	m.core.counters.Conflicts++
 	m.out.Puts = append(m.out.Puts, sequencer.Put{Key: key, Value: appendConflict(nil, &r)})
 	return key

@@ -1,6 +1,7 @@
 package fabric
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/selvedge-db/selvedge/clock"
@@ -31,8 +32,11 @@ func (p *Prepared) prepareOverwrites(c *Core, records []ConflictRecord) {
 		if !ok {
 			continue
 		}
-		r.Reason, r.At = "offline", p.wallMs
+		r.Reason, r.At = cmp.Or(r.Reason, "offline"), p.wallMs
 		data := p.putConflict(c, &r)
+		if r.Reason == reasonTruncated && !sharesClearedReferences(c, coll) {
+			continue
+		}
 		p.Body = codec.AppendChange(p.Body, codec.Change{Kind: codec.Conflict, Collection: coll.StoredName(), Generation: coll.Generation, Key: r.Key, Data: data})
 	}
 }
@@ -40,8 +44,27 @@ func (p *Prepared) prepareOverwrites(c *Core, records []ConflictRecord) {
 // putConflict stores a conflict record at this location, with the stamp of the commit as that of its kept side. It returns the encoded record.
 func (p *Prepared) putConflict(c *Core, r *ConflictRecord) []byte {
 	data := appendConflict(nil, r)
-	p.Puts = append(p.Puts, sequencer.Put{Key: c.keys.Conflict(clock.Stamp{}, r.place()), KeyStamp: layout.PrefixLen + 1, Value: data, Stamps: []int{keptStampOffset(data)}})
+	p.Puts = append(p.Puts, sequencer.Put{Key: p.conflictKeys.choose(c, clock.Stamp{}, r), KeyStamp: layout.PrefixLen + 1, Value: data, Stamps: []int{keptStampOffset(data)}})
 	return data
+}
+
+// conflictKeys has the subjects of the conflict records of one transaction, by their store keys.
+type conflictKeys map[string]string
+
+// choose returns the store key of a record at the position of a stamp. Among the documents of a large transaction some have the same
+// place, so a record whose place is taken moves on to the next.
+func (keys *conflictKeys) choose(c *Core, stamp clock.Stamp, r *ConflictRecord) []byte {
+	if *keys == nil {
+		*keys = conflictKeys{}
+	}
+	subject := r.subject()
+	for place := r.place(); ; place++ {
+		key := c.keys.Conflict(stamp, place)
+		if other, taken := (*keys)[string(key)]; !taken || other == subject {
+			(*keys)[string(key)] = subject
+			return key
+		}
+	}
 }
 
 func keptStampOffset(record []byte) int {
@@ -61,6 +84,6 @@ func (m *merging) overwrite(data []byte) error {
 		return err
 	}
 	r.At, r.Kept.Stamp = m.wallMs, m.entry.Stamp
-	m.out.Puts = append(m.out.Puts, sequencer.Put{Key: m.core.keys.Conflict(m.entry.Stamp, r.place()), Value: appendConflict(nil, &r)})
+	m.out.Puts = append(m.out.Puts, sequencer.Put{Key: m.conflictKeys.choose(m.core, m.entry.Stamp, &r), Value: appendConflict(nil, &r)})
 	return nil
 }

@@ -63,7 +63,7 @@ func (t *batchedTruncation) run(ctx context.Context, coll *Collection) (err erro
 	stopped.Index = -1
 	stopped.Message = fmt.Sprintf("the truncation stopped after %d documents; repeat it to remove the rest. Its last batch: %s", t.removed, cause.Message)
 	if t.detaches {
-		stopped.Message += ". References to the removed documents were set to null"
+		stopped.Message += ". References to the removed documents were set to null, and the conflicts feed has their values"
 	}
 	return &stopped
 }

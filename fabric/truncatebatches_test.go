@@ -142,9 +142,22 @@ func TestInterruptedTruncationOfCyclesKeepsReferences(t *testing.T) {
 			t.Errorf("%d is %s, and its next one exists: %v", i, doc, hasNext)
 		}
 	}
+	cleared, _, err := f.Conflicts(t.Context(), "c", "", 100)
+	noError(t, err)
+	for i := first + 1; i <= last; i++ {
+		isKept := slices.ContainsFunc(cleared, func(c fabric.ConflictRecord) bool {
+			return c.Key == fmt.Sprint(i) && c.Path == "next" && c.Reason == "truncated" && c.Lost.Value.Str() == fmt.Sprint(i-1)
+		})
+		if doc := text(t, f, "c", fmt.Sprint(i)); len(cleared) == 0 || isKept != strings.Contains(doc, `"next":null`) {
+			t.Fatalf("%d is %s, and the conflicts are %+v", i, doc, cleared)
+		}
+	}
 	setSchema("")
 	if err := f.Truncate(t.Context(), "c"); err != nil || countOf(t, f, "c") != 0 {
 		t.Errorf("%d documents are left: %v", countOf(t, f, "c"), err)
+	}
+	if cleared, _, err := f.Conflicts(t.Context(), "c", "", 100); len(cleared) > 0 || err != nil {
+		t.Errorf("the empty collection has the conflicts %+v: %v", cleared, err)
 	}
 }
 

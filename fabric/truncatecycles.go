@@ -38,7 +38,7 @@ func (t *batchedTruncation) removeDetaching(ctx context.Context) error {
 				return nil, err
 			}
 			batch = next
-			return p, core.prepareInto(p, Transaction{Writes: next.writes})
+			return p, core.prepareInto(p, Transaction{Writes: next.writes, overwrites: next.cleared})
 		})
 		if CodeOf(err) == NotFound {
 			continue // another writer has removed a referrer
@@ -53,6 +53,7 @@ func (t *batchedTruncation) removeDetaching(ctx context.Context) error {
 // detachingBatch is one transaction of removeDetaching.
 type detachingBatch struct {
 	writes  []Write
+	cleared []ConflictRecord
 	removed map[string]bool
 	last    string // the last key that it has removed or left for a later pass
 }
@@ -68,10 +69,13 @@ func planDetaching(c *Core, p *Prepared, candidates []Write) (detachingBatch, er
 	maxWrites, size := min(c.limits.Writes/2, truncateBatchSize), 0
 	for _, removal := range candidates {
 		var updates []Write
+		var cleared []ConflictRecord
 		for _, fk := range selfReferenceKeys(coll) {
 			if err := v.eachReferrer(fk, removal.Key, layout.Indexes, func(child *visibilityNode) bool {
 				if child.key != removal.Key && !b.removed[child.key] {
 					updates = append(updates, NewWrite(Update, coll.Name, child.key, fk.Patch(value.Null())))
+					stamp, _ := codec.RecordRev(child.old)
+					cleared = append(cleared, clearedReference(fk, Document{Key: child.key, Stamp: stamp, Text: codec.RecordText(child.old)}))
 					size += len(codec.RecordText(child.old))
 				}
 				return len(updates) < maxWrites
@@ -81,6 +85,7 @@ func planDetaching(c *Core, p *Prepared, candidates []Write) (detachingBatch, er
 		}
 		if b.last = removal.Key; len(updates) < maxWrites {
 			b.writes, b.removed[removal.Key] = append(append(b.writes, updates...), removal), true
+			b.cleared = append(b.cleared, cleared...)
 		}
 		if len(b.writes) >= maxWrites || size >= c.limits.BatchBytes/removalBatchDivisor {
 			break

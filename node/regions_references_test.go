@@ -291,7 +291,43 @@ func TestTruncationOfShardsSaysWhatItDid(t *testing.T) {
 	f.awaitReplication()
 	expectRefusal(f, "references between the remaining rows to null", "fra", "PUT", truncate, "")
 	sendAtFra(f, "PUT", properties, `{"schema":null}`)
+	shard, _, _ := strings.Cut(first, ":")
+	for _, location := range []string{"fra", "lon"} {
+		expectContains(t, awaitConflicts(f, location, shard, "truncated"), `"value":"`+second+`"`)
+	}
+	lost := f.expectStatus(200, "fra", "GET", "/why/nodes/"+first, "").field("lost").Items()
+	token, _ := lost[0].Get("restore")
+	sendAtFra(f, "POST", "/why/nodes/"+first, bodyWithText("restore", token.Str(), ""))
+	expectContains(t, sendAtFra(f, "GET", "/document/nodes/"+first, ""), `"up":"`+second+`"`)
+
 	f.awaitReplication()
 	expectContains(t, sendAtFra(f, "PUT", truncate, ""), "emptied by itself")
 	expectContains(t, sendAtFra(f, "GET", "/collection/nodes/count", ""), `"count":0`)
+	expectContains(t, sendAtFra(f, "GET", "/conflicts", "", "Selvedge-Region", shard), `"result":[]`)
+	expectContains(t, sendAtFra(f, "POST", "/import?collection=nodes&overwrite=true", `{"_key":"a"}`), "emptied by itself")
+}
+
+// awaitConflicts returns the conflicts of a scope, which must have a reason.
+func awaitConflicts(f regionFabric, location, scope, reason string) string {
+	f.t.Helper()
+	f.awaitReplication()
+	body := f.expectStatus(200, location, "GET", "/conflicts", "", "Selvedge-Region", scope).body
+	expectContains(f.t, body, `"reason":"`+reason+`"`)
+	return body
+}
+
+func TestCopyInAnotherShardNamesItsOriginal(t *testing.T) {
+	t.Parallel()
+	f := startRegionPlanet(t).createFabric(t, "copies", euAndUS("forward")...)
+	sendAtFra(f, "POST", "/collection", `{"name":"parcels",`+twoShards+`}`)
+	f.awaitReplication()
+	original, copied := keyInShard(1, "a"), keyInShard(2, "b")
+	sendAtFra(f, "POST", "/document/parcels", `{"_key":"`+original+`"}`)
+	sendAtFra(f, "PUT", "/files/parcels/"+original+"/photo", "signature")
+	code := fmt.Sprintf(`export default (_, db) => { db.insert("parcels", {...db.get("parcels", %q), _key: %q}) }`, original, copied)
+	sendAtFra(f, "PUT", "/functions/copy", bodyWithText("code", code, ""))
+	f.awaitReplication()
+	expectContains(t, f.expectStatus(200, "fra", "POST", "/functions/copy/call", "{}").header.Get("Selvedge-Warning"), "lacks the bytes")
+	shard, _, _ := strings.Cut(copied, ":")
+	expectContains(t, awaitConflicts(f, "fra", shard, "not-copied"), `"original":"parcels/`+original+`"`)
 }

@@ -153,6 +153,8 @@ const REASONS = {
   dropped: 'Another location dropped the collection before it received this write.',
   referenced: 'One location removed this document while a document at another one referred to it; it stays until nothing does.',
   revived: 'A removal freed this unique value, and a concurrent write kept the document without it.',
+  truncated: 'A truncation set this reference to null, and has not removed the document.',
+  'not-copied': 'This document is a copy that lacks the bytes of this file.',
 }
 
 async function showConflict(host, c, signal, changed) {
