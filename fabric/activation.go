@@ -35,6 +35,7 @@ type activation struct {
 	inspections   map[string]inspection
 	scan          *promiseScan // set during step 3
 	violations    map[string]schema.Violations
+	unchecked     []UncheckedReference
 	crosses       bool  // a scanned document refers to another scope
 	awaitsParents bool  // the scan has ended, and Crossings.Run checks those references
 	done          bool  // the scan has ended

@@ -15,6 +15,16 @@ type Crossings struct {
 	Fabric *Fabric
 	// OnBroken, if set, is called when Run finds that stored documents lack their parents in other scopes.
 	OnBroken func(collection, reference string, documents int64)
+	// OnUnchecked, if set, is called when Run may not check references again, after an eviction or a restore.
+	OnUnchecked func(UncheckedReference)
+}
+
+// UncheckedReference counts the documents whose parents are in a region that no longer answers references from outside.
+type UncheckedReference struct {
+	Reference string // such as orders.customer
+	Parents   string // the collection
+	Region    string
+	Documents int64
 }
 
 func (x Crossings) isConnected() bool {

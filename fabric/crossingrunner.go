@@ -57,13 +57,23 @@ func (x Crossings) checkStored(ctx context.Context, coll *Collection, a *activat
 				continue
 			}
 			// A region whose policy has changed keeps the references that it has accepted, but no key may be sent there to check one.
-			unchecked := verdict.Refusal != spanning.NoSuchParent && coll.WasActive(child.key.PromiseName())
-			if !verdict.Allowed && !unchecked {
+			if verdict.Closed != "" && coll.WasActive(child.key.PromiseName()) {
+				a.addUnchecked(child.key, verdict.Closed)
+			} else if !verdict.Allowed {
 				a.addViolation(child.key.PromiseName(), child.doc.key)
 			}
 		}
 	}
 	return nil
+}
+
+func (a *activation) addUnchecked(fk *schema.ForeignKey, home string) {
+	name := fk.Name()
+	i := slices.IndexFunc(a.unchecked, func(u UncheckedReference) bool { return u.Reference == name && u.Region == home })
+	if i < 0 {
+		i, a.unchecked = len(a.unchecked), append(a.unchecked, UncheckedReference{Reference: name, Parents: fk.To.Name, Region: home})
+	}
+	a.unchecked[i].Documents++
 }
 
 // activate completes the activation of a collection's promises, if that waits for the parents in other scopes.
@@ -81,6 +91,12 @@ func (x Crossings) activate(ctx context.Context, coll *Collection) error {
 	}
 	if err := x.checkStored(ctx, coll, &result, true); err != nil {
 		return err
+	}
+	// Once the outcome is recorded, nothing shows that the check was incomplete. So a crash may repeat this report, but cannot lose it.
+	for _, u := range result.unchecked {
+		if x.OnUnchecked != nil {
+			x.OnUnchecked(u)
+		}
 	}
 	x.Fabric.pipeline.betweenGroups(func(*Core) { waiting.violations, waiting.awaitsParents, waiting.done = result.violations, false, true })
 	activateRound(ctx, x.Fabric)

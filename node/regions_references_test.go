@@ -238,9 +238,11 @@ func TestEvictionReportsChildrenWithoutParents(t *testing.T) {
 	f.must(p.Node("fra").Evict(within(t), "demo", f.ref("eu").FabricName(), "lon"))
 	p.Node("fra").Deafen("demo", f.ref("eu").FabricName(), false)
 	awaitRead(f, "lon", "/collection/people/properties", `"broken":["uk"]`)
-	eventually(t, "the warning", func() bool {
-		return slices.ContainsFunc(p.Node("lon").Notable(nil, 1000), func(e api.Event) bool { return strings.Contains(e.Text, "people.boss has no parent for 1 document") })
-	})
+	for _, warning := range []string{"people.boss has no parent for 1 document", "people.boss could not be checked for 1 document whose parents in people belong to ch:"} {
+		eventually(t, warning, func() bool {
+			return slices.ContainsFunc(p.Node("lon").Notable(nil, 1000), func(e api.Event) bool { return strings.Contains(e.Text, warning) })
+		})
+	}
 	sendAtFra(f, "POST", "/document/people", `{"_key":"eu:bob"}`)
 	awaitRead(f, "lon", "/collection/people/properties", activeState)
 }

@@ -104,7 +104,8 @@ func startReservations(h *hosted) (stop func()) {
 	return h.startRunner(func(ctx context.Context, e compute.Env) {
 		var crossings sync.WaitGroup
 		defer crossings.Wait()
-		crossings.Go(func() { fabric.Crossings{Fabric: e.Fabric, OnBroken: h.reportBrokenReference}.Run(ctx) })
+		references := fabric.Crossings{Fabric: e.Fabric, OnBroken: h.reportBrokenReference, OnUnchecked: h.reportUncheckedReference}
+		crossings.Go(func() { references.Run(ctx) })
 		fabric.Reservations{Fabric: e.Fabric}.Run(ctx)
 	})
 }
@@ -113,6 +114,15 @@ func (h *hosted) reportBrokenReference(collection, reference string, documents i
 	title, tenant := h.titled()
 	text := fmt.Sprintf("in %s, the reference %s has no parent for %s: "+
 		"insert the parents again, for example from a salvage file, or change those documents of %s", title, reference, formatCount(documents, "document"), collection)
+	h.node.log.Warn(text)
+	h.node.note(api.EventWarn, "alarm", tenant, "%s", text)
+}
+
+func (h *hosted) reportUncheckedReference(u fabric.UncheckedReference) {
+	title, tenant := h.titled()
+	text := fmt.Sprintf("in %s, the reference %s could not be checked for %s whose parents in %s belong to %s: the policy of that region forbids it, "+
+		"and an eviction or a restore may have lost parents. Compare those documents with their parents, and insert missing ones again, "+
+		"for example from a salvage file", title, u.Reference, formatCount(u.Documents, "document"), u.Parents, u.Region)
 	h.node.log.Warn(text)
 	h.node.note(api.EventWarn, "alarm", tenant, "%s", text)
 }

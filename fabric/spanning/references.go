@@ -43,7 +43,8 @@ type Removal struct {
 type Verdict struct {
 	Allowed bool
 	Refusal string
-	Erased  bool // the parent's data subject was erased
+	Erased  bool   // the parent's data subject was erased
+	Closed  string // the parent's region, if its policy forbids the question
 }
 
 // ReferenceCheck asks other scopes about the references and removals of one transaction, through all its attempts. The zero value
@@ -184,6 +185,7 @@ func (a Asker) locate(r Reference, op Op) (home string, v Verdict, err error) {
 	if policy == "" {
 		v.Refusal = NoSuchParent
 	} else if policy != region.Forward {
+		v.Closed = home
 		v.Refusal = "which belongs to region " + home + ", whose policy forbids references from outside: store both documents there, or set its policy to forward"
 	}
 	return home, v, err
