@@ -79,6 +79,8 @@ type Invocation struct {
 	Trigger value.Value // the value that the function sees as its trigger property
 	Depth   int         // for the messages that it publishes: the length of the chain of functions and pipelines behind them
 	Subject string      // the person whom the message is about, so that their data can be erased on request; may be empty
+	// KeySubject is the person whom the key of the message names in a shard, even if it is bare. Subject can then be another one.
+	KeySubject string
 }
 
 // Env holds the dependencies of the runners of one fabric.

@@ -2,6 +2,7 @@ package fabric
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"net/url"
 	"strings"
@@ -59,6 +60,8 @@ type SubjectSet struct {
 	region                string
 	records               map[string]bool
 	lastSubject, lastHash string // keys mostly come in order, so one subject is hashed once
+
+	isErased func(hash string) bool // tells erased subjects from moved ones; if nil, all count as erased
 }
 
 // SubjectSet returns the erasure's subjects as a set for the named region.
@@ -160,10 +163,12 @@ func (s *SubjectSet) ofDocument(coll *schema.Collection, key string, record []by
 	switch {
 	case coll.Extra[RetainsOption] != "" && !codec.RecordHidden(record): // the collection holds the retained messages of a stream
 		messageKey, _ := value.Lazy(codec.RecordText(record)).Get("key")
-		return s.OfKey(messageKey.Str())
+		return cmp.Or(s.OfKey(messageKey.Str()), s.OfShardKey(messageKey.Str()))
+	case coll.Extra[RetainsOption] != "":
+		return cmp.Or(s.OfDocumentKey(key), s.OfShardRetained(coll.Name, key))
 	case (coll.Name == timersCollection || coll.Name == exportsCollection) && !codec.RecordHidden(record):
 		subject, _ := value.Lazy(codec.RecordText(record)).Get("subject")
-		return s.OfCopy(subject.Str(), codec.RecordText(record))
+		return cmp.Or(s.OfCopy(subject.Str(), codec.RecordText(record)), s.ofErased(SecondSubject(s.region, subject.Str())))
 	case coll.Name == OwnersCollection:
 		// Locations ask each other here for shares of a bounded counter. Such a request contains the key of the counter's document.
 		return s.NamedIn(record)
@@ -210,6 +215,7 @@ func (e Erasure) UnplacedRemovals(v *View, limit int) ([]Write, error) {
 
 func (e Erasure) removals(v *View, limit int, wanted func(*schema.Collection) bool) (writes []Write, err error) {
 	set, markers := e.SubjectSet(v.core.region), subjectRecords{core: v.core, reader: v.reader, schema: v.state.schema}
+	set.isErased = markers.isErased
 	closedAt := markers.lastChange(e.Subjects) // when the last of the subjects' markers was written
 	for _, coll := range v.state.schema.All() {
 		if !wanted(coll) || coll.Derived || coll.Name == OwnersCollection || blob.IsCollection(coll.Name) || err != nil { // Derived: the rows of a materialized query
@@ -264,6 +270,7 @@ func (e Erasure) HasMessagesOrPoints(v *View) (bool, error) {
 	}
 	// Do a dry run of the deletion of messages and points, without committing it. If it would change anything, such data exists.
 	s := sweep{core: v.core, reader: v.reader, set: e.SubjectSet(v.core.region)}
+	s.set.isErased = func(string) bool { return false } // the question comes from a move
 	for _, coll := range v.state.schema.All() {
 		if coll.Placement == nil || coll.Publisher.Name != "" { // a stream with a Publisher has the change events of a collection
 			continue

@@ -72,6 +72,9 @@ func (r *subjectRecords) isPurging(hash string) bool {
 
 // isOfErased reports whether a message must not be stored.
 func (r *subjectRecords) isOfErased(m *codec.Message) bool {
+	if _, exists := r.schema.Collection(SubjectsCollection); !exists {
+		return false
+	}
 	lines, gone := ListedSubjects(m.Properties), r.isErased
 	if r.hasOthers(lines) {
 		gone = r.isPurging
@@ -80,7 +83,7 @@ func (r *subjectRecords) isOfErased(m *codec.Message) bool {
 		subject, ok := subjectIn(r.core.region, key)
 		return ok && gone(region.RecordKey(subject))
 	}
-	return anySubject(m, isGone) || slices.ContainsFunc(lines, isGone) || judgeShared(lines, gone) == mustGo
+	return anySubject(m, isGone) || hasShardSubject(r.core.region, m, true, isGone) || slices.ContainsFunc(lines, isGone) || judgeShared(lines, gone) == mustGo
 }
 
 // ofDerived finds a subject whose values a derived message or an export has. Unlike its texts, its lines count whatever its key.

@@ -170,11 +170,14 @@ func (s *sweep) scansOf(coll *schema.Collection) ([]*sweepScan, error) {
 // subjectOfMessage finds the subject of a message. An error record, a log line or a queued request may have no key,
 // so the final pass also searches its content.
 func (s *sweep) subjectOfMessage(m *codec.Message, searchContent bool) string {
+	if searchContent && !s.final && s.records.hasOthers(ListedSubjects(m.Properties)) { // it may be undelivered
+		return ""
+	}
+	if subject := s.set.OfShardMessage(m, searchContent); subject != "" {
+		return subject
+	}
 	if searchContent && s.final {
 		return s.set.ofDerived(s.records, string(m.Key), ListedSubjects(m.Properties), m.Key, m.Payload, m.Properties)
-	}
-	if searchContent && s.records.hasOthers(ListedSubjects(m.Properties)) { // it may be undelivered
-		return ""
 	}
 	return s.set.OfKey(string(m.Key))
 }
@@ -275,7 +278,8 @@ func (s *sweep) clearEntry(stamp clock.Stamp) error {
 
 // erasePoints deletes the subjects' points from a time series.
 func (s *sweep) erasePoints(scan *sweepScan) error {
-	eraser := points.NewEraser(s.reader, scan.prefix, func(text string) bool { return s.set.OfKey(text) != "" })
+	eraser := points.NewEraser(s.reader, scan.prefix, seriesSelector(s.core.region, scan.coll,
+		func(key string) bool { return s.set.OfKey(key) != "" }, func(subject string) bool { return s.set.ofErased(subject) != "" }))
 	if err := s.visitRound(scan, eraser.Visit); err != nil {
 		return err
 	}
@@ -310,7 +314,8 @@ func (s *sweep) eraseConflict(key, data []byte) error {
 	switch {
 	case err != nil:
 		return corrupt(key, err)
-	case holdsResults(r.Collection), s.set.OfCopy(r.Key, value.AppendJSON(nil, r.Kept.Value), value.AppendJSON(nil, r.Lost.Value)) != "":
+	case holdsResults(r.Collection), s.set.OfShardRetained(r.Collection, r.Key) != "",
+		s.set.OfCopy(r.Key, value.AppendJSON(nil, r.Kept.Value), value.AppendJSON(nil, r.Lost.Value)) != "":
 		s.delete(key)
 	case s.set.NamedIn([]byte(r.Reason)) != "":
 		r.Reason = reasonSalvaged + ": the transaction also wrote to a data subject that is now closed"

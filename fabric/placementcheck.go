@@ -131,7 +131,8 @@ func (c placementCheck) series(keys []value.Value) *Error {
 		if fields[i] == c.collection.Placement.Field() {
 			placing = key
 		}
-		if bad := c.checkAppend(key.Str()); bad != nil {
+		inShard := func() string { return subjectOfSeriesField(c.core.region, c.collection, fields[i], key.Str()) }
+		if bad := c.checkAppend(key.Str(), inShard); bad != nil {
 			return bad
 		}
 	}
@@ -149,7 +150,7 @@ func (c placementCheck) messages(batch []byte) *Error {
 		if bad := c.checkPlacingValue(value.String(key)); bad != nil {
 			return bad
 		}
-		if bad := c.checkAppend(key); bad != nil {
+		if bad := c.checkAppend(key, func() string { return region.SubjectOfMessage(c.core.region, key, m.Payload) }); bad != nil {
 			return bad
 		}
 	}
@@ -157,8 +158,14 @@ func (c placementCheck) messages(batch []byte) *Error {
 }
 
 // checkAppend is checkSubject for a message or a point. Its refusal has the key, by which row rules decide what the caller may learn.
-func (c placementCheck) checkAppend(key string) *Error {
+// inShard returns the subject that the key names in a shard; see erasureshards.go.
+func (c placementCheck) checkAppend(key string, inShard func() string) *Error {
 	bad := c.checkSubject(key)
+	if _, exists := c.prepared.schema.Collection(SubjectsCollection); exists && bad == nil && c.collection.Placement.ShardBy != "" {
+		if bad = c.checkSubject(inShard()); bad != nil && (bad.Code == SubjectMoving || bad.Code == SubjectMoved) {
+			return nil
+		}
+	}
 	if bad != nil && bad.Code != Failed {
 		bad.SubjectKey = key
 	}

@@ -33,8 +33,9 @@ type Purge struct {
 	sweep        sweep
 	due          []string // the subjects whose data this pass deletes
 	scans        []*sweepScan
-	ofViews      bool // see PurgeViews
-	purgesSearch bool // the search indexes still have to drop their deleted documents
+	ofViews      bool                       // see PurgeViews
+	ofMessages   map[string]MessageSelector // see PurgeMessages
+	purgesSearch bool                       // the search indexes still have to drop their deleted documents
 }
 
 // Sweep returns a preliminary pass, which needs no mark: it deletes stream messages, change events, time-series points and conflict
@@ -111,6 +112,10 @@ func (p *Purge) isSearchDue() bool {
 func (p *Purge) begin(wallMs int64) (err error) {
 	s := &p.sweep
 	records := subjectRecords{core: s.core, reader: s.reader, schema: s.core.schema}
+	if p.ofMessages != nil {
+		p.beginMessages()
+		return nil
+	}
 	if p.ofViews {
 		return p.beginViews(&records, wallMs)
 	}
@@ -129,6 +134,7 @@ func (p *Purge) begin(wallMs int64) (err error) {
 		}
 	}
 	s.set, s.closedAt = Erasure{Subjects: p.due}.SubjectSet(s.core.region), records.lastChange(p.due)
+	s.set.isErased = s.records.isErased
 	if len(p.due) > 0 {
 		p.scans, err = s.scans(p.erasure.Records)
 	}

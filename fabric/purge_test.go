@@ -245,6 +245,36 @@ func TestPurgeWaitsForDocumentsAndTheHistory(t *testing.T) {
 	}
 }
 
+func TestPurgeOfAShardFollowsBareKeys(t *testing.T) {
+	t.Parallel()
+	name := (&region.Placement{ShardBy: region.KeyField, Shards: 2}).WholeKeys("canary")[0]
+	g := &purgeRegion{T: t, a: newReplica(t, "a", 1), erasure: fabric.Erasure{Subjects: []string{region.RecordKey(name)}, Now: true}}
+	g.b = newReplica(t, "b", 2)
+	g.all, g.a.region, g.b.region = []*replica{g.a, g.b}, name[:5], name[:5]
+	g.a.open()
+	g.a.found()
+	g.a.join(g.b)
+	for _, spec := range []fabric.CollectionSpec{{Name: "chat", Extra: map[string]string{schema.ExtraPlacement: `{"shardBy":"_key","shards":2}`}, Stream: &fabric.StreamSpec{}},
+		{Name: "faults", Stream: &fabric.StreamSpec{}}, {Name: "chat-retained", Extra: map[string]string{fabric.RetainsOption: "true"}},
+		{Name: fabric.SubjectsCollection, System: true}} {
+		spec.Type, spec.Model = 2, "DOC"
+		g.a.mustSchema(fabric.CreateCollection(spec, nil))
+	}
+	copies := []keyedMessage{{key: "canary"}, {payload: `{"event":{"key":"canary"}}`}, {key: fabric.JoinSubjects(name[:6]+"book", name)}, {key: "kept"}}
+	g.a.publishKeyed("chat", keyedMessage{key: "canary"})
+	g.a.publishKeyed("faults", copies...)
+	g.a.must(write(t, fabric.Upsert, "chat-retained", "canary:lamp", `{"key":"canary/lamp"}`))
+	g.a.must(write(t, fabric.Upsert, "chat-retained", "kept", `{"key":"kept"}`))
+	g.closeSubject()
+	g.removeDocuments()
+	g.a.publishKeyed("faults", copies...)
+	g.advanceTime(1)
+	g.expectPurged(g.a)
+	if faults, retained := g.a.count("faults"), g.a.count("chat-retained"); faults != 2 || retained != 1 {
+		t.Errorf("%d faults and %d retained messages are left", faults, retained)
+	}
+}
+
 func TestNamesAreFoundAsWholeWords(t *testing.T) {
 	t.Parallel()
 	set := fabric.Erasure{Subjects: []string{region.RecordKey("eu:ana")}}.SubjectSet("eu")

@@ -43,6 +43,12 @@ func (s *subjectFilter) shouldDrop(key string) bool {
 	return false
 }
 
+// dropsErased is shouldDrop for a name that only an erasure follows.
+func (s *subjectFilter) dropsErased(subject string) bool {
+	code := CodeOf(s.fabric.Scope.CheckSubject(s.view, subject))
+	return code != SubjectMoving && code != SubjectMoved && s.shouldDrop(subject)
+}
+
 // apply filters a transaction, and reports whether nothing is left. If a document that the transaction wrote or read belongs to a
 // subject that is gone, the rest cannot be committed, and refusal says why.
 func (s *subjectFilter) apply(old *unsentTransaction) (refusal string, empty bool) {
@@ -58,7 +64,10 @@ func (s *subjectFilter) apply(old *unsentTransaction) (refusal string, empty boo
 	for _, ch := range old.other {
 		left := 1
 		if ch.Kind == codec.Messages {
-			ch.Data, left = withoutMessages(ch.Data, func(m *codec.Message) bool { return anySubject(m, s.shouldDrop) })
+			ch.Data, left = withoutMessages(ch.Data, func(m *codec.Message) bool {
+				coll, exists := s.view.FindStream(ch.Collection)
+				return anySubject(m, s.shouldDrop) || hasShardSubject(s.fabric.Scope.Region, m, !exists || coll.Placement == nil, s.dropsErased)
+			})
 		} else if ch.Kind == codec.Points {
 			droppedBefore := s.dropped
 			if s.filterPoints(&ch).Len() == 0 && s.dropped > droppedBefore {
@@ -80,7 +89,10 @@ func (s *subjectFilter) filterPoints(ch *codec.Change) value.Value {
 	if s.fabric.Scope.Region == "" { // not a region, so there are no subjects
 		return list
 	}
-	namesGoneSubject := func(field value.Member) bool { return s.shouldDrop(field.Value.Str()) }
+	coll, exists := s.view.Collection(ch.Collection)
+	namesGoneSubject := func(field value.Member) bool {
+		return s.shouldDrop(field.Value.Str()) || exists && s.dropsErased(subjectOfSeriesField(s.fabric.Scope.Region, coll, field.Name, field.Value.Str()))
+	}
 	return value.Array(slices.DeleteFunc(slices.Clone(list.Items()), func(point value.Value) bool {
 		// The points of a dropped collection cannot be decoded, so they may be of any subject.
 		return point.Kind() != value.KindObject || slices.ContainsFunc(point.Members(), namesGoneSubject)

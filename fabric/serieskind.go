@@ -164,7 +164,7 @@ func (k seriesKind) digest(_ context.Context, v *View, c *schema.Collection) (ui
 	var omit points.Selector
 	records := subjectRecords{core: v.core, reader: v.reader, schema: v.state.schema}
 	if v.core.region != "" {
-		omit = func(text string) bool { return isErasedOrMoved(records.stateOfKey(text)) }
+		omit = seriesSelector(v.core.region, c, func(key string) bool { return isErasedOrMoved(records.stateOfKey(key)) }, records.isErasedKey)
 	}
 	sum, counted, err := p.DigestWithout(c.StoredName(), omit)
 	if err = cmp.Or(err, records.err); err != nil {

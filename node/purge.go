@@ -24,6 +24,7 @@ import (
 	"github.com/selvedge-db/selvedge/internal/backoff"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/node/machine"
+	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/replication/physical"
 	"github.com/selvedge-db/selvedge/store/kv/pebble"
 	"github.com/selvedge-db/selvedge/store/replicated"
@@ -130,6 +131,11 @@ func (p regionPurger) removeDerived(ctx context.Context, e fabric.Erasure) (wait
 	if e, err = inView(p.fabric, e.Unmarked); err != nil || len(e.Subjects) == 0 {
 		return "", err
 	}
+	if _, isShard := region.CutShard(p.fabric.Scope.Region); isShard {
+		if e, err = inView(p.fabric, func(v *fabric.View) (fabric.Erasure, error) { return withFinishedErasures(v, e) }); err != nil {
+			return "", err
+		}
+	}
 	if err := removeAuxiliaryData(ctx, p.fabric, e); err != nil {
 		return "", err
 	}
@@ -143,6 +149,15 @@ func (p regionPurger) removeDerived(ctx context.Context, e fabric.Erasure) (wait
 		return "materialized queries: " + behind.Error(), nil
 	}
 	return "", nil
+}
+
+// withFinishedErasures adds the subjects of earlier erasures, because older versions have left their messages and points with bare keys.
+func withFinishedErasures(v *fabric.View, e fabric.Erasure) (fabric.Erasure, error) {
+	pending, err := fabric.PendingErasures(v)
+	all, allErr := fabric.Erasure{}.WithErased(v)
+	finished := slices.DeleteFunc(all.Subjects, func(hash string) bool { _, found := slices.BinarySearch(pending, hash); return found })
+	e.Subjects = slices.Concat(e.Subjects, finished)
+	return e, errors.Join(err, allErr)
 }
 
 // removeAuxiliaryData removes what a subject has besides its documents, such as timers, messages and time-series points.

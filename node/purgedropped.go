@@ -15,6 +15,7 @@ import (
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/cluster/subject"
 	"github.com/selvedge-db/selvedge/compute/matview"
+	"github.com/selvedge-db/selvedge/compute/outbox"
 	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/mesh"
@@ -226,25 +227,50 @@ func (p dropPurger) once(name string, purge func(context.Context) error) bool {
 	return false
 }
 
-// purgeParent purges what materialized and live queries have stored of the region. One pass serves all its subjects.
+// purgeParent purges what materialized queries, live queries and requests have stored of the region. One pass serves all its subjects.
 func (p dropPurger) purgeParent(ctx context.Context) error {
 	call := func(r viewPurge) ([]byte, error) {
 		r.Region, r.Files = p.ref.Region, true
 		body, _ := json.Marshal(r) // it always encodes
 		return p.node.regions.CallAt(ctx, p.node.cfg.Location.Name, regional.Ref{Tenant: p.ref.Tenant, Fabric: p.ref.Fabric}, purgeViewsMethod, body)
 	}
-	if matview.MayHaveCopied(p.parent.fabric, p.ref.Region) {
+	mark := p.ref.Region + "/" + p.drops
+	reads, err := p.requestReads(mark)
+	if err != nil {
+		return err
+	}
+	if reads != nil || matview.MayHaveCopied(p.parent.fabric, p.ref.Region) {
 		var finished []string
-		reply, err := call(viewPurge{Marks: []string{p.ref.Region + "/" + p.drops}, Now: p.erasure.Now})
+		reply, err := call(viewPurge{Marks: []string{mark}, Reads: reads, Now: p.erasure.Now})
 		if err = cmp.Or(err, json.Unmarshal(reply, &finished)); len(finished) == 0 {
-			return cmp.Or(err, errors.New("the history of global materialized queries to pass, and to reach all locations"))
+			return cmp.Or(err, errors.New("the history of the global collections to pass, and to reach all locations"))
 		}
 	}
 	if _, isShard := region.CutShard(p.ref.Region); !isShard {
 		return nil
 	}
-	_, err := call(viewPurge{Live: true}) // the list of readers was dropped with the shard
+	_, err = call(viewPurge{Live: true}) // the list of readers was dropped with the shard
 	return err
+}
+
+// requestReads returns viewPurge.Reads, or nil if no function has queued a global request. The time is that of the first purge after
+// the drop. It is stored, because a later one would keep renewing the mark.
+func (p dropPurger) requestReads(mark string) (map[string]int64, error) {
+	if requests, err := outbox.FindGlobalRequests(p.parent.fabric); err != nil || len(requests.All) == 0 {
+		return nil, err
+	}
+	n, key := p.node, dropNoteKey(p.ref, requestsNote)
+	n.making.Lock() // no note may outlive the parent
+	defer n.making.Unlock()
+	note, _, _ := n.registry.dropNote(key) // an unreadable one is replaced
+	if note.Purged == p.drops {
+		return map[string]int64{mark: note.ClosedMs}, nil
+	}
+	if n.fabricByID(p.parent.reg.ID) == nil {
+		return nil, errNoParent
+	}
+	note.ClosedMs, note.Purged = n.env.Clock.WallMs(), p.drops
+	return map[string]int64{mark: note.ClosedMs}, n.registry.put(key, note)
 }
 
 // purgeSalvage removes a subject from the salvage files of the region with an id, and purges the unsent transactions that these duplicate.

@@ -24,7 +24,7 @@ var errNoParent = errors.New("the global collections are not at this location ye
 type parentCopies struct {
 	views    bool // a global materialized query has read it
 	joins    pipelinerunner.ShardJoins
-	requests []string // the streams with the requests and answers of functions that have read it
+	requests outbox.GlobalRequests
 	sources  subject.UnshardedSources
 	// dropped lists the dropped sources, or is empty once a purge of the parent has followed all those drops.
 	dropped string
@@ -48,17 +48,15 @@ func copiesInParent(region *hosted) (c parentCopies, parent *hosted, err error) 
 	}
 	var joinsErr, requestsErr error
 	c.joins, joinsErr = pipelinerunner.JoinsOf(parent.fabric, name)
-	c.requests, requestsErr = outbox.CopiesOf(parent.fabric, name)
+	c.requests, requestsErr = outbox.FindGlobalRequests(parent.fabric)
 	return c, parent, cmp.Or(err, joinsErr, requestsErr)
 }
 
-// origin names what has left the region's data in the parent's log, or returns "".
+// origin names what has left the region's data in the parent's log, or returns "". It leaves out requests, which concern only erasures.
 func (c parentCopies) origin() string {
 	switch {
 	case c.joins.InParent():
 		return "a pipeline that has joined the shard"
-	case len(c.requests) > 0:
-		return "the requests of a function that has read the region"
 	case len(c.sources.Existing) > 0 || c.dropped != "":
 		return "a collection that was copied into shards"
 	case c.views:
@@ -70,14 +68,13 @@ func (c parentCopies) origin() string {
 // wereLogged reports whether the copies have replicated. Each location computes the rows of materialized queries by itself.
 func (c parentCopies) wereLogged() bool {
 	c.views = false
-	return c.origin() != ""
+	return c.origin() != "" || len(c.requests.All) > 0
 }
 
 // held returns the erased subjects that the parent still stores, each with what the operator must do. A purge of the parent would be too early.
-func (p parentPurger) held(hashes []string) (map[string]string, error) {
-	c, parent, err := copiesInParent(p.region)
-	if err != nil || !c.joins.InParent() && len(c.requests)+len(c.sources.Existing) == 0 {
-		return nil, err
+func (p parentPurger) held(c parentCopies, parent *hosted, hashes []string) (map[string]string, error) {
+	if !c.joins.InParent() && len(c.requests.All)+len(c.sources.Existing) == 0 {
+		return nil, nil
 	}
 	erasedAt, err := subject.ErasedAt(p.region.fabric, hashes)
 	if err != nil || len(erasedAt) == 0 {
@@ -110,17 +107,52 @@ func (c parentCopies) streamHoldup(parent *fabric.Fabric, readMs int64) (string,
 	if reason, err := c.joins.StreamHoldup(parent, readMs); reason != "" || err != nil {
 		return reason, err
 	}
-	return outbox.Holdup(parent, c.requests, readMs)
+	handled, err := checkRequests(parent, c.requests, readMs)
+	return handled.Holdup, err
 }
 
-// lastRead returns the latest time at which the rows of one of some erased subjects were readable, or 0 if there is no such subject.
-func (p parentPurger) lastRead(hashes []string) (ms int64, err error) {
+// checkRequests says whether the global requests up to a time, and their answers, may be deleted.
+func checkRequests(parent *fabric.Fabric, requests outbox.GlobalRequests, readMs int64) (outbox.Handled, error) {
+	if len(requests.All) == 0 {
+		return outbox.Handled{}, nil
+	}
+	pipelines, err := pipelinerunner.List(parent)
+	if err != nil {
+		return outbox.Handled{}, err
+	}
+	return requests.Check(parent, readMs, func(stream string) bool { // a pipeline has a subscription for only one of its inputs
+		return slices.ContainsFunc(pipelines, func(d pipelinerunner.Definition) bool { return strings.Contains(d.Text, stream) })
+	})
+}
+
+// purgeRequests deletes the global requests and answers that may have what was read from a region, from this copy of the parent.
+// readMs is viewPurge.Reads. It fails while one of them has to stay.
+func purgeRequests(ctx context.Context, parent *fabric.Fabric, readMs map[string]int64) error {
+	requests, err := outbox.FindGlobalRequests(parent)
+	if err == nil {
+		err = requests.Record(ctx, parent)
+	}
+	if err != nil || len(readMs) == 0 {
+		return err
+	}
+	handled, err := checkRequests(parent, requests, slices.Max(slices.Collect(maps.Values(readMs))))
+	switch {
+	case err != nil:
+		return err
+	case handled.Holdup != "":
+		return api.Fail(api.Overloaded, "%s", handled.Holdup)
+	}
+	return handled.Delete(ctx, parent, readMs)
+}
+
+// lastReads returns, for those of some subjects whose erasure is unfinished, the latest time at which their rows were readable.
+func (p parentPurger) lastReads(hashes []string) (map[string]int64, error) {
 	erasedAt, err := subject.ErasedAt(p.region.fabric, hashes)
 	markedAt, marksErr := inView(p.region.fabric, fabric.Erasure{Subjects: hashes}.MarkedAt)
 	for hash, erasedMs := range erasedAt {
-		ms = max(ms, erasedMs, markedAt[hash])
+		erasedAt[hash] = max(erasedMs, markedAt[hash])
 	}
-	return ms, cmp.Or(err, marksErr)
+	return erasedAt, cmp.Or(err, marksErr)
 }
 
 // checkExpired fails while this copy of the parent has messages that a member has already found gone from its own.
@@ -129,12 +161,11 @@ func checkExpired(parent *fabric.Fabric, region string, readMs int64) error {
 		return nil
 	}
 	joins, joinsErr := pipelinerunner.JoinsOf(parent, region)
-	requests, requestsErr := outbox.CopiesOf(parent, region)
-	reason, err := parentCopies{joins: joins, requests: requests}.streamHoldup(parent, readMs)
+	reason, err := joins.StreamHoldup(parent, readMs)
 	if reason != "" {
 		return api.Fail(api.Overloaded, "%s", reason)
 	}
-	return cmp.Or(joinsErr, requestsErr, err)
+	return cmp.Or(joinsErr, err)
 }
 
 // notePurgedSources spares later erasures a purge of the parent for the same drops.

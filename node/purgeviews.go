@@ -13,6 +13,7 @@ import (
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/cluster/subject"
 	"github.com/selvedge-db/selvedge/compute/pipelinerunner"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/layout"
@@ -41,6 +42,10 @@ type viewPurge struct {
 	ReadMs int64 `json:"read,omitempty"`
 	// Logged says that the data has been in the parent's log, from which its salvage files are written.
 	Logged bool `json:"logged,omitempty"`
+	// Reads has that time for each mark of an erasure. The global requests up to it, and their answers, are deleted first.
+	Reads map[string]int64 `json:"reads,omitempty"`
+	// Record asks only to record the functions that have queued global requests.
+	Record bool `json:"record,omitempty"`
 }
 
 // parentPurger purges what the parent has derived from a region. The zero value does nothing.
@@ -117,10 +122,34 @@ func (p parentPurger) purge(ctx context.Context, e fabric.Erasure, files bool, h
 		return e.Subjects, nil
 	}
 	copies, parent, err := copiesInParent(p.region)
-	if err != nil || copies.origin() == "" {
-		return e.Subjects, err
+	switch {
+	case err != nil:
+		return nil, err
+	case copies.origin() != "":
+		return p.purgeCopies(ctx, parent, copies, e, files, held)
+	case len(copies.requests.All) == 0:
+		return e.Subjects, nil
 	}
-	stored, err := p.held(e.Subjects)
+	erasedAt, err := subject.ErasedAt(p.region.fabric, e.Subjects)
+	if err != nil {
+		return nil, err
+	}
+	others := slices.DeleteFunc(slices.Clone(e.Subjects), func(hash string) bool { _, erased := erasedAt[hash]; return erased })
+	e.Subjects = slices.Collect(maps.Keys(erasedAt))
+	done, err = p.purgeCopies(ctx, parent, copies, e, files, held)
+	return append(done, others...), err
+}
+
+// purgeCopies is purge for subjects whose data may have reached the parent.
+func (p parentPurger) purgeCopies(ctx context.Context, parent *hosted, copies parentCopies, e fabric.Erasure, files bool, held map[string]string) (done []string, err error) {
+	if len(copies.requests.Unrecorded) > 0 { // before the receipt suggests dropping their stream; this copy of the parent may be read-only
+		n, ref := p.region.node, p.region.reg.ref()
+		body, _ := json.Marshal(viewPurge{Region: ref.Region, Record: true}) // it always encodes
+		if _, err := n.regions.CallAt(ctx, n.cfg.Location.Name, regional.Ref{Tenant: ref.Tenant, Fabric: ref.Fabric}, purgeViewsMethod, body); err != nil {
+			return nil, err
+		}
+	}
+	stored, err := p.held(copies, parent, e.Subjects)
 	if err != nil {
 		return nil, err
 	}
@@ -132,7 +161,7 @@ func (p parentPurger) purge(ctx context.Context, e fabric.Erasure, files bool, h
 	if done, err = p.purgeEverywhere(ctx, parent, copies, e, files); err == nil && files && len(done) > 0 {
 		err = p.notePurgedSources(ctx, copies)
 	}
-	reason := "the log of the global collections has data from " + copies.origin() +
+	reason := "the log of the global collections has data from " + cmp.Or(copies.origin(), "the requests of functions") +
 		": all locations must be up, and purge it when the history has passed, or at once with `now`"
 	if err != nil {
 		reason += "; the last attempt has failed: " + err.Error()
@@ -159,9 +188,13 @@ func (p parentPurger) purgeEverywhere(ctx context.Context, parent *hosted, copie
 		}
 	}
 	request := viewPurge{Region: ref.Region, Marks: slices.Compact(slices.Sorted(maps.Values(marks))), Now: e.Now, Files: files,
-		After: parent.fabric.Seen(), Pipelines: copies.joins.InParent(), Logged: copies.wereLogged()}
-	if request.ReadMs, err = p.lastRead(e.Subjects); err != nil {
+		After: parent.fabric.Seen(), Pipelines: copies.joins.InParent(), Logged: copies.wereLogged(), Reads: map[string]int64{}}
+	reads, err := p.lastReads(e.Subjects)
+	if err != nil {
 		return nil, err
+	}
+	for hash, ms := range reads {
+		request.ReadMs, request.Reads[marks[hash]] = max(request.ReadMs, ms), max(request.Reads[marks[hash]], ms)
 	}
 	body, _ := json.Marshal(request) // it always encodes
 	timeout := time.Minute
@@ -193,6 +226,9 @@ func (d *regionDirectory) serveViewPurge(ctx context.Context, in regional.Inboun
 	if err != nil {
 		return nil, err
 	}
+	if r.Record {
+		return nil, purgeRequests(ctx, h.fabric, nil)
+	}
 	if r.Live {
 		if _, err = d.CallAt(ctx, d.node.cfg.Location.Name, in.Ref, api.StopCircuitsMethod, nil); err == nil && r.Files {
 			err = purgeScope(ctx, h, scopePurge{Spaces: []byte{layout.Cells}})
@@ -214,6 +250,9 @@ func (d *regionDirectory) serveViewPurge(ctx context.Context, in regional.Inboun
 		}
 	}
 	if err := checkExpired(h.fabric, r.Region, r.ReadMs); err != nil {
+		return nil, err
+	}
+	if err := purgeRequests(ctx, h.fabric, r.Reads); err != nil {
 		return nil, err
 	}
 	pass := fabric.PurgeViews(r.Marks, r.Now)

@@ -28,17 +28,19 @@ import (
 //	                                   'l' HASH   a name that has moved, with its links
 //	                                   'm' ID     this location had a copy when that creation of the region was dropped
 //	                                   'v'        the purge of the parent; see purgedropped.go
+//	                                   'q'        the time up to which that purge deletes global requests
 //	'n' 'e' TENANT 0 FABRIC 0 0 'p'               the creation of the parent; see setdropnotes.go
 //
 // Each value is a dropNote.
 const (
 	dropNoteSpace = "ne"
 
-	parentNote = "p"
-	erasedNote = "h"
-	movesNote  = "l"
-	memberNote = "m"
-	viewsNote  = "v"
+	parentNote   = "p"
+	erasedNote   = "h"
+	movesNote    = "l"
+	memberNote   = "m"
+	viewsNote    = "v"
+	requestsNote = "q"
 )
 
 type dropNote struct {

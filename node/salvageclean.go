@@ -2,6 +2,7 @@ package node
 
 import (
 	"bufio"
+	"cmp"
 	"encoding/hex"
 	"encoding/json"
 	"errors"
@@ -19,6 +20,7 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env/disk"
 	"github.com/selvedge-db/selvedge/node/machine"
 	"github.com/selvedge-db/selvedge/store/kv/memory"
+	"github.com/selvedge-db/selvedge/value"
 )
 
 // Before a location deletes its copy of a fabric, as after its removal by force, it saves the data that may exist nowhere else to
@@ -115,7 +117,9 @@ func (c salvageCleaner) copyCleaned(path string, out io.Writer) (changed bool, e
 func (c salvageCleaner) cleanLine(line []byte) ([]byte, error) {
 	var entry salvagedEntry
 	if json.Unmarshal(line, &entry) != nil { // truncated by a crash
-		isSubjectKey := func(text string) bool { return c.subjects.OfDocumentKey(text) != "" } // a chunk has only the hash of the name
+		isSubjectKey := func(text string) bool {
+			return cmp.Or(c.subjects.OfDocumentKey(text), c.subjects.OfShardKey(text)) != ""
+		} // a chunk has only the hash of the name
 		if c.subjects.NamedIn(line) != "" || slices.ContainsFunc(strings.Split(string(line), `"`), isSubjectKey) {
 			return nil, nil
 		}
@@ -150,18 +154,23 @@ func (c salvageCleaner) cleanChange(ch *salvagedChange) (keep bool, err error) {
 	if listed := ch.Kind == codec.Messages.String() || ch.Kind == codec.Points.String(); !listed || json.Unmarshal(ch.Value, &items) != nil {
 		// The results of server-side functions, stored for idempotent retries, go from a finished file even if they name no subject.
 		isReply := c.finished && (ch.Collection == reserved.FunctionReplies || ch.Collection == reserved.Devices)
-		return !isReply && !c.isSubjectData(ch.Key, ch.Value), nil
+		return !isReply && !c.isSubjectData(ch.Key, ch.Value) && c.subjects.OfShardRetained(ch.Collection, ch.Key) == "", nil
 	}
 	if isHexBatch := len(items) == 1 && items[0][0] == '"'; isHexBatch {
 		return c.cleanUndeclaredPoints(ch, items[0])
 	}
 	all := len(items)
 	items = slices.DeleteFunc(items, func(item json.RawMessage) bool {
-		var message struct{ Key string }
-		if ch.Kind == codec.Messages.String() {
-			_ = json.Unmarshal(item, &message) // without a key, the text decides
+		if ch.Kind == codec.Points.String() { // the file does not say by which field they are sharded
+			point, _ := value.Parse(item, value.DefaultLimits)
+			return c.isSubjectData("", item) || slices.ContainsFunc(point.Members(), func(m value.Member) bool { return c.subjects.OfShardKey(m.Value.Str()) != "" })
 		}
-		return c.isSubjectData(message.Key, item)
+		var message struct {
+			Key     string
+			Payload json.RawMessage
+		}
+		_ = json.Unmarshal(item, &message) // without a key, the text decides
+		return c.isSubjectData(message.Key, item) || c.subjects.OfShardMessage(&codec.Message{Key: []byte(message.Key), Payload: message.Payload}, true) != ""
 	})
 	if len(items) < all {
 		ch.Value, err = json.Marshal(items)
@@ -182,7 +191,9 @@ func (c salvageCleaner) cleanUndeclaredPoints(ch *salvagedChange, quoted []byte)
 	}
 	// Reuse the store's eraser on this one batch, under a dummy key. It returns a put if it shortens the batch, and a deletion if no point remains.
 	key, _ := points.ArrivalKey(layout.Keys{}, 0, 0, clock.Stamp{}, 0)
-	isSubjectKey := func(text string) bool { return c.subjects.OfKey(text) != "" }
+	isSubjectKey := func(_ int, text string) bool {
+		return cmp.Or(c.subjects.OfKey(text), c.subjects.OfShardKey(text)) != ""
+	}
 	eraser := points.NewEraser(memory.New(memory.Options{}), points.Space(layout.Keys{}, 0, 0), isSubjectKey)
 	if err := eraser.Visit(key, batch); err != nil {
 		return false, err

@@ -62,6 +62,21 @@ func (t ParkedTable) openForRead(snapshot *fabric.View, coll *fabric.Collection)
 	return view, err
 }
 
+// Has reports whether the table has the copy of a matching message.
+func (t ParkedTable) Has(snapshot *fabric.View, coll *fabric.Collection, matches func(*delivery.Message) bool) (found bool, _ error) {
+	view, err := t.openForRead(snapshot, coll)
+	if err != nil {
+		return false, err
+	}
+	err = view.EachCopy(func(published clock.Stamp, data []byte) bool {
+		m, damage := delivery.DecodeCopy(data)
+		m.Stamp = published
+		found = damage != nil || matches(&m)
+		return !found
+	})
+	return found, err
+}
+
 func copyInGrace(published clock.Stamp, data []byte, nowMs int64) bool {
 	m, err := delivery.DecodeCopy(data)
 	return err == nil && fabric.InDelayedGrace(published, m.Due, nowMs)

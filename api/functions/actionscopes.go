@@ -142,7 +142,7 @@ func (t *remoteTx) send(ctx context.Context, method string, arguments []byte) er
 	r := &request{Kind: kindStep, Step: &step{t.last.Transaction, method, string(arguments)}}
 	if t.last.Transaction == "" {
 		j := *h.scopes.job
-		j.Event, j.Subject, j.Routing = nil, "", t.routing
+		j.Event, j.Subject, j.KeySubject, j.Routing = nil, "", "", t.routing
 		r.Job = &j
 		var cancel context.CancelFunc
 		ctx, cancel = regional.WithCancelGrace(ctx)

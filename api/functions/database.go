@@ -109,7 +109,7 @@ func (t *runnerTx) CallFunction(ctx context.Context, call compute.Invocation) er
 	if err := t.host.checkVersion(); err != nil {
 		return err
 	}
-	t.host.depth, t.host.invocation, t.host.idempotencyKey = call.Depth, invocation{trigger: call.Trigger, subject: call.Subject}, call.Message
+	t.host.depth, t.host.invocation, t.host.idempotencyKey = call.Depth, invocation{trigger: call.Trigger, subject: call.Subject, keySubject: call.KeySubject}, call.Message
 	t.host.route(routingOfMessage(t.call, fn, call))
 	routed := t.host.router
 	if routed != nil {

@@ -31,7 +31,7 @@ type delivery struct {
 
 // jobOfMessage describes the call for a message in the scope of c.
 func jobOfMessage(c *api.Call, fn *Deployment, call compute.Invocation) *job {
-	return &job{Function: fn, Event: call.Event, Trigger: value.AppendJSON(nil, call.Trigger), Subject: call.Subject, Depth: call.Depth,
+	return &job{Function: fn, Event: call.Event, Trigger: value.AppendJSON(nil, call.Trigger), Subject: call.Subject, KeySubject: call.KeySubject, Depth: call.Depth,
 		Origin: c.FabricName, ID: call.Message, MayRead: true, Routing: routingOfMessage(c, fn, call), Marker: markerOf(c, fn, call)}
 }
 
@@ -143,7 +143,7 @@ func (d *delivery) runInEachRegion(ctx context.Context) (failure error) {
 // sendTo runs a job at the member that at names. If that is none, it chooses one and stores the pointer.
 func (d *delivery) sendTo(ctx context.Context, j *job, at pointer) (outcome, error) {
 	sent := *j
-	sent.Subject = "" // it belongs to the origin
+	sent.Subject, sent.KeySubject = "", "" // they belong to the origin
 	r, through := &request{Kind: kindRun, Job: &sent}, at.Scope
 	if at.Scope == "" { // only a region of the same location can call a parent
 		r.Kind, through = kindRunInParent, d.call.Fabric.Scope.Region

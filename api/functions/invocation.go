@@ -24,7 +24,9 @@ type invocation struct {
 	// subject is the person to whom the call's HTTP requests and timers are attributed: the owner of the triggering message, or else of
 	// the first key that the call uses. It applies in a region, the part of a fabric that only certain locations may store.
 	subject string
-	caller  *access.Identity // nil unless the call is authenticated
+	// keySubject is a further one: the person whom a bare key of the triggering message names.
+	keySubject string
+	caller     *access.Identity // nil unless the call is authenticated
 	// visitor has sent a valid credential to the public address. Unlike a caller, it may lack the right to run the function.
 	visitor *access.Identity
 	// revokedCaller is set once the call has revoked its own caller's tickets (short-lived credentials). All transactions of the call share it.

@@ -18,14 +18,15 @@ import (
 
 // job is one call of a function, in a form that can travel to another scope.
 type job struct {
-	Function *Deployment
-	Event    json.RawMessage  `json:",omitempty"`
-	Trigger  json.RawMessage  `json:",omitempty"`
-	Caller   *access.Identity `json:",omitempty"`
-	Visitor  *access.Identity `json:",omitempty"`
-	Subject  string           `json:",omitempty"`
-	Depth    int              `json:",omitempty"`
-	Routing  *Routing         // nil if it stays in its scope
+	Function   *Deployment
+	Event      json.RawMessage  `json:",omitempty"`
+	Trigger    json.RawMessage  `json:",omitempty"`
+	Caller     *access.Identity `json:",omitempty"`
+	Visitor    *access.Identity `json:",omitempty"`
+	Subject    string           `json:",omitempty"`
+	KeySubject string           `json:",omitempty"`
+	Depth      int              `json:",omitempty"`
+	Routing    *Routing         // nil if it stays in its scope
 
 	Origin  string         // the fabric or region in which it began
 	ID      string         // with Origin, the source of the property id
@@ -77,7 +78,7 @@ func (j *job) idempotentIn(c *api.Call) idempotentCall {
 
 // bind makes h serve the job.
 func (j *job) bind(h *functionHost) {
-	h.invocation = invocation{trigger: value.Lazy(j.Trigger), subject: j.Subject, caller: j.Caller, visitor: j.Visitor, revokedCaller: new(bool), reply: j.reply}
+	h.invocation = invocation{trigger: value.Lazy(j.Trigger), subject: j.Subject, keySubject: j.KeySubject, caller: j.Caller, visitor: j.Visitor, revokedCaller: new(bool), reply: j.reply}
 	h.origin, h.idempotencyKey, h.depth = j.Origin, j.ID, j.Depth
 }
 

@@ -5,6 +5,7 @@ import (
 	"github.com/selvedge-db/selvedge/compute/export"
 	"github.com/selvedge-db/selvedge/compute/scope"
 	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/stream"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -63,6 +64,16 @@ func (h *functionHost) recordSubject(key string) {
 	}
 }
 
+// subjectKey returns the key by which an erasure finds the call's requests, timers and messages to global streams.
+func (h *functionHost) subjectKey() string {
+	f := h.call.Fabric
+	key := fabric.JoinSubjects(h.subject, scope.Subject(f.Scope.Region, h.keySubject))
+	if len(key) > f.Limits().KeyBytes {
+		return h.subject
+	}
+	return key
+}
+
 // export publishes from a region to a global stream through a transactional outbox. The function's transaction stores the
 // message in the region, from where it is delivered after the commit.
 func (h *functionHost) export(name string, m api.StreamMessage) error {
@@ -78,7 +89,7 @@ func (h *functionHost) export(name string, m api.StreamMessage) error {
 	if coll, ok := inParent.Fabric.FindStream(target); ok && coll.Local {
 		return api.Fail(api.WrongScope, "%s is a local stream, which region %s cannot reach", errcode.Quote(name), regionName)
 	}
-	row := export.Row{Target: name, Value: string(m.Payload), Subject: h.subject, Key: m.Key, EventTime: m.EventTime, Due: m.Due}
+	row := export.Row{Target: name, Value: string(m.Payload), Subject: h.subjectKey(), Key: m.Key, EventTime: m.EventTime, Due: m.Due}
 	// The region's policy decides whether the message may leave it.
 	policy, err := s.Exports.Region(c.Tenant, c.FabricName)
 	if err != nil {

@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/selvedge-db/selvedge/api"
-	"github.com/selvedge-db/selvedge/compute/outbox"
 	"github.com/selvedge-db/selvedge/compute/requests"
 	"github.com/selvedge-db/selvedge/compute/trigger"
 	"github.com/selvedge-db/selvedge/errcode"
@@ -51,30 +50,10 @@ func (h *functionHost) queueRequest(address string, options value.Value) error {
 	if err != nil {
 		return err
 	}
-	if err := h.recordCopies(r.Reply); err != nil {
-		return err
-	}
-	// If the call runs in a region (the part of a fabric that only certain locations may store), h.subject names the person whose data it
+	// If the call runs in a region (the part of a fabric that only certain locations may store), the key names the person whose data it
 	// handles. h.depth is a hop count that stops functions from triggering each other forever.
-	m := api.StreamMessage{Key: h.subject, Payload: value.AppendJSON(nil, redactor.RedactRequest(r.Value())), Properties: consumer.WithDepth(value.Null(), h.depth), JSON: true}
+	m := api.StreamMessage{Key: h.subjectKey(), Payload: value.AppendJSON(nil, redactor.RedactRequest(r.Value())), Properties: consumer.WithDepth(value.Null(), h.depth), JSON: true}
 	return api.StreamsOf(h.service).PublishUnchecked(h.call, h.function.Name+trigger.RequestsSuffix, m)
-}
-
-// recordCopies makes erasures in the regions that the call has read wait for a request with a reply, which only global streams can store.
-// The record commits by itself and first, so no request exists without it.
-func (h *functionHost) recordCopies(reply string) error {
-	if reply == "" || h.router == nil {
-		return nil
-	}
-	regions := withRegions(h.router.reached, h.router.Read...)
-	if h.router.EventRegion != "" {
-		regions = withRegions(regions, h.router.EventRegion)
-	}
-	streams := []string{h.function.Name + trigger.RequestsSuffix, h.function.Name + trigger.FaultsSuffix, reply}
-	if err := outbox.RecordCopies(h.ctx, h.call.Fabric, regions, streams); err != nil {
-		return api.AsError(err)
-	}
-	return nil
 }
 
 // parseRequest parses a request, and refuses one that the function may not send.

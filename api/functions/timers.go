@@ -60,7 +60,7 @@ func (h *functionHost) serveTimers(method string, args []value.Value) ([]byte, e
 	if method == "after" {
 		due += now
 	}
-	t := function.Timer{Due: max(due, 1), Value: args[1], Subject: h.subject} // an event time of 0 would mean none
+	t := function.Timer{Due: max(due, 1), Value: args[1], Subject: h.subjectKey()} // an event time of 0 would mean none
 	if r := h.router; r != nil && !r.Confined && !(r.RegionalQueries && r.here == r.EventRegion) {
 		t.Region = r.here
 	}

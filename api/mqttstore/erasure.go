@@ -27,19 +27,20 @@ func erasedIn(f *fabric.Fabric) erasedKeys {
 	if f.Scope.Region == "" {
 		return nil
 	}
+	_, isShard := region.CutShard(f.Scope.Region)
 	return func(key string) bool {
 		key = f.Scope.UnescapedKey(key)
-		if _, regional := region.OfKey(key); !regional {
+		if _, regional := region.OfKey(key); !regional && !isShard {
 			return false
 		}
 		v := f.View()
 		defer closeView(v)
-		return fabric.CodeOf(f.Scope.CheckSubject(v, key)) == fabric.SubjectErased
+		return fabric.CodeOf(f.Scope.CheckSubject(v, key)) == fabric.SubjectErased || f.Scope.IsMessageErased(v, key, nil)
 	}
 }
 
 func keysOf(subjects *fabric.SubjectSet) erasedKeys {
-	return func(key string) bool { return subjects.OfDocumentKey(key) != "" }
+	return func(key string) bool { return cmp.Or(subjects.OfDocumentKey(key), subjects.OfShardKey(key)) != "" }
 }
 
 // Erasers returns what a fabric.Erasure needs to remove data subjects from the records of sessions.
@@ -77,7 +78,8 @@ func encodeHead(h head, erased erasedKeys) []byte {
 // RemoveFilters takes it, once its client has left the group.
 func (erased erasedKeys) matchesFilter(filter string) bool {
 	first, rest, _ := strings.Cut(filter, "/")
-	return erased != nil && first != "$share" && (erased(first) || erased(rest))
+	names := func(key string) bool { _, whole := region.OfKey(key); return whole && erased(key) } // a bare word may be the name of a stream
+	return erased != nil && first != "$share" && (names(first) || names(rest))
 }
 
 // filterScans drops the retained-message scans whose filter names an erased subject. A scan whose resume key belongs to such a subject restarts.

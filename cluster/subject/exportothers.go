@@ -43,7 +43,7 @@ func (e *export) addPoints(c *fabric.Collection) error {
 	if err != nil {
 		return err
 	}
-	all, err := view.SelectSeries(func(text string) bool { return isOf(e.from, text) })
+	all, err := view.SelectSeries(func(_ int, text string) bool { return isOf(e.from, text) })
 	if err != nil {
 		return err
 	}

@@ -165,7 +165,7 @@ func hasMessagesOrPoints(v *fabric.View, c *fabric.Collection, name string) (boo
 		if err != nil {
 			return false, err
 		}
-		series, err := points.SelectSeries(func(key string) bool { return isOf(name, key) })
+		series, err := points.SelectSeries(func(_ int, key string) bool { return isOf(name, key) })
 		return len(series) > 0, err
 	}
 	return false, nil

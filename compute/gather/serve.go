@@ -317,5 +317,5 @@ func (s Server) isErased(v *fabric.View, m *message) bool {
 		content, _ := value.Parse(m.Payload, value.DefaultLimits) // other payloads name no subject
 		subject = scope.SubjectIn(shard.Region, content)
 	}
-	return fabric.CodeOf(shard.CheckSubject(v, subject)) == fabric.SubjectErased
+	return fabric.CodeOf(shard.CheckSubject(v, subject)) == fabric.SubjectErased || shard.IsMessageErased(v, string(m.Key), m.Payload)
 }

@@ -2,7 +2,6 @@ package outbox
 
 import (
 	"encoding/json"
-	"reflect"
 	"testing"
 
 	"github.com/selvedge-db/selvedge/clock"
@@ -29,11 +28,10 @@ func TestLaterCopiesAreAsOldAsTheirRequest(t *testing.T) {
 	}
 }
 
-func TestFormatOfRegionCopies(t *testing.T) {
+func TestFormatOfRequesters(t *testing.T) {
 	t.Parallel()
-	var c regionCopy
-	err := json.Unmarshal([]byte(`{"region":"eu","streams":["f-requests","answers"]}`), &c)
-	if err != nil || !reflect.DeepEqual(c, regionCopy{"eu", []string{"f-requests", "answers"}}) {
-		t.Errorf("%+v, %v", c, err)
+	var r Requester
+	if err := json.Unmarshal([]byte(`{"function":"f","reply":"answers"}`), &r); err != nil || r != (Requester{"f", "answers"}) {
+		t.Errorf("%+v, %v", r, err)
 	}
 }

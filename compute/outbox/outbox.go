@@ -122,6 +122,12 @@ func (s *Sender) send(ctx context.Context, grant *Grant, m *stream.LeasedMessage
 	if err != nil {
 		return nil, err
 	}
+	if f := s.Env.Fabric; grant.Function != nil && f.Scope.Region == "" && f.Schema().HasPlaced() {
+		// The record lets erasures reach the log after a drop of the stream. Until then they also find the request itself.
+		if err := (Requester{s.Name, r.Reply}).record(ctx, f); err != nil {
+			s.Env.Log.Warn("cannot record that a function sends requests; its next request tries again", "function", s.Name, "error", err)
+		}
+	}
 	id, attempt := RequestID(&m.Message), attemptOf(m)
 	key, hasOwnKey := r.Header(requests.KeyHeader)
 	if !hasOwnKey {

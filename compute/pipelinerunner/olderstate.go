@@ -30,8 +30,15 @@ func (d *Definition) hasUntracedState(parent *fabric.Fabric) bool {
 	}
 	return slices.ContainsFunc(append(d.earlierPrograms(), d.Text), func(text string) bool {
 		program, err := pipeline.Read(text)
-		return err != nil || storesWindowResults(program) ||
+		return err != nil || storesWindowResults(program) || d.hasBareKeys(parent) && storesEvents(program) ||
 			slices.ContainsFunc(d.Scope.JoinedAcrossShards(parent, program), func(table string) bool { return storesJoined(program, table) })
+	})
+}
+
+// storesEvents reports whether values of the input may reach the state of a program.
+func storesEvents(program *pipeline.Program) bool {
+	return slices.ContainsFunc(program.Queries, func(q *pipeline.Query) bool {
+		return q.Window != nil || q.Rate != nil || q.UsesCache || q.Pattern != nil || q.StreamJoin != nil
 	})
 }
 
@@ -44,7 +51,7 @@ func storesWindowResults(program *pipeline.Program) bool {
 // first program, because a definition does not keep all earlier ones.
 func (d *Definition) hasAlwaysListedSubjects(parent *fabric.Fabric) bool {
 	program, err := pipeline.Read(d.Text)
-	return err == nil && d.DeployedAt == d.createdMs() && len(d.Scope.JoinedAcrossShards(parent, program)) == 0 &&
+	return err == nil && d.DeployedAt == d.createdMs() && !d.hasBareKeys(parent) && len(d.Scope.JoinedAcrossShards(parent, program)) == 0 &&
 		!slices.ContainsFunc(program.Queries, func(q *pipeline.Query) bool { return q.Window != nil || q.Pattern != nil || q.UsesCache })
 }
 

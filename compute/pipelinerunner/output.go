@@ -100,11 +100,13 @@ func (p *Processor) buildOutput(v *fabric.View, r *flow.Result, messages []*deli
 			continue
 		}
 		out.setSubject(v, messages[f.Event].Key, messages[f.Event].Payload)
+		out.addSubjectOfKey(messages[f.Event])
 		out.addFault(f.Depth, f.Err.Error(), eventMember(messages[f.Event], p.messageID(messages, shards, f.Event)))
 	}
 	if lateStream := p.program.plan.Program.LateStream; lateStream != "" {
 		for _, i := range r.Late {
-			if out.setSubject(v, messages[i].Key, nil); !out.subjectErasedOrMoved {
+			out.setSubject(v, messages[i].Key, nil)
+			if out.addSubjectOfKey(messages[i]); !out.subjectErasedOrMoved {
 				out.publishLate(lateStream, messages[i], p.messageID(messages, shards, i))
 			}
 		}

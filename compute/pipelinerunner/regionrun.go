@@ -320,7 +320,7 @@ func (o *Output) exportMessage(name string, m *codec.Message) error {
 		return fmt.Errorf("the event is late, and only JSON can go from a shard to %s", errcode.Quote(name))
 	}
 	w, err := o.region.queue.Add(export.Row{Content: export.Content{Plain: true}, Target: name, Value: string(m.Payload), Subject: o.subject,
-		Subjects: fabric.SubjectsEnd, Key: string(m.Key), Properties: string(m.Properties), EventTime: m.EventTime})
+		Subjects: strings.Join(append(o.owners, fabric.SubjectsEnd), "\n"), Key: string(m.Key), Properties: string(m.Properties), EventTime: m.EventTime})
 	if err == nil {
 		o.exports = append(o.exports, w)
 	}
@@ -351,6 +351,10 @@ func (o *Output) setRegionKey(v *fabric.View, row *flow.Row, m *codec.Message) e
 		target, err := coll.Placement.RegionOfValue(value.String(string(m.Key)))
 		if err != nil || target != "" && target != regionName {
 			return fmt.Errorf("the key of a message for %s does not belong to region %s", errcode.Quote(coll.Name), regionName)
+		}
+		if coll.Placement.ShardBy != "" && o.region.subjects.Erased([]byte(o.region.subjects.OfMessage(m.Key, m.Payload))) {
+			o.subjectErasedOrMoved = true // the fault must not quote the row
+			return errors.New(consumer.ErasedOrMovedReason)
 		}
 	}
 	return o.region.checkSubject(v, string(m.Key))

@@ -46,6 +46,28 @@ func (s *regionSubjects) Of(key string) string {
 	return s.localName(subject)
 }
 
+func (s *regionSubjects) OfMessage(key, payload []byte) string {
+	return region.SubjectOfMessage(s.scope.Region, string(key), payload)
+}
+
+// hasBareKeys reports whether the publishers of the input choose the keys of a sharded stream. Older versions give such events no subject.
+func (d *Definition) hasBareKeys(parent *fabric.Fabric) bool {
+	coll, exists := parent.FindStream(d.Scope.input)
+	return exists && coll.Placement != nil && coll.Placement.ShardBy != "" && coll.Publisher.Name == ""
+}
+
+// addSubjectOfKey follows setSubject for a fault or a late copy of a message, whose key may be bare.
+func (o *Output) addSubjectOfKey(m *delivery.Message) {
+	if o.region == nil {
+		return
+	}
+	subject := o.region.subjects.OfMessage(m.Key, m.Payload)
+	if subject != "" && o.subject == "" {
+		o.owners = []string{subject}
+	}
+	o.subjectErasedOrMoved = o.subjectErasedOrMoved || o.region.subjects.Erased([]byte(subject))
+}
+
 // named returns the subject that a key or an _id names, or "" unless the pipeline tracks it.
 func (s *regionSubjects) named(key string) string {
 	if own := scope.Subject(s.scope.Region, key); own != "" {
@@ -181,7 +203,8 @@ func (e *inputEvidence) collect(subjects *regionSubjects, input string) error {
 		return err
 	}
 	return stream.EachMessage(subjects.view, coll, func(m *delivery.Message) error {
-		if subject := subjects.localName(subjects.namedIn(m.Key, m.Payload)); len(e.values) < maxEvidence && !subjects.Erased([]byte(subject)) {
+		named, keyed := subjects.localName(subjects.namedIn(m.Key, m.Payload)), subjects.OfMessage(m.Key, m.Payload)
+		if len(e.values) < maxEvidence && !subjects.Erased([]byte(named)) && !subjects.Erased([]byte(keyed)) {
 			content, _ := value.Parse(m.Payload, value.DefaultLimits) // other payloads have not reached the state
 			flow.EachScalar(content, func(v value.Value) { e.values[evidenceKey(v)] = true })
 		}

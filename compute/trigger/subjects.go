@@ -5,7 +5,9 @@ import (
 
 	"github.com/selvedge-db/selvedge/compute/function"
 	"github.com/selvedge-db/selvedge/compute/scope"
+	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/feature"
+	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/stream"
 )
 
@@ -19,17 +21,18 @@ func (t *trigger) timerKey(timer function.Timer) string {
 	return key
 }
 
-// cutSubject returns the data subject of a message, and the message as the function sees it.
-func (h handler) cutSubject(fn *function.Function, m *stream.LeasedMessage) (string, *stream.LeasedMessage) {
+// cutSubject returns the data subjects of a message, as in compute.Invocation, and the message as the function sees it.
+func (h handler) cutSubject(fn *function.Function, m *stream.LeasedMessage) (subject, keySubject string, _ *stream.LeasedMessage) {
 	regionName := h.env.Fabric.Scope.Region
 	if regionName == "" {
-		return "", m
+		return "", "", m
 	}
 	id, subject, found := strings.Cut(string(m.Key), " ")
 	if !found || h.consumer.Stream != fn.Name+TimersSuffix || !function.IsTimerID(id, m.EventTime) {
-		return scope.Subject(regionName, string(m.Key)), m
+		return scope.Subject(regionName, string(m.Key)), region.SubjectOfMessage(regionName, string(m.Key), m.Payload), m
 	}
 	fired := *m
 	fired.Key = []byte(id)
-	return scope.Subject(regionName, subject), &fired
+	first, _, _ := strings.Cut(subject, "/") // see fabric.JoinSubjects
+	return scope.Subject(regionName, first), fabric.SecondSubject(regionName, subject), &fired
 }

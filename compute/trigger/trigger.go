@@ -24,6 +24,7 @@ import (
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/compute"
 	"github.com/selvedge-db/selvedge/compute/function"
+	"github.com/selvedge-db/selvedge/compute/outbox"
 	"github.com/selvedge-db/selvedge/compute/scope"
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric"
@@ -36,8 +37,8 @@ import (
 
 // The streams that belong to a function have its name and one of these suffixes.
 const (
-	FaultsSuffix   = "-faults"
-	RequestsSuffix = "-requests"
+	FaultsSuffix   = outbox.FaultsSuffix
+	RequestsSuffix = outbox.RequestsSuffix
 	ScheduleSuffix = "-schedule"
 	TimersSuffix   = "-timers"
 )
@@ -258,9 +259,9 @@ func (h handler) invocation(fn *function.Function, m *stream.LeasedMessage) (com
 	if depth > consumer.MaxDepth {
 		return compute.Invocation{}, errcode.Fail(errcode.FunctionFailed, "%s: the message comes from a chain of more than %d functions and pipelines: end the loop", fn.Name, consumer.MaxDepth)
 	}
-	subject, m := h.cutSubject(fn, m)
+	subject, keySubject, m := h.cutSubject(fn, m)
 	return compute.Invocation{Message: name + "/" + stream.MessageID(&m.Message), Event: value.AppendJSON(nil, consumer.Event(h.env.Fabric, name, m)),
-		Trigger: describe(fn, name, m), Depth: depth, Subject: subject}, nil
+		Trigger: describe(fn, name, m), Depth: depth, Subject: subject, KeySubject: keySubject}, nil
 }
 
 // Failed schedules a retry of the message, or moves it to the dead-letter stream after the last attempt.

@@ -11,17 +11,17 @@ import (
 // Erasing a person's data must also delete their time series. A series is identified by the values of its tag fields, such as a user id;
 // their encoding is its name. Points are first stored in the batches in which they arrived, and later compacted into chunks of one series.
 
-// Selector is called with each string among the tag values of a series. The series is selected if any call returns true.
-type Selector func(text string) bool
+// Selector is called with each string among the tag values of a series, and its position. The series is selected if any call returns true.
+type Selector func(i int, text string) bool
 
 // has reports whether the series with this encoded name is selected. A nil Selector selects none.
 func (s Selector) has(name []byte) bool {
-	for s != nil && len(name) > 0 {
+	for i := 0; s != nil && len(name) > 0; i++ {
 		v, rest, err := value.DecodeStableKey(name)
 		if err != nil {
 			return false // readers report the damage
 		}
-		if name = rest; v.Kind() == value.KindString && s(v.Str()) {
+		if name = rest; v.Kind() == value.KindString && s(i, v.Str()) {
 			return true
 		}
 	}

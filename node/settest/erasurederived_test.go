@@ -131,10 +131,8 @@ func TestStoredResultOfAFunctionLosesAnErasedSubject(t *testing.T) {
 		}
 	}
 	s.await("GET /streams/answers/messages?after=earliest", `"status":404`)
-	for _, name := range []string{"answers", "lookup-requests"} {
-		s.await(erasureOf("eu:in-result"), `"complete":false`, "the global stream "+name+" has messages")
-		s.await("DELETE /streams/" + name + "?global=true")
-	}
+	s.await(erasureOf("eu:in-result"), `"complete":false`, "the global stream answers has messages")
+	s.await("DELETE /streams/answers?global=true")
 	s.erase("in-result")
 	_, err := call()
 	s.wantError(err, "its result was not kept")

@@ -1,6 +1,7 @@
 package consumer
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -204,6 +205,7 @@ func (c Consumer) DeadLetter(ctx context.Context, m *stream.LeasedMessage, reaso
 			subject, _ = region.SubjectOf(derived[0]) // a condition names none
 		} else if c.Fabric.Scope.Region != "" {
 			subject, _ = region.SubjectOf(string(m.Key))
+			subject = cmp.Or(region.SubjectOfMessage(c.Fabric.Scope.Region, string(m.Key), m.Payload), subject)
 		}
 		err = forward(fmt.Sprintf("%.254s", subject), fmt.Sprintf("%.300s; the data is too large to be part of this fault", reason), value.Object(envelope(c.Fabric, c.Stream, m)...), listed...)
 	}
@@ -228,6 +230,9 @@ func (c Consumer) subjectErasedOrMoved(m *stream.LeasedMessage, derived []string
 	v := c.Fabric.View()
 	defer func() { _ = v.Close() }()
 	isGone := func(key string) bool { return SubjectErasedOrMoved(c.Fabric.Scope, v, key) }
+	if scope := c.Fabric.Scope; scope.IsMessageErased(v, string(m.Key), m.Payload) {
+		return true
+	}
 	if subject, named := region.SubjectOf(string(m.Key)); named {
 		return isGone(subject)
 	}

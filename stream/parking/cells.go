@@ -215,6 +215,15 @@ func ReadCopy(source Source, ref Ref) (data []byte, err error) {
 	return data, err
 }
 
+// EachCopy visits the copies of the parked messages, until visit returns false.
+func (v *View) EachCopy(visit func(published clock.Stamp, data []byte) bool) error {
+	v.Table.Scan([]byte{copyCells}, []byte{copyCells + 1}, func(key, data []byte) bool {
+		r := codec.NewReader("key of a parked message", key[1:])
+		return visit(r.Stamp(), data)
+	})
+	return v.err()
+}
+
 // Summary describes the parked messages of a subscription or partition.
 type Summary struct {
 	Messages int64

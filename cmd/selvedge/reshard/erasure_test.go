@@ -76,6 +76,7 @@ func erasureSparesMessages(l location) {
 	l.send(`POST /streams/calls?global=true {"placement":{"shardBy":"_key","shards":4}}`, `POST /streams/calls/messages [{"key":"s3of4:caller","value":"hello"}]`)
 	l.await(erasureOf("s1of2:caller"), "has data in a stream")
 	l.expect(`GET /streams/calls/messages?after=earliest`, "hello")
+	l.send(`DELETE /streams/calls?global=true`) // it would add all its shards to later receipts
 }
 
 func erasureWaitsForUnshardedSource(l location) {

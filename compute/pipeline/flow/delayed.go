@@ -148,6 +148,9 @@ func (r *Run) isOfErasedSubject(e *Event) bool {
 	if r.subjects == nil {
 		return false
 	}
+	if r.anyErased(ownedBy(r.subjects.OfMessage(e.Key, e.Payload))) {
+		return true
+	}
 	if subject := r.subjects.Of(string(e.Key)); subject != "" {
 		return r.anyErased(ownedBy(subject))
 	}

@@ -23,6 +23,8 @@ func (erasedSet) Of(key string) string {
 	return ""
 }
 
+func (erasedSet) OfMessage(_, _ []byte) string { return "" }
+
 func (s erasedSet) Erased(subject []byte) bool { return s[string(subject)] }
 
 func (erasedSet) Hash(subject []byte) string { return hex.EncodeToString(subject) }

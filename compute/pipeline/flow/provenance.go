@@ -17,6 +17,8 @@ import (
 type Subjects interface {
 	// Of returns the subject that a key or an _id names, or "".
 	Of(key string) string
+	// OfMessage returns the subject that a shard gives the key of a message, even a bare one, or "".
+	OfMessage(key, payload []byte) string
 	// Erased reports whether a subject was erased.
 	Erased(subject []byte) bool
 	// Hash returns a text that identifies a subject and may outlive its erasure.
@@ -116,7 +118,8 @@ func (a owners) names() (names []string) {
 	return names
 }
 
-// eventOwners returns the subject in the key of an event, or else the first that its row names. It fails the event if that was erased.
+// eventOwners returns the subject in the key of an event, or else the first that its row names. In a shard it adds that of
+// a bare key. It fails the event if one was erased.
 func (r *Run) eventOwners(e *Event, row []value.Value) (o owners, ok bool) {
 	if r.subjects == nil {
 		return nil, true
@@ -125,7 +128,7 @@ func (r *Run) eventOwners(e *Event, row []value.Value) (o owners, ok bool) {
 	for i := 0; subject == "" && i < len(row); i++ {
 		subject = r.subjects.Of(row[i].Str())
 	}
-	o = ownedBy(subject)
+	o = ownedBy(subject).union(ownedBy(r.subjects.OfMessage(e.Key, e.Payload)))
 	if r.anyErased(o) {
 		r.fail(errErasedSubject)
 		return nil, false

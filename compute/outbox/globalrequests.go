@@ -1,0 +1,281 @@
+package outbox
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/codec"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/reserved"
+	"github.com/selvedge-db/selvedge/internal/feature"
+	"github.com/selvedge-db/selvedge/stream"
+	"github.com/selvedge-db/selvedge/stream/delivery"
+	"github.com/selvedge-db/selvedge/stream/partition"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// A function can put anything into a request, so each request in a global stream, and each answer, may have the data of any subject of any
+// region. An erasure waits until those from before it are handled, and then deletes them.
+
+// These follow the name of a function in those of the streams with its requests and its faults.
+const (
+	RequestsSuffix = "-requests"
+	FaultsSuffix   = "-faults"
+)
+
+// Requester says that a function has queued requests in its global stream. As a record in the parent's reserved.Gatherers it stays for
+// good, because the log and the files outlast the stream.
+type Requester struct {
+	Function string `json:"function"`
+	Reply    string `json:"reply,omitempty"` // the stream of the answers
+}
+
+// record stores r, unless it is known.
+func (r Requester) record(ctx context.Context, parent *fabric.Fabric) error {
+	if feature.Lacks(parent.FeatureLevel(), feature.Layouts) {
+		return nil // older locations do not know the collection, so only the streams tell of r
+	}
+	if err := reserved.Ensure(ctx, parent, reserved.Gatherers); err != nil {
+		return err
+	}
+	text, _ := json.Marshal(r) // it always encodes
+	key := fmt.Sprintf("%.12x", sha256.Sum256(text))
+	if _, found, err := parent.Get(ctx, reserved.Gatherers, key); err != nil || found {
+		return err
+	}
+	doc, _ := value.Parse(text, value.DefaultLimits)
+	_, err := parent.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.Upsert, reserved.Gatherers, key, doc)}})
+	return err
+}
+
+// GlobalRequests are the functions of a parent that have ever queued a request there.
+type GlobalRequests struct {
+	All        []Requester
+	Unrecorded []Requester // those of All that only their streams tell of, such as after an upgrade
+}
+
+// FindGlobalRequests reads the records, and all stored requests.
+func FindGlobalRequests(parent *fabric.Fabric) (g GlobalRequests, err error) {
+	v := parent.View()
+	defer func() { err = cmp.Or(err, v.Close()) }()
+	if _, exists := v.Collection(reserved.Gatherers); exists {
+		scanErr := v.Each(reserved.Gatherers, "", false, func(d fabric.Document) bool {
+			var r Requester
+			if err = json.Unmarshal(d.Text, &r); r.Function != "" {
+				g.All = append(g.All, r)
+			}
+			return err == nil
+		})
+		if err = cmp.Or(err, scanErr); err != nil {
+			return g, err
+		}
+	}
+	add := func(r Requester) {
+		if !slices.ContainsFunc(g.All, func(known Requester) bool { return known == r || known.Function == r.Function && r.Reply == "" }) {
+			g.All, g.Unrecorded = append(g.All, r), append(g.Unrecorded, r)
+		}
+	}
+	for _, coll := range v.Ground().Schema.All() {
+		name, isQueue := strings.CutSuffix(coll.Name, RequestsSuffix)
+		if !isQueue || !slices.Contains(stream.Sources(coll), stream.WorkerSource+name) {
+			continue
+		}
+		_, next, boundsErr := v.Bounds(coll)
+		err = cmp.Or(err, boundsErr, eachMessage(v, coll, func(m *delivery.Message) bool {
+			reply, _ := value.Lazy(m.Payload).Get("reply")
+			add(Requester{name, strings.Clone(reply.Str())})
+			return true
+		}))
+		if next > 1 { // its requests may have expired
+			add(Requester{Function: name})
+		}
+	}
+	return g, err
+}
+
+// Record stores what only the streams tell, so that it survives their drop.
+func (g GlobalRequests) Record(ctx context.Context, parent *fabric.Fabric) (err error) {
+	for _, r := range g.Unrecorded {
+		err = cmp.Or(err, r.record(ctx, parent))
+	}
+	return err
+}
+
+func eachMessage(v *fabric.View, coll *fabric.Collection, visit func(*delivery.Message) bool) error {
+	return stream.EachBatch(v, coll, 0, math.MaxUint64, func(_ uint64, messages []delivery.Message) bool {
+		for i := range messages {
+			if !visit(&messages[i]) {
+				return false
+			}
+		}
+		return true
+	})
+}
+
+// never is the time at which a message was queued that is no request, and no copy of one or of its answer.
+const never = math.MaxInt64
+
+func idMs(id string) int64 {
+	if id == "" {
+		return never
+	}
+	stamp, _, err := stream.ParseMessageID(id)
+	if err != nil {
+		return never
+	}
+	return stamp.Time.Millis()
+}
+
+// requestQueuedMs returns when a request was first queued. A postponed or retried one has the id of its first message.
+func requestQueuedMs(m *delivery.Message) int64 {
+	return min(m.Stamp.Time.Millis(), idMs(property(m, idProperty)))
+}
+
+// answerQueuedMs returns when the request of an answer was queued. Applications can publish to the same stream.
+func answerQueuedMs(m *delivery.Message) int64 {
+	ms := idMs(string(m.Key))
+	if ms == never {
+		return never
+	}
+	content, _ := value.Parse(m.Payload, value.DefaultLimits) // another payload is no answer
+	_, hasURL := content.Get("url")
+	if _, hasStatus := content.Get("status"); !hasURL || !hasStatus {
+		return never
+	}
+	return ms
+}
+
+// faultQueuedMs returns when the request was queued that a fault or a dead letter quotes, or whose answer it does.
+func faultQueuedMs(m *delivery.Message) int64 {
+	content, _ := value.Parse(m.Payload, value.DefaultLimits) // other payloads quote no event
+	event, _ := content.Get("event")
+	text := func(v value.Value, name string) string { member, _ := v.Get(name); return member.Str() }
+	if strings.HasSuffix(text(event, "stream"), RequestsSuffix) {
+		properties, _ := event.Get("properties")
+		return min(idMs(text(event, "id")), idMs(text(properties, idProperty)))
+	}
+	return min(answerQueuedMs(m), idMs(text(event, "key")))
+}
+
+// Handled is the result of GlobalRequests.Check.
+type Handled struct {
+	// Holdup says what an erasure waits for. If it is empty, all requests and answers up to the time of the check may be deleted.
+	Holdup string
+
+	streams map[string]handledStream // by ID
+}
+
+type handledStream struct {
+	queuedMs func(*delivery.Message) int64
+	checked  clock.Vector // a message that it does not cover has arrived after the check
+}
+
+// Check finds out whether all subscriptions have handled the requests that were queued up to a time, and their answers. isReadUnseen
+// reports that a stream may have readers whose progress is in none of its subscriptions.
+func (g GlobalRequests) Check(parent *fabric.Fabric, untilMs int64, isReadUnseen func(stream string) bool) (h Handled, err error) {
+	v := parent.View()
+	defer func() { err = cmp.Or(err, v.Close()) }()
+	h.streams, untilMs = map[string]handledStream{}, min(untilMs, never-1)
+	for _, r := range g.All {
+		for _, name := range []string{r.Function + RequestsSuffix, r.Reply} {
+			coll, exists := v.FindStream(name)
+			if !exists || coll.Stream == nil || h.streams[coll.ID()].queuedMs != nil {
+				continue
+			}
+			s, what := handledStream{queuedMs: requestQueuedMs}, "requests"
+			if name == r.Reply {
+				s.queuedMs, what = answerQueuedMs, "answers to requests"
+			}
+			isOld := func(m *delivery.Message) bool { return s.queuedMs(m) <= untilMs }
+			waits, err := s.check(stream.NewLog(parent, coll.Name, coll.ID()), v, coll, isOld, isReadUnseen(name))
+			if err != nil {
+				return h, err
+			}
+			if waits {
+				h.Holdup = fmt.Sprintf("function %s: the global stream %s has messages with %s from before the erasure, which no subscription or not every one "+
+					"has handled: wait until they are handled or expire, or drop the stream and deploy the function again", r.Function, name, what)
+				return h, nil
+			}
+			h.streams[coll.ID()] = s
+		}
+	}
+	h.Holdup, err = g.faultHoldup(v, untilMs)
+	return h, err
+}
+
+// check reports whether an old message of a stream must stay, and sets s.checked.
+func (s *handledStream) check(log stream.Log, v *fabric.View, coll *fabric.Collection, isOld func(*delivery.Message) bool, isReadUnseen bool) (waits bool, _ error) {
+	readers, err := partition.ReadersOf(log, v, coll)
+	if err != nil {
+		return false, err
+	}
+	if waits, err = readers.HaveParked(isOld); waits || err != nil {
+		return waits, err
+	}
+	err = eachMessage(v, coll, func(m *delivery.Message) bool {
+		if isOld(m) {
+			s.checked.Raise(m.Stamp.Origin, m.Stamp.Time)
+			waits = isReadUnseen || !readers.HavePassed(m)
+		}
+		return !waits
+	})
+	return waits, err
+}
+
+// faultHoldup looks for the faults and dead letters of old requests and answers. An operator may still retry them, so they are not deleted.
+func (g GlobalRequests) faultHoldup(v *fabric.View, untilMs int64) (holdup string, err error) {
+	for _, coll := range v.Ground().Schema.All() {
+		sources := stream.Sources(coll)
+		i := slices.IndexFunc(g.All, func(r Requester) bool {
+			return coll.Name == r.Function+FaultsSuffix || slices.Contains(sources, r.Function+RequestsSuffix) || slices.Contains(sources, r.Reply)
+		})
+		if i < 0 || coll.Stream == nil {
+			continue
+		}
+		err = eachMessage(v, coll, func(m *delivery.Message) bool {
+			if faultQueuedMs(m) <= untilMs {
+				holdup = fmt.Sprintf("function %s: the global stream %s has faults of its requests or answers from before the erasure: "+
+					"retry them if you need them, and let them expire, or drop the stream", g.All[i].Function, coll.Name)
+			}
+			return holdup == ""
+		})
+		if holdup != "" || err != nil {
+			break
+		}
+	}
+	return holdup, err
+}
+
+// Delete deletes the handled messages from this location's copy of the parent. readMs has, for marks of fabric.PurgeViews, the time
+// up to which requests may have the data of their subjects. None may be later than that of the check.
+func (h Handled) Delete(ctx context.Context, parent *fabric.Fabric, readMs map[string]int64) error {
+	selectors := map[string]fabric.MessageSelector{}
+	for id, s := range h.streams {
+		if len(s.checked) == 0 {
+			continue
+		}
+		selectors[id] = func(stamp clock.Stamp, m *codec.Message) (marks []string) {
+			if !s.checked.Covers(stamp) {
+				return nil
+			}
+			queuedMs := s.queuedMs(&delivery.Message{Stamp: stamp, Key: m.Key, Properties: m.Properties, Payload: m.Payload, JSON: m.JSON})
+			for mark, ms := range readMs {
+				if queuedMs <= ms {
+					marks = append(marks, mark)
+				}
+			}
+			return marks
+		}
+	}
+	if len(selectors) == 0 {
+		return nil
+	}
+	return fabric.PurgeMessages(selectors).Run(ctx, parent)
+}
