@@ -181,6 +181,9 @@ func (c filterCheck) purge(ctx context.Context, checks *filterChecks, due []regi
 			purgesFiles = true
 			_, failure = c.call(ctx, api.EraseFiltersMethod, api.FilterErasure{Region: r.Name, Subjects: erased})
 		}
+		if failure == nil { // later filters name subjects of this creation, and must outlast the retries
+			checks.Regions[r.Name] = checkedRegion{r.Creations, checks.Regions[r.Name].By}
+		}
 		if failure == nil && len(status.Members.Remaining()) > 1 && !status.Stable.Covers(c.registeredAt[r.Name]) {
 			failure = errRegistrationUnseen
 		}

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/client"
 )
 
@@ -102,6 +103,33 @@ func TestOutsiderEndsTheFiltersThatItStoredDuringACut(t *testing.T) {
 	s.must(err)
 	s.planet.Links().HealAll()
 	eventually(t, "the filter is in no file", func() bool { return len(s.filesWith(folder, "erased-canary")) == 0 })
+	if len(s.filesWith(folder, "kept-canary")) == 0 {
+		t.Error("the filter of a living subject is gone")
+	}
+}
+
+// The check cannot finish while nyc is away, so it is repeated after the region was created again.
+func TestFiltersOfARecreatedRegionOutlastAnUnfinishedCheck(t *testing.T) {
+	t.Parallel()
+	folder := t.TempDir()
+	s := startSystemFabric(t, "fra,lon,nyc", folder)
+	const region = `{"name":"eu","locations":["fra"],"outside":"forward"}`
+	sendAtFra(s.regionFabric, "POST", "/regions", region)
+	s.awaitReplication()
+	first := s.listed("lon")[0].Creations
+	s.cutOff("nyc")
+	outsider := s.connectDevice("lon", s.name, true)
+	outsider.subscribe("+/eu:ana/ended-canary", true)
+	eventually(t, "lon has noted the region", func() bool { return len(s.filesWith(folder, `{"regions":{"eu":{"creations":["`)) > 0 })
+	sendAtFra(s.regionFabric, "DELETE", "/regions/eu", "")
+	sendAtFra(s.regionFabric, "POST", "/regions", region)
+	eventually(t, "lon lists the new region", func() bool {
+		return slices.ContainsFunc(s.listed("lon"), func(r regional.Info) bool { return !slices.Equal(r.Creations, first) })
+	})
+	eventually(t, "the old filter is in no file", func() bool { return len(s.filesWith(folder, "ended-canary")) == 0 })
+	s.connectDevice("lon", s.name, true).subscribe("+/eu:bob/kept-canary", true)
+	s.planet.Links().HealAll()
+	eventually(t, "the check has finished", func() bool { return len(s.filesWith(folder, `"],"by":`)) > 0 })
 	if len(s.filesWith(folder, "kept-canary")) == 0 {
 		t.Error("the filter of a living subject is gone")
 	}
