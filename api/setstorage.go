@@ -58,6 +58,9 @@ func (s *Sets) takeRoom(ctx context.Context, r setRequest) (err error) {
 	case !meter.TakeShare(r.Tenant, r.Demand):
 		r.Set = s.Name
 		if _, err = s.ask(ctx, machineroute.FirstSet, r); hasCode(err, ShuttingDown) {
+			if meter.AssumeShare(r.Tenant, otherSets{s}.Count()); meter.TakeShare(r.Tenant, r.Demand) {
+				return nil
+			}
 			err = &metering.SilentSetError{Set: machineroute.FirstSet}
 		}
 	}

@@ -6,11 +6,16 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"time"
 )
 
 // Uploads at all replica sets of a location must fit into one storage limit, also while the sets are cut off from each other. So the first
 // set divides the room that is left into equal shares. A further set takes from its share without asking, and asks the first for more.
 // When the first set's own share is too small, it recalls the others and divides again. A set that does not answer keeps its share.
+// Shares are only in memory, so where one is unknown during a cut, both sides assume an equal share rather than refuse all uploads.
+
+// recallPause follows a round with a silent set, because each round waits for that set while the tenant's other uploads wait too.
+const recallPause = time.Second
 
 // Sets is how the first replica set reaches the further ones.
 type Sets interface {
@@ -48,9 +53,10 @@ type room struct {
 	round int64
 
 	// At the first set:
-	held   map[string]int64 // by further set, the most that it may still take; a set that has never answered is missing
-	sets   int              // Sets.Count at the last round, or 0 if held lacks a set
-	silent []string         // at the last recall
+	held       map[string]int64 // by further set, the most that it may still take
+	sets       int              // Sets.Count at the last round
+	silent     []string         // at the last recall
+	recalledAt time.Duration    // when that ended
 
 	// At a further set:
 	share           int64
@@ -62,6 +68,19 @@ func (r *room) reserved() (bytes int64) {
 		bytes += share
 	}
 	return bytes
+}
+
+// reservedBySilent is the part of reserved that a recall does not free.
+func (r *room) reservedBySilent() (bytes int64) {
+	for _, set := range r.silent {
+		bytes += r.held[set]
+	}
+	return bytes
+}
+
+// equalShare divides the room that is neither used nor reserved.
+func (t *Tenant) equalShare(sets int) int64 {
+	return max(0, t.storageLimit()-t.storedBytes.Load()-t.room.reserved()) / int64(max(1, sets))
 }
 
 // TakeRoom is Work.TakeRoom at the owner of the first set, for an upload at any machine. It fails with *LimitError or *SilentSetError.
@@ -81,12 +100,15 @@ func (m *Meter) TakeRoom(tenant string, d Demand, sets Sets) error {
 	if err := t.checkRoom(d.Bytes + d.Ahead); err != nil {
 		return err
 	}
+	if len(r.silent) > 0 && m.Now() < r.recalledAt+recallPause && t.checkRoom(d.Bytes+d.Ahead+r.reservedBySilent()) != nil {
+		return &SilentSetError{slices.Min(r.silent)}
+	}
 	t.recallShares(sets)
 	defer t.grantShares(sets)
 	if len(r.silent) == 0 {
 		return t.takeRoom(d.Bytes, d.Ahead)
 	}
-	if r.sets == 0 || t.takeRoom(d.Bytes, d.Ahead+r.reserved()) != nil {
+	if t.takeRoom(d.Bytes, d.Ahead+r.reserved()) != nil {
 		return &SilentSetError{slices.Min(r.silent)}
 	}
 	return nil
@@ -110,6 +132,7 @@ func (t *Tenant) recallShares(sets Sets) {
 	before, wasSilent, isStale := r.held, r.silent, false
 	r.round, r.held, r.sets, r.silent = max(r.round+1, int64(t.meter.unix())), map[string]int64{}, count, nil
 	var mu sync.Mutex
+	var unknown []string
 	sets.EachOther(func(set string) {
 		use, err := sets.SetShare(set, t.Name, Share{Round: r.round})
 		mu.Lock()
@@ -122,23 +145,25 @@ func (t *Tenant) recallShares(sets Sets) {
 		if r.silent = append(r.silent, set); known {
 			r.held[set] = share
 		} else {
-			r.sets = 0
+			unknown = append(unknown, set)
 		}
 	})
 	if isStale {
 		t.measure(sets.Stored)
 	}
+	assumed := t.equalShare(count - len(r.silent) + len(unknown))
+	for _, set := range unknown {
+		r.held[set] = assumed
+	}
+	r.recalledAt = t.meter.Now()
 }
 
 // grantShares ends a round. A share counts as held also if its answer is lost.
 func (t *Tenant) grantShares(sets Sets) {
 	r := &t.room
-	if r.sets == 0 {
-		return
-	}
 	answered := maps.Clone(r.held)
 	maps.DeleteFunc(answered, func(set string, _ int64) bool { return slices.Contains(r.silent, set) })
-	share := Share{r.round, (t.storageLimit() - t.storedBytes.Load() - r.reserved()) / int64(len(answered)+1)}
+	share := Share{r.round, t.equalShare(len(answered) + 1)}
 	if share.Bytes <= 0 {
 		return
 	}
@@ -177,6 +202,18 @@ func (m *Meter) SetShare(tenant string, share Share, report func() error) (use S
 	defer r.mu.Unlock()
 	r.reported = max(r.reported, taken)
 	return use, nil
+}
+
+// AssumeShare runs at the owner of a further set while the first is silent. It does nothing if the set has had a share before.
+func (m *Meter) AssumeShare(tenant string, sets int) {
+	t := m.enter(tenant)
+	defer t.inProgress.Add(-1)
+	r := &t.room
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.round == 0 && r.taken == 0 {
+		r.share = t.equalShare(sets)
+	}
 }
 
 // TakeShare is Work.TakeRoom at the owner of a further set. After false, the caller asks the first set.

@@ -14,6 +14,7 @@ type setLocation struct {
 	measured    [3]int64
 	isCut       [3]bool // from the first set
 	losesAnswer bool
+	unanswered  int
 }
 
 func (l *setLocation) Count() int { return len(l.machines) }
@@ -26,6 +27,7 @@ func (l *setLocation) EachOther(call func(string)) {
 func (l *setLocation) SetShare(set, tenant string, share Share) (ShareUse, error) {
 	i, _ := strconv.Atoi(set)
 	if l.isCut[i] {
+		l.unanswered++
 		return ShareUse{}, errors.New("cut off")
 	}
 	m := l.machines[i]
@@ -99,7 +101,7 @@ func TestSetsUseTheirSharesDuringACut(t *testing.T) {
 		}
 	}
 	l.isCut[2] = true
-	want(0, 1, "2") // the first set has just started, and knows nothing of that set's share
+	want(0, 61, "2") // the first set has just started, and assumes that the silent set has a third
 	l.isCut[2] = false
 	l.machines[0].DivideRoom("one", l)
 	l.isCut[2] = true
@@ -109,11 +111,41 @@ func TestSetsUseTheirSharesDuringACut(t *testing.T) {
 	want(1, 60, "")
 	want(0, 1, "2")
 	l.isCut[2] = false
+	l.now += recallPause
 	if err := l.machines[0].TakeRoom("one", Demand{Bytes: 5, Ahead: 6}, l); err == nil {
 		t.Error("an upload begins although its rest does not fit")
 	}
 	want(0, 10, "")
 	if _, err := l.machines[1].SetShare("one", Share{Round: 1, Bytes: 5}, nil); err == nil {
 		t.Error("a set takes the share of an earlier round")
+	}
+}
+
+func TestUploadsFitWhileASetHasNeverAnswered(t *testing.T) {
+	t.Parallel()
+	l := &setLocation{location: newLocation(t, Limits{StoredBytes: 900}), stored: [3]int64{600}, isCut: [3]bool{2: true}}
+	for _, m := range l.machines {
+		tenant := m.enter("one")
+		tenant.measure(l.Stored)
+	}
+	if err := errors.Join(l.upload(0, 1), l.upload(1, 199)); err != nil {
+		t.Fatal(err)
+	}
+	before := l.unanswered
+	for range 3 {
+		if err := l.upload(0, 1); err == nil {
+			t.Error("an upload takes the share of the silent set")
+		}
+	}
+	if l.unanswered != before {
+		t.Error("each refusal waits for the silent set")
+	}
+	for _, c := range []struct {
+		bytes int64
+		fits  bool
+	}{{101, false}, {100, true}, {1, false}} {
+		if l.machines[2].AssumeShare("one", 3); l.machines[2].TakeShare("one", Demand{Bytes: c.bytes}) != c.fits {
+			t.Errorf("at the silent set: %+v", c)
+		}
 	}
 }
