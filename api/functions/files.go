@@ -1,6 +1,7 @@
 package functions
 
 import (
+	"cmp"
 	"context"
 	"encoding/base64"
 	"io"
@@ -167,12 +168,13 @@ func (h *functionHost) putFile(ref apifiles.Ref, doc, encoded, options value.Val
 	if err := api.CheckRoom(h.service, h.call, int64(len(data))); err != nil {
 		return nil, err
 	}
-	if err := api.TakeRoom(h.ctx, h.service, h.call, int64(len(data)), 0); err != nil {
-		return nil, err
-	}
 	file, err := files.Store(h.ctx, h.call.Fabric, h.call.Tx(), ownerOf(ref), mediaType, data)
-	if err == nil { // the file may have filled the quota
-		_, err = h.writeAdmitted(api.Operation{Kind: "update", Collection: ref.Collection, Key: ref.Key, Document: files.Attach(ref.Name, file)})
+	if err == nil {
+		_, err = h.write(api.Operation{Kind: "update", Collection: ref.Collection, Key: ref.Key, Document: files.Attach(ref.Name, file)})
+	}
+	if err == nil { // only now, because nothing gives back the room of a refused write
+		err = api.TakeRoom(h.ctx, h.service, h.call, file.Size, 0)
+		h.conflict = cmp.Or(h.conflict, err) // the transaction has the file, so it must not commit even if the function catches the error
 	}
 	return value.AppendJSON(nil, file.Value()), err
 }

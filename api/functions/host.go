@@ -33,7 +33,7 @@ type functionHost struct {
 	call     *api.Call
 	function *Deployment
 	requests int           // HTTP requests queued in this transaction
-	conflict error         // set after a write conflict; the transaction then runs again
+	conflict error         // fails the transaction even if the function catches it; after a write conflict, it runs again
 	hostTime time.Duration // time spent in the methods that the function called
 	depth    int           // hop count of the messages that it publishes, to stop trigger loops; 0 for a call by a client
 	trial    *Trial        // records the writes of a trial (dry run); nil for a real call
@@ -250,11 +250,6 @@ func (h *functionHost) write(o api.Operation) ([]byte, error) {
 	if err := h.call.CheckStorage(); err != nil && o.Kind != "remove" && o.Kind != "kvdelete" {
 		return nil, err
 	}
-	return h.writeAdmitted(o)
-}
-
-// writeAdmitted is write without the check of the tenant's storage.
-func (h *functionHost) writeAdmitted(o api.Operation) ([]byte, error) {
 	o.Options = api.DefaultWriteOptions()
 	if o.Kind == "increment" {
 		o.Kind, o.Options.Overwrite, o.Options.Silent = "insert", api.OverwriteIncrement, true

@@ -64,6 +64,9 @@ func TestSetsShareStoredBytesAndWrongPasswords(t *testing.T) {
 		p.call("fra/a1", "acme/in-"+set, `POST /collection {"name": "c"}`)
 		p.call("fra/a1", "acme/in-"+set, `POST /document/c {"_key": "k"}`)
 	}
+	const put = `"code": "export default (_, db, { files }) => { try { files.put('c', 'k', 'put', 'x'.repeat(60000)) } catch (e) { return e.code } }"`
+	p.call("fra/a1", "acme/in-b", `PUT /functions/writer {`+put+`}`)
+	p.call("fra/a1", "acme/in-b", `PUT /functions/reader {"roles": ["read"], `+put+`}`)
 	p.eventually(func() error {
 		_, err := p.try("fra/a1", "_system", `POST /machines/b2/fabrics {"tenant": "acme", "fabric": "in-b"}`)
 		return err
@@ -89,11 +92,18 @@ func TestSetsShareStoredBytesAndWrongPasswords(t *testing.T) {
 		}
 		return nil
 	})
+	if got := p.call("fra/b2", "acme/in-b", "POST /functions/reader/call {}").Str(); got != "forbidden" { // and takes none of the share
+		t.Errorf("a function that may not write gets %q", got)
+	}
 	for _, machine := range []string{"fra/a1", "fra/b2"} {
 		p.must(upload(machine, 150))
 	}
 	p.wantError(upload("fra/a1", 60), " 503 ", "share of stored-bytes", "set b does not answer")
 	p.wantError(upload("fra/b2", 60), " 503 ", "share of stored-bytes", "set a does not answer")
+	_, err := p.try("fra/b2", "acme/in-b", "POST /functions/writer/call {}")
+	p.wantError(err, " 503 ", "share of stored-bytes")
+	_, err = p.try("fra/b2", "acme/in-b", "GET /files/c/k/put")
+	p.wantError(err, " 404 ")
 	for _, machine := range []string{"fra/a1", "fra/b1"} {
 		var err error
 		for range 9 { // too few for a set alone, but enough for a stalled host to meet a delay
