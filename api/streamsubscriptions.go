@@ -3,12 +3,14 @@ package api
 import (
 	"cmp"
 	"context"
+	"errors"
 	"math"
 	"slices"
 
 	"github.com/selvedge-db/selvedge/access/policy"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/stream"
+	"github.com/selvedge-db/selvedge/stream/delivery"
 	"github.com/selvedge-db/selvedge/stream/partition"
 )
 
@@ -74,8 +76,9 @@ func (ref *subscriptionRef) whileIdle(ctx context.Context, change func() error) 
 	return stream.Translate(ref.coordinator.Subscriptions().WhileIdle(ctx, ref.Key(), change))
 }
 
-// ImportSubscription creates a local subscription from another copy of a fabric, unless its name is taken.
-func ImportSubscription(ctx context.Context, s *Service, tenant, fabricName string, t *stream.Transfer) (created bool, err error) {
+// ImportSubscription creates a local subscription from another copy of a fabric, unless its name is taken. It passes
+// stream.ErrRepeatedTransfer on.
+func ImportSubscription(ctx context.Context, s *Service, tenant, fabricName, source string, t *stream.Transfer) (created bool, err error) {
 	f, err := s.planet.Fabric(tenant, fabricName)
 	if err != nil {
 		return false, err
@@ -86,9 +89,15 @@ func ImportSubscription(ctx context.Context, s *Service, tenant, fabricName stri
 	}
 	key := stream.NewLog(f, t.Stream, t.StreamID).Cursor(t.Name).Key()
 	err = coordinator.Subscriptions().WhileIdle(ctx, key, func() (err error) {
-		created, err = t.Import(ctx, f)
+		created, err = t.Import(ctx, f, source)
 		return err
 	})
+	if errors.Is(err, delivery.ErrBusy) {
+		err = t.Decline(ctx, f, source)
+	}
+	if errors.Is(err, stream.ErrRepeatedTransfer) {
+		return false, err
+	}
 	return created, stream.Translate(err)
 }
 

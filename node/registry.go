@@ -48,7 +48,7 @@ type registration struct {
 	Founders []clock.Origin `json:"founders,omitempty"`
 	// Directory is what the anchor had seen of the system fabric when it let this location in without having it on the list.
 	Directory []cluster.Stamp `json:"directory,omitempty"`
-	// FirstSetID is set in a passive copy of a tenant's system fabric when the directory may no longer name the set that it is from.
+	// FirstSetID is the set that a passive copy of a tenant's system fabric is from, which the directory may no longer name.
 	FirstSetID string `json:"firstSetID,omitempty"`
 	// Alone says that a restored location goes on without the others, which are gone for good.
 	Alone bool `json:"alone"`

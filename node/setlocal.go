@@ -8,6 +8,7 @@ import (
 	"net/http"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/crdt"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/rpc"
@@ -81,6 +82,7 @@ func (p *passiveCopy) returnLocalData(ctx context.Context) error {
 }
 
 // rememberFirstSet precedes a new copy of the directory, which may name another first set than the tenants' system fabrics are from.
+// It is a guess for the copies that noteSource has not marked.
 func (s *replicaSet) rememberFirstSet(id string) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -92,6 +94,22 @@ func (s *replicaSet) rememberFirstSet(id string) error {
 		}
 	}
 	return err
+}
+
+// noteSource marks the copy of a tenant's system fabric with the set that serves the same replica. A successor's replica has another id.
+func (p *passiveCopy) noteSource(replica clock.Origin, source *scopeState) error {
+	if p.reg.Name != systemID || p.reg.ID == systemID || source.SetID == "" || source.Fabric.Self != replica {
+		return nil
+	}
+	s := p.set
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	reg, found, err := s.node.registry.fabric(p.reg.ID)
+	if !found || reg.Number != p.reg.Number || reg.FirstSetID == source.SetID {
+		return err
+	}
+	reg.FirstSetID = source.SetID
+	return s.node.registry.set(reg)
 }
 
 // returnSubscriptions leaves out those of pipelines, whose positions are of no use without their state.
@@ -179,7 +197,8 @@ func (s *replicaSet) takeSubscription(ctx context.Context, sub localSubscription
 		return nil, err
 	}
 	name := fmt.Sprintf("local subscription %q of stream %q in %s", sub.Name, sub.Stream, systemID)
-	switch created, err := api.ImportSubscription(ctx, n.web.service, h.reg.Tenant, h.reg.Name, &sub.Transfer); {
+	switch created, err := api.ImportSubscription(ctx, n.web.service, h.reg.Tenant, h.reg.Name, sub.FirstSetID, &sub.Transfer); {
+	case errors.Is(err, stream.ErrRepeatedTransfer): // the first arrival has had its event
 	case err != nil && (ctx.Err() != nil || api.AsError(err).Status == http.StatusServiceUnavailable):
 		return nil, err
 	case err != nil:

@@ -409,6 +409,7 @@ func (p *passiveCopy) followState(h *hosted) {
 			state.Replication.Feature = state.Level
 			fabric.Mirror(h.fabric, state.Fabric)
 			h.remote.status.Store(&state.Replication)
+			_ = p.noteSource(h.fabric.Status().Self, &state) // the next round repeats it
 		}
 		_ = env.Sleep(h.lasts, p.set.node.env.Clock, backoff.Policy{Min: copyPollInterval, Max: pullWait / 2}.Delay(attempt))
 	}

@@ -6,11 +6,13 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/cluster/eviction"
 	"github.com/selvedge-db/selvedge/cluster/listing"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/state"
 	"github.com/selvedge-db/selvedge/replication/physical"
+	"github.com/selvedge-db/selvedge/store/kv/memory"
 	"github.com/selvedge-db/selvedge/stream"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -46,6 +48,7 @@ func TestMessagesAboutReplacedSets(t *testing.T) {
 		{`{"FirstSetID":"00ff","Stream":"s","StreamID":"1","Name":"n","Record":"AQ==","Parked":[{"Key":"aA==","Value":"AQ=="}],"Restart":true}`,
 			localSubscription{localSource{FirstSetID: "00ff"}, stream.Transfer{Stream: "s", StreamID: "1", Name: "n", Record: []byte{1},
 				Parked: []state.Cell{{Key: []byte("h"), Value: []byte{1}}}, Restart: true}}},
+		{`{"Level":37,"SetID":"00ff"}`, scopeState{Level: 37, SetID: "00ff"}},
 		{`{"firstSetID":"00ff"}`, registration{FirstSetID: "00ff"}},
 		{`{"Set":"b","ID":"00ff"}`, setIdentity{Set: "b", ID: "00ff"}},
 		{`{"Report":{"replicas":{"x":{"anchor":"fra"}}},"HandedTo":{"y":"a"},"Copies":{"y":true}}`, setSurvey{
@@ -76,4 +79,26 @@ func TestStoredRecordsOfReplacedSets(t *testing.T) {
 	if r := setRecordOf(parse(`{"rejoined":"3"}`)); r.Rejoined != "3" || setRecordOf(r.document("fra.b")) != r {
 		t.Error(r)
 	}
+}
+
+// The directory's copy can still name the replaced set when a tenant's system fabric has been copied from the successor.
+func TestCopyOfASystemFabricIsMarkedWithItsSource(t *testing.T) {
+	t.Parallel()
+	s := &replicaSet{node: &Node{registry: newRegistry(memory.New(memory.Options{}))}}
+	p := &passiveCopy{set: s, reg: registration{ID: "acme", Tenant: "acme", Name: systemID, Number: 2, Passive: true}}
+	want := func(id string, failure error) {
+		t.Helper()
+		if reg, _, err := s.node.registry.fabric(p.reg.ID); failure != nil || err != nil || reg.FirstSetID != id {
+			t.Fatalf("the mark is %q, want %q: %v, %v", reg.FirstSetID, id, failure, err)
+		}
+	}
+	hear := func(set string, replica clock.Origin) error {
+		return p.noteSource(7, &scopeState{Fabric: fabric.Report{Self: replica}, SetID: set})
+	}
+	want("", s.node.registry.set(p.reg))
+	want("x", s.rememberFirstSet("x"))
+	want("y", hear("y", 7))
+	want("y", s.rememberFirstSet("x"))
+	want("y", hear("", 7))
+	want("y", hear("z", 8))
 }

@@ -39,6 +39,7 @@ type scopeState struct {
 	Fabric      fabric.Report
 	Replication replication.Status
 	Level       uint32
+	SetID       string // of the serving set; 0.4.0 leaves it out
 }
 
 type setAwaitRequest struct {
@@ -68,7 +69,8 @@ func (c *copySource) handleCalls(conn *rpc.Conn) {
 		if err != nil {
 			return scopeState{}, err
 		}
-		return scopeState{fabric.ReportOf(h.fabric), h.runner().Status(), h.feature()}, nil
+		own, _, err := s.node.registry.identity()
+		return scopeState{fabric.ReportOf(h.fabric), h.runner().Status(), h.feature(), own.SetID}, err
 	})
 	handleSetCall(conn, callCopyAwait, func(ctx context.Context, r setAwaitRequest) ([]string, error) {
 		h, err := s.find(r.Scope)

@@ -37,10 +37,40 @@ func ExportSubscription(f *fabric.Fabric, v *fabric.View, coll *fabric.Collectio
 	return t, table.Err()
 }
 
-// Import creates the subscription, unless the stream has one of its name. The caller must exclude its consumers.
-func (t *Transfer) Import(ctx context.Context, f *fabric.Fabric) (created bool, err error) {
+// ErrRepeatedTransfer means that a subscription has arrived from its source before. It may have been deleted since.
+var ErrRepeatedTransfer = errors.New("the subscription was transferred before")
+
+// arrival returns the local record that makes a later transfer from the same source fail with ErrRepeatedTransfer.
+func (t *Transfer) arrival(f *fabric.Fabric, source string) ([]fabric.RecordWrite, error) {
+	v, key := f.View(), "\x01transferred/"+source+"/"+t.StreamID+"/"+t.Name
+	defer closeView(v)
+	_, found, err := f.Streams().Record(v, key)
+	if found {
+		err = ErrRepeatedTransfer
+	}
+	return []fabric.RecordWrite{{Key: key, Data: []byte{1}}}, err
+}
+
+// Decline takes the place of Import if the name is in use.
+func (t *Transfer) Decline(ctx context.Context, f *fabric.Fabric, source string) error {
+	arrival, err := t.arrival(f, source)
+	if err == nil {
+		_, err = f.Commit(ctx, fabric.Transaction{Records: arrival})
+	}
+	return err
+}
+
+// Import creates the subscription, unless the stream has one of its name. source identifies the lost fabric, of which there may be
+// several copies. The caller must exclude the subscription's consumers.
+func (t *Transfer) Import(ctx context.Context, f *fabric.Fabric, source string) (created bool, err error) {
 	c := NewLog(f, t.Stream, t.StreamID).Cursor(t.Name)
-	if found, err := c.Load(); found || err != nil {
+	if found, err := c.Load(); err != nil {
+		return false, err
+	} else if found {
+		return false, t.Decline(ctx, f, source)
+	}
+	arrival, err := t.arrival(f, source)
+	if err != nil {
 		return false, err
 	}
 	v, coll, err := c.Open()
@@ -65,6 +95,7 @@ func (t *Transfer) Import(ctx context.Context, f *fabric.Fabric) (created bool, 
 		}
 		tx.Positions[0].Cells = []fabric.CellsWrite{{Table: c.parked.ID, Changes: changes}}
 	}
+	tx.Records = append(tx.Records, arrival...)
 	_, err = f.Commit(ctx, tx)
 	return err == nil, err
 }

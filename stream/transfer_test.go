@@ -1,6 +1,7 @@
 package stream
 
 import (
+	"errors"
 	"reflect"
 	"testing"
 
@@ -40,16 +41,39 @@ func TestTransferKeepsPositionAndParkedMessages(t *testing.T) {
 	check(t, err)
 
 	for _, want := range []struct {
-		name             string
+		name, source     string
 		restart, created bool
 		backlog          int64
-	}{{"new", false, true, 2}, {"new", true, false, 2}, {"restarted", true, true, 5}} {
+	}{{"new", "x", false, true, 2}, {"new", "y", true, false, 2}, {"restarted", "x", true, true, 5}} {
 		transfer, _ := export("old")
 		transfer.Name, transfer.Restart = want.name, want.restart
-		created, err := transfer.Import(t.Context(), l.Fabric)
+		created, err := transfer.Import(t.Context(), l.Fabric, want.source)
 		check(t, err)
 		if got, backlog := export(want.name); created != want.created || backlog != want.backlog || !reflect.DeepEqual(got.Parked, cells) {
 			t.Errorf("%+v: created %v, backlog %d, parked %q", want, created, backlog, got.Parked)
 		}
+	}
+
+	transfer, _ := export("old")
+	transfer.Name = "new"
+	wantRepeated := func() {
+		t.Helper()
+		for _, source := range []string{"x", "y"} {
+			if created, err := transfer.Import(t.Context(), l.Fabric, source); created || !errors.Is(err, ErrRepeatedTransfer) {
+				t.Errorf("again from %s: created %v, %v", source, created, err)
+			}
+		}
+	}
+	wantRepeated()
+	_, err = l.Fabric.Commit(t.Context(), fabric.Transaction{Positions: []fabric.PositionWrite{{Stream: coll.Name, Name: "new"}}})
+	check(t, err)
+	if found, _ := l.Cursor("new").Load(); found {
+		t.Fatal("the subscription still exists")
+	}
+	wantRepeated()
+	later := l.Fabric.View()
+	defer closeView(later)
+	if _, found, _ := l.Fabric.Streams().Record(later, "\x01transferred/x/"+coll.ID()+"/new"); !found {
+		t.Error("the key of the record has changed")
 	}
 }
