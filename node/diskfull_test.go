@@ -164,8 +164,11 @@ func TestCopyOfAFabricStopsAtTheReserve(t *testing.T) {
 	fra := caller{t, s.nodes["fra"]}
 	fra.expect(201, "", "POST", "/_api/database", `{"name":"shop","options":{"dcList":"fra"}}`)
 	makeCollection(t, s.at("fra", "shop"), "c")
-	for range documents {
-		fra.expect(202, "", "POST", "/_fabric/shop/_api/document/c", `{"pad":"`+strings.Repeat("x", 256<<10)+`"}`)
+	makeCollection(t, s.at("fra", "_system"), "large") // that fabric is copied all the same
+	for i := range documents {
+		doc := fmt.Sprintf(`{"_key":"%d","pad":"%s"}`, i, strings.Repeat("x", 256<<10))
+		fra.expect(202, "", "POST", "/_fabric/shop/_api/document/c", doc)
+		fra.expect(202, "", "POST", "/_fabric/_system/_api/document/large", doc)
 	}
 	small.free.Store(reserve * 5 / 4)
 	cfg := s.config("syd")
@@ -182,6 +185,9 @@ func TestCopyOfAFabricStopsAtTheReserve(t *testing.T) {
 	}
 	eventually(t, "the end of the copy", stopped)
 	makeCollection(t, s.at("syd", "_system"), "c")
+	if !has(t, s.at("syd", "_system"), "large", fmt.Sprint(documents-1)) {
+		t.Error("the copy of _system is incomplete")
+	}
 
 	small.free.Store(1 << 30)
 	s.at("syd", "shop")

@@ -187,11 +187,11 @@ func (h *hosted) drive() {
 			Join: clock.Stamp(reg.Join), Feature: n.level, MaxAhead: n.cfg.Limits.ClockOffset.Milliseconds(),
 			Plans: n.shared.plans, OneProcess: n.shared.exchange != nil, Decoded: n.shared.decoded, PromptSnapshot: h.fabric.Scope.Region != ""},
 		Fabric: h.fabric, Clock: &n.guard.trusted, Log: n.log, Send: h.send, Load: n.shared.load,
-		OnRejected: h.rejected, OnClock: n.guard.heard, OnInstalled: h.installed, OnAlarm: h.alarmed, OnDial: h.dial, Lead: n.guard.lead, AdmitCopy: h.admitCopy}
+		OnRejected: h.rejected, OnClock: n.guard.heard, OnInstalled: h.installed, OnAlarm: h.alarmed, OnDial: h.dial, Lead: n.guard.lead}
 	config.Machine.SuspendIdle = reg.ID != systemID // the heartbeats of that fabric compare the clocks
 	config.ReadOnly = n.db.ReadOnly() != nil
 	if reg.ID != systemID { // revoked permissions and dropped fabrics must still arrive
-		config.Paused = n.guard.disk.pausesReplication.Load
+		config.Paused, config.AdmitCopy = n.guard.disk.pausesReplication.Load, h.admitCopy
 	}
 	if reg.Founding {
 		h.founding.known.CompareAndSwap(nil, &[]clock.Origin{}) // nobody is let in before the directory was looked at
