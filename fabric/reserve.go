@@ -90,14 +90,14 @@ func (p *commitPipeline) prepareAdmitted(ctx context.Context, c *commitOptions, 
 	return ctx, core, t, nil
 }
 
-// admitRemovals refuses a transaction whose tombstones do not fit on the disk. The removal of one document always passes. Only
-// operations that use the reserve wait for room, because upkeep, which frees it, commits removals too.
+// admitRemovals refuses a transaction whose tombstones do not fit on the disk. The removal of one document always passes, and so
+// do the database's own removals, whose size no user can lower. Only operations that use the reserve wait for room.
 func (p *commitPipeline) admitRemovals(ctx context.Context, turn rows.Turn, disk Disk, t *Prepared) error {
 	count, bytes := t.removals(), int64(0)
 	for i := range t.Puts {
 		bytes += int64(len(t.Puts[i].Key) + len(t.Puts[i].Value))
 	}
-	if count <= 1 || count < minBulkPuts && bytes <= smallRemovalBytes {
+	if t.ownRemovals || count <= 1 || count < minBulkPuts && bytes <= smallRemovalBytes {
 		return nil
 	}
 	pause := func(ctx context.Context) error { return env.Sleep(ctx, p.cfg.Env.Clock, upkeepInterval) }

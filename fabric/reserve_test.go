@@ -114,3 +114,48 @@ func TestLargeRemovalsWaitForRoom(t *testing.T) {
 		}
 	})
 }
+
+// Only a truncation in one entry removes the earlier document of another location that has not arrived yet.
+func TestTruncationNeedsRoomOnlyForItsCollection(t *testing.T) {
+	t.Parallel()
+	all, _ := newUnlinkedShop(t, 1)
+	a, b, disk := all[0], all[1], new(lowDisk)
+	a.mustSchema(collectionOf("c"))
+	a.must(paddedWrites(t, 10)...)
+	exchange(all)
+	b.must(put(t, "c", "earlier", `{}`))
+	disk.room.Store(16 << 20)
+	a.disk = disk
+	a.crash()
+	a.advance(1000)
+	a.truncateNow("c")
+	if exchange(all); a.count("c")+b.count("c") != 0 {
+		t.Errorf("%d and %d documents are left", a.count("c"), b.count("c"))
+	}
+}
+
+func TestRemovalsOfTheDatabaseNeedNoRoom(t *testing.T) {
+	t.Parallel()
+	const documents = 20
+	synctest.Test(t, func(t *testing.T) {
+		cfg := configOf(1)
+		cfg.Options.Disk = new(lowDisk)
+		f := openRunning(t, autoSyncDB{memory.New(memory.Options{})}, cfg)
+		noError(t, f.AppendMember(t.Context(), secondMember)) // its silence keeps expired documents from being purged
+		commit(t, f, paddedWrites(t, documents)...)
+		_, _, err := f.CreateIndex(t.Context(), "c", fabric.IndexSpec{Name: "t", Type: "ttl", Fields: []string{"n"}})
+		noError(t, err)
+		f.RefuseWrites(fabric.DiskGate, "at the reserve")
+
+		erasure := fabric.Transaction{IgnoreSubjects: true}
+		for i := range documents / 2 {
+			erasure.Writes = append(erasure.Writes, fabric.Write{Op: fabric.Expel, Collection: "c", Key: fmt.Sprint(100 + i)})
+		}
+		if _, err := f.Commit(t.Context(), erasure); err != nil {
+			t.Errorf("an erasure: %v", err)
+		}
+		if _, err := f.DropIndex(t.Context(), "c", "t"); err != nil || text(t, f, "c", "119") != "" {
+			t.Errorf("the drop of the ttl index: %v", err)
+		}
+	})
+}

@@ -91,8 +91,11 @@ func (ts *truncations) plan(coll *schema.Collection, mayDefer bool) ([]byte, err
 			return nil, tooLarge(TruncateLimit, "collection %s refers to other shards or regions: remove its documents in parts", coll.Name).in(coll.Name, "")
 		}
 	}
-	limit := ts.affordable(ts.core.limits.TruncateBytes)
-	exceeds, err := ts.exceeds(coll, func(_, size int) bool { return size > limit })
+	limit, measured := ts.core.limits.TruncateBytes, 0
+	exceeds, err := ts.exceeds(coll, func(_, size int) bool { measured = size; return size > limit })
+	if err == nil && !exceeds && ts.affordable(measured) < measured {
+		limit, exceeds = smallRemovalBytes, true
+	}
 	if err == nil && exceeds {
 		err = tooLarge(TruncateLimit, "collection %s holds more than the %d bytes that can be emptied at once: drop it and create it anew, or remove documents in parts", coll.Name, limit).in(coll.Name, "")
 	}
