@@ -3,6 +3,7 @@ package fabric
 import (
 	"fmt"
 	"maps"
+	"slices"
 	"strings"
 
 	"github.com/selvedge-db/selvedge/crdt"
@@ -54,7 +55,7 @@ func prepareSchemaInto(c *Core, p *Prepared, change SchemaChange) (*Prepared, er
 		if err != nil {
 			return nil, err
 		}
-		if len(expelled) > 0 && expelled[0].Op == removeExpiredOp {
+		if slices.ContainsFunc(expelled, func(w Write) bool { return w.Op == removeExpiredOp }) {
 			writes[i].Document = schema.WithOption(writes[i].Document, schema.ExtraExpelled, "true")
 		}
 		if coll := w.expels; coll != nil && !coll.Local && !coll.DefinitionOnly() { // unique indexes are local, so it drops a ttl index

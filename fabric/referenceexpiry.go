@@ -92,18 +92,18 @@ func isStableUpTo(c *Core, state *published, end clock.Time) (bool, error) {
 }
 
 // suspends reports whether a region must suspend a reference. One that is in force has prevented all purges, but would make the copy of
-// the ttl index's drop fail. An older version would never resume a reference.
+// the ttl index's drop fail. An older version would never resume a reference, so a suspension begins only if all members are known
+// to be upgraded, and ends early only if one is known not to be.
 func (ps *Promises) suspends(p *Prepared, r schema.Reference, inForce bool) bool {
 	parents, exists := p.schema.Collection(r.Collection)
-	level := uint32(feature.Current)
-	if ps.fabric != nil {
-		level = ps.fabric.FeatureLevel()
-	}
+	f := ps.fabric
 	switch {
-	case !exists || feature.Lacks(level, feature.Repairs):
+	case !exists, f != nil && feature.Lacks(f.FeatureLevel(), feature.Repairs):
+		return false
+	case f != nil && !isSuspended(r) && lastKnownLevel(f) < feature.Repairs:
 		return false
 	case inForce:
-		return parents.Expiring() && level >= feature.Repairs
+		return parents.Expiring()
 	case parents.Expiring():
 		return true
 	}

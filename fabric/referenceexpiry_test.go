@@ -4,11 +4,17 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/fabric/schema"
+	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/internal/testsize"
+	"github.com/selvedge-db/selvedge/store/kv/memory"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -237,4 +243,63 @@ func TestExpiringChildrenOfReferencesThatDisagreeConverge(t *testing.T) {
 		w.compare()
 		w.dropExpiry()
 	})
+}
+
+// A member that has not been heard may run a version that knows no suspension, or may have begun one.
+func TestUnknownLevelNeitherBeginsNorEndsASuspension(t *testing.T) {
+	t.Parallel()
+	w := newExpiryWorkload(t, 0, "countries", true)
+	w.shareDefinitions()
+	w.definers[1].mustSchema(changeReferences("orders", "country->countries"))
+	w.definers[0].mustSchema(expiryOf("countries"))
+	definitions := func() fabric.SchemaChange {
+		return fabric.CopyDefinitions(slices.Collect(maps.Values(maps.Collect(w.definers[0].currentSchema().Definitions()))))
+	}
+	withIndex := definitions()
+	w.shareDefinitions()
+	withReference := definitions()
+	synctest.Test(t, func(t *testing.T) {
+		var level atomic.Uint32
+		cfg := configOf(1)
+		cfg.DB, cfg.Scope.Region, cfg.Feature = autoSyncDB{memory.New(memory.Options{})}, "eu", level.Load
+		f, err := fabric.Open(cfg)
+		noError(t, err)
+		defer func() { noError(t, f.Close()) }()
+		noError(t, f.Create(t.Context(), member.Change{Kind: member.Create, Origin: 1, Fabric: "test", Name: "here"}))
+		expect := func(when string, suspended bool) {
+			t.Helper()
+			orders, _ := f.Collection("orders")
+			if since := orders.Promises.Reference[0].Since; (since == schema.Suspended) != suspended {
+				t.Errorf("%s, the reference holds since %d", when, since)
+			}
+		}
+		noError(t, f.SchemaUpdate(t.Context(), withIndex))
+		noError(t, f.SchemaUpdate(t.Context(), withReference))
+		expect("before the level is known", false)
+		level.Store(feature.Repairs)
+		time.Sleep(10 * time.Second)
+		expect("once it is known", true)
+		level.Store(0)
+		time.Sleep(10 * time.Second)
+		expect("when it is unknown again", true)
+	})
+}
+
+func TestTTLDropThatBeginsWithAnOrphanMarksItsExpiries(t *testing.T) {
+	t.Parallel()
+	all, _ := newUnlinkedShop(t, 1)
+	a, b := all[0], all[1]
+	a.mustSchema(setReferences("customer=>customers"))
+	a.mustSchema(expiryOf("orders"))
+	a.must(put(t, "customers", "gone", `{}`))
+	healAndActivate(all)
+	a.must(remove("customers", "gone"))
+	soon := a.wall/1000 + 5
+	b.must(put(t, "orders", "a", fmt.Sprintf(`{"customer":"gone","at":%d}`, soon)), put(t, "orders", "b", fmt.Sprintf(`{"at":%d}`, soon)))
+	exchange(all)
+	a.advance(10_000)
+	a.mustSchema(fabric.DropIndex("orders", "t", new(fabric.Index)))
+	if a.text("orders", "b") != "" || a.definitionOf("orders").Extra[schema.ExtraExpelled] == "" {
+		t.Errorf("the expired order is %q, and the options are %v", a.text("orders", "b"), a.definitionOf("orders").Extra)
+	}
 }

@@ -117,7 +117,7 @@ func (d *Definition) withScoped(doc value.Value) value.Value {
 // AddScoped adds a region's scoped options to the patch that turns d into next. anchor is the location that coordinates the region's
 // membership. It becomes the owner if there is none, so that locations that copy the definition concurrently choose the same one. now
 // is later than every log entry that this location has. suspends reports whether a foreign key must be Suspended; inForce
-// says that it has a time already.
+// says that it has a time already, and r.Since whether it is Suspended now.
 func (d *Definition) AddScoped(patch value.Value, next *Definition, anchor clock.Origin, now clock.Time, suspends func(r Reference, inForce bool) bool) value.Value {
 	set := func(option, text string) { patch = withNested(patch, "extra", option, value.String(text)) }
 	if d.scopedOption(scopedOwner) == "" {
@@ -132,7 +132,10 @@ func (d *Definition) AddScoped(patch value.Value, next *Definition, anchor clock
 	for _, foreignKey := range after.Reference {
 		option := SinceOption(foreignKey.Field)
 		declaredWithCollection := foreignKey.Since == 0 && d.settings == nil
-		inForce := slices.Contains(before.Reference, foreignKey) && clock.Time(d.scopedNumber(option)) != Suspended
+		inForce := slices.Contains(before.Reference, foreignKey)
+		if inForce && clock.Time(d.scopedNumber(option)) == Suspended {
+			inForce, foreignKey.Since = false, Suspended
+		}
 		if suspends(foreignKey, inForce) {
 			set(option, strconv.FormatUint(uint64(Suspended), 10))
 		} else if !inForce && !declaredWithCollection {
