@@ -33,7 +33,15 @@ func changesViews(was, now *schema.Collection) (changes bool) {
 
 // eachUnfolded visits the records that still have stamps, and possibly others. A new rule can change no other view: folding replaces
 // the state of a field by its value, and a rule that contradicts another is concurrent with the writes under that, so they are not folded.
+//
+// But a region can copy such a rule after it has folded the writes, and a field that was written under two rules keeps the state of both.
+// So it visits all records of a placed collection whose rules disagree already.
 func eachUnfolded(c *Core, coll *schema.Collection, visit func(dkey, record []byte) error) error {
+	disputed := false
+	coll.CRDT.Visit(func(_ value.Path, d crdt.Declaration) { disputed = disputed || d.Disputed })
+	if disputed && coll.Definition != nil {
+		return c.eachRecord(coll.Number, visit)
+	}
 	if large, err := exceedsOneRound(c, coll); err != nil {
 		return err
 	} else if !large { // the queue of the fabric may be longer

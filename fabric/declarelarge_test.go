@@ -108,6 +108,38 @@ func TestChangedMergeRulesReadOnlyUnfoldedDocuments(t *testing.T) {
 	}
 }
 
+// A field that was written under two rules keeps both states when it is folded. A region can fold it before it copies a third rule.
+func TestLateMergeRuleInARegionReachesFoldedDocuments(t *testing.T) {
+	t.Parallel()
+	w := newExpiryWorkload(t, 0, "", true)
+	a, b := w.all[0], w.all[1]
+	for i := range 5 {
+		a.must(put(t, "orders", fmt.Sprint("eu:", i), `{}`))
+	}
+	exchange(w.all)
+	for i, rule := range []string{"multi", "set", "counter"} {
+		w.all[i].buildInRoundsOf(2)
+		w.definers[i].mustSchema(declareCRDT(t, "orders", "n", `{"type":"`+rule+`"}`))
+	}
+	for i, r := range w.all[:2] {
+		w.copyDefinitions(i)
+		for n := range 2 {
+			r.must(write(t, fabric.Update, "orders", "eu:1", fmt.Sprintf(`{"n":["%s%d"]}`, r.name, n)))
+		}
+	}
+	for range 3 {
+		exchange(w.all)
+		a.learn(w.all)
+		a.upkeep()
+	}
+	before := a.text("orders", "eu:1")
+	w.copyDefinitions(2)
+	exchange(w.all)
+	if got, want := a.text("orders", "eu:1"), b.text("orders", "eu:1"); got != want || want == before {
+		t.Errorf("the folded document was %s and is %s, and the other copy is %s", before, got, want)
+	}
+}
+
 // digest compares the count with the documents.
 func TestCountIsExactThroughoutTTLBuild(t *testing.T) {
 	t.Parallel()
