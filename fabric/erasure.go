@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"errors"
 	"net/url"
+	"slices"
 	"strings"
 
 	"github.com/selvedge-db/selvedge/clock"
@@ -39,6 +40,8 @@ type Erasure struct {
 	Subjects []string // the hashes of their names (region.RecordKey)
 	Now      bool     // truncate the log at once, without waiting for its retention to pass
 	Records  []RecordEraser
+	// KeepsUnclear lets a purge finish although data under a bare key may be a subject's. A restore cannot wait for that to expire.
+	KeepsUnclear bool
 	// AbandonedBefore returns the time before which a stream's messages are those of a dropped pipeline, in Unix milliseconds. The purge
 	// deletes such a message if it may hold a subject, instead of waiting for it. It may be nil.
 	AbandonedBefore func(stream string) int64
@@ -62,6 +65,9 @@ type SubjectSet struct {
 	lastSubject, lastHash string // keys mostly come in order, so one subject is hashed once
 
 	isErased func(hash string) bool // tells erased subjects from moved ones; if nil, all count as erased
+
+	followsBareKeys bool     // see InShard
+	unclear         []string // see TakeUnclear
 }
 
 // SubjectSet returns the erasure's subjects as a set for the named region.
@@ -215,7 +221,7 @@ func (e Erasure) UnplacedRemovals(v *View, limit int) ([]Write, error) {
 
 func (e Erasure) removals(v *View, limit int, wanted func(*schema.Collection) bool) (writes []Write, err error) {
 	set, markers := e.SubjectSet(v.core.region), subjectRecords{core: v.core, reader: v.reader, schema: v.state.schema}
-	set.isErased = markers.isErased
+	set.InShard(markers.isErased, !v.state.schema.HasUnclearKeys(v.core.region))
 	closedAt := markers.lastChange(e.Subjects) // when the last of the subjects' markers was written
 	for _, coll := range v.state.schema.All() {
 		if !wanted(coll) || coll.Derived || coll.Name == OwnersCollection || blob.IsCollection(coll.Name) || err != nil { // Derived: the rows of a materialized query
@@ -288,6 +294,13 @@ func (e Erasure) HasMessagesOrPoints(v *View) (bool, error) {
 		}
 	}
 	return false, nil
+}
+
+// Moved returns those of the subjects that have moved to another region, and are not erased.
+func (e Erasure) Moved(v *View) ([]string, error) {
+	records := subjectRecords{core: v.core, reader: v.reader, schema: v.state.schema}
+	moved := slices.DeleteFunc(slices.Clone(e.Subjects), func(hash string) bool { return records.state(hash) != SubjectMoved })
+	return moved, records.err
 }
 
 // WithErased returns e extended by all subjects that are marked as erased in a view of the region.

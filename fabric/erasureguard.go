@@ -118,7 +118,7 @@ func anySubject(m *codec.Message, matches func(key string) bool) bool {
 
 // withoutErased returns a valid batch without the messages of erased subjects, and how many are left.
 func (r *subjectRecords) withoutErased(batch []byte) ([]byte, int, *Error) {
-	batch, kept := withoutMessages(batch, r.isOfErased)
+	batch, kept := withoutMessages(batch, func(m *codec.Message) bool { return r.isOfErased(m, true) })
 	return batch, kept, r.failure()
 }
 
@@ -144,7 +144,11 @@ func withoutMessages(batch []byte, drop func(*codec.Message) bool) ([]byte, int)
 // withoutErasedCopies filters a write to a table of parked messages: it drops the cells (key-value pairs) that hold messages of erased subjects.
 func (r *subjectRecords) withoutErasedCopies(w CellsWrite) (*CellsWrite, *Error) {
 	w.Changes.Cells = slices.DeleteFunc(slices.Clone(w.Changes.Cells), func(cell state.Cell) bool {
-		return bytes.HasPrefix(cell.Key, w.Table.copyPrefix()) && r.isOfErased(new(parkedMessage(cell.Value)))
+		if !bytes.HasPrefix(cell.Key, w.Table.copyPrefix()) {
+			return false
+		}
+		m := parkedMessage(cell.Value)
+		return r.isOfErased(&m, true) && (r.isOfErased(&m, false) || !w.Table.readsShardedStream(r.schema)) // the search of the schema is rare
 	})
 	return &w, r.failure()
 }

@@ -54,8 +54,7 @@ func (r *subjectRecords) isPurging(hash string) bool {
 	if !r.isErased(hash) {
 		return false
 	}
-	record := r.get(hash)
-	if confirmed, _ := value.Lazy(codec.RecordText(record)).Get("confirmed"); len(confirmed.Items()) > 0 {
+	if r.isConfirmed(hash) {
 		return true
 	}
 	data, found, err := r.reader.Get(purgeMarkKey(r.core.keys, hash))
@@ -66,12 +65,18 @@ func (r *subjectRecords) isPurging(hash string) bool {
 	if err != nil {
 		r.err = err
 	}
-	changed, _ := codec.RecordRev(record)
+	changed, _ := codec.RecordRev(r.get(hash))
 	return mark.vector.Covers(changed) // an earlier mark is that of a move
 }
 
-// isOfErased reports whether a message must not be stored.
-func (r *subjectRecords) isOfErased(m *codec.Message) bool {
+// isConfirmed reports whether all members have purged an erased subject.
+func (r *subjectRecords) isConfirmed(hash string) bool {
+	confirmed, _ := value.Lazy(codec.RecordText(r.get(hash))).Get("confirmed")
+	return len(confirmed.Items()) > 0
+}
+
+// isOfErased reports whether a message must not be stored. isCopy is as for shardSubjects.
+func (r *subjectRecords) isOfErased(m *codec.Message, isCopy bool) bool {
 	if _, exists := r.schema.Collection(SubjectsCollection); !exists {
 		return false
 	}
@@ -83,7 +88,8 @@ func (r *subjectRecords) isOfErased(m *codec.Message) bool {
 		subject, ok := subjectIn(r.core.region, key)
 		return ok && gone(region.RecordKey(subject))
 	}
-	return anySubject(m, isGone) || hasShardSubject(r.core.region, m, true, isGone) || slices.ContainsFunc(lines, isGone) || judgeShared(lines, gone) == mustGo
+	return anySubject(m, isGone) || hasShardSubject(r.schema.SubjectOfMessage, r.core.region, m, isCopy, isGone) ||
+		slices.ContainsFunc(lines, isGone) || judgeShared(lines, gone) == mustGo
 }
 
 // ofDerived finds a subject whose values a derived message or an export has. Unlike its texts, its lines count whatever its key.

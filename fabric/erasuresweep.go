@@ -49,6 +49,7 @@ type sweep struct {
 
 	abandonedBefore func(stream string) int64 // see Erasure
 	isUnlisted      func(stream string, publishedMs int64, properties, payload []byte) bool
+	keepsUnclear    bool
 
 	onlyPoints    bool
 	keepsMessages map[string]bool // the moved subjects whose messages stay until they expire
@@ -120,9 +121,9 @@ func (s *sweep) scans(erasers []RecordEraser) (list []*sweepScan, err error) {
 	tables := c.keys.Space(nil, layout.Tables)
 	err = eachTable(s.reader, tables, layout.End(tables), func(id TableID, _ int64) (bool, error) {
 		if id.parksMessages() { // a subscription keeps copies of delayed or failed messages in this table
-			outlivesMoves := slices.ContainsFunc(placedStreams, id.readsStream)
+			outlivesMoves, isSharded := slices.ContainsFunc(placedStreams, id.readsStream), id.readsShardedStream(c.schema)
 			list = append(list, s.newRecordScan(append(id.cellSpace(c.keys), id.copyPrefix()...), func(key, data []byte) error {
-				s.eraseRedeliveryCopy(key, data, outlivesMoves)
+				s.eraseRedeliveryCopy(key, data, outlivesMoves, isSharded)
 				return nil
 			}))
 		}
@@ -199,6 +200,10 @@ func (s *sweep) eraseMessages(scan *sweepScan) error {
 			if subject == "" && !geoPartitioned {
 				subject = s.judgeMessage(m, b.Stamp, coll.Name)
 			}
+			if subject != "" || geoPartitioned && !s.truncateAt.vector.Covers(b.Stamp) { // it goes, or was published after the erasure
+				s.set.TakeUnclear()
+			}
+			s.holdUnclear(coll, b.Stamp)
 			if subject == "" || s.keepsMessages[subject] && isPlacedStream(coll) {
 				return false
 			}
@@ -278,7 +283,7 @@ func (s *sweep) clearEntry(stamp clock.Stamp) error {
 
 // erasePoints deletes the subjects' points from a time series.
 func (s *sweep) erasePoints(scan *sweepScan) error {
-	eraser := points.NewEraser(s.reader, scan.prefix, seriesSelector(s.core.region, scan.coll,
+	eraser := points.NewEraser(s.reader, scan.prefix, seriesSelector(s.set.readKey, s.core.region, scan.coll,
 		func(key string) bool { return s.set.OfKey(key) != "" }, func(subject string) bool { return s.set.ofErased(subject) != "" }))
 	if err := s.visitRound(scan, eraser.Visit); err != nil {
 		return err
@@ -299,9 +304,9 @@ func (s *sweep) erasePoints(scan *sweepScan) error {
 }
 
 // eraseRedeliveryCopy deletes a subject's message that a subscription has stored for a later delivery.
-func (s *sweep) eraseRedeliveryCopy(key, data []byte, outlivesMoves bool) {
+func (s *sweep) eraseRedeliveryCopy(key, data []byte, outlivesMoves, isSharded bool) {
 	m := parkedMessage(data)
-	subject := s.subjectOfMessage(&m, true)
+	subject := s.subjectOfMessage(&m, !isSharded)
 	if subject != "" && !(outlivesMoves && s.keepsMessages[subject]) {
 		s.delete(key)
 	}

@@ -131,7 +131,9 @@ func (c placementCheck) series(keys []value.Value) *Error {
 		if fields[i] == c.collection.Placement.Field() {
 			placing = key
 		}
-		inShard := func() string { return subjectOfSeriesField(c.core.region, c.collection, fields[i], key.Str()) }
+		inShard := func() string {
+			return subjectOfSeriesField(c.prepared.schema.SubjectOfMessage, c.core.region, c.collection, fields[i], key.Str())
+		}
 		if bad := c.checkAppend(key.Str(), inShard); bad != nil {
 			return bad
 		}
@@ -150,7 +152,7 @@ func (c placementCheck) messages(batch []byte) *Error {
 		if bad := c.checkPlacingValue(value.String(key)); bad != nil {
 			return bad
 		}
-		if bad := c.checkAppend(key, func() string { return region.SubjectOfMessage(c.core.region, key, m.Payload) }); bad != nil {
+		if bad := c.checkAppend(key, func() string { return c.prepared.schema.SubjectOfMessage(c.core.region, key, m.Payload) }); bad != nil {
 			return bad
 		}
 	}

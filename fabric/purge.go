@@ -50,7 +50,7 @@ func (e Erasure) SweepPoints() *Purge { return &Purge{erasure: e, sweep: sweep{o
 // writes that remove its documents (Removals) must already be applied here, also to materialized views. Passes read little while they
 // are in step 2.
 func (e Erasure) Purge() *Purge {
-	return &Purge{erasure: e, sweep: sweep{final: true, abandonedBefore: e.AbandonedBefore, isUnlisted: e.IsUnlisted}}
+	return &Purge{erasure: e, sweep: sweep{final: true, abandonedBefore: e.AbandonedBefore, isUnlisted: e.IsUnlisted, keepsUnclear: e.KeepsUnclear}}
 }
 
 // Run runs the pass to its end, and returns when its changes are durable.
@@ -134,7 +134,7 @@ func (p *Purge) begin(wallMs int64) (err error) {
 		}
 	}
 	s.set, s.closedAt = Erasure{Subjects: p.due}.SubjectSet(s.core.region), records.lastChange(p.due)
-	s.set.isErased = s.records.isErased
+	s.set.InShard(s.records.isErased, !s.core.schema.HasUnclearKeys(s.core.region))
 	if len(p.due) > 0 {
 		p.scans, err = s.scans(p.erasure.Records)
 	}
@@ -192,6 +192,9 @@ func (p *Purge) runScanRound() error {
 	}
 	if err := cmp.Or(scan.round(scan), s.records.err); err != nil {
 		return err
+	}
+	if s.set != nil {
+		s.holdUnclear(scan.coll, clock.Stamp{})
 	}
 	if ended := scan.from == nil; ended {
 		p.scans = p.scans[1:]

@@ -245,10 +245,10 @@ func TestPurgeWaitsForDocumentsAndTheHistory(t *testing.T) {
 	}
 }
 
-func TestPurgeOfAShardFollowsBareKeys(t *testing.T) {
-	t.Parallel()
-	name := (&region.Placement{ShardBy: region.KeyField, Shards: 2}).WholeKeys("canary")[0]
-	g := &purgeRegion{T: t, a: newReplica(t, "a", 1), erasure: fabric.Erasure{Subjects: []string{region.RecordKey(name)}, Now: true}}
+// newPurgeShard returns the shard to which the key canary hashes, and the whole key.
+func newPurgeShard(t *testing.T) (g *purgeRegion, name string) {
+	name = (&region.Placement{ShardBy: region.KeyField, Shards: 2}).WholeKeys("canary")[0]
+	g = &purgeRegion{T: t, a: newReplica(t, "a", 1), erasure: fabric.Erasure{Subjects: []string{region.RecordKey(name)}, Now: true}}
 	g.b = newReplica(t, "b", 2)
 	g.all, g.a.region, g.b.region = []*replica{g.a, g.b}, name[:5], name[:5]
 	g.a.open()
@@ -260,6 +260,12 @@ func TestPurgeOfAShardFollowsBareKeys(t *testing.T) {
 		spec.Type, spec.Model = 2, "DOC"
 		g.a.mustSchema(fabric.CreateCollection(spec, nil))
 	}
+	return g, name
+}
+
+func TestPurgeOfAShardFollowsBareKeys(t *testing.T) {
+	t.Parallel()
+	g, name := newPurgeShard(t)
 	copies := []keyedMessage{{key: "canary"}, {payload: `{"event":{"key":"canary"}}`}, {key: fabric.JoinSubjects(name[:6]+"book", name)}, {key: "kept"}}
 	g.a.publishKeyed("chat", keyedMessage{key: "canary"})
 	g.a.publishKeyed("faults", copies...)
@@ -272,6 +278,55 @@ func TestPurgeOfAShardFollowsBareKeys(t *testing.T) {
 	g.expectPurged(g.a)
 	if faults, retained := g.a.count("faults"), g.a.count("chat-retained"); faults != 2 || retained != 1 {
 		t.Errorf("%d faults and %d retained messages are left", faults, retained)
+	}
+}
+
+func TestPurgeWaitsForBareKeysThatMayBeAnothers(t *testing.T) {
+	t.Parallel()
+	for _, home := range []string{"s1of2", "s2of2"} {
+		g, name := newPurgeShard(t)
+		g.erasure.Subjects = []string{region.RecordKey(region.SubjectInShard(name[:5], home+":canary"))}
+		g.a.mustSchema(fabric.CreateCollection(fabric.CollectionSpec{Name: "users", Type: 2,
+			Extra: map[string]string{schema.ExtraPlacement: `{"shardBy":"tenant","shards":2}`}}, nil))
+		g.a.publishKeyed("chat", keyedMessage{key: "canary"}, keyedMessage{key: "canary", payload: `{"user":"` + home + `:canary"}`})
+		g.closeSubject()
+		g.a.publishKeyed("chat", keyedMessage{key: "canary"})
+		g.advanceTime(1)
+		pass := g.runPurge(g.a, g.erasure.Purge())
+		if problem := pass.Held[g.erasure.Subjects[0]]; len(pass.Done) > 0 || !strings.HasPrefix(problem, "chat has") || g.a.count("chat") != 2 {
+			t.Errorf("%s: done %v with %d messages and the problem %q", home, pass.Done, g.a.count("chat"), problem)
+		}
+		restore := g.erasure
+		if restore.KeepsUnclear = true; len(g.runPurge(g.a, restore.Purge()).Done) != 1 {
+			t.Errorf("%s: a restore waits", home)
+		}
+		g.a.mustSchema(fabric.DropCollection("chat"))
+		g.advanceTime(1)
+		if pass = g.runPurge(g.a, g.erasure.Purge()); len(pass.Done) != 1 {
+			t.Errorf("%s: without the stream, the purge waits for %s", home, pass.WaitsFor)
+		}
+	}
+}
+
+func TestErasureSparesParkedMessagesOfOthers(t *testing.T) {
+	t.Parallel()
+	g, name := newPurgeShard(t)
+	g.closeSubject()
+	v := g.a.core.NewView(g.a.wall)
+	defer func() { _ = v.Close() }()
+	chat, _ := v.Collection("chat")
+	for i, c := range []struct {
+		key, payload string
+		stays        bool
+	}{{name[:6] + "bob/" + name, "", true}, {"bob", `{"event":{"key":"canary"}}`, true}, {"bob", name, true}, {"canary", "", false}} {
+		marker := fmt.Sprint("marker", i)
+		message := codec.AppendMessage(codec.AppendMessagesHead(nil, codec.Producer{}, 1), &codec.Message{Key: []byte(c.key), Payload: []byte(c.payload)})
+		cells := []state.Cell{{Key: append([]byte{fabric.ParkedCopyCells}, marker...), Value: message}}
+		g.commit(g.a, fabric.Transaction{Cells: []fabric.CellsWrite{{Table: fabric.PositionTable(chat, "reader"), Changes: state.Changes{Cells: cells}}}})
+		g.advanceTime(1)
+		if pass := g.runPurge(g.a, g.erasure.Purge()); len(pass.Done) != 1 || (g.spacesWith(g.a, marker) != "") != c.stays {
+			t.Errorf("%+v: done %v, and found in %q", c, pass.Done, g.spacesWith(g.a, marker))
+		}
 	}
 }
 

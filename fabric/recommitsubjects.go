@@ -66,7 +66,7 @@ func (s *subjectFilter) apply(old *unsentTransaction) (refusal string, empty boo
 		if ch.Kind == codec.Messages {
 			ch.Data, left = withoutMessages(ch.Data, func(m *codec.Message) bool {
 				coll, exists := s.view.FindStream(ch.Collection)
-				return anySubject(m, s.shouldDrop) || hasShardSubject(s.fabric.Scope.Region, m, !exists || coll.Placement == nil, s.dropsErased)
+				return anySubject(m, s.shouldDrop) || hasShardSubject(s.view.SubjectOfMessage, s.fabric.Scope.Region, m, !exists || coll.Placement == nil, s.dropsErased)
 			})
 		} else if ch.Kind == codec.Points {
 			droppedBefore := s.dropped
@@ -91,7 +91,7 @@ func (s *subjectFilter) filterPoints(ch *codec.Change) value.Value {
 	}
 	coll, exists := s.view.Collection(ch.Collection)
 	namesGoneSubject := func(field value.Member) bool {
-		return s.shouldDrop(field.Value.Str()) || exists && s.dropsErased(subjectOfSeriesField(s.fabric.Scope.Region, coll, field.Name, field.Value.Str()))
+		return s.shouldDrop(field.Value.Str()) || exists && s.dropsErased(subjectOfSeriesField(s.view.SubjectOfMessage, s.fabric.Scope.Region, coll, field.Name, field.Value.Str()))
 	}
 	return value.Array(slices.DeleteFunc(slices.Clone(list.Items()), func(point value.Value) bool {
 		// The points of a dropped collection cannot be decoded, so they may be of any subject.

@@ -11,6 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/points"
 	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/fabric/sequencer"
+	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/series"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -164,7 +165,8 @@ func (k seriesKind) digest(_ context.Context, v *View, c *schema.Collection) (ui
 	var omit points.Selector
 	records := subjectRecords{core: v.core, reader: v.reader, schema: v.state.schema}
 	if v.core.region != "" {
-		omit = seriesSelector(v.core.region, c, func(key string) bool { return isErasedOrMoved(records.stateOfKey(key)) }, records.isErasedKey)
+		// This omits points with an unclear bare key too, because another location may have deleted them while the key was clear.
+		omit = seriesSelector(region.SubjectOfMessage, v.core.region, c, func(key string) bool { return isErasedOrMoved(records.stateOfKey(key)) }, records.isErasedKey)
 	}
 	sum, counted, err := p.DigestWithout(c.StoredName(), omit)
 	if err = cmp.Or(err, records.err); err != nil {

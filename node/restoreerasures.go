@@ -267,7 +267,7 @@ func (g restoredRegion) erase(ctx context.Context, listed []string, temporary bo
 
 // purge removes erased subjects from the files of the region's store.
 func (g restoredRegion) purge(ctx context.Context, db *pebble.DB, folder string, subjects []string) error {
-	r := machine.PurgeRequest{Ranges: rangesOf(g.reg.ID, g.reg.Number), FabricID: g.reg.ID, Region: g.name.Region, Subjects: subjects}
+	r := machine.PurgeRequest{Ranges: rangesOf(g.reg.ID, g.reg.Number), FabricID: g.reg.ID, Region: g.name.Region, Subjects: subjects, KeepsUnclear: true}
 	return offlinePurger(db, folder).runAndUnlist(ctx, r)
 }
 
@@ -303,6 +303,7 @@ func eraseOffline(ctx context.Context, f *fabric.Fabric, e fabric.Erasure) error
 	}
 	// A purge pass needs the writes to be marked as fully replicated. It ends early if background maintenance has committed since SetStable.
 	const maxPasses = 20
+	e.KeepsUnclear = true
 	for attempt := 1; ; attempt++ {
 		if err := removeAuxiliaryData(ctx, f, e); err != nil { // timers, messages, time-series points and the like
 			return err

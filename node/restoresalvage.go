@@ -49,7 +49,7 @@ func (e *restoreElections) salvage(c *candidate, after clock.Vector) error {
 		err = s.addDocuments(c.core.NewView(n.env.Clock.WallMs()), !whole)
 	}
 	if err = s.finish(err); err == nil && s.count > 0 && c.reg.Erasures != nil {
-		err = cleanSalvageFiles(s.fs, n.cfg.Data, machine.PurgeRequest{FabricID: c.reg.ID, Region: region, Subjects: c.reg.Erasures.Subjects})
+		err = cleanSalvageFiles(s.fs, n.cfg.Data, machine.PurgeRequest{FabricID: c.reg.ID, Region: region, Subjects: c.reg.Erasures.Subjects, KeepsUnclear: true})
 	}
 	if err != nil {
 		return fmt.Errorf("save the writes that only the backup of %s has: %w", c.reg.Name, err)

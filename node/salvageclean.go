@@ -44,6 +44,8 @@ func cleanSalvageFiles(fs disk.FS, folder string, r machine.PurgeRequest) error 
 		return err
 	}
 	slices.Sort(names)
+	var unclear error
+	isErased := func(hash string) bool { return !slices.Contains(r.Moved, hash) }
 	for _, name := range slices.Backward(names) { // a leftover .cleaning file is removed before its original is rewritten
 		path := fs.PathJoin(folder, name)
 		switch {
@@ -53,27 +55,35 @@ func cleanSalvageFiles(fs disk.FS, folder string, r machine.PurgeRequest) error 
 		case r.NoSalvage:
 			return fmt.Errorf("the salvage file %s may have data of erased subjects: take what you need from it, and delete it", name)
 		default:
-			subjects := fabric.Erasure{Subjects: r.Subjects}.SubjectSet(r.Region)
-			err = salvageCleaner{fs: fs, subjects: subjects, finished: strings.HasSuffix(name, ".jsonl")}.cleanFile(path)
+			c := &salvageCleaner{fs: fs, finished: strings.HasSuffix(name, ".jsonl"),
+				subjects: fabric.Erasure{Subjects: r.Subjects}.SubjectSet(r.Region).InShard(isErased, r.FollowsBareKeys),
+				words:    fabric.Erasure{Subjects: r.Subjects}.SubjectSet(r.Region).InShard(isErased, false)}
+			if err = c.cleanFile(path); c.hasUnclear && !r.KeepsUnclear {
+				unclear = fmt.Errorf("the salvage file %s has messages or points that can be an erased subject's or another's: take what you need from it, and delete it", name)
+			}
 		}
 		if err != nil {
 			return fmt.Errorf("clean %s: %w", name, err)
 		}
 	}
-	return disk.SyncDir(fs, folder)
+	return cmp.Or(disk.SyncDir(fs, folder), unclear)
 }
 
 // salvageCleaner removes the data of some subjects from one salvage file.
 type salvageCleaner struct {
 	fs       disk.FS
 	subjects *fabric.SubjectSet
+	// words has the same subjects, for texts that need not be keys: the file does not say by which field a series is sharded.
+	words *fabric.SubjectSet
+	// hasUnclear says that something stays that may be their data.
+	hasUnclear bool
 	// finished is false if a salvageWriter may still be writing the file. A file in progress must not be replaced. It has no data of
 	// these subjects, so cleaning leaves it alone as long as it drops nothing else; see cleanChange.
 	finished bool
 }
 
 // cleanFile replaces the file atomically, if a dry run finds something to remove.
-func (c salvageCleaner) cleanFile(path string) error {
+func (c *salvageCleaner) cleanFile(path string) error {
 	if changed, err := c.copyCleaned(path, io.Discard); err != nil || !changed {
 		return err
 	}
@@ -89,7 +99,7 @@ func (c salvageCleaner) cleanFile(path string) error {
 	return c.fs.Rename(path+cleaningSuffix, path)
 }
 
-func (c salvageCleaner) copyCleaned(path string, out io.Writer) (changed bool, err error) {
+func (c *salvageCleaner) copyCleaned(path string, out io.Writer) (changed bool, err error) {
 	f, err := c.fs.Open(path)
 	if err != nil {
 		return false, err
@@ -104,6 +114,9 @@ func (c salvageCleaner) copyCleaned(path string, out io.Writer) (changed bool, e
 			return changed, nil
 		}
 		kept, err := c.cleanLine(line)
+		if unclear := len(c.subjects.TakeUnclear()) + len(c.words.TakeUnclear()); unclear > 0 && kept != nil {
+			c.hasUnclear = true
+		}
 		if changed = changed || !slices.Equal(kept, line); err == nil {
 			_, err = out.Write(kept)
 		}
@@ -114,11 +127,11 @@ func (c salvageCleaner) copyCleaned(path string, out io.Writer) (changed bool, e
 }
 
 // cleanLine returns the line without the subjects' data, or nil if nothing remains.
-func (c salvageCleaner) cleanLine(line []byte) ([]byte, error) {
+func (c *salvageCleaner) cleanLine(line []byte) ([]byte, error) {
 	var entry salvagedEntry
 	if json.Unmarshal(line, &entry) != nil { // truncated by a crash
 		isSubjectKey := func(text string) bool {
-			return cmp.Or(c.subjects.OfDocumentKey(text), c.subjects.OfShardKey(text)) != ""
+			return cmp.Or(c.subjects.OfDocumentKey(text), c.words.OfShardKey(text)) != ""
 		} // a chunk has only the hash of the name
 		if c.subjects.NamedIn(line) != "" || slices.ContainsFunc(strings.Split(string(line), `"`), isSubjectKey) {
 			return nil, nil
@@ -148,7 +161,7 @@ func (c salvageCleaner) cleanLine(line []byte) ([]byte, error) {
 }
 
 // cleanChange removes the subjects' messages and time-series points from a change, and reports whether the rest stays.
-func (c salvageCleaner) cleanChange(ch *salvagedChange) (keep bool, err error) {
+func (c *salvageCleaner) cleanChange(ch *salvagedChange) (keep bool, err error) {
 	var items []json.RawMessage
 	// Anything but a list of stream messages or points stays or goes as a whole.
 	if listed := ch.Kind == codec.Messages.String() || ch.Kind == codec.Points.String(); !listed || json.Unmarshal(ch.Value, &items) != nil {
@@ -161,16 +174,11 @@ func (c salvageCleaner) cleanChange(ch *salvagedChange) (keep bool, err error) {
 	}
 	all := len(items)
 	items = slices.DeleteFunc(items, func(item json.RawMessage) bool {
-		if ch.Kind == codec.Points.String() { // the file does not say by which field they are sharded
+		if ch.Kind == codec.Points.String() {
 			point, _ := value.Parse(item, value.DefaultLimits)
-			return c.isSubjectData("", item) || slices.ContainsFunc(point.Members(), func(m value.Member) bool { return c.subjects.OfShardKey(m.Value.Str()) != "" })
+			return c.isSubjectData("", item) || slices.ContainsFunc(point.Members(), func(m value.Member) bool { return c.words.OfShardKey(m.Value.Str()) != "" })
 		}
-		var message struct {
-			Key     string
-			Payload json.RawMessage
-		}
-		_ = json.Unmarshal(item, &message) // without a key, the text decides
-		return c.isSubjectData(message.Key, item) || c.subjects.OfShardMessage(&codec.Message{Key: []byte(message.Key), Payload: message.Payload}, true) != ""
+		return c.isSubjectMessage(item)
 	})
 	if len(items) < all {
 		ch.Value, err = json.Marshal(items)
@@ -178,13 +186,30 @@ func (c salvageCleaner) cleanChange(ch *salvagedChange) (keep bool, err error) {
 	return len(items) > 0, err
 }
 
+// isSubjectMessage reports whether a message is certainly one of the subjects'.
+func (c *salvageCleaner) isSubjectMessage(item json.RawMessage) bool {
+	var message struct {
+		Key     string
+		Payload json.RawMessage
+	}
+	_ = json.Unmarshal(item, &message) // without a key, the text decides
+	m := &codec.Message{Key: []byte(message.Key), Payload: message.Payload}
+	if c.isSubjectData(message.Key, item) || c.subjects.OfShardMessage(m, false) != "" {
+		return true
+	}
+	if c.subjects.OfShardMessage(m, true) != "" { // the file does not say whether it is a fault or a request
+		c.hasUnclear = true
+	}
+	return false
+}
+
 // isSubjectData reports whether the key belongs to one of the subjects or, if it is no person's key, whether the text names one.
-func (c salvageCleaner) isSubjectData(key string, text []byte) bool {
+func (c *salvageCleaner) isSubjectData(key string, text []byte) bool {
 	return c.subjects.OfCopy(key, text) != ""
 }
 
 // cleanUndeclaredPoints is cleanChange for the points of a dropped time series, which the file stores as one hex-encoded batch.
-func (c salvageCleaner) cleanUndeclaredPoints(ch *salvagedChange, quoted []byte) (keep bool, err error) {
+func (c *salvageCleaner) cleanUndeclaredPoints(ch *salvagedChange, quoted []byte) (keep bool, err error) {
 	batch, err := hex.DecodeString(strings.Trim(string(quoted), `"`))
 	if err != nil {
 		return false, err
@@ -192,7 +217,7 @@ func (c salvageCleaner) cleanUndeclaredPoints(ch *salvagedChange, quoted []byte)
 	// Reuse the store's eraser on this one batch, under a dummy key. It returns a put if it shortens the batch, and a deletion if no point remains.
 	key, _ := points.ArrivalKey(layout.Keys{}, 0, 0, clock.Stamp{}, 0)
 	isSubjectKey := func(_ int, text string) bool {
-		return cmp.Or(c.subjects.OfKey(text), c.subjects.OfShardKey(text)) != ""
+		return cmp.Or(c.subjects.OfKey(text), c.words.OfShardKey(text)) != ""
 	}
 	eraser := points.NewEraser(memory.New(memory.Options{}), points.Space(layout.Keys{}, 0, 0), isSubjectKey)
 	if err := eraser.Visit(key, batch); err != nil {

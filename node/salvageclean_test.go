@@ -50,3 +50,37 @@ func TestSalvageFilesLoseErasedSubjects(t *testing.T) {
 		}
 	}
 }
+
+func TestSalvageFilesKeepWhatMayBeAnothers(t *testing.T) {
+	t.Parallel()
+	name := (&region.Placement{ShardBy: region.KeyField, Shards: 2}).WholeKeys("42")[0]
+	subjects := []string{region.RecordKey(name)}
+	const point, message = `{"user":"bob","room":"42"}`, `{"key":"42"}`
+	for _, c := range []struct {
+		kind         codec.ChangeKind
+		item         string
+		r            machine.PurgeRequest
+		stays, fails bool
+	}{
+		{codec.Points, point, machine.PurgeRequest{FollowsBareKeys: true}, true, true},
+		{codec.Points, point, machine.PurgeRequest{KeepsUnclear: true}, true, false},
+		{codec.Points, point, machine.PurgeRequest{Moved: subjects}, true, false},
+		{codec.Points, `{"user":"bob"}`, machine.PurgeRequest{}, true, false},
+		{codec.Messages, message, machine.PurgeRequest{FollowsBareKeys: true}, false, false},
+		{codec.Messages, message, machine.PurgeRequest{FollowsBareKeys: true, Moved: subjects}, true, false},
+		{codec.Messages, message, machine.PurgeRequest{}, true, true},
+		{codec.Messages, `{"key":"bob","payload":{"event":{"key":"42"}}}`, machine.PurgeRequest{FollowsBareKeys: true}, true, true},
+	} {
+		const file = "salvage-f-5.jsonl"
+		folder, line := t.TempDir(), `{"changes":[{"kind":"`+c.kind.String()+`","value":[`+c.item+"]}]}\n"
+		if err := os.WriteFile(filepath.Join(folder, file), []byte(line), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		c.r.FabricID, c.r.Region, c.r.Subjects = "f", name[:5], subjects
+		err := cleanSalvageFiles(disk.Real(), folder, c.r)
+		got, _ := os.ReadFile(filepath.Join(folder, file))
+		if (string(got) == line) != c.stays || (err != nil) != c.fails || c.fails && !strings.Contains(err.Error(), file) {
+			t.Errorf("%+v: got %q and %v", c, got, err)
+		}
+	}
+}

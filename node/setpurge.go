@@ -44,7 +44,9 @@ type scopePurge struct {
 	Spaces   []byte   // of package layout; empty for all
 	Subjects []string // to remove from salvage files
 
-	NoSalvage bool `json:",omitempty"` // see machine.PurgeRequest
+	NoSalvage       bool     `json:",omitempty"` // see machine.PurgeRequest
+	Moved           []string `json:",omitempty"`
+	FollowsBareKeys bool     `json:",omitempty"`
 
 	Position physical.Position // of the serving copy, after the deletions
 	Target   string            // of its move
@@ -67,12 +69,19 @@ func (r scopePurge) request(number uint32) machine.PurgeRequest {
 }
 
 func (r scopePurge) salvageRequest() machine.PurgeRequest {
-	return machine.PurgeRequest{FabricID: r.Scope.ID, Region: refOf(r.Scope.Tenant, r.Scope.Name).Region, Subjects: r.Subjects, NoSalvage: r.NoSalvage}
+	return machine.PurgeRequest{FabricID: r.Scope.ID, Region: refOf(r.Scope.Tenant, r.Scope.Name).Region, Subjects: r.Subjects, NoSalvage: r.NoSalvage,
+		Moved: r.Moved, FollowsBareKeys: r.FollowsBareKeys}
 }
 
 // purgeScope purges all copies of a scope that this machine runs, and further ranges of this set's store.
 func purgeScope(ctx context.Context, h *hosted, r scopePurge, further ...pebble.Range) (err error) {
 	r.Scope = h.reg.scopeID()
+	if f := h.fabric; len(r.Subjects) > 0 {
+		r.FollowsBareKeys = !f.Schema().HasUnclearKeys(f.Scope.Region)
+		if r.Moved, err = inView(f, fabric.Erasure{Subjects: r.Subjects}.Moved); err != nil {
+			return err
+		}
+	}
 	if r.Sets, err = runOnOwner(ctx, h.node, callPurgeCopies, r, setPurger{h.node}.purgeOthers); err != nil {
 		return err
 	}

@@ -68,7 +68,7 @@ func (s subjectService) member(tenant, parent string, f *fabric.Fabric) subject.
 			return nil, err
 		}
 		joins, err := pipelinerunner.JoinsOf(definitions, f.Scope.Region)
-		if slices.ContainsFunc(definitions.Schema().All(), func(c *fabric.Collection) bool { return spreadsSubjects(c, f.Scope.Region) }) {
+		if definitions.Schema().SpreadsSubjects(f.Scope.Region) {
 			return append(joins.Readers(), region.ShardsWith(f.Scope.Region)...), err
 		}
 		return joins.Readers(), err
@@ -77,12 +77,6 @@ func (s subjectService) member(tenant, parent string, f *fabric.Fabric) subject.
 		return setPurger{s.directory.node}.silentSetAt(ctx, regional.Ref{Tenant: tenant, Fabric: parent, Region: f.Scope.Region}, locations)
 	}
 	return m
-}
-
-// spreadsSubjects reports whether other shards can have messages or points of a shard's data subjects; see region.SubjectOfMessage.
-func spreadsSubjects(c *fabric.Collection, shard string) bool {
-	isAppended := c.Series != nil || c.Stream != nil && c.Publisher.Name == ""
-	return isAppended && c.Placement != nil && c.Placement.ShardBy != "" && c.Placement.Includes(shard)
 }
 
 // register installs the handlers for the calls that other regions make during a move or an erasure.

@@ -44,18 +44,28 @@ func SubjectInShard(shard, key string) string {
 // A bare key belongs to the subject of the document that has it, up to a slash, as its key. That is a row of a collection that is
 // sharded by key, unless a top-level field of the payload has the same key with its shard.
 func SubjectOfMessage(shard, key string, payload []byte) string {
+	subject, name := StatedSubject(shard, key, payload)
+	if name == "" {
+		return subject
+	}
+	p, _ := shardingOf(shard)
+	return SubjectInShard(shard, p.WholeKeys(name)[0])
+}
+
+// StatedSubject is SubjectOfMessage for a message that has a whole key. For any other it returns only the bare name, if there is one.
+func StatedSubject(shard, key string, payload []byte) (subject, bareName string) {
 	p, ok := shardingOf(shard)
 	if !ok || !p.IsBare(key) {
-		return SubjectInShard(shard, key)
+		return SubjectInShard(shard, key), ""
 	}
 	name, _, _ := strings.Cut(key, "/")
 	if bytes.Contains(payload, []byte(shard[strings.Index(shard, "of"):])) {
 		content, _ := value.Parse(payload, value.DefaultLimits) // other payloads have no fields
 		for _, m := range content.Members() {
 			if subject, _ := SubjectOf(m.Value.Str()); !p.IsBare(subject) && BareKey(subject) == name && name != "" {
-				return SubjectInShard(shard, subject)
+				return SubjectInShard(shard, subject), ""
 			}
 		}
 	}
-	return SubjectInShard(shard, p.WholeKeys(name)[0])
+	return "", name
 }

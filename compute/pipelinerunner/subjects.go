@@ -47,7 +47,7 @@ func (s *regionSubjects) Of(key string) string {
 }
 
 func (s *regionSubjects) OfMessage(key, payload []byte) string {
-	return region.SubjectOfMessage(s.scope.Region, string(key), payload)
+	return s.view.SubjectOfMessage(s.scope.Region, string(key), payload)
 }
 
 // hasBareKeys reports whether the publishers of the input choose the keys of a sharded stream. Older versions give such events no subject.

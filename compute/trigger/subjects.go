@@ -7,7 +7,6 @@ import (
 	"github.com/selvedge-db/selvedge/compute/scope"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/feature"
-	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/stream"
 )
 
@@ -29,7 +28,7 @@ func (h handler) cutSubject(fn *function.Function, m *stream.LeasedMessage) (sub
 	}
 	id, subject, found := strings.Cut(string(m.Key), " ")
 	if !found || h.consumer.Stream != fn.Name+TimersSuffix || !function.IsTimerID(id, m.EventTime) {
-		return scope.Subject(regionName, string(m.Key)), region.SubjectOfMessage(regionName, string(m.Key), m.Payload), m
+		return scope.Subject(regionName, string(m.Key)), h.env.Fabric.Schema().SubjectOfMessage(regionName, string(m.Key), m.Payload), m
 	}
 	fired := *m
 	fired.Key = []byte(id)

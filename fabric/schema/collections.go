@@ -37,6 +37,8 @@ type Schema struct {
 	placed int
 	// searchable counts those that have an inverted or vector index.
 	searchable int
+	// appended has the shardings of all definitions of streams and series, and byField those of documents that are sharded by a field.
+	appended, byField shardings
 }
 
 // nameEntry is what the schema knows of a name.
@@ -201,7 +203,7 @@ func NewBuilder() *Builder {
 func (s *Schema) Edit() *Builder {
 	return &Builder{own: map[*Collection]bool{}, schema: &Schema{byName: s.byName.Clone(), byNumber: s.byNumber.Clone(), definitions: s.definitions.Clone(),
 		upkeep: s.upkeep.Clone(), streams: s.streams.Clone(), local: s.local.Clone(), references: s.references.Clone(), placed: s.placed,
-		searchable: s.searchable}}
+		searchable: s.searchable, appended: s.appended, byField: s.byField}}
 }
 
 // Reserved finds one of the two collections that hold schema documents: Replicated, or Private for those of local collections.

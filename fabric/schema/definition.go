@@ -278,5 +278,6 @@ func (b *Builder) Record(c *Collection) {
 	b.Seen(c.StoredName(), c.Generation, c.Local)
 	if c.Definition != nil {
 		b.schema.definitions.ReplaceOrInsert(c.Key(), c.Definition)
+		b.schema.noteSharding(c.Definition)
 	}
 }

@@ -27,6 +27,12 @@ type PurgeRequest struct {
 	Subjects []string `json:"subjects"` // the erased persons, as hashes
 	// NoSalvage makes the purge fail while the fabric has such a file, because it may hold the data under no person's name.
 	NoSalvage bool `json:"noSalvage,omitempty"`
+
+	// In a shard, messages and points can name a person by a bare key. A file with one that may or may not do so makes the purge fail.
+
+	Moved           []string `json:"moved,omitempty"`           // those of Subjects that have only moved; bare keys do not count for them
+	FollowsBareKeys bool     `json:"followsBareKeys,omitempty"` // the bare key of a message tells its person
+	KeepsUnclear    bool     `json:"keepsUnclear,omitempty"`    // do not fail, because a restore cannot wait
 }
 
 // Purge returns when every member has truncated its log and purged its files. Any machine can call it. The error names a machine that has not.

@@ -205,7 +205,7 @@ func (c Consumer) DeadLetter(ctx context.Context, m *stream.LeasedMessage, reaso
 			subject, _ = region.SubjectOf(derived[0]) // a condition names none
 		} else if c.Fabric.Scope.Region != "" {
 			subject, _ = region.SubjectOf(string(m.Key))
-			subject = cmp.Or(region.SubjectOfMessage(c.Fabric.Scope.Region, string(m.Key), m.Payload), subject)
+			subject = cmp.Or(c.Fabric.Schema().SubjectOfMessage(c.Fabric.Scope.Region, string(m.Key), m.Payload), subject)
 		}
 		err = forward(fmt.Sprintf("%.254s", subject), fmt.Sprintf("%.300s; the data is too large to be part of this fault", reason), value.Object(envelope(c.Fabric, c.Stream, m)...), listed...)
 	}

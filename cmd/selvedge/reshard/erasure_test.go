@@ -61,7 +61,7 @@ func TestErasuresFollowCopies(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 	receipt, err := client.Subjects{Client: l.client()}.AwaitErasure(ctx, l.storedKey("p3", "dropped"), true)
-	if err != nil || len(receipt.Regions) != 1+2+4 {
+	if err != nil || len(receipt.Regions) != 1+2*4+4 { // each name in a shard of the dropped stream has aliases in the other three
 		t.Errorf("%+v, %v", receipt, err)
 	}
 	l.await(`GET /collection/p3/count`, `"count":2`)
@@ -76,7 +76,7 @@ func erasureSparesMessages(l location) {
 	l.send(`POST /streams/calls?global=true {"placement":{"shardBy":"_key","shards":4}}`, `POST /streams/calls/messages [{"key":"s3of4:caller","value":"hello"}]`)
 	l.await(erasureOf("s1of2:caller"), "has data in a stream")
 	l.expect(`GET /streams/calls/messages?after=earliest`, "hello")
-	l.send(`DELETE /streams/calls?global=true`) // it would add all its shards to later receipts
+	l.send(`DELETE /streams/calls?global=true`)
 }
 
 func erasureWaitsForUnshardedSource(l location) {
