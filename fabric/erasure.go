@@ -47,6 +47,8 @@ type Erasure struct {
 	AbandonedBefore func(stream string) int64
 	// IsUnlisted reports whether a message is a pipeline's, and may have values of subjects that it does not list. It may be nil.
 	IsUnlisted func(stream string, publishedMs int64, properties, payload []byte) bool
+	// SparesShared makes Removals leave the timers and exports that SharedSearch.OfSecond finds.
+	SparesShared bool
 }
 
 // RecordEraser lets an erasure rewrite the unreplicated state that a stream consumer has stored with RecordWrite. Only the consumer
@@ -241,7 +243,7 @@ func (e Erasure) removals(v *View, limit int, wanted func(*schema.Collection) bo
 				w.Op, w.Document = Upsert, value.Lazy(bytes.Clone(codec.RecordText(record))).Without("result")
 			case subject == "":
 				return nil
-			case coll.Name == exportsCollection && markers.hasOthers(listedInExport(record)):
+			case coll.Name == exportsCollection && markers.hasOthers(listedInExport(record)), e.SparesShared && markers.hasLivingFirst(coll, record):
 				return nil // the purge waits until it is sent
 			case coll.Name == exportsCollection && markers.state(subject) != SubjectErased,
 				coll.Name == timersCollection && markers.state(subject) == SubjectMoved:

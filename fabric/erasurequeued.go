@@ -80,7 +80,7 @@ func (r *subjectRecords) isOfErased(m *codec.Message, isCopy bool) bool {
 	if _, exists := r.schema.Collection(SubjectsCollection); !exists {
 		return false
 	}
-	lines, gone := ListedSubjects(m.Properties), r.isErased
+	lines, gone := r.listedIn(m), r.isErased
 	if r.hasOthers(lines) {
 		gone = r.isPurging
 	}

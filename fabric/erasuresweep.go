@@ -171,7 +171,7 @@ func (s *sweep) scansOf(coll *schema.Collection) ([]*sweepScan, error) {
 // subjectOfMessage finds the subject of a message. An error record, a log line or a queued request may have no key,
 // so the final pass also searches its content.
 func (s *sweep) subjectOfMessage(m *codec.Message, searchContent bool) string {
-	if searchContent && !s.final && s.records.hasOthers(ListedSubjects(m.Properties)) { // it may be undelivered
+	if searchContent && !s.final && s.records.hasOthers(s.records.listedIn(m)) { // it may be undelivered
 		return ""
 	}
 	if subject := s.set.OfShardMessage(m, searchContent); subject != "" {

@@ -16,6 +16,7 @@ import (
 	"github.com/selvedge-db/selvedge/cluster/subject"
 	"github.com/selvedge-db/selvedge/compute/matview"
 	"github.com/selvedge-db/selvedge/compute/outbox"
+	"github.com/selvedge-db/selvedge/compute/pipelinerunner"
 	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/mesh"
@@ -239,9 +240,13 @@ func (p dropPurger) purgeParent(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if reads != nil || matview.MayHaveCopied(p.parent.fabric, p.ref.Region) {
+	joins, err := pipelinerunner.JoinsOf(p.parent.fabric, p.ref.Region)
+	if err != nil {
+		return err
+	}
+	if logged := reads != nil || joins.InParent(); logged || matview.MayHaveCopied(p.parent.fabric, p.ref.Region) {
 		var finished []string
-		reply, err := call(viewPurge{Marks: []string{mark}, Reads: reads, Now: p.erasure.Now})
+		reply, err := call(viewPurge{Marks: []string{mark}, Reads: reads, Logged: logged, Now: p.erasure.Now})
 		if err = cmp.Or(err, json.Unmarshal(reply, &finished)); len(finished) == 0 {
 			return cmp.Or(err, errors.New("the history of the global collections to pass, and to reach all locations"))
 		}

@@ -111,7 +111,7 @@ func (c parentCopies) streamHoldup(parent *fabric.Fabric, readMs int64) (string,
 	return handled.Holdup, err
 }
 
-// checkRequests says whether the global requests up to a time, and their answers, may be deleted.
+// checkRequests says whether the global requests up to a time may be deleted, and their answers are gone.
 func checkRequests(parent *fabric.Fabric, requests outbox.GlobalRequests, readMs int64) (outbox.Handled, error) {
 	if len(requests.All) == 0 {
 		return outbox.Handled{}, nil
@@ -125,8 +125,8 @@ func checkRequests(parent *fabric.Fabric, requests outbox.GlobalRequests, readMs
 	})
 }
 
-// purgeRequests deletes the global requests and answers that may have what was read from a region, from this copy of the parent.
-// readMs is viewPurge.Reads. It fails while one of them has to stay.
+// purgeRequests deletes the global requests that may have what was read from a region, from this copy of the parent.
+// readMs is viewPurge.Reads. It fails while one of them has to stay, or an answer is stored.
 func purgeRequests(ctx context.Context, parent *fabric.Fabric, readMs map[string]int64) error {
 	requests, err := outbox.FindGlobalRequests(parent)
 	if err == nil {

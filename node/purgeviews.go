@@ -42,7 +42,7 @@ type viewPurge struct {
 	ReadMs int64 `json:"read,omitempty"`
 	// Logged says that the data has been in the parent's log, from which its salvage files are written.
 	Logged bool `json:"logged,omitempty"`
-	// Reads has that time for each mark of an erasure. The global requests up to it, and their answers, are deleted first.
+	// Reads has that time for each mark of an erasure. The global requests up to it are deleted first.
 	Reads map[string]int64 `json:"reads,omitempty"`
 	// Record asks only to record the functions that have queued global requests.
 	Record bool `json:"record,omitempty"`

@@ -137,7 +137,9 @@ func (e *export) addAttachment(c *fabric.Collection, key, newKey string) error {
 	doc := value.Lazy(stored.Text)
 	if c.Name == reserved.Timers {
 		renamed, source := e.rewrite(doc), fabric.Scope{Region: LinkTo(e.from).Region}
-		if owner, _ := doc.Get("subject"); !isOf(e.from, owner.Str()) && source.SubjectOfAttachment(c, renamed) != "" { // that one's erasure must find it
+		owner, _ := doc.Get("subject")
+		second := fabric.SecondSubject(source.Region, owner.Str())
+		if second != "" && second != e.from || !isOf(e.from, owner.Str()) && source.SubjectOfAttachment(c, renamed) != "" { // that one's erasure must find it
 			return obstaclef("a timer also belongs to another data subject")
 		}
 		return e.append(c, Document{Kind: kindTimer, Key: newKey, Text: value.AppendJSON(nil, renamed.With("subject", value.String(e.to)))})

@@ -53,6 +53,15 @@ func sourceProblem(collection string) string {
 
 // ErasedAt returns when some subjects were erased, in Unix milliseconds. It omits moves, aliases and complete erasures.
 func ErasedAt(f *fabric.Fabric, hashes []string) (map[string]int64, error) {
+	return erasureTimes(f, hashes, false)
+}
+
+// ErasedAtWithAliases is ErasedAt, but includes the aliases of the subjects of other regions.
+func ErasedAtWithAliases(f *fabric.Fabric, hashes []string) (map[string]int64, error) {
+	return erasureTimes(f, hashes, true)
+}
+
+func erasureTimes(f *fabric.Fabric, hashes []string, withAliases bool) (map[string]int64, error) {
 	s := openView(f.Core(), f.Scope.Region, 0)
 	defer s.Close()
 	times := map[string]int64{}
@@ -61,7 +70,7 @@ func ErasedAt(f *fabric.Fabric, hashes []string) (map[string]int64, error) {
 		if err != nil {
 			return nil, err
 		}
-		if r.isErased() && !r.IsAlias && len(r.Confirmed) == 0 {
+		if r.isErased() && (withAliases || !r.IsAlias) && len(r.Confirmed) == 0 {
 			times[hash] = r.ClosedMs
 		}
 	}

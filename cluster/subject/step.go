@@ -73,7 +73,7 @@ func (s *State) Step(hash string) (step Step, err error) {
 	// pending output and some timers, so look again if the subject was erased after a move.
 	var leftovers []fabric.Write
 	if r.State == region.Closed && (!r.Removed || r.isErased() && r.hasMoved()) {
-		leftovers, err = fabric.Erasure{Subjects: []string{hash}}.UnplacedRemovals(s.view, maxRemovalWrites)
+		leftovers, err = fabric.Erasure{Subjects: []string{hash}, SparesShared: true}.UnplacedRemovals(s.view, maxRemovalWrites)
 	}
 	var copies []Link
 	if err == nil {

@@ -22,7 +22,8 @@ import (
 )
 
 // A function can put anything into a request, so each request in a global stream, and each answer, may have the data of any subject of any
-// region. An erasure waits until those from before it are handled, and then deletes them.
+// region. An erasure waits until the requests from before it are handled, and then deletes them. The answers are in a stream of the
+// application, so it only waits until they are gone.
 
 // These follow the name of a function in those of the streams with its requests and its faults.
 const (
@@ -36,6 +37,10 @@ type Requester struct {
 	Function string `json:"function"`
 	Reply    string `json:"reply,omitempty"` // the stream of the answers
 }
+
+// unknownFunction is the Function of answers that were found without their request. Its Requester without a Reply says that the search
+// for those is done.
+const unknownFunction = "(unknown)"
 
 // record stores r, unless it is known.
 func (r Requester) record(ctx context.Context, parent *fabric.Fabric) error {
@@ -97,15 +102,45 @@ func FindGlobalRequests(parent *fabric.Fabric) (g GlobalRequests, err error) {
 			add(Requester{Function: name})
 		}
 	}
+	if err == nil && len(g.All) > 0 && !slices.Contains(g.All, Requester{Function: unknownFunction}) {
+		err = g.addOlderAnswers(v, !feature.Lacks(parent.FeatureLevel(), feature.Repairs))
+	}
 	return g, err
 }
 
-// Record stores what only the streams tell, so that it survives their drop.
-func (g GlobalRequests) Record(ctx context.Context, parent *fabric.Fabric) (err error) {
-	for _, r := range g.Unrecorded {
-		err = cmp.Or(err, r.record(ctx, parent))
+// addOlderAnswers reads all streams, because older versions record no Reply, and an answer can outlast its request. isFinal says that
+// none of them runs any longer.
+func (g *GlobalRequests) addOlderAnswers(v *fabric.View, isFinal bool) (err error) {
+	add := func(reply string) {
+		r := Requester{unknownFunction, reply}
+		g.All, g.Unrecorded = append(g.All, r), append(g.Unrecorded, r)
+	}
+	for _, coll := range v.Ground().Schema.All() {
+		if coll.Stream == nil || coll.Placement != nil || slices.ContainsFunc(g.All, func(r Requester) bool { return r.Reply == coll.Name }) {
+			continue
+		}
+		err = cmp.Or(err, eachMessage(v, coll, func(m *delivery.Message) bool {
+			isAnswer := answerQueuedMs(m) != never
+			if isAnswer {
+				add(coll.Name)
+			}
+			return !isAnswer
+		}))
+	}
+	if isFinal && err == nil {
+		add("")
 	}
 	return err
+}
+
+// Record stores what only the streams tell, so that it survives their drop.
+func (g GlobalRequests) Record(ctx context.Context, parent *fabric.Fabric) error {
+	for _, r := range g.Unrecorded {
+		if err := r.record(ctx, parent); err != nil { // the last can say that the others are stored
+			return err
+		}
+	}
+	return nil
 }
 
 func eachMessage(v *fabric.View, coll *fabric.Collection, visit func(*delivery.Message) bool) error {
@@ -166,67 +201,59 @@ func faultQueuedMs(m *delivery.Message) int64 {
 
 // Handled is the result of GlobalRequests.Check.
 type Handled struct {
-	// Holdup says what an erasure waits for. If it is empty, all requests and answers up to the time of the check may be deleted.
+	// Holdup says what an erasure waits for. If it is empty, all requests up to the time of the check may be deleted.
 	Holdup string
 
-	streams map[string]handledStream // by ID
+	checked map[string]clock.Vector // by the ID of a stream; a request that it does not cover has arrived after the check
 }
 
-type handledStream struct {
-	queuedMs func(*delivery.Message) int64
-	checked  clock.Vector // a message that it does not cover has arrived after the check
-}
-
-// Check finds out whether all subscriptions have handled the requests that were queued up to a time, and their answers. isReadUnseen
-// reports that a stream may have readers whose progress is in none of its subscriptions.
+// Check finds out whether all subscriptions have handled the requests that were queued up to a time, and whether their answers are
+// gone. isReadUnseen reports that a stream may have readers whose progress is in none of its subscriptions.
 func (g GlobalRequests) Check(parent *fabric.Fabric, untilMs int64, isReadUnseen func(stream string) bool) (h Handled, err error) {
 	v := parent.View()
 	defer func() { err = cmp.Or(err, v.Close()) }()
-	h.streams, untilMs = map[string]handledStream{}, min(untilMs, never-1)
+	h.checked, untilMs = map[string]clock.Vector{}, min(untilMs, never-1)
+	isOldRequest := func(m *delivery.Message) bool { return requestQueuedMs(m) <= untilMs }
+	isOldAnswer := func(m *delivery.Message) bool { return answerQueuedMs(m) <= untilMs }
 	for _, r := range g.All {
-		for _, name := range []string{r.Function + RequestsSuffix, r.Reply} {
-			coll, exists := v.FindStream(name)
-			if !exists || coll.Stream == nil || h.streams[coll.ID()].queuedMs != nil {
-				continue
+		waits, name := false, r.Function+RequestsSuffix
+		if coll, exists := v.FindStream(name); exists && coll.Stream != nil {
+			if h.checked[coll.ID()], waits, err = checkStream(parent, v, coll, isOldRequest, isReadUnseen(name)); waits {
+				h.Holdup = fmt.Sprintf("function %s: the global stream %s has messages with requests from before the erasure, which no subscription or not every one "+
+					"has handled: wait until they are handled or expire, or drop the stream and deploy the function again", r.Function, name)
 			}
-			s, what := handledStream{queuedMs: requestQueuedMs}, "requests"
-			if name == r.Reply {
-				s.queuedMs, what = answerQueuedMs, "answers to requests"
+		}
+		if coll, exists := v.FindStream(r.Reply); exists && coll.Stream != nil && !waits && err == nil {
+			if _, waits, err = checkStream(parent, v, coll, isOldAnswer, true); waits {
+				h.Holdup = fmt.Sprintf("function %s: the global stream %s has messages with answers to requests from before the erasure: "+
+					"let them expire, or truncate the stream once its readers have them", r.Function, r.Reply)
 			}
-			isOld := func(m *delivery.Message) bool { return s.queuedMs(m) <= untilMs }
-			waits, err := s.check(stream.NewLog(parent, coll.Name, coll.ID()), v, coll, isOld, isReadUnseen(name))
-			if err != nil {
-				return h, err
-			}
-			if waits {
-				h.Holdup = fmt.Sprintf("function %s: the global stream %s has messages with %s from before the erasure, which no subscription or not every one "+
-					"has handled: wait until they are handled or expire, or drop the stream and deploy the function again", r.Function, name, what)
-				return h, nil
-			}
-			h.streams[coll.ID()] = s
+		}
+		if waits || err != nil {
+			return h, err
 		}
 	}
 	h.Holdup, err = g.faultHoldup(v, untilMs)
 	return h, err
 }
 
-// check reports whether an old message of a stream must stay, and sets s.checked.
-func (s *handledStream) check(log stream.Log, v *fabric.View, coll *fabric.Collection, isOld func(*delivery.Message) bool, isReadUnseen bool) (waits bool, _ error) {
-	readers, err := partition.ReadersOf(log, v, coll)
+// checkStream reports whether an old message of a stream must stay. Otherwise checked covers them all. With keepsAll, each must stay.
+func checkStream(parent *fabric.Fabric, v *fabric.View, coll *fabric.Collection, isOld func(*delivery.Message) bool, keepsAll bool) (checked clock.Vector, waits bool, _ error) {
+	readers, err := partition.ReadersOf(stream.NewLog(parent, coll.Name, coll.ID()), v, coll)
 	if err != nil {
-		return false, err
+		return nil, false, err
 	}
 	if waits, err = readers.HaveParked(isOld); waits || err != nil {
-		return waits, err
+		return nil, waits, err
 	}
 	err = eachMessage(v, coll, func(m *delivery.Message) bool {
 		if isOld(m) {
-			s.checked.Raise(m.Stamp.Origin, m.Stamp.Time)
-			waits = isReadUnseen || !readers.HavePassed(m)
+			checked.Raise(m.Stamp.Origin, m.Stamp.Time)
+			waits = keepsAll || !readers.HavePassed(m)
 		}
 		return !waits
 	})
-	return waits, err
+	return checked, waits, err
 }
 
 // faultHoldup looks for the faults and dead letters of old requests and answers. An operator may still retry them, so they are not deleted.
@@ -253,19 +280,19 @@ func (g GlobalRequests) faultHoldup(v *fabric.View, untilMs int64) (holdup strin
 	return holdup, err
 }
 
-// Delete deletes the handled messages from this location's copy of the parent. readMs has, for marks of fabric.PurgeViews, the time
+// Delete deletes the handled requests from this location's copy of the parent. readMs has, for marks of fabric.PurgeViews, the time
 // up to which requests may have the data of their subjects. None may be later than that of the check.
 func (h Handled) Delete(ctx context.Context, parent *fabric.Fabric, readMs map[string]int64) error {
 	selectors := map[string]fabric.MessageSelector{}
-	for id, s := range h.streams {
-		if len(s.checked) == 0 {
+	for id, checked := range h.checked {
+		if len(checked) == 0 {
 			continue
 		}
 		selectors[id] = func(stamp clock.Stamp, m *codec.Message) (marks []string) {
-			if !s.checked.Covers(stamp) {
+			if !checked.Covers(stamp) {
 				return nil
 			}
-			queuedMs := s.queuedMs(&delivery.Message{Stamp: stamp, Key: m.Key, Properties: m.Properties, Payload: m.Payload, JSON: m.JSON})
+			queuedMs := requestQueuedMs(&delivery.Message{Stamp: stamp, Properties: m.Properties})
 			for mark, ms := range readMs {
 				if queuedMs <= ms {
 					marks = append(marks, mark)

@@ -1,15 +1,24 @@
 package settest
 
 import (
+	"errors"
 	"fmt"
+	"log/slog"
 	"net/http"
 	"net/http/httptest"
+	"os"
+	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/node"
 	"github.com/selvedge-db/selvedge/region"
+	"github.com/selvedge-db/selvedge/stream"
+	"github.com/selvedge-db/selvedge/stream/delivery"
 )
 
 func TestReceiptCoversBareKeys(t *testing.T) {
@@ -91,9 +100,13 @@ func TestReceiptCoversGlobalRequests(t *testing.T) {
 		receiver.URL + `/' + a.path, {reply: a.reply ?? ''}) }"}`)
 	s.erase("before-any-request")
 
+	s.await(`POST /streams/older?global=true {}`) // it has an answer whose request has left no trace
+	s.await(`POST /streams/older/messages [{"key": "` + stream.MessageID(&delivery.Message{Stamp: clock.Stamp{Time: 1 << 50, Origin: 1}}) + `", "value": {"url": "in-request", "status": 200}}]`)
 	s.await(`POST /functions/notify/call {"path": "in-request"}`)
 	s.await(erasureOf("eu:in-request"), `"complete":false`, "function notify: the global stream notify-requests has")
 	accepts.Store(true)
+	s.await(erasureOf("eu:in-request"), `"complete":false`, "the global stream older has")
+	s.await("PUT /collection/older/truncate")
 	s.erase("in-request")
 	if n := accepted.Load(); n != 1 {
 		t.Errorf("the receiver has accepted %d requests", n)
@@ -103,12 +116,12 @@ func TestReceiptCoversGlobalRequests(t *testing.T) {
 	s.await(`POST /functions/notify/call {"path": "in-answer", "reply": "answers"}`)
 	s.await(erasureOf("eu:in-answer"), `"complete":false`, "function notify: the global stream answers has")
 	s.await("GET /streams/answers/messages?after=earliest", "in-answer")
-	s.await(`PUT /streams/answers/subscriptions/reader {"after": "earliest", "scope": "global"}`)
-	s.await(erasureOf("eu:in-answer"), `"complete":false`, "the global stream answers has")
-	s.await("DELETE /streams/answers/subscriptions/reader")
-	s.await(`PUT /streams/answers/subscriptions/reader {"scope": "global"}`)
+	s.await(`PUT /streams/answers/subscriptions/reader {"scope": "global"}`) // it has passed the answer
+	s.await(erasureOf("eu:after-reader"), `"complete":false`, "truncate the stream")
+	s.await("GET /streams/answers/messages?after=earliest", "in-answer", "of the application")
+	s.await("PUT /collection/answers/truncate")
+	s.erase("after-reader")
 	s.erase("in-answer")
-	s.await("GET /streams/answers/messages?after=earliest", "of the application")
 
 	s.await(`POST /functions/notify/call {"path": "refuse?in-fault"}`)
 	s.await(erasureOf("eu:in-fault"), `"complete":false`, "the global stream notify-faults has faults")
@@ -121,4 +134,110 @@ func TestReceiptCoversGlobalRequests(t *testing.T) {
 	s.await("DELETE /regions/eu?force=true")
 	s.await(`POST /regions {"name": "eu", "locations": ["fra"], "outside": "forward"}`)
 	s.erase("in-dropped")
+}
+
+func TestErasureWaitsForWhatATriggerHasQueuedForAnother(t *testing.T) {
+	t.Parallel()
+	var accepts atomic.Bool
+	var accepted atomic.Int32
+	receiver := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		if !accepts.Load() {
+			w.WriteHeader(http.StatusServiceUnavailable)
+			return
+		}
+		accepted.Add(1)
+	}))
+	defer receiver.Close()
+	p := newPlanet(t)
+	p.configure = func(c *node.Config) { c.Functions.Networks = []string{"127.0.0.0/8"} }
+	p.add("fra/a1")
+	s := newErasureShop(p, "eu")
+	shards := region.Placement{ShardBy: region.KeyField, Shards: 2}
+	var names []string // of one shard
+	for i := 0; len(names) < 3; i++ {
+		if name := shards.WholeKeys(fmt.Sprint("user", i))[0]; strings.HasPrefix(name, "s1of2:") {
+			names = append(names, name)
+		}
+	}
+	ana, bob, eve := names[0], names[1], names[2]
+	s.await(`POST /collection {"name": "users", "placement": {"shardBy": "_key", "shards": 2}}`)
+	s.await(`POST /document/users {"_key": "` + bob[6:] + `"}`)
+	s.await(`POST /streams/chat?global=true {"placement": {"shardBy": "_key", "shards": 2}}`)
+	s.await(`PUT /functions/tell {"stream": "chat", "hosts": ["` + receiver.Listener.Addr().String() + `"], "code": "export default (e, db, {timers}) => { db.get('users', '` + bob +
+		`'); if (e.value.later) timers.after(3600000, e.value.text); db.request('` + receiver.URL + `/' + e.value.text) }"}`)
+	s.await(`POST /streams/chat/messages [{"key": "` + ana[6:] + `", "value": {"text": "secret-text"}}]`)
+	s.awaitIn(ana[:5], "GET /streams/tell-requests/messages?after=earliest", bob+"/"+ana)
+	s.await(erasureInShard(ana), `"complete":false`, "function tell: an unsent request")
+	accepts.Store(true)
+	s.await(erasureInShard(ana), `"complete":true`)
+	if n := accepted.Load(); n != 1 {
+		t.Errorf("the receiver has accepted %d requests", n)
+	}
+
+	s.await(`POST /streams/chat/messages [{"key": "` + eve[6:] + `", "value": {"text": "secret-timer", "later": true}}]`)
+	s.awaitIn(ana[:5], "GET /streams/tell-requests/messages?after=earliest", "secret-timer")
+	s.await(erasureInShard(eve), `"complete":false`, "function tell: a timer")
+	s.await("DELETE /functions/tell")
+	s.await(erasureInShard(eve), `"complete":true`)
+	s.must(s.checkFiles("", "secret-", false))
+}
+
+func TestReceiptWaitsForResultsInLocalState(t *testing.T) {
+	t.Parallel()
+	s := newErasureShop(newPlanet(t, "fra/a1", "lon/a1"), "eu")
+	s.await(`POST /regions {"name": "us", "locations": ["fra", "lon"], "outside": "forward"}`)
+	s.await(`POST /streams/visits?global=true {"placement": {"by": "_key"}}`)
+	const deploy = `PUT /pipelines/tops {"text": "@App:state('local') CREATE STREAM visits (n INT); ` +
+		`INSERT INTO pairs SELECT max(n) AS n FROM visits WINDOW TUMBLING_LENGTH(2); INSERT INTO tops SELECT list:collect(n) AS ns FROM pairs WINDOW TUMBLING_LENGTH(2);"}`
+	s.await(deploy)
+	s.await(erasureOf("us:ana"), `"complete":false`, "pipeline tops: its local state")
+	s.erase("with-one-member")
+	s.await("DELETE /pipelines/tops")
+	s.await(deploy)
+	s.await(erasureOf("us:ana"), `"complete":true`)
+}
+
+func TestErasureInADroppedRegionWaitsForASalvageFileOfTheParent(t *testing.T) {
+	t.Parallel()
+	receiver := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	defer receiver.Close()
+	const name = "salvage-demo-shop-g1-1.jsonl"
+	log, p := &textWatch{text: name}, newPlanet(t)
+	p.configure = func(c *node.Config) {
+		c.Functions.Networks, c.Logger = []string{"127.0.0.0/8"}, slog.New(slog.NewTextHandler(log, nil))
+	}
+	p.add("fra/a1")
+	s := newErasureShop(p, "eu")
+	s.await(`PUT /functions/notify {"hosts": ["` + receiver.Listener.Addr().String() + `"], "code": "export default (a, db) => { db.request('` + receiver.URL + `/' + a.path) }"}`)
+	s.insert("in-file")
+	s.await(`POST /functions/notify/call {"path": "in-file"}`)
+	s.await("DELETE /collection/people")
+	s.await("DELETE /regions/eu?force=true")
+	s.await(`POST /regions {"name": "eu", "locations": ["fra"], "outside": "forward"}`)
+	file := filepath.Join(s.find("fra/a1")[0].config.Data, name)
+	s.must(os.WriteFile(file, []byte("in-file\n"), 0o600))
+	s.eventually(func() error {
+		if field(s.await(erasureOf("eu:in-file")), "result", "complete").Bool() {
+			t.Fatal("the receipt is complete beside the salvage file")
+		}
+		if !log.seen.Load() {
+			return errors.Join(errors.New("the log does not name the file"), env.Sleep(t.Context(), env.RealClock(), 100*time.Millisecond))
+		}
+		return nil
+	})
+	s.must(os.Remove(file))
+	s.erase("in-file")
+}
+
+// textWatch notes whether a write has had a text.
+type textWatch struct {
+	text string
+	seen atomic.Bool
+}
+
+func (w *textWatch) Write(line []byte) (int, error) {
+	if strings.Contains(string(line), w.text) {
+		w.seen.Store(true)
+	}
+	return len(line), nil
 }
