@@ -34,7 +34,12 @@ func newMeter(s *Service, cfg *Config) *metering.Meter {
 	}
 	plans := func() access.Plans { return access.PlansOf(s.access) } // Attach may set s.access later
 	return metering.New(metering.Config{PlanVersion: func() uint64 { return plans().Version() },
-		Plan:  func(tenant string) *TenantLimits { return limitsByPlan(plans(), tenant, cfg.Log) },
+		Plan: func(tenant string) *TenantLimits { return limitsByPlan(plans(), tenant, cfg.Log) },
+		OnAssumedShare: func(tenant string) {
+			if cfg.Log != nil {
+				cfg.Log.Warn("a tenant may exceed stored-bytes until all replica sets answer, because the usage of a silent set is unknown", "tenant", tenant)
+			}
+		},
 		Cores: cores, Now: clock.Monotonic, Timer: clock.Timer, UnixMs: clock.WallMs, Limits: cfg.TenantLimits})
 }
 

@@ -63,6 +63,8 @@ type Config struct {
 	PlanVersion func() uint64
 	// Limits returns the limits of a tenant without a plan, or nil. It is called for each request. The field may be nil.
 	Limits func(tenant string) *Limits
+	// OnAssumedShare, unless nil, is told that a tenant may exceed its storage limit, because a set does not know the share of another.
+	OnAssumedShare func(tenant string)
 }
 
 // Meter meters the active tenants of a location.

@@ -83,6 +83,15 @@ func (t *Tenant) equalShare(sets int) int64 {
 	return max(0, t.storageLimit()-t.storedBytes.Load()-t.room.reserved()) / int64(max(1, sets))
 }
 
+// assumedShare is equalShare in place of a share that is unknown.
+func (t *Tenant) assumedShare(sets int) int64 {
+	share := t.equalShare(sets)
+	if tell := t.meter.OnAssumedShare; tell != nil && share > 0 {
+		tell(t.Name)
+	}
+	return share
+}
+
 // TakeRoom is Work.TakeRoom at the owner of the first set, for an upload at any machine. It fails with *LimitError or *SilentSetError.
 func (m *Meter) TakeRoom(tenant string, d Demand, sets Sets) error {
 	t := m.enter(tenant)
@@ -151,9 +160,11 @@ func (t *Tenant) recallShares(sets Sets) {
 	if isStale {
 		t.measure(sets.Stored)
 	}
-	assumed := t.equalShare(count - len(r.silent) + len(unknown))
-	for _, set := range unknown {
-		r.held[set] = assumed
+	if len(unknown) > 0 {
+		assumed := t.assumedShare(count - len(r.silent) + len(unknown))
+		for _, set := range unknown {
+			r.held[set] = assumed
+		}
 	}
 	r.recalledAt = t.meter.Now()
 }
@@ -211,8 +222,8 @@ func (m *Meter) AssumeShare(tenant string, sets int) {
 	r := &t.room
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.round == 0 && r.taken == 0 {
-		r.share = t.equalShare(sets)
+	if r.round == 0 && r.taken == 0 && r.share == 0 {
+		r.share = t.assumedShare(sets)
 	}
 }
 

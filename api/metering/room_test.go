@@ -124,7 +124,14 @@ func TestSetsUseTheirSharesDuringACut(t *testing.T) {
 func TestUploadsFitWhileASetHasNeverAnswered(t *testing.T) {
 	t.Parallel()
 	l := &setLocation{location: newLocation(t, Limits{StoredBytes: 900}), stored: [3]int64{600}, isCut: [3]bool{2: true}}
-	for _, m := range l.machines {
+	var warnings [3]int
+	defer func() {
+		if warnings != [3]int{1, 0, 1} {
+			t.Errorf("the sets have warned %v times, want once on each side of the cut", warnings)
+		}
+	}()
+	for i, m := range l.machines {
+		m.OnAssumedShare = func(string) { warnings[i]++ }
 		tenant := m.enter("one")
 		tenant.measure(l.Stored)
 	}
