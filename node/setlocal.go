@@ -225,8 +225,19 @@ func (s *replicaSet) createLocal(ctx context.Context, c localCollection) (create
 	for _, m := range rules.Members() {
 		declarations[m.Name] = m.Value
 	}
-	if _, err = system.CreateCollection(ctx, c.Spec, declarations); fabric.CodeOf(err) == fabric.CollectionExists {
-		return false, nil
+	// A set that comes later must not create the collection again, because it may have been dropped since.
+	arrival, v := "\x01returned/"+c.FirstSetID+"/"+c.Spec.Name, system.View()
+	_, isRepeated, err := system.Streams().Record(v, arrival)
+	if err = errors.Join(err, v.Close()); err != nil || isRepeated {
+		return false, err
+	}
+	_, err = system.CreateCollection(ctx, c.Spec, declarations)
+	exists := fabric.CodeOf(err) == fabric.CollectionExists
+	if err == nil || exists {
+		_, err = system.Commit(ctx, fabric.Transaction{Records: []fabric.RecordWrite{{Key: arrival, Data: []byte{1}}}})
+	}
+	if exists {
+		return false, err
 	}
 	for i := 0; err == nil && i < len(c.Indexes); i++ {
 		_, _, err = system.CreateIndex(ctx, c.Spec.Name, c.Indexes[i])

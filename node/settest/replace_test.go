@@ -281,6 +281,29 @@ func TestReplacementOfTheFirstSetKeepsOrNamesLocalDataOfSystemFabrics(t *testing
 	}
 }
 
+func TestLateSetReturnsNoCollectionThatWasDroppedSince(t *testing.T) {
+	t.Parallel()
+	p := replacePlanet{newPlanet(t, "syd/a1", "fra/a1", "fra/b1", "fra/c1")}
+	p.call("fra/a1", "_system", `POST /collection {"name": "own", "isLocal": true}`)
+	p.call("fra/a1", "_system", `POST /document/own {"_key": "before-the-loss"}`)
+	p.syncDirectory("before")
+	for _, set := range []string{"fra/b", "fra/c"} {
+		erasureShop(p).awaitFiles(set, "before-the-loss", true)
+	}
+	p.stop("fra/c")
+	p.stop("fra/a")
+	p.replaceInFra("a", false)
+	p.must(os.RemoveAll(p.find("fra/a1")[0].config.Data))
+	p.start("fra/a1")
+	p.await("fra/a1", "_system", "GET /document/own/before-the-loss")
+	p.call("fra/a1", "_system", "DELETE /collection/own")
+	p.call("fra/a1", "_system", `POST /document/before {"_key": "after-the-drop"}`)
+	p.start("fra/c1")
+	erasureShop(p).awaitFiles("fra/c", "after-the-drop", true) // the new copy follows the return of the old one's data
+	_, err := p.try("fra/a1", "_system", "GET /collection/own")
+	p.wantError(err, "404")
+}
+
 func TestEvictedLocationWaitsForItsLateSet(t *testing.T) {
 	t.Parallel()
 	t.Run("known", func(t *testing.T) { evictWithLateSet(t, "b") })
