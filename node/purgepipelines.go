@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/selvedge-db/selvedge/api/applylock"
-	"github.com/selvedge-db/selvedge/cluster/subject"
 	"github.com/selvedge-db/selvedge/compute/pipelinerunner"
 	"github.com/selvedge-db/selvedge/compute/trigger"
 	"github.com/selvedge-db/selvedge/fabric"
@@ -35,14 +34,11 @@ func withoutUndelivered(f *fabric.Fabric, e fabric.Erasure, held map[string]stri
 	}
 	problems, err := pipelinerunner.Undelivered(f, e)
 	ofFunctions, functionsErr := trigger.Undelivered(f, e)
-	erasedAt, erasedErr := subject.ErasedAtWithAliases(f, e.Subjects)
-	local, localErr := pipelinerunner.LocalResults(f, erasedAt)
-	maps.Copy(held, local)
 	maps.Copy(held, ofFunctions)
 	maps.Copy(held, problems)
 	e.Subjects = slices.DeleteFunc(e.Subjects, func(hash string) bool {
 		waitsFor = cmp.Or(held[hash], waitsFor)
 		return held[hash] != ""
 	})
-	return e, waitsFor, cmp.Or(err, functionsErr, erasedErr, localErr)
+	return e, waitsFor, cmp.Or(err, functionsErr)
 }

@@ -113,6 +113,10 @@ func (s subjectService) runner(fabricName string, purger regionPurger) func(cont
 			}
 			runner := subject.Runner{Member: s.member(e.Tenant, parent, e.Fabric), Purge: purge,
 				RemovedMachines: func() ([]string, error) { return removed, nil }, Log: e.Log}
+			runner.Cleared = func(hashes []string) ([]string, error) {
+				holdups, err := pipelinerunner.Holdups(e.Fabric, hashes)
+				return slices.DeleteFunc(hashes, func(hash string) bool { _, held := holdups[hash]; return held }), err
+			}
 			runner.Run(ctx)
 		}
 	}

@@ -37,6 +37,8 @@ type roundConfirmation struct {
 	// StateRound is the round of a purge that has covered the state of pipelines, which those of older versions do not. Where that
 	// matters Round is 0, so that an older version cannot complete the erasure.
 	StateRound int `json:"stateRound,omitempty"`
+	// ClearedRound, without the other fields, says that the subject has left the member's pipelines (cleared.go). It confirms nothing.
+	ClearedRound int `json:"clearedRound,omitempty"`
 
 	RemovedMachines []string `json:"removedMachines,omitempty"`
 }

@@ -138,6 +138,9 @@ func (m *Member) receiptPart(ctx context.Context, l Link) (Part, error) {
 		defer cancel()
 		p.Problem = m.HoldupAt(ctx, p.Waiting)
 	}
+	if err == nil && p.State == Purging && p.Problem == "" {
+		p.Problem, err = inspect(ctx, m, func(s *State) (string, error) { return s.clearingProblem(l.Record) })
+	}
 	return p, err
 }
 

@@ -40,6 +40,8 @@ type Runner struct {
 	Member
 	// Purge removes subjects from the location's files. It returns the ones that it has purged, and what the rest are waiting for.
 	Purge func(context.Context, fabric.Erasure) (done []string, waitsFor string, err error)
+	// Cleared returns those of some subjects that have left the state of the location's pipelines. If it is nil, no purge waits for that.
+	Cleared func(hashes []string) ([]string, error)
 	// RemovedMachines lists the former machines of the location, which Purge does not reach. It may be nil.
 	RemovedMachines func() ([]string, error)
 	Log             *slog.Logger
@@ -315,7 +317,8 @@ func (r *Runner) purgeRound(ctx context.Context) (pending bool, err error) {
 			return true, err
 		}
 	}
-	return len(incomplete) > 0, errors.Join(r.purge(ctx, core, due, true), r.purge(ctx, core, due, false))
+	due, err = r.reportCleared(ctx, core, due)
+	return len(incomplete) > 0, errors.Join(err, r.purge(ctx, core, due, true), r.purge(ctx, core, due, false))
 }
 
 // purge removes due subjects from the local files, and commits this location's confirmation. If now is true, it takes those that

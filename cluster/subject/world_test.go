@@ -38,6 +38,8 @@ type testRegion struct {
 	name  string
 	db    *memory.DB
 	level func() uint32 // the lowest feature level of its members; nil for the current one
+
+	cleared func([]string) ([]string, error) // see Runner.Cleared
 }
 
 func withFixture(t *testing.T, test func(w *fixture)) {
@@ -168,7 +170,7 @@ func (s *testRegion) wantDocuments(lines ...string) {
 }
 
 func (s *testRegion) runner() *Runner {
-	return &Runner{Member: s.Member, Log: slog.Default(), Purge: func(ctx context.Context, e fabric.Erasure) ([]string, string, error) {
+	return &Runner{Member: s.Member, Log: slog.Default(), Cleared: s.cleared, Purge: func(ctx context.Context, e fabric.Erasure) ([]string, string, error) {
 		p := e.Purge()
 		err := p.Run(ctx, s.Fabric)
 		return p.Done, "", err

@@ -182,19 +182,40 @@ func TestErasureWaitsForWhatATriggerHasQueuedForAnother(t *testing.T) {
 	s.must(s.checkFiles("", "secret-", false))
 }
 
-func TestReceiptWaitsForResultsInLocalState(t *testing.T) {
+func TestReceiptCoversWhatLocalStateEmitsLater(t *testing.T) {
 	t.Parallel()
-	s := newErasureShop(newPlanet(t, "fra/a1", "lon/a1"), "eu")
-	s.await(`POST /regions {"name": "us", "locations": ["fra", "lon"], "outside": "forward"}`)
-	s.await(`POST /streams/visits?global=true {"placement": {"by": "_key"}}`)
-	const deploy = `PUT /pipelines/tops {"text": "@App:state('local') CREATE STREAM visits (n INT); ` +
-		`INSERT INTO pairs SELECT max(n) AS n FROM visits WINDOW TUMBLING_LENGTH(2); INSERT INTO tops SELECT list:collect(n) AS ns FROM pairs WINDOW TUMBLING_LENGTH(2);"}`
-	s.await(deploy)
-	s.await(erasureOf("us:ana"), `"complete":false`, "pipeline tops: its local state")
-	s.erase("with-one-member")
-	s.await("DELETE /pipelines/tops")
-	s.await(deploy)
-	s.await(erasureOf("us:ana"), `"complete":true`)
+	for name, queries := range map[string]string{
+		"no runner-up": `INSERT INTO lines SELECT max(text) AS text FROM visits WINDOW TUMBLING_LENGTH(4);`,
+		"kept result": `INSERT INTO pairs SELECT max(text) AS text FROM visits WINDOW TUMBLING_LENGTH(2); ` +
+			`INSERT INTO lines SELECT max(text) AS text FROM pairs WINDOW TUMBLING_LENGTH(2);`,
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := newErasureShop(newPlanet(t, "fra/a1", "lon/a1"), "eu")
+			s.await(`POST /regions {"name": "us", "locations": ["fra", "lon"], "outside": "forward"}`)
+			s.await(`POST /streams/visits?global=true {"placement": {"by": "_key"}}`)
+			s.await(`PUT /pipelines/tops {"text": "@App:state('local') CREATE STREAM visits (text STRING); CREATE SINK lines WITH (type = 'log') (text STRING); ` + queries + `"}`)
+			s.eventually(func() error {
+				_, err := s.try("lon/a1", "shop", "GET /pipelines/tops", region.Header+": us")
+				return err
+			})
+			visit := func(who, text string) {
+				s.eventually(func() error {
+					_, err := s.try("lon/a1", "shop", fmt.Sprintf(`POST /streams/visits/messages [{"key": "us:%s", "value": {"text": %q}}]`, who, text))
+					return err
+				})
+			}
+			visit("ana", "secret-text")
+			visit("bob", strings.Repeat("b", 17<<10)) // too long for a runner-up
+			s.awaitIn("us", "GET /pipelines/tops", `"events":2`)
+			s.await(erasureOf("us:ana"), `"complete":false`, "state of pipelines at lon")
+			s.eventually(func() error { return s.replyHas("lon/a1", "shop", erasureOf("us:ana"), "pipeline tops: its state has") })
+			visit("cem", "c")
+			visit("dan", "d")
+			s.await(erasureOf("us:ana"), `"complete":true`)
+			s.must(s.checkFiles("", "secret-", false))
+		})
+	}
 }
 
 func TestErasureInADroppedRegionWaitsForASalvageFileOfTheParent(t *testing.T) {
