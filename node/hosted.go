@@ -114,7 +114,7 @@ func (n *Node) host(reg registration, joining bool, known []string, first ...fun
 		return nil, fmt.Errorf("fabric %s: %w", reg.ID, err)
 	}
 	h.purger = regionPurger{fabric: h.fabric, id: reg.ID, location: n.cfg.Location.Name, views: h.views.Load, files: newFilePurger(n.db, n.cfg.Data, &n.shared, n.log)}
-	h.purger.parent = parentPurger{h}
+	h.purger.parent, h.purger.actions = parentPurger{h}, new(actionWaits)
 	for _, do := range first {
 		if err := do(h); err != nil {
 			return nil, errors.Join(err, h.fabric.Close())

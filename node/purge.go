@@ -54,6 +54,7 @@ type regionPurger struct {
 	views    func() *matview.Views // the materialized views; nil while they do not run
 	files    filePurger
 	parent   parentPurger
+	actions  *actionWaits
 
 	beforeFiles func(context.Context) error // may be nil; it runs when only the files are left to purge
 }
@@ -81,7 +82,7 @@ func (p regionPurger) purge(ctx context.Context, e fabric.Erasure) (done []strin
 		return nil, "", err
 	}
 	e.Records = mqttstore.Erasers() // also erases the subjects from stored MQTT sessions
-	if waitsFor, err = p.removeDerived(ctx, e); waitsFor != "" || err != nil {
+	if e, waitsFor, err = p.removeDerivedAndAwaitActions(ctx, e, held); waitsFor != "" || err != nil {
 		return nil, waitsFor, err
 	}
 	ready, behind := p.parent.purge(ctx, e, false, held) // comes first, so that the histories of parent and region pass together
@@ -122,6 +123,7 @@ func (p regionPurger) purge(ctx context.Context, e fabric.Erasure) (done []strin
 		}
 		return nil, "the purge of its files: " + err.Error(), ctx.Err()
 	}
+	p.actions.forget(pass.Done)
 	return pass.Done, pass.WaitsFor, nil
 }
 

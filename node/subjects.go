@@ -51,7 +51,7 @@ func (s subjectService) member(tenant, parent string, f *fabric.Fabric) subject.
 		return busyConsumer(ctx, f, name, withEvents)
 	}
 	m.BusyJob = func() (string, error) { return busyJob(f.Scope.Parent()) }
-	m.AbsentOutsiders = func() ([]string, error) { return absentFilterHolders(f.Scope.Parent(), f.Scope.Region) }
+	m.AbsentOutsiders = func() ([]string, error) { return absentOutsiders(f.Scope.Parent(), f.Scope.Region) }
 	m.Holdup = func(hash string) (string, error) {
 		_, waitsFor, err := withoutHeldSubjects(f, []string{hash})
 		if found, ok := s.directory.holdups.Load(holdupKey{regional.Ref{Tenant: tenant, Fabric: parent, Region: f.Scope.Region}, hash}); ok && waitsFor == "" {

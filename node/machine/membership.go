@@ -316,8 +316,9 @@ func (ms *Membership) recordAndRemove(ctx context.Context, replica *replicated.R
 	if location == nil {
 		return errNotLeader
 	}
-	if err := location.RecordRemoval(m.ID); err != nil { // a full disk must not prevent the replacement that cures it
-		ms.cfg.Log.Warn("erasure receipts will not name a removed machine: destroy its data folder", "other", nameOf(m.ID), "error", err)
+	if err := location.RecordRemoval(m.ID); err != nil { // it ignores the disk's reserve, and needs only the Raft log, like the removal
+		return fmt.Errorf("machine %s stays a member, because its removal cannot be recorded for erasure receipts: try again when the location has an owner with free disk: %w",
+			nameOf(m.ID), err)
 	}
 	return replica.Remove(ctx, m)
 }
