@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"sync"
 	"time"
@@ -33,7 +34,7 @@ func (w *actionWaits) forget(hashes []string) {
 // removeDerivedAndAwaitActions runs removeDerived, and restricts an erasure to the subjects that no action may still have. It adds the
 // others to held. waitsFor is empty if the purge can go on.
 func (p regionPurger) removeDerivedAndAwaitActions(ctx context.Context, e fabric.Erasure, held map[string]string) (_ fabric.Erasure, waitsFor string, err error) {
-	inActions, err := p.heldByActions(e) // comes first, so that the last removal follows the end of the calls
+	inActions, err := p.heldByActions(ctx, e) // comes first, so that the last removal follows the end of the calls
 	if err != nil {
 		return e, "", err
 	}
@@ -49,7 +50,7 @@ func (p regionPurger) removeDerivedAndAwaitActions(ctx context.Context, e fabric
 }
 
 // heldByActions returns the erased subjects whose data a running action may still have, each with the text for its receipt.
-func (p regionPurger) heldByActions(e fabric.Erasure) (map[string]string, error) {
+func (p regionPurger) heldByActions(ctx context.Context, e fabric.Erasure) (map[string]string, error) {
 	unmarked, err := inView(p.fabric, e.Unmarked)
 	erasedAt, erasedErr := subject.ErasedAt(p.fabric, unmarked.Subjects)
 	if err = cmp.Or(err, erasedErr); err != nil || len(erasedAt) == 0 {
@@ -61,7 +62,7 @@ func (p regionPurger) heldByActions(e fabric.Erasure) (map[string]string, error)
 		return nil, errNoParent
 	}
 	limits := h.node.cfg.Limits.Query
-	name, longest, err := longestRequestingAction(parent.fabric, max(limits.Time, limits.TimeMost))
+	name, longest, err := longestRequestingAction(ctx, parent.fabric, max(limits.Time, limits.TimeMost))
 	if err != nil || name == "" {
 		return nil, err
 	}
@@ -75,8 +76,8 @@ func (p regionPurger) heldByActions(e fabric.Erasure) (map[string]string, error)
 	return held, nil
 }
 
-// longestRequestingAction returns the action with hosts whose calls can run longest, or "". It includes replaced versions, whose calls go on.
-func longestRequestingAction(parent *fabric.Fabric, longestQuery time.Duration) (name string, longest time.Duration, _ error) {
+// longestRequestingAction returns the action that may queue requests and can run longest, or "". It includes replaced versions, whose calls go on.
+func longestRequestingAction(ctx context.Context, parent *fabric.Fabric, longestQuery time.Duration) (name string, longest time.Duration, _ error) {
 	all, err := function.All(parent)
 	if err != nil {
 		return "", 0, err
@@ -91,10 +92,22 @@ func longestRequestingAction(parent *fabric.Fabric, longestQuery time.Duration) 
 			if fn.Public || fn.Stream != "" {
 				limit = max(limit, longestOtherCall)
 			}
-			if fn.Action && len(fn.Hosts) > 0 && limit > longest {
+			if limit > longest && mayQueueRequests(ctx, parent, fn) {
 				name, longest = fn.Name, limit
 			}
 		}
 	}
 	return name, longest, nil
+}
+
+// requestMember matches the ways in which code names the member request: after a dot, in quotes, and in a destructuring.
+var requestMember = regexp.MustCompile("[.'\"`]\\s*request\\b|[{,]\\s*request\\s*[,}:=]")
+
+// mayQueueRequests spares the actions that only fetch. It is true where it cannot read all the code.
+func mayQueueRequests(ctx context.Context, parent *fabric.Fabric, fn *function.Function) bool {
+	if !fn.Action || len(fn.Hosts) == 0 {
+		return false
+	}
+	code, err := fn.Code(ctx, parent)
+	return err != nil || fn.Language == function.WebAssembly || len(fn.Modules) > 0 || requestMember.MatchString(code.Source)
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/client"
+	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/node"
 )
 
@@ -47,6 +48,24 @@ func startSlowAction(t *testing.T, longest time.Duration) (s erasureShop, finish
 		t.Fatalf("the action has ended early: %v", err)
 	}
 	return s, func() error { resume(); return <-ended }
+}
+
+func TestReceiptCoversTheLateRequestOfAnAction(t *testing.T) {
+	t.Parallel()
+	s, finish := startSlowAction(t, 6*time.Second)
+	s.await(erasureOf("eu:in-action"), `"complete":false`, "function slow: a call of this action")
+	if err := finish(); err != nil && !strings.Contains(err.Error(), string(errcode.DeadlineExceeded)) { // a slow machine can miss the deadline
+		t.Fatal(err)
+	}
+	s.erase("in-action")
+}
+
+func TestReceiptDoesNotWaitForAnActionThatOnlyFetches(t *testing.T) {
+	t.Parallel()
+	s := newErasureShop(newPlanet(t, "fra/a1"), "eu")
+	s.insert("not-in-action")
+	s.await(`PUT /functions/relay {"action": true, "hosts": ["example.com"], "code": "export default (request) => fetch(request.url)"}`)
+	s.erase("not-in-action")
 }
 
 func TestDroppedActionQueuesNoRequestAfterAReceipt(t *testing.T) {

@@ -49,7 +49,7 @@ func TestReceiptNamesAMachineThatWasTakenBackDuringThePurge(t *testing.T) {
 func TestSetPurgesEachCopyThatItDeletes(t *testing.T) {
 	t.Parallel()
 	s := erasureShop{newPlanet(t, "fra/a1", "fra/b1")}
-	backupPlanet{s.planet}.create("shop", "b")
+	backupPlanet(s).create("shop", "b")
 	s.await(`POST /document/c?waitForSync=true {"text": "in-deleted-copy"}`)
 	s.awaitFiles("fra/b", "in-deleted-copy", true)
 	s.call("fra/a1", "_system", "DELETE /database/shop")
@@ -92,9 +92,9 @@ func TestRestorePurgesTheCopyThatAnIncludedScopeReplaces(t *testing.T) {
 	s.insert("in-passive-copy")
 	s.pauseMove("b", "copying", false)
 	s.awaitFiles("fra/b", "in-passive-copy", true)
-	older := backupPlanet{s.planet}.backUp("fra/a1")
+	older := backupPlanet(s).backUp("fra/a1")
 	s.erase("in-passive-copy")
-	r := node.Restorer{Backup: backupPlanet{s.planet}.backUp("fra/a1"), Set: "b", Data: t.TempDir(), Include: []string{"shop.eu"}}
+	r := node.Restorer{Backup: backupPlanet(s).backUp("fra/a1"), Set: "b", Data: t.TempDir(), Include: []string{"shop.eu"}}
 	s.must(os.RemoveAll(filepath.Join(r.Backup, "b")))
 	s.must(os.Rename(filepath.Join(older, "b"), filepath.Join(r.Backup, "b")))
 	_, err := r.Run(s.ctx())
