@@ -75,6 +75,9 @@ func (p regionPurger) purge(ctx context.Context, e fabric.Erasure) (done []strin
 	if e.Subjects, waitsFor, err = withoutHeldSubjects(p.fabric, e.Subjects); err != nil || len(e.Subjects) == 0 {
 		return nil, waitsFor, err
 	}
+	if e.Subjects, waitsFor, err = withoutOlderLeftovers(ctx, p.fabric, e.Subjects, held); err != nil || len(e.Subjects) == 0 {
+		return nil, waitsFor, err
+	}
 	if e, waitsFor, err = withoutUndelivered(p.fabric, e, held); err != nil || len(e.Subjects) == 0 {
 		return nil, waitsFor, err
 	}

@@ -68,6 +68,9 @@ func (s subjectService) member(tenant, parent string, f *fabric.Fabric) subject.
 			return nil, err
 		}
 		joins, err := pipelinerunner.JoinsOf(definitions, f.Scope.Region)
+		if err == nil {
+			joins, err = withOlderJoins(definitions, joins, m.Regions)
+		}
 		if definitions.Schema().SpreadsSubjects(f.Scope.Region) {
 			return append(joins.Readers(), region.ShardsWith(f.Scope.Region)...), err
 		}

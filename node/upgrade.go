@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/compute/scope"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/value"
@@ -46,6 +47,9 @@ func finishUpgrade(ctx context.Context, n *Node) error {
 // collidesWithSystemName reports whether a user made a collection under a name that the system has taken. The name alone does not decide: a
 // store of format 1 also holds the system collections that upgraded locations have sent to it.
 func collidesWithSystemName(v *fabric.View, c *fabric.Collection) (bool, error) {
+	if scope.IsTraced(c) {
+		return false, nil
+	}
 	switch c.Name {
 	case "_owners", "_slices", "_pipelinestates": // the system makes them locally, or only after all locations of the fabric are upgraded
 		return true, nil

@@ -12,6 +12,7 @@ import (
 	"github.com/selvedge-db/selvedge/compute/pipeline"
 	"github.com/selvedge-db/selvedge/compute/pipeline/flow"
 	"github.com/selvedge-db/selvedge/compute/pipelinerunner"
+	"github.com/selvedge-db/selvedge/compute/scope"
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/changeset"
@@ -370,7 +371,7 @@ func (p Verbs) provision(ctx context.Context, c *api.Call, d, previous *pipeline
 	if _, err := p.removeLeftovers(ctx, c, d.Name, pipelinerunner.ReplacementGrace, d.SubscribedName(c.Fabric, plan)); err != nil {
 		return err
 	}
-	if err := reserved.Ensure(ctx, c.Fabric, reserved.Pipelines); err != nil {
+	if err := scope.EnsureDefinitions(ctx, c.Fabric, reserved.Pipelines); err != nil {
 		return api.AsError(err)
 	}
 	for _, target := range tablesFirst(d.Targets(c.Fabric, plan.Program)) {

@@ -94,6 +94,7 @@ type Function struct {
 	// globalStream says that Stream meant a global stream where the function was attached to it. It is set only on the active version.
 	globalStream bool
 	localStream  bool // likewise for a local stream
+	traced       bool // the head has tracedField
 	// SwitchedAt is the last switch of the application before Find returned this version.
 	SwitchedAt int64
 }
@@ -249,7 +250,7 @@ func activate(ctx context.Context, fab *fabric.Fabric, now int64, next, previous
 	if next.localStream = !next.globalStream && attachesToLocal(fab, next); next.localStream {
 		head = head.With(localStreamField, value.String(next.Stream))
 	}
-	if allReadMarks(ctx, fab, next.Name) {
+	if head = markTraced(fab, head, next, previous); allReadMarks(ctx, fab, next.Name) {
 		return head.With(marksField, value.Bool(true))
 	}
 	return head
@@ -258,7 +259,10 @@ func activate(ctx context.Context, fab *fabric.Fabric, now int64, next, previous
 // Deploy stores a version, whose id comes from VersionID, and activates it. It prunes the oldest versions beyond MaxVersions.
 // Like RollBack and Drop, it returns a version vector that covers the commit.
 func Deploy(ctx context.Context, fab *fabric.Fabric, f *Function, code *Code) (clock.Vector, error) {
-	for _, name := range []string{Collection, codeCollection, Replies} {
+	if err := scope.EnsureDefinitions(ctx, fab, Collection); err != nil {
+		return nil, err
+	}
+	for _, name := range []string{codeCollection, Replies} {
 		if err := reserved.Ensure(ctx, fab, name); err != nil {
 			return nil, err
 		}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/selvedge-db/selvedge/fabric"
@@ -130,6 +131,8 @@ func (active activeVersion) setTimes(f *Function) {
 			f.Created, _ = record[2].Int64()
 		}
 	}
+	traced, _ := active.head.Get(tracedField)
+	f.traced = traced.Str() == strconv.FormatInt(f.Created, 10)
 }
 
 // HasMergedHead reports whether a location without feature.MergedDefinitions would run a dropped function, or use another subscription.

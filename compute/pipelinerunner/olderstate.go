@@ -18,6 +18,7 @@ import (
 
 // RecordTracing marks a new definition if no older version can have stored such values in its state.
 func (d *Definition) RecordTracing(parent *fabric.Fabric, previous *Definition) {
+	d.markJoins(parent, previous)
 	if d.Scope.Regional() && !feature.Lacks(parent.FeatureLevel(), feature.Repairs) && (previous == nil || !previous.hasUntracedState(parent)) {
 		d.tracedFor = d.Scope.firstDeployedAt
 	}
@@ -27,6 +28,9 @@ func (d *Definition) RecordTracing(parent *fabric.Fabric, previous *Definition) 
 func (d *Definition) hasUntracedState(parent *fabric.Fabric) bool {
 	if d.tracedFor == d.Scope.firstDeployedAt {
 		return false
+	}
+	if d.Scope.shards != "" && d.mayHaveLostJoin(parent) {
+		return true
 	}
 	return slices.ContainsFunc(append(d.earlierPrograms(), d.Text), func(text string) bool {
 		program, err := pipeline.Read(text)

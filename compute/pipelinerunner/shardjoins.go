@@ -33,6 +33,8 @@ type ShardJoin struct {
 	Shards    int      `json:"shards"`
 	Readers   []string `json:"readers,omitempty"`   // the shards that run the pipeline; none if the parent does
 	Stateless bool     `json:"stateless,omitempty"` // the parent runs it, and the joined values reach none of its state
+
+	unrecorded bool // it stands for all joins of older versions in the parent (see olderjoins.go)
 }
 
 // joinsTask records the joins of a pipeline. It follows the schema, because a table can be created again with shards.
@@ -133,8 +135,11 @@ type ShardJoins []ShardJoin
 
 // JoinsOf returns the ShardJoins of a shard. Other regions have none.
 func JoinsOf(parent *fabric.Fabric, shard string) (joins ShardJoins, err error) {
+	if _, isShard := region.CutShard(shard); isShard && HadOlder(parent) {
+		joins = ShardJoins{{unrecorded: true}}
+	}
 	if _, exists := parent.Collection(reserved.Gatherers); !exists {
-		return nil, nil
+		return joins, nil
 	}
 	v := parent.View()
 	defer closeView(v)
@@ -164,7 +169,7 @@ func (joins ShardJoins) InParent() bool {
 // Holdup says which pipeline of the parent has state from before a time, or returns "".
 func (joins ShardJoins) Holdup(parent *fabric.Fabric, erasedMs int64) (string, error) {
 	for _, j := range joins {
-		if len(j.Readers) > 0 || j.Stateless || j.CreatedMs > erasedMs {
+		if len(j.Readers) > 0 || j.Stateless || j.unrecorded || j.CreatedMs > erasedMs {
 			continue
 		}
 		if d, err := Find(parent, j.Pipeline); err != nil {
@@ -179,7 +184,7 @@ func (joins ShardJoins) Holdup(parent *fabric.Fabric, erasedMs int64) (string, e
 // StreamHoldup says which stream of a pipeline of the parent may have values that it has joined up to a time, or returns "".
 func (joins ShardJoins) StreamHoldup(parent *fabric.Fabric, joinedMs int64) (string, error) {
 	for _, j := range joins {
-		if len(j.Readers) > 0 || j.CreatedMs > joinedMs {
+		if len(j.Readers) > 0 || j.unrecorded || j.CreatedMs > joinedMs {
 			continue
 		}
 		d, err := Find(parent, j.Pipeline)
@@ -198,6 +203,9 @@ func (joins ShardJoins) StreamHoldup(parent *fabric.Fabric, joinedMs int64) (str
 		if reason, err := outbox.Holdup(parent, streams, untilMs); reason != "" || err != nil {
 			return reason, err
 		}
+	}
+	if slices.ContainsFunc(joins, func(j ShardJoin) bool { return j.unrecorded }) {
+		return olderStreamHoldup(parent)
 	}
 	return "", nil
 }

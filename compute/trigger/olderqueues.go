@@ -1,0 +1,145 @@
+package trigger
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"math"
+	"strconv"
+	"strings"
+
+	"github.com/selvedge-db/selvedge/compute/function"
+	"github.com/selvedge-db/selvedge/compute/scope"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/region"
+	"github.com/selvedge-db/selvedge/stream"
+	"github.com/selvedge-db/selvedge/stream/delivery"
+	"github.com/selvedge-db/selvedge/stream/partition"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// An older version does not file a timer or request under the data subject of a bare key, and a timer passes that gap on to what its call
+// queues. So in a shard, all that such a function has queued may have the data of any subject, unless its key has a second subject
+// (fabric.JoinSubjects), which only newer versions write.
+
+// maxTimerRemovals limits the commit of one OlderQueues. The purge is repeated while timers are left.
+const maxTimerRemovals = 1000
+
+// olderSearch collects the erased subjects that have to wait for such a function.
+type olderSearch struct {
+	fabric *fabric.Fabric
+	view   *fabric.View
+	erased []string
+	since  map[string]int64 // by function, the time from which it names all subjects
+	held   map[string]string
+}
+
+// OlderQueues returns those of some erased subjects of a shard that wait for what an older version's function has queued, each with the
+// problem for its receipt. It removes the timers from before a function was dropped and deployed again, which never fire.
+func OlderQueues(ctx context.Context, f *fabric.Fabric, erased []string) (held map[string]string, err error) {
+	if _, isShard := region.CutShard(f.Scope.Region); !isShard || len(erased) == 0 {
+		return nil, nil
+	}
+	parent, err := scope.DefiningFabric(f)
+	if err != nil || !scope.HadOlder(parent, function.Collection) {
+		return nil, err
+	}
+	all, err := function.All(parent)
+	if err != nil {
+		return nil, err
+	}
+	s := olderSearch{fabric: f, erased: erased, since: map[string]int64{}, held: map[string]string{}}
+	for i := range all {
+		if lost, err := all[i].MayHaveLostSubjects(parent); err != nil {
+			return nil, err
+		} else if !lost {
+			s.since[all[i].Name] = all[i].Created
+		}
+	}
+	s.view = f.View() // one view shows all, because a timer, its message and its requests replace each other in one commit each
+	removals, err := s.timers()
+	for _, coll := range s.view.Ground().Schema.All() {
+		if coll.Stream != nil && coll.Placement == nil {
+			err = cmp.Or(err, s.messages(coll))
+		}
+	}
+	if err = errors.Join(err, s.view.Close()); err == nil && len(removals) > 0 {
+		_, err = f.Commit(ctx, fabric.Transaction{Writes: removals, IgnoreSubjects: true})
+	}
+	return s.held, err
+}
+
+// hold makes the subjects wait for something of a function, except the one whose purge deletes it by its key.
+func (s *olderSearch) hold(name, key, what string) {
+	shard, own := s.fabric.Scope.Region, ""
+	if len(s.held) == len(s.erased) || fabric.SecondSubject(shard, key) != "" {
+		return
+	}
+	if subject := scope.Subject(shard, key); subject != "" {
+		own = region.RecordKey(subject)
+	}
+	for _, hash := range s.erased {
+		if hash != own && s.held[hash] == "" {
+			s.held[hash] = "function " + name + ": an older version may have run it, so values of the data subject may be in " + what
+		}
+	}
+}
+
+// timers searches the timers, and returns the removals of those that never fire.
+func (s *olderSearch) timers() (removals []fabric.Write, err error) {
+	if _, exists := s.view.Collection(function.Timers); !exists {
+		return nil, nil
+	}
+	err = s.view.Each(function.Timers, "", false, func(d fabric.Document) bool {
+		if strings.HasPrefix(d.Key, fabric.TimerArrivedPrefix) || strings.HasPrefix(d.Key, fabric.TimerLeftPrefix) {
+			return true
+		}
+		name, rest, _ := strings.Cut(d.Key, ":") // see function.TimerPrefix
+		digits, _, _ := strings.Cut(rest, ":")
+		created, parseErr := strconv.ParseInt(digits, 36, 64)
+		switch since, known := s.since[name]; {
+		case known && created >= since:
+		case known && parseErr == nil && len(removals) < maxTimerRemovals:
+			removals = append(removals, function.DropTimer("", strings.Clone(d.Key)))
+		default:
+			subject, _ := value.Lazy(d.Text).Get("subject")
+			s.hold(name, subject.Str(), "a timer; let its timers fire, cancel them, or drop the function and deploy it again, which deletes them")
+		}
+		return true
+	})
+	return removals, err
+}
+
+// messages searches a stream, if it has the fired timers, the requests or the faults of a function.
+func (s *olderSearch) messages(coll *fabric.Collection) error {
+	at := max(strings.LastIndexByte(coll.Name, '-'), 0)
+	name, suffix := coll.Name[:at], coll.Name[at:]
+	if suffix != TimersSuffix && suffix != RequestsSuffix && suffix != FaultsSuffix {
+		return nil
+	}
+	since := cmp.Or(s.since[name], math.MaxInt64)
+	what := "the stream " + coll.Name + "; let its messages expire, and if new ones keep coming, drop the function and deploy it again"
+	visit := func(m *delivery.Message) error {
+		if m.Stamp.Time.Millis() < since && (suffix != FaultsSuffix || isFaultOfQueue(name, m)) {
+			key := string(m.Key)
+			if id, subject, found := strings.Cut(key, " "); found && function.IsTimerID(id, m.EventTime) {
+				key = subject
+			}
+			s.hold(name, key, what)
+		}
+		return nil
+	}
+	readers, err := partition.ReadersOf(stream.NewLog(s.fabric, coll.Name, coll.ID()), s.view, coll)
+	if err == nil {
+		_, err = readers.HaveParked(func(m *delivery.Message) bool { return visit(m) != nil })
+	}
+	return cmp.Or(err, stream.EachMessage(s.view, coll, visit))
+}
+
+// isFaultOfQueue reports whether a fault quotes a timer or request of a function. Any other has the key of its message, by which an erasure finds it.
+func isFaultOfQueue(name string, m *delivery.Message) bool {
+	content, _ := value.Parse(m.Payload, value.DefaultLimits) // other payloads quote no event
+	event, _ := content.Get("event")
+	source, _ := event.Get("stream")
+	return strings.HasSuffix(source.Str(), name+TimersSuffix) || strings.HasSuffix(source.Str(), name+RequestsSuffix)
+}
