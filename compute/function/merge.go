@@ -132,7 +132,7 @@ func (active activeVersion) setTimes(f *Function) {
 		}
 	}
 	traced, _ := active.head.Get(tracedField)
-	f.traced = traced.Str() == strconv.FormatInt(f.Created, 10)
+	f.traced = traced.Str() != "" && traced.Str() == strconv.FormatInt(f.Created, 10)
 }
 
 // HasMergedHead reports whether a location without feature.MergedDefinitions would run a dropped function, or use another subscription.
