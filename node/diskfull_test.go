@@ -101,7 +101,10 @@ func TestRemovalsFreeADiskThatOwnDataHasFilled(t *testing.T) {
 	c.expect(202, "", "DELETE", api+"document/t/a", "")
 	c.expect(201, "", "POST", api+"cursor", `{"query":"REMOVE 'b' IN t"}`, "Idempotency-Key", "once")
 	// A truncation is deferred, and so needs no room, only once the versions of the members are known.
-	eventually(t, "the feature level", func() bool { return s.at("fra", "junk").FeatureLevel() != 0 })
+	eventually(t, "the feature level", func() bool {
+		f, err := c.to.Fabric("demo", "junk")
+		return err == nil && f.FeatureLevel() != 0
+	})
 	c.expect(200, "", "PUT", api+"collection/t/truncate", "", "Idempotency-Key", "twice")
 	eventually(t, "the space of the documents", func() bool {
 		if free := capacity - disk.FolderBytes(cfg.Data); free < cfg.Limits.DiskReserve/8 {
