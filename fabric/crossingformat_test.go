@@ -104,12 +104,23 @@ func TestChildBetweenTwoLooksCounts(t *testing.T) {
 	}
 }
 
+func TestPendingReferenceHasARecheckRepeated(t *testing.T) {
+	t.Parallel()
+	r := openCrossingRegion(t)
+	reply, err := Reservations{r.Fabric}.Serve(t.Context(), &spanning.Recheck("people", "eu", 7).Calls[0].Request)
+	if r.check(nil, err); reply.Busy == "" {
+		t.Error("the news of a loss is taken, although the activation may have read the parents before it")
+	}
+}
+
 func TestFormatOfARecheck(t *testing.T) {
 	t.Parallel()
-	request, _ := json.Marshal(spanning.Recheck("people", "us", 7).Calls[0].Request)
+	recheck := spanning.Recheck("people", "us", 7).Calls[0].Request
+	recheck.Settled = true
+	request, _ := json.Marshal(recheck)
 	item, _ := json.Marshal(spanning.Item{Erased: true})
 	activation := schema.Activation{Rechecked: map[string]uint64{"r": 3}}
-	const want = `{"op":38,"collection":"people","id":"","lost":7}{"erased":true}{"active":{},"broken":{},"rechecked":{"r":3}}`
+	const want = `{"op":38,"collection":"people","id":"","settled":true,"lost":7}{"erased":true}{"active":{},"broken":{},"rechecked":{"r":3}}`
 	if got := string(request) + string(item) + activation.Text(); got != want {
 		t.Errorf("the formats have changed: %s", got)
 	}

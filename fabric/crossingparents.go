@@ -39,6 +39,7 @@ func (u *SpanningCall) prepareCrossing(p *Prepared) (_ *Prepared, err error) {
 		err = s.markParents(parents)
 	default:
 		err = s.findParents(parents, op == spanning.KeepParents)
+		s.settles = s.settles || u.Request.Settled
 	}
 	if err != nil {
 		return nil, err

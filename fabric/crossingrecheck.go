@@ -109,7 +109,8 @@ func isStoredIn(coll *Collection, scope string) bool {
 	return coll.Placement == nil && scope == "" || coll.Placement != nil && scope != "" && coll.Placement.Includes(scope)
 }
 
-// deactivateReferences answers spanning.RecheckChildren.
+// deactivateReferences answers spanning.RecheckChildren. An activation that is under way may have read the parents before the loss,
+// so the sender has to ask again after it.
 func (s *crossingStage) deactivateReferences() (err error) {
 	s.p, err = s.core.prepareSchema(func(current *schema.Schema) (writes []Write, _ error) {
 		for _, from := range current.Referring(s.Request.Collection) {
@@ -117,7 +118,11 @@ func (s *crossingStage) deactivateReferences() (err error) {
 			next.Active, next.Rechecked = maps.Clone(next.Active), map[string]uint64{}
 			maps.Copy(next.Rechecked, from.Activation.Rechecked)
 			for _, fk := range from.Crossing {
-				if name := fk.PromiseName(); fk.To.Name == s.Request.Collection && from.Active(name) && next.Since[name] < s.Request.LostMs {
+				switch name := fk.PromiseName(); {
+				case fk.To.Name != s.Request.Collection:
+				case !from.Active(name):
+					s.Reply.Busy = "a reference is not active yet"
+				case next.Since[name] < s.Request.LostMs:
 					next.Rechecked[name] = next.Active[name]
 					delete(next.Active, name)
 				}

@@ -43,7 +43,7 @@ func (x Crossings) checkStored(ctx context.Context, coll *Collection, a *activat
 			after, more = d.Key, len(n.references) >= spanning.PageSize
 			return !more && ctx.Err() == nil
 		})
-		var check spanning.ReferenceCheck
+		check := spanning.ReferenceCheck{Settled: secure}
 		machine := check.Probe
 		if secure {
 			machine = check.Secure

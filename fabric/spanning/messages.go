@@ -64,6 +64,7 @@ type Request struct {
 	Progress   *Progress `json:"progress,omitempty"`
 
 	Fresh     bool              `json:"fresh,omitempty"`     // first catch up with the members that are reachable
+	Settled   bool              `json:"settled,omitempty"`   // answer about parents only once all members have them
 	Placement *region.Placement `json:"placement,omitempty"` // of the parents
 	Selection Selection         `json:"selection,omitzero"`
 	LostMs    int64             `json:"lost,omitempty"` // when the sender's scope may have lost rows

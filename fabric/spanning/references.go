@@ -50,6 +50,10 @@ type Verdict struct {
 // ReferenceCheck asks other scopes about the references and removals of one transaction, through all its attempts. The zero value
 // is ready for use.
 type ReferenceCheck struct {
+	// Settled accepts only parents that all members of their scope have. An evicted member answers until it learns of its eviction, but
+	// can never give that assurance for the rows that the eviction has lost.
+	Settled bool
+
 	references map[Reference]Verdict
 	removals   map[[2]string]*Search // by collection and key
 	rounds     int
@@ -131,7 +135,9 @@ func (c *ReferenceCheck) findParents(a Asker, op Op, references []Reference, the
 		c.references = map[Reference]Verdict{}
 	}
 	verdicts := map[Reference]Verdict{}
-	first, second := batch[Reference]{request: Request{Op: op, Scope: a.Scope}}, batch[Reference]{request: Request{Op: op, Scope: a.Scope, Fresh: true}}
+	request := Request{Op: op, Scope: a.Scope, Settled: c.Settled}
+	first, second := batch[Reference]{request: request}, batch[Reference]{request: request}
+	second.request.Fresh = true
 	for _, r := range references {
 		if _, listed := verdicts[r]; listed || c.references[r] != (Verdict{}) {
 			continue
