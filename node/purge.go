@@ -126,7 +126,6 @@ func (p regionPurger) purge(ctx context.Context, e fabric.Erasure) (done []strin
 		}
 		return nil, "the purge of its files: " + err.Error(), ctx.Err()
 	}
-	p.actions.forget(pass.Done)
 	return pass.Done, pass.WaitsFor, nil
 }
 

@@ -3,111 +3,226 @@ package node
 import (
 	"cmp"
 	"context"
+	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"sync"
 	"time"
 
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/regional"
+	"github.com/selvedge-db/selvedge/api/regionfeed"
+	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/cluster/subject"
+	"github.com/selvedge-db/selvedge/compute"
 	"github.com/selvedge-db/selvedge/compute/function"
+	"github.com/selvedge-db/selvedge/compute/matview"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/feature"
 )
 
 // An action keeps what it has read in its variables, and can put it into a global request at any later time of its run. A purge covers
-// only the requests from before its mark. So the mark waits until every call that may have read the subject is past its deadline.
+// only the requests from before its mark. So once nothing of a subject can be read any more, a member asks all locations of the parent
+// for their running calls, and sets the mark when those have ended.
+//
+// It asks only if its copy of the parent has or had an action with hosts. The member that has served a read knows of the action, because
+// it first catches up with the caller's parent (regionCall.admit). Other members may not, so it purges their copies of the parent too.
 
-// longestOtherCall bounds the calls that the limits of queries do not: those by a trigger, or at a public address.
-const longestOtherCall = 5 * time.Minute
+// runningActionsMethod asks a parent for the actionReport of its location. The body is the name of the region that is being purged.
+// Within a location it asks a region for the calls on its machine.
+const runningActionsMethod = "running-actions.1"
 
-// actionWaits has, by hash, the monotonic time at which the purge of a subject was first due. No member had its documents from then on.
-// A restart only makes the wait longer.
-type actionWaits struct{ since sync.Map }
+type actionReport struct {
+	Calls []compute.ActionCall `json:"calls"`
+	// Seen covers the global requests of the calls that have ended.
+	Seen clock.Vector `json:"seen,omitempty"`
+}
 
-func (w *actionWaits) forget(hashes []string) {
-	for _, hash := range hashes {
-		w.since.Delete(hash)
+// locatedCall is a call at a location. Two of its machines can use the same number, which only makes a wait longer.
+type locatedCall struct {
+	compute.ActionCall
+	location string
+}
+
+// actionWaits has, by hash, the calls that the mark of a subject waits for, as a []locatedCall. After a restart it waits for those of that time.
+type actionWaits struct{ calls sync.Map }
+
+// first returns a call that is running now, and was when the subject was first asked for.
+func (w *actionWaits) first(hash string, running []locatedCall, isRunning map[locatedCall]bool) (_ locatedCall, found bool) {
+	earlier, _ := w.calls.LoadOrStore(hash, running)
+	for _, call := range earlier.([]locatedCall) {
+		if isRunning[call] {
+			return call, true
+		}
 	}
+	return locatedCall{}, false
 }
 
 // removeDerivedAndAwaitActions runs removeDerived, and restricts an erasure to the subjects that no action may still have. It adds the
 // others to held. waitsFor is empty if the purge can go on.
 func (p regionPurger) removeDerivedAndAwaitActions(ctx context.Context, e fabric.Erasure, held map[string]string) (_ fabric.Erasure, waitsFor string, err error) {
-	inActions, err := p.heldByActions(ctx, e) // comes first, so that the last removal follows the end of the calls
-	if err != nil {
-		return e, "", err
-	}
 	if waitsFor, err = p.removeDerived(ctx, e); waitsFor != "" || err != nil {
 		return e, waitsFor, err
+	}
+	unmarked, err := inView(p.fabric, e.Unmarked)
+	erasedAt, erasedErr := subject.ErasedAt(p.fabric, unmarked.Subjects)
+	if err = cmp.Or(err, erasedErr); err != nil || len(erasedAt) == 0 {
+		return e, "", err
+	}
+	parent := p.parent.region.parent.resolve()
+	if parent == nil {
+		return e, "", errNoParent
+	}
+	if had, err := function.HadActionWithHosts(parent.fabric); err != nil || !had {
+		return e, "", err
+	}
+	hashes := slices.Collect(maps.Keys(erasedAt))
+	inActions, failure := p.heldByActions(ctx, parent.fabric, hashes)
+	if failure != nil {
+		inActions = map[string]string{}
+		for _, hash := range hashes {
+			inActions[hash] = "the fabric has or had an action with hosts, so each of its locations must report the calls that are running: " + failure.Error()
+		}
 	}
 	maps.Copy(held, inActions)
 	first := e.Subjects[0]
 	if e.Subjects = slices.DeleteFunc(slices.Clone(e.Subjects), func(hash string) bool { return inActions[hash] != "" }); len(e.Subjects) == 0 {
-		waitsFor = inActions[first]
+		return e, inActions[first], nil
 	}
-	return e, waitsFor, nil
+	waitsFor, err = p.removeDerived(ctx, e) // the calls may have left timers and requests in the region
+	return e, waitsFor, err
 }
 
-// heldByActions returns the erased subjects whose data a running action may still have, each with the text for its receipt.
-func (p regionPurger) heldByActions(ctx context.Context, e fabric.Erasure) (map[string]string, error) {
-	unmarked, err := inView(p.fabric, e.Unmarked)
-	erasedAt, erasedErr := subject.ErasedAt(p.fabric, unmarked.Subjects)
-	if err = cmp.Or(err, erasedErr); err != nil || len(erasedAt) == 0 {
+// heldByActions returns those of some subjects whose data a running action may still have, each with the text for its receipt.
+func (p regionPurger) heldByActions(ctx context.Context, parent *fabric.Fabric, hashes []string) (map[string]string, error) {
+	ctx, cancel := context.WithTimeout(ctx, 2*viewsTimeout)
+	defer cancel()
+	running, seen, err := p.askForActions(ctx, parent)
+	if err != nil {
 		return nil, err
 	}
-	h := p.parent.region
-	parent := h.parent.resolve()
-	if parent == nil {
-		return nil, errNoParent
+	held, isRunning := map[string]string{}, map[locatedCall]bool{}
+	for _, call := range running {
+		isRunning[call] = true
 	}
-	limits := h.node.cfg.Limits.Query
-	name, longest, err := longestRequestingAction(ctx, parent.fabric, max(limits.Time, limits.TimeMost))
-	if err != nil || name == "" {
-		return nil, err
+	for _, hash := range hashes {
+		if call, found := p.actions.first(hash, running, isRunning); found {
+			held[hash] = fmt.Sprintf("function %s: a call of this action at %s may have read the data subject, and can still put that into a request: "+
+				"the purge goes on when the call has ended", call.Function, call.location)
+		}
 	}
-	held, now := map[string]string{}, p.files.clock.Monotonic()
-	for hash := range erasedAt {
-		if since, _ := p.actions.since.LoadOrStore(hash, now); now-since.(time.Duration) <= longest {
-			held[hash] = fmt.Sprintf("function %s: a call of this action may have read the data subject, and can still put that into a request: "+
-				"the purge waits for %s, the longest that a call may run (limits.query.time-most)", name, longest)
+	if len(held) == len(hashes) {
+		return held, nil
+	}
+	// The purge must find the requests of the calls in this copy of the parent, and the time of its mark must not precede their stamps.
+	if parent.Await(ctx, seen) != nil {
+		return nil, errors.New("their writes have not reached this location yet")
+	}
+	if early := seen.Newest().Millis() - p.files.clock.WallMs(); early > 0 && env.Sleep(ctx, p.files.clock, time.Duration(early+1)*time.Millisecond) != nil {
+		return nil, fmt.Errorf("the clock of another location is %d ms ahead: correct it", early)
+	}
+	for _, hash := range hashes {
+		if held[hash] == "" {
+			p.actions.calls.Delete(hash)
 		}
 	}
 	return held, nil
 }
 
-// longestRequestingAction returns the action that may queue requests and can run longest, or "". It includes replaced versions, whose calls go on.
-func longestRequestingAction(ctx context.Context, parent *fabric.Fabric, longestQuery time.Duration) (name string, longest time.Duration, _ error) {
-	all, err := function.All(parent)
-	if err != nil {
-		return "", 0, err
+// askForActions combines the reports of all locations of the parent.
+func (p regionPurger) askForActions(ctx context.Context, parent *fabric.Fabric) (running []locatedCall, seen clock.Vector, _ error) {
+	if feature.Lacks(parent.FeatureLevel(), feature.Repairs) {
+		return nil, nil, errors.New("one runs an older version, which cannot: finish the upgrade")
 	}
-	for i := range all {
-		versions, err := function.History(parent, all[i].Name)
-		if err != nil {
-			return "", 0, err
+	n, ref := p.parent.region.node, p.parent.region.reg.ref()
+	locations := namesOfMembers(parent.Status().Members.Remaining())
+	reports, errs := regionfeed.Each(locations, func(location string) (actionReport, error) {
+		return n.regions.runningActionsAt(ctx, location, regional.Ref{Tenant: ref.Tenant, Fabric: ref.Fabric}, ref.Region)
+	})
+	for i, location := range locations {
+		if errs[i] != nil {
+			return nil, nil, fmt.Errorf("bring %s back, or evict it; the last attempt has failed: %w", location, errs[i])
 		}
-		for j := range versions {
-			fn, limit := &versions[j], longestQuery
-			if fn.Public || fn.Stream != "" {
-				limit = max(limit, longestOtherCall)
-			}
-			if limit > longest && mayQueueRequests(ctx, parent, fn) {
-				name, longest = fn.Name, limit
-			}
+		for _, call := range reports[i].Calls {
+			running = append(running, locatedCall{call, location})
 		}
+		seen = seen.Max(reports[i].Seen)
 	}
-	return name, longest, nil
+	return running, seen, nil
 }
 
-// requestMember matches the ways in which code names the member request: after a dot, in quotes, and in a destructuring.
-var requestMember = regexp.MustCompile("[.'\"`]\\s*request\\b|[{,]\\s*request\\s*[,}:=]")
-
-// mayQueueRequests spares the actions that only fetch. It is true where it cannot read all the code.
-func mayQueueRequests(ctx context.Context, parent *fabric.Fabric, fn *function.Function) bool {
-	if !fn.Action || len(fn.Hosts) == 0 {
-		return false
+func (d *regionDirectory) runningActionsAt(ctx context.Context, location string, ref regional.Ref, purged string) (r actionReport, _ error) {
+	reply, err := d.CallAt(ctx, location, ref, runningActionsMethod, []byte(purged))
+	if err == nil {
+		err = json.Unmarshal(reply, &r)
 	}
-	code, err := fn.Code(ctx, parent)
-	return err != nil || fn.Language == function.WebAssembly || len(fn.Modules) > 0 || requestMember.MatchString(code.Source)
+	return r, err
+}
+
+// actionReporter answers runningActionsMethod.
+type actionReporter struct {
+	node    *Node
+	running *compute.RunningActions
+}
+
+func (a actionReporter) serve(ctx context.Context, in regional.Inbound) ([]byte, error) {
+	if in.Region != "" {
+		return json.Marshal(actionReport{Calls: a.running.WithHosts(in.Tenant, in.Ref.Fabric)})
+	}
+	if err := a.awaitViews(ctx, in.Ref, string(in.Body)); err != nil {
+		return nil, err
+	}
+	calls, err := a.inRegions(ctx, in.Ref)
+	if err != nil {
+		return nil, err
+	}
+	calls = append(calls, a.running.WithHosts(in.Tenant, in.Ref.Fabric)...)
+	return json.Marshal(actionReport{Calls: calls, Seen: in.Fabric.Seen()})
+}
+
+// awaitViews keeps a call that begins after the report from finding a removed row of a region in a global materialized query.
+func (a actionReporter) awaitViews(ctx context.Context, parent regional.Ref, regionName string) error {
+	h, err := a.node.find(parent.Tenant, parent.Fabric)
+	if err != nil || !matview.MayHaveCopied(h.fabric, regionName) {
+		return err
+	}
+	views := h.views.Load()
+	if views == nil {
+		return api.Fail(api.ReadOnly, "the materialized queries of the fabric have not started yet")
+	}
+	ctx, cancel := context.WithTimeout(ctx, viewsTimeout)
+	defer cancel()
+	if err := views.AwaitGlobal(ctx, regionName); err != nil {
+		return api.Wrap(api.DeadlineExceeded, err)
+	}
+	return nil
+}
+
+// inRegions returns the calls on the machines that run the regions of a parent at this location. These can write to the parent too.
+func (a actionReporter) inRegions(ctx context.Context, parent regional.Ref) (calls []compute.ActionCall, _ error) {
+	n := a.node
+	if n.routes == nil { // the location has a single machine
+		return nil, nil
+	}
+	regions, err := n.regions.List(parent.Tenant, parent.Fabric)
+	if err != nil {
+		return nil, err
+	}
+	found := map[compute.ActionCall]bool{} // a machine reports all its calls for each of its regions
+	for _, info := range regions {
+		if !info.Member {
+			continue
+		}
+		r, err := n.regions.runningActionsAt(ctx, n.cfg.Location.Name, regional.Ref{Tenant: parent.Tenant, Fabric: parent.Fabric, Region: info.Name}, "")
+		if err != nil {
+			return nil, err
+		}
+		for _, call := range r.Calls {
+			found[call] = true
+		}
+	}
+	return slices.Collect(maps.Keys(found)), nil
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/selvedge-db/selvedge/cluster/subject"
+	"github.com/selvedge-db/selvedge/compute/function"
 	"github.com/selvedge-db/selvedge/compute/matview"
 	"github.com/selvedge-db/selvedge/compute/outbox"
 	"github.com/selvedge-db/selvedge/compute/pipelinerunner"
@@ -38,5 +39,6 @@ func hasReachedParent(parent *fabric.Fabric, regionName string) (bool, error) {
 	}
 	joins, joinsErr := pipelinerunner.JoinsOf(parent, regionName)
 	requests, err := outbox.FindGlobalRequests(parent)
-	return joins.InParent() || len(requests.All) > 0, cmp.Or(joinsErr, err)
+	hadActions, actionsErr := function.HadActionWithHosts(parent) // a call at a former location may have queued a request that nobody else has
+	return joins.InParent() || len(requests.All) > 0 || hadActions, cmp.Or(joinsErr, err, actionsErr)
 }

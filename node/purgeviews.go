@@ -14,6 +14,7 @@ import (
 	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/cluster/subject"
+	"github.com/selvedge-db/selvedge/compute/function"
 	"github.com/selvedge-db/selvedge/compute/pipelinerunner"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/layout"
@@ -103,16 +104,18 @@ func (p parentPurger) registered(list func(parent *hosted) ([]string, error)) ([
 	}), err
 }
 
-// locations returns those for whose copy of the parent this member answers.
-func (p parentPurger) locations(parent *hosted) []string {
+// locations returns those for whose copy of the parent this member answers. With actions these are all, because another member may
+// have confirmed before it knew of one (purgeactions.go).
+func (p parentPurger) locations(parent *hosted) ([]string, error) {
+	hadActions, err := function.HadActionWithHosts(parent.fabric)
 	here, members := p.region.node.cfg.Location.Name, p.region.fabric.Status().Members
 	names := []string{here}
 	for _, m := range parent.fabric.Status().Members.Remaining() {
-		if _, isMember := members.ByName(m.Name); m.Name != here && !isMember {
+		if _, isMember := members.ByName(m.Name); m.Name != here && (!isMember || hadActions) {
 			names = append(names, m.Name)
 		}
 	}
-	return names
+	return names, err
 }
 
 // purge returns the subjects that the parent no longer has in its history and, with files, in no file either. It adds to held what
@@ -190,7 +193,8 @@ func (p parentPurger) purgeEverywhere(ctx context.Context, parent *hosted, copie
 	request := viewPurge{Region: ref.Region, Marks: slices.Compact(slices.Sorted(maps.Values(marks))), Now: e.Now, Files: files,
 		After: parent.fabric.Seen(), Pipelines: copies.joins.InParent(), Logged: copies.wereLogged(), Reads: map[string]int64{}}
 	reads, err := p.lastReads(e.Subjects)
-	if err != nil {
+	locations, locationsErr := p.locations(parent)
+	if err = cmp.Or(err, locationsErr); err != nil {
 		return nil, err
 	}
 	for hash, ms := range reads {
@@ -203,7 +207,7 @@ func (p parentPurger) purgeEverywhere(ctx context.Context, parent *hosted, copie
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	for _, location := range p.locations(parent) {
+	for _, location := range locations {
 		var finished []string // sorted, as in the request
 		reply, err := n.regions.CallAt(ctx, location, regional.Ref{Tenant: ref.Tenant, Fabric: ref.Fabric}, purgeViewsMethod, body)
 		if err == nil {

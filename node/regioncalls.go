@@ -236,7 +236,7 @@ func (c regionCall) handle(ctx context.Context) ([]byte, error) {
 		}
 		return handler.(regional.Handler)(ctx, regional.Inbound{Ref: c.ref(), Fabric: parent, From: c.From, Body: c.Body})
 	}
-	if c.Method == functions.FindResultMethod { // its region only names the set, and may still be joining
+	if c.Method == functions.FindResultMethod || c.Method == runningActionsMethod { // the region only names the set or machine, and may still be joining
 		return handler.(regional.Handler)(ctx, regional.Inbound{Ref: c.ref(), From: c.From, Body: c.Body})
 	}
 	r, err := d.find(c.ref())

@@ -50,7 +50,7 @@ func (h *functionHost) beginAction(transact action.Transact, recordFetch func([]
 func (f Verbs) attemptAction(ctx context.Context, c *api.Call, j *job) (out outcome, err error) {
 	h := &functionHost{ctx: ctx, service: f.service, call: c, function: j.Function, scopes: &actionScopes{job: j}}
 	j.bind(h)
-	defer f.service.Compute.RunningActions.Add(c.Tenant, c.FabricName, j.Function.Key())()
+	defer f.service.Compute.RunningActions.Add(c.Tenant, c.FabricName, j.Function)()
 	// A deploy does not wait for a call that it has not counted yet, and may already have removed the old schemas.
 	if out.Superseded, err = h.isSuperseded(); out.Superseded || err != nil {
 		return out, err

@@ -23,7 +23,7 @@ import (
 // RunnerEnv returns the dependencies of the runners of functions and pipelines
 // in one fabric.
 func RunnerEnv(s *api.Service, tenant, name string, f *fabric.Fabric, streams *partition.Coordinator) compute.Env {
-	return compute.Env{Fabric: f, Tenant: tenant, Name: name, Location: s.Local().Name, DB: &database{s.ForRunners(tenant, name, f), s}, Streams: streams,
+	return compute.Env{Fabric: f, Tenant: tenant, Name: name, Location: s.Local().Name, DB: &database{s.ForRunners(tenant, name, f), s, tenant, name}, Streams: streams,
 		HTTP: s.Compute.Sender, Sandbox: s.Compute.Runner, Deliveries: &s.Compute.Log(tenant, name).Deliveries,
 		Traffic: &s.Compute.Log(tenant, name).PipelineTraffic, CheckGrowth: func() error { return s.CheckGrowth(tenant) },
 		IsPaused: func(consumer string) bool { return applylock.IsPaused(f, consumer, s.Now()) },
@@ -39,7 +39,8 @@ func CallEnv(s *api.Service, c *api.Call) compute.Env {
 // callback as one request within the tenant's limits.
 type database struct {
 	*api.RunnerVerbs
-	service *api.Service
+	service      *api.Service
+	tenant, name string
 }
 
 // Transact runs do in a transaction that also acknowledges options.Acks. It has the permissions of the function options.As, or all rights
@@ -64,6 +65,7 @@ func (d *database) Transact(ctx context.Context, options compute.TxOptions, do f
 
 // CallAction runs a function that commits its own transactions, in whichever scope, and then acknowledges its message.
 func (d *database) CallAction(ctx context.Context, options compute.TxOptions, call compute.Invocation) error {
+	defer d.service.Compute.RunningActions.Add(d.tenant, d.name, options.As)() // it has the message while it waits for admission
 	return d.Admit(ctx, options, func(ctx context.Context, c *api.Call, acks stream.Acks) error {
 		return (&delivery{Of(d.service), c, jobOfMessage(c, options.As, call), acks}).run(ctx)
 	})

@@ -1,11 +1,9 @@
 package functions
 
 import (
-	"errors"
 	"slices"
 
 	"github.com/selvedge-db/selvedge/api"
-	"github.com/selvedge-db/selvedge/compute/function"
 	"github.com/selvedge-db/selvedge/compute/requests"
 	"github.com/selvedge-db/selvedge/compute/trigger"
 	"github.com/selvedge-db/selvedge/errcode"
@@ -48,9 +46,6 @@ func (h *functionHost) queueRequest(address string, options value.Value) error {
 	if err != nil || h.trial != nil { // a dry run (trial) only validates the request
 		return err
 	}
-	if err := h.checkActionIsStored(); err != nil {
-		return err
-	}
 	redactor, err := h.redactor() // keeps the values of secrets out of the stored request
 	if err != nil {
 		return err
@@ -59,20 +54,6 @@ func (h *functionHost) queueRequest(address string, options value.Value) error {
 	// handles. h.depth is a hop count that stops functions from triggering each other forever.
 	m := api.StreamMessage{Key: h.subjectKey(), Payload: value.AppendJSON(nil, redactor.RedactRequest(r.Value())), Properties: consumer.WithDepth(value.Null(), h.depth), JSON: true}
 	return api.StreamsOf(h.service).PublishUnchecked(h.call, h.function.Name+trigger.RequestsSuffix, m)
-}
-
-// checkActionIsStored refuses the global request of an action whose version is gone. It may have read a data subject, and erasures wait
-// only for the actions that they find.
-func (h *functionHost) checkActionIsStored() error {
-	f, fn := h.call.Fabric, h.function
-	if !fn.Action || f.Scope.Region != "" || !f.Schema().HasPlaced() {
-		return nil
-	}
-	_, err := function.Version(h.ctx, f, fn.Name, fn.Version)
-	if errors.Is(err, function.ErrVersionNotFound) {
-		return api.Fail(api.Refused, "db.request: this version of %s was removed while the action was running: let its calls end before you drop it", errcode.Quote(fn.Name))
-	}
-	return err
 }
 
 // parseRequest parses a request, and refuses one that the function may not send.

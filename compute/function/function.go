@@ -22,6 +22,7 @@
 //	_functioncode/NAME:VERSION   {source, written, map}     Code, needed only to load the function; the last two for TypeScript
 //	_functioncode/NAME:VERSION:map {map}                    the source map (v3) of code that was bundled from several files
 //	_functioncode/:NAME          {value, changed, user}     a secret
+//	_functioncode/@action        {}                         see HadActionWithHosts
 //
 // modulestore.go describes the documents of shared modules.
 package function
@@ -292,6 +293,9 @@ func Deploy(ctx context.Context, fab *fabric.Fabric, f *Function, code *Code) (c
 	if slices.ContainsFunc(existing, func(old Function) bool { return old.Version == f.Version }) {
 		t.Writes = append(t.Writes, keepVersion(f, f.Deployed)...)
 	}
+	if err := noteActions(ctx, fab, &t, append([]Function{*f}, existing...)); err != nil {
+		return nil, err
+	}
 	existing = slices.DeleteFunc(existing, func(old Function) bool { return old.Version == f.Version })
 	for _, old := range existing[min(len(existing), MaxVersions-1):] {
 		t.Writes = append(t.Writes, versionRemovals(&old)...)
@@ -518,6 +522,9 @@ func Drop(ctx context.Context, fab *fabric.Fabric, name string) (seen clock.Vect
 	t := fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.Remove, Collection, name, value.Null())}}
 	for i := range all {
 		t.Writes = append(t.Writes, versionRemovals(&all[i])...)
+	}
+	if err := noteActions(ctx, fab, &t, all); err != nil {
+		return nil, err
 	}
 	err = changeset.Then(ctx, func(ctx context.Context) error {
 		receipt, err := fab.Commit(ctx, t)

@@ -1,6 +1,7 @@
 package trigger
 
 import (
+	"context"
 	"strings"
 
 	"github.com/selvedge-db/selvedge/compute/function"
@@ -34,4 +35,14 @@ func (h handler) cutSubject(fn *function.Function, m *stream.LeasedMessage) (sub
 	fired.Key = []byte(id)
 	first, _, _ := strings.Cut(subject, "/") // see fabric.JoinSubjects
 	return scope.Subject(regionName, first), fabric.SecondSubject(regionName, subject), &fired
+}
+
+// dropIfErased acknowledges a message that the subscription had read before an erasure deleted it. The erasure waits only for the calls
+// of actions that are running, so no later one may get its subject's data.
+func (h handler) dropIfErased(ctx context.Context, fn *function.Function, m *stream.LeasedMessage) (dropped bool, _ error) {
+	subject, _, _ := h.cutSubject(fn, m)
+	if erased, err := h.consumer.IsErased(m, subject); err != nil || !erased {
+		return false, err
+	}
+	return true, h.consumer.DB.Forward(ctx, m, h.consumer.DeadLetters, nil)
 }

@@ -192,6 +192,11 @@ func (h handler) Handle(ctx context.Context, messages []stream.LeasedMessage) er
 	if fn.Action && len(messages) > 1 {
 		return errSplit
 	}
+	if fn.IsActionWithHosts() {
+		if dropped, err := h.dropIfErased(ctx, fn, &messages[0]); dropped || err != nil {
+			return consumer.MarkUnavailable(err)
+		}
+	}
 	spans := h.startSpans(messages)
 	isAction := fn.Action && !messages[0].Tag.Moved
 	if !isAction {

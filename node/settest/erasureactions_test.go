@@ -1,84 +1,194 @@
 package settest
 
 import (
+	"errors"
+	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/selvedge-db/selvedge/client"
-	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/node"
 )
 
-// startSlowAction calls an action that reads the subject eu:in-action, and then pauses. finish lets it queue a request with what it has
-// read, and returns the error of the call.
-func startSlowAction(t *testing.T, longest time.Duration) (s erasureShop, finish func() error) {
-	paused, resumed := make(chan struct{}), make(chan struct{})
-	resume := sync.OnceFunc(func() { close(resumed) })
-	receiver := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
-		if r.URL.Path == "/pause" {
-			close(paused)
-			<-resumed
+// actionShop is a shop whose actions can call a receiver. That holds each request for /pause/NAME until the test resumes it.
+type actionShop struct {
+	erasureShop
+	receiver *httptest.Server
+	paths    *sync.Map // those that it has got
+	pauses   *sync.Map // the channel of each paused path
+}
+
+// newActionShop starts some machines. members is the JSON list of the locations of the region eu.
+func newActionShop(t *testing.T, members string, machines ...string) actionShop {
+	p := newPlanet(t)
+	p.configure = func(c *node.Config) { c.Functions.Networks = []string{"127.0.0.0/8"} }
+	for _, name := range machines {
+		p.add(name)
+	}
+	s := actionShop{erasureShop: erasureShop{p}, paths: new(sync.Map), pauses: new(sync.Map)}
+	s.call("fra/a1", "_system", `POST /database {"name": "shop"}`)
+	s.await(`POST /regions {"name": "eu", "outside": "forward", "locations": ` + members + `}`)
+	s.await(`POST /collection {"name": "people", "placement": {"by": "region"}}`)
+	s.receiver = httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		s.paths.Store(r.URL.Path, nil)
+		if name, pauses := strings.CutPrefix(r.URL.Path, "/pause/"); pauses {
+			select {
+			case <-s.pause(name):
+			case <-t.Context().Done():
+			}
 		}
 	}))
-	t.Cleanup(receiver.Close)
-	t.Cleanup(resume)
-	p := newPlanet(t)
-	p.configure = func(c *node.Config) {
-		c.Functions.Networks, c.Limits.Query.Time, c.Limits.Query.TimeMost = []string{"127.0.0.0/8"}, longest, longest
-	}
-	p.add("fra/a1")
-	s = newErasureShop(p, "eu")
-	s.insert("in-action")
-	s.await(`PUT /functions/slow {"action": true, "hosts": ["` + receiver.Listener.Addr().String() + `"], "code": "export default async (a, db) => { ` +
-		`const {mail} = await db.get('people', a.key); if (a.warm) return; await fetch('` + receiver.URL + `/pause'); ` +
-		`await db.request('` + receiver.URL + `/' + mail) }"}`)
-	s.await(`POST /functions/slow/call {"key": "eu:in-action", "warm": true}`)
+	t.Cleanup(s.receiver.Close)
+	return s
+}
+
+func (s actionShop) pause(name string) chan struct{} {
+	resumed, _ := s.pauses.LoadOrStore(name, make(chan struct{}))
+	return resumed.(chan struct{})
+}
+
+func (s actionShop) awaitPath(path string) {
+	s.Helper()
+	s.eventually(func() error {
+		if _, found := s.paths.Load(path); !found {
+			return fmt.Errorf("the receiver has not got %s", path)
+		}
+		return nil
+	})
+}
+
+// deploy deploys an action, in whose code url is the address of the receiver.
+func (s actionShop) deploy(name, options, code string) {
+	s.Helper()
+	s.await(fmt.Sprintf(`PUT /functions/%s {"action": true, "hosts": [%q], %s "code": %q}`, name, s.receiver.Listener.Addr(), options,
+		"const url = '"+s.receiver.URL+"'; export default async (a, db) => { "+code+" }"))
+}
+
+// lateRequest reads a person, pauses, and then queues a request with what it has read. No search of its text finds that.
+const lateRequest = `const {mail} = await db.get('people', a.key); if (!a.pause) return; await fetch(url + '/pause/' + a.pause); ` +
+	`await db['req' + 'uest'](url + '/' + mail)`
+
+// startCall calls the action slow for the person eu:NAME, and returns when it has paused. finish lets it end.
+func (s actionShop) startCall(machine, name string, headers ...string) (finish func()) {
+	s.Helper()
+	call := `POST /functions/slow/call {"key": "eu:` + name + `"`
+	s.eventually(func() error { _, err := s.try(machine, "shop", call+"}", headers...); return err })
 	ended := make(chan error, 1)
 	go func() {
-		_, err := s.try("fra/a1", "shop", `POST /functions/slow/call {"key": "eu:in-action"}`)
+		_, err := s.try(machine, "shop", call+`, "pause": "`+name+`"}`, headers...)
 		ended <- err
 	}()
-	select {
-	case <-paused:
-	case err := <-ended:
-		t.Fatalf("the action has ended early: %v", err)
+	s.awaitPath("/pause/" + name)
+	return func() {
+		s.Helper()
+		close(s.pause(name))
+		s.must(<-ended)
 	}
-	return s, func() error { resume(); return <-ended }
 }
+
+const waitsForSlow = "function slow: a call of this action"
 
 func TestReceiptCoversTheLateRequestOfAnAction(t *testing.T) {
 	t.Parallel()
-	s, finish := startSlowAction(t, 6*time.Second)
-	s.await(erasureOf("eu:in-action"), `"complete":false`, "function slow: a call of this action")
-	if err := finish(); err != nil && !strings.Contains(err.Error(), string(errcode.DeadlineExceeded)) { // a slow machine can miss the deadline
-		t.Fatal(err)
+	for name, members := range map[string]string{"outsider": `["fra"]`, "member": `["fra", "syd"]`} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := newActionShop(t, members, "fra/a1", "syd/a1")
+			s.insert("in-action")
+			s.insert("bystander")
+			s.deploy("slow", "", lateRequest)
+			finish := s.startCall("syd/a1", "in-action")
+			s.await(erasureOf("eu:in-action"), `"complete":false`, waitsForSlow+" at syd")
+			if name == "outsider" { // the only member has noted the running calls, so a later one holds nothing up
+				s.startCall("fra/a1", "bystander")
+			}
+			finish()
+			s.awaitPath("/in-action@example.org")
+			s.erase("in-action")
+		})
 	}
+}
+
+func TestReceiptWaitsForAnActionInAnotherSet(t *testing.T) {
+	t.Parallel()
+	s := newActionShop(t, `["fra"]`, "fra/a1", "fra/b1")
+	s.move("shop.eu", "fra/b")
+	s.insert("in-action")
+	s.deploy("slow", "", lateRequest)
+	finish := s.startCall("fra/a1", "in-action", "Selvedge-Region: eu")
+	s.await(erasureOf("eu:in-action"), `"complete":false`, waitsForSlow)
+	finish()
+	s.await(erasureOf("eu:in-action"), `"complete":true`)
+}
+
+func TestReceiptWaitsForTheCallOfADroppedAction(t *testing.T) {
+	t.Parallel()
+	s := newActionShop(t, `["fra"]`, "fra/a1")
+	s.insert("in-action")
+	s.deploy("slow", "", `await db.get('people', a.key); if (a.pause) await fetch(url + '/pause/' + a.pause)`)
+	finish := s.startCall("fra/a1", "in-action")
+	s.await("DELETE /functions/slow")
+	s.await(erasureOf("eu:in-action"), `"complete":false`, waitsForSlow)
+	finish()
 	s.erase("in-action")
 }
 
-func TestReceiptDoesNotWaitForAnActionThatOnlyFetches(t *testing.T) {
+func TestReceiptDoesNotWaitForAnActionThatIsNotRunning(t *testing.T) {
 	t.Parallel()
-	s := newErasureShop(newPlanet(t, "fra/a1"), "eu")
+	s := newActionShop(t, `["fra"]`, "fra/a1")
 	s.insert("not-in-action")
-	s.await(`PUT /functions/relay {"action": true, "hosts": ["example.com"], "code": "export default (request) => fetch(request.url)"}`)
+	s.deploy("slow", "", `await db.request(url)`)
 	s.erase("not-in-action")
 }
 
-func TestDroppedActionQueuesNoRequestAfterAReceipt(t *testing.T) {
+func TestReceiptOfAFabricWithActionsNamesALocationThatIsDown(t *testing.T) {
 	t.Parallel()
-	s, finish := startSlowAction(t, time.Hour)
-	s.await(`PUT /functions/slow {"code": "export default () => 1"}`)
-	s.await(erasureOf("eu:in-action"), `"complete":false`, "function slow: a call of this action")
-	s.await("DELETE /functions/slow")
-	s.await(erasureOf("eu:in-action"), `"complete":true`)
-	if err := finish(); err == nil || !strings.Contains(err.Error(), "was removed while") {
-		t.Errorf("the request was not refused: %v", err)
+	s := newActionShop(t, `["fra"]`, "fra/a1", "syd/a1")
+	s.deploy("slow", "", lateRequest)
+	s.eventually(func() error { return s.replyHas("syd/a1", "shop", "GET /functions", "slow") })
+	s.stop("syd")
+	s.await(erasureOf("eu:ana"), `"complete":false`, "bring syd back, or evict it")
+	s.eventually(func() error {
+		_, err := s.client("fra/a1", "_system").EvictFromPlanet(s.Context(), client.Eviction{Locations: []string{"syd"}})
+		return err
+	})
+	s.await(erasureOf("eu:ana"), `"complete":true`, `"evicted":["syd"]`)
+}
+
+func TestTriggeredActionGetsNoMessageThatWasErasedWhileItWaited(t *testing.T) {
+	t.Parallel()
+	s := newActionShop(t, `["fra"]`, "fra/a1")
+	s.await(`POST /streams/chat?global=true {"placement": {"by": "_key"}}`)
+	s.deploy("slow", `"stream": "chat",`, `await fetch(url + a.value)`)
+	s.await(`POST /streams/chat/messages [{"key": "eu:bob", "value": "/first"}, {"key": "eu:bob", "value": "/pause/bob"}, ` +
+		`{"key": "eu:ana", "value": "/erased"}, {"key": "eu:bob", "value": "/last"}]`)
+	s.awaitPath("/pause/bob")
+	s.await(erasureOf("eu:ana"), `"complete":false`, waitsForSlow)
+	close(s.pause("bob"))
+	s.awaitPath("/last")
+	if _, found := s.paths.Load("/erased"); found {
+		t.Error("a call has begun with the erased message")
 	}
-	s.must(s.checkFiles("", "in-action@", false))
+}
+
+func TestReceiptWaitsForTheUpgradeOfAFabricWithActions(t *testing.T) {
+	t.Parallel()
+	s, upgrade := newOlderShop(t)
+	s.eventually(func() error {
+		f, err := s.fixture.Owner("fra").Fabric(tenant, "shop")
+		if err == nil && f.FeatureLevel() == 0 {
+			err = errors.New("the feature level is not known yet")
+		}
+		return err
+	})
+	s.insert("in-older")
+	s.await(`PUT /functions/relay {"action": true, "hosts": ["127.0.0.1:1"], "code": "export default () => 1"}`)
+	s.await(erasureOf("eu:in-older"), `"complete":false`, "finish the upgrade")
+	upgrade()
+	s.erase("in-older")
 }
 
 func TestReceiptNamesAnEvictedOutsiderOnceTheParentHasHadData(t *testing.T) {

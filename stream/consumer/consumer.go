@@ -240,6 +240,22 @@ func (c Consumer) subjectErasedOrMoved(m *stream.LeasedMessage, derived []string
 	return slices.ContainsFunc(derived, isGone) || slices.ContainsFunc(fields, func(field value.Member) bool { return isGone(field.Value.Str()) })
 }
 
+// IsErased reports whether a message of a region belongs to an erased data subject, and has no values of others. subject is the one
+// that its key names, or "".
+func (c Consumer) IsErased(m *stream.LeasedMessage, subject string) (bool, error) {
+	scope := c.Fabric.Scope
+	if scope.Region == "" {
+		return false, nil
+	}
+	v := c.Fabric.View()
+	defer func() { _ = v.Close() }()
+	if fabric.CodeOf(scope.CheckSubject(v, subject)) != fabric.SubjectErased && !scope.IsMessageErased(v, string(m.Key), m.Payload) {
+		return false, nil
+	}
+	shared, err := c.hasOthers(fabric.ListedSubjects(m.Properties))
+	return !shared, err
+}
+
 func (c Consumer) hasOthers(listed []string) (bool, error) {
 	v := c.Fabric.View()
 	defer func() { _ = v.Close() }()
