@@ -46,7 +46,7 @@ type Erasure struct {
 	// deletes such a message if it may hold a subject, instead of waiting for it. It may be nil.
 	AbandonedBefore func(stream string) int64
 	// IsUnlisted reports whether a message is a pipeline's, and may have values of subjects that it does not list. It may be nil.
-	IsUnlisted func(stream string, publishedMs int64, properties, payload []byte) bool
+	IsUnlisted func(stream string, properties, payload []byte) bool
 	// SparesShared makes Removals leave the timers and exports that SharedSearch.OfSecond finds.
 	SparesShared bool
 }

@@ -130,7 +130,7 @@ func (s *SharedSearch) Next(key string, lines []string, texts ...[]byte) (hashes
 // judgeMessage is judgeDerived for a message of a stream. One without a complete list of subjects holds back all erased ones whatever its
 // age, because it can be the copy of an earlier one.
 func (s *sweep) judgeMessage(m *codec.Message, stamp clock.Stamp, stream string) (subject string) {
-	if !s.final || s.isUnlisted == nil || !s.isUnlisted(stream, stamp.Time.Millis(), m.Properties, m.Payload) {
+	if !s.final || s.isUnlisted == nil || !s.isUnlisted(stream, m.Properties, m.Payload) {
 		return s.judgeDerived(subjectsOfMessage(m), stamp, stream)
 	}
 	for hash := range s.markedMs {

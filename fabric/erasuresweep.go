@@ -48,7 +48,7 @@ type sweep struct {
 	held     map[string]string // see Purge.Held
 
 	abandonedBefore func(stream string) int64 // see Erasure
-	isUnlisted      func(stream string, publishedMs int64, properties, payload []byte) bool
+	isUnlisted      func(stream string, properties, payload []byte) bool
 	keepsUnclear    bool
 
 	onlyPoints    bool

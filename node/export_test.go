@@ -1,6 +1,7 @@
 package node
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"slices"
@@ -344,4 +345,30 @@ func (n *Node) WillRecords(name string) (records []fabric.RecordWrite, _ error) 
 		})
 		return records, errors.Join(err, scanErr)
 	})
+}
+
+// FinishedFilterChecks counts the regions against which a fabric has checked its MQTT filters. It is 0 while a check runs.
+func (n *Node) FinishedFilterChecks(name string) int {
+	h, err := n.find("demo", name)
+	if err != nil || !h.filterCheck.running.TryLock() {
+		return 0
+	}
+	defer h.filterCheck.running.Unlock()
+	count, _ := inView(h.fabric, func(v *fabric.View) (int, error) {
+		data, _, err := h.fabric.Streams().Record(v, filterChecksKey)
+		return bytes.Count(data, []byte(`"by":`)), err
+	})
+	if h.filterCheck.waiting.Load() {
+		return 0
+	}
+	return count
+}
+
+// ForgetFilterChecks deletes the record of those checks, which 0.4.0 does not have.
+func (n *Node) ForgetFilterChecks(ctx context.Context, name string) error {
+	f, err := n.Fabric("demo", name)
+	if err == nil {
+		_, err = f.Commit(ctx, fabric.Transaction{Records: []fabric.RecordWrite{{Key: filterChecksKey}}})
+	}
+	return err
 }

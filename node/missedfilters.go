@@ -39,7 +39,12 @@ type checkedRegion struct {
 type filterCheckQueue struct {
 	running sync.Mutex
 	waiting atomic.Bool
+	// foundNoRegions says that a check has found the parent without regions, so all filters that name one are later. running guards it.
+	foundNoRegions bool
 }
+
+// unknownCreation is in checkedRegion.Creations if the filters may be from any region of that name.
+const unknownCreation = "-"
 
 // CheckFilters implements api.FilterChecker.
 func (d *regionDirectory) CheckFilters(tenant, name string) {
@@ -90,6 +95,9 @@ func (c filterCheck) run(ctx context.Context) error {
 	f := c.parent.fabric
 	regions, err := c.regions()
 	if err != nil || len(regions) == 0 {
+		if err == nil {
+			c.parent.filterCheck.foundNoRegions = true
+		}
 		return err
 	}
 	stored, err := inView(f, func(v *fabric.View) ([]byte, error) {
@@ -137,8 +145,14 @@ func (c filterCheck) advance(ctx context.Context, checks *filterChecks, regions 
 	h, here := c.parent, c.parent.node.cfg.Location.Name
 	status := h.fabric.Status()
 	if checks.Registered != status.Self && hasRejoined(status, here) {
-		if _, err := c.subjects(ctx, regions); err != nil {
+		named, err := c.subjects(ctx, regions)
+		if err != nil {
 			return err
+		}
+		for _, r := range regions { // an older version has not noted which creation its filters mean
+			if _, known := checks.Regions[r.Name]; !known && r.RecreatedMs != 0 && len(named[r.Name]) > 0 && !h.filterCheck.foundNoRegions {
+				checks.Regions[r.Name] = checkedRegion{Creations: []string{unknownCreation}}
+			}
 		}
 		checks.Registered = status.Self
 	}

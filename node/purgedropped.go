@@ -48,9 +48,13 @@ func (c regionChange) surveyDrops(ctx context.Context) error {
 	})
 	former := subject.Unconfirmed{Locations: slices.DeleteFunc(namesOfMembers(members.Members()), func(name string) bool { return slices.Contains(locations, name) })}
 	var waiting []string
+	holdup := ""
 	for i, name := range locations {
 		if errs[i] != nil {
 			waiting = append(waiting, name)
+			if e := api.AsError(errs[i]); e.Code == api.Overloaded {
+				holdup = ": " + e.Message
+			}
 		}
 		former.Moves = append(former.Moves, replies[i].Moves...)
 		for _, removed := range replies[i].Machines {
@@ -58,7 +62,7 @@ func (c regionChange) surveyDrops(ctx context.Context) error {
 		}
 	}
 	if len(waiting) > 0 {
-		return api.Fail(api.RegionUnreachable, "waiting for %s to confirm the purge of dropped regions", strings.Join(waiting, ", "))
+		return api.Fail(api.RegionUnreachable, "waiting for %s to confirm the purge of dropped regions%s", strings.Join(waiting, ", "), holdup)
 	}
 	*c.reply = former
 	return nil
@@ -176,7 +180,9 @@ func (p dropPurger) start() (done bool, err error) {
 		ids = append(ids, l.Key)
 	}
 	ids = slices.Compact(slices.Sorted(slices.Values(ids)))
-	done = p.once(viewsNote, p.purgeParent)
+	if done, err = p.startParent(); err != nil {
+		return false, err
+	}
 	for _, name := range p.erasure.Names {
 		if name.Region != p.ref.Region {
 			continue
@@ -193,6 +199,39 @@ func (p dropPurger) start() (done bool, err error) {
 		}) && done
 	}
 	return done, err
+}
+
+// startParent is start for purgeParent. That waits for the pipelines that have joined a shard, as it does for one that exists. The wait
+// fails only the erasures with a name in that shard.
+func (p dropPurger) startParent() (done bool, err error) {
+	if note, _, _ := p.node.registry.dropNote(dropNoteKey(p.ref, viewsNote)); note.Purged == p.drops { // an unreadable one is replaced
+		return true, nil
+	}
+	switch reason, err := p.joinHoldup(); {
+	case err != nil:
+		return false, err
+	case reason == "":
+		return p.once(viewsNote, p.purgeParent), nil
+	case slices.ContainsFunc(p.erasure.Names, func(name subject.Link) bool { return name.Region == p.ref.Region }):
+		return false, api.Fail(api.Overloaded, "%s", reason)
+	}
+	return true, nil
+}
+
+// joinHoldup says which pipeline or stream of the parent may have values of the dropped shard, or returns "".
+func (p dropPurger) joinHoldup() (string, error) {
+	joins, err := pipelinerunner.JoinsOf(p.parent.fabric, p.ref.Region)
+	if err != nil || !joins.InParent() {
+		return "", err
+	}
+	goneMs, err := p.goneMs()
+	if err != nil {
+		return "", err
+	}
+	if !p.parent.fabric.AllUpgraded() {
+		return "a pipeline may have joined the dropped shard " + p.ref.Region + ", and older versions do not purge that: finish the upgrade", nil
+	}
+	return joins.DroppedHoldup(p.parent.fabric, goneMs)
 }
 
 // once reports whether the purge of a note has covered all drops. If not, it runs it in the background, because a compaction outlasts
@@ -246,7 +285,7 @@ func (p dropPurger) purgeParent(ctx context.Context) error {
 	}
 	if logged := reads != nil || joins.InParent(); logged || matview.MayHaveCopied(p.parent.fabric, p.ref.Region) {
 		var finished []string
-		reply, err := call(viewPurge{Marks: []string{mark}, Reads: reads, Logged: logged, Now: p.erasure.Now})
+		reply, err := call(viewPurge{Marks: []string{mark}, Reads: reads, Logged: logged, Pipelines: joins.InParent(), Now: p.erasure.Now})
 		if err = cmp.Or(err, json.Unmarshal(reply, &finished)); len(finished) == 0 {
 			return cmp.Or(err, errors.New("the history of the global collections to pass, and to reach all locations"))
 		}
@@ -258,24 +297,29 @@ func (p dropPurger) purgeParent(ctx context.Context) error {
 	return err
 }
 
-// requestReads returns viewPurge.Reads, or nil if no function has queued a global request. The time is that of the first purge after
-// the drop. It is stored, because a later one would keep renewing the mark.
+// requestReads returns viewPurge.Reads, or nil if no function has queued a global request.
 func (p dropPurger) requestReads(mark string) (map[string]int64, error) {
 	if requests, err := outbox.FindGlobalRequests(p.parent.fabric); err != nil || len(requests.All) == 0 {
 		return nil, err
 	}
+	goneMs, err := p.goneMs()
+	return map[string]int64{mark: goneMs}, err
+}
+
+// goneMs returns the time of the first purge after the drop. It is stored, because a later one would keep renewing the waits.
+func (p dropPurger) goneMs() (int64, error) {
 	n, key := p.node, dropNoteKey(p.ref, requestsNote)
 	n.making.Lock() // no note may outlive the parent
 	defer n.making.Unlock()
 	note, _, _ := n.registry.dropNote(key) // an unreadable one is replaced
 	if note.Purged == p.drops {
-		return map[string]int64{mark: note.ClosedMs}, nil
+		return note.ClosedMs, nil
 	}
 	if n.fabricByID(p.parent.reg.ID) == nil {
-		return nil, errNoParent
+		return 0, errNoParent
 	}
 	note.ClosedMs, note.Purged = n.env.Clock.WallMs(), p.drops
-	return map[string]int64{mark: note.ClosedMs}, n.registry.put(key, note)
+	return note.ClosedMs, n.registry.put(key, note)
 }
 
 // purgeSalvage removes a subject from the salvage files of the region with an id, and purges the unsent transactions that these duplicate.

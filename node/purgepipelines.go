@@ -29,9 +29,7 @@ func withoutHeldSubjects(f *fabric.Fabric, hashes []string) (free []string, wait
 
 // withoutUndelivered restricts an erasure to the subjects whose purge deletes no undelivered value of others, and adds the rest to held.
 func withoutUndelivered(f *fabric.Fabric, e fabric.Erasure, held map[string]string) (_ fabric.Erasure, waitsFor string, err error) {
-	if e.IsUnlisted, err = pipelinerunner.IsUnlisted(f); err != nil {
-		return e, "", err
-	}
+	e.IsUnlisted = pipelinerunner.IsUnlisted
 	problems, err := pipelinerunner.Undelivered(f, e)
 	ofFunctions, functionsErr := trigger.Undelivered(f, e)
 	maps.Copy(held, ofFunctions)

@@ -61,6 +61,12 @@ func TestRestoredOutsiderEndsTheFiltersOfErasedSubjects(t *testing.T) {
 
 func TestRestoredOutsiderEndsTheFiltersOfAnEndedRegion(t *testing.T) {
 	t.Parallel()
+	t.Run("current backup", func(t *testing.T) { restoreWithEndedRegions(t, false) })
+	t.Run("backup of 0.4.0", func(t *testing.T) { restoreWithEndedRegions(t, true) })
+}
+
+func restoreWithEndedRegions(t *testing.T, isOlderBackup bool) {
+	t.Parallel()
 	s, f := newShop(t, "fra", "lon"), regionFabric{t: t}
 	create := func(name string) {
 		s.shopRequest("fra", "POST", "/regions", `{"name":"`+name+`","locations":["fra"],"outside":"forward"}`)
@@ -72,6 +78,10 @@ func TestRestoredOutsiderEndsTheFiltersOfAnEndedRegion(t *testing.T) {
 		outsider.subscribe("+/"+name+":ana/"+topic, true)
 	}
 	eventually(t, "lon has noted the regions", func() bool { return len(f.filesWith(s.config("lon").Data, `{"regions":{"ch":{"creations":["`)) > 0 })
+	eventually(t, "lon has checked all three", func() bool { return s.nodes["lon"].FinishedFilterChecks("shop") == 3 })
+	if isOlderBackup {
+		f.must(s.nodes["lon"].ForgetFilterChecks(within(t), "shop"))
+	}
 	backup := s.backUp("lon")
 	s.shopRequest("fra", "DELETE", "/regions/eu", "")
 	s.shopRequest("fra", "DELETE", "/regions/ch", "")

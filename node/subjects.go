@@ -59,20 +59,20 @@ func (s subjectService) member(tenant, parent string, f *fabric.Fabric) subject.
 		}
 		return waitsFor, err
 	}
-	m.Joiners = func() ([]string, error) {
-		if _, isShard := region.CutShard(f.Scope.Region); !isShard {
+	m.Joiners = func(shard string) ([]string, error) {
+		if _, isShard := region.CutShard(shard); !isShard {
 			return nil, nil
 		}
 		definitions, err := scope.DefiningFabric(f)
 		if err != nil {
 			return nil, err
 		}
-		joins, err := pipelinerunner.JoinsOf(definitions, f.Scope.Region)
+		joins, err := pipelinerunner.JoinsOf(definitions, shard)
 		if err == nil {
 			joins, err = withOlderJoins(definitions, joins, m.Regions)
 		}
-		if definitions.Schema().SpreadsSubjects(f.Scope.Region) {
-			return append(joins.Readers(), region.ShardsWith(f.Scope.Region)...), err
+		if definitions.Schema().SpreadsSubjects(shard) {
+			return append(joins.Readers(), region.ShardsWith(shard)...), err
 		}
 		return joins.Readers(), err
 	}

@@ -99,6 +99,7 @@ func (p Verbs) Deploy(ctx context.Context, c *api.Call, r DeployRequest) (info I
 	} else if err := setStartPositions(ctx, c, &d, previous, plan); err != nil {
 		return Info{}, err
 	}
+	d.RecordTracing(ctx, c.Fabric, previous)
 	receipt, err := commitDefinition(ctx, c.Fabric, fabric.NewWrite(fabric.Upsert, pipelinerunner.Collection, r.Name, d.DeployedDocument(c.Fabric)))
 	if err != nil {
 		return Info{}, api.AsError(err)
@@ -175,7 +176,6 @@ func (p Verbs) abandon(ctx context.Context, c *api.Call, name, subscribed string
 func inheritState(f *fabric.Fabric, d, previous *pipelinerunner.Definition, plan *flow.Plan, newID string) (abandonedStream string, err error) {
 	abandonedStream, err = d.InheritFrom(previous, plan, newID)
 	d.SetOutboxStart(f, previous)
-	d.RecordTracing(f, previous)
 	if err == nil && abandonedStream != "" {
 		err = pipelinerunner.CheckDrop(f, previous)
 	}

@@ -1,6 +1,7 @@
 package subject
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -248,13 +249,28 @@ func (c *chainErasure) addLostCopies(ctx context.Context, p *Part, isLatest bool
 	}
 	for _, name := range lost {
 		n, err := c.searchRegions(ctx, name)
-		if err != nil {
+		joined, joinsErr := c.joinedCopies(name)
+		if err = cmp.Or(err, joinsErr); err != nil {
 			c.doubt = &Part{Link: name, State: Pending, Problem: redactError(err)}
 		}
-		for _, alias := range n.Copies {
+		for _, alias := range append(n.Copies, joined...) {
 			if !slices.Contains(p.Copies, alias) {
 				p.Copies = append(p.Copies, alias)
 			}
 		}
 	}
+}
+
+// joinedCopies returns the aliases of a name in the Member.Joiners of its region.
+func (m *Member) joinedCopies(name Link) (aliases []Link, _ error) {
+	if m.Joiners == nil {
+		return nil, nil
+	}
+	shards, err := m.Joiners(name.Region)
+	for _, shard := range shards {
+		if shard != name.Region {
+			aliases = append(aliases, LinkTo(region.Alias(shard, name.Record)))
+		}
+	}
+	return aliases, err
 }

@@ -14,6 +14,9 @@ import (
 // from its pipelines, and begins its purge only when it has the reports of all others. A report follows its member's messages in the
 // log, so the purge finds those.
 //
+// An older version neither reports nor waits, so its confirmation does not count, and it purges again once it is upgraded. It cannot
+// complete the erasure before that, because the upgraded members do not confirm without its report.
+//
 // The rule does not ask which pipelines have local state, because one that was dropped may still run at another member.
 
 // needsClearing reports whether a round of purges waits for the members' reports.
@@ -21,8 +24,7 @@ func (s *State) needsClearing(round int) bool {
 	return s.needsStateErasure(round) && len(s.members.Counted()) > 1
 }
 
-// clearing returns whether this member has reported in a round, and the names of the others that have not. A confirmation replaces
-// the report, and is the only one that an older version gives.
+// clearing returns whether this member has reported in a round, and the names of the others that have not.
 func (s *State) clearing(hash string, round int) (reported bool, missing []string, err error) {
 	for _, m := range s.members.Counted() {
 		var c roundConfirmation
@@ -32,15 +34,15 @@ func (s *State) clearing(hash string, round int) (reported bool, missing []strin
 			return false, nil, err
 		case m.Origin == s.self:
 			reported = c.ClearedRound == round
-		case c.ClearedRound != round && c.StateRound != round && c.Round != round:
+		case c.ClearedRound != round:
 			missing = append(missing, m.Name)
 		}
 	}
 	return reported, missing, nil
 }
 
-// clearingProblem names the members for whose reports this one waits, or returns "".
-func (s *State) clearingProblem(hash string) (string, error) {
+// clearingProblem names the members for whose reports this one waits, or returns "". isMixed says that one runs an older version.
+func (s *State) clearingProblem(hash string, isMixed bool) (string, error) {
 	r, err := s.record(hash)
 	if err != nil || !s.needsClearing(r.Round) {
 		return "", err
@@ -48,6 +50,9 @@ func (s *State) clearingProblem(hash string) (string, error) {
 	reported, missing, err := s.clearing(hash, r.Round)
 	if err != nil || !reported || len(missing) == 0 {
 		return "", err
+	}
+	if isMixed {
+		return "waiting for " + strings.Join(missing, ", ") + ": an older version does not wait for the pipelines of other locations; finish the upgrade", nil
 	}
 	return "waiting for the data subject to leave the state of pipelines at " + strings.Join(missing, ", ") + ": if that lasts, repeat the request there to see the cause", nil
 }

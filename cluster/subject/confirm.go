@@ -37,7 +37,7 @@ type roundConfirmation struct {
 	// StateRound is the round of a purge that has covered the state of pipelines, which those of older versions do not. Where that
 	// matters Round is 0, so that an older version cannot complete the erasure.
 	StateRound int `json:"stateRound,omitempty"`
-	// ClearedRound, without the other fields, says that the subject has left the member's pipelines (cleared.go). It confirms nothing.
+	// ClearedRound says that the subject has left the member's pipelines (cleared.go). Without the other fields it confirms nothing.
 	ClearedRound int `json:"clearedRound,omitempty"`
 
 	RemovedMachines []string `json:"removedMachines,omitempty"`
@@ -80,7 +80,7 @@ func (s *State) confirmationBy(r *record, by clock.Origin) (roundConfirmation, e
 	if s.needsStateErasure(r.Round) {
 		c.Round = c.StateRound
 	}
-	if err != nil || c.Round != r.Round {
+	if err != nil || c.Round != r.Round || s.needsClearing(r.Round) && c.ClearedRound != r.Round {
 		return roundConfirmation{}, err
 	}
 	return c, nil
@@ -163,7 +163,7 @@ func (s *State) Confirm(done []Purge, removedMachines ...string) *fabric.Transac
 	}
 	t := &fabric.Transaction{}
 	for _, p := range done {
-		c := roundConfirmation{Round: p.Round, StateRound: p.Round, AtMs: max(s.wallMs, 1), RemovedMachines: removedMachines}
+		c := roundConfirmation{Round: p.Round, StateRound: p.Round, ClearedRound: p.Round, AtMs: max(s.wallMs, 1), RemovedMachines: removedMachines}
 		if s.needsStateErasure(p.Round) {
 			c.Round = 0
 		}

@@ -33,7 +33,7 @@ func TestOlderConfirmationCountsOnlyWithoutPipelines(t *testing.T) {
 			if stored := w.eu.dump(true); !strings.Contains(stored, `"round":0,"stateRound":1`) {
 				w.Fatalf("an older version could complete the erasure:\n%s", stored)
 			}
-			w.check(w.eu.write(confirmation + ` {"round":0,"stateRound":1,"removedMachines":["b"]}`))
+			w.check(w.eu.write(confirmation + ` {"round":0,"stateRound":1,"clearedRound":1,"removedMachines":["b"]}`))
 			if r := w.erase("eu:ana", true); !r.Complete || strings.Join(r.Regions[0].RemovedMachines, " ") != "old/b" {
 				w.Fatalf("after the upgrade: %+v", r)
 			}

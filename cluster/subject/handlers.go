@@ -139,7 +139,8 @@ func (m *Member) receiptPart(ctx context.Context, l Link) (Part, error) {
 		p.Problem = m.HoldupAt(ctx, p.Waiting)
 	}
 	if err == nil && p.State == Purging && p.Problem == "" {
-		p.Problem, err = inspect(ctx, m, func(s *State) (string, error) { return s.clearingProblem(l.Record) })
+		isMixed := feature.Lacks(m.Fabric.FeatureLevel(), feature.Repairs)
+		p.Problem, err = inspect(ctx, m, func(s *State) (string, error) { return s.clearingProblem(l.Record, isMixed) })
 	}
 	return p, err
 }

@@ -30,8 +30,8 @@ type Member struct {
 	Dropped func() []string
 	// CheckDropped fails while a location of the parent may have files with data of a dropped region. It may be nil.
 	CheckDropped func(context.Context, DroppedErasure) (Unconfirmed, error)
-	// Joiners lists the shards whose pipelines have joined tables of this one, or that can have messages or points of its subjects. It may be nil.
-	Joiners func() ([]string, error)
+	// Joiners lists the shards whose pipelines have joined tables of a shard, or that can have messages or points of its subjects. It may be nil.
+	Joiners func(shard string) ([]string, error)
 	// Holdup says which other service keeps this member from purging a subject, or returns "". It may be nil.
 	Holdup func(hash string) (string, error)
 	// HoldupAt says what keeps one of some locations from purging any subject, or returns "". It may be nil.

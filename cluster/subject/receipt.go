@@ -126,7 +126,7 @@ func (s *State) copies(r *record) (links []Link, err error) {
 	}
 	var readers []string
 	if s.joiners != nil {
-		if readers, err = s.joiners(); err != nil {
+		if readers, err = s.joiners(s.region); err != nil {
 			return nil, err
 		}
 	}

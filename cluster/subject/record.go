@@ -115,7 +115,7 @@ type State struct {
 
 	hasOlderMembers bool // some member of the region, or location of its parent, may not know moves in pages
 
-	joiners func() ([]string, error) // see Member.Joiners
+	joiners func(shard string) ([]string, error) // see Member.Joiners
 
 	core    *fabric.Core
 	view    *fabric.View

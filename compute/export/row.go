@@ -73,8 +73,13 @@ func ownerOf(key string) (o Owner) {
 }
 
 // PipelineOf returns the pipeline that has queued the row with a key, or "" if a function has.
-func PipelineOf(key string) string {
-	if o := ownerOf(key); o.Kind == Pipeline {
+func PipelineOf(key string) string { return nameOf(Pipeline, key) }
+
+// FunctionOf returns the function that has queued the row with a key, or "" if a pipeline has.
+func FunctionOf(key string) string { return nameOf(Function, key) }
+
+func nameOf(kind, key string) string {
+	if o := ownerOf(key); o.Kind == kind {
 		return o.Name
 	}
 	return ""

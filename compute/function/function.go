@@ -95,7 +95,8 @@ type Function struct {
 	// globalStream says that Stream meant a global stream where the function was attached to it. It is set only on the active version.
 	globalStream bool
 	localStream  bool // likewise for a local stream
-	traced       bool // the head has tracedField
+	// TracedMs is 0, or the time from which all that is queued under the function's name has its data subjects (see tracedField).
+	TracedMs int64
 	// SwitchedAt is the last switch of the application before Find returned this version.
 	SwitchedAt int64
 }
@@ -251,7 +252,7 @@ func activate(ctx context.Context, fab *fabric.Fabric, now int64, next, previous
 	if next.localStream = !next.globalStream && attachesToLocal(fab, next); next.localStream {
 		head = head.With(localStreamField, value.String(next.Stream))
 	}
-	if head = markTraced(fab, head, next, previous); allReadMarks(ctx, fab, next.Name) {
+	if head = markTraced(ctx, fab, head, next, previous); allReadMarks(ctx, fab, next.Name) {
 		return head.With(marksField, value.Bool(true))
 	}
 	return head

@@ -4,9 +4,9 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 
+	"github.com/selvedge-db/selvedge/compute/scope"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/changeset"
 	"github.com/selvedge-db/selvedge/internal/feature"
@@ -132,7 +132,7 @@ func (active activeVersion) setTimes(f *Function) {
 		}
 	}
 	traced, _ := active.head.Get(tracedField)
-	f.traced = traced.Str() != "" && traced.Str() == strconv.FormatInt(f.Created, 10)
+	f.TracedMs = scope.TracedSince(traced.Str(), f.Created)
 }
 
 // HasMergedHead reports whether a location without feature.MergedDefinitions would run a dropped function, or use another subscription.

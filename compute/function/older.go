@@ -1,8 +1,8 @@
 package function
 
 import (
+	"context"
 	"slices"
-	"strconv"
 
 	"github.com/selvedge-db/selvedge/compute/scope"
 	"github.com/selvedge-db/selvedge/fabric"
@@ -10,23 +10,34 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// tracedField is set in the head, to Function.Created, if no version before feature.Repairs has run the function. Only a fabric that
-// has had such functions needs it.
+// tracedField is set in the head, to a scope.TraceMark, if no version before feature.Repairs has lost subjects of the function. Only a
+// fabric that has had such functions needs it.
 const tracedField = "traced"
 
 // markTraced adds tracedField to the head of a version that replaces another, if it applies.
-func markTraced(fab *fabric.Fabric, head value.Value, next, previous *Function) value.Value {
-	isNew := previous.Created == 0 && !feature.Lacks(fab.FeatureLevel(), feature.Repairs)
-	if next.traced = scope.HadOlder(fab, Collection) && (isNew || previous.traced); next.traced {
-		return head.With(tracedField, value.String(strconv.FormatInt(next.Created, 10)))
+func markTraced(ctx context.Context, fab *fabric.Fabric, head value.Value, next, previous *Function) value.Value {
+	if next.TracedMs = 0; !scope.HadOlder(fab, Collection) || feature.Lacks(fab.FeatureLevel(), feature.Repairs) {
+		return head
 	}
-	return head
+	if previous.Created > 0 {
+		if lost, err := previous.MayHaveLostSubjects(fab); lost || err != nil {
+			return head
+		}
+		next.TracedMs = previous.TracedMs
+	}
+	if next.TracedMs == 0 {
+		next.TracedMs = fab.UpgradedSince(ctx, Collection, next.Name)
+	}
+	if next.TracedMs == 0 {
+		return head
+	}
+	return head.With(tracedField, value.String(scope.TraceMark(next.Created, next.TracedMs)))
 }
 
 // MayHaveLostSubjects reports whether an older version may have called the active version f, or an earlier one, with a message of a
 // sharded stream. Its timers and requests then do not name the data subject of a bare key, and nor do those that follow from them.
 func (f *Function) MayHaveLostSubjects(parent *fabric.Fabric) (bool, error) {
-	if f.traced || !scope.HadOlder(parent, Collection) {
+	if f.TracedMs > 0 || !scope.HadOlder(parent, Collection) {
 		return false, nil
 	}
 	versions, err := History(parent, f.Name)

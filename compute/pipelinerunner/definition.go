@@ -21,7 +21,7 @@ import (
 //	NAME  {"text": PROGRAM, "user": USER, "deployed": MS, "stopped": true, "stream": STREAM, "id": ID, "starts": STARTS, "locations": "NAME,NAME",
 //	      "earlier": [PROGRAM, ...], "sends": "HOST,query/NAME", "states": "named", "unnamed": FINGERPRINT, "created": "MS", "outbox": "MS",
 //	      "placed": STREAM, "placedSince": "MS", "shards": "hidden" or "gathered", "gatherer": REGION, "kinds": "c8globals.NAME,c8locals.NAME",
-//	      "traced": "MS", "joinsKnown": "MS"}
+//	      "traced": "MS", "joinsKnown": "MS MS"}
 //
 // Empty members are omitted. Definition explains each of them, and merge.go adds those that resolve concurrent changes.
 const Collection = reserved.Pipelines
@@ -52,7 +52,7 @@ type Definition struct {
 	formerSinks         string // the comma-separated sinks that only earlier programs have, and whose rows may still be in the outbox
 	streamKinds         string // the comma-separated prefixed names of the streams that the program uses by their plain names (see streamkinds.go)
 	tracedFor           string // equals Scope.firstDeployedAt if the state records all subjects (see olderstate.go)
-	joinsKnownFor       string // equals createdAt if no older version has joined a shard for it (see olderjoins.go)
+	joinsKnown          string // a scope.TraceMark if no older version has joined a shard for it (see olderjoins.go)
 	recorded            bool   // the last stored deployment has a record (see merge.go)
 
 	legacyStates      bool   // an older release deployed the pipeline, so its states use flow.Plan.WithLegacyFingerprint
@@ -87,7 +87,7 @@ func (d *Definition) SubscribedStream(plan *flow.Plan) string {
 func (d *Definition) optionalStrings() map[string]*string {
 	return map[string]*string{"stream": &d.stream, "id": &d.id, "starts": &d.starts, "locations": &d.Locations, "sends": &d.formerSinks, "unnamed": &d.legacyFingerprint,
 		"created": &d.createdAt, "outbox": &d.outboxSince, "placed": &d.Scope.input, "placedSince": &d.Scope.firstDeployedAt, "shards": &d.Scope.shards,
-		"gatherer": &d.Scope.gatherer, "kinds": &d.streamKinds, "traced": &d.tracedFor, "joinsKnown": &d.joinsKnownFor}
+		"gatherer": &d.Scope.gatherer, "kinds": &d.streamKinds, "traced": &d.tracedFor, "joinsKnown": &d.joinsKnown}
 }
 
 // Document returns the stored form of the definition.

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"encoding/json"
 	"errors"
-	"math"
 	"slices"
 
 	"github.com/selvedge-db/selvedge/compute/export"
@@ -20,15 +19,14 @@ import (
 
 // queueSearch collects the subjects that have to wait for a delivery.
 type queueSearch struct {
-	view     *fabric.View
-	shared   *fabric.SharedSearch
-	erased   []string // those of the subjects that were not just moved
-	unlisted func(stream string, publishedMs int64, properties, payload []byte) bool
-	held     map[string]string
+	view   *fabric.View
+	shared *fabric.SharedSearch
+	erased []string // those of the subjects that were not just moved
+	held   map[string]string
 }
 
 // Undelivered returns those of some subjects of a region whose purge would delete undelivered values of others, each with the
-// problem for its receipt. The subjects must have left the state of all pipelines (Holdups), and e must have IsUnlisted.
+// problem for its receipt. The subjects must have left the state of all pipelines (Holdups).
 func Undelivered(f *fabric.Fabric, e fabric.Erasure) (held map[string]string, err error) {
 	all, err := ListInherited(f)
 	if err != nil {
@@ -37,7 +35,7 @@ func Undelivered(f *fabric.Fabric, e fabric.Erasure) (held map[string]string, er
 	v := f.View()
 	defer closeView(v)
 	pending, err := fabric.PendingErasures(v)
-	s := queueSearch{view: v, shared: e.SharedSearch(v), unlisted: e.IsUnlisted, held: map[string]string{},
+	s := queueSearch{view: v, shared: e.SharedSearch(v), held: map[string]string{},
 		erased: slices.DeleteFunc(pending, func(hash string) bool { return !slices.Contains(e.Subjects, hash) })}
 	for i := range all {
 		if d := &all[i]; d.Scope.Regional() {
@@ -56,7 +54,7 @@ func (s *queueSearch) hold(hashes []string, problem string) {
 // visitor returns the function that searches an undelivered message of a stream.
 func (s *queueSearch) visitor(name, problem string) func(*delivery.Message) error {
 	return func(m *delivery.Message) error {
-		if s.unlisted(name, math.MaxInt64, m.Properties, m.Payload) { // it is not from a dropped pipeline
+		if IsUnlisted(name, m.Properties, m.Payload) {
 			s.hold(s.erased, fabric.UnlistedProblem("stream "+name))
 		}
 		hashes, err := s.shared.Next(string(m.Key), fabric.ListedSubjects(m.Properties), m.Key, m.Payload)

@@ -99,7 +99,7 @@ func decodeDefinition(stored *fabric.Document) (d Definition, dropped bool) {
 func (d *Definition) adoptWinner(winner *Definition) {
 	d.Text, d.User, d.DeployedAt, d.Scope = winner.Text, winner.User, winner.DeployedAt, winner.Scope
 	d.stream, d.streamKinds, d.createdAt, d.tracedFor = winner.stream, winner.streamKinds, winner.createdAt, winner.tracedFor
-	d.joinsKnownFor = winner.joinsKnownFor
+	d.joinsKnown = winner.joinsKnown
 	d.id = cmp.Or(winner.id, d.id) // the outbox of a loser needs its id
 	starts := d.startPositions()   // a resume may have moved them since, or written those of another program
 	for _, start := range winner.startPositions() {

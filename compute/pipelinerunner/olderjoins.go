@@ -2,6 +2,7 @@ package pipelinerunner
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
 	"math"
 	"slices"
@@ -10,7 +11,6 @@ import (
 	"github.com/selvedge-db/selvedge/compute/pipeline"
 	"github.com/selvedge-db/selvedge/compute/scope"
 	"github.com/selvedge-db/selvedge/fabric"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/stream"
 	"github.com/selvedge-db/selvedge/stream/delivery"
@@ -23,17 +23,28 @@ import (
 // HadOlder reports whether a version before feature.Repairs may have run pipelines in a fabric.
 func HadOlder(parent *fabric.Fabric) bool { return scope.HadOlder(parent, Collection) }
 
-// markJoins marks a new definition if all its joins with shards will have a ShardJoin.
-func (d *Definition) markJoins(parent *fabric.Fabric, previous *Definition) {
-	if HadOlder(parent) && !feature.Lacks(parent.FeatureLevel(), feature.Repairs) && (previous == nil || !previous.mayHaveLostJoin(parent)) {
-		d.joinsKnownFor = d.createdAt
+// markJoins marks a new definition if all its joins with shards will have a ShardJoin, and no location still runs an earlier pipeline of its name.
+func (d *Definition) markJoins(ctx context.Context, parent *fabric.Fabric, previous *Definition) {
+	if !HadOlder(parent) || previous != nil && previous.mayHaveLostJoin(parent) {
+		return
 	}
+	var sinceMs int64
+	if previous != nil {
+		sinceMs = previous.joinsKnownSince()
+	}
+	if sinceMs == 0 {
+		sinceMs = parent.UpgradedSince(ctx, Collection, d.Name)
+	}
+	d.joinsKnown = scope.TraceMark(d.createdMs(), sinceMs)
 }
+
+// joinsKnownSince returns the time from which the pipeline's streams get no values of unrecorded joins, or 0.
+func (d *Definition) joinsKnownSince() int64 { return scope.TracedSince(d.joinsKnown, d.createdMs()) }
 
 // mayHaveLostJoin reports whether a pipeline may have joined a shard without a ShardJoin. A definition does not keep all its earlier
 // programs, and any table may once have had shards.
 func (d *Definition) mayHaveLostJoin(parent *fabric.Fabric) bool {
-	if !HadOlder(parent) || d.joinsKnownFor != "" && d.joinsKnownFor == d.createdAt {
+	if !HadOlder(parent) || d.joinsKnownSince() > 0 {
 		return false
 	}
 	program, err := pipeline.Read(d.Text)
@@ -55,11 +66,15 @@ func LostJoinHoldup(f *fabric.Fabric) (string, error) {
 	if err != nil || !HadOlder(parent) {
 		return "", err
 	}
+	return lostJoinHoldup(parent)
+}
+
+func lostJoinHoldup(parent *fabric.Fabric) (string, error) {
 	all, err := List(parent)
 	for i := range all {
 		if all[i].mayHaveLostJoin(parent) {
 			return "pipeline " + all[i].Name + ": an older version has run it, and may have joined values of the data subject from a sharded table; " +
-				"drop it and deploy it again", err
+				"drop it and deploy it again" + scope.OnceUpgraded, err
 		}
 	}
 	return "", err
@@ -70,9 +85,7 @@ func olderStreamHoldup(parent *fabric.Fabric) (reason string, err error) {
 	all, err := List(parent)
 	knownSince := map[string]int64{}
 	for i := range all {
-		if !all[i].mayHaveLostJoin(parent) {
-			knownSince[all[i].Name] = all[i].createdMs()
-		}
+		knownSince[all[i].Name] = all[i].joinsKnownSince()
 	}
 	v := parent.View()
 	defer closeView(v)
@@ -84,8 +97,8 @@ func olderStreamHoldup(parent *fabric.Fabric) (reason string, err error) {
 			}
 			found, scanErr := hasMessageBefore(v, coll, cmp.Or(knownSince[name], math.MaxInt64), member)
 			if err = cmp.Or(err, scanErr); found {
-				return "the stream " + coll.Name + " has messages of an earlier pipeline, which may have joined values of the data subject: " +
-					"let them expire, or drop the stream and deploy its pipeline again", err
+				return "the stream " + coll.Name + " has messages of an older version or an earlier pipeline, which may have joined values of the data subject: " +
+					"let them expire, or drop the stream and deploy its pipeline again" + scope.OnceUpgraded, err
 			}
 		}
 	}

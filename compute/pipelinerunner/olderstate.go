@@ -1,12 +1,12 @@
 package pipelinerunner
 
 import (
+	"context"
 	"encoding/json"
 	"slices"
 	"strings"
 
 	"github.com/selvedge-db/selvedge/compute/pipeline"
-	"github.com/selvedge-db/selvedge/compute/scope"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/value"
@@ -16,10 +16,13 @@ import (
 // Its rows do not show that. So an erasure waits for all state and messages that could have such a value, unless they are marked as
 // newer: the state by Definition.tracedFor, and a message by fabric.SubjectsEnd.
 
-// RecordTracing marks a new definition if no older version can have stored such values in its state.
-func (d *Definition) RecordTracing(parent *fabric.Fabric, previous *Definition) {
-	d.markJoins(parent, previous)
-	if d.Scope.Regional() && !feature.Lacks(parent.FeatureLevel(), feature.Repairs) && (previous == nil || !previous.hasUntracedState(parent)) {
+// RecordTracing marks a new definition if no older version can have stored such values in its state. It must follow scope.EnsureDefinitions.
+func (d *Definition) RecordTracing(ctx context.Context, parent *fabric.Fabric, previous *Definition) {
+	if feature.Lacks(parent.FeatureLevel(), feature.Repairs) || HadOlder(parent) && !parent.AllUpgraded() {
+		return
+	}
+	d.markJoins(ctx, parent, previous)
+	if d.Scope.Regional() && (previous == nil || !previous.hasUntracedState(parent)) {
 		d.tracedFor = d.Scope.firstDeployedAt
 	}
 }
@@ -51,45 +54,24 @@ func storesWindowResults(program *pipeline.Program) bool {
 	return storesDerived(program, func(*pipeline.Query) bool { return false }, func(q *pipeline.Query) bool { return q.Window != nil })
 }
 
-// hasAlwaysListedSubjects reports whether older versions have also listed all subjects in the messages of a pipeline. That takes its
-// first program, because a definition does not keep all earlier ones.
-func (d *Definition) hasAlwaysListedSubjects(parent *fabric.Fabric) bool {
-	program, err := pipeline.Read(d.Text)
-	return err == nil && d.DeployedAt == d.createdMs() && !d.hasBareKeys(parent) && len(d.Scope.JoinedAcrossShards(parent, program)) == 0 &&
-		!slices.ContainsFunc(program.Queries, func(q *pipeline.Query) bool { return q.Window != nil || q.Pattern != nil || q.UsesCache })
-}
-
 // ownStreamMembers has, for the suffix of each stream of a pipeline, a member that all its messages have. The faults of a function, and
 // dead letters, can be in a stream with such a name too.
 func ownStreamMembers() map[string]string {
 	return map[string]string{FaultsSuffix: "pipeline", OutboxSuffix: "url", LogSuffix: "sink"}
 }
 
-// IsUnlisted returns a fabric.Erasure.IsUnlisted for a region.
-func IsUnlisted(f *fabric.Fabric) (func(stream string, publishedMs int64, properties, payload []byte) bool, error) {
-	parent, err := scope.DefiningFabric(f)
-	if err != nil {
-		return nil, err
-	}
-	all, err := List(parent)
-	listedSince, members := map[string]int64{}, ownStreamMembers()
-	for i := range all {
-		if all[i].hasAlwaysListedSubjects(parent) {
-			listedSince[all[i].Name] = all[i].createdMs()
+// IsUnlisted is the fabric.Erasure.IsUnlisted of a region. It does not ask for the pipeline's program, because a lagging location can still
+// run an earlier pipeline of that name.
+func IsUnlisted(stream string, properties, payload []byte) bool {
+	for suffix, member := range ownStreamMembers() {
+		if !strings.HasSuffix(stream, suffix) {
+			continue
 		}
-	}
-	return func(stream string, publishedMs int64, properties, payload []byte) bool {
-		for suffix, member := range members {
-			name, isOwn := strings.CutSuffix(stream, suffix)
-			if since, listed := listedSince[name]; !isOwn || listed && publishedMs >= since {
-				continue
-			}
-			if slices.Contains(fabric.ListedSubjects(properties), fabric.SubjectsEnd) || !json.Valid(payload) {
-				return false
-			}
-			_, found := value.Lazy(payload).Get(member)
-			return found
+		if slices.Contains(fabric.ListedSubjects(properties), fabric.SubjectsEnd) || !json.Valid(payload) {
+			return false
 		}
-		return false
-	}, err
+		_, found := value.Lazy(payload).Get(member)
+		return found
+	}
+	return false
 }

@@ -4,8 +4,11 @@ import (
 	"cmp"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/selvedge-db/selvedge/codec"
+	"github.com/selvedge-db/selvedge/compute/scope"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/fabric/schema"
@@ -26,9 +29,13 @@ func succeeds(t *testing.T) func(any, error) {
 }
 
 func openSoleMember(t *testing.T, scope fabric.Scope, level uint32) *fabric.Fabric {
+	return openWith(t, fabric.Config{Scope: scope, Feature: func() uint32 { return level }})
+}
+
+func openWith(t *testing.T, cfg fabric.Config) *fabric.Fabric {
 	check := succeeds(t)
-	f, err := fabric.Open(fabric.Config{Name: "shop", DB: memory.New(memory.Options{}), Env: env.Real(), Options: fabric.Options{Number: 1},
-		Scope: scope, Feature: func() uint32 { return level }})
+	cfg.Name, cfg.DB, cfg.Env, cfg.Options.Number = "shop", memory.New(memory.Options{}), env.Real(), 1
+	f, err := fabric.Open(cfg)
 	check(f, err)
 	t.Cleanup(func() { check(f, f.Close()) })
 	check(f, f.Create(t.Context(), member.Change{Kind: member.Create, Origin: 1, Fabric: "shop", Name: "fra"}))
@@ -51,9 +58,9 @@ func TestOnlyOlderStateWithSharedValuesIsUntraced(t *testing.T) {
 	} {
 		older := Definition{Name: "p", Text: declared + text, Scope: Scope{input: "s", firstDeployedAt: "5", shards: hiddenShards}}
 		replaced, anew, early := older, older, older
-		replaced.RecordTracing(parent, &older)
-		anew.RecordTracing(parent, nil)
-		early.RecordTracing(mixed, nil)
+		replaced.RecordTracing(t.Context(), parent, &older)
+		anew.RecordTracing(t.Context(), parent, nil)
+		early.RecordTracing(t.Context(), mixed, nil)
 		for name, d := range map[string]Definition{"older": older, "replaced": replaced, "anew": anew, "early": early} {
 			if stored := decodeFields("p", d.Document()); stored.hasUntracedState(parent) != (want && name != "anew") {
 				t.Errorf("%s: wrong for %s", text, name)
@@ -78,7 +85,7 @@ func TestMessagesOfOlderVersionsHoldAPurge(t *testing.T) {
 		"request":   {counting, "p" + OutboxSuffix, `{}`, `{"url":"http://127.0.0.1/Elm"}`, true, true},
 		"fault":     {counting, "p-faults", `{}`, `{"error":"Elm","pipeline":"p"}`, true, true},
 		"newer":     {counting, "p-log", newer, line, false, true},
-		"stateless": {stateless, "p-log", older, line, false, true},
+		"stateless": {stateless, "p-log", older, line, true, true}, // a lagging location may have written it for an earlier p
 		"function":  {counting, "f-faults", `{}`, `{"error":"Elm","function":"f"}`, false, true},
 		"dropped":   {counting, "q-log", older, line, false, false},
 	} {
@@ -96,10 +103,9 @@ func TestMessagesOfOlderVersionsHoldAPurge(t *testing.T) {
 		check(f.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{closed}, Messages: out.Messages()}))
 		f.SetStable(f.Seen())
 
-		unlisted, err := IsUnlisted(f)
-		abandoned, listErr := AbandonedBefore(f)
-		pass := fabric.Erasure{Subjects: []string{hash}, Now: true, IsUnlisted: unlisted, AbandonedBefore: abandoned}.Purge()
-		check(f, cmp.Or(err, listErr, pass.Run(ctx, f)))
+		abandoned, err := AbandonedBefore(f)
+		pass := fabric.Erasure{Subjects: []string{hash}, Now: true, IsUnlisted: IsUnlisted, AbandonedBefore: abandoned}.Purge()
+		check(f, cmp.Or(err, pass.Run(ctx, f)))
 		coll, _ := f.Collection(c.stream)
 		v := f.View()
 		left, err := v.Estimate(coll)
@@ -107,5 +113,49 @@ func TestMessagesOfOlderVersionsHoldAPurge(t *testing.T) {
 		if strings.Contains(pass.Held[hash], c.stream+" has messages from an older version") != c.holds || len(pass.Done) == 0 != c.holds || left == 1 != c.stays {
 			t.Errorf("%s: done %v, held %v, waits for %q; %d messages are left", name, pass.Done, pass.Held, pass.WaitsFor, left)
 		}
+	}
+}
+
+func TestUnheardMemberCountsAsOlder(t *testing.T) {
+	t.Parallel()
+	for _, planetLevel := range []uint32{0, feature.Repairs - 1, feature.Repairs} {
+		synctest.Test(t, func(t *testing.T) {
+			parent := openWith(t, fabric.Config{Feature: func() uint32 { return 0 }, System: openSoleMember(t, fabric.Scope{}, planetLevel)})
+			succeeds(t)(parent, scope.EnsureDefinitions(t.Context(), parent, Collection))
+			d := Definition{Name: "p", Text: "?", createdAt: "5", Scope: Scope{input: "s", firstDeployedAt: "5"}}
+			d.RecordTracing(t.Context(), parent, nil)
+			if want := planetLevel != feature.Repairs; HadOlder(parent) != want || d.hasUntracedState(parent) != want || d.mayHaveLostJoin(parent) != want {
+				t.Errorf("with a planet at level %d: had older %t, %+v", planetLevel, HadOlder(parent), d)
+			}
+		})
+	}
+}
+
+func TestMessagesHoldUntilAllLocationsHaveTheDrop(t *testing.T) {
+	t.Parallel()
+	for _, lags := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			check, ctx, parent := succeeds(t), t.Context(), openSoleMember(t, fabric.Scope{}, feature.Repairs)
+			write := func(op fabric.WriteOp, doc value.Value) {
+				check(parent.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(op, Collection, "p", doc)}}))
+			}
+			check(parent, parent.AppendMember(ctx, member.Change{Kind: member.Join, Origin: 2, Name: "lon"}))
+			check(parent.CreateCollection(ctx, fabric.CollectionSpec{Name: Collection, Type: fabric.DocumentCollection, System: true}, nil))
+			check(parent, stream.Ensure(ctx, parent, "p-log", false))
+			d := Definition{Name: "p", Text: `CREATE STREAM s (k STRING); INSERT INTO o SELECT k FROM s;`, DeployedAt: 5, createdAt: "5"}
+			write(fabric.Insert, d.Document())
+			write(fabric.Remove, value.Null())
+			if !lags {
+				time.AfterFunc(time.Second, func() { parent.SetStable(parent.Seen()) })
+			}
+			d.RecordTracing(ctx, parent, nil)
+			write(fabric.Insert, d.Document())
+			var out Output
+			out.add("p-log", &codec.Message{Payload: []byte(`{"sink":"o"}`), JSON: true})
+			check(parent.Commit(ctx, fabric.Transaction{Messages: out.Messages()}))
+			if reason, err := olderStreamHoldup(parent); err != nil || strings.Contains(reason, "p-log") != lags {
+				t.Errorf("lags %t: %q, %v", lags, reason, err)
+			}
+		})
 	}
 }

@@ -204,10 +204,28 @@ func (joins ShardJoins) StreamHoldup(parent *fabric.Fabric, joinedMs int64) (str
 			return reason, err
 		}
 	}
-	if slices.ContainsFunc(joins, func(j ShardJoin) bool { return j.unrecorded }) {
+	if joins.hasUnrecorded() {
 		return olderStreamHoldup(parent)
 	}
 	return "", nil
+}
+
+func (joins ShardJoins) hasUnrecorded() bool {
+	return slices.ContainsFunc(joins, func(j ShardJoin) bool { return j.unrecorded })
+}
+
+// DroppedHoldup is LostJoinHoldup, Holdup and StreamHoldup for a shard that was gone by a time.
+func (joins ShardJoins) DroppedHoldup(parent *fabric.Fabric, goneMs int64) (reason string, err error) {
+	if joins.hasUnrecorded() {
+		reason, err = lostJoinHoldup(parent)
+	}
+	if reason == "" && err == nil {
+		reason, err = joins.Holdup(parent, goneMs)
+	}
+	if reason == "" && err == nil {
+		reason, err = joins.StreamHoldup(parent, goneMs)
+	}
+	return reason, err
 }
 
 // CheckDroppedState fails while a location has state of a pipeline that was dropped.

@@ -2,21 +2,21 @@ package scope
 
 import (
 	"context"
+	"fmt"
 
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
-	"github.com/selvedge-db/selvedge/internal/feature"
 )
 
 // Before feature.Repairs, pipelines and functions did not record all data subjects of what they stored, and that can outlast their
 // definitions. The collection of the definitions is never dropped, so it can say whether a fabric may have such leftovers.
 
-// extraTraced is the option of a collection of definitions that was created when no older version ran.
+// extraTraced is the option of a collection of definitions that was created when all members were known to be upgraded.
 const extraTraced = "traced"
 
 // EnsureDefinitions is reserved.Ensure for reserved.Pipelines and reserved.Functions.
 func EnsureDefinitions(ctx context.Context, f *fabric.Fabric, name string) error {
-	if _, exists := f.Collection(name); exists || f.Primary() != nil || feature.Lacks(f.FeatureLevel(), feature.Repairs) {
+	if _, exists := f.Collection(name); exists || f.Primary() != nil || !f.AwaitUpgraded(ctx) {
 		return reserved.Ensure(ctx, f, name)
 	}
 	spec := fabric.CollectionSpec{Name: name, Type: fabric.DocumentCollection, Model: "DOC", System: true, Extra: map[string]string{extraTraced: "true"}}
@@ -33,4 +33,25 @@ func IsTraced(c *fabric.Collection) bool { return c.Extra[extraTraced] != "" }
 func HadOlder(f *fabric.Fabric, name string) bool {
 	c, exists := f.Collection(name)
 	return exists && !IsTraced(c)
+}
+
+// OnceUpgraded ends a receipt's advice to deploy again. Any other deployment gets no TraceMark.
+const OnceUpgraded = " while all locations are upgraded and connected"
+
+// TraceMark returns the mark of a definition with some time of creation. sinceMs is from fabric.Fabric.UpgradedSince: no location runs an
+// older version or an earlier definition of that name from then on. If it is 0, the mark is empty.
+func TraceMark(createdMs, sinceMs int64) string {
+	if sinceMs == 0 {
+		return ""
+	}
+	return fmt.Sprint(createdMs, " ", sinceMs)
+}
+
+// TracedSince returns the time in a TraceMark, or 0. A merge can leave a definition with the mark of another one, which does not count.
+func TracedSince(mark string, createdMs int64) (sinceMs int64) {
+	var markedMs int64
+	if _, err := fmt.Sscan(mark, &markedMs, &sinceMs); err != nil || markedMs != createdMs {
+		return 0
+	}
+	return sinceMs
 }

@@ -8,9 +8,11 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/selvedge-db/selvedge/compute/export"
 	"github.com/selvedge-db/selvedge/compute/function"
 	"github.com/selvedge-db/selvedge/compute/scope"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/stream"
 	"github.com/selvedge-db/selvedge/stream/delivery"
@@ -18,7 +20,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// An older version does not file a timer or request under the data subject of a bare key, and a timer passes that gap on to what its call
+// An older version does not file a timer, request or export under the data subject of a bare key, and a timer passes that gap on to what its call
 // queues. So in a shard, all that such a function has queued may have the data of any subject, unless its key has a second subject
 // (fabric.JoinSubjects), which only newer versions write.
 
@@ -30,7 +32,7 @@ type olderSearch struct {
 	fabric *fabric.Fabric
 	view   *fabric.View
 	erased []string
-	since  map[string]int64 // by function, the time from which it names all subjects
+	sound  map[string]*function.Function // by name, those that have lost no subject themselves; an earlier one of the name may have
 	held   map[string]string
 }
 
@@ -48,16 +50,17 @@ func OlderQueues(ctx context.Context, f *fabric.Fabric, erased []string) (held m
 	if err != nil {
 		return nil, err
 	}
-	s := olderSearch{fabric: f, erased: erased, since: map[string]int64{}, held: map[string]string{}}
+	s := olderSearch{fabric: f, erased: erased, sound: map[string]*function.Function{}, held: map[string]string{}}
 	for i := range all {
 		if lost, err := all[i].MayHaveLostSubjects(parent); err != nil {
 			return nil, err
 		} else if !lost {
-			s.since[all[i].Name] = all[i].Created
+			s.sound[all[i].Name] = &all[i]
 		}
 	}
 	s.view = f.View() // one view shows all, because a timer, its message and its requests replace each other in one commit each
 	removals, err := s.timers()
+	err = cmp.Or(err, s.exports())
 	for _, coll := range s.view.Ground().Schema.All() {
 		if coll.Stream != nil && coll.Placement == nil {
 			err = cmp.Or(err, s.messages(coll))
@@ -97,17 +100,46 @@ func (s *olderSearch) timers() (removals []fabric.Write, err error) {
 		name, rest, _ := strings.Cut(d.Key, ":") // see function.TimerPrefix
 		digits, _, _ := strings.Cut(rest, ":")
 		created, parseErr := strconv.ParseInt(digits, 36, 64)
-		switch since, known := s.since[name]; {
-		case known && created >= since:
+		switch fn, known := s.sound[name]; {
+		case known && created >= fn.Created:
 		case known && parseErr == nil && len(removals) < maxTimerRemovals:
 			removals = append(removals, function.DropTimer("", strings.Clone(d.Key)))
 		default:
 			subject, _ := value.Lazy(d.Text).Get("subject")
-			s.hold(name, subject.Str(), "a timer; let its timers fire, cancel them, or drop the function and deploy it again, which deletes them")
+			s.hold(name, subject.Str(), "a timer; let its timers fire, cancel them, or drop the function and deploy it again"+scope.OnceUpgraded+", which deletes them")
 		}
 		return true
 	})
 	return removals, err
+}
+
+// tracedSince returns the time from which all that is queued under a function's name has its subjects, and the advice for a receipt
+// that waits for something earlier.
+func (s *olderSearch) tracedSince(name string) (ms int64, advice string) {
+	const prefix = ", and if new ones keep coming, "
+	fn, known := s.sound[name]
+	switch {
+	case !known:
+		return math.MaxInt64, prefix + "drop the function and deploy it again" + scope.OnceUpgraded
+	case fn.TracedMs == 0:
+		return math.MaxInt64, prefix + "deploy the function again" + scope.OnceUpgraded
+	}
+	return fn.TracedMs, ""
+}
+
+// exports searches the unsent messages of functions to global streams.
+func (s *olderSearch) exports() error {
+	if _, exists := s.view.Collection(reserved.Exports); !exists {
+		return nil
+	}
+	return s.view.Each(reserved.Exports, "", false, func(d fabric.Document) bool {
+		name := export.FunctionOf(d.Key)
+		if since, advice := s.tracedSince(name); name != "" && d.Stamp.Time.Millis() < since {
+			subject, _ := value.Lazy(d.Text).Get("subject")
+			s.hold(name, subject.Str(), "its messages in the outbox; wait until they are sent, see the function's status if that lasts"+advice)
+		}
+		return true
+	})
 }
 
 // messages searches a stream, if it has the fired timers, the requests or the faults of a function.
@@ -117,10 +149,11 @@ func (s *olderSearch) messages(coll *fabric.Collection) error {
 	if suffix != TimersSuffix && suffix != RequestsSuffix && suffix != FaultsSuffix {
 		return nil
 	}
-	since := cmp.Or(s.since[name], math.MaxInt64)
-	what := "the stream " + coll.Name + "; let its messages expire, and if new ones keep coming, drop the function and deploy it again"
+	since, advice := s.tracedSince(name)
+	what := "the stream " + coll.Name + "; let its messages expire" + advice
 	visit := func(m *delivery.Message) error {
-		if m.Stamp.Time.Millis() < since && (suffix != FaultsSuffix || isFaultOfQueue(name, m)) {
+		isOlder := m.Stamp.Time.Millis() < since && (suffix != FaultsSuffix || isFaultOfQueue(name, m))
+		if isOlder || suffix == FaultsSuffix && isFaultOfExport(m) {
 			key := string(m.Key)
 			if id, subject, found := strings.Cut(key, " "); found && function.IsTimerID(id, m.EventTime) {
 				key = subject
@@ -142,4 +175,12 @@ func isFaultOfQueue(name string, m *delivery.Message) bool {
 	event, _ := content.Get("event")
 	source, _ := event.Get("stream")
 	return strings.HasSuffix(source.Str(), name+TimersSuffix) || strings.HasSuffix(source.Str(), name+RequestsSuffix)
+}
+
+// isFaultOfExport reports whether a fault quotes a function's message from the outbox. That can be much older than the fault.
+func isFaultOfExport(m *delivery.Message) bool {
+	content, _ := value.Parse(m.Payload, value.DefaultLimits) // other payloads quote no message
+	_, ofFunction := content.Get(export.Function)
+	_, hasMessage := content.Get("document")
+	return ofFunction && hasMessage
 }

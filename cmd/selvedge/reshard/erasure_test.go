@@ -71,6 +71,32 @@ func TestErasuresFollowCopies(t *testing.T) {
 	fencesOtherLocation(l, l) // the fence travels between sets
 }
 
+func TestErasureCoversJoinsWithADroppedShard(t *testing.T) {
+	t.Parallel()
+	l := startSets(t, "fra", 1)
+	deploy := func(name, options, output string) string {
+		return fmt.Sprintf(`PUT /pipelines/%s {"text": "%s CREATE STREAM %[1]sIn (user STRING); CREATE TABLE p (_key STRING, mail STRING); `+
+			`CREATE SINK lines WITH (type = 'log') (mail STRING); INSERT INTO joined SELECT u.mail AS mail FROM %[1]sIn AS c JOIN p AS u ON c.user == u._key; %[3]s;"}`,
+			name, options, output)
+	}
+	l.send(`POST /collection {"name":"p","placement":{"shardBy":"_key","shards":2}}`, `POST /document/p {"_key":"ana","mail":"joined"}`,
+		`POST /streams/globalIn?global=true {}`, `POST /streams/shardedIn?global=true {"placement":{"shardBy":"_key","shards":3}}`,
+		deploy("global", "", "INSERT INTO lines SELECT mail FROM joined"), deploy("sharded", "@App:placement('key')", "INSERT INTO lines SELECT mail FROM joined"),
+		`POST /streams/globalIn/messages [{"value":{"user":"ana"}}]`, `POST /streams/shardedIn/messages [{"key":"k","value":{"user":"ana"}}]`)
+	l.await("GET /streams/global-log/messages?after=earliest", "joined")
+	l.await("GET /pipelines/sharded", `"events":1`)
+	shard, _, _ := strings.Cut(l.storedKey("p", "ana"), ":")
+	o := options("p", "")
+	o.Shards = 4
+	l.finish(o)
+	l.send("DELETE /regions/" + shard + "?force=true")
+	erasure := strings.Replace(erasureOf(l.storedKey("p2", "ana")), "}", `,"now":true}`, 1)
+	l.await(erasure, "the global stream global-log has messages")
+	l.send("DELETE /streams/global-log?global=true")
+	l.await(erasure, `"complete":true`)
+	l.await(erasure, "s1of3")
+}
+
 // The message has one of the new names, but is no copy.
 func erasureSparesMessages(l location) {
 	l.send(`POST /streams/calls?global=true {"placement":{"shardBy":"_key","shards":4}}`, `POST /streams/calls/messages [{"key":"s3of4:caller","value":"hello"}]`)
