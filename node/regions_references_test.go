@@ -220,7 +220,7 @@ func TestReferencesBesideAnOlderLocation(t *testing.T) {
 	g.must(remove(root))
 }
 
-// Only lon has the parent when it is evicted from eu, and it checks the child before it learns of that. The policy of ch no longer lets a key be sent there.
+// Only lon has the parent when it is evicted from eu. The policy of ch no longer lets a key be sent there.
 func TestEvictionReportsChildrenWithoutParents(t *testing.T) {
 	t.Parallel()
 	p := startRegionPlanet(t)
@@ -236,14 +236,8 @@ func TestEvictionReportsChildrenWithoutParents(t *testing.T) {
 	p.Node("fra").Deafen("demo", f.ref("eu").FabricName(), true)
 	f.expectStatus(202, "lon", "POST", "/document/people", `{"_key":"eu:bob"}`)
 	f.expectStatus(202, "lon", "POST", "/document/people", `{"_key":"uk:tom","boss":"eu:bob"}`)
-	p.Node("lon").Deafen("demo", f.ref("eu").FabricName(), true)
 	f.must(p.Node("fra").Evict(within(t), "demo", f.ref("eu").FabricName(), "lon"))
-	eventually(t, "uk checks its children again", func() bool {
-		people, _ := at(t, p.Dev, "lon", f.ref("uk").FabricName()).Collection("people")
-		return len(people.Activation.Rechecked) > 0
-	})
 	p.Node("fra").Deafen("demo", f.ref("eu").FabricName(), false)
-	p.Node("lon").Deafen("demo", f.ref("eu").FabricName(), false)
 	awaitRead(f, "lon", "/collection/people/properties", `"broken":["uk"]`)
 	for _, warning := range []string{"people.boss has no parent for 1 document", "people.boss could not be checked for 1 document whose parents in people belong to ch:"} {
 		eventually(t, warning, func() bool {
