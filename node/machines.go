@@ -105,9 +105,11 @@ func (m *Machine) Close(ctx context.Context) error {
 // machineConfig builds the configuration for machine.Start, and opens its listeners.
 func (h *machineHost) machineConfig(ctx context.Context, certificates *renewal.Keeper) (c machine.Config, err error) {
 	cfg, own := &h.cfg, h.cfg.Machine
-	// FatalErrors stop all machines instead of causing a failover: the location has left the cluster or was removed from it.
+	// These stop all machines instead of causing a failover: the location has left the cluster or was removed from it.
+	fatalErrors := []machine.FatalError{{Kind: "set-removed", Err: setRemovedError{}}, {Kind: "left", Err: ErrLeft}, {Kind: "evicted", Err: ErrEvicted},
+		{Kind: "set-replaced", Err: errSetReplaced}}
 	c = machine.Config{Name: own.Name, Address: own.address(), Join: own.Join, Timeout: own.Timeout, Data: cfg.Data, DiskReserve: cfg.Limits.DiskReserve,
-		MaxClockOffset: cfg.Limits.ClockOffset, FatalErrors: []error{setRemovedError{}, ErrLeft, ErrEvicted, errSetReplaced}, FS: h.shared.fs, Env: h.shared.env, Log: h.log, Host: h}
+		MaxClockOffset: cfg.Limits.ClockOffset, FatalErrors: fatalErrors, FS: h.shared.fs, Env: h.shared.env, Log: h.log, Host: h}
 	front := web_.Config{Log: h.log, Multiplex: cfg.HTTP.Multiplex, PlainRefused: !cfg.HTTP.TLS.Empty(), AskCertificates: len(cfg.MQTT.Authorities) > 0, Connections: int(cfg.Limits.Connections)}
 	c.Protocols = cfg.clientProtocols
 	c.Fronts = func(d *dispatch.Dispatcher, notReady func() string, protocols []listen.Protocol) (direct, forwarded machine.Front) {

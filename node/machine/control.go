@@ -16,7 +16,7 @@ const (
 	reportPath = "/report"
 	joinPath   = "/join"   // a joinRequest, to the leader
 	drainPath  = "/drain"  // true drains the machine, and false ends that
-	stopPath   = "/end"    // stops the machine; the body is the text of a fatal error from Config.FatalErrors
+	stopPath   = "/end"    // stops the machine; the parameter kind names one of Config.FatalErrors, and the body is its text
 	copyPath   = "/copy"   // streams a full copy of the store
 	purgePath  = "/purge"  // a PurgeRequest, which removes deleted data from the machine's files
 	goAwayPath = "/goaway" // the ID of a stopping member; the reply waits for the requests that were forwarded to it
@@ -38,22 +38,35 @@ func controlHandler(cfg *Config, s *state, members *Membership, sets *Sets, fail
 		return nil
 	}))
 	mux.Handle(goAwayPath, controlCall(s, sets.handleGoAway))
-	mux.Handle(stopPath, controlCall(s, func(_ context.Context, text string) error {
-		s.update(func(v *view) { v.stopping = true })
-		for _, final := range cfg.FatalErrors {
-			if final.Error() == text {
-				fail(final)
-			}
-		}
-		fail(errors.New(text)) // only the first error counts; another version may word it differently
-		return nil
-	}))
+	mux.HandleFunc(stopPath, func(w http.ResponseWriter, hr *http.Request) {
+		controlCall(s, func(_ context.Context, text string) error {
+			s.update(func(v *view) { v.stopping = true })
+			fail(receivedFatalError(cfg.FatalErrors, hr.URL.Query().Get("kind"), text))
+			return nil
+		})(w, hr)
+	})
 	mux.HandleFunc(copyPath, func(w http.ResponseWriter, _ *http.Request) {
 		if err := s.load().stores.sendCopy(copyWriter{w, cfg.Env.Clock}); err != nil {
 			cfg.Log.Warn("the copy for another machine has failed", "error", err) // the receiver notices, because the last frame is missing
 		}
 	})
 	return mux
+}
+
+// FatalError is an error after which all machines stop. Kind identifies it in control requests, so it must not change.
+type FatalError struct {
+	Kind string
+	Err  error
+}
+
+// receivedFatalError returns the error that another machine has named. One of 0.4.0 sends no kind, so there the text has to match.
+func receivedFatalError(known []FatalError, kind, text string) error {
+	for _, fatal := range known {
+		if fatal.Kind == kind || kind == "" && fatal.Err.Error() == text {
+			return fatal.Err
+		}
+	}
+	return errors.New(text)
 }
 
 func controlCall[T any](s *state, do func(context.Context, T) error) http.HandlerFunc {

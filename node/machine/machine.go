@@ -62,7 +62,7 @@ type Config struct {
 	// MaxClockOffset is how far this machine's clock may be from the owner's.
 	MaxClockOffset time.Duration
 	// FatalErrors lists the errors of the Location after which no other machine should take over: they stop all machines.
-	FatalErrors []error
+	FatalErrors []FatalError
 
 	Data        string // the data folder
 	DiskReserve int64  // with less free space the machine avoids being the owner

@@ -90,20 +90,20 @@ func (l *lifecycle) isTakeover(ctx context.Context) bool {
 
 // matchFinalError returns the error of Config.FatalErrors that err wraps, or nil. Such an error means that the whole location has left the
 // cluster or was removed from it, so no other machine should take over.
-func (l *lifecycle) matchFinalError(err error) error {
+func (l *lifecycle) matchFinalError(err error) *FatalError {
 	for _, final := range l.cfg.FatalErrors {
-		if errors.Is(err, final) {
-			return final
+		if errors.Is(err, final.Err) {
+			return &final
 		}
 	}
 	return nil
 }
 
 // stopOtherMachines stops the other machines. One that misses this gets the same error if it takes over.
-func (l *lifecycle) stopOtherMachines(ctx context.Context, final error) {
+func (l *lifecycle) stopOtherMachines(ctx context.Context, final *FatalError) {
 	var calls sync.WaitGroup
 	for _, p := range l.peers.all() {
-		calls.Go(func() { _, _ = p.call(ctx, stopPath, final.Error()) })
+		calls.Go(func() { _, _ = p.call(ctx, stopPath+"?kind="+final.Kind, final.Err.Error()) })
 	}
 	calls.Wait()
 }
