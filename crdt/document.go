@@ -144,5 +144,13 @@ func (d *Document) Stable(stable clock.Vector) bool {
 	return d.root.stamps(covered) && (d.key == nil || d.key.EachStamp(covered))
 }
 
+// IsMemberCovered reports whether a vector covers all writes of a top-level member.
+func (d *Document) IsMemberCovered(name string, v clock.Vector) bool {
+	if i, found := d.root.find(name); found {
+		return d.root.Children[i].Node.stamps(func(s clock.Stamp) bool { return covers(v, s) })
+	}
+	return covers(v, d.root.PlainStamp)
+}
+
 // covers is Vector.Covers, for which folded stamps are covered and Pending never is.
 func covers(v clock.Vector, s clock.Stamp) bool { return s.IsZero() || v.Covers(s) }

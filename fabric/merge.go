@@ -273,6 +273,7 @@ func (m *merging) document(ch *codec.Change) error {
 		return err
 	}
 	d.freesUnique = keepFreedValues(doc, ch.Ops)
+	exposed := m.exposedObjects(d, doc, ch.Ops)
 	log := &logReader{core: c, change: ch}
 	var losses []crdt.Loss
 	for i := range ch.Ops {
@@ -285,6 +286,7 @@ func (m *merging) document(ch *codec.Change) error {
 			doc.Touch(m.entry.Stamp, m.entry.Stamp.Origin) // see Core.expelled
 		}
 	}
+	m.reportMixed(d, doc, exposed)
 	m.losses(d, doc, losses)
 	c.counters.Merged++
 	told := len(m.out.Changes)

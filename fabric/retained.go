@@ -103,6 +103,44 @@ func withWholeObjects(ops []crdt.Op, fields []string) (out []crdt.Op) {
 	return out
 }
 
+// reasonMixed marks the conflict record of an object that has members of two retained messages.
+const reasonMixed = "mixed"
+
+// exposedObjects returns, by field, the objects of a stored retained message if ops write a concurrent one. The two merge
+// by member while a location may run an older version, or if a rule inside them keeps a promise.
+func (m *merging) exposedObjects(d *writing, doc *crdt.Document, ops []crdt.Op) (objects map[string]ConflictSide) {
+	isUnseen := func(field string) bool { return !doc.IsMemberCovered(field, m.seen) }
+	writesMessage := func(op crdt.Op) bool {
+		return len(op.Path) == 0 && op.Kind == crdt.OpInsert || len(op.Path) > 0 && isMessageField(op.Path[0]) && op.Kind != crdt.OpGive
+	}
+	if !mergesRetained(d.collection) || !slices.ContainsFunc(ops, writesMessage) || !slices.ContainsFunc(retainedUnit.TopLevelFields, isUnseen) {
+		return nil
+	}
+	objects = map[string]ConflictSide{}
+	for _, field := range retainedUnit.TopLevelFields {
+		if v := doc.Members(value.Path{field}, d.collection.CRDT); len(v.Members()) > 0 {
+			objects[field] = ConflictSide{Value: v, Present: true, Stamp: doc.Touched()}
+		}
+	}
+	return objects
+}
+
+// reportMixed records the exposed objects that have merged by member. An older version sends only the members that it has changed, so
+// the result cannot be compared with its message.
+func (m *merging) reportMixed(d *writing, doc *crdt.Document, exposed map[string]ConflictSide) {
+	if len(exposed) == 0 {
+		return
+	}
+	shown, _ := doc.View(d.collection.CRDT)
+	for field, before := range exposed {
+		whole := slices.ContainsFunc(doc.Root().Children, func(c crdt.Child) bool { return c.Name == field && c.Node.HoldsWholeObject() })
+		if v, _ := shown.Get(field); v.Kind() == value.KindObject && !whole {
+			m.conflictAt(m.entry.Stamp, ConflictRecord{Collection: d.collection.Name, Key: d.key, Path: field, Reason: reasonMixed, At: m.wallMs,
+				Kept: ConflictSide{Value: v, Present: true, Stamp: m.entry.Stamp}, Lost: before})
+		}
+	}
+}
+
 // withoutStaleCopy removes RetainedCopy from a document whose other fields were edited, so that subscribers get the edit.
 func withoutStaleCopy(before, after value.Value) value.Value {
 	old, _ := before.Get(RetainedCopy)

@@ -2,6 +2,7 @@ package fabric_test
 
 import (
 	"bytes"
+	"slices"
 	"testing"
 
 	"github.com/selvedge-db/selvedge/fabric"
@@ -68,7 +69,52 @@ func checkLaterRetainedMessageWins(t *testing.T, invariants string, rules map[st
 			if got := r.text(name, key); got != later {
 				t.Errorf("%s has %s under %s", r.name, got, key)
 			}
+			if mixed := r.lostFor(name, "mixed"); len(mixed) > 0 {
+				t.Errorf("%s reports %v", r.name, mixed)
+			}
 		}
+	}
+}
+
+func TestRetainedMessagesThatMergeByMemberAreReported(t *testing.T) {
+	t.Parallel()
+	const name = "s-retained"
+	for cause, c := range map[string]struct{ rule, want string }{
+		"older version":   {"", `{"alarm":true,"n":2,"state":"shut"}`},
+		"bounded counter": {`{"type":"counter","min":0}`, `{"alarm":true,"n":3,"state":"shut"}`}, // as earlier versions have accepted it
+	} {
+		t.Run(cause, func(t *testing.T) {
+			a, b := newReplica(t, "a", 1), newReplica(t, "b", 2)
+			all, rules := []*replica{a, b}, map[string]value.Value{}
+			if c.rule != "" {
+				rules["value.n"] = parse(t, c.rule)
+			}
+			a.mixed, b.mixed = c.rule == "", c.rule == ""
+			a.open()
+			a.found()
+			a.mustSchema(fabric.CreateCollection(fabric.RetainedSpec(name, false), rules))
+			a.join(b)
+			a.must(put(t, name, "old", `{"value":{"n":0,"state":"open"}}`))
+			agree(all)
+			a.must(write(t, fabric.Update, name, "old", `{"note":"a"}`))
+			b.must(put(t, name, "old", `{"value":{"n":0,"state":"ajar"}}`)) // no other message is concurrent with it
+			agree(all)
+			for _, key := range []string{"new", "old"} {
+				a.must(put(t, name, key, `{"value":{"alarm":true,"n":1,"state":"jammed"}}`))
+				b.wall = max(a.wall, b.wall) + 100
+				b.must(put(t, name, key, `{"value":{"n":2,"state":"shut"}}`))
+				agree(all)
+			}
+			for i, own := range []string{`{"alarm":true,"n":1,"state":"jammed"} of 1 to 2`, `{"n":2,"state":"shut"} of 2 to 1`} {
+				r := all[i]
+				if got := r.text(name, "new"); got != `{"value":`+c.want+`}` {
+					t.Errorf("%s has %s", r.name, got)
+				}
+				if got := r.lostFor(name, "mixed"); !slices.Equal(got, []string{"new.value=" + own, "old.value=" + own}) {
+					t.Errorf("%s reports %v", r.name, got)
+				}
+			}
+		})
 	}
 }
 
