@@ -59,6 +59,9 @@ type Declaration struct {
 	// Disputed says that locations declared the path differently before they knew of each other. What they wrote until
 	// then shows by this declaration; from then on the path is written as a register, whole.
 	Disputed bool
+	// WasIncreasing says that the path was a maximum and then an increasing field. Folding has combined the candidates of both, so they
+	// still show together.
+	WasIncreasing bool
 }
 
 // ParseDeclaration reads the JSON shape of a declaration, as in {"type":"counter","scale":2}.
@@ -214,7 +217,7 @@ func (n *declared) with(path value.Path, decl Declaration) *declared {
 	}
 	out := &declared{}
 	if n != nil {
-		out.names, out.below = slices.Clone(n.names), slices.Clone(n.below)
+		out.decl, out.names, out.below = n.decl, slices.Clone(n.names), slices.Clone(n.below)
 	}
 	i, found := slices.BinarySearch(out.names, path[0])
 	if !found {
@@ -223,6 +226,17 @@ func (n *declared) with(path value.Path, decl Declaration) *declared {
 	}
 	out.below[i] = out.below[i].with(path[1:], decl)
 	return out
+}
+
+// Overridden returns declarations that have decl at path and nothing below it, even if a path above it is declared. With the type
+// Register it only says how the slots of an earlier declaration show.
+func (d Declarations) Overridden(path value.Path, decl Declaration) Declarations {
+	return Declarations{root: d.root.with(path, decl)}
+}
+
+// Above reports whether a path above this one is declared.
+func (d Declarations) Above(path value.Path) bool {
+	return len(path) > 1 && (d.At(path[:len(path)-1]).Type != Register || d.Above(path[:len(path)-1]))
 }
 
 func (d Declarations) at(path value.Path) *declared {

@@ -45,6 +45,9 @@ func (n *Node) show(decl *declared) (value.Value, bool) {
 		return base, present
 	}
 	d, s := decl.declaration(), n.Slots
+	if d.WasIncreasing {
+		d.Type = Increasing
+	}
 	switch s.kind(d.Type) {
 	case Counter:
 		return count(base, s.Counter, d.Scale), true

@@ -126,6 +126,9 @@ func (s *schemaWrite) preparePlaced(current *schema.Definition) {
 		patch = current.AddScoped(patch, next, defaultOwner, now, func(r schema.Reference, inForce bool) bool {
 			return s.core.promises.suspends(p, r, inForce)
 		})
+		if !s.core.promises.hasOlderMember() { // that would ignore the records
+			patch = current.AddFirstRules(patch, next)
+		}
 		constraints := next.Promises()
 		s.needsOwners = s.needsOwners || !constraints.Empty()
 		// A new or resumed foreign key takes effect at the time now, which must be later than every earlier commit. Setting p.alone ensures

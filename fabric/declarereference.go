@@ -154,6 +154,9 @@ func (d *referenceDeclaration) setSince(constraints *schema.Promises) error {
 		if err := d.checkTTLDropStable(fk); err != nil {
 			return err
 		}
+		if err := d.checkOlderMembers(fk); err != nil {
+			return err
+		}
 		// Since must be later than all commits before the declaration. So make this commit conflict with every concurrent one (alone), and
 		// do not go below the closed timestamp, up to which this location has told the others that its log is complete.
 		d.tx.alone = true

@@ -59,7 +59,7 @@ func (f *Fabric) JoinLevel() uint32 {
 		return feature.Repairs // objects are assigned whole
 	case fillsReplicatedExpiry(f.Schema()):
 		return feature.Repairs // an older version would never finish the build
-	case slices.ContainsFunc(f.Schema().WithUpkeep(), hasSuspended):
+	case slices.ContainsFunc(f.Schema().WithUpkeep(), hasSuspended), slices.ContainsFunc(f.Schema().All(), func(c *schema.Collection) bool { return c.KeepsFirstRules }):
 		return feature.Repairs
 	case hasRedisKeys(f.Schema()):
 		return feature.Redis

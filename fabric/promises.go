@@ -1,6 +1,7 @@
 package fabric
 
 import (
+	"sync"
 	"sync/atomic"
 
 	"github.com/selvedge-db/selvedge/clock"
@@ -25,6 +26,9 @@ type Promises struct {
 	upgraded  atomic.Pointer[[]byte] // the value of layout.StateUpgraded
 	overruled overruledKeys
 
+	mayHaveDiverged    atomic.Bool
+	divergenceWarnings sync.Map // the texts that Config.OnDivergenceRisk has got
+
 	// The lock that serializes commits guards the fields below.
 
 	// activations tracks, by collection number, new constraints that still wait for other locations or for a scan of existing documents.
@@ -34,6 +38,8 @@ type Promises struct {
 	// orphanChecks are those of the declarations that have not committed yet.
 	orphanChecks []*orphanCheck
 	fieldChecks  []*fieldCheck // likewise
+	// endedExpiry has the numbers of the collections that have lost their ttl indexes while a member may have run an older version.
+	endedExpiry []uint32
 	// orphanCursor is the last index entry that OrphanRemovals has examined in its search for documents with dangling references.
 	orphanCursor []byte
 	// A location may change a bounded counter without coordination only within its share of the allowed range. pendingEscrow lists the new

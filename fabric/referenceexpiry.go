@@ -12,7 +12,6 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/layout"
 	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/fabric/truncation"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -92,15 +91,12 @@ func isStableUpTo(c *Core, state *published, end clock.Time) (bool, error) {
 }
 
 // suspends reports whether a region must suspend a reference. One that is in force has prevented all purges, but would make the copy of
-// the ttl index's drop fail. An older version would never resume a reference, so a suspension begins only if all members are known
-// to be upgraded, and ends early only if one is known not to be.
+// the ttl index's drop fail. An older version ignores a suspension, so it ends as soon as a member is known to run one. A member
+// that has not been heard counts as upgraded: if it is not, the documents can differ with or without a suspension (warnOfOlderMembers).
 func (ps *Promises) suspends(p *Prepared, r schema.Reference, inForce bool) bool {
 	parents, exists := p.schema.Collection(r.Collection)
-	f := ps.fabric
 	switch {
-	case !exists, f != nil && feature.Lacks(f.FeatureLevel(), feature.Repairs):
-		return false
-	case f != nil && !isSuspended(r) && lastKnownLevel(f) < feature.Repairs:
+	case !exists, ps.hasOlderMember():
 		return false
 	case inForce:
 		return parents.Expiring()

@@ -245,8 +245,8 @@ func TestExpiringChildrenOfReferencesThatDisagreeConverge(t *testing.T) {
 	})
 }
 
-// A member that has not been heard may run a version that knows no suspension, or may have begun one.
-func TestUnknownLevelNeitherBeginsNorEndsASuspension(t *testing.T) {
+// Upgraded members need the suspension also while one of them has not been heard.
+func TestOnlyAKnownOlderMemberEndsASuspension(t *testing.T) {
 	t.Parallel()
 	w := newExpiryWorkload(t, 0, "countries", true)
 	w.shareDefinitions()
@@ -275,13 +275,16 @@ func TestUnknownLevelNeitherBeginsNorEndsASuspension(t *testing.T) {
 		}
 		noError(t, f.SchemaUpdate(t.Context(), withIndex))
 		noError(t, f.SchemaUpdate(t.Context(), withReference))
-		expect("before the level is known", false)
+		expect("before the level is known", true)
 		level.Store(feature.Repairs)
 		time.Sleep(10 * time.Second)
 		expect("once it is known", true)
 		level.Store(0)
 		time.Sleep(10 * time.Second)
 		expect("when it is unknown again", true)
+		level.Store(feature.Repairs - 1)
+		time.Sleep(time.Hour) // the fabric is idle by now
+		expect("beside an older version", false)
 	})
 }
 

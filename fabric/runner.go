@@ -46,6 +46,8 @@ type Config struct {
 	CheckGrowth func() error
 	// OnDurable is called, on a goroutine of the fabric, when something became durable.
 	OnDurable func()
+	// OnDivergenceRisk gets a warning when a member that may run an older version can keep other documents than this one. It must not block.
+	OnDivergenceRisk func(warning string)
 	// OnFailure is called once when the store has failed for good.
 	OnFailure func(error)
 }

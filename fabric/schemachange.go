@@ -136,6 +136,9 @@ func (c *Core) changeSchema(written []schemaDocument, onDrop func(*schema.Collec
 	if err := c.promises.recomputeVisibility(old, touched); err != nil {
 		return err
 	}
+	if err := c.promises.warnOfOlderMembers(old, touched); err != nil {
+		return err
+	}
 	// An unreplicated collection shadows a replicated one of the same name. If it was dropped, tell change feeds what now shows.
 	for _, ch := range changes {
 		if err := ch.reportUnshadowed(c); err != nil {

@@ -48,6 +48,7 @@ func (f *Fabric) upkeepLoop(ctx context.Context) {
 		storeUpgradedMembers(f)
 		learnStrippable(f)
 		core.tables.Replicates()
+		warnOfStoredContradictions(f)
 		// With recent writes, renew in every round. Without them, renew once per idleInterval, even if other work keeps rounds
 		// frequent (interval is 0). A longer interval means that there are no peers to renew for.
 		renewCeiling := !f.pipeline.idle() || interval == idleInterval || interval == 0 && round%roundsPerIdleRenewal == 0

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/regionschema"
 )
 
@@ -57,6 +58,9 @@ func (n *Node) Health() api.Health {
 		}
 		if regionschema.HasUnplaced(f.fabric) {
 			because("a placed collection has rows outside its regions, because a location created it concurrently without placement: GET /collection/NAME/unplaced lists them")
+		}
+		if f.fabric.MayHaveDiverged() {
+			because("locations may show different documents of a collection that the events and the log name: " + fabric.DivergenceAdvice)
 		}
 		if err := f.fabric.Unmarked(); err != nil {
 			because("a fabric takes writes that do not say what this location knows of users and permissions, because the system fabric takes no note: " + err.Error())

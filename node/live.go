@@ -127,6 +127,12 @@ func (h *hosted) titled() (text, tenant string) {
 	return fmt.Sprintf("fabric %q", h.reg.Name), h.reg.Tenant
 }
 
+func (h *hosted) warnOfDivergence(warning string) {
+	text, tenant := h.titled()
+	h.node.note(api.EventWarn, "alarm", tenant, "%s: %s", text, warning)
+	h.node.log.Warn(warning, "fabric", h.reg.ID)
+}
+
 // alarmed is called when replication has something that an operator should see.
 func (h *hosted) alarmed(a replication.Alarm) {
 	text, tenant := h.titled()

@@ -241,6 +241,16 @@ func (d *Definition) SameIndex(other *Definition, name string) bool {
 	return d.settings[indexPrefix+name].text == other.settings[indexPrefix+name].text
 }
 
+// DroppedIndexes returns the paths of the settings in the schema document that record the drop of an index.
+func (d *Definition) DroppedIndexes() (paths []value.Path) {
+	for name, s := range d.settings {
+		if strings.HasPrefix(name, indexPrefix) && s.value().IsNull() {
+			paths = append(paths, value.Path{SettingsMember, s.member().Name})
+		}
+	}
+	return paths
+}
+
 // EndsIndex reports whether next, a later version of c's schema document, drops an index or, in a placed collection, replaces it.
 // register is the path of the index in c's own document.
 func (c *Collection) EndsIndex(next value.Value, name string) (register value.Path, ended bool) {

@@ -180,7 +180,10 @@ func Read(doc value.Value, numbers Numbers) (c *Collection, dropped bool, err er
 	c.readIndexes(doc, numbers)
 	c.addUniqueIndexes(numbers)
 	c.addSpanningKeys(numbers)
-	return c, false, c.readDeclarations(doc)
+	if err = c.readDeclarations(doc); c.Definition != nil {
+		c.keepFirstRules()
+	}
+	return c, false, err
 }
 
 // IsDroppedStrong reports whether a schema document is that of a strong collection that has been dropped.
