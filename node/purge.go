@@ -56,7 +56,8 @@ type regionPurger struct {
 	parent   parentPurger
 	actions  *actionWaits
 
-	beforeFiles func(context.Context) error // may be nil; it runs when only the files are left to purge
+	// beforeFiles runs when only the files are left to purge of some subjects. It may be nil.
+	beforeFiles func(ctx context.Context, hashes []string) error
 }
 
 // purge removes erased or moved data subjects from all files of the location, and returns those that it has finished. It runs on
@@ -76,6 +77,9 @@ func (p regionPurger) purge(ctx context.Context, e fabric.Erasure) (done []strin
 		return nil, waitsFor, err
 	}
 	if e.Subjects, waitsFor, err = withoutOlderLeftovers(ctx, p.fabric, e.Subjects, held); err != nil || len(e.Subjects) == 0 {
+		return nil, waitsFor, err
+	}
+	if e.Subjects, waitsFor, err = p.withoutBareKeys(ctx, e.Subjects, held); err != nil || len(e.Subjects) == 0 {
 		return nil, waitsFor, err
 	}
 	if e, waitsFor, err = withoutUndelivered(p.fabric, e, held); err != nil || len(e.Subjects) == 0 {
@@ -105,8 +109,8 @@ func (p regionPurger) purge(ctx context.Context, e fabric.Erasure) (done []strin
 	first := pass.Done[0]
 	e.Subjects = slices.DeleteFunc(pass.Done, func(s string) bool { _, found := slices.BinarySearch(ready, s); return !found })
 	if p.beforeFiles != nil && len(e.Subjects) > 0 {
-		if behind = p.beforeFiles(ctx); behind != nil {
-			return nil, "the machines of the location: " + behind.Error(), nil
+		if behind = p.beforeFiles(ctx, e.Subjects); behind != nil {
+			return nil, holdAll(held, e.Subjects, "the list of former machines: "+behind.Error()), nil
 		}
 	}
 	if pass.Done, behind = p.parent.purge(ctx, e, true, held); behind != nil {

@@ -2,8 +2,14 @@ package node
 
 import (
 	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
 	"slices"
+	"time"
 
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/cluster/subject"
 	"github.com/selvedge-db/selvedge/compute/function"
 	"github.com/selvedge-db/selvedge/compute/matview"
@@ -41,4 +47,58 @@ func hasReachedParent(parent *fabric.Fabric, regionName string) (bool, error) {
 	requests, err := outbox.FindGlobalRequests(parent)
 	hadActions, actionsErr := function.HadActionWithHosts(parent) // a call at a former location may have queued a request that nobody else has
 	return joins.InParent() || len(requests.All) > 0 || hadActions, cmp.Or(joinsErr, err, actionsErr)
+}
+
+// removedMachinesMethod asks the parent at a location for the names of that location's former machines and sets, as JSON.
+const removedMachinesMethod = "removed-machines.1"
+
+func (p setPurger) serveRemovedMachines(ctx context.Context, _ regional.Inbound) ([]byte, error) {
+	names, err := p.removedMachines(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return json.Marshal(names)
+}
+
+// removedMachines returns subject.Confirmation.RemovedMachines for some purged subjects. Only an erasure has a receipt, so a move asks no outsider.
+func (p parentPurger) removedMachines(ctx context.Context, hashes []string) ([]string, error) {
+	n, ref := p.region.node, p.region.reg.ref()
+	names, err := setPurger{n}.removedMachines(ctx)
+	erasedAt, erasedErr := subject.ErasedAtWithAliases(p.region.fabric, hashes)
+	if err = cmp.Or(err, erasedErr); err != nil || len(erasedAt) == 0 {
+		return names, err
+	}
+	outsiders, err := p.outsidersWithData()
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+	for _, location := range outsiders {
+		var removed []string
+		reply, err := n.regions.CallAt(ctx, location, regional.Ref{Tenant: ref.Tenant, Fabric: ref.Fabric}, removedMachinesMethod, nil)
+		if err = cmp.Or(err, json.Unmarshal(reply, &removed)); err != nil {
+			return nil, fmt.Errorf("location %s must be up and upgraded, with all its replica sets: %w", location, err)
+		}
+		for _, name := range removed {
+			names = append(names, subject.OutsiderMachine(location, name))
+		}
+	}
+	return names, nil
+}
+
+// outsidersWithData returns the present outsiders whose copy of the parent may ever have had data of the region.
+func (p parentPurger) outsidersWithData() ([]string, error) {
+	name := p.region.reg.ref().Region
+	locations, err := p.registered(func(parent *hosted) ([]string, error) {
+		if reached, err := hasReachedParent(parent.fabric, name); err != nil {
+			return nil, err
+		} else if reached {
+			return p.locations(parent)
+		}
+		holders, err := filterHolders(parent, name)
+		readers, readersErr := inView(p.region.fabric, api.LiveReaders)
+		return slices.Compact(slices.Sorted(slices.Values(append(holders, readers...)))), cmp.Or(err, readersErr)
+	})
+	return slices.DeleteFunc(locations, func(location string) bool { return location == p.region.node.cfg.Location.Name }), err
 }

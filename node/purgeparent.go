@@ -183,6 +183,14 @@ type holdupKey struct {
 	hash   string
 }
 
+// holdAll adds some subjects to held with one problem, and returns that.
+func holdAll(held map[string]string, hashes []string, problem string) string {
+	for _, hash := range hashes {
+		held[hash] = problem
+	}
+	return problem
+}
+
 // noteHoldups keeps for the receipt what the last purge of some subjects has found in its way.
 func (p regionPurger) noteHoldups(hashes []string, held map[string]string) {
 	for _, hash := range hashes {

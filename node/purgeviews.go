@@ -165,7 +165,10 @@ func (p parentPurger) purgeCopies(ctx context.Context, parent *hosted, copies pa
 		err = p.notePurgedSources(ctx, copies)
 	}
 	reason := "the log of the global collections has data from " + cmp.Or(copies.origin(), "the requests of functions") +
-		": all locations must be up, and purge it when the history has passed, or at once with `now`"
+		": all locations must be up, and purge it"
+	if !e.Now {
+		reason += " when the history has passed, or at once with `now`"
+	}
 	if err != nil {
 		reason += "; the last attempt has failed: " + err.Error()
 	}

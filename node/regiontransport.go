@@ -147,7 +147,8 @@ func (d *regionDirectory) serveRelayedCall(ctx context.Context, message []byte) 
 // serveLocationCall serves the call of another location.
 func (d *regionDirectory) serveLocationCall(ctx context.Context, from string, message []byte) ([]byte, error) {
 	request, err := regioncall.Decode(message)
-	if err != nil || request.Region == "" && !slices.Contains([]string{spanning.Method, purgeViewsMethod, purgeFiltersMethod, runningActionsMethod, queue.Method}, request.Method) {
+	ofParent := []string{spanning.Method, purgeViewsMethod, purgeFiltersMethod, runningActionsMethod, removedMachinesMethod, queue.Method}
+	if err != nil || request.Region == "" && !slices.Contains(ofParent, request.Method) {
 		return nil, &mesh.CallError{Code: codeMalformedCall, Message: "the call names no region"}
 	}
 	c := regionCall{request, d.node}

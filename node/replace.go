@@ -20,8 +20,21 @@ func (n *Node) replace(h *hosted, r replication.Rejected) {
 		if err := n.replaceNow(h, r); err != nil && h.lasts.Err() == nil {
 			n.log.Error("the location could not rejoin", "fabric", h.reg.ID, "error", err)
 			h.fabric.RefuseWrites(fabric.RejectedGate, fmt.Sprintf("this incarnation must not go on (%s), and rejoining failed; the log of this location says why", r.Text))
+			if h.mayShowErasedData(r) {
+				n.fail(fmt.Errorf("%w: %s could not rejoin: %w", ErrOldDisk, h.reg.Name, err))
+			}
 		}
 	})
+}
+
+// ErrOldDisk ends a location or replica set that cannot replace an old copy of a region, or of the global collections beside one.
+var ErrOldDisk = errors.New("this data folder is an old copy, which may have data of subjects that were erased since, so it does not serve; " +
+	"`selvedge restore` takes the folder as a backup")
+
+// mayShowErasedData reports whether a rejected copy is older than what the other members know, and an erasure could have changed it since.
+func (h *hosted) mayShowErasedData(r replication.Rejected) bool {
+	isOld := r.Reason == replication.Behind || r.Reason == replication.Forked
+	return isOld && h.fabric.Here() && (h.parent != nil || h.fabric.Schema().HasPlaced())
 }
 
 func (n *Node) replaceNow(h *hosted, r replication.Rejected) (err error) {

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"slices"
@@ -86,6 +87,8 @@ func (s subjectService) member(tenant, parent string, f *fabric.Fabric) subject.
 func (s subjectService) register() {
 	s.directory.Handle(parentVectorMethod, serveParentVector)
 	s.directory.Handle(silentSetMethod, setPurger{s.directory.node}.serveSilentSet)
+	s.directory.Handle(removedMachinesMethod, setPurger{s.directory.node}.serveRemovedMachines)
+	s.directory.Handle(bareKeysMethod, serveBareKeys)
 	s.directory.Handle(originsMethod, s.directory.serveOrigins)
 	for method, handle := range subject.Handlers() {
 		s.directory.Handle(method, func(ctx context.Context, in regional.Inbound) ([]byte, error) {
@@ -100,8 +103,8 @@ func (s subjectService) runner(fabricName string, purger regionPurger) func(cont
 	return func(ctx context.Context, e compute.Env) {
 		if parent, name := region.SplitFabric(fabricName); name != "" {
 			var removed []string // other sets are asked only when there is a purge to confirm
-			addRemoved := func(ctx context.Context) error {
-				names, err := setPurger{s.directory.node}.removedMachines(ctx)
+			addRemoved := func(ctx context.Context, hashes []string) error {
+				names, err := purger.parent.removedMachines(ctx, hashes)
 				removed = slices.Compact(slices.Sorted(slices.Values(append(removed, names...))))
 				return err
 			}
@@ -110,15 +113,18 @@ func (s subjectService) runner(fabricName string, purger regionPurger) func(cont
 			purge := func(ctx context.Context, erasure fabric.Erasure) (done []string, waitsFor string, err error) {
 				removed = nil
 				if done, waitsFor, err = purger.purge(ctx, erasure); err == nil && len(done) > 0 {
-					err = addRemoved(ctx)
+					err = addRemoved(ctx, done)
 				}
 				return done, waitsFor, err
 			}
 			runner := subject.Runner{Member: s.member(e.Tenant, parent, e.Fabric), Purge: purge,
 				RemovedMachines: func() ([]string, error) { return removed, nil }, Log: e.Log}
 			runner.Cleared = func(hashes []string) ([]string, error) {
-				holdups, err := pipelinerunner.Holdups(e.Fabric, hashes)
-				return slices.DeleteFunc(hashes, func(hash string) bool { _, held := holdups[hash]; return held }), err
+				problems := map[string]string{}
+				defer purger.noteHoldups(slices.Clone(hashes), problems)
+				hashes, _, err := purger.withoutBareKeys(ctx, hashes, problems)
+				holdups, stateErr := pipelinerunner.Holdups(e.Fabric, hashes)
+				return slices.DeleteFunc(hashes, func(hash string) bool { _, held := holdups[hash]; return held }), cmp.Or(err, stateErr)
 			}
 			runner.Run(ctx)
 		}

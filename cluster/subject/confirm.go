@@ -26,9 +26,14 @@ type Purge struct {
 type Confirmation struct {
 	Location string `json:"location"`
 	AtMs     int64  `json:"at"`
-	// RemovedMachines are the location's former machines, which the statement does not cover. A Part lists them separately.
+	// RemovedMachines are the location's former machines, which the statement does not cover, and those of outsiders (OutsiderMachine).
+	// A Part lists them separately.
 	RemovedMachines []string `json:"removedMachines,omitempty"`
 }
+
+// OutsiderMachine returns the entry of Confirmation.RemovedMachines for a former machine of another location. A field of its own would be
+// lost if an older version completed the erasure.
+func OutsiderMachine(location, name string) string { return "/" + location + "/" + name }
 
 // roundConfirmation is a member's confirmation document. It counts only while Round equals that of the subject's record.
 type roundConfirmation struct {

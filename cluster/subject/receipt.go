@@ -98,7 +98,13 @@ func (s *State) Part(hash string) (Part, error) {
 	p.Confirmations, p.Waiting, err = s.confirmations(r)
 	for i, c := range p.Confirmations {
 		for _, name := range c.RemovedMachines {
-			p.RemovedMachines = append(p.RemovedMachines, c.Location+"/"+name)
+			name, isOfOutsider := strings.CutPrefix(name, "/")
+			if !isOfOutsider {
+				name = c.Location + "/" + name
+			}
+			if !slices.Contains(p.RemovedMachines, name) { // each member asks the outsiders
+				p.RemovedMachines = append(p.RemovedMachines, name)
+			}
 		}
 		p.Confirmations[i].RemovedMachines = nil
 	}

@@ -219,8 +219,9 @@ func (g GlobalRequests) Check(parent *fabric.Fabric, untilMs int64, isReadUnseen
 		waits, name := false, r.Function+RequestsSuffix
 		if coll, exists := v.FindStream(name); exists && coll.Stream != nil {
 			if h.checked[coll.ID()], waits, err = checkStream(parent, v, coll, isOldRequest, isReadUnseen(name)); waits {
-				h.Holdup = fmt.Sprintf("function %s: the global stream %s has messages with requests from before the erasure, which no subscription or not every one "+
-					"has handled: wait until they are handled or expire, or drop the stream and deploy the function again", r.Function, name)
+				h.Holdup = fmt.Sprintf("function %s: the global stream %s has requests from before the erasure that are unsent, or that another reader of the stream "+
+					"has not handled: see the function's status for a receiver that fails. Wait until they are sent or expire, "+
+					"or drop the stream, which discards them, and deploy the function again", r.Function, name)
 			}
 		}
 		if coll, exists := v.FindStream(r.Reply); exists && coll.Stream != nil && !waits && err == nil {

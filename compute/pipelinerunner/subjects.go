@@ -47,7 +47,7 @@ func (s *regionSubjects) Of(key string) string {
 }
 
 func (s *regionSubjects) OfMessage(key, payload []byte) string {
-	return s.view.SubjectOfMessage(s.scope.Region, string(key), payload)
+	return scope.SubjectOfMessage(s.view.Ground().Schema, s.scope.Region, string(key), payload)
 }
 
 // hasBareKeys reports whether the publishers of the input choose the keys of a sharded stream. Older versions give such events no subject.
@@ -129,7 +129,13 @@ func (s *regionSubjects) Erased(subject []byte) bool {
 	return erased
 }
 
-func (s *regionSubjects) Hash(subject []byte) string { return region.RecordKey(string(subject)) }
+// Hash leaves a placeholder as it is. An erasure must find that, and does not complete while it is stored.
+func (s *regionSubjects) Hash(subject []byte) string {
+	if scope.IsPlaceholder(s.scope.Region, string(subject)) {
+		return string(subject)
+	}
+	return region.RecordKey(string(subject))
+}
 
 func (s *regionSubjects) HashErased(hash []byte) bool {
 	erased, err := fabric.IsErased(s.view, string(hash))
@@ -204,7 +210,7 @@ func (e *inputEvidence) collect(subjects *regionSubjects, input string) error {
 	}
 	return stream.EachMessage(subjects.view, coll, func(m *delivery.Message) error {
 		named, keyed := subjects.localName(subjects.namedIn(m.Key, m.Payload)), subjects.OfMessage(m.Key, m.Payload)
-		if len(e.values) < maxEvidence && !subjects.Erased([]byte(named)) && !subjects.Erased([]byte(keyed)) {
+		if len(e.values) < maxEvidence && !scope.IsPlaceholder(subjects.scope.Region, keyed) && !subjects.Erased([]byte(named)) && !subjects.Erased([]byte(keyed)) {
 			content, _ := value.Parse(m.Payload, value.DefaultLimits) // other payloads have not reached the state
 			flow.EachScalar(content, func(v value.Value) { e.values[evidenceKey(v)] = true })
 		}

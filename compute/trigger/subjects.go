@@ -29,7 +29,7 @@ func (h handler) cutSubject(fn *function.Function, m *stream.LeasedMessage) (sub
 	}
 	id, subject, found := strings.Cut(string(m.Key), " ")
 	if !found || h.consumer.Stream != fn.Name+TimersSuffix || !function.IsTimerID(id, m.EventTime) {
-		return scope.Subject(regionName, string(m.Key)), h.env.Fabric.Schema().SubjectOfMessage(regionName, string(m.Key), m.Payload), m
+		return scope.Subject(regionName, string(m.Key)), scope.SubjectOfMessage(h.env.Fabric.Schema(), regionName, string(m.Key), m.Payload), m
 	}
 	fired := *m
 	fired.Key = []byte(id)

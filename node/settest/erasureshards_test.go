@@ -103,7 +103,7 @@ func TestReceiptCoversGlobalRequests(t *testing.T) {
 	s.await(`POST /streams/older?global=true {}`) // it has an answer whose request has left no trace
 	s.await(`POST /streams/older/messages [{"key": "` + stream.MessageID(&delivery.Message{Stamp: clock.Stamp{Time: 1 << 50, Origin: 1}}) + `", "value": {"url": "in-request", "status": 200}}]`)
 	s.await(`POST /functions/notify/call {"path": "in-request"}`)
-	s.await(erasureOf("eu:in-request"), `"complete":false`, "function notify: the global stream notify-requests has")
+	s.await(erasureOf("eu:in-request"), `"complete":false`, "function notify: the global stream notify-requests has", "a receiver that fails")
 	accepts.Store(true)
 	s.await(erasureOf("eu:in-request"), `"complete":false`, "the global stream older has")
 	s.await("PUT /collection/older/truncate")

@@ -17,7 +17,9 @@ import (
 // A message can have an event time of its own before its due time. Its windows would have closed by then, so the queries that go by
 // event time get it on arrival, and only the others wait.
 //
-//	delayedPrefix: a timer (due, id of the message) -> stream | name of the input | the Event | its Shard, if it has one
+//	delayedPrefix: a timer (due, id of the message) -> stream | name of the input | the Event | its Shard | the subject of its key
+//
+// The last two are left out if empty. The subject is never decoded: an erasure searches the bytes of the state for an unclear one.
 const delayedPrefix = runPrefix + "d"
 
 func (r *Run) delayedEvents() state.Timers { return state.NewTimers(r.table, []byte(delayedPrefix)) }
@@ -94,7 +96,9 @@ func (r *Run) admit(e *Event) bool {
 	cell = appendUints(cell, uint64(e.Origin), uint64(e.Count), uint64(e.Index), uint64(e.Depth))
 	cell = binary.AppendVarint(binary.AppendVarint(cell, e.At), e.Time)
 	cell = appendText(appendText(appendText(cell, e.Topic), e.Key), e.Payload)
-	if e.Shard != "" {
+	if subject := r.subjectOfKey(e); subject != "" {
+		cell = appendText(appendText(cell, e.Shard), subject)
+	} else if e.Shard != "" {
 		cell = appendText(cell, e.Shard)
 	}
 	if r.hasCapacity(len(cell)) {
@@ -102,6 +106,13 @@ func (r *Run) admit(e *Event) bool {
 		r.nextDue = min(r.nextDue, e.Due)
 	}
 	return true
+}
+
+func (r *Run) subjectOfKey(e *Event) string {
+	if r.subjects == nil {
+		return ""
+	}
+	return r.subjects.OfMessage(e.Key, e.Payload)
 }
 
 // readDelayed decodes a stored event. Its Input is -1 if the program no longer reads its stream.
