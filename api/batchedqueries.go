@@ -12,7 +12,6 @@ import (
 	"github.com/selvedge-db/selvedge/access"
 	"github.com/selvedge-db/selvedge/api/batched"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/stream"
 	"github.com/selvedge-db/selvedge/value"
@@ -124,9 +123,6 @@ func (b BatchedQueries) open(ctx context.Context, id string, t *batchedTask) (jo
 		}
 		job.BlocksMoves = placed.Placement.Shards == 0 && len(job.Scopes) > 1
 		job.AwaitsMoves = job.BlocksMoves
-	}
-	if err := c.Fabric.Require(ctx, feature.Layouts); err != nil { // an older location would allow moves, and recommit batches
-		return job, AsError(err)
 	}
 	if err := reserved.Ensure(ctx, c.Fabric, reserved.Application); err != nil {
 		return job, AsError(err)

@@ -10,7 +10,6 @@ import (
 	"github.com/selvedge-db/selvedge/api/regionfeed"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/schema"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -78,9 +77,6 @@ func applyCheckpoint(ctx context.Context, r Regions, target *fabric.Collection, 
 	fits := to != nil && to.Shards > 0 && (from == nil || from.ShardBy == to.ShardBy && to.Shards%from.Shards == 0)
 	if !fits || cmp.Or(target.Extra[schema.ExtraCopyOf], source.Key()) != source.Key() {
 		return Fail(BadParameter, "%s cannot be a copy of %s: choose another name", quote(target.Name), quote(source.Name))
-	}
-	if err := c.Fabric.Require(ctx, feature.Sets); err != nil {
-		return AsError(err)
 	}
 	former, multiplies := source.Extra[schema.ExtraFormerShards], from != nil && from.Shards < to.Shards
 	if multiplies {

@@ -13,7 +13,6 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/changeset"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/fabric/schema"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/rows"
 	"github.com/selvedge-db/selvedge/value"
@@ -251,7 +250,7 @@ func (s *Service) CreateCollection(ctx context.Context, c *Call, r CollectionReq
 	if err := checkCountLimit(s, c, "collections", func() int64 { return collectionsOf(c.Fabric) }); err != nil {
 		return CollectionInfo{}, err
 	}
-	if err := r.addFileOptions(ctx, c.Fabric, &spec); err != nil {
+	if err := r.addFileOptions(&spec); err != nil {
 		return CollectionInfo{}, err
 	}
 	if err := r.locate(ctx, s, c, &spec); err != nil {
@@ -435,7 +434,7 @@ func (p *PropertiesChange) same(c *fabric.Collection) error {
 }
 
 // addReadOnly adds the option readOnly to those that the change stores.
-func (p *PropertiesChange) addReadOnly(ctx context.Context, f *fabric.Fabric, coll *fabric.Collection, options map[string]string) error {
+func (p *PropertiesChange) addReadOnly(coll *fabric.Collection, options map[string]string) error {
 	switch {
 	case p.ReadOnly == nil || *p.ReadOnly == coll.ReadOnly: // a caller that sends back what it has read must not undo a concurrent change
 		return nil
@@ -446,7 +445,7 @@ func (p *PropertiesChange) addReadOnly(ctx context.Context, f *fabric.Fabric, co
 		return Fail(BadParameter, "readOnly: %s is a stream, a time series or a system collection; restrict its writers with roles", quote(coll.Name))
 	}
 	options[schema.ExtraReadOnly] = "true"
-	return orNil(f.Require(ctx, feature.Sets))
+	return nil
 }
 
 // SetProperties changes a collection.
@@ -467,17 +466,12 @@ func (s *Service) SetProperties(ctx context.Context, c *Call, name string, p Pro
 		return CollectionInfo{}, err
 	}
 	change := fabric.Properties{WaitForSync: p.WaitForSync, AllowAsync: p.AllowAsync, HasStream: p.Stream, Extra: map[string]string{}, Events: p.Events, WallMs: s.clock.WallMs()}
-	if p.Events != nil && *p.Events && !got.Events && !got.Local {
-		if err := c.Fabric.Require(ctx, feature.Events); err != nil {
-			return CollectionInfo{}, AsError(err)
-		}
-	}
 	if p.Events != nil && !*p.Events {
 		if err := pipelinerunner.CheckStreamDrop(c.Fabric, rows.EventsOf(name)); err != nil {
 			return CollectionInfo{}, err
 		}
 	}
-	if err := cmp.Or(p.addReadOnly(ctx, c.Fabric, got, change.Extra), addFileLimits(ctx, c.Fabric, &got.CollectionSpec, p.Files, change.Extra)); err != nil {
+	if err := cmp.Or(p.addReadOnly(got, change.Extra), addFileLimits(&got.CollectionSpec, p.Files, change.Extra)); err != nil {
 		return CollectionInfo{}, err
 	}
 	if p.Metadata != nil {
@@ -503,7 +497,7 @@ func (s *Service) SetProperties(ctx context.Context, c *Call, name string, p Pro
 	if err := c.Fabric.Promises().RequireBounds(ctx, change.CRDT); err != nil {
 		return CollectionInfo{}, AsError(err)
 	}
-	if change.Declaration, err = p.Promises.declare(ctx, c, name); err != nil {
+	if change.Declaration, err = p.Promises.declare(c, name); err != nil {
 		return CollectionInfo{}, err
 	}
 	if err := s.Declarations.Check(ctx, c, name, change); err != nil {

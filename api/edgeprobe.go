@@ -12,7 +12,6 @@ import (
 	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/api/regionfeed"
 	"github.com/selvedge-db/selvedge/fabric/spanning"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/rows"
 	"github.com/selvedge-db/selvedge/value"
@@ -50,7 +49,7 @@ func edgesElsewhereError() error {
 // no rows with the others does not depend on them.
 func (s *Scopes) probeEdges(ctx context.Context, c *Call, own regional.Info, regions []string, probe edgeProbe) error {
 	parent := parentOf(c.Fabric)
-	if len(regions) == 0 || parent == nil || feature.Lacks(parent.FeatureLevel(), feature.Layouts) {
+	if len(regions) == 0 || parent == nil {
 		return nil
 	}
 	coll, ok := parent.Collection(probe.Collection)

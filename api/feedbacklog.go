@@ -5,11 +5,10 @@ import (
 	"maps"
 
 	"github.com/selvedge-db/selvedge/fabric"
-	"github.com/selvedge-db/selvedge/internal/feature"
 )
 
 // ReportCaughtUp makes Next set Message.CaughtUp once, when it has returned all changes up to now. Silence cannot tell a reader that.
-func (f *Feed) ReportCaughtUp(ctx context.Context, c *Call) error {
+func (f *Feed) ReportCaughtUp(_ context.Context, c *Call) error {
 	if f.ordered != nil {
 		return Fail(BadParameter, "reportCaughtUp: a feed at the level stable cannot tell; leave out one of them")
 	}
@@ -23,7 +22,7 @@ func (f *Feed) ReportCaughtUp(ctx context.Context, c *Call) error {
 		return Fail(BadParameter, "reportCaughtUp: the collection has no region; create one first")
 	}
 	f.span.reportsCaughtUp, f.span.behind = true, maps.Clone(f.span.Position)
-	return orNil(c.Fabric.Require(ctx, feature.Sets))
+	return nil
 }
 
 // feedBacklog reads the changes that one scope had when a feed was opened.

@@ -10,7 +10,6 @@ import (
 	"github.com/selvedge-db/selvedge/api/metering"
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -57,7 +56,7 @@ func fileLimitsOf(coll *fabric.Collection) value.Value {
 }
 
 // addFileLimits puts the property files into the options of a collection, unless it is nil or unchanged.
-func addFileLimits(ctx context.Context, f *fabric.Fabric, coll *fabric.CollectionSpec, limits *value.Value, options map[string]string) error {
+func addFileLimits(coll *fabric.CollectionSpec, limits *value.Value, options map[string]string) error {
 	if limits == nil {
 		return nil
 	}
@@ -69,25 +68,25 @@ func addFileLimits(ctx context.Context, f *fabric.Fabric, coll *fabric.Collectio
 		return Fail(BadParameter, "files: only documents have files, and %s is a stream or a time series", quote(coll.Name))
 	}
 	options[ExtraFiles] = text
-	return orNil(f.Require(ctx, feature.Files))
+	return nil
 }
 
 // addFileOptions puts the properties files and blobs into a new collection.
-func (r *CollectionRequest) addFileOptions(ctx context.Context, f *fabric.Fabric, spec *fabric.CollectionSpec) error {
+func (r *CollectionRequest) addFileOptions(spec *fabric.CollectionSpec) error {
 	if r.Files.IsNull() && !r.Blobs {
 		return nil
 	}
 	if spec.Extra == nil {
 		spec.Extra = map[string]string{}
 	}
-	if err := addFileLimits(ctx, f, spec, &r.Files, spec.Extra); err != nil || !r.Blobs {
+	if err := addFileLimits(spec, &r.Files, spec.Extra); err != nil || !r.Blobs {
 		return err
 	}
 	if r.Placement != nil {
 		return Fail(BadParameter, "blobs cannot be combined with placement: leave blobs out, and attach files to the entries with PUT /files")
 	}
 	spec.Extra[ExtraBlobs] = "true"
-	return orNil(f.Require(ctx, feature.Files))
+	return nil
 }
 
 // HoldsBlobs reports whether the caller sees a key-value collection of this name whose values are files.

@@ -11,7 +11,6 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/fabric/rowset"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/query"
 	"github.com/selvedge-db/selvedge/rows"
 	"github.com/selvedge-db/selvedge/value"
@@ -113,9 +112,7 @@ func (q *keyedQuery) watchAccess(ctx context.Context, check func(string, bool) e
 		// A region has no local replies, because an erasure would not find them.
 		if coll, ok := f.Collection(name); ok && isLocalOnly(coll) && f.Scope.Region == "" {
 			q.local.Store(true)
-			if f.FeatureLevel() >= feature.KeyedWrites { // an older machine that took over would not hide the collection
-				return ensureReplies(ctx, f, reserved.LocalReplies)
-			}
+			return ensureReplies(ctx, f, reserved.LocalReplies)
 		}
 		return ensureReplies(ctx, f, reserved.FunctionReplies)
 	}

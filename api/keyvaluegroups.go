@@ -9,7 +9,6 @@ import (
 	"github.com/selvedge-db/selvedge/access/policy"
 	"github.com/selvedge-db/selvedge/fabric"
 	suspendable "github.com/selvedge-db/selvedge/internal/deadline"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/rows"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -33,10 +32,10 @@ func KVGroupOf(d *Document) string {
 	return string(value.AppendJSON(nil, id))
 }
 
-// RequireGroups fails while a location would take a request for one group as a request for all entries.
-func (p *PlacedRows) RequireGroups(ctx context.Context) error {
-	return orNil(p.call.Fabric.Require(ctx, feature.KeyValueGroups))
-}
+// RequireGroups returns nil.
+//
+// Deprecated: Every location knows groups.
+func (p *PlacedRows) RequireGroups(context.Context) error { return nil }
 
 // eachEntry visits the entries that the caller sees: those of a group, or all if group is empty.
 func (s *Service) eachEntry(ctx context.Context, c *Call, collection, group string, visit func(*Document) error) error {

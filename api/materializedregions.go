@@ -17,7 +17,6 @@ import (
 	"github.com/selvedge-db/selvedge/compute/scope"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/env"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/query"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/value"
@@ -40,20 +39,14 @@ func (l scopeLogs) Start(ctx context.Context, r query.Request) (*query.Execution
 	return regionQueries{l.service, &call}.startHere(ctx, request, asked)
 }
 
-// placeView sets the placement of a new definition, and refuses one that a policy or an older location would not allow.
+// placeView sets the placement of a new definition, and refuses one that a policy would not allow.
 func placeView(ctx context.Context, s *Service, c *Call, d *matview.Definition) error {
 	layout, err := matview.LayoutOf(c.Fabric, d)
 	if err != nil {
 		return Fail(BadParameter, "materialized: %v", err)
 	}
-	if d.Placement = layout.Placement; layout.NeedsLayouts {
-		if err := c.Fabric.Require(ctx, feature.Layouts); err != nil && layout.PerShard == nil {
-			return AsError(err)
-		} else if err != nil {
-			d.Placement = layout.PerShard
-		}
-	}
-	if d.Placement != nil || !layout.NeedsLayouts {
+	d.Placement = layout.Placement
+	if d.Placement != nil || !layout.CrossesScopes {
 		return nil
 	}
 	return checkViewPolicies(ctx, s, c, cmp.Or(materialized.GroupedQuery(d.Query), d.Query))

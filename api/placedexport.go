@@ -7,7 +7,6 @@ import (
 	"iter"
 
 	"github.com/selvedge-db/selvedge/api/regionfeed"
-	"github.com/selvedge-db/selvedge/internal/feature"
 )
 
 // Points and messages have no key after which a second page could begin. So a region streams a long export from one snapshot.
@@ -28,8 +27,10 @@ type exportChunk struct {
 	Last bool
 }
 
-// CanStream reports whether all members support Stream.
-func (p *PlacedRows) CanStream() bool { return p.call.Fabric.FeatureLevel() >= feature.Layouts }
+// CanStream returns true.
+//
+// Deprecated: Every member supports Stream.
+func (p *PlacedRows) CanStream() bool { return true }
 
 // Stream visits a range of a region's rows from one snapshot, wherever the region runs.
 func (p *PlacedRows) Stream(ctx context.Context, name string, page Page, visit func(*Document) error) (err error) {

@@ -11,7 +11,6 @@ import (
 	"github.com/selvedge-db/selvedge/access/guard"
 	"github.com/selvedge-db/selvedge/api/regionquery"
 	"github.com/selvedge-db/selvedge/fabric/points"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/query/union"
 	"github.com/selvedge-db/selvedge/rows"
 	"github.com/selvedge-db/selvedge/value"
@@ -19,10 +18,10 @@ import (
 
 // Lists and counts ask each region by itself. Where a data subject can move in between, they read as queries do, which see it once.
 
-// movingRegions returns the regions of the collection if its rows can move between them, and their members can tell.
+// movingRegions returns the regions of the collection if its rows can move between them.
 func (p *PlacedRows) movingRegions() []string {
 	names, _ := p.Regions() // the caller has reported the error
-	if len(names) < 2 || p.definition.Stream != nil || p.Placement.ShardBy != "" || p.call.Fabric.FeatureLevel() < feature.Layouts {
+	if len(names) < 2 || p.definition.Stream != nil || p.Placement.ShardBy != "" {
 		return nil
 	}
 	if declared := p.definition.Series; declared != nil && p.call.isRestricted(p.Name) && !guard.SelectsWholeSeries(p.call.Rights.Collection(p.Name), declared.Keys) {

@@ -144,8 +144,7 @@ type regionalMessage struct {
 	Tag                 MessageTag
 }
 
-// Publish commits messages of a connection at a member below feature.Commands, which relies on AuthorizeMessage. It may be called
-// concurrently.
+// Publish commits messages of a connection at a member, which relies on AuthorizeMessage. It may be called concurrently.
 func (p *PlacedRows) Publish(ctx context.Context, regionName string, list []StreamMessage) (ids []string, err error) {
 	messages := make([]regionalMessage, len(list))
 	for i, m := range list {
@@ -161,6 +160,7 @@ func (p *PlacedRows) Publish(ctx context.Context, regionName string, list []Stre
 }
 
 // servePublish is the receiving end of PlacedRows.Publish, at a location of the region. The sender has checked the client's permissions.
+// Version 0.4.0 publishes in this way until it has heard from all locations.
 func (s *Scopes) servePublish(ctx context.Context, in regional.Inbound) ([]byte, error) {
 	c := &Call{Tenant: in.Tenant, FabricName: region.FabricName(in.Ref.Fabric, in.Region), Fabric: in.Fabric}
 	info, err := s.Find(c, in.Region)

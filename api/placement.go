@@ -12,7 +12,6 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/fabric/schema"
 	suspendable "github.com/selvedge-db/selvedge/internal/deadline"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/replication"
 	"github.com/selvedge-db/selvedge/value"
@@ -27,14 +26,11 @@ func place(ctx context.Context, spec *fabric.CollectionSpec, p *region.Placement
 		spec.Extra = map[string]string{}
 	}
 	spec.Extra[schema.ExtraPlacement] = p.String()
-	if p.ShardBy != "" && !feature.Lacks(c.Fabric.FeatureLevel(), feature.Layouts) {
+	if p.ShardBy != "" {
 		spec.Extra[schema.ExtraBareKeys] = "true"
 	}
 	if _, err := fabric.CreateCollection(*spec, nil)(c.Fabric.Schema()); err != nil {
 		return AsError(err) // a dry run, so that an invalid spec leaves no shards behind
-	}
-	if err := c.Fabric.Require(ctx, feature.Regions); err != nil {
-		return AsError(err)
 	}
 	if err := (Regions{s, c}).EnsureShards(ctx, p.Shards); err != nil { // hash partitioning needs one region per shard
 		return err
@@ -94,10 +90,10 @@ func (r *CollectionRequest) locate(ctx context.Context, s *Service, c *Call, spe
 	return place(ctx, spec, r.Placement, s, c)
 }
 
-// reservesNames is false if an older location would ignore a reservation, or if there has never been a location to race with.
+// reservesNames is false if there has never been a location to race with.
 func reservesNames(s *Service, f *fabric.Fabric) bool {
 	_, hasReserved := f.Collection(fabric.ReservationsCollection)
-	return hasReserved || len(s.planet.AllLocations()) > 1 && !feature.Lacks(f.FeatureLevel(), feature.Layouts)
+	return hasReserved || len(s.planet.AllLocations()) > 1
 }
 
 // reservationTimePerLocation is added to the default deadline, because confirmations take several hops in a large fabric.

@@ -9,7 +9,6 @@ import (
 	"github.com/selvedge-db/selvedge/api/regionschema"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/schema"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/query/check"
 	"github.com/selvedge-db/selvedge/query/parse"
 	"github.com/selvedge-db/selvedge/value"
@@ -26,7 +25,7 @@ type PromisesRequest struct {
 }
 
 // declare parses the request. It returns nil if the request changes no constraint.
-func (r *PromisesRequest) declare(ctx context.Context, c *Call, collection string) (*fabric.Declaration, error) {
+func (r *PromisesRequest) declare(c *Call, collection string) (*fabric.Declaration, error) {
 	if r.Strong == nil && r.Invariants == nil {
 		return nil, nil
 	}
@@ -47,14 +46,8 @@ func (r *PromisesRequest) declare(ctx context.Context, c *Call, collection strin
 	if err := checkAnalyzers(c, &d, collection); err != nil {
 		return nil, err
 	}
-	if err := checkAcrossRegions(ctx, c, &d, collection); err != nil {
+	if err := checkAcrossRegions(c, &d, collection); err != nil {
 		return nil, err
-	}
-	// Unless it only drops constraints, all locations must support them. Those that merge definitions do.
-	if requested := new(schema.Promises).WithDeclaration(d); !requested.Empty() && !c.Fabric.MergesDefinitions() {
-		if err := c.Fabric.Require(ctx, feature.Promises); err != nil {
-			return nil, AsError(err)
-		}
 	}
 	return &d, nil
 }
@@ -77,8 +70,8 @@ func checkAnalyzers(c *Call, d *fabric.Declaration, collection string) error {
 	return nil
 }
 
-// checkAcrossRegions refuses to turn that option on without a unique key, or while some location would misread it.
-func checkAcrossRegions(ctx context.Context, c *Call, d *fabric.Declaration, collection string) error {
+// checkAcrossRegions refuses to turn that option on without a unique key.
+func checkAcrossRegions(c *Call, d *fabric.Declaration, collection string) error {
 	var current schema.Promises
 	if coll, ok := c.Fabric.Collection(collection); ok {
 		current = coll.Promises
@@ -89,7 +82,7 @@ func checkAcrossRegions(ctx context.Context, c *Call, d *fabric.Declaration, col
 	case len(current.WithDeclaration(*d).Unique) == 0:
 		return Fail(BadParameter, "invariants.%v", schema.ErrNoUniqueKeys)
 	}
-	return orNil(c.Fabric.Require(ctx, feature.Layouts))
+	return nil
 }
 
 // checkReferenceRights refuses foreign keys to collections that the caller may not read. Writing a referring document would reveal
@@ -147,7 +140,7 @@ func (r *CollectionRequest) addPromises(ctx context.Context, c *Call, spec *fabr
 	if r.Promises.Base != nil {
 		return Fail(BadParameter, "baseInvariants applies to a change of an existing collection: leave it out")
 	}
-	d, err := r.Promises.declare(ctx, c, r.Name)
+	d, err := r.Promises.declare(c, r.Name)
 	if err != nil || d == nil {
 		return err
 	}

@@ -12,7 +12,6 @@ import (
 	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/api/regionquery"
 	"github.com/selvedge-db/selvedge/fabric/rowset"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/query"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/rows"
@@ -36,7 +35,6 @@ func (q regionQueries) route(ctx context.Context, r query.Request, preferSplit b
 	if err != nil {
 		return nil, err
 	}
-	r.ExactKeys = feature.Lacks(q.call.Fabric.FeatureLevel(), feature.Layouts) // older members lack the functions that convert keys
 	return coordinator.Route(ctx, &r, preferSplit)
 }
 
@@ -53,7 +51,7 @@ func (q regionQueries) coordinator(ttl time.Duration) (*regionquery.Coordinator,
 	parent := parentName(c.FabricName)
 	return &regionquery.Coordinator{
 		Directory: s.Regions, Tenant: c.Tenant, Fabric: parent, Regions: regions, ListErr: err, SelectedRegion: c.onlyRegion, Clock: s.clock, TTL: ttl,
-		Moves: &s.states.of(c).memo().Moves, MembersServeRows: c.Fabric.FeatureLevel() >= feature.Layouts,
+		Moves:              &s.states.of(c).memo().Moves,
 		IsLocal:            func(name string) bool { return s.Routes.Runs(c.Tenant, region.FabricName(parent, name)) },
 		Caller:             func() []byte { return s.Scopes.EncodeCaller(c) },
 		OutsideRegionError: func(info regional.Info) error { return s.Scopes.OutsideError(c, info) },

@@ -11,7 +11,6 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
 	suspendable "github.com/selvedge-db/selvedge/internal/deadline"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/region"
 )
 
@@ -92,9 +91,6 @@ func (r Regions) Create(ctx context.Context, name string, settings regional.Chan
 		return regional.AlreadyExistsError(r.ref(name))
 	}
 	admin, err := r.check(settings, 1)
-	if err == nil && settings.KeepErasures {
-		err = orNil(parentOf(r.Call.Fabric).Require(ctx, feature.Layouts))
-	}
 	if err != nil {
 		return err
 	}

@@ -4,7 +4,6 @@ import (
 	"strings"
 
 	"github.com/selvedge-db/selvedge/api/operation"
-	"github.com/selvedge-db/selvedge/internal/feature"
 )
 
 // advise tells the client what to do about an error that leaves the outcome of the request unknown.
@@ -25,8 +24,7 @@ func (r *Request) advise(err error) error {
 	case op.Regional == operation.ByQuery && ranHere && !c.queryWrites && !hasKey:
 		return e.WithAdvice(true, "The query has written nothing. Repeat it.")
 	}
-	mixedVersions := hasKey && (r.service.hasOlderMachines() || !ranHere && !r.service.LocationsHave(feature.KeyedWrites))
-	return e.WithAdvice(op.RetryAdvice(hasKey, r.Transaction != "", mixedVersions))
+	return e.WithAdvice(op.RetryAdvice(hasKey, r.Transaction != "", false))
 }
 
 // mayRefuseRepeat reports whether a member has refused a forwarded write without looking up its idempotency key. It does so when it
@@ -52,9 +50,4 @@ func QueryMayWrite(text string) bool {
 func (s *Service) LocationsHave(level uint32) bool {
 	system, err := s.planet.Fabric(s.access.Home(), SystemFabric)
 	return err == nil && system.FeatureLevel() >= level
-}
-
-// hasOlderMachines reports whether a machine that ignores the keys of queries may take over before the repeat arrives.
-func (s *Service) hasOlderMachines() bool {
-	return s.machineLevel != nil && s.machineLevel() < feature.KeyedWrites
 }

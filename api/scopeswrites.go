@@ -10,7 +10,6 @@ import (
 	"github.com/selvedge-db/selvedge/api/regionfeed"
 	"github.com/selvedge-db/selvedge/api/regionquery"
 	"github.com/selvedge-db/selvedge/fabric"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/query"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/rows"
@@ -19,12 +18,9 @@ import (
 
 // A query whose text does not tell the region of its writes begins in the parent, and begins again in the region of its first placed write.
 
-// findsScope reports whether the call has named no region, and all locations can continue its writes in one.
+// findsScope reports whether the call has named no region, and its writes may have to continue in one.
 func (c *Call) findsScope() bool {
-	if !c.readsAllScopes() || c.Fabric.Scope.Region == "" && !c.Fabric.Schema().HasPlaced() {
-		return false
-	}
-	return !feature.Lacks(c.Fabric.FeatureLevel(), feature.Layouts)
+	return c.readsAllScopes() && (c.Fabric.Scope.Region != "" || c.Fabric.Schema().HasPlaced())
 }
 
 // checksScopeByRow reports whether checkWrite decides about a query's writes to a collection.

@@ -151,7 +151,9 @@ type Config struct {
 	Version    string
 	Limits     Limits
 	Cores      int // that the process may use; those of the machine when zero
-	// MachineLevel returns the lowest feature level among the machines of this location. The field may be nil.
+	// MachineLevel returns the lowest feature level among the machines of this location.
+	//
+	// Deprecated: It is not called.
 	MachineLevel func() uint32
 	// Accounts, unless nil, are others that people may sign in with.
 	Accounts *Accounts
@@ -192,7 +194,6 @@ type Service struct {
 	startedMs    int64
 	realClock    env.Clock // for the deadlines of contexts
 	version      string
-	machineLevel func() uint32
 	limits       Limits
 	queries      *query.Engine
 	counts       counts
@@ -256,9 +257,9 @@ func New(cfg Config) *Service {
 		j.permit.Release()
 		s.jobMemory.Release(j.tenant, j.bytes)
 	})
-	s.Regions, s.machineLevel, s.startedMs = cfg.Regions, cfg.MachineLevel, s.Now()
+	s.Regions, s.startedMs = cfg.Regions, s.Now()
 	here := cfg.Planet.Local().Name
-	s.Scopes = Scopes{s, here, locationroute.NewRegions(cfg.Regions, here), new(regionHandlers)}
+	s.Scopes = Scopes{s, here, locationroute.NewRegions(cfg.Regions), new(regionHandlers)}
 	s.cursors.Location, s.transactions.Location = here, here
 	s.Declarations = openDeclarations(&cfg)
 	s.Exports = regionexport.New(cfg.Regions, here, s.awaitSecondCopy)

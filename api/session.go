@@ -5,7 +5,6 @@ import (
 	"errors"
 
 	"github.com/selvedge-db/selvedge/api/session"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/replication"
 )
 
@@ -20,18 +19,14 @@ func (s *Service) AppendSession(dst []byte, c *Call) []byte {
 		return dst
 	}
 	reply := session.Reply{Tenant: c.Tenant, Name: c.FabricName, Fabric: c.Fabric, Seen: c.seen, Others: c.others, Lost: len(c.lost) > 0}
-	readsPacked := func() bool { // a client may take its token to any location
-		system, err := s.planet.Fabric(s.access.Home(), SystemFabric)
-		return err == nil && system.FeatureLevel() >= feature.PackedSessions
-	}
 	if c.readsParent && c.parent != nil {
 		global := session.Reply{Tenant: c.Tenant, Name: parentName(c.FabricName), Fabric: c.parent, Seen: c.parent.Seen()}
-		reply.Others = c.others.With(string(session.Append(nil, global, readsPacked)), c.Tenant, c.FabricName)
+		reply.Others = c.others.With(string(session.Append(nil, global)), c.Tenant, c.FabricName)
 	}
 	if name := c.Fabric.Scope.Region; name != "" {
 		reply.Others = s.Scopes.withCreation(c, reply.Others, name)
 	}
-	return session.Append(dst, reply, readsPacked)
+	return session.Append(dst, reply)
 }
 
 // awaitFloor waits until this location has every write of the call's fabric up to the floor of the session.

@@ -12,7 +12,6 @@ import (
 	"github.com/selvedge-db/selvedge/access"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/rows"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -77,7 +76,7 @@ func NewReplyKey(c *Call, namespace, request string) ReplyKey {
 
 // WithSources returns the key for storing a result that may show rows of other regions, so that an erasure there reaches it.
 func (k ReplyKey) WithSources(ctx context.Context, s *Service, c *Call, read Reads) ReplyKey {
-	if len(read.Regions) == 0 || feature.Lacks(c.Fabric.FeatureLevel(), feature.Layouts) { // older members cannot decrypt it
+	if len(read.Regions) == 0 {
 		return k
 	}
 	if sources := newResultSources(s, c, read); len(sources.names) > 0 {
@@ -167,7 +166,7 @@ func resultNotKept(why string) *Error {
 // learns only that the request is committed. If another attempt has committed first, Store or the commit fails with a write conflict.
 func (k ReplyKey) Store(tx *fabric.Tx, result []byte, nowMs int64) error {
 	collection := k.collection()
-	if _, exists := tx.View().Collection(collection); !exists { // a query has come upon a local collection while it ran, or during an upgrade
+	if _, exists := tx.View().Collection(collection); !exists { // a query has come upon a local collection while it ran
 		collection, result = reserved.FunctionReplies, nil
 	}
 	doc := k.document(nowMs)

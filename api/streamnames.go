@@ -10,7 +10,6 @@ import (
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/schema"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/internal/streamname"
 	"github.com/selvedge-db/selvedge/stream"
 )
@@ -66,7 +65,7 @@ func (s Streams) NameForNew(c *Call, name string, kind StreamKind) string {
 }
 
 // CheckBesideStream refuses a new collection with the name of a stream that cannot give it up.
-func CheckBesideStream(ctx context.Context, c *Call, name string) error {
+func CheckBesideStream(_ context.Context, c *Call, name string) error {
 	other, exists := c.Fabric.Collection(name)
 	const help = "Choose another name for the collection, or drop the stream first."
 	switch {
@@ -79,10 +78,7 @@ func CheckBesideStream(ctx context.Context, c *Call, name string) error {
 	case name == TopicsStream || len(stream.Sources(other)) > 0:
 		return Fail(CollectionExists, "%s is a stream that the server fills, which cannot share its name", quote(name)).WithHelp(help)
 	}
-	if err := checkNoViewReads(c.Fabric, name); err != nil {
-		return err
-	}
-	return orNil(c.Fabric.Require(ctx, feature.ReferenceWorkers))
+	return checkNoViewReads(c.Fabric, name)
 }
 
 // separateFromStream lets a new collection take the name of a stream, if there is one.
@@ -170,7 +166,7 @@ func (s Streams) checkTopicStream(c *Call, name string) error {
 }
 
 // checkBesideOtherKind has the checks for a new stream with a prefixed name.
-func checkBesideOtherKind(ctx context.Context, c *Call, r *StreamInfo) error {
+func checkBesideOtherKind(c *Call, r *StreamInfo) error {
 	name, kind := SplitStreamKind(r.Name)
 	if kind == AnyStream {
 		return nil
@@ -188,7 +184,7 @@ func checkBesideOtherKind(ctx context.Context, c *Call, r *StreamInfo) error {
 	case !kind.Includes(r.Local) && Streams{}.Exists(c, r.Name):
 		return Fail(CollectionExists, "%s is a %s stream", quote(name), kind).WithHelp("To create one of the other kind beside it, set `global`.")
 	}
-	return orNil(c.Fabric.Require(ctx, feature.ReferenceWorkers))
+	return nil
 }
 
 // CheckStreamName refuses a name that a new local or global stream cannot be stored under.
@@ -200,7 +196,9 @@ func CheckStreamName(stored string, local bool) error {
 	return checkName("stream", name, false)
 }
 
-// HasPrefixedStreams reports whether a fabric has a stream whose prefixed name an earlier version would not know.
+// HasPrefixedStreams reports whether a fabric has a stream whose prefixed name versions before 0.4.0 would not know.
+//
+// Deprecated: Such versions cannot join.
 func HasPrefixedStreams(f *fabric.Fabric) (bool, error) {
 	return slices.ContainsFunc(f.Schema().All(), func(c *fabric.Collection) bool {
 		_, besideReplicated := f.Schema().FindReplicated(c.StoredName())

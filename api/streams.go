@@ -179,7 +179,7 @@ func (s Streams) Create(ctx context.Context, c *Call, r StreamInfo) (StreamInfo,
 	if err := mayCreate(c, r.Local); err != nil { // a call forwarded by another location may not create an unreplicated stream
 		return r, err
 	}
-	if err := checkBesideOtherKind(ctx, c, &r); err != nil {
+	if err := checkBesideOtherKind(c, &r); err != nil {
 		return r, err
 	}
 	if err := CheckStreamName(r.Name, r.Local); err != nil {

@@ -109,7 +109,7 @@ func (f routedFabric) checkRefusals() {
 	regionFabric{f.t, f.planet, "routing.eu"}.expectStatus(404, "fra", "GET", "/document/people/eu:ana", "")
 
 	// A location that still knows an older policy sends the request, and the member refuses it.
-	reply, err := locationroute.NewRegions(f.directory("fra"), "fra").Send(within(f.t), locationroute.Destination{Ref: f.ref("us")},
+	reply, err := locationroute.NewRegions(f.directory("fra")).Send(within(f.t), locationroute.Destination{Ref: f.ref("us")},
 		&locationroute.Request{Method: "GET", Target: "/_fabric/routing/_api/document/people/us:bob", Header: http.Header{"Authorization": {"apikey " + key}}})
 	if f.must(err); reply.Status != 421 {
 		f.t.Errorf("the region served a request from a location outside it: %s", reply.Body)

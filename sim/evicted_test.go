@@ -24,7 +24,7 @@ func (p *place) stableToken(t *testing.T) (rows clock.Vector) {
 	if stable := p.fabric.Core().Stable(); !stable.Dominates(reply.Seen) {
 		t.Fatalf("%s has %s, of which %s is stable", p.name, reply.Seen, stable)
 	}
-	text := sessiontoken.Append(nil, reply, nil)
+	text := sessiontoken.Append(nil, reply)
 	if len(text) == 0 {
 		return nil
 	}

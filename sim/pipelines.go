@@ -2,6 +2,7 @@ package sim
 
 import (
 	"bytes"
+	"encoding/binary"
 	"fmt"
 	"log/slog"
 	"math"
@@ -57,7 +58,6 @@ func pipelineCollections() []fabric.CollectionSpec {
 type simPipeline struct {
 	subscriber
 	program   *pipelinerunner.Program
-	plan      *flow.Plan // for the mutant "silent-late"
 	parts     map[string]*pipelinePartition
 	published int // counts the messages published here
 
@@ -82,9 +82,7 @@ func (w *world) planPipelines(s *site) {
 		d := &pipelinerunner.Definition{Name: spec.name, Text: fmt.Sprintf(salesProgram, spec.name, spec.name, groupBy)}
 		k := &simPipeline{subscriber: subscriber{subscriptionSpec: spec, site: s, rng: w.rng.split(), connected: true}}
 		var err error
-		if k.plan, err = pipelinerunner.Compile(d.Text); err == nil {
-			k.program, err = pipelinerunner.NewProgram(d, fabric.DefaultLimits().DocumentBytes, slog.New(slog.DiscardHandler))
-		}
+		k.program, err = pipelinerunner.NewProgram(d, fabric.DefaultLimits().DocumentBytes, slog.New(slog.DiscardHandler))
 		if err != nil {
 			w.fail(check.Delivery, s, "the pipeline %s: %v", spec.name, err)
 			return
@@ -220,18 +218,13 @@ func (k *simPipeline) step(v *fabric.View, coll *fabric.Collection, p *pipelineP
 		w.Checkpoint, next, err = p.tracker.Advance(v, coll, &checkpoint.Position)
 	}
 	if err == nil && k.site.w.mutant == "silent-late" { // drops late events without counting them
-		w.State, err = k.withoutLate(w.State)
+		w.State, err = withoutLate(w.State)
 	}
 	if err != nil {
 		k.site.w.fail(check.Delivery, k.site, "advancing the partition %s: %v", p.Name, err)
 		return
 	}
 	k.commitStep(p, fabric.Transaction{Writes: out.Writes, Cells: checkpoint.Cells, Positions: []fabric.PositionWrite{{Stream: k.stream, Partition: &w}}}, func() {
-		// A processor stores its state either as one record, or as the entries (cells) of a key-value table. Count the migrations to a table.
-		before, _ := pipelinerunner.Describe(partition.Record{State: p.state}) // cannot fail: the processor has decoded it
-		if before.Bytes > 0 && !before.InCells && len(checkpoint.Cells) > 0 {
-			k.site.w.count.Converted++
-		}
 		p.tracker, p.state = next, w.State
 		p.processor.Committed(&checkpoint, k.monotonic())
 		k.site.w.count.Summed += uint64(events)
@@ -242,14 +235,16 @@ func (k *simPipeline) monotonic() time.Duration {
 	return time.Duration(k.site.w.now) * time.Microsecond
 }
 
-// withoutLate clears the count of late events in a state that is stored as one record, not as a table.
-func (k *simPipeline) withoutLate(stored []byte) ([]byte, error) {
-	run, err := k.plan.Resume(stored)
-	if err != nil {
-		return nil, err
+// withoutLate clears the count of late events in the record of a partition.
+func withoutLate(stored []byte) ([]byte, error) {
+	status, err := pipelinerunner.Describe(partition.Record{State: stored})
+	counts := func(late uint64) (b []byte) {
+		for _, n := range []uint64{status.Counts.Events, status.Counts.Rows, late, status.Counts.Faults} {
+			b = binary.AppendUvarint(b, n)
+		}
+		return b
 	}
-	run.Late = 0
-	return run.State(), nil
+	return bytes.Replace(stored, counts(status.Counts.Late), counts(0), 1), err
 }
 
 // commitStep commits a step, and discards the processor if that fails. Some commits fail as if the disk were full. Three

@@ -5,20 +5,11 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/state"
 )
 
-// pipelineTables wraps the key-value state tables of one partition of a simulated pipeline. It simulates an upgrade: replicated
-// tables become available during the run, so pipelines migrate their state from one record to a table while faults are
-// injected.
+// pipelineTables wraps the key-value state tables of one partition of a simulated pipeline.
 type pipelineTables struct {
 	*fabric.Tables
 	pipeline *simPipeline
 	part     string
-}
-
-// Replicates turns true in the first half of a run, at a time that depends on the location. It stays false for the mutant (injected bug)
-// "silent-late", which can only edit a state that is one record.
-func (t pipelineTables) Replicates() bool {
-	w := t.pipeline.site.w
-	return w.mutant != "silent-late" && w.now >= w.cfg.Duration.Microseconds()*int64(2+(uint64(t.pipeline.site.index)+w.cfg.Seed)%4)/10
 }
 
 // Open opens a state table. Every third location gets a minimal cache, of one cell (a key and its value).

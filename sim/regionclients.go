@@ -143,5 +143,5 @@ func (c *regionClient) updateToken(s *site, seen clock.Vector) {
 	}
 	// Lost makes the reply carry a token even if it is empty.
 	reply := sessions.Reply{Tenant: fabricName, Name: s.w.scope.region, Seen: s.core.Recall(own).Seen.Max(seen), Others: others, Lost: true}
-	c.token = string(sessions.AppendAt(nil, reply, s.core, s.core.Members, func() bool { return true }))
+	c.token = string(sessions.AppendAt(nil, reply, s.core, s.core.Members))
 }

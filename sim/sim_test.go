@@ -275,8 +275,8 @@ func TestGlobalSubscription(t *testing.T) {
 			for _, v := range r.Violations {
 				t.Error(v)
 			}
-			if c := &r.Counters; c.Shared == 0 || c.Claimed < 5 || c.Summed == 0 || c.Late == 0 || c.LastSteps == 0 || c.Converted == 0 {
-				t.Errorf("%d messages were handled and %d added up, %d came too late, %d slices moved, %d last steps, %d conversions", c.Shared, c.Summed, c.Late, c.Claimed, c.LastSteps, c.Converted)
+			if c := &r.Counters; c.Shared == 0 || c.Claimed < 5 || c.Summed == 0 || c.Late == 0 || c.LastSteps == 0 {
+				t.Errorf("%d messages were handled and %d added up, %d came too late, %d slices moved, %d last steps", c.Shared, c.Summed, c.Late, c.Claimed, c.LastSteps)
 			}
 		})
 	}

@@ -30,20 +30,19 @@ type Work struct {
 	Overtaken   uint64 `json:"overtaken"`    // interactive ones that were refused for what they had read
 	Gathered    uint64 `json:"gathered"`     // that had to ask other locations for what they must own
 	Ungathered  uint64 `json:"ungathered" sim:"rare"`
-	Traded      uint64 `json:"traded"`               // changes of bounded counters
-	RightsGiven uint64 `json:"rightsGiven"`          // to change them, from one location to another
-	Checked     uint64 `json:"checked" sim:"rare"`   // looks at documents of which a check says what must hold
-	Linked      uint64 `json:"linked" sim:"rare"`    // commits of documents that refer to others
-	Orphans     uint64 `json:"orphans" sim:"rare"`   // documents that went with what they referred to
-	Lapsed      uint64 `json:"lapsed" sim:"rare"`    // expired documents that the location removed which publishes that
-	Handled     uint64 `json:"handled" sim:"rare"`   // messages, by workers
-	Recalled    uint64 `json:"recalled" sim:"rare"`  // parked messages that were handled
-	Shared      uint64 `json:"shared" sim:"large"`   // messages of the subscription that all locations share
-	Claimed     uint64 `json:"claimed" sim:"large"`  // slices of it, by locations that handle them from then on
-	Cells       uint64 `json:"cells" sim:"rare"`     // written to state tables
-	Summed      uint64 `json:"summed" sim:"large"`   // messages, by pipelines
-	Converted   uint64 `json:"converted" sim:"rare"` // records of pipelines, to cells
-	Late        uint64 `json:"late" sim:"rare"`      // messages that came when the window of a pipeline was closed
+	Traded      uint64 `json:"traded"`              // changes of bounded counters
+	RightsGiven uint64 `json:"rightsGiven"`         // to change them, from one location to another
+	Checked     uint64 `json:"checked" sim:"rare"`  // looks at documents of which a check says what must hold
+	Linked      uint64 `json:"linked" sim:"rare"`   // commits of documents that refer to others
+	Orphans     uint64 `json:"orphans" sim:"rare"`  // documents that went with what they referred to
+	Lapsed      uint64 `json:"lapsed" sim:"rare"`   // expired documents that the location removed which publishes that
+	Handled     uint64 `json:"handled" sim:"rare"`  // messages, by workers
+	Recalled    uint64 `json:"recalled" sim:"rare"` // parked messages that were handled
+	Shared      uint64 `json:"shared" sim:"large"`  // messages of the subscription that all locations share
+	Claimed     uint64 `json:"claimed" sim:"large"` // slices of it, by locations that handle them from then on
+	Cells       uint64 `json:"cells" sim:"rare"`    // written to state tables
+	Summed      uint64 `json:"summed" sim:"large"`  // messages, by pipelines
+	Late        uint64 `json:"late" sim:"rare"`     // messages that came when the window of a pipeline was closed
 }
 
 // Merging is what became of it.

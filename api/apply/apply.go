@@ -22,7 +22,6 @@ import (
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/definition"
 	"github.com/selvedge-db/selvedge/api/operation"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -116,17 +115,6 @@ func (a *Application) prepare(ctx context.Context, r Request) (*plan, error) {
 	if r.Token != "" && p.stored.Version == p.version { // the first request has checked it
 		return p, nil
 	}
-	// A location may run a release without regions. The dry run cannot detect this, because its copy has no older locations.
-	if f := a.live.call.Fabric; introducesRegions(p.have, p.want) && feature.Lacks(f.FeatureLevel(), feature.Regions) {
-		if err := f.Require(ctx, feature.Regions); err != nil {
-			return nil, api.AsError(err)
-		}
-	}
-	if f := a.live.call.Fabric; p.want.usesSearch() && feature.Lacks(f.FeatureLevel(), feature.Search) {
-		if err := f.Require(ctx, feature.Search); err != nil {
-			return nil, api.AsError(err)
-		}
-	}
 	return p, p.checkByDryRun(ctx)
 }
 
@@ -219,9 +207,6 @@ func (a *Application) Apply(ctx context.Context, r Request) (Result, error) {
 	p, err := a.prepare(ctx, r)
 	if err == nil {
 		err = p.checkRunnable(r)
-	}
-	if err == nil && introducesRegions(p.have, p.want) { // before the record gets a format that an older location cannot read
-		err = t.call.Fabric.Require(ctx, feature.Regions)
 	}
 	if err == nil && r.Token == "" && (p.hasMigrations || len(p.seeds) > 0) && p.steps[0].phase < phaseData {
 		// Catch up with all locations first. Otherwise a network partition could stop the apply after it has loosened schemas and

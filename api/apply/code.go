@@ -66,9 +66,6 @@ func (p *plan) planFunctions(ctx context.Context) {
 		}
 		s.Destructive = droppedBacklog(s.Name)
 		s.setRun(phaseFunctions, "deployFunction", func(ctx context.Context, t *target) error {
-			for _, warning := range deployRequest(s.Name, want, p.want.modules).RuntimeWarnings(t.call.Fabric.FeatureLevel()) {
-				s.warnf("%s", warning)
-			}
 			for _, warning := range t.functions().ScopeWarnings(t.call, deployRequest(s.Name, want, p.want.modules)) { // the collections exist only now
 				s.warnf("%s", warning)
 			}

@@ -123,7 +123,7 @@ func (p *plan) planIssuers() {
 		d, err := convert[api.Issuer](p.want.Issuers[s.Name])
 		stored[s.Name], s.liveOnly = d, true
 		p.problems.add(cmp.Or(err, issuer.CheckAll(stored)), s.path...)
-		s.check = func(ctx context.Context) error { return checkIssuer(ctx, p.target, d) }
+		s.check = func(context.Context) error { return checkIssuer(p.target, d) }
 		s.setRun(phaseEndUsers, "setIssuer", func(ctx context.Context, t *target) error {
 			_, warning, err := t.endUsers().SetIssuer(ctx, s.Name, d)
 			if warning != "" {

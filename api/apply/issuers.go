@@ -1,20 +1,13 @@
 package apply
 
 import (
-	"context"
-
 	"github.com/selvedge-db/selvedge/api"
-	"github.com/selvedge-db/selvedge/errcode"
-	"github.com/selvedge-db/selvedge/internal/feature"
 )
 
 // checkIssuer refuses, before anything changes, an issuer that this planet cannot store.
-func checkIssuer(ctx context.Context, t *target, d api.Issuer) error {
+func checkIssuer(t *target, d api.Issuer) error {
 	if err := t.service.EndUserRegistry().CheckDevIssuer(d); err != nil {
 		return api.Fail(api.BadParameter, "%v", err)
-	}
-	if f := t.call.Fabric; d.IsExtended() && feature.Lacks(f.FeatureLevel(), feature.Deploys) {
-		return errcode.OrNil(f.Require(ctx, feature.Deploys))
 	}
 	return nil
 }

@@ -9,7 +9,6 @@ import (
 	"github.com/selvedge-db/selvedge/compute/function"
 	"github.com/selvedge-db/selvedge/compute/program"
 	"github.com/selvedge-db/selvedge/compute/trigger"
-	"github.com/selvedge-db/selvedge/internal/feature"
 )
 
 // sharedModules are the scripts that several functions use. They have no steps of their own: deploying a function stores its modules.
@@ -41,10 +40,7 @@ func (s sharedModules) read(ctx context.Context, t *target, digests []string) er
 }
 
 // normalizeModules takes the modules out of a definition.
-func normalizeModules(found *problems, c *api.Call, d *definition.Definition) sharedModules {
-	if len(d.Modules) > 0 && feature.Lacks(c.Fabric.FeatureLevel(), feature.Deploys) {
-		found.addf([]string{"modules"}, "a location runs a version without shared modules: upgrade it, or bundle each function with its packages")
-	}
+func normalizeModules(found *problems, d *definition.Definition) sharedModules {
 	byName, byDigest := sharedModules{}, sharedModules{}
 	for name, m := range d.Modules {
 		byName[name] = function.NewModule(m.Code, m.SourceMap)

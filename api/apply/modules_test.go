@@ -51,9 +51,6 @@ func TestSharedModulesAreStoredOnceUntilUnused(t *testing.T) {
 	w.must(err)
 	w.wantModuleCopies("one", 1)
 	w.wantUnchanged(Request{Definition: valueOf(w.pull())})
-	if found, err := function.HasModules(w.fabric); !found {
-		t.Error("an older location could join:", err)
-	}
 
 	w.must(errorOf(w.apply(w.declare(`{}`))))
 	w.must(errorOf(w.apply(w.withModule("two"))))

@@ -81,7 +81,7 @@ func normalize(c *api.Call, d *definition.Definition, existing search.Analyzers)
 		}
 		return m, normalizeIndexes(m.Indexes, analyzers)
 	})
-	modules := normalizeModules(&found, c, d)
+	modules := normalizeModules(&found, d)
 	normalizeAll(&found, "functions", d.Functions, func(name string, f definition.Function) (definition.Function, error) {
 		if f.Attempts != 0 && f.Stream == "" && f.Schedule == "" {
 			return f, withPath(errors.New("attempts needs a stream or a schedule"), "attempts")
@@ -104,7 +104,7 @@ func normalize(c *api.Call, d *definition.Definition, existing search.Analyzers)
 	found.add(ratelimit.Limits(d.SubjectLimits).Check(), "subjectLimits")
 	files, err := site.Describe(d.Files)
 	found.add(err, "files")
-	normalizeSite(&found, c, d, files)
+	normalizeSite(&found, d, files)
 	return &contents{Definition: *d, Digests: digestsOf(files), modules: modules}, found
 }
 

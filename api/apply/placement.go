@@ -77,12 +77,6 @@ func (c *contents) isPlaced(name string) bool {
 
 func (c *contents) usesRegions() bool { return len(c.Regions)+len(c.placements()) > 0 }
 
-// introducesRegions reports whether a definition uses regions in a fabric that has none yet. Some location may then still run a release that
-// does not support them.
-func introducesRegions(have, want *contents) bool {
-	return len(have.Regions) == 0 && want.usesRegions()
-}
-
 // shardsOf returns the names of the regions that serve as the shards of placements by hash.
 func shardsOf(placements map[string]*definition.Placement) map[string]bool {
 	shards := map[string]bool{}

@@ -8,7 +8,6 @@ import (
 
 	"github.com/selvedge-db/selvedge/api/definition"
 	"github.com/selvedge-db/selvedge/api/migration"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/internal/streamname"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -187,11 +186,10 @@ func objectsAfter[T any](p *plan, kind string, have, want map[string]T) map[stri
 	return out
 }
 
-// checkKind refuses a name that objects of different kinds would share. A collection and a stream may, once all locations support that.
+// checkKind refuses a name that objects of different kinds would share. A collection and a stream may.
 func (p *plan) checkKind(kind, section, name string) {
 	clashes := func(other string) bool {
-		return other != "" && other != kind &&
-			(other == kindMaterialized || kind == kindMaterialized || feature.Lacks(p.target.call.Fabric.FeatureLevel(), feature.ReferenceWorkers))
+		return other != "" && other != kind && (other == kindMaterialized || kind == kindMaterialized)
 	}
 	if other := p.want.kindOf(name); clashes(other) {
 		p.problems.addf([]string{section, name}, "a %s is declared with the same name", other)

@@ -3,22 +3,17 @@ package apply
 import (
 	"maps"
 
-	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/definition"
 	"github.com/selvedge-db/selvedge/api/site"
-	"github.com/selvedge-db/selvedge/internal/feature"
 )
 
-func normalizeSite(found *problems, c *api.Call, d *definition.Definition, files site.Manifest) {
+func normalizeSite(found *problems, d *definition.Definition, files site.Manifest) {
 	options := site.Options(d.Site)
 	if options.IsZero() {
 		d.Site = definition.Site{}
 		return
 	}
 	found.add(options.Check(files), "site")
-	if feature.Lacks(c.Fabric.FeatureLevel(), feature.Deploys) {
-		found.addf([]string{"site"}, "a location of the fabric would ignore the fallback and the handlers: upgrade all locations first")
-	}
 	for _, mount := range sortedKeys(options.Handlers) {
 		if name := options.Handlers[mount]; !d.Functions[name].Public {
 			found.addf([]string{"site", "handlers", mount}, "there is no public function %q: declare it with public: true", name)

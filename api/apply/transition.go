@@ -19,7 +19,6 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/internal/env"
-	"github.com/selvedge-db/selvedge/internal/feature"
 )
 
 // From its first migration until after its switch, a deploy keeps collections in a transition (schema.Transition): each version writes
@@ -118,13 +117,9 @@ func (e *execution) beginTransition(ctx context.Context) (err error) {
 	}
 	f, recorded, schemas := e.target.call.Fabric, e.migratedCollections(state.applied), map[string]*string{}
 	if len(recorded) > 0 && !state.open {
-		if err := e.target.migrations().Synchronize(ctx); err != nil { // also learns the versions of the locations
+		if err := e.target.migrations().Synchronize(ctx); err != nil {
 			return err
 		}
-	}
-	// Each request adds the warning, because only the one that finishes a step reports it.
-	if len(recorded) > 0 && (!state.open || feature.Lacks(f.FeatureLevel(), feature.Deploys)) && f.Require(ctx, feature.Deploys) != nil {
-		steps[0].warnf("a location runs an older version, so rows that are written during the deploy are not migrated")
 	}
 	for name, c := range e.want.Collections {
 		if e.changesSchema(name) {
@@ -135,7 +130,7 @@ func (e *execution) beginTransition(ctx context.Context) (err error) {
 		}
 	}
 	err = e.updateTransitions(ctx, func(c *fabric.Collection, t *schema.Transition) {
-		if t.Inactive = schemas[c.Name]; f.FeatureLevel() >= feature.Deploys && (recorded[c.Name] || len(t.Migrations) > 0) {
+		if t.Inactive = schemas[c.Name]; recorded[c.Name] || len(t.Migrations) > 0 {
 			t.Since = cmp.Or(t.Since, e.target.service.Now())
 			for _, m := range e.migrations {
 				t.Migrations = sortedSet(append(slices.Clone(t.Migrations), m.Name))

@@ -19,7 +19,7 @@ import (
 
 func (t *target) searchCatalog() *searchcatalog.Catalog { return api.SearchCatalog(t.service, t.call) }
 
-// usesSearch reports whether the contents need feature.Search.
+// usesSearch reports whether the contents have search indexes, views or analyzers.
 func (c *contents) usesSearch() bool {
 	for _, name := range slices.Concat(sortedKeys(c.Collections), sortedKeys(c.Materialized)) {
 		if slices.ContainsFunc(slices.Concat(c.Collections[name].Indexes, c.Materialized[name].Indexes), isSearchIndex) {

@@ -15,7 +15,6 @@ import (
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -148,11 +147,6 @@ func (r *Registry) SetIssuer(ctx context.Context, f *fabric.Fabric, name string,
 	all[name] = d
 	if err := cmp.Or(issuer.CheckAll(all), r.CheckDevIssuer(d)); err != nil {
 		return "", errcode.Fail(errcode.BadParameter, "%v", err)
-	}
-	if d.IsExtended() {
-		if err := f.Require(ctx, feature.Deploys); err != nil {
-			return "", err
-		}
 	}
 	if err := reserved.Ensure(ctx, f, reserved.EndUsers); err != nil {
 		return "", err

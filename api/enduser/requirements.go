@@ -9,7 +9,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 )
 
-// storedIssuer is the stored form of an issuer. A release before feature.Deploys would skip the members that it does not know, and
+// storedIssuer is the stored form of an issuer. A release before 0.4.0 would skip the members that it does not know, and
 // accept too many tokens. So a definition with such members goes into Extended, and that release sees a placeholder without keys or
 // roles. A version beside the definition would not do, because concurrent writes merge field by field.
 type storedIssuer struct {

@@ -9,10 +9,6 @@ import (
 	"github.com/selvedge-db/selvedge/access/issuer"
 	"github.com/selvedge-db/selvedge/access/issuer/issuertest"
 	"github.com/selvedge-db/selvedge/fabric"
-	"github.com/selvedge-db/selvedge/fabric/member"
-	"github.com/selvedge-db/selvedge/internal/env"
-	"github.com/selvedge-db/selvedge/internal/feature"
-	"github.com/selvedge-db/selvedge/store/kv/memory"
 )
 
 // setWith stores the issuer with further JSON members, later than all writes so far.
@@ -39,7 +35,7 @@ func TestNewRequirementEndsTokensAndTickets(t *testing.T) {
 	})
 }
 
-func TestOlderLocationCannotIgnoreRequirements(t *testing.T) {
+func TestRequirementsSurviveAConcurrentChange(t *testing.T) {
 	t.Parallel()
 	const sample = `{"issuer":"urn:selvedge:upgrade-needed","audience":"shop","subjectPrefix":"a:","extended":{"issuer":"https://a.example","audience":"shop","subjectPrefix":"a:","roles":["read"],"require":{"aal":"aal2"}}}`
 	inVirtualTime(t, func(l *location) {
@@ -51,21 +47,6 @@ func TestOlderLocationCannotIgnoreRequirements(t *testing.T) {
 		l.expect(l.token(), "concurrently")
 		if stored, err := readAll[json.RawMessage](l.fabric, issuerPrefix, "definition"); string(stored["a"]) != sample {
 			l.t.Errorf("stored: %s, %v", stored["a"], err)
-		}
-		if needed, err := HasExtendedIssuers(l.fabric); !needed {
-			l.t.Errorf("an older location may join; %v", err)
-		}
-
-		mixed, err := fabric.Open(fabric.Config{Name: "mixed", DB: memory.New(memory.Options{}), Env: env.Real(), Options: fabric.Options{Number: 1},
-			Feature: func() uint32 { return feature.Deploys - 1 }})
-		l.must(err)
-		defer func() { _ = mixed.Close() }()
-		l.must(mixed.Create(l.t.Context(), member.Change{Kind: member.Create, Origin: 1, Fabric: "mixed", Name: "fra"}))
-		l.must(l.setWith(mixed, ``))
-		for _, members := range []string{`"provider":"clerk"`, `"require":{"a":1}`, `"roleRequire":{"read":{"a":1}}`, `"trustEmail":true`} {
-			if err := l.setWith(mixed, members); fabric.CodeOf(err) != fabric.UpgradeNeeded {
-				l.t.Errorf("%s: %v", members, err)
-			}
 		}
 	})
 }

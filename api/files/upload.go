@@ -17,7 +17,6 @@ import (
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/errcode"
 	blobs "github.com/selvedge-db/selvedge/fabric/files"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/replication"
 )
 
@@ -76,7 +75,7 @@ func (f Files) Prepare(ctx context.Context, r Request) (_ *Upload, err error) {
 	if u.request.Type, err = f.Check(r.Ref, size, r.Type); err != nil {
 		return nil, err
 	}
-	if err := cmp.Or(api.CheckRoom(f.service, f.call, size-r.From), f.call.Fabric.Require(ctx, feature.Files)); err != nil {
+	if err := api.CheckRoom(f.service, f.call, size-r.From); err != nil {
 		return nil, api.AsError(err)
 	}
 	err = f.try(ctx, func() error {

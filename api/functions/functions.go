@@ -19,12 +19,10 @@ import (
 	"github.com/selvedge-db/selvedge/compute/program"
 	"github.com/selvedge-db/selvedge/compute/quickjs"
 	"github.com/selvedge-db/selvedge/compute/reply"
-	"github.com/selvedge-db/selvedge/compute/schedule"
 	"github.com/selvedge-db/selvedge/compute/trigger"
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric/changeset"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/stream"
 )
 
@@ -99,9 +97,6 @@ func (f Verbs) Deploy(ctx context.Context, c *api.Call, d DeployRequest) (Deploy
 	}
 	fn := d.version(c.Identity.User)
 	code, _, err := f.load(ctx, c, &fn, &d)
-	if err == nil && fn.NeedsApplications() { // it has an option that older versions would ignore
-		err = errcode.OrNil(c.Fabric.Require(ctx, feature.Applications))
-	}
 	if err != nil {
 		return fn, err
 	}
@@ -130,24 +125,8 @@ func (f Verbs) subscribe(ctx context.Context, c *api.Call, fn *Deployment) error
 	return errcode.OrNil(function.MarkSubscribed(ctx, c.Fabric, fn))
 }
 
-// prepareFunction creates the streams and collections that the function needs. It fails while a location runs a version without the features they use.
+// prepareFunction creates the streams and collections that the function needs.
 func prepareFunction(ctx context.Context, c *api.Call, d *DeployRequest) error {
-	if err := requireModules(ctx, c, d); err != nil {
-		return err
-	}
-	if schedule.IsExtended(d.Schedule) {
-		if err := c.Fabric.Require(ctx, feature.TimeZones); err != nil {
-			return api.AsError(err)
-		}
-	}
-	if d.ScheduleIn != "" {
-		if err := c.Fabric.Require(ctx, feature.Layouts); err != nil {
-			return api.AsError(err)
-		}
-	}
-	if function.UsesIncrement(d.Source) && c.Fabric.Require(ctx, feature.Layouts) != nil {
-		return api.Fail(api.UpgradeNeeded, "a location runs a version without db.increment, or cannot be reached: deploy again when all are upgraded and up")
-	}
 	if len(d.Tickets) > 0 {
 		if err := enduser.PrepareRevocations(ctx, c.Fabric); err != nil {
 			return api.AsError(err)
@@ -166,11 +145,6 @@ func prepareFunction(ctx context.Context, c *api.Call, d *DeployRequest) error {
 	timers := usesTimers(d)
 	if timers {
 		ownStreams = append(ownStreams, d.Name+trigger.TimersSuffix)
-	}
-	if len(d.Secrets) > 0 || timers || d.Language == function.WebAssembly {
-		if err := c.Fabric.Require(ctx, feature.Functions); err != nil {
-			return api.AsError(err)
-		}
 	}
 	if timers {
 		if err := function.EnsureTimerCollections(ctx, c.Fabric); err != nil {

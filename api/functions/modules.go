@@ -1,13 +1,11 @@
 package functions
 
 import (
-	"context"
 	"regexp"
 	"slices"
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/compute/function"
-	"github.com/selvedge-db/selvedge/internal/feature"
 )
 
 // checkModules validates the list of a function's shared modules. The caller has validated each.
@@ -26,19 +24,6 @@ func (d *DeployRequest) checkModules() error {
 		return api.Fail(api.BadParameter, "a function has at most %d shared modules, and each of them once", function.MaxModules)
 	case size > function.MaxBundleBytes:
 		return api.Fail(api.BadParameter, "the code has %d bytes with its shared modules, and may have %d: import fewer or smaller packages", size, function.MaxBundleBytes)
-	}
-	return nil
-}
-
-// requireModules fails while a location would run the function without its shared modules.
-func requireModules(ctx context.Context, c *api.Call, d *DeployRequest) error {
-	if len(d.Modules) == 0 {
-		return nil
-	}
-	if err := c.Fabric.Require(ctx, feature.Deploys); err != nil {
-		e := *api.AsError(err)
-		e.Message += "; the function has shared modules"
-		return &e
 	}
 	return nil
 }

@@ -9,7 +9,6 @@ import (
 	"github.com/selvedge-db/selvedge/compute/requests"
 	"github.com/selvedge-db/selvedge/compute/trigger"
 	"github.com/selvedge-db/selvedge/errcode"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/stream/consumer"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -86,9 +85,6 @@ func (h *functionHost) parseRequest(address string, options value.Value) (reques
 	}
 	if r.Sign != "" && !slices.Contains(h.function.Secrets, r.Sign) {
 		return r, api.Fail(api.Forbidden, "the function may not sign with the secret %s: deploy it with that name in `secrets`", errcode.Quote(r.Sign))
-	}
-	if _, hasKey := r.Header(requests.KeyHeader); (hasKey || r.Sign != "") && feature.Lacks(h.call.Fabric.FeatureLevel(), feature.Webhooks) {
-		return r, api.Fail(errcode.UpgradeNeeded, "db.request: a location runs a version that cannot send a request with sign or its own Idempotency-Key: upgrade all locations")
 	}
 	if h.requests++; h.requests > maxRequests {
 		return r, api.Fail(api.ResourceLimit, "a transaction sends at most %d requests", maxRequests)

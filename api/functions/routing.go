@@ -11,7 +11,6 @@ import (
 	"github.com/selvedge-db/selvedge/compute/scope"
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/rows"
 	"github.com/selvedge-db/selvedge/value"
@@ -63,9 +62,9 @@ type router struct {
 	readAsMember []string // those of the reads that an outsider could not have made
 }
 
-// findsScope reports whether the transactions of functions in f can need another scope, and all locations can take them.
+// findsScope reports whether the transactions of functions in f can need another scope.
 func findsScope(f *fabric.Fabric) bool {
-	return f.Schema().HasPlaced() && !feature.Lacks(f.FeatureLevel(), feature.Layouts)
+	return f.Schema().HasPlaced()
 }
 
 // route lets the host's transaction find its scope. With nil it stays in that of its call.

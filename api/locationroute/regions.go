@@ -11,17 +11,13 @@ import (
 // When a client asks another location for those rows, that location forwards the request to a member, if the region's policy on access
 // from outside allows it.
 
-// The RPC methods that Regions registers with regional.Directory.
-const (
-	requestMethod = "request" // runs a Request
-	locateMethod  = "locate"  // returns the name of the member that answers; only earlier versions ask
-)
+// requestMethod is the RPC that runs a Request. Regions registers it with regional.Directory.
+const requestMethod = "request"
 
 // Regions forwards requests to the members of regions. Its directory finds the members and makes the RPCs. Regions is safe for
 // concurrent use.
 type Regions struct {
 	directory regional.Directory
-	location  string
 }
 
 // KeyedDirectory is implemented by a directory whose regions can have several members.
@@ -30,15 +26,14 @@ type KeyedDirectory interface {
 	CallKeyed(ctx context.Context, location, key string, ref regional.Ref, method string, body []byte) ([]byte, error)
 }
 
-// NewRegions returns a Regions for this location, whose name is location.
-func NewRegions(directory regional.Directory, location string) *Regions {
-	return &Regions{directory: directory, location: location}
+// NewRegions returns a Regions for this location.
+func NewRegions(directory regional.Directory) *Regions {
+	return &Regions{directory: directory}
 }
 
 // Serve answers the requests that arrive for this location's regions. serve must apply the region's policy. It returns nil if it has
 // not run the request.
 func (r *Regions) Serve(serve func(context.Context, *Request) *Reply) {
-	r.directory.Handle(locateMethod, func(context.Context, regional.Inbound) ([]byte, error) { return []byte(r.location), nil })
 	r.directory.Handle(requestMethod, func(ctx context.Context, in regional.Inbound) ([]byte, error) {
 		var request Request
 		if err := decode(in.Body, &request); err != nil {

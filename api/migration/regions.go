@@ -12,7 +12,6 @@ import (
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/query/ast"
 	"github.com/selvedge-db/selvedge/query/check"
 	"github.com/selvedge-db/selvedge/query/parse"
@@ -45,9 +44,6 @@ type Task struct {
 
 // relocate records the regions of a migration. Once every location has that record, no data subject begins to move between them.
 func (r *Runner) relocate(ctx context.Context, m *Migration, c *applylock.Checkpoint, to *Relocation) error {
-	if err := r.Fabric.Require(ctx, feature.Layouts); err != nil {
-		return errcode.From(err)
-	}
 	if c.Rows == 0 { // a cursor that counts rows would not fit a region
 		c.Cursor, c.Earlier = "", ""
 	}

@@ -8,7 +8,6 @@ import (
 
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -90,9 +89,6 @@ func indexSeed(documents []*seedDocument) map[string]*seedDocument {
 func (r *Runner) sendSeed(ctx context.Context, batch []*seedDocument) error {
 	if batch[0].region == "" {
 		return nil
-	}
-	if err := r.Fabric.Require(ctx, feature.Layouts); err != nil {
-		return err
 	}
 	t := &Task{Seed: map[string][]json.RawMessage{}}
 	for _, d := range batch {

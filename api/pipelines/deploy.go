@@ -17,7 +17,6 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/changeset"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/stream"
 	"github.com/selvedge-db/selvedge/stream/partition"
 	"github.com/selvedge-db/selvedge/value"
@@ -99,7 +98,7 @@ func (p Verbs) Deploy(ctx context.Context, c *api.Call, r DeployRequest) (info I
 	} else if err := setStartPositions(ctx, c, &d, previous, plan); err != nil {
 		return Info{}, err
 	}
-	receipt, err := commitDefinition(ctx, c.Fabric, fabric.NewWrite(fabric.Upsert, pipelinerunner.Collection, r.Name, d.DeployedDocument(c.Fabric)))
+	receipt, err := commitDefinition(ctx, c.Fabric, fabric.NewWrite(fabric.Upsert, pipelinerunner.Collection, r.Name, d.DeployedDocument()))
 	if err != nil {
 		return Info{}, api.AsError(err)
 	}
@@ -341,7 +340,7 @@ func checkIfNew(ctx context.Context, c *api.Call, r *DeployRequest, previous *pi
 	if r.Stored || previous != nil && previous.Text == r.Text {
 		return nil
 	}
-	return pipelinerunner.CheckNewProgram(ctx, c.Fabric, previous, plan.Program)
+	return pipelinerunner.CheckNewProgram(c.Fabric, previous, plan.Program)
 }
 
 // programWarnings warns of names that look misspelt, of joins that need an index, of missing saved queries, and of risky defaults.
@@ -418,19 +417,10 @@ func tablesFirst(targets []*pipeline.Stream) []*pipeline.Stream {
 
 // checkProvision refuses a program for which provision would fail half-way.
 func checkProvision(ctx context.Context, c *api.Call, d *pipelinerunner.Definition, plan *flow.Plan) error {
-	program := plan.Program
-	// Each check fails if the program uses a feature that the release at some location lacks.
-	for _, require := range []func(context.Context, *fabric.Fabric, *pipeline.Program) error{
-		pipelinerunner.RequireSchedules, pipelinerunner.RequireStateTables, pipelinerunner.RequireTopics, pipelinerunner.RequireWebhooks, pipelinerunner.RequireWorkers,
-		d.Scope.RequireShardJoins} {
-		if err := require(ctx, c.Fabric, program); err != nil {
-			return api.AsError(err)
-		}
-	}
 	if coll, exists := c.Fabric.FindStream(d.SubscribedName(c.Fabric, plan)); exists && coll.Stream != nil && coll.Local && !d.Scope.Regional() {
 		return api.Fail(api.BadParameter, "%s is a local stream, and the program reads it as a global one: write CREATE STREAM LOCAL", errcode.Quote(coll.Name))
 	}
-	return checkTargets(ctx, c, d, program)
+	return checkTargets(ctx, c, d, plan.Program)
 }
 
 func subscriptionSpec(d *pipelinerunner.Definition, plan *flow.Plan) api.SubscriptionSpec {
@@ -451,7 +441,7 @@ func existingTarget(f *fabric.Fabric, s *pipeline.Stream) (*fabric.Collection, b
 		return coll, coll.Stream == nil
 	case s.Local && len(s.Fields) > 0 && coll.Placement == nil:
 		// A location that joins later creates its stream beside the collection.
-		return coll, coll.Stream != nil || feature.Lacks(f.FeatureLevel(), feature.ReferenceWorkers)
+		return coll, coll.Stream != nil
 	}
 	return coll, true
 }

@@ -46,7 +46,6 @@ type Coordinator struct {
 	Regions            []regional.Info
 	ListErr            error // Regions may be incomplete
 	Moves              *Moves
-	MembersServeRows   bool                                // all locations know RowsMethod
 	IsLocal            func(region string) bool            // reports whether this machine runs a region; may be nil
 	SelectedRegion     string                              // the region that the caller has selected, if any
 	Caller             func() []byte                       // encodes the caller's identity for the members
@@ -154,7 +153,7 @@ func (c *Coordinator) prefersUnion(plan *distribute.Plan, mayLeave, streamed boo
 	}
 	local := !slices.ContainsFunc(regions, func(name string) bool { return !c.region(name).Member || !c.IsLocal(name) })
 	if mayLeave { // a stream cannot begin again when a reference leaves its region
-		return local || streamed && c.MembersServeRows
+		return local || streamed
 	}
 	// Shards on one machine gain nothing from encoding and merging their groups.
 	reads := plan.Final.Reads

@@ -14,7 +14,6 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/fabric/rowset"
 	"github.com/selvedge-db/selvedge/internal/env"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/rows"
 	"github.com/selvedge-db/selvedge/store/kv"
 	"github.com/selvedge-db/selvedge/store/kv/memory"
@@ -29,9 +28,8 @@ type fixture struct {
 	afterBuild func(collection string) error
 }
 
-func openFabric(t *testing.T, db kv.DB, level uint32) *fabric.Fabric {
-	f, err := fabric.Open(fabric.Config{Name: "shop", DB: db, Env: env.Real(), Options: fabric.Options{Number: 1},
-		Feature: func() uint32 { return level }})
+func openFabric(t *testing.T, db kv.DB) *fabric.Fabric {
+	f, err := fabric.Open(fabric.Config{Name: "shop", DB: db, Env: env.Real(), Options: fabric.Options{Number: 1}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -39,9 +37,9 @@ func openFabric(t *testing.T, db kv.DB, level uint32) *fabric.Fabric {
 	return f
 }
 
-func newFixture(t *testing.T, level uint32) *fixture {
+func newFixture(t *testing.T) *fixture {
 	db := memory.New(memory.Options{})
-	f := openFabric(t, db, level)
+	f := openFabric(t, db)
 	w := fixtureAt(t, f, "fra")
 	w.db = db
 	for _, name := range []string{"a", "b"} {
@@ -107,7 +105,7 @@ func (w *fixture) wantIndexed(want ...string) {
 
 func TestEqualLinksShareAnIndex(t *testing.T) {
 	t.Parallel()
-	w := newFixture(t, feature.Current)
+	w := newFixture(t)
 	w.must(nil, errors.Join(w.createView("one", "x"), w.createView("two", "x")))
 	w.wantIndexed("x")
 	w.must(w.RenameView(t.Context(), "two", "three"))
@@ -115,14 +113,11 @@ func TestEqualLinksShareAnIndex(t *testing.T) {
 	w.wantIndexed("x")
 	w.must(nil, w.DropView(t.Context(), "three"))
 	w.wantIndexed()
-	if level := w.cfg.Fabric.JoinLevel(); level != feature.Search {
-		t.Errorf("a location of level %d may join, and would show the views as a collection", level)
-	}
 }
 
 func TestOldViewServesUntilTheNewOneIsBuilt(t *testing.T) {
 	t.Parallel()
-	w := newFixture(t, feature.Current)
+	w := newFixture(t)
 	old, err := w.CreateView(t.Context(), "v", TypeSearch, linking("x"))
 	w.must(old, err)
 	ctx, leave := context.WithCancel(t.Context())
@@ -148,7 +143,7 @@ func TestOldViewServesUntilTheNewOneIsBuilt(t *testing.T) {
 
 func TestUnfinishedBuildIsDroppedOnlyByItsLocation(t *testing.T) {
 	t.Parallel()
-	w := newFixture(t, feature.Current)
+	w := newFixture(t)
 	v, err := ParseView("v", TypeSearch, linking("x"), w.Resolver(t.Context()))
 	w.must(v, err)
 	w.must(nil, w.buildLinks(t.Context(), v)) // and then the location crashes
@@ -168,7 +163,7 @@ func TestUnfinishedBuildIsDroppedOnlyByItsLocation(t *testing.T) {
 
 func TestRepeatRestoresALostIndex(t *testing.T) {
 	t.Parallel()
-	w := newFixture(t, feature.Current)
+	w := newFixture(t)
 	v, err := w.CreateView(t.Context(), "v", TypeSearch, linking("x"))
 	w.must(v, err)
 	w.must(w.cfg.Fabric.DropIndex(t.Context(), "a", v.Links[0].Index))
@@ -181,7 +176,7 @@ func TestRepeatRestoresALostIndex(t *testing.T) {
 
 func TestRepairMakesIndexesFollowViews(t *testing.T) {
 	t.Parallel()
-	w := newFixture(t, feature.Current)
+	w := newFixture(t)
 	w.must(nil, w.createView("dropped", "x"))
 	w.must(nil, w.commit(t.Context(), removal(reserved.Views, "dropped"))) // as by a location that has not seen the index
 	for location, field := range map[string]string{"fra": "crashed", "nyc": "building"} {
@@ -210,7 +205,7 @@ func TestRepairMakesIndexesFollowViews(t *testing.T) {
 
 func TestOldIndexServesUntilItsSuccessorIsBuilt(t *testing.T) {
 	t.Parallel()
-	w := newFixture(t, feature.Current)
+	w := newFixture(t)
 	f, ctx := w.cfg.Fabric, t.Context()
 	w.must(f.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.Insert, "a", "k", value.Lazy([]byte(`{"x":1,"y":2}`)))}}))
 	specOf := func(field string) fabric.IndexSpec {
@@ -241,7 +236,7 @@ func TestOldIndexServesUntilItsSuccessorIsBuilt(t *testing.T) {
 	w.must(nil, w.ReplaceIndex(ctx, "a", "old", renamed))
 	before, _ := f.Collection("a")
 	w.must(nil, f.Close())
-	after, _ := openFabric(t, w.db, feature.Current).Collection("a")
+	after, _ := openFabric(t, w.db).Collection("a")
 	if !slices.EqualFunc(before.Indexes, after.Indexes, func(x, y fabric.Index) bool { return x.Number == y.Number && y.Ready }) {
 		t.Errorf("a restart turns %+v into %+v", before.Indexes, after.Indexes)
 	}
@@ -249,7 +244,7 @@ func TestOldIndexServesUntilItsSuccessorIsBuilt(t *testing.T) {
 
 func TestConcurrentChangesAreAllKept(t *testing.T) {
 	t.Parallel()
-	w := newFixture(t, feature.Current)
+	w := newFixture(t)
 	for _, enable := range []bool{true, false} {
 		var requests sync.WaitGroup
 		for _, field := range []string{"p", "q", "r", "s"} {
@@ -259,15 +254,6 @@ func TestConcurrentChangesAreAllKept(t *testing.T) {
 			w.wantIndexed("p", "q", "r", "s")
 		}
 	}
-	w.wantIndexed()
-}
-
-func TestViewsAndAnalyzersNeedTheFeatureLevel(t *testing.T) {
-	t.Parallel()
-	w := newFixture(t, feature.Search-1)
-	w.wantCode(errcode.UpgradeNeeded, w.createView("v", "x"))
-	_, _, err := w.CreateAnalyzer(t.Context(), value.Lazy([]byte(`{"name":"same","type":"identity"}`)))
-	w.wantCode(errcode.UpgradeNeeded, err)
 	w.wantIndexed()
 }
 

@@ -39,7 +39,7 @@ const (
 	maxPackedRows = 1024 // per section of a packed token
 	maxTokenBytes = 16 << 10
 	// maxShortRows is the most rows of a short token, about 400 characters. A longer token drops the rows that other rows imply.
-	// If it is still long, it is packed, provided that all locations read that format.
+	// If it is still long, it is packed.
 	maxShortRows = 24
 )
 
@@ -109,17 +109,16 @@ type Reply struct {
 	Lost         bool // writes that the session had seen are gone, so even an empty token has to replace the client's
 }
 
-// Append appends the token of a reply, or nothing if the client can keep the one that it has. readsPacked reports whether every location
-// reads packed tokens, and is called only for a long one.
-func Append(dst []byte, r Reply, readsPacked func() bool) []byte {
+// Append appends the token of a reply, or nothing if the client can keep the one that it has.
+func Append(dst []byte, r Reply) []byte {
 	return AppendAt(dst, r, r.Fabric.Core(), func() member.Table {
 		_, members := r.Fabric.Membership()
 		return members
-	}, readsPacked)
+	})
 }
 
 // AppendAt is like Append, but reads the fabric's state from core and membership instead of Reply.Fabric. The simulator uses it.
-func AppendAt(dst []byte, r Reply, core *fabric.Core, membership func() member.Table, readsPacked func() bool) []byte {
+func AppendAt(dst []byte, r Reply, core *fabric.Core, membership func() member.Table) []byte {
 	var sectionsBuf [maxFabrics + 1]section
 	rows := appendUnstable(nil, core.Stable(), r.Seen)
 	if len(rows) > maxShortRows {
@@ -140,13 +139,13 @@ func AppendAt(dst []byte, r Reply, core *fabric.Core, membership func() member.T
 	if len(all) == 0 && !r.Lost {
 		return dst
 	}
-	if isLong(all) && readsPacked() {
+	if isLong(all) {
 		return appendToken(dst, packedVersion, all)
 	}
 	return appendToken(dst, plainVersion, all)
 }
 
-// Token encodes a version vector of one fabric. It assumes that all locations read packed tokens.
+// Token encodes a version vector of one fabric.
 func Token(tenant, name string, rows clock.Vector) string {
 	all := []section{{fabricHash(tenant, name), rows}}
 	if isLong(all) {

@@ -12,7 +12,6 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/changeset"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/internal/deadline"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -29,9 +28,6 @@ func (s *Store) Put(ctx context.Context, f *fabric.Fabric, files map[string][]by
 	manifest, err := Describe(files)
 	if err == nil {
 		err = options.Check(manifest)
-	}
-	if err == nil && !options.IsZero() {
-		err = f.Require(ctx, feature.Deploys)
 	}
 	if err != nil {
 		return err

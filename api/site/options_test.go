@@ -10,9 +10,6 @@ import (
 	"testing"
 
 	"github.com/andybalholm/brotli"
-
-	"github.com/selvedge-db/selvedge/fabric"
-	"github.com/selvedge-db/selvedge/internal/feature"
 )
 
 func (l *location) visit(path string, header ...string) *httptest.ResponseRecorder {
@@ -49,21 +46,14 @@ func TestOptionsRouteAndReplicate(t *testing.T) {
 			t.Errorf("%s: the handler %q", path, got)
 		}
 	}
-	for _, want := range []bool{true, false} {
-		if has, err := HasOptions(l.fabric); has != want || err != nil {
-			t.Errorf("has options: %v, %v", has, err)
-		}
-		l.deploy(set)
+	if l.deploy(set); !l.site().Options().IsZero() {
+		t.Error("the options outlast a deploy without them")
 	}
 	for _, bad := range []Options{{Fallback: "none"}, {Handlers: map[string]string{"/api/*": "a"}}, {Handlers: map[string]string{"/api/": "a"}},
 		{Handlers: map[string]string{"/": ""}}, {Fallback: "index.html", Handlers: map[string]string{"/": "a"}}} {
 		if l.store.Put(t.Context(), l.fabric, set, bad) == nil {
 			t.Errorf("%v is accepted", bad)
 		}
-	}
-	older := open(t, feature.Deploys-1)
-	if err := older.store.Put(t.Context(), older.fabric, set, Options{Fallback: "index.html"}); fabric.CodeOf(err) != fabric.UpgradeNeeded {
-		t.Errorf("with an older location: %v", err)
 	}
 }
 

@@ -18,7 +18,6 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/internal/env"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/store/kv/memory"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -40,9 +39,8 @@ func (l *location) must(err error) {
 	}
 }
 
-func open(t testing.TB, level uint32) *location {
-	f, err := fabric.Open(fabric.Config{Name: "f", DB: memory.New(memory.Options{}), Env: env.Real(), Options: fabric.Options{Number: 1},
-		Feature: func() uint32 { return level }})
+func open(t testing.TB) *location {
+	f, err := fabric.Open(fabric.Config{Name: "f", DB: memory.New(memory.Options{}), Env: env.Real(), Options: fabric.Options{Number: 1}})
 	l := &location{TB: t, fabric: f}
 	l.must(err)
 	t.Cleanup(func() { _ = f.Close() })
@@ -50,7 +48,7 @@ func open(t testing.TB, level uint32) *location {
 }
 
 func openReplicas(t *testing.T) [2]*location {
-	a, b := open(t, feature.Current), open(t, feature.Current)
+	a, b := open(t), open(t)
 	a.must(a.fabric.Create(t.Context(), member.Change{Kind: member.Create, Origin: 1, Fabric: "f", Name: "a", Address: "a:1"}))
 	a.must(a.fabric.AppendMember(t.Context(), member.Change{Kind: member.Join, Origin: 2, Name: "b", Address: "b:1"}))
 	s, err := a.fabric.OpenSnapshot(t.Context())
@@ -187,7 +185,7 @@ func TestInterruptedDeployKeepsTheOldSite(t *testing.T) {
 
 func TestDeploysAtOneLocationAreSerialized(t *testing.T) {
 	t.Parallel()
-	l, sets := open(t, feature.Current), []files{numberedFiles(3, "a"), numberedFiles(3, "b"), numberedFiles(3, "c"), numberedFiles(3, "d")}
+	l, sets := open(t), []files{numberedFiles(3, "a"), numberedFiles(3, "b"), numberedFiles(3, "c"), numberedFiles(3, "d")}
 	var running sync.WaitGroup
 	for _, set := range sets {
 		running.Go(func() {
@@ -209,16 +207,11 @@ func TestRefusals(t *testing.T) {
 			t.Errorf("%q was accepted", name)
 		}
 	}
-	l := open(t, feature.Applications-1)
-	l.deploy(nil)
-	if err := l.store.Put(t.Context(), l.fabric, numberedFiles(1, ""), Options{}); fabric.CodeOf(err) != fabric.UpgradeNeeded {
-		t.Errorf("with an older location: %v", err)
-	}
 }
 
 func TestStoredFormat(t *testing.T) {
 	t.Parallel()
-	l := open(t, feature.Current)
+	l := open(t)
 	l.must(reserved.Ensure(t.Context(), l.fabric, reserved.Site))
 	store := func(key, text string) {
 		doc, err := value.Parse([]byte(text), value.DefaultLimits)
@@ -244,7 +237,7 @@ func TestStoredFormat(t *testing.T) {
 
 func TestServe(t *testing.T) {
 	t.Parallel()
-	l, film := open(t, feature.Current), strings.Repeat("a", chunkBytes)+"bcd"
+	l, film := open(t), strings.Repeat("a", chunkBytes)+"bcd"
 	l.deploy(files{"index.html": []byte("home"), "a b/index.html": []byte("sub"), "404.html": []byte("lost"), "app.MJS": {}, "film": []byte(film)})
 	for _, c := range []struct {
 		method, path, send string
@@ -282,7 +275,7 @@ func BenchmarkDeploy(b *testing.B) {
 	set := numberedFiles(5000, strings.Repeat("x", 2000))
 	set["film"] = make([]byte, 32<<20)
 	for b.Loop() {
-		l := open(b, feature.Current)
+		l := open(b)
 		l.deploy(set)
 		l.wantOneOf(set)
 	}

@@ -1,7 +1,6 @@
 package faults
 
 import (
-	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -9,7 +8,6 @@ import (
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/stream"
 	"github.com/selvedge-db/selvedge/stream/delivery"
 	"github.com/selvedge-db/selvedge/value"
@@ -87,13 +85,4 @@ func readCursor(v *fabric.View, o *Owner) (c cursor, rev string, err error) {
 		c[stamp.Origin] = position{stamp, index}
 	}
 	return c, d.Rev(), nil
-}
-
-// ensureCursors creates the collection of the cursors. It fails while a location runs an older version.
-func ensureCursors(ctx context.Context, f *fabric.Fabric) error {
-	// A version without this feature would send a retried HTTP request under a new idempotency key.
-	if feature.Lacks(f.FeatureLevel(), feature.Webhooks) {
-		return f.Require(ctx, feature.Webhooks)
-	}
-	return reserved.Ensure(ctx, f, cursorCollection)
 }

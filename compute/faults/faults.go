@@ -25,6 +25,7 @@ import (
 	"github.com/selvedge-db/selvedge/compute/outbox"
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/internal/deadline"
 	"github.com/selvedge-db/selvedge/stream"
 	"github.com/selvedge-db/selvedge/stream/consumer"
@@ -109,7 +110,7 @@ type retrier struct {
 }
 
 func (r *retrier) retryPage(ctx context.Context, p *page) error {
-	if err := ensureCursors(ctx, r.env.Fabric); err != nil {
+	if err := reserved.Ensure(ctx, r.env.Fabric, cursorCollection); err != nil {
 		return err
 	}
 	start := r.env.Clock.Monotonic()

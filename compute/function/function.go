@@ -75,7 +75,6 @@ type Function struct {
 	Public   bool     // it answers requests without credentials
 	Language string   // TypeScript, WebAssembly, or empty for JavaScript
 
-	// Older releases would not enforce these options, so they are behind the version gate feature.Applications.
 	Strict      bool     // unsupported locale options and unhandled rejections fail the call
 	Action      bool     // a call is not one transaction: it runs its own, and may wait for HTTP responses between them
 	RunAsCaller bool     // it has the rights of its caller
@@ -83,9 +82,9 @@ type Function struct {
 	Limits      Limits   // apply to requests without credentials
 	MapDigest   string   // the hash of Code.SourceMap; empty unless the code is bundled
 
-	ScheduleIn string // Once, InRegions, or empty to let each run decide; behind feature.Layouts
+	ScheduleIn string // Once, InRegions, or empty to let each run decide
 
-	Modules []string // the digests of its shared modules, in the order in which they run; behind feature.Deploys
+	Modules []string // the digests of its shared modules, in the order in which they run
 
 	// Since is the time from which the function handles the stream's messages, in Unix
 	// milliseconds. A new version with the same stream keeps it. Created is when the name was
@@ -235,7 +234,7 @@ func singleField(name string, v value.Value) value.Value {
 }
 
 // activate returns the head document (_functions/NAME) that makes next the active version. previous may be empty.
-func activate(ctx context.Context, fab *fabric.Fabric, now int64, next, previous *Function) value.Value {
+func activate(fab *fabric.Fabric, now int64, next, previous *Function) value.Value {
 	next.Since, next.Created = now, now
 	if previous.Created > 0 {
 		next.Created = previous.Created
@@ -250,10 +249,7 @@ func activate(ctx context.Context, fab *fabric.Fabric, now int64, next, previous
 	if next.localStream = !next.globalStream && attachesToLocal(fab, next); next.localStream {
 		head = head.With(localStreamField, value.String(next.Stream))
 	}
-	if head = markTraced(fab, head, next, previous); allReadMarks(ctx, fab, next.Name) {
-		return head.With(marksField, value.Bool(true))
-	}
-	return head
+	return markTraced(fab, head, next, previous).With(marksField, value.Bool(true))
 }
 
 // Deploy stores a version, whose id comes from VersionID, and activates it. It prunes the oldest versions beyond MaxVersions.
@@ -284,7 +280,7 @@ func Deploy(ctx context.Context, fab *fabric.Fabric, f *Function, code *Code) (c
 	t := fabric.Transaction{Writes: []fabric.Write{
 		fabric.NewWrite(fabric.Upsert, codeCollection, f.Key(), code.document()),
 		fabric.NewWrite(fabric.Upsert, Collection, f.Key(), f.document()),
-		fabric.NewWrite(fabric.Upsert, Collection, f.Name, activate(ctx, fab, f.Deployed, f, &previous)),
+		fabric.NewWrite(fabric.Upsert, Collection, f.Name, activate(fab, f.Deployed, f, &previous)),
 	}}
 	if f.MapDigest != "" {
 		t.Writes = append(t.Writes, fabric.NewWrite(fabric.Upsert, codeCollection, f.mapKey(), singleField("map", value.String(code.SourceMap))))
@@ -499,7 +495,7 @@ func RollBack(ctx context.Context, fab *fabric.Fabric, name, version string, now
 	if err != nil {
 		return previous, nil, err
 	}
-	receipt, err := fab.Commit(ctx, fabric.Transaction{Writes: append(slices.Concat(modules, keepVersion(next, now)), fabric.NewWrite(fabric.Replace, Collection, name, activate(ctx, fab, now, next, &previous)))})
+	receipt, err := fab.Commit(ctx, fabric.Transaction{Writes: append(slices.Concat(modules, keepVersion(next, now)), fabric.NewWrite(fabric.Replace, Collection, name, activate(fab, now, next, &previous)))})
 	if fabric.CodeOf(err) == fabric.NotFound {
 		err = ErrNotFound // another caller has just dropped it
 	}

@@ -23,18 +23,8 @@ const (
 	activatedField = "activated"
 )
 
-// marksField is set in a head that was written when all locations read the marks of this file.
+// marksField is set in every head. Version 0.4.0 needs it to write the marks of this file before it has heard from all locations.
 const marksField = "marks"
-
-// allReadMarks reports whether all locations have feature.MergedDefinitions. While some have not been heard since a restart, the head shows it.
-func allReadMarks(ctx context.Context, fab *fabric.Fabric, name string) bool {
-	if level := fab.FeatureLevel(); level > 0 {
-		return level >= feature.MergedDefinitions
-	}
-	head, _, err := read(ctx, fab, Collection, name)
-	_, found := head.Get(marksField)
-	return err == nil && found
-}
 
 // markDropped sets droppedField. It needs its own commit, because a transaction replicates only its net effect.
 func markDropped(ctx context.Context, fab *fabric.Fabric, name string) error {
@@ -45,11 +35,8 @@ func markDropped(ctx context.Context, fab *fabric.Fabric, name string) error {
 	return markHead(ctx, fab, name, droppedField, value.Int(decodeActive(head).created))
 }
 
-// markHead sets a field of the head, if that exists and all locations read the field.
+// markHead sets a field of the head, if that exists.
 func markHead(ctx context.Context, fab *fabric.Fabric, name, field string, v value.Value) error {
-	if !allReadMarks(ctx, fab, name) {
-		return nil
-	}
 	mark := fabric.NewWrite(fabric.Update, Collection, name, singleField(field, v))
 	if _, err := changeset.Write(ctx, fab, fabric.Transaction{Writes: []fabric.Write{mark}}); fabric.CodeOf(err) != fabric.NotFound {
 		return err
@@ -86,7 +73,7 @@ const globalStreamField = "globalStream"
 
 // attachesToGlobal reports whether a version that replaces another gets globalStreamField.
 func attachesToGlobal(fab *fabric.Fabric, next, previous *Function) bool {
-	if next.Stream == "" || feature.Lacks(fab.FeatureLevel(), feature.ReferenceWorkers) {
+	if next.Stream == "" {
 		return false
 	}
 	name := next.Stream

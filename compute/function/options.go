@@ -49,14 +49,13 @@ func DigestMap(sourceMap string) string {
 // mapKey is the key of the source map, which has a document of its own so that it does not count against the size of the code.
 func (f *Function) mapKey() string { return f.Key() + ":map" }
 
-// ApplicationOptions returns, as JSON members, the options that are set and need the cluster version feature.Applications. During
-// a rolling upgrade, a location with an older release would not enforce them. They are:
+// ApplicationOptions returns, as JSON members, the options that are set, out of these:
 //   - strict: unhandled promise rejections and unsupported locale options fail the call.
 //   - action: a call runs its own transactions instead of being one.
 //   - runAs: the function has its caller's permissions.
 //   - tickets: the roles for which it may issue short-lived access tokens.
 //   - limits: see Limits.
-//   - scheduleIn, which also needs feature.Layouts.
+//   - scheduleIn: where a schedule runs.
 func (f *Function) ApplicationOptions() (out []value.Member) {
 	if f.Strict {
 		out = append(out, value.Member{Name: "strict", Value: value.Bool(true)})
@@ -79,7 +78,7 @@ func (f *Function) ApplicationOptions() (out []value.Member) {
 	return out
 }
 
-// options returns the stored JSON fields that only servers with feature.Applications understand.
+// options returns the optional fields of the stored JSON.
 func (f *Function) options() []value.Member {
 	out := f.ApplicationOptions()
 	if f.MapDigest != "" {

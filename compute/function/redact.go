@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"github.com/selvedge-db/selvedge/errcode"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -129,13 +128,9 @@ func (s *SecretSnapshot) Redactor(ctx context.Context) (*Redactor, error) {
 	}
 	slices.SortStableFunc(all, func(a, b occurrence) int { return cmp.Compare(len(b.text), len(a.text)) }) // longest first, because one secret may contain another
 	masks, references := []string(nil), []string{referenceMark, referenceMark + referenceMark}
-	// Another location may send the request, so references use only the encodings that the versions of all locations know.
-	level := s.fabric.FeatureLevel()
 	for _, o := range all {
 		masks = append(masks, o.text, "***")
-		if o.encoding < legacyEncodings || level >= feature.SecretEncodings {
-			references = append(references, o.text, referenceMark+string(rune('0'+o.encoding))+o.name+";")
-		}
+		references = append(references, o.text, referenceMark+string(rune('0'+o.encoding))+o.name+";")
 	}
 	s.redactor = &Redactor{strings.NewReplacer(masks...), strings.NewReplacer(references...)}
 	return s.redactor, nil

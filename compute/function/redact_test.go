@@ -1,7 +1,6 @@
 package function_test
 
 import (
-	"strings"
 	"testing"
 
 	"github.com/selvedge-db/selvedge/compute/function"
@@ -35,7 +34,7 @@ func snapshotWithSecret(t *testing.T, level uint32, secret string) *function.Sec
 func TestRedactedEncodings(t *testing.T) {
 	t.Parallel()
 	const secret = "a é\"!'()~*+/[{`"
-	for _, level := range []uint32{0, feature.SecretEncodings - 1, feature.Current} {
+	for _, level := range []uint32{0, feature.Current} {
 		secrets := snapshotWithSecret(t, level, secret)
 		redactor, err := secrets.Redactor(t.Context())
 		if err != nil {
@@ -57,9 +56,6 @@ func TestRedactedEncodings(t *testing.T) {
 				t.Errorf("level %d: a log has %q", level, got)
 			}
 			want := "\uFDD0" + number + "key;"
-			if level != feature.Current && !strings.Contains("012", number) {
-				want = text // an older location could not send the request otherwise
-			}
 			stored := redactor.RedactRequest(value.String(text))
 			if sent, err := secrets.ResolveSecrets(t.Context(), stored); err != nil || stored.Str() != want || sent.Str() != text {
 				t.Errorf("level %d: %q is stored as %q, want %q; sent as %q, %v", level, text, stored.Str(), want, sent.Str(), err)

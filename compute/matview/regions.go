@@ -10,7 +10,6 @@ import (
 	"github.com/selvedge-db/selvedge/compute/materialized"
 	"github.com/selvedge-db/selvedge/compute/scope"
 	"github.com/selvedge-db/selvedge/fabric"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/region"
 )
 
@@ -26,10 +25,9 @@ const sourceField = "(source)"
 
 // Layout says where the rows of a view are.
 type Layout struct {
-	Placement    *region.Placement // nil if they are global
-	PerRegion    bool              // groups, limits and joins end at the border of each region
-	NeedsLayouts bool              // locations below feature.Layouts would compute other rows, or none
-	PerShard     *region.Placement // with this placement they compute the right rows; nil if there is none
+	Placement     *region.Placement // nil if they are global
+	PerRegion     bool              // groups, limits and joins end at the border of each region
+	CrossesScopes bool              // the view is not simply its query run in each region or shard alone
 }
 
 // LayoutOf returns the layout that a definition has with the collections of a parent fabric.
@@ -48,7 +46,7 @@ func LayoutOf(f *fabric.Fabric, d *Definition) (Layout, error) {
 		}
 	}
 	if len(placed) == 0 {
-		return Layout{NeedsLayouts: d.AcrossRegions}, nil
+		return Layout{CrossesScopes: d.AcrossRegions}, nil
 	}
 	first, locality := placed[0].Placement, materialized.Combined
 	if len(placed) == 1 {
@@ -60,7 +58,7 @@ func LayoutOf(f *fabric.Fabric, d *Definition) (Layout, error) {
 		return layoutOverShards(d, plan, placed, locality), nil
 	}
 	if d.AcrossRegions && locality == materialized.Combined {
-		return Layout{NeedsLayouts: true}, nil
+		return Layout{CrossesScopes: true}, nil
 	}
 	for _, coll := range placed {
 		if !scope.Covers(coll.Placement, first) || !scope.Covers(first, coll.Placement) {
@@ -68,7 +66,7 @@ func LayoutOf(f *fabric.Fabric, d *Definition) (Layout, error) {
 		}
 	}
 	layout := Layout{Placement: &region.Placement{Here: scope.Regions(first)}, PerRegion: locality == materialized.Combined,
-		NeedsLayouts: len(placed) < len(plan.Reads) || plan.ReadsUnnamed()}
+		CrossesScopes: len(placed) < len(plan.Reads) || plan.ReadsUnnamed()}
 	if first.By != "" { // a field chooses the region of a source row; result keys begin with their region
 		layout.Placement = &region.Placement{By: region.KeyField}
 	}
@@ -84,14 +82,13 @@ func layoutOverShards(d *Definition, plan *materialized.Plan, sources []*fabric.
 			fields[coll.Name] = coll.Placement.ShardBy
 		}
 	}
-	layout := Layout{Placement: shardsOfRows(first, locality), NeedsLayouts: true}
+	layout := Layout{Placement: shardsOfRows(first, locality), CrossesScopes: true}
 	splits, groups := plan.SplitsByShard(fields)
 	if !splits || d.AcrossRegions {
 		return layout
 	}
-	layout.PerShard = &region.Placement{Here: scope.Regions(first)}
 	if isStored := d.Placement != nil && d.Placement.Here != nil; layout.Placement == nil && (groups || isStored) {
-		layout.Placement, layout.NeedsLayouts = layout.PerShard, false
+		layout.Placement, layout.CrossesScopes = &region.Placement{Here: scope.Regions(first)}, false
 	}
 	return layout
 }
@@ -114,7 +111,7 @@ func correctedDefinitions(parent *fabric.Fabric) map[string]Definition {
 		if d.Placement == nil || d.Placement.Here == nil {
 			continue
 		}
-		if layout, err := LayoutOf(parent, &d); err == nil && layout.NeedsLayouts {
+		if layout, err := LayoutOf(parent, &d); err == nil && layout.CrossesScopes {
 			d.Placement = layout.Placement
 			all[name] = d
 		}
@@ -236,7 +233,7 @@ func MayHaveCopied(parent *fabric.Fabric, regionName string) bool {
 // record the regions that both definitions read.
 func changeOptions(parent *fabric.Fabric, name, text string, next *Definition) map[string]string {
 	options := map[string]string{queryOption + name: text}
-	if !parent.Schema().HasPlaced() || feature.Lacks(parent.FeatureLevel(), feature.Layouts) { // no query reads another scope
+	if !parent.Schema().HasPlaced() { // no query reads another scope
 		return options
 	}
 	var read []string

@@ -44,9 +44,6 @@ const unknownFunction = "(unknown)"
 
 // record stores r, unless it is known.
 func (r Requester) record(ctx context.Context, parent *fabric.Fabric) error {
-	if feature.Lacks(parent.FeatureLevel(), feature.Layouts) {
-		return nil // older locations do not know the collection, so only the streams tell of r
-	}
 	if err := reserved.Ensure(ctx, parent, reserved.Gatherers); err != nil {
 		return err
 	}

@@ -9,7 +9,6 @@ import (
 
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/internal/backoff"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/internal/tracing"
 	"github.com/selvedge-db/selvedge/stream"
 	"github.com/selvedge-db/selvedge/stream/consumer"
@@ -73,9 +72,6 @@ func (s *Sender) retry(ctx context.Context, m *stream.LeasedMessage, cause error
 		return consumer.Retry(m, delay)
 	}
 	delay = max(delay, retryAfter.delay)
-	if feature.Lacks(s.Env.Fabric.FeatureLevel(), feature.Webhooks) { // a location with an older version would send the copy under a new idempotency key
-		return consumer.Retry(m, delay)
-	}
 	next := CopyForRetry(&m.Message, attempt)
 	next.Due = s.Env.Clock.WallMs() + delay.Milliseconds()
 	span := s.Env.TraceMessage("postpone", s.Consumer.Stream, m) // the copy continues the trace

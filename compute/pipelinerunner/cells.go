@@ -1,33 +1,29 @@
 package pipelinerunner
 
 import (
-	"context"
 	"errors"
 	"slices"
 
 	"github.com/selvedge-db/selvedge/compute/pipeline"
 	"github.com/selvedge-db/selvedge/compute/pipeline/flow"
-	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/state"
-	"github.com/selvedge-db/selvedge/internal/feature"
 )
 
 // A pipeline (a streaming SQL job) must keep its windows and aggregates across restarts. It usually reads its input through a subscription
 // whose partitions can move between locations. A Processor runs one partition, and commits a checkpoint, called its record, with its output.
 // A version 1 record has the whole state inline. A version 2 record names a key-value table, so that a commit writes only the changed
-// entries (cells). Older releases, which lack feature.Cells, know only version 1.
+// entries (cells). Only earlier releases write version 1.
 
-// StateTables is what a Processor needs of fabric.Tables. The simulator wraps it to imitate older releases and to vary the cache.
+// StateTables is what a Processor needs of fabric.Tables. The simulator wraps it to vary the cache.
 type StateTables interface {
-	Replicates() bool
 	MaxBytes() int64
 	Cache() *state.Cache
 	Open(v *fabric.View, id fabric.TableID) (*state.Table, error)
 	Reader(v *fabric.View, id fabric.TableID) state.Reader
 }
 
-// stateTable is the table of one partition. It is zero for a version 1 record.
+// stateTable is the table of one partition.
 type stateTable struct {
 	tableInfo
 	id    fabric.TableID
@@ -36,26 +32,9 @@ type stateTable struct {
 	stale bool
 }
 
-// usesStateTable reports whether the partition keeps its state in a table. It always does if the pipeline has no subscription,
-// in which case p.cursor is nil. A partition of a subscription keeps a version 1 record until all locations support
-// feature.Cells, because any of them may take it over.
-func (p *Processor) usesStateTable() bool {
-	return p.cursor == nil || p.stored.hasTable() || p.tables.Replicates()
-}
-
-// open loads the state of the stored record, and discards uncommitted changes. It converts a version 1 record if it can.
+// open loads the state of the stored record, and discards uncommitted changes. It converts a version 1 record.
 func (p *Processor) open(v *fabric.View) (err error) {
-	switch {
-	case p.usesStateTable():
-		err = p.openTableState(v)
-	case p.program.plan.Program.NeedsCells():
-		err = errcode.Fail(errcode.UpgradeNeeded, "the pipeline waits until all locations have reported that they support %s", feature.Name(feature.Cells))
-	default:
-		// The state is inline in the record. Start with an empty one if it does not fit the program.
-		if p.run, p.needsCheckpoint, err = p.program.resume(v, nil, p.stored.flow); errors.Is(err, flow.ErrState) {
-			p.run, err = p.program.plan.New(), nil
-		}
-	}
+	err = p.openTableState(v)
 	if err == nil && p.inherits { // this location stored the state under its previous replica id
 		p.run.Inherit(p.part.Origin)
 		p.needsCheckpoint = true
@@ -63,7 +42,7 @@ func (p *Processor) open(v *fabric.View) (err error) {
 	return err
 }
 
-// openTableState implements open for a partition with a state table. It starts with an empty state if the table is unreplicated
+// openTableState implements open. It starts with an empty state if the table is unreplicated
 // and was written under another replica id. That includes an earlier id of this location, whose tables may reflect commits that the fabric
 // has discarded. It also starts empty if the state fits neither the pipeline's current program nor a known earlier version.
 func (p *Processor) openTableState(v *fabric.View) (err error) {
@@ -122,24 +101,17 @@ func (p *Processor) openTable(v *fabric.View, info tableInfo, empty bool) (err e
 
 // begin points the table's reads at the snapshot v, which must include the table's last commit.
 func (c *stateTable) begin(tables StateTables, v *fabric.View) {
-	switch {
-	case c.table == nil:
-	case c.stale:
+	if c.stale {
 		c.table.Begin(&state.Memory{})
-	default:
+	} else {
 		c.table.Begin(tables.Reader(v, c.id))
 	}
 }
 
 // size returns the bytes of the table, including uncommitted changes.
-func (c *stateTable) size() int64 {
-	if c.table == nil {
-		return 0
-	}
-	return c.table.Bytes()
-}
+func (c *stateTable) size() int64 { return c.table.Bytes() }
 
-func (c *stateTable) dirty() bool { return c.table != nil && c.table.DirtyBytes() > 0 }
+func (c *stateTable) dirty() bool { return c.table.DirtyBytes() > 0 }
 
 // checkpoint returns the table writes for a step (one transaction) to commit. A step that has only read cells also gets a
 // write, which fails if the table was dropped during the step.
@@ -151,25 +123,15 @@ func (c *stateTable) checkpoint() (next tableInfo, writes []fabric.CellsWrite) {
 	return next, writes
 }
 
-// featureMarkerWrite returns a no-op write of replicated cells, to commit with the first version 2 record of a partition. Such a write tells all
-// locations that feature.Cells is permanently enabled. A partition without replicated state would otherwise never make one.
+// featureMarkerWrite returns a no-op write of replicated cells, to commit with the first version 2 record of a partition. Such a write lets a
+// location of 0.4.0 write tables before it has heard from all others. A partition without replicated state would otherwise never make one.
 func (c *Cursor) featureMarkerWrite() fabric.CellsWrite {
 	return fabric.CellsWrite{Table: fabric.SubscriptionTable(c.Declaration, c.SubscriptionID, ""), Drop: true}
 }
 
 func (c *stateTable) markCommitted(next tableInfo) {
-	if c.table != nil {
-		c.table.Committed()
-		c.tableInfo, c.stale = next, false
-	}
-}
-
-// RequireStateTables fails if the program needs state tables (feature.Cells) and a location of the fabric does not support them.
-func RequireStateTables(ctx context.Context, f *fabric.Fabric, program *pipeline.Program) error {
-	if !program.NeedsCells() || f.Streams().Tables().Replicates() {
-		return nil
-	}
-	return f.Require(ctx, feature.Cells)
+	c.table.Committed()
+	c.tableInfo, c.stale = next, false
 }
 
 // NeedsCells reports whether a pipeline of the fabric needs feature.Cells.

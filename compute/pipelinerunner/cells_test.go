@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -13,7 +12,6 @@ import (
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/layout"
-	"github.com/selvedge-db/selvedge/internal/feature"
 )
 
 var placements = []string{"@App:placement('origin')", "@App:placement('key')", "@App:placement('one')", "@App:placement('everywhere')", "@App:state('local')"}
@@ -93,36 +91,6 @@ func TestKeyGroupsShareABacklog(t *testing.T) {
 		l.start()
 		l.advance(75 * time.Second)
 		l.wantSums(1000, 60)
-	})
-}
-
-// A pipeline's state is converted from a single record to cells only once all locations support that feature.
-func TestRecordsConvertAtTheFeatureLevel(t *testing.T) {
-	t.Parallel()
-	var level atomic.Uint32
-	level.Store(feature.Cells - 1)
-	atLocationWith(t, func(cfg *fabric.Config) { cfg.Feature = level.Load }, func(l *location) {
-		for _, annotation := range []string{"@App:language('2')", "@App:state('local')"} {
-			_, err := pipelines.Of(l.service).Deploy(l.t.Context(), l.rootCall(), pipelines.DeployRequest{Name: "p", Text: sumProgram(annotation), Active: true})
-			if err == nil || api.AsError(err).Code != errcode.UpgradeNeeded {
-				l.t.Fatalf("deploying %s below the level: %v", annotation, err)
-			}
-		}
-		l.deploy(sumProgram(""))
-		l.publishKeys(100, 1)
-		if l.advance(time.Second); l.storedCells() != 0 || l.info().Counts.Events != 100 {
-			l.t.Fatalf("below the level there are %d cells: %+v", l.storedCells(), l.info())
-		}
-		level.Store(feature.Cells)
-		if l.advance(11 * time.Second); l.storedCells() < 100 {
-			l.t.Fatalf("at the level there are %d cells", l.storedCells())
-		}
-		level.Store(0) // the feature level of the other locations is unknown
-		l.stop()
-		l.start()
-		l.publishKeys(100, 2)
-		l.advance(time.Minute)
-		l.wantSums(100, 3)
 	})
 }
 
@@ -223,5 +191,21 @@ func TestLocalStateCannotBeMovedOrReplicated(t *testing.T) {
 				l.t.Errorf("change %d: %v", i, err)
 			}
 		}
+	})
+}
+
+func TestStateTablesNeedNoKnownLevel(t *testing.T) {
+	t.Parallel()
+	atLocationWith(t, func(cfg *fabric.Config) { cfg.Feature = func() uint32 { return 0 } }, func(l *location) {
+		l.deploy(sumProgram("@App:language('2')"))
+		l.publishKeys(100, 1)
+		if l.advance(time.Second); l.storedCells() < 100 {
+			l.t.Fatalf("there are %d cells: %+v", l.storedCells(), l.info())
+		}
+		l.stop()
+		l.start()
+		l.publishKeys(100, 2)
+		l.advance(2 * time.Minute)
+		l.wantSums(100, 3)
 	})
 }

@@ -53,7 +53,6 @@ type Definition struct {
 	streamKinds         string // the comma-separated prefixed names of the streams that the program uses by their plain names (see streamkinds.go)
 	tracedFor           string // equals Scope.firstDeployedAt if the state records all subjects (see olderstate.go)
 	joinsKnownFor       string // equals createdAt if no older version has joined a shard for it (see olderjoins.go)
-	recorded            bool   // the last stored deployment has a record (see merge.go)
 
 	legacyStates      bool   // an older release deployed the pipeline, so its states use flow.Plan.WithLegacyFingerprint
 	legacyFingerprint string // the fingerprint of the last program that such a release deployed

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/api"
-	"github.com/selvedge-db/selvedge/compute/pipelinerunner"
 )
 
 func (l *location) publishDelayed(name, payload string, delay time.Duration) {
@@ -41,18 +40,4 @@ func TestDelayedMessagesWaitUntilTheyAreDue(t *testing.T) {
 			}
 		})
 	}
-}
-
-func TestDelayedMessagesAreFoundUntilTheyAreReleased(t *testing.T) {
-	t.Parallel()
-	atLocation(t, func(l *location) {
-		l.deploy(`CREATE STREAM s (v LONG); INSERT INTO o SELECT sum(v) AS v FROM s;`)
-		l.publishDelayed("s", `{"v":1}`, 5*time.Second)
-		for _, want := range []bool{true, false} {
-			l.advance(3 * time.Second)
-			if got, err := pipelinerunner.HasDelayed(l.fabric); got != want || err != nil {
-				l.t.Errorf("got %t, %v; want %t", got, err, want)
-			}
-		}
-	})
 }

@@ -45,7 +45,7 @@ func (d *Definition) InheritFrom(previous *Definition, plan *flow.Plan, newID st
 		d.createdAt = strconv.FormatInt(d.DeployedAt, 10)
 		return "", nil
 	}
-	d.createdAt, d.recorded = previous.createdAt, previous.recorded
+	d.createdAt = previous.createdAt
 	if d.id != "" && previous.id == "" && plan.Program.Placement != pipeline.Everywhere {
 		d.id = shortHash(d.Name + ":" + d.createdAt) // concurrent deployments must agree on the subscription of the outbox
 	}

@@ -131,7 +131,7 @@ func (r *pipelineRun) retireWhileAlone(ctx context.Context) {
 			continue // a location has joined since the first check
 		}
 		stored.formerSinks = ""
-		change := fabric.NewWrite(fabric.Replace, Collection, d.Name, stored.DeployedDocument(r.Fabric))
+		change := fabric.NewWrite(fabric.Replace, Collection, d.Name, stored.DeployedDocument())
 		change.IfRev = revision
 		if _, err := r.Fabric.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{change}}); err == nil {
 			return

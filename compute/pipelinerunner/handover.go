@@ -7,7 +7,6 @@ import (
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/member"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/stream"
 	"github.com/selvedge-db/selvedge/stream/partition"
 )
@@ -112,8 +111,8 @@ func (s *subscriptionRun) inheritedRecord(v *fabric.View, history incarnations) 
 	if previous.Final {
 		return previous.State, true, nil
 	}
-	// Do not wait if there is no state to inherit, or if a location runs an older release, which never marks a partition as final.
-	if !s.program.stateful() || feature.Lacks(s.Fabric.FeatureLevel(), feature.Handover) {
+	// Do not wait if there is no state to inherit.
+	if !s.program.stateful() {
 		return nil, true, nil
 	}
 	if unused, err := s.allUnused(v, history.earlier); err != nil || unused {
@@ -197,19 +196,18 @@ func (s *subscriptionRun) handOver(ctx context.Context, run *partitionRun) (fina
 		}
 		return true, nil
 	}
-	level := s.Fabric.FeatureLevel() // the lowest protocol version of the members
 	run.timeLimit = 0
 	successorHasOwnState := len(next.State) > 0 && s.program.stateful()
 	// The successor in a program without windows does not wait for this state, so this partition releases its own delayed messages.
 	keepsDelayed := !s.program.stateful() && run.processor.cells.size() > 0
-	if successorHasOwnState || keepsDelayed || feature.Lacks(level, feature.Handover) {
-		return false, nil // older releases start the next partition without this state, so this partition closes its own windows
+	if successorHasOwnState || keepsDelayed {
+		return false, nil // the next partition does without this state, so this partition closes its own windows
 	}
 	// Stop event time at the start of the next incarnation. Otherwise this partition could close a window for which the next one still
 	// has events, and those would count as late.
 	run.timeLimit = history.next.Incarnation.Millis()
-	// The partition can end only when no more messages can arrive, its state is stored, and all locations support handovers.
-	if history.own.State != member.Closed || run.processor.needsCheckpoint || level < feature.Handover {
+	// The partition can end only when no more messages can arrive and its state is stored.
+	if history.own.State != member.Closed || run.processor.needsCheckpoint {
 		return false, nil
 	}
 	if backlog, err := s.hasBacklog(v, run.owned.Partition, &own); err != nil || backlog {

@@ -1,13 +1,11 @@
 package pipelinerunner
 
 import (
-	"context"
 	"fmt"
 	"slices"
 
 	"github.com/selvedge-db/selvedge/compute/pipeline"
 	"github.com/selvedge-db/selvedge/fabric"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -30,14 +28,6 @@ func CheckSinks(program *pipeline.Program) error {
 
 func needsWebhooks(program *pipeline.Program) bool {
 	return slices.ContainsFunc(program.Streams, func(s *pipeline.Stream) bool { return s.Sink.Secret != "" || s.Sink.KeyField != "" })
-}
-
-// RequireWebhooks fails if a sink has sign.secret or idempotency.key, and a location of the fabric runs a release without these options.
-func RequireWebhooks(ctx context.Context, f *fabric.Fabric, program *pipeline.Program) error {
-	if !needsWebhooks(program) {
-		return nil
-	}
-	return f.Require(ctx, feature.Webhooks)
 }
 
 // HasWebhookSink reports whether a pipeline of the fabric needs feature.Webhooks.

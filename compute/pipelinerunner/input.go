@@ -128,10 +128,7 @@ func (in *input) read(v *fabric.View, program *Program, durableEnd func(*fabric.
 // event converts a message of the input with an index in flow.Plan.Inputs.
 func (p *Program) event(index int, m *delivery.Message) flow.Event {
 	e, s := flow.Event{Input: index, Origin: m.Stamp.Origin, At: m.Stamp.Time.Millis(), Count: m.Stamp.Time.Count(), Index: m.ID.Index,
-		Time: m.EventTime, Depth: depthOf(m), Key: m.Key, Payload: m.Payload}, p.plan.Inputs[index]
-	if !p.ignoresDue {
-		e.Due = m.Due
-	}
+		Time: m.EventTime, Due: m.Due, Depth: depthOf(m), Key: m.Key, Payload: m.Payload}, p.plan.Inputs[index]
 	if m.Properties != nil && s.Kafka() != nil {
 		e.Lead = leadOf(m.Properties)
 	}

@@ -18,7 +18,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/selvedge-db/selvedge/api/functions"
-	"github.com/selvedge-db/selvedge/compute/pipelinerunner"
 )
 
 // The client refuses the larger row alone. The broker refuses the smaller one together with its batch.
@@ -75,9 +74,6 @@ func TestKafkaSourceReadsHeaders(t *testing.T) {
 	b.produce(0, "{}")
 	l.deploy(strings.Replace(b.sourceProgram(`, map.attributes = "h = 'trp:headers', v = 'trp:header.N'"`), "v LONG", "h OBJECT, v LONG", 1))
 	l.awaitMessages("p-k-inbox", `{"h":{"N":"2","b":"/w==","c":null},"v":2}`, `{"h":{},"v":null}`)
-	if needs, err := pipelinerunner.NeedsKafkaRecords(l.fabric); !needs || err != nil {
-		t.Errorf("a release that cannot read the program could join: %v", err)
-	}
 }
 
 func TestKafkaAvroWaitsForItsRegistry(t *testing.T) {

@@ -11,7 +11,6 @@ import (
 	"github.com/selvedge-db/selvedge/compute"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/env"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/stream"
 	"github.com/selvedge-db/selvedge/stream/delivery"
 	"github.com/selvedge-db/selvedge/stream/partition"
@@ -66,7 +65,7 @@ func hasState(f *fabric.Fabric, s *partition.Subscription) bool {
 // KeepsAbandoned reports whether a deployment that replaces all inputs leaves the old subscription to the runner, which removes it once
 // no concurrent deployment can need it.
 func KeepsAbandoned(f *fabric.Fabric) bool {
-	return !isSoleWriter(f) && !feature.Lacks(f.FeatureLevel(), feature.MergedDefinitions)
+	return !isSoleWriter(f)
 }
 
 // abandonTasks returns the task that removes the subscription of a pipeline after a deployment has abandoned it.

@@ -11,7 +11,6 @@ import (
 	"strings"
 
 	"github.com/selvedge-db/selvedge/fabric"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -28,19 +27,9 @@ const recordPrefix = "deployment:"
 // with all its fields, and this one keeps the pipeline dropped.
 const droppedField = "dropped"
 
-// mergesWhole reports whether all locations read records and droppedField. While some have not been heard since a restart, the record
-// of an earlier deployment shows it.
-func (d *Definition) mergesWhole(f *fabric.Fabric) bool {
-	level := f.FeatureLevel()
-	return level >= feature.MergedDefinitions || level == 0 && d.recorded
-}
-
-// DeployedDocument is Document with the record of the deployment, if all locations read that.
-func (d *Definition) DeployedDocument(f *fabric.Fabric) value.Value {
+// DeployedDocument is Document with the record of the deployment.
+func (d *Definition) DeployedDocument() value.Value {
 	doc := d.Document()
-	if !d.mergesWhole(f) {
-		return doc
-	}
 	record := *d
 	record.formerSinks = strings.Join(d.sinks(), ",")
 	record.setEarlierPrograms(slices.DeleteFunc(d.earlierPrograms(), func(text string) bool { return len(linkedStreams(text)) == 0 }))
@@ -82,7 +71,6 @@ func decodeDefinition(stored *fabric.Document) (d Definition, dropped bool) {
 	records := decodeRecords(stored.Key, doc)
 	// The latest deployment has no record if an older release made it.
 	if slices.ContainsFunc(records, func(r Definition) bool { return r.DeployedAt == d.DeployedAt }) {
-		d.recorded = true
 		d.adoptWinner(&records[0])
 		if len(records) > 1 { // the former sinks of the winner count too
 			d.addFormerSinks(records[0].formerSinks)
@@ -123,11 +111,8 @@ func (d *Definition) adoptLoser(loser *Definition) {
 	}
 }
 
-// MarkDropped sets droppedField, if all locations read it. It needs its own commit, because a transaction replicates only its net effect.
+// MarkDropped sets droppedField. It needs its own commit, because a transaction replicates only its net effect.
 func (d *Definition) MarkDropped(ctx context.Context, f *fabric.Fabric) error {
-	if !d.mergesWhole(f) {
-		return nil
-	}
 	patch := value.Object(value.Member{Name: droppedField, Value: value.String(d.createdAt)}, value.Member{Name: "starts", Value: value.String("")})
 	_, err := f.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.Update, Collection, d.Name, patch)}})
 	if fabric.CodeOf(err) == fabric.NotFound {

@@ -2,43 +2,36 @@ package pipelinerunner_test
 
 import (
 	"strings"
-	"sync/atomic"
 	"testing"
 
 	"github.com/selvedge-db/selvedge/compute/function"
 	"github.com/selvedge-db/selvedge/compute/pipelinerunner"
 	"github.com/selvedge-db/selvedge/compute/queryworker"
 	"github.com/selvedge-db/selvedge/fabric"
-	"github.com/selvedge-db/selvedge/internal/feature"
 )
 
 // The feature level is 0 at a location that has restarted during a cut, which is when changes are concurrent.
 func TestDefinitionsKeepTheirFormWhileTheLevelIsUnknown(t *testing.T) {
 	t.Parallel()
-	for _, known := range []uint32{feature.MergedDefinitions - 1, feature.MergedDefinitions} {
-		var level atomic.Uint32
-		level.Store(known)
-		atLocationWith(t, func(cfg *fabric.Config) { cfg.Feature = level.Load }, func(l *location) {
-			ctx, shelf := l.t.Context(), queryworker.Of(l.fabric, func(string) ([]string, error) { return nil, nil })
-			_, err := shelf.Save(ctx, &queryworker.Worker{Name: "p", Text: "RETURN 0"})
+	atLocationWith(t, func(cfg *fabric.Config) { cfg.Feature = func() uint32 { return 0 } }, func(l *location) {
+		ctx, shelf := l.t.Context(), queryworker.Of(l.fabric, func(string) ([]string, error) { return nil, nil })
+		_, err := shelf.Save(ctx, &queryworker.Worker{Name: "p", Text: "RETURN 0"})
+		l.check(err)
+		for _, version := range []string{"1", "2", "3"} {
+			l.deploy("CREATE STREAM s (x LONG); INSERT INTO out SELECT x FROM s; -- " + version)
+			_, _, err = shelf.Change(ctx, "p", new("RETURN "+version), nil)
 			l.check(err)
-			for _, version := range []string{"1", "2", "3"} {
-				l.deploy("CREATE STREAM s (x LONG); INSERT INTO out SELECT x FROM s; -- " + version)
-				_, _, err = shelf.Change(ctx, "p", new("RETURN "+version), nil)
-				l.check(err)
-				fn := function.Function{Name: "p", Version: version, Stream: "s"}
-				_, err = function.Deploy(ctx, l.fabric, &fn, &function.Code{})
-				l.check(err)
-				l.check(function.MarkSubscribed(ctx, l.fabric, &fn))
-				level.Store(0)
+			fn := function.Function{Name: "p", Version: version, Stream: "s"}
+			_, err = function.Deploy(ctx, l.fabric, &fn, &function.Code{})
+			l.check(err)
+			l.check(function.MarkSubscribed(ctx, l.fabric, &fn))
+		}
+		for collection, field := range map[string]string{pipelinerunner.Collection: "deployment:", queryworker.Collection: "version:", function.Collection: "subscribed:"} {
+			doc, _, err := l.fabric.Get(ctx, collection, "p")
+			l.check(err)
+			if !strings.Contains(string(doc.Text), field) {
+				l.t.Errorf("%s has %s", collection, doc.Text)
 			}
-			for collection, field := range map[string]string{pipelinerunner.Collection: "deployment:", queryworker.Collection: "version:", function.Collection: "subscribed:"} {
-				doc, _, err := l.fabric.Get(ctx, collection, "p")
-				l.check(err)
-				if strings.Contains(string(doc.Text), field) != (known == feature.MergedDefinitions) {
-					l.t.Errorf("after level %d, %s has %s", known, collection, doc.Text)
-				}
-			}
-		})
-	}
+		}
+	})
 }

@@ -1,36 +1,21 @@
 package pipelinerunner
 
 import (
-	"context"
 	"slices"
 
 	"github.com/selvedge-db/selvedge/compute/pipeline"
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/schema"
-	"github.com/selvedge-db/selvedge/internal/feature"
 )
 
 // CheckNewProgram refuses a new or changed program that would not do what it says in this fabric. previous is nil for a new pipeline.
-func CheckNewProgram(ctx context.Context, f *fabric.Fabric, previous *Definition, program *pipeline.Program) error {
+func CheckNewProgram(f *fabric.Fabric, previous *Definition, program *pipeline.Program) error {
 	if err := program.CheckDeploy(); err != nil {
 		return errcode.Fail(errcode.PipelineInvalid, "%v", err)
 	}
 	if mismatches := TargetMismatches(f, previous, program); len(mismatches) > 0 {
 		return errcode.Fail(errcode.PipelineInvalid, "%s", mismatches[0])
-	}
-	if program.NeedsConnectors() {
-		if err := f.Require(ctx, feature.ReferenceWorkers); err != nil {
-			return errcode.OrNil(err)
-		}
-	}
-	if program.NeedsKafkaRecords() {
-		if err := f.Require(ctx, feature.Layouts); err != nil {
-			return errcode.OrNil(err)
-		}
-	}
-	if program.NeedsOptions {
-		return errcode.OrNil(f.Require(ctx, feature.PipelineOptions))
 	}
 	return nil
 }

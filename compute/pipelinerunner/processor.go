@@ -14,13 +14,8 @@ import (
 	"github.com/selvedge-db/selvedge/stream/subscription"
 )
 
-const (
-	// stateBytesPerMicrosecond throttles partitions whose whole state is rewritten with each checkpoint (format version 1), so that
-	// large states commit less often.
-	stateBytesPerMicrosecond = 20
-	// positionInterval is how often a partition commits its position if it has only skipped messages of other partitions.
-	positionInterval = 10 * time.Second
-)
+// positionInterval is how often a partition commits its position if it has only skipped messages of other partitions.
+const positionInterval = 10 * time.Second
 
 // errUnreadable marks a failure to read the state table. Retrying the step would fail in the same way.
 var errUnreadable = errors.New("the state of the pipeline cannot be read")
@@ -32,7 +27,7 @@ var errUnreadable = errors.New("the state of the pipeline cannot be read")
 // For each step the caller calls Read, Run, Checkpoint and, after the commit, Committed. If a commit fails, the processor is ahead
 // of the stored state, and the caller discards it. Arguments of type time.Duration are readings of a monotonic clock.
 //
-// The operators' state is in a key-value table whose entries are called cells. In format version 1 it is inline in the checkpoint.
+// The operators' state is in a key-value table whose entries are called cells.
 type Processor struct {
 	program *Program
 	part    partition.Partition
@@ -61,7 +56,6 @@ type Processor struct {
 	lastWait int64 // milliseconds until the next window or timer was due, as of the previous step
 
 	committedAt time.Duration // the time of the last commit
-	notBefore   time.Duration // the earliest time of the next step
 }
 
 // Cursor is a partition's position in the one stream that the pipeline subscribes to. The subscription, like a consumer group,
@@ -98,12 +92,6 @@ func NewProcessor(v *fabric.View, tables StateTables, program *Program, part par
 // messages published up to upto, in Unix milliseconds, which is 0 if unknown. durableEnd returns the number of a stream's first
 // batch that is not yet durable.
 func (p *Processor) Read(v *fabric.View, upto int64, durableEnd func(*fabric.Collection) (uint64, error)) error {
-	mustConvertInlineState := p.cells.table == nil && p.usesStateTable()
-	if mustConvertInlineState {
-		if err := p.open(v); err != nil {
-			return err
-		}
-	}
 	if p.Pending() > 0 {
 		return nil
 	}
@@ -265,15 +253,10 @@ func (p *Processor) Checkpoint(v *fabric.View) (c Checkpoint, err error) {
 	if p.gatherer != nil {
 		p.addShardPositions(&c)
 	}
-	if p.cells.table == nil {
-		c.record.flow = p.run.State()
-	} else {
-		c.record.flow = p.run.Header()
-		c.record.table, c.Cells = p.cells.checkpoint()
-		if p.cursor != nil && !p.stored.hasTable() {
-			// With the first checkpoint that has a table, tell all locations that this format is now permanently enabled.
-			c.Cells = append(c.Cells, p.cursor.featureMarkerWrite())
-		}
+	c.record.flow = p.run.Header()
+	c.record.table, c.Cells = p.cells.checkpoint()
+	if p.cursor != nil && !p.stored.hasTable() {
+		c.Cells = append(c.Cells, p.cursor.featureMarkerWrite())
 	}
 	c.State = c.record.encode()
 	return c, nil
@@ -290,7 +273,4 @@ func (p *Processor) Committed(c *Checkpoint, now time.Duration) {
 	p.cells.markCommitted(c.record.table)
 	p.stored, p.committedAt = c.record, now
 	p.inherits, p.needsCheckpoint = false, false
-	if !p.stored.hasTable() {
-		p.notBefore = now + time.Duration(len(c.State)/stateBytesPerMicrosecond)*time.Microsecond
-	}
 }

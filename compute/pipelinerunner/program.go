@@ -36,7 +36,6 @@ type Program struct {
 	maxMessageBytes int
 	log             *slog.Logger
 	lastBatchCaches map[string]*lastBatchCache // by Collection.ID
-	ignoresDue      bool                       // a location runs an older release, which would not release delayed messages if it took over their partition
 }
 
 // NewProgram compiles a definition for a fabric that accepts messages of up to maxMessageBytes.
@@ -45,7 +44,7 @@ func NewProgram(d *Definition, maxMessageBytes int, log *slog.Logger) (*Program,
 	if err != nil {
 		return nil, err
 	}
-	if d.legacyStates { // during a rolling upgrade, locations that run the older release must be able to read the states
+	if d.legacyStates { // its stored states have that fingerprint
 		plan = plan.WithLegacyFingerprint()
 	}
 	if d.Scope.Gathers() {
@@ -62,17 +61,9 @@ func (p *Program) NextRound() { p.reader.nextRound() }
 func (p *Program) stateful() bool { return len(p.plan.LostStates(nil)) > 0 }
 
 // resume restores the state that this program or a previously deployed one has stored. It fails with flow.ErrState if no known
-// program wrote that state. adopted is true if a different program did. The snapshot v must not be older than stored. table is
-// nil until all locations support state tables (feature.Cells).
+// program wrote that state. adopted is true if a different program did. The snapshot v must not be older than stored.
 func (p *Program) resume(v *fabric.View, table *state.Table, stored []byte) (run *flow.Run, adopted bool, err error) {
-	resume, adopt := p.plan.Resume, p.plan.Adopt
-	if table != nil {
-		resume = func(stored []byte) (*flow.Run, error) { return p.plan.Open(table, stored) }
-		adopt = func(earlier *flow.Plan, stored []byte) (*flow.Run, error) {
-			return p.plan.OpenFrom(earlier, table, stored)
-		}
-	}
-	if run, err = resume(stored); !errors.Is(err, flow.ErrState) {
+	if run, err = p.plan.Open(table, stored); !errors.Is(err, flow.ErrState) {
 		return run, false, err
 	}
 	// Another location may already run a newer program. Its definition replicates before its state, so v would show it.
@@ -81,7 +72,7 @@ func (p *Program) resume(v *fabric.View, table *state.Table, stored []byte) (run
 		return nil, false, cmp.Or(err, delivery.ErrRepositioned)
 	}
 	for _, earlier := range p.def.possibleWriters() {
-		if run, err = adopt(earlier, stored); !errors.Is(err, flow.ErrState) {
+		if run, err = p.plan.OpenFrom(earlier, table, stored); !errors.Is(err, flow.ErrState) {
 			return run, true, err
 		}
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
+	"github.com/selvedge-db/selvedge/fabric/state"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/store/kv/memory"
@@ -48,19 +49,51 @@ func newProgram(t *testing.T, d *Definition) *Program {
 	return p
 }
 
+// currentState is a version 1 state that names its program by the current fingerprint.
+const currentState = "AZP5fT4DYA2cAwMAAM0P////////////AQEBAgL///////////8BAAEAAAEAAAQAAAAAAAAA////////////AQABAAABAAACAAAAAAAAAA=="
+
+func emptyTable() *state.Table {
+	table := state.NewTable(state.NewCache(0), 0)
+	table.Begin(&state.Memory{})
+	return table
+}
+
+// TestVersion1RecordIsConverted opens the record of a release without state tables. It has counted two low values and a high one.
+func TestVersion1RecordIsConverted(t *testing.T) {
+	t.Parallel()
+	stored, err := base64.StdEncoding.DecodeString(currentState)
+	if err != nil {
+		t.Fatal(err)
+	}
+	f := newFabric(t)
+	v := f.View()
+	defer closeView(v)
+	const text = "CREATE STREAM s (v LONG); INSERT INTO out SELECT 'low' AS k, count() AS n FROM s[v < 5]; INSERT INTO out SELECT 'high' AS k, count() AS n FROM s[v > 5]; "
+	p := Processor{program: newProgram(t, &Definition{Text: text}), part: partition.OfOrigin(1), cursor: &Cursor{Self: 1}, tables: f.Streams().Tables()}
+	if p.stored, err = decodeRecord(stored); err != nil {
+		t.Fatal(err)
+	}
+	if err := p.open(v); err != nil || p.Idle() {
+		t.Fatalf("the converted state is not due for a commit: %v", err)
+	}
+	c, err := p.Checkpoint(v)
+	if err != nil || !c.record.hasTable() || len(c.Cells[0].Changes.Cells) != 2 || flow.CountsIn(c.record.flow).Events != 3 {
+		t.Errorf("the checkpoint is %+v: %v", c, err)
+	}
+}
+
 // TestStateFollowsReorderedQueries resumes stored states after the program's two queries were swapped, and checks that each
 // keeps its own count. Both sample states have counted two low values and a high one. legacyState identifies its program by the
 // fingerprint that older releases used.
 func TestStateFollowsReorderedQueries(t *testing.T) {
 	t.Parallel()
 	const (
-		input        = "CREATE STREAM s (v LONG); "
-		low          = "INSERT INTO out SELECT 'low' AS k, count() AS n FROM s[v < 5]; "
-		high         = "INSERT INTO out SELECT 'high' AS k, count() AS n FROM s[v > 5]; "
-		first        = input + low + high
-		swapped      = input + high + low
-		legacyState  = "ASfdM5WUORU2AwMAAM0P////////////AQEBAgL///////////8BAAEAAAEAAAQAAAAAAAAA////////////AQABAAABAAACAAAAAAAAAA=="
-		currentState = "AZP5fT4DYA2cAwMAAM0P////////////AQEBAgL///////////8BAAEAAAEAAAQAAAAAAAAA////////////AQABAAABAAACAAAAAAAAAA=="
+		input       = "CREATE STREAM s (v LONG); "
+		low         = "INSERT INTO out SELECT 'low' AS k, count() AS n FROM s[v < 5]; "
+		high        = "INSERT INTO out SELECT 'high' AS k, count() AS n FROM s[v > 5]; "
+		first       = input + low + high
+		swapped     = input + high + low
+		legacyState = "ASfdM5WUORU2AwMAAM0P////////////AQEBAgL///////////8BAAEAAAEAAAQAAAAAAAAA////////////AQABAAABAAACAAAAAAAAAA=="
 	)
 	v := newFabric(t).View()
 	defer closeView(v)
@@ -83,12 +116,12 @@ func TestStateFollowsReorderedQueries(t *testing.T) {
 			next.keepPrograms(&d)
 			d = next
 		}
-		state, err := base64.StdEncoding.DecodeString(c.stored)
+		stored, err := base64.StdEncoding.DecodeString(c.stored)
 		if err != nil {
 			t.Fatal(err)
 		}
-		run, adopted, err := newProgram(t, &d).resume(v, nil, state)
-		if err != nil || adopted != c.adopted || !adopted && !slices.Equal(run.State(), state) {
+		run, adopted, err := newProgram(t, &d).resume(v, emptyTable(), stored)
+		if err != nil || adopted != c.adopted {
 			t.Fatalf("%s: adopted %v, %v", name, adopted, err)
 		}
 		var got []string
@@ -116,7 +149,7 @@ func TestStateOfNewerDeploymentIsRefused(t *testing.T) {
 	}
 	v := f.View()
 	defer closeView(v)
-	if _, _, err := newProgram(t, &Definition{Name: "p", Text: counts}).resume(v, nil, newProgram(t, &next).plan.New().State()); !errors.Is(err, delivery.ErrRepositioned) {
+	if _, _, err := newProgram(t, &Definition{Name: "p", Text: counts}).resume(v, emptyTable(), newProgram(t, &next).plan.NewTrial().Header()); !errors.Is(err, delivery.ErrRepositioned) {
 		t.Errorf("the partition resumed with the old program: %v", err)
 	}
 }

@@ -17,7 +17,6 @@ import (
 type Status struct {
 	Counts    flow.Counts
 	Bytes     int64 // the size of the state
-	InCells   bool  // the state is in a separate key-value table, not inline in the checkpoint
 	Lost      bool  // the partition has lost its unreplicated state, and restarted empty
 	Watermark int64 // the event-time watermark in Unix milliseconds, the minimum if there are several; 0 for none
 	HeldBy    WatermarkHolder
@@ -29,7 +28,7 @@ type WatermarkHolder struct{ Stream, Location string }
 // Describe decodes the checkpoint of a partition. It omits HeldBy, which requires the compiled program.
 func Describe(stored partition.Record) (Status, error) {
 	r, err := decodeRecord(stored.State)
-	s := Status{Counts: flow.CountsIn(r.flow), InCells: r.hasTable(), Lost: r.table.lost, Watermark: flow.WatermarkIn(r.flow), Bytes: int64(len(r.flow))}
+	s := Status{Counts: flow.CountsIn(r.flow), Lost: r.table.lost, Watermark: flow.WatermarkIn(r.flow), Bytes: int64(len(r.flow))}
 	// A location that leaves and rejoins gets a new partition, which takes over the table of its old, final one. Count the table once.
 	if !stored.Final {
 		s.Bytes += r.table.bytes
@@ -91,7 +90,7 @@ func (p *Progress) add(part *Progress) {
 	for input, n := range part.inputBacklogs {
 		p.inputBacklogs[input] += n
 	}
-	p.InCells, p.Lost = p.InCells || part.InCells, p.Lost || part.Lost
+	p.Lost = p.Lost || part.Lost
 	if part.Watermark != 0 && (p.Watermark == 0 || part.Watermark < p.Watermark) {
 		p.Watermark, p.HeldBy = part.Watermark, part.HeldBy
 	}

@@ -12,7 +12,6 @@ import (
 	"github.com/selvedge-db/selvedge/compute/scope"
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/stream"
 )
@@ -68,7 +67,7 @@ func ChooseScope(f *fabric.Fabric, regions []region.Region, d, previous *Definit
 		sc = previous.Scope
 	} else if input != "" {
 		sc = Scope{input: input, firstDeployedAt: strconv.FormatInt(d.DeployedAt, 10)}
-		if placement.ShardBy != "" && f.FeatureLevel() >= feature.Layouts {
+		if placement.ShardBy != "" {
 			if sc.shards = hiddenShards; needsGathering(f, plan.Program) {
 				sc.shards = gatheredShards
 			}

@@ -22,7 +22,7 @@ CREATE STREAM o WITH (replication.type = 'local') AS SELECT v FROM s;`)
 		if scope, err := pipelinerunner.ChooseScope(l.fabric, nil, &pipelinerunner.Definition{Name: "p"}, nil, plan); err != nil || !scope.Regional() {
 			l.t.Errorf("regional: %t, %v", scope.Regional(), err)
 		}
-		if pipelinerunner.CheckNewProgram(l.t.Context(), l.fabric, nil, plan.Program) == nil {
+		if pipelinerunner.CheckNewProgram(l.fabric, nil, plan.Program) == nil {
 			l.t.Error("it is accepted as a new program")
 		}
 	})

@@ -83,7 +83,7 @@ func (r *Runner) provision(ctx context.Context, d *Definition) error {
 		}
 	}
 	// reserved.Exports queues rows for the parent.
-	if err := errors.Join(err, reserved.Ensure(ctx, f, reserved.Exports), RequireStateTables(ctx, f, plan.Program)); err != nil {
+	if err := errors.Join(err, reserved.Ensure(ctx, f, reserved.Exports)); err != nil {
 		return err
 	}
 	from := StartFrom(plan, d.Scope.input)

@@ -1,12 +1,10 @@
 package pipelinerunner
 
 import (
-	"context"
 	"slices"
 
 	"github.com/selvedge-db/selvedge/compute/pipeline"
 	"github.com/selvedge-db/selvedge/fabric"
-	"github.com/selvedge-db/selvedge/internal/feature"
 )
 
 // In a pipeline (a streaming SQL program), a trigger is a source that emits rows on a schedule. A cron schedule is "extended" if it has a
@@ -15,14 +13,6 @@ import (
 
 func hasExtendedTrigger(program *pipeline.Program) bool {
 	return slices.ContainsFunc(program.Streams, func(s *pipeline.Stream) bool { return s.Trigger != nil && s.Trigger.At.Extended() })
-}
-
-// RequireSchedules fails if a trigger uses the extended schedule syntax (feature.TimeZones), and a location of the fabric runs a release without it.
-func RequireSchedules(ctx context.Context, f *fabric.Fabric, program *pipeline.Program) error {
-	if !hasExtendedTrigger(program) {
-		return nil
-	}
-	return f.Require(ctx, feature.TimeZones)
 }
 
 // HasExtendedSchedule reports whether a pipeline of the fabric has a trigger that needs feature.TimeZones.

@@ -1,7 +1,6 @@
 package pipelinerunner
 
 import (
-	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -11,7 +10,6 @@ import (
 	"github.com/selvedge-db/selvedge/compute/scope"
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/region"
 )
 
@@ -27,7 +25,7 @@ const (
 	gatheredShards = "gathered"
 )
 
-const renewAdvice = "drop the pipeline and deploy it again once all locations are upgraded; this discards its backlog and window state"
+const renewAdvice = "drop the pipeline and deploy it again; this discards its backlog and window state"
 
 // Gathers reports whether the pipeline processes the messages of all shards or regions in one of them.
 func (sc Scope) Gathers() bool { return sc.shards == gatheredShards || sc.gatherer != "" }
@@ -161,14 +159,6 @@ func (sc Scope) ShardWarnings(f *fabric.Fabric, plan *flow.Plan) (warnings []str
 		}
 	}
 	return warnings
-}
-
-// RequireShardJoins fails if a program joins across shards or has @App:acrossRegions, and a location cannot.
-func (sc Scope) RequireShardJoins(ctx context.Context, f *fabric.Fabric, program *pipeline.Program) error {
-	if len(sc.JoinedAcrossShards(f, program)) == 0 && !program.AcrossRegions {
-		return nil
-	}
-	return f.Require(ctx, feature.Layouts)
 }
 
 // SpansShards reports whether a pipeline of the fabric needs feature.Layouts.

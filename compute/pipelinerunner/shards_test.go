@@ -31,14 +31,12 @@ INSERT INTO o SELECT t.w AS w FROM s JOIN t ON t.w == s.v;`
 			l.check(err)
 			scope, err := pipelinerunner.ChooseScope(l.fabric, nil, &pipelinerunner.Definition{Name: "p"}, stored, plan)
 			l.check(err)
-			needsLevel, err := pipelinerunner.SpansShards(l.fabric)
-			l.check(err)
 			if scope.Gathers() != strings.Contains(sample, "gathered") {
 				l.t.Errorf("%s: gathers: %t", sample, scope.Gathers())
 			}
 			warnings := strings.Join(scope.ShardWarnings(l.fabric, plan), "\n")
-			if needsLevel != spans || strings.Contains(warnings, "joins with t see only") == spans || strings.Contains(warnings, "rows of o name their shard") == spans {
-				l.t.Errorf("%s: needs the feature level: %t, warnings: %s", sample, needsLevel, warnings)
+			if strings.Contains(warnings, "joins with t see only") == spans || strings.Contains(warnings, "rows of o name their shard") == spans {
+				l.t.Errorf("%s: warnings: %s", sample, warnings)
 			}
 		}
 	})

@@ -12,10 +12,9 @@ import (
 
 // A pipeline (a streaming SQL job) splits its input into partitions. To resume after a crash or failover, each partition commits a
 // record of how far it has read and of its operator state, such as open windows, which package flow encodes. Version 1 holds all that
-// state inline. Version 2 names a state table, a separate key-value store, and is used once the software at all locations supports
-// such tables (feature.Cells):
+// state inline. Version 2 names a state table, a separate key-value store. Only earlier releases write version 1.
 //
-//	version 1: input positions | flow.Run.State
+//	version 1: input positions | a version 1 state of package flow
 //	version 2: input positions | tableTag | name | local at | bytes | steps | 1 if state was lost | flow.Run.Header
 //
 // Numbers are varints, and the name is prefixed with its length. fabric.JoinInputPositions describes the positions, which may be absent.

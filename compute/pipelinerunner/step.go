@@ -9,7 +9,6 @@ import (
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/compute/pipeline/flow"
 	"github.com/selvedge-db/selvedge/fabric"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/rows"
 	"github.com/selvedge-db/selvedge/stream"
 	"github.com/selvedge-db/selvedge/stream/delivery"
@@ -47,9 +46,6 @@ type partitionRun struct {
 
 // step processes the partition's next messages, and returns how long to wait before the next step.
 func (r *partitionRun) step(ctx context.Context) (delay time.Duration, err error) {
-	if early := r.processor.notBefore - r.Clock.Monotonic(); early > 0 {
-		return early, nil
-	}
 	if waits, err := r.awaitsOwnWrites(); waits || err != nil {
 		return outboxPollInterval, err
 	}
@@ -82,7 +78,6 @@ func (r *partitionRun) needsWatermark() bool {
 // read hands the next messages to the processor.
 func (r *partitionRun) read(ctx context.Context) error {
 	_, r.processor.members = r.Fabric.Membership()
-	r.program.ignoresDue = feature.Lacks(r.Fabric.FeatureLevel(), feature.PipelineOptions)
 	watermark := int64(0)
 	if r.processor.gatherer == nil && r.processor.needsUpto() {
 		watermark = r.publishedUpto() // read first, so that the snapshot v has all messages up to that time

@@ -7,7 +7,6 @@ import (
 	"github.com/selvedge-db/selvedge/compute/pipeline"
 	"github.com/selvedge-db/selvedge/compute/pipeline/flow"
 	"github.com/selvedge-db/selvedge/fabric"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/internal/streamname"
 	"github.com/selvedge-db/selvedge/stream"
 )
@@ -18,7 +17,7 @@ import (
 
 // RecordStreamKinds records the kinds of the streams that a program uses by their plain names. previous is nil for a new pipeline.
 func (d *Definition) RecordStreamKinds(f *fabric.Fabric, previous *Definition, plan *flow.Plan) {
-	if d.Scope.Regional() || feature.Lacks(f.FeatureLevel(), feature.ReferenceWorkers) {
+	if d.Scope.Regional() {
 		return
 	}
 	var kinds []string

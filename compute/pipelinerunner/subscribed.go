@@ -122,7 +122,7 @@ func (s *subscriptionRun) nextPartitions() (parts []partition.Partition, partial
 	all := s.subscription.Partitions()
 	for _, part := range all {
 		byPublisher := part.Origin != 0
-		if run := s.owned[part.Name]; run != nil && !byPublisher && run.processor.Pending() > 0 && run.processor.notBefore <= s.Clock.Monotonic() {
+		if run := s.owned[part.Name]; run != nil && !byPublisher && run.processor.Pending() > 0 {
 			parts = append(parts, part)
 		}
 	}

@@ -1,26 +1,16 @@
 package pipelinerunner
 
 import (
-	"context"
 	"slices"
 
 	"github.com/selvedge-db/selvedge/compute/pipeline"
 	"github.com/selvedge-db/selvedge/compute/pipeline/flow"
 	"github.com/selvedge-db/selvedge/fabric"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/value"
 )
 
 func readsTopics(program *pipeline.Program) bool {
 	return slices.ContainsFunc(program.Streams, func(s *pipeline.Stream) bool { return s.Topic != nil })
-}
-
-// RequireTopics fails if the program reads MQTT topics, and a location of the fabric runs a release without feature.Topics.
-func RequireTopics(ctx context.Context, f *fabric.Fabric, program *pipeline.Program) error {
-	if !readsTopics(program) {
-		return nil
-	}
-	return f.Require(ctx, feature.Topics)
 }
 
 // HasTopicSource reports whether a pipeline of the fabric needs feature.Topics.

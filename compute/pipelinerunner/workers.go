@@ -1,21 +1,11 @@
 package pipelinerunner
 
 import (
-	"context"
 	"slices"
 
 	"github.com/selvedge-db/selvedge/compute/pipeline"
 	"github.com/selvedge-db/selvedge/fabric"
-	"github.com/selvedge-db/selvedge/internal/feature"
 )
-
-// RequireWorkers fails if the program has a part of the language that some location cannot read.
-func RequireWorkers(ctx context.Context, f *fabric.Fabric, program *pipeline.Program) error {
-	if !program.NeedsWorkers {
-		return nil
-	}
-	return f.Require(ctx, feature.ReferenceWorkers)
-}
 
 // NeedsWorkers reports whether a pipeline of the fabric has a part of the language that needs feature.ReferenceWorkers.
 func NeedsWorkers(f *fabric.Fabric) (bool, error) {

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -20,14 +19,9 @@ const (
 	versionPrefix = versionField + ":"
 )
 
-// stored returns the document of a saved query, with its copy if all locations read that. While some have not been heard since a
-// restart, a copy in the previous document shows it.
-func (s Shelf) stored(w *Worker, previous value.Value) value.Value {
+// stored returns the document of a saved query, with its copy.
+func (w *Worker) stored() value.Value {
 	doc := w.document()
-	_, hadCopy := previous.Get(versionField)
-	if level := s.fabric.FeatureLevel(); feature.Lacks(level, feature.MergedDefinitions) || level == 0 && !hadCopy {
-		return doc
-	}
 	name := fmt.Sprintf("%s%.12x", versionPrefix, sha256.Sum256(value.AppendJSON(nil, doc)))
 	return doc.With(versionField, value.String(name)).With(name, value.Array(doc))
 }

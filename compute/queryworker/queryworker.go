@@ -155,7 +155,7 @@ func (s Shelf) Save(ctx context.Context, w *Worker) (clock.Vector, error) {
 	if err := reserved.Ensure(ctx, s.fabric, reserved.QueryWorkers); err != nil {
 		return nil, err
 	}
-	return s.commit(ctx, fabric.NewWrite(fabric.Insert, Collection, w.Name, s.stored(w, value.Object())), w.Name)
+	return s.commit(ctx, fabric.NewWrite(fabric.Insert, Collection, w.Name, w.stored()), w.Name)
 }
 
 func (s Shelf) commit(ctx context.Context, w fabric.Write, name string) (clock.Vector, error) {
@@ -241,7 +241,7 @@ func (s Shelf) Change(ctx context.Context, name string, text *string, parameter 
 		if err := s.check(&w); err != nil {
 			return w, nil, err
 		}
-		write := fabric.NewWrite(fabric.Replace, Collection, name, s.stored(&w, value.Lazy(previous.Text)))
+		write := fabric.NewWrite(fabric.Replace, Collection, name, w.stored())
 		write.IfRev = previous.Rev()
 		seen, err := s.commit(ctx, write, name)
 		if fabric.CodeOf(err) != fabric.RevConflict || attempt == attempts {

@@ -45,7 +45,7 @@ func (r *Request) Value() value.Value {
 	out := value.Object(value.Member{Name: "url", Value: value.String(r.URL)}, value.Member{Name: "method", Value: value.String(r.Method)},
 		value.Member{Name: "headers", Value: value.Object(r.Headers...)}, value.Member{Name: "body", Value: value.String(string(r.Body))},
 		value.Member{Name: "reply", Value: value.String(r.Reply)})
-	if r.Sign != "" { // releases without feature.Webhooks refuse a request with this member
+	if r.Sign != "" {
 		out = out.With("sign", value.String(r.Sign))
 	}
 	return out

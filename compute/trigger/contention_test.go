@@ -6,11 +6,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/functions"
-	"github.com/selvedge-db/selvedge/compute/function"
 	"github.com/selvedge-db/selvedge/fabric"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -47,19 +44,4 @@ func TestSlowTriggerOnHotCounter(t *testing.T) {
 			}
 		})
 	}
-}
-
-func TestIncrementIsRefusedBesideAnOlderLocation(t *testing.T) {
-	t.Parallel()
-	inLocation(t, func(l *location) {
-		d := functions.DeployRequest{Name: "count", Source: "db.increment('totals', event)"}
-		l.deploy(d, copyToOut)
-		if found, err := function.HasIncrements(l.fabric); !found {
-			l.Errorf("an older location may join: %v", err)
-		}
-		l.level.Store(feature.Layouts - 1)
-		if _, err := functions.Of(l.service).Deploy(l.Context(), l.rootCall(), d); err == nil || api.AsError(err).Code != api.UpgradeNeeded {
-			l.Errorf("got %v, want a refusal", err)
-		}
-	})
 }

@@ -6,7 +6,6 @@ import (
 	"net/netip"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 
@@ -18,7 +17,6 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/internal/env"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/store/kv/memory"
 	"github.com/selvedge-db/selvedge/stream"
 	"github.com/selvedge-db/selvedge/stream/delivery"
@@ -33,9 +31,8 @@ type location struct {
 	fabric  *fabric.Fabric
 	service *api.Service
 	streams *partition.Coordinator
-	stop    func()        // stops the triggers
-	code    sync.Map      // the goFunction for each source text
-	level   atomic.Uint32 // the lowest feature level of the fabric's members
+	stop    func()   // stops the triggers
+	code    sync.Map // the goFunction for each source text
 }
 
 // goFunction stands in for the code of a deployed function. ask makes a host call: it calls a database method with JSON arguments.
@@ -45,9 +42,8 @@ type goFunction func(event value.Value, ask func(method string, arguments ...str
 func inLocation(t *testing.T, test func(l *location)) {
 	synctest.Test(t, func(t *testing.T) {
 		machine, l := env.Real(), &location{T: t}
-		l.level.Store(feature.Current)
 		var err error
-		l.fabric, err = fabric.Open(fabric.Config{Name: api.SystemFabric, Feature: l.level.Load, DB: memory.New(memory.Options{}), Env: machine, Options: fabric.Options{Number: 1}})
+		l.fabric, err = fabric.Open(fabric.Config{Name: api.SystemFabric, DB: memory.New(memory.Options{}), Env: machine, Options: fabric.Options{Number: 1}})
 		l.check(err)
 		defer func() { l.check(l.fabric.Close()) }()
 		l.check(l.fabric.Create(t.Context(), member.Change{Kind: member.Create, Origin: 1, Fabric: api.SystemFabric, Name: "fra"}))

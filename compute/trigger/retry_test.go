@@ -16,11 +16,9 @@ import (
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/functions"
-	"github.com/selvedge-db/selvedge/api/pipelines"
 	"github.com/selvedge-db/selvedge/compute/faults"
 	"github.com/selvedge-db/selvedge/compute/requests"
 	"github.com/selvedge-db/selvedge/internal/env"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/stream/partition"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -107,33 +105,6 @@ func TestRetryAfterSurvivesARestart(t *testing.T) {
 		if list, err := l.worker("notify").Deliveries(l.Context()); err != nil || len(list) != 5 || list[0].Attempt != 2 || list[0].Status != 200 || list[4].Status != 429 {
 			l.Errorf("the deliveries are %v, %v", list, err)
 		}
-	})
-}
-
-// While a member of the fabric lacks feature.Webhooks, requests and sinks with a signature or their own idempotency key are
-// refused. Retry-After is still honoured.
-func TestWebhookOptionsAreRefusedBelowFeatureLevel(t *testing.T) {
-	t.Parallel()
-	r := newReceiver(t)
-	inLocation(t, func(l *location) {
-		l.level.Store(feature.Webhooks - 1)
-		r.deploy(l)
-		l.check(errors.Join(l.call("notify", `{"path":"/seconds"}`), l.call("notify", `{"path":"/free","sign":"key"}`),
-			l.call("notify", `{"path":"/free","headers":{"idempotency-key":"order 17"}}`)))
-		for _, option := range []string{"idempotency.key = 'k'", "sign.secret = 'key'"} {
-			_, err := pipelines.Of(l.service).Deploy(l.Context(), l.rootCall(), pipelines.DeployRequest{Name: "p", Text: "CREATE STREAM s (k STRING); " +
-				"CREATE SINK web WITH (type = 'http', publisher.url = '" + r.URL + "', " + option + ") (k STRING); INSERT INTO web SELECT k FROM s;"})
-			if err == nil || !strings.Contains(err.Error(), feature.Name(feature.Webhooks)) {
-				l.Errorf("%s: got %v, want a refusal that names the feature", option, err)
-			}
-		}
-		time.Sleep(119 * time.Second)
-		early := len(r.headerValues("/seconds", ""))
-		time.Sleep(10 * time.Second)
-		if late := len(r.headerValues("/seconds", "")); early != 1 || late != 2 {
-			l.Errorf("%d requests came before the time, and %d in all", early, late)
-		}
-		l.expectOne("notify-requests", "/seconds")
 	})
 }
 

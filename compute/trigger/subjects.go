@@ -6,15 +6,13 @@ import (
 	"github.com/selvedge-db/selvedge/compute/function"
 	"github.com/selvedge-db/selvedge/compute/scope"
 	"github.com/selvedge-db/selvedge/fabric"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/stream"
 )
 
 // timerKey returns the key of a fired timer's message: its id and, after a space, its data subject, by which an erasure finds it.
-// Older versions would take all of that for the id.
 func (t *trigger) timerKey(timer function.Timer) string {
 	f, key := t.env.Fabric, timer.ID+" "+timer.Subject
-	if timer.Subject == "" || len(key) > f.Limits().KeyBytes || feature.Lacks(f.FeatureLevel(), feature.StateErasure) {
+	if timer.Subject == "" || len(key) > f.Limits().KeyBytes {
 		return timer.ID
 	}
 	return key

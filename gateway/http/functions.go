@@ -113,8 +113,7 @@ func (q *request) deployFunction() error {
 	if deployed.Public {
 		out = out.With("path", value.String("/_tenant/"+q.call.Tenant+"/_fabric/"+q.call.FabricName+"/_api/"+publicPrefix+"/"+deployed.Name))
 	}
-	warnings := append(d.Warnings(), d.RuntimeWarnings(q.call.Fabric.FeatureLevel())...)
-	return q.ok(http.StatusOK, activationMembers(out, &deployed, backlog, append(warnings, q.functions().ScopeWarnings(&q.call, d)...)...)...)
+	return q.ok(http.StatusOK, activationMembers(out, &deployed, backlog, append(d.Warnings(), q.functions().ScopeWarnings(&q.call, d)...)...)...)
 }
 
 // activationMembers returns the JSON fields of the reply to a deployment or rollback. It warns if the active version no longer reads the

@@ -14,10 +14,8 @@ import (
 	"github.com/selvedge-db/selvedge/api/operation"
 	"github.com/selvedge-db/selvedge/api/site"
 	"github.com/selvedge-db/selvedge/dispatch"
-	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/gateway/http/peer"
 	"github.com/selvedge-db/selvedge/gateway/openapi"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/internal/tracing"
 )
 
@@ -198,9 +196,6 @@ func (s *Server) followerMayAnswer(hr *http.Request) bool {
 // forward implements dispatch.Forward.
 func (o *opaque) forward(ctx context.Context, to dispatch.Destination) (err error) {
 	o.describe()
-	if err := o.checkGroup(to); err != nil {
-		return err
-	}
 	if to.Peer == nil {
 		return o.toLocation(ctx, to.Location)
 	}
@@ -227,17 +222,6 @@ func (o *opaque) patience(to dispatch.Destination) peer.Patience {
 	}
 	wait, _ := query(o.hr.URL.RawQuery).pollTime() // the peer refuses a malformed one
 	return peer.Patience{Timeout: to.Timeout + wait}
-}
-
-// checkGroup keeps a request about one group of key-values from a peer that would apply it to all entries.
-func (o *opaque) checkGroup(to dispatch.Destination) error {
-	if o.route == nil || !strings.Contains(o.route.When+o.route.Query, groupParameter) || query(o.hr.URL.RawQuery).get(groupParameter) == "" {
-		return nil
-	}
-	if to.Peer == nil && o.server.service.LocationsHave(feature.KeyValueGroups) || to.Peer != nil && !feature.Lacks(to.Peer.Level(), feature.KeyValueGroups) {
-		return nil
-	}
-	return api.Fail(errcode.UpgradeNeeded, "the request names a group, and would be forwarded to a machine or location that may not know groups")
 }
 
 func (o *opaque) toLocation(ctx context.Context, to *api.Elsewhere) error {
