@@ -101,7 +101,7 @@ func (ps *Promises) repair(coll *Collection) SchemaChange {
 	}
 	// Writing the promises again, in parts, gives each reference an index.
 	unindexed := slices.ContainsFunc(coll.References, func(fk *schema.ForeignKey) bool { return fk.Unindexed })
-	if unindexed && c.region == "" && c.mergesDefinitions(coll) {
+	if unindexed && c.region == "" {
 		return setOptionIfUnchanged(coll, schema.ExtraPromises, coll.Promises.Text())
 	}
 	// A region can activate a promise before an incompatible setting reaches it. The documents need another scan once that is gone.

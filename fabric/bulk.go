@@ -9,7 +9,6 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/fabric/sequencer"
 	"github.com/selvedge-db/selvedge/fabric/spanning"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/rows"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -97,7 +96,6 @@ type ChunkReceipt struct {
 
 // CommitChunk commits as many writes of a chunk as can share a commit. An error concerns the commit as a whole.
 func (f *Fabric) CommitChunk(ctx context.Context, chunk *Chunk) (ChunkReceipt, error) {
-	perItem := chunk.Idempotency != "" && f.FeatureLevel() < feature.ChunkRecords // older versions know only one record per write
 	var s *sharedCommit
 	spans := startCommitSpans(ctx, nil)
 	options := commitOptions{async: chunk.Async, turn: chunk.Turn, divisible: true, writer: new(spanning.Writer), claims: new(keyClaims), references: new(spanning.ReferenceCheck)}
@@ -110,7 +108,7 @@ func (f *Fabric) CommitChunk(ctx context.Context, chunk *Chunk) (ChunkReceipt, e
 			return s.join()
 		}
 		for {
-			s = &sharedCommit{core: core, chunk: chunk, base: *core.begin(wall, false), recordPerItem: perItem, writer: options.writer, claims: options.claims, references: options.references}
+			s = &sharedCommit{core: core, chunk: chunk, base: *core.begin(wall, false), writer: options.writer, claims: options.claims, references: options.references}
 			s.base.spans = spans
 			if err := s.prepare(); err != nil {
 				return nil, err
@@ -153,10 +151,9 @@ type sharedCommit struct {
 	mayFreeValues bool                // an earlier write is deferred or changes a stored document, so it may free a unique value or a reference
 
 	// The remaining fields serve idempotency; see bulkrecords.go.
-	recordPerItem bool   // each write gets a record of its own
-	recordHash    []byte // names the next record of the chunk
-	text          []byte // scratch buffer for requestHash
-	skipsLookup   bool   // no record of a single write existed, so none was looked up
+	recordHash  []byte // names the next record of the chunk
+	text        []byte // scratch buffer for requestHash
+	skipsLookup bool   // no record of a single write existed, so none was looked up
 }
 
 // part is one write of the chunk that changes data, and so goes into the shared commit.

@@ -20,8 +20,7 @@ import (
 // stores one chunk record for them all. A chunk can take several commits, so its records are numbered from zero, and a retry reads them
 // all. A write that is in no record was refused, was left for a later commit or changed nothing, and a retry evaluates it again.
 //
-// A write that is committed alone has a record of its own under ItemKey, called a single record. Every write gets one while any
-// location of the fabric runs a version that cannot read chunk records.
+// A write that is committed alone has a record of its own under ItemKey, called a single record. Earlier versions gave every write one.
 //
 // A commit is first prepared, concurrently with others. The sequencer, the fabric's single writer at this location, then checks its reads
 // for conflicts and orders it. A reply may reveal only durable state, so a replay sets sharedCommit.all.lasting, which makes the reply
@@ -167,7 +166,7 @@ func (s *sharedCommit) replayItem(p *Prepared, i int) (done bool, err error) {
 	if s.chunk.Idempotency == "" {
 		return false, nil
 	}
-	if !s.recordPerItem && s.core.singlesUntil.Load() <= s.base.wallMs {
+	if s.core.singlesUntil.Load() <= s.base.wallMs {
 		s.skipsLookup = true
 		return false, nil
 	}
@@ -198,21 +197,16 @@ func (s *sharedCommit) addIdempotencyRecords(p *Prepared) {
 	count := 0
 	for i := range s.parts {
 		part := &s.parts[i]
-		position := s.chunk.Positions[part.write]
-		switch {
-		case part.stale:
-		case s.recordPerItem:
-			p.remembersSingle = true
-			storeRecord(s.core, p, idempotencyHash(ItemKey(s.chunk.Idempotency, position)), 1, appendResult(nil, &part.result, nil), part.requestHash)
-		default:
-			if results == nil {
-				results = make([]byte, 0, len(s.parts)*(len(part.result.doc.key)+24))
-			}
-			binary.BigEndian.PutUint16(prefix[:], uint16(position%ChunkItems))
-			binary.BigEndian.PutUint64(prefix[2:], part.requestHash)
-			results = appendResult(results, &part.result, prefix[:])
-			count++
+		if part.stale {
+			continue
 		}
+		if results == nil {
+			results = make([]byte, 0, len(s.parts)*(len(part.result.doc.key)+24))
+		}
+		binary.BigEndian.PutUint16(prefix[:], uint16(s.chunk.Positions[part.write]%ChunkItems))
+		binary.BigEndian.PutUint64(prefix[2:], part.requestHash)
+		results = appendResult(results, &part.result, prefix[:])
+		count++
 	}
 	if count > 0 {
 		storeRecord(s.core, p, s.recordHash, count, results, 0)

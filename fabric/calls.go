@@ -116,9 +116,6 @@ func (f *Fabric) SchemaUpdate(ctx context.Context, change SchemaChange) error {
 		if now := f.cfg.Env.Clock; errors.Is(err, errTTLDropUnstable) && now.Monotonic()-began < ttlDropWait && env.Sleep(ctx, now, activationPollInterval) == nil {
 			continue
 		}
-		if errors.Is(err, errLevelUnknown) && f.Require(ctx, feature.Layouts) == nil {
-			continue
-		}
 		// The store can be ahead of the schema that the change was given. Then its write is refused, and the change itself knows the better answer.
 		if code := CodeOf(err); code != KeyExists && code != NotFound || f.Schema() == before || ctx.Err() != nil {
 			return err
@@ -128,36 +125,17 @@ func (f *Fabric) SchemaUpdate(ctx context.Context, change SchemaChange) error {
 
 // CreateCollection creates a collection with CRDT declarations by path.
 func (f *Fabric) CreateCollection(ctx context.Context, spec CollectionSpec, declarations map[string]value.Value) (*Collection, error) {
-	return f.CreateCollectionBy(ctx, spec, func(s *schema.Schema) ([]Write, error) {
-		spec, level := spec, lastKnownLevel(f) // for a stream, it is known once CreateCollectionBy has required one
-		spec.OneRange = feature.Lacks(level, feature.ReferenceWorkers)
-		if spec.Stream != nil && spec.Extra[schema.ExtraPlacement] == "" {
-			spec.Separate = level >= feature.ReferenceWorkers
-		}
-		return CreateCollection(spec, declarations)(s)
-	})
+	if spec.Stream != nil && spec.Extra[schema.ExtraPlacement] == "" {
+		spec.Separate = true
+	}
+	return f.CreateCollectionBy(ctx, spec, CreateCollection(spec, declarations))
 }
 
 // CreateCollectionBy is like CreateCollection, but commits the given change, which must create the collection.
 func (f *Fabric) CreateCollectionBy(ctx context.Context, spec CollectionSpec, create SchemaChange) (*Collection, error) {
-	if spec.Stream != nil && !spec.Local {
-		level := uint32(feature.Streams)
-		if spec.Stream.Compact != 0 {
-			level = feature.Compaction
-		}
-		if err := f.Require(ctx, level); err != nil {
-			return nil, err
-		}
-	}
-	if spec.Events && !spec.Local {
-		if err := f.Require(ctx, feature.Events); err != nil {
-			return nil, err
-		}
-	}
 	if err := f.SchemaUpdate(ctx, create); err != nil {
 		return nil, err
 	}
-	learnStrippable(f) // the first messages are to be strippable, too
 	c, ok := f.Collection(spec.Name)
 	if spec.Stream != nil {
 		c, ok = f.FindStream(spec.Name)
@@ -280,8 +258,7 @@ func (f *Fabric) truncate(ctx context.Context, batches *batchedTruncation) error
 	if err := f.markSystem(ctx); err != nil {
 		return err
 	}
-	mayDefer := lastKnownLevel(f) >= feature.Layouts
-	if ok && mayDefer {
+	if ok {
 		if err := f.Core().promises.scanForTruncation(ctx, in); err != nil {
 			return f.pipeline.withCode(err)
 		}
@@ -293,7 +270,7 @@ func (f *Fabric) truncate(ctx context.Context, batches *batchedTruncation) error
 			referring, err = referringScopes(core, core.begin(wall, true), in)
 		}
 		if err == nil && referring == nil {
-			_, err = core.truncations.commit(collection, wall, mayDefer)
+			_, err = core.Truncate(collection, wall)
 		}
 		return err
 	})

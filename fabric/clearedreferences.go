@@ -2,7 +2,6 @@ package fabric
 
 import (
 	"github.com/selvedge-db/selvedge/fabric/schema"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -22,8 +21,7 @@ func clearedReference(fk *schema.ForeignKey, child Document) ConflictRecord {
 
 // sharesClearedReferences reports whether the records go into the log. Otherwise only the location that clears the references has them.
 func sharesClearedReferences(c *Core, coll *Collection) bool {
-	f := c.promises.fabric
-	return !coll.Local && f != nil && lastKnownLevel(f) >= feature.Files
+	return !coll.Local && c.promises.fabric != nil
 }
 
 // clearedFilter finds the records of cleared references whose document is gone or has a value again. Listings skip those, or a finished

@@ -7,7 +7,6 @@ import (
 
 	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/fabric/spanning"
-	"github.com/selvedge-db/selvedge/internal/feature"
 )
 
 // Crossings does the jobs that concern many references between scopes at once.
@@ -28,7 +27,7 @@ type UncheckedReference struct {
 }
 
 func (x Crossings) isConnected() bool {
-	return x.Fabric.cfg.Peers != nil && !feature.Lacks(x.Fabric.FeatureLevel(), feature.Layouts)
+	return x.Fabric.cfg.Peers != nil
 }
 
 // search runs a method of spanning.Asker, and describes a child that it has found.

@@ -9,7 +9,6 @@ import (
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/fabric/spanning"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -128,12 +127,10 @@ func (n *crossingNeeds) add(c *Core, p *Prepared, d *writing) error {
 			continue
 		}
 		key, remote := fk.RemoteTarget(d.value, c.region)
-		switch f := c.promises.fabric; {
+		switch {
 		case !remote && fk.Remote && d.setsReference(fk):
 			return malformedReferenceError(fk, d)
 		case !remote:
-		case f != nil && feature.Lacks(f.FeatureLevel(), feature.Layouts):
-			return referenceError(fk, key, "which belongs to another shard or region: upgrade all locations first").in(d.collection.Name, d.key)
 		default:
 			n.references = append(n.references, spanning.Reference{Declaration: fk.ID, Collection: fk.To.Name, Key: key})
 			n.children = append(n.children, referringField{d, fk})

@@ -48,10 +48,6 @@ func (u *SpanningCall) prepareCrossing(p *Prepared) (_ *Prepared, err error) {
 
 // createRecords makes the stage create ReferencesCollection, and then begin again.
 func (s *crossingStage) createRecords() (err error) {
-	if !s.core.promises.canReserve() {
-		s.Reply.Busy = "some location is unreachable, or runs an older version"
-		return nil
-	}
 	s.again, s.repeats = true, true
 	s.p, err = s.core.prepareSchema(func(current *schema.Schema) ([]Write, error) {
 		return createInternal(current, ReferencesCollection), nil

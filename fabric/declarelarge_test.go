@@ -10,7 +10,6 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/fabrictest"
 	"github.com/selvedge-db/selvedge/fabric/schema"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/store/kv"
 	"github.com/selvedge-db/selvedge/store/kv/memory"
 	"github.com/selvedge-db/selvedge/value"
@@ -152,12 +151,6 @@ func TestCountIsExactThroughoutTTLBuild(t *testing.T) {
 	a.must(put(t, "c", "moved", `{"at":1}`))
 	exchange(all)
 	_, token := a.changesSince("now", "")
-	snapshot, err := a.core.OpenSnapshot("older")
-	noError(t, err)
-	if err := snapshot.ForLevel(feature.Layouts - 1); fabric.CodeOf(err) != fabric.UpgradeNeeded {
-		t.Errorf("the snapshot for an older version: %v", err)
-	}
-	noError(t, snapshot.Close())
 	for round := 0; a.isBuilding("c"); round++ {
 		a.upkeepOnce()
 		if a.digest(a.wall); round == 4 {

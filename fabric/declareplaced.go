@@ -2,7 +2,6 @@ package fabric
 
 import (
 	"cmp"
-	"errors"
 	"slices"
 
 	"github.com/selvedge-db/selvedge/clock"
@@ -77,7 +76,7 @@ func (s *schemaWrite) prepare() error {
 	return nil
 }
 
-// addParts lets the promises and stream settings that the write changes merge one by one, if all members can read that.
+// addParts lets the promises and stream settings that the write changes merge one by one.
 func (s *schemaWrite) addParts() {
 	w := s.write
 	if w.Collection != schema.Replicated || schema.IsCopy(w.Document) {
@@ -86,15 +85,14 @@ func (s *schemaWrite) addParts() {
 	coll, exists := s.p.schema.Described(w.Collection, w.Key)
 	if !exists {
 		if boolField(w.Document, "system") && !declaresInvariants(w.Document) {
-			return // all locations create the database's own collections alike, and parts would keep older versions from joining
+			return // all locations create the database's own collections alike, as the previous release does without parts
 		}
 		coll = &schema.Collection{}
 	}
-	if s.core.mergesDefinitions(coll) {
-		w.Document = coll.WithParts(w.Document)
-	} else {
+	if !coll.HasParts { // a location of 0.4.0 that has never heard all members may write the whole option concurrently
 		w.Document = coll.WithDeactivation(w.Document)
 	}
+	w.Document = coll.WithParts(w.Document)
 }
 
 func declaresInvariants(write value.Value) bool {
@@ -113,7 +111,7 @@ func (s *schemaWrite) preparePlaced(current *schema.Definition) {
 	if !schema.IsCopy(patch) {
 		stamp := clock.Stamp{Time: max(now.Next(), clock.TimeOf(p.wallMs)), Origin: p.seen.self}
 		patch = current.VersionedPatch(patch, stamp)
-		if next, _ := current.Apply(patch); s.core.region == "" && next.NeedsSecret() && s.core.promises.canReserve() {
+		if next, _ := current.Apply(patch); s.core.region == "" && next.NeedsSecret() {
 			patch = current.VersionedPatch(schema.WithOption(s.write.Document, schema.ExtraUniqueSecret, s.core.promises.NewSecret()), stamp)
 		}
 	}
@@ -144,9 +142,6 @@ func (s *schemaWrite) preparePlaced(current *schema.Definition) {
 	s.write.Document, s.write.KeepNull = patch, false
 }
 
-// errLevelUnknown is the cause of a refusal that may end when all members have been heard.
-var errLevelUnknown = errors.New("the version of some location is unknown")
-
 // checkScopes checks a new foreign key whose parents are not stored in every scope of its children.
 func (d *referenceDeclaration) checkScopes(fk *schema.ForeignKey) error {
 	source := d.coll.Placement
@@ -156,16 +151,14 @@ func (d *referenceDeclaration) checkScopes(fk *schema.ForeignKey) error {
 	if fk.To == d.coll || fk.To.Local || schema.Colocated(source, fk.To.Placement) { // checkReferences refuses a local one
 		return nil
 	}
-	refuse := func(code Code, reason string) *Error {
-		return failure(code, "invariants.reference: %s refers to %s, which is placed differently, and %s", fk.Field, fk.To.Name, reason).in(d.coll.Name, "")
+	refuse := func(reason string) *Error {
+		return failure(WrongScope, "invariants.reference: %s refers to %s, which is placed differently, and %s", fk.Field, fk.To.Name, reason).in(d.coll.Name, "")
 	}
 	switch ps := &d.core.promises; {
 	case fk.HideChild:
-		return refuse(WrongScope, childRuleHelp)
+		return refuse(childRuleHelp)
 	case ps.fabric != nil && keepsAllRows(ps.fabric.cfg.Peers, fk.To.Placement):
-		return refuse(WrongScope, "whose regions' policy forbids references from outside: place both collections alike, or set the policy to forward")
-	case !ps.canReserve():
-		return refuse(UpgradeNeeded, "some location is unreachable or cannot enforce that: upgrade all locations first").from(errLevelUnknown)
+		return refuse("whose regions' policy forbids references from outside: place both collections alike, or set the policy to forward")
 	}
 	d.tx.declaresCrossing = true
 	return nil

@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"github.com/selvedge-db/selvedge/fabric/schema"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/validation"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -17,7 +16,7 @@ type SchemaDeclaration struct {
 }
 
 // Check validates the schema and returns its text, as ParseSchema does. A rule that is new to the collection is also refused if
-// the validator would ignore one of its keywords (except in a restore), or if some location cannot compile it.
+// the validator would ignore one of its keywords (except in a restore).
 func (d SchemaDeclaration) Check(ctx context.Context, f *Fabric) (string, error) {
 	text, err := ParseSchema(d.Schema)
 	if err != nil || text == "" {
@@ -34,10 +33,7 @@ func (d SchemaDeclaration) Check(ctx context.Context, f *Fabric) (string, error)
 	if err != nil {
 		return "", failure(SchemaInvalid, "%v", err).from(err)
 	}
-	if compiled.HasLargeClasses() && !d.Collection.Local {
-		err = f.Require(ctx, feature.LargeClasses)
-	}
-	return text, err
+	return text, nil
 }
 
 // HasLargeClasses reports whether the rule of a replicated collection has a pattern that repeats a large character class many

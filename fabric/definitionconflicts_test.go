@@ -12,13 +12,6 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// runBesideOlderVersion restarts the replica with or without a member below feature.MergedDefinitions.
-func (r *replica) runBesideOlderVersion(older bool) {
-	r.mixed = older
-	r.open()
-	r.renew()
-}
-
 func TestConflictingDefinitionsAreRecorded(t *testing.T) {
 	t.Parallel()
 	for _, extra := range []map[string]string{nil, {schema.ExtraPlacement: `{"by":"_key"}`}} {
@@ -74,9 +67,10 @@ func TestPromisesAgreeWithAnOlderVersion(t *testing.T) {
 	all := newUserReplicas(t, 1).all
 	for i, older := range []bool{true, false, true, false} {
 		r := all[i%2]
-		r.runBesideOlderVersion(older)
+		r.oldForms = older
 		r.mustDeclare("users", "false", `null`)
 		r.mustDeclare("users", "false", fmt.Sprintf(`{"unique":[["f%d"]]}`, i))
+		r.oldForms = false
 		healAndActivate(all)
 		wantActivePromises(t, all, "users", fmt.Sprintf("unique(f%d)", i))
 		c := all[2].definitionOf("users")
@@ -95,7 +89,6 @@ func TestClashingReferencesGetIndexesAfterTheUpgrade(t *testing.T) {
 		a.mustSchema(collectionOf("guests"))
 		storeClashingPair(a, arrow)
 		a.must(put(t, "guests", "1", `{}`), put(t, "guests", "2", `{}`), put(t, "orders", "x", `{"a_b":"1"}`))
-		a.runBesideOlderVersion(false)
 		a.activate()
 		// b has not heard of the new index, and refers to the document that a removes.
 		for b.currentSchema().Newest("guests") == 0 || b.text("guests", "2") == "" {
@@ -155,19 +148,20 @@ func TestDeclarationWithBaseKeepsLaterChanges(t *testing.T) {
 	}
 }
 
-// Beside an older version, the later of two declarations wins whole, and so can undo a withdrawal.
+// The later declaration of an older version wins whole, and so can undo a withdrawal.
 func TestReturningPromiseIsCheckedAgain(t *testing.T) {
 	t.Parallel()
 	all := newUserReplicas(t, 1).all
-	for _, r := range all {
-		r.runBesideOlderVersion(true)
-	}
-	all[0].mustDeclare("users", "false", `{"unique":[["email"]]}`)
+	all[1].oldForms = true
+	all[1].mustDeclare("users", "false", `{"unique":[["email"]]}`)
+	all[1].oldForms = false
 	healAndActivate(all)
 	all[0].mustDeclare("users", "false", `null`)
 	all[0].must(put(t, "users", "ana", `{"email":"a"}`), put(t, "users", "bob", `{"email":"a"}`))
 	all[1].wall += 120_000
+	all[1].oldForms = true
 	all[1].mustDeclare("users", "false", `{"check":["a > b"]}`)
+	all[1].oldForms = false
 	healAndActivate(all)
 	for _, r := range all {
 		if c := r.definitionOf("users"); len(c.Promises.Unique) != 1 || c.Active("unique(email)") {

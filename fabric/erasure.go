@@ -269,7 +269,7 @@ func (e Erasure) removals(v *View, limit int, wanted func(*schema.Collection) bo
 	return writes, errors.Join(err, markers.err)
 }
 
-// HasMessagesOrPoints reports whether a subject has data that older versions cannot move: stream messages, time-series
+// HasMessagesOrPoints reports whether a subject has data that only a move in pages takes along: stream messages, time-series
 // points, retained messages or timers. The change events of collections do not count. It reads all of the region's geo-partitioned
 // streams and time series.
 func (e Erasure) HasMessagesOrPoints(v *View) (bool, error) {

@@ -7,7 +7,6 @@ import (
 	"github.com/selvedge-db/selvedge/crdt"
 	"github.com/selvedge-db/selvedge/fabric/layout"
 	"github.com/selvedge-db/selvedge/fabric/schema"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -138,15 +137,6 @@ func (a *escrowAccount) total(c *Core, o clock.Origin, side crdt.Sides) int64 {
 
 // RequireBounds fails if one of the field declarations has bounds and some member runs a version without bounded counters.
 func (ps *Promises) RequireBounds(ctx context.Context, declarations map[string]value.Value) error {
-	for text, shape := range declarations {
-		path, err := value.ParsePath(text)
-		if err != nil {
-			continue // the declaration itself is refused
-		}
-		if d, err := crdt.ParseDeclaration(path, shape); err == nil && d.Sides != 0 {
-			return ps.fabric.Require(ctx, feature.Promises)
-		}
-	}
 	return nil
 }
 

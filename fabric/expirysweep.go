@@ -31,7 +31,7 @@ func (c *Core) expelled(p *Prepared, collection *schema.Collection) ([]Write, er
 		records.limit = min(expiryBatchSize<<min(s.passes, 8), max(c.limits.Writes/2, 1))
 	}
 	p.alone = true
-	op := expiryOp(c, collection)
+	op := expiryOp(collection)
 	var out []Write
 	err := records.each(func(dkey, record []byte) error {
 		d := &writing{collection: collection, key: string(dkey[documentKeyOffset:]), dkey: dkey}
@@ -54,9 +54,9 @@ func (c *Core) expelled(p *Prepared, collection *schema.Collection) ([]Write, er
 // expiryOp returns the operation that removes an expired document in a schema change.
 //
 // Unlike a removal, an expiry spares concurrent writes. Some of those may be updates, so each location keeps the fields of a
-// document that expires in a schema change until that is stable. Older versions do not.
-func expiryOp(c *Core, coll *schema.Collection) WriteOp {
-	if !coll.Local && !coll.Promises.Strong() && c.mergesDefinitions(coll) {
+// document that expires in a schema change until that is stable.
+func expiryOp(coll *schema.Collection) WriteOp {
+	if !coll.Local && !coll.Promises.Strong() {
 		return removeExpiredOp
 	}
 	return expel
@@ -129,7 +129,7 @@ func prepareExpiries(c *Core, p *Prepared, collection uint32, entries [][]byte) 
 	if !ok {
 		return len(entries), nil
 	}
-	op := expiryOp(c, coll)
+	op := expiryOp(coll)
 	var writes []Write
 	if op == removeExpiredOp {
 		p.system, writes = true, []Write{NewWrite(Update, schema.Replicated, coll.Key(), p.withChangedOption(value.Object(), schema.ExtraExpelled))}

@@ -19,3 +19,6 @@ func HoldSearchRounds(ctx context.Context, f *Fabric) (pass func()) {
 	f.merger.turn.acquire(ctx)
 	return func() { f.merger.pass(ctx, 1) }
 }
+
+// LastKnownLevel returns the feature level that a fabric assumes of its members.
+var LastKnownLevel = lastKnownLevel

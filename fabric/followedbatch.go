@@ -79,7 +79,7 @@ func (b *followedBatch) add(op kv.Operation) {
 			// The installation of a snapshot has progressed, or this location's replica id was written.
 			b.reload = true
 		case layout.StateHead, layout.StateMembers, layout.StateCollection, layout.StateIndex, layout.StateStable,
-			layout.StateWatermark, layout.StateStrippable, layout.StateCells, layout.StateTruncate:
+			layout.StateWatermark, layout.StateTruncate:
 			b.stateOps = append(b.stateOps, cloneOperation(op))
 		}
 	}
@@ -189,11 +189,6 @@ func (b *followedBatch) updateState(name byte, op kv.Operation) error {
 		t, err := purgedAt(c.db, c.keys) // the time up to which expired documents were deleted
 		c.watermark = max(c.watermark, t)
 		return err
-	case layout.StateStrippable: // all members can read log entries whose messages were removed
-		c.streams.strippable.Store(true)
-	case layout.StateCells: // all members can replicate the key-value state of stream consumers
-		c.tables.levelStored = true
-		c.tables.replicates.Store(true)
 	}
 	return nil
 }

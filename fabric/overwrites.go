@@ -15,7 +15,7 @@ import (
 // entry, because the lost write may be weeks old.
 
 // ReportOverwrite adds a value that the transaction overwrites unseen to the conflicts of every location. The commit sets the reason, the
-// time and the stamp of the kept value. The fabric must have feature.Files.
+// time and the stamp of the kept value.
 func (t *Tx) ReportOverwrite(r ConflictRecord) {
 	if r.Lost.Stamp == t.pending { // an earlier write of the transaction has changed the document
 		coll, _ := t.view.Collection(r.Collection)

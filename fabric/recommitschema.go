@@ -7,7 +7,6 @@ import (
 	"github.com/selvedge-db/selvedge/codec"
 	"github.com/selvedge-db/selvedge/crdt"
 	"github.com/selvedge-db/selvedge/fabric/schema"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -38,7 +37,7 @@ func redeclare(ctx context.Context, f *Fabric, d *unsentDocument) (refusal strin
 		case len(op.Path) == 2 && op.Path[0] == schema.SettingsMember: // changes a setting of a geo-partitioned collection
 			change = replaySetting(d.key, op.Path[1], op.Value)
 		case createsCollection:
-			change = recreateCollection(d.key, op.Value, lastKnownLevel(f) >= feature.ReferenceWorkers)
+			change = recreateCollection(d.key, op.Value)
 		case len(op.Path) == 2 && op.Path[0] == "indexes" && op.Kind == crdt.OpAssign && !op.Value.IsNull():
 			change = recreateIndex(d.key, op.Path[1], op.Value)
 		case alreadyRenamed(f.Schema(), d.key, op):
@@ -76,15 +75,15 @@ func alreadyRenamed(s *schema.Schema, key string, op *crdt.Op) bool {
 }
 
 // recreateCollection inserts the schema document again. It does nothing if the collection exists, and fails if the generation
-// in key is not the next one for its name, or if doc declares constraints. If separate is set, collections and streams can share a name.
-func recreateCollection(key string, doc value.Value, separate bool) SchemaChange {
+// in key is not the next one for its name, or if doc declares constraints. Collections and streams can share a name.
+func recreateCollection(key string, doc value.Value) SchemaChange {
 	return func(s *schema.Schema) ([]Write, error) {
 		id, _ := schema.IdentityOf(schema.Replicated, key)
 		name := id.Name
 		_, isStream := doc.At(value.Path{"extra", schema.ExtraStream})
 		if c, exists := s.Collection(currentName(s, key)); exists {
 			otherKind := isStream != (c.Stream != nil) || isStream && c.Local
-			if !separate || !otherKind || c.Generation == id.Generation {
+			if !otherKind || c.Generation == id.Generation {
 				return nil, nil
 			}
 		}

@@ -11,12 +11,11 @@ import (
 
 	"github.com/selvedge-db/selvedge/codec"
 	"github.com/selvedge-db/selvedge/fabric/schema"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/rows"
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// RedisMarker is an empty system collection. It exists in a fabric that has had Redis keys, and keeps older versions out.
+// RedisMarker is an empty system collection. It exists in a fabric that has had Redis keys.
 const RedisMarker = "_system.redis"
 
 func hasRedisKeys(s *schema.Schema) bool {
@@ -110,7 +109,7 @@ func (k *Keys) WasStrong(collection string) (bool, error) {
 	return schema.IsDroppedStrong(value.Lazy(codec.RecordText(record))), nil
 }
 
-// enable creates RedisMarker, unless some member cannot merge keys.
+// enable creates RedisMarker.
 func (k *Keys) enable(ctx context.Context) error {
 	f := k.fabric
 	if hasRedisKeys(f.Schema()) {
@@ -118,9 +117,6 @@ func (k *Keys) enable(ctx context.Context) error {
 	}
 	if primary := f.Primary(); primary != nil {
 		return primary.Ensure(ctx, RedisMarker)
-	}
-	if err := f.Require(ctx, feature.Redis); err != nil {
-		return err
 	}
 	_, err := f.CreateCollection(ctx, CollectionSpec{Name: RedisMarker, Type: DocumentCollection, Model: "DOC", System: true}, nil)
 	if CodeOf(err) == CollectionExists {

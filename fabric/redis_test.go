@@ -10,7 +10,6 @@ import (
 
 	"github.com/selvedge-db/selvedge/crdt/rediskey"
 	"github.com/selvedge-db/selvedge/fabric"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -63,8 +62,8 @@ func TestFailedKeyWritesSpareThoseThatShareTheirCommit(t *testing.T) {
 		})
 	}
 	writers.Wait()
-	if got := mustRedis(t, f, "r", "GET n;LLEN l;DBSIZE"); got != "370 370 2" || f.JoinLevel() != feature.Redis {
-		t.Errorf("the keys are %s, and the fabric needs level %d", got, f.JoinLevel())
+	if got := mustRedis(t, f, "r", "GET n;LLEN l;DBSIZE"); got != "370 370 2" {
+		t.Errorf("the keys are %s", got)
 	}
 }
 

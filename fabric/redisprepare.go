@@ -98,7 +98,7 @@ func (v *View) keyTx(coll *schema.Collection) *KeyTx {
 		index: keyindex.Index{Reader: v.reader, Keys: v.core.keys, Collection: coll.Number}}
 }
 
-// PrepareKeys is like Prepare for a function that reads and writes the Redis keys of a collection. All members must have feature.Redis.
+// PrepareKeys is like Prepare for a function that reads and writes the Redis keys of a collection.
 //
 // It reads the store, even under the sequencer's lock. There it can conflict only with writes of the same keys in the open group.
 func (c *Core) PrepareKeys(collection string, wallMs int64, run func(*KeyTx) error) (*Prepared, error) {

@@ -13,7 +13,6 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/fabric/sequencer"
 	"github.com/selvedge-db/selvedge/internal/env"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/rows"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -40,23 +39,14 @@ const (
 	uncontendedSweepFactor = 16 // multiplies the budget if there were no recent commits
 )
 
-// buildsInBackground reports whether the index of a reference is left to upkeep. An older version that received it incomplete, in a
-// snapshot, would rely on it.
+// buildsInBackground reports whether the index of a reference is left to upkeep.
 func (ps *Promises) buildsInBackground(fk *schema.ForeignKey) (bool, error) {
 	c := ps.core
 	if before, ok := c.schema.Numbered(fk.From.Number); ok && servesReference(before, fk.Index) {
 		return true, nil // it was left to upkeep before
 	}
 	delete(c.filling, fk.Index.Number) // a build that began before the parents' collection was here has left out the orphans
-	return defersBuild(c, fk.From)
-}
-
-// defersBuild reports whether a collection is large, and no member is known to run a version that could not complete a build on it.
-func defersBuild(c *Core, coll *schema.Collection) (bool, error) {
-	if ps := &c.promises; ps.fabric == nil && ps.mixed || ps.fabric != nil && feature.Lacks(ps.fabric.FeatureLevel(), feature.Layouts) {
-		return false, nil
-	}
-	return exceedsOneRound(c, coll)
+	return exceedsOneRound(c, fk.From)
 }
 
 // exceedsOneRound reports whether a collection has too many records to scan under the sequencing lock.

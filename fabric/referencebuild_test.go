@@ -2,14 +2,12 @@ package fabric_test
 
 import (
 	"encoding/json"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/selvedge-db/selvedge/fabric"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/internal/testsize"
 	"github.com/selvedge-db/selvedge/store/kv"
 )
@@ -140,14 +138,6 @@ func TestSweepRepairsAMergeDuringTheBuild(t *testing.T) {
 	}
 }
 
-func TestReferenceIsBuiltAtOnceBesideAnOlderVersion(t *testing.T) {
-	t.Parallel()
-	all, _ := newUnlinkedShop(t, 10)
-	all[0].runBesideOlderVersion(true)
-	all[0].mustSchema(setReferences("customer->customers"))
-	all[0].expectRefusal(fabric.StillReferenced, "orders/9", remove("customers", "9"))
-}
-
 // Two replicas build references in rounds, between writes, merges, deferred truncations, snapshots and crashes. They must end like
 // the third, which does all at once.
 func TestBackgroundBuildsConverge(t *testing.T) {
@@ -238,26 +228,6 @@ func TestDeclarationCountsASelfReferringOrphanOnce(t *testing.T) {
 	all[1].must(put(t, "orders", "x", `{"customer":"nobody","first":"x"}`))
 	if exchange(all); all[1].count("orders") != 1 {
 		t.Errorf("%d orders are counted, want 1", all[1].count("orders"))
-	}
-}
-
-func TestOlderVersionGetsNoSnapshotWithUnfinishedWork(t *testing.T) {
-	t.Parallel()
-	all, _ := newUnlinkedShop(t, 10)
-	r := all[0]
-	r.deferTruncations()
-	for _, begin := range []func(){func() { r.truncateNow("orders") }, func() { r.mustSchema(setReferences("customer->customers")) }} {
-		r.must(shopWrites(t, 10)...)
-		begin()
-		during, err := r.core.OpenSnapshot("during")
-		noError(t, err)
-		r.upkeep()
-		after, err := r.core.OpenSnapshot("after")
-		noError(t, err)
-		if err := during.ForLevel(feature.Layouts - 1); fabric.CodeOf(err) != fabric.UpgradeNeeded {
-			t.Errorf("an older version gets the snapshot: %v", err)
-		}
-		noError(t, errors.Join(during.ForLevel(feature.Layouts), after.ForLevel(feature.Layouts-1), during.Close(), after.Close()))
 	}
 }
 

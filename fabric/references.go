@@ -117,16 +117,8 @@ func (v *visibility) checkParents(n *visibilityNode) error {
 		if !parent.shown {
 			return referenceError(fk, key, missingParentReason(fk, n.value, v.core.region)).in(n.collection.Name, n.key)
 		}
-		if !v.core.promises.allResolve(fk, n.value) {
-			return failure(UpgradeNeeded, "%s needs the key with its shard, %s, until all locations are upgraded", fk.Name(), key).in(n.collection.Name, n.key)
-		}
 	}
 	return nil
-}
-
-// allResolve reports whether every location finds the parent of a document. Older versions need the shard in its key.
-func (ps *Promises) allResolve(fk *schema.ForeignKey, doc value.Value) bool {
-	return !fk.OmitsShard(doc) || fk.From.Definition != nil && fk.From.Definition.HasSecret() || ps.canReserve()
 }
 
 // setsReference reports whether the transaction gives a foreign key a new value other than null.
@@ -216,7 +208,7 @@ func stillReferencedError(fk *schema.ForeignKey, first string, count int) *Error
 // index to find a concurrent reference, and must decide as locations with those releases do.
 func unindexedReferenceError(fk *schema.ForeignKey) *Error {
 	return failure(StillReferenced, "no document of %s can be removed while the reference %s has no index: the reference on %s has taken the name %s. "+
-		"Upgrade all locations, which gives it an index, or drop one of the two references",
+		"Wait until all locations are connected, which gives it an index, or drop one of the two references",
 		fk.To.Name, fk.Name(), fk.Index.Fields[0], fk.Index.Name)
 }
 
@@ -401,7 +393,7 @@ func (ps *Promises) inspectReferences(coll *schema.Collection, constraints map[s
 				return false, nil
 			}
 			key, ok := fk.Target(doc)
-			if !ok || !ps.allResolve(fk, doc) {
+			if !ok {
 				return true, nil
 			}
 			parent, found, err := ps.core.db.Get(ps.core.keys.Document(nil, fk.To.Number, key))

@@ -200,7 +200,8 @@ func TestReferencesDoNotShareAnIndex(t *testing.T) {
 
 // storeClashingPair adds a reference on a_b beside that on a.b, as older versions allowed.
 func storeClashingPair(r *replica, arrow string) {
-	r.runBesideOlderVersion(true)
+	r.oldForms = true
+	defer func() { r.oldForms = false }()
 	pair := referenceOptions("a.b"+arrow+"customers", "a_b"+arrow+"guests")
 	promises := schema.PromisesOf(pair)
 	promises.Owner = r.self

@@ -29,7 +29,7 @@ type replica struct {
 	wall     int64
 	random   *rand.Rand
 	limits   fabric.Limits
-	mixed    bool // it does not know that others read what it does
+	oldForms bool // it writes promises and messages as the first releases did
 	region   string
 	round    int // Options.BuildRound
 	disk     fabric.Disk
@@ -58,7 +58,7 @@ func (r *replica) open() {
 	if r.wrap != nil {
 		db = r.wrap(db)
 	}
-	core, err := fabric.OpenCore(db, fabric.Options{Number: 3, Random: r.random.Uint64, Limits: r.limits, Compile: compileCheck, Mixed: r.mixed, Region: r.region, BuildRound: r.round, Disk: r.disk})
+	core, err := fabric.OpenCore(db, fabric.Options{Number: 3, Random: r.random.Uint64, Limits: r.limits, Compile: compileCheck, Region: r.region, BuildRound: r.round, Disk: r.disk})
 	if err != nil {
 		r.t.Fatalf("%s: %v", r.name, err)
 	}
@@ -137,6 +137,9 @@ func (r *replica) try(t fabric.Transaction) (fabric.Receipt, error) {
 	r.t.Helper()
 	for range 5 {
 		p, err := r.core.Prepare(t, r.wall)
+		if err == nil && r.oldForms {
+			err = fabric.MakeUnstrippable(p)
+		}
 		if err != nil {
 			return fabric.Receipt{}, err
 		}
@@ -186,8 +189,12 @@ func (r *replica) must(w ...fabric.Write) fabric.Receipt {
 // schema runs a schema change; it returns its refusal.
 func (r *replica) schema(change fabric.SchemaChange) error {
 	r.t.Helper()
+	prepare := (*fabric.Core).PrepareSchema
+	if r.oldForms {
+		prepare = fabric.PrepareWholePromises
+	}
 	for {
-		p, err := r.core.PrepareSchema(change, r.wall)
+		p, err := prepare(r.core, change, r.wall)
 		if err != nil {
 			return err
 		}

@@ -72,7 +72,7 @@ func checkLaterRetainedMessageWins(t *testing.T, invariants string, rules map[st
 	}
 }
 
-func TestOlderVersionCannotJoinWhereRetainedObjectsAreAssignedWhole(t *testing.T) {
+func TestRetainedObjectsAreAssignedWholeOnceAllAreUpgraded(t *testing.T) {
 	t.Parallel()
 	for level, needs := range map[uint32]bool{feature.Repairs - 1: false, feature.Repairs: true} {
 		cfg := configOf(1)
@@ -83,8 +83,8 @@ func TestOlderVersionCannotJoinWhereRetainedObjectsAreAssignedWhole(t *testing.T
 		commit(t, f, write(t, fabric.Upsert, "s-retained", "k", `{"key":"k","value":{"on":true}}`))
 		data, _, err := f.Core().ReadLog(1, 0, 1<<20)
 		noError(t, err)
-		if assigned := !bytes.Contains(data, []byte(`"value":{`)); assigned != needs || (f.JoinLevel() == feature.Repairs) != needs {
-			t.Errorf("at the level %d the object is assigned whole: %v, and a new member needs the level %d", level, assigned, f.JoinLevel())
+		if assigned := !bytes.Contains(data, []byte(`"value":{`)); assigned != needs {
+			t.Errorf("at the level %d the object is assigned whole: %v", level, assigned)
 		}
 	}
 }

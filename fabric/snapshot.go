@@ -16,6 +16,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/fabric/sequencer"
+	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/store/kv"
 )
 
@@ -31,7 +32,7 @@ import (
 // chunkBytes is about how much one chunk holds.
 const chunkBytes = 1 << 20
 
-// chunkVersionCells is the version of chunks that may have cells. Version 1 is not written out.
+// chunkVersionCells is the version of chunks that may have cells. Chunks of version 1, from earlier releases, do not name their version.
 const chunkVersionCells = 2
 
 // SnapshotMark is how far an interrupted snapshot was taken in.
@@ -54,11 +55,8 @@ type Snapshot struct {
 	skip   []keyRange      // what stays here, in order
 	local  map[uint32]bool // numbers of local collections
 	starts [][]byte        // first key of each chunk, as far as known; nil key = end
-	older  *olderForm      // nil for a location that reads the forms of now
-	cells  bool            // its chunks have chunkVersionCells
 
-	unfinished     bool // it has the build of a reference or ttl index, or a truncation, that the receiver must complete
-	fillsExpiry    bool // likewise, the build that follows the drop of a ttl index
+	fillsExpiry    bool // it has the build that follows the drop of a ttl index, which the receiver must complete
 	hasSearchIndex bool // those of local collections stay here
 }
 
@@ -69,8 +67,7 @@ type keyRange struct{ lower, upper []byte }
 // may be given away once the commit with its Number is durable. The id names it.
 func (c *Core) OpenSnapshot(id string) (*Snapshot, error) {
 	stored := c.truncations.store.DB // the receiver gets the states of truncations, and masks the records itself
-	s := &Snapshot{core: c, id: id, reader: stored.Snapshot(), vector: c.pub.vector, number: c.pub.number, local: map[uint32]bool{}, cells: c.tables.levelStored}
-	s.unfinished = buildsReferences(c.pub.schema) || buildsReplicatedExpiry(c.pub.schema) || c.truncations.store.Unfinished()
+	s := &Snapshot{core: c, id: id, reader: stored.Snapshot(), vector: c.pub.vector, number: c.pub.number, local: map[uint32]bool{}}
 	s.fillsExpiry, s.hasSearchIndex = fillsReplicatedExpiry(c.pub.schema), hasReplicatedSearchIndex(c.pub.schema)
 	s.leave(c.keys.Space(nil, layout.Order))
 	s.leave(c.keys.Space(nil, layout.Redo))
@@ -91,6 +88,15 @@ func (c *Core) OpenSnapshot(id string) (*Snapshot, error) {
 	s.skip = sorted(s.skip)
 	s.starts = [][]byte{c.keys.Space(nil, 0)[:layout.PrefixLen]}
 	return s, nil
+}
+
+// ForLevel fails if a location with that feature level could not use the snapshot. The receiver then asks again.
+func (s *Snapshot) ForLevel(level uint32) error {
+	if s.fillsExpiry && level < feature.Repairs {
+		return failure(UpgradeNeeded, "the location that asks for a snapshot runs a version that cannot complete the drop of a ttl index: "+
+			"wait until this location has, or upgrade that one")
+	}
+	return nil
 }
 
 // sorted orders ranges, and drops those within others, so that the last one that begins at or before a key is the only
@@ -182,9 +188,7 @@ func (s *Snapshot) Chunk(index int) (data []byte, last bool, err error) {
 	}
 	defer func() { _ = it.Close() }()
 	data = make([]byte, 0, chunkBytes+chunkBytes/8)
-	if s.cells {
-		data = codec.AppendBytes(codec.AppendBytes(data, ""), []byte{chunkVersionCells})
-	}
+	data = codec.AppendBytes(codec.AppendBytes(data, ""), []byte{chunkVersionCells})
 	var next []byte
 	for ok := s.given(it, it.Next()); ok; ok = s.given(it, it.Next()) {
 		if len(data) >= chunkBytes {
@@ -196,11 +200,7 @@ func (s *Snapshot) Chunk(index int) (data []byte, last bool, err error) {
 				continue // a note on a local collection
 			}
 		}
-		key, record := it.Key(), it.Value()
-		if s.older != nil {
-			key, record = s.older.of(key, record)
-		}
-		if data, err = s.appendPair(data, key, record); err != nil {
+		if data, err = s.appendPair(data, it.Key(), it.Value()); err != nil {
 			return nil, false, err
 		}
 	}

@@ -1,17 +1,13 @@
 package fabric_test
 
 import (
-	"bytes"
 	"errors"
 	"testing"
 
 	"github.com/selvedge-db/selvedge/clock"
-	"github.com/selvedge-db/selvedge/codec"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/layout"
 	"github.com/selvedge-db/selvedge/fabric/member"
-	"github.com/selvedge-db/selvedge/internal/feature"
-	"github.com/selvedge-db/selvedge/value"
 )
 
 // TestSnapshotsLeaveLocalThingsOut takes a snapshot half, crashes, goes on, and compares what came.
@@ -52,49 +48,6 @@ func TestSnapshotsLeaveLocalThingsOut(t *testing.T) {
 	b.mustSchema(fabric.DropCollection("x"))
 	if b.text("x", "shared") == "" {
 		t.Fatal("the shared collection did not get its name when the local one was dropped")
-	}
-}
-
-// TestSnapshotsForTheReleasedVersion gives one with an index of large integers and a conflict. That program looks for the key
-// of the document behind the 9 bytes of a double, and stops at conflict records of version 2.
-func TestSnapshotsForTheReleasedVersion(t *testing.T) {
-	t.Parallel()
-	a, b := newReplica(t, "a", 1), newReplica(t, "b", 2)
-	a.found()
-	a.mustSchema(fabric.CreateCollection(fabric.CollectionSpec{Name: "c", Type: 2}, nil))
-	var x fabric.Index
-	a.mustSchema(fabric.CreateIndex("c", fabric.IndexSpec{Name: "n", Type: "persistent", Fields: []string{"n"}}, &x))
-	a.must(write(t, fabric.Insert, "c", "k", `{"n":9007199254740993}`), write(t, fabric.Insert, "c", "l", `{"n":9007199254740992}`))
-	a.join(b)
-	a.must(write(t, fabric.Insert, "c", "both", `{"n":1}`))
-	b.must(write(t, fabric.Insert, "c", "both", `{"n":2}`))
-	exchange([]*replica{a, b})
-	a.seal()
-	a.sync()
-	s := a.snapshot("s")
-	if err := s.ForLevel(feature.Forms - 1); err != nil {
-		t.Fatal(err)
-	}
-	data, _, err := s.Chunk(0)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := s.Close(); err != nil {
-		t.Fatal(err)
-	}
-	for _, key := range []string{"k", "l"} {
-		entry := append(value.AppendDoubleKey(nil, parse(t, "9007199254740992")), key...)
-		if !bytes.Contains(data, entry) {
-			t.Errorf("no entry of %s as an earlier version has it", key)
-		}
-	}
-	list, _, err := a.core.Conflicts("c", "", 10)
-	if err != nil || len(list) != 1 {
-		t.Fatalf("conflicts: %+v, %v", list, err)
-	}
-	record := codec.AppendUvarint(nil, uint64(list[0].At))
-	if !bytes.Contains(data, append([]byte{1}, record...)) || bytes.Contains(data, append([]byte{2}, record...)) {
-		t.Error("the conflict has not version 1")
 	}
 }
 

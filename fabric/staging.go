@@ -9,7 +9,6 @@ import (
 	"github.com/selvedge-db/selvedge/codec"
 	"github.com/selvedge-db/selvedge/crdt"
 	"github.com/selvedge-db/selvedge/fabric/schema"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -24,9 +23,6 @@ type Staging struct {
 
 // Create creates the collection under the temporary name spec.Name. It drops those that earlier attempts have left for the target.
 func (g Staging) Create(ctx context.Context, spec CollectionSpec, declarations map[string]value.Value) error {
-	if err := g.Fabric.Require(ctx, feature.Layouts); err != nil {
-		return err
-	}
 	_, err := g.Fabric.CreateCollectionBy(ctx, spec, func(s *schema.Schema) ([]Write, error) {
 		writes, err := CreateCollection(spec, declarations)(s)
 		if err != nil {

@@ -15,7 +15,6 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/messages"
 	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/fabric/sequencer"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/rows"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -93,11 +92,6 @@ func SetStream(name string, change StreamChange, wallMs int64) SchemaChange {
 // Alter changes the declaration of a stream.
 func (ss *Streams) Alter(ctx context.Context, name string, change StreamChange) error {
 	f := ss.fabric
-	if coll, ok := f.Collection(name); ok && !coll.Local && change.Compact != nil && *change.Compact && !f.MergesDefinitions() {
-		if err := f.Require(ctx, feature.Compaction); err != nil {
-			return err
-		}
-	}
 	return f.SchemaUpdate(ctx, SetStream(name, change, f.pipeline.wall()))
 }
 

@@ -10,7 +10,6 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/messages"
 	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/fabric/sequencer"
-	"github.com/selvedge-db/selvedge/internal/feature"
 )
 
 // A stream's messages are stored twice: in the stream, and in the replication log, which is kept for locations that lag. If a stream
@@ -20,37 +19,6 @@ import (
 //
 // Locations delete at different times, but compare checksums of their data to detect divergence. A tombstone therefore keeps the hash of
 // a deleted batch until the batch has expired everywhere.
-
-// learnStrippable switches permanently to the strippable log format, in which messages can be removed without breaking the log's hash
-// chain. It does so once all locations run a version that reads the format; locations that join later must read it too. Until then,
-// messages are logged in the older format and stay in the log until all locations have them.
-func learnStrippable(f *Fabric) {
-	core := f.Core()
-	if core.streams.strippable.Load() || !hasReplicatedStreams(f) || f.FeatureLevel() < feature.Strippable {
-		return
-	}
-	_ = f.pipeline.group(func(core *Core, _ int64) []ack {
-		if core.usable() != nil {
-			return nil
-		}
-		marker := sequencer.Put{Key: core.keys.State(layout.StateStrippable), Value: []byte{}}
-		unloggedWrite := &sequencer.Prepared{Quiet: true, Snapshot: core.seq.Number(), Puts: []sequencer.Put{marker}}
-		if core.quietly(unloggedWrite) == nil {
-			core.streams.strippable.Store(true)
-		}
-		return nil
-	})
-}
-
-// hasReplicatedStreams reports whether the fabric has a stream that is not local.
-func hasReplicatedStreams(f *Fabric) bool {
-	for _, c := range f.Core().state.Load().schema.Streams(schema.FirstNumber, math.MaxInt) {
-		if !c.Local {
-			return true
-		}
-	}
-	return false
-}
 
 // hashBody computes the hash of the body that goes into the log's hash chain. For a strippable entry it is the same with and without the messages.
 func (p *Prepared) hashBody() (err error) {

@@ -1,17 +1,13 @@
 package fabric_test
 
 import (
-	"slices"
 	"strings"
-	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/layout"
-	"github.com/selvedge-db/selvedge/internal/feature"
 )
 
 // bytesInSpace returns the size of a replica's keys and values under a key prefix.
@@ -35,14 +31,10 @@ func (r *replica) logBytes() int { return r.bytesInSpace(layout.NewKeys(3).LogSp
 
 // publishDuringOutage sets up three replicas and a stream with a retention of one hour. The replica named away has a reader,
 // and is disconnected while a publishes. Then 70 minutes pass at a and b, so the messages have expired there.
-func publishDuringOutage(t *testing.T, mixedVersions bool) (a, b, away *replica) {
+func publishDuringOutage(t *testing.T, oldForms bool) (a, b, away *replica) {
 	t.Helper()
 	a, b, away = newReplica(t, "a", 1), newReplica(t, "b", 2), newReplica(t, "away", 3)
 	all := []*replica{a, b, away}
-	for _, r := range all {
-		r.mixed = mixedVersions
-		r.open()
-	}
 	a.found() // creates the fabric
 	a.mustSchema(fabric.CreateCollection(fabric.CollectionSpec{Name: "s", Type: 2, Stream: &fabric.StreamSpec{Retention: time.Hour}}, nil))
 	a.mustSchema(fabric.CreateCollection(fabric.CollectionSpec{Name: "docs", Type: 2}, nil))
@@ -51,6 +43,7 @@ func publishDuringOutage(t *testing.T, mixedVersions bool) (a, b, away *replica)
 	a.mustSchema(fabric.CreateCollection(fabric.CollectionSpec{Name: "own", Type: 2, Local: true, Stream: &fabric.StreamSpec{Retention: time.Hour}}, nil))
 	away.storePosition("s", "reader", 1, []byte("r"))
 	large := strings.Repeat("m", 50_000)
+	a.oldForms = oldForms
 	a.publish("s", large, large)
 	a.publish("own", large)
 	if _, err := a.try(fabric.Transaction{Writes: []fabric.Write{write(t, fabric.Insert, "docs", "with", `{"n":1}`)},
@@ -144,8 +137,8 @@ func TestExpiredMessagesAreStrippedFromLogDuringOutage(t *testing.T) {
 	}
 }
 
-// Replicated messages stay in the log while a disconnected location may run a version that cannot read entries without them.
-func TestEarlierVersionsGetWholeEntries(t *testing.T) {
+// The messages that an earlier version has logged stay in the log until a disconnected location has them.
+func TestEntriesOfEarlierVersionsStayWhole(t *testing.T) {
 	t.Parallel()
 	a, b, away := publishDuringOutage(t, true)
 	before := a.logBytes()
@@ -161,41 +154,4 @@ func TestEarlierVersionsGetWholeEntries(t *testing.T) {
 	if got := readStream(t, v, "s", 0); len(got) != 3 {
 		t.Errorf("the location that was away has %d messages", len(got))
 	}
-}
-
-// A log entry is strippable if its expired messages can be removed from it. Once all members support that, older versions can
-// never join again. A feature level numbers what a version understands, and JoinLevel is the level that a new member needs.
-func TestStrippableJoinLevelIsPermanent(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		var level atomic.Uint32
-		level.Store(feature.Streams)
-		f := openWithFeatureLevel(t, level.Load)
-		defer func() { _ = f.Close() }()
-		if _, err := f.CreateCollection(t.Context(), streamSpec("s", false), nil); err != nil {
-			t.Fatal(err)
-		}
-		joinLevels := func() (out []uint32) {
-			for _, n := range []uint32{0, feature.Streams} {
-				level.Store(n)
-				out = append(out, f.JoinLevel())
-			}
-			return out
-		}
-		time.Sleep(time.Minute)
-		if got := joinLevels(); !slices.Equal(got, []uint32{feature.Strippable, feature.Streams}) {
-			t.Errorf("with an earlier version, the levels needed are %v", got)
-		}
-		level.Store(feature.Strippable)
-		time.Sleep(15 * time.Minute) // idle background maintenance runs rarely
-		if got := joinLevels(); !slices.Equal(got, []uint32{feature.Strippable, feature.Strippable}) {
-			t.Errorf("after all were upgraded, the levels needed are %v", got)
-		}
-		if err := f.SchemaUpdate(t.Context(), fabric.DropCollection("s")); err != nil {
-			t.Fatal(err)
-		}
-		if got := joinLevels(); !slices.Equal(got, []uint32{feature.Strippable, feature.Strippable}) {
-			t.Errorf("without streams, the levels needed are %v: an earlier version could join, and not read those that are created later", got)
-		}
-	})
 }

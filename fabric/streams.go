@@ -42,8 +42,6 @@ type Streams struct {
 	// awaitsWatermark is set while the deletion of expired messages waits for the watermark, the time up to which the writes of all
 	// locations are applied here (see maxWatermarkLagMs). The fabric is not idle then.
 	awaitsWatermark atomic.Bool
-	// strippable is set once all locations understand the log format that lets expired messages be cut out of an entry.
-	strippable atomic.Bool
 
 	// The sequencer's lock guards the fields below.
 
@@ -60,13 +58,7 @@ func (c *Core) Streams() *Streams { return &c.streams }
 // Streams returns the streams of the current core.
 func (f *Fabric) Streams() *Streams { return &f.Core().streams }
 
-// load initializes ss. If other locations may run earlier versions (mixedVersions), strippable is set only if the store says so.
-func (ss *Streams) load(c *Core, mixedVersions bool) error {
-	ss.core, ss.tails = c, map[uint32]messages.Tail{}
-	_, known, err := c.db.Get(c.keys.State(layout.StateStrippable))
-	ss.strippable.Store(known || !mixedVersions)
-	return err
-}
+func (ss *Streams) init(c *Core) { ss.core, ss.tails = c, map[uint32]messages.Tail{} }
 
 // StreamSpec declares a stream, as CollectionSpec.Stream.
 type StreamSpec = schema.StreamSpec
@@ -229,7 +221,7 @@ func (p *Prepared) addBatch(c *Core, coll *schema.Collection, data []byte, count
 	if coll.Local {
 		p.Local = codec.AppendChange(p.Local, change)
 	} else {
-		p.Body, p.Strippable = codec.AppendChange(p.Body, change), c.streams.strippable.Load()
+		p.Body, p.Strippable = codec.AppendChange(p.Body, change), true
 	}
 	a := pendingBatch{logOf(c, coll).NewBatch(clock.Stamp{}, data), coll.Number}
 	p.batches = append(p.batches, a)

@@ -2,7 +2,6 @@ package fabric_test
 
 import (
 	"slices"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -11,7 +10,6 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/internal/env"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/store/kv/memory"
 )
 
@@ -31,31 +29,6 @@ func openWithFeatureLevel(t *testing.T, lowestLevel func() uint32) *fabric.Fabri
 
 func streamSpec(name string, local bool) fabric.CollectionSpec {
 	return fabric.CollectionSpec{Name: name, Type: 2, Local: local, Stream: &fabric.StreamSpec{Retention: time.Hour}}
-}
-
-// A replicated stream cannot be created while a member runs a version without streams.
-func TestStreamsWaitForOldVersions(t *testing.T) {
-	t.Parallel()
-	var level atomic.Uint32
-	level.Store(feature.Streams - 1)
-	f := openWithFeatureLevel(t, level.Load)
-	defer func() { _ = f.Close() }()
-	if _, err := f.CreateCollection(t.Context(), streamSpec("all", false), nil); fabric.CodeOf(err) != fabric.UpgradeNeeded {
-		t.Errorf("beside an older program: %v", err)
-	}
-	if _, err := f.CreateCollection(t.Context(), streamSpec("own", true), nil); err != nil {
-		t.Errorf("a local stream: %v", err)
-	}
-	if needed := f.JoinLevel(); needed != 0 {
-		t.Errorf("with a local stream, level %d is needed to join", needed)
-	}
-	level.Add(1)
-	if _, err := f.CreateCollection(t.Context(), streamSpec("all", false), nil); err != nil {
-		t.Errorf("when all know streams: %v", err)
-	}
-	if needed := f.JoinLevel(); needed != feature.Streams {
-		t.Errorf("with a stream, level %d is needed to join", needed)
-	}
 }
 
 // A stream's watchers wake up when the stream is dropped or the fabric is closed.

@@ -14,7 +14,6 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/layout"
 	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/fabric/state"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/store/kv"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -33,14 +32,12 @@ import (
 type Tables struct {
 	core        *Core
 	cache       *state.Cache
-	replicates  atomic.Bool   // every location runs a version that can read replicated cells (feature.Cells)
 	coreID      func() string // returns the random id that owns this core's scratch tables
 	scratches   atomic.Uint64 // counts the calls of NewScratch
 	collections atomic.Pointer[collectionSet]
 
 	// The lock of the sequencer, the fabric's single writer, guards the fields below.
 
-	levelStored bool // the flag replicates is persisted, under layout.StateCells
 	// Cells replicate inside log entries, and are later stripped from them. The key space layout.Stripping lists the entries that still
 	// carry cells. stripCursor is a lower bound of its keys, or nil if there are none.
 	stripCursor []byte
@@ -50,17 +47,12 @@ type Tables struct {
 // Tables returns the state tables of the core.
 func (ss *Streams) Tables() *Tables { return &ss.core.tables }
 
-func (ts *Tables) load(c *Core, o *Options) (err error) {
-	if ts.core, ts.cache = c, o.StateCache; ts.cache == nil {
+func (ts *Tables) init(c *Core, cache *state.Cache) {
+	if ts.core, ts.cache = c, cache; ts.cache == nil {
 		ts.cache = state.NewCache(state.DefaultCacheBytes)
 	}
 	ts.coreID = sync.OnceValue(func() string { return strconv.FormatUint(c.random(), 36) })
 	ts.stripCursor = c.keys.Space(nil, layout.Stripping)
-	_, ts.levelStored, err = c.db.Get(c.keys.State(layout.StateCells))
-	// Mixed means that other members may run older versions. Those of a region have feature.Regions, which is above feature.Cells.
-	// A region must not wait to hear that, because a pipeline without a table does not record its data subjects.
-	ts.replicates.Store(ts.levelStored || !o.Mixed || o.Region != "")
-	return err
 }
 
 // Cache returns the cache that all tables of the location share.
@@ -75,17 +67,8 @@ func (ts *Tables) MayGrow(bytes int64) bool {
 	return bytes < ts.MaxBytes() && (f == nil || f.cfg.CheckGrowth == nil || f.cfg.CheckGrowth() == nil)
 }
 
-// Replicates reports whether replicated tables may be written. That needs feature.Cells at every location, and PartitionsCollection,
-// which stores the subscriptions that locations share. In a region it is always true.
-// Once true it stays true, even after a restart with the other members unreachable, and locations with older versions cannot join.
-func (ts *Tables) Replicates() bool {
-	if f := ts.core.streams.fabric; !ts.replicates.Load() && f != nil {
-		if _, subscribed := f.Collection(PartitionsCollection); subscribed && f.FeatureLevel() >= feature.Cells {
-			ts.replicates.Store(true)
-		}
-	}
-	return ts.replicates.Load()
-}
+// Replicates returns true.
+func (ts *Tables) Replicates() bool { return true }
 
 // NewScratch names a new local table that is deleted when the fabric is opened again, or replaced by a snapshot.
 func (ts *Tables) NewScratch() TableID {

@@ -12,7 +12,6 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/layout"
 	"github.com/selvedge-db/selvedge/fabric/state"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -153,9 +152,6 @@ func TestSnapshotsCarryOnlyReplicatedCells(t *testing.T) {
 	if size, err := s.b.core.Streams().Tables().TotalBytes(v); size != 3 || err != nil {
 		t.Errorf("the tables have %d bytes, want 3 without the scratch table: %v", size, err)
 	}
-	if err := s.a.snapshot("old").ForLevel(feature.Cells - 1); fabric.CodeOf(err) != fabric.UpgradeNeeded {
-		t.Errorf("a snapshot for an older version: %v", err)
-	}
 }
 
 // TestSnapshotChunkSample installs a chunk of format version 2. It also pins the storage keys of cells.
@@ -166,13 +162,12 @@ func TestSnapshotChunkSample(t *testing.T) {
 	if _, err := fabric.Install(r.db, 3, fabric.SnapshotMark{ID: "sample"}, chunk, true, nil, 1); err != nil {
 		t.Fatal(err)
 	}
-	r.mixed = true
 	r.open()
 	wantCells(t, r.core, id, "k=v")
 	v, tables := r.core.NewView(0), r.core.Streams().Tables()
 	defer func() { _ = v.Close() }()
-	if size, err := tables.Bytes(v, id); size != 2 || err != nil || !tables.Replicates() {
-		t.Errorf("%d bytes, replicates %v, %v", size, tables.Replicates(), err)
+	if size, err := tables.Bytes(v, id); size != 2 || err != nil {
+		t.Errorf("%d bytes, %v", size, err)
 	}
 	chunk[2]++
 	if _, err := fabric.Install(r.db, 3, fabric.SnapshotMark{ID: "newer"}, chunk, true, nil, 1); !errors.Is(err, codec.ErrNewer) {

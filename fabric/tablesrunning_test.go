@@ -4,10 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"sync/atomic"
 	"testing"
-	"testing/synctest"
-	"time"
 
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/codec"
@@ -17,7 +14,6 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/state"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/env/disk"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/store/kv"
 	"github.com/selvedge-db/selvedge/store/kv/memory"
 	"github.com/selvedge-db/selvedge/store/kv/pebble"
@@ -67,33 +63,14 @@ func commitAt(t testing.TB, f *fabric.Fabric, tx fabric.Transaction) clock.Stamp
 	return receipt.Stamp
 }
 
-// Cells, the entries of a stream consumer's state table, can be replicated only once all members support them. The fabric
-// remembers that across restarts.
-func TestCellsFeatureLevelIsRequiredAndPersisted(t *testing.T) {
+func TestCellsReplicateBeforeMembersAreHeard(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		var lowest atomic.Uint32
-		lowest.Store(feature.Cells - 1)
-		db := memory.New(memory.Options{})
-		f := openOrCreateFabric(t, db, lowest.Load)
-		prepareSubscriptions(t, f)
-		step := stepWith(cellsOf(subscribeAt(t, f), "k=1"))
-		commitAt(t, f, stepWith(cellsOf(fabric.LocalTable("x"), "k=1")))
-		time.Sleep(time.Minute)
-		if _, err := f.Commit(t.Context(), step); fabric.CodeOf(err) != fabric.UpgradeNeeded || f.JoinLevel() >= feature.Cells {
-			t.Errorf("beside an older member: %v, joining needs level %d", err, f.JoinLevel())
-		}
-		lowest.Store(feature.Cells)
-		time.Sleep(time.Hour)
-		noError(t, f.Close())
-
-		lowest.Store(0) // the members' levels are unknown after the restart
-		f = openOrCreateFabric(t, db, lowest.Load)
-		defer func() { _ = f.Close() }()
-		if commitAt(t, f, step); f.JoinLevel() != feature.Cells {
-			t.Errorf("joining needs level %d", f.JoinLevel())
-		}
-	})
+	f := openOrCreateFabric(t, memory.New(memory.Options{}), func() uint32 { return 0 })
+	defer func() { _ = f.Close() }()
+	prepareSubscriptions(t, f)
+	table := subscribeAt(t, f)
+	commitAt(t, f, stepWith(cellsOf(table, "k=1")))
+	wantCells(t, f.Core(), table, "k=1")
 }
 
 func TestCellsInInteractiveTransactions(t *testing.T) {

@@ -40,11 +40,6 @@ func (ts *Tables) upkeep(wallMs int64) (more bool, err error) {
 	if batchChangesLog || c.Self() == 0 {
 		return false, nil
 	}
-	// Only subscriptions that all locations share write replicated tables. If the fabric uses those, and every replica runs a
-	// version that can read such tables, persist the latter fact.
-	if _, subscribed := c.schema.Collection(PartitionsCollection); subscribed && ts.replicates.Load() {
-		ts.storeFeatureLevel()
-	}
 	if more, err = ts.stripLog(); err != nil {
 		return false, err
 	}

@@ -118,16 +118,13 @@ func (ts *Tables) checkOwner(p *Prepared, w *CellsWrite) *Error {
 	return nil
 }
 
-// checkReplicated refuses a write that another location could not read, or that lacks a PartitionWrite of its subscription. The
+// checkReplicated refuses a write that lacks a PartitionWrite of its subscription. The
 // PartitionWrite fences off former owners of the partition, which error messages call a slice.
 func (ts *Tables) checkReplicated(t *Transaction, id TableID) *Error {
 	prefix := PartitionKey(id.owner.id, "")
 	fences := func(w PositionWrite) bool { return w.Partition != nil && strings.HasPrefix(w.Partition.Key, prefix) }
 	if !slices.ContainsFunc(t.Positions, fences) {
 		return failure(BadArgument, "a replicated state table is written only with the position of a slice of its subscription")
-	}
-	if !ts.Replicates() {
-		return failure(UpgradeNeeded, "a location is unreachable or runs a version that cannot read state tables: upgrade all locations")
 	}
 	return nil
 }
@@ -206,16 +203,5 @@ func (ts *Tables) queueForStripping(batch kv.Batch, stamp clock.Stamp) {
 	batch.Set(key, nil)
 	if ts.stripCursor == nil || bytes.Compare(key, ts.stripCursor) < 0 {
 		ts.stripCursor = key
-	}
-	ts.replicates.Store(true)
-	ts.storeFeatureLevel()
-}
-
-// storeFeatureLevel records in the open group commit that all replicas support replicated tables (feature.Cells). The tables then stay writable
-// after a restart, even if the other replicas cannot be asked.
-func (ts *Tables) storeFeatureLevel() {
-	if !ts.levelStored {
-		ts.core.seq.Set(ts.core.keys.State(layout.StateCells), nil)
-		ts.levelStored = true
 	}
 }

@@ -17,14 +17,8 @@ import (
 const largeCollectionBytes = 8 << 20
 
 // Truncate empties a collection with one log entry, in the open group. It fails with TooLarge if the documents must be removed in
-// transactions instead. All members must run this version.
+// transactions instead.
 func (c *Core) Truncate(name string, wallMs int64) (clock.Stamp, error) {
-	return c.truncations.commit(name, wallMs, true)
-}
-
-// commit is Core.Truncate. mayDefer says that all members can read a deferred truncation.
-func (ts *truncations) commit(name string, wallMs int64, mayDefer bool) (clock.Stamp, error) {
-	c := ts.core
 	if err := c.usable(); err != nil {
 		return clock.Stamp{}, err
 	}
@@ -38,13 +32,19 @@ func (ts *truncations) commit(name string, wallMs int64, mayDefer bool) (clock.S
 	if collection.ReadOnly {
 		return clock.Stamp{}, readOnlyError(collection)
 	}
-	data, err := ts.plan(collection, mayDefer)
+	data, err := c.truncations.plan(collection)
 	if err != nil {
 		return clock.Stamp{}, err
 	}
 	if err := checkTruncatable(c, collection); err != nil {
 		return clock.Stamp{}, err
 	}
+	return c.truncations.commit(collection, data, wallMs)
+}
+
+// commit logs and applies a truncation. data is the result of plan.
+func (ts *truncations) commit(collection *schema.Collection, data []byte, wallMs int64) (clock.Stamp, error) {
+	c := ts.core
 	change := codec.AppendChange(nil, codec.Change{Kind: codec.Truncate, Collection: collection.StoredName(), Generation: collection.Generation, Data: data})
 	p := sequencer.Prepared{Snapshot: c.seq.Number(), Body: change}
 	if collection.Local {
@@ -74,9 +74,9 @@ func (ts *truncations) commit(name string, wallMs int64, mayDefer bool) (clock.S
 	return stamp, nil
 }
 
-// plan returns the data of the log entry's change, which is empty if every location must rewrite all records at once, as older versions do.
-func (ts *truncations) plan(coll *schema.Collection, mayDefer bool) ([]byte, error) {
-	if fields, ok := uniqueFields(coll); ok && mayDefer && canMask(coll, fields) {
+// plan returns the data of the log entry's change, which is empty for a stream or time series.
+func (ts *truncations) plan(coll *schema.Collection) ([]byte, error) {
+	if fields, ok := uniqueFields(coll); ok && canMask(coll, fields) {
 		if large, err := ts.isLarge(coll); large || err != nil {
 			return truncation.EncodeChange(fields), err
 		}
@@ -99,7 +99,7 @@ func (ts *truncations) plan(coll *schema.Collection, mayDefer bool) ([]byte, err
 	if err == nil && exceeds {
 		err = tooLarge(TruncateLimit, "collection %s holds more than the %d bytes that can be emptied at once: drop it and create it anew, or remove documents in parts", coll.Name, limit).in(coll.Name, "")
 	}
-	if err != nil || !mayDefer || !coll.HoldsDocuments() {
+	if err != nil || !coll.HoldsDocuments() {
 		return nil, err
 	}
 	return truncation.EncodeChange(nil), nil

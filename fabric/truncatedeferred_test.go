@@ -239,9 +239,9 @@ func TestDeferredTruncationsConverge(t *testing.T) {
 	}
 }
 
-func TestDeferredTruncationMeetsFollowersTransactionsAndOlderMembers(t *testing.T) {
+func TestDeferredTruncationMeetsFollowersAndTransactions(t *testing.T) {
 	t.Parallel()
-	for _, level := range []uint32{feature.Layouts - 1, feature.Layouts} {
+	for _, level := range []uint32{0, feature.Current} {
 		synctest.Test(t, func(t *testing.T) {
 			s, cfg := &fabrictest.Store{DB: memory.New(memory.Options{})}, configOf(1)
 			cfg.Options.Limits.TruncateDocs, cfg.Feature = 1, func() uint32 { return level }
@@ -254,12 +254,12 @@ func TestDeferredTruncationMeetsFollowersTransactionsAndOlderMembers(t *testing.
 			if _, err := tx.Commit(t.Context(), fabric.TxCommit{}); fabric.CodeOf(err) != fabric.Conflict {
 				t.Errorf("a transaction that has read a truncated document: %v", err)
 			}
-			for _, deferred := range []bool{level == feature.Layouts, false} {
+			for _, deferred := range []bool{true, false} {
 				for _, f := range []*fabric.Fabric{running, followed} {
 					v := f.View()
 					docs, err := v.Scan("c", "", 10, false)
-					if noError(t, errors.Join(err, v.Close())); len(docs) > 0 || (f.JoinLevel() == feature.Layouts) != deferred {
-						t.Errorf("level %d: %d documents are left, and a new member needs level %d", level, len(docs), f.JoinLevel())
+					if noError(t, errors.Join(err, v.Close())); len(docs) > 0 || fabric.IsTruncating(f) != deferred {
+						t.Errorf("level %d: %d documents are left, and the truncation is deferred: %v", level, len(docs), !deferred)
 					}
 				}
 				time.Sleep(time.Minute)

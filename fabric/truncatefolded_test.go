@@ -2,12 +2,13 @@ package fabric_test
 
 import (
 	"encoding/hex"
+	"slices"
 	"testing"
-	"testing/synctest"
-	"time"
 
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/codec"
+	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/layout"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/store/kv/memory"
 )
 
@@ -42,36 +43,52 @@ func TestTruncationThatMissedAnEarlierRemovalConverges(t *testing.T) {
 	}
 }
 
-// An older version gives tombstones the stamp of a truncation, and a location that has heard of none must not follow it.
+// An older version gives tombstones the stamp of a truncation, and a location that has heard of no member must not follow it.
 func TestTruncationSparesTombstonesBeforeMembersAreHeard(t *testing.T) {
 	t.Parallel()
-	for level, sample := range map[uint32]string{feature.Layouts - 1: "0000000100000002", feature.Layouts: "000000010000000200000000"} {
-		synctest.Test(t, func(t *testing.T) {
-			db, cfg, keys := memory.New(memory.Options{}), configOf(1), layout.NewKeys(1)
-			stored := func(key []byte) string {
-				record, _, err := db.Get(key)
-				noError(t, err)
-				return hex.EncodeToString(record)
-			}
-			cfg.Feature = func() uint32 { return level }
-			f := openRunning(t, db, cfg)
-			noError(t, f.AppendMember(t.Context(), secondMember))
-			commit(t, f, insertion("a"))
-			commit(t, f, remove("c", "a"))
-			time.Sleep(time.Minute)
-			noError(t, f.Close())
-			if got := stored(keys.State(layout.StateUpgraded)); got != sample {
-				t.Errorf("level %d is stored as %s", level, got)
-			}
-			cfg.Feature = func() uint32 { return 0 }
-			f = openRunning(t, db, cfg)
-			coll, _ := f.Collection("c")
-			dkey := keys.Document(nil, coll.Number, "a")
-			before := stored(dkey)
-			noError(t, f.Truncate(t.Context(), "c"))
-			if spared := stored(dkey) == before; spared != (level == feature.Layouts) {
-				t.Errorf("level %d: the tombstone is spared: %v", level, spared)
-			}
-		})
+	db, cfg := memory.New(memory.Options{}), configOf(1)
+	cfg.Feature = func() uint32 { return 0 }
+	f := openRunning(t, db, cfg)
+	noError(t, f.AppendMember(t.Context(), secondMember))
+	commit(t, f, insertion("a"))
+	commit(t, f, remove("c", "a"))
+	coll, _ := f.Collection("c")
+	tombstone := func() string {
+		record, _, err := db.Get(layout.NewKeys(1).Document(nil, coll.Number, "a"))
+		noError(t, err)
+		return hex.EncodeToString(record)
+	}
+	before := tombstone()
+	noError(t, f.Truncate(t.Context(), "c"))
+	if after := tombstone(); before == "" || after != before {
+		t.Errorf("the tombstone was %s, and is %s", before, after)
+	}
+}
+
+// Such an entry is never deferred, and rewrites the tombstones at every location.
+func TestTruncationOfAnEarlierVersionIsApplied(t *testing.T) {
+	t.Parallel()
+	all, _ := newUnlinkedShop(t, 3)
+	a, b := all[0], all[1]
+	b.deferTruncations()
+	a.must(remove("customers", "0"))
+	exchange(all)
+	a.do(func() error { return fabric.TruncateWithoutData(a.core, "customers", a.wall) })
+	exchange(all)
+	for _, r := range all {
+		v := r.core.NewView(r.wall)
+		coll, _ := v.Collection("customers")
+		keys := v.Ground().Keys
+		noError(t, v.Close())
+		var stamps []clock.Stamp
+		for _, key := range []string{"0", "1", "2"} {
+			record, _, err := r.db.Get(keys.Document(nil, coll.Number, key))
+			noError(t, err)
+			stamp, _ := codec.RecordRev(record)
+			stamps = append(stamps, stamp)
+		}
+		if r.count("customers") != 0 || len(slices.Compact(stamps)) != 1 {
+			t.Errorf("%s has %d customers, and tombstones with the stamps %v", r.name, r.count("customers"), stamps)
+		}
 	}
 }

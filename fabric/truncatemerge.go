@@ -21,7 +21,7 @@ type truncationMerge struct {
 	*merging
 	coll     *schema.Collection
 	fields   []string // of unique keys, which it clears
-	mayDefer bool     // its origin knew that all members can read the state of a deferred truncation
+	mayDefer bool     // false in the entries of earlier versions, which rewrite all records at once
 	deferred bool
 	removal  truncation.Removal
 	unseen   map[string]bool // the store keys of the documents that concurrent entries have written
@@ -69,7 +69,7 @@ func (m *merging) mergeTruncations(d *writing, doc *crdt.Document) error {
 	return state.ClearFields(doc, m.entry.Stamp)
 }
 
-// findConcurrent sets t.unseen and the floor of the removal. Beside older versions, which spare no tombstone, the floor stays zero.
+// findConcurrent sets t.unseen and the floor of the removal. The entries of earlier versions spare no tombstone, so their floor stays zero.
 func (t *truncationMerge) findConcurrent() error {
 	if !t.mayDefer {
 		return nil

@@ -8,7 +8,6 @@ import (
 
 	"github.com/selvedge-db/selvedge/codec"
 	"github.com/selvedge-db/selvedge/fabric"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/internal/testsize"
 	"github.com/selvedge-db/selvedge/store/kv/memory"
 )
@@ -162,7 +161,7 @@ func TestRetainedParentsAreFoundBesideCommitsAfterARestart(t *testing.T) {
 		past, err := b.core.Past(a.self, end)
 		noError(t, err)
 		cfg := configOf(3)
-		cfg.Options.Limits.TruncateDocs, cfg.Feature = 1, func() uint32 { return feature.Layouts }
+		cfg.Options.Limits.TruncateDocs = 1
 		release(a)
 		data, _, err := a.core.ReadLog(a.self, end, 4096)
 		noError(t, err)
@@ -181,7 +180,7 @@ func TestRetainedParentsAreFoundBesideCommitsAfterARestart(t *testing.T) {
 func TestOriginScansForRetainedParentsBesideCommits(t *testing.T) {
 	t.Parallel()
 	db, cfg := memory.New(memory.Options{}), configOf(1)
-	cfg.Options.Limits.TruncateDocs, cfg.Feature = 1, func() uint32 { return feature.Layouts }
+	cfg.Options.Limits.TruncateDocs = 1
 	f := openRunning(t, db, cfg)
 	create(t, f, "customers", nil)
 	noError(t, f.SchemaUpdate(t.Context(), collectionOf("orders", "customer->customers")))

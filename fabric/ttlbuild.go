@@ -28,12 +28,7 @@ func buildsExpiry(coll *schema.Collection) bool {
 	return coll.FillsExpiry || slices.ContainsFunc(coll.Indexes, func(x schema.Index) bool { return x.Type == schema.TTL && !x.Ready })
 }
 
-// buildsReplicatedExpiry reports whether a snapshot may lack expiry entries, which an older version would never add.
-func buildsReplicatedExpiry(s *schema.Schema) bool {
-	return slices.ContainsFunc(s.WithUpkeep(), func(coll *schema.Collection) bool { return !coll.Local && buildsExpiry(coll) })
-}
-
-// fillsReplicatedExpiry is buildsReplicatedExpiry for the builds that follow a drop, which need feature.Repairs.
+// fillsReplicatedExpiry reports whether a snapshot may lack the expiry entries of a build that follows a drop, which needs feature.Repairs.
 func fillsReplicatedExpiry(s *schema.Schema) bool {
 	return slices.ContainsFunc(s.WithUpkeep(), func(coll *schema.Collection) bool { return !coll.Local && coll.FillsExpiry })
 }
@@ -47,7 +42,7 @@ func defersExpiry(c *Core, was, now *schema.Collection) (bool, error) {
 	if was.Expires != now.Expires || !slices.ContainsFunc(now.Indexes, isPlainTTL) || slices.ContainsFunc(now.Indexes, isFilledAtOnce) {
 		return false, nil
 	}
-	return defersBuild(c, now)
+	return exceedsOneRound(c, now)
 }
 
 // isPlainTTL reports whether x is a ttl index that upkeep can build by itself.

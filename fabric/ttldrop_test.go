@@ -114,22 +114,6 @@ func TestRandomTTLDropsConverge(t *testing.T) {
 	}
 }
 
-func TestExpiriesOfATTLDropKeepOlderVersionsOut(t *testing.T) {
-	t.Parallel()
-	for level, want := range map[uint32]uint32{0: 0, feature.MergedDefinitions - 1: 0, feature.MergedDefinitions: feature.MergedDefinitions} {
-		f := openWithFeatureLevel(t, func() uint32 { return level })
-		noError(t, f.AppendMember(t.Context(), secondMember)) // its silence keeps expired documents from being purged
-		create(t, f, "c", nil)
-		_, _, err := f.CreateIndex(t.Context(), "c", fabric.IndexSpec{Name: "t", Type: schema.TTL, Fields: []string{"t"}})
-		noError(t, err)
-		commit(t, f, put(t, "c", "expired", `{"t":1}`))
-		if _, err := f.DropIndex(t.Context(), "c", "t"); err != nil || f.JoinLevel() != want {
-			t.Errorf("at level %d: %v, and a join needs level %d, want %d", level, err, f.JoinLevel(), want)
-		}
-		noError(t, f.Close())
-	}
-}
-
 // The expired documents exceed a transaction, and the partition keeps them from being purged.
 func TestTTLDropSweepsExpiredDocuments(t *testing.T) {
 	t.Parallel()

@@ -1,7 +1,5 @@
 package fabric
 
-import "github.com/selvedge-db/selvedge/internal/feature"
-
 // txKey is what an interactive or salvaged transaction adds to its idempotency record.
 type txKey struct {
 	once    string   // see Tx.Once
@@ -22,12 +20,8 @@ func (t *Tx) HasWrites() bool {
 }
 
 // StandFor names the request that the transaction carries out, so that RepeatedRequest can tell a repeat from another request with the
-// same idempotency key. It does nothing while an older member would take that record for another request's.
-func (t *Tx) StandFor(request *Transaction) {
-	if t.fabric.FeatureLevel() >= feature.KeyedWrites {
-		t.key.asked = request.request()
-	}
-}
+// same idempotency key.
+func (t *Tx) StandFor(request *Transaction) { t.key.asked = request.request() }
 
 // Repeated returns the receipt of an interactive transaction that was committed under an idempotency key.
 func (f *Fabric) Repeated(key string) (done Receipt, before bool, err error) {

@@ -215,7 +215,7 @@ func uniqueBuildsRound(ctx context.Context, f *Fabric, failures *upkeepFailures)
 func declareUnique(c *Core, collection string, spec IndexSpec, made *Index, wallMs int64) (b *uniqueBuild, err error) {
 	p := c.begin(wallMs, true)
 	if coll, ok := c.schema.Collection(collection); ok && spec.Type != schema.TTL { // a ttl index that fails must not have expired documents
-		if p.defersUnique, err = defersBuild(c, coll); err != nil {
+		if p.defersUnique, err = exceedsOneRound(c, coll); err != nil {
 			return nil, err
 		}
 	}

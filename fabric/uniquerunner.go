@@ -12,7 +12,6 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/fabric/spanning"
 	"github.com/selvedge-db/selvedge/internal/env"
-	"github.com/selvedge-db/selvedge/internal/feature"
 )
 
 // Peers reaches the scopes of one database: a parent fabric and its regions.
@@ -155,7 +154,7 @@ func (r Reservations) awaitStable(ctx context.Context, call *SpanningCall) error
 func (r Reservations) Report(ctx context.Context, coll *Collection, fields []string) (report spanning.Report, err error) {
 	k := coll.SpanningKey(fields)
 	if k == nil {
-		return report, failure(UpgradeNeeded, "some location cannot reserve unique values yet")
+		return report, failure(UpgradeNeeded, "an earlier version has declared the unique key, and its values are not reserved yet")
 	}
 	err = r.Fabric.pipeline.drive(ctx, report.Collect(k))
 	return report, err
@@ -264,22 +263,18 @@ func (r Reservations) obsoleteRecords(after string) (removals []Write, next stri
 	return removals, next, err
 }
 
-// addSecrets turns on the reservations of keys that were declared while some location could not make them. It reports whether there were any.
+// addSecrets turns on the reservations of keys that an earlier version has declared without a secret. It reports whether there were any.
 func (r Reservations) addSecrets(ctx context.Context) (found bool) {
 	f := r.Fabric
 	for _, coll := range f.Schema().WithUpkeep() {
 		if !coll.DefinitionOnly() || !coll.Definition.NeedsSecret() {
 			continue
 		}
-		if found = true; r.isAnchor() && f.Promises().canReserve() {
+		if found = true; r.isAnchor() {
 			_ = f.SchemaUpdate(ctx, setOptionIfUnchanged(coll, schema.ExtraUniqueSecret, f.Promises().NewSecret())) // Run tries again
 		}
 	}
 	return found
-}
-
-func (ps *Promises) canReserve() bool {
-	return ps.fabric == nil || ps.fabric.FeatureLevel() >= feature.Layouts
 }
 
 // NewSecret returns a random key for the hashes of unique values, as a JSON string.

@@ -1,11 +1,14 @@
 package fabric_test
 
 import (
+	"encoding/hex"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/layout"
 	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/feature"
@@ -25,32 +28,31 @@ func TestUpgradedMembersAreKnownAfterARestart(t *testing.T) {
 			work(f)
 			noError(t, env.Sleep(t.Context(), env.Real().Clock, time.Minute))
 		}
-		want := func(merges bool, when string) func(*fabric.Fabric) {
+		wantUpgraded := func(want bool, when string) func(*fabric.Fabric) {
 			return func(f *fabric.Fabric) {
-				if f.MergesDefinitions() != merges {
-					t.Errorf("%s: definitions merge: %v", when, !merges)
+				if got := fabric.LastKnownLevel(f) == feature.Repairs; got != want {
+					t.Errorf("%s: all members count as upgraded: %v", when, got)
 				}
 			}
 		}
-		run(feature.Current, func(f *fabric.Fabric) {
+		wantStored := func(sample string) {
+			if record, _, err := db.Get(layout.NewKeys(1).State(layout.StateUpgraded)); err != nil || hex.EncodeToString(record) != sample {
+				t.Errorf("the level is stored as %x, want %s: %v", record, sample, err)
+			}
+		}
+		run(feature.Repairs, func(f *fabric.Fabric) {
 			noError(t, f.Create(t.Context(), member.Change{Kind: member.Create, Origin: 1, Fabric: "f", Name: "a", Address: "a:1"}))
 			noError(t, f.AppendMember(t.Context(), secondMember))
-			_, err := f.CreateCollection(t.Context(), streamSpec("s", false), nil)
-			noError(t, err)
 		})
+		wantStored("0000000100000002" + strings.Repeat("00000000", 4))
+		run(feature.Repairs-1, wantUpgraded(false, "after a downgrade"))
+		wantStored("0000000100000002" + strings.Repeat("00000000", 3))
+		run(0, wantUpgraded(false, "after a downgrade and a restart"))
+		run(feature.Repairs, wantUpgraded(true, "after the upgrade"))
 		run(0, func(f *fabric.Fabric) {
-			noError(t, f.Streams().Alter(t.Context(), "s", fabric.StreamChange{Compact: new(true)}))
-			if s, _ := f.Collection("s"); !s.HasParts {
-				t.Error("after a restart in a partition, the settings of a stream are written whole")
-			}
-		})
-		run(feature.MergedDefinitions-1, want(false, "after a downgrade"))
-		run(0, want(false, "after a downgrade and a restart"))
-		run(feature.Current, want(true, "after the upgrade"))
-		run(0, func(f *fabric.Fabric) {
-			want(true, "after the upgrade and a restart")(f)
+			wantUpgraded(true, "after the upgrade and a restart")(f)
 			noError(t, f.AppendMember(t.Context(), member.Change{Kind: member.Join, Origin: 3, Name: "c", Address: "c:1"}))
 		})
-		run(0, want(false, "beside a member that was never heard"))
+		run(0, wantUpgraded(false, "beside a member that was never heard"))
 	})
 }

@@ -43,11 +43,7 @@ func (f *Fabric) upkeepLoop(ctx context.Context) {
 		if core.promises.owners.hasWork(core.state.Load().members) {
 			core.promises.owners.notify()
 		}
-		// During a rolling upgrade, some features wait until all locations support them: merging definitions, stripping expired messages
-		// from log entries, and replicating the state of stream jobs and subscriptions. These calls remember that support once it is there.
 		storeUpgradedMembers(f)
-		learnStrippable(f)
-		core.tables.Replicates()
 		// With recent writes, renew in every round. Without them, renew once per idleInterval, even if other work keeps rounds
 		// frequent (interval is 0). A longer interval means that there are no peers to renew for.
 		renewCeiling := !f.pipeline.idle() || interval == idleInterval || interval == 0 && round%roundsPerIdleRenewal == 0

@@ -32,7 +32,6 @@ import (
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/messages"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/stream/delivery"
 	"github.com/selvedge-db/selvedge/stream/subscription"
 )
@@ -186,7 +185,7 @@ const regionMark = "."
 
 // IDSuffix returns what the ids of a region end with, because the clocks of two scopes can give the same MessageID.
 func IDSuffix(f *fabric.Fabric) string {
-	if f.Scope.Region == "" || feature.Lacks(f.FeatureLevel(), feature.Layouts) { // an older member would refuse such ids
+	if f.Scope.Region == "" {
 		return ""
 	}
 	return regionMark + f.Scope.Region

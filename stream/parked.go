@@ -41,7 +41,7 @@ func (t ParkedTable) ReadParked(read func(*parking.View) error) error {
 func (t ParkedTable) OpenForWrite(snapshot *fabric.View, coll *fabric.Collection) (*parking.View, error) {
 	view, err := t.openForRead(snapshot, coll)
 	if tables := t.Log.Core.Streams().Tables(); err == nil {
-		view.Accepts = tables.MayGrow(view.Table.Bytes()) && (!t.Replicated || tables.Replicates())
+		view.Accepts = tables.MayGrow(view.Table.Bytes())
 	}
 	return view, err
 }

@@ -27,7 +27,7 @@ func (p pattern) String() string { return p.text }
 func Regexp(text string) (*regexp.Regexp, error) { return compileRegexp(text, true) }
 
 // compileRegexp implements Regexp. largeClasses allows many repetitions of a large character class, as in \pL{1,255}. Without
-// it, compileRegexp accepts only what versions below feature.LargeClasses accept.
+// it, compileRegexp accepts only what the first releases accepted.
 func compileRegexp(text string, largeClasses bool) (*regexp.Regexp, error) {
 	if len(text) > maxRegexpBytes {
 		return nil, errors.New("the regular expression is too long")

@@ -12,7 +12,6 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/blob"
 	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/fabric/schema"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -187,20 +186,6 @@ func TestConcurrentUploads(t *testing.T) {
 		w.reclaim()
 		a.wantFiles(one, x, y)
 		b.wantFiles(one, x, y)
-	})
-}
-
-func TestFirstUploadNeedsOnlyTheLastKnownLevel(t *testing.T) {
-	t.Parallel()
-	withWorld(t, 2, func(w *world, a, _ *location) {
-		for _, level := range []uint32{feature.Files - 1, feature.Files} {
-			w.level.Store(level)
-			w.skip(0)
-			w.level.Store(0)
-			if err := Ensure(w.Context(), a.f, "c"); (err == nil) != (level == feature.Files) || (err == nil) != (a.f.JoinLevel() == feature.Files) {
-				w.Fatalf("level %d: %v, and joining needs %d", level, err, a.f.JoinLevel())
-			}
-		}
 	})
 }
 

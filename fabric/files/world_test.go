@@ -18,7 +18,6 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/blob"
 	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/internal/env"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/store/kv/memory"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -28,7 +27,6 @@ type world struct {
 	*testing.T
 	env.Clock
 	skippedMs atomic.Int64
-	level     atomic.Uint32
 	all       []*location
 }
 
@@ -46,7 +44,6 @@ func (w *world) WallMs() int64 { return w.Clock.WallMs() + w.skippedMs.Load() }
 func withWorld(t *testing.T, locations int, test func(w *world, first, last *location)) {
 	synctest.Test(t, func(t *testing.T) {
 		w := &world{T: t, Clock: env.Real().Clock}
-		w.level.Store(feature.Current)
 		first := w.open()
 		w.check(first.f.Create(t.Context(), member.Change{Kind: member.Create, Origin: 1, Fabric: "test", Name: "1"}))
 		first.create(fabric.CollectionSpec{Name: "c", Expires: true})
@@ -71,7 +68,7 @@ func (w *world) open() *location {
 	machine, limits := env.Real(), fabric.DefaultLimits()
 	machine.Clock, machine.Rand, limits.DocumentBytes = w, env.Seeded(uint64(len(w.all))), 16<<10 // less than a chunk
 	limits.History.Bytes = historyBytes
-	f, err := fabric.Open(fabric.Config{Name: "test", DB: memory.New(memory.Options{}), Env: machine, Feature: w.level.Load, Options: fabric.Options{Number: 1, Limits: limits}})
+	f, err := fabric.Open(fabric.Config{Name: "test", DB: memory.New(memory.Options{}), Env: machine, Options: fabric.Options{Number: 1, Limits: limits}})
 	w.check(err)
 	w.Cleanup(func() { _ = f.Close() })
 	l := &location{world: w, f: f, reclaimer: Reclaimer{Fabric: f}, reports: map[*location]fabric.Progress{}}

@@ -107,20 +107,3 @@ func Current(typ string, writtenVersion byte) bool {
 	version := Version(typ)
 	return writtenVersion != Filling && writtenVersion >= version && writtenVersion <= max(version, lastSharedVersion)
 }
-
-// OlderVersion returns the version that an index has in a snapshot whose entries OlderEntry has converted.
-func OlderVersion(version byte) byte { return min(FromSnapshot(version), lastSharedVersion) }
-
-// OlderEntry converts an entry for programs without exact integers, which would take an integer's offset for a part of the
-// document's key. HasValues must hold for the index.
-func OlderEntry(x *schema.Index, entry []byte) []byte {
-	out, rest := make([]byte, 0, len(entry)), entry
-	for range x.Fields {
-		v, after, err := value.DecodeKey(rest)
-		if err != nil {
-			return entry // the entry is already in the older form
-		}
-		out, rest = value.AppendDoubleKey(out, v), after
-	}
-	return append(out, rest...)
-}

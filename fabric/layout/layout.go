@@ -85,9 +85,9 @@ const (
 	StatePositions  = 'u' // + identity of a stream, 0 and a name: how far the one with that name has come
 	StateSkipped    = 'U' // likewise: how many messages went before the reader had passed them
 	StateRecords    = 'R' // + a key of the caller: a record of this location, see fabric.RecordWrite
-	StateStrippable = 'e' // there when every member reads entries whose payloads can leave the log
-	StateCells      = 'c' // there when every member reads the cells of state tables
-	StateUpgraded   = 'l' // the origins, u32 each, of the members when all were last known to merge definitions; then a 0 each for feature.Layouts, feature.Files and feature.Redis
+	StateStrippable = 'e' // an empty marker of releases up to 0.4.0, which is ignored
+	StateCells      = 'c' // likewise
+	StateUpgraded   = 'l' // the origins, u32 each, of the members when all were last heard; then a 0 for each of the feature levels 31, 35, 36 and 37 that all had
 )
 
 // PrefixLen is the length of a fabric's prefix.

@@ -12,7 +12,6 @@ import (
 	"strings"
 
 	"github.com/selvedge-db/selvedge/fabric"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/internal/invariant"
 )
 
@@ -97,20 +96,19 @@ const (
 // collection is one row of the table.
 type collection struct {
 	name             string
-	visible          bool   // API operations and queries may read it
-	local            bool   // it does not replicate
-	expires          bool   // its documents can expire
-	strong           bool   // single-writer: only one location at a time may write each document
-	noModel          bool   // CollectionSpec.Model stays empty, to match what released versions created
-	level            uint32 // version gate: all locations of the fabric must support it before the creation
-	createdElsewhere bool   // Ensure does not create it: package fabric or an API operation does
+	visible          bool // API operations and queries may read it
+	local            bool // it does not replicate
+	expires          bool // its documents can expire
+	strong           bool // single-writer: only one location at a time may write each document
+	noModel          bool // CollectionSpec.Model stays empty, to match what released versions created
+	createdElsewhere bool // Ensure does not create it: package fabric or an API operation does
 }
 
 var table = []collection{
 	{name: Locations, noModel: true},
 	{name: Fabrics, noModel: true},
 	{name: Tenants},
-	{name: TenantNames, strong: true, level: feature.Promises},
+	{name: TenantNames, strong: true},
 	{name: RegionClaims},
 	{name: ReservedNames},
 	{name: Users},
@@ -123,8 +121,8 @@ var table = []collection{
 	{name: Owners, createdElsewhere: true},
 	{name: UniqueValues, createdElsewhere: true},
 	{name: References, createdElsewhere: true},
-	{name: Partitions, strong: true, level: feature.GlobalSubscriptions},
-	{name: Materialized, level: feature.Materialized},
+	{name: Partitions, strong: true},
+	{name: Materialized},
 	{name: Pipelines},
 	{name: PipelineStates, local: true},
 	{name: Functions},
@@ -134,30 +132,30 @@ var table = []collection{
 	{name: QueryFunctions},
 	{name: Schedules, strong: true},
 	{name: Timers, expires: true},
-	{name: StreamTTL, level: feature.ReferenceWorkers},
+	{name: StreamTTL},
 	{name: LocalStreamTTL, local: true},
 	{name: MQTTClients, expires: true},
-	{name: Application, strong: true, level: feature.Applications},
-	{name: AppliedData, level: feature.Applications},
+	{name: Application, strong: true},
+	{name: AppliedData},
 	{name: LateWrites},
 	{name: LocalLateWrites, local: true},
-	{name: Site, level: feature.Applications},
-	{name: EndUsers, level: feature.Applications},
-	{name: Revocations, expires: true, level: feature.Applications},
+	{name: Site},
+	{name: EndUsers},
+	{name: Revocations, expires: true},
 	{name: Subjects, strong: true},
 	{name: Confirmations},
 	{name: Exports},
 	{name: ExportCursors, strong: true},
-	{name: Gatherers, level: feature.Layouts},
-	{name: Views, level: feature.Search},
-	{name: Analyzers, level: feature.Search},
-	{name: Files, level: feature.Files},
-	{name: FileChunks, level: feature.Files},
-	{name: LocalFiles, local: true, level: feature.Files},
-	{name: LocalFileChunks, local: true, level: feature.Files},
-	{name: Redis, level: feature.Redis},
-	{name: Devices, level: feature.Files},
-	{name: Takeovers, strong: true, level: feature.Files},
+	{name: Gatherers},
+	{name: Views},
+	{name: Analyzers},
+	{name: Files},
+	{name: FileChunks},
+	{name: LocalFiles, local: true},
+	{name: LocalFileChunks, local: true},
+	{name: Redis},
+	{name: Devices},
+	{name: Takeovers, strong: true},
 	{name: QueryWorkers, visible: true},
 	{name: Graphs, visible: true, createdElsewhere: true},
 }
@@ -179,8 +177,7 @@ func Hidden(name string) bool {
 	return ok && !c.visible || strings.HasPrefix(name, Materialized)
 }
 
-// Ensure creates a system collection unless it exists. During a rolling upgrade, it fails with UpgradeNeeded while some location of
-// the fabric runs a version that is too old for the collection.
+// Ensure creates a system collection unless it exists.
 func Ensure(ctx context.Context, f *fabric.Fabric, name string) error {
 	if _, ok := f.Collection(name); ok {
 		return nil
@@ -189,11 +186,6 @@ func Ensure(ctx context.Context, f *fabric.Fabric, name string) error {
 	invariant.Check(ok && !c.createdElsewhere, "Ensure cannot create %s", name)
 	if primary := f.Primary(); primary != nil {
 		return primary.Ensure(ctx, name)
-	}
-	if c.level > 0 {
-		if err := f.Require(ctx, c.level); err != nil {
-			return err
-		}
 	}
 	if _, err := f.CreateCollection(ctx, c.spec(f), nil); err != nil && fabric.CodeOf(err) != fabric.CollectionExists {
 		return err

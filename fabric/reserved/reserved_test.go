@@ -8,7 +8,6 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/internal/env"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/store/kv/memory"
 )
 
@@ -52,7 +51,7 @@ func open(t *testing.T, level uint32) *fabric.Fabric {
 
 func TestEnsureCreatesOnce(t *testing.T) {
 	t.Parallel()
-	f := open(t, feature.Current)
+	f := open(t, 0) // no collection waits until all members have been heard
 	for _, c := range table {
 		if c.createdElsewhere {
 			continue
@@ -65,17 +64,6 @@ func TestEnsureCreatesOnce(t *testing.T) {
 		got, _ := f.Collection(c.name)
 		if !got.System || got.Local != c.local || got.Expires != c.expires || (got.Extra[schema.ExtraPromises] != "") != c.strong {
 			t.Errorf("%+v was created as %+v", c, got.CollectionSpec)
-		}
-	}
-}
-
-func TestEnsureRequiresTheLevel(t *testing.T) {
-	t.Parallel()
-	for name, level := range map[string]uint32{Partitions: feature.GlobalSubscriptions, Materialized: feature.Materialized, TenantNames: feature.Promises} {
-		f := open(t, level-1)
-		err := Ensure(t.Context(), f, name)
-		if _, created := f.Collection(name); created || fabric.CodeOf(err) != fabric.UpgradeNeeded {
-			t.Errorf("%s with an older member: created %v, %v", name, created, err)
 		}
 	}
 }

@@ -17,11 +17,10 @@ import (
 // GraphPositions is the member of a graph's document that maps the name of each collection to its position in its list.
 const GraphPositions = "positions"
 
-// DeclareGraphSets declares the lists of all graphs as sets. It does nothing beside an older version, which does not expect two
-// definitions of one edge collection.
+// DeclareGraphSets declares the lists of all graphs as sets.
 func DeclareGraphSets(ctx context.Context, f *fabric.Fabric) error {
 	coll, ok := f.Collection(graphsName)
-	if !ok || !coll.Declared.Empty() || !f.MergesDefinitions() {
+	if !ok || !coll.Declared.Empty() {
 		return nil
 	}
 	set := crdt.Declaration{Type: crdt.Set}.Value()

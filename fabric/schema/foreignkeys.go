@@ -137,7 +137,7 @@ func (r Reference) Clashes(other Reference) bool {
 }
 
 // referenceIndex names the index of a declared reference. Clashing references come from older versions and concurrent declarations.
-// All but the first get a name that no other index can have, once no member runs an older version, which would merge differently.
+// All but the first get a name that no other index can have, once the promises are written in parts.
 func (c *Collection) referenceIndex(r Reference) string {
 	clashesWithEarlier := func(other Reference) bool { return other.Field < r.Field && other.Clashes(r) }
 	if c.HasParts && slices.ContainsFunc(c.Promises.Reference, clashesWithEarlier) {

@@ -18,8 +18,7 @@ import (
 //	"promises/owner"                    Promises.Owner, in decimal digits
 //	"stream/retention", "stream/compact"  the whole option as of the last change of that setting
 //
-// The parts override a marked option. An unmarked option counts alone, as it does for versions below feature.MergedDefinitions. Only
-// unmarked ones are written while such a version is a member, so all members read the same.
+// The parts override a marked option. An unmarked option, which an earlier version has written, counts alone.
 
 const (
 	partsMark = `,"parts":true}` // the end of a marked option's JSON

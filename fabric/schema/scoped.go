@@ -32,7 +32,7 @@ const (
 )
 
 // ExtraExpelled is a scoped option that is set once documents have expired in a schema change, such as the drop of a ttl index.
-// A version below feature.MergedDefinitions would merge a concurrent update of them differently, so it may not join.
+// Changing it makes further expiries part of a schema change.
 const ExtraExpelled = scopedPrefix + "expelled"
 
 // ExtraTTLDropped, followed by an origin, is a scoped option that each drop of a ttl index there changes. Only the stamp of that write

@@ -11,9 +11,8 @@ import (
 	"github.com/selvedge-db/selvedge/region"
 )
 
-// ExtraUniqueSecret names the option with the secret from which the tokens of a placed collection derive. It is set once all
-// locations can reserve values. Until then its unique keys are enforced within each scope only, and stay pending.
-// It also keeps older versions from joining, so references between sharded collections may omit the shard once it is set.
+// ExtraUniqueSecret names the option with the secret from which the tokens of a placed collection derive. Earlier versions
+// could declare unique keys without it. Until it is added, those are enforced within each scope only, and stay pending.
 const ExtraUniqueSecret = "uniqueSecret"
 
 // Tokens is the type of the internal index that finds rows by the keyed hash of a unique value. Users and queries do not see it.

@@ -136,9 +136,6 @@ func (s *Schema) NewIdentity(spec *CollectionSpec) Identity {
 	id := Identity{Name: spec.Name, Local: spec.Local}
 	if spec.Stream == nil || !spec.Separate {
 		id.Generation = s.nextGeneration(spec.Name, spec.Local)
-		if n, _ := s.lookupName(spec.Name); spec.OneRange && n.newest[globalStreamRange] != 0 {
-			id.Generation = n.newest[globalStreamRange] + 1
-		}
 		return id
 	}
 	if bare, local, prefixed := streamname.Split(spec.Name); prefixed && local == spec.Local {

@@ -83,9 +83,6 @@ func (s *Store) PublishWith(states States, apply func() (kv.Pending, error)) (kv
 	return pending, err
 }
 
-// Unfinished reports whether the store has states that older programs cannot read.
-func (s *Store) Unfinished() bool { return len(s.current.Load().states) > 0 }
-
 // Sweeping reports whether any collection may have masked records.
 func (s *Store) Sweeping() bool { return s.current.Load().states.Sweeping() }
 

@@ -13,7 +13,6 @@ import (
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/messages"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/stream"
 	"github.com/selvedge-db/selvedge/stream/delivery"
 	"github.com/selvedge-db/selvedge/value"
@@ -61,12 +60,8 @@ func Write(f *fabric.Fabric, streamName string, m *Message) fabric.Write {
 		return w
 	}
 	maxBytes := f.Limits().DocumentBytes
-	// encode can add a copy of the whole message, which keeps concurrent writes from mixing two messages. Either condition shows that all
-	// locations run a version that knows this field.
-	upgraded := f.FeatureLevel() >= feature.Cells || f.Streams().Tables().Replicates()
-	if coll, ok := f.Collection(name); ok && coll.Local || !upgraded {
-		// Omit the copy: an unreplicated document never merges, and an older version would reveal through it the fields that a role hides.
-		maxBytes = 0
+	if coll, ok := f.Collection(name); ok && coll.Local {
+		maxBytes = 0 // omits the copy, because an unreplicated document never merges
 	}
 	return fabric.NewWrite(fabric.Upsert, name, messages.RetainedKey(m.Key), encode(m, maxBytes))
 }

@@ -9,7 +9,6 @@ import (
 	"github.com/selvedge-db/selvedge/crdt"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/env"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/store/kv/memory"
 	"github.com/selvedge-db/selvedge/stream/delivery"
 	"github.com/selvedge-db/selvedge/value"
@@ -85,18 +84,15 @@ func TestTheCopyMakesNoDocumentTooLarge(t *testing.T) {
 	}
 }
 
-func TestTheCopyNeedsEveryLocationUpgraded(t *testing.T) {
+func TestTheCopyIsWrittenBeforeMembersAreHeard(t *testing.T) {
 	t.Parallel()
-	const unknown = 0
-	for level, want := range map[uint32]bool{unknown: false, feature.Cells - 1: false, feature.Cells: true} {
-		f, err := fabric.Open(fabric.Config{Name: "f", DB: memory.New(memory.Options{}), Env: env.Real(), Options: fabric.Options{Number: 1},
-			Feature: func() uint32 { return level }})
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(func() { _ = f.Close() })
-		if _, got := Write(f, "s", &samples[0]).Document.Get(fabric.RetainedCopy); got != want {
-			t.Errorf("at level %d the document has a copy: %t", level, got)
-		}
+	f, err := fabric.Open(fabric.Config{Name: "f", DB: memory.New(memory.Options{}), Env: env.Real(), Options: fabric.Options{Number: 1},
+		Feature: func() uint32 { return 0 }})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = f.Close() })
+	if _, ok := Write(f, "s", &samples[0]).Document.Get(fabric.RetainedCopy); !ok {
+		t.Error("the document has no copy")
 	}
 }
