@@ -4,7 +4,6 @@ import (
 	"context"
 	"slices"
 
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -28,9 +27,6 @@ func (as Assignment) documentMembers(ctx context.Context, a *Access, h Holder) (
 		return out, nil
 	}
 	if err := h.checkRestrictable(); err != nil { // the user root cannot have roles
-		return nil, err
-	}
-	if err := a.system.Require(ctx, feature.Roles); err != nil { // all locations must run a version with roles
 		return nil, err
 	}
 	if h.IsAPIKey && isMonitor(as.Roles) { // the built-in role for reading metrics needs no lookup

@@ -120,7 +120,7 @@ func (a *Access) makeSecret(ctx context.Context) error {
 	var secret [32]byte
 	a.random.fill(secret[:])
 	doc := value.Object(value.Member{Name: "secret", Value: value.String(base64.RawStdEncoding.EncodeToString(secret[:]))})
-	writes := []fabric.Write{fabric.NewWrite(fabric.Insert, configCollection, secretKey, doc), upgradedWrite()} // the planet is new
+	writes := []fabric.Write{fabric.NewWrite(fabric.Insert, configCollection, secretKey, doc)}
 	_, err := a.system.Commit(ctx, fabric.Transaction{Writes: writes})
 	if fabric.CodeOf(err) == fabric.KeyExists {
 		return nil

@@ -51,13 +51,12 @@
 //     location as soon as that change is applied here. A token names the epoch
 //     of the password it was signed under, so another password ends it too,
 //     and one of a removed user is worth nothing to a new user of that name.
-//   - A removal wins over concurrent changes (removals.go). Once all locations have feature.Withdrawals, so does any other
-//     withdrawal of access.
+//   - A removal wins over concurrent changes (removals.go). So does any other withdrawal of access.
 //   - An API key does not work for a later user of the same name, unless an older version created the key or both users.
 //   - A user is inactive once it has received a change of credentials or permissions for an earlier user of the same name, or if it was
 //     created for an earlier tenant of the same name, unless an older version made that write, or created both users or tenants.
-//   - Roles and grants that were written for a dropped fabric give no access to a later one of that name, once all locations have
-//     feature.AssignmentMarkers. Roles from a sign-in are exempt, because its mapping names fabrics only by name.
+//   - Roles and grants that were written for a dropped fabric give no access to a later one of that name.
+//     Roles from a sign-in are exempt, because its mapping names fabrics only by name.
 //   - A ticket is redeemed within TicketLife for the purpose that it names, and is no credential for anything else. What
 //     was redeemed ends with the credential that the ticket was made with.
 //   - A location gives no e-mail address to two users, of whatever tenants.
@@ -75,7 +74,6 @@
 //   - While a location runs a version without strong documents, tenant names are not reserved, so two locations may create
 //     a tenant of one name at the same time. It is one tenant in the end, with what the later of them
 //     said; the password that the other one took is worth nothing.
-//   - Versions without roles pass them over: until every location is upgraded, who has roles may do everything at the others.
 //
 // # Errors
 //

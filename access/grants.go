@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"github.com/selvedge-db/selvedge/access/policy"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/internal/streamname"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -255,17 +254,14 @@ func (b *rolebook) WorkersWithLevels(h Holder, fabricName string) ([]string, err
 
 // SetGrant gives a holder a level. An empty level revokes the grant.
 func (b *rolebook) SetGrant(ctx context.Context, h Holder, s Subject, l Level) error {
-	if err := b.checkGrant(ctx, h, s, l); err != nil {
+	if err := checkGrant(h, s, l); err != nil {
 		return err
 	}
 	return b.assign(ctx, h, s.Fabric, nil, map[string]Level{s.resource(): l})
 }
 
-func (b *rolebook) checkGrant(ctx context.Context, h Holder, s Subject, l Level) error {
-	if err := cmp.Or(h.checkRestrictable(), checkLevel(l, s.Kind == KindStream)); err != nil {
-		return err
-	}
-	return b.system.Require(ctx, feature.Roles)
+func checkGrant(h Holder, s Subject, l Level) error {
+	return cmp.Or(h.checkRestrictable(), checkLevel(l, s.Kind == KindStream))
 }
 
 // levelsPatch returns the patch that stores the levels of one fabric. An empty level removes its member.

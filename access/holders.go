@@ -9,7 +9,6 @@ import (
 	"slices"
 
 	"github.com/selvedge-db/selvedge/fabric"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -196,9 +195,6 @@ func (b *rolebook) RolesOf(h Holder, fabric string) (roles []string, set bool, e
 // and grants, in all fabrics.
 func (b *rolebook) SetRoles(ctx context.Context, h Holder, fabricName string, roles []string) error {
 	if err := h.checkRestrictable(); err != nil {
-		return err
-	}
-	if err := b.system.Require(ctx, feature.Roles); err != nil {
 		return err
 	}
 	distinct := []string{}

@@ -128,13 +128,9 @@ func (d fabricDirectory) isStale(tenant, name string, markers map[string][]fabri
 	return f.isStale(markers), err
 }
 
-// marker returns a new marker. It returns none while a location runs a version without markers, because that version would not
-// remove the marker when it recreates the fabric.
-func (d fabricDirectory) marker(name string, members ...value.Member) []value.Member {
-	if feature.Lacks(d.system.FeatureLevel(), feature.AssignmentMarkers) {
-		return nil
-	}
-	return []value.Member{field(markerPrefix+d.random.text(creationIDBytes), value.Object(members...).With("fabric", value.String(name)))}
+// marker returns a new marker.
+func (d fabricDirectory) marker(name string, members ...value.Member) value.Member {
+	return field(markerPrefix+d.random.text(creationIDBytes), value.Object(members...).With("fabric", value.String(name)))
 }
 
 // tombstonePatch returns the patch that replaces a holder's markers for a fabric with a tombstone. It also removes the tombstones of
@@ -155,7 +151,7 @@ func (d fabricDirectory) tombstonePatch(name string, held *privileges) (patch []
 		return patch
 	}
 	droppedAt := d.system.Seen().At(self).Millis() // the last commit here, usually the drop itself
-	return append(patch, d.marker(name, field("origin", value.Int(int64(self))), field("droppedAt", value.Int(droppedAt)))...)
+	return append(patch, d.marker(name, field("origin", value.Int(int64(self))), field("droppedAt", value.Int(droppedAt))))
 }
 
 // currentFabric is the result of one lookup, so that the check and the new marker of a write refer to the same fabric.
@@ -171,7 +167,7 @@ func (f currentFabric) newMarker() []value.Member {
 	if !f.listed {
 		return nil
 	}
-	return f.directory.marker(f.name, field(creationsMember, stringArray(f.creations)))
+	return []value.Member{f.directory.marker(f.name, field(creationsMember, stringArray(f.creations)))}
 }
 
 // isStale reports whether a marker for this name has none of the current fabric's creation ids. Tombstones alone do not count:

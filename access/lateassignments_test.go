@@ -11,7 +11,6 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/internal/env"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -223,18 +222,6 @@ func TestConcurrentAssignmentsInOneFabricMerge(t *testing.T) {
 	if held, err = a.findPrivileges(annHolder); err != nil || slices.ContainsFunc(held.markers["shop"], fabricMarker.isAssignment) {
 		t.Errorf("markers outlive the fabric: %v, %v", held, err)
 	}
-}
-
-func TestOlderLocationCanReuseAFabricName(t *testing.T) {
-	t.Parallel()
-	a := withDirectory(open(t, systemAtLevel(t, func() uint32 { return feature.AssignmentMarkers - 1 }), nil))
-	_, err := a.Bootstrap(t.Context(), Root{Tenant: "t", Password: "pw"})
-	noError(t, err)
-	createAnn(t, a)
-	listShop(t, a, "first")
-	noError(t, a.SetRoles(t.Context(), annHolder, "shop", []string{RoleRead}))
-	listShop(t, a, "second") // as if the older location had also removed the role and assigned it again
-	expectOrders(t, annHolder, "shop", ReadOnly, a)
 }
 
 // The drop replaces the last grant of a holder, which must not raise the rights that it has got concurrently.

@@ -14,8 +14,7 @@ const RoleMonitor = "system:monitor"
 // monitorFabric is the fabric under which RoleMonitor is listed, since roles are assigned per fabric. The role covers all fabrics.
 const monitorFabric = "_system"
 
-// monitorHashMember is the JSON field in which a monitoring key stores the hash of its secret; other keys use "hash". During a rolling
-// upgrade, a server too old to enforce the role therefore finds no hash, and refuses the key and its tokens.
+// monitorHashMember is the JSON field in which a monitoring key stores the hash of its secret; other keys use "hash".
 const monitorHashMember = "monitorHash"
 
 var errMonitorRole = fmt.Errorf("%w: %s can only be the single role of a new API key, in the fabric %s", ErrBadArgument, RoleMonitor, monitorFabric)

@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/selvedge-db/selvedge/fabric"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -20,7 +19,7 @@ import (
 //  3. An empty document, the tombstone, is inserted. An insert clears only the fields that it has seen, so a successor shows again.
 //     A concurrent update adds fields to the tombstone, but never "tenant", which only a creation writes.
 
-// removalMarker has the result of creationOf. It has the form of a change marker, so that older releases suspend a restored user.
+// removalMarker has the result of creationOf.
 const removalMarker = changedPrefix + "(removal)"
 
 // isAccessRecord reports whether a collection holds users, API keys, roles or tenants.
@@ -54,8 +53,7 @@ func creationOf(collection string, doc value.Value) string {
 func (r *records) commitRemovals(ctx context.Context, writes []fabric.Write) error {
 	r.removing.RLock()
 	defer r.removing.RUnlock()
-	allReadMarkers := r.system.FeatureLevel() >= feature.Withdrawals
-	leavesTombstones := allReadMarkers && !r.isAlone()
+	leavesTombstones := !r.isAlone()
 	var marks, removals, tombstones []fabric.Write
 	for _, w := range writes {
 		if w.Op != fabric.Remove {
@@ -69,11 +67,7 @@ func (r *records) commitRemovals(ctx context.Context, writes []fabric.Write) err
 		if !found {
 			continue
 		}
-		mark := fabric.NewWrite(fabric.Update, w.Collection, w.Key, value.Object())
-		if !allReadMarkers {
-			mark.Document, mark.MergeObjects = deactivation(w.Collection), false
-		}
-		mark.Document = mark.Document.With(removalMarker, value.String(creationOf(w.Collection, doc)))
+		mark := fabric.NewWrite(fabric.Update, w.Collection, w.Key, value.Object(field(removalMarker, value.String(creationOf(w.Collection, doc)))))
 		marks, removals = append(marks, mark), append(removals, w)
 		if leavesTombstones && text(doc, "label") == "" { // an access token has a random id, and so no successor
 			tombstones = append(tombstones, fabric.Write{Op: fabric.Insert, Collection: w.Collection, Key: w.Key, Document: value.Object(), IgnoreExisting: true})
@@ -86,18 +80,6 @@ func (r *records) commitRemovals(ctx context.Context, writes []fabric.Write) err
 		}
 	}
 	return nil
-}
-
-// deactivation returns the patch that makes a restored record useless at a location that ignores removalMarker.
-func deactivation(collection string) value.Value {
-	inactive := value.Object(field(activeMember, value.Bool(false)))
-	switch collection {
-	case rolesCollection:
-		return value.Object(field(rulesMember, value.Object()))
-	case usersCollection:
-		return inactive.With("hash", value.String(""))
-	}
-	return inactive
 }
 
 // clearRemoved deletes what is left of a removed record, so that its name can be inserted again.

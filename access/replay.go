@@ -10,7 +10,6 @@ import (
 	"github.com/selvedge-db/selvedge/access/policy"
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/fabric"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -45,7 +44,7 @@ func (a *Access) replayPatch(ctx context.Context, origin clock.Origin, collectio
 			versions = append(versions, m)
 		}
 	}
-	if len(versions) == 0 || feature.Lacks(a.system.FeatureLevel(), feature.Withdrawals) {
+	if len(versions) == 0 {
 		return nil
 	}
 	w := fabric.NewWrite(fabric.Update, collection, key, value.Object(versions...))

@@ -9,7 +9,6 @@ import (
 
 	"github.com/selvedge-db/selvedge/access/policy"
 	"github.com/selvedge-db/selvedge/fabric"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -68,17 +67,6 @@ func (b *rolebook) SetRole(ctx context.Context, tenant, fabricName string, r Rol
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrBadArgument, err)
 	}
-	// During a rolling upgrade, refuse the kinds of rules that a location is known to be too old for.
-	if rules.HasTopics() {
-		if err := b.system.Require(ctx, feature.Topics); err != nil {
-			return err
-		}
-	}
-	if rules.HasMemberships() {
-		if err := b.requireMemberships(ctx); err != nil {
-			return err
-		}
-	}
 	doc := value.Object(field("tenant", value.String(tenant)), field("fabric", value.String(fabricName)), field("role", value.String(r.Name)), field("rules", rules.Value()))
 	target, err := b.fabrics.current(tenant, fabricName)
 	if err != nil {
@@ -96,16 +84,6 @@ func (b *rolebook) SetRole(ctx context.Context, tenant, fabricName string, r Rol
 		}
 	}
 	return err
-}
-
-// requireMemberships checks the feature level for the first role with memberships. Later ones must be narrowable during an outage.
-func (b *rolebook) requireMemberships(ctx context.Context) error {
-	if b.system.FeatureLevel() == 0 {
-		if inUse, err := HasMembershipRoles(b.system); inUse || err != nil {
-			return err
-		}
-	}
-	return b.system.Require(ctx, feature.Applications)
 }
 
 // HasMembershipRoles reports whether the system fabric has a role that looks up attributes in a collection (policy.Membership).

@@ -10,7 +10,6 @@ import (
 
 	"github.com/selvedge-db/selvedge/access/policy"
 	"github.com/selvedge-db/selvedge/fabric"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/internal/streamname"
 )
 
@@ -158,7 +157,7 @@ func (b *rolebook) SetStreamGrant(ctx context.Context, h Holder, s Subject, l Le
 	if !isPrefixedStream(s.resource()) {
 		return b.SetGrant(ctx, h, s, l)
 	}
-	if err := b.checkGrant(ctx, h, s, l); err != nil {
+	if err := checkGrant(h, s, l); err != nil {
 		return err
 	}
 	held, err := b.findPrivileges(h)
@@ -172,7 +171,7 @@ func (b *rolebook) SetStreamGrant(ctx context.Context, h Holder, s Subject, l Le
 		}
 	}
 	switch {
-	case l == "" || bareStreamName(s.Name) == Default || b.system.FeatureLevel() < feature.ReferenceWorkers:
+	case l == "" || bareStreamName(s.Name) == Default:
 	case exists:
 		s.Kind = kindExisting
 	default:

@@ -10,7 +10,6 @@ import (
 	"testing/synctest"
 
 	"github.com/selvedge-db/selvedge/fabric"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -186,42 +185,18 @@ func TestTenantName(t *testing.T) {
 	}
 }
 
-// Tenant names are reserved in strong (single-owner) documents. Their collections must not be replicated to a location of
-// version 0.1.0, which has feature level 1.
-func TestTenantNamesNeedUpgradedMembers(t *testing.T) {
+func TestTenantNameIsReservedBeforeMembersAreHeard(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		var lowest atomic.Uint32
-		f := systemAtLevel(t, lowest.Load)
+		f := systemAtLevel(t, func() uint32 { return 0 })
 		a := open(t, f, func(c *Config) { c.Home = "demo" })
 		if _, err := a.Bootstrap(t.Context(), Root{APIKey: "demo.root.secret", NoPassword: true}); err != nil {
 			t.Fatal(err)
 		}
 		tenants := TenancyOf(a)
-		for _, step := range []struct {
-			tenant  string
-			level   uint32
-			refused bool
-			claimed bool
-		}{
-			{tenant: "unheard", refused: true},
-			{tenant: "mixed", level: 1},
-			{tenant: "upgraded", level: feature.Promises, claimed: true},
-			{tenant: "restarted", claimed: true},
-		} {
-			lowest.Store(step.level)
-			err := tenants.Create(t.Context(), Tenant{Name: step.tenant}, "hay", noTenantSetup)
-			if step.refused && fabric.CodeOf(err) != fabric.PromisePending || !step.refused && err != nil {
-				t.Errorf("%s: %v", step.tenant, err)
-			}
-			if _, err := tenants.Get(step.tenant); (err != nil) != step.refused {
-				t.Errorf("reading %s: %v", step.tenant, err)
-			}
-			for _, name := range []string{namesCollection, fabric.OwnersCollection} {
-				if _, exists := f.Collection(name); exists != step.claimed {
-					t.Errorf("%s: %s exists: %v", step.tenant, name, exists)
-				}
-			}
+		noError(t, tenants.Create(t.Context(), Tenant{Name: "first"}, "hay", noTenantSetup))
+		if _, reserved, err := a.read(namesCollection, "first"); !reserved || err != nil {
+			t.Errorf("the name is not reserved: %v", err)
 		}
 	})
 }

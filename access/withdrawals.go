@@ -176,40 +176,14 @@ func (r *records) isAlone() bool {
 	return len(locations.Counted()) == 1
 }
 
-// upgradedKey names the document in _config which says that all locations have had feature.Withdrawals. It stands in for the feature
-// level, which is unknown after a start until every location has been heard.
-const upgradedKey = "feature:withdrawals"
-
-func upgradedWrite() fabric.Write {
-	return fabric.NewWrite(fabric.Upsert, configCollection, upgradedKey, value.Object())
-}
-
-// RecordUpgrade stores that all locations have feature.Withdrawals, once they do.
-func RecordUpgrade(ctx context.Context, system *fabric.Fabric) error {
-	if system.FeatureLevel() < feature.Withdrawals {
-		return nil
-	}
-	r := records{system: system}
-	if _, found, err := r.read(configCollection, upgradedKey); found || err != nil {
-		return err
-	}
-	return r.commit(ctx, upgradedWrite())
-}
-
-// mayHaveOlderLocation reports whether a location may lack feature.Withdrawals. Versions would overrule its later changes.
-func (r *records) mayHaveOlderLocation() bool {
-	if level := r.system.FeatureLevel(); level != 0 {
-		return level < feature.Withdrawals
-	}
-	_, upgraded, err := r.read(configCollection, upgradedKey)
-	return !upgraded && err == nil // in doubt, a withdrawal must win
-}
+// RecordUpgrade does nothing.
+func RecordUpgrade(context.Context, *fabric.Fabric) error { return nil }
 
 func versionPrefixOf(origin clock.Origin) string { return fmt.Sprintf("%s%d:", versionPrefix, origin) }
 
-// newVersion returns the member for a write of a setting. It returns none beside a location that would not remove it with its own write.
+// newVersion returns the member for a write of a setting. A sole location needs none.
 func (b *rolebook) newVersion(path value.Path, v value.Value) []value.Member {
-	if b.isAlone() || b.mayHaveOlderLocation() {
+	if b.isAlone() {
 		return nil
 	}
 	self, _ := b.system.Membership()

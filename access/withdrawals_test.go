@@ -5,13 +5,10 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 
 	"github.com/selvedge-db/selvedge/access/policy"
-	"github.com/selvedge-db/selvedge/fabric"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/internal/testsize"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -243,32 +240,29 @@ func changeDuringCut(t *testing.T, rng *rand.Rand, sides [2]*Access, all []permi
 	}
 }
 
-func TestRemovalsWinBesideAnOlderOrUnheardLocation(t *testing.T) {
+func TestWithdrawalsWinBesideAnUnheardLocation(t *testing.T) {
 	t.Parallel()
-	for _, level := range []uint32{0, feature.Withdrawals - 1} {
-		a, ctx := open(t, systemAtLevel(t, func() uint32 { return level }), nil), t.Context()
-		_, err := a.Bootstrap(ctx, Root{Tenant: "t", Password: "pw"})
-		noError(t, err)
-		createAnn(t, a)
-		b := partitionedReplica(t, a)
-		noError(t, changeUser(t, a, "t", "ann", UserChange{Active: new(false)}))
-		if bars, err := HasWithdrawals(a.system); err != nil || bars != (level == 0) {
-			t.Errorf("level %d: older locations are barred: %t, %v", level, bars, err)
-		}
-		heal(t, a, b)
-		noError(t, a.DropUser(ctx, "t", "ann"))
-		writeAfter(t, a, b)
-		noError(t, changeUser(t, b, "t", "ann", UserChange{Password: new("late"), Active: new(true)}))
-		heal(t, a, b)
-		expectLogin(t, "t", "ann", "late", ErrUnauthorized, a, b)
-		stored, err := a.readStored(usersCollection, "t:ann")
-		noError(t, err)
-		if u, err := a.parseUser(stored.content); err != nil || u.Name != "ann" || !u.Suspended {
-			t.Errorf("an older location reads %s, %v", stored.content, err)
-		}
-		createAnn(t, a)
-		expectLogin(t, "t", "ann", "pw", nil, a)
-	}
+	a, ctx := open(t, systemAtLevel(t, func() uint32 { return 0 }), nil), t.Context()
+	_, err := a.Bootstrap(ctx, Root{Tenant: "t", Password: "pw"})
+	noError(t, err)
+	createAnn(t, a)
+	b := partitionedReplica(t, a)
+	noError(t, changeUser(t, b, "t", "ann", UserChange{Active: new(false)}))
+	heal(t, a, b)
+	noError(t, changeUser(t, a, "t", "ann", UserChange{Active: new(true)}))
+	noError(t, changeUser(t, a, "t", "ann", UserChange{Active: new(false)}))
+	writeAfter(t, a, b)
+	noError(t, changeUser(t, b, "t", "ann", UserChange{Active: new(true)}))
+	heal(t, a, b)
+	expectLogin(t, "t", "ann", "pw", ErrUnauthorized, a, b)
+
+	noError(t, a.DropUser(ctx, "t", "ann"))
+	writeAfter(t, a, b)
+	noError(t, changeUser(t, b, "t", "ann", UserChange{Password: new("late"), Active: new(true)}))
+	heal(t, a, b)
+	expectLogin(t, "t", "ann", "late", ErrUnauthorized, a, b)
+	createAnn(t, a)
+	expectLogin(t, "t", "ann", "pw", nil, a)
 }
 
 func TestStableVersionsGoButKeepTheirEffect(t *testing.T) {
@@ -291,24 +285,6 @@ func TestStableVersionsGoButKeepTheirEffect(t *testing.T) {
 			t.Errorf("the denial is lost; %v", err)
 		}
 	})
-}
-
-func TestLaterChangeOfAnUnheardOlderLocationApplies(t *testing.T) {
-	t.Parallel()
-	var level atomic.Uint32
-	a, ctx := open(t, systemAtLevel(t, level.Load), nil), t.Context()
-	_, err := a.Bootstrap(ctx, Root{Tenant: "t", Password: "pw"})
-	noError(t, errors.Join(err, a.commit(ctx, removal(configCollection, upgradedKey)))) // as an older release leaves the planet
-	createAnn(t, a)
-	partitionedReplica(t, a)
-	for _, heard := range []uint32{0, feature.Withdrawals - 1, feature.Withdrawals} {
-		level.Store(heard)
-		noError(t, RecordUpgrade(ctx, a.system))
-		level.Store(0) // a restart
-		noError(t, changeUser(t, a, "t", "ann", UserChange{Active: new(false)}))
-		noError(t, a.commit(ctx, fabric.NewWrite(fabric.Update, usersCollection, "t:ann", value.Object(field(activeMember, value.Bool(true))))))
-		expectLogin(t, "t", "ann", "pw", pick(heard < feature.Withdrawals, nil, ErrUnauthorized), a)
-	}
 }
 
 func TestReplayedGrantKeepsTheInheritedLevel(t *testing.T) {

@@ -30,7 +30,7 @@ type Definition struct {
 	TrustEmail  bool                    `json:"trustEmail,omitempty"`  // the claim email counts even if it is not verified
 }
 
-// IsExtended reports whether the definition has members that releases before feature.Deploys do not know.
+// IsExtended reports whether the definition has members that were added in 0.4.0.
 func (d Definition) IsExtended() bool {
 	return d.Provider != "" || len(d.Require) > 0 || len(d.RoleRequire) > 0 || d.TrustEmail
 }

@@ -178,7 +178,7 @@ func (p *parser) membershipPath(field string) value.Path {
 	return path
 }
 
-// HasMemberships reports whether the role has the JSON field "memberships", which releases before feature.Applications cannot read.
+// HasMemberships reports whether the role has the JSON field "memberships".
 func (r *Role) HasMemberships() bool { return r.memberships != nil }
 
 // usesAttribute reports whether a condition or a topic pattern names an attribute.
