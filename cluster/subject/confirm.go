@@ -35,7 +35,7 @@ type roundConfirmation struct {
 	Round int   `json:"round"`
 	AtMs  int64 `json:"at"`
 	// StateRound is the round of a purge that has covered the state of pipelines, which those of older versions do not. Where that
-	// matters Round is 0, so that an older version cannot complete the erasure.
+	// matters, 0.4.0 stores 0 in Round.
 	StateRound int `json:"stateRound,omitempty"`
 	// ClearedRound, without the other fields, says that the subject has left the member's pipelines (cleared.go). It confirms nothing.
 	ClearedRound int `json:"clearedRound,omitempty"`
@@ -164,9 +164,6 @@ func (s *State) Confirm(done []Purge, removedMachines ...string) *fabric.Transac
 	t := &fabric.Transaction{}
 	for _, p := range done {
 		c := roundConfirmation{Round: p.Round, StateRound: p.Round, AtMs: max(s.wallMs, 1), RemovedMachines: removedMachines}
-		if s.needsStateErasure(p.Round) {
-			c.Round = 0
-		}
 		t.Writes = append(t.Writes, put(confirmationKey(p.Hash, s.self), c))
 	}
 	return t

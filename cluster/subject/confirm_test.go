@@ -1,6 +1,7 @@
 package subject
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -24,14 +25,11 @@ func TestOlderConfirmationCountsOnlyWithoutPipelines(t *testing.T) {
 			confirmation := reserved.Confirmations + " " + confirmationKey(region.RecordKey("eu:ana"), 2)
 			w.check(w.eu.write(confirmation + ` {"round":1,"at":9}`))
 			r := w.erase("eu:ana", true)
-			if r.Complete == pipelines || strings.Contains(r.Regions[0].Problem, "location old") != pipelines {
+			if r.Complete == pipelines || slices.Contains(r.Regions[0].Waiting, "old") != pipelines {
 				w.Fatalf("pipelines %t: %+v", pipelines, r)
 			}
 			if !pipelines {
 				return
-			}
-			if stored := w.eu.dump(true); !strings.Contains(stored, `"round":0,"stateRound":1`) {
-				w.Fatalf("an older version could complete the erasure:\n%s", stored)
 			}
 			w.check(w.eu.write(confirmation + ` {"round":0,"stateRound":1,"removedMachines":["b"]}`))
 			if r := w.erase("eu:ana", true); !r.Complete || strings.Join(r.Regions[0].RemovedMachines, " ") != "old/b" {

@@ -126,7 +126,7 @@ func (e *export) append(c *fabric.Collection, d Document) error {
 	case e.bytes <= maxOfferBytes && len(e.documents) <= maxOfferDocuments:
 		return nil
 	case e.pageRows == 0:
-		return obstaclef("it has more than %d MiB or %d documents, %s", maxOfferBytes>>20, maxOfferDocuments, needsUpgrade)
+		return obstaclef("it has more than %d MiB or %d documents, %s", maxOfferBytes>>20, maxOfferDocuments, needsPages)
 	}
 	return obstaclef("a chain of its references in %s does not fit into one transaction: withdraw the reference for the move", c.Name)
 }
@@ -174,7 +174,7 @@ func (e *export) add(c *fabric.Collection, key string) (doc value.Value, _ error
 		return doc, err
 	}
 	if e.pageRows == 0 && blob.HasFiles(doc) {
-		return doc, obstacle(filesNeedUpgrade)
+		return doc, obstacle("it has files, " + needsPages)
 	}
 	if placing, ok := doc.Get(c.Placement.By); ok && c.Placement.By != "" {
 		doc = doc.With(c.Placement.By, e.renameRegion(placing))

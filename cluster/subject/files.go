@@ -22,7 +22,6 @@ import (
 const (
 	filesSection        = "/" // sorts before the positions of all other rows
 	maxFileRemovalBytes = 4 << 20
-	filesNeedUpgrade    = "it has files, " + needsUpgrade
 )
 
 // FileChunk is one chunk of a file in an offer. An empty file has one without data.
@@ -70,7 +69,6 @@ func (e *export) addChunk(c *fabric.Collection, key string, file blob.Descriptor
 	}
 	file.Type = e.rename(file.Type) // as in the document
 	e.bytes += 2 * len(data)        // it travels and is stored in base64
-	// An older version refuses the row, because it lacks this collection.
 	records, _ := e.view.Collection(blob.Records)
 	return cmp.Or(err, e.checkPlacement(c), e.append(records, Document{Kind: kindFile, Chunk: &FileChunk{c.FileOwner(e.rename(key)), file, index, data}}))
 }

@@ -3,13 +3,11 @@ package subject
 import (
 	"bytes"
 	"flag"
-	"strings"
 	"testing"
 
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/blob"
 	"github.com/selvedge-db/selvedge/fabric/files"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -76,19 +74,4 @@ func TestFilesMoveAndAreErased(t *testing.T) {
 			w.eu.wantFile(other, "small", large[:1])
 		})
 	}
-}
-
-func TestFilesDoNotMoveToOlderMembers(t *testing.T) {
-	t.Parallel()
-	withFixture(t, func(w *fixture) {
-		w.check(w.us.Fabric.Close())
-		w.us.level = func() uint32 { return feature.Files - 1 }
-		w.us.open()
-		defer w.start()()
-		w.check(w.eu.write(ana))
-		w.check(w.eu.putFile(files.Owner{Collection: "people", Key: "eu:ana"}, "a", nil))
-		if _, err := w.move("eu:ana", "us"); err == nil || !strings.Contains(err.Error(), filesNeedUpgrade) {
-			w.Fatal(err)
-		}
-	})
 }

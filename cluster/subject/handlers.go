@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/selvedge-db/selvedge/fabric"
-	"github.com/selvedge-db/selvedge/internal/feature"
 )
 
 // A person (a data subject, as in the GDPR) has rows in one region, a geo-partition that only some locations replicate. The rows
@@ -22,8 +21,7 @@ import (
 
 // The RPC methods that regions call on each other.
 const (
-	importMethod = "subject.import"
-	pageMethod   = "subject.page.1" // an import that older versions must not attempt
+	importMethod = "subject.page.1"
 	closeMethod  = "subject.close"
 	partMethod   = "subject.part"
 	searchMethod = "subject.search"
@@ -41,7 +39,7 @@ func Handlers() map[string]Handler {
 		"subject.list":    handler((*Member).listClosed),
 		"subject.inherit": handler((*Member).inherit),
 		importMethod:      handler((*Member).handleImport),
-		pageMethod:        handler((*Member).handleImport),
+		"subject.import":  handler((*Member).handleImport), // 0.4.0 calls it for a move that has one page of documents
 		closeMethod:       handler((*Member).handleClose),
 		partMethod:        handler((*Member).handlePart),
 		searchMethod:      handler((*Member).handleSearch),
@@ -106,8 +104,7 @@ func (m *Member) handleClose(ctx context.Context, e Erasure) (Part, error) {
 	return p, err
 }
 
-// partReply also tells the source of a move whether this region takes pages. All versions answer partMethod, whereas the failure of
-// an unknown method looks like a cut.
+// partReply also tells a source of 0.4.0 that this region takes pages, or it would move only documents.
 type partReply struct {
 	Part
 	TakesPages bool `json:"takesPages,omitempty"`
@@ -115,7 +112,7 @@ type partReply struct {
 
 func (m *Member) handlePart(ctx context.Context, l Link) (partReply, error) {
 	p, err := m.receiptPart(ctx, l)
-	return partReply{p, !feature.Lacks(m.Fabric.FeatureLevel(), feature.Layouts)}, err
+	return partReply{p, true}, err
 }
 
 func (m *Member) receiptPart(ctx context.Context, l Link) (Part, error) {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric"
@@ -42,12 +41,8 @@ type Offer struct {
 	name string // the old name, which stays in the source
 }
 
-// needsPaging reports whether a version before feature.Layouts would misread the offer.
-func (o *Offer) needsPaging() bool {
-	return o.Refusal == "" && (o.After != "" || o.Last != "" || slices.ContainsFunc(o.Documents, func(d Document) bool { return d.Kind != "" }))
-}
-
-const needsUpgrade = "which needs all members of both regions upgraded and running"
+// needsPages ends the refusals of a move without record.Paged.
+const needsPages = "and an earlier version has begun the move without pages: repeat it"
 
 // The kinds of rows besides placed documents.
 const (
@@ -135,7 +130,7 @@ func (s *State) Move(name, newName string) (*fabric.Transaction, error) {
 	if err := (fabric.Scope{Region: s.region}).CheckSubject(s.view, name); err != nil {
 		return nil, err
 	}
-	r.State, r.To, r.Paged = region.Moving, newName, !s.hasOlderMembers
+	r.State, r.To, r.Paged = region.Moving, newName, true
 	offer, err := s.offerPage(r, export{from: name, onlyDocuments: true}) // the rest may outlast the request
 	switch {
 	case err != nil:
@@ -158,16 +153,6 @@ func (s *State) Cancel(hash string) (*fabric.Transaction, error) {
 	return r.transaction(), nil
 }
 
-// stopPaging returns the transaction that makes a move begin again in the way of older versions.
-func (s *State) stopPaging(o *Offer) (*fabric.Transaction, error) {
-	r, err := s.record(o.From.Record)
-	if err != nil || r.State != region.Moving || r.To != o.To || r.Sent > 0 {
-		return nil, err
-	}
-	r.Paged = false
-	return r.transaction(), nil
-}
-
 // buildOffer returns the next page of a move. It may read all streams and time series of the region.
 func (s *State) buildOffer(r *record, t task) (*Offer, error) {
 	from := LinkTo(t.Name)
@@ -178,7 +163,7 @@ func (s *State) buildOffer(r *record, t task) (*Offer, error) {
 		if found, err := (fabric.Erasure{Subjects: []string{from.Record}}).HasMessagesOrPoints(s.view); err != nil {
 			return nil, err
 		} else if found {
-			return &Offer{From: from, To: r.To, Refusal: "it has messages, points or timers, " + needsUpgrade}, nil
+			return &Offer{From: from, To: r.To, Refusal: "it has messages, points or timers, " + needsPages}, nil
 		}
 	}
 	return s.offerPage(r, export{from: t.Name, after: t.After, onlyDocuments: !r.Paged})

@@ -11,7 +11,6 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/internal/env"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/region"
 )
 
@@ -45,7 +44,6 @@ func (m *Member) Move(ctx context.Context, q MoveRequest) (p MoveProgress, err e
 		cancel()
 	}
 	err = m.commit(ctx, func(s *State) (*fabric.Transaction, error) {
-		s.hasOlderMembers = m.hasOlderMembers()
 		r, err := s.recordUnlessRefused(hash, Link{q.To, q.ID})
 		if err != nil {
 			return nil, err
@@ -71,16 +69,6 @@ func (m *Member) Move(ctx context.Context, q MoveRequest) (p MoveProgress, err e
 		return p.Complete, nil
 	})
 	return p, err
-}
-
-// hasOlderMembers does not count silent outsiders, which must not hinder a move. The target checks its own members.
-func (m *Member) hasOlderMembers() bool {
-	if m.Fabric.Scope.Parent != nil {
-		if parent := m.Fabric.Scope.Parent(); parent != nil && feature.Lacks(parent.FeatureLevel(), feature.Layouts) {
-			return true
-		}
-	}
-	return m.Fabric.FeatureLevel() < feature.Layouts
 }
 
 const consumerTimeout = time.Second
@@ -171,20 +159,8 @@ func (m *Member) handleImport(ctx context.Context, o Offer) (answer *Answer, err
 	return answer, err
 }
 
-// prepareImport creates the collections that an offer needs, and refuses one that some member would not understand.
+// prepareImport creates the collections that an offer needs.
 func (m *Member) prepareImport(ctx context.Context, o *Offer) (err error) {
-	switch level := m.Fabric.FeatureLevel(); {
-	case !o.needsPaging():
-		return nil
-	case level == 0:
-		return m.notStableError()
-	case level < feature.Layouts:
-		o.Refusal = "it is large, or has more than documents, " + needsUpgrade
-		return nil
-	case level < feature.Files && slices.ContainsFunc(o.Documents, func(d Document) bool { return d.Kind == kindFile }):
-		o.Refusal = filesNeedUpgrade
-		return nil
-	}
 	for i := 0; i < len(o.Documents) && err == nil; i++ {
 		d := &o.Documents[i]
 		if d.Kind == kindTimer {

@@ -9,9 +9,10 @@ import (
 
 	"github.com/selvedge-db/selvedge/codec"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/files"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/internal/env"
-	"github.com/selvedge-db/selvedge/internal/feature"
+	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/series"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -185,22 +186,44 @@ func TestTargetThatHasLostItsPagesGetsThemAgain(t *testing.T) {
 	})
 }
 
-func TestOlderMembersMoveOnlyDocuments(t *testing.T) {
+func TestMoveThatAnEarlierVersionHasBegunTakesOnlyDocuments(t *testing.T) {
 	t.Parallel()
-	for _, older := range []string{"eu", "us"} {
-		withFixture(t, func(w *fixture) {
-			w.fillAna(1)
-			w.check(w.eu.write(`people eu:bo {"region":"eu"}`, `orders eu:bo:1 {"of":"eu:bo"}`, `orders eu:bo:2 {"of":"eu:bo"}`))
-			s := w.regionByName(older)
-			w.check(s.Fabric.Close())
-			s.level = func() uint32 { return feature.Layouts - 1 }
-			s.open()
-			defer w.start()()
-			w.wantNotMoved("eu:ana", "upgraded")
-			_, err := w.move("eu:bo", "us")
+	withFixture(t, func(w *fixture) {
+		w.fillAna(1)
+		w.check(w.eu.write(`people eu:bo {"region":"eu"}`, `orders eu:bo:1 {"of":"eu:bo"}`, `orders eu:bo:2 {"of":"eu:bo"}`, `people eu:cy {"region":"eu"}`))
+		w.check(w.eu.putFile(files.Owner{Collection: "people", Key: "eu:cy"}, "a", nil))
+		for _, id := range []string{"ana", "bo", "cy"} {
+			w.check(w.eu.commit(w.Context(), func(s *State) (*fabric.Transaction, error) {
+				r, err := s.record(region.RecordKey("eu:" + id))
+				r.State, r.To = region.Moving, "us:"+id
+				return r.transaction(put(activePrefix+r.hash, task{Name: "eu:" + id})), err
+			}))
+		}
+		defer w.start()()
+		w.check(env.Sleep(w.Context(), w.eu.Clock, time.Minute))
+		w.us.wantDocuments(`orders us:bo:1 {"of":"us:bo"}`, `orders us:bo:2 {"of":"us:bo"}`, `people us:bo {"region":"us"}`)
+		w.eu.wantRows(reserved.Subjects, needsPages, 2)
+		for _, name := range []string{"eu:ana", "eu:cy"} {
+			_, err := w.move(name, "us")
 			w.check(err)
-		})
-	}
+		}
+	})
+}
+
+// A source of 0.4.0 asks whether the target takes pages, and has a method of its own for a move that has only one.
+func TestCallsOfThePreviousReleaseAreAnswered(t *testing.T) {
+	t.Parallel()
+	withFixture(t, func(w *fixture) {
+		defer w.start()()
+		for _, c := range [][3]string{
+			{"subject.part", `{"region":"us","record":"ab"}`, `"takesPages":true`},
+			{"subject.import", `{"from":{"region":"eu","record":"ab"},"to":"us:new"}`, `"imported":true`},
+		} {
+			if reply, err := w.call(w.Context(), "us", c[0], json.RawMessage(c[1])); err != nil || !strings.Contains(string(reply), c[2]) {
+				w.Errorf("%s: %s, %v", c[0], reply, err)
+			}
+		}
+	})
 }
 
 func TestSharedRowsPreventAMove(t *testing.T) {

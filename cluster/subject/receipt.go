@@ -69,7 +69,7 @@ func (s *State) Part(hash string) (Part, error) {
 		p.NextName = r.To
 	}
 	if p.FromFirst, p.Repeat = r.FromFirst, s.mustRepeat(r); p.Repeat {
-		p.Problem = "an older version has not erased from the state of pipelines: upgrade all locations, and repeat the request"
+		p.Problem = "an older version has not erased from the state of pipelines: repeat the request"
 	}
 	if !r.isErased() || p.Repeat {
 		return p, nil
@@ -89,11 +89,6 @@ func (s *State) Part(hash string) (Part, error) {
 		p.State, p.AwaitsHistory = Purging, !r.Now
 	default:
 		p.State = Removing
-	}
-	if older, err := s.olderConfirmer(r); err != nil {
-		return p, err
-	} else if older != "" && p.Problem == "" && s.needsStateErasure(r.Round) {
-		p.Problem = "location " + older + " has purged with a version that does not erase from the state of pipelines: it purges again once you have upgraded it"
 	}
 	p.Confirmations, p.Waiting, err = s.confirmations(r)
 	for i, c := range p.Confirmations {

@@ -113,8 +113,6 @@ type State struct {
 	// PageRows is the number of rows in a page of a move, or 0 for the default.
 	PageRows int
 
-	hasOlderMembers bool // some member of the region, or location of its parent, may not know moves in pages
-
 	joiners func() ([]string, error) // see Member.Joiners
 
 	core    *fabric.Core

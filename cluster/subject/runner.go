@@ -163,18 +163,7 @@ func (r *Runner) reasonToStay(ctx context.Context, name string) (string, error) 
 }
 
 func (r *Runner) sendOffer(ctx context.Context, o *Offer) error {
-	target, method := LinkTo(o.To), importMethod
-	if o.needsPaging() {
-		method = pageMethod
-	}
-	if method == pageMethod && o.After == "" {
-		if reply, err := call[partReply](ctx, &r.Member, target.Region, partMethod, target); err != nil {
-			return err
-		} else if reply.Absent && !reply.TakesPages {
-			return r.commit(ctx, func(s *State) (*fabric.Transaction, error) { return s.stopPaging(o) })
-		}
-	}
-	answer, err := call[Answer](ctx, &r.Member, target.Region, method, o)
+	answer, err := call[Answer](ctx, &r.Member, LinkTo(o.To).Region, importMethod, o)
 	if err != nil {
 		return err
 	}

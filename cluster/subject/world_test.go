@@ -34,10 +34,9 @@ type fixture struct {
 
 type testRegion struct {
 	Member
-	w     *fixture
-	name  string
-	db    *memory.DB
-	level func() uint32 // the lowest feature level of its members; nil for the current one
+	w    *fixture
+	name string
+	db   *memory.DB
 
 	cleared func([]string) ([]string, error) // see Runner.Cleared
 }
@@ -84,7 +83,7 @@ func (w *fixture) call(ctx context.Context, name, method string, body []byte) ([
 		return nil, errcode.Fail(errcode.RegionNotFound, "%s", name)
 	}
 	reply, err := Handlers()[method](ctx, &w.regionByName(name).Member, body)
-	if (method == importMethod || method == pageMethod) && w.repliesToLose.Add(-1) >= 0 {
+	if method == importMethod && w.repliesToLose.Add(-1) >= 0 {
 		return nil, errcode.Fail(errcode.RegionUnreachable, "the reply was lost")
 	}
 	return reply, err
@@ -103,7 +102,7 @@ func (w *fixture) newRegion(name string, origin clock.Origin) *testRegion {
 
 func (s *testRegion) open() {
 	var err error
-	s.Fabric, err = fabric.Open(fabric.Config{Name: s.name, DB: s.db, Env: env.Real(), Options: fabric.Options{Number: 1}, Feature: s.level, Scope: fabric.Scope{Region: s.name}})
+	s.Fabric, err = fabric.Open(fabric.Config{Name: s.name, DB: s.db, Env: env.Real(), Options: fabric.Options{Number: 1}, Scope: fabric.Scope{Region: s.name}})
 	s.w.check(err)
 }
 
