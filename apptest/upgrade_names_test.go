@@ -36,20 +36,20 @@ func awaitAnswer(t *testing.T, port int, path, want string) {
 	})
 }
 
-// upgrade restarts a location with the current binary. It opens and closes the store in between, which simulates a crash right
+// upgradeAll restarts all locations with the current binary. It opens and closes each store in between, which simulates a crash right
 // after the store's format version was raised.
-func (m *planetOfProcesses) upgrade(i int) {
+func (m *planetOfProcesses) upgradeAll() {
 	m.t.Helper()
-	m.processes[i].stop()
-	db, err := pebble.Open(filepath.Join(m.folder, m.names[i]), pebble.Options{})
-	must(m.t, err)
-	must(m.t, db.Close())
-	m.launch(i)
-	m.processes[i].waitReady()
+	for i, name := range m.names {
+		m.processes[i].stop()
+		db, err := pebble.Open(filepath.Join(m.folder, name), pebble.Options{})
+		must(m.t, err)
+		must(m.t, db.Close())
+	}
+	m.launchBinary(built)
 }
 
-// An upgrade renames a user's collection whose name the system now reserves, by adding the prefix "_moved". Its writes keep
-// replicating between upgraded locations and those that still use the old name.
+// An upgrade renames a user's collection whose name the system now reserves, by adding the prefix "_moved". All locations do that at once.
 func TestUpgradeMovesCollectionsWithTakenNames(t *testing.T) {
 	t.Parallel()
 	m, _ := startWriters(t, firstRelease)
@@ -67,27 +67,25 @@ func TestUpgradeMovesCollectionsWithTakenNames(t *testing.T) {
 	mustAnswer(t, tok, "POST", "/_fabric/shop/_api/document/_roles", `{"_key":"local"}`)
 	m.converge("_timers", 1)
 
-	m.upgrade(2)
-	if log := m.processes[2].text(); !strings.Contains(log, "a collection was moved") || !strings.Contains(log, "_moved_timers2") {
-		t.Fatalf("the log does not report the moves:\n%s", log)
+	m.upgradeAll()
+	if log := m.processes[0].text() + m.processes[1].text() + m.processes[2].text(); !strings.Contains(log, "a collection was moved") || !strings.Contains(log, "_moved_timers2") {
+		t.Fatalf("the logs do not report the moves:\n%s", log)
 	}
 	awaitAnswer(t, tok, "/_api/mesh/events", "was moved to _moved_roles")
 	mustAnswer(t, tok, "GET", "/_fabric/shop/_api/document/_moved_roles/local", "")
 	mustAnswer(t, tok, "GET", "/_api/index/_moved_timers2/by_n", "")
 
-	// Deploying a function creates system collections with such names in both fabrics, and replicates them to stores that still have format 1.
+	// Deploying a function creates system collections with such names in both fabrics.
 	const echo = `{"code":"export default function (event) { return event }"}`
 	mustAnswer(t, tok, "PUT", "/_api/functions/echo", echo)
 	mustAnswer(t, tok, "PUT", "/_fabric/shop/_api/functions/echo", echo)
-	awaitAnswer(t, syd, "/_fabric/shop/_api/collection/_functions/count", `"count":2`)
-	for name, to := range moved {
+	awaitAnswer(t, syd, "/_fabric/shop/_api/functions/echo", "export default")
+	for _, to := range moved {
 		mustAnswer(t, tok, "POST", "/_api/document/"+to, `{"_key":"new","n":2}`)
-		awaitAnswer(t, fra, "/_api/document/"+name+"/new", `"n":2`)
-		mustAnswer(t, fra, "PATCH", "/_api/document/"+name+"/old", `{"n":3}`)
+		awaitAnswer(t, fra, "/_api/document/"+to+"/new", `"n":2`)
+		mustAnswer(t, fra, "PATCH", "/_api/document/"+to+"/old", `{"n":3}`)
 	}
 
-	m.upgrade(1)
-	m.upgrade(0)
 	mustAnswer(t, fra, "PUT", "/_api/role/guest", `{"collections":{"_moved_roles":["read"]}}`)
 	mustAnswer(t, fra, "PUT", "/_api/collection/_moved_audit/properties", `{"invariants":{"unique":[["n"]]}}`)
 	for _, port := range []int{fra, syd, tok} {

@@ -11,7 +11,7 @@ import (
 // must agree on the outcome, whatever their versions.
 func TestPromisesConvergeDuringAnUpgrade(t *testing.T) {
 	t.Parallel()
-	m := startRelease(t, regionsRelease)
+	m := startRelease(t, previousRelease)
 	send := func(location int, method, path string, body any) (r restReply) {
 		eventually(func() bool {
 			r = restClient{port: m.port + location, prefix: "/_fabric/_system"}.send(method, path, body)

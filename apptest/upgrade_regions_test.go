@@ -34,9 +34,10 @@ type regionalUpgrade struct {
 	rounds [2]atomic.Int64 // by location, the acknowledged rounds of inserts
 }
 
-// TestRollingUpgradeOfRegionsAndMachines upgrades one machine at a time, while each location writes to placed, sharded and global
-// collections. The server generates the keys, so only the idempotency keys keep a repeat from writing twice.
-func TestRollingUpgradeOfRegionsAndMachines(t *testing.T) {
+// TestUpgradeOfRegionsAndMachines upgrades while each location writes to placed, sharded and global collections: one machine at a time
+// from the last release, and all at once from an earlier one. The server generates the keys, so only the idempotency keys keep a
+// repeat from writing twice.
+func TestUpgradeOfRegionsAndMachines(t *testing.T) {
 	t.Parallel()
 	for _, release := range []string{regionsRelease, previousRelease} {
 		t.Run(release, func(t *testing.T) {
@@ -63,15 +64,10 @@ func upgradeRegionsAndMachines(t *testing.T, release string) {
 	}
 	u.awaitProgress()
 	u.binary = built
-	for location := range slices.Backward(u.locations) { // the anchor last
-		owner := u.owner(location)
-		for step := 1; step <= 3; step++ { // the owner last
-			i := 3*location + (owner+step)%3
-			u.processes[i].stop()
-			u.launch(i)
-			u.awaitProgress()
-		}
-		u.checkKeyedQuery(location)
+	if release == previousRelease {
+		u.upgradeInTurn()
+	} else {
+		u.upgradeAtOnce()
 	}
 	stop()
 	writers.Wait()
@@ -87,6 +83,32 @@ func upgradeRegionsAndMachines(t *testing.T, release string) {
 		if r := u.mustSend(location, "/application/diff", `{"definition":`+upgradedApplication+`}`); !strings.Contains(r.body, `"changes":[]`) {
 			t.Errorf("the upgrade has changed the application: %s", r)
 		}
+	}
+}
+
+func (u *regionalUpgrade) upgradeInTurn() {
+	for location := range slices.Backward(u.locations) { // the anchor last
+		owner := u.owner(location)
+		for step := 1; step <= 3; step++ { // the owner last
+			i := 3*location + (owner+step)%3
+			u.processes[i].stop()
+			u.launch(i)
+			u.awaitProgress()
+		}
+		u.checkKeyedQuery(location)
+	}
+}
+
+func (u *regionalUpgrade) upgradeAtOnce() {
+	var stopping sync.WaitGroup
+	for _, p := range u.processes {
+		stopping.Go(func() { p.stop() })
+	}
+	stopping.Wait()
+	u.launch(u.all()...)
+	u.awaitProgress()
+	for location := range u.locations {
+		u.checkKeyedQuery(location)
 	}
 }
 

@@ -10,6 +10,8 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -217,8 +219,55 @@ func nextToken(t *testing.T, port int, token string) string {
 	return next
 }
 
-// TestRollingUpgrade follows docs/operate/upgrade.md on clusters of the first and the last release, with continuous writes at every location.
-func TestRollingUpgrade(t *testing.T) {
+// awaitLog waits until a process has printed a text.
+func awaitLog(t *testing.T, p *process, text string) {
+	t.Helper()
+	if !eventually(func() bool { return strings.Contains(p.text(), text) }) {
+		t.Fatalf("no %q in:\n%s", text, p.text())
+	}
+}
+
+// upgradeInTurn also takes the first location back to the last release, which works only until all are upgraded.
+func upgradeInTurn(t *testing.T, m *planetOfProcesses, writers []*rollingWriter) {
+	last, older := len(m.names)-1, releaseBinary(t, previousRelease)
+	restart := func(i int, binary string) {
+		m.processes[i].stop()
+		awaitReplicated(t, slices.Delete(slices.Clone(writers), i, i+1), "without "+m.names[i])
+		m.processes[i] = startBinary(t, binary, m.folder, m.env, "serve", "--config", m.files[i])
+		m.processes[i].waitReady()
+		awaitReplicated(t, writers, "after the restart of "+m.names[i])
+		nextToken(t, m.port, nextToken(t, m.port+i, longToken())) // the anchor must accept the tokens of the other version
+	}
+	restart(last, built)
+	restart(last, older)
+	for i := range slices.Backward(m.names) { // upgrade the anchor (the membership coordinator) last
+		restart(i, built)
+	}
+	awaitLog(t, m.processes[last], "earlier ones are refused from now on")
+	m.processes[last].stop()
+	refusing := startBinary(t, older, m.folder, m.env, "serve", "--config", m.files[last])
+	awaitLog(t, refusing, "start the release that last ran here")
+	<-refusing.exited
+	restart(last, built)
+}
+
+// upgradeAtOnce begins like a rolling upgrade, which is refused. So each location has writes that the others lack when all are stopped.
+func upgradeAtOnce(t *testing.T, m *planetOfProcesses, writers []*rollingWriter) {
+	const advice = "upgrade it to 0.4.0 first, or stop all locations"
+	last := len(m.names) - 1
+	m.processes[last].stop()
+	m.launch(last)
+	awaitLog(t, m.processes[last], advice)
+	awaitAnswer(t, m.port+last, "/health/ready", advice)
+	for _, p := range m.processes {
+		p.stop()
+	}
+	m.launchBinary(built)
+	awaitReplicated(t, writers, "after the upgrade")
+}
+
+// TestUpgradeWhileWriting follows docs/operate/upgrade.md on clusters of the first and the last release.
+func TestUpgradeWhileWriting(t *testing.T) {
 	t.Parallel()
 	for _, release := range []string{firstRelease, previousRelease} {
 		t.Run(release, func(t *testing.T) {
@@ -242,14 +291,10 @@ func upgradeWhileWriting(t *testing.T, release string) {
 	if wrong != "" {
 		t.Fatal(wrong)
 	}
-	for i := len(m.names) - 1; i >= 0; i-- { // upgrade the anchor (the membership coordinator) last
-		m.processes[i].stop()
-		others := append(append([]*rollingWriter{}, writers[:i]...), writers[i+1:]...)
-		awaitReplicated(t, others, "without "+m.names[i])
-		m.launch(i)
-		m.processes[i].waitReady()
-		awaitReplicated(t, writers, "after the upgrade of "+m.names[i])
-		nextToken(t, m.port, nextToken(t, m.port+i, longToken())) // the anchor must accept the tokens of the upgraded location
+	if release == previousRelease {
+		upgradeInTurn(t, m, writers)
+	} else {
+		upgradeAtOnce(t, m, writers)
 	}
 	until(t, "packed tokens", func() string {
 		if token := nextToken(t, m.port, longToken()); len(token) > len(longToken())/2 {

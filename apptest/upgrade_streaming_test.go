@@ -194,7 +194,7 @@ func (u streamingUpgrade) checkSubscriptions() {
 }
 
 // TestStreamingGoesOnAfterAnUpgrade checks that pipelines, subscriptions and materialized queries continue on a store that
-// recordsRelease wrote. At the full test size it also builds that release for a rolling upgrade. The sample is written as
+// recordsRelease wrote. At the full test size it also builds the last release for a rolling upgrade. The sample is written as
 // sampleFolder describes, with the name of this test.
 func TestStreamingGoesOnAfterAnUpgrade(t *testing.T) {
 	t.Parallel()
@@ -235,7 +235,7 @@ func writeStreamingSample(t *testing.T) {
 // upgradeStreamingInTurn upgrades one location in each stage. The pipelines' partitions move to the new version, back to the
 // old one, and to the new one again.
 func upgradeStreamingInTurn(t *testing.T) {
-	m := startRelease(t, recordsRelease)
+	m := startRelease(t, previousRelease)
 	u := streamingUpgrade{t, at(t, m.port)}
 	u.begin()
 	for i, owner := range []string{"tok", "fra", "syd"} {

@@ -25,17 +25,8 @@ type upgradingShop struct {
 // client never looks whether a write has happened: it repeats it as the error advises.
 func TestTicketShopThroughAnUpgrade(t *testing.T) {
 	t.Parallel()
-	for _, release := range []string{regionsRelease, previousRelease} {
-		t.Run(release, func(t *testing.T) {
-			t.Parallel()
-			sellThroughUpgrade(t, release)
-		})
-	}
-}
-
-func sellThroughUpgrade(t *testing.T, release string) {
 	const fra, syd, tok = 0, 1, 2
-	s := &upgradingShop{ticketShop: openTicketShop(t, releaseBinary(t, release))}
+	s := &upgradingShop{ticketShop: openTicketShop(t, releaseBinary(t, previousRelease))}
 	s.openAccounts()
 	s.sellWhile("tok was upgraded", func() { s.upgrade(tok) })
 	s.wan.setCut(true)
@@ -115,8 +106,7 @@ func (s *upgradingShop) buy(p *passenger) {
 	}
 }
 
-// pay waits for a second location. 0.3.0 honours idempotency keys for functions but not for queries, so until its upgrade a
-// location runs the query in a function.
+// pay waits for a second location. It runs the query in a function until its location is upgraded, so that both kinds of write are repeated.
 func (s *upgradingShop) pay(p *passenger, key string, amount int) {
 	path, body := "/functions/pay/call", object{"account": p.name, "amount": amount}
 	if s.upgraded[p.location].Load() {

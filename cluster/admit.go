@@ -25,12 +25,8 @@ type Admit struct {
 	Listed bool
 	// Region is true if the fabric is a region, whose rows only listed locations may copy.
 	Region bool
-	// Needs is the protocol version (a level of package feature) that the requester needs to read the fabric's data.
-	Needs uint32
-	// Mesh is the largest number of members that replicate all-to-all, or 0 for no limit. See checkMeshLimit.
-	Mesh int
-	// Knows is the lowest protocol version among the members, or 0 while that of one is unknown.
-	Knows uint32
+	// Floor is the lowest feature level that the planet admits.
+	Floor uint32
 	// Reply is filled in by Next, but for Tenant, Restore and Founding. The caller sets Founding if other locations may have created the same
 	// fabric concurrently, and so may act as anchors too.
 	Reply JoinReply
@@ -92,7 +88,7 @@ func (a *Admit) answerMember(m member.Member, members member.Table) Effect {
 		return doneWithReply(a.Reply)
 	case r.Replaces != m.Origin && !admittedElsewhere:
 		return refuse(CodeRefused, "a location %q is a member of %s already: start it with its own data, or evict it first", r.Name, r.Fabric)
-	case r.Feature < a.Needs: // a request that will be refused must not end the membership
+	case r.Feature < a.Floor: // a request that will be refused must not end the membership
 		return a.refuseVersion()
 	}
 	return Append{Change: member.Change{Kind: member.Evict, Origin: m.Origin}}
@@ -104,11 +100,8 @@ func (a *Admit) admit(members member.Table) Effect {
 	if a.Region && !a.Listed {
 		return refuse(CodeUnlisted, "location %s is no longer on the list of locations of %s, according to the region's anchor", r.Name, r.Fabric)
 	}
-	if r.Feature < a.Needs {
+	if r.Feature < a.Floor {
 		return a.refuseVersion()
-	}
-	if refusal := a.checkMeshLimit(len(members.Remaining())); refusal != nil { // the replication topology omits members that are leaving
-		return refusal
 	}
 	origin := r.Origin
 	if origin == 0 || members.StateOf(origin) != 0 { // the requester proposes no origin, or one that was already used
@@ -125,21 +118,5 @@ func (a *Admit) admit(members member.Table) Effect {
 }
 
 func (a *Admit) refuseVersion() Effect {
-	return refuse(CodeRefused, "fabric %s has %s, which the version at location %s does not know: upgrade that location first, then it can join",
-		a.Request.Fabric, feature.Name(a.Needs), a.Request.Name)
-}
-
-// checkMeshLimit returns a refusal, or nil. Above a.Mesh members, logs are relayed instead of sent all-to-all, which every location must
-// support (feature.Trees). In a fabric that is above the limit already, all members do.
-func (a *Admit) checkMeshLimit(members int) Effect {
-	r := a.Request
-	switch {
-	case a.Mesh == 0 || members < a.Mesh:
-		return nil
-	case r.Feature < feature.Trees:
-		return refuse(CodeRefused, "fabric %s would exceed %d locations, which the version at location %s does not support: upgrade that location first, then it can join", r.Fabric, a.Mesh, r.Name)
-	case members == a.Mesh && a.Knows < feature.Trees:
-		return refuse(CodeNotYet, "fabric %s would exceed %d locations, which all members must support: one of them has not responded yet, or needs an upgrade", r.Fabric, a.Mesh)
-	}
-	return nil
+	return refuse(CodeRefused, "%v", &feature.TooOldError{Peer: "location " + a.Request.Name, Level: a.Request.Feature, Floor: a.Floor})
 }

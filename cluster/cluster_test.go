@@ -177,18 +177,11 @@ func TestAdmit(t *testing.T) {
 			t.Errorf("%s: %s, %+v; want %s, %s", c.name, got, reply, c.want, c.origin)
 		}
 	}
-	for feature, want := range map[uint32]string{5: "upgrade that location first", 6: "join 0000000b; Flush"} {
+	for feature, want := range map[uint32]string{36: "upgrade it to 0.5.0", 37: "join 0000000b; Flush"} {
 		alone := newFakeFabric(t, "fra")
-		a := Admit{Fabric: alone, Request: JoinRequest{Fabric: "f", Name: "old", Origin: 11, Feature: feature}, Listed: true, Needs: 6}
+		a := Admit{Fabric: alone, Request: JoinRequest{Fabric: "f", Name: "old", Origin: 11, Feature: feature}, Listed: true, Floor: 37}
 		if got := alone.runProtocol(t, a.Next); !strings.Contains(got, want) {
 			t.Errorf("feature level %d: %s; want %s", feature, got, want)
-		}
-	}
-	full := newFakeFabric(t, "fra", "syd", "tok")
-	for request, want := range map[JoinRequest]string{{Name: "tok", Replaces: 3}: "evict 00000003; join 00000004", {Name: "nyc"}: "upgrade that location first"} {
-		a := Admit{Fabric: full, Request: request, Listed: true, Mesh: 3}
-		if got := full.runProtocol(t, a.Next); !strings.Contains(got, want) {
-			t.Errorf("%s in a full mesh: %s; want %s", request.Name, got, want)
 		}
 	}
 	p.self = 10
@@ -224,8 +217,8 @@ func TestReplaceEndsWhenBothListsOmitTheLocation(t *testing.T) {
 func TestRefusedRejoinEvictsNobody(t *testing.T) {
 	t.Parallel()
 	p := newFakeFabric(t, "fra", "syd")
-	a := Admit{Fabric: p, Request: JoinRequest{Name: "syd", Nonce: "1", Replaces: 2, Feature: 5}, Listed: true, Needs: 6}
-	if got := p.runProtocol(t, a.Next); strings.Contains(got, "evict") || !strings.Contains(got, "upgrade that location first") {
+	a := Admit{Fabric: p, Request: JoinRequest{Name: "syd", Nonce: "1", Replaces: 2, Feature: 36}, Listed: true, Floor: 37}
+	if got := p.runProtocol(t, a.Next); strings.Contains(got, "evict") || !strings.Contains(got, "upgrade it to 0.5.0") {
 		t.Errorf("got %s, want only a refusal", got)
 	}
 }

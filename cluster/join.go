@@ -23,7 +23,7 @@ type JoinRequest struct {
 	Nonce     string       `json:"nonce"`
 	Replaces  clock.Origin `json:"replaces"` // when rejoining, the location's previous replica id, which is to be evicted
 	Origin    clock.Origin `json:"origin"`   // the replica id that the location proposes, or zero to let the anchor choose
-	Feature   uint32       `json:"feature"`  // which features its software supports (package feature); older versions omit it
+	Feature   uint32       `json:"feature"`  // which features its software supports (package feature)
 }
 
 // JoinReply gives the joining location its replica id, or redirects it to the anchor if Origin is zero.

@@ -17,7 +17,6 @@ import (
 type Backend struct {
 	Service    *api.Service
 	Dispatcher *Dispatcher
-	OlderPeers OlderPeers // may be nil
 	// Starting is set while the service cannot authenticate yet. Commands and connections are refused then.
 	Starting atomic.Bool
 

@@ -17,7 +17,6 @@
 //   - A request is sent a second time only if it has certainly not run, or changes nothing. Otherwise its error is in doubt.
 //   - No result leaves a machine after another may have taken over from it.
 //   - A command that runs here whole starts no goroutine, and is encoded only to record it under an idempotency key.
-//   - A peer below feature.Commands gets no command; see ErrOlderPeer.
 //
 // The parts of a command share no transaction and no snapshot.
 package dispatch

@@ -84,7 +84,7 @@ func insertOf(r *api.ImportRequest, documents []value.Value) command.WriteMany {
 		w.Options.Overwrite = api.OverwriteUpdate
 	case r.OnDuplicate == "replace":
 		w.Options.Overwrite = api.OverwriteReplace
-	case r.OnDuplicate == "ignore" && r.Complete: // otherwise only its error tells a skipped row from a new one in an older peer's reply
+	case r.OnDuplicate == "ignore" && r.Complete: // otherwise its error tells a skipped row from a new one
 		w.Options.Overwrite = api.OverwriteIgnore
 	}
 	return w

@@ -14,12 +14,11 @@ import (
 
 // passage is what peers tell each other about the way of a command.
 type passage struct {
-	hops        int
-	viaOwner    bool // see api.ViaOwner
-	part        bool // the tenant pays for the bytes of the whole command instead
-	admitted    bool // see api.Request.Admitted
-	hasFallback bool // the first sender handles ErrOlderPeer
-	forCopy     bool // a location that is copying the fabric has sent it, and needs the progress in the Remote
+	hops     int
+	viaOwner bool // see api.ViaOwner
+	part     bool // the tenant pays for the bytes of the whole command instead
+	admitted bool // see api.Request.Admitted
+	forCopy  bool // a location that is copying the fabric has sent it, and needs the progress in the Remote
 }
 
 type requestHead struct {
@@ -36,10 +35,11 @@ func (h *requestHead) code(c *command.Coder) {
 	c.Strings(&h.command, &h.operation, &h.traceparent, &h.client, &h.transaction, &h.regionHint)
 	c.Strings(&e.Authorization, &e.Address, &e.Tenant, &e.Fabric, &e.Region, &e.Session, &e.Consistency, &e.Durability, &e.Deadline, &e.Idempotency)
 	c.Strings(&e.Routing.From, &e.Routing.Redirect)
-	c.Bools(&e.Local, &e.MQTT, &e.Routing.Forwarded, &e.Routing.RegionChosen, &e.Routing.Outsider, &h.viaOwner, &h.part, &h.hasFallback, &h.forCopy)
+	var retired bool // 0.4.0 offers with this bit to fall back to HTTP
+	c.Bools(&e.Local, &e.MQTT, &e.Routing.Forwarded, &e.Routing.RegionChosen, &e.Routing.Outsider, &h.viaOwner, &h.part, &retired, &h.forCopy)
 	command.Int(c, &h.bodyBytes)
 	command.Int(c, &h.hops)
-	fenced := e.CopyRun != "" // a copy needs feature.Sets, so older versions never get this field
+	fenced := e.CopyRun != ""
 	if c.Bools(&h.admitted, &fenced); fenced {
 		c.String(&e.CopyRun)
 	}
@@ -61,7 +61,6 @@ type Remote struct {
 
 type replyHead struct {
 	Remote
-	olderPeer bool
 	undecided bool // an item of a keyed bulk write may still commit
 	err       *api.Error
 }
@@ -72,7 +71,8 @@ func (h *replyHead) code(c *command.Coder) {
 		command.Int(c, &row.Origin)
 		command.Int(c, &row.Time)
 	})
-	c.Bools(&h.olderPeer, &h.undecided)
+	var retired bool // 0.4.0 asks with this bit for the fallback to HTTP, but only if the request has offered it
+	c.Bools(&retired, &h.undecided)
 	c.Failure(&h.err)
 }
 

@@ -254,7 +254,7 @@ func (p *production) commitInRegion(ctx context.Context, at regionalStream, posi
 	s, address := b.Dispatcher.newSession(), cmd.Address()
 	s.Envelope, s.Client = *p.request.Envelope, p.request.Peer
 	s.Region, s.Deadline = at.region, ""
-	s.passage = passage{part: true, admitted: true, viaOwner: true, hasFallback: true}
+	s.passage = passage{part: true, admitted: true, viaOwner: true}
 	s.begin(&address)
 	if member {
 		err = b.Service.Try(api.ViaOwner(ctx), s.newAttempt(&address), func(ctx context.Context, r *api.Request) (err error) {
@@ -266,9 +266,6 @@ func (p *production) commitInRegion(ctx context.Context, at regionalStream, posi
 		}
 	}
 	ids, err = send(ctx, s, Destination{Location: to, service: b.Service}, cmd)
-	if errors.Is(err, ErrOlderPeer) {
-		return at.stream.Publish(ctx, at.region, cmd.Messages)
-	}
 	if err != nil && api.AsError(err).Code == api.Unauthorized { // one of the two locations is behind, and a client drops a refused message
 		return nil, api.Fail(api.RegionUnreachable, "region %s does not accept the credential, which may have just been created or revoked", at.region)
 	}

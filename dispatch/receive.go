@@ -151,15 +151,12 @@ func (d *Dispatcher) answer(ctx context.Context, head *requestHead, decoder *com
 		span.SetFabric(c.Tenant, c.FabricName)
 	}
 	errcode.EndServerSpan(span, err)
-	reply := &replyHead{Remote: *s.answerer(), olderPeer: errors.Is(err, ErrOlderPeer), undecided: undecided}
+	reply := &replyHead{Remote: *s.answerer(), undecided: undecided}
 	if b != nil {
 		reply.Location = cmp.Or(reply.Location, b.location)
 	}
 	if err != nil {
 		reply.err = api.AsError(err)
-	}
-	if reply.olderPeer { // the gateway continues in the region that the command has turned out to need
-		reply.err.Region = s.Routing.Redirect
 	}
 	message, payload := reply.encode(codeResult)
 	if !s.part {

@@ -12,7 +12,6 @@ import (
 	"github.com/selvedge-db/selvedge/api/operation"
 	"github.com/selvedge-db/selvedge/dispatch/command"
 	"github.com/selvedge-db/selvedge/internal/env"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/internal/timeout"
 )
 
@@ -190,7 +189,7 @@ func (d *Dispatcher) runIn(ctx context.Context, t *Trip, b *Backend, fence Fence
 		return err
 	}
 	err = d.tryLocation(ctx, t, b, to, forward)
-	if err != nil && fence.Err() != nil && !errors.Is(err, ErrDeclined) && !errors.Is(err, ErrOlderPeer) {
+	if err != nil && fence.Err() != nil && !errors.Is(err, ErrDeclined) {
 		return ErrInDoubt
 	}
 	return err
@@ -225,7 +224,7 @@ func (d *Dispatcher) tryLocation(ctx context.Context, t *Trip, b *Backend, to *a
 		}
 	}
 	if e.MayHaveWritten() {
-		err = t.advise(e, !b.Service.LocationsHave(feature.KeyedWrites))
+		err = t.advise(e)
 	}
 	if to.Place == api.InRegion && (t.Operation.ReadOnly() || t.isReadingQuery()) {
 		return command.NameSilentRegion(err, silent)
@@ -293,15 +292,15 @@ func (d *Dispatcher) inDoubt(t *Trip) error {
 		e = api.Fail(api.DeadlineExceeded, "the machine that runs the fabric has not answered")
 	}
 	e.InDoubt = true
-	return t.advise(e, d.transport.AnyBelow(feature.KeyedWrites))
+	return t.advise(e)
 }
 
-func (t *Trip) advise(e *api.Error, mixedVersions bool) error {
+func (t *Trip) advise(e *api.Error) error {
 	// Route does not repeat such a query by itself: it may be long, and may be what has ended the machine or forced the move.
 	if t.isReadingQuery() {
 		return e.WithAdvice(true, "The query has written nothing. Repeat it.")
 	}
-	return e.WithAdvice(t.Operation.RetryAdvice(t.Keyed, t.InTransaction, mixedVersions))
+	return e.WithAdvice(t.Operation.RetryAdvice(t.Keyed, t.InTransaction, false))
 }
 
 // unreached is the error of a request that no machine has taken. The last Elsewhere may be nil.

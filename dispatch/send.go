@@ -15,10 +15,6 @@ import (
 	"github.com/selvedge-db/selvedge/internal/tracing"
 )
 
-// ErrOlderPeer means that a command has not run, because it belongs to a peer that may not read commands. The gateway sends the request
-// in its own protocol instead. The session of a connection gets an error for its client in place of this one.
-var ErrOlderPeer = errors.New("the peer runs a version without commands")
-
 const (
 	// machineGrace is how long past the client's deadline a request is awaited from another machine.
 	machineGrace = 300 * time.Millisecond
@@ -52,10 +48,6 @@ func send[C command.Command[C, R], R any](ctx context.Context, s *Session, to De
 	x.coder = *command.NewDecoder(message)
 	decoder, reply := &x.coder, &x.reply
 	reply.code(decoder)
-	if reply.olderPeer && reply.err != nil {
-		s.Routing.Redirect = reply.err.Region
-		return none, ErrOlderPeer
-	}
 	if reply.err == nil {
 		cmd.CodeResult(decoder, &x.result)
 	}
@@ -76,23 +68,14 @@ func send[C command.Command[C, R], R any](ctx context.Context, s *Session, to De
 	return x.result, nil
 }
 
-// checkLevel keeps commands from older peers. Without a fallback a peer of unknown level is tried, because it declines what it cannot read.
+// checkLevel keeps a command from a peer that lacks it. A machine of unknown level is tried, because it declines what it cannot read.
 func (s *Session) checkLevel(to Destination) error {
-	if to.Peer == nil {
-		if s.trip.level > 0 && !to.service.LocationsHave(s.trip.level) {
-			return errcode.Fail(errcode.UpgradeNeeded, "another location must run the command, and some location's version does not know it: upgrade all locations")
-		}
-		if s.hasFallback && !to.service.LocationsHave(feature.Commands) {
-			return ErrOlderPeer
-		}
-		return nil
-	}
-	level := to.Peer.Level()
-	if s.hasFallback && level < feature.Commands && !feature.Lacks(level, s.trip.level) {
-		return ErrOlderPeer
-	}
-	if feature.Lacks(level, max(s.trip.level, feature.Commands)) {
-		return errcode.Fail(errcode.UpgradeNeeded, "machine %s runs the fabric, and its version does not serve this protocol: upgrade it", to.Peer.Name())
+	switch level := s.trip.level; {
+	case level == 0:
+	case to.Peer == nil && !to.service.LocationsHave(level):
+		return errcode.Fail(errcode.UpgradeNeeded, "another location must run the command, and some location's version does not know it: upgrade all locations")
+	case to.Peer != nil && feature.Lacks(to.Peer.Level(), level):
+		return errcode.Fail(errcode.UpgradeNeeded, "machine %s runs the fabric, and its version does not know the command: upgrade it", to.Peer.Name())
 	}
 	return nil
 }

@@ -60,11 +60,10 @@ func (d *Dispatcher) newSession() *Session {
 	return &all.session
 }
 
-// SessionOf returns a session for the one command that r describes. Afterwards r holds the last attempt on this machine. The gateway
-// must handle ErrOlderPeer.
+// SessionOf returns a session for the one command that r describes. Afterwards r holds the last attempt on this machine.
 func (d *Dispatcher) SessionOf(r *api.Request) Session {
 	return Session{Envelope: *r.Envelope, Client: r.Peer, Transaction: r.Transaction, RegionHint: r.Target.Region, BodyBytes: r.BodyBytes,
-		Operation: r.Operation, dispatcher: d, request: r, borrowed: true, passage: passage{hasFallback: true}}
+		Operation: r.Operation, dispatcher: d, request: r, borrowed: true}
 }
 
 // Remote describes the peer that has answered the last command. It is nil if that was this machine, or nobody.
@@ -73,7 +72,7 @@ func (s *Session) Remote() *Remote { return s.remote }
 // Sent charges the tenant for the reply to the last command.
 func (s *Session) Sent(bytes int) { s.request.Call.EndSend(context.Background(), bytes, 0) }
 
-// Run runs a command wherever it belongs. The context needs no deadline. Every error but ErrOlderPeer is one for errcode.From.
+// Run runs a command wherever it belongs. The context needs no deadline. Every error is one for errcode.From.
 func Run[C command.Command[C, R], R any](ctx context.Context, s *Session, cmd C) (R, error) {
 	var result, none R
 	address := cmd.Address()

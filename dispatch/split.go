@@ -3,7 +3,6 @@ package dispatch
 import (
 	"context"
 	"crypto/sha256"
-	"errors"
 	"fmt"
 	"sync"
 	"sync/atomic"
@@ -15,11 +14,6 @@ import (
 
 // maxConcurrentParts bounds the regions that one command uses at a time.
 const maxConcurrentParts = 32
-
-// OlderPeers sends a part in the form that versions below feature.Commands read. The session describes the part, cmd is a command, and
-// result points to its result. The Remote is nil unless a member has answered. It returns ErrOlderPeer if the part has no such form.
-// The command is then sent after all, because a location also counts as older until it has been heard.
-type OlderPeers func(ctx context.Context, s *Session, to *api.Elsewhere, cmd, result any) (*Remote, error)
 
 // split runs a command in the regions of its placed collection.
 func split[C command.Command[C, R], R any](ctx context.Context, b *Backend, r *api.Request, cmd C) (none R, _ error) {
@@ -117,7 +111,7 @@ func runPart[C command.Command[C, R], R any](ctx context.Context, b *Backend, r 
 	if p.Wave > 0 && s.Idempotency != "" { // a region can have a part in each wave
 		s.Idempotency = fmt.Sprintf("%x-wave%d", sha256.Sum256([]byte(s.Idempotency)), p.Wave)
 	}
-	s.passage = passage{part: true, viaOwner: true, hasFallback: b.OlderPeers != nil}
+	s.passage = passage{part: true, viaOwner: true}
 	to, member, err := b.Service.Scopes.Locate(r, p.Region, s.Idempotency)
 	if err != nil {
 		return nil, err
@@ -126,17 +120,5 @@ func runPart[C command.Command[C, R], R any](ctx context.Context, b *Backend, r 
 		s.member = to
 	}
 	p.Result, err = Run(ctx, s, p.Command)
-	if errors.Is(err, ErrOlderPeer) {
-		var remote *Remote
-		err = b.Dispatcher.tryLocation(ctx, &s.trip, b, to, func(ctx context.Context, _ Destination) (err error) {
-			remote, err = b.OlderPeers(ctx, s, to, p.Command, &p.Result)
-			return err
-		})
-		if !errors.Is(err, ErrOlderPeer) {
-			return remote, err
-		}
-		s.hasFallback = false
-		p.Result, err = Run(ctx, s, p.Command)
-	}
 	return s.answerer(), err
 }

@@ -20,8 +20,6 @@ type Transport interface {
 	Backend() (*Backend, Fence)
 	// Peer returns the next hop to a machine, or nil. The empty name stands for the owner.
 	Peer(machine string) Peer
-	// AnyBelow reports whether some machine is known to lack a feature level.
-	AnyBelow(level uint32) bool
 	// Pause waits briefly for the routes to change. It returns false if this machine keeps no more requests waiting.
 	Pause(context.Context) bool
 }
@@ -63,7 +61,6 @@ type alone struct{ backend *Backend }
 
 func (a alone) Backend() (*Backend, Fence)  { return a.backend, a }
 func (alone) Peer(string) Peer              { return nil }
-func (alone) AnyBelow(uint32) bool          { return false }
 func (a alone) Pause(context.Context) bool  { return a.backend.open.Err() == nil }
 func (alone) Confirm(context.Context) error { return nil }
 func (alone) Err() error                    { return nil }

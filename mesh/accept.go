@@ -21,6 +21,10 @@ func (t *Transport) accept(stream grpc.ServerStream) error {
 	if !t.links.passable(t.cfg.Name, info.Name) {
 		return refusal(ErrCut)
 	}
+	info.Level = callerLevel(stream.Context())
+	if err := t.checkLevel(info.Name, info.Level); err != nil {
+		return refusal(err)
+	}
 	if t.cfg.Admit != nil {
 		if err := t.cfg.Admit(info); err != nil {
 			return refusal(err)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/feature"
 )
 
 // ProtocolVersion is the version of the stream and call protocol; peers with another one are refused.
@@ -51,6 +52,7 @@ type PeerInfo struct {
 	Name    string
 	Start   uint64 // random number of that process's start
 	Version uint32
+	Level   uint32 // its feature level
 	Address string // where the connection came from or went to
 	Dialled bool   // this side dialled
 }
@@ -97,15 +99,18 @@ type Config struct {
 	Identity   *Identity
 	Env        env.Env // its clock, network and randomness; only the monotonic clock is used
 	Handler    Handler
-	OnCall     CallHandler          // nil: calls are refused
-	Admit      func(PeerInfo) error // asked before a stream dialled by the other end is taken; nil: every member of the mesh
-	Planet     func() string        // identifies the installation; streams and calls of another are refused. Nil or "": not known
-	Foreign    func(string) bool    // while Planet is not known: whether to refuse the one that a sender names; may be nil
-	Links      *Links               // nil: a set of its own
-	Exchange   *Exchange            // carries the streams to other transports that have it; nil: all go over the network
-	Ping       time.Duration        // between two pings of a link; default 1 s
-	Timeout    time.Duration        // after which a silent stream is broken, on top of the emulated round trip; default 6 s
-	QueueBytes [classes]int         // by class; default 4 MiB of control, 16 MiB of entries
+	OnCall     CallHandler                // nil: calls are refused
+	Admit      func(PeerInfo) error       // asked before a stream dialled by the other end is taken; nil: every member of the mesh
+	Planet     func() string              // identifies the installation; streams and calls of another are refused. Nil or "": not known
+	Foreign    func(string) bool          // while Planet is not known: whether to refuse the one that a sender names; may be nil
+	Level      uint32                     // the feature level of this location; default feature.Current
+	Floor      func() uint32              // the lowest level that a peer may have; default feature.Oldest, and never lower
+	OnTooOld   func(*feature.TooOldError) // is told of each refusal of a peer below Floor; may be nil
+	Links      *Links                     // nil: a set of its own
+	Exchange   *Exchange                  // carries the streams to other transports that have it; nil: all go over the network
+	Ping       time.Duration              // between two pings of a link; default 1 s
+	Timeout    time.Duration              // after which a silent stream is broken, on top of the emulated round trip; default 6 s
+	QueueBytes [classes]int               // by class; default 4 MiB of control, 16 MiB of entries
 }
 
 func (c Config) check() error {
@@ -125,6 +130,15 @@ func (c Config) check() error {
 func (c Config) withDefaults() Config {
 	if c.Start == 0 {
 		c.Start = c.Env.Rand.Uint64() | 1
+	}
+	if c.Level == 0 {
+		c.Level = feature.Current
+	}
+	if c.Floor == nil {
+		c.Floor = func() uint32 { return feature.Oldest }
+	}
+	if c.OnTooOld == nil {
+		c.OnTooOld = func(*feature.TooOldError) {}
 	}
 	if c.Links == nil {
 		c.Links = NewLinks()

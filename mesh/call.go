@@ -2,6 +2,7 @@ package mesh
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -99,6 +100,11 @@ func callOnce(ctx context.Context, t *Transport, name, address, method string, b
 		return nil, err
 	}
 	defer func() { _ = conn.Close() }()
+	if !t.isUp(name) {
+		if _, err := t.askLevel(ctx, conn, cmp.Or(name, address)); err != nil {
+			return nil, err
+		}
+	}
 	return invoke(ctx, t, conn, name, method, body)
 }
 
@@ -203,6 +209,9 @@ func (t *Transport) answer(ctx context.Context, request []byte) (*outgoing, erro
 		return nil, refusal(fmt.Errorf("%w: a call from %q with the certificate of %q", ErrRefused, from, leaf.Subject.CommonName))
 	}
 	if _, err := t.checkPlanet(ctx); err != nil {
+		return nil, refusal(err)
+	}
+	if err := t.checkLevel(from, callerLevel(ctx)); err != nil {
 		return nil, refusal(err)
 	}
 	if from != t.cfg.Name && !t.links.passable(t.cfg.Name, from) {

@@ -10,6 +10,7 @@ import (
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/mem"
+	"google.golang.org/grpc/metadata"
 
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/rpc"
@@ -85,23 +86,11 @@ func (t *Transport) newCallConn(ctx context.Context, s *byteStream) *rpc.Conn {
 	return calls
 }
 
-// openCalls opens a stream of calls, which lasts as long as ctx.
-func (t *Transport) openCalls(ctx context.Context, conn *grpc.ClientConn) (*rpc.Conn, error) {
-	stream, err := conn.NewStream(ctx, &grpc.StreamDesc{ServerStreams: true, ClientStreams: true}, callsMethod)
-	if err != nil {
-		return nil, err
-	}
-	s := &byteStream{messages: stream}
-	if err := s.receive(); err != nil {
-		return nil, err
-	}
-	calls := t.newCallConn(ctx, s)
-	calls.Start()
-	return calls, nil
-}
-
 // acceptCalls serves a stream of calls. Each call is checked like one that arrives alone.
 func (t *Transport) acceptCalls(stream grpc.ServerStream) error {
+	if err := stream.SetHeader(metadata.Pairs(levelHeader, t.levelText())); err != nil {
+		return err
+	}
 	s := &byteStream{messages: stream}
 	if _, err := s.Write(nil); err != nil {
 		return err

@@ -4,24 +4,12 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"net"
 	"sync"
 	"testing"
 	"time"
 
-	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
-
 	"github.com/selvedge-db/selvedge/internal/env"
 )
-
-// olderEndpoint answers as gRPC does for a version without streams of calls.
-type olderEndpoint struct{ *Transport }
-
-func (olderEndpoint) acceptCalls(grpc.ServerStream) error {
-	return status.Error(codes.Unimplemented, "unknown method")
-}
 
 // callPair is a caller and its receiver. The method "hang" sends its context to hanging, and waits for its end.
 type callPair struct {
@@ -43,95 +31,74 @@ func (p *callPair) answer(ctx context.Context, _, method string, body []byte) ([
 	return body, nil
 }
 
-// withEachReceiver runs a test against this version and an older one.
-func withEachReceiver(t *testing.T, test func(*testing.T, *callPair)) {
-	for _, version := range []string{"current", "older"} {
-		t.Run(version, func(t *testing.T) {
-			t.Parallel()
-			p := &callPair{hanging: make(chan context.Context, 1)}
-			p.caller = newTransport(t, Config{Name: "a", Handler: newRecorder(t)})
-			p.receiver = newTransport(t, Config{Name: "b", Handler: newRecorder(t), OnCall: p.answer})
-			var served endpoint = p.receiver
-			if version == "older" {
-				served = olderEndpoint{p.receiver}
-			}
-			listener, err := net.Listen("tcp", "127.0.0.1:0")
-			if err != nil {
-				t.Fatal(err)
-			}
-			server := newServer(served, p.receiver.cfg.Identity)
-			t.Cleanup(server.Stop)
-			go func() { _ = server.Serve(listener) }()
-			p.peer = Peer{Name: "b", Address: listener.Addr().String()}
-			test(t, p)
-		})
-	}
+func newCallPair(t *testing.T) *callPair {
+	p := &callPair{hanging: make(chan context.Context, 1)}
+	p.caller = newTransport(t, Config{Name: "a", Handler: newRecorder(t)})
+	p.receiver = newTransport(t, Config{Name: "b", Handler: newRecorder(t), OnCall: p.answer})
+	p.peer = Peer{Name: "b", Address: listen(t, p.receiver)}
+	return p
 }
 
 func TestConcurrentPooledCallsGetTheirOwnReplies(t *testing.T) {
 	t.Parallel()
-	withEachReceiver(t, func(t *testing.T, p *callPair) {
-		var calls sync.WaitGroup
-		echo := func(body []byte) {
-			if reply, err := p.caller.CallPooled(t.Context(), p.peer, "echo", body); err != nil || !bytes.Equal(reply, body) {
-				t.Errorf("echo of %d bytes: %d bytes, %v", len(body), len(reply), err)
-			}
+	p := newCallPair(t)
+	var calls sync.WaitGroup
+	echo := func(body []byte) {
+		if reply, err := p.caller.CallPooled(t.Context(), p.peer, "echo", body); err != nil || !bytes.Equal(reply, body) {
+			t.Errorf("echo of %d bytes: %d bytes, %v", len(body), len(reply), err)
 		}
-		calls.Go(func() { echo(make([]byte, MaxCall)) })
-		for size := range maxPooledCalls + 100 {
-			calls.Go(func() { echo(env.Bytes(env.Seeded(uint64(size)), size)) })
-		}
-		calls.Wait()
-		_, err := p.caller.CallPooled(t.Context(), p.peer, "refuse", nil)
-		if refused, ok := errors.AsType[*CallError](err); !ok || refused.Code != "no" {
-			t.Errorf("a refusal arrived as %v", err)
-		}
-	})
+	}
+	calls.Go(func() { echo(make([]byte, MaxCall)) })
+	for size := range maxPooledCalls + 100 {
+		calls.Go(func() { echo(env.Bytes(env.Seeded(uint64(size)), size)) })
+	}
+	calls.Wait()
+	_, err := p.caller.CallPooled(t.Context(), p.peer, "refuse", nil)
+	if refused, ok := errors.AsType[*CallError](err); !ok || refused.Code != "no" {
+		t.Errorf("a refusal arrived as %v", err)
+	}
 }
 
 func TestPooledCallPassesOnDeadlineAndCancellation(t *testing.T) {
 	t.Parallel()
-	withEachReceiver(t, func(t *testing.T, p *callPair) {
-		want := time.Now().Add(24 * time.Hour)
-		ctx, cancel := context.WithDeadline(t.Context(), want)
-		failed := make(chan error)
-		go func() {
-			_, err := p.caller.CallPooled(ctx, p.peer, "hang", nil)
-			failed <- err
-		}()
-		handler := <-p.hanging
-		if got, _ := handler.Deadline(); got.Sub(want).Abs() > time.Hour {
-			t.Errorf("the handler has the deadline %v, want %v", got, want)
-		}
-		cancel()
-		if err := <-failed; !errors.Is(err, context.Canceled) || errors.Is(err, ErrUnsent) {
-			t.Errorf("a cancelled call: %v", err)
-		}
-		<-handler.Done()
-	})
+	p := newCallPair(t)
+	want := time.Now().Add(24 * time.Hour)
+	ctx, cancel := context.WithDeadline(t.Context(), want)
+	failed := make(chan error)
+	go func() {
+		_, err := p.caller.CallPooled(ctx, p.peer, "hang", nil)
+		failed <- err
+	}()
+	handler := <-p.hanging
+	if got, _ := handler.Deadline(); got.Sub(want).Abs() > time.Hour {
+		t.Errorf("the handler has the deadline %v, want %v", got, want)
+	}
+	cancel()
+	if err := <-failed; !errors.Is(err, context.Canceled) || errors.Is(err, ErrUnsent) {
+		t.Errorf("a cancelled call: %v", err)
+	}
+	<-handler.Done()
 }
 
 func TestCutLeavesPooledCallInDoubtOrUnsent(t *testing.T) {
 	t.Parallel()
-	withEachReceiver(t, func(t *testing.T, p *callPair) {
-		for _, unsent := range []bool{false, true} {
-			if _, err := p.caller.CallPooled(t.Context(), p.peer, "cut", nil); !errors.Is(err, ErrCut) || errors.Is(err, ErrUnsent) != unsent {
-				t.Errorf("%v, want unsent: %v", err, unsent)
-			}
+	p := newCallPair(t)
+	for _, unsent := range []bool{false, true} {
+		if _, err := p.caller.CallPooled(t.Context(), p.peer, "cut", nil); !errors.Is(err, ErrCut) || errors.Is(err, ErrUnsent) != unsent {
+			t.Errorf("%v, want unsent: %v", err, unsent)
 		}
-	})
+	}
 }
 
 func TestReceiverChecksEachPooledCall(t *testing.T) {
 	t.Parallel()
-	withEachReceiver(t, func(t *testing.T, p *callPair) {
-		for _, cut := range []bool{false, true, false} {
-			if err := p.receiver.links.Set("b", "a", LinkSettings{Cut: cut}); err != nil {
-				t.Fatal(err)
-			}
-			if _, err := p.caller.CallPooled(t.Context(), p.peer, "echo", nil); (err != nil) != cut {
-				t.Errorf("cut at the receiver: %v; the call: %v", cut, err)
-			}
+	p := newCallPair(t)
+	for _, cut := range []bool{false, true, false} {
+		if err := p.receiver.links.Set("b", "a", LinkSettings{Cut: cut}); err != nil {
+			t.Fatal(err)
 		}
-	})
+		if _, err := p.caller.CallPooled(t.Context(), p.peer, "echo", nil); (err != nil) != cut {
+			t.Errorf("cut at the receiver: %v; the call: %v", cut, err)
+		}
+	}
 }

@@ -4,14 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"sync"
 	"time"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/connectivity"
-	"google.golang.org/grpc/status"
 
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/rpc"
@@ -39,8 +35,9 @@ type pooledConn struct {
 	ctx    context.Context // ends with the connection
 	cancel context.CancelFunc
 	slots  chan struct{} // has an element for each call that was sent and not answered
-	opened chan struct{} // closed when stream and err are set
-	stream *rpc.Conn     // nil for an older peer, which takes a gRPC call for each call
+	opened chan struct{} // closed when stream and level, or err, are set
+	stream *rpc.Conn
+	level  uint32 // the peer's feature level
 	err    error
 
 	realClock env.Clock
@@ -66,7 +63,7 @@ func (t *Transport) CallPooled(ctx context.Context, to Peer, method string, body
 	if err := t.travel(ctx, t.cfg.Name, to.Name); err != nil { // emulates the network link to the peer
 		return nil, fmt.Errorf("%w: %w", ErrUnsent, err)
 	}
-	pooled, err := acquireConn(t, to.Address)
+	pooled, err := acquireConn(t, to)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrUnsent, err)
 	}
@@ -91,12 +88,10 @@ func (p *pooledConn) call(ctx context.Context, t *Transport, name, method string
 		return nil, fmt.Errorf("%w: %w", ErrUnsent, err)
 	}
 	defer func() { <-p.slots }()
-	if p.stream != nil {
-		return p.invokeStreamed(ctx, t, name, method, body)
+	if err := t.checkLevel(name, p.level); err != nil { // the floor may have risen since the connection was opened
+		return nil, fmt.Errorf("%w: %w", ErrUnsent, err)
 	}
-	ctx, cancel := context.WithTimeout(ctx, TimeLeft(ctx, p.realClock))
-	defer cancel()
-	return invoke(ctx, t, p.conn, name, method, slices.Concat(body...))
+	return p.invokeStreamed(ctx, t, name, method, body)
 }
 
 // takeSlot waits until the connection can send another call. It tries each step without ctx first, which is much cheaper.
@@ -138,9 +133,9 @@ func (p *pooledConn) hasOpened() bool {
 	}
 }
 
-// acquireConn returns the pooled connection to an address for one call, and creates it if needed.
-func acquireConn(t *Transport, address string) (*pooledConn, error) {
-	pool := &t.kept
+// acquireConn returns the pooled connection to a peer for one call, and creates it if needed.
+func acquireConn(t *Transport, to Peer) (*pooledConn, error) {
+	pool, address := &t.kept, to.Address
 	pool.mu.Lock()
 	defer pool.mu.Unlock()
 	pooled := pool.conns[address]
@@ -157,48 +152,45 @@ func acquireConn(t *Transport, address string) (*pooledConn, error) {
 		if pool.conns == nil {
 			pool.conns = map[string]*pooledConn{}
 		}
-		pooled = startConn(t, address, conn)
+		pooled = startConn(t, to, conn)
 		pool.conns[address] = pooled
 	}
 	pooled.calls, pooled.used = pooled.calls+1, true
 	return pooled, nil
 }
 
-func startConn(t *Transport, address string, conn *grpc.ClientConn) *pooledConn {
+func startConn(t *Transport, to Peer, conn *grpc.ClientConn) *pooledConn {
 	p := &pooledConn{conn: conn, realClock: env.RealClock(), slots: make(chan struct{}, maxPooledCalls), opened: make(chan struct{})}
 	p.startedAt = p.realClock.Monotonic()
 	p.buffers.New = func() any { return new([pooledCallBytes]byte) }
 	p.ctx, p.cancel = context.WithCancel(t.ctx)
-	t.wg.Go(func() { p.hold(t) })
-	t.wg.Go(func() { closeIdle(t, address, p) })
+	t.wg.Go(func() { p.hold(t, to.Name) })
+	t.wg.Go(func() { closeIdle(t, to.Address, p) })
 	return p
 }
 
 // hold opens the connection, and closes it when it has failed or is cancelled. It does not reconnect, because the peer may come back
 // with another version.
-func (p *pooledConn) hold(t *Transport) {
+func (p *pooledConn) hold(t *Transport, name string) {
 	defer func() { _ = p.conn.Close() }()
 	defer p.cancel()
-	p.open(t)
-	switch {
-	case p.stream != nil:
+	if p.open(t, name); p.err == nil {
 		<-p.stream.Context().Done()
 		p.cancel()
 		p.stream.Wait()
-	case p.err == nil:
-		p.conn.WaitForStateChange(p.ctx, connectivity.Ready)
 	}
 }
 
-func (p *pooledConn) open(t *Transport) {
+func (p *pooledConn) open(t *Transport, name string) {
 	defer close(p.opened)
 	limit, cancel := context.WithTimeout(p.ctx, callSilenceTimeout)
 	defer cancel()
 	stop := context.AfterFunc(limit, p.cancel)
 	defer stop()
-	p.stream, p.err = t.openCalls(p.ctx, p.conn)
-	if status.Code(p.err) == codes.Unimplemented {
-		p.err = nil
+	var s *byteStream
+	if s, p.level, p.err = t.greetCalls(p.ctx, p.conn, name); p.err == nil {
+		p.stream = t.newCallConn(p.ctx, s)
+		p.stream.Start()
 	}
 }
 

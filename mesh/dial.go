@@ -112,10 +112,7 @@ func (d *dialer) run(ctx context.Context) {
 
 // needed tells whether there is a stream to be made now.
 func (d *dialer) needed() bool {
-	d.t.mu.Lock()
-	up := d.t.sessions[d.name] != nil
-	d.t.mu.Unlock()
-	return !up && d.t.links.passable(d.t.cfg.Name, d.name)
+	return !d.t.isUp(d.name) && d.t.links.passable(d.t.cfg.Name, d.name)
 }
 
 // pause waits before the next attempt, with jitter so that many locations do not dial in step. It reports false when the
@@ -201,6 +198,10 @@ func (t *Transport) greet(ctx context.Context, cancel context.CancelFunc, conn *
 }
 
 func (t *Transport) greetUnbounded(ctx context.Context, cancel context.CancelFunc, conn *grpc.ClientConn, name string, latency time.Duration) (*session, error) {
+	level, err := t.askLevel(ctx, conn, name)
+	if err != nil {
+		return nil, err
+	}
 	stream, err := conn.NewStream(ctx, &grpc.StreamDesc{ServerStreams: true, ClientStreams: true}, streamMethod)
 	if err != nil {
 		return nil, explain(err)
@@ -231,7 +232,7 @@ func (t *Transport) greetUnbounded(ctx context.Context, cancel context.CancelFun
 	if h.name != name {
 		return nil, fmt.Errorf("%w: at this address stands location %s, not %s", ErrRefused, h.name, name)
 	}
-	info.Dialled = true
+	info.Dialled, info.Level = true, level
 	return t.newSession(info, stream, cancel), nil
 }
 

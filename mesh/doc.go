@@ -15,6 +15,7 @@
 //     written in parts of 256 KiB between which control frames pass.
 //   - Per peer the callbacks are OnUp, any number of OnFrame, OnDown, one after another and never two at once. OnDown is
 //     certain after OnUp. A peer has one stream at a time, whoever dialled.
+//   - No stream or call passes to or from a peer whose feature level is below Config.Floor.
 //   - Send never blocks. What does not fit into the bounded queue of its class is refused with ErrOverflow.
 //   - A receiver that is slow holds up its own stream alone. Its callbacks block nothing else.
 //   - After Links.Set has cut a link (either direction of it), no frame whose handling has not yet begun is delivered over it

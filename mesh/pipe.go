@@ -1,6 +1,7 @@
 package mesh
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -38,6 +39,9 @@ func dialPipe(ctx context.Context, t, other *Transport) error {
 	if err := env.Sleep(ctx, t.cfg.Env.Clock, t.links.latency(t.cfg.Name, other.cfg.Name)); err != nil {
 		return err
 	}
+	if err := cmp.Or(t.checkLevel(other.cfg.Name, other.cfg.Level), other.checkLevel(t.cfg.Name, t.cfg.Level)); err != nil {
+		return err
+	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	local, remote := t.newSession(infoOf(other), nil, cancel), other.newSession(infoOf(t), nil, cancel)
@@ -63,7 +67,7 @@ func newPipe(from, to *session) *pipe {
 func infoOf(t *Transport) PeerInfo {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	info := PeerInfo{Name: t.cfg.Name, Start: t.cfg.Start, Version: ProtocolVersion}
+	info := PeerInfo{Name: t.cfg.Name, Start: t.cfg.Start, Version: ProtocolVersion, Level: t.cfg.Level}
 	if t.address != nil {
 		info.Address = t.address.String()
 	}

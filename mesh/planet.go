@@ -9,7 +9,7 @@ import (
 )
 
 // Two installations (planets) can share a mesh key and names of locations, as production and staging may. So each stream and call
-// names the planet of its sender. The name is a gRPC header, which older releases neither send nor read.
+// names the planet of its sender. The name is a gRPC header, which is empty while the sender does not know it.
 const planetHeader = "selvedge-planet"
 
 // planetID is Config.Planet.
@@ -22,13 +22,16 @@ func (p planetID) get() string {
 	return p()
 }
 
+// requestHeaders adds the planet and the level of a transport to each of its requests.
+type requestHeaders struct{ t *Transport }
+
 // GetRequestMetadata implements credentials.PerRPCCredentials.
-func (p planetID) GetRequestMetadata(context.Context, ...string) (map[string]string, error) {
-	return map[string]string{planetHeader: p.get()}, nil
+func (h requestHeaders) GetRequestMetadata(context.Context, ...string) (map[string]string, error) {
+	return map[string]string{planetHeader: planetID(h.t.cfg.Planet).get(), levelHeader: h.t.levelText()}, nil
 }
 
 // RequireTransportSecurity implements credentials.PerRPCCredentials.
-func (planetID) RequireTransportSecurity() bool { return true }
+func (requestHeaders) RequireTransportSecurity() bool { return true }
 
 // checkPlanet refuses a sender of another planet. final is false while this location does not know its own.
 func (t *Transport) checkPlanet(ctx context.Context) (final bool, err error) {

@@ -230,8 +230,12 @@ func (s *session) handlePong(b []byte) error {
 	return nil
 }
 
-// tick pings from the dialling end, and breaks a stream on which nothing was heard.
+// tick pings from the dialling end, and breaks a stream on which nothing was heard, or whose peer is below a floor that has risen.
 func (s *session) tick(now time.Duration) {
+	if err := s.t.checkLevel(s.info.Name, s.info.Level); err != nil {
+		s.fail(err)
+		return
+	}
 	there, back := s.linkSettings()
 	limit := s.t.cfg.Timeout + there.OneWay + there.Jitter + back.OneWay + back.Jitter
 	if silent := now - time.Duration(s.heard.Load()); silent > limit {

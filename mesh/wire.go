@@ -140,7 +140,7 @@ func serveCall(srv any, ctx context.Context, decode func(any) error, _ grpc.Unar
 func (t *Transport) connect(address string) (*grpc.ClientConn, error) {
 	conn, err := grpc.NewClient("passthrough:///"+address,
 		grpc.WithTransportCredentials(credentials.NewTLS(t.cfg.Identity.client())),
-		grpc.WithPerRPCCredentials(planetID(t.cfg.Planet)),
+		grpc.WithPerRPCCredentials(requestHeaders{t}),
 		grpc.WithContextDialer(func(ctx context.Context, addr string) (net.Conn, error) {
 			conn, err := t.cfg.Env.Net.Dial(ctx, "tcp", addr)
 			return rawsocket.Wrap(conn), err

@@ -41,7 +41,7 @@ func TestApplyAtTwoLocations(t *testing.T) {
 	for _, location := range []string{"syd", "fra"} {
 		shop := at(t, d, location, "shop")
 		eventually(t, "both members and the feature level", func() bool {
-			return len(shop.Status().Members.Remaining()) == 2 && shop.Require(within(t), feature.Applications) == nil
+			return len(shop.Status().Members.Remaining()) == 2 && shop.FeatureLevel() == feature.Current
 		})
 	}
 	apply := func(location, definition, want string) {

@@ -4,7 +4,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/node/backup"
 	"github.com/selvedge-db/selvedge/store/kv"
 	"github.com/selvedge-db/selvedge/store/kv/pebble"
@@ -29,13 +28,8 @@ func (f handoffFolder) session() string {
 	return newest
 }
 
-// sessions gives all owners one session, once the level of the location keeps older versions from becoming the owner.
-func (o *ownership) sessions() storeSessions {
-	if o.level < feature.Layouts {
-		return storeSessions{}
-	}
-	return storeSessions{"machines", "machines"}
-}
+// sessions gives all owners one session, because every machine of the location keeps the journal.
+func (*ownership) sessions() storeSessions { return storeSessions{"machines", "machines"} }
 
 // eraseJournal deletes the journal's copies of recent writes, and returns the key ranges to purge for them.
 func eraseJournal(db kv.DB) ([]pebble.Range, error) {

@@ -163,7 +163,7 @@ func (n *Node) setFabricLocations(ctx context.Context, tenant, name string, loca
 		return api.Fail(api.BadParameter, "fabric %q lives at every location", name)
 	}
 	old, before := l, l.Locations
-	if err := n.placement().choose(ctx, &l, locations); err != nil {
+	if err := n.placement().choose(&l, locations); err != nil {
 		return err
 	}
 	if l.Everywhere {

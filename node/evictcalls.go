@@ -79,9 +79,6 @@ func (e *evictor) fetchReport(ctx context.Context, location string, request surv
 	ctx, cancel := context.WithTimeout(ctx, surveyTimeout)
 	defer cancel()
 	reply, err := e.call(ctx, location, methodSurvey, request)
-	if hasCode(err, codeUnknownMethod) {
-		return eviction.Report{Outdated: true} // the location runs an older release
-	}
 	if err == nil {
 		err = json.Unmarshal(reply, &report)
 	}

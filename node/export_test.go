@@ -51,18 +51,6 @@ func (n *Node) Streams() (up int) {
 	return up
 }
 
-// LevelWhenAdmitted is what all members of a fabric are known to know when the anchor let some in under other versions.
-func (n *Node) LevelWhenAdmitted(tenant, name string, levels map[string]uint32) uint32 {
-	h, err := n.find(tenant, name)
-	if err != nil {
-		panic(err)
-	}
-	h.joins.Lock()
-	defer h.joins.Unlock()
-	h.admitted = levels
-	return h.levelOfAll()
-}
-
 // Replan has a location look for its links just after members have changed, and when they have not for long. It tells whether the location then
 // dials another one.
 func (n *Node) Replan(location string) bool {

@@ -71,6 +71,7 @@ func (f *follower) start(ctx context.Context) error {
 		return err
 	}
 	n.tenant, n.level, n.streams = reply.Tenant, reply.Level, relayedStreams{f.Owner, reply.Start}
+	n.floor.Store(reply.Floor)
 	// Open the system fabric read-only. It has the users and the list of fabrics.
 	if err := f.fabrics.followSystem(reply.System); err != nil {
 		return err
@@ -204,6 +205,7 @@ func (f *follower) report(ctx context.Context, clusterVersion uint32) (followerR
 		f.fail(errors.New(clockProblem))
 	}
 	f.fabrics.planetLevel.Store(clusterVersion)
+	n.floor.Store(max(n.floor.Load(), clusterVersion)) // the owner reports no level above the floor
 	r := followerReport{Fabrics: f.fabrics.reports(), Load: n.cfg.Machine.sampleLoad(n.env.Clock, n.routes, n.all())}
 	for _, e := range n.Notable(&f.lastEvent, api.NotableMost) {
 		if f.lastEvent = e.Number; e.Kind != "stop" { // a follower's stop is not a stop of the location

@@ -53,6 +53,7 @@ type attachReply struct {
 	Tenant string       // of the installation's root user
 	Start  uint64       // identifies this run of the owner's mesh transport
 	Level  uint32       // the location's feature level
+	Floor  uint32       // of the planet
 }
 
 // routeChange announces which machine now runs a fabric.

@@ -79,7 +79,7 @@ func (l *followerLink) attach(_ context.Context, r attachRequest) (attachReply, 
 	}
 	l.name, l.cores = r.Name, r.Cores
 	close(l.attached)
-	return attachReply{*n.fabricByID(systemID).registered.Load(), n.tenant, n.transport.Start(), n.level}, nil
+	return attachReply{*n.fabricByID(systemID).registered.Load(), n.tenant, n.transport.Start(), n.level, n.floorLevel()}, nil
 }
 
 // readIndex returns the version of the fabric catalog, and the Raft commit that a read on the follower must wait for.

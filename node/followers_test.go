@@ -256,12 +256,15 @@ func TestBusyMachineGivesAFabricAway(t *testing.T) {
 
 func TestLocationHasLowestFeatureLevelOfItsMachines(t *testing.T) {
 	t.Parallel()
-	s := newServed(t, 1, "syd")
+	s := newServed(t, 0, "syd")
+	s.levels = map[string]uint32{"syd": feature.Oldest}
+	s.start("syd")
 	g := newMachineGroup(t, func(c *node.Config) {
 		c.Mesh.Create, c.Mesh.Join = false, []string{s.config("syd").Mesh.Listen}
-		c.Machine.FakeFeatureLevel(feature.Current - 1)
+		c.Machine.FakeFeatureLevel(feature.Oldest)
 	})
 	g.start(0, 1, 2)
+	s.restartAtLevel("syd", feature.Current)
 	upgrade := func(i int) {
 		g.stop(i)
 		g.configs[i].Machine.FakeFeatureLevel(0)

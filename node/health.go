@@ -88,6 +88,13 @@ func (n *Node) warnings() (reasons []string) {
 	if slices.ContainsFunc(n.all(), func(h *hosted) bool { return h.copyStopped.Load() }) {
 		reasons = append(reasons, "a fabric "+copyStoppedAdvice)
 	}
+	tooOld := n.tooOld.Reason()
+	if owned := n.shared.owned; owned != nil {
+		tooOld = cmp.Or(tooOld, owned.Machine.TooOld())
+	}
+	if tooOld != "" {
+		reasons = append(reasons, tooOld)
+	}
 	reasons = append(reasons, n.renewal.Reasons()...)
 	if n.started.Load() {
 		reasons = append(reasons, n.sets.warnings()...)

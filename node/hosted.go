@@ -49,7 +49,6 @@ type hosted struct {
 	sources     []string                 // those that a newcomer takes the data from
 	wanted      atomic.Pointer[[]string] // to whom replication wants links, nil as long as it has not said so
 	told        map[string]bool          // peers that the runner knows to be up
-	admitted    map[string]uint32        // at the anchor: the feature level of each location that it has let in since it was started; guarded by joins
 	joins       sync.Mutex               // one join at a time, at the anchor
 	ready       chan struct{}            // closed when the fabric can serve
 	once        sync.Once
@@ -80,7 +79,7 @@ type hosted struct {
 }
 
 func newHosted(reg registration, known []string) *hosted {
-	h := &hosted{reg: named{reg.ID, reg.Tenant, reg.Name, reg.Number}, known: map[string]bool{}, admitted: map[string]uint32{}, sources: known, told: map[string]bool{}, ready: make(chan struct{})}
+	h := &hosted{reg: named{reg.ID, reg.Tenant, reg.Name, reg.Number}, known: map[string]bool{}, sources: known, told: map[string]bool{}, ready: make(chan struct{})}
 	h.registered.Store(&reg)
 	h.passive.Store(reg.Passive)
 	for _, name := range known {
@@ -204,8 +203,12 @@ func (h *hosted) drive() {
 	h.driven.Store(replication.Start(config))
 }
 
-// feature is what every member of the fabric knows, 0 while one was not heard.
-func (h *hosted) feature() uint32 {
+// feature returns the level that the fabric may use, or 0 while a member has not been heard. It stays within the floor, because any
+// location of the planet may yet join the fabric.
+func (h *hosted) feature() uint32 { return min(h.heardLevel(), h.node.floorLevel()) }
+
+// heardLevel returns the lowest level of the members, or 0 while one has not been heard.
+func (h *hosted) heardLevel() uint32 {
 	if r := h.runner(); r != nil {
 		return r.FeatureLevel()
 	}

@@ -340,20 +340,12 @@ func (h *hosted) letIn(ctx context.Context, request cluster.JoinRequest) ([]byte
 	n := h.node
 	h.joins.Lock()
 	defer h.joins.Unlock()
-	if err := n.regions.checkJoin(h.reg, request); err != nil {
-		return nil, err
-	}
-	needed, err := joinLevel(h.fabric, request.Feature)
-	if err != nil {
-		return nil, h.orGone(err)
-	}
 	l, lives, err := n.regions.reader().find(h.reg)
 	if err != nil && h.reg.ID != systemID { // the system fabric needs no listing
 		return nil, err
 	}
 	isRegion := h.reg.ref().Region != ""
-	a := cluster.Admit{Fabric: fabricView{h}, Request: request, Listed: !lives && !isRegion || l.Locations[request.Name], Region: isRegion, Needs: needed,
-		Mesh: n.shared.plans.Mesh(), Knows: h.levelOfAll(),
+	a := cluster.Admit{Fabric: fabricView{h}, Request: request, Listed: !lives && !isRegion || l.Locations[request.Name], Region: isRegion, Floor: n.floorLevel(),
 		Reply: cluster.JoinReply{Tenant: h.reg.Tenant, Founding: h.registered.Load().Founding, Restore: h.registered.Load().Planet}}
 	if !a.Listed {
 		for _, row := range n.fabricByID(systemID).fabric.Seen() {
@@ -365,26 +357,8 @@ func (h *hosted) letIn(ctx context.Context, request cluster.JoinRequest) ([]byte
 		return reply, h.orGone(err)
 	}
 	n.addPeers([]mesh.Peer{{Name: request.Name, Address: request.Address}})
-	h.admitted[request.Name] = request.Feature
 	h.mu.Lock()
 	h.known[request.Name] = true
 	h.mu.Unlock()
 	return reply, nil
-}
-
-// levelOfAll is the least feature level of all members, 0 while one is not known. Those that have just been let in need not have been heard, and
-// those that are heard may run a later version than then.
-func (h *hosted) levelOfAll() uint32 {
-	level := h.node.level
-	for _, m := range h.fabric.Status().Members.Counted() {
-		if m.Name == h.node.cfg.Location.Name {
-			continue
-		}
-		admitted, known := h.admitted[m.Name]
-		if !known {
-			return h.feature()
-		}
-		level = min(level, admitted)
-	}
-	return max(level, h.feature())
 }

@@ -3,12 +3,11 @@ package node_test
 import (
 	"encoding/json"
 	"errors"
-	"strings"
 	"testing"
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/cluster"
-	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/mesh"
 )
 
@@ -18,7 +17,7 @@ func TestJoinRetryIsIdempotentAcrossAnchorRestart(t *testing.T) {
 	t.Parallel()
 	s := newServed(t, 1, "fra")
 	join := func(nonce string) (reply cluster.JoinReply, err error) {
-		body, err := json.Marshal(cluster.JoinRequest{Fabric: "_system", Name: "syd", Address: "127.0.0.1:1", Nonce: nonce})
+		body, err := json.Marshal(cluster.JoinRequest{Fabric: "_system", Name: "syd", Address: "127.0.0.1:1", Nonce: nonce, Feature: feature.Current})
 		if err == nil {
 			body, err = s.nodes["fra"].Answer(within(t), "syd", cluster.MethodJoin, body)
 		}
@@ -57,32 +56,7 @@ func TestJoinOfConcurrentlyDroppedFabric(t *testing.T) {
 		t.Fatal(err)
 	}
 	var refused *mesh.CallError
-	if _, err := handleJoin(within(t), cluster.JoinRequest{Fabric: "demo:shop:g1", Name: "syd", Nonce: "one"}); !errors.As(err, &refused) || refused.Code != cluster.CodeNoFabric {
+	if _, err := handleJoin(within(t), cluster.JoinRequest{Fabric: "demo:shop:g1", Name: "syd", Nonce: "one", Feature: feature.Current}); !errors.As(err, &refused) || refused.Code != cluster.CodeNoFabric {
 		t.Errorf("joining a fabric that was just dropped: %v", err)
-	}
-}
-
-// TestOldVersionCannotJoinFabricWithStream checks that an older version cannot join a fabric that has a stream, while the current version can.
-func TestOldVersionCannotJoinFabricWithStream(t *testing.T) {
-	t.Parallel()
-	d := startDev(t, "fra,syd", t.TempDir())
-	defer closeDev(t, d)
-	fra := d.Node("fra")
-	if err := fra.CreateFabric(within(t), "demo", api.FabricSpec{Name: "shop", Locations: []string{"fra"}}); err != nil {
-		t.Fatal(err)
-	}
-	spec := fabric.CollectionSpec{Name: "events", Type: 2, Stream: &fabric.StreamSpec{}}
-	if _, err := at(t, d, "fra", "shop").CreateCollection(within(t), spec, nil); err != nil {
-		t.Fatal(err)
-	}
-	old := cluster.JoinRequest{Fabric: "demo:shop:g1", Name: "old", Nonce: "one", Replaces: 9, Origin: 10} // a former member need not be on the fabric's list of locations
-	if _, err := fra.LetIn("demo", "shop")(within(t), old); err == nil || !strings.Contains(err.Error(), "upgrade that location first") {
-		t.Errorf("an older version: %v", err)
-	}
-	if err := fra.SetFabricLocations(within(t), "demo", "shop", []string{"fra", "syd"}, false); err != nil {
-		t.Fatal(err)
-	}
-	if _, ok := at(t, d, "syd", "shop").Collection("events"); !ok {
-		t.Error("syd has joined without the stream")
 	}
 }

@@ -30,7 +30,7 @@ func (n *Node) checkDepartures(ctx context.Context, l listing.Listing, wanted ma
 		case joined || inPlanet[location]:
 			_, err = n.transport.Call(ctx, n.addressAmong(members, location), methodLeaveCheck, []byte(l.ID))
 		}
-		if err != nil && !hasCode(err, codeUnknownMethod) { // an older release checks only when it leaves
+		if err != nil {
 			return staysError(h, l.Name, location, err)
 		}
 	}

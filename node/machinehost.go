@@ -72,6 +72,8 @@ func (h *machineHost) OpenStore(failed func(error)) (*pebble.DB, error) {
 	id, found, err := newRegistry(db).identity()
 	if found && id.Location != h.cfg.endpoint() {
 		err = h.cfg.wrongFolder(id.Location)
+	} else if found {
+		err = id.checkFloor(h.cfg.Machine.featureLevel())
 	}
 	// A store cannot upgrade its format under Raft: the upgrade is marked by a file, which is not replicated.
 	if upgrading, _ := db.Upgrading(); upgrading {

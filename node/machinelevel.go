@@ -18,16 +18,13 @@ import (
 //
 // The methods here run on the leader; ownership is the state that a machine has while it leads.
 
-// firstMachineLevel is the level of the first version that supported several machines per location. That version did not store its level.
-const firstMachineLevel = feature.Cells
-
 func (m MachineConfig) featureLevel() uint32 { return cmp.Or(m.level, feature.Current) }
 
 // lowestLevel returns the minimum level of all machines. A machine that has not reported is assumed to have the location's current level.
 func (o *ownership) lowestLevel() uint32 {
 	lowest := uint32(feature.Current)
 	for _, s := range o.Machine.Members().List() {
-		lowest = min(lowest, cmp.Or(s.Level, o.level, firstMachineLevel))
+		lowest = min(lowest, cmp.Or(s.Level, max(o.level, feature.Oldest)))
 	}
 	return lowest
 }

@@ -11,7 +11,6 @@ import (
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/applylock"
 	"github.com/selvedge-db/selvedge/internal/env"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/node"
 )
 
@@ -75,7 +74,7 @@ func TestMigrationRunsOnceDespitePartitionsAndEviction(t *testing.T) {
 	caller{t, fra}.expect(200, "", "POST", "collection", `{"name":"c","crdt":{"n":{"type":"counter"}}}`)
 	check(sydShop.Await(within(t), fraShop.Seen())) // waits until syd has caught up with fra
 
-	eventually(t, "the feature level", func() bool { return fraShop.Require(within(t), feature.Applications) == nil })
+	awaitLevel(t, fraShop)
 	machine := env.Real()
 	lock, _, err := applylock.Acquire(within(t), applylock.Request{Fabric: fraShop, Clock: machine.Clock, Rand: machine.Rand, User: "ada", Location: "fra"})
 	check(err)

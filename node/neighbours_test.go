@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/fabric"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/internal/testport"
 	"github.com/selvedge-db/selvedge/node"
 	"github.com/selvedge-db/selvedge/replication/plan"
@@ -138,15 +137,4 @@ func TestLocationJoinsDuringClusterRestart(t *testing.T) {
 	closeDev(t, d)
 	d = startSparse(t, 5, dir)
 	closeDev(t, d)
-}
-
-// TestCurrentFeatureLevelOverridesLevelAtJoin checks that a member's current feature level counts, not the lower one that it had when it joined.
-func TestCurrentFeatureLevelOverridesLevelAtJoin(t *testing.T) {
-	t.Parallel()
-	d := startDev(t, "fra,syd", "")
-	defer closeDev(t, d)
-	fra := d.Node("fra")
-	eventually(t, "that syd was upgraded", func() bool {
-		return fra.LevelWhenAdmitted("demo", "_system", map[string]uint32{"syd": feature.Trees - 1}) >= feature.Trees
-	})
 }

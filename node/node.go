@@ -122,7 +122,9 @@ type Node struct {
 	transport   *mesh.Transport
 	streams     meshStreams // the transport, or on a follower its way through the owner
 	meshNet     fallbackNet
-	level       uint32              // of features, which all machines of the location have
+	level       uint32        // of features, which all machines of the location have
+	floor       atomic.Uint32 // see floorLevel
+	tooOld      feature.Refusals
 	routes      *machineroute.Table // nil in a location of one machine
 	delegator   *delegator          // nil unless shared.owned is set
 	sets        *replicaSet         // likewise
@@ -222,12 +224,13 @@ const openFiles = 512
 const streamPings = 4
 
 func newNode(cfg Config, s shared) *Node {
-	n := &Node{cfg: cfg, shared: s, env: s.env, log: cfg.Logger, level: feature.Current, hosted: map[string]*hosted{}, byName: map[fabricName]*hosted{},
+	n := &Node{cfg: cfg, shared: s, env: s.env, log: cfg.Logger, level: cfg.Machine.featureLevel(), hosted: map[string]*hosted{}, byName: map[fabricName]*hosted{},
 		hint: make(chan struct{}, 1), serving: make(chan struct{}), extra: map[string]string{}, adopting: map[string]context.CancelFunc{}}
 	if n.log == nil {
 		n.log = slog.New(slog.DiscardHandler)
 	}
 	n.log = n.log.With("location", cfg.Location.Name)
+	n.tooOld.Clock, n.tooOld.Log = n.env.Clock, n.log
 	n.lifetime.ctx, n.lifetime.stop = context.WithCancel(context.Background())
 	n.failed, n.founder = make(chan error, 1), newFounderCheck(n)
 	n.elections = &restoreElections{node: n}
@@ -290,6 +293,7 @@ func start(ctx context.Context, cfg Config, s shared) (_ *Node, err error) {
 	} else {
 		n.guard.release()
 	}
+	n.updateFloor(ctx)
 	if err := n.openAccess(ctx); err != nil {
 		return nil, err
 	}
@@ -321,6 +325,7 @@ func (n *Node) startUpkeep() {
 	}
 	n.warnOfTestDisk()
 	n.go_(n.watchDisk)
+	n.go_(n.watchFloor)
 	if n.db.ReadOnly() == nil {
 		n.go_(n.reconcile)
 		n.go_(newFilePurger(n.db, cfg.Data, &n.shared, n.log).purgeDeparted)
@@ -358,6 +363,10 @@ func (n *Node) openStore() error {
 	if found && id.Location != n.cfg.endpoint() {
 		return n.cfg.wrongFolder(id.Location)
 	}
+	if err := id.checkFloor(n.cfg.Machine.featureLevel()); err != nil {
+		return err
+	}
+	n.floor.Store(id.Floor)
 	if n.backups, err = openBackups(&n.cfg, n.db, n.fabricEnv(), n.log); err != nil {
 		return err
 	}
@@ -422,6 +431,7 @@ func (n *Node) openTransport() error {
 		n.meshNet.Net = owned.Mesh
 	}
 	n.transport, err = mesh.New(mesh.Config{Name: n.cfg.endpoint(), Identity: identity, Env: env.Env{Clock: n.env.Clock, Rand: n.env.Rand, Net: &n.meshNet}, Handler: n,
+		Level: n.level, Floor: n.floorLevel, OnTooOld: n.tooOld.Add,
 		OnCall: n.cfg.Fixture.callHandler(n), Planet: n.planetID, Foreign: n.predatesPlanet, Links: n.shared.links, Exchange: n.shared.exchange, Ping: n.shared.ping, Timeout: streamPings * n.shared.ping})
 	if err != nil {
 		return err

@@ -140,17 +140,3 @@ func addWantedSets(n *Node, known map[string]string) {
 		}
 	}
 }
-
-// hasSets reports whether f is the system fabric of a planet in which a location has, or has had, a second set.
-func hasSets(f *fabric.Fabric) (found bool, err error) {
-	if _, exists := f.Collection(locationsCollection); !exists || f.Name() != systemID {
-		return false, nil
-	}
-	v := f.View()
-	defer func() { _ = v.Close() }()
-	err = v.Each(locationsCollection, "", false, func(d fabric.Document) bool {
-		found = mesh.LocationOf(d.Key) != d.Key || d.Key == setsEnabledKey
-		return !found
-	})
-	return found, err
-}

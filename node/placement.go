@@ -13,7 +13,6 @@ import (
 	"github.com/selvedge-db/selvedge/cluster/listing"
 	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/internal/env"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/replication"
 )
@@ -25,12 +24,8 @@ import (
 // The catalog is stored in the system fabric. Every location replicates that, so its member table is also the installation's.
 // Each further tenant has a separate fabric with the same name, _system (systemID). Only the system fabric has that as its ID too.
 
-const (
-	// everywhereLevel is the first cluster version that understands listing.Listing.Everywhere.
-	everywhereLevel = feature.Cells
-	// fabricJoinTimeout bounds how long a new location delays its start to be admitted to its fabrics.
-	fabricJoinTimeout = 10 * time.Second
-)
+// fabricJoinTimeout bounds how long a new location delays its start to be admitted to its fabrics.
+const fabricJoinTimeout = 10 * time.Second
 
 // placement keeps the catalog consistent with the installation's membership.
 type placement struct {
@@ -41,13 +36,9 @@ type placement struct {
 func (n *Node) placement() placement { return placement{n, n.fabricByID(systemID)} }
 
 // choose sets the locations of a listing to names, or to all current locations if names is empty or "*".
-func (p placement) choose(ctx context.Context, l *listing.Listing, names []string) error {
+func (p placement) choose(l *listing.Listing, names []string) error {
 	allLocations := everywhere(p.node)
 	l.Everywhere = api.IsEverywhere(names)
-	if l.Everywhere && feature.Require(ctx, p.node.env.Clock, systemID, p.system.feature, everywhereLevel) != nil {
-		return api.Fail(api.Refused, "fabric %q cannot be declared to live everywhere: a location runs an older version, or has not been heard from since this one started; "+
-			"upgrade and start all locations, or name the locations", l.Name)
-	}
 	if l.Everywhere || len(names) == 0 {
 		l.Locations = allLocations
 		return nil
@@ -85,26 +76,12 @@ func (p placement) freezeLocations(ctx context.Context, l listing.Listing) error
 	return nil
 }
 
-// checkJoin refuses two requests that a fabric's list of locations would let through: an evicted location joining a fabric before
-// it has rejoined the installation, and a location joining the installation with a version too old for its "everywhere" entries.
+// checkJoin refuses an evicted location that would join a fabric before it has rejoined the installation.
 func (p placement) checkJoin(r cluster.JoinRequest) error {
 	members := p.system.fabric.Status().Members
 	// A replaced location stays listed. If its old process returns, it must not take the place of the new one.
 	if _, joined := members.ByName(r.Name); r.Fabric != systemID && !joined && everJoined(members, r.Name) {
 		return &mesh.CallError{Code: cluster.CodeNotYet, Message: fmt.Sprintf("location %s was evicted from the planet, and must join that first", r.Name)}
-	}
-	if r.Fabric != systemID || r.Feature >= everywhereLevel {
-		return nil
-	}
-	listings, err := p.node.listings()
-	if err != nil {
-		return err
-	}
-	for _, l := range listings {
-		if l.Everywhere {
-			return &mesh.CallError{Code: cluster.CodeRefused, Message: fmt.Sprintf("fabric %s lives at all locations, which the version at location %s does not know: "+
-				"upgrade that location first, then it can join", l.ID, r.Name)}
-		}
 	}
 	return nil
 }

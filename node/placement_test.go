@@ -197,9 +197,6 @@ func TestFabricLivesEverywhere(t *testing.T) {
 	root.expect(400, "alone", "POST", "/_api/database", `{"name":"shop","options":{"dcList":"*,fra"}}`)
 	root.expect(201, "", "POST", "/_api/database", `{"name":"shop","options":{"dcList":"*"}}`)
 	root.expect(200, `"everywhere":true`, "GET", "database/current", "")
-	if _, err := fra.Answer(within(t), "old", cluster.MethodJoin, []byte(`{"fabric":"_system","name":"old","feature":21}`)); err == nil || !strings.Contains(err.Error(), "all locations") {
-		t.Errorf("an older version joins: %v", err)
-	}
 	syd := s.start("syd")
 	s.converge("shop", "fra", "syd")
 

@@ -111,7 +111,7 @@ func (n *Node) CreateFabric(ctx context.Context, tenant string, spec api.FabricS
 	}
 	here := n.cfg.Location.Name
 	l := listing.Listing{Tenant: tenant, Name: spec.Name, Anchor: here, Metadata: spec.Metadata}
-	if err := n.placement().choose(ctx, &l, spec.Locations); err != nil {
+	if err := n.placement().choose(&l, spec.Locations); err != nil {
 		return err
 	}
 	if !l.Locations[here] {

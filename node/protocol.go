@@ -125,7 +125,7 @@ func (n *Node) answerHere(ctx context.Context, from, method string, body []byte)
 	case methodScopeSizes:
 		return serveScopeSizes(ctx, n, from, body)
 	case methodEnableSets:
-		return nil, n.serveEnableSets(ctx)
+		return nil, nil
 	case methodIsReplaced:
 		return answerIsReplaced(ctx, n, from, body)
 	case methodSurveySet:

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"time"
 
-	"github.com/selvedge-db/selvedge/access"
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/cluster"
@@ -92,9 +91,6 @@ func (n *Node) reconcileOnce(ctx context.Context) (settled bool) {
 	if announced != nil {
 		n.log.Debug("not announced yet", "error", announced)
 	}
-	if err := access.RecordUpgrade(ctx, system.fabric); err != nil {
-		n.log.Debug("the upgrade of all locations is not recorded yet", "error", err)
-	}
 	n.introducePeers()
 	for _, h := range n.all() {
 		h.introduce()
@@ -110,7 +106,7 @@ func (c comparison) follow(ctx context.Context) (settled bool) {
 	here := n.cfg.Location.Name
 	c.stopAdopting()
 	awaitsSets := !n.sets.relistSets(ctx) || n.sets.awaitsInitialSets(ctx)
-	settled = c.preventDowngrade() && !awaitsSets
+	settled = !awaitsSets
 	for id, l := range c.listings {
 		h := c.hosted[id]
 		if h == nil && awaitsSets && l.Name != systemID {

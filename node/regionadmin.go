@@ -17,7 +17,6 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/internal/env"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/node/regioncall"
 	"github.com/selvedge-db/selvedge/value"
@@ -202,9 +201,6 @@ func (c regionChange) create(ctx context.Context) error {
 		return err
 	}
 	h, err := c.node.find(c.ref.Tenant, c.ref.Fabric)
-	if err == nil {
-		err = h.fabric.Require(ctx, feature.Regions)
-	}
 	if err != nil {
 		return err
 	}

@@ -17,7 +17,6 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/internal/env"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/replication"
@@ -68,9 +67,6 @@ func (c regionChange) claim(ctx context.Context) error {
 		return err
 	}
 	defer unlock()
-	if feature.Lacks(c.system().FeatureLevel(), feature.Layouts) { // a location would ignore the claim
-		return c.callNearest(ctx, methodFoundRegion, c.Locations...)
-	}
 	return c.createOnce(ctx)
 }
 

@@ -8,10 +8,7 @@ import (
 	"strings"
 
 	"github.com/selvedge-db/selvedge/api"
-	"github.com/selvedge-db/selvedge/cluster"
 	"github.com/selvedge-db/selvedge/cluster/listing"
-	"github.com/selvedge-db/selvedge/internal/feature"
-	"github.com/selvedge-db/selvedge/mesh"
 )
 
 // Suppose that the fabric "shop" keeps some rows in the EU. They go to its region "eu", a child fabric that only the EU locations store.
@@ -115,35 +112,4 @@ func (d *regionDirectory) leave(ctx context.Context, region scopeID) error {
 		return err
 	}
 	return n.placement().delist(ctx, l, here)
-}
-
-// checkJoin refuses to let a location whose software predates regions join a region or its parent. It would store a region's rows
-// as ordinary ones, which replicate everywhere.
-func (d *regionDirectory) checkJoin(target named, r cluster.JoinRequest) error {
-	if r.Feature >= feature.Regions {
-		return nil
-	}
-	if regions, err := d.List(target.Tenant, target.Name); target.ref().Region == "" && len(regions) == 0 {
-		return err
-	}
-	return &mesh.CallError{Code: cluster.CodeRefused, Message: fmt.Sprintf("fabric %s has regions, which the version at location %s does not know: "+
-		"upgrade that location first, then it can join", target.ref().Fabric, r.Name)}
-}
-
-// preventDowngrade marks the local store so that software that predates regions cannot use it. It does so once this location has the
-// parent of any region, even without the region itself. c is the reconciliation loop's snapshot of the local fabrics and the
-// listings. The result is false if the caller should try again.
-func (c comparison) preventDowngrade() (done bool) {
-	n := c.node
-	for _, l := range c.listings {
-		if !l.IsRegion() || n.level < feature.Regions {
-			continue
-		}
-		parentName := refOf(l.Tenant, l.Name).Fabric
-		if _, err := n.find(l.Tenant, parentName); err != nil {
-			continue
-		}
-		return n.registry.updateIdentity(func(id *identityRecord) { id.Regions = true }) == nil
-	}
-	return true
 }

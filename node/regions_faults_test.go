@@ -3,7 +3,6 @@ package node_test
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/selvedge-db/selvedge/api"
@@ -74,12 +73,10 @@ func TestRestoreKeepsRegions(t *testing.T) {
 	s.shopRequest("fra", "POST", "/regions", `{"name":"eu","locations":["fra"]}`)
 	s.shopRequest("fra", "POST", "/collection", placedByKey)
 	s.shopRequest("fra", "POST", "/document/people", `{"_key":"eu:ana"}`)
-	eventually(t, "older versions refuse the store", func() bool {
-		return strings.Contains(node.StoredIdentity(s.nodes["fra"]), `"location":"fra (has regions: use a newer Selvedge)"`)
-	})
 	backup := s.backUp("fra")
 	s.restoreFrom(backup, "fra", true)
 	s.shopRequest("fra", "PATCH", "/document/people/eu:ana", `{"n":1}`)
+	expectContains(t, node.StoredIdentity(s.nodes["fra"]), storedFloor)
 }
 
 func TestRegionsRunOnOtherMachines(t *testing.T) {

@@ -10,9 +10,7 @@ import (
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/client"
-	"github.com/selvedge-db/selvedge/cluster"
 	"github.com/selvedge-db/selvedge/fabric"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/node"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -63,10 +61,6 @@ func regionsSettings(t *testing.T, p *regionPlanet) {
 	}
 	system.expectStatus(404, "fra", "DELETE", "/database/settings.eu", "")
 	system.expectStatus(404, "fra", "PUT", "/database/locations/settings.eu", `{"locations":["fra","nyc"]}`)
-	for _, name := range []string{"settings", "settings.eu"} {
-		_, err := p.Node("fra").LetIn("demo", name)(within(t), cluster.JoinRequest{Name: "old", Feature: feature.Regions - 1})
-		f.wantError(err, "has regions")
-	}
 
 	f.expectStatus(200, "fra", "POST", "/collection", `{"name":"people","placement":{"here":["eu"]}}`)
 	put(t, f.open("fra", "eu"), "people", "eu:ana", 1)

@@ -9,8 +9,6 @@ import (
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/client"
-	"github.com/selvedge-db/selvedge/internal/feature"
-	"github.com/selvedge-db/selvedge/node"
 	"github.com/selvedge-db/selvedge/region"
 )
 
@@ -164,60 +162,6 @@ func checkReferencesInACut(f regionFabric) {
 		sendAtFra(f, "PUT", "/collection/"+collection+"/properties", `{"invariants":null}`)
 	}
 	sendAtFra(f, "DELETE", "/document/products/nut", "")
-}
-
-func TestReferencesBesideAnOlderLocation(t *testing.T) {
-	t.Parallel()
-	s := newServed(t, 1, "syd")
-	g := newMachineGroup(t, func(c *node.Config) {
-		c.Mesh.Create, c.Mesh.Join = false, []string{s.config("syd").Mesh.Listen}
-		c.Machine.FakeFeatureLevel(feature.MergedDefinitions)
-	})
-	g.start(0)
-	g.createFabric("shop")
-	shop, err := g.client(0).InFabric("shop").At("http://" + s.config("syd").HTTP.Listen)
-	g.must(err)
-	awaitLevel := func(want uint32, names ...string) {
-		for _, name := range names {
-			eventually(t, fmt.Sprint(name, " has level ", want), func() bool {
-				f, err := s.nodes["syd"].Fabric("demo", name)
-				return err == nil && f.Here() && f.FeatureLevel() == want
-			})
-		}
-	}
-	create := func(name string, p *client.Placement) error {
-		_, err := shop.CreateCollection(within(t), client.CollectionSpec{Name: name, Placement: p,
-			Invariants: &client.Invariants{Reference: map[string]client.Reference{"up": {Collection: "nodes"}}}})
-		return err
-	}
-	insert := func(key string, up any) error {
-		_, err := shop.Insert(within(t), "nodes", map[string]any{"_key": key, "up": up}, client.WriteOptions{})
-		return err
-	}
-	remove := func(key string) error {
-		_, err := shop.Remove(within(t), "nodes", key, client.WriteOptions{})
-		return err
-	}
-	awaitLevel(feature.MergedDefinitions, "shop")
-	g.must(create("nodes", &client.Placement{ShardBy: "_key", Shards: 2}))
-	awaitLevel(feature.MergedDefinitions, "shop.s1of2", "shop.s2of2")
-	root, near, far := keyInShard(1, "root"), keyInShard(1, "near"), keyInShard(2, "far")
-	g.must(insert(root, nil))
-	g.must(insert(near, root))
-	expectContains(t, fmt.Sprint(insert(far, root)), "upgrade all locations")
-	expectContains(t, fmt.Sprint(create("notes", nil)), "upgrade all locations")
-	expectContains(t, fmt.Sprint(remove(root)), "refers to it")
-	g.must(remove(near))
-
-	g.stop(0)
-	g.configs[0].Machine.FakeFeatureLevel(0)
-	g.start(0)
-	awaitLevel(feature.Current, "shop", "shop.s1of2", "shop.s2of2")
-	g.must(insert(far, root))
-	g.must(create("notes", nil))
-	expectContains(t, fmt.Sprint(remove(root)), "nodes.up in s2of2")
-	g.must(remove(far))
-	g.must(remove(root))
 }
 
 // Only lon has the parent when it is evicted from eu. The policy of ch no longer lets a key be sent there.

@@ -14,7 +14,6 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/fabric/spanning"
 	"github.com/selvedge-db/selvedge/internal/env"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/internal/rpc"
 	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/node/regioncall"
@@ -45,8 +44,6 @@ func (c *regionCall) send(ctx context.Context, location string) (body []byte, se
 		return nil, nil, api.Fail(api.BadParameter, "the request to region %q has more than %d bytes: split it, or send it to a member", c.Region, mesh.MaxCall)
 	case errors.Is(err, mesh.ErrUnsent):
 		return nil, nil, regioncall.Declined("cannot be reached")
-	case hasCode(err, codeUnknownMethod):
-		return nil, nil, regioncall.Declined("runs an older version")
 	}
 	return nil, nil, c.inDoubt("location " + location)
 }
@@ -71,17 +68,9 @@ func (c *regionCall) callerVectors() (system, parent clock.Vector, err error) {
 	return c.node.regions.system.Load().fabric.Seen(), h.fabric.Seen(), nil
 }
 
-// callLocation sends the call in a form that the peer reads.
 func (c *regionCall) callLocation(ctx context.Context, to mesh.Peer) ([]byte, error) {
-	n := c.node
-	if n.regions.system.Load().fabric.FeatureLevel() >= feature.Commands {
-		// The level lags when a peer restarts with an older version. That one refuses the head, before it runs anything.
-		var room [regioncall.HeadBytes]byte
-		if reply, err := n.transport.CallPooled(ctx, to, methodRegion, c.AppendHead(room[:0]), c.Body); err == nil || !hasCode(err, codeMalformedCall) {
-			return reply, err
-		}
-	}
-	return n.transport.CallPooled(ctx, to, methodRegion, c.EncodeJSON())
+	var room [regioncall.HeadBytes]byte
+	return c.node.transport.CallPooled(ctx, to, methodRegion, c.AppendHead(room[:0]), c.Body)
 }
 
 const codeMalformedCall = "malformed"

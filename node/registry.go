@@ -4,7 +4,6 @@ import (
 	"encoding/binary"
 	"encoding/json"
 	"fmt"
-	"strings"
 	"sync"
 
 	"github.com/selvedge-db/selvedge/clock"
@@ -79,13 +78,9 @@ type identityRecord struct {
 	HadInitialSets bool `json:"hadInitialSets,omitempty"`
 	// RestoredSet says that the store is from the backup of one replica set of several, and has scopes to open. See setRecovery.
 	RestoredSet bool `json:"restoredSet,omitempty"`
-	// Regions says that a fabric here has had regions. It is stored as regionsMark after Location.
-	Regions bool `json:"-"`
+	// Floor is the floor of the planet, or 0 until it has risen above feature.Oldest. It is stored as floorMark after Location.
+	Floor uint32 `json:"-"`
 }
-
-// regionsMark makes versions without regions take the store for another location's, so they refuse it and print this text. They would
-// store regional rows globally. Unlike the format file, the record also reaches the other machines and every kind of backup.
-const regionsMark = " (has regions: use a newer Selvedge)"
 
 // registry is the part of the store that belongs to the location and to no fabric.
 type registry struct {
@@ -138,13 +133,13 @@ func (r registry) identity() (identityRecord, bool, error) {
 	if err := json.Unmarshal(data, &out); err != nil {
 		return out, false, fmt.Errorf("identity record: %w: %w", kv.ErrCorrupt, err)
 	}
-	out.Location, out.Regions = strings.CutSuffix(out.Location, regionsMark)
+	out.Location, out.Floor = cutMarks(out.Location)
 	return out, true, nil
 }
 
 func (r registry) setIdentity(i identityRecord) error {
-	if i.Regions {
-		i.Location += regionsMark
+	if i.Floor != 0 {
+		i.Location += fmt.Sprintf(floorMark, i.Floor)
 	}
 	return r.put(identityKey, i)
 }

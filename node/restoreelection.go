@@ -8,7 +8,6 @@ import (
 	"maps"
 	"slices"
 	"sync"
-	"sync/atomic"
 
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/cluster"
@@ -30,7 +29,6 @@ type restoreElections struct {
 	candidate *candidate // the fabric that the start waits for
 	reason    string     // why it waits, for the health page
 
-	sawOlderVersion atomic.Bool // a location cannot answer polls, so only a join finds its fabrics
 }
 
 // candidate is a restored copy that has neither continued nor rejoined. The lock of restoreElections guards changes to reg, listing and report.
@@ -202,7 +200,7 @@ func (e *restoreElections) joinOrElect(ctx context.Context, reg registration, c 
 	}
 	_, err := e.node.run(ctx, func(now int64, last cluster.Outcome) cluster.Effect {
 		var effect cluster.Effect = cluster.Sleep{Millis: joinRetry.Milliseconds()}
-		if last.Err != nil || c.mayJoin(replies) || e.sawOlderVersion.Load() {
+		if last.Err != nil || c.mayJoin(replies) {
 			effect = join.Next(now, last)
 		}
 		if _, failed := effect.(cluster.Sleep); !failed || now < due {
@@ -330,7 +328,7 @@ func (e *restoreElections) setReason(what string) (changed bool) {
 	return e.reason != old
 }
 
-// ask returns the reports of the locations that answer, and the other addresses. An older version does not answer.
+// ask returns the reports of the locations that answer, and the other addresses.
 func (e *restoreElections) ask(ctx context.Context, id string, addresses []string) (replies []election.Report, unanswered []string) {
 	request := e.emptyReport(id)
 	request.Address = e.node.cfg.Mesh.Advertise
@@ -346,9 +344,6 @@ func (e *restoreElections) ask(ctx context.Context, id string, addresses []strin
 			defer cancel()
 			reply, err := e.node.transport.Call(ctx, address, methodRestorePoll, body)
 			<-slots
-			if refusal, ok := errors.AsType[*mesh.CallError](err); ok && refusal.Code == codeUnknownMethod {
-				e.sawOlderVersion.Store(true)
-			}
 			var r election.Report
 			mu.Lock()
 			defer mu.Unlock()

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/client"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/node"
 )
 
@@ -17,7 +16,7 @@ func TestSearchDefinitionsAcrossACut(t *testing.T) {
 	t.Parallel()
 	d, fra, syd := startStrongShop(t, "fra,syd")
 	for _, location := range []string{"fra", "syd"} {
-		eventually(t, "the feature level", func() bool { return at(t, d, location, "shop").Require(within(t), feature.Search) == nil })
+		awaitLevel(t, at(t, d, location, "shop"))
 	}
 	checkIndexSwaps(t, d, fra, syd)
 	checkDropsAgainstNewUses(t, d, fra, syd)

@@ -25,6 +25,8 @@ type served struct {
 	limit node.LimitsConfig
 	bent  map[string]env.Clock // the clocks of locations that have none of the machine's
 	nodes map[string]*node.Node
+	// levels has the feature levels of locations that stand for another release.
+	levels map[string]uint32
 }
 
 // newServed prepares a planet whose first location creates it, and starts the first n.
@@ -60,6 +62,7 @@ func (s *served) config(name string) node.Config {
 	c.Limits, c.Fixture = s.limit, fixture
 	c.Location.Name, c.Data = name, filepath.Join(s.dir, name)
 	c.Logger = slog.New(slog.NewTextHandler(os.Stderr, nil))
+	c.Machine.FakeFeatureLevel(s.levels[name])
 	c.Mesh.Key = "a-key-for-all-of-them"
 	for i, other := range s.names {
 		address := fmt.Sprintf("127.0.0.1:%d", s.port+i)

@@ -52,7 +52,7 @@ func TestStoredRecordsOfLostAndRestoredSets(t *testing.T) {
 	if err = errors.Join(err, writeErr, savedErr, idErr); err != nil || saved["k"].TenantCreatedAt != 7 || !isLost(listing.Of("k", doc), "fra") {
 		t.Error(saved, err)
 	}
-	if !id.Replaced || id.Sets != "a b" || !id.HadInitialSets || replacedSetKey("fra", id.SetID) != "fra:replaced:00ff" || setsEnabledKey != "sets:enabled" {
+	if !id.Replaced || id.Sets != "a b" || !id.HadInitialSets || replacedSetKey("fra", id.SetID) != "fra:replaced:00ff" {
 		t.Error(id)
 	}
 }

@@ -33,18 +33,19 @@ type setRecord struct {
 	Draining            bool   // only an operator writes it
 	Copying             string // as in place; empty for the first set
 	Rejoined            string // replicaSet.rejoinedAs when the set last ran
+	Level               uint32 // the lowest feature level of its machines; 0 from 0.4.0
 }
 
 func (r setRecord) document(key string) value.Value {
 	return value.Object().With("name", value.String(key)).With("url", value.String(r.URL)).With("mesh", value.String(r.Mesh)).
 		With("machines", value.String(r.Machines)).With("id", value.String(r.ID)).With("peers", value.String(r.Peers)).With("copying", value.String(r.Copying)).
-		With("rejoined", value.String(r.Rejoined))
+		With("rejoined", value.String(r.Rejoined)).With("level", value.Int(int64(r.Level)))
 }
 
 func setRecordOf(doc value.Value) setRecord {
 	text := func(name string) string { v, _ := doc.Get(name); return v.Str() }
 	draining, _ := doc.Get("draining")
-	return setRecord{URL: text("url"), Mesh: text("mesh"), Machines: text("machines"), ID: text("id"), Peers: text("peers"),
+	return setRecord{Level: levelOf(doc), URL: text("url"), Mesh: text("mesh"), Machines: text("machines"), ID: text("id"), Peers: text("peers"),
 		Copying: text("copying"), Draining: draining.Bool(), Rejoined: text("rejoined")}
 }
 
@@ -189,7 +190,7 @@ func (s *replicaSet) record() (setRecord, error) {
 	}
 	id, _, err := n.registry.identity()
 	r := setRecord{URL: n.URL(), Mesh: n.cfg.Mesh.Advertise, Machines: n.shared.owned.meshAddresses(earlier.Machines), ID: id.SetID, Peers: strings.Join(peers, " "),
-		Draining: earlier.Draining, Rejoined: s.rejoinedAs()}
+		Draining: earlier.Draining, Rejoined: s.rejoinedAs(), Level: n.level}
 	if s.isFurther() {
 		r.Copying = copiesUnderWay(n)
 	}

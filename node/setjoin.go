@@ -61,21 +61,14 @@ func (s *replicaSet) admit(ctx context.Context, r attachSetRequest) (attachSetRe
 	case known && cmp.Or(stored.ID, r.Record.ID) != r.Record.ID:
 		return reply, api.Fail(api.Refused, "location %s has a set %s with other data: list its machines in machine.join, or if it is lost for good, "+
 			"run `selvedge location replace %[1]s --set %[2]s`", n.cfg.Location.Name, r.Set)
+	case max(r.Record.Level, feature.Oldest) < n.floorLevel():
+		return reply, api.Fail(api.Refused, "%v", &feature.TooOldError{Peer: "set " + r.Set, Level: r.Record.Level, Floor: n.floorLevel()})
 	case stored == r.Record:
 		return reply, nil
 	case !known && encrypted && !r.Encrypted:
 		return reply, plainSetError(r.Set, s.name)
 	case !known && len(sets) >= maxSets:
 		return reply, api.Fail(api.Refused, "a location has at most %d sets", maxSets)
-	case len(sets) == 0 && feature.Lacks(system.fabric.FeatureLevel(), feature.Sets):
-		return reply, api.Fail(api.Refused, "a location runs a version without replica sets: upgrade all locations, then start set %s again", r.Set)
-	case len(sets) == 0:
-		if err := system.fabric.Require(ctx, feature.Sets); err != nil {
-			return reply, err
-		}
-		if err := n.enableSets(ctx); err != nil {
-			return reply, api.Fail(api.Overloaded, "the anchor of %s has not confirmed that all locations know replica sets: %v", systemID, err)
-		}
 	}
 	own, err := s.record()
 	if err == nil && len(sets) < 2 {
@@ -109,44 +102,8 @@ func (t setTransport) SeveralSinceMs(ctx context.Context) (int64, error) {
 	return ms, err
 }
 
-// methodEnableSets asks the anchor of the system fabric to write _locations/sets:enabled, after which it admits no older version.
-const (
-	methodEnableSets = "enable-sets"
-	setsEnabledKey   = "sets:enabled"
-)
-
-// enableSets precedes the first record of a set in the planet, which could reach the anchor after the join of an older version.
-func (n *Node) enableSets(ctx context.Context) error {
-	system := n.fabricByID(systemID).fabric
-	if enabled, err := hasSets(system); enabled || err != nil {
-		return err
-	}
-	if anchor := anchorOf(system.Status().Members); anchor != n.cfg.Location.Name {
-		ctx, cancel := context.WithTimeout(ctx, setWaitTimeout)
-		defer cancel()
-		_, err := (&evictor{node: n}).call(ctx, anchor, methodEnableSets, nil)
-		return err
-	}
-	return n.serveEnableSets(ctx)
-}
-
-func (n *Node) serveEnableSets(ctx context.Context) error {
-	system, err := n.requestedFabric(systemID)
-	if err != nil {
-		return err
-	}
-	system.joins.Lock()
-	defer system.joins.Unlock()
-	if anchorOf(system.fabric.Status().Members) != n.cfg.Location.Name || system.levelOfAll() < feature.Sets {
-		return errors.New("the anchor has changed, or a location has an older or unknown version")
-	}
-	write := fabric.NewWrite(fabric.Upsert, locationsCollection, setsEnabledKey, value.Object())
-	if n.sets != nil {
-		return n.sets.commitDirectory(ctx, write)
-	}
-	_, err = system.fabric.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{write}})
-	return err
-}
+// methodEnableSets is how 0.4.0 asks the anchor of the system fabric to keep out versions without sets, which the floor does anyway.
+const methodEnableSets = "enable-sets"
 
 // awaitsInitialSets reports whether the first set must not join a scope yet, because it would have to take them all.
 func (s *replicaSet) awaitsInitialSets(ctx context.Context) bool {

@@ -7,7 +7,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/node"
 )
 
@@ -72,7 +71,6 @@ func TestDeletedUserStaysDeletedAfterACut(t *testing.T) {
 	p.awaitWrites("fra", "tok")
 	p.awaitWrites("tok", "fra")
 	p.expectStatus("kim", 401)
-	wantRefusal(t, "a tombstone", askToJoin(t, p.Node("fra").LetIn("demo", "_system"), feature.Withdrawals-1), feature.Withdrawals)
 }
 
 func TestEvictedLocationRepeatsItsWithdrawals(t *testing.T) {

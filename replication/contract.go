@@ -81,7 +81,7 @@ type Store interface {
 	// at the origin's row in the vector. Time zero has hash zero.
 	ChainAt(origin clock.Origin, at clock.Time) (uint32, bool)
 	// OpenSnapshot opens a snapshot at the durable vector.
-	OpenSnapshot(level uint32) (SnapshotSource, error) // for a location of that feature level
+	OpenSnapshot() (SnapshotSource, error)
 }
 
 // SnapshotSource is a snapshot that others may take. It stays readable, the

@@ -172,7 +172,7 @@ func (m *Machine) stepEvictions() {
 	}
 	if m.progress.Members.Anchor() == m.cfg.Self {
 		m.endEvictions()
-	} else if !sparse(m) || !routesKnown(m) || markEnds(m) || len(m.evict.reports) > 0 { // those of others are to be passed on
+	} else if !sparse(m) || markEnds(m) || len(m.evict.reports) > 0 { // those of others are to be passed on
 		m.reportEnds()
 	}
 }

@@ -211,7 +211,7 @@ type snapshot struct {
 	read  int // chunks are read in order
 }
 
-func (f *fake) OpenSnapshot(uint32) (replication.SnapshotSource, error) {
+func (f *fake) OpenSnapshot() (replication.SnapshotSource, error) {
 	s := &snapshot{id: fmt.Sprintf("snapshot %d", len(f.world.snapshots)), state: f.durable.clone(), world: f.world}
 	f.world.snapshots[s.id] = s
 	f.world.open++

@@ -7,7 +7,6 @@ import (
 
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/fabric/member"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/replication/plan"
 )
 
@@ -191,7 +190,7 @@ func refreshLiveness(m *Machine) (changed bool) {
 	return changed || len(current) != len(previous)
 }
 
-func mayFeed(p *peer) bool { return p.ready && !p.joining && p.feature >= feature.Trees }
+func mayFeed(p *peer) bool { return p.ready && !p.joining }
 
 // livePeer returns the neighbour with a replica id, or nil if it is not alive.
 func livePeer(m *Machine, o clock.Origin) *peer {
@@ -301,7 +300,7 @@ func onFeederEntries(m *Machine, o *origin, p *peer, last clock.Time) {
 // sendFollows sends a neighbour its follow list until the neighbour confirms it.
 func sendFollows(m *Machine, p *peer) {
 	f := &p.follows
-	if !p.ready || p.joining || p.feature < feature.Trees || f.confirmed == f.version || f.sent == f.version && m.now.Mono < followResendAt(m, p) {
+	if !p.ready || p.joining || f.confirmed == f.version || f.sent == f.version && m.now.Mono < followResendAt(m, p) {
 		return
 	}
 	if f.confirmed > f.version {
@@ -353,14 +352,13 @@ func onFollow(m *Machine, p *peer, f Follow) {
 }
 
 // resume continues forwarding logs to a peer that has connected, from the positions in its version vector. A peer that has restarted
-// or has a new replica id loses its old follow list. A peer without a list gets this location's log unasked, in a full mesh or if
-// its software is too old for follow lists.
+// or has a new replica id loses its old follow list. A peer without a list gets this location's log unasked in a full mesh.
 func resume(m *Machine, p *peer, peerVector clock.Vector, peerStartedAnew bool) {
 	m.unsent = true
 	if peerStartedAnew {
 		p.out.feeds, p.out.version = nil, 0
 	}
-	if p.out.version == 0 && (!sparse(m) || p.feature < feature.Trees) {
+	if p.out.version == 0 && !sparse(m) {
 		rewind(m, p, m.cfg.Self, peerVector.At(m.cfg.Self)) // sends this location's log from where the peer's copy ends
 		return
 	}

@@ -7,7 +7,6 @@ import (
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/codec"
 	"github.com/selvedge-db/selvedge/fabric/member"
-	"github.com/selvedge-db/selvedge/internal/feature"
 )
 
 // This file compresses causal dependencies on the wire. Each location writes its own log, and each entry carries a version vector,
@@ -131,10 +130,10 @@ func lookupDeps(m *Machine, entry clock.Row) (clock.Vector, bool) {
 // so compaction would only cost processor time.
 func usesGenerators(m *Machine) bool { return sparse(m) && !m.cfg.OneProcess }
 
-// readsGenerators reports whether a peer accepts compact entries. Its software must support them, and it must have sent the list
+// readsGenerators reports whether a peer accepts compact entries. It must have sent the list
 // of logs that it wants from here (p.out.version numbers those lists). A peer that has sent none assumes a full mesh.
 func readsGenerators(m *Machine, p *peer) bool {
-	return usesGenerators(m) && p.feature >= feature.Generators && p.out.version != 0
+	return usesGenerators(m) && p.out.version != 0
 }
 
 // compactOwn returns the compact form of data, the newest batch of this location's log, or data itself if it is too long or cannot

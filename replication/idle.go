@@ -2,7 +2,6 @@ package replication
 
 import (
 	"github.com/selvedge-db/selvedge/clock"
-	"github.com/selvedge-db/selvedge/internal/feature"
 )
 
 // Two locations may share thousands of fabrics. If both consider a fabric idle, they suspend its frequent heartbeats, and rely
@@ -32,9 +31,9 @@ type suspension struct {
 }
 
 // considerSuspension decides whether this location wants to suspend heartbeats with the peer. own is this location's version vector,
-// which must equal the one that the peer last sent. The peer's release must also support suspension.
+// which must equal the one that the peer last sent.
 func (p *peer) considerSuspension(idle bool, own clock.Vector) {
-	p.idle.wanted = idle && p.ready && p.feature >= feature.IdleHeartbeats && p.heard.vector.Equal(own)
+	p.idle.wanted = idle && p.ready && p.heard.vector.Equal(own)
 }
 
 func (s *suspension) agreed() bool { return s.wanted && s.sent && s.received }

@@ -3,20 +3,16 @@ package replication_test
 import (
 	"testing"
 
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/replication"
 )
 
-// idleWorld simulates three locations whose fabric is idle. Location c has the given feature level (protocol version). A
+// idleWorld simulates three locations whose fabric is idle. A
 // location sends each peer a heartbeat every 500 ms, or only a progress report every 5 s while heartbeats are suspended. Those
 // reports are sent when w.now%5000 is 1500.
-func idleWorld(t *testing.T, seed int64, level uint32) *world {
+func idleWorld(t *testing.T, seed int64) *world {
 	w := newWorld(t, seed, network{delay: 20}, "a", "b", "c")
 	for _, s := range w.sites {
-		s.config.Feature, s.config.SuspendIdle = feature.IdleHeartbeats, true
-		if s.name == "c" {
-			s.config.Feature = level
-		}
+		s.config.SuspendIdle = true
 		w.crash(s) // restarts the location with the new configuration
 	}
 	w.quiesce()
@@ -36,7 +32,7 @@ func (w *world) expectHeartbeats(name string, want uint64) {
 
 func TestIdleFabricSuspendsHeartbeats(t *testing.T) {
 	t.Parallel()
-	w := idleWorld(t, 1, feature.IdleHeartbeats)
+	w := idleWorld(t, 1)
 	a := w.site("a")
 	before := a.watermark.Millis()
 	w.expectHeartbeats("a", 4)
@@ -49,16 +45,9 @@ func TestIdleFabricSuspendsHeartbeats(t *testing.T) {
 	}
 }
 
-func TestOlderLocationKeepsItsHeartbeats(t *testing.T) {
-	t.Parallel()
-	w := idleWorld(t, 1, feature.IdleHeartbeats-1)
-	w.expectHeartbeats("c", 40)
-	w.expectHeartbeats("a", 22)
-}
-
 func TestBoundedStalenessKeepsHeartbeats(t *testing.T) {
 	t.Parallel()
-	w := idleWorld(t, 1, feature.IdleHeartbeats)
+	w := idleWorld(t, 1)
 	// The read tolerates data that is at most 1.5 s stale. It stays in w.wants for as long as it has to wait.
 	read := replication.Want{Fresh: true, AgeMs: 1500}
 	w.registerWant(w.site("a"), read)
@@ -76,7 +65,7 @@ func TestBoundedStalenessKeepsHeartbeats(t *testing.T) {
 // idle member must stay below that, even just before its next report arrives.
 func TestIdleMemberIsNotSilent(t *testing.T) {
 	t.Parallel()
-	w := idleWorld(t, 1, feature.IdleHeartbeats)
+	w := idleWorld(t, 1)
 	w.run(1510 - w.now%5000 + 10_000)
 	if w.registerWant(w.site("a"), replication.Want{Fresh: true, AgeMs: replication.MaxIdleAgeMs}); len(w.wants) > 0 {
 		t.Error("a healthy member counts as silent")
@@ -87,7 +76,7 @@ func TestIdleMemberIsNotSilent(t *testing.T) {
 func TestIdleFabricWakes(t *testing.T) {
 	t.Parallel()
 	for seed := range int64(24) {
-		w := idleWorld(t, seed, feature.IdleHeartbeats)
+		w := idleWorld(t, seed)
 		w.run(w.rng.Int63n(5000))
 		a := w.site("a")
 		switch seed % 4 {
@@ -114,7 +103,7 @@ func TestIdleFabricWakes(t *testing.T) {
 // Losing the connection to one location makes the others resume their heartbeats.
 func TestLostConnectionResumesHeartbeats(t *testing.T) {
 	t.Parallel()
-	w := idleWorld(t, 1, feature.IdleHeartbeats)
+	w := idleWorld(t, 1)
 	w.run(2000 - w.now%5000 + 5000)
 	w.stop(w.site("c"))
 	if w.run(100); len(w.site("a").machine.Status().Outage.Unreachable) != 1 {

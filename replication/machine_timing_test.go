@@ -31,7 +31,7 @@ func (c *canned) Past(clock.Origin, clock.Time) (codec.Past, error) { return cod
 func (c *canned) ChainAt(_ clock.Origin, at clock.Time) (uint32, bool) {
 	return c.chains[at], true
 }
-func (c *canned) OpenSnapshot(uint32) (replication.SnapshotSource, error) {
+func (c *canned) OpenSnapshot() (replication.SnapshotSource, error) {
 	return nil, replication.ErrAbsent
 }
 

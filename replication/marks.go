@@ -3,7 +3,6 @@ package replication
 import (
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/fabric/member"
-	"github.com/selvedge-db/selvedge/internal/feature"
 )
 
 // Each member (location) of a fabric has its own log, which all others replicate. A fabric that is too large for a full mesh is called
@@ -28,13 +27,6 @@ type marks struct {
 	requestedAt     int64 // when a mark was last requested
 	neededSince     int64 // since when a mark is needed; zero if none is
 	leavesCheckedAt int64 // when the anchor last checked for silent members
-}
-
-// routesKnown reports whether all members understand marks and leaves. A member of an
-// earlier version could not apply a log past them.
-func routesKnown(m *Machine) bool {
-	// Either the member table already has such changes, or the lowest protocol version of the members supports them.
-	return m.progress.Members.HasRoutes() || levelOf(m, func(o *origin) bool { return o.state == member.Joined }) >= feature.Trees
 }
 
 // markEnds commits a mark once this location has acted on all known evictions, and the entries that it received from the
@@ -69,9 +61,6 @@ func placeLeaves(m *Machine) {
 		return
 	}
 	*at = m.now.Mono
-	if !routesKnown(m) {
-		return
-	}
 	members := m.progress.Members.Remaining()
 	leaves := 0
 	for i := range members {

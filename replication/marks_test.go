@@ -22,7 +22,7 @@ type membershipProbe struct {
 
 func newMembershipProbe(self clock.Origin, table member.Table, vector clock.Vector) *membershipProbe {
 	s := &membershipProbe{store: canned{progress: replication.Progress{Self: self, Vector: vector, OwnEnd: vector.At(self), Members: table}}}
-	s.machine = replication.New(replication.Config{Fabric: "f", Location: "x", Self: self, Start: 1, Plans: sparsePlans(0), Feature: feature.Trees}, &s.store, s.instant())
+	s.machine = replication.New(replication.Config{Fabric: "f", Location: "x", Self: self, Start: 1, Plans: sparsePlans(0), Feature: feature.Current}, &s.store, s.instant())
 	return s
 }
 
@@ -109,19 +109,6 @@ func TestNewMemberIsNotMadeLeafAtOnce(t *testing.T) {
 	}
 }
 
-// No Mark or Leaf is proposed unless all members are known to run a version that can read them.
-func TestNoMarksForEarlierVersions(t *testing.T) {
-	t.Parallel()
-	table := applyChanges(t, hourOldTable(t), clock.TimeOf(wallStart), 1, member.Change{Kind: member.Evict, Origin: 7})
-	vector := clock.Vector{{Origin: 1, Time: clock.TimeOf(wallStart)}}
-	anchor, other := newMembershipProbe(1, table, vector), newMembershipProbe(5, table, vector)
-	anchor.proposedChanges(table, member.Leaf)
-	anchor.now += 40_000
-	if leaves, marks := anchor.proposedChanges(table, member.Leaf), other.proposedChanges(table, member.Mark); len(leaves)+len(marks) > 0 {
-		t.Errorf("%+v, %+v", leaves, marks)
-	}
-}
-
 // A location that cannot commit its Mark, for example because its clock is not trusted, falls back to sending EvictReport messages.
 func TestEvictReportReplacesUncommittedMark(t *testing.T) {
 	t.Parallel()
@@ -129,7 +116,7 @@ func TestEvictReportReplacesUncommittedMark(t *testing.T) {
 	vector := clock.Vector{{Origin: 1, Time: clock.TimeOf(wallStart) + 1}}
 	s := newMembershipProbe(5, table, vector)
 	s.machine.PeerUp(s.instant(), "a")
-	s.machine.Receive(s.instant(), "a", replication.Hello{Protocol: replication.Protocol, Location: "a", Fabric: "f", Origin: 1, Start: 2, Echo: 1, Count: 1, Feature: feature.Trees, Vector: vector})
+	s.machine.Receive(s.instant(), "a", replication.Hello{Protocol: replication.Protocol, Location: "a", Fabric: "f", Origin: 1, Start: 2, Echo: 1, Count: 1, Feature: feature.Current, Vector: vector})
 	s.machine.Effects()
 	countReports := func(table member.Table) (reports int) {
 		s.now += 2000

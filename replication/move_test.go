@@ -42,7 +42,7 @@ func (w *world) expectExchange(ms int64) {
 // eagerPair simulates two locations that send heartbeats on request.
 func eagerPair(t *testing.T) (w *world, a, b *site) {
 	w = newWorld(t, 1, network{delay: 20}, "a", "b")
-	w.enableEagerHeartbeats()
+	w.quiesce()
 	return w, w.site("a"), w.site("b")
 }
 

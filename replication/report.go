@@ -6,7 +6,6 @@ import (
 
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/fabric/member"
-	"github.com/selvedge-db/selvedge/internal/feature"
 )
 
 // claim is what a location said of itself at one moment.
@@ -304,7 +303,7 @@ func (m *Machine) beat() {
 				deaf = m.deaf()
 			}
 		}
-		if sparse(m) && p.feature >= feature.Trees {
+		if sparse(m) {
 			sendBeat(m, p)
 		} else {
 			m.heartbeat(p, deaf)
@@ -318,7 +317,7 @@ func (m *Machine) beat() {
 
 // toldOfChanges tells whether a peer gets a heartbeat earlier when the vector here has changed.
 func toldOfChanges(m *Machine, p *peer) bool {
-	return p.ready && (p.feature < feature.Trees || m.now.Mono < p.eager.until)
+	return p.ready && m.now.Mono < p.eager.until
 }
 
 // beatsDue is when the next heartbeat, hello or claim is due.
@@ -349,7 +348,7 @@ func (m *Machine) beatDue(p *peer) int64 {
 		return p.beatAt + beatEager
 	case p.eager.asking && len(m.wants.list) > 0:
 		return max(p.beatAt+beatEager, p.eager.from)
-	case sparse(m) && p.feature >= feature.Trees:
+	case sparse(m):
 		return nextBeat(m, p)
 	case changed:
 		return p.beatAt + max(beatBusy, int64(len(m.peers))*beatShare)

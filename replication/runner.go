@@ -3,7 +3,6 @@ package replication
 import (
 	"bytes"
 	"context"
-	"errors"
 	"log/slog"
 	"slices"
 	"sync"
@@ -482,15 +481,12 @@ func (s *runnerStore) ChainAt(origin clock.Origin, at clock.Time) (uint32, bool)
 	return s.log().ChainAt(origin, at)
 }
 
-func (s *runnerStore) OpenSnapshot(level uint32) (SnapshotSource, error) {
+func (s *runnerStore) OpenSnapshot() (SnapshotSource, error) {
 	ctx, cancel := context.WithTimeout(s.runner.ctx, snapshotWait)
 	defer cancel()
 	snapshot, err := s.runner.cfg.Fabric.OpenSnapshot(ctx)
 	if err != nil {
 		return nil, err
-	}
-	if err := snapshot.ForLevel(level); err != nil {
-		return nil, errors.Join(err, snapshot.Close())
 	}
 	return snapshot, nil
 }

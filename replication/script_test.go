@@ -8,6 +8,7 @@ import (
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/codec"
 	"github.com/selvedge-db/selvedge/fabric/member"
+	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/replication"
 )
 
@@ -485,8 +486,8 @@ func TestFutureStampIsHeldBack(t *testing.T) {
 func TestStatus(t *testing.T) {
 	t.Parallel()
 	w := calmWorld(t, "a", "b")
-	if s := w.site("a").machine.Status(); s.Feature != 1 {
-		t.Fatalf("feature level %d, both know 1", s.Feature)
+	if s := w.site("a").machine.Status(); s.Feature != feature.Current {
+		t.Fatalf("feature level %d, both have the current one", s.Feature)
 	}
 	if s := w.site("b").machine.Status(); s.Stable.At(clock.Origin(1)) == 0 || s.Watermark == 0 || len(s.Peers) != 1 || s.Peers[0].RTT < 30 {
 		t.Fatalf("%+v", s)

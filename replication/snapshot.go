@@ -296,7 +296,7 @@ func (m *Machine) openSource(p *peer, r SnapshotRequest) *source {
 		m.refuse(p, Busy, p.origin, fmt.Sprintf("%d snapshots are being read already", len(m.sources)))
 		return nil
 	}
-	snapshot, err := m.store.OpenSnapshot(p.feature)
+	snapshot, err := m.store.OpenSnapshot()
 	if err != nil {
 		m.alarm(AlarmStore, p.name, 0, "opening a snapshot: "+err.Error())
 		m.refuse(p, Broken, p.origin, "no snapshot could be opened")

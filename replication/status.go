@@ -190,20 +190,18 @@ func (m *Machine) peerStatus(p *peer) PeerStatus {
 	return s
 }
 
-func (m *Machine) featureLevel() uint32 { return levelOf(m, counted) }
-
-// levelOf is the least feature level of this location and some others, zero while one was never heard.
-func levelOf(m *Machine, some func(*origin) bool) uint32 {
+// featureLevel is the lowest feature level of all counted members, zero while one was never heard.
+func (m *Machine) featureLevel() uint32 {
 	level := m.cfg.Feature
 	met := make(map[clock.Origin]bool, len(m.peers))
 	for _, p := range m.peers {
 		// A former neighbour may have been upgraded since: its claims say so.
-		if o := m.known(p.origin); o != nil && o.id != m.cfg.Self && some(o) && (p.ready || o.said.passing.Author == 0 || o.said.at <= p.lastAt) {
+		if o := m.known(p.origin); o != nil && o.id != m.cfg.Self && counted(o) && (p.ready || o.said.passing.Author == 0 || o.said.at <= p.lastAt) {
 			level, met[o.id] = min(level, p.feature), true
 		}
 	}
 	for _, o := range m.origins {
-		if claimed := o.said.passing.Feature; claimed < level && o.id != m.cfg.Self && some(o) && !met[o.id] {
+		if claimed := o.said.passing.Feature; claimed < level && o.id != m.cfg.Self && counted(o) && !met[o.id] {
 			level = claimed
 		}
 	}

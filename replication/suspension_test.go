@@ -4,7 +4,6 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/clock"
-	"github.com/selvedge-db/selvedge/internal/feature"
 )
 
 // Heartbeats to a peer are suspended only if its version vector equals the local one.
@@ -12,7 +11,7 @@ func TestPeerWithOtherEntriesKeepsItsHeartbeats(t *testing.T) {
 	t.Parallel()
 	const own = 5
 	var p peer
-	p.ready, p.feature = true, feature.IdleHeartbeats
+	p.ready = true
 	for _, theirs := range []clock.Time{own - 1, own, own + 1} {
 		p.heard.vector = clock.Vector{}.With(1, theirs)
 		p.considerSuspension(true, clock.Vector{}.With(1, own))

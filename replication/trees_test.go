@@ -37,18 +37,13 @@ func (w *world) sumCounter(counter func(replication.Counters) uint64) (n uint64)
 	return n
 }
 
-// Generators compress an entry's dependencies: they are the few entries that imply the rest. Locations on older versions must
-// not receive that form. The simulation itself checks that every applied entry has the same dependencies as at its origin.
-func TestEarlierVersionsGetNoGenerators(t *testing.T) {
+// Generators compress an entry's dependencies: they are the few entries that imply the rest. The simulation
+// itself checks that every applied entry has the same dependencies as at its origin.
+func TestEntriesTravelWithGenerators(t *testing.T) {
 	t.Parallel()
 	w := newSparseWorld(t)
 	w.writeAll(200)
 	w.quiesce()
-	for _, s := range w.sites {
-		if n := s.machine.Status().Counters.Expanded; s.config.Feature < feature.Generators && n > 0 {
-			t.Errorf("%s, of feature level %d, got %d entries with generators", s.name, s.config.Feature, n)
-		}
-	}
 	if w.sumCounter(func(c replication.Counters) uint64 { return c.Expanded }) == 0 {
 		t.Error("no entry named generators")
 	}
@@ -267,16 +262,16 @@ func TestUpgradeOfAFormerNeighbour(t *testing.T) {
 	t.Parallel()
 	w := newSparseWorld(t)
 	for _, old := range w.sites {
-		if old.config.Feature == feature.Trees {
+		if old.config.Feature == feature.Oldest {
 			i := slices.IndexFunc(w.sites, func(s *site) bool { return s != old && w.linked(s.name, old.name) })
 			w.setCut(old.name, w.sites[i].name, true)
-			old.config.Feature = feature.Generators
+			old.config.Feature = feature.Current
 			w.crash(old)
 		}
 	}
 	w.run(60_000)
 	for _, s := range w.sites {
-		if level := s.machine.Status().Feature; level != feature.Generators {
+		if level := s.machine.Status().Feature; level != feature.Current {
 			t.Errorf("%s reports %d as the common feature level", s.name, level)
 		}
 	}

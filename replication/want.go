@@ -5,7 +5,6 @@ import (
 
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/fabric/member"
-	"github.com/selvedge-db/selvedge/internal/feature"
 )
 
 // Replication is asynchronous, but a request can ask for more: "reply once my write is at three locations", or "read data that is at
@@ -321,5 +320,5 @@ func (m *Machine) asked(p *peer) {
 func (m *Machine) asks(p *peer) bool {
 	ask := len(m.wants.list) > 0 && (p.eager.asking || !p.eager.answer)
 	p.eager.asking, p.eager.answer = p.eager.asking && m.now.Mono < p.eager.from, false
-	return ask && p.feature >= feature.Eager
+	return ask
 }

@@ -6,7 +6,6 @@ import (
 
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/fabric/member"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/replication"
 )
 
@@ -93,22 +92,13 @@ func (w *world) checkEverywhere(s *site, v clock.Vector) {
 	}
 }
 
-// enableEagerHeartbeats restarts all sites at the feature level at which they answer a request for a heartbeat at once.
-func (w *world) enableEagerHeartbeats() {
-	for _, s := range w.sites {
-		s.config.Feature = feature.Eager
-		w.crash(s)
-	}
-	w.quiesce()
-}
-
 // TestWantsTakeOneRoundTrip checks that a want that needs replies from other locations is met after one round trip, without
 // waiting for their next periodic heartbeat.
 func TestWantsTakeOneRoundTrip(t *testing.T) {
 	t.Parallel()
 	const delay = 40
 	w := newWorld(t, 1, network{delay: delay}, "a", "b", "c")
-	w.enableEagerHeartbeats()
+	w.quiesce()
 	a := w.site("a")
 	for name, want := range map[string]func() replication.Want{
 		"now": func() replication.Want { return replication.Want{Fresh: true, Now: true} },
@@ -174,7 +164,7 @@ func TestWantWaitsOnlyForNamedMembers(t *testing.T) {
 func TestWholeWaitsForAllThatMemberApplied(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 1, network{delay: 10}, "a", "b", "c")
-	w.enableEagerHeartbeats()
+	w.quiesce()
 	a, b, c := w.site("a"), w.site("b"), w.site("c")
 	w.setCut("a", "c", true)
 	w.commit(c, 10)

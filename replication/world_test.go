@@ -91,12 +91,9 @@ func newWorldOf(t testing.TB, seed int64, net network, plans *replication.Plans,
 func (w *world) addSite(name string, self clock.Origin, join clock.Stamp) *site {
 	s := &site{name: name, skew: int64(w.rng.Intn(100))}
 	s.fake = &fake{self: self, visible: newState(), durable: newState(), world: w, wall: func() int64 { return wallStart + w.now + s.skew }}
-	s.config = replication.Config{Fabric: "f", Location: name, Self: self, Join: join, Window: 20000, BatchBytes: 3000, InboxBytes: 60000, Feature: 1, Plans: w.links.plans}
-	if s.config.Plans != nil {
-		s.config.Feature = feature.Generators
-		if self%4 == 3 {
-			s.config.Feature = feature.Trees
-		}
+	s.config = replication.Config{Fabric: "f", Location: name, Self: self, Join: join, Window: 20000, BatchBytes: 3000, InboxBytes: 60000, Feature: feature.Current, Plans: w.links.plans}
+	if s.config.Plans != nil && self%4 == 3 {
+		s.config.Feature = feature.Oldest
 	}
 	w.sites = append(w.sites, s)
 	return s

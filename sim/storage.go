@@ -33,7 +33,7 @@ func (d store) ChainAt(origin clock.Origin, at clock.Time) (uint32, bool) {
 var errNotDurable = errors.New("what the snapshot would show is not on disk yet")
 
 // OpenSnapshot opens a snapshot, when all that it shows is durable.
-func (d store) OpenSnapshot(uint32) (replication.SnapshotSource, error) {
+func (d store) OpenSnapshot() (replication.SnapshotSource, error) {
 	s, err := d.core.OpenSnapshot(fmt.Sprintf("%s-%d-%d", d.name, d.life, d.w.planned))
 	if err != nil {
 		return nil, err

@@ -25,7 +25,6 @@ import (
 type Report struct {
 	Up       []string           `json:"up,omitempty"` // the targets that this location sees as running
 	Replicas map[string]Replica `json:"replicas"`     // its complete copies, by the id of the fabric
-	Outdated bool               `json:"-"`            // its software is too old to answer the survey
 	Err      error              `json:"-"`            // why it did not answer
 	// Unknown names, by the id of a fabric, the replica set of the location that has not answered for it.
 	Unknown map[string]string `json:"unknown,omitempty"`
@@ -89,9 +88,6 @@ func (s Survey) Objections() (reasons []string) {
 		}
 		for _, set := range slices.Compact(slices.Sorted(maps.Values(r.Unknown))) {
 			reasons = append(reasons, fmt.Sprintf("set %s of location %q does not answer: try again when it does, or replace it first", set, name))
-		}
-		if r.Outdated {
-			reasons = append(reasons, fmt.Sprintf("location %q runs an older version, which cannot report its anchors: upgrade it first, or use location evict", name))
 		}
 		for _, target := range r.Up {
 			if !running[target] {
@@ -165,7 +161,7 @@ func (s Survey) upToDateHolders(id string) (names []string) {
 func (s Survey) planWithoutHolder(id string, listed map[string]bool) Step {
 	var unanswered []string
 	for _, name := range slices.Sorted(maps.Keys(listed)) {
-		if r, asked := s.Reports[name]; s.Planet[name] && !slices.Contains(s.Targets, name) && (!asked || r.Err != nil || r.Outdated) {
+		if r, asked := s.Reports[name]; s.Planet[name] && !slices.Contains(s.Targets, name) && (!asked || r.Err != nil) {
 			unanswered = append(unanswered, name)
 		} else if set := r.Unknown[id]; set != "" {
 			unanswered = append(unanswered, "set "+set+" of "+name)
@@ -174,7 +170,7 @@ func (s Survey) planWithoutHolder(id string, listed map[string]bool) Step {
 	if len(unanswered) == 0 {
 		return Step{Outcome: Lost}
 	}
-	return blocked("the other locations of ", fmt.Sprintf(" (%s) are unreachable or run an older version: start or upgrade one, then repeat", strings.Join(unanswered, ", ")))
+	return blocked("the other locations of ", fmt.Sprintf(" (%s) are unreachable: start one, then repeat", strings.Join(unanswered, ", ")))
 }
 
 // unavailableReason says why an anchor cannot commit an eviction, or returns "".
@@ -188,7 +184,7 @@ func (s Survey) unavailableReason(anchor, id string) string {
 		return "its set " + r.Unknown[id] + " does not answer"
 	case !asked && !s.Planet[anchor]:
 		return "it is not a member of the planet"
-	case asked && !r.Outdated && !holds:
+	case asked && !holds:
 		return "it has no usable copy"
 	}
 	return ""

@@ -70,9 +70,6 @@ func (n Count) Run(ctx context.Context, s *api.Service, c *api.Call) (r CountRes
 
 // Coordinate implements Coordinator.
 func (n Count) Coordinate(ctx context.Context, rows *api.PlacedRows, run Runner[Count, CountResult]) (total CountResult, _ error) {
-	if err := checkGroup(ctx, rows, n.Group); err != nil {
-		return total, err
-	}
 	parts, err := readEverywhere(ctx, rows, run, n)
 	if err != nil {
 		return total, err
@@ -193,9 +190,6 @@ func (Truncate) Warnings(result Properties) (warnings []string) {
 
 // Coordinate implements Coordinator.
 func (t Truncate) Coordinate(ctx context.Context, rows *api.PlacedRows, run Runner[Truncate, Properties]) (Properties, error) {
-	if err := checkGroup(ctx, rows, t.Group); err != nil {
-		return nil, err
-	}
 	if err := admitAll(rows); err != nil {
 		return nil, err
 	}

@@ -28,7 +28,7 @@ type Address struct {
 	Resource  string // what the operation's right applies to, unless that is Target.Collection
 	Query     string // the text of a query, for the advice after a lost reply
 	Target    api.Target
-	Level     uint32 // the feature level of the peers that know the command, if that is above feature.Commands
+	Level     uint32 // the feature level of the peers that know the command, if that is above feature.Oldest
 
 	NamesStream       bool // as in api.Request, like the next two
 	StreamKind        api.StreamKind

@@ -6,14 +6,6 @@ import (
 	"github.com/selvedge-db/selvedge/api"
 )
 
-// checkGroup refuses a command that names a group while some location does not know groups.
-func checkGroup(ctx context.Context, rows *api.PlacedRows, group string) error {
-	if group == "" {
-		return nil
-	}
-	return rows.RequireGroups(ctx)
-}
-
 // ListGroups returns a range of the names of the groups of key-values.
 type ListGroups struct {
 	Collection string
@@ -33,9 +25,6 @@ func (l ListGroups) Run(ctx context.Context, s *api.Service, c *api.Call) ([]str
 
 // Coordinate implements Coordinator. A group can have entries in several regions, so none of them can apply the offset.
 func (l ListGroups) Coordinate(ctx context.Context, rows *api.PlacedRows, run Runner[ListGroups, []string]) ([]string, error) {
-	if err := rows.RequireGroups(ctx); err != nil {
-		return nil, err
-	}
 	parts, err := readEverywhere(ctx, rows, run, ListGroups{l.Collection, l.WithSkipped()})
 	if err != nil {
 		return nil, err
@@ -73,9 +62,6 @@ func (r RenameGroup) Run(ctx context.Context, s *api.Service, c *api.Call) (stru
 
 // Coordinate implements Coordinator.
 func (r RenameGroup) Coordinate(ctx context.Context, rows *api.PlacedRows, run Runner[RenameGroup, struct{}]) (none struct{}, _ error) {
-	if err := rows.RequireGroups(ctx); err != nil {
-		return none, err
-	}
 	return none, writeEverywhere(ctx, rows, run, r)
 }
 

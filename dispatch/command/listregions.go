@@ -55,13 +55,7 @@ func (l List) OpenRegions(ctx context.Context, rows *api.PlacedRows, run Runner[
 	}
 	// A second page, found by its offset, could repeat or miss a row.
 	if name := r.FirstWithoutSnapshot(); name != "" && r.keyless && (l.Limit < 0 || l.Limit > maxPageRows-l.Offset) {
-		if rows.CanStream() {
-			r.streamed = rows
-			return r, nil
-		}
-		r.Close()
-		return nil, api.Fail(api.WrongScope, "only the first %d points or messages can be fetched from region %s", maxPageRows, name).
-			WithHelp("Export each region at one of its members, with the header `Selvedge-Region` or the flag `--region`.")
+		r.streamed = rows
 	}
 	return r, nil
 }
@@ -69,9 +63,6 @@ func (l List) OpenRegions(ctx context.Context, rows *api.PlacedRows, run Runner[
 func (l List) checkRegions(ctx context.Context, rows *api.PlacedRows) error {
 	if l.Offset < 0 {
 		return api.Fail(api.BadParameter, "offset %d: want zero or more", l.Offset)
-	}
-	if err := checkGroup(ctx, rows, l.Group); err != nil {
-		return err
 	}
 	if l.KeyValue {
 		if err := rows.CheckKeyValues(); err != nil {

@@ -5,13 +5,12 @@ import (
 
 	"github.com/selvedge-db/selvedge/api"
 	verbs "github.com/selvedge-db/selvedge/api/redis"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/redis"
 )
 
 // redisAddress audits a database that is not found as a refusal, because it exists for every caller who has a right to it.
 func redisAddress(operation, collection string) Address {
-	return Address{Operation: operation, Target: api.Target{Collection: collection}, Level: feature.Redis, NotFoundIsRefusal: verbs.IsDatabase(collection)}
+	return Address{Operation: operation, Target: api.Target{Collection: collection}, NotFoundIsRefusal: verbs.IsDatabase(collection)}
 }
 
 // Redis runs commands of Redis as one transaction. Its result has a reply for each, or is empty if a watched key has changed.
@@ -180,7 +179,7 @@ func (RedisConnect) Name() string { return "redis-connect" }
 
 // Address implements Command.
 func (RedisConnect) Address() Address {
-	return Address{Operation: "connectRedis", Level: feature.Redis, NotFoundIsRefusal: true}
+	return Address{Operation: "connectRedis", NotFoundIsRefusal: true}
 }
 
 // Run implements Command.

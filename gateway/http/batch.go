@@ -2,12 +2,9 @@ package http
 
 import (
 	"cmp"
-	"errors"
-	"slices"
 	"strconv"
 
 	"github.com/selvedge-db/selvedge/api"
-	"github.com/selvedge-db/selvedge/dispatch"
 	"github.com/selvedge-db/selvedge/dispatch/command"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -91,9 +88,6 @@ func (q *request) writeAtomically() error {
 		return err
 	}
 	done, err := run(q, command.Atomic{Operations: operations, Sync: sync})
-	if errors.Is(err, dispatch.ErrOlderPeer) && slices.ContainsFunc(operations, func(o api.Operation) bool { return o.Options.Overwrite == api.OverwriteIncrement }) {
-		return api.Fail(api.UpgradeNeeded, "nothing was written, because an older version would take the increments of a batch for inserts: upgrade all locations and machines")
-	}
 	if err != nil {
 		return err
 	}

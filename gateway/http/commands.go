@@ -2,7 +2,6 @@ package http
 
 import (
 	"bytes"
-	"errors"
 	"io"
 	"net/http"
 
@@ -47,9 +46,9 @@ func (s *Server) serveCommand(w http.ResponseWriter, hr *http.Request) (opaque *
 	q.warnOfUnsafeKey()
 	err := q.operation.handle(q)
 	// A malformed request fails again as an opaque one, but only after the checks whose errors come first.
-	if q.rerouted = !q.dispatched || errors.Is(err, dispatch.ErrOlderPeer); q.rerouted {
+	if q.rerouted = !q.dispatched; q.rerouted {
 		clear(w.Header())
-		return peer.WithRedirect(q.replay(hr), q.session.Routing.Redirect)
+		return q.replay(hr)
 	}
 	if err != nil {
 		q.WriteError(err)

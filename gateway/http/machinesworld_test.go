@@ -113,7 +113,6 @@ func (m *testMachine) Fabric(tenant, name string) (*fabric.Fabric, error) {
 
 // A testMachine is its own dispatch.Transport and dispatch.Fence, and the dispatch.Peer of the others.
 func (m *testMachine) Backend() (*dispatch.Backend, dispatch.Fence) { return m.server.backend, m }
-func (m *testMachine) AnyBelow(uint32) bool                         { return false }
 func (m *testMachine) Pause(ctx context.Context) bool {
 	return env.Sleep(ctx, env.RealClock(), time.Millisecond) == nil
 }

@@ -161,7 +161,6 @@ func New(cfg Config) (*Server, error) {
 	if s.backend == nil {
 		s.backend = dispatch.NewBackend(cfg.Service, nil, s.log)
 	}
-	s.backend.OlderPeers = peer.SendPart
 	s.backend.Register(peer.Protocol, s)
 	s.regions = regionRelay{s, &cfg.Service.Scopes}
 	cfg.Service.Scopes.Serve(s.regions.serve)

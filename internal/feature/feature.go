@@ -111,6 +111,8 @@ const (
 	// Repairs adds the stored forms and messages that the corrections of 0.4.0 need.
 	Repairs = 37
 
+	// Oldest is the level of 0.4.0, the oldest release that this program runs beside.
+	Oldest = 36
 	// Current is the level of this program.
 	Current = Repairs
 )
@@ -168,6 +170,14 @@ var table = [Current + 1]levelInfo{
 
 // Name returns what a level introduced, for messages. The level is one of the constants.
 func Name(level uint32) string { return table[level].name }
+
+// Release returns the first release that has a level from Oldest to Current.
+func Release(level uint32) string {
+	if level == Oldest {
+		return "0.4.0"
+	}
+	return "0.5.0"
+}
 
 // Lacks reports whether a member is known to be below level, given the lowest level of all members.
 func Lacks(lowest, level uint32) bool { return lowest > 0 && lowest < level }

@@ -33,17 +33,25 @@ func newClientPorts(m *Machine, protocols []listen.Protocol) *clientPorts {
 func (c *clientPorts) notReadyReason() string {
 	v := c.state.load()
 	if v.stopping || v.removed || v.drained && v.location == nil || v.replica == nil {
-		return "this machine is not ready: " + v.unfitReason()
+		return c.withAdvice("this machine is not ready: " + v.unfitReason())
 	}
 	if v.location != nil {
 		return ""
 	}
 	owner := c.peers.reportOf(v.replica.Leader().ID)
 	if owner == nil || !owner.Serving {
-		return cmp.Or(c.state.cfg.Host.StartDelay(), dispatch.NoOwner)
+		return c.withAdvice(cmp.Or(c.state.cfg.Host.StartDelay(), dispatch.NoOwner))
 	}
 	if self, _ := memberByID(v.replica.Members(), v.self.ID); !self.Voter || !upToDate(c.state.report(), owner.Index) {
 		return "this machine is catching up with the others"
 	}
 	return ""
+}
+
+// withAdvice adds the likely cause if other machines are refused for their version.
+func (c *clientPorts) withAdvice(reason string) string {
+	if advice := c.peers.link.tooOld.Reason(); advice != "" {
+		return reason + "; " + advice
+	}
+	return reason
 }

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/internal/env/rawsocket"
+	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/store/replicated"
 )
 
@@ -43,10 +44,11 @@ const (
 )
 
 type hello struct {
-	Kind streamKind `json:"kind"`
-	To   string     `json:"to,omitempty"`  // the expected member's ID; empty accepts any machine
-	From string     `json:"from"`          // the address of the caller
-	Set  string     `json:"set,omitempty"` // the caller's, as in About
+	Kind  streamKind `json:"kind"`
+	To    string     `json:"to,omitempty"`    // the expected member's ID; empty accepts any machine
+	From  string     `json:"from"`            // the address of the caller
+	Set   string     `json:"set,omitempty"`   // the caller's, as in About
+	Level uint32     `json:"level,omitempty"` // likewise; releases up to 0.4.0 omit it
 	// Client and Certificates describe the client connection that the stream proxies.
 	Client       string   `json:"client,omitempty"`
 	Certificates [][]byte `json:"certificates,omitempty"`
@@ -100,10 +102,13 @@ type link struct {
 	callers chan string
 	// forwarders has the addresses of the machines that have forwarded requests, as keys. A removed machine may be among them.
 	forwarders sync.Map
+	// levels has the feature level that the machine at each address has last reported.
+	levels sync.Map
+	tooOld feature.Refusals
 }
 
 func newLink(cfg *Config, s *state) *link {
-	return &link{cfg: cfg, state: s, callers: make(chan string, 1)}
+	return &link{cfg: cfg, state: s, callers: make(chan string, 1), tooOld: feature.Refusals{Clock: cfg.Env.Clock, Log: cfg.Log}}
 }
 
 // listen returns the listener for a kind of stream, in place of the previous one.
@@ -126,6 +131,11 @@ func (l *link) refuseRequests() (addresses []string) {
 func (l *link) dial(ctx context.Context, to replicated.Member, h hello) (*tls.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, helloTimeout)
 	defer cancel()
+	if h.Kind != controlStream { // peer.call checks the reply to a control request
+		if err := l.checkAt(ctx, to.Address); err != nil {
+			return nil, err
+		}
+	}
 	raw, err := l.cfg.Env.Net.Dial(ctx, "tcp", to.Address)
 	if err != nil {
 		return nil, err
@@ -136,7 +146,7 @@ func (l *link) dial(ctx context.Context, to replicated.Member, h hello) (*tls.Co
 	}
 	inTime := context.AfterFunc(ctx, func() { _ = raw.Close() })
 	var refusal string
-	h.To, h.From, h.Set = to.ID, l.cfg.Address, l.cfg.About.Set
+	h.To, h.From, h.Set, h.Level = to.ID, l.cfg.Address, l.cfg.About.Set, l.cfg.About.Level
 	if err = writeMessage(conn, h); err == nil {
 		err = readMessage(conn, &refusal)
 	}
@@ -173,6 +183,9 @@ func (l *link) handshake(ctx context.Context, raw net.Conn) (net.Conn, *connQueu
 	var h hello
 	if err := readMessage(secured, &h); err != nil {
 		return nil, nil, err
+	}
+	if err := l.checkCaller(ctx, &h); err != nil {
+		return nil, nil, errors.Join(err, writeMessage(secured, err.Error()))
 	}
 	conn, err := h.wrap(secured)
 	if h.Kind == httpStream || h.Kind == commandStream {

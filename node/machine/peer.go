@@ -148,6 +148,9 @@ func (p *peer) call(ctx context.Context, path string, request any) (*report, err
 	if err := errors.Join(err, body.Close(), json.Unmarshal(data, r)); err != nil {
 		return nil, err
 	}
+	if err := p.link.checkLevel(p.member.Address, r.Level); err != nil {
+		return nil, err
+	}
 	return r, nil
 }
 

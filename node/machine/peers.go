@@ -148,18 +148,6 @@ func (ps *peers) byName(name string) *peer {
 	return nil
 }
 
-// anyBelow reports whether some peer has last reported a lower feature level.
-func (ps *peers) anyBelow(level uint32) bool {
-	ps.mu.Lock()
-	defer ps.mu.Unlock()
-	for _, p := range ps.byID {
-		if r := p.lastKnown.Load(); r != nil && r.Level < level {
-			return true
-		}
-	}
-	return false
-}
-
 // nextHop returns the peer through which to reach the named machine, or nil. That is the machine itself if it answers polls,
 // and otherwise the owner, which may still reach it. The empty name stands for the owner.
 func (ps *peers) nextHop(v *view, name string) *peer {

@@ -47,8 +47,6 @@ func (t transport) Peer(machine string) dispatch.Peer {
 	return nil
 }
 
-func (t transport) AnyBelow(level uint32) bool { return t.peers.anyBelow(level) }
-
 func (t transport) Pause(ctx context.Context) bool {
 	v := t.state.load()
 	if !v.refusing {

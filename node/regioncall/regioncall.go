@@ -5,7 +5,7 @@
 // A message is one line of JSON, followed by the body as it is. Readers ignore unknown JSON fields. An errcode.Error
 // arrives with all its details, but without its cause.
 //
-// From feature.Commands on, a request may have a binary head instead: the byte 1, and the fields of Request in their order.
+// A request has a binary head instead, unless it is from 0.4.0: the byte 1, and the fields of Request in their order.
 // The reply to such a request may then report success with the byte 1 and a version vector.
 //
 // If a request has a locationroute.MessageGuard, and its code has published, the byte 2 precedes the reply.
@@ -84,9 +84,6 @@ func (r *Request) AppendHead(head []byte) []byte {
 	head = codec.AppendVector(head, r.Seen)
 	return codec.AppendVarint(head, int64(r.Timeout))
 }
-
-// EncodeJSON returns the message of a request in the form that every version reads.
-func (r Request) EncodeJSON() []byte { return encode(r, r.Body) }
 
 // Decode reads a request, whose body then shares the memory of the message.
 func Decode(message []byte) (r Request, err error) {

@@ -21,10 +21,10 @@ func TestRequestFormats(t *testing.T) {
 	t.Parallel()
 	row := func(o clock.Origin, at clock.Time) clock.Vector { return clock.Vector{{Origin: o, Time: at}} }
 	want := Request{"t", "f", "eu", "m", "syd", "fra", "k", row(1, 2), row(3, 4), row(6, 7), 5, []byte("body"), false}
-	for sample, encoded := range map[string][]byte{binarySample: want.Encode(), jsonSample: want.EncodeJSON()} {
-		if string(encoded) != sample {
-			t.Errorf("the format has changed: %q", encoded)
-		}
+	if encoded := want.Encode(); string(encoded) != binarySample {
+		t.Errorf("the format has changed: %q", encoded)
+	}
+	for _, sample := range []string{binarySample, jsonSample} {
 		want.binary = sample == binarySample
 		if got, err := Decode([]byte(sample)); err != nil || !reflect.DeepEqual(got, want) {
 			t.Errorf("%q: %+v, %v", sample, got, err)

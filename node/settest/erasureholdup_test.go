@@ -17,7 +17,7 @@ func TestReceiptNamesTheSilentSetOfAnotherLocation(t *testing.T) {
 		if err != nil {
 			return err
 		}
-		return eu.Require(s.ctx(), feature.Sets)
+		return eu.Require(s.ctx(), feature.Current)
 	})
 	s.add("lon/b1")
 	s.stop("lon/b")

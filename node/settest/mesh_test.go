@@ -15,7 +15,6 @@ import (
 
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/env/disk"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/internal/testport"
 	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/node"
@@ -281,7 +280,7 @@ type meshClock struct {
 
 func (c meshClock) WallMs() int64 { return c.Clock.WallMs() + c.aheadMs.Load() }
 
-func TestUpgradeClocksAndRelaysWithSets(t *testing.T) {
+func TestClocksAndRelaysWithSets(t *testing.T) {
 	t.Parallel()
 	p := newPlanet(t)
 	p.fixture.FullMesh = 2
@@ -295,15 +294,8 @@ func TestUpgradeClocksAndRelaysWithSets(t *testing.T) {
 		return e, fs
 	}
 	p.add("fra/a1")
-	syd := p.define("syd/a1")
-	p.fixture.SetFeatureLevel(&syd.config, feature.Sets-1)
-	p.start("syd")
+	p.add("syd/a1")
 	p.define("fra/b1")
-	p.wantError(p.tryStart("fra/b1"), "upgrade all locations")
-
-	p.stop("syd")
-	p.fixture.SetFeatureLevel(&syd.config, feature.Current)
-	p.start("syd")
 	aheadMs.Store(time.Hour.Milliseconds())
 	p.eventually(func() error { return p.tryStart("fra/b1") })
 	for _, ahead := range []time.Duration{time.Hour, 0} { // the set has no scope, and so no link
@@ -317,12 +309,8 @@ func TestUpgradeClocksAndRelaysWithSets(t *testing.T) {
 		})
 	}
 
-	p.fixture.SetFeatureLevel(&p.define("tok/a1").config, feature.Sets-1)
-	p.wantError(p.tryStart("tok"), "upgrade that location")
-
 	// The third location ends the full mesh, so it relays what a cut holds up.
-	p.fixture.SetFeatureLevel(&p.find("tok")[0].config, feature.Current)
-	p.start("tok")
+	p.add("tok/a1")
 	p.call("syd", "_system", `POST /database {"name": "shop", "options": {"dcList": "fra,syd,tok"}}`)
 	p.call("syd", "shop", `POST /collection {"name": "c"}`)
 	p.meshAwaitRows("RETURN LENGTH(c)", "[0]", "fra", "tok")

@@ -64,7 +64,7 @@ func TestApplyWaitsForLockOrJoiningLocation(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		upgrade := func(lowest uint32) reply {
-			err := feature.Require(t.Context(), env.RealClock(), "shop", func() uint32 { return lowest }, feature.Applications)
+			err := feature.Require(t.Context(), env.RealClock(), "shop", func() uint32 { return lowest }, feature.Current)
 			return refusal(http.StatusConflict, 0, "upgrade-needed", err.Error())
 		}
 		locked := refusal(http.StatusConflict, 0, "application-locked", "locked")
@@ -78,7 +78,7 @@ func TestApplyWaitsForLockOrJoiningLocation(t *testing.T) {
 			"for a joining location":    {[]reply{step, upgrade(0), last}, 2, true},
 			"not forever":               {[]reply{locked}, 0, false},
 			"not after losing the lock": {[]reply{step, locked, last}, 1, false},
-			"not for an older location": {[]reply{upgrade(1), last}, 0, false},
+			"not for an older location": {[]reply{upgrade(feature.Oldest), last}, 0, false},
 		} {
 			d, err := scriptedLocation{"/application/apply": c.replies}.prepare(t, "{}", nil)
 			if err != nil {

@@ -1,3 +1,3 @@
-// Package peer carries HTTP requests to other machines and locations: the opaque ones, which are no commands, and all requests for peers
-// below feature.Commands. Package dispatch decides where they go.
+// Package peer carries HTTP requests to other machines and locations: the opaque ones, which are no commands.
+// Package dispatch decides where they go.
 package peer

@@ -22,16 +22,16 @@ const (
 
 type redirectKey struct{}
 
-// WithRedirect marks a request whose attempt as a command has found the region that it needs, so that no machine runs and counts that
-// attempt again. The region may be empty.
-func WithRedirect(hr *http.Request, region string) *http.Request {
+// withRedirect marks a request whose attempt as a command has found the region that it needs, so that no machine runs and counts that
+// attempt again. The region may be empty. Only a machine of 0.4.0 that has not heard all peers continues a command as HTTP.
+func withRedirect(hr *http.Request, region string) *http.Request {
 	if region == "" {
 		return hr
 	}
 	return hr.WithContext(context.WithValue(hr.Context(), redirectKey{}, region))
 }
 
-// RedirectOf returns the region of WithRedirect, or "".
+// RedirectOf returns the region of withRedirect, or "".
 func RedirectOf(ctx context.Context) string {
 	region, _ := ctx.Value(redirectKey{}).(string)
 	return region
@@ -62,7 +62,7 @@ func FromMachine(hr *http.Request) (_ *http.Request, hops int) {
 	if hr.Header.Get(viaOwnerHeader) == "true" {
 		hr = hr.WithContext(api.ViaOwner(hr.Context()))
 	}
-	hr = WithRedirect(hr, hr.Header.Get(redirectHeader))
+	hr = withRedirect(hr, hr.Header.Get(redirectHeader))
 	for _, name := range []string{hopsHeader, clientHeader, viaOwnerHeader, redirectHeader} {
 		hr.Header.Del(name)
 	}

@@ -1,0 +1,139 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/feature"
+	"github.com/selvedge-db/selvedge/mesh"
+	"github.com/selvedge-db/selvedge/store/kv"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// The floor is the feature level that every location of the planet has had. No fabric uses a feature above it, and no location below
+// it is admitted or linked to. It only rises.
+//
+// The anchor of the system fabric raises it, because it also decides on joins. It writes the document {level} with floorKey into
+// _locations. Each location copies the level into its identity record, where it holds from the next start on, and keeps older
+// releases from opening the store.
+const (
+	floorKey          = "planet:floor"
+	floorPollInterval = time.Second
+)
+
+// floorMark follows the location's name in the identity record. Releases up to 0.4.0 take such a store for another location's, so
+// they refuse it and print the text up to its first dot. Unlike the format file, the record reaches all machines and backups.
+const floorMark = " (needs feature level %d: start the release that last ran here, or a newer one)"
+
+// cutMarks splits the stored form of identityRecord.Location. It drops the mark "(has regions: …)" of 0.3.0 and 0.4.0.
+func cutMarks(stored string) (location string, floor uint32) {
+	location, _, _ = strings.Cut(stored, " (")
+	_, _ = fmt.Sscanf(stored[len(location):], floorMark, &floor) // it stays 0 without the mark
+	return location, floor
+}
+
+// checkFloor fails if a store needs a higher level than this program's own.
+func (id identityRecord) checkFloor(own uint32) error {
+	if id.Floor > own {
+		return fmt.Errorf("%w: the planet uses feature level %d, and this version has %d: start the release that last ran here, or a newer one",
+			kv.ErrFormat, id.Floor, own)
+	}
+	return nil
+}
+
+// floorLevel returns the floor as far as this location knows it.
+func (n *Node) floorLevel() uint32 { return max(n.floor.Load(), feature.Oldest) }
+
+// watchFloor runs until the floor has reached the level of this location.
+func (n *Node) watchFloor(ctx context.Context) {
+	for n.floorLevel() < n.level && env.Sleep(ctx, n.env.Clock, floorPollInterval) == nil {
+		if n.sets.isFurther() && n.regions.setCatalog().sets[n.sets.name].Level != n.level {
+			n.nudge() // a first set of 0.4.0 leaves the level out of the record, so this set must announce it again
+		}
+		n.updateFloor(ctx)
+	}
+}
+
+// updateFloor adopts the floor of the directory, after raising it if this location is the anchor. watchFloor repeats a failed attempt.
+func (n *Node) updateFloor(ctx context.Context) {
+	system := n.fabricByID(systemID)
+	if system == nil || !system.holdsAll() {
+		return
+	}
+	system.joins.Lock()
+	defer system.joins.Unlock()
+	floor, err := listedFloor(system.fabric)
+	if err == nil && floor < n.level && !n.sets.isFurther() && anchorOf(system.fabric.Status().Members) == n.cfg.Location.Name {
+		floor, err = raiseFloor(ctx, system, floor)
+	}
+	if err = cmp.Or(err, n.adoptFloor(min(floor, n.level))); err != nil {
+		n.log.Debug("the floor of the planet is not updated yet", "error", err)
+	}
+}
+
+func listedFloor(system *fabric.Fabric) (uint32, error) {
+	v := system.View()
+	defer func() { _ = v.Close() }()
+	stored, found, err := v.Get(locationsCollection, floorKey)
+	if !found {
+		return feature.Oldest, err
+	}
+	doc, err := decodeEntry(stored)
+	return levelOf(doc), err
+}
+
+// levelOf reads the level of an entry in the directory. It is 0 if that has none.
+func levelOf(doc value.Value) uint32 {
+	field, _ := doc.Get("level")
+	level, _ := field.Int64()
+	return uint32(level)
+}
+
+// raiseFloor runs at the anchor, and returns the floor that the directory has afterwards.
+func raiseFloor(ctx context.Context, system *hosted, floor uint32) (uint32, error) {
+	lowest, err := lowestLevel(system)
+	if err != nil || lowest <= floor {
+		return floor, err
+	}
+	write := fabric.NewWrite(fabric.Upsert, locationsCollection, floorKey, value.Object().With("level", value.Int(int64(lowest))))
+	if _, err := system.fabric.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{write}, UseReserve: true}); err != nil {
+		return floor, err
+	}
+	return lowest, nil
+}
+
+// lowestLevel returns the lowest level of all locations and their replica sets, or 0 until each location has been heard.
+func lowestLevel(system *hosted) (uint32, error) {
+	n, members := system.node, system.fabric.Status().Members
+	lowest := n.level
+	if len(members.Counted()) > 1 {
+		lowest = min(lowest, system.heardLevel())
+	}
+	err := n.everyOf(locationsCollection, func(d fabric.Document, doc value.Value) {
+		location := mesh.LocationOf(d.Key)
+		if _, isMember := members.ByName(location); isMember && location != d.Key { // only its first set speaks for a location
+			lowest = min(lowest, cmp.Or(levelOf(doc), feature.Oldest))
+		}
+	})
+	return lowest, err
+}
+
+// adoptFloor marks the store before any fabric here uses the level.
+func (n *Node) adoptFloor(floor uint32) error {
+	if floor <= n.floorLevel() {
+		return nil
+	}
+	if n.db.ReadOnly() == nil {
+		if err := n.registry.updateIdentity(func(id *identityRecord) { id.Floor = floor }); err != nil {
+			return err
+		}
+	}
+	n.floor.Store(floor)
+	n.log.Info("all locations have the same release, so earlier ones are refused from now on", "level", floor)
+	return nil
+}

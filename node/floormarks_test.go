@@ -1,0 +1,30 @@
+package node
+
+import (
+	"encoding/json"
+	"testing"
+
+	"github.com/selvedge-db/selvedge/store/kv/memory"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+func TestStoredFormsOfTheFloor(t *testing.T) {
+	t.Parallel()
+	r := newRegistry(memory.New(memory.Options{}))
+	defer r.db.Close()
+	for stored, floor := range map[string]uint32{
+		`{"location":"fra.b"}`: 0,
+		`{"location":"fra.b (has regions: use a newer Selvedge)"}`:                                            0,
+		`{"location":"fra.b (needs feature level 37: start the release that last ran here, or a newer one)"}`: 37,
+	} {
+		if err := r.put(identityKey, json.RawMessage(stored)); err != nil {
+			t.Fatal(err)
+		}
+		if id, _, err := r.identity(); err != nil || id != (identityRecord{Location: "fra.b", Floor: floor}) {
+			t.Errorf("%s: %+v, %v", stored, id, err)
+		}
+	}
+	if set := setRecordOf(value.Lazy(`{"level":37}`)); set.Level != 37 || floorKey != "planet:floor" {
+		t.Errorf("%+v, %s", set, floorKey)
+	}
+}
