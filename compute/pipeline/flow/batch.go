@@ -20,9 +20,8 @@ import (
 //	fullSpace: a timer (sequence number, part) for each batch that is being released -> the batch | the key of its next member
 type batches struct {
 	*operatorBase
-	full              state.Timers // the full batches that are still being released
-	mustReleaseAtOnce bool         // the release of a batch cannot be spread over several steps
-	release           func(b batch, key, cell []byte)
+	full    state.Timers // the full batches that are still being released
+	release func(b batch, key, cell []byte)
 }
 
 const (
@@ -77,7 +76,7 @@ func (s *batches) countRow(b batch, size int64) {
 	released := 0
 	next, done := s.drain(b, nil, func() bool {
 		released++
-		return !s.mustReleaseAtOnce && (othersWait || released > maxStepRows || s.r.halfwayToHardLimit())
+		return othersWait || released > maxStepRows || s.r.halfwayToHardLimit()
 	})
 	if !done {
 		s.postpone(b, next)

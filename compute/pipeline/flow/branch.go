@@ -198,9 +198,7 @@ func (o *branchingPattern) extend(c *partialMatch, stage int, row []value.Value,
 		all := &c.row[s.First+len(fields)]
 		*all = value.OwnItems(append(slices.Clip(all.Items()), value.Object(members...)))
 	}
-	if c.firstTime = min(c.firstTime, m.Time); !o.r.version1 {
-		c.gap = max(0, m.Time-c.Time)
-	}
+	c.firstTime, c.gap = min(c.firstTime, m.Time), max(0, m.Time-c.Time)
 	c.Time, c.Depth, c.lastSequence = max(c.Time, m.Time), max(c.Depth, m.Depth), o.current
 	c.owners = c.owners.union(m.owners)
 	next := *c

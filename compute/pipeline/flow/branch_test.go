@@ -138,15 +138,15 @@ func naiveAbsence(all []patternEvent) (out []string) {
 // A partial match that outgrows the state limit causes faults (per-event errors), and the state stays bounded.
 func TestLongPatternsAreBounded(t *testing.T) {
 	t.Parallel()
-	run := compile(t, `CREATE STREAM s (v OBJECT); INSERT INTO o SELECT a[0].v AS v FROM EVERY a=s+ -> b=s[v IS NULL];`).New()
+	run := compile(t, `CREATE STREAM s (v OBJECT); INSERT INTO o SELECT a[0].v AS v FROM EVERY a=s+ -> b=s[v IS NULL];`).NewSmall()
 	long := event(1, fmt.Sprintf(`{"v": {"x": %q}}`, strings.Repeat("a", 100_000)))
 	faults := 0
 	for range 40 {
 		_, failed := runStep(run, 0, long)
 		faults += len(failed)
 	}
-	if faults < 10 || len(run.State()) > 2*flow.MaxStateBytes {
-		t.Errorf("%d faults, %d bytes", faults, len(run.State()))
+	if faults < 10 || run.State().Size() > 2*flow.MaxStateBytes {
+		t.Errorf("%d faults, %d bytes", faults, run.State().Size())
 	}
 }
 
@@ -154,7 +154,7 @@ func TestLongPatternsAreBounded(t *testing.T) {
 func TestSingleMatchPatternStartsAfterOversizedRow(t *testing.T) {
 	t.Parallel()
 	for _, pattern := range []string{"a=s -> b=s[v == 'b']", "a=s+ -> b=s[v == 'b']"} {
-		run := compile(t, `CREATE STREAM s (v STRING); INSERT INTO o SELECT b.v AS v FROM `+pattern+`;`).New()
+		run := compile(t, `CREATE STREAM s (v STRING); INSERT INTO o SELECT b.v AS v FROM `+pattern+`;`).NewSmall()
 		_, faults := runStep(run, 0, event(1, fmt.Sprintf(`{"v": %q}`, strings.Repeat("a", flow.MaxStateBytes))))
 		rows, _ := runStep(run, 0, event(2, `{"v": "a"}`), event(3, `{"v": "b"}`))
 		if len(faults) != 1 || len(rows) != 1 {

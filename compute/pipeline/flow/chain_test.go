@@ -38,7 +38,7 @@ INSERT INTO out SELECT count() AS n FROM between WINDOW TUMBLING_TIME(1 sec);`)
 func TestStateLimitInOneQueryDoesNotAffectOthers(t *testing.T) {
 	t.Parallel()
 	r := compile(t, `CREATE STREAM s (v STRING); INSERT INTO all SELECT v FROM s;
-INSERT INTO kinds SELECT distinctCount(v) AS n FROM all WINDOW TUMBLING_TIME(1 hour); INSERT INTO out SELECT str:length(v) AS n FROM all;`).New()
+INSERT INTO kinds SELECT distinctCount(v) AS n FROM all WINDOW TUMBLING_TIME(1 hour); INSERT INTO out SELECT str:length(v) AS n FROM all;`).NewSmall()
 	got := 0
 	for i := range 30 {
 		rows, _ := runStep(r, 0, event(1, fmt.Sprintf(`{"v":"%d%s"}`, i, strings.Repeat("x", flow.MaxStateBytes/20))))
@@ -53,14 +53,14 @@ INSERT INTO kinds SELECT distinctCount(v) AS n FROM all WINDOW TUMBLING_TIME(1 h
 func TestGrowingValuesCountTowardsStateLimit(t *testing.T) {
 	t.Parallel()
 	for _, window := range []string{"TUMBLING_TIME(1 hour)", "SESSION(1 hour)"} {
-		r := compile(t, `CREATE STREAM s (k LONG, v STRING); INSERT INTO out SELECT k, v FROM s WINDOW `+window+` GROUP BY k;`).New()
+		r := compile(t, `CREATE STREAM s (k LONG, v STRING); INSERT INTO out SELECT k, v FROM s WINDOW `+window+` GROUP BY k;`).NewSmall()
 		for i := range 60 {
 			runStep(r, 0, event(1, fmt.Sprintf(`{"k":%d,"v":"a"}`, i)))
 		}
 		for i := range 60 {
 			runStep(r, 0, event(2, fmt.Sprintf(`{"k":%d,"v":"%s"}`, i, strings.Repeat("x", flow.MaxStateBytes/20))))
 		}
-		if n := len(r.State()); n > flow.MaxStateBytes*5/4 || r.Faults < 40 {
+		if n := r.State().Size(); n > flow.MaxStateBytes*5/4 || r.Faults < 40 {
 			t.Errorf("%s: the state has %d bytes, with %d faults", window, n, r.Faults)
 		}
 	}

@@ -57,7 +57,7 @@ func TestFutureEventsWaitForTheirWindow(t *testing.T) {
 	if rows, _ := runStep(run, now+day); len(rows) > 0 {
 		t.Errorf("before the end of the window: %q", rows)
 	}
-	if mark := flow.WatermarkIn(run.State()); mark != now+day-1000 {
+	if mark := flow.WatermarkIn(run.Header()); mark != now+day-1000 {
 		t.Errorf("the watermark is %d", mark)
 	}
 	if rows, _ := runStep(run, now+day+3000); !slices.Equal(rows, []string{`o{"sum":7}`}) {

@@ -21,7 +21,7 @@ func (r *Run) advance() (done bool) {
 	c.combinedWatermark = max(c.combinedWatermark, c.watermark(r.plan.allInputs))
 	for i := range r.chains { // a chain is the operators of one query
 		watermark := c.combinedWatermark
-		if !r.version1 && len(r.chains[i].all) > 0 { // state format 1 has one watermark for all queries
+		if len(r.chains[i].all) > 0 {
 			watermark = c.watermark(r.plan.queries[i].upstream)
 		}
 		for _, op := range r.chains[i].all {
@@ -53,9 +53,6 @@ func (r *Run) updateDeadline() {
 	}
 	for i := range r.chains {
 		from := r.plan.queries[i].upstream
-		if r.version1 {
-			from = r.plan.allInputs
-		}
 		for _, op := range r.chains[i].all {
 			switch at, now := op.deadline(), r.clocks.slowest(from); {
 			case at == never:

@@ -22,9 +22,9 @@ func (o *sessionWindow) scopeHash() [16]byte {
 	return [16]byte(sum[:])
 }
 
-// leaveTombstone records that a session of the current group has closed. A version 1 state has no place for that.
+// leaveTombstone records that a session of the current group has closed.
 func (o *sessionWindow) leaveTombstone(end int64) {
-	if o.r.version1 || o.end(end) <= o.watermark {
+	if o.end(end) <= o.watermark {
 		return
 	}
 	hash := o.scopeHash()

@@ -77,7 +77,7 @@ func (r *Run) delayedReaders(e *Event) (onArrival, whenDue []streamReader) {
 
 // admit processes an event of a step, or stores it until it is due. It returns false if the step must end first.
 func (r *Run) admit(e *Event) bool {
-	if e.Due <= max(e.At, r.now) || r.version1 {
+	if e.Due <= max(e.At, r.now) {
 		return r.consume(e, r.plan.inputReaders[e.Input])
 	}
 	if r.isOfErasedSubject(e) {

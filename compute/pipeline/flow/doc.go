@@ -39,5 +39,5 @@
 // with | for concatenation. "part" there is the key of PARTITION WITH.
 // The cells take at most Run.MaxBytes, and events that need more are faults.
 //
-// New, Resume and State keep the same cells in memory, and store them as one record of at most MaxStateBytes (version1.go).
+// New keeps the same cells in memory. Open also imports the single record of earlier releases (version1.go).
 package flow

@@ -27,8 +27,9 @@ func periodProgram(size string) string {
 }
 
 // runPeriods resumes from state, processes one event on each date with a restart after each, and then lets all windows close.
-func runPeriods(t *testing.T, size string, state []byte, dates ...string) (windows []string, late uint64) {
+func runPeriods(t *testing.T, size string, stored []byte, dates ...string) (windows []string, late uint64) {
 	t.Helper()
+	state := flow.Saved{Header: stored}
 	plan := compile(t, periodProgram(size))
 	step := func(upto int64, events ...flow.Event) {
 		run, err := plan.Resume(state)

@@ -128,7 +128,7 @@ func TestWindowAndAggregateExamples(t *testing.T) {
 // Empty lists add nothing to the state size of unionSet. The test sends enough of them to exceed the limit if they did.
 func TestEmptyListsTakeNoRoom(t *testing.T) {
 	t.Parallel()
-	run := compile(t, `CREATE STREAM s (l OBJECT); INSERT INTO o SELECT unionSet(l) AS l FROM s WINDOW TUMBLING_TIME(1 hour);`).New()
+	run := compile(t, `CREATE STREAM s (l OBJECT); INSERT INTO o SELECT unionSet(l) AS l FROM s WINDOW TUMBLING_TIME(1 hour);`).NewSmall()
 	events := slices.Repeat([]flow.Event{event(1, `{"l": []}`)}, flow.MaxStateBytes/12+1)
 	if _, faults := runStep(run, 0, append(events, event(1, `{"l": [1]}`))...); len(faults) > 0 {
 		t.Error(len(faults), faults[0].Err)
@@ -270,31 +270,31 @@ func TestStatesOfOtherProgramsAreRefused(t *testing.T) {
 		t.Error("the state of a different window was accepted")
 	}
 	plan := compile(t, text)
-	for n := 1; n < len(state); n++ {
-		if _, err := plan.Resume(state[:n]); err == nil {
-			t.Errorf("the first %d of %d bytes were accepted", n, len(state))
+	for n := 1; n < len(state.Header); n++ {
+		if _, err := plan.Resume(flow.Saved{Header: state.Header[:n], Cells: state.Cells}); err == nil {
+			t.Errorf("the first %d of %d bytes were accepted", n, len(state.Header))
 		}
 	}
-	if c := flow.CountsIn(state); c.Events != 1 {
+	if c := flow.CountsIn(state.Header); c.Events != 1 {
 		t.Errorf("%+v", c)
 	}
 }
 
 func TestFullWindowsRefuseFurtherGroups(t *testing.T) {
 	t.Parallel()
-	r := compile(t, `CREATE STREAM s (k STRING); INSERT INTO out SELECT k, count() AS n FROM s WINDOW TUMBLING_TIME(1 hour) GROUP BY k;`).New()
+	r := compile(t, `CREATE STREAM s (k STRING); INSERT INTO out SELECT k, count() AS n FROM s WINDOW TUMBLING_TIME(1 hour) GROUP BY k;`).NewSmall()
 	long := strings.Repeat("x", 100_000)
 	var events []flow.Event
 	for i := range 30 {
 		events = append(events, event(5, fmt.Sprintf(`{"k": "%d%s"}`, i, long)))
 	}
-	if _, faults := runStep(r, 0, events...); len(faults) != 10 || faults[0].Event != 20 {
+	if _, faults := runStep(r, 0, events...); len(faults) != 11 || faults[0].Event != 19 {
 		t.Errorf("%d faults: %v", len(faults), faults)
 	}
-	if n := len(r.State()); n > flow.MaxStateBytes+100_000 {
+	if n := r.State().Size(); n > flow.MaxStateBytes+100_000 {
 		t.Errorf("the state has %d bytes", n)
 	}
-	if rows, _ := runStep(r, 0, event(6, `{"k": "0`+long+`"}`), event(8_000_000, `{"k": "a"}`)); len(rows) != 20 {
+	if rows, _ := runStep(r, 0, event(6, `{"k": "0`+long+`"}`), event(8_000_000, `{"k": "a"}`)); len(rows) != 19 {
 		t.Errorf("%d rows", len(rows))
 	}
 }
@@ -303,9 +303,10 @@ func FuzzResume(f *testing.F) {
 	plan := compile(f, `CREATE STREAM s (k STRING, v DOUBLE); INSERT INTO out SELECT k, avg(v) AS a, max(k) AS m, distinctCount(v) AS d FROM s WINDOW TUMBLING_TIME(1 sec) GROUP BY k;`)
 	r := plan.New()
 	runStep(r, 0, event(5, `{"k": "a", "v": 1.5}`))
-	f.Add(r.State())
-	f.Fuzz(func(t *testing.T, state []byte) {
-		r, err := plan.Resume(state)
+	saved := r.State()
+	f.Add(saved.Header)
+	f.Fuzz(func(t *testing.T, header []byte) {
+		r, err := plan.Resume(flow.Saved{Header: header, Cells: saved.Cells})
 		if err != nil {
 			return
 		}
@@ -397,8 +398,8 @@ INSERT INTO o SELECT str:concat(k, ' ', sum(v)) AS x FROM s WINDOW `+c.window+` 
 		if !slices.Equal(got, c.want) {
 			t.Errorf("%s gives %q, want %q", c.window, got, c.want)
 		}
-		if _, _ = runStep(run, 0, event(30_000, `{"k": "c", "v": 1}`)); len(run.State()) > 200 {
-			t.Errorf("%s: the state still has %d bytes", c.window, len(run.State()))
+		if _, _ = runStep(run, 0, event(30_000, `{"k": "c", "v": 1}`)); run.State().Size() > 200 {
+			t.Errorf("%s: the state still has %d bytes", c.window, run.State().Size())
 		}
 	}
 }
@@ -450,7 +451,7 @@ from srcCargoStream[weight > 1]#window.lengthBatch(2) select max(weight) as most
 // TestEventsOverStateLimitAreFaults sends more distinct values than a partition's state can hold. Each event that is not counted is reported as a fault.
 func TestEventsOverStateLimitAreFaults(t *testing.T) {
 	t.Parallel()
-	r := compile(t, `CREATE STREAM s (v STRING); INSERT INTO n SELECT distinctcount(v) AS n FROM s WINDOW TUMBLING_TIME(1 sec);`).New()
+	r := compile(t, `CREATE STREAM s (v STRING); INSERT INTO n SELECT distinctcount(v) AS n FROM s WINDOW TUMBLING_TIME(1 sec);`).NewSmall()
 	counted := 0
 	for i := range 30 {
 		rows, faults := runStep(r, 0, event(1, fmt.Sprintf(`{"v":"%d%s"}`, i, strings.Repeat("x", flow.MaxStateBytes/20))))

@@ -26,12 +26,12 @@ const (
 // ErrState means that a state is damaged, or was stored by a program with another fingerprint.
 var ErrState = errors.New("the state of the pipeline cannot be read")
 
-// IsHeader reports whether stored comes from Run.Header, as opposed to the older single-record format (version 1) of Run.State.
+// IsHeader reports whether stored comes from Run.Header, as opposed to the older single-record format (version 1).
 func IsHeader(stored []byte) bool { return len(stored) > 0 && stored[0] == headerVersion }
 
 // Header encodes what Open needs besides the cells to restore r, the state of one input partition. It is committed together with them.
 func (r *Run) Header() []byte {
-	b := r.clocks.appendVersion2Fields(r.clocks.append(r.appendPrefixAndCounts(headerVersion), len(r.plan.Inputs)))
+	b := r.clocks.appendVersion2Fields(r.clocks.append(r.appendPrefixAndCounts(), len(r.plan.Inputs)))
 	for _, at := range r.nextFire {
 		b = binary.AppendVarint(b, at)
 	}
@@ -44,9 +44,9 @@ func (r *Run) Header() []byte {
 	return b
 }
 
-// appendPrefixAndCounts begins a header or a version 1 state.
-func (r *Run) appendPrefixAndCounts(version byte) []byte {
-	return appendUints(binary.LittleEndian.AppendUint64([]byte{version}, r.plan.fingerprint), r.Events, r.Rows, r.Late, r.Faults)
+// appendPrefixAndCounts begins a header.
+func (r *Run) appendPrefixAndCounts() []byte {
+	return appendUints(binary.LittleEndian.AppendUint64([]byte{headerVersion}, r.plan.fingerprint), r.Events, r.Rows, r.Late, r.Faults)
 }
 
 // appendWatermarks encodes the operators of one query. Each has its slot, which identifies it within the query, its watermark,

@@ -47,8 +47,8 @@ func TestLargeResultsArriveWhole(t *testing.T) {
 					t.Fatalf("%s came %d times", row, seen[row])
 				}
 			}
-			if len(seen) != groups+1 || seen[`last{"k":-1}`] != 1 || len(run.State()) > 200 {
-				t.Errorf("%d different rows, the last event came %d times, %d bytes of state", len(seen), seen[`last{"k":-1}`], len(run.State()))
+			if len(seen) != groups+1 || seen[`last{"k":-1}`] != 1 || run.State().Size() > 200 {
+				t.Errorf("%d different rows, the last event came %d times, %d bytes of state", len(seen), seen[`last{"k":-1}`], run.State().Size())
 			}
 		})
 	}

@@ -18,9 +18,8 @@ const (
 	// overflowFactor is the ratio of the hard limits to these soft ones, which the last event of a step may exceed. The result
 	// still fits in a transaction.
 	overflowFactor = 4
-	// maxReleasedRows replaces overflowFactor*maxStepRows as the hard limit for rows that were buffered in the state. With the
-	// single-record state format (version 1), an output rate releases them all at once. Even the largest such state holds fewer
-	// rows, and a transaction can hold this many.
+	// maxReleasedRows replaces overflowFactor*maxStepRows as the hard limit for rows that were buffered in the state. A
+	// transaction can hold this many.
 	maxReleasedRows = 96_000
 	// maxStepWork is how many rows and documents a step examines before it yields to the next pipeline. Reading a cell, an entry of
 	// the state table, counts as cellWork.
@@ -40,7 +39,7 @@ var (
 // stepFull reports whether the step should end: it has reached a soft limit, has failed or has taken too long.
 func (r *Run) stepFull() bool {
 	return len(r.out.Rows)+len(r.out.Faults) >= maxStepRows || len(r.outputJSON) >= maxStepBytes || r.work >= maxStepWork ||
-		r.version1State == nil && r.table.Full() || r.Err() != nil || r.overdue != nil && r.overdue()
+		r.table.Full() || r.Err() != nil || r.overdue != nil && r.overdue()
 }
 
 // halfwayToHardLimit reports whether the step is halfway to its hard limits.
@@ -63,7 +62,7 @@ func failIfOverHardLimit(r *Run) bool {
 
 // canWrite reports whether the step can take more dirty cells. If not, it fails the current row.
 func (r *Run) canWrite() bool {
-	if r.version1State == nil && r.table.DirtyBytes() >= maxDirtyBytes {
+	if r.table.DirtyBytes() >= maxDirtyBytes {
 		r.fail(errTooManyCells)
 		return false
 	}
@@ -72,7 +71,7 @@ func (r *Run) canWrite() bool {
 
 // hasCapacity reports whether the state can grow by about this many bytes. If not, it fails the current row.
 func (r *Run) hasCapacity(growth int) bool {
-	if growth > 0 && (r.table.Bytes()+int64(growth) > r.MaxBytes || r.version1State != nil && !r.version1State.fits(r, growth)) {
+	if growth > 0 && r.table.Bytes()+int64(growth) > r.MaxBytes {
 		r.fail(errStateFull)
 		return false
 	}

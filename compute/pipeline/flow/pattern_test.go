@@ -80,7 +80,7 @@ INSERT INTO open SELECT a.door AS door, eventTimestamp() AS at FROM EVERY (a=s[s
 		t.Errorf("%q", rows)
 	}
 	rows, _ = runStep(run, 40_000)
-	if want := []string{`open{"at":28000,"door":"c"}`}; !slices.Equal(rows, want) || run.MillisUntilDue() != 0 || len(run.State()) > 100 {
+	if want := []string{`open{"at":28000,"door":"c"}`}; !slices.Equal(rows, want) || run.MillisUntilDue() != 0 || run.State().Size() > 100 {
 		t.Errorf("%q, then %d", rows, run.MillisUntilDue())
 	}
 }

@@ -37,8 +37,7 @@ func (r *Run) prefetch(events []Event) {
 	}
 	before := r.lastPrefetch
 	r.lastPrefetch = missCount{r.table.Misses(), r.Events}
-	// State in the version 1 format is a single record in memory, so it has nothing to prefetch.
-	if r.version1State != nil || uint64(r.table.Misses()-before.misses)*eventsPerMiss <= r.Events-before.events {
+	if r.memory != nil || uint64(r.table.Misses()-before.misses)*eventsPerMiss <= r.Events-before.events {
 		return
 	}
 	var keys keyList

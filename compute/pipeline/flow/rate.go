@@ -117,8 +117,6 @@ func (o *rowRate) processRow(_ int, row []value.Value, m eventMeta) {
 		o.table.Put(o.batches.memberKey(b, number), cell)
 	}
 	if b.last = m.Time; o.r.rowErr == nil {
-		// Version 1 of the state format, a single record, cannot represent a partly emitted period.
-		o.batches.mustReleaseAtOnce = o.r.version1State != nil
 		o.batches.countRow(b, o.q.Rate.Every) // emits the batch once it is full
 	} else if number != nil {
 		o.batches.store(b)
@@ -189,15 +187,9 @@ func (o *timeRate) latestKey(group []byte) []byte {
 	return append(o.appendPartitionKey(o.key(groupSpace)), group...)
 }
 
-// mustPause reports whether the current transaction is full, overdue or broken. It is always false for SNAPSHOT in the
-// single-record state format (version 1), which cannot represent a partly emitted snapshot.
-func (o *timeRate) mustPause() bool {
-	return o.r.stepFull() && (o.r.version1State == nil || o.q.Rate.Kind != pipeline.RateSnapshot)
-}
-
 func (o *timeRate) advance() bool {
 	return o.rows.Fire(o.watermark, func(end int64, key, cell []byte) bool {
-		if o.mustPause() {
+		if o.r.stepFull() {
 			return false
 		}
 		if bytes.Equal(o.restorePartitionKey(key), []byte{snapshotNumber}) {
@@ -226,7 +218,7 @@ func (o *timeRate) snapshot(end int64, key, timer []byte) (done bool) {
 	}
 	done = true
 	o.scan(o.latestKey(nil), dec.remaining, func(group, cell []byte) bool {
-		if done = !o.mustPause(); done {
+		if done = !o.r.stepFull(); done {
 			o.emit(cell, end-1)
 		} else {
 			o.rows.Set(end, key, append(appendBool(nil, true), group...))

@@ -10,8 +10,7 @@ import (
 )
 
 // Rows reach a streaming query out of order, for example from different locations. If its result depends on their order, a reorder buffer
-// sorts them by event time first. "Language 1" and "language 2" are versions of the SQL dialect; Run.version1 is about the format of the
-// stored state.
+// sorts them by event time first. "Language 1" and "language 2" are versions of the SQL dialect.
 
 // The id of a row breaks ties between rows of the same time. It begins with one of these bytes. Rows that share an id come from one message or
 // one query, in an order that does not depend on arrival, and they keep that order.
@@ -75,8 +74,8 @@ func (c *chain) addReorderBuffer(r *Run, q *query) {
 func (o *reorderBuffer) processRow(port int, row []value.Value, m eventMeta) {
 	switch late := m.Time < o.watermark; {
 	case o.r.rowErr != nil:
-	// The version 1 state format has no reorder buffer, and language 1 never drops late rows here.
-	case o.r.version1 || late && !o.q.language2:
+	// Language 1 never drops late rows here.
+	case late && !o.q.language2:
 		o.next.processRow(port, row, m)
 	// asInput is the only port of a window or output rate limit; joins and patterns have others.
 	case port != asInput && o.q.ports[port] == nil: // the stream feeds several ports, and the first has already buffered the row

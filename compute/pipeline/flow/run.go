@@ -125,8 +125,7 @@ type Run struct {
 
 	plan             *Plan
 	table            *state.Table
-	version1State    *memoryState // nil unless the state is stored as a single record (format version 1)
-	version1         bool         // the run is limited to what that format can hold: one watermark for all queries, and no reorder buffers
+	memory           *state.Memory // has the cells of a run from New, or is nil
 	clocks           clocks
 	chains           []chain // the operators of each query
 	nextFire         []int64 // when each trigger fires next; 0 for a new one
@@ -204,8 +203,8 @@ func (r *Run) Do(s *Step) Result {
 	// First delete the state of queries that a redeployment has removed. Events wait until that is done.
 	out.More = !removeDropped(r) || !r.process(s)
 	r.storeInputClocks()
-	if r.updateDeadline(); r.version1State != nil {
-		r.version1State.commit()
+	if r.updateDeadline(); r.memory != nil {
+		r.commitToMemory()
 	}
 	r.Events += uint64(out.Consumed)
 	r.Rows += uint64(len(out.Rows))
@@ -244,9 +243,6 @@ func (r *Run) process(s *Step) (done bool) {
 	if !r.releaseDelayed(s, max(s.Now, s.Upto)) {
 		return false
 	}
-	if r.version1 && len(s.Unread) > 0 { // an older Selvedge that resumes this state would not wait for the unread sources
-		return true
-	}
 	r.clocks.advanceIdle(s.Upto, s.Unread)
 	r.clocks.dropClosedOrigins(s.Closed, s.Unread)
 	return r.advance() && s.preview(r) // preview emits the provisional rows
@@ -268,9 +264,7 @@ func (r *Run) beginStep(s *Step, out *Result) {
 	r.out, r.tables.find, r.write, r.now, r.work = out, s.Find, s.Write, s.Now, 0
 	r.tables.wholeKey, r.tables.checkElsewhere = s.WholeKey, s.CheckElsewhere
 	r.overdue, r.clocks.members, r.clocks.shared = s.Overdue, s.Members, s.Shared
-	if r.version1State == nil {
-		r.subjects = s.Subjects
-	}
+	r.subjects = s.Subjects
 	r.outputJSON = make([]byte, 0, len(r.outputJSON)+len(r.outputJSON)/8) // a new buffer, because earlier rows still point into the old one
 	grow := func(bytes int) error {
 		if r.allocated += bytes; r.allocated <= maxEventMemory {

@@ -57,8 +57,8 @@ INSERT INTO out SELECT x.id AS a, y.id AS b FROM a[id % 7 != 0] WINDOW SLIDING_T
 		if slices.Sort(want); !slices.Equal(got, want) || run.Late > 0 {
 			t.Fatalf("seed %d: %d late\n%s\nwant\n%s", seed, run.Late, strings.Join(got, "\n"), strings.Join(want, "\n"))
 		}
-		if runStep(run, at+100_000); len(run.State()) > 100 {
-			t.Fatalf("seed %d: %d bytes are left", seed, len(run.State()))
+		if runStep(run, at+100_000); run.State().Size() > 100 {
+			t.Fatalf("seed %d: %d bytes are left", seed, run.State().Size())
 		}
 	}
 }

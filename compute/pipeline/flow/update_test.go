@@ -87,17 +87,18 @@ func TestJoinKeysCountTowardsStateLimit(t *testing.T) {
 	t.Parallel()
 	plan := compile(t, `CREATE STREAM a (k STRING); CREATE STREAM b (k STRING);
 INSERT INTO out SELECT a.k AS k FROM a WINDOW SLIDING_LENGTH(100000) JOIN b ON a.k == b.k;`)
-	run := plan.New()
+	run := plan.NewSmall()
 	one := event(5, `{"k": "`+strings.Repeat("k", 1000)+`"}`)
 	runStep(run, 0, slices.Repeat([]flow.Event{one}, 3000)...)
 	state := run.State()
-	if len(state) > flow.MaxStateBytes*11/10 || run.Faults == 0 {
-		t.Errorf("the state has %d bytes, and %d rows were refused", len(state), run.Faults)
+	if state.Size() > flow.MaxStateBytes*11/10 || run.Faults == 0 {
+		t.Errorf("the state has %d bytes, and %d rows were refused", state.Size(), run.Faults)
 	}
 	again, err := plan.Resume(state)
 	if err != nil {
 		t.Fatal(err)
 	}
+	again.MaxBytes = run.MaxBytes
 	if _, faults := runStep(again, 0, one); len(faults) != 1 {
 		t.Error("after a restart there is room for another row")
 	}

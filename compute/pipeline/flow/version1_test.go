@@ -41,7 +41,7 @@ func version1Samples(t testing.TB) (states [][]byte, digests []string) {
 	return states, digests
 }
 
-// Programs resume from states in format version 1, a single record, both in that format and after conversion to cells (key-value pairs).
+// Programs resume from states in format version 1, a single record, after conversion to cells (key-value pairs).
 func TestResumeFromRecordedVersion1State(t *testing.T) {
 	t.Parallel()
 	states, digests := version1Samples(t)
@@ -52,19 +52,6 @@ func TestResumeFromRecordedVersion1State(t *testing.T) {
 		corrected := pattern != nil && pattern.Stages[len(pattern.Stages)-1].AbsentMillis > 0 // on cells, such a pattern sorts its events by time, so its rows differ
 		if got := digestRows(newCellRun(t, plan, states[i]).processInRandomSteps(1, events)); (got != digests[i]) != corrected {
 			t.Errorf("%s on cells: %s, want %s", program, got, digests[i])
-		}
-		var all []string
-		stored := states[i]
-		for step := range slices.Chunk(events, 5) {
-			run, err := plan.Resume(stored)
-			if err != nil {
-				t.Fatal(program, err)
-			}
-			rows, _ := runStep(run, 0, step...)
-			all, stored = append(all, rows...), run.State()
-		}
-		if got := digestRows(append(all, newCellRun(t, plan, stored).do(endOfTime)...)); got != digests[i] {
-			t.Errorf("%s in version 1: %s, want %s", program, got, digests[i])
 		}
 	}
 }

@@ -1,13 +1,7 @@
 package flow
 
-import (
-	"bytes"
-	"encoding/binary"
-	"slices"
-)
-
 // A streaming query keeps its state as key-value entries (cells), grouped by key prefix (matchSpace, headSpace and so on). The older
-// format, version 1, has all state in one record (version1.go). This file exports cells to that record, and imports them from it, for the
+// format, version 1, has all state in one record (version1.go). This file imports cells from that record, for the
 // operators that buffer rows. A pattern, such as "A, then B", buffers partial matches, and each of its conditions is a stage. A join
 // buffers both inputs. An output rate (OUTPUT ... EVERY) delays results.
 //
@@ -20,33 +14,8 @@ import (
 //	join of streams:   watermark | for each side: join keys: key, rows: time, depth, fields | if count-based, the key of each row by arrival
 //	output rate:       watermark | periods: start or number of rows, delayed rows | the delayed rows of OUTPUT SNAPSHOT
 
-// exportMatches encodes the partial matches of a pattern. stages is the number of stages that have lists of their own, and appendRest
-// encodes what follows the times and depth of a match.
-func (o *matches) exportMatches(stages int, appendRest func(b []byte, p *partialMatch) []byte) map[string][]byte {
-	type section struct {
-		begun bool
-		lists []autoMap[encodedList]
-	}
-	var parts autoMap[section]
-	o.eachCell(startedSpace, func(_, _ []byte) { parts.entry(o.r.partitionKey).begun = true })
-	o.eachCell(matchSpace, func(rest, cell []byte) {
-		key, _ := cutJSON(rest)
-		s, p := parts.entry(o.r.partitionKey), o.read(nil, 0, cell)
-		if s.begun = true; s.lists == nil {
-			s.lists = make([]autoMap[encodedList], stages)
-		}
-		s.lists[min(p.stage, stages-1)].entry(key).add(appendRest(append(appendTimes(nil, p.firstTime, p.Time), p.Depth), &p))
-	})
-	return parts.sections(o.q, func(s *section) []byte {
-		b := appendBool(binary.AppendVarint(nil, o.watermark), s.begun)
-		for _, lists := range s.lists {
-			b = appendLists(b, lists)
-		}
-		return append(b, make([]byte, stages-len(s.lists))...)
-	})
-}
-
-// importMatches is the inverse of exportMatches. readRest reads the rest of a match, and stores it.
+// importMatches reads the partial matches of a pattern. stages is the number of stages that have lists of their own.
+// readRest reads the rest of a match, and stores it.
 func (o *matches) importMatches(dec *decoder, stages int, readRest func(p *partialMatch, list []byte)) {
 	if dec.bool() {
 		o.markStarted(nil)
@@ -61,20 +30,10 @@ func (o *matches) importMatches(dec *decoder, stages int, readRest func(p *parti
 	}
 }
 
-func (o *pattern) exportSections() map[string][]byte {
-	return o.exportMatches(len(o.q.stages), func(b []byte, p *partialMatch) []byte { return appendRow(b, p.row) })
-}
-
 func (o *pattern) importSection(dec *decoder, _ int64) {
 	o.importMatches(dec, len(o.q.stages), func(p *partialMatch, list []byte) {
 		dec.row(p.row)
 		o.storeWaiting(p, list)
-	})
-}
-
-func (o *branchingPattern) exportSections() map[string][]byte {
-	return o.exportMatches(1, func(b []byte, p *partialMatch) []byte {
-		return appendRow(appendUints(b, uint64(p.stage), uint64(p.stageProgress)), p.row[:len(p.row)-1])
 	})
 }
 
@@ -87,40 +46,6 @@ func (o *branchingPattern) importSection(dec *decoder, _ int64) {
 		dec.row(p.row[:len(p.row)-1])
 		o.addToList(p, list)
 		o.store(p)
-	})
-}
-
-func (o *streamJoin) exportSections() map[string][]byte {
-	type side struct {
-		rows  autoMap[encodedList]
-		order encodedList
-	}
-	var all []bufferedRow
-	// The buffered rows of each join key form one linked list per side. headSpace has the heads of these lists.
-	o.eachCell(headSpace, func(_, cell []byte) {
-		dec := o.decode(cell)
-		for i := range 2 {
-			for x, found := o.followLink(i, dec.link()); found; x, found = o.followLink(i, x.next) {
-				all = append(all, x)
-			}
-		}
-	})
-	slices.SortFunc(all, byArrival)
-	var parts autoMap[[2]side]
-	for i := range all {
-		x := &all[i]
-		part, key := cutJSON(x.scope)
-		s := &parts.entry(part)[x.side]
-		if s.rows.entry(key).add(append(appendMeta(nil, x.eventMeta), x.fields...)); o.isCountBased(x.side) {
-			s.order.add(appendText(nil, key))
-		}
-	}
-	return parts.sections(o.q, func(sides *[2]side) []byte {
-		b := binary.AppendVarint(nil, o.watermark)
-		for _, s := range sides {
-			b = s.order.append(appendLists(b, s.rows))
-		}
-		return b
 	})
 }
 
@@ -151,29 +76,6 @@ func (o *streamJoin) importSection(dec *decoder, _ int64) {
 	}
 }
 
-// rateSection collects the version 1 section of an output rate, the operator for OUTPUT ... EVERY, during export.
-type rateSection struct {
-	starts  []int64 // of the periods
-	periods []encodedList
-	latest  encodedList // the latest row of each group, for OUTPUT SNAPSHOT
-}
-
-// period returns the rows of a period, which is the last one or a new one.
-func (s *rateSection) period(start int64) *encodedList {
-	if n := len(s.starts); n == 0 || s.starts[n-1] != start {
-		s.starts, s.periods = append(s.starts, start), append(s.periods, encodedList{})
-	}
-	return &s.periods[len(s.periods)-1]
-}
-
-func (o *rate) encodeSection(s *rateSection) []byte {
-	b := appendUints(binary.AppendVarint(nil, o.watermark), uint64(len(s.starts)))
-	for i, start := range s.starts {
-		b = s.periods[i].append(binary.AppendVarint(b, start))
-	}
-	return s.latest.append(b)
-}
-
 // importRows reads a list of delayed rows.
 func (o *rate) importRows(dec *decoder, put func(group, cell []byte)) {
 	width := len(o.q.From.Row)
@@ -189,21 +91,6 @@ func (o *rate) importRows(dec *decoder, put func(group, cell []byte)) {
 	}
 }
 
-func (o *rowRate) exportSections() map[string][]byte {
-	var parts autoMap[rateSection]
-	// openSpace has the batch of rows that each part is still filling.
-	o.eachCell(openSpace, func(_, cell []byte) {
-		dec := o.decode(cell)
-		b := dec.batch()
-		rows := parts.entry(o.r.partitionKey).period(int64(b.rows))
-		o.scan(o.batches.memberKey(b, nil), nil, func(_, cell []byte) bool {
-			rows.add(cell)
-			return true
-		})
-	})
-	return parts.sections(o.q, o.encodeSection)
-}
-
 func (o *rowRate) importSection(dec *decoder, _ int64) {
 	for range dec.count() {
 		b := batch{id: o.r.nextSequence(), rows: uint64(dec.int())}
@@ -214,17 +101,6 @@ func (o *rowRate) importSection(dec *decoder, _ int64) {
 		o.batches.store(b)
 	}
 	dec.skipEmpty(1) // the list of snapshot rows, which only a timeRate fills
-}
-
-func (o *timeRate) exportSections() map[string][]byte {
-	var parts autoMap[rateSection]
-	o.eachTimer(rowSpace, func(end int64, key, cell []byte) {
-		if !bytes.Equal(o.restorePartitionKey(key), []byte{snapshotNumber}) { // skip the timer of OUTPUT SNAPSHOT, which holds no row
-			parts.entry(o.r.partitionKey).period(end - o.interval).add(cell)
-		}
-	})
-	o.eachCell(groupSpace, func(_, cell []byte) { parts.entry(o.r.partitionKey).latest.add(cell) })
-	return parts.sections(o.q, o.encodeSection)
 }
 
 func (o *timeRate) importSection(dec *decoder, watermark int64) {
