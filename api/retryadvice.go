@@ -24,7 +24,7 @@ func (r *Request) advise(err error) error {
 	case op.Regional == operation.ByQuery && ranHere && !c.queryWrites && !hasKey:
 		return e.WithAdvice(true, "The query has written nothing. Repeat it.")
 	}
-	return e.WithAdvice(op.RetryAdvice(hasKey, r.Transaction != "", false))
+	return e.WithAdvice(op.RetryAdvice(hasKey, r.Transaction != ""))
 }
 
 // mayRefuseRepeat reports whether a member has refused a forwarded write without looking up its idempotency key. It does so when it

@@ -2,11 +2,8 @@ package enduser
 
 import (
 	"errors"
-	"maps"
-	"slices"
 
 	"github.com/selvedge-db/selvedge/access/issuer"
-	"github.com/selvedge-db/selvedge/fabric"
 )
 
 // storedIssuer is the stored form of an issuer. A release before 0.4.0 would skip the members that it does not know, and
@@ -29,12 +26,6 @@ func (s storedIssuer) definition() issuer.Definition {
 		return *s.Extended
 	}
 	return s.Definition
-}
-
-// HasExtendedIssuers reports whether an issuer of the fabric needs feature.Deploys.
-func HasExtendedIssuers(f *fabric.Fabric) (bool, error) {
-	all, err := Issuers(f)
-	return slices.ContainsFunc(slices.Collect(maps.Values(all)), issuer.Definition.IsExtended), err
 }
 
 // CheckDevIssuer refuses the issuer of `selvedge dev` at any other location, where a pulled project or a backup may bring it.

@@ -45,7 +45,6 @@ type Spec struct {
 	FiltersByCollection bool // the request may name a collection, which routes it although the Scope is wider
 
 	Transaction Transaction
-	KeyedLater  bool // it is Keyed only from feature.KeyedWrites on, as is every operation with ClaimsKey
 	ClaimsKey   bool // of a Keyed operation without one commit that could store its key; see api.Request.RunOnce
 	Resumable   bool // with ClaimsKey: the repeat of an interrupted request finishes its work, instead of being refused
 	FeedTicket  FeedTicket

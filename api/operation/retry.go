@@ -15,8 +15,7 @@ const (
 )
 
 // RetryAdvice says whether a request with an unknown outcome may be sent again unchanged, and explains that to its client.
-// mixedVersions means that an older version may have got the request, or may get the repeat.
-func (s *Spec) RetryAdvice(hasKey, inTransaction, mixedVersions bool) (repeatable bool, advice string) {
+func (s *Spec) RetryAdvice(hasKey, inTransaction bool) (repeatable bool, advice string) {
 	switch {
 	case s.ReadOnly():
 		return true, "Repeat the request."
@@ -26,8 +25,6 @@ func (s *Spec) RetryAdvice(hasKey, inTransaction, mixedVersions bool) (repeatabl
 		return false, "The request may have taken effect, and a repeat would take effect again."
 	case inTransaction && s.Transaction == TxJoined:
 		return false, "Abort the transaction and begin it again."
-	case hasKey && mixedVersions && s.KeyNeedsUpgrade():
-		return false, "The request may have taken effect, and some server runs a version that ignores its key. Check its effect before you repeat it."
 	case hasKey && s.Resumable:
 		return true, "Repeat the request at this location with the same `Idempotency-Key`, within ten minutes: if it has not finished it runs again, also over what was written since."
 	case hasKey:
@@ -35,6 +32,3 @@ func (s *Spec) RetryAdvice(hasKey, inTransaction, mixedVersions bool) (repeatabl
 	}
 	return false, "The request may have taken effect, and it had no `Idempotency-Key`, so a repeat could write twice. Check its effect first."
 }
-
-// KeyNeedsUpgrade reports whether versions below feature.KeyedWrites ignore the idempotency key of the operation.
-func (s *Spec) KeyNeedsUpgrade() bool { return s.KeyedLater || s.ClaimsKey }

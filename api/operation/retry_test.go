@@ -8,7 +8,7 @@ func TestEveryOperationHasARetryClass(t *testing.T) {
 		if s.Retry != Safe && s.Retry != Keyed && s.Retry != Unsafe {
 			t.Errorf("%s: set Retry to Safe, Keyed or Unsafe", s.ID)
 		}
-		if s.ReadOnly() && s.Retry != Safe || s.KeyNeedsUpgrade() && s.Retry != Keyed {
+		if s.ReadOnly() && s.Retry != Safe || s.ClaimsKey && s.Retry != Keyed {
 			t.Errorf("%s cannot be %s", s.ID, s.Retry)
 		}
 	}

@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/selvedge-db/selvedge/errcode"
-	"github.com/selvedge-db/selvedge/fabric"
 )
 
 // MaxHandlers limits the handlers of a site, because each visit reads all of them.
@@ -46,14 +45,6 @@ func (o Options) Check(files Manifest) error {
 		}
 	}
 	return nil
-}
-
-// HasOptions reports whether the site of a fabric needs feature.Deploys.
-func HasOptions(f *fabric.Fabric) (bool, error) {
-	v := f.View()
-	defer func() { _ = v.Close() }() // closing only frees memory
-	h, err := readHead(v)
-	return !h.Options.IsZero(), err
 }
 
 // Options returns the options of the site. The caller must not change them.

@@ -3,7 +3,6 @@ package function
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -120,19 +119,4 @@ func (active activeVersion) setTimes(f *Function) {
 	}
 	traced, _ := active.head.Get(tracedField)
 	f.traced = traced.Str() != "" && traced.Str() == strconv.FormatInt(f.Created, 10)
-}
-
-// HasMergedHead reports whether a location without feature.MergedDefinitions would run a dropped function, or use another subscription.
-func HasMergedHead(fab *fabric.Fabric) (found bool, err error) {
-	err = scan(fab, Collection, "", func(key string, doc value.Value) bool {
-		if strings.Contains(key, ":") {
-			return true
-		}
-		active := decodeActive(doc)
-		found = active.dropped || slices.ContainsFunc(doc.Members(), func(m value.Member) bool {
-			return strings.HasPrefix(m.Name, subscribedPrefix) && m.Name != fmt.Sprint(subscribedPrefix, active.since)
-		})
-		return !found
-	})
-	return found, err
 }

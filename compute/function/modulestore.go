@@ -145,12 +145,6 @@ func usedModules(fab *fabric.Fabric) (map[string]bool, error) {
 	})
 }
 
-// HasModules reports whether any version of a function has shared modules, which need feature.Deploys.
-func HasModules(fab *fabric.Fabric) (bool, error) {
-	used, err := usedModules(fab)
-	return len(used) > 0, err
-}
-
 // CollectModules retires the modules that no version uses, and removes those that an earlier call has retired.
 // isStable reports whether all locations have seen some commits, and this one has all that are concurrent with them.
 func CollectModules(ctx context.Context, fab *fabric.Fabric, now int64, isStable func(clock.Vector) bool) error {

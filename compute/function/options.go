@@ -4,7 +4,6 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 
-	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -115,17 +114,4 @@ func (f *Function) decodeOptions(doc value.Value) {
 			f.MapDigest = m.Value.Str()
 		}
 	}
-}
-
-// NeedsApplications reports whether this version of the function has an option that locations without feature.Applications would ignore.
-func (f *Function) NeedsApplications() bool { return len(f.options()) > 0 }
-
-// HasApplicationOptions reports whether any version of a function of the fabric needs feature.Applications.
-func HasApplicationOptions(fab *fabric.Fabric) (found bool, err error) {
-	err = scan(fab, Collection, "", func(key string, doc value.Value) bool {
-		f := decode(key, doc)
-		found = f.NeedsApplications()
-		return !found
-	})
-	return found, err
 }

@@ -22,14 +22,14 @@ func TestStoredOptions(t *testing.T) {
 func TestOptionsChangeTheVersionOnlyWhenSet(t *testing.T) {
 	t.Parallel()
 	const released = "50890e3c3772"
-	if plain := (Function{Tickets: []string{}}); plain.VersionID("code") != released || plain.NeedsApplications() {
+	if plain := (Function{Tickets: []string{}}); plain.VersionID("code") != released {
 		t.Errorf("a function without options has the version %s, want %s", plain.VersionID("code"), released)
 	}
 	seen := map[string]bool{released: true}
 	for _, f := range []Function{{Strict: true}, {Action: true}, {RunAsCaller: true}, {Tickets: []string{"a"}}, {Limits: Limits{Streams: 1}}, {MapDigest: DigestMap("a")}, {MapDigest: DigestMap("b")}} {
 		id := f.VersionID("code")
-		if seen[id] || !f.NeedsApplications() {
-			t.Errorf("%+v shares its version, or needs no feature", f)
+		if seen[id] {
+			t.Errorf("%+v shares its version", f)
 		}
 		seen[id] = true
 	}

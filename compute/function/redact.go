@@ -62,19 +62,6 @@ var encodings = []func(string) string{
 	percentEncoder("\"<>`", "%20"),            // URL.hash
 }
 
-// legacyEncodings is how many of the encodings a server version without feature.SecretEncodings knows. Such a server fails a request
-// that refers to any other.
-const legacyEncodings = 3
-
-// needsNewerEncoding reports whether a secret has a form that none of the legacy encodings gives.
-func needsNewerEncoding(secret string) bool {
-	var legacy []string
-	for _, encode := range encodings[:legacyEncodings] {
-		legacy = append(legacy, encode(secret))
-	}
-	return slices.ContainsFunc(encodings[legacyEncodings:], func(encode func(string) string) bool { return !slices.Contains(legacy, encode(secret)) })
-}
-
 // The percent-encode sets of the URL Standard, without the bytes that percentEncoder always escapes.
 const (
 	querySet     = `"#<>`

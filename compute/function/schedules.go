@@ -47,12 +47,3 @@ const (
 	Once      = "once"    // one run, which reads all scopes and writes one
 	InRegions = "regions" // a run in each region and shard, which sees only that
 )
-
-// HasScheduleIn reports whether any version of a function of the fabric has that option.
-func HasScheduleIn(fab *fabric.Fabric) (found bool, err error) {
-	err = scan(fab, Collection, "", func(key string, doc value.Value) bool {
-		found = decode(key, doc).ScheduleIn != ""
-		return !found
-	})
-	return found, err
-}

@@ -8,9 +8,8 @@ import (
 // expand to C8QL, the query language of the database. A "step" in their documentation is the transaction that processes a batch of
 // events.
 
-// addedFunctions are available in both languages. Older releases lack them, so a program that calls one needs all locations to be
-// upgraded. Each row has the namespace, name, parameters, documentation, expansion, an example and its result. An expansion that is a
-// bare name calls that C8QL function with the same arguments.
+// addedFunctions are available in both languages. Each row has the namespace, name, parameters, documentation, expansion, an
+// example and its result. An expansion that is a bare name calls that C8QL function with the same arguments.
 var addedFunctions = append([]Function{
 	{"str", "fillTemplate", "template, value...", "The template with the values in place of `{{1}}`, `{{2}}` and so on, or with the members of one object in place of `{{name}}`.", `FILL_TEMPLATE(@template, @value)`, `str:fillTemplate('{{2}} of {{1}}', 'ten', 3)`, `"3 of ten"`},
 	{"str", "sha256", "text", "The SHA-256 hash of the text in hexadecimal digits.", `NULL_GUARD(SHA256(@text), @text)`, `str:startsWith(str:sha256('abc'), 'ba7816bf')`, `true`},

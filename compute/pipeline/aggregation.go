@@ -122,7 +122,7 @@ func (c *checker) readAggregation(p *parser) {
 	if c.aggregations == nil {
 		c.aggregations = map[string]*aggregation{}
 	}
-	c.aggregations[a.text], c.usesNewerSyntax = a, true
+	c.aggregations[a.text] = a
 }
 
 func (a *aggregation) readOptions(p *parser, c *checker) {

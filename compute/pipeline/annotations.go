@@ -8,8 +8,7 @@ import (
 )
 
 // A pipeline is a stream-processing program in an SQL-like language. Annotations configure the whole program, as in @App:name('x'), or the
-// next declaration, as in @sink(type = 'log'). Syntax that older releases reject sets usesNewerSyntax, because locations can run different
-// releases during an upgrade.
+// next declaration, as in @sink(type = 'log').
 
 // annotationCall is a parsed annotation.
 type annotationCall struct {
@@ -42,7 +41,6 @@ func (a *annotationCall) read(p *parser) {
 	}
 	for !p.accept(")") && p.err == nil {
 		if p.isSymbol("@") {
-			p.usesNewerSyntax = true
 			var nested annotationCall
 			nested.read(p)
 			for _, s := range nested.settings {
@@ -131,23 +129,22 @@ func (c *checker) annotate(annotation, option, text string) (hint string) {
 		if text != "1" && text != "2" {
 			return "the language is '1' or '2'"
 		}
-		c.Language, c.explicitLanguage, c.usesNewerSyntax = int(text[0]-'0'), true, true
+		c.Language, c.explicitLanguage = int(text[0]-'0'), true
 	case "idle":
 		c.ExplicitIdle = true
-		if c.IdleTimeout, c.usesNewerSyntax = NeverIdle, true; !strings.EqualFold(text, "never") {
+		if c.IdleTimeout = NeverIdle; !strings.EqualFold(text, "never") {
 			c.IdleTimeout, hint = parseDuration(text)
 		}
 	case "provisional": // the delay after which a window that waits only for unreachable locations emits early results
-		c.usesNewerSyntax = true
 		if c.ProvisionalDelay, hint = parseDuration(text); c.ProvisionalDelay == 0 {
 			return "write a time such as '10 sec'"
 		}
 	case "state":
-		if c.LocalState, c.usesNewerSyntax = text == "local", true; !c.LocalState && text != "replicated" {
+		if c.LocalState = text == "local"; !c.LocalState && text != "replicated" {
 			return "the state is 'replicated' or 'local'"
 		}
 	case "acrossregions":
-		if c.AcrossRegions, c.usesNewerSyntax = text == "true", true; !c.AcrossRegions {
+		if c.AcrossRegions = text == "true"; !c.AcrossRegions {
 			return "write @App:acrossRegions('true'), or leave it out"
 		}
 	case "late": // the stream that receives late events
@@ -181,7 +178,7 @@ func (c *checker) annotateAddition(option, text string) (hint string) {
 	default:
 		return knownAnnotations()
 	}
-	c.requireWorkers()
+	c.NeedsWorkers = true
 	return ""
 }
 

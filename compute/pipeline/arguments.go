@@ -42,8 +42,6 @@ func (p *Program) conversionType(pos ast.Pos, written ast.Expr) ast.Expr {
 		return written
 	case meant == name || meant == "double":
 		return written
-	default:
-		p.NeedsOptions = true
 	}
 	return callOf(pos, typeNameCall, written)
 }

@@ -81,7 +81,7 @@ func (c *checker) addChangeQuery(s *statement, rows name, table *Stream, insert 
 	for i := 0; q.Change != Remove && i < len(set); i++ {
 		w := set[i]
 		if w.text == keyField && j.Field == keyField && ast.Same(r.inputExpr(w.expr), j.Equals) { // ON has said that already
-			c.requireWorkers()
+			c.NeedsWorkers = true
 			continue
 		}
 		if table.fieldIndex(w.text) < 0 || slices.ContainsFunc(q.Select, func(existing Column) bool { return existing.Name == w.text }) {

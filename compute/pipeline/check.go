@@ -25,9 +25,8 @@ func Read(src string) (*Program, error) {
 	c := read(src, 1, "")
 	if placement := c.inferPlacement(); placement != "" {
 		c = read(src, 1, placement)
-		c.usesNewerSyntax = true // older releases cannot run the program
 		if c.Language == 1 && !c.compatMode && c.aggregations == nil {
-			c.requireWorkers() // no earlier release infers a placement for such a program
+			c.NeedsWorkers = true // no earlier release infers a placement for such a program
 		}
 		c.warn("the program names no placement and runs with '" + string(placement) + "': write @App:placement above it to choose one")
 	}
@@ -48,7 +47,7 @@ func read(src string, language int, placement Placement) *checker {
 		return c
 	}
 	p.program(c)
-	if c.err, c.usesNewerSyntax = p.err, c.usesNewerSyntax || p.usesNewerSyntax; c.err == nil {
+	if c.err = p.err; c.err == nil {
 		c.parsed = true
 		c.check()
 	}
@@ -311,7 +310,6 @@ func (r *resolver) columns(s *statement) (out []selectColumn) {
 	if q.Pattern != nil || q.Join != nil && q.Join.Table != nil || q.StreamJoin != nil {
 		r.fail(s.at, "SELECT * takes the fields of one stream, and there are several", "write the columns, as in a.machine AS machine")
 	}
-	r.usesNewerSyntax = r.usesNewerSyntax || q.Join != nil
 	for _, f := range q.From.Fields {
 		e := ast.Expr(&ast.Ref{Pos: posAt(s.at), Name: f.Name})
 		if s.firstRow {
@@ -396,7 +394,7 @@ func (c *checker) orderColumns(s *statement, q *Query) {
 		for i, f := range q.Into.Fields {
 			if column := &q.Select[i]; q.Into.fieldIndex(column.Name) < 0 && !slices.ContainsFunc(q.Select, func(other Column) bool { return other.Name == f.Name }) {
 				c.warn("the column " + column.Name + " fills the field " + f.Name + " of " + q.Into.Name + ", matched by position")
-				column.Name, c.usesNewerSyntax = f.Name, true
+				column.Name = f.Name
 			}
 		}
 	}

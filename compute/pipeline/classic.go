@@ -51,10 +51,9 @@ func (c *checker) declareAnnotated(p *parser, s *Stream) {
 	}
 }
 
-// apply applies the settings of an annotation as options of s. It sets usesNewerSyntax because older releases of Selvedge cannot run these
-// annotations. A classic annotation also makes version 2 of the pipeline language the default.
+// apply applies the settings of an annotation as options of s. A classic annotation also makes version 2 of the pipeline language the default.
 func (a *annotationCall) apply(p *parser, c *checker, s *Stream) {
-	if c.usesNewerSyntax = true; classicForms[a.text] != "" {
+	if classicForms[a.text] != "" {
 		if c.classic, c.compatMode = true, true; !c.explicitLanguage {
 			c.Language = 2
 		}

@@ -9,7 +9,7 @@ import (
 	"github.com/selvedge-db/selvedge/compute/pipeline"
 )
 
-// TestAddedSyntax runs, in both language versions, the syntax that releases without state tables refuse. Such programs must report NeedsCells.
+// TestAddedSyntax runs, in both language versions, the syntax that came with 0.3.0.
 func TestAddedSyntax(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]string{
@@ -35,8 +35,8 @@ func TestAddedSyntax(t *testing.T) {
 	} {
 		for _, language := range []string{"", language2} {
 			program := language + "CREATE STREAM s (k STRING, v LONG); " + text
-			if got := runProgram(t, program, threeEvents...); got != want || !mustRead(t, program).NeedsCells() {
-				t.Errorf("%s%s gives %s, want %s and a need for cells", language, text, got, want)
+			if got := runProgram(t, program, threeEvents...); got != want {
+				t.Errorf("%s%s gives %s, want %s", language, text, got, want)
 			}
 		}
 	}

@@ -160,7 +160,6 @@ func (p *parser) changeClause(s *statement) {
 	s.change, s.into = c, p.name("the name of a table")
 	if p.acceptKeyword("FOR") {
 		s.readEvents(p)
-		p.usesNewerSyntax = true // older releases reject this syntax
 	}
 	if c.kind == Patch && p.acceptKeyword("SET") {
 		for more := true; more && p.err == nil; more = p.accept(",") {
@@ -275,7 +274,7 @@ func (t *Trigger) setSchedule(p *parser, text string, at int) {
 		return
 	}
 	if period := secondsPeriod(text); period > 0 {
-		p.usesNewerSyntax, text = true, "every "+strconv.FormatInt(period, 10)+"ms"
+		text = "every " + strconv.FormatInt(period, 10) + "ms"
 	}
 	var err error
 	if t.At, err = parseSchedule(text); err != nil {
@@ -316,7 +315,7 @@ func (s *statement) readEvents(p *parser) {
 	for events, keyword := range []string{CurrentEvents: "CURRENT", ExpiredEvents: "EXPIRED", AllEvents: "ALL"} {
 		if p.acceptKeyword(keyword) {
 			p.expectKeyword("EVENTS")
-			s.events, p.usesNewerSyntax = Events(events), p.usesNewerSyntax || Events(events) != CurrentEvents
+			s.events = Events(events)
 			return
 		}
 	}

@@ -88,7 +88,7 @@ func (c *checker) checkPlacement(s *Stream) {
 	case everywhere && s.Output && s.Sink.Kind != "" && s.Sink.Kind != ToLog:
 		c.fail(s.at, "each location would send the rows of "+s.Name, "choose a placement other than 'everywhere'")
 	case everywhere && s.Output && s.Sink.Kind == "" && !s.Local && s.Connector == nil && c.hasOnlyLocalSources(s):
-		c.requireWorkers()
+		c.NeedsWorkers = true
 	case everywhere && s.Output && s.Sink.Kind == "" && !s.Local:
 		kind := "STREAM"
 		if s.Table {

@@ -59,7 +59,7 @@ func (p *parser) tokenizerCall() *eachCall {
 // resolveTokenizer builds the input of a query that iterates over a list or an object.
 func (r *resolver) resolveTokenizer(s *statement) {
 	if strings.EqualFold(s.tokenizer.text, "json:tokenizeAsObject") {
-		s.tokenizer.text, r.usesNewerSyntax = "json:tokenize", true // older releases reject this alias
+		s.tokenizer.text = "json:tokenize"
 	}
 	i := slices.IndexFunc(tokenizers, func(t Tokenizer) bool { return strings.EqualFold(t.Name, s.tokenizer.text) })
 	if i < 0 {

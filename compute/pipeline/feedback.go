@@ -18,7 +18,7 @@ func (c *checker) nextStatement(remaining []*statement) int {
 	}
 	i := slices.IndexFunc(remaining, func(s *statement) bool { return !waits(s, false) })
 	if i >= 0 {
-		c.requireWorkers()
+		c.NeedsWorkers = true
 		c.hasFeedback = true
 	}
 	return i

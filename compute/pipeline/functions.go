@@ -169,12 +169,11 @@ func (c *checker) lookupFunction(e *ast.Call) *Function {
 	}
 	added := cmp.Or(findFunctionIn(addedFunctions, e.Name, n), findFunctionIn(aggregationFunctions, e.Name, n))
 	if added.acceptsArgCount(n) {
-		c.usesNewerSyntax = true // older releases reject the program
 		return added
 	}
 	newest := findFunctionIn(workerFunctions, e.Name, n)
 	if newest.acceptsArgCount(n) {
-		c.requireWorkers()
+		c.NeedsWorkers = true
 		return newest
 	}
 	if f := cmp.Or(original, added, newest); f != nil {

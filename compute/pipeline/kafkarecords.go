@@ -55,17 +55,6 @@ func (c *checker) checkCompression(s *Stream) {
 	}
 }
 
-// NeedsKafkaRecords reports whether the program has options that releases without feature.Layouts cannot read.
-func (p *Program) NeedsKafkaRecords() bool {
-	return slices.ContainsFunc(p.Streams, func(s *Stream) bool {
-		if s.Connector == nil || s.Connector.Kafka == nil {
-			return false
-		}
-		k := s.Connector.Kafka
-		return k.Registry.URL != "" || k.ReadsHeaders || len(k.Headers) > 0 || k.TimeField != ""
-	})
-}
-
 // SchemaRegistry holds the options with which a source fetches the schemas of its records.
 type SchemaRegistry struct {
 	URL                      string // without a final slash; empty for no registry

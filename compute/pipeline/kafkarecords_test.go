@@ -41,8 +41,8 @@ func TestKafkaEnvelopes(t *testing.T) {
 		if err != nil {
 			got = "error"
 		}
-		if got != c.want || p.NeedsKafkaRecords() {
-			t.Errorf("%q gives %s (%v); needs a newer release: %v", c, got, err, p.NeedsKafkaRecords())
+		if got != c.want {
+			t.Errorf("%q gives %s (%v)", c, got, err)
 		}
 	}
 }
@@ -106,8 +106,8 @@ func TestKafkaRecordOptions(t *testing.T) {
 		{sink("headers = 'selvedge-id: 1'"), "another name"},
 		{sink("event.time = 'x'"), "LONG or STRING"},
 	} {
-		p, err := pipeline.Read("@App:name('p') " + c[0])
-		if (err == nil) != (c[1] == "") || err != nil && !strings.Contains(err.Error(), c[1]) || err == nil && !p.NeedsKafkaRecords() {
+		_, err := pipeline.Read("@App:name('p') " + c[0])
+		if (err == nil) != (c[1] == "") || err != nil && !strings.Contains(err.Error(), c[1]) {
 			t.Errorf("%q: %v", c, err)
 		}
 	}

@@ -122,9 +122,8 @@ func TestQueryResultsInBothLanguageVersions(t *testing.T) {
 			}
 			p := mustRead(t, language+input+c.text)
 			warnings := strings.Join(p.Warnings([]string{"s", "o"}), "\n")
-			// Older releases cannot read a program that names its language version, and NeedsCells reports that.
-			if warns := language == "" && c.warning != ""; warns != (warnings != "") || warns && !strings.Contains(warnings, c.warning) || p.NeedsCells() != (language != "") {
-				t.Errorf("%s%s warns %q and needs cells: %v", language, c.text, warnings, p.NeedsCells())
+			if warns := language == "" && c.warning != ""; warns != (warnings != "") || warns && !strings.Contains(warnings, c.warning) {
+				t.Errorf("%s%s warns %q", language, c.text, warnings)
 			}
 		}
 	}

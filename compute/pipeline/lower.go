@@ -158,7 +158,7 @@ func (c *checker) lowerExternalTime(s *statement, w *windowCall) {
 			w.args = w.args[:1]
 		}
 	}
-	s.window, c.usesNewerSyntax = w, true
+	s.window = w
 }
 
 // checkStartTime handles a field as the start time of a window, whose periods begin at multiples of their size. With the reference

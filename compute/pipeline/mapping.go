@@ -26,7 +26,7 @@ const (
 type mapping struct {
 	format     Format
 	options    []string                  // those given besides the type, by their first word
-	isExtended bool                      // an option is unknown to releases without feature.ReferenceWorkers
+	isExtended bool                      // an option is unknown to releases before 0.4.0
 	enclosing  []string                  // the path to the events
 	patterns   map[string]*regexp.Regexp // by their names in lower case
 	attributes []attribute               // of a source; in a CSV sink, the positions of the fields
@@ -203,15 +203,4 @@ func (c *checker) checkMapping(s *Stream) {
 	case s.form == formSink && s.Input:
 		c.fail(s.at, s.Name+" has the mapping of a sink, and no query writes it", "read it with CREATE SOURCE")
 	}
-}
-
-// NeedsConnectors reports whether the program has sources, sinks or mappings that releases without feature.ReferenceWorkers cannot read.
-func (p *Program) NeedsConnectors() bool {
-	return slices.ContainsFunc(p.Streams, func(s *Stream) bool {
-		m := &s.mapping
-		if s.form == formSource && (s.isKafka() || s.ReplySinkKind() != "") {
-			return m.isExtended || m.format == CSV || m.format == TextFormat && len(m.attributes) == 0
-		}
-		return !m.isDefault() || s.hasLinkType() && !s.isKafka()
-	})
 }

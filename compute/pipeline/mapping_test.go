@@ -29,9 +29,6 @@ func firstStream(t testing.TB, read func(string) (*pipeline.Program, error), opt
 	if err != nil {
 		t.Fatalf("%s: %v", options, err)
 	}
-	if !p.NeedsConnectors() {
-		t.Errorf("%s needs no feature level", options)
-	}
 	return p.Streams[0]
 }
 

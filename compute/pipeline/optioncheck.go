@@ -27,7 +27,6 @@ func (c *checker) inheritOptions(s *Stream) {
 		}
 		s.Key, s.Time = field("key", declared.keyName), field("event.time", declared.timeName)
 		s.Local, s.Global = declared.Local, declared.Global
-		c.NeedsOptions = c.NeedsOptions || s.Key >= 0 || s.Local
 	}
 }
 
@@ -79,7 +78,6 @@ func (c *checker) checkWrittenEventTime(s *Stream) {
 	if s.Time < 0 || !slices.ContainsFunc(c.Queries, changesTime) {
 		return
 	}
-	c.NeedsOptions = c.NeedsOptions || s.Output
 	if s.read {
 		c.reportMistake(s.at, "event.time has no effect on "+s.Name+", because this program both writes and reads it",
 			"leave the option out, or read the stream with it in a second pipeline")

@@ -76,8 +76,7 @@ var (
 	typeSynonyms   = map[string]string{"c8streams": "stream", "c8db": "database", "logger": "log"}
 )
 
-// canonicalOption translates the reference system's spelling of an option. It then sets usesNewerSyntax, because older releases
-// reject such a program.
+// canonicalOption translates the reference system's spelling of an option.
 func (c *checker) canonicalOption(s *Stream, written, writtenText string) (option, text string) {
 	option, text = cmp.Or(optionSynonyms[written], written), writtenText
 	switch lower := strings.ToLower(text); {
@@ -93,7 +92,6 @@ func (c *checker) canonicalOption(s *Stream, written, writtenText string) (optio
 	case strings.HasPrefix(option, "attributes."):
 		option = "map." + option
 	}
-	c.usesNewerSyntax = c.usesNewerSyntax || option != written || text != writtenText
 	return option, text
 }
 
@@ -109,7 +107,6 @@ var ignoredOptions = map[string]string{
 
 // warnIgnored warns of a setting that has no effect.
 func (p *Program) warnIgnored(what, why string) {
-	p.usesNewerSyntax = true
 	p.warn(what + " has no effect: " + why)
 }
 
@@ -118,7 +115,7 @@ func (c *checker) applyOtherOption(s *Stream, option, text string) (hint string)
 	switch {
 	case option == "onerror.action":
 		action := strings.ToLower(text)
-		if s.onError, c.usesNewerSyntax = action == "stream", true; !s.onError && action != "log" && action != "wait" {
+		if s.onError = action == "stream"; !s.onError && action != "log" && action != "wait" {
 			return "it is 'log', 'wait' or 'stream'"
 		}
 		return ""

@@ -35,15 +35,14 @@ const (
 
 // parser reads a program statement by statement. After the first error it skips to the end of the text, which ends all parsing loops.
 type parser struct {
-	src             string
-	tokens          []token
-	current         token
-	previous        token // the last token that was consumed
-	err             *parse.Error
-	depth           int               // nesting depth of the current expression
-	nodes           int               // how many nodes the current expression has
-	usesNewerSyntax bool              // the text has syntax that older releases reject; see Program.usesNewerSyntax
-	doubleLiterals  map[ast.Expr]bool // the literals that are written as DOUBLE, such as 2.0; shared with the checker
+	src            string
+	tokens         []token
+	current        token
+	previous       token // the last token that was consumed
+	err            *parse.Error
+	depth          int               // nesting depth of the current expression
+	nodes          int               // how many nodes the current expression has
+	doubleLiterals map[ast.Expr]bool // the literals that are written as DOUBLE, such as 2.0; shared with the checker
 }
 
 // statement is a parsed query, such as INSERT INTO ... SELECT, before its names are resolved.
@@ -351,7 +350,6 @@ func typeNamed(name *token) Type {
 func (p *parser) dottedName() name {
 	part := func(what string) name {
 		if t := p.current; t.kind == tokenWord { // keywords too, as in group.id
-			p.usesNewerSyntax = p.usesNewerSyntax || reserved[strings.ToUpper(t.text)]
 			p.next()
 			return name{t.text, t.at}
 		}
@@ -392,9 +390,7 @@ func (p *parser) query(s *statement) *statement {
 	for p.err == nil && !p.isSymbol(";") && p.current.kind != tokenEOF && (s.partitionBlock == nil || !p.current.is("END")) {
 		switch {
 		case s.into.text == "" && p.acceptKeyword("INSERT"):
-			if p.acceptKeyword("EVENTS") { // short for CURRENT EVENTS
-				p.usesNewerSyntax = true
-			}
+			p.acceptKeyword("EVENTS") // short for CURRENT EVENTS
 			s.readEvents(p)
 			p.expectKeyword("INTO")
 			s.into = p.input("the name of a stream or table")
@@ -514,7 +510,7 @@ func (p *parser) window() *windowCall {
 	w := &windowCall{name: p.name("a window such as TUMBLING_TIME(5 sec)")}
 	unique := strings.EqualFold(w.text, "unique") && p.accept(":")
 	if unique {
-		p.usesNewerSyntax, w.text = true, p.name("a window such as SLIDING_TIME(key, 5 sec)").text
+		w.text = p.name("a window such as SLIDING_TIME(key, 5 sec)").text
 	}
 	p.expect("(")
 	for p.err == nil && !p.accept(")") {

@@ -107,7 +107,7 @@ func (c *checker) lowerProcessors(s *statement) {
 		}
 		upstream := &statement{processor: call, filters: call.filters, ordered: c.Language == 2 && call.form.kind != KSlack}
 		c.chainUpstream(s, upstream)
-		c.requireWorkers()
+		c.NeedsWorkers = true
 	}
 }
 
@@ -204,7 +204,7 @@ func (c *checker) lowerDeduplicate(s *statement, w *windowCall, isFirst ast.Expr
 	if len(w.args) == 2 {
 		since, _ = stringLiteral(w.args[1].expr)
 		window.args = w.args[:1]
-		c.requireWorkers()
+		c.NeedsWorkers = true
 	}
 	upstream := &statement{window: window, groups: []ast.Expr{w.unique}, ordered: true}
 	switch strings.ToLower(since) {
@@ -232,5 +232,5 @@ func (c *checker) chainUpstream(s, upstream *statement) {
 	upstream.at, upstream.selectAll, upstream.partitionBlock, upstream.into = s.at, true, s.partitionBlock, name{intermediate, s.at}
 	upstream.from, upstream.alias = s.from, s.alias
 	s.alias, s.from = cmp.Or(s.alias, s.from), upstream.into
-	c.statements, c.usesNewerSyntax = append(c.statements, upstream), true // older releases reject what is lowered in this way
+	c.statements = append(c.statements, upstream)
 }

@@ -23,18 +23,16 @@ type Program struct {
 	Language         int   // the version of the pipeline language: 1 or 2
 	IdleTimeout      int64 // the milliseconds after which a drained input stops holding back the watermark, or NeverIdle
 	ExplicitIdle     bool  // the program declares its IdleTimeout
-	NeedsOptions     bool  // it has a construct that releases without feature.PipelineOptions accept but do not apply
 	ProvisionalDelay int64 // the milliseconds after which a window that waits only for unreachable locations emits early results; 0 for never
 	LocalState       bool  // with the placement ByOrigin, operator state is not replicated
 	AcrossRegions    bool  // windows and totals cover the events of all regions of a placed input
 	Scripts          []Script
-	NeedsWorkers     bool // it has a construct that releases without feature.ReferenceWorkers refuse
+	NeedsWorkers     bool // it has a construct that came with 0.4.0, so rules that would break earlier programs apply
 	ReferenceRules   bool // UNIQUE:DEDUPLICATE and the geo: functions have the meaning of the reference system
 	UsesCache        bool // a query calls cache: or memcache:
 
 	src              string
 	explicitLanguage bool     // the program declares its language
-	usesNewerSyntax  bool     // see NeedsCells
 	warnings         []string // found while checking
 	ignoredClause    error    // see CheckNew
 	deployErr        error    // see CheckDeploy
@@ -51,10 +49,6 @@ func (p *Program) FirstEventWait() int64 {
 	}
 	return p.IdleTimeout
 }
-
-// NeedsCells reports whether the program uses syntax or connectors that releases without feature.Cells cannot read. That feature is named for
-// storing pipeline state as key-value entries (cells).
-func (p *Program) NeedsCells() bool { return p.usesNewerSyntax || p.UsesConnectors() }
 
 // CheckNew returns an error if the program has a clause without effect. Such a program must not be deployed or run.
 // Earlier versions stored such programs, so Read still accepts them: users must be able to view, replace and drop them.

@@ -50,7 +50,7 @@ func (c *checker) checkPseudonym(offset int, args []ast.Expr) {
 		c.fail(offset, "pii:fake() has no such kind", "write one of "+shortenedList(slices.Sorted(maps.Keys(pseudonymTemplates))))
 	}
 	if kind, _ := stringLiteral(args[1]); strings.EqualFold(kind, "PHONENUMBER_CELLPHONE") {
-		c.requireWorkers()
+		c.NeedsWorkers = true
 	}
 	if len(args) == 2 || Text(args[2]) != "true" {
 		c.warn("pii:fake() derives its result from the value, so a reader can confirm a guess of the value: add a secret text to it with str:concat(), or pass true for random results")

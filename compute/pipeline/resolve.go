@@ -48,7 +48,7 @@ func (r *resolver) groupExpr(e ast.Expr) (ast.Expr, bool) {
 		kind := strings.ToLower(call.Name)
 		t, aggregate := aggregateTable[kind]
 		if kind == "list:collect" && len(call.Args) == 2 {
-			t.args, t.expression, r.usesNewerSyntax = 2, "@other ? UNIQUE(@total) : @total", true
+			t.args, t.expression = 2, "@other ? UNIQUE(@total) : @total"
 		}
 		if aggregate {
 			if len(call.Args) != t.args && (kind != "count" || len(call.Args) > 1) && (t.defaultArgument == "" || len(call.Args) != 1) {

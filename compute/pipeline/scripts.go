@@ -28,7 +28,7 @@ func (c *checker) readScript(p *parser) {
 	if _, isAggregate := aggregateTable[lower]; isAggregate || findFunction(n.text, 0) != nil || c.scriptIndex(n.text) >= 0 || lower == "eventtimestamp" || lower == "windowstart" || !identifierRegexp.MatchString(n.text) {
 		p.fail(n.at, "a function cannot be named "+abbreviate(n.text), "give it a name of its own, of letters, digits and _")
 	}
-	c.Scripts, c.usesNewerSyntax = append(c.Scripts, Script{Name: n.text, Body: p.current.text, Returns: returns}), true
+	c.Scripts = append(c.Scripts, Script{Name: n.text, Body: p.current.text, Returns: returns})
 	c.usesReferenceForms = c.usesReferenceForms || argumentsWord.MatchString(p.current.text) && !dataWord.MatchString(p.current.text)
 	p.next()
 }

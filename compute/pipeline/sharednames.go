@@ -17,7 +17,7 @@ func (c *checker) shareName(table, stream *Stream) bool {
 		return false
 	}
 	table.Name += sharedTableSuffix
-	c.requireWorkers()
+	c.NeedsWorkers = true
 	return true
 }
 

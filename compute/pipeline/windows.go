@@ -95,16 +95,16 @@ func (r *resolver) setWindowSize(w *Window, call *windowCall, form *WindowForm) 
 	if n := len(call.args) - 1; periodic && n > 0 {
 		if zone, ok := stringLiteral(call.args[n].expr); ok {
 			w.Zone = r.loadZone(call.args[n].at, zone)
-			call.args, r.usesNewerSyntax = call.args[:n], true // older releases reject a time zone
+			call.args = call.args[:n]
 		}
 	}
 	if w.Kind == Hopping && len(call.args) == 2 {
-		w.Hop, call.args, r.usesNewerSyntax = call.args[1].ms, call.args[:1], true
+		w.Hop, call.args = call.args[1].ms, call.args[:1]
 	}
 	// In programs written for the service that Selvedge is compatible with, a bare number means milliseconds.
 	if r.compatMode && !form.Rows && len(call.args) == 1 {
 		if l, ok := call.args[0].expr.(*ast.Literal); ok && l.Value.Kind() == value.KindNumber && l.Value.Float64() <= maxDuration {
-			call.args, r.usesNewerSyntax = []argument{{ms: int64(l.Value.Float64())}}, true
+			call.args = []argument{{ms: int64(l.Value.Float64())}}
 		}
 	}
 	if w.Size = call.size(form.Rows); w.Size <= 0 || w.Kind == Hopping && w.Hop <= 0 {
@@ -130,7 +130,7 @@ func (r *resolver) setWindowSize(w *Window, call *windowCall, form *WindowForm) 
 
 // setLatency reads the third argument of a session. A bare number means milliseconds.
 func (r *resolver) setLatency(w *Window, a argument) {
-	r.requireWorkers()
+	r.NeedsWorkers = true
 	if w.Latency = a.ms; a.expr == nil {
 		return
 	}
@@ -149,7 +149,6 @@ func (r *resolver) setCronSchedule(w *Window, call *windowCall) {
 	if len(call.args) == 1 {
 		text, _ = stringLiteral(call.args[0].expr)
 	}
-	r.usesNewerSyntax = true
 	if w.Size = secondsPeriod(text); w.Size > 0 {
 		return
 	}

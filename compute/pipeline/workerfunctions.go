@@ -9,7 +9,7 @@ import (
 
 const exampleFence = `'{"type": "Polygon", "coordinates": [[[0, 0], [2, 0], [2, 2], [0, 2], [0, 0]]]}'`
 
-// workerFunctions need feature.ReferenceWorkers. Those that use the state or the location are calls of a script whose name has a colon,
+// workerFunctions set Program.NeedsWorkers. Those that use the state or the location are calls of a script whose name has a colon,
 // which package flow answers itself. Like scripts, they are thus evaluated for each row.
 var workerFunctions = []Function{
 	{"context", "getVar", "name, [otherwise]", "For 'region', the name of the location that handles the event. For other names, `otherwise`.", `NOT_NULL(CALL_SCRIPT('context:getVar', @name), @otherwise)`, `context:getVar('colour', 'none')`, `"none"`},
@@ -44,9 +44,6 @@ var referenceFunctions = []Function{
 	{"geo", "withinDistance", "longitude, latitude, shape, metres", "The same for a point.", `NULL_GUARD(SHAPE_GAP(` + givenPoint + `, @shape) <= @metres, @longitude, @latitude, @shape, @metres)`, `geo:withinDistance(3, 1, ` + exampleFence + `, 110000)`, `false`},
 	{"json", "getString", "json, path", "The string at a path, or the JSON text of another value there.", `IS_STRING(` + jsonAt + `) ? ` + jsonAt + ` : OTHER_TEXT(` + jsonAt + `)`, `json:getString(json:toObject('{"a": 7}'), '$.a')`, `"7"`},
 }
-
-// requireWorkers records that the program needs feature.ReferenceWorkers.
-func (p *Program) requireWorkers() { p.NeedsWorkers, p.usesNewerSyntax = true, true }
 
 // checkPath reports a constant JSON path with a wildcard before its end, which would never find anything.
 func (c *checker) checkPath(f *Function, args []ast.Expr) {

@@ -2,9 +2,7 @@ package pipelinerunner
 
 import (
 	"errors"
-	"slices"
 
-	"github.com/selvedge-db/selvedge/compute/pipeline"
 	"github.com/selvedge-db/selvedge/compute/pipeline/flow"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/state"
@@ -132,13 +130,4 @@ func (c *Cursor) featureMarkerWrite() fabric.CellsWrite {
 func (c *stateTable) markCommitted(next tableInfo) {
 	c.table.Committed()
 	c.tableInfo, c.stale = next, false
-}
-
-// NeedsCells reports whether a pipeline of the fabric needs feature.Cells.
-func NeedsCells(f *fabric.Fabric) (bool, error) {
-	all, err := List(f)
-	return slices.ContainsFunc(all, func(d Definition) bool {
-		program, err := pipeline.Read(d.Text)
-		return err == nil && program.NeedsCells()
-	}), err
 }

@@ -6,7 +6,6 @@ import (
 
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/compute/pipeline/flow"
-	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/stream/delivery"
 	"github.com/selvedge-db/selvedge/stream/subscription"
 )
@@ -27,20 +26,4 @@ func withReleased(messages []*delivery.Message, r *flow.Result) []*delivery.Mess
 		messages = append(messages, m)
 	}
 	return messages
-}
-
-// HasDelayed reports whether a pipeline of the fabric holds delayed messages, which a location without feature.PipelineOptions would not release.
-func HasDelayed(f *fabric.Fabric) (found bool, err error) {
-	v, tables := f.View(), f.Streams().Tables()
-	defer closeView(v)
-	err = tables.EachOfPipelines(v, func(id fabric.TableID, _ string) error {
-		table, err := tables.Open(v, id)
-		if err != nil {
-			return err
-		}
-		defer table.Discard()
-		found = found || flow.HasDelayed(table)
-		return table.Err()
-	})
-	return found, err
 }

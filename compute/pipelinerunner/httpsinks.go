@@ -2,10 +2,8 @@ package pipelinerunner
 
 import (
 	"fmt"
-	"slices"
 
 	"github.com/selvedge-db/selvedge/compute/pipeline"
-	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -24,17 +22,4 @@ func CheckSinks(program *pipeline.Program) error {
 		}
 	}
 	return nil
-}
-
-func needsWebhooks(program *pipeline.Program) bool {
-	return slices.ContainsFunc(program.Streams, func(s *pipeline.Stream) bool { return s.Sink.Secret != "" || s.Sink.KeyField != "" })
-}
-
-// HasWebhookSink reports whether a pipeline of the fabric needs feature.Webhooks.
-func HasWebhookSink(f *fabric.Fabric) (bool, error) {
-	all, err := List(f)
-	return slices.ContainsFunc(all, func(d Definition) bool {
-		program, err := pipeline.Read(d.Text)
-		return err == nil && needsWebhooks(program)
-	}), err
 }

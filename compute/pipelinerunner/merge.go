@@ -120,18 +120,3 @@ func (d *Definition) MarkDropped(ctx context.Context, f *fabric.Fabric) error {
 	}
 	return err
 }
-
-// HasMergedDefinition reports whether a location without feature.MergedDefinitions would misread the definition of a pipeline.
-func HasMergedDefinition(f *fabric.Fabric) (found bool, err error) {
-	v := f.View()
-	defer closeView(v)
-	if _, exists := v.Collection(Collection); !exists {
-		return false, nil
-	}
-	err = v.Each(Collection, "", false, func(stored fabric.Document) bool {
-		_, dropped := decodeDefinition(&stored)
-		found = dropped || len(decodeRecords(stored.Key, value.Lazy(stored.Text))) > 1
-		return !found
-	})
-	return found, err
-}

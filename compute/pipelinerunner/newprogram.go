@@ -43,32 +43,3 @@ func expiresPeriods(coll *fabric.Collection) bool {
 		return index.Type == schema.TTL && slices.Equal(index.Fields, []string{"expireAt"})
 	})
 }
-
-// NeedsOptions reports whether a pipeline of the fabric needs feature.PipelineOptions.
-func NeedsOptions(f *fabric.Fabric) (bool, error) {
-	all, err := List(f)
-	return slices.ContainsFunc(all, func(d Definition) bool {
-		program, err := pipeline.Read(d.Text)
-		return err == nil && program.NeedsOptions
-	}), err
-}
-
-// NeedsKafkaRecords reports whether a pipeline of the fabric has Kafka options that need feature.Layouts.
-func NeedsKafkaRecords(f *fabric.Fabric) (bool, error) {
-	return anyVersion(f, (*pipeline.Program).NeedsKafkaRecords)
-}
-
-// NeedsConnectors reports whether a pipeline of the fabric has sources, sinks or mappings that need feature.ReferenceWorkers.
-func NeedsConnectors(f *fabric.Fabric) (bool, error) {
-	return anyVersion(f, (*pipeline.Program).NeedsConnectors)
-}
-
-// anyVersion reports whether a program of the fabric has a property. Earlier programs count, because their sinks may have unsent rows.
-func anyVersion(f *fabric.Fabric, has func(*pipeline.Program) bool) (bool, error) {
-	all, err := List(f)
-	needs := func(text string) bool {
-		program, err := pipeline.Read(text)
-		return err == nil && has(program)
-	}
-	return slices.ContainsFunc(all, func(d Definition) bool { return needs(d.Text) || slices.ContainsFunc(d.earlierPrograms(), needs) }), err
-}

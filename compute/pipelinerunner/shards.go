@@ -160,12 +160,3 @@ func (sc Scope) ShardWarnings(f *fabric.Fabric, plan *flow.Plan) (warnings []str
 	}
 	return warnings
 }
-
-// SpansShards reports whether a pipeline of the fabric needs feature.Layouts.
-func SpansShards(f *fabric.Fabric) (bool, error) {
-	all, err := List(f)
-	return slices.ContainsFunc(all, func(d Definition) bool {
-		program, err := pipeline.Read(d.Text)
-		return d.Scope.shards != "" || err == nil && (program.AcrossRegions || len(d.Scope.JoinedAcrossShards(f, program)) > 0)
-	}), err
-}

@@ -3,24 +3,9 @@ package pipelinerunner
 import (
 	"slices"
 
-	"github.com/selvedge-db/selvedge/compute/pipeline"
 	"github.com/selvedge-db/selvedge/compute/pipeline/flow"
-	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/value"
 )
-
-func readsTopics(program *pipeline.Program) bool {
-	return slices.ContainsFunc(program.Streams, func(s *pipeline.Stream) bool { return s.Topic != nil })
-}
-
-// HasTopicSource reports whether a pipeline of the fabric needs feature.Topics.
-func HasTopicSource(f *fabric.Fabric) (bool, error) {
-	all, err := List(f)
-	return slices.ContainsFunc(all, func(d Definition) bool {
-		program, err := pipeline.Read(d.Text)
-		return err == nil && readsTopics(program)
-	}), err
-}
 
 // skippedTopics returns a warning for each source whose topic filter skips some messages of a dry run.
 func skippedTopics(plan *flow.Plan, events []flow.Event) (warnings []string) {

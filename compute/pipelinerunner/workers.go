@@ -1,20 +1,9 @@
 package pipelinerunner
 
 import (
-	"slices"
-
 	"github.com/selvedge-db/selvedge/compute/pipeline"
 	"github.com/selvedge-db/selvedge/fabric"
 )
-
-// NeedsWorkers reports whether a pipeline of the fabric has a part of the language that needs feature.ReferenceWorkers.
-func NeedsWorkers(f *fabric.Fabric) (bool, error) {
-	all, err := List(f)
-	return slices.ContainsFunc(all, func(d Definition) bool {
-		program, err := pipeline.Read(d.Text)
-		return err == nil && program.NeedsWorkers
-	}), err
-}
 
 // replicatedInput describes an input that feeds a global output as a local stream, but is replicated. Each location would then write the
 // rows of all. It returns "" if there is none. deployed may be nil.

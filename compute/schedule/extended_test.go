@@ -30,7 +30,7 @@ func timesAfter(s *schedule.Schedule, after int64, count int) (times []int64) {
 	return times
 }
 
-// Extended syntax, which older releases cannot read, covers time zones, macros, full names and ranges that wrap around.
+// Extended syntax covers time zones, macros, full names and ranges that wrap around.
 func TestExtendedSyntaxHasPlainEquivalents(t *testing.T) {
 	t.Parallel()
 	for extended, plain := range map[string]string{
@@ -42,9 +42,6 @@ func TestExtendedSyntaxHasPlainEquivalents(t *testing.T) {
 	} {
 		from := unixMillis(t, "2026-03-01 10:00:00")
 		got := timesAfter(parse(t, extended), from, 24)
-		if !schedule.IsExtended(extended) || schedule.IsExtended(plain) {
-			t.Errorf("want %q to be extended, and %q not", extended, plain)
-		}
 		if want := timesAfter(parse(t, plain), from, 24); !slices.Equal(got, want) {
 			t.Errorf("%s: %v, want the times of %s: %v", extended, got, plain, want)
 		}

@@ -21,7 +21,6 @@ type field struct {
 	name        string
 	first, last int
 	names       string // space-separated names of the values, starting at first; a field with names is cyclic
-	extended    bool   // its text had a full name or a range that wraps around
 }
 
 func cronFields() [5]field {
@@ -43,12 +42,6 @@ func Parse(text string) (Schedule, error) {
 	return s, nil
 }
 
-// IsExtended reports whether text is a valid schedule with syntax that older releases cannot read; see Schedule.Extended.
-func IsExtended(text string) bool {
-	s, err := Parse(text)
-	return err == nil && s.extended
-}
-
 func (s *Schedule) parse(parts []string) error {
 	hasZone := len(parts) > 0 && strings.Contains(parts[0], "=")
 	if hasZone {
@@ -63,7 +56,7 @@ func (s *Schedule) parse(parts []string) error {
 		if !known {
 			return errors.New("unknown macro: want @hourly, @daily, @weekly, @monthly, @yearly, or @every and a duration")
 		}
-		parts, s.extended = append(strings.Fields(expansion), parts[1:]...), true
+		parts = append(strings.Fields(expansion), parts[1:]...)
 	}
 	switch {
 	case len(parts) == 2 && parts[0] == "every" && hasZone:
@@ -83,7 +76,7 @@ func (s *Schedule) parseZone(text string) error {
 	if !known || !strings.EqualFold(key, "CRON_TZ") && !strings.EqualFold(key, "TZ") {
 		return errors.New("unknown time zone: want CRON_TZ= and an IANA time zone name with its exact spelling, as in CRON_TZ=Europe/Berlin")
 	}
-	s.zone, s.extended = zone, true
+	s.zone = zone
 	return nil
 }
 
@@ -100,7 +93,6 @@ func (s *Schedule) parseFields(parts []string) (err error) {
 		if *sets[i], err = f.parse(parts[i]); err != nil {
 			return fmt.Errorf("%s: %w", f.name, err)
 		}
-		s.extended = s.extended || f.extended
 	}
 	s.eitherDay = parts[2][0] != '*' && parts[4][0] != '*'
 	if _, ok := s.next(time.Unix(0, 0).UTC()); !ok {
@@ -128,7 +120,7 @@ func (f *field) parse(text string) (set uint64, err error) {
 			if period == 0 {
 				return 0, fmt.Errorf("the range %q ends before it begins: write two ranges with a comma", span)
 			}
-			last, f.extended = last+period, true
+			last += period
 		}
 		for i := range (last-first)/step + 1 {
 			n := first + i*step
@@ -163,7 +155,6 @@ func (f *field) parseRange(span string, stepped bool) (first, last int, err erro
 func (f *field) parseValue(text string) (int, error) {
 	for i, name := range strings.Fields(f.names) {
 		if text == name[:3] || text == name {
-			f.extended = f.extended || len(text) > 3
 			return f.first + i, nil
 		}
 	}

@@ -25,7 +25,6 @@ type Schedule struct {
 	minutes, hours, days, months, weekdays uint64
 	eitherDay                              bool           // both day fields are restricted, and either may match
 	zone                                   *calendar.Zone // nil for UTC
-	extended                               bool
 }
 
 // MinInterval is the shortest time between two runs.
@@ -35,10 +34,6 @@ const allHours = 1<<24 - 1
 
 // String returns the text that Parse has read.
 func (s *Schedule) String() string { return s.text }
-
-// Extended reports whether the text has a time zone, a macro, a full name or a range that wraps around. Only locations with
-// feature.TimeZones can read these.
-func (s *Schedule) Extended() bool { return s.extended }
 
 // Next returns the first scheduled time after the given one, in Unix milliseconds.
 func (s *Schedule) Next(after int64) int64 {

@@ -22,12 +22,6 @@ const delayedPrefix = runPrefix + "d"
 
 func (r *Run) delayedEvents() state.Timers { return state.NewTimers(r.table, []byte(delayedPrefix)) }
 
-// HasDelayed reports whether a state table holds delayed events. The caller checks table.Err afterwards.
-func HasDelayed(table *state.Table) bool {
-	_, found := state.NewTimers(table, []byte(delayedPrefix)).Next()
-	return found
-}
-
 // deliveredAt returns the time of publication, or the due time if that is later.
 func (e *Event) deliveredAt() int64 {
 	if e.Due == 0 {
