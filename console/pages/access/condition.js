@@ -28,7 +28,6 @@ const shown = 5
 export async function matches(api, collection, condition, attributes, signal) {
   // Roles compare missing values and different types more strictly than queries do.
   const { filter } = await api.call('GET', `/role?condition=${encodeURIComponent(condition)}`, { signal })
-  if (!filter) throw new Error('This location runs an older version, which cannot count the matches.')
   const query = `RETURN {
     count: LENGTH(FOR d IN @@of FILTER (
 ${filter}

@@ -155,12 +155,7 @@ class Detail {
       const path = `/pipelines/${segment(this.name)}`
       const { signal } = this.stopping
       const { api } = this.context
-      const { result } = await api.call('PUT', path, { body: { active }, signal }).catch(async (error) => {
-        if (error.code !== 'bad-parameter' || !/\btext\b/.test(error.message)) throw error
-        // An older location requires the program. Sending it back can revert a concurrent deployment.
-        const { text } = (await api.call('GET', path, { signal })).result
-        return api.call('PUT', path, { body: { text, active }, signal })
-      })
+      const { result } = await api.call('PUT', path, { body: { active }, signal })
       this.deployed(result)
       this.context.toast('good', active ? `${visible(this.name)} is resumed` : `${visible(this.name)} is stopped. Its messages wait.`)
     } catch (error) {
