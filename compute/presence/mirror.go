@@ -7,8 +7,8 @@ import (
 )
 
 // Mirror keeps a copy of the guests (clients in presence rooms) of other locations while the connections to those locations are
-// open. Older releases send their guest list only once per connection, so when a fabric moves to another machine, its new Rooms
-// gets the list from the Mirror. The zero value is ready to use, and it is safe for concurrent use.
+// open. When a fabric moves to another machine, its new Rooms gets the lists from the Mirror, so that no guest is missing until the
+// other locations have sent them again. The zero value is ready to use, and it is safe for concurrent use.
 type Mirror struct {
 	mu    sync.Mutex
 	peers map[string]*room.Machine

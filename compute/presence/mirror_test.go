@@ -15,7 +15,7 @@ type pair struct {
 	rooms   map[string]*Rooms
 	pending []func()
 	mirror  Mirror // at fra
-	older   bool   // syd acts as an older version, which ignores requests for its guest list
+	silent  bool   // syd does not answer requests for its guest list
 }
 
 func (p *pair) open(name, peer string) *Rooms {
@@ -30,7 +30,7 @@ func (p *pair) open(name, peer string) *Rooms {
 }
 
 func (p *pair) deliver(from, to string, frame []byte) {
-	if p.older {
+	if p.silent {
 		frame = bytes.Replace(frame, []byte(`,"ask":true`), nil, 1)
 	}
 	if to == "fra" {
@@ -56,17 +56,17 @@ func (p *pair) expectGuests(want ...string) {
 			got = append(got, string(g.Data))
 		}
 		if slices.Sort(got); !slices.Equal(got, want) {
-			p.t.Errorf("older %v: %s has the guests %v, want %v", p.older, name, got, want)
+			p.t.Errorf("silent %v: %s has the guests %v, want %v", p.silent, name, got, want)
 		}
 	}
 }
 
-// A location that replaces its Rooms while the connection stays up learns the other's guests again: by request or, with an
-// older peer, from its Mirror.
+// A location that replaces its Rooms while the connection stays up learns the other's guests again: by request or, while
+// that is unanswered, from its Mirror.
 func TestReplacedRoomsRecoverRemoteGuests(t *testing.T) {
 	t.Parallel()
-	for _, older := range []bool{false, true} {
-		p := &pair{t: t, rooms: map[string]*Rooms{}, older: older}
+	for _, silent := range []bool{false, true} {
+		p := &pair{t: t, rooms: map[string]*Rooms{}, silent: silent}
 		before, syd := p.open("fra", "syd"), p.open("syd", "fra")
 		enter(t, before, "a", "1")
 		enter(t, syd, "a", "2")
@@ -74,7 +74,7 @@ func TestReplacedRoomsRecoverRemoteGuests(t *testing.T) {
 		p.expectGuests("1", "2")
 
 		after := p.open("fra", "syd")
-		if older {
+		if silent {
 			p.mirror.Replay(func(from string, frame []byte) { p.must(after.Receive(from, frame)) })
 		}
 		enter(t, after, "a", "4")
