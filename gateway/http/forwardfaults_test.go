@@ -14,20 +14,18 @@ import (
 	"github.com/selvedge-db/selvedge/api/credential"
 	"github.com/selvedge-db/selvedge/api/locationroute"
 	"github.com/selvedge-db/selvedge/api/machineroute"
-	"github.com/selvedge-db/selvedge/api/operation"
 	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/dispatch"
 	"github.com/selvedge-db/selvedge/dispatch/command"
 	"github.com/selvedge-db/selvedge/gateway/http/peer"
 	"github.com/selvedge-db/selvedge/internal/env"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/region"
 )
 
 func TestMemberRefusesAReadLabelledAsACount(t *testing.T) {
 	t.Parallel()
-	w := newRowsWorld(t, feature.Commands)
+	w := newRowsWorld(t)
 	w.good(202, "POST", base+"/document/c", `{"_key":"a","r":"eu"}`)
 	encoded := func(operation string) []byte {
 		c := command.NewEncoder(nil)
@@ -46,17 +44,15 @@ func TestMemberRefusesAReadLabelledAsACount(t *testing.T) {
 
 func TestFailedForwardingIsAudited(t *testing.T) {
 	t.Parallel()
-	for _, level := range []uint32{feature.Commands, feature.Commands - 1} {
-		w := newRowsWorld(t, level)
-		for method := range w.handlers {
-			w.handlers[method] = func(context.Context, regional.Inbound) ([]byte, error) {
-				return nil, api.Fail(api.RegionUnreachable, "no member answers")
-			}
+	w := newRowsWorld(t)
+	for method := range w.handlers {
+		w.handlers[method] = func(context.Context, regional.Inbound) ([]byte, error) {
+			return nil, api.Fail(api.RegionUnreachable, "no member answers")
 		}
-		w.expectReply("no member answers", "PUT /collection/c/truncate", region.Header, "eu")
-		if got := w.auditEntries("operation=truncateCollection"); len(got) != 1 {
-			t.Errorf("level %d: want one entry: %q", level, got)
-		}
+	}
+	w.expectReply("no member answers", "PUT /collection/c/truncate", region.Header, "eu")
+	if got := w.auditEntries("operation=truncateCollection"); len(got) != 1 {
+		t.Errorf("want one entry: %q", got)
 	}
 }
 
@@ -86,7 +82,7 @@ func TestFollowerLeavesAFabricThatItLacksToTheOwner(t *testing.T) {
 
 func TestPartsRunWhileTheirBackendDrains(t *testing.T) {
 	t.Parallel()
-	w := newRowsWorld(t, feature.Commands)
+	w := newRowsWorld(t)
 	expired, cancel := context.WithCancel(t.Context())
 	cancel()
 	serve := w.handlers["command"]
@@ -119,25 +115,9 @@ func TestOpaqueRequestToAFrozenOwnerMeetsItsDeadline(t *testing.T) {
 	}
 }
 
-func TestRedirectedQueryCountsTheSameBesideAnOlderPeer(t *testing.T) {
-	t.Parallel()
-	var counted []uint64
-	for _, level := range []uint32{feature.Commands, feature.Commands - 1} {
-		w, queries := newRowsWorld(t, level), uint64(0)
-		w.expectReply(`"result":[1]`, `POST /cursor {"query":"INSERT {r: 'eu'} INTO c RETURN 1"}`)
-		for _, s := range []*Server{w.member, w.outsider} {
-			s.service.EachTenant(func(_ string, used api.UsageCounters) { queries += used.Requests[operation.Queries] })
-		}
-		counted = append(counted, queries)
-	}
-	if counted[0] != counted[1] {
-		t.Errorf("%d queries were counted, and %d beside an older peer", counted[0], counted[1])
-	}
-}
-
 func TestUntrustedCertificateIsNotVouchedFor(t *testing.T) {
 	t.Parallel()
-	w := newPublishWorld(t, feature.Commands)
+	w := newPublishWorld(t)
 	chain := []*x509.Certificate{w.certify("lamp")}
 	device := credential.Certificate(w.authorities, chain, time.UnixMilli(w.server.service.Now()))
 	if device.Proof().Holder.Scope == "" {

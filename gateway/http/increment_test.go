@@ -1,10 +1,7 @@
 package http
 
 import (
-	"strings"
 	"testing"
-
-	"github.com/selvedge-db/selvedge/internal/feature"
 )
 
 const incrementTotals = base + "/document/totals?overwriteMode=increment"
@@ -67,14 +64,4 @@ func TestIncrementUnderRowAndFieldRules(t *testing.T) {
 		{"POST", incrementTotals, `{"_key":"c","n":1,"owner":"bob"}`}}, ann...)
 	w.expectStatus(409, [][3]string{{"POST", incrementTotals, `{"_key":"b","n":1,"owner":"ann"}`}}, ann...)
 	expect("4")
-}
-
-func TestOlderMemberGetsNoBatchWithAnIncrement(t *testing.T) {
-	t.Parallel()
-	w := newRowsWorld(t, feature.Commands-1)
-	got := w.sendUnchecked("POST", base+"/batch/atomic",
-		`{"operations":[{"op":"insert","collection":"c","document":{"_key":"a","r":"eu","n":1},"options":{"overwriteMode":"increment"}}]}`)
-	if !strings.Contains(got.Body.String(), "increments of a batch") {
-		t.Errorf("got %d %s, want a refusal", got.Code, got.Body)
-	}
 }

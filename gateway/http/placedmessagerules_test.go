@@ -16,7 +16,6 @@ import (
 	"github.com/selvedge-db/selvedge/gateway/mqtt"
 )
 
-// A member below feature.Commands trusts the location that has the connection, so that one must apply the rules too.
 func TestRulesApplyToPublishingInRegions(t *testing.T) {
 	t.Parallel()
 	w := newRegionWorld(t)

@@ -9,6 +9,7 @@ import (
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/base64"
+	"encoding/gob"
 	"encoding/pem"
 	"fmt"
 	"log/slog"
@@ -27,7 +28,6 @@ import (
 	"github.com/selvedge-db/selvedge/api/operation"
 	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/gateway/mqtt"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -40,15 +40,15 @@ type publishWorld struct {
 	authorities []*credential.Authority
 }
 
-func newPublishWorld(t *testing.T, level uint32) *publishWorld {
+func newPublishWorld(t *testing.T) *publishWorld {
 	w := &publishWorld{regionWorld: newRegionWorld(t), onCall: func(string) error { return nil }}
 	w.good(202, "POST", ordersStream, `{"placement":{"by":"_key"}}`)
 	w.good(202, "POST", base+"/streams/news", "")
 	w.writer = w.caller("writer", `{"collections":{"orders":["read","write"],"news":["read","write"]}}`)
 	for method, serve := range w.handlers {
 		w.handlers[method] = func(ctx context.Context, in regional.Inbound) ([]byte, error) {
-			if method != "locate" && (method == "command") != (level >= feature.Commands) {
-				t.Errorf("a member of level %d gets the call %s", level, method)
+			if method != "command" {
+				t.Errorf("a member gets the call %s", method)
 			}
 			if err := w.onCall(in.Region); err != nil {
 				return nil, err
@@ -56,18 +56,8 @@ func newPublishWorld(t *testing.T, level uint32) *publishWorld {
 			return serve(ctx, in)
 		}
 	}
-	w.level.Store(level)
 	w.server = w.outsider
 	return w
-}
-
-func forEachPublishLevel(t *testing.T, test func(*testing.T, *publishWorld)) {
-	for _, level := range []uint32{feature.Commands - 1, feature.Commands} {
-		t.Run(fmt.Sprint("level ", level), func(t *testing.T) {
-			t.Parallel()
-			test(t, newPublishWorld(t, level))
-		})
-	}
 }
 
 func (w *publishWorld) stored(name string) value.Value {
@@ -86,50 +76,48 @@ func usIsDown(name string) error {
 
 func TestPublishingSplitsByRegion(t *testing.T) {
 	t.Parallel()
-	forEachPublishLevel(t, func(t *testing.T, w *publishWorld) {
-		const list = `[{"key":"eu:a","value":1,"due":5,"eventTime":6,"properties":{"p":"q"}},{"key":"us:a","value":2},{"key":"eu:a","value":3}]`
-		w.onCall = usIsDown
-		if a := w.call("POST", ordersStream+"/messages", list, "Idempotency-Key", "k"); !strings.Contains(a.body, "failed in us, and took effect in eu") {
-			t.Errorf("while us is down: %s", a.body)
+	w := newPublishWorld(t)
+	const list = `[{"key":"eu:a","value":1,"due":5,"eventTime":6,"properties":{"p":"q"}},{"key":"us:a","value":2},{"key":"eu:a","value":3}]`
+	w.onCall = usIsDown
+	if a := w.call("POST", ordersStream+"/messages", list, "Idempotency-Key", "k"); !strings.Contains(a.body, "failed in us, and took effect in eu") {
+		t.Errorf("while us is down: %s", a.body)
+	}
+	w.onCall = func(string) error { return nil }
+	ids := field(t, w.good(202, "POST", ordersStream+"/messages", list, "Idempotency-Key", "k"), "result").Items()
+	w.good(404, "POST", ordersStream+"/messages?global=false", list)
+	w.good(404, "POST", base+"/streams/c8locals.news/publish", "1")
+	w.good(400, "POST", ordersStream+"/messages", "[]")
+	w.good(404, "POST", ordersStream+"/messages", `[{"key":"eu:a","value":0},{"key":"mars:a","value":0}]`)
+	wantMessageValues(t, w.stored("eu"), "1 3")
+	w.good(202, "POST", ordersStream+"/publish?key=us:a;b", "\xff\xfe\x00")
+	w.good(202, "POST", ordersStream+"/messages", `[{"key":"us:c","payload":"MQ=="}]`)
+	all := w.stored("eu").String() + w.stored("us").String()
+	for _, want := range []string{`"due":5`, `"eventTime":6`, `"p":"q"`, ids[1].String() + `,"key":"us:a"`, `"us:a;b","payload":"//4A"`, `"payload":"MQ=="`} {
+		if !strings.Contains(all, want) {
+			t.Errorf("%s lacks %s", all, want)
 		}
-		w.onCall = func(string) error { return nil }
-		ids := field(t, w.good(202, "POST", ordersStream+"/messages", list, "Idempotency-Key", "k"), "result").Items()
-		w.good(404, "POST", ordersStream+"/messages?global=false", list)
-		w.good(404, "POST", base+"/streams/c8locals.news/publish", "1")
-		w.good(400, "POST", ordersStream+"/messages", "[]")
-		w.good(404, "POST", ordersStream+"/messages", `[{"key":"eu:a","value":0},{"key":"mars:a","value":0}]`)
-		wantMessageValues(t, w.stored("eu"), "1 3")
-		w.good(202, "POST", ordersStream+"/publish?key=us:a;b", "\xff\xfe\x00")
-		w.good(202, "POST", ordersStream+"/messages", `[{"key":"us:c","payload":"MQ=="}]`)
-		all := w.stored("eu").String() + w.stored("us").String()
-		for _, want := range []string{`"due":5`, `"eventTime":6`, `"p":"q"`, ids[1].String() + `,"key":"us:a"`, `"us:a;b","payload":"//4A"`, `"payload":"MQ=="`} {
-			if !strings.Contains(all, want) {
-				t.Errorf("%s lacks %s", all, want)
-			}
-		}
-	})
+	}
 }
 
 func TestEachFrameGetsItsOwnOutcome(t *testing.T) {
 	t.Parallel()
-	forEachPublishLevel(t, func(t *testing.T, w *publishWorld) {
-		w.onCall = usIsDown
-		socket, _ := w.dialStream(w.listen(), "producer", "", w.writer)
-		frames := [][2]string{
-			{`"key":"eu:a"`, `"messageId"`}, {`"key":"us:a"`, "region-unreachable"}, {`"key":"eu:a"`, `"messageId"`},
-			{`"key":"mars:a"`, "region-not-found"}, {`"key":"eu:a","properties":1`, "bad-parameter"}, {`"key":"eu:a"`, `"messageId"`},
+	w := newPublishWorld(t)
+	w.onCall = usIsDown
+	socket, _ := w.dialStream(w.listen(), "producer", "", w.writer)
+	frames := [][2]string{
+		{`"key":"eu:a"`, `"messageId"`}, {`"key":"us:a"`, "region-unreachable"}, {`"key":"eu:a"`, `"messageId"`},
+		{`"key":"mars:a"`, "region-not-found"}, {`"key":"eu:a","properties":1`, "bad-parameter"}, {`"key":"eu:a"`, `"messageId"`},
+	}
+	for i, frame := range frames {
+		text := fmt.Appendf(nil, `{%s,"payload":%q}`, frame[0], base64.StdEncoding.EncodeToString(fmt.Append(nil, i)))
+		_ = socket.Write(t.Context(), websocket.MessageText, text) // a failure shows in the answer
+	}
+	for _, frame := range frames {
+		if _, answer, err := socket.Read(t.Context()); !strings.Contains(string(answer), frame[1]) {
+			t.Errorf("%s: %s, %v", frame, answer, err)
 		}
-		for i, frame := range frames {
-			text := fmt.Appendf(nil, `{%s,"payload":%q}`, frame[0], base64.StdEncoding.EncodeToString(fmt.Append(nil, i)))
-			_ = socket.Write(t.Context(), websocket.MessageText, text) // a failure shows in the answer
-		}
-		for _, frame := range frames {
-			if _, answer, err := socket.Read(t.Context()); !strings.Contains(string(answer), frame[1]) {
-				t.Errorf("%s: %s, %v", frame, answer, err)
-			}
-		}
-		wantMessageValues(t, w.stored("eu"), "0 2 5")
-	})
+	}
+	wantMessageValues(t, w.stored("eu"), "0 2 5")
 }
 
 // pipedDevice is an MQTT client with a persistent session.
@@ -234,41 +222,40 @@ func (w *publishWorld) writesCounted() (writes uint64) {
 
 func TestFailedRegionRepeatsNoOtherMessage(t *testing.T) {
 	t.Parallel()
-	forEachPublishLevel(t, func(t *testing.T, w *publishWorld) {
-		d, before := w.connect(5, w.writerLogin()), w.writesCounted()
-		d.inOneBatch(func() {
-			d.publish(2, 1, "orders/mars:a")
-			d.publish(3, 2, "orders/eu:a")
-			d.publish(3, 2, "orders/eu:a")
-			d.publish(4, 1, "orders/eu:a")
-			d.publish(5, 1, "orders/us:a")
-			d.publish(6, 2, "news/a")
-			d.publish(7, 1, "orders/us:a")
-			d.publish(8, 1, "orders/eu:a")
-		})
-		d.expect("1 2:83 3:83 3:83 4 6 8")
-		if reason := w.readPacket(d.in); reason[0] != packets.ErrServerBusy.Code {
-			t.Errorf("DISCONNECT %x", reason)
-		}
-		d.close()
-		if counted := w.writesCounted() - before; counted != 2 {
-			t.Errorf("two batches count as %d writes", counted)
-		}
-		w.onCall = func(string) error { return nil }
-		d = w.connect(5, w.writerLogin())
+	w := newPublishWorld(t)
+	d, before := w.connect(5, w.writerLogin()), w.writesCounted()
+	d.inOneBatch(func() {
+		d.publish(2, 1, "orders/mars:a")
+		d.publish(3, 2, "orders/eu:a")
+		d.publish(3, 2, "orders/eu:a")
+		d.publish(4, 1, "orders/eu:a")
 		d.publish(5, 1, "orders/us:a")
 		d.publish(6, 2, "news/a")
 		d.publish(7, 1, "orders/us:a")
-		d.expect("5 6 7")
-		wantMessageValues(t, w.stored("eu"), "1 4 8")
-		wantMessageValues(t, w.stored("us"), "5 7")
-		wantMessageValues(t, w.good(200, "GET", base+"/streams/news/messages", ""), "6")
+		d.publish(8, 1, "orders/eu:a")
 	})
+	d.expect("1 2:83 3:83 3:83 4 6 8")
+	if reason := w.readPacket(d.in); reason[0] != packets.ErrServerBusy.Code {
+		t.Errorf("DISCONNECT %x", reason)
+	}
+	d.close()
+	if counted := w.writesCounted() - before; counted != 2 {
+		t.Errorf("two batches count as %d writes", counted)
+	}
+	w.onCall = func(string) error { return nil }
+	d = w.connect(5, w.writerLogin())
+	d.publish(5, 1, "orders/us:a")
+	d.publish(6, 2, "news/a")
+	d.publish(7, 1, "orders/us:a")
+	d.expect("5 6 7")
+	wantMessageValues(t, w.stored("eu"), "1 4 8")
+	wantMessageValues(t, w.stored("us"), "5 7")
+	wantMessageValues(t, w.good(200, "GET", base+"/streams/news/messages", ""), "6")
 }
 
 func TestNoMessageOvertakesARefusalInMQTT3(t *testing.T) {
 	t.Parallel()
-	w := newPublishWorld(t, feature.Commands)
+	w := newPublishWorld(t)
 	d := w.connect(4, w.writerLogin())
 	d.inOneBatch(func() {
 		for i, topic := range []string{"orders/eu:a", "orders/mars:a", "orders/eu:a", "news/a"} {
@@ -285,7 +272,7 @@ func TestNoMessageOvertakesARefusalInMQTT3(t *testing.T) {
 
 func TestWillsReachTheirRegionAfterDrain(t *testing.T) {
 	t.Parallel()
-	w := newPublishWorld(t, feature.Commands)
+	w := newPublishWorld(t)
 	for _, w.server = range []*Server{w.outsider, w.member} {
 		login := w.writerLogin()
 		login.WillFlag, login.WillRetain, login.WillTopic, login.WillPayload = true, true, "orders/eu:a", []byte("1")
@@ -339,7 +326,7 @@ func TestRegionChecksDevicesAgain(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			w := newPublishWorld(t, feature.Commands)
+			w := newPublishWorld(t)
 			w.good(200, "PUT", base+"/role/lamp", `{"topics":{"orders/eu:a":["publish"]}}`)
 			d := connect(w)
 			d.publish(1, 1, "orders/eu:a")
@@ -367,4 +354,25 @@ func TestRegionChecksDevicesAgain(t *testing.T) {
 			wantMessageValues(t, w.stored("eu"), "1")
 		})
 	}
+}
+
+// Version 0.4.0 sends the messages of a connection in this call until it has heard from all locations.
+func TestMemberServesThePublishCall(t *testing.T) {
+	t.Parallel()
+	w := newRegionWorld(t)
+	w.good(202, "POST", ordersStream, `{"placement":{"by":"_key"}}`)
+	var body bytes.Buffer
+	err := gob.NewEncoder(&body).Encode([]struct {
+		Stream, Key         string
+		Properties, Payload []byte
+		JSON                bool
+	}{{"orders", "eu:a", []byte("{}"), []byte("1"), true}})
+	if err == nil {
+		ref := regional.Ref{Tenant: "demo", Fabric: api.SystemFabric, Region: "eu"}
+		_, err = worldDirectory{world: w, location: "nyc"}.Call(t.Context(), ref, "publish", body.Bytes())
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	wantMessageValues(t, w.good(200, "GET", ordersStream+"/messages", "", euRegionHeader...), "1")
 }

@@ -153,11 +153,8 @@ func TestAdviceForALostReply(t *testing.T) {
 		hr.Header.Set(transactionHeader, test.transaction)
 		o := opaque{hr: hr}
 		o.describe()
-		if got, advice := o.trip.Operation.RetryAdvice(o.trip.Keyed, o.trip.InTransaction, false); got != test.repeatable {
+		if got, advice := o.trip.Operation.RetryAdvice(o.trip.Keyed, o.trip.InTransaction); got != test.repeatable {
 			t.Errorf("%+v: %s", test, advice)
-		}
-		if got, advice := o.trip.Operation.RetryAdvice(o.trip.Keyed, o.trip.InTransaction, true); got != (test.repeatable && test.key == "") {
-			t.Errorf("%+v with an older machine: %s", test, advice)
 		}
 	}
 	if got := newWorld(t).call("PUT", base+"/cursor/1", "", keyHeader, "k").header.Get(retryHeader); got != "unsafe" {

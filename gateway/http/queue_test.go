@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/api"
-	"github.com/selvedge-db/selvedge/internal/feature"
 )
 
 const (
@@ -111,15 +110,6 @@ func TestQueueAtAReadOnlyLocation(t *testing.T) {
 	wantQueueReply(t, send("1", 2, queuedRemove), "the clock is wrong")
 	f.AllowWrites("clock")
 	wantQueueReply(t, send("1", 2, queuedRemove), `"c/a"`)
-}
-
-func TestQueueNeedsItsLevel(t *testing.T) {
-	t.Parallel()
-	w := newRegionWorld(t)
-	w.level.Store(feature.Files - 1)
-	w.expectReply("upgrade-needed", "POST /queue/device-1 {}")
-	w.level.Store(feature.Files)
-	w.expectReply(`"pin"`, "POST /queue/device-1 {}")
 }
 
 func TestQueueLimitsTheRecordsOfReaders(t *testing.T) {

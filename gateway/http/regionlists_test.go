@@ -14,8 +14,6 @@ import (
 	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/dispatch"
 	"github.com/selvedge-db/selvedge/dispatch/command"
-	"github.com/selvedge-db/selvedge/errcode"
-	"github.com/selvedge-db/selvedge/internal/feature"
 )
 
 func newListWorld(t *testing.T) *regionWorld {
@@ -44,12 +42,12 @@ var collectionReads = map[string]string{
 	"GET /export/p?offset=1":                  `"site":"us"`,
 }
 
-func TestOlderMembersGiveTheSameCountsAndLists(t *testing.T) {
+func TestOutsidersGiveTheSameCountsAndLists(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, compareWithOlderMembers) // no time passes, so the figures of the points stay the same
+	synctest.Test(t, compareMemberAndOutsider) // no time passes, so the figures of the points stay the same
 }
 
-func compareWithOlderMembers(t *testing.T) {
+func compareMemberAndOutsider(t *testing.T) {
 	w := newListWorld(t)
 	first := map[string]string{}
 	readAll := func(place string) {
@@ -68,25 +66,14 @@ func compareWithOlderMembers(t *testing.T) {
 	w.server = w.outsider
 	readAll("at an outsider")
 	synctest.Wait() // the listings close their snapshots in the background, through the handlers
-	w.level.Store(feature.KeyValueGroups - 1)
-	serveCommand := w.handlers["command"]
-	delete(w.handlers, "command")
-	readAll("through an older member")
 
-	for _, header := range [][]string{nil, {"Selvedge-Region", "eu"}} {
-		if a := w.call("PUT", base+"/kv/c/truncate?groupID=g", "", header...); !strings.Contains(a.body, string(errcode.UpgradeNeeded)) {
-			t.Errorf("removal of a group with %v: %s", header, a.body)
-		}
-	}
 	w.good(200, "PUT", base+"/kv/c/truncate", "")
 	w.expectKV("count", "count", "0")
 	truncated := w.good(200, "PUT", base+"/collection/d/truncate", "", "Idempotency-Key", "k")
-	w.level.Store(0)
-	w.handlers["command"] = serveCommand
 	w.good(202, "POST", base+"/document/d", `{"_key":"eu:new"}`)
 	repeated := w.good(200, "PUT", base+"/collection/d/truncate", "", "Idempotency-Key", "k")
 	if n := field(t, w.good(200, "GET", base+"/collection/d/count", ""), "count"); n.String() != "1" || repeated.String() != truncated.String() {
-		t.Errorf("a truncation that is repeated after the upgrade leaves %s documents, and answers %s", n, repeated)
+		t.Errorf("a repeated truncation leaves %s documents, and answers %s", n, repeated)
 	}
 }
 

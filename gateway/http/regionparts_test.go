@@ -13,7 +13,6 @@ import (
 	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/dispatch"
 	"github.com/selvedge-db/selvedge/dispatch/command"
-	"github.com/selvedge-db/selvedge/internal/feature"
 )
 
 // delayMembers makes the clients use the outsider, whose calls take some time.
@@ -39,10 +38,7 @@ func TestSplitScansOutlastTheDefaultDeadline(t *testing.T) {
 		w.delayMembers(usual + 5*time.Second)
 		w.expectReply(`"code":200`, "GET /kv/c/groups")
 		w.expectReply("region-unreachable", "PUT /collection/d/truncate", deadlineHeader, "1s")
-		for _, level := range []uint32{feature.Commands, feature.Commands - 1} {
-			w.level.Store(level)
-			w.expectReply(`"code":200`, "PUT /collection/d/truncate")
-		}
+		w.expectReply(`"code":200`, "PUT /collection/d/truncate")
 		w.delayMembers(w.server.service.Limits().DeadlineMax)
 		w.expectReply("region-unreachable", "PUT /collection/d/truncate")
 	})
@@ -58,14 +54,6 @@ func TestShortListingOfASilentRegionTimesOut(t *testing.T) {
 			t.Error(a.body)
 		}
 	})
-}
-
-func TestGroupsOfRegionsNeedTheirLevel(t *testing.T) {
-	t.Parallel()
-	w := newListWorld(t)
-	w.level.Store(feature.KeyValueGroups - 1)
-	w.expectReply("upgrade-needed", "GET /kv/c/groups")
-	w.expectReply("upgrade-needed", `PUT /kv/c/groupID {"oldGroupID":"g","newGroupID":"h"}`)
 }
 
 func TestPointsAreListedInOnePage(t *testing.T) {
@@ -91,7 +79,7 @@ func TestPointsAreListedInOnePage(t *testing.T) {
 
 func TestRefusalOfAWholeRegionIsNotBisected(t *testing.T) {
 	t.Parallel()
-	w := newPublishWorld(t, feature.Commands)
+	w := newPublishWorld(t)
 	var calls atomic.Int32
 	serve := w.handlers["command"]
 	w.handlers["command"] = func(ctx context.Context, in regional.Inbound) ([]byte, error) {

@@ -1,33 +1,21 @@
 package http
 
 import (
-	"context"
 	"fmt"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
 
-	"github.com/selvedge-db/selvedge/api/regional"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/region"
 )
 
 // newRowsWorld has placed collections of each kind. Its clients use the outsider.
-func newRowsWorld(t *testing.T, level uint32) *regionWorld {
+func newRowsWorld(t *testing.T) *regionWorld {
 	w := newRegionWorld(t)
 	w.good(200, "POST", base+"/collection", `{"name":"c","placement":{"by":"r"}}`)
 	w.good(200, "POST", base+"/kv/k", `{"placement":{"shardBy":"_key","shards":2}}`)
 	w.good(200, "POST", base+"/collection", `{"name":"p","placement":{"by":"r"},"timeseries":{"series":["r"],"time":"t","values":["v"]}}`)
-	for method, serve := range w.handlers {
-		w.handlers[method] = func(ctx context.Context, in regional.Inbound) ([]byte, error) {
-			if method == "command" && w.level.Load() < feature.Commands {
-				t.Error("an older member gets a command")
-			}
-			return serve(ctx, in)
-		}
-	}
-	w.level.Store(level)
 	w.server = w.outsider
 	return w
 }
@@ -64,13 +52,13 @@ var rowSteps = [][2]string{
 
 func TestPartsGiveTheSameRepliesByEveryWay(t *testing.T) {
 	t.Parallel()
-	local, commands, rest := newRowsWorld(t, feature.Commands), newRowsWorld(t, feature.Commands), newRowsWorld(t, feature.Commands-1)
+	local, commands := newRowsWorld(t), newRowsWorld(t)
 	local.server = local.member
 	revisions := regexp.MustCompile(`(ev":"|revision )[^" ]+`)
 	for _, step := range rowSteps {
 		words := strings.SplitN(step[0], " ", 3)
 		var replies []string
-		for _, w := range []*regionWorld{local, commands, rest} {
+		for _, w := range []*regionWorld{local, commands} {
 			got := w.sendUnchecked(words[0], base+words[1], words[2])
 			replies = append(replies, fmt.Sprintf("%d %s %s", got.Code, revisions.ReplaceAllString(got.Body.String(), "$1"), got.Header().Get("X-C8-Error-Codes")))
 		}
@@ -80,20 +68,19 @@ func TestPartsGiveTheSameRepliesByEveryWay(t *testing.T) {
 	}
 }
 
-func TestPartsRepeatedAcrossAnUpgradeWriteOnce(t *testing.T) {
+func TestRepeatedPartsWriteOnce(t *testing.T) {
 	t.Parallel()
-	w := newRowsWorld(t, feature.Commands-1)
+	w := newRowsWorld(t)
 	for range 2 {
 		w.good(202, "POST", base+"/document/c", `[{"r":"eu"},{"r":"us","n":1.50}]`, "Idempotency-Key", "bulk")
 		w.expectReply(`"created":2`, `POST /import?collection=c&type=list [{"r":"eu"},{"r":"us"}]`, "Idempotency-Key", "import")
-		w.level.Store(feature.Commands)
 	}
 	w.expectReply(`"count":4`, "GET /collection/c/count")
 }
 
 func TestPartsShareTheLimitOnBytes(t *testing.T) {
 	t.Parallel()
-	w := newRowsWorld(t, feature.Commands)
+	w := newRowsWorld(t)
 	w.config.Limits.BodyBytes = 1000
 	w.server = w.startServer("fra")
 	for _, name := range []string{"eu", "us"} {
@@ -105,7 +92,7 @@ func TestPartsShareTheLimitOnBytes(t *testing.T) {
 
 func TestRefusedKeyValuesAreAudited(t *testing.T) {
 	t.Parallel()
-	w := newRowsWorld(t, feature.Commands)
+	w := newRowsWorld(t)
 	w.server = w.member
 	w.good(200, "POST", base+"/kv/global", "")
 	bob := w.caller("bob", `{"fabric":["read","write"],"rows":{"k":"d.value == 1","global":"d.value == 1"}}`)
@@ -120,7 +107,7 @@ func TestRefusedKeyValuesAreAudited(t *testing.T) {
 
 func TestImportEmptiesNoRegionWithoutTheRight(t *testing.T) {
 	t.Parallel()
-	w := newRowsWorld(t, feature.Commands)
+	w := newRowsWorld(t)
 	w.good(202, "POST", base+"/document/c", `{"r":"us"}`)
 	const overwrite = `POST /import?collection=c&type=list&overwrite=true [{"r":"eu"},{"r":"eu"}]`
 	w.expectReply(`"code":403`, overwrite, w.caller("bob", `{"fabric":["read","write"]}`)...)

@@ -14,7 +14,6 @@ import (
 	"github.com/selvedge-db/selvedge/compute/matview"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/env"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -93,22 +92,6 @@ func TestScoresAcrossRegionsNeedForward(t *testing.T) {
 	}
 	if own := w.rowsOf(bestDishes, euRegionHeader...); !strings.HasPrefix(own, "[[0,") || strings.HasPrefix(all, strings.TrimSuffix(own, "]")) {
 		t.Errorf("eu alone has %s, and all regions have %s", own, all)
-	}
-}
-
-// Members of an earlier version know no request for a search, so no index may exist that would cause one.
-func TestOlderLocationPreventsSearchIndexesOfShards(t *testing.T) {
-	t.Parallel()
-	w := newRegionWorld(t)
-	w.level.Store(feature.Search - 1)
-	w.good(200, "POST", base+"/collection", `{"name":"dishes"`+inShards+`}`)
-	for path, body := range map[string]string{
-		"/index?collection=dishes": `{"type":"inverted","fields":["text"]}`,
-		"/view":                    `{"name":"menu","type":"arangosearch","links":{"dishes":` + dishLink + `}}`,
-	} {
-		if got := w.call("POST", base+path, body); !strings.Contains(got.body, "upgrade-needed") {
-			t.Errorf("%s: %s", path, got.body)
-		}
 	}
 }
 
