@@ -300,7 +300,7 @@ func (t *Trip) advise(e *api.Error) error {
 	if t.isReadingQuery() {
 		return e.WithAdvice(true, "The query has written nothing. Repeat it.")
 	}
-	return e.WithAdvice(t.Operation.RetryAdvice(t.Keyed, t.InTransaction, false))
+	return e.WithAdvice(t.Operation.RetryAdvice(t.Keyed, t.InTransaction))
 }
 
 // unreached is the error of a request that no machine has taken. The last Elsewhere may be nil.
