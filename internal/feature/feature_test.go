@@ -13,16 +13,8 @@ import (
 // Released versions announce these numbers.
 func TestLevelsKeepTheirNumbers(t *testing.T) {
 	t.Parallel()
-	levels := []uint32{feature.Forms, feature.Eager, feature.Promises, feature.Roles, feature.Streams, feature.Compaction, feature.Strippable,
-		feature.GlobalSubscriptions, feature.Materialized, feature.Events, feature.Trees, feature.Functions, feature.Generators,
-		feature.PackedSessions, feature.Handover, feature.ChunkRecords, feature.TimeZones, feature.Topics, feature.Webhooks}
-	if got, want := fmt.Sprint(levels), "[2 3 4 5 6 7 8 9 10 11 13 14 15 16 17 18 19 20 21]"; got != want {
+	if got, want := fmt.Sprint(feature.Oldest, feature.Repairs), "36 37"; got != want {
 		t.Errorf("the levels are %s, want %s", got, want)
-	}
-	for _, level := range append(levels, feature.Current) {
-		if feature.Name(level) == "" {
-			t.Errorf("level %d has no name", level)
-		}
 	}
 }
 
@@ -34,12 +26,10 @@ func TestRequire(t *testing.T) {
 		lowest []uint32 // the members' lowest level at each poll, 0 if unknown; the last value repeats
 		want   string
 	}{
-		{"all have it", feature.Streams, []uint32{feature.Streams}, "<nil>"},
-		{"an older member", feature.Streams, []uint32{feature.Streams - 1}, "fabric shop runs a version that does not know streams, and "},
-		{"a member is heard late", feature.Streams, []uint32{0, 0, feature.Current}, "<nil>"},
-		{"a member is never heard", feature.Streams, []uint32{0}, "cannot be reached"},
-		{"roles during an outage", feature.Roles, []uint32{0}, "<nil>"},
-		{"roles with an older member", feature.Roles, []uint32{feature.Roles - 1}, "does not know roles"},
+		{"all have it", feature.Repairs, []uint32{feature.Repairs}, "<nil>"},
+		{"an older member", feature.Repairs, []uint32{feature.Oldest}, "fabric shop needs 0.5.0"},
+		{"a member is heard late", feature.Repairs, []uint32{0, 0, feature.Current}, "<nil>"},
+		{"a member is never heard", feature.Repairs, []uint32{0}, "cannot be reached"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			polls := 0
