@@ -15,6 +15,9 @@ import (
 // sides still name the lost one, so an erasure searches all regions for them. To bridge longer gaps, a record lists all earlier names.
 // Older versions do not store that list.
 
+// untracedHelp ends the problem of a receipt whose gap no record can bridge.
+const untracedHelp = ". A release before 0.4.0 has recorded too little to tell it from others who moved that way, so the receipt stays open until they are erased too"
+
 // earlierNames returns the known names that the subject had before this one, the oldest first.
 func (r *record) earlierNames() []Link {
 	if len(r.Earlier) == 0 && r.Arrived && len(r.Links) > 0 {
@@ -154,7 +157,7 @@ func (c *chainErasure) laterName(ctx context.Context, lost Link) (later Link, fo
 		c.doubt = &Part{Link: lost, State: Pending, Problem: redactError(err)}
 	case n.Untraced != "":
 		c.doubt = &Part{Link: lost, State: Pending,
-			Problem: "the data subject may have moved on through the dropped region " + n.Untraced + ": erase it under its latest name"}
+			Problem: "the data subject may have moved on through the dropped region " + n.Untraced + ": erase it under its latest name" + untracedHelp}
 	}
 	return Link{}, false
 }
@@ -228,7 +231,7 @@ func (c *chainErasure) part(ctx context.Context, l Link, isLatest bool) (Part, e
 		p.Links = n.Before
 		if len(n.Before) == 0 && n.Departed != "" && l != c.first {
 			c.doubt = &Part{Link: l, State: Pending,
-				Problem: "the data subject may have come from region " + n.Departed + " through dropped regions: erase it under its name there"}
+				Problem: "the data subject may have come from region " + n.Departed + " through dropped regions: erase it under its name there" + untracedHelp}
 		}
 	}
 	for _, name := range p.Links {

@@ -89,6 +89,32 @@ func TestReceiptIsIncompleteWhileAnOlderChainMayContinue(t *testing.T) {
 	}
 }
 
+// No record says which of the two subjects that left eu is which of the two in us.
+func TestReceiptSaysThatAnOlderChainCannotBeToldFromAnother(t *testing.T) {
+	t.Parallel()
+	withFixture(t, func(w *fixture) {
+		latest := w.moveThrough([]string{"uk", "ch"}, true)
+		for s, other := range map[*testRegion]record{
+			w.eu: {State: region.Closed, To: "uk:b", Next: LinkTo("uk:b")},
+			w.us: {Arrived: true, Links: []Link{LinkTo("ch:b")}},
+		} {
+			other.Version, other.hash = 1, region.RecordKey(s.name+":bo")
+			w.check(s.commit(w.Context(), func(*State) (*fabric.Transaction, error) { return other.transaction(), nil }))
+		}
+		defer w.start()()
+		for _, name := range []string{"eu:ana", latest, "eu:ana"} {
+			if r := w.erase(name, true); r.Complete || !strings.HasSuffix(r.Regions[len(r.Regions)-1].Problem, untracedHelp) {
+				w.Fatalf("%s: %+v", name, r)
+			}
+		}
+		w.us.wantDocuments()
+		w.erase("us:bo", true)
+		if r := w.erase("eu:ana", true); !r.Complete {
+			w.Fatalf("after the other's erasure: %+v", r)
+		}
+	})
+}
+
 func TestErasureFollowsAMoveOutOfARecreatedRegion(t *testing.T) {
 	t.Parallel()
 	withFixture(t, func(w *fixture) {
