@@ -9,8 +9,6 @@ import (
 
 	"github.com/golang-jwt/jwt/v5"
 
-	"github.com/selvedge-db/selvedge/access/policy"
-	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -104,15 +102,4 @@ func (h *CertificateHolder) Identify(a *Access) (Identity, error) {
 		Tenant: tenant, User: RootUser, Scope: h.Scope, Subject: certificatePrefix + h.Subject, Home: isOperatorTenant,
 		Less: true, // fewer rights than User has
 	}, nil
-}
-
-// HasTopicRoles reports whether any role has MQTT topic patterns; system is the fabric that stores users and roles. This matters in a
-// cluster of mixed versions: a server older than feature.Topics would refuse every request of a caller with such a role.
-func HasTopicRoles(system *fabric.Fabric) (found bool, err error) {
-	r := records{system: system}
-	err = r.scan(rolesCollection, "", func(doc value.Value) {
-		role, parseErr := policy.ParseRole(roleOf(doc).Rules)
-		found = found || parseErr == nil && role.HasTopics()
-	})
-	return found, err
 }

@@ -163,22 +163,6 @@ func (b *rolebook) Limited(h Holder) (bool, error) {
 	return u != nil && !u.held.limited(), err
 }
 
-// HasLimitedHolders reports whether the system fabric has a user or key with roles or grants. A server version that
-// predates roles would give that holder all rights.
-func HasLimitedHolders(system *fabric.Fabric) (found bool, err error) {
-	r := records{system: system}
-	for _, collection := range []string{usersCollection, keysCollection} {
-		err := r.scan(collection, "", func(doc value.Value) {
-			h := privilegesOf(doc)
-			found = found || h.limited()
-		})
-		if found || err != nil {
-			return found, err
-		}
-	}
-	return false, nil
-}
-
 // RolesOf returns a holder's roles in a fabric. set is false if its roles were never set.
 func (b *rolebook) RolesOf(h Holder, fabric string) (roles []string, set bool, err error) {
 	stored, err := b.findPrivileges(h)

@@ -11,7 +11,6 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/changelog"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -61,22 +60,6 @@ func fabricMarkersOf(doc value.Value) map[string][]fabricMarker {
 		}
 	}
 	return markers
-}
-
-// HasAssignmentMarkers reports whether the system fabric relies on markers, which a version below feature.AssignmentMarkers would
-// ignore. It returns false while a location is known to run such a version, because that location must be able to rejoin from its backup.
-func HasAssignmentMarkers(system *fabric.Fabric) (found bool, err error) {
-	if feature.Lacks(system.FeatureLevel(), feature.AssignmentMarkers) {
-		return false, nil
-	}
-	r := records{system: system}
-	for _, collection := range []string{rolesCollection, usersCollection, keysCollection} {
-		err := r.scan(collection, "", func(doc value.Value) { found = found || len(fabricMarkersOf(doc)) > 0 })
-		if found || err != nil {
-			return found, err
-		}
-	}
-	return false, nil
 }
 
 // markerRemovals returns the patch that removes markers.

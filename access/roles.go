@@ -86,17 +86,6 @@ func (b *rolebook) SetRole(ctx context.Context, tenant, fabricName string, r Rol
 	return err
 }
 
-// HasMembershipRoles reports whether the system fabric has a role that looks up attributes in a collection (policy.Membership).
-// A version below feature.Applications would refuse every request of a caller with such a role.
-func HasMembershipRoles(system *fabric.Fabric) (found bool, err error) {
-	r := records{system: system}
-	err = r.scan(rolesCollection, "", func(doc value.Value) {
-		_, has := roleOf(doc).Rules.Get("memberships")
-		found = found || has
-	})
-	return found, err
-}
-
 func roleOf(doc value.Value) Role {
 	rules, _ := doc.Get("rules")
 	return Role{Name: text(doc, "role"), Rules: rules}

@@ -1,7 +1,6 @@
 package access
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"maps"
@@ -9,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/selvedge-db/selvedge/access/policy"
-	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/streamname"
 )
 
@@ -179,22 +177,6 @@ func (b *rolebook) SetStreamGrant(ctx context.Context, h Holder, s Subject, l Le
 	}
 	changes[s.resource()] = l
 	return b.assign(ctx, h, s.Fabric, nil, changes)
-}
-
-// HasLevelsOfOneStream reports whether a system fabric has a level that needs feature.ReferenceWorkers.
-func HasLevelsOfOneStream(system *fabric.Fabric) (found bool, err error) {
-	v := system.View()
-	defer func() { _ = v.Close() }()
-	for _, collection := range []string{usersCollection, keysCollection} {
-		if _, exists := v.Collection(collection); !exists || found || err != nil {
-			continue
-		}
-		err = v.Each(collection, "", false, func(d fabric.Document) bool {
-			found = bytes.Contains(d.Text, []byte(`"`+kindExisting+"/")) || bytes.Contains(d.Text, []byte(`"`+kindExpected+"/"))
-			return !found
-		})
-	}
-	return found, err
 }
 
 // cappedStreamLevels is streamLevels with caps: the upper bounds that grants for all fabrics impose. It rekeys levels and caps before it

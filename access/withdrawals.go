@@ -9,7 +9,6 @@ import (
 	"github.com/selvedge-db/selvedge/access/policy"
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/fabric"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -176,9 +175,6 @@ func (r *records) isAlone() bool {
 	return len(locations.Counted()) == 1
 }
 
-// RecordUpgrade does nothing.
-func RecordUpgrade(context.Context, *fabric.Fabric) error { return nil }
-
 func versionPrefixOf(origin clock.Origin) string { return fmt.Sprintf("%s%d:", versionPrefix, origin) }
 
 // newVersion returns the member for a write of a setting. A sole location needs none.
@@ -258,20 +254,4 @@ func (b *rolebook) update(ctx context.Context, w fabric.Write, notFound error) e
 			return err
 		}
 	}
-}
-
-// HasWithdrawals reports whether the system fabric has versions or removed records, which a release below feature.Withdrawals would
-// misread. Like HasAssignmentMarkers, it returns false while such a release is known to be a member.
-func HasWithdrawals(system *fabric.Fabric) (found bool, err error) {
-	if feature.Lacks(system.FeatureLevel(), feature.Withdrawals) {
-		return false, nil
-	}
-	r := records{system: system}
-	for _, collection := range []string{rolesCollection, usersCollection, keysCollection, tenantsCollection} {
-		err := r.scanStored(collection, "", func(doc value.Value) { found = found || isRemoved(collection, doc) || len(versionsOf(doc)) > 0 })
-		if found || err != nil {
-			return found, err
-		}
-	}
-	return false, nil
 }

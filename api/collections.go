@@ -237,15 +237,12 @@ func (s *Service) CreateCollection(ctx context.Context, c *Call, r CollectionReq
 	if err != nil {
 		return CollectionInfo{}, err
 	}
-	if _, err := (fabric.SchemaDeclaration{Collection: &spec, Schema: r.Schema, Restore: r.RestoreSchema}).Check(ctx, c.Fabric); err != nil {
+	if _, err := (fabric.SchemaDeclaration{Collection: &spec, Schema: r.Schema, Restore: r.RestoreSchema}).Check(c.Fabric); err != nil {
 		return CollectionInfo{}, AsError(err)
 	}
 	declared, err := declarations(r.CRDT)
 	if err != nil {
 		return CollectionInfo{}, err
-	}
-	if err := c.Fabric.Promises().RequireBounds(ctx, declared); err != nil {
-		return CollectionInfo{}, AsError(err)
 	}
 	if err := checkCountLimit(s, c, "collections", func() int64 { return collectionsOf(c.Fabric) }); err != nil {
 		return CollectionInfo{}, err
@@ -482,7 +479,7 @@ func (s *Service) SetProperties(ctx context.Context, c *Call, name string, p Pro
 	}
 	var err error
 	if p.Schema != nil {
-		if change.Extra[extraSchema], err = (fabric.SchemaDeclaration{Collection: &got.CollectionSpec, Schema: *p.Schema, Restore: p.RestoreSchema}).Check(ctx, c.Fabric); err != nil {
+		if change.Extra[extraSchema], err = (fabric.SchemaDeclaration{Collection: &got.CollectionSpec, Schema: *p.Schema, Restore: p.RestoreSchema}).Check(c.Fabric); err != nil {
 			return CollectionInfo{}, AsError(err)
 		}
 	}
@@ -493,9 +490,6 @@ func (s *Service) SetProperties(ctx context.Context, c *Call, name string, p Pro
 	}
 	if change.CRDT, err = newDeclarations(got, p.CRDT); err != nil {
 		return CollectionInfo{}, err
-	}
-	if err := c.Fabric.Promises().RequireBounds(ctx, change.CRDT); err != nil {
-		return CollectionInfo{}, AsError(err)
 	}
 	if change.Declaration, err = p.Promises.declare(c, name); err != nil {
 		return CollectionInfo{}, err

@@ -1,8 +1,6 @@
 package fabric
 
 import (
-	"context"
-
 	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/validation"
 	"github.com/selvedge-db/selvedge/value"
@@ -17,7 +15,7 @@ type SchemaDeclaration struct {
 
 // Check validates the schema and returns its text, as ParseSchema does. A rule that is new to the collection is also refused if
 // the validator would ignore one of its keywords (except in a restore).
-func (d SchemaDeclaration) Check(ctx context.Context, f *Fabric) (string, error) {
+func (d SchemaDeclaration) Check(f *Fabric) (string, error) {
 	text, err := ParseSchema(d.Schema)
 	if err != nil || text == "" {
 		return "", err
@@ -34,20 +32,6 @@ func (d SchemaDeclaration) Check(ctx context.Context, f *Fabric) (string, error)
 		return "", failure(SchemaInvalid, "%v", err).from(err)
 	}
 	return text, nil
-}
-
-// HasLargeClasses reports whether the rule of a replicated collection has a pattern that repeats a large character class many
-// times, which needs feature.LargeClasses.
-func HasLargeClasses(collections []*Collection) bool {
-	for _, c := range collections {
-		if c.Local || c.Validator == nil {
-			continue
-		}
-		if rule, err := validation.Compile(storedRule(c)); err == nil && rule.HasLargeClasses() {
-			return true
-		}
-	}
-	return false
 }
 
 // storedRule returns the JSON Schema of a collection, or null.

@@ -1,8 +1,6 @@
 package fabric
 
 import (
-	"context"
-
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/crdt"
 	"github.com/selvedge-db/selvedge/fabric/layout"
@@ -133,11 +131,6 @@ func (a *escrowAccount) total(c *Core, o clock.Origin, side crdt.Sides) int64 {
 		}
 	}
 	return sum
-}
-
-// RequireBounds fails if one of the field declarations has bounds and some member runs a version without bounded counters.
-func (ps *Promises) RequireBounds(ctx context.Context, declarations map[string]value.Value) error {
-	return nil
 }
 
 // prepareBounds extends a schema change that declares bounded counters, so that it names this location as the holder of their initial

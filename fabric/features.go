@@ -34,9 +34,6 @@ func (f *Fabric) Require(ctx context.Context, level uint32) error {
 	return nil
 }
 
-// JoinLevel returns 0.
-func (f *Fabric) JoinLevel() uint32 { return 0 }
-
 func hasFilesOrQueues(s *schema.Schema) bool {
 	_, files := s.Collection(blob.Chunks)
 	_, queues := s.Collection("_system.devices")

@@ -127,7 +127,7 @@ func TestFollowerViewsMatchTheirVector(t *testing.T) {
 		if err != nil || newest[0].Stamp.Time != v.Vector().At(1) {
 			t.Errorf("a view at %s shows %v: %v", v.Vector(), newest, err)
 		}
-		_, _, _ = f.Status(), f.Progress(), f.JoinLevel()
+		_, _, _ = f.Status(), f.Progress(), fabric.LastKnownLevel(f)
 	}
 	reopen := func() {
 		cfg := configOf(1)

@@ -16,7 +16,6 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/fabric/sequencer"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/store/kv"
 )
 
@@ -56,7 +55,6 @@ type Snapshot struct {
 	local  map[uint32]bool // numbers of local collections
 	starts [][]byte        // first key of each chunk, as far as known; nil key = end
 
-	fillsExpiry    bool // it has the build that follows the drop of a ttl index, which the receiver must complete
 	hasSearchIndex bool // those of local collections stay here
 }
 
@@ -68,7 +66,7 @@ type keyRange struct{ lower, upper []byte }
 func (c *Core) OpenSnapshot(id string) (*Snapshot, error) {
 	stored := c.truncations.store.DB // the receiver gets the states of truncations, and masks the records itself
 	s := &Snapshot{core: c, id: id, reader: stored.Snapshot(), vector: c.pub.vector, number: c.pub.number, local: map[uint32]bool{}}
-	s.fillsExpiry, s.hasSearchIndex = fillsReplicatedExpiry(c.pub.schema), hasReplicatedSearchIndex(c.pub.schema)
+	s.hasSearchIndex = hasReplicatedSearchIndex(c.pub.schema)
 	s.leave(c.keys.Space(nil, layout.Order))
 	s.leave(c.keys.Space(nil, layout.Redo))
 	for _, name := range []byte{layout.StateIdentity, layout.StatePartial, layout.StateLine, layout.StateBase} {
@@ -88,15 +86,6 @@ func (c *Core) OpenSnapshot(id string) (*Snapshot, error) {
 	s.skip = sorted(s.skip)
 	s.starts = [][]byte{c.keys.Space(nil, 0)[:layout.PrefixLen]}
 	return s, nil
-}
-
-// ForLevel fails if a location with that feature level could not use the snapshot. The receiver then asks again.
-func (s *Snapshot) ForLevel(level uint32) error {
-	if s.fillsExpiry && level < feature.Repairs {
-		return failure(UpgradeNeeded, "the location that asks for a snapshot runs a version that cannot complete the drop of a ttl index: "+
-			"wait until this location has, or upgrade that one")
-	}
-	return nil
 }
 
 // sorted orders ranges, and drops those within others, so that the last one that begins at or before a key is the only

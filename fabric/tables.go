@@ -67,9 +67,6 @@ func (ts *Tables) MayGrow(bytes int64) bool {
 	return bytes < ts.MaxBytes() && (f == nil || f.cfg.CheckGrowth == nil || f.cfg.CheckGrowth() == nil)
 }
 
-// Replicates returns true.
-func (ts *Tables) Replicates() bool { return true }
-
 // NewScratch names a new local table that is deleted when the fabric is opened again, or replaced by a snapshot.
 func (ts *Tables) NewScratch() TableID {
 	return TableID{strconv.FormatUint(ts.scratches.Add(1), 36), layout.LocalScope, tableOwner{kind: ownedByCore, key: ts.coreID()}}

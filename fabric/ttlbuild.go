@@ -28,11 +28,6 @@ func buildsExpiry(coll *schema.Collection) bool {
 	return coll.FillsExpiry || slices.ContainsFunc(coll.Indexes, func(x schema.Index) bool { return x.Type == schema.TTL && !x.Ready })
 }
 
-// fillsReplicatedExpiry reports whether a snapshot may lack the expiry entries of a build that follows a drop, which needs feature.Repairs.
-func fillsReplicatedExpiry(s *schema.Schema) bool {
-	return slices.ContainsFunc(s.WithUpkeep(), func(coll *schema.Collection) bool { return !coll.Local && coll.FillsExpiry })
-}
-
 // defersExpiry reports whether the expiry entries of a changed rule are left to a build.
 func defersExpiry(c *Core, was, now *schema.Collection) (bool, error) {
 	if now.FillsExpiry || dropsTTL(was, now) {

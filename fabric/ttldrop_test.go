@@ -13,7 +13,6 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/index"
 	"github.com/selvedge-db/selvedge/fabric/layout"
 	"github.com/selvedge-db/selvedge/fabric/schema"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/internal/testsize"
 	"github.com/selvedge-db/selvedge/store/kv"
 	"github.com/selvedge-db/selvedge/store/kv/memory"
@@ -221,9 +220,6 @@ func TestDropOfATTLIndexBesideExpireAtReadsFewDocuments(t *testing.T) {
 	a.dropFirstIndex()
 	if exchange(all); *reads > documents/2 {
 		t.Errorf("%d reads", *reads)
-	}
-	if snapshot, err := a.core.OpenSnapshot("older"); err != nil || fabric.CodeOf(snapshot.ForLevel(feature.Repairs-1)) != fabric.UpgradeNeeded || snapshot.Close() != nil {
-		t.Errorf("an older version gets a snapshot without all expiry entries: %v", err)
 	}
 	record, _, err := a.db.Get(append(layout.NewKeys(3).State(layout.StateIndex), a.definitionOf("c").Identity().Text()+"\x00#expiry"...))
 	if err != nil || len(record) != 5 || record[4] != index.Filling {

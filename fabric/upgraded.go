@@ -21,9 +21,6 @@ const (
 	repairsMarkers  = 4
 )
 
-// MergesDefinitions returns true.
-func (f *Fabric) MergesDefinitions() bool { return true }
-
 // lastKnownLevel is Fabric.FeatureLevel or, while that is unknown, feature.Repairs if all members had that before the restart. It may be 0.
 func lastKnownLevel(f *Fabric) uint32 {
 	if level := f.FeatureLevel(); level != 0 {

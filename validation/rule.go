@@ -19,7 +19,6 @@ type Rule struct {
 	remainingSteps int   // budget of the current check
 	fallback       bool  // the rule names no draft, and is not valid in the newest one
 	ignored        error // see Ignored
-	largeClasses   bool  // see HasLargeClasses
 }
 
 // These constants limit the steps of a check. A step is the application of one subschema, or the inspection of one object
@@ -46,9 +45,6 @@ func Compile(rule value.Value) (*Rule, error) {
 	return compileAnyDraft(rule, true)
 }
 
-// HasLargeClasses reports whether the rule has a pattern that versions below feature.LargeClasses cannot compile.
-func (r *Rule) HasLargeClasses() bool { return r.largeClasses }
-
 func compileAnyDraft(rule value.Value, largeClasses bool) (*Rule, error) {
 	size := 0
 	text := toLibraryValue(rule, &size)
@@ -71,7 +67,7 @@ func compileAnyDraft(rule value.Value, largeClasses bool) (*Rule, error) {
 
 func compile(doc any, draft *jsonschema.Draft, largeClasses bool) (*Rule, error) {
 	const ruleURL = "urn:selvedge:rule"
-	r := &Rule{fallback: draft != jsonschema.Draft2020, largeClasses: largeClasses}
+	r := &Rule{fallback: draft != jsonschema.Draft2020}
 	c := jsonschema.NewCompiler()
 	c.DefaultDraft(draft)
 	c.UseLoader(noLoader{})

@@ -78,12 +78,6 @@ func checkPattern(pattern string) string {
 	return ""
 }
 
-// HasTopics reports whether the role has the member "topics", which releases older than feature.Topics cannot read.
-func (r *Role) HasTopics() bool {
-	_, ok := r.text.Get("topics")
-	return ok
-}
-
 // bindTopics substitutes the caller's attributes into the topic patterns of all roles. memberships holds further attributes
 // that were looked up in collections, such as the caller's teams. A pattern with an unusable attribute grants nothing.
 func bindTopics(roles []Role, attributes value.Value, memberships map[string]value.Value) (grants []topicGrant) {
