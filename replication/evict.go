@@ -88,6 +88,11 @@ func (m *Machine) needs(deps clock.Vector) {
 func (m *Machine) findNeeds() {
 	for _, o := range m.origins {
 		o.need = 0
+		// A compact entry names only some of its dependencies. The entries of leaving members that it waits for name the rest, so
+		// ready must look at those again.
+		if o.state == member.Evicting && o.block.why == onDependency {
+			o.block = block{}
+		}
 	}
 	if len(m.evict.leaving) == 0 {
 		m.evict.reports, m.evict.told = nil, nil
