@@ -40,7 +40,7 @@ func Copy(ctx context.Context, from, to *fabric.Fabric, modules map[string]*Modu
 			}
 			t.Writes = append(t.Writes, fabric.NewWrite(fabric.Upsert, codeCollection, f.Key(), code.document()),
 				fabric.NewWrite(fabric.Upsert, Collection, f.Key(), f.document()),
-				fabric.NewWrite(fabric.Upsert, Collection, f.Name, activate(ctx, to, f.Deployed, f, &Function{})))
+				fabric.NewWrite(fabric.Upsert, Collection, f.Name, activate(to, f.Deployed, f, &Function{})))
 			if f.MapDigest != "" {
 				t.Writes = append(t.Writes, fabric.NewWrite(fabric.Upsert, codeCollection, f.mapKey(), singleField("map", value.String(code.SourceMap))))
 			}
