@@ -16,7 +16,7 @@ import (
 // Older versions do not store that list.
 
 // untracedHelp ends the problem of a receipt whose gap no record can bridge.
-const untracedHelp = ". A release before 0.4.0 has recorded too little to tell it from others who moved that way, so the receipt stays open until they are erased too"
+const untracedHelp = ". A release before 0.4.0 has recorded too little to tell it from others who moved that way, so the receipt may stay open until they are erased too"
 
 // earlierNames returns the known names that the subject had before this one, the oldest first.
 func (r *record) earlierNames() []Link {
@@ -156,10 +156,33 @@ func (c *chainErasure) laterName(ctx context.Context, lost Link) (later Link, fo
 	case err != nil:
 		c.doubt = &Part{Link: lost, State: Pending, Problem: redactError(err)}
 	case n.Untraced != "":
+		if next := c.keptNext(ctx, lost); next != (Link{}) {
+			if later, found = c.laterName(ctx, next); found {
+				c.before[next], c.before[lost] = lost, Link{} // the receipt walks back through both
+				return later, true
+			}
+		}
 		c.doubt = &Part{Link: lost, State: Pending,
 			Problem: "the data subject may have moved on through the dropped region " + n.Untraced + ": erase it under its latest name" + untracedHelp}
 	}
 	return Link{}, false
+}
+
+// keptNext returns the name that followed a lost one, if a former member of the dropped region has kept it. Only a name that a move
+// has generated counts, because another person may have had any other.
+func (c *chainErasure) keptNext(ctx context.Context, lost Link) Link {
+	if c.CheckDropped == nil {
+		return Link{}
+	}
+	ctx, cancel := context.WithTimeout(ctx, replyTimeout)
+	defer cancel()
+	former, _ := c.CheckDropped(ctx, DroppedErasure{Now: c.now, Last: lost}) // after a failure, the receipt stays open
+	for _, m := range former.Moves {
+		if m.Arrived && m.Next != (Link{}) {
+			return m.Next
+		}
+	}
+	return Link{}
 }
 
 // receipt walks back from the latest name, and asks the region of each name for its progress.

@@ -14,7 +14,9 @@ import (
 // is as an older version stores it.
 func (w *fixture) moveThrough(regions []string, older bool) string {
 	for _, name := range regions {
-		w.others.Store(name, w.newRegion(name, 1))
+		if _, exists := w.others.Load(name); !exists {
+			w.others.Store(name, w.newRegion(name, 1))
+		}
 	}
 	w.dropped = regions
 	defer w.others.Clear()
@@ -89,18 +91,51 @@ func TestReceiptIsIncompleteWhileAnOlderChainMayContinue(t *testing.T) {
 	}
 }
 
-// No record says which of the two subjects that left eu is which of the two in us.
+// addOlderMover stores what an older version has left of another subject that moved from eu through uk and ch to us.
+func (w *fixture) addOlderMover() {
+	for s, other := range map[*testRegion]record{
+		w.eu: {State: region.Closed, To: "uk:b", Next: LinkTo("uk:b")},
+		w.us: {Arrived: true, Links: []Link{LinkTo("ch:b")}},
+	} {
+		other.Version, other.hash = 1, region.RecordKey(s.name+":bo")
+		w.check(s.commit(w.Context(), func(*State) (*fabric.Transaction, error) { return other.transaction(), nil }))
+	}
+}
+
+func TestKeptMovesBridgeAnOlderChain(t *testing.T) {
+	t.Parallel()
+	withFixture(t, func(w *fixture) {
+		uk, ch := w.newRegion("uk", 1), w.newRegion("ch", 1)
+		w.others.Store("uk", uk)
+		w.others.Store("ch", ch)
+		w.moveThrough([]string{"uk", "ch"}, true)
+		w.addOlderMover()
+		kept := map[Link][]Moves{}
+		for _, s := range []*testRegion{uk, ch} {
+			w.check(EachMoved(s.Fabric, 0, func(hash string, m Moves) {
+				m.Before = m.Before[len(m.Before)-1:] // an older version knows only the name before
+				kept[Link{s.name, hash}] = []Moves{m}
+			}))
+		}
+		w.eu.CheckDropped = func(_ context.Context, e DroppedErasure) (Unconfirmed, error) {
+			return Unconfirmed{Moves: kept[e.Last]}, nil
+		}
+		defer w.start()()
+		if r := w.erase("eu:ana", true); !r.Complete || len(r.Regions) != 4 {
+			w.Fatalf("%+v", r)
+		}
+		w.us.wantDocuments()
+		w.wantCode(w.eu.write(ana), fabric.SubjectErased)
+		w.check(w.us.write(`people us:bo {"region":"us"}`))
+	})
+}
+
+// Without kept moves, no record says which of the two subjects that left eu is which of the two in us.
 func TestReceiptSaysThatAnOlderChainCannotBeToldFromAnother(t *testing.T) {
 	t.Parallel()
 	withFixture(t, func(w *fixture) {
 		latest := w.moveThrough([]string{"uk", "ch"}, true)
-		for s, other := range map[*testRegion]record{
-			w.eu: {State: region.Closed, To: "uk:b", Next: LinkTo("uk:b")},
-			w.us: {Arrived: true, Links: []Link{LinkTo("ch:b")}},
-		} {
-			other.Version, other.hash = 1, region.RecordKey(s.name+":bo")
-			w.check(s.commit(w.Context(), func(*State) (*fabric.Transaction, error) { return other.transaction(), nil }))
-		}
+		w.addOlderMover()
 		defer w.start()()
 		for _, name := range []string{"eu:ana", latest, "eu:ana"} {
 			if r := w.erase(name, true); r.Complete || !strings.HasSuffix(r.Regions[len(r.Regions)-1].Problem, untracedHelp) {
