@@ -28,6 +28,7 @@ type requestHead struct {
 	client, transaction, regionHint string
 	bodyBytes                       int
 	passage
+	offersFallback bool // 0.4.0 can continue a command as HTTP; this version neither sets it nor passes it on
 }
 
 func (h *requestHead) code(c *command.Coder) {
@@ -35,8 +36,7 @@ func (h *requestHead) code(c *command.Coder) {
 	c.Strings(&h.command, &h.operation, &h.traceparent, &h.client, &h.transaction, &h.regionHint)
 	c.Strings(&e.Authorization, &e.Address, &e.Tenant, &e.Fabric, &e.Region, &e.Session, &e.Consistency, &e.Durability, &e.Deadline, &e.Idempotency)
 	c.Strings(&e.Routing.From, &e.Routing.Redirect)
-	var retired bool // 0.4.0 offers with this bit to fall back to HTTP
-	c.Bools(&e.Local, &e.MQTT, &e.Routing.Forwarded, &e.Routing.RegionChosen, &e.Routing.Outsider, &h.viaOwner, &h.part, &retired, &h.forCopy)
+	c.Bools(&e.Local, &e.MQTT, &e.Routing.Forwarded, &e.Routing.RegionChosen, &e.Routing.Outsider, &h.viaOwner, &h.part, &h.offersFallback, &h.forCopy)
 	command.Int(c, &h.bodyBytes)
 	command.Int(c, &h.hops)
 	fenced := e.CopyRun != ""
@@ -61,8 +61,9 @@ type Remote struct {
 
 type replyHead struct {
 	Remote
-	undecided bool // an item of a keyed bulk write may still commit
-	err       *api.Error
+	wantsFallback bool // set only by 0.4.0, and only after offersFallback
+	undecided     bool // an item of a keyed bulk write may still commit
+	err           *api.Error
 }
 
 func (h *replyHead) code(c *command.Coder) {
@@ -71,8 +72,7 @@ func (h *replyHead) code(c *command.Coder) {
 		command.Int(c, &row.Origin)
 		command.Int(c, &row.Time)
 	})
-	var retired bool // 0.4.0 asks with this bit for the fallback to HTTP, but only if the request has offered it
-	c.Bools(&retired, &h.undecided)
+	c.Bools(&h.wantsFallback, &h.undecided)
 	c.Failure(&h.err)
 }
 
