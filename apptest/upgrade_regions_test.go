@@ -100,11 +100,7 @@ func (u *regionalUpgrade) upgradeInTurn() {
 }
 
 func (u *regionalUpgrade) upgradeAtOnce() {
-	var stopping sync.WaitGroup
-	for _, p := range u.processes {
-		stopping.Go(func() { p.stop() })
-	}
-	stopping.Wait()
+	u.kill(u.all()...)
 	u.launch(u.all()...)
 	u.awaitProgress()
 	for location := range u.locations {

@@ -248,7 +248,9 @@ func upgradeInTurn(t *testing.T, m *planetOfProcesses, writers []*rollingWriter)
 	refusing := startBinary(t, older, m.folder, m.env, "serve", "--config", m.files[last])
 	awaitLog(t, refusing, "start the release that last ran here")
 	<-refusing.exited
-	restart(last, built)
+	m.launch(last)
+	m.processes[last].waitReady()
+	awaitReplicated(t, writers, "after the refused downgrade")
 }
 
 // upgradeAtOnce begins like a rolling upgrade, which is refused. So each location has writes that the others lack when all are stopped.
@@ -257,6 +259,7 @@ func upgradeAtOnce(t *testing.T, m *planetOfProcesses, writers []*rollingWriter)
 	last := len(m.names) - 1
 	m.processes[last].stop()
 	m.launch(last)
+	m.processes[last].waitReady()
 	awaitLog(t, m.processes[last], advice)
 	awaitAnswer(t, m.port+last, "/health/ready", advice)
 	for _, p := range m.processes {

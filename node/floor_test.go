@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/cluster"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/env"
@@ -43,7 +44,9 @@ func TestFloorRisesWithTheLastUpgrade(t *testing.T) {
 	s.restartAtLevel("fra", feature.Current)
 
 	// A fabric of upgraded members does not use their level yet, so older locations can still join it, and the planet.
-	s.createFabrics(map[string][]string{"shop": {"fra"}})
+	s.retry("the new fabric", func() error {
+		return s.nodes["fra"].CreateFabric(within(t), "demo", api.FabricSpec{Name: "shop", Locations: []string{"fra"}})
+	})
 	eventually(t, "the level of the floor", func() bool { return s.at("fra", "shop").FeatureLevel() == feature.Oldest })
 	s.start("tok")
 	s.retry("the new list", func() error {
