@@ -11,7 +11,6 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/changelog"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -63,22 +62,6 @@ func fabricMarkersOf(doc value.Value) map[string][]fabricMarker {
 	return markers
 }
 
-// HasAssignmentMarkers reports whether the system fabric relies on markers, which a version below feature.AssignmentMarkers would
-// ignore. It returns false while a location is known to run such a version, because that location must be able to rejoin from its backup.
-func HasAssignmentMarkers(system *fabric.Fabric) (found bool, err error) {
-	if feature.Lacks(system.FeatureLevel(), feature.AssignmentMarkers) {
-		return false, nil
-	}
-	r := records{system: system}
-	for _, collection := range []string{rolesCollection, usersCollection, keysCollection} {
-		err := r.scan(collection, "", func(doc value.Value) { found = found || len(fabricMarkersOf(doc)) > 0 })
-		if found || err != nil {
-			return found, err
-		}
-	}
-	return false, nil
-}
-
 // markerRemovals returns the patch that removes markers.
 func markerRemovals(markers []fabricMarker) (patch []value.Member) {
 	for _, m := range markers {
@@ -128,13 +111,9 @@ func (d fabricDirectory) isStale(tenant, name string, markers map[string][]fabri
 	return f.isStale(markers), err
 }
 
-// marker returns a new marker. It returns none while a location runs a version without markers, because that version would not
-// remove the marker when it recreates the fabric.
-func (d fabricDirectory) marker(name string, members ...value.Member) []value.Member {
-	if feature.Lacks(d.system.FeatureLevel(), feature.AssignmentMarkers) {
-		return nil
-	}
-	return []value.Member{field(markerPrefix+d.random.text(creationIDBytes), value.Object(members...).With("fabric", value.String(name)))}
+// marker returns a new marker.
+func (d fabricDirectory) marker(name string, members ...value.Member) value.Member {
+	return field(markerPrefix+d.random.text(creationIDBytes), value.Object(members...).With("fabric", value.String(name)))
 }
 
 // tombstonePatch returns the patch that replaces a holder's markers for a fabric with a tombstone. It also removes the tombstones of
@@ -155,7 +134,7 @@ func (d fabricDirectory) tombstonePatch(name string, held *privileges) (patch []
 		return patch
 	}
 	droppedAt := d.system.Seen().At(self).Millis() // the last commit here, usually the drop itself
-	return append(patch, d.marker(name, field("origin", value.Int(int64(self))), field("droppedAt", value.Int(droppedAt)))...)
+	return append(patch, d.marker(name, field("origin", value.Int(int64(self))), field("droppedAt", value.Int(droppedAt))))
 }
 
 // currentFabric is the result of one lookup, so that the check and the new marker of a write refer to the same fabric.
@@ -171,7 +150,7 @@ func (f currentFabric) newMarker() []value.Member {
 	if !f.listed {
 		return nil
 	}
-	return f.directory.marker(f.name, field(creationsMember, stringArray(f.creations)))
+	return []value.Member{f.directory.marker(f.name, field(creationsMember, stringArray(f.creations)))}
 }
 
 // isStale reports whether a marker for this name has none of the current fabric's creation ids. Tombstones alone do not count:

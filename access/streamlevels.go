@@ -1,7 +1,6 @@
 package access
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"maps"
@@ -9,8 +8,6 @@ import (
 	"strings"
 
 	"github.com/selvedge-db/selvedge/access/policy"
-	"github.com/selvedge-db/selvedge/fabric"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/internal/streamname"
 )
 
@@ -158,7 +155,7 @@ func (b *rolebook) SetStreamGrant(ctx context.Context, h Holder, s Subject, l Le
 	if !isPrefixedStream(s.resource()) {
 		return b.SetGrant(ctx, h, s, l)
 	}
-	if err := b.checkGrant(ctx, h, s, l); err != nil {
+	if err := checkGrant(h, s, l); err != nil {
 		return err
 	}
 	held, err := b.findPrivileges(h)
@@ -172,7 +169,7 @@ func (b *rolebook) SetStreamGrant(ctx context.Context, h Holder, s Subject, l Le
 		}
 	}
 	switch {
-	case l == "" || bareStreamName(s.Name) == Default || b.system.FeatureLevel() < feature.ReferenceWorkers:
+	case l == "" || bareStreamName(s.Name) == Default:
 	case exists:
 		s.Kind = kindExisting
 	default:
@@ -180,22 +177,6 @@ func (b *rolebook) SetStreamGrant(ctx context.Context, h Holder, s Subject, l Le
 	}
 	changes[s.resource()] = l
 	return b.assign(ctx, h, s.Fabric, nil, changes)
-}
-
-// HasLevelsOfOneStream reports whether a system fabric has a level that needs feature.ReferenceWorkers.
-func HasLevelsOfOneStream(system *fabric.Fabric) (found bool, err error) {
-	v := system.View()
-	defer func() { _ = v.Close() }()
-	for _, collection := range []string{usersCollection, keysCollection} {
-		if _, exists := v.Collection(collection); !exists || found || err != nil {
-			continue
-		}
-		err = v.Each(collection, "", false, func(d fabric.Document) bool {
-			found = bytes.Contains(d.Text, []byte(`"`+kindExisting+"/")) || bytes.Contains(d.Text, []byte(`"`+kindExpected+"/"))
-			return !found
-		})
-	}
-	return found, err
 }
 
 // cappedStreamLevels is streamLevels with caps: the upper bounds that grants for all fabrics impose. It rekeys levels and caps before it

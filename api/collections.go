@@ -13,7 +13,6 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/changeset"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/fabric/schema"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/rows"
 	"github.com/selvedge-db/selvedge/value"
@@ -238,20 +237,17 @@ func (s *Service) CreateCollection(ctx context.Context, c *Call, r CollectionReq
 	if err != nil {
 		return CollectionInfo{}, err
 	}
-	if _, err := (fabric.SchemaDeclaration{Collection: &spec, Schema: r.Schema, Restore: r.RestoreSchema}).Check(ctx, c.Fabric); err != nil {
+	if _, err := (fabric.SchemaDeclaration{Collection: &spec, Schema: r.Schema, Restore: r.RestoreSchema}).Check(c.Fabric); err != nil {
 		return CollectionInfo{}, AsError(err)
 	}
 	declared, err := declarations(r.CRDT)
 	if err != nil {
 		return CollectionInfo{}, err
 	}
-	if err := c.Fabric.Promises().RequireBounds(ctx, declared); err != nil {
-		return CollectionInfo{}, AsError(err)
-	}
 	if err := checkCountLimit(s, c, "collections", func() int64 { return collectionsOf(c.Fabric) }); err != nil {
 		return CollectionInfo{}, err
 	}
-	if err := r.addFileOptions(ctx, c.Fabric, &spec); err != nil {
+	if err := r.addFileOptions(&spec); err != nil {
 		return CollectionInfo{}, err
 	}
 	if err := r.locate(ctx, s, c, &spec); err != nil {
@@ -435,7 +431,7 @@ func (p *PropertiesChange) same(c *fabric.Collection) error {
 }
 
 // addReadOnly adds the option readOnly to those that the change stores.
-func (p *PropertiesChange) addReadOnly(ctx context.Context, f *fabric.Fabric, coll *fabric.Collection, options map[string]string) error {
+func (p *PropertiesChange) addReadOnly(coll *fabric.Collection, options map[string]string) error {
 	switch {
 	case p.ReadOnly == nil || *p.ReadOnly == coll.ReadOnly: // a caller that sends back what it has read must not undo a concurrent change
 		return nil
@@ -446,7 +442,7 @@ func (p *PropertiesChange) addReadOnly(ctx context.Context, f *fabric.Fabric, co
 		return Fail(BadParameter, "readOnly: %s is a stream, a time series or a system collection; restrict its writers with roles", quote(coll.Name))
 	}
 	options[schema.ExtraReadOnly] = "true"
-	return orNil(f.Require(ctx, feature.Sets))
+	return nil
 }
 
 // SetProperties changes a collection.
@@ -467,17 +463,12 @@ func (s *Service) SetProperties(ctx context.Context, c *Call, name string, p Pro
 		return CollectionInfo{}, err
 	}
 	change := fabric.Properties{WaitForSync: p.WaitForSync, AllowAsync: p.AllowAsync, HasStream: p.Stream, Extra: map[string]string{}, Events: p.Events, WallMs: s.clock.WallMs()}
-	if p.Events != nil && *p.Events && !got.Events && !got.Local {
-		if err := c.Fabric.Require(ctx, feature.Events); err != nil {
-			return CollectionInfo{}, AsError(err)
-		}
-	}
 	if p.Events != nil && !*p.Events {
 		if err := pipelinerunner.CheckStreamDrop(c.Fabric, rows.EventsOf(name)); err != nil {
 			return CollectionInfo{}, err
 		}
 	}
-	if err := cmp.Or(p.addReadOnly(ctx, c.Fabric, got, change.Extra), addFileLimits(ctx, c.Fabric, &got.CollectionSpec, p.Files, change.Extra)); err != nil {
+	if err := cmp.Or(p.addReadOnly(got, change.Extra), addFileLimits(&got.CollectionSpec, p.Files, change.Extra)); err != nil {
 		return CollectionInfo{}, err
 	}
 	if p.Metadata != nil {
@@ -488,7 +479,7 @@ func (s *Service) SetProperties(ctx context.Context, c *Call, name string, p Pro
 	}
 	var err error
 	if p.Schema != nil {
-		if change.Extra[extraSchema], err = (fabric.SchemaDeclaration{Collection: &got.CollectionSpec, Schema: *p.Schema, Restore: p.RestoreSchema}).Check(ctx, c.Fabric); err != nil {
+		if change.Extra[extraSchema], err = (fabric.SchemaDeclaration{Collection: &got.CollectionSpec, Schema: *p.Schema, Restore: p.RestoreSchema}).Check(c.Fabric); err != nil {
 			return CollectionInfo{}, AsError(err)
 		}
 	}
@@ -500,10 +491,7 @@ func (s *Service) SetProperties(ctx context.Context, c *Call, name string, p Pro
 	if change.CRDT, err = newDeclarations(got, p.CRDT); err != nil {
 		return CollectionInfo{}, err
 	}
-	if err := c.Fabric.Promises().RequireBounds(ctx, change.CRDT); err != nil {
-		return CollectionInfo{}, AsError(err)
-	}
-	if change.Declaration, err = p.Promises.declare(ctx, c, name); err != nil {
+	if change.Declaration, err = p.Promises.declare(c, name); err != nil {
 		return CollectionInfo{}, err
 	}
 	if err := s.Declarations.Check(ctx, c, name, change); err != nil {

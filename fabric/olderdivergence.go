@@ -1,6 +1,7 @@
 package fabric
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 
@@ -26,6 +27,9 @@ func (ps *Promises) mayHaveOlderMember() bool {
 	f := ps.fabric
 	return f != nil && lastKnownLevel(f) < feature.Repairs && len(ps.core.state.Load().members.Counted()) > 1
 }
+
+// errLevelUnknown is the cause of a refusal that may end when all members have been heard.
+var errLevelUnknown = errors.New("the version of some location is unknown")
 
 // hasOlderMember reports whether some member is known to be below feature.Repairs.
 func (ps *Promises) hasOlderMember() bool {

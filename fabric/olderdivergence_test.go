@@ -106,9 +106,6 @@ func TestRegionWarnsOfDeclarationsThatAnOlderVersionMergesDifferently(t *testing
 					if f.MayHaveDiverged() != warns || warns != (len(warnings) == 1) || warns && !strings.Contains(<-warnings, c.want) {
 						t.Errorf("at the level %d: may have diverged: %v", lowest, f.MayHaveDiverged())
 					}
-					if name == "rules" && lowest == feature.Repairs && f.JoinLevel() != feature.Repairs {
-						t.Errorf("a new member needs the level %d", f.JoinLevel())
-					}
 					level.Store(feature.Repairs - 1) // as after a restart, the contradiction is older than the knowledge
 					time.Sleep(10 * time.Second)
 					if strings.HasSuffix(name, "expire") && !f.MayHaveDiverged() {

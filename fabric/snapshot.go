@@ -31,7 +31,7 @@ import (
 // chunkBytes is about how much one chunk holds.
 const chunkBytes = 1 << 20
 
-// chunkVersionCells is the version of chunks that may have cells. Version 1 is not written out.
+// chunkVersionCells is the version of chunks that may have cells. Chunks of version 1, from earlier releases, do not name their version.
 const chunkVersionCells = 2
 
 // SnapshotMark is how far an interrupted snapshot was taken in.
@@ -54,11 +54,7 @@ type Snapshot struct {
 	skip   []keyRange      // what stays here, in order
 	local  map[uint32]bool // numbers of local collections
 	starts [][]byte        // first key of each chunk, as far as known; nil key = end
-	older  *olderForm      // nil for a location that reads the forms of now
-	cells  bool            // its chunks have chunkVersionCells
 
-	unfinished     bool // it has the build of a reference or ttl index, or a truncation, that the receiver must complete
-	fillsExpiry    bool // likewise, the build that follows the drop of a ttl index
 	hasSearchIndex bool // those of local collections stay here
 }
 
@@ -69,9 +65,8 @@ type keyRange struct{ lower, upper []byte }
 // may be given away once the commit with its Number is durable. The id names it.
 func (c *Core) OpenSnapshot(id string) (*Snapshot, error) {
 	stored := c.truncations.store.DB // the receiver gets the states of truncations, and masks the records itself
-	s := &Snapshot{core: c, id: id, reader: stored.Snapshot(), vector: c.pub.vector, number: c.pub.number, local: map[uint32]bool{}, cells: c.tables.levelStored}
-	s.unfinished = buildsReferences(c.pub.schema) || buildsReplicatedExpiry(c.pub.schema) || c.truncations.store.Unfinished()
-	s.fillsExpiry, s.hasSearchIndex = fillsReplicatedExpiry(c.pub.schema), hasReplicatedSearchIndex(c.pub.schema)
+	s := &Snapshot{core: c, id: id, reader: stored.Snapshot(), vector: c.pub.vector, number: c.pub.number, local: map[uint32]bool{}}
+	s.hasSearchIndex = hasReplicatedSearchIndex(c.pub.schema)
 	s.leave(c.keys.Space(nil, layout.Order))
 	s.leave(c.keys.Space(nil, layout.Redo))
 	for _, name := range []byte{layout.StateIdentity, layout.StatePartial, layout.StateLine, layout.StateBase} {
@@ -182,9 +177,7 @@ func (s *Snapshot) Chunk(index int) (data []byte, last bool, err error) {
 	}
 	defer func() { _ = it.Close() }()
 	data = make([]byte, 0, chunkBytes+chunkBytes/8)
-	if s.cells {
-		data = codec.AppendBytes(codec.AppendBytes(data, ""), []byte{chunkVersionCells})
-	}
+	data = codec.AppendBytes(codec.AppendBytes(data, ""), []byte{chunkVersionCells})
 	var next []byte
 	for ok := s.given(it, it.Next()); ok; ok = s.given(it, it.Next()) {
 		if len(data) >= chunkBytes {
@@ -196,11 +189,7 @@ func (s *Snapshot) Chunk(index int) (data []byte, last bool, err error) {
 				continue // a note on a local collection
 			}
 		}
-		key, record := it.Key(), it.Value()
-		if s.older != nil {
-			key, record = s.older.of(key, record)
-		}
-		if data, err = s.appendPair(data, key, record); err != nil {
+		if data, err = s.appendPair(data, it.Key(), it.Value()); err != nil {
 			return nil, false, err
 		}
 	}

@@ -13,7 +13,6 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/index"
 	"github.com/selvedge-db/selvedge/fabric/layout"
 	"github.com/selvedge-db/selvedge/fabric/schema"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/internal/testsize"
 	"github.com/selvedge-db/selvedge/store/kv"
 	"github.com/selvedge-db/selvedge/store/kv/memory"
@@ -111,22 +110,6 @@ func TestRandomTTLDropsConverge(t *testing.T) {
 			}
 			p.finish()
 		})
-	}
-}
-
-func TestExpiriesOfATTLDropKeepOlderVersionsOut(t *testing.T) {
-	t.Parallel()
-	for level, want := range map[uint32]uint32{0: 0, feature.MergedDefinitions - 1: 0, feature.MergedDefinitions: feature.MergedDefinitions} {
-		f := openWithFeatureLevel(t, func() uint32 { return level })
-		noError(t, f.AppendMember(t.Context(), secondMember)) // its silence keeps expired documents from being purged
-		create(t, f, "c", nil)
-		_, _, err := f.CreateIndex(t.Context(), "c", fabric.IndexSpec{Name: "t", Type: schema.TTL, Fields: []string{"t"}})
-		noError(t, err)
-		commit(t, f, put(t, "c", "expired", `{"t":1}`))
-		if _, err := f.DropIndex(t.Context(), "c", "t"); err != nil || f.JoinLevel() != want {
-			t.Errorf("at level %d: %v, and a join needs level %d, want %d", level, err, f.JoinLevel(), want)
-		}
-		noError(t, f.Close())
 	}
 }
 
@@ -237,9 +220,6 @@ func TestDropOfATTLIndexBesideExpireAtReadsFewDocuments(t *testing.T) {
 	a.dropFirstIndex()
 	if exchange(all); *reads > documents/2 {
 		t.Errorf("%d reads", *reads)
-	}
-	if snapshot, err := a.core.OpenSnapshot("older"); err != nil || fabric.CodeOf(snapshot.ForLevel(feature.Repairs-1)) != fabric.UpgradeNeeded || snapshot.Close() != nil {
-		t.Errorf("an older version gets a snapshot without all expiry entries: %v", err)
 	}
 	record, _, err := a.db.Get(append(layout.NewKeys(3).State(layout.StateIndex), a.definitionOf("c").Identity().Text()+"\x00#expiry"...))
 	if err != nil || len(record) != 5 || record[4] != index.Filling {

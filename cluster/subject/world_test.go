@@ -84,7 +84,7 @@ func (w *fixture) call(ctx context.Context, name, method string, body []byte) ([
 		return nil, errcode.Fail(errcode.RegionNotFound, "%s", name)
 	}
 	reply, err := Handlers()[method](ctx, &w.regionByName(name).Member, body)
-	if (method == importMethod || method == pageMethod) && w.repliesToLose.Add(-1) >= 0 {
+	if method == importMethod && w.repliesToLose.Add(-1) >= 0 {
 		return nil, errcode.Fail(errcode.RegionUnreachable, "the reply was lost")
 	}
 	return reply, err

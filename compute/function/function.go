@@ -76,7 +76,6 @@ type Function struct {
 	Public   bool     // it answers requests without credentials
 	Language string   // TypeScript, WebAssembly, or empty for JavaScript
 
-	// Older releases would not enforce these options, so they are behind the version gate feature.Applications.
 	Strict      bool     // unsupported locale options and unhandled rejections fail the call
 	Action      bool     // a call is not one transaction: it runs its own, and may wait for HTTP responses between them
 	RunAsCaller bool     // it has the rights of its caller
@@ -84,9 +83,9 @@ type Function struct {
 	Limits      Limits   // apply to requests without credentials
 	MapDigest   string   // the hash of Code.SourceMap; empty unless the code is bundled
 
-	ScheduleIn string // Once, InRegions, or empty to let each run decide; behind feature.Layouts
+	ScheduleIn string // Once, InRegions, or empty to let each run decide
 
-	Modules []string // the digests of its shared modules, in the order in which they run; behind feature.Deploys
+	Modules []string // the digests of its shared modules, in the order in which they run
 
 	// Since is the time from which the function handles the stream's messages, in Unix
 	// milliseconds. A new version with the same stream keeps it. Created is when the name was
@@ -252,10 +251,7 @@ func activate(ctx context.Context, fab *fabric.Fabric, now int64, next, previous
 	if next.localStream = !next.globalStream && attachesToLocal(fab, next); next.localStream {
 		head = head.With(localStreamField, value.String(next.Stream))
 	}
-	if head = markTraced(ctx, fab, head, next, previous); allReadMarks(ctx, fab, next.Name) {
-		return head.With(marksField, value.Bool(true))
-	}
-	return head
+	return markTraced(ctx, fab, head, next, previous).With(marksField, value.Bool(true))
 }
 
 // Deploy stores a version, whose id comes from VersionID, and activates it. It prunes the oldest versions beyond MaxVersions.

@@ -3,7 +3,6 @@ package function
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/selvedge-db/selvedge/compute/scope"
@@ -23,18 +22,8 @@ const (
 	activatedField = "activated"
 )
 
-// marksField is set in a head that was written when all locations read the marks of this file.
+// marksField is set in every head. Version 0.4.0 needs it to write the marks of this file before it has heard from all locations.
 const marksField = "marks"
-
-// allReadMarks reports whether all locations have feature.MergedDefinitions. While some have not been heard since a restart, the head shows it.
-func allReadMarks(ctx context.Context, fab *fabric.Fabric, name string) bool {
-	if level := fab.FeatureLevel(); level > 0 {
-		return level >= feature.MergedDefinitions
-	}
-	head, _, err := read(ctx, fab, Collection, name)
-	_, found := head.Get(marksField)
-	return err == nil && found
-}
 
 // markDropped sets droppedField. It needs its own commit, because a transaction replicates only its net effect.
 func markDropped(ctx context.Context, fab *fabric.Fabric, name string) error {
@@ -45,11 +34,8 @@ func markDropped(ctx context.Context, fab *fabric.Fabric, name string) error {
 	return markHead(ctx, fab, name, droppedField, value.Int(decodeActive(head).created))
 }
 
-// markHead sets a field of the head, if that exists and all locations read the field.
+// markHead sets a field of the head, if that exists.
 func markHead(ctx context.Context, fab *fabric.Fabric, name, field string, v value.Value) error {
-	if !allReadMarks(ctx, fab, name) {
-		return nil
-	}
 	mark := fabric.NewWrite(fabric.Update, Collection, name, singleField(field, v))
 	if _, err := changeset.Write(ctx, fab, fabric.Transaction{Writes: []fabric.Write{mark}}); fabric.CodeOf(err) != fabric.NotFound {
 		return err
@@ -86,7 +72,7 @@ const globalStreamField = "globalStream"
 
 // attachesToGlobal reports whether a version that replaces another gets globalStreamField.
 func attachesToGlobal(fab *fabric.Fabric, next, previous *Function) bool {
-	if next.Stream == "" || feature.Lacks(fab.FeatureLevel(), feature.ReferenceWorkers) {
+	if next.Stream == "" {
 		return false
 	}
 	name := next.Stream
@@ -133,19 +119,4 @@ func (active activeVersion) setTimes(f *Function) {
 	}
 	traced, _ := active.head.Get(tracedField)
 	f.TracedMs = scope.TracedSince(traced.Str(), f.Created)
-}
-
-// HasMergedHead reports whether a location without feature.MergedDefinitions would run a dropped function, or use another subscription.
-func HasMergedHead(fab *fabric.Fabric) (found bool, err error) {
-	err = scan(fab, Collection, "", func(key string, doc value.Value) bool {
-		if strings.Contains(key, ":") {
-			return true
-		}
-		active := decodeActive(doc)
-		found = active.dropped || slices.ContainsFunc(doc.Members(), func(m value.Member) bool {
-			return strings.HasPrefix(m.Name, subscribedPrefix) && m.Name != fmt.Sprint(subscribedPrefix, active.since)
-		})
-		return !found
-	})
-	return found, err
 }

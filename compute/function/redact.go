@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"github.com/selvedge-db/selvedge/errcode"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -61,19 +60,6 @@ var encodings = []func(string) string{
 	percentEncoder(componentSet+"'", "%20"),   // encodeURIComponent, and then URL.search
 	percentEncoder("\"%<>[\\]^`{|}", "%20"),   // encodeURI
 	percentEncoder("\"<>`", "%20"),            // URL.hash
-}
-
-// legacyEncodings is how many of the encodings a server version without feature.SecretEncodings knows. Such a server fails a request
-// that refers to any other.
-const legacyEncodings = 3
-
-// needsNewerEncoding reports whether a secret has a form that none of the legacy encodings gives.
-func needsNewerEncoding(secret string) bool {
-	var legacy []string
-	for _, encode := range encodings[:legacyEncodings] {
-		legacy = append(legacy, encode(secret))
-	}
-	return slices.ContainsFunc(encodings[legacyEncodings:], func(encode func(string) string) bool { return !slices.Contains(legacy, encode(secret)) })
 }
 
 // The percent-encode sets of the URL Standard, without the bytes that percentEncoder always escapes.
@@ -129,13 +115,9 @@ func (s *SecretSnapshot) Redactor(ctx context.Context) (*Redactor, error) {
 	}
 	slices.SortStableFunc(all, func(a, b occurrence) int { return cmp.Compare(len(b.text), len(a.text)) }) // longest first, because one secret may contain another
 	masks, references := []string(nil), []string{referenceMark, referenceMark + referenceMark}
-	// Another location may send the request, so references use only the encodings that the versions of all locations know.
-	level := s.fabric.FeatureLevel()
 	for _, o := range all {
 		masks = append(masks, o.text, "***")
-		if o.encoding < legacyEncodings || level >= feature.SecretEncodings {
-			references = append(references, o.text, referenceMark+string(rune('0'+o.encoding))+o.name+";")
-		}
+		references = append(references, o.text, referenceMark+string(rune('0'+o.encoding))+o.name+";")
 	}
 	s.redactor = &Redactor{strings.NewReplacer(masks...), strings.NewReplacer(references...)}
 	return s.redactor, nil

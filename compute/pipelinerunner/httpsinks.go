@@ -1,13 +1,9 @@
 package pipelinerunner
 
 import (
-	"context"
 	"fmt"
-	"slices"
 
 	"github.com/selvedge-db/selvedge/compute/pipeline"
-	"github.com/selvedge-db/selvedge/fabric"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -26,25 +22,4 @@ func CheckSinks(program *pipeline.Program) error {
 		}
 	}
 	return nil
-}
-
-func needsWebhooks(program *pipeline.Program) bool {
-	return slices.ContainsFunc(program.Streams, func(s *pipeline.Stream) bool { return s.Sink.Secret != "" || s.Sink.KeyField != "" })
-}
-
-// RequireWebhooks fails if a sink has sign.secret or idempotency.key, and a location of the fabric runs a release without these options.
-func RequireWebhooks(ctx context.Context, f *fabric.Fabric, program *pipeline.Program) error {
-	if !needsWebhooks(program) {
-		return nil
-	}
-	return f.Require(ctx, feature.Webhooks)
-}
-
-// HasWebhookSink reports whether a pipeline of the fabric needs feature.Webhooks.
-func HasWebhookSink(f *fabric.Fabric) (bool, error) {
-	all, err := List(f)
-	return slices.ContainsFunc(all, func(d Definition) bool {
-		program, err := pipeline.Read(d.Text)
-		return err == nil && needsWebhooks(program)
-	}), err
 }

@@ -24,12 +24,6 @@ const delayedPrefix = runPrefix + "d"
 
 func (r *Run) delayedEvents() state.Timers { return state.NewTimers(r.table, []byte(delayedPrefix)) }
 
-// HasDelayed reports whether a state table holds delayed events. The caller checks table.Err afterwards.
-func HasDelayed(table *state.Table) bool {
-	_, found := state.NewTimers(table, []byte(delayedPrefix)).Next()
-	return found
-}
-
 // deliveredAt returns the time of publication, or the due time if that is later.
 func (e *Event) deliveredAt() int64 {
 	if e.Due == 0 {
@@ -79,7 +73,7 @@ func (r *Run) delayedReaders(e *Event) (onArrival, whenDue []streamReader) {
 
 // admit processes an event of a step, or stores it until it is due. It returns false if the step must end first.
 func (r *Run) admit(e *Event) bool {
-	if e.Due <= max(e.At, r.now) || r.version1 {
+	if e.Due <= max(e.At, r.now) {
 		return r.consume(e, r.plan.inputReaders[e.Input])
 	}
 	if r.isOfErasedSubject(e) {
