@@ -48,7 +48,7 @@ type ComputeRuntime struct {
 }
 
 func newComputeRuntime(cfg *Config) *ComputeRuntime {
-	r := &ComputeRuntime{Runner: cfg.Functions, Sender: requests.NewSender(cfg.Networks, cfg.Proxy, cfg.Env.Clock), Clock: cfg.Env.Clock, Rand: cfg.Env.Rand,
+	r := &ComputeRuntime{Runner: cfg.Functions, Sender: requests.NewSender(cfg.Networks, cfg.Proxy, cfg.Env), Clock: cfg.Env.Clock, Rand: cfg.Env.Rand,
 		Logger: cfg.Log, close: func() {}}
 	if r.Runner == nil {
 		pool := sandbox.NewPool(cfg.Env.Clock, quickjs.DefaultLimits())

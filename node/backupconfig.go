@@ -26,6 +26,8 @@ type BackupConfig struct {
 type ObjectStoreConfig struct {
 	S3   s3.Config
 	Keys EncryptionConfig // if empty, those of the data folder
+
+	network env.Net // nil for the machine's; see Fixture.Connect
 }
 
 func backupKeys() []ConfigKey {

@@ -67,10 +67,11 @@ func StartDev(ctx context.Context, cfg DevConfig) (_ *Dev, err error) {
 			_ = d.Close(context.WithoutCancel(ctx))
 		}
 	}()
-	if err := d.takePorts(ctx); err != nil {
+	e, fs := cfg.Fixture.hardware(Config{Data: cfg.Data})
+	if err := d.takePorts(ctx, e.Net); err != nil {
 		return nil, err
 	}
-	if err := d.share(); err != nil {
+	if err := d.share(e, fs); err != nil {
 		return nil, err
 	}
 	if err := d.startAll(ctx); err != nil {
@@ -90,9 +91,8 @@ func StartDev(ctx context.Context, cfg DevConfig) (_ *Dev, err error) {
 }
 
 // takePorts takes the address of each location for clients, so that a port in use fails the start before a folder is made.
-func (d *Dev) takePorts(ctx context.Context) error {
+func (d *Dev) takePorts(ctx context.Context, network env.Net) error {
 	d.taken = map[string]net.Listener{}
-	network := env.Real().Net
 	if d.cfg.perLocation() > 1 {
 		return d.takeMachinePorts(ctx, network)
 	}
@@ -107,8 +107,7 @@ func (d *Dev) takePorts(ctx context.Context) error {
 }
 
 // share prepares what the locations have in common.
-func (d *Dev) share() error {
-	fs := testDisk()
+func (d *Dev) share(e env.Env, fs disk.FS) error {
 	if d.cfg.Data == "" {
 		dir, err := disk.TempFolder("selvedge-dev-")
 		if err != nil {
@@ -124,7 +123,6 @@ func (d *Dev) share() error {
 	if err != nil {
 		return err
 	}
-	e := env.Real()
 	d.shared = shared{notables: newNotables(e.Clock), env: e, fs: fs, links: mesh.NewLinks(), authority: authority,
 		plans: replication.NewPlans(d.cfg.shape()), pages: sync.OnceValues(pages), generatePassword: d.cfg.RootPassword == nil,
 		addresses: d.address, node: d.Node, nodes: d.Nodes, open: d.cfg.RootPassword != nil && *d.cfg.RootPassword == ""}
@@ -209,7 +207,8 @@ func (d *Dev) start(ctx context.Context, i int, special func(*shared)) error {
 	if special != nil {
 		special(&s)
 	}
-	s.env, s.listener = env.Real(), d.taken[cfg.Location.Name]
+	s.env, _ = cfg.Fixture.hardware(cfg)
+	s.listener = d.taken[cfg.Location.Name]
 	if offset := d.cfg.ClockOffsets[cfg.Location.Name]; offset != 0 {
 		s.env.Clock = env.Offset(s.env.Clock, offset.Milliseconds())
 	}

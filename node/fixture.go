@@ -27,7 +27,7 @@ type Fixture struct {
 	Seams Seams
 	// FullMesh, unless zero, is the largest fabric that the machines of StartMachine replicate without relays.
 	FullMesh int
-	// Hardware, unless nil, gives each machine of StartMachine its clock, network and disk.
+	// Hardware, unless nil, gives each location or machine its clock, network and disk.
 	Hardware func(Config) (env.Env, disk.FS)
 	// OnMoveStep, unless nil, is called at each step of a move between replica sets. If it returns true, the set's owner loses its store,
 	// as in a crash, and starts again.
@@ -103,7 +103,15 @@ func (f *Fixture) Owner(endpoint string) *Node {
 }
 
 // Fork returns a fixture for one installation, which shares the slow parts with f.
-func (f *Fixture) Fork() *Fixture { return &Fixture{pages: f.pages, pool: f.pool, origin: f} }
+func (f *Fixture) Fork() *Fixture { return &Fixture{pages: f.pages, pool: f.pool.Fork(), origin: f} }
+
+// hardware returns the clock, network and disk of a location or machine.
+func (f *Fixture) hardware(cfg Config) (env.Env, disk.FS) {
+	if f != nil && f.Hardware != nil {
+		return f.Hardware(cfg)
+	}
+	return env.Real(), testDisk()
+}
 
 func (f *Fixture) reachMoveStep(n *Node, step moveStep) {
 	pauseIfAsked(n, step)

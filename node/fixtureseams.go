@@ -49,6 +49,9 @@ func (*Fixture) SetFeatureLevel(c *Config, level uint32) { c.Machine.level = lev
 // Transport returns the transport of the owner of a location, or of a further set.
 func (f *Fixture) Transport(endpoint string) *mesh.Transport { return f.Owner(endpoint).transport }
 
+// Connect makes OpenRepository reach the object store over a network.
+func (*Fixture) Connect(o *ObjectStoreConfig, network env.Net) { o.network = network }
+
 func (f *Fixture) linkShape() plan.Shape {
 	shape := plan.Default()
 	if f != nil && f.FullMesh > 0 {

@@ -33,11 +33,8 @@ type Machine struct {
 
 // StartMachine starts one such server. Use it instead of Start if the configuration has a machine name.
 func StartMachine(ctx context.Context, cfg Config) (*Machine, error) {
-	if f := cfg.Fixture; f != nil && f.Hardware != nil {
-		e, fs := f.Hardware(cfg)
-		return startMachineOn(ctx, cfg, e, fs)
-	}
-	return startMachineOn(ctx, cfg, env.Real(), testDisk())
+	e, fs := cfg.Fixture.hardware(cfg)
+	return startMachineOn(ctx, cfg, e, fs)
 }
 
 // startMachineOn is StartMachine with a given clock, network and disk.

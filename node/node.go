@@ -182,7 +182,8 @@ type lifetime struct {
 
 // Start starts a location of its own process and returns when it serves, writes included.
 func Start(ctx context.Context, cfg Config) (*Node, error) {
-	return startOn(ctx, cfg, env.Real(), testDisk())
+	e, fs := cfg.Fixture.hardware(cfg)
+	return startOn(ctx, cfg, e, fs)
 }
 
 // startOn is Start on a given machine.

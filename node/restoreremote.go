@@ -26,7 +26,10 @@ func (o ObjectStoreConfig) OpenRepository(ctx context.Context, address, location
 // OpenRepositoryNotify is like OpenRepository, and reports retried failures to onRetry, which may be nil.
 func (o ObjectStoreConfig) OpenRepositoryNotify(ctx context.Context, address, location string, dataKeys EncryptionConfig,
 	onRetry func(cause error, left time.Duration)) (_ *backup.Repository, release func(), err error) {
-	r, bucket, err := o.open(address, location, dataKeys, env.Real().Net)
+	if o.network == nil {
+		o.network = env.Real().Net
+	}
+	r, bucket, err := o.open(address, location, dataKeys, o.network)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -87,7 +87,7 @@ func startFetch(ctx context.Context, t *testing.T, networks []netip.Prefix, hand
 	server := httptest.NewServer(handler)
 	t.Cleanup(server.Close)
 	c := config("a", "1")
-	c.Hosts, c.Sender = []string{server.Listener.Addr().String()}, requests.NewSender(networks, nil, c.Clock)
+	c.Hosts, c.Sender = []string{server.Listener.Addr().String()}, requests.NewSender(networks, nil, env.Env{Clock: c.Clock})
 	t.Cleanup(c.Sender.Close)
 	call := start(ctx, t, &Registry{}, c)
 	if refusal := call.Ask(quickjs.AskFetch, fmt.Appendf(nil, `[{"id":1,"method":"GET","url":%q}]`, server.URL)); refusal != nil {

@@ -70,7 +70,7 @@ func TestOnlyLastingProblemsOfSchemasAreFaults(t *testing.T) {
 func TestRegistryAddressGuard(t *testing.T) {
 	t.Parallel()
 	r, calls := mockRegistry(t, 200, "")
-	r.cfg.Dial = requests.NewSender(nil, nil, env.RealClock()).Dial
+	r.cfg.Dial = requests.NewSender(nil, nil, env.Real()).Dial
 	if err := r.load(t.Context(), entryWithSchema(r, 1)); !strings.Contains(fmt.Sprint(err), "functions.networks") || calls.Load() > 0 {
 		t.Errorf("got %v after %d requests", err, calls.Load())
 	}

@@ -104,7 +104,7 @@ func TestSend(t *testing.T) {
 		}
 	}))
 	defer server.Close()
-	open := requests.NewSender([]netip.Prefix{netip.MustParsePrefix("127.0.0.0/8"), netip.MustParsePrefix("::1/128")}, nil, env.RealClock())
+	open := requests.NewSender([]netip.Prefix{netip.MustParsePrefix("127.0.0.0/8"), netip.MustParsePrefix("::1/128")}, nil, env.Real())
 	defer open.Close()
 	a, err := open.Send(t.Context(), &requests.Request{URL: server.URL + "/x", Method: "POST", Body: []byte("hello")}, "f/1")
 	if err != nil || a.Status != 200 || string(a.Body) != "POST f/1 hello" {
@@ -120,7 +120,7 @@ func TestSend(t *testing.T) {
 		t.Errorf("a long answer: %v", err)
 	}
 	before := calls.Load()
-	guarded := requests.NewSender(nil, nil, env.RealClock())
+	guarded := requests.NewSender(nil, nil, env.Real())
 	defer guarded.Close()
 	if _, err := guarded.Send(t.Context(), &requests.Request{URL: server.URL, Method: "GET"}, "k"); err == nil || calls.Load() != before {
 		t.Errorf("a request to loopback was not blocked: %v", err)

@@ -38,9 +38,9 @@ type Sender struct {
 }
 
 // NewSender returns a Sender that reaches only public addresses and the allowlist networks, as Allowed decides. proxy may be nil.
-func NewSender(networks []netip.Prefix, proxy *Proxy, clock env.Clock) *Sender {
-	s := &Sender{networks: networks, proxy: proxy, clock: clock}
-	s.guarded = newTransport(env.NetTo(s.allowed).Dial)
+func NewSender(networks []netip.Prefix, proxy *Proxy, e env.Env) *Sender {
+	s := &Sender{networks: networks, proxy: proxy, clock: e.Clock}
+	s.guarded = newTransport(env.NetTo(e.Net, s.allowed).Dial)
 	if proxy != nil {
 		s.guarded.DialContext = s.dialTunnel
 		s.forwarded = newTransport(env.Real().Net.Dial)

@@ -28,7 +28,7 @@ func serve(t *testing.T, handle http.HandlerFunc) *httptest.Server {
 }
 
 func newSender(t *testing.T, allowed []netip.Prefix, proxy *requests.Proxy) *requests.Sender {
-	s := requests.NewSender(allowed, proxy, env.RealClock())
+	s := requests.NewSender(allowed, proxy, env.Real())
 	t.Cleanup(s.Close)
 	return s
 }

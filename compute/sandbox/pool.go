@@ -29,6 +29,7 @@ type Pool struct {
 
 	engineMu sync.Mutex // held while the engine is created
 	engine   *quickjs.Engine
+	origin   *Pool // of a fork; it owns the engine
 
 	modules moduleCache // for functions that are WebAssembly modules
 
@@ -51,6 +52,13 @@ type idleInstance struct {
 // NewPool returns a pool. The first call creates the engine.
 func NewPool(clock env.Clock, limits quickjs.Limits) *Pool {
 	return &Pool{clock: clock, limits: limits, stop: make(chan struct{})}
+}
+
+// Fork returns a pool with its own instances and goroutines, which shares the compiled engine with p.
+func (p *Pool) Fork() *Pool {
+	fork := NewPool(p.clock, p.limits)
+	fork.origin = p
+	return fork
 }
 
 // Close waits for running calls and frees all instances.
@@ -154,6 +162,9 @@ func (p *Pool) load(ctx context.Context, f *Function, host quickjs.Host) (*quick
 
 // ensureEngine creates the engine on first use.
 func (p *Pool) ensureEngine(ctx context.Context) (*quickjs.Engine, error) {
+	if p.origin != nil {
+		return p.origin.ensureEngine(ctx)
+	}
 	p.engineMu.Lock()
 	defer p.engineMu.Unlock()
 	if p.engine != nil {

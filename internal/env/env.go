@@ -152,8 +152,19 @@ func Bytes(r Rand, n int) []byte {
 // ErrNotAllowed is in errors of connections that NetTo refuses.
 var ErrNotAllowed = errors.New("connections to this address are not allowed")
 
-// NetTo gives the network with connections to some addresses alone. A name is looked up first, and what it stands for counts.
-func NetTo(allowed func(netip.Addr) bool) Net { return realNet{allowed} }
+// Restrictable is a network that does not use the machine's, and can be limited to some addresses.
+type Restrictable interface {
+	To(allowed func(netip.Addr) bool) Net
+}
+
+// NetTo returns n with connections to some addresses only; the machine's network unless n is Restrictable. A name is looked up first,
+// and its addresses count.
+func NetTo(n Net, allowed func(netip.Addr) bool) Net {
+	if r, ok := n.(Restrictable); ok {
+		return r.To(allowed)
+	}
+	return realNet{allowed}
+}
 
 // Lookup returns the addresses of a host, which is a name or an address.
 func Lookup(ctx context.Context, host string) ([]netip.Addr, error) {

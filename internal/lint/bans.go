@@ -21,7 +21,7 @@ type ban struct {
 // outside lists the folders that stand outside the simulated world: they talk
 // to the machine because that is their purpose.
 func outside() []string {
-	return []string{"internal/env", "internal/lint", "internal/datatest", "internal/testport", "internal/seaweedtest", "internal/s3test", "cmd", "bench", "apptest", "examples", "packaging"}
+	return []string{"internal/env", "internal/lint", "internal/datatest", "internal/testport", "internal/testnet", "internal/testplanet", "internal/seaweedtest", "internal/s3test", "cmd", "bench", "apptest", "examples", "packaging"}
 }
 
 func bans() []ban {

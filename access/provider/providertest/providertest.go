@@ -12,7 +12,6 @@ import (
 	"maps"
 	"math/big"
 	"net/http"
-	"net/http/httptest"
 	"net/url"
 	"sync"
 	"testing"
@@ -21,6 +20,7 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/testnet"
 )
 
 // The client that the provider knows.
@@ -65,7 +65,7 @@ func New(t testing.TB) *Provider {
 	mux.HandleFunc("/token", p.token)
 	mux.HandleFunc("/keys", p.keys)
 	mux.HandleFunc("/userinfo", p.userInfo)
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	server := testnet.NewServer(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		if p.down {

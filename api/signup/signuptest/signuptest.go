@@ -8,13 +8,13 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/testnet"
 )
 
 // StartServer starts a mail server on loopback that passes each mail it receives to the channel.
 func StartServer(t testing.TB) (address string, mails <-chan string) {
 	t.Helper()
-	l, err := env.Real().Net.Listen(t.Context(), "tcp", "127.0.0.1:0")
+	l, err := testnet.Env(t, "mail").Net.Listen(t.Context(), "tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
