@@ -2,7 +2,6 @@ package access
 
 import (
 	"context"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -10,6 +9,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/changelog"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/waitlock"
 )
 
 // TokenLife is how long a token is valid.
@@ -123,7 +123,7 @@ type Access struct {
 	hasher *hasher
 	pepper [32]byte // keys the memory of checked passwords; differs per start
 	alarm  *changeNotifier
-	naming sync.Mutex // one at a time looks whether an e-mail address is free and takes it
+	naming waitlock.Mutex // one at a time looks whether an e-mail address is free and takes it
 	stop   context.CancelFunc
 	done   chan struct{}
 

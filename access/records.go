@@ -11,6 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
+	"github.com/selvedge-db/selvedge/internal/waitlock"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -18,7 +19,7 @@ import (
 type records struct {
 	system   *fabric.Fabric
 	cache    cache
-	removing sync.RWMutex // shared by removals, so that a creation can wait for their last commits
+	removing waitlock.RWMutex // shared by removals, so that a creation can wait for their last commits
 }
 
 // collections creates the named collections if they do not exist.

@@ -6,13 +6,13 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/rowset"
 	"github.com/selvedge-db/selvedge/fabric/schema"
+	"github.com/selvedge-db/selvedge/internal/waitlock"
 	"github.com/selvedge-db/selvedge/query"
 	"github.com/selvedge-db/selvedge/rows"
 )
@@ -410,9 +410,9 @@ func (s *Service) startQuery(ctx context.Context, c *Call, r query.Request) (*qu
 	checkAccess, streamed := r.Access, r.Options.Stream
 	q := &struct { // one allocation for all that the callbacks share
 		queryReads
-		mu             sync.Mutex // guards queryReads, because a query runs on several goroutines
-		planned        bool       // once set, a read is of a collection that the plan did not name
-		noPlannedReads bool       // the plan names no collection
+		mu             waitlock.Mutex // guards queryReads, because a query runs on several goroutines
+		planned        bool           // once set, a read is of a collection that the plan did not name
+		noPlannedReads bool           // the plan names no collection
 	}{queryReads: newQueryReads(s, c)}
 	mayFindViews := false
 	if len(q.staleViews) > 0 && streamed {

@@ -10,6 +10,7 @@ import (
 	"github.com/selvedge-db/selvedge/api/functions"
 	"github.com/selvedge-db/selvedge/api/queue"
 	"github.com/selvedge-db/selvedge/internal/timeout"
+	"github.com/selvedge-db/selvedge/internal/waitlock"
 )
 
 // Backend is an api.Service with the requests that run in it. A machine replaces its backend when it gains or loses the ownership of its
@@ -23,7 +24,7 @@ type Backend struct {
 	gateways  map[string]any
 	readHints *readHints
 	location  string
-	running   sync.RWMutex // each request has a share of it
+	running   waitlock.RWMutex // each request has a share of it
 	open      context.Context
 	stop      context.CancelFunc
 	lifetime  context.Context

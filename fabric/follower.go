@@ -3,10 +3,10 @@ package fabric
 import (
 	"context"
 	"fmt"
-	"sync"
 	"sync/atomic"
 
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/waitlock"
 	"github.com/selvedge-db/selvedge/store/kv"
 )
 
@@ -24,7 +24,7 @@ type follower struct {
 	pendingReport *Report
 
 	// reading is locked while the store is ahead of the core. It is taken after the sequencing lock.
-	reading sync.RWMutex
+	reading waitlock.RWMutex
 	ended   error // why the core no longer follows; either lock allows reading it
 
 	// These counters let the method mark skip needless requests. remoteBatches counts the loads and the batches with log entries of other

@@ -5,13 +5,13 @@ import (
 	"cmp"
 	"encoding/binary"
 	"slices"
-	"sync"
 	"sync/atomic"
 
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/fabric/layout"
 	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/fabric/sequencer"
+	"github.com/selvedge-db/selvedge/internal/waitlock"
 	"github.com/selvedge-db/selvedge/store/kv"
 )
 
@@ -37,7 +37,7 @@ type indexRun struct {
 	truncated  clock.Stamp         // the collection's last truncation when the run began
 	deleted    sequencer.Deletions // guarded by the sequencing lock
 	limit      int64               // the run ends when the build has read this many documents
-	loading    sync.Mutex
+	loading    waitlock.Mutex
 	loaded     atomic.Bool // the fields below belong to load until it is set, and then to the sequencing side
 
 	progress filling // of the build, after the documents that the run has read

@@ -1,15 +1,14 @@
 package fabric
 
 import (
-	"sync"
-
+	"github.com/selvedge-db/selvedge/internal/waitlock"
 	"github.com/selvedge-db/selvedge/store/kv"
 )
 
 // sequencingLock lets one goroutine at a time build a fabric's group commit. That goroutine holds both locks, but releases the
 // inner one while the store applies the group, which is the longest step. Recording that the previous group is on disk
 // (Core.Durable) needs only the inner lock, so its commits can be acknowledged during that step.
-type sequencingLock struct{ outer, inner sync.Mutex }
+type sequencingLock struct{ outer, inner waitlock.Mutex }
 
 func (l *sequencingLock) Lock() {
 	l.outer.Lock()

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/waitlock"
 )
 
 // When many locations run in one process, their Transports can connect through memory, which saves TCP, TLS and gRPC for each pair. Such a
@@ -18,8 +19,8 @@ import (
 // pipe is one direction of an in-memory stream. Its Emulator queues each item for the configured network delay.
 type pipe struct {
 	from, to  *session
-	open      chan struct{} // closed after the receiver's handler was told that the peer is connected (OnUp)
-	deliverMu sync.Mutex    // held while that handler receives frames
+	open      chan struct{}  // closed after the receiver's handler was told that the peer is connected (OnUp)
+	deliverMu waitlock.Mutex // held while that handler receives frames
 
 	mu            sync.Mutex
 	link          *Emulator[pipeItem]

@@ -17,6 +17,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/waitlock"
 	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/replication"
 	"github.com/selvedge-db/selvedge/stream/partition"
@@ -49,7 +50,7 @@ type hosted struct {
 	sources     []string                 // those that a newcomer takes the data from
 	wanted      atomic.Pointer[[]string] // to whom replication wants links, nil as long as it has not said so
 	told        map[string]bool          // peers that the runner knows to be up
-	joins       sync.Mutex               // one join at a time, at the anchor
+	joins       waitlock.Mutex           // one join at a time, at the anchor
 	ready       chan struct{}            // closed when the fabric can serve
 	once        sync.Once
 	forwarder   atomic.Pointer[locationroute.Forwarder] // nil unless the fabric was copied here since the start
@@ -60,9 +61,9 @@ type hosted struct {
 	copyStopped atomic.Bool                          // the disk has no room for the rest of the fabric's data
 	departure   departure
 	purger      regionPurger // zero if another machine runs the fabric
-	salvaging   sync.Mutex
-	again       sync.Mutex // held while transactions of an ended incarnation are committed again
-	salvaged    bool       // what only this incarnation had is in a file; guarded by salvaging
+	salvaging   waitlock.Mutex
+	again       waitlock.Mutex // held while transactions of an ended incarnation are committed again
+	salvaged    bool           // what only this incarnation had is in a file; guarded by salvaging
 	filterCheck filterCheckQueue
 	witnessed   witnessed
 	watched     watched

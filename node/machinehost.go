@@ -18,6 +18,7 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/env/disk"
 	"github.com/selvedge-db/selvedge/internal/rpc"
+	"github.com/selvedge-db/selvedge/internal/waitlock"
 	"github.com/selvedge-db/selvedge/node/backup"
 	"github.com/selvedge-db/selvedge/node/machine"
 	"github.com/selvedge-db/selvedge/store/kv"
@@ -36,13 +37,13 @@ type machineHost struct {
 	url    string
 	// keyDeletionMu is held while this machine leads, so that Maintain does not destroy the encryption keys of dropped fabrics. The
 	// Node then does that itself, between backups.
-	keyDeletionMu sync.Mutex
+	keyDeletionMu waitlock.Mutex
 	// handoff remembers where a departing leader stopped its continuous backup, so that this machine can resume it.
 	handoff handoffWatch
 	// starting is set during StartLocation.
 	starting atomic.Pointer[Node]
 	// salvageMu is held while salvage files are rewritten. They hold the unreplicated data of fabrics that this location was removed from.
-	salvageMu sync.Mutex
+	salvageMu waitlock.Mutex
 }
 
 // ownership holds what a Node gets when its machine becomes the leader.

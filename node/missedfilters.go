@@ -7,7 +7,6 @@ import (
 	"errors"
 	"maps"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -16,6 +15,7 @@ import (
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/waitlock"
 )
 
 // An erasure reaches the MQTT filters of the locations whose registration it sees (purgefilters.go). It misses one that was cut off when it
@@ -37,7 +37,7 @@ type checkedRegion struct {
 
 // filterCheckQueue lets one check run, and one wait.
 type filterCheckQueue struct {
-	running sync.Mutex
+	running waitlock.Mutex
 	waiting atomic.Bool
 	// foundNoRegions says that a check has found the parent without regions, so all filters that name one are later. running guards it.
 	foundNoRegions bool

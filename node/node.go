@@ -37,6 +37,7 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/env/disk"
 	"github.com/selvedge-db/selvedge/internal/feature"
+	"github.com/selvedge-db/selvedge/internal/waitlock"
 	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/node/renewal"
 	"github.com/selvedge-db/selvedge/query"
@@ -154,8 +155,8 @@ type Node struct {
 	dropping    sync.Map                      // ids of the fabrics being dropped now
 	hosted      map[string]*hosted
 	byName      map[fabricName]*hosted
-	copied      sync.Map   // fabricName to *hosted: fabrics that were copied to this location since its start
-	making      sync.Mutex // held while a fabric is created or dropped here
+	copied      sync.Map       // fabricName to *hosted: fabrics that were copied to this location since its start
+	making      waitlock.Mutex // held while a fabric is created or dropped here
 	linkGrace   linkGrace
 	peerUpdates peerUpdates
 	// roomWanted is how many bytes must be free before a store that is read-only is opened for writes; 0 while it takes them.
@@ -175,9 +176,9 @@ type lifetime struct {
 	started atomic.Bool
 	since   time.Duration // monotonic, of the start
 	ending  sync.Once
-	broken  sync.Once  // the store
-	ended   error      // what Close returned
-	parting sync.Mutex // held while Leave runs: only then may the location end
+	broken  sync.Once      // the store
+	ended   error          // what Close returned
+	parting waitlock.Mutex // held while Leave runs: only then may the location end
 }
 
 // Start starts a location of its own process and returns when it serves, writes included.

@@ -17,6 +17,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/files"
 	"github.com/selvedge-db/selvedge/internal/backoff"
+	"github.com/selvedge-db/selvedge/internal/waitlock"
 	"github.com/selvedge-db/selvedge/replication"
 	"github.com/selvedge-db/selvedge/stream/partition"
 )
@@ -60,7 +61,7 @@ func (h *hosted) Demote() { h.owner.stopAllButFirst(0) }
 
 // runningServices are the owner services that a fabric has started.
 type runningServices struct {
-	mu    sync.Mutex
+	mu    waitlock.Mutex
 	stops []func() // in the order of ownerServices
 }
 

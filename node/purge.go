@@ -10,7 +10,6 @@ import (
 	"maps"
 	"math"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -23,6 +22,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/internal/backoff"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/waitlock"
 	"github.com/selvedge-db/selvedge/node/machine"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/replication/physical"
@@ -398,7 +398,7 @@ func (p filePurger) runAndUnlist(ctx context.Context, r machine.PurgeRequest) er
 
 // departedQueue lets one purge of departed regions run, and one wait. Each covers all that are listed when it begins.
 type departedQueue struct {
-	running sync.Mutex
+	running waitlock.Mutex
 	waiting atomic.Bool
 	delayed atomic.Bool // a call of purgeDepartedSoon sleeps
 }

@@ -4,11 +4,11 @@ import (
 	"encoding/binary"
 	"encoding/json"
 	"fmt"
-	"sync"
 
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/cluster"
 	"github.com/selvedge-db/selvedge/cluster/election"
+	"github.com/selvedge-db/selvedge/internal/waitlock"
 	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/store/kv"
 )
@@ -85,11 +85,11 @@ type identityRecord struct {
 // registry is the part of the store that belongs to the location and to no fabric.
 type registry struct {
 	db        kv.DB
-	numbering *sync.Mutex // held while a number is given
-	updating  *sync.Mutex // held during updateIdentity
+	numbering *waitlock.Mutex // held while a number is given
+	updating  *waitlock.Mutex // held during updateIdentity
 }
 
-func newRegistry(db kv.DB) registry { return registry{db, &sync.Mutex{}, &sync.Mutex{}} }
+func newRegistry(db kv.DB) registry { return registry{db, &waitlock.Mutex{}, &waitlock.Mutex{}} }
 
 var (
 	identityKey  = []byte("nl")

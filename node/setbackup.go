@@ -16,6 +16,7 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/env/disk"
 	"github.com/selvedge-db/selvedge/internal/rpc"
+	"github.com/selvedge-db/selvedge/internal/waitlock"
 	"github.com/selvedge-db/selvedge/node/backup/s3"
 )
 
@@ -48,7 +49,7 @@ const backupLease = 30 * time.Second
 
 // handoverHolds has the leases of the running backups. A change of owner ends them, and so fails those backups.
 type handoverHolds struct {
-	handovers sync.RWMutex // read-locked during each handover
+	handovers waitlock.RWMutex // read-locked during each handover
 
 	mu      sync.Mutex
 	until   map[uint64]time.Duration // monotonic, by backupOrder.ID

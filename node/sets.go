@@ -10,6 +10,7 @@ import (
 	"github.com/selvedge-db/selvedge/api/machineroute"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/rpc"
+	"github.com/selvedge-db/selvedge/internal/waitlock"
 	"github.com/selvedge-db/selvedge/replication/physical"
 )
 
@@ -82,19 +83,19 @@ type replicaSet struct {
 	accounts setAccounts
 	marks    systemMarks
 
-	passives sync.Map   // fabricName to *passiveCopy
-	mu       sync.Mutex // held while a passive copy is added or removed
-	expiring sync.Mutex // held by droppedStore.expire
+	passives sync.Map       // fabricName to *passiveCopy
+	mu       sync.Mutex     // held while a passive copy is added or removed
+	expiring waitlock.Mutex // held by droppedStore.expire
 
-	moves   sync.Map   // fabricName to the *setMove that takes it away, or the last one if that has failed
-	moving  sync.Mutex // held while a move begins, is cancelled or ends
+	moves   sync.Map       // fabricName to the *setMove that takes it away, or the last one if that has failed
+	moving  waitlock.Mutex // held while a move begins, is cancelled or ends
 	monitor setMonitor
-	placing sync.Mutex // held from the choice of a set for a new scope until it is recorded
-	joins   sync.Map   // fabricName to pendingJoin, on the first set
+	placing waitlock.Mutex // held from the choice of a set for a new scope until it is recorded
+	joins   sync.Map       // fabricName to pendingJoin, on the first set
 
 	routerImports sync.Map // regional.Ref to *routerImport
 
-	stranded sync.Mutex // held by reportStranded
+	stranded waitlock.Mutex // held by reportStranded
 
 	initialWarning sync.Once // see awaitsInitialSets
 }

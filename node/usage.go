@@ -5,12 +5,12 @@ import (
 	"maps"
 	"math"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/metering"
 	"github.com/selvedge-db/selvedge/api/operation"
+	"github.com/selvedge-db/selvedge/internal/waitlock"
 	"github.com/selvedge-db/selvedge/node/figures"
 )
 
@@ -47,7 +47,7 @@ func requestCount(class operation.Class) func(now, before *api.UsageCounters) fl
 // usage records the resource usage of tenants.
 type usage struct {
 	node     *Node
-	mu       sync.Mutex
+	mu       waitlock.Mutex
 	previous map[string]api.UsageCounters // by tenant, the counters at the last sample; guarded by mu
 	marks    map[uint64]metering.Mark     // as stored; guarded by mu
 }

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/selvedge-db/selvedge/internal/waitlock"
 	"github.com/selvedge-db/selvedge/query/exec"
 	"github.com/selvedge-db/selvedge/rows"
 	"github.com/selvedge-db/selvedge/value"
@@ -21,7 +22,7 @@ type Execution struct {
 	runMu sync.Mutex    // see withRun
 	state rows.Snapshot // that was opened for the query, nil otherwise
 
-	mu     sync.Mutex // held while the query works
+	mu     waitlock.Mutex // held while the query works
 	buffer buffer
 	plan   *prepared
 	cached bool

@@ -19,13 +19,13 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"sync"
 	"time"
 
 	"github.com/coreos/go-oidc/v3/oidc"
 	"golang.org/x/oauth2"
 
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/waitlock"
 )
 
 // Config names the provider and the claims to read from its tokens.
@@ -42,7 +42,7 @@ type Config struct {
 type Provider struct {
 	cfg          Config
 	http         *http.Client
-	mu           sync.Mutex // held during discovery
+	mu           waitlock.Mutex // held during discovery
 	metadata     *oidc.Provider
 	discoveryErr error
 	refreshAt    time.Duration // monotonic time until which the outcome of the last discovery is used

@@ -24,13 +24,13 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"sync"
 	"time"
 
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/waitlock"
 )
 
 // LeaseDuration is how long the lock outlives its last renewal.
@@ -60,9 +60,9 @@ type Lock struct {
 	cancel  context.CancelCauseFunc
 	stopped chan struct{} // closed when renewals have ended
 
-	mu                 sync.Mutex    // held during each write of the record, so that a renewal conflicts with none
-	finalized          bool          // Keep or Finish has decided what happens to the lock
-	lastCommitDuration time.Duration // the last commit has used up this much of the lease
+	mu                 waitlock.Mutex // held during each write of the record, so that a renewal conflicts with none
+	finalized          bool           // Keep or Finish has decided what happens to the lock
+	lastCommitDuration time.Duration  // the last commit has used up this much of the lease
 }
 
 // Acquire takes the lock, or continues with the token of an earlier request, and renews it until Close. The returned context ends if

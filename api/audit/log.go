@@ -12,6 +12,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/waitlock"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -76,7 +77,7 @@ type Log struct {
 	cancel        context.CancelFunc
 	writer        sync.WaitGroup
 
-	storeMu sync.Mutex // keeps a lower count from a spool from overwriting a higher one
+	storeMu waitlock.Mutex // keeps a lower count from a spool from overwriting a higher one
 
 	reportMu       sync.Mutex // an exiting writer may still be reporting when the next one starts
 	reported       uint64     // lost entries that were reported

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net/http"
 	"strconv"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -14,6 +13,7 @@ import (
 	"github.com/selvedge-db/selvedge/compute/requests"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
+	"github.com/selvedge-db/selvedge/internal/waitlock"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -43,7 +43,7 @@ type keyRing struct {
 	keys          atomic.Pointer[issuer.Keys] // nil until keys are known; the pointer changes only when the keys do
 	lastAttemptMs atomic.Int64                // when the last fetch ended, in Unix milliseconds
 
-	mu         sync.Mutex
+	mu         waitlock.Mutex
 	fetchedMs  int64  // orders the keys against those that other locations store
 	storedJWKS string // the JWKS that the fabric has
 	lastFetch  *fetchAttempt

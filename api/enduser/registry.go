@@ -39,6 +39,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/waitlock"
 )
 
 // Config is what a Registry needs of its location.
@@ -95,7 +96,7 @@ func unauthorized(format string, args ...any) error {
 type fabricState struct {
 	changes atomic.Uint64 // counts the groups of commits that have changed an issuer or a revocation
 	current atomic.Pointer[issuerSnapshot]
-	loadMu  sync.Mutex
+	loadMu  waitlock.Mutex
 }
 
 // issuerSnapshot caches the issuers of a fabric. It is valid until an issuer, a revocation or the schema changes.

@@ -30,6 +30,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/waitlock"
 )
 
 // Class is the kind of a request.
@@ -75,7 +76,7 @@ type Meter struct {
 	unixOffset atomic.Int64 // Unix time at the zero of Now, in nanoseconds
 	byNameMu   sync.Mutex   // serialises the replacements of byName
 
-	exchangeMu sync.Mutex         // keeps tenants from being forgotten during an exchange with another machine; taken before byNameMu
+	exchangeMu waitlock.Mutex     // keeps tenants from being forgotten during an exchange with another machine; taken before byNameMu
 	followers  map[*Follower]bool // guarded by exchangeMu, like the fields below
 	lastMerged map[uint64]Mark    // by Report.Sender
 

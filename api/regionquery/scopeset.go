@@ -10,6 +10,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/internal/waitlock"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/rows"
 )
@@ -26,7 +27,7 @@ type scopeSet struct {
 	namedOnce sync.Once
 	named     []regional.Info // such regions whose keys the query's text or parameters may contain
 
-	opening  sync.Mutex // guards the rest
+	opening  waitlock.Mutex // guards the rest
 	opened   []*openScope
 	forecast forecast // under which the marks of opened were read
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/internal/backoff"
+	"github.com/selvedge-db/selvedge/internal/waitlock"
 	"github.com/selvedge-db/selvedge/region"
 )
 
@@ -55,8 +56,8 @@ func retryPolicy() backoff.Policy {
 type Runner struct {
 	cfg        Config
 	supervisor *compute.Supervisor
-	plans      sync.Map   // the cache of Plan: program text -> compileResult
-	retracting sync.Mutex // serializes retractOrphans
+	plans      sync.Map       // the cache of Plan: program text -> compileResult
+	retracting waitlock.Mutex // serializes retractOrphans
 }
 
 // New returns a runner that has not started.

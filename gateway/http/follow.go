@@ -16,6 +16,7 @@ import (
 	"github.com/coder/websocket"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/internal/waitlock"
 )
 
 // recheckInterval is how often the credential of a busy feed is checked. It bounds how long a feed outlives an expired token.
@@ -231,9 +232,9 @@ type socketClient struct {
 	socket      *websocket.Conn
 	conn        *batchConn // the connection below the socket, if writes are batched
 	goroutines  sync.WaitGroup
-	writeMu     sync.Mutex  // held while a message is written
-	sending     atomic.Bool // a message is being written
-	pingPending atomic.Bool // a ping is unanswered
+	writeMu     waitlock.Mutex // held while a message is written
+	sending     atomic.Bool    // a message is being written
+	pingPending atomic.Bool    // a ping is unanswered
 }
 
 // discardInput discards what the client sends; some clients send texts as a keep-alive. Reading also answers pings. The returned context

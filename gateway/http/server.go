@@ -26,6 +26,7 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/env/spool"
 	"github.com/selvedge-db/selvedge/internal/multiplex"
+	"github.com/selvedge-db/selvedge/internal/waitlock"
 )
 
 // Config is what the node gives.
@@ -274,7 +275,7 @@ func (c complaints) Handle(ctx context.Context, r slog.Record) error {
 
 // underway is the requests of connections.
 type underway struct {
-	lock sync.RWMutex // each request has a share of it
+	lock waitlock.RWMutex // each request has a share of it
 	open context.Context
 	end  context.CancelFunc
 }

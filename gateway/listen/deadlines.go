@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/waitlock"
 )
 
 // lazyConn is a connection whose deadlines are cheap to move. They move about a dozen times for each HTTP request, and on a socket
@@ -16,7 +17,7 @@ import (
 type lazyConn struct {
 	net.Conn
 	read, write lazyDeadline
-	writeMu     sync.Mutex // keeps the parts of a retried write together
+	writeMu     waitlock.Mutex // keeps the parts of a retried write together
 }
 
 func newLazyConn(c net.Conn) *lazyConn {

@@ -12,6 +12,7 @@ import (
 	"github.com/mochi-mqtt/server/v2/packets"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/internal/waitlock"
 )
 
 // session is one connected client. Only the read loop writes its settings.
@@ -45,7 +46,7 @@ type session struct {
 
 	subjectFilters sync.Map // subscription.filter by Filter, for those that may name a data subject; an erasure reads it
 
-	writeMu sync.Mutex
+	writeMu waitlock.Mutex
 	protocolState
 }
 

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/waitlock"
 	"github.com/selvedge-db/selvedge/store/kv"
 )
 
@@ -69,8 +70,8 @@ type recorder struct {
 	repository *Repository
 
 	// The locks are taken in this order. Apply may wait for other machines, so it runs without mu.
-	cutting  sync.Mutex   // keeps the last cut of a generation from writing to the journal of the next
-	applying sync.RWMutex // shared during Apply; exclusive while the store and the segment must agree
+	cutting  waitlock.Mutex   // keeps the last cut of a generation from writing to the journal of the next
+	applying waitlock.RWMutex // shared during Apply; exclusive while the store and the segment must agree
 	stripes  stripeLocks
 	mu       sync.Mutex
 	open     *openSegment // nil between generations
@@ -144,8 +145,8 @@ func (r *recorder) Apply(batch kv.Batch) (kv.Pending, error) {
 	if r.closed {
 		return nil, kv.ErrClosed
 	}
-	r.stripes.forEach(b.stripes, (*sync.Mutex).Lock)
-	defer r.stripes.forEach(b.stripes, (*sync.Mutex).Unlock)
+	r.stripes.forEach(b.stripes, (*waitlock.Mutex).Lock)
+	defer r.stripes.forEach(b.stripes, (*waitlock.Mutex).Unlock)
 	// The batch is recorded before it is visible, so that it precedes every batch that depends on it.
 	s, index := r.append(b)
 	r.addEntry(b.Batch, entry, s, index)

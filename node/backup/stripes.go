@@ -4,12 +4,13 @@ import (
 	"bytes"
 	"math"
 	"math/bits"
-	"sync"
+
+	"github.com/selvedge-db/selvedge/internal/waitlock"
 )
 
 // stripeLocks serialize the write batches that may touch the same key, so that the backup's log has them in the order in which
 // the store applied them. Other batches commute. Keys are hashed to the locks by their prefix.
-type stripeLocks [64]sync.Mutex
+type stripeLocks [64]waitlock.Mutex
 
 // stripePrefixBytes is the length of a fabric's prefix, so that fabrics seldom wait for each other. Any length is correct.
 const stripePrefixBytes = 5
@@ -30,7 +31,7 @@ func stripesOfRange(lower, upper []byte) (mask uint64) {
 }
 
 // forEach visits the locks of a mask in ascending order.
-func (l *stripeLocks) forEach(mask uint64, visit func(*sync.Mutex)) {
+func (l *stripeLocks) forEach(mask uint64, visit func(*waitlock.Mutex)) {
 	for ; mask != 0; mask &= mask - 1 {
 		visit(&l[bits.TrailingZeros64(mask)])
 	}

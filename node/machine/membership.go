@@ -10,6 +10,7 @@ import (
 	"sync"
 
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/waitlock"
 	"github.com/selvedge-db/selvedge/store/replicated"
 )
 
@@ -58,7 +59,7 @@ type Membership struct {
 	cfg      *Config
 	state    *state
 	peers    *peers
-	changing sync.Mutex // held from the check of a change to its commit
+	changing waitlock.Mutex // held from the check of a change to its commit
 }
 
 // The states of a machine.

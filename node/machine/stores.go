@@ -7,9 +7,9 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"sync"
 
 	"github.com/selvedge-db/selvedge/internal/env/disk"
+	"github.com/selvedge-db/selvedge/internal/waitlock"
 	"github.com/selvedge-db/selvedge/store/kv"
 	"github.com/selvedge-db/selvedge/store/kv/pebble"
 	"github.com/selvedge-db/selvedge/store/replicated"
@@ -44,7 +44,7 @@ type stores struct {
 	identity identity
 	ctx      context.Context // ends with the first failure of either
 	fail     context.CancelCauseFunc
-	copies   sync.RWMutex // read-locked while the data is sent to another machine, so that close waits for it
+	copies   waitlock.RWMutex // read-locked while the data is sent to another machine, so that close waits for it
 }
 
 func logFailure(err error) error { return fmt.Errorf("%w: %w", replicated.ErrLog, err) }

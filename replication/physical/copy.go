@@ -5,10 +5,10 @@ import (
 	"encoding/binary"
 	"encoding/json"
 	"slices"
-	"sync"
 	"sync/atomic"
 
 	"github.com/selvedge-db/selvedge/fabric/layout"
+	"github.com/selvedge-db/selvedge/internal/waitlock"
 	"github.com/selvedge-db/selvedge/store/kv"
 )
 
@@ -49,7 +49,7 @@ type Copy struct {
 	number uint32
 	prefix []byte
 
-	mu      sync.Mutex // held during a write, so that a snapshot under it shows only durable records
+	mu      waitlock.Mutex // held during a write, so that a snapshot under it shows only durable records
 	status  atomic.Pointer[Status]
 	readers readers
 }

@@ -3,8 +3,8 @@ package delivery
 import (
 	"slices"
 	"sort"
-	"sync"
 
+	"github.com/selvedge-db/selvedge/internal/waitlock"
 	"github.com/selvedge-db/selvedge/stream/subscription"
 )
 
@@ -19,7 +19,7 @@ type reader struct {
 	stream Stream
 	wanted func(m *Message) bool // nil for all
 
-	mu    sync.Mutex
+	mu    waitlock.Mutex
 	cache map[uint64]batch
 	order []uint64 // the numbers of the cached batches, in the order in which they were read
 	bytes int

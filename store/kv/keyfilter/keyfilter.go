@@ -15,6 +15,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/selvedge-db/selvedge/internal/waitlock"
 	"github.com/selvedge-db/selvedge/store/kv"
 )
 
@@ -40,9 +41,9 @@ type Set struct {
 	current  atomic.Pointer[generation]
 	closed   atomic.Bool
 	epoch    atomic.Uint64
-	building sync.Mutex      // held by the one build that may run, and from Close on
-	tooLarge map[Space]int64 // the stored bytes of spaces that overflowed the budget; guarded by building
-	writes   sync.RWMutex    // read-locked during each write, so that build can wait for writes that began before its filter existed
+	building waitlock.Mutex   // held by the one build that may run, and from Close on
+	tooLarge map[Space]int64  // the stored bytes of spaces that overflowed the budget; guarded by building
+	writes   waitlock.RWMutex // read-locked during each write, so that build can wait for writes that began before its filter existed
 
 	mu     sync.Mutex
 	misses map[Space]int64
