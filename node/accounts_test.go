@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/node"
 )
 
@@ -24,30 +24,31 @@ func awaitText(t *testing.T, url string, parts ...string) {
 // In a location with several machines, followers report their metrics, usage and audit entries ("accounts") to the leader (the
 // owner). The two nodes here share no data, so the owner can learn only from those reports.
 func TestFollowerReportsMetricsUsageAndAudit(t *testing.T) {
-	t.Parallel()
-	a, b := startDev(t, "fra", t.TempDir()), startDev(t, "fra", t.TempDir())
-	defer closeDev(t, a)
-	defer closeDev(t, b)
-	owner, follower := a.Node("fra"), b.Node("fra")
-	unlink := node.LinkAccounts(t.Context(), owner, follower)
-	post := func(path, body string) {
-		t.Helper()
-		if status := sendAsRoot(t, follower, http.MethodPost, path, body); status >= http.StatusMultipleChoices {
-			t.Fatalf("%s: status %d", path, status)
+	testnet.Run(t, func(t *testing.T) {
+		a, b := startDev(t, "fra", t.TempDir()), startDev(t, "fra", t.TempDir())
+		defer closeDev(t, a)
+		defer closeDev(t, b)
+		owner, follower := a.Node("fra"), b.Node("fra")
+		unlink := node.LinkAccounts(t.Context(), owner, follower)
+		post := func(path, body string) {
+			t.Helper()
+			if status := sendAsRoot(t, follower, http.MethodPost, path, body); status >= http.StatusMultipleChoices {
+				t.Fatalf("%s: status %d", path, status)
+			}
 		}
-	}
-	post("/collection", `{"name": "relayed"}`)
-	post("/cursor", `{"query": "FOR i IN 1..9 RETURN i", "batchSize": 1}`)
-	counters := []string{`selvedge_queries_total{event="started"} 1`, `selvedge_http_requests_total{class="2xx",method="POST"} 2`,
-		`selvedge_http_operations_total{class="2xx",operation="createCollection"} 1`, `selvedge_tenant_requests_total{class="queries",tenant="demo"} 1`}
-	awaitText(t, owner.URL()+"/metrics", append(counters, `selvedge_open{what="cursors"} 1`)...)
-	awaitText(t, owner.URL()+"/_fabric/_system/_api/audit", `"relayed"`)
-	unlink()
-	awaitText(t, owner.URL()+"/metrics", append(counters, `selvedge_open{what="cursors"} 0`)...)
-	owner.Measure(func() {})
-	if got := usageTotals(t, owner, "demo"); got["queries"] != 1 {
-		t.Errorf("the history of usage has %v", got)
-	}
+		post("/collection", `{"name": "relayed"}`)
+		post("/cursor", `{"query": "FOR i IN 1..9 RETURN i", "batchSize": 1}`)
+		counters := []string{`selvedge_queries_total{event="started"} 1`, `selvedge_http_requests_total{class="2xx",method="POST"} 2`,
+			`selvedge_http_operations_total{class="2xx",operation="createCollection"} 1`, `selvedge_tenant_requests_total{class="queries",tenant="demo"} 1`}
+		awaitText(t, owner.URL()+"/metrics", append(counters, `selvedge_open{what="cursors"} 1`)...)
+		awaitText(t, owner.URL()+"/_fabric/_system/_api/audit", `"relayed"`)
+		unlink()
+		awaitText(t, owner.URL()+"/metrics", append(counters, `selvedge_open{what="cursors"} 0`)...)
+		owner.Measure(func() {})
+		if got := usageTotals(t, owner, "demo"); got["queries"] != 1 {
+			t.Errorf("the history of usage has %v", got)
+		}
+	})
 }
 
 // send sends a request to machine i, and returns the status and the body.
@@ -66,64 +67,65 @@ func (g *machineGroup) send(i int, credential, method, path, body string) (int, 
 
 // The owner's metrics, audit log and tenant limits also cover a fabric that runs on a follower.
 func TestAccountingCoversDelegatedFabric(t *testing.T) {
-	t.Parallel()
-	g := newMachineGroup(t, func(c *node.Config) { c.Limits.Tenant.Streams = 1 })
-	g.start(0)
-	g.start(1)
-	g.createFabric("shop")
-	owner := g.awaitOwner(0, 1)
-	send := func(method, path, body string) string {
-		t.Helper()
-		status, text := g.send(owner, rootAuth, method, path, body)
-		if status >= http.StatusMultipleChoices {
-			t.Fatalf("%s %s: %d %s", method, path, status, text)
+	testnet.Run(t, func(t *testing.T) {
+		g := newMachineGroup(t, func(c *node.Config) { c.Limits.Tenant.Streams = 1 })
+		g.start(0)
+		g.start(1)
+		g.createFabric("shop")
+		owner := g.awaitOwner(0, 1)
+		send := func(method, path, body string) string {
+			t.Helper()
+			status, text := g.send(owner, rootAuth, method, path, body)
+			if status >= http.StatusMultipleChoices {
+				t.Fatalf("%s %s: %d %s", method, path, status, text)
+			}
+			return text
 		}
-		return text
-	}
-	const shop = "/_fabric/shop/_api"
-	g.moveFabric("shop", 1-owner)
-	for _, name := range []string{"open", "secret"} {
-		send("PUT", shop+"/pipelines/"+name, `{"active": false, "text": "CREATE STREAM a (n LONG); INSERT INTO b SELECT n FROM a;"}`)
-	}
-	send("POST", shop+"/streams/a/messages", `[{"value": {"n": 1}}, {"value": {"n": 2}}]`)
-	send("POST", shop+"/cursor", `{"query": "RETURN 1"}`)
-	send("POST", shop+"/collection", `{"name": "relayed"}`)
-	url, backlog := g.machines[owner].URL(), `selvedge_pipeline_backlog_messages{fabric="shop",pipeline="open"} 2`
-	awaitText(t, url+"/metrics", backlog, `pipeline="secret"`, `selvedge_queries_total{event="started"} 1`,
-		`selvedge_http_operations_total{class="2xx",operation="createCollection"} 2`, `selvedge_tenant_requests_total{class="writes",tenant="demo"} 1`)
-	awaitText(t, url+"/_api/audit", `"relayed"`)
-	if log := send("GET", "/_api/audit", ""); strings.Count(log, `"relayed"`) != 1 {
-		t.Errorf("a forwarded request has several entries: %s", log)
-	}
+		const shop = "/_fabric/shop/_api"
+		g.moveFabric("shop", 1-owner)
+		for _, name := range []string{"open", "secret"} {
+			send("PUT", shop+"/pipelines/"+name, `{"active": false, "text": "CREATE STREAM a (n LONG); INSERT INTO b SELECT n FROM a;"}`)
+		}
+		send("POST", shop+"/streams/a/messages", `[{"value": {"n": 1}}, {"value": {"n": 2}}]`)
+		send("POST", shop+"/cursor", `{"query": "RETURN 1"}`)
+		send("POST", shop+"/collection", `{"name": "relayed"}`)
+		url, backlog := g.machines[owner].URL(), `selvedge_pipeline_backlog_messages{fabric="shop",pipeline="open"} 2`
+		awaitText(t, url+"/metrics", backlog, `pipeline="secret"`, `selvedge_queries_total{event="started"} 1`,
+			`selvedge_http_operations_total{class="2xx",operation="createCollection"} 2`, `selvedge_tenant_requests_total{class="writes",tenant="demo"} 1`)
+		awaitText(t, url+"/_api/audit", `"relayed"`)
+		if log := send("GET", "/_api/audit", ""); strings.Count(log, `"relayed"`) != 1 {
+			t.Errorf("a forwarded request has several entries: %s", log)
+		}
 
-	send("PUT", shop+"/role/watcher", `{"workers": {"open": ["read"]}}`)
-	watcher := field(t, send("POST", "/_api/key", `{"keyid": "watcher"}`), "key")
-	send("PUT", shop+"/apikey/watcher/roles", `["watcher"]`)
-	eventually(t, "a role sees its pipeline", func() bool {
-		_, _, text := page(t, url+"/metrics", watcher)
-		if strings.Contains(text, `pipeline="secret"`) {
-			t.Fatal("a role sees a pipeline that it may not read")
+		send("PUT", shop+"/role/watcher", `{"workers": {"open": ["read"]}}`)
+		watcher := field(t, send("POST", "/_api/key", `{"keyid": "watcher"}`), "key")
+		send("PUT", shop+"/apikey/watcher/roles", `["watcher"]`)
+		eventually(t, "a role sees its pipeline", func() bool {
+			_, _, text := page(t, url+"/metrics", watcher)
+			if strings.Contains(text, `pipeline="secret"`) {
+				t.Fatal("a role sees a pipeline that it may not read")
+			}
+			return strings.Contains(text, backlog)
+		})
+
+		// The owner forwards this MQTT client to the machine that runs the fabric.
+		device, err := testnet.Dial(within(t), "tcp", g.configs[owner].HTTP.Listen)
+		g.must(err)
+		defer func() { _ = device.Close() }()
+		connect := []byte("\x10\x00\x00\x04MQTT\x04\xc2\x00\x00")
+		for _, text := range []string{"device", "shop:apikey", key} { // client id, user name, password
+			connect = append(append(connect, 0, byte(len(text))), text...)
 		}
-		return strings.Contains(text, backlog)
+		connect[1] = byte(len(connect) - 2)
+		_, err = device.Write(connect)
+		g.must(err)
+		var connack [4]byte
+		if _, err := io.ReadFull(device, connack[:]); err != nil || connack[3] != 0 {
+			t.Fatalf("CONNACK %v: %v", connack, err)
+		}
+		awaitText(t, url+"/metrics", "selvedge_mqtt_connections 1\n", `selvedge_tenant_requests_total{class="streams",tenant="demo"} 1`)
+		if status, text := g.send(owner, rootAuth, "GET", "/_api/mesh/live", ""); status != http.StatusTooManyRequests {
+			t.Errorf("a second stream, at another machine: %d %s", status, text)
+		}
 	})
-
-	// The owner forwards this MQTT client to the machine that runs the fabric.
-	device, err := env.Real().Net.Dial(within(t), "tcp", g.configs[owner].HTTP.Listen)
-	g.must(err)
-	defer func() { _ = device.Close() }()
-	connect := []byte("\x10\x00\x00\x04MQTT\x04\xc2\x00\x00")
-	for _, text := range []string{"device", "shop:apikey", key} { // client id, user name, password
-		connect = append(append(connect, 0, byte(len(text))), text...)
-	}
-	connect[1] = byte(len(connect) - 2)
-	_, err = device.Write(connect)
-	g.must(err)
-	var connack [4]byte
-	if _, err := io.ReadFull(device, connack[:]); err != nil || connack[3] != 0 {
-		t.Fatalf("CONNACK %v: %v", connack, err)
-	}
-	awaitText(t, url+"/metrics", "selvedge_mqtt_connections 1\n", `selvedge_tenant_requests_total{class="streams",tenant="demo"} 1`)
-	if status, text := g.send(owner, rootAuth, "GET", "/_api/mesh/live", ""); status != http.StatusTooManyRequests {
-		t.Errorf("a second stream, at another machine: %d %s", status, text)
-	}
 }

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"net/http/httptest"
 	"runtime"
 	"strings"
 	"sync"
@@ -13,41 +12,45 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 	"github.com/selvedge-db/selvedge/node"
 	"github.com/selvedge-db/selvedge/node/backup/s3"
 )
 
 // useObjectStore configures a continuous backup to a server on loopback.
 func useObjectStore(t testing.TB, cfg *node.Config, handler http.Handler) {
-	server := httptest.NewServer(handler)
+	server := testnet.NewServer(t, handler)
 	t.Cleanup(server.Close)
 	cfg.Backup.To = "s3://backups"
 	cfg.Backup.ObjectStore = node.ObjectStoreConfig{Keys: node.EncryptionConfig{Key: node.NewEncryptionKey()},
 		S3: s3.Config{Endpoint: server.URL, Region: "here", AccessKey: "id", SecretKey: "secret"}}
+	cfg.Fixture.Connect(&cfg.Backup.ObjectStore, testnet.Env(t, testnet.Client).Net)
 }
 
 // After a planned change of the leading machine, the continuous backup has no gap. The new leader begins a new sequence of log
 // segments, called a generation, and links it to the previous one by uploading an object with "-after-" in its name.
 func TestBackupHasNoGapAfterLeaderHandover(t *testing.T) {
-	t.Parallel()
-	var links atomic.Int64
-	var shipping node.Config
-	useObjectStore(t, &shipping, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if _, _ = io.Copy(io.Discard, r.Body); strings.HasPrefix(r.URL.Query().Get("prefix"), "log/") {
-			fmt.Fprint(w, "<ListBucketResult/>")
-		} else if r.Method != http.MethodPut {
-			w.WriteHeader(http.StatusForbidden)
-		} else if strings.Contains(r.URL.Path, "-after-") {
-			links.Add(1)
-		}
-	}))
-	g := newMachineGroup(t, func(c *node.Config) {
-		c.Backup.To, c.Backup.ObjectStore = shipping.Backup.To, shipping.Backup.ObjectStore
-	})
-	g.start(0, 1, 2)
-	eventually(t, "a handover without a gap", func() bool { // a busy machine may miss the last upload
-		g.makeOwner((g.awaitOwner(0, 1, 2) + 1) % 3)
-		return links.Load() > 0
+	testnet.Run(t, func(t *testing.T) {
+		var links atomic.Int64
+		var shipping node.Config
+		useObjectStore(t, &shipping, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if _, _ = io.Copy(io.Discard, r.Body); strings.HasPrefix(r.URL.Query().Get("prefix"), "log/") {
+				fmt.Fprint(w, "<ListBucketResult/>")
+			} else if r.Method != http.MethodPut {
+				w.WriteHeader(http.StatusForbidden)
+			} else if strings.Contains(r.URL.Path, "-after-") {
+				links.Add(1)
+			}
+		}))
+		g := newMachineGroup(t, func(c *node.Config) {
+			c.Backup.To, c.Backup.ObjectStore = shipping.Backup.To, shipping.Backup.ObjectStore
+		})
+		g.start(0, 1, 2)
+		eventually(t, "a handover without a gap", func() bool { // a busy machine may miss the last upload
+			g.makeOwner((g.awaitOwner(0, 1, 2) + 1) % 3)
+			return links.Load() > 0
+		})
 	})
 }
 
@@ -84,7 +87,7 @@ const insertWriters, requestsPerWriter = 32, 200
 // insertCost returns the processor time, in nanoseconds, of filling a new location and stopping it.
 func insertCost(b *testing.B, objectStore http.Handler, perRequest int) float64 {
 	cfg := node.DefaultConfig()
-	cfg.Location.Name, cfg.Data, cfg.RootKey, cfg.Fixture, cfg.HTTP.Listen = "fra", b.TempDir(), key, fixture, address(0)
+	cfg.Location.Name, cfg.Data, cfg.RootKey, cfg.Fixture, cfg.HTTP.Listen = "fra", b.TempDir(), key, testplanet.Fixture(b), address(0)
 	cfg.Mesh = node.MeshConfig{Listen: address(0), Key: "a-key-for-all-of-them", Create: true}
 	if objectStore != nil {
 		useObjectStore(b, &cfg, objectStore)

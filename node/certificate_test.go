@@ -15,7 +15,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/selvedge-db/selvedge/internal/testport"
+	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 	"github.com/selvedge-db/selvedge/node"
 )
 
@@ -45,45 +46,51 @@ func writeCertificate(t *testing.T, dir string, serial int64, notAfter time.Time
 
 // TestCertificatesAreRenewed replaces the certificate files of a running location.
 func TestCertificatesAreRenewed(t *testing.T) {
-	t.Parallel()
-	dir, port := t.TempDir(), testport.Take(t, 2)
-	writeCertificate(t, dir, 1, time.Now().Add(100*time.Hour))
-	c := node.DefaultConfig()
-	c.Location.Name, c.Data, c.RootKey, c.Mesh.Create = "fra", filepath.Join(dir, "data"), key, true
-	c.HTTP.Listen, c.Mesh.Listen = address(port), address(port+1)
-	c.HTTP.TLS = node.TLSFiles{Cert: filepath.Join(dir, "cert.pem"), Key: filepath.Join(dir, "key.pem")}
-	c.Mesh.TLS = c.HTTP.TLS
-	c.Mesh.TLS.CA = c.Mesh.TLS.Cert
-	n, err := node.Start(within(t), c)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() {
-		if err := n.Close(within(t)); err != nil {
-			t.Error(err)
-		}
-	}()
-	servedSerial := func() int64 {
-		conn, err := (&tls.Dialer{Config: &tls.Config{InsecureSkipVerify: true}}).DialContext(within(t), "tcp", c.HTTP.Listen)
+	testnet.Run(t, func(t *testing.T) {
+		dir, port := t.TempDir(), testnet.Ports(t, 2)
+		writeCertificate(t, dir, 1, time.Now().Add(100*time.Hour))
+		c := node.DefaultConfig()
+		c.Fixture = testplanet.Fixture(t)
+		c.Location.Name, c.Data, c.RootKey, c.Mesh.Create = "fra", filepath.Join(dir, "data"), key, true
+		c.HTTP.Listen, c.Mesh.Listen = address(port), address(port+1)
+		c.HTTP.TLS = node.TLSFiles{Cert: filepath.Join(dir, "cert.pem"), Key: filepath.Join(dir, "key.pem")}
+		c.Mesh.TLS = c.HTTP.TLS
+		c.Mesh.TLS.CA = c.Mesh.TLS.Cert
+		n, err := node.Start(within(t), c)
 		if err != nil {
 			t.Fatal(err)
 		}
-		defer func() { _ = conn.Close() }()
-		return conn.(*tls.Conn).ConnectionState().PeerCertificates[0].SerialNumber.Int64()
-	}
-	reasons := strings.Join(n.Health().Reasons, "; ")
-	if !n.Health().Ready || !strings.Contains(reasons, "for clients ends in 4 days") || !strings.Contains(reasons, "for locations ends in 4 days") {
-		t.Errorf("health before: %+v", n.Health())
-	}
-	if got := servedSerial(); got != 1 {
-		t.Errorf("certificate %d is shown first", got)
-	}
-	writeCertificate(t, dir, 2, time.Now().AddDate(1, 0, 0))
-	n.Renew()
-	if got := servedSerial(); got != 2 {
-		t.Errorf("certificate %d is shown after the renewal", got)
-	}
-	if h := n.Health(); len(h.Reasons) > 0 {
-		t.Errorf("health after it: %+v", h)
-	}
+		defer func() {
+			if err := n.Close(within(t)); err != nil {
+				t.Error(err)
+			}
+		}()
+		servedSerial := func() int64 {
+			raw, err := testnet.Dial(within(t), "tcp", c.HTTP.Listen)
+			if err != nil {
+				t.Fatal(err)
+			}
+			conn := tls.Client(raw, &tls.Config{InsecureSkipVerify: true})
+			defer func() { _ = conn.Close() }()
+			if err := conn.HandshakeContext(within(t)); err != nil {
+				t.Fatal(err)
+			}
+			return conn.ConnectionState().PeerCertificates[0].SerialNumber.Int64()
+		}
+		reasons := strings.Join(n.Health().Reasons, "; ")
+		if !n.Health().Ready || !strings.Contains(reasons, "for clients ends in 4 days") || !strings.Contains(reasons, "for locations ends in 4 days") {
+			t.Errorf("health before: %+v", n.Health())
+		}
+		if got := servedSerial(); got != 1 {
+			t.Errorf("certificate %d is shown first", got)
+		}
+		writeCertificate(t, dir, 2, time.Now().AddDate(1, 0, 0))
+		n.Renew()
+		if got := servedSerial(); got != 2 {
+			t.Errorf("certificate %d is shown after the renewal", got)
+		}
+		if h := n.Health(); len(h.Reasons) > 0 {
+			t.Errorf("health after it: %+v", h)
+		}
+	})
 }

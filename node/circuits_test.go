@@ -8,6 +8,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/node"
 )
 
@@ -61,31 +62,32 @@ func TestCircuitsAfterARestore(t *testing.T) {
 }
 
 func TestCircuitsAfterAnEviction(t *testing.T) {
-	t.Parallel()
-	d := startDev(t, "fra,syd", t.TempDir())
-	defer closeDev(t, d)
-	check := func(err error) {
-		if t.Helper(); err != nil {
-			t.Fatal(err)
+	testnet.Run(t, func(t *testing.T) {
+		d := startDev(t, "fra,syd", t.TempDir())
+		defer closeDev(t, d)
+		check := func(err error) {
+			if t.Helper(); err != nil {
+				t.Fatal(err)
+			}
 		}
-	}
-	fra, syd := d.Node("fra"), d.Node("syd")
-	check(fra.CreateFabric(within(t), "demo", api.FabricSpec{Name: "shop"}))
-	fraShop, sydShop := at(t, d, "fra", "shop"), at(t, d, "syd", "shop")
-	materializeTotal(t, fra, fraShop)
-	awaitTotal(t, syd, 1)
-	check(d.Links().Cut("fra", "syd", false))
-	write(t, sydShop, orderOf(2))
-	awaitTotal(t, syd, 1+2)
-	check(fra.Evict(within(t), "demo", "shop", "syd"))
-	eventually(t, "syd is out", func() bool { return len(fraShop.Status().Members.Counted()) == 1 })
-	write(t, fraShop, orderOf(4))
-	awaitTotal(t, fra, 1+4)
+		fra, syd := d.Node("fra"), d.Node("syd")
+		check(fra.CreateFabric(within(t), "demo", api.FabricSpec{Name: "shop"}))
+		fraShop, sydShop := at(t, d, "fra", "shop"), at(t, d, "syd", "shop")
+		materializeTotal(t, fra, fraShop)
+		awaitTotal(t, syd, 1)
+		check(d.Links().Cut("fra", "syd", false))
+		write(t, sydShop, orderOf(2))
+		awaitTotal(t, syd, 1+2)
+		check(fra.Evict(within(t), "demo", "shop", "syd"))
+		eventually(t, "syd is out", func() bool { return len(fraShop.Status().Members.Counted()) == 1 })
+		write(t, fraShop, orderOf(4))
+		awaitTotal(t, fra, 1+4)
 
-	// When syd rejoins, it commits its unreplicated order again (salvage). The order counts once at both locations.
-	d.Links().HealAll()
-	eventually(t, "the fabric gone from syd", func() bool { _, err := syd.Fabric("demo", "shop"); return err != nil })
-	check(fra.SetFabricLocations(within(t), "demo", "shop", []string{"fra", "syd"}, false))
-	awaitTotal(t, fra, 1+2+4)
-	awaitTotal(t, syd, 1+2+4)
+		// When syd rejoins, it commits its unreplicated order again (salvage). The order counts once at both locations.
+		d.Links().HealAll()
+		eventually(t, "the fabric gone from syd", func() bool { _, err := syd.Fabric("demo", "shop"); return err != nil })
+		check(fra.SetFabricLocations(within(t), "demo", "shop", []string{"fra", "syd"}, false))
+		awaitTotal(t, fra, 1+2+4)
+		awaitTotal(t, syd, 1+2+4)
+	})
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/node"
 	"github.com/selvedge-db/selvedge/store/kv"
 	"github.com/selvedge-db/selvedge/store/kv/pebble"
@@ -73,32 +74,33 @@ func damageText(t *testing.T, folder string, texts []string) string {
 }
 
 func TestDamagedLogStopsTheStart(t *testing.T) {
-	t.Parallel()
-	s := newShop(t, "fra")
-	fillShop(s, 200)
-	s.stop("fra")
-	corruptNewestFile(t, filepath.Join(s.config("fra").Data, "*.log"))
-	n, err := node.Start(within(t), s.config("fra"))
-	if err == nil {
-		s.nodes["fra"] = n
-	}
-	if !errors.Is(err, kv.ErrCorrupt) || !strings.Contains(err.Error(), "--discard-damaged-log") {
-		t.Fatalf("starting with a damaged log: %v", err)
-	}
-	if err := os.MkdirAll(filepath.Join(s.config("fra").Data, "SELVEDGE-ENGINE"), 0o700); err != nil { // as after the first call of a function
-		t.Fatal(err)
-	}
-	r := node.Restorer{Backup: s.config("fra").Data, Data: filepath.Join(t.TempDir(), "data")}
-	if _, err := r.Run(within(t)); !errors.Is(err, kv.ErrCorrupt) {
-		t.Errorf("restore with a damaged log: %v", err)
-	}
-	r.DiscardDamagedLog = true
-	if discarded, err := r.Run(within(t)); err != nil || len(discarded) != 1 {
-		t.Fatalf("restore discarded %v: %v", discarded, err)
-	}
-	copyTree(t, r.Data, s.config("fra").Data)
-	s.start("fra")
-	makeCollection(t, s.at("fra", "_system"), "after")
+	testnet.Run(t, func(t *testing.T) {
+		s := newShop(t, "fra")
+		fillShop(s, 200)
+		s.stop("fra")
+		corruptNewestFile(t, filepath.Join(s.config("fra").Data, "*.log"))
+		n, err := node.Start(within(t), s.config("fra"))
+		if err == nil {
+			s.nodes["fra"] = n
+		}
+		if !errors.Is(err, kv.ErrCorrupt) || !strings.Contains(err.Error(), "--discard-damaged-log") {
+			t.Fatalf("starting with a damaged log: %v", err)
+		}
+		if err := os.MkdirAll(filepath.Join(s.config("fra").Data, "SELVEDGE-ENGINE"), 0o700); err != nil { // as after the first call of a function
+			t.Fatal(err)
+		}
+		r := node.Restorer{Backup: s.config("fra").Data, Data: filepath.Join(t.TempDir(), "data")}
+		if _, err := r.Run(within(t)); !errors.Is(err, kv.ErrCorrupt) {
+			t.Errorf("restore with a damaged log: %v", err)
+		}
+		r.DiscardDamagedLog = true
+		if discarded, err := r.Run(within(t)); err != nil || len(discarded) != 1 {
+			t.Fatalf("restore discarded %v: %v", discarded, err)
+		}
+		copyTree(t, r.Data, s.config("fra").Data)
+		s.start("fra")
+		makeCollection(t, s.at("fra", "_system"), "after")
+	})
 }
 
 func TestDamagedTableIsReportedAndNotBackedUp(t *testing.T) {
@@ -168,37 +170,38 @@ func TestDiscardedTailIsReported(t *testing.T) {
 }
 
 func TestMetricsWithSeveralTenants(t *testing.T) {
-	t.Parallel()
-	d := startDev(t, "fra", t.TempDir())
-	defer closeDev(t, d)
-	n := d.Node("fra")
-	if code, got := requestJSON(t, d, "fra", "POST", "/_api/tenant", `{"email":"kim@acme.example","passwd":"hay"}`, rootAuth); code != http.StatusCreated {
-		t.Fatalf("%d %v", code, got)
-	}
-	kim := "bearer " + login(t, d, "fra", "kim_acme.example", "hay")
-	for _, creation := range [][2]string{{rootAuth, "shop"}, {rootAuth, "secret"}, {kim, "shop"}} {
-		if code, text := sendRequest(t, n, creation[0], "POST", "/_api/database", `{"name":"`+creation[1]+`"}`); code >= http.StatusMultipleChoices {
-			t.Fatalf("%d %s", code, text)
+	testnet.Run(t, func(t *testing.T) {
+		d := startDev(t, "fra", t.TempDir())
+		defer closeDev(t, d)
+		n := d.Node("fra")
+		if code, got := requestJSON(t, d, "fra", "POST", "/_api/tenant", `{"email":"kim@acme.example","passwd":"hay"}`, rootAuth); code != http.StatusCreated {
+			t.Fatalf("%d %v", code, got)
 		}
-	}
-	series := func(credential string) (out []string) {
-		code, text := sendRequest(t, n, credential, "GET", "/metrics", "")
-		if code != http.StatusOK {
-			t.Fatalf("%d %.300s", code, text)
-		}
-		for line := range strings.Lines(text) {
-			if labels, found := strings.CutPrefix(line, `selvedge_fabric_events_total{event="commits",`); found {
-				out = append(out, labels[:strings.Index(labels, "}")])
+		kim := "bearer " + login(t, d, "fra", "kim_acme.example", "hay")
+		for _, creation := range [][2]string{{rootAuth, "shop"}, {rootAuth, "secret"}, {kim, "shop"}} {
+			if code, text := sendRequest(t, n, creation[0], "POST", "/_api/database", `{"name":"`+creation[1]+`"}`); code >= http.StatusMultipleChoices {
+				t.Fatalf("%d %s", code, text)
 			}
 		}
-		slices.Sort(out)
-		return out
-	}
-	want := []string{`fabric="_system"`, `fabric="_system",tenant="kim_acme.example"`, `fabric="secret"`, `fabric="shop"`, `fabric="shop",tenant="kim_acme.example"`}
-	if got := series(rootAuth); !slices.Equal(got, want) {
-		t.Errorf("the operator sees %v, want %v", got, want)
-	}
-	if got, want := series(kim), []string{`fabric="_system"`, `fabric="shop"`}; !slices.Equal(got, want) {
-		t.Errorf("a tenant sees %v, want %v", got, want)
-	}
+		series := func(credential string) (out []string) {
+			code, text := sendRequest(t, n, credential, "GET", "/metrics", "")
+			if code != http.StatusOK {
+				t.Fatalf("%d %.300s", code, text)
+			}
+			for line := range strings.Lines(text) {
+				if labels, found := strings.CutPrefix(line, `selvedge_fabric_events_total{event="commits",`); found {
+					out = append(out, labels[:strings.Index(labels, "}")])
+				}
+			}
+			slices.Sort(out)
+			return out
+		}
+		want := []string{`fabric="_system"`, `fabric="_system",tenant="kim_acme.example"`, `fabric="secret"`, `fabric="shop"`, `fabric="shop",tenant="kim_acme.example"`}
+		if got := series(rootAuth); !slices.Equal(got, want) {
+			t.Errorf("the operator sees %v, want %v", got, want)
+		}
+		if got, want := series(kim), []string{`fabric="_system"`, `fabric="shop"`}; !slices.Equal(got, want) {
+			t.Errorf("a tenant sees %v, want %v", got, want)
+		}
+	})
 }

@@ -11,69 +11,71 @@ import (
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/client"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/testnet"
 )
 
 // Two locations write a plain, a sharded and a placed collection through a failed deploy at one and a good one at the other. Each schema
 // accepts only the rows of its own version, and the migrations are not idempotent.
 func TestDeployWhileLocationsWrite(t *testing.T) {
-	t.Parallel()
-	d := startDev(t, "fra,lon", t.TempDir())
-	defer closeDev(t, d)
-	if err := d.Node("fra").CreateFabric(within(t), "demo", api.FabricSpec{Name: "shop"}); err != nil {
-		t.Fatal(err)
-	}
-	same(t, at(t, d, "fra", "shop"), at(t, d, "lon", "shop"))
-	collections := []string{"plain", "sharded", "placed"}
-	apply := func(location string, version int, last string) error {
-		var migrations []string
-		for _, name := range collections[:3*(version-1)] {
-			migrations = append(migrations, fmt.Sprintf(`{"name":%q,"language":"c8ql","code":"FOR d IN %[1]s FILTER d._key > @after SORT d._key LIMIT @limit UPDATE d WITH {v: d.v + 1} IN %[1]s RETURN d._key"}`, name))
+	testnet.Run(t, func(t *testing.T) {
+		d := startDev(t, "fra,lon", t.TempDir())
+		defer closeDev(t, d)
+		if err := d.Node("fra").CreateFabric(within(t), "demo", api.FabricSpec{Name: "shop"}); err != nil {
+			t.Fatal(err)
 		}
-		if last != "" {
-			migrations = append(migrations, `{"name":"z","language":"js","code":"export default () => { `+last+` }"}`)
-		}
-		c, err := client.New(client.Config{URL: d.Node(location).URL(), APIKey: key, Fabric: "shop"})
-		if err == nil {
-			_, err = client.Application{Client: c}.Apply(t.Context(), client.ApplyRequest{Definition: fmt.Appendf(nil, `{"regions":{"eu":{"locations":["fra"],"outside":"forward"}},
+		same(t, at(t, d, "fra", "shop"), at(t, d, "lon", "shop"))
+		collections := []string{"plain", "sharded", "placed"}
+		apply := func(location string, version int, last string) error {
+			var migrations []string
+			for _, name := range collections[:3*(version-1)] {
+				migrations = append(migrations, fmt.Sprintf(`{"name":%q,"language":"c8ql","code":"FOR d IN %[1]s FILTER d._key > @after SORT d._key LIMIT @limit UPDATE d WITH {v: d.v + 1} IN %[1]s RETURN d._key"}`, name))
+			}
+			if last != "" {
+				migrations = append(migrations, `{"name":"z","language":"js","code":"export default () => { `+last+` }"}`)
+			}
+			c, err := client.New(client.Config{URL: d.Node(location).URL(), APIKey: key, Fabric: "shop"})
+			if err == nil {
+				_, err = client.Application{Client: c}.Apply(t.Context(), client.ApplyRequest{Definition: fmt.Appendf(nil, `{"regions":{"eu":{"locations":["fra"],"outside":"forward"}},
 				"collections":{"plain":{%[1]s},"sharded":{%[1]s,"placement":{"shardBy":"_key","shards":2}},"placed":{%[1]s,"placement":{"by":"region"}}},
 				"functions":{"add":{"code":"export default (e, db) => { db.insert(e.into, {_key: e.key, region: 'eu', v: %d}) }"}},"migrations":[%s]}`,
-				fmt.Sprintf(`"schema":{"properties":{"v":{"const":%d}}}`, version), version, strings.Join(migrations, ","))})
-		}
-		return err
-	}
-	eventually(t, "the first version", func() bool { return apply("fra", 1, "") == nil })
-	count := func(location, name string) string {
-		return caller{t, d.Node(location)}.exchange("POST", "cursor", `{"query":"FOR d IN `+name+` COLLECT v = d.v WITH COUNT INTO n RETURN [v, n]"}`)
-	}
-	same(t, at(t, d, "fra", "shop"), at(t, d, "lon", "shop"))
-	eventually(t, "the regions", func() bool {
-		return strings.HasPrefix(count("lon", "sharded"), "201") && strings.HasPrefix(count("lon", "placed"), "201")
-	})
-	var stop atomic.Bool
-	var rounds atomic.Int64
-	var clients sync.WaitGroup
-	for _, location := range []string{"fra", "lon"} {
-		clients.Go(func() {
-			for !stop.Load() {
-				n := rounds.Add(1)
-				for _, name := range collections {
-					caller{t, d.Node(location)}.expect(200, "", "POST", "functions/add/call", fmt.Sprintf(`{"into":%q,"key":"k%d"}`, name, n))
-				}
-				_ = env.Sleep(t.Context(), env.Real().Clock, 10*time.Millisecond)
+					fmt.Sprintf(`"schema":{"properties":{"v":{"const":%d}}}`, version), version, strings.Join(migrations, ","))})
 			}
+			return err
+		}
+		eventually(t, "the first version", func() bool { return apply("fra", 1, "") == nil })
+		count := func(location, name string) string {
+			return caller{t, d.Node(location)}.exchange("POST", "cursor", `{"query":"FOR d IN `+name+` COLLECT v = d.v WITH COUNT INTO n RETURN [v, n]"}`)
+		}
+		same(t, at(t, d, "fra", "shop"), at(t, d, "lon", "shop"))
+		eventually(t, "the regions", func() bool {
+			return strings.HasPrefix(count("lon", "sharded"), "201") && strings.HasPrefix(count("lon", "placed"), "201")
 		})
-	}
-	failed, good := apply("fra", 2, "throw new Error('broken')"), apply("lon", 2, "return")
-	stop.Store(true)
-	if clients.Wait(); !strings.Contains(fmt.Sprint(failed), "broken") || good != nil {
-		t.Fatal(failed, good)
-	}
-	for _, name := range collections {
-		got := ""
-		defer func() { t.Log(got) }()
-		eventually(t, "all rows of "+name, func() bool {
-			got = count("lon", name)
-			return strings.Contains(got, fmt.Sprintf("[[2,%d]]", rounds.Load()))
-		})
-	}
+		var stop atomic.Bool
+		var rounds atomic.Int64
+		var clients sync.WaitGroup
+		for _, location := range []string{"fra", "lon"} {
+			clients.Go(func() {
+				for !stop.Load() {
+					n := rounds.Add(1)
+					for _, name := range collections {
+						caller{t, d.Node(location)}.expect(200, "", "POST", "functions/add/call", fmt.Sprintf(`{"into":%q,"key":"k%d"}`, name, n))
+					}
+					_ = env.Sleep(t.Context(), env.Real().Clock, 10*time.Millisecond)
+				}
+			})
+		}
+		failed, good := apply("fra", 2, "throw new Error('broken')"), apply("lon", 2, "return")
+		stop.Store(true)
+		if clients.Wait(); !strings.Contains(fmt.Sprint(failed), "broken") || good != nil {
+			t.Fatal(failed, good)
+		}
+		for _, name := range collections {
+			got := ""
+			defer func() { t.Log(got) }()
+			eventually(t, "all rows of "+name, func() bool {
+				got = count("lon", name)
+				return strings.Contains(got, fmt.Sprintf("[[2,%d]]", rounds.Load()))
+			})
+		}
+	})
 }

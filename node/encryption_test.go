@@ -14,7 +14,8 @@ import (
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/internal/env/disk"
 	"github.com/selvedge-db/selvedge/internal/env/disk/encrypted"
-	"github.com/selvedge-db/selvedge/internal/testport"
+	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 	"github.com/selvedge-db/selvedge/node"
 )
 
@@ -26,7 +27,7 @@ func startWithEncryption(t *testing.T, dir string, e node.EncryptionConfig) (*no
 	if err != nil {
 		t.Fatal(err)
 	}
-	return node.StartDev(within(t), node.DevConfig{Places: places, Port: testport.Take(t, len(places)), APIKey: key, Data: dir, Fixture: fixture,
+	return node.StartDev(within(t), node.DevConfig{Places: places, Port: testnet.Ports(t, len(places)), APIKey: key, Data: dir, Fixture: testplanet.Fixture(t),
 		Limits: node.DefaultConfig().Limits, Encryption: e})
 }
 
@@ -83,99 +84,102 @@ func filesWithMarker(t *testing.T, dir string) (out []string) {
 
 // TestEncryptionLeavesNoPlaintext checks that with encryption no file contains the marker in plaintext, whatever kind of data it was written to.
 func TestEncryptionLeavesNoPlaintext(t *testing.T) {
-	t.Parallel()
-	secret := node.EncryptionConfig{Key: node.NewEncryptionKey()}
-	for _, e := range []node.EncryptionConfig{{}, secret} {
-		dir := t.TempDir()
-		d, err := startWithEncryption(t, filepath.Join(dir, "a"), e)
-		if err != nil {
-			t.Fatal(err)
-		}
-		writeMarkers(t, d)
-		backup := filepath.Join(dir, "backup")
-		if err := d.Node("fra").Backup(within(t), backup); err != nil {
-			t.Fatal(err)
-		}
-		closeDev(t, d)
-		found := filesWithMarker(t, dir)
-		if e == (node.EncryptionConfig{}) {
-			if len(found) == 0 {
-				t.Error("no plain file has the marker: the test sees nothing")
+	testnet.Run(t, func(t *testing.T) {
+		secret := node.EncryptionConfig{Key: node.NewEncryptionKey()}
+		for _, e := range []node.EncryptionConfig{{}, secret} {
+			dir := t.TempDir()
+			d, err := startWithEncryption(t, filepath.Join(dir, "a"), e)
+			if err != nil {
+				t.Fatal(err)
 			}
-			continue
-		}
-		if len(found) > 0 {
-			t.Errorf("the marker is in %v", found)
-		}
-		restored := filepath.Join(dir, "b", "fra")
-		for _, wrong := range []node.EncryptionConfig{{}, {Key: node.NewEncryptionKey()}} {
-			if _, err := startWithEncryption(t, filepath.Join(dir, "a"), wrong); !errors.Is(err, node.ErrConfiguration) {
-				t.Errorf("start with a wrong key: %v", err)
+			writeMarkers(t, d)
+			backup := filepath.Join(dir, "backup")
+			if err := d.Node("fra").Backup(within(t), backup); err != nil {
+				t.Fatal(err)
 			}
-			if err := node.Restore(within(t), backup, restored, true, wrong); !errors.Is(err, node.ErrConfiguration) {
-				t.Errorf("restore with a wrong key: %v", err)
+			closeDev(t, d)
+			found := filesWithMarker(t, dir)
+			if e == (node.EncryptionConfig{}) {
+				if len(found) == 0 {
+					t.Error("no plain file has the marker: the test sees nothing")
+				}
+				continue
+			}
+			if len(found) > 0 {
+				t.Errorf("the marker is in %v", found)
+			}
+			restored := filepath.Join(dir, "b", "fra")
+			for _, wrong := range []node.EncryptionConfig{{}, {Key: node.NewEncryptionKey()}} {
+				if _, err := startWithEncryption(t, filepath.Join(dir, "a"), wrong); !errors.Is(err, node.ErrConfiguration) {
+					t.Errorf("start with a wrong key: %v", err)
+				}
+				if err := node.Restore(within(t), backup, restored, true, wrong); !errors.Is(err, node.ErrConfiguration) {
+					t.Errorf("restore with a wrong key: %v", err)
+				}
+			}
+			if err := node.Restore(within(t), backup, restored, true, e); err != nil {
+				t.Error(err)
+			}
+			if s, err := node.SurveyEncryption(restored); err != nil || s.Key == "" || s.Files.Files == 0 || s.Plain.Files > 0 {
+				t.Errorf("the restored folder: %+v, %v", s, err)
 			}
 		}
-		if err := node.Restore(within(t), backup, restored, true, e); err != nil {
-			t.Error(err)
-		}
-		if s, err := node.SurveyEncryption(restored); err != nil || s.Key == "" || s.Files.Files == 0 || s.Plain.Files > 0 {
-			t.Errorf("the restored folder: %+v, %v", s, err)
-		}
-	}
+	})
 }
 
 // TestDropDestroysTheKey checks that dropping a fabric destroys its data key, and keeps those of other fabrics.
 func TestDropDestroysTheKey(t *testing.T) {
-	t.Parallel()
-	dir, e := t.TempDir(), node.EncryptionConfig{Key: node.NewEncryptionKey()}
-	countFabricKeys := func() int {
-		text, err := os.ReadFile(filepath.Join(dir, "fra", "SELVEDGE-KEYS"))
+	testnet.Run(t, func(t *testing.T) {
+		dir, e := t.TempDir(), node.EncryptionConfig{Key: node.NewEncryptionKey()}
+		countFabricKeys := func() int {
+			text, err := os.ReadFile(filepath.Join(dir, "fra", "SELVEDGE-KEYS"))
+			if err != nil {
+				t.Fatal(err)
+			}
+			return bytes.Count(text, []byte("fabric "))
+		}
+		d, err := startWithEncryption(t, dir, e)
 		if err != nil {
 			t.Fatal(err)
 		}
-		return bytes.Count(text, []byte("fabric "))
-	}
-	d, err := startWithEncryption(t, dir, e)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := d.Node("fra").CreateFabric(within(t), "demo", api.FabricSpec{Name: "shop"}); err != nil {
-		t.Fatal(err)
-	}
-	makeCollection(t, at(t, d, "fra", "shop"), "c")
-	closeDev(t, d)
-	if d, err = startWithEncryption(t, dir, e); err != nil { // recovery flushes the logs to tables
-		t.Fatal(err)
-	}
-	defer closeDev(t, d)
-	before := countFabricKeys()
-	if err := d.Node("fra").DropFabric(within(t), "demo", "shop"); err != nil {
-		t.Fatal(err)
-	}
-	eventually(t, "one key less", func() bool { return countFabricKeys() == before-1 })
-	makeCollection(t, at(t, d, "fra", "_system"), "after")
+		if err := d.Node("fra").CreateFabric(within(t), "demo", api.FabricSpec{Name: "shop"}); err != nil {
+			t.Fatal(err)
+		}
+		makeCollection(t, at(t, d, "fra", "shop"), "c")
+		closeDev(t, d)
+		if d, err = startWithEncryption(t, dir, e); err != nil { // recovery flushes the logs to tables
+			t.Fatal(err)
+		}
+		defer closeDev(t, d)
+		before := countFabricKeys()
+		if err := d.Node("fra").DropFabric(within(t), "demo", "shop"); err != nil {
+			t.Fatal(err)
+		}
+		eventually(t, "one key less", func() bool { return countFabricKeys() == before-1 })
+		makeCollection(t, at(t, d, "fra", "_system"), "after")
+	})
 }
 
 // A location that stopped in the middle of dropping a fabric destroys the leftover data key at its next start.
 func TestLeftoverDataKeyIsDestroyedAtStart(t *testing.T) {
-	t.Parallel()
-	dir, e := t.TempDir(), node.EncryptionConfig{Key: node.NewEncryptionKey()}
-	d, err := startWithEncryption(t, dir, e)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := d.Node("fra").Strand(77777); err != nil { // writes data of a fabric that is not registered
-		t.Fatal(err)
-	}
-	closeDev(t, d)
-	if d, err = startWithEncryption(t, dir, e); err != nil { // recovery flushes the logs to tables, with a data key for each fabric
-		t.Fatal(err)
-	}
-	defer closeDev(t, d)
-	eventually(t, "the key is gone", func() bool {
-		text, err := os.ReadFile(filepath.Join(dir, "fra", "SELVEDGE-KEYS"))
-		return err == nil && bytes.Contains(text, []byte("fabric ")) && !bytes.Contains(text, []byte("fabric 77777"))
+	testnet.Run(t, func(t *testing.T) {
+		dir, e := t.TempDir(), node.EncryptionConfig{Key: node.NewEncryptionKey()}
+		d, err := startWithEncryption(t, dir, e)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := d.Node("fra").Strand(77777); err != nil { // writes data of a fabric that is not registered
+			t.Fatal(err)
+		}
+		closeDev(t, d)
+		if d, err = startWithEncryption(t, dir, e); err != nil { // recovery flushes the logs to tables, with a data key for each fabric
+			t.Fatal(err)
+		}
+		defer closeDev(t, d)
+		eventually(t, "the key is gone", func() bool {
+			text, err := os.ReadFile(filepath.Join(dir, "fra", "SELVEDGE-KEYS"))
+			return err == nil && bytes.Contains(text, []byte("fabric ")) && !bytes.Contains(text, []byte("fabric 77777"))
+		})
 	})
 }
 

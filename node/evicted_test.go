@@ -10,72 +10,75 @@ import (
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/value"
 )
 
 // TestEvictedLocationSalvagesAllItAcknowledged evicts a location that keeps writing during a network partition. Every write
 // that it acknowledged must be either replicated or saved in a salvage file.
 func TestEvictedLocationSalvagesAllItAcknowledged(t *testing.T) {
-	t.Parallel()
-	dir := t.TempDir()
-	d := startFar(t, "fra,syd", dir, 2*time.Millisecond)
-	defer closeDev(t, d)
-	fra := d.Node("fra")
-	if err := fra.CreateFabric(within(t), "demo", api.FabricSpec{Name: "shop"}); err != nil {
-		t.Fatal(err)
-	}
-	fraShop := at(t, d, "fra", "shop")
-	makeCollection(t, fraShop, "c")
-	syd := at(t, d, "syd", "shop")
-	eventually(t, "the collection at syd", func() bool { _, ok := syd.Collection("c"); return ok })
-	if err := d.Links().Cut("fra", "syd", false); err != nil {
-		t.Fatal(err)
-	}
-	big := value.Object(value.Member{Name: "text", Value: value.String(strings.Repeat("long to salvage ", 1<<16))})
-	for i := range 8 {
-		if _, err := syd.Commit(within(t), fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.Insert, "c", fmt.Sprint("big-", i), big)}}); err != nil {
+	testnet.Run(t, func(t *testing.T) {
+		dir := t.TempDir()
+		d := startFar(t, "fra,syd", dir, 2*time.Millisecond)
+		defer closeDev(t, d)
+		fra := d.Node("fra")
+		if err := fra.CreateFabric(within(t), "demo", api.FabricSpec{Name: "shop"}); err != nil {
 			t.Fatal(err)
 		}
-	}
-	begun, written := make(chan struct{}), make(chan []string)
-	go func() {
-		var acknowledged []string
-		for i := 0; ; i++ {
-			key := fmt.Sprintf("syd-%d.", i)
-			write := fabric.NewWrite(fabric.Insert, "c", key, value.Object())
-			if _, err := syd.Commit(within(t), fabric.Transaction{Writes: []fabric.Write{write}}); err != nil {
-				written <- acknowledged
-				return
-			}
-			if acknowledged = append(acknowledged, key); i == 100 {
-				close(begun)
-			}
-		}
-	}()
-	<-begun
-	if err := fra.SetFabricLocations(within(t), "demo", "shop", []string{"fra"}, true); err != nil {
-		t.Fatal(err)
-	}
-	d.Links().HealAll()
-	acknowledged := <-written
-	eventually(t, "the fabric gone from syd", func() bool { _, err := d.Node("syd").Fabric("demo", "shop"); return err != nil })
-	files, err := filepath.Glob(filepath.Join(dir, "syd", "salvage-*"))
-	if err != nil || len(files) != 1 {
-		t.Errorf("salvaged: %v, %v; want one file", files, err)
-	}
-	salvaged := map[string]bool{} // every JSON string in the files
-	for _, name := range files {
-		text, err := os.ReadFile(name)
-		if err != nil {
+		fraShop := at(t, d, "fra", "shop")
+		makeCollection(t, fraShop, "c")
+		syd := at(t, d, "syd", "shop")
+		eventually(t, "the collection at syd", func() bool { _, ok := syd.Collection("c"); return ok })
+		if err := d.Links().Cut("fra", "syd", false); err != nil {
 			t.Fatal(err)
 		}
-		for part := range strings.SplitSeq(string(text), `"`) {
-			salvaged[part] = true
+		big := value.Object(value.Member{Name: "text", Value: value.String(strings.Repeat("long to salvage ", 1<<16))})
+		for i := range 8 {
+			if _, err := syd.Commit(within(t), fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.Insert, "c", fmt.Sprint("big-", i), big)}}); err != nil {
+				t.Fatal(err)
+			}
 		}
-	}
-	for i, key := range acknowledged {
-		if !salvaged[key] && !has(t, fraShop, "c", key) {
-			t.Fatalf("%s, number %d of %d that were acknowledged, is lost", key, i, len(acknowledged))
+		begun, written := make(chan struct{}), make(chan []string)
+		go func() {
+			var acknowledged []string
+			for i := 0; ; i++ {
+				<-time.After(time.Millisecond) // lets time pass
+				key := fmt.Sprintf("syd-%d.", i)
+				write := fabric.NewWrite(fabric.Insert, "c", key, value.Object())
+				if _, err := syd.Commit(within(t), fabric.Transaction{Writes: []fabric.Write{write}}); err != nil {
+					written <- acknowledged
+					return
+				}
+				if acknowledged = append(acknowledged, key); i == 100 {
+					close(begun)
+				}
+			}
+		}()
+		<-begun
+		if err := fra.SetFabricLocations(within(t), "demo", "shop", []string{"fra"}, true); err != nil {
+			t.Fatal(err)
 		}
-	}
+		d.Links().HealAll()
+		acknowledged := <-written
+		eventually(t, "the fabric gone from syd", func() bool { _, err := d.Node("syd").Fabric("demo", "shop"); return err != nil })
+		files, err := filepath.Glob(filepath.Join(dir, "syd", "salvage-*"))
+		if err != nil || len(files) != 1 {
+			t.Errorf("salvaged: %v, %v; want one file", files, err)
+		}
+		salvaged := map[string]bool{} // every JSON string in the files
+		for _, name := range files {
+			text, err := os.ReadFile(name)
+			if err != nil {
+				t.Fatal(err)
+			}
+			for part := range strings.SplitSeq(string(text), `"`) {
+				salvaged[part] = true
+			}
+		}
+		for i, key := range acknowledged {
+			if !salvaged[key] && !has(t, fraShop, "c", key) {
+				t.Fatalf("%s, number %d of %d that were acknowledged, is lost", key, i, len(acknowledged))
+			}
+		}
+	})
 }

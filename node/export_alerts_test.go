@@ -10,7 +10,7 @@ import (
 
 // StartOnClockAndDisk starts a location with a given clock and disk.
 func StartOnClockAndDisk(ctx context.Context, cfg Config, c env.Clock, fs disk.FS) (*Node, error) {
-	e := env.Real()
+	e, _ := cfg.Fixture.hardware(cfg)
 	e.Clock = c
 	return startOn(ctx, cfg, e, fs)
 }

@@ -22,12 +22,14 @@ import (
 
 // StartOn starts a location on a given machine.
 func StartOn(ctx context.Context, cfg Config, e env.Env) (*Node, error) {
-	return startOn(ctx, cfg, e, testDisk())
+	_, fs := cfg.Fixture.hardware(cfg)
+	return startOn(ctx, cfg, e, fs)
 }
 
 // StartOnDisk starts a location on a given disk.
 func StartOnDisk(ctx context.Context, cfg Config, fs disk.FS) (*Node, error) {
-	return startOn(ctx, cfg, env.Real(), fs)
+	e, _ := cfg.Fixture.hardware(cfg)
+	return startOn(ctx, cfg, e, fs)
 }
 
 // Links are the emulated links, to be bent without waiting for the effect.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/node"
 	"github.com/selvedge-db/selvedge/value"
@@ -110,83 +111,86 @@ func (s *storm) cut(from, to string, oneWay bool) {
 }
 
 func TestLinksCutAndHealed(t *testing.T) {
-	t.Parallel()
-	s := newStorm(t, "fra", "syd", "tok")
-	// Cut one way: what cannot go straight goes by way of tok, in both directions.
-	s.cut("fra", "syd", true)
-	s.writeAll("one-way", 20)
-	eventually(t, "what fra wrote at syd", func() bool { return has(t, s.at("syd"), "c", "fra-one-way-19") })
-	eventually(t, "what syd wrote at fra", func() bool { return has(t, s.at("fra"), "c", "syd-one-way-19") })
+	testnet.Run(t, func(t *testing.T) {
+		s := newStorm(t, "fra", "syd", "tok")
+		// Cut one way: what cannot go straight goes by way of tok, in both directions.
+		s.cut("fra", "syd", true)
+		s.writeAll("one-way", 20)
+		eventually(t, "what fra wrote at syd", func() bool { return has(t, s.at("syd"), "c", "fra-one-way-19") })
+		eventually(t, "what syd wrote at fra", func() bool { return has(t, s.at("fra"), "c", "syd-one-way-19") })
 
-	s.cut("fra", "syd", false)
-	s.cut("fra", "tok", false)
-	for _, other := range []string{"syd", "tok"} {
-		if err := s.dev.Node("fra").SetLink(within(t), "fra", other, api.LinkChange{}); err != nil { // waits until it is so
-			t.Fatal(err)
-		}
-	}
-	s.writeAll("apart", 50)
-	eventually(t, "what syd wrote at tok", func() bool { return has(t, s.at("tok"), "c", "syd-apart-49") })
-	if has(t, s.at("fra"), "c", "syd-apart-0") || has(t, s.at("tok"), "c", "fra-apart-0") {
-		t.Fatal("something passed a link that is cut")
-	}
-	s.calm()
-}
-
-func TestLinksThatFlap(t *testing.T) {
-	t.Parallel()
-	s := newStorm(t, "fra", "syd", "tok", "sao")
-	ctx, stop := context.WithTimeout(context.Background(), 3*time.Second)
-	defer stop()
-	var wg sync.WaitGroup
-	for _, name := range s.names {
-		wg.Go(func() {
-			for round := 0; ctx.Err() == nil; round++ {
-				s.write(ctx, name, fmt.Sprintf("flap-%d", round), 10)
-				select {
-				case <-ctx.Done():
-				case <-time.After(10 * time.Millisecond):
-				}
-			}
-		})
-	}
-	rng := rand.New(rand.NewSource(1))
-	for flaps := 0; ctx.Err() == nil; flaps++ {
-		a, b := rng.Intn(len(s.names)), rng.Intn(len(s.names)-1)
-		if b >= a {
-			b++
-		}
-		bend := s.links.Cut
-		if flaps%2 == 1 {
-			bend = s.links.Heal
-		}
-		if err := bend(s.names[a], s.names[b], rng.Intn(2) == 0); err != nil {
-			t.Fatal(err)
-		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(50 * time.Millisecond):
-		}
-	}
-	wg.Wait()
-	s.calm()
-}
-
-func TestLinksThatAreSlowAndLose(t *testing.T) {
-	t.Parallel()
-	s := newStorm(t, "fra", "syd", "tok")
-	for _, from := range s.names {
-		for _, to := range s.names {
-			if from == to {
-				continue
-			}
-			if err := s.links.Set(from, to, mesh.LinkSettings{OneWay: 10 * time.Millisecond, Jitter: 40 * time.Millisecond, LossPercent: 20}); err != nil {
+		s.cut("fra", "syd", false)
+		s.cut("fra", "tok", false)
+		for _, other := range []string{"syd", "tok"} {
+			if err := s.dev.Node("fra").SetLink(within(t), "fra", other, api.LinkChange{}); err != nil { // waits until it is so
 				t.Fatal(err)
 			}
 		}
-	}
-	s.writeAll("slow", 150)
-	s.calm()
+		s.writeAll("apart", 50)
+		eventually(t, "what syd wrote at tok", func() bool { return has(t, s.at("tok"), "c", "syd-apart-49") })
+		if has(t, s.at("fra"), "c", "syd-apart-0") || has(t, s.at("tok"), "c", "fra-apart-0") {
+			t.Fatal("something passed a link that is cut")
+		}
+		s.calm()
+	})
+}
+
+func TestLinksThatFlap(t *testing.T) {
+	testnet.Run(t, func(t *testing.T) {
+		s := newStorm(t, "fra", "syd", "tok", "sao")
+		ctx, stop := context.WithTimeout(context.Background(), 3*time.Second)
+		defer stop()
+		var wg sync.WaitGroup
+		for _, name := range s.names {
+			wg.Go(func() {
+				for round := 0; ctx.Err() == nil; round++ {
+					s.write(ctx, name, fmt.Sprintf("flap-%d", round), 10)
+					select {
+					case <-ctx.Done():
+					case <-time.After(10 * time.Millisecond):
+					}
+				}
+			})
+		}
+		rng := rand.New(rand.NewSource(1))
+		for flaps := 0; ctx.Err() == nil; flaps++ {
+			a, b := rng.Intn(len(s.names)), rng.Intn(len(s.names)-1)
+			if b >= a {
+				b++
+			}
+			bend := s.links.Cut
+			if flaps%2 == 1 {
+				bend = s.links.Heal
+			}
+			if err := bend(s.names[a], s.names[b], rng.Intn(2) == 0); err != nil {
+				t.Fatal(err)
+			}
+			select {
+			case <-ctx.Done():
+			case <-time.After(50 * time.Millisecond):
+			}
+		}
+		wg.Wait()
+		s.calm()
+	})
+}
+
+func TestLinksThatAreSlowAndLose(t *testing.T) {
+	testnet.Run(t, func(t *testing.T) {
+		s := newStorm(t, "fra", "syd", "tok")
+		for _, from := range s.names {
+			for _, to := range s.names {
+				if from == to {
+					continue
+				}
+				if err := s.links.Set(from, to, mesh.LinkSettings{OneWay: 10 * time.Millisecond, Jitter: 40 * time.Millisecond, LossPercent: 20}); err != nil {
+					t.Fatal(err)
+				}
+			}
+		}
+		s.writeAll("slow", 150)
+		s.calm()
+	})
 }
 
 func TestLocationThatIsDownComesBack(t *testing.T) {

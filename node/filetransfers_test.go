@@ -11,42 +11,44 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/api/locationroute"
+	"github.com/selvedge-db/selvedge/internal/testnet"
 )
 
 var forwardedFileBytes = flag.Int64("files.forwarded", locationroute.MaxRequest+1, "the size of the file in TestNewcomerForwardsLargeFiles")
 
 func TestConcurrentUploadsThroughACut(t *testing.T) {
-	t.Parallel()
-	p := cutAfter(t, `POST /collection {"name":"c"}`, `POST /document/c {"_key":"a"}`)
-	contents := map[string]string{"fra": strings.Repeat("f", 500_000), "tok": strings.Repeat("t", 300_000)}
-	ids, links := map[string]string{}, map[string]string{}
-	for location, content := range contents {
-		ids[location] = field(t, p.send(location, "PUT /files/c/a/photo "+content), "id")
-		links[location] = field(t, p.send(location, "PUT /files/c/a/"+location+" "+location, "POST /files/c/a/"+location+"/link"), "url")
-	}
-	p.Links().HealAll()
-	p.awaitWrites("fra", "tok")
-	p.awaitWrites("tok", "fra")
-	winner, loser := "fra", "tok"
-	if field(t, p.send("fra", "GET /document/c/a"), "_files", "photo", "id") != ids[winner] {
-		winner, loser = loser, winner
-	}
-	for location := range contents {
-		if got := p.send(location, "GET /files/c/a/photo"); got != contents[winner] {
-			t.Errorf("%s has %d bytes, which are not the file of %s", location, len(got), winner)
+	testnet.Run(t, func(t *testing.T) {
+		p := cutAfter(t, `POST /collection {"name":"c"}`, `POST /document/c {"_key":"a"}`)
+		contents := map[string]string{"fra": strings.Repeat("f", 500_000), "tok": strings.Repeat("t", 300_000)}
+		ids, links := map[string]string{}, map[string]string{}
+		for location, content := range contents {
+			ids[location] = field(t, p.send(location, "PUT /files/c/a/photo "+content), "id")
+			links[location] = field(t, p.send(location, "PUT /files/c/a/"+location+" "+location, "POST /files/c/a/"+location+"/link"), "url")
 		}
-		expectContains(t, p.send(location, "GET /conflicts?collection=c"), ids[loser])
-		for maker, link := range links {
-			if status, got := sendRequest(t, p.Node(location), "", "GET", link, ""); got != maker {
-				t.Errorf("the link of %s at %s: %d %s", maker, location, status, got)
+		p.Links().HealAll()
+		p.awaitWrites("fra", "tok")
+		p.awaitWrites("tok", "fra")
+		winner, loser := "fra", "tok"
+		if field(t, p.send("fra", "GET /document/c/a"), "_files", "photo", "id") != ids[winner] {
+			winner, loser = loser, winner
+		}
+		for location := range contents {
+			if got := p.send(location, "GET /files/c/a/photo"); got != contents[winner] {
+				t.Errorf("%s has %d bytes, which are not the file of %s", location, len(got), winner)
+			}
+			expectContains(t, p.send(location, "GET /conflicts?collection=c"), ids[loser])
+			for maker, link := range links {
+				if status, got := sendRequest(t, p.Node(location), "", "GET", link, ""); got != maker {
+					t.Errorf("the link of %s at %s: %d %s", maker, location, status, got)
+				}
 			}
 		}
-	}
-	_, token, _ := strings.Cut(p.send(winner, "GET /why/c/a"), `"restore":"`)
-	token, _, _ = strings.Cut(token, `"`)
-	if got := p.send(winner, `POST /why/c/a {"restore":"`+token+`"}`, "GET /files/c/a/photo"); got != contents[loser] {
-		t.Errorf("the restored file has %d bytes, which are not those of %s", len(got), loser)
-	}
+		_, token, _ := strings.Cut(p.send(winner, "GET /why/c/a"), `"restore":"`)
+		token, _, _ = strings.Cut(token, `"`)
+		if got := p.send(winner, `POST /why/c/a {"restore":"`+token+`"}`, "GET /files/c/a/photo"); got != contents[loser] {
+			t.Errorf("the restored file has %d bytes, which are not those of %s", len(got), loser)
+		}
+	})
 }
 
 func TestNewcomerForwardsLargeFiles(t *testing.T) {

@@ -11,6 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/feature"
+	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/node"
 )
 
@@ -36,41 +37,42 @@ func (s *served) restartAtLevel(name string, level uint32) {
 }
 
 func TestFloorRisesWithTheLastUpgrade(t *testing.T) {
-	t.Parallel()
-	s := newServed(t, 0, "fra", "syd", "tok")
-	s.levels = map[string]uint32{"fra": feature.Oldest, "syd": feature.Oldest, "tok": feature.Oldest}
-	s.start("fra")
-	s.start("syd")
-	s.restartAtLevel("fra", feature.Current)
+	testnet.Run(t, func(t *testing.T) {
+		s := newServed(t, 0, "fra", "syd", "tok")
+		s.levels = map[string]uint32{"fra": feature.Oldest, "syd": feature.Oldest, "tok": feature.Oldest}
+		s.start("fra")
+		s.start("syd")
+		s.restartAtLevel("fra", feature.Current)
 
-	// A fabric of upgraded members does not use their level yet, so older locations can still join it, and the planet.
-	s.retry("the new fabric", func() error {
-		return s.nodes["fra"].CreateFabric(within(t), "demo", api.FabricSpec{Name: "shop", Locations: []string{"fra"}})
+		// A fabric of upgraded members does not use their level yet, so older locations can still join it, and the planet.
+		s.retry("the new fabric", func() error {
+			return s.nodes["fra"].CreateFabric(within(t), "demo", api.FabricSpec{Name: "shop", Locations: []string{"fra"}})
+		})
+		eventually(t, "the level of the floor", func() bool { return s.at("fra", "shop").FeatureLevel() == feature.Oldest })
+		s.start("tok")
+		s.retry("the new list", func() error {
+			return s.nodes["fra"].SetFabricLocations(within(t), "demo", "shop", []string{"fra", "tok"}, false)
+		})
+		s.converge("shop", "fra", "tok")
+		s.restartAtLevel("syd", feature.Current)
+		s.restartAtLevel("syd", feature.Oldest) // the way back is open
+
+		s.restartAtLevel("syd", feature.Current)
+		s.restartAtLevel("tok", feature.Current)
+		awaitLevel(t, s.at("fra", "shop"))
+		awaitLevel(t, s.at("tok", "shop"))
+		expectContains(t, node.StoredIdentity(s.nodes["fra"]), storedFloor)
+
+		s.stop("tok")
+		s.levels["tok"] = feature.Oldest
+		_, err := node.StartOn(within(t), s.config("tok"), env.Real())
+		expectContains(t, fmt.Sprint(err), "start the release that last ran here")
+
+		// The floor holds after a restart, although tok is not heard.
+		s.restartAtLevel("fra", feature.Current)
+		_, err = s.nodes["fra"].LetIn("demo", "shop")(within(t), cluster.JoinRequest{Name: "old", Nonce: "one", Replaces: 9, Origin: 10, Feature: feature.Oldest})
+		expectContains(t, fmt.Sprint(err), "upgrade it to 0.5.0")
 	})
-	eventually(t, "the level of the floor", func() bool { return s.at("fra", "shop").FeatureLevel() == feature.Oldest })
-	s.start("tok")
-	s.retry("the new list", func() error {
-		return s.nodes["fra"].SetFabricLocations(within(t), "demo", "shop", []string{"fra", "tok"}, false)
-	})
-	s.converge("shop", "fra", "tok")
-	s.restartAtLevel("syd", feature.Current)
-	s.restartAtLevel("syd", feature.Oldest) // the way back is open
-
-	s.restartAtLevel("syd", feature.Current)
-	s.restartAtLevel("tok", feature.Current)
-	awaitLevel(t, s.at("fra", "shop"))
-	awaitLevel(t, s.at("tok", "shop"))
-	expectContains(t, node.StoredIdentity(s.nodes["fra"]), storedFloor)
-
-	s.stop("tok")
-	s.levels["tok"] = feature.Oldest
-	_, err := node.StartOn(within(t), s.config("tok"), env.Real())
-	expectContains(t, fmt.Sprint(err), "start the release that last ran here")
-
-	// The floor holds after a restart, although tok is not heard.
-	s.restartAtLevel("fra", feature.Current)
-	_, err = s.nodes["fra"].LetIn("demo", "shop")(within(t), cluster.JoinRequest{Name: "old", Nonce: "one", Replaces: 9, Origin: 10, Feature: feature.Oldest})
-	expectContains(t, fmt.Sprint(err), "upgrade it to 0.5.0")
 }
 
 func TestLocationBelowTheFloorGetsAdvice(t *testing.T) {

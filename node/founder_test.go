@@ -12,6 +12,7 @@ import (
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/cluster"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/node"
 )
@@ -29,31 +30,32 @@ func (c listeningClock) Timer(d time.Duration) env.Timer {
 
 // The founder is the location that is configured to create the cluster. After losing its disk it must not create a second one.
 func TestFounderOnAnEmptyDiskCreatesNoPlanet(t *testing.T) {
-	t.Parallel()
-	s := newServed(t, 2, "fra", "syd")
-	s.stop("fra")
-	cfg, e := s.config("fra"), env.Real()
-	e.Clock = listeningClock{e.Clock}
-	if err := os.RemoveAll(cfg.Data); err != nil {
-		t.Fatal(err)
-	}
-	unreachable := cfg
-	unreachable.Mesh.Listen = "127.0.0.1:0"
-	for _, c := range []node.Config{cfg, unreachable} {
-		if _, err := node.StartOn(within(t), c, e); !errors.Is(err, node.ErrConfiguration) || !strings.Contains(err.Error(), "syd knows fra") {
-			t.Fatalf("start at %s: %v", c.Mesh.Listen, err)
+	testnet.Run(t, func(t *testing.T) {
+		s := newServed(t, 2, "fra", "syd")
+		s.stop("fra")
+		cfg, e := s.config("fra"), testnet.Env(t, "fra")
+		e.Clock = listeningClock{e.Clock}
+		if err := os.RemoveAll(cfg.Data); err != nil {
+			t.Fatal(err)
 		}
-	}
-	syd := s.nodes["syd"]
-	err := errors.Join(syd.SetAnchor(within(t), "demo", "_system", "syd", true), syd.Evict(within(t), "demo", "", "fra"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	cfg.Mesh.Create, cfg.Mesh.Join, cfg.RootKey = false, []string{s.config("syd").Mesh.Listen}, ""
-	if s.nodes["fra"], err = node.StartOn(within(t), cfg, e); err != nil {
-		t.Fatal(err)
-	}
-	makeCollection(t, s.at("fra", "_system"), "c")
+		unreachable := cfg
+		unreachable.Mesh.Listen = "127.0.0.1:0"
+		for _, c := range []node.Config{cfg, unreachable} {
+			if _, err := node.StartOn(within(t), c, e); !errors.Is(err, node.ErrConfiguration) || !strings.Contains(err.Error(), "syd knows fra") {
+				t.Fatalf("start at %s: %v", c.Mesh.Listen, err)
+			}
+		}
+		syd := s.nodes["syd"]
+		err := errors.Join(syd.SetAnchor(within(t), "demo", "_system", "syd", true), syd.Evict(within(t), "demo", "", "fra"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		cfg.Mesh.Create, cfg.Mesh.Join, cfg.RootKey = false, []string{s.config("syd").Mesh.Listen}, ""
+		if s.nodes["fra"], err = node.StartOn(within(t), cfg, e); err != nil {
+			t.Fatal(err)
+		}
+		makeCollection(t, s.at("fra", "_system"), "c")
+	})
 }
 
 // A location that has created a cluster and then hears from an existing one turns read-only, until it is restored from a backup.
@@ -100,34 +102,35 @@ func TestSecondPlanetIsFenced(t *testing.T) {
 
 // A marker file or an expired Mesh.CreateUntil prevents the creation of a second cluster, even if no member is running to object.
 func TestSettingsPreventASecondPlanetWithoutAnyMember(t *testing.T) {
-	t.Parallel()
-	s := newServed(t, 0, "fra", "syd")
-	cfg := s.config("fra")
-	cfg.Mesh.Marker, cfg.Mesh.CreateUntil = s.dir+"/marker", "9999-12-31"
-	start := func() (err error) {
-		s.nodes["fra"], err = node.StartOn(within(t), cfg, env.Real())
-		return err
-	}
-	hasMarker := func() bool { _, err := os.Stat(cfg.Mesh.Marker); return err == nil }
-	if err := start(); err != nil || hasMarker() {
-		t.Fatalf("a single location: %v, marked: %t", err, hasMarker())
-	}
-	s.stop("fra")
-	cfg.Mesh.CreateUntil = "2000-01-01"
-	if err := start(); err != nil {
-		t.Fatalf("a restart with data: %v", err)
-	}
-	s.start("syd")
-	eventually(t, "the marker", hasMarker)
-	s.stop("syd")
-	s.stop("fra")
-	cfg.Data = t.TempDir()
-	for until, want := range map[string]string{"2000-01-01": "has passed", "tomorrow": "want a date", "": "delete " + cfg.Mesh.Marker} {
-		cfg.Mesh.CreateUntil = until
-		if err := start(); !errors.Is(err, node.ErrConfiguration) || !strings.Contains(err.Error(), want) {
-			t.Fatalf("until %q: %v", until, err)
+	testnet.Run(t, func(t *testing.T) {
+		s := newServed(t, 0, "fra", "syd")
+		cfg := s.config("fra")
+		cfg.Mesh.Marker, cfg.Mesh.CreateUntil = s.dir+"/marker", "9999-12-31"
+		start := func() (err error) {
+			s.nodes["fra"], err = node.Start(within(t), cfg)
+			return err
 		}
-	}
+		hasMarker := func() bool { _, err := os.Stat(cfg.Mesh.Marker); return err == nil }
+		if err := start(); err != nil || hasMarker() {
+			t.Fatalf("a single location: %v, marked: %t", err, hasMarker())
+		}
+		s.stop("fra")
+		cfg.Mesh.CreateUntil = "2000-01-01"
+		if err := start(); err != nil {
+			t.Fatalf("a restart with data: %v", err)
+		}
+		s.start("syd")
+		eventually(t, "the marker", hasMarker)
+		s.stop("syd")
+		s.stop("fra")
+		cfg.Data = t.TempDir()
+		for until, want := range map[string]string{"2000-01-01": "has passed", "tomorrow": "want a date", "": "delete " + cfg.Mesh.Marker} {
+			cfg.Mesh.CreateUntil = until
+			if err := start(); !errors.Is(err, node.ErrConfiguration) || !strings.Contains(err.Error(), want) {
+				t.Fatalf("until %q: %v", until, err)
+			}
+		}
+	})
 }
 
 // A duplicate is younger than the planet that calls it, so a call from a younger planet is a wrong address.

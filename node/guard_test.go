@@ -8,6 +8,7 @@ import (
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/node"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -124,18 +125,19 @@ func hasAt(t *testing.T, n *node.Node, key string) bool {
 }
 
 func TestClockOfALocationThatLeftCountsNoMore(t *testing.T) {
-	t.Parallel()
-	d := startDev(t, "fra,syd,tok", t.TempDir())
-	defer closeDev(t, d)
-	fra := d.Node("fra")
-	eventually(t, "fra hears the clock of tok", func() bool { return fra.Hears("tok") })
-	if err := fra.Evict(within(t), "demo", "", "tok"); err != nil {
-		t.Fatal(err)
-	}
-	eventually(t, "the clock of tok is forgotten", func() bool { return !fra.Hears("tok") })
-	if !fra.Hears("syd") {
-		t.Error("the clock of syd is forgotten too")
-	}
+	testnet.Run(t, func(t *testing.T) {
+		d := startDev(t, "fra,syd,tok", t.TempDir())
+		defer closeDev(t, d)
+		fra := d.Node("fra")
+		eventually(t, "fra hears the clock of tok", func() bool { return fra.Hears("tok") })
+		if err := fra.Evict(within(t), "demo", "", "tok"); err != nil {
+			t.Fatal(err)
+		}
+		eventually(t, "the clock of tok is forgotten", func() bool { return !fra.Hears("tok") })
+		if !fra.Hears("syd") {
+			t.Error("the clock of syd is forgotten too")
+		}
+	})
 }
 
 // TestNothingToForget has a location that has heard no other clock not look at its fabrics every few seconds.

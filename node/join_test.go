@@ -8,6 +8,7 @@ import (
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/cluster"
 	"github.com/selvedge-db/selvedge/internal/feature"
+	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/mesh"
 )
 
@@ -43,20 +44,21 @@ func TestJoinRetryIsIdempotentAcrossAnchorRestart(t *testing.T) {
 
 // TestJoinOfConcurrentlyDroppedFabric drops a fabric while its anchor handles a join. The reply must be CodeNoFabric, not a permanent refusal.
 func TestJoinOfConcurrentlyDroppedFabric(t *testing.T) {
-	t.Parallel()
-	d := startDev(t, "fra,syd", t.TempDir())
-	defer closeDev(t, d)
-	fra := d.Node("fra")
-	if err := fra.CreateFabric(within(t), "demo", api.FabricSpec{Name: "shop"}); err != nil {
-		t.Fatal(err)
-	}
-	at(t, d, "syd", "shop")
-	handleJoin := fra.LetIn("demo", "shop")
-	if err := fra.DropFabric(within(t), "demo", "shop"); err != nil {
-		t.Fatal(err)
-	}
-	var refused *mesh.CallError
-	if _, err := handleJoin(within(t), cluster.JoinRequest{Fabric: "demo:shop:g1", Name: "syd", Nonce: "one", Feature: feature.Current}); !errors.As(err, &refused) || refused.Code != cluster.CodeNoFabric {
-		t.Errorf("joining a fabric that was just dropped: %v", err)
-	}
+	testnet.Run(t, func(t *testing.T) {
+		d := startDev(t, "fra,syd", t.TempDir())
+		defer closeDev(t, d)
+		fra := d.Node("fra")
+		if err := fra.CreateFabric(within(t), "demo", api.FabricSpec{Name: "shop"}); err != nil {
+			t.Fatal(err)
+		}
+		at(t, d, "syd", "shop")
+		handleJoin := fra.LetIn("demo", "shop")
+		if err := fra.DropFabric(within(t), "demo", "shop"); err != nil {
+			t.Fatal(err)
+		}
+		var refused *mesh.CallError
+		if _, err := handleJoin(within(t), cluster.JoinRequest{Fabric: "demo:shop:g1", Name: "syd", Nonce: "one", Feature: feature.Current}); !errors.As(err, &refused) || refused.Code != cluster.CodeNoFabric {
+			t.Errorf("joining a fabric that was just dropped: %v", err)
+		}
+	})
 }

@@ -3,33 +3,37 @@ package node_test
 import (
 	"testing"
 	"time"
+
+	"github.com/selvedge-db/selvedge/internal/testnet"
 )
 
 func TestFunctionsAndRequestsReplaceTheGroupOfAKey(t *testing.T) {
-	t.Parallel()
-	p := cutAfter(t, "POST /kv/c", `PUT /kv/c/value [{"_key":"a","value":1,"groupID":"g"},{"_key":"b","value":1,"groupID":"g"}]`,
-		`PUT /kv/c/value [{"_key":"a","value":2}]`,
-		`PUT /functions/f {"code":"export default (e, db, {kv}) => { kv.set('c', 'b', 2); kv.set('c', 'new', 1, {groupID: 'g'}) }"}`)
-	expectContains(t, p.send("fra", "POST /functions/f/call {}", "GET /kv/c/keys?groupID=g"), `["new"]`)
+	testnet.Run(t, func(t *testing.T) {
+		p := cutAfter(t, "POST /kv/c", `PUT /kv/c/value [{"_key":"a","value":1,"groupID":"g"},{"_key":"b","value":1,"groupID":"g"}]`,
+			`PUT /kv/c/value [{"_key":"a","value":2}]`,
+			`PUT /functions/f {"code":"export default (e, db, {kv}) => { kv.set('c', 'b', 2); kv.set('c', 'new', 1, {groupID: 'g'}) }"}`)
+		expectContains(t, p.send("fra", "POST /functions/f/call {}", "GET /kv/c/keys?groupID=g"), `["new"]`)
+	})
 }
 
 // A rename is an update, so it merges with a removal as any other does.
 func TestLaterRenameOfAGroupWinsOverItsRemoval(t *testing.T) {
-	t.Parallel()
-	p := cutAfter(t, "POST /kv/c", `PUT /kv/c/value [{"_key":"a","value":1,"groupID":"g"},{"_key":"b","value":1,"groupID":"h"}]`)
-	inOrder := func(location string, requests ...string) {
-		p.send(location, requests...)
-		f := at(t, p.Dev, location, "_system")
-		written := f.Seen().At(f.Status().Self).Millis()
-		eventually(t, "a later millisecond", func() bool { return time.Now().UnixMilli() > written })
-	}
-	inOrder("fra", "DELETE /kv/c/groups?groupID=g")
-	inOrder("tok", `PUT /kv/c/groupID {"oldGroupID":"g","newGroupID":"i"}`, `PUT /kv/c/groupID {"oldGroupID":"h","newGroupID":"i"}`)
-	inOrder("fra", "DELETE /kv/c/groups?groupID=h")
-	p.Links().HealAll()
-	p.awaitWrites("fra", "tok")
-	p.awaitWrites("tok", "fra")
-	for _, location := range []string{"fra", "tok"} {
-		expectContains(t, p.send(location, "GET /kv/c/keys?groupID=i"), `["a"]`)
-	}
+	testnet.Run(t, func(t *testing.T) {
+		p := cutAfter(t, "POST /kv/c", `PUT /kv/c/value [{"_key":"a","value":1,"groupID":"g"},{"_key":"b","value":1,"groupID":"h"}]`)
+		inOrder := func(location string, requests ...string) {
+			p.send(location, requests...)
+			f := at(t, p.Dev, location, "_system")
+			written := f.Seen().At(f.Status().Self).Millis()
+			eventually(t, "a later millisecond", func() bool { return time.Now().UnixMilli() > written })
+		}
+		inOrder("fra", "DELETE /kv/c/groups?groupID=g")
+		inOrder("tok", `PUT /kv/c/groupID {"oldGroupID":"g","newGroupID":"i"}`, `PUT /kv/c/groupID {"oldGroupID":"h","newGroupID":"i"}`)
+		inOrder("fra", "DELETE /kv/c/groups?groupID=h")
+		p.Links().HealAll()
+		p.awaitWrites("fra", "tok")
+		p.awaitWrites("tok", "fra")
+		for _, location := range []string{"fra", "tok"} {
+			expectContains(t, p.send(location, "GET /kv/c/keys?groupID=i"), `["a"]`)
+		}
+	})
 }

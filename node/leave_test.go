@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/node"
 )
 
@@ -112,25 +113,26 @@ func TestStayingWhenNobodyTakesOver(t *testing.T) {
 
 // TestDevGoesOnWithoutALocation closes locations of one process out one by one.
 func TestDevGoesOnWithoutALocation(t *testing.T) {
-	t.Parallel()
-	d := startDev(t, "fra,syd,tok", t.TempDir())
-	defer closeDev(t, d)
-	at(t, d, "tok", "_system")
-	at(t, d, "syd", "_system")
-	if err := leavePlanet(t, d.Node("tok")); err != nil {
-		t.Fatal(err)
-	}
-	if err := d.Node("fra").Evict(within(t), "demo", "", "syd"); err != nil {
-		t.Fatal(err)
-	}
-	eventually(t, "fra is alone", func() bool { return len(d.Nodes()) == 1 })
-	select {
-	case err := <-d.Failed():
-		t.Errorf("the planet ended: %v", err)
-	default:
-	}
-	makeCollection(t, at(t, d, "fra", "_system"), "c")
-	if code, _, _ := page(t, d.Nodes()[0].URL()+"/health/ready", ""); code != 200 {
-		t.Errorf("fra answers %d", code)
-	}
+	testnet.Run(t, func(t *testing.T) {
+		d := startDev(t, "fra,syd,tok", t.TempDir())
+		defer closeDev(t, d)
+		at(t, d, "tok", "_system")
+		at(t, d, "syd", "_system")
+		if err := leavePlanet(t, d.Node("tok")); err != nil {
+			t.Fatal(err)
+		}
+		if err := d.Node("fra").Evict(within(t), "demo", "", "syd"); err != nil {
+			t.Fatal(err)
+		}
+		eventually(t, "fra is alone", func() bool { return len(d.Nodes()) == 1 })
+		select {
+		case err := <-d.Failed():
+			t.Errorf("the planet ended: %v", err)
+		default:
+		}
+		makeCollection(t, at(t, d, "fra", "_system"), "c")
+		if code, _, _ := page(t, d.Nodes()[0].URL()+"/health/ready", ""); code != 200 {
+			t.Errorf("fra answers %d", code)
+		}
+	})
 }

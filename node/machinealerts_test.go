@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/client"
-	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/env/disk"
+	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/node"
 	"github.com/selvedge-db/selvedge/node/machine"
 )
@@ -27,27 +27,28 @@ type monitoredMachines struct {
 
 // TestMachineAlerts causes the failures that docs/operate/machines.md lists.
 func TestMachineAlerts(t *testing.T) {
-	t.Parallel()
-	m := &monitoredMachines{machineGroup: newMachineGroup(t, nil), t: t, rules: newRuleTest(t)}
-	for i := range m.disks {
-		m.faults[i] = disk.NewFault(disk.Real())
-		m.disks[i].FS = m.faults[i]
-	}
-	m.must(m.startMonitored(0))
-	m.inParallel([]int{1, 2}, m.startMonitored)
-	m.createCollection(0)
-	m.expect("all machines are up", "selvedge_machine_up", []float64{1, 1, 1})
-	m.stepClock()
-	m.fillDisk()
-	m.failSync()
-	m.damageCopy()
-	m.hangOwner()
-	m.loseMachines()
-	m.rules.run(t)
+	testnet.Run(t, func(t *testing.T) {
+		m := &monitoredMachines{machineGroup: newMachineGroup(t, nil), t: t, rules: newRuleTest(t)}
+		for i := range m.disks {
+			m.faults[i] = disk.NewFault(disk.Real())
+			m.disks[i].FS = m.faults[i]
+		}
+		m.must(m.startMonitored(0))
+		m.inParallel([]int{1, 2}, m.startMonitored)
+		m.createCollection(0)
+		m.expect("all machines are up", "selvedge_machine_up", []float64{1, 1, 1})
+		m.stepClock()
+		m.fillDisk()
+		m.failSync()
+		m.damageCopy()
+		m.hangOwner()
+		m.loseMachines()
+		m.rules.run(t)
+	})
 }
 
 func (m *monitoredMachines) startMonitored(i int) (err error) {
-	e := env.Real()
+	e := testnet.Env(m.t, "fra")
 	e.Clock = steppedClock{e.Clock, &m.clockSkewMs[i]}
 	m.machines[i], err = node.StartMachineOn(within(m.t), m.configs[i], e, &m.disks[i])
 	return err

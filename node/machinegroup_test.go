@@ -5,7 +5,6 @@ import (
 	"errors"
 	"log/slog"
 	"net"
-	"os"
 	"path/filepath"
 	"slices"
 	"sync"
@@ -18,7 +17,8 @@ import (
 	"github.com/selvedge-db/selvedge/client"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/env/disk"
-	"github.com/selvedge-db/selvedge/internal/testport"
+	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 	"github.com/selvedge-db/selvedge/node"
 	"github.com/selvedge-db/selvedge/node/machine"
 )
@@ -36,11 +36,11 @@ type machineGroup struct {
 }
 
 func newMachineGroup(t testing.TB, change func(*node.Config)) *machineGroup {
-	g, dir, port := &machineGroup{t: t}, t.TempDir(), testport.Take(t, 12)
+	g, dir, port := &machineGroup{t: t}, t.TempDir(), testnet.Ports(t, 12)
 	for i := range g.configs {
 		c, name := node.DefaultConfig(), string(rune('a'+i))
-		c.Location.Name, c.Data, c.RootKey, c.Fixture = "fra", filepath.Join(dir, name), key, fixture
-		c.Logger = slog.New(slog.NewTextHandler(os.Stderr, nil)).With("test", t.Name())
+		c.Location.Name, c.Data, c.RootKey, c.Fixture = "fra", filepath.Join(dir, name), key, testplanet.Fixture(t)
+		c.Logger = slog.New(slog.NewTextHandler(t.Output(), nil))
 		c.HTTP.Listen, c.Mesh = address(port+4+i), node.MeshConfig{Listen: address(port + 8 + i), Key: "a-key-for-all-of-them", Create: true}
 		c.Limits.Memtable = 4 << 20
 		c.Machine = node.MachineConfig{Name: name, Listen: address(port + i), Timeout: 2 * time.Second} // a busy test machine must cause no election
@@ -60,10 +60,10 @@ func newMachineGroup(t testing.TB, change func(*node.Config)) *machineGroup {
 func (g *machineGroup) diskFullMarker(i int) string { return g.configs[i].Data + ".full" }
 
 func (g *machineGroup) tryStart(i int) (err error) {
-	e := env.Real()
+	e := testnet.Env(g.t, "fra")
 	e.Clock = steppedClock{e.Clock, &g.clockSkewMs[i]}
 	e.Net = isolatingNet{e.Net, g, g.configs[i].Machine.Listen}
-	g.machines[i], err = node.StartMachineOn(within(g.t), g.configs[i], e, disk.NewFull(reportingDisk{disk.Real(), &g.freeBytes[i]}, g.diskFullMarker(i)))
+	g.machines[i], err = node.StartMachineOn(within(g.t), g.configs[i], e, disk.NewFull(reportingDisk{disk.NewDeaf(disk.Real()), &g.freeBytes[i]}, g.diskFullMarker(i)))
 	return err
 }
 

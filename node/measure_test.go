@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/node"
 )
 
@@ -29,32 +30,33 @@ func peakMetrics(t *testing.T, n *node.Node, span string) map[string]float64 {
 
 // Every span of the history must still have the metrics that were recorded before the restart.
 func TestMetricHistorySurvivesRestart(t *testing.T) {
-	t.Parallel()
-	folder := t.TempDir()
-	d := startDev(t, "fra", folder)
-	d.Node("fra").Measure(func() {
-		makeCollection(t, at(t, d, "fra", "_system"), "c")
-		reply, err := http.Get(d.Node("fra").URL() + "/_api/version") // without credentials: 401
-		if err != nil {
-			t.Fatal(err)
-		}
-		_ = reply.Body.Close()
-	})
-	closeDev(t, d)
-	d = startDev(t, "fra", folder)
-	defer closeDev(t, d)
-	for _, span := range []string{"minutes", "hour", "day", "month"} {
-		got := peakMetrics(t, d.Node("fra"), span)
-		for _, name := range []string{"commits", "refused", "p99Ms", "memoryBytes", "cores"} {
-			if got[name] <= 0 {
-				t.Errorf("%s: %s is %v", span, name, got[name])
+	testnet.Run(t, func(t *testing.T) {
+		folder := t.TempDir()
+		d := startDev(t, "fra", folder)
+		d.Node("fra").Measure(func() {
+			makeCollection(t, at(t, d, "fra", "_system"), "c")
+			reply, err := http.Get(d.Node("fra").URL() + "/_api/version") // without credentials: 401
+			if err != nil {
+				t.Fatal(err)
+			}
+			_ = reply.Body.Close()
+		})
+		closeDev(t, d)
+		d = startDev(t, "fra", folder)
+		defer closeDev(t, d)
+		for _, span := range []string{"minutes", "hour", "day", "month"} {
+			got := peakMetrics(t, d.Node("fra"), span)
+			for _, name := range []string{"commits", "refused", "p99Ms", "memoryBytes", "cores"} {
+				if got[name] <= 0 {
+					t.Errorf("%s: %s is %v", span, name, got[name])
+				}
+			}
+			if _, known := got["succeeded"]; !known || got["failed"] != 0 {
+				t.Errorf("%s: %v", span, got)
 			}
 		}
-		if _, known := got["succeeded"]; !known || got["failed"] != 0 {
-			t.Errorf("%s: %v", span, got)
+		if _, err := d.Node("fra").History("", "century"); api.AsError(err).Code != api.BadParameter {
+			t.Error(err)
 		}
-	}
-	if _, err := d.Node("fra").History("", "century"); api.AsError(err).Code != api.BadParameter {
-		t.Error(err)
-	}
+	})
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/applylock"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/node"
 )
 
@@ -47,64 +48,65 @@ func applyIncrementMigration(t *testing.T, n *node.Node, failAt string) string {
 // runs in checkpointed batches during an apply, the deployment of an application's definition, under a lock that one location
 // holds at a time. Its counters merge by addition, so a batch that took effect twice would show as a 2.
 func TestMigrationRunsOnceDespitePartitionsAndEviction(t *testing.T) {
-	t.Parallel()
-	d := startDev(t, "fra,syd", t.TempDir())
-	defer closeDev(t, d)
-	check := func(err error) {
-		if t.Helper(); err != nil {
-			t.Fatal(err)
+	testnet.Run(t, func(t *testing.T) {
+		d := startDev(t, "fra,syd", t.TempDir())
+		defer closeDev(t, d)
+		check := func(err error) {
+			if t.Helper(); err != nil {
+				t.Fatal(err)
+			}
 		}
-	}
-	fra, syd := d.Node("fra"), d.Node("syd")
-	// A location needs a moment to notice that a link is back, so an apply is repeated until it has the expected result.
-	apply := func(n *node.Node, failAt, want string) {
-		t.Helper()
-		eventually(t, want, func() bool {
-			got := applyIncrementMigration(t, n, failAt)
-			t.Log(got)
-			return strings.Contains(got, want)
-		})
-	}
-	wantCounters := func(n *node.Node, want string) {
-		t.Helper()
-		caller{t, n}.expect(201, want, "POST", "cursor", `{"query":"FOR d IN c SORT d._key RETURN d.n"}`)
-	}
-	check(fra.CreateFabric(within(t), "demo", api.FabricSpec{Name: "shop"}))
-	fraShop, sydShop := at(t, d, "fra", "shop"), at(t, d, "syd", "shop")
-	caller{t, fra}.expect(200, "", "POST", "collection", `{"name":"c","crdt":{"n":{"type":"counter"}}}`)
-	check(sydShop.Await(within(t), fraShop.Seen())) // waits until syd has caught up with fra
+		fra, syd := d.Node("fra"), d.Node("syd")
+		// A location needs a moment to notice that a link is back, so an apply is repeated until it has the expected result.
+		apply := func(n *node.Node, failAt, want string) {
+			t.Helper()
+			eventually(t, want, func() bool {
+				got := applyIncrementMigration(t, n, failAt)
+				t.Log(got)
+				return strings.Contains(got, want)
+			})
+		}
+		wantCounters := func(n *node.Node, want string) {
+			t.Helper()
+			caller{t, n}.expect(201, want, "POST", "cursor", `{"query":"FOR d IN c SORT d._key RETURN d.n"}`)
+		}
+		check(fra.CreateFabric(within(t), "demo", api.FabricSpec{Name: "shop"}))
+		fraShop, sydShop := at(t, d, "fra", "shop"), at(t, d, "syd", "shop")
+		caller{t, fra}.expect(200, "", "POST", "collection", `{"name":"c","crdt":{"n":{"type":"counter"}}}`)
+		check(sydShop.Await(within(t), fraShop.Seen())) // waits until syd has caught up with fra
 
-	awaitLevel(t, fraShop)
-	machine := env.Real()
-	lock, _, err := applylock.Acquire(within(t), applylock.Request{Fabric: fraShop, Clock: machine.Clock, Rand: machine.Rand, User: "ada", Location: "fra"})
-	check(err)
-	apply(syd, "", "ada is applying at fra")
-	lock.Close()
-	check(sydShop.Await(within(t), fraShop.Seen()))
+		awaitLevel(t, fraShop)
+		machine := env.Real()
+		lock, _, err := applylock.Acquire(within(t), applylock.Request{Fabric: fraShop, Clock: machine.Clock, Rand: machine.Rand, User: "ada", Location: "fra"})
+		check(err)
+		apply(syd, "", "ada is applying at fra")
+		lock.Close()
+		check(sydShop.Await(within(t), fraShop.Seen()))
 
-	// The migration must not begin without the documents that only syd has.
-	check(d.Links().Cut("fra", "syd", false))
-	caller{t, syd}.expect(201, "", "POST", "cursor", `{"query":"FOR k IN ['a', 'b', 'c', 'd'] INSERT {_key: k, n: 0} INTO c"}`)
-	apply(fra, "", "there is no answer from syd")
-	d.Links().HealAll()
-	apply(fra, "b", "001, batch 2")
-	apply(syd, "c", "001, batch 3")
-	check(fraShop.Await(within(t), sydShop.Seen()))
+		// The migration must not begin without the documents that only syd has.
+		check(d.Links().Cut("fra", "syd", false))
+		caller{t, syd}.expect(201, "", "POST", "cursor", `{"query":"FOR k IN ['a', 'b', 'c', 'd'] INSERT {_key: k, n: 0} INTO c"}`)
+		apply(fra, "", "there is no answer from syd")
+		d.Links().HealAll()
+		apply(fra, "b", "001, batch 2")
+		apply(syd, "c", "001, batch 3")
+		check(fraShop.Await(within(t), sydShop.Seen()))
 
-	// Only the location that owns the apply lock can continue.
-	check(d.Links().Cut("fra", "syd", false))
-	apply(fra, "", "503 home-unreachable")
-	apply(syd, "", "200 ")
-	wantCounters(syd, "[1,1,1,1]")
-	wantCounters(fra, "[1,1,0,0]")
+		// Only the location that owns the apply lock can continue.
+		check(d.Links().Cut("fra", "syd", false))
+		apply(fra, "", "503 home-unreachable")
+		apply(syd, "", "200 ")
+		wantCounters(syd, "[1,1,1,1]")
+		wantCounters(fra, "[1,1,0,0]")
 
-	// After the eviction, fra repeats the lost batches. Those that syd commits again when it rejoins (salvage) are refused.
-	check(fra.Evict(within(t), "demo", "shop", "syd"))
-	apply(fra, "", "200 ")
-	d.Links().HealAll()
-	eventually(t, "the fabric gone from syd", func() bool { _, err := syd.Fabric("demo", "shop"); return err != nil })
-	check(fra.SetFabricLocations(within(t), "demo", "shop", []string{"fra", "syd"}, false))
-	eventually(t, "the salvage", func() bool { return told(syd, "salvage", "refused") })
-	apply(syd, "", "200 ")
-	wantCounters(syd, "[1,1,1,1]")
+		// After the eviction, fra repeats the lost batches. Those that syd commits again when it rejoins (salvage) are refused.
+		check(fra.Evict(within(t), "demo", "shop", "syd"))
+		apply(fra, "", "200 ")
+		d.Links().HealAll()
+		eventually(t, "the fabric gone from syd", func() bool { _, err := syd.Fabric("demo", "shop"); return err != nil })
+		check(fra.SetFabricLocations(within(t), "demo", "shop", []string{"fra", "syd"}, false))
+		eventually(t, "the salvage", func() bool { return told(syd, "salvage", "refused") })
+		apply(syd, "", "200 ")
+		wantCounters(syd, "[1,1,1,1]")
+	})
 }

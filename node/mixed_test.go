@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/node"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -19,31 +20,32 @@ import (
 // name, as another location could during a rolling upgrade. The rival wins the name, and the older fabric's writes are saved to
 // a salvage file.
 func TestFabricThatLostItsNameIsSalvaged(t *testing.T) {
-	t.Parallel()
-	dir := t.TempDir()
-	unpackSample(t, dir)
-	d := startDev(t, "fra,syd", filepath.Join(dir, "data"))
-	defer closeDev(t, d)
-	at(t, d, "fra", "shop")
-	rival, err := value.Parse([]byte(`{"tenant":"demo","name":"shop","id":"demo:shop:g1","anchor":"tok","locations":{"tok":true},"founders":{"9":"tok"}}`), value.DefaultLimits)
-	if err != nil {
-		t.Fatal(err)
-	}
-	write := fabric.NewWrite(fabric.Insert, "_fabrics", "demo:shop:g1", rival)
-	if _, err := at(t, d, "fra", "_system").Commit(within(t), fabric.Transaction{Writes: []fabric.Write{write}}); err != nil {
-		t.Fatal(err)
-	}
-	for _, n := range []*node.Node{d.Node("fra"), d.Node("syd")} {
-		eventually(t, "the older fabric gone", func() bool { _, err := n.Fabric("demo", "shop"); return err != nil })
-	}
-	files, err := filepath.Glob(filepath.Join(dir, "data", "*", "salvage-*"))
-	if err != nil || len(files) == 0 {
-		t.Fatalf("nothing was salvaged, %v", err)
-	}
-	text, err := os.ReadFile(files[0])
-	if err != nil || !strings.Contains(string(text), `"things"`) {
-		t.Errorf("salvaged: %s, %v", text, err)
-	}
+	testnet.Run(t, func(t *testing.T) {
+		dir := t.TempDir()
+		unpackSample(t, dir)
+		d := startDev(t, "fra,syd", filepath.Join(dir, "data"))
+		defer closeDev(t, d)
+		at(t, d, "fra", "shop")
+		rival, err := value.Parse([]byte(`{"tenant":"demo","name":"shop","id":"demo:shop:g1","anchor":"tok","locations":{"tok":true},"founders":{"9":"tok"}}`), value.DefaultLimits)
+		if err != nil {
+			t.Fatal(err)
+		}
+		write := fabric.NewWrite(fabric.Insert, "_fabrics", "demo:shop:g1", rival)
+		if _, err := at(t, d, "fra", "_system").Commit(within(t), fabric.Transaction{Writes: []fabric.Write{write}}); err != nil {
+			t.Fatal(err)
+		}
+		for _, n := range []*node.Node{d.Node("fra"), d.Node("syd")} {
+			eventually(t, "the older fabric gone", func() bool { _, err := n.Fabric("demo", "shop"); return err != nil })
+		}
+		files, err := filepath.Glob(filepath.Join(dir, "data", "*", "salvage-*"))
+		if err != nil || len(files) == 0 {
+			t.Fatalf("nothing was salvaged, %v", err)
+		}
+		text, err := os.ReadFile(files[0])
+		if err != nil || !strings.Contains(string(text), `"things"`) {
+			t.Errorf("salvaged: %s, %v", text, err)
+		}
+	})
 }
 
 // unpackSample puts the store of the released version into a folder.

@@ -8,7 +8,8 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/fabric"
-	"github.com/selvedge-db/selvedge/internal/testport"
+	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 	"github.com/selvedge-db/selvedge/node"
 	"github.com/selvedge-db/selvedge/replication/plan"
 	"github.com/selvedge-db/selvedge/value"
@@ -21,7 +22,7 @@ func startSparse(t *testing.T, locations int, dir string) *node.Dev {
 	if err != nil {
 		t.Fatal(err)
 	}
-	d, err := node.StartDev(within(t), node.DevConfig{Places: places, Port: testport.Take(t, len(places)), APIKey: key, Data: dir, Fixture: fixture, WAN: node.WAN{Measured: true},
+	d, err := node.StartDev(within(t), node.DevConfig{Places: places, Port: testnet.Ports(t, len(places)), APIKey: key, Data: dir, Fixture: testplanet.Fixture(t), WAN: node.WAN{Measured: true},
 		Links: plan.Shape{Mesh: 3, Near: 1, Directions: 2, Children: 2}, Limits: node.DefaultConfig().Limits, Logger: slog.New(slog.NewTextHandler(os.Stderr, nil))})
 	if err != nil {
 		t.Fatal(err)
@@ -31,110 +32,114 @@ func startSparse(t *testing.T, locations int, dir string) *node.Dev {
 
 // TestSparseMeshReplicatesEverywhere checks that every write reaches every location although many pairs have no direct link, both before and after a restart.
 func TestSparseMeshReplicatesEverywhere(t *testing.T) {
-	t.Parallel()
-	const locations = 8
-	dir := t.TempDir()
-	d := startSparse(t, locations, dir)
-	defer func() { closeDev(t, d) }()
-	names := make([]string, 0, locations)
-	for _, n := range d.Nodes() {
-		names = append(names, n.Local().Name)
-	}
-	checkReplication := func(round string) {
-		t.Helper()
-		for _, name := range names {
-			doc := value.Object(value.Member{Name: "at", Value: value.String(name)})
-			if _, err := at(t, d, name, "_system").Commit(within(t), fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.Insert, "things", round+name, doc)}}); err != nil {
-				t.Fatal(err)
-			}
-		}
-		for _, here := range names {
-			for _, from := range names {
-				f := at(t, d, here, "_system")
-				eventually(t, round+from+" at "+here, func() bool { _, found, err := f.Get(within(t), "things", round+from); return err == nil && found })
-			}
-		}
-	}
-	first := at(t, d, names[0], "_system")
-	if _, err := first.CreateCollection(within(t), fabric.CollectionSpec{Name: "things", Type: fabric.DocumentCollection}, nil); err != nil {
-		t.Fatal(err)
-	}
-	for _, name := range names {
-		f := at(t, d, name, "_system")
-		eventually(t, "the collection at "+name, func() bool { _, _, err := f.Get(within(t), "things", "none"); return err == nil })
-	}
-	checkReplication("1")
-	eventually(t, "few links", func() bool {
-		links := 0
+	testnet.Run(t, func(t *testing.T) {
+		const locations = 8
+		dir := t.TempDir()
+		d := startSparse(t, locations, dir)
+		defer func() { closeDev(t, d) }()
+		names := make([]string, 0, locations)
 		for _, n := range d.Nodes() {
-			links += n.Streams()
+			names = append(names, n.Local().Name)
 		}
-		return links > 0 && links < locations*(locations-1)*2/3
-	})
-	for _, n := range d.Nodes() {
-		eventually(t, "all up as "+n.Local().Name+" sees it", func() bool {
-			for _, l := range n.AllLocations() {
-				if l.State != "up" {
-					return false
+		checkReplication := func(round string) {
+			t.Helper()
+			for _, name := range names {
+				doc := value.Object(value.Member{Name: "at", Value: value.String(name)})
+				if _, err := at(t, d, name, "_system").Commit(within(t), fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.Insert, "things", round+name, doc)}}); err != nil {
+					t.Fatal(err)
 				}
 			}
-			return len(n.AllLocations()) == locations
+			for _, here := range names {
+				for _, from := range names {
+					f := at(t, d, here, "_system")
+					eventually(t, round+from+" at "+here, func() bool { _, found, err := f.Get(within(t), "things", round+from); return err == nil && found })
+				}
+			}
+		}
+		first := at(t, d, names[0], "_system")
+		if _, err := first.CreateCollection(within(t), fabric.CollectionSpec{Name: "things", Type: fabric.DocumentCollection}, nil); err != nil {
+			t.Fatal(err)
+		}
+		for _, name := range names {
+			f := at(t, d, name, "_system")
+			eventually(t, "the collection at "+name, func() bool { _, _, err := f.Get(within(t), "things", "none"); return err == nil })
+		}
+		checkReplication("1")
+		eventually(t, "few links", func() bool {
+			links := 0
+			for _, n := range d.Nodes() {
+				links += n.Streams()
+			}
+			return links > 0 && links < locations*(locations-1)*2/3
 		})
-	}
-	closeDev(t, d)
-	d = startSparse(t, locations, dir)
-	checkReplication("2")
+		for _, n := range d.Nodes() {
+			eventually(t, "all up as "+n.Local().Name+" sees it", func() bool {
+				for _, l := range n.AllLocations() {
+					if l.State != "up" {
+						return false
+					}
+				}
+				return len(n.AllLocations()) == locations
+			})
+		}
+		closeDev(t, d)
+		d = startSparse(t, locations, dir)
+		checkReplication("2")
+	})
 }
 
 // TestRoomSpansSparseMesh checks that the guests of a room (presence channel) see each other across all locations.
 func TestRoomSpansSparseMesh(t *testing.T) {
-	t.Parallel()
-	d := startSparse(t, 6, t.TempDir())
-	defer closeDev(t, d)
-	for _, n := range d.Nodes() {
-		at(t, d, n.Local().Name, "_system")
-		if _, err := n.Rooms("demo", "_system").Enter("hall", nil, false); err != nil {
-			t.Fatal(err)
+	testnet.Run(t, func(t *testing.T) {
+		d := startSparse(t, 6, t.TempDir())
+		defer closeDev(t, d)
+		for _, n := range d.Nodes() {
+			at(t, d, n.Local().Name, "_system")
+			if _, err := n.Rooms("demo", "_system").Enter("hall", nil, false); err != nil {
+				t.Fatal(err)
+			}
 		}
-	}
-	for _, n := range d.Nodes() {
-		eventually(t, "all guests at "+n.Local().Name, func() bool { return len(n.Rooms("demo", "_system").Guests("hall")) == 6 })
-	}
+		for _, n := range d.Nodes() {
+			eventually(t, "all guests at "+n.Local().Name, func() bool { return len(n.Rooms("demo", "_system").Guests("hall")) == 6 })
+		}
+	})
 }
 
 // TestReplanKeepsLinkThatPeerNeeds checks that a location which replans its links keeps one that only its peer needs, here for a room.
 func TestReplanKeepsLinkThatPeerNeeds(t *testing.T) {
-	t.Parallel()
-	d := startSparse(t, 6, t.TempDir())
-	defer closeDev(t, d)
-	host, other := d.Nodes()[0], (*node.Node)(nil)
-	eventually(t, "a location without a link to "+host.Local().Name, func() bool {
-		i := slices.IndexFunc(d.Nodes()[1:], func(n *node.Node) bool { return !n.Replan(host.Local().Name) })
-		if i >= 0 {
-			other = d.Nodes()[i+1]
+	testnet.Run(t, func(t *testing.T) {
+		d := startSparse(t, 6, t.TempDir())
+		defer closeDev(t, d)
+		host, other := d.Nodes()[0], (*node.Node)(nil)
+		eventually(t, "a location without a link to "+host.Local().Name, func() bool {
+			i := slices.IndexFunc(d.Nodes()[1:], func(n *node.Node) bool { return !n.Replan(host.Local().Name) })
+			if i >= 0 {
+				other = d.Nodes()[i+1]
+			}
+			return i >= 0
+		})
+		if _, err := host.Rooms("demo", "_system").Enter("hall", nil, false); err != nil {
+			t.Fatal(err)
 		}
-		return i >= 0
+		eventually(t, "a stream for the guest", func() bool { return other.Reaches(host.Local().Name) })
+		if !other.Replan(host.Local().Name) && !other.Reaches(host.Local().Name) {
+			t.Errorf("%s ended the stream that %s wants", other.Local().Name, host.Local().Name)
+		}
 	})
-	if _, err := host.Rooms("demo", "_system").Enter("hall", nil, false); err != nil {
-		t.Fatal(err)
-	}
-	eventually(t, "a stream for the guest", func() bool { return other.Reaches(host.Local().Name) })
-	if !other.Replan(host.Local().Name) && !other.Reaches(host.Local().Name) {
-		t.Errorf("%s ended the stream that %s wants", other.Local().Name, host.Local().Name)
-	}
 }
 
 // TestLocationJoinsDuringClusterRestart restarts the anchor (membership coordinator) at the same time as a new location asks it to join.
 func TestLocationJoinsDuringClusterRestart(t *testing.T) {
-	t.Parallel()
-	dir := t.TempDir()
-	d := startSparse(t, 4, dir)
-	first, anchor := d.Nodes()[0], d.Nodes()[2].Local().Name
-	if err := moveAnchorVia(t, d.Nodes()[2], "_system", anchor); err != nil {
-		t.Fatal(err)
-	}
-	eventually(t, "the new anchor", func() bool { return anchorAt(t, first, "_system") == anchor })
-	closeDev(t, d)
-	d = startSparse(t, 5, dir)
-	closeDev(t, d)
+	testnet.Run(t, func(t *testing.T) {
+		dir := t.TempDir()
+		d := startSparse(t, 4, dir)
+		first, anchor := d.Nodes()[0], d.Nodes()[2].Local().Name
+		if err := moveAnchorVia(t, d.Nodes()[2], "_system", anchor); err != nil {
+			t.Fatal(err)
+		}
+		eventually(t, "the new anchor", func() bool { return anchorAt(t, first, "_system") == anchor })
+		closeDev(t, d)
+		d = startSparse(t, 5, dir)
+		closeDev(t, d)
+	})
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/codec"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/stream"
 	"github.com/selvedge-db/selvedge/stream/delivery"
 	"github.com/selvedge-db/selvedge/value"
@@ -68,65 +69,66 @@ func labelledStacks(t *testing.T) []string {
 // TestDemoteAndPromoteUnderLoad stops (Demote) and restarts (Promote) a fabric's background services 100 times while messages
 // arrive. A function and a pipeline must handle each message once, and no goroutine may leak.
 func TestDemoteAndPromoteUnderLoad(t *testing.T) {
-	t.Parallel()
-	const rounds, messagesPerRound = 100, 6
-	s := newStorm(t, "fra", "ams")
-	fra, f := caller{t, s.dev.Node("fra")}, s.at("fra")
-	outputs := []string{"by-function", "by-pipeline"}
-	for _, name := range append(outputs, "in") {
-		fra.expect(202, "", "POST", "/_api/streams/"+name, "")
-	}
-	fra.expect(200, "", "PUT", "/_api/functions/copy", `{"stream":"in","attempts":1,"code":"export default (event, db) => { db.publish('by-function', event.value) }"}`)
-	fra.expect(200, "", "PUT", "/_api/pipelines/pipe", fmt.Sprintf(`{"text":%q}`,
-		`CREATE STREAM s (n LONG) WITH (stream = 'in'); CREATE STREAM o (n LONG) WITH (stream = 'by-pipeline'); INSERT INTO o SELECT n FROM s;`))
-	fra.expect(200, "", "POST", "/_api/collection", `{"name":"view","materialized":"FOR d IN c RETURN d"}`)
-	owner, err := s.dev.Node("fra").Owner("demo", "_system")
-	if err != nil {
-		t.Fatal(err)
-	}
-	requests, published := make(chan struct{}, rounds*messagesPerRound), 0
-	var load sync.WaitGroup
-	load.Go(func() { published, err = publishNumbers(t.Context(), f, "in", requests) })
-	finishLoad := sync.OnceFunc(func() { close(requests); load.Wait() })
-	defer finishLoad()
-	for round := range rounds {
-		for range messagesPerRound {
-			requests <- struct{}{}
+	testnet.Run(t, func(t *testing.T) {
+		const rounds, messagesPerRound = 100, 6
+		s := newStorm(t, "fra", "ams")
+		fra, f := caller{t, s.dev.Node("fra")}, s.at("fra")
+		outputs := []string{"by-function", "by-pipeline"}
+		for _, name := range append(outputs, "in") {
+			fra.expect(202, "", "POST", "/_api/streams/"+name, "")
 		}
-		for _, name := range outputs { // the runners have begun this round's messages
-			eventually(t, fmt.Sprint(name, " grows in round ", round), func() bool { return len(numbersIn(t, f, name)) > round*messagesPerRound })
+		fra.expect(200, "", "PUT", "/_api/functions/copy", `{"stream":"in","attempts":1,"code":"export default (event, db) => { db.publish('by-function', event.value) }"}`)
+		fra.expect(200, "", "PUT", "/_api/pipelines/pipe", fmt.Sprintf(`{"text":%q}`,
+			`CREATE STREAM s (n LONG) WITH (stream = 'in'); CREATE STREAM o (n LONG) WITH (stream = 'by-pipeline'); INSERT INTO o SELECT n FROM s;`))
+		fra.expect(200, "", "POST", "/_api/collection", `{"name":"view","materialized":"FOR d IN c RETURN d"}`)
+		owner, err := s.dev.Node("fra").Owner("demo", "_system")
+		if err != nil {
+			t.Fatal(err)
+		}
+		requests, published := make(chan struct{}, rounds*messagesPerRound), 0
+		var load sync.WaitGroup
+		load.Go(func() { published, err = publishNumbers(t.Context(), f, "in", requests) })
+		finishLoad := sync.OnceFunc(func() { close(requests); load.Wait() })
+		defer finishLoad()
+		for round := range rounds {
+			for range messagesPerRound {
+				requests <- struct{}{}
+			}
+			for _, name := range outputs { // the runners have begun this round's messages
+				eventually(t, fmt.Sprint(name, " grows in round ", round), func() bool { return len(numbersIn(t, f, name)) > round*messagesPerRound })
+			}
+			owner.Demote()
+			pprof.Do(t.Context(), pprof.Labels("test", t.Name()), func(context.Context) { owner.Promote() }) // goroutines inherit labels
+		}
+		if finishLoad(); err != nil {
+			t.Fatal(err)
+		}
+		for _, name := range outputs {
+			eventually(t, name+" has all messages", func() bool { return len(numbersIn(t, f, name)) >= published })
+		}
+		same(t, s.fabrics...)
+		if len(labelledStacks(t)) == 0 {
+			t.Fatal("no goroutine of the owner has the label")
 		}
 		owner.Demote()
-		pprof.Do(t.Context(), pprof.Labels("test", t.Name()), func(context.Context) { owner.Promote() }) // goroutines inherit labels
-	}
-	if finishLoad(); err != nil {
-		t.Fatal(err)
-	}
-	for _, name := range outputs {
-		eventually(t, name+" has all messages", func() bool { return len(numbersIn(t, f, name)) >= published })
-	}
-	same(t, s.fabrics...)
-	if len(labelledStacks(t)) == 0 {
-		t.Fatal("no goroutine of the owner has the label")
-	}
-	owner.Demote()
-	var leaked []string
-	defer func() {
-		for _, stack := range leaked {
-			t.Log(stack)
+		var leaked []string
+		defer func() {
+			for _, stack := range leaked {
+				t.Log(stack)
+			}
+		}()
+		eventually(t, "the goroutines of all owners have ended", func() bool {
+			leaked = labelledStacks(t)
+			return len(leaked) == 0
+		})
+		for _, name := range outputs {
+			numbers, seen := numbersIn(t, f, name), map[int64]bool{}
+			for _, n := range numbers {
+				seen[n] = true
+			}
+			if len(numbers) != published || len(seen) != published {
+				t.Errorf("%s has %d messages, %d of them distinct, want %d", name, len(numbers), len(seen), published)
+			}
 		}
-	}()
-	eventually(t, "the goroutines of all owners have ended", func() bool {
-		leaked = labelledStacks(t)
-		return len(leaked) == 0
 	})
-	for _, name := range outputs {
-		numbers, seen := numbersIn(t, f, name), map[int64]bool{}
-		for _, n := range numbers {
-			seen[n] = true
-		}
-		if len(numbers) != published || len(seen) != published {
-			t.Errorf("%s has %d messages, %d of them distinct, want %d", name, len(numbers), len(seen), published)
-		}
-	}
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/cluster"
 	"github.com/selvedge-db/selvedge/fabric"
-	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/node"
 )
 
@@ -87,7 +87,7 @@ func (s *served) startEmpty(name, through string) {
 	cfg.Mesh.Create, cfg.Mesh.Join, cfg.RootKey = false, []string{s.config(through).Mesh.Listen}, ""
 	err := os.RemoveAll(cfg.Data)
 	if err == nil {
-		s.nodes[name], err = node.StartOn(within(s.t), cfg, env.Real())
+		s.nodes[name], err = node.Start(within(s.t), cfg)
 	}
 	if err != nil {
 		s.t.Fatal(err)
@@ -98,56 +98,57 @@ func (s *served) startEmpty(name, through string) {
 // its first fabric, and finished from another location. The new fra must copy the fabrics of the old one, except solo, which
 // had no other copy and can only be dropped.
 func TestReplacedLocationHoldsItsFabrics(t *testing.T) {
-	t.Parallel()
-	s := newServed(t, 3, "fra", "syd", "tok")
-	syd, tok := s.nodes["syd"], s.nodes["tok"]
-	if err := s.nodes["fra"].CreateFabric(within(t), "other", api.FabricSpec{Name: "_system"}); err != nil {
-		t.Fatal(err)
-	}
-	s.createFabrics(map[string][]string{"far": {"fra", "tok"}, "shop": {"fra", "syd", "tok"}, "solo": {"fra"}, "without": {"syd"}})
-	for _, name := range s.names {
-		s.awaitMembers(name, "other", "_system", s.names...)
-	}
-	caller{t, s.nodes["fra"]}.expect(200, "", "POST", "collection", `{"name":"accounts","strong":true}`)
-	s.shopRequest("fra", "POST", "/document/accounts", `{"_key":"ana"}`)
-	s.converge("shop", s.names...)
-	caller{t, syd}.expect(403, "is running", "POST", "/_api/mesh/evictions", `{"locations":["fra"],"replace":true}`)
-	caller{t, syd}.expect(404, "mars", "POST", "/_api/mesh/evictions", `{"locations":["mars"],"replace":true}`)
-	caller{t, syd}.expect(403, "all fabrics", "POST", "mesh/evictions", `{"locations":["tok"]}`)
-	caller{t, syd}.expect(400, "dryrun", "POST", "/_api/mesh/evictions", `{"locations":["tok"],"dryrun":true}`)
+	testnet.Run(t, func(t *testing.T) {
+		s := newServed(t, 3, "fra", "syd", "tok")
+		syd, tok := s.nodes["syd"], s.nodes["tok"]
+		if err := s.nodes["fra"].CreateFabric(within(t), "other", api.FabricSpec{Name: "_system"}); err != nil {
+			t.Fatal(err)
+		}
+		s.createFabrics(map[string][]string{"far": {"fra", "tok"}, "shop": {"fra", "syd", "tok"}, "solo": {"fra"}, "without": {"syd"}})
+		for _, name := range s.names {
+			s.awaitMembers(name, "other", "_system", s.names...)
+		}
+		caller{t, s.nodes["fra"]}.expect(200, "", "POST", "collection", `{"name":"accounts","strong":true}`)
+		s.shopRequest("fra", "POST", "/document/accounts", `{"_key":"ana"}`)
+		s.converge("shop", s.names...)
+		caller{t, syd}.expect(403, "is running", "POST", "/_api/mesh/evictions", `{"locations":["fra"],"replace":true}`)
+		caller{t, syd}.expect(404, "mars", "POST", "/_api/mesh/evictions", `{"locations":["mars"],"replace":true}`)
+		caller{t, syd}.expect(403, "all fabrics", "POST", "mesh/evictions", `{"locations":["tok"]}`)
+		caller{t, syd}.expect(400, "dryrun", "POST", "/_api/mesh/evictions", `{"locations":["tok"],"dryrun":true}`)
 
-	s.stop("fra")
-	eventually(t, "only syd probes often", func() bool { return syd.ProbeInterval() == 40*time.Millisecond && tok.ProbeInterval() == time.Second })
-	replace := api.Eviction{Locations: []string{"fra"}, Replace: true, DryRun: true}
-	s.wantOutcomes("syd", replace, "far=kept/tok shop=kept/syd solo=lost _system=kept/syd _system=kept/syd")
-	s.retry("the first step", func() error { return syd.ReplacePartly(within(t), "fra") })
-	replace.DryRun = false
-	s.wantOutcomes("tok", replace, "far=kept shop=kept/syd solo=lost _system=kept/syd _system=kept/syd")
-	s.wantOutcomes("syd", replace, "far=kept shop=kept solo=lost _system=kept _system=kept")
+		s.stop("fra")
+		eventually(t, "only syd probes often", func() bool { return syd.ProbeInterval() == 40*time.Millisecond && tok.ProbeInterval() == time.Second })
+		replace := api.Eviction{Locations: []string{"fra"}, Replace: true, DryRun: true}
+		s.wantOutcomes("syd", replace, "far=kept/tok shop=kept/syd solo=lost _system=kept/syd _system=kept/syd")
+		s.retry("the first step", func() error { return syd.ReplacePartly(within(t), "fra") })
+		replace.DryRun = false
+		s.wantOutcomes("tok", replace, "far=kept shop=kept/syd solo=lost _system=kept/syd _system=kept/syd")
+		s.wantOutcomes("syd", replace, "far=kept shop=kept solo=lost _system=kept _system=kept")
 
-	if _, err := syd.Answer(within(t), "fra", cluster.MethodJoin, []byte(`{"fabric":"demo:shop:g1","name":"fra","replaces":1,"feature":1000}`)); err == nil || !strings.Contains(err.Error(), "evicted") {
-		t.Errorf("the old process joins a fabric: %v", err)
-	}
-	unchanged, machine := s.config("fra"), env.Real()
-	unchanged.Data, machine.Clock = t.TempDir(), listeningClock{machine.Clock}
-	if _, err := node.StartOn(within(t), unchanged, machine); !errors.Is(err, node.ErrConfiguration) {
-		t.Fatalf("a replacement with mesh.create: %v", err)
-	}
+		if _, err := syd.Answer(within(t), "fra", cluster.MethodJoin, []byte(`{"fabric":"demo:shop:g1","name":"fra","replaces":1,"feature":1000}`)); err == nil || !strings.Contains(err.Error(), "evicted") {
+			t.Errorf("the old process joins a fabric: %v", err)
+		}
+		unchanged, machine := s.config("fra"), testnet.Env(t, "fra")
+		unchanged.Data, machine.Clock = t.TempDir(), listeningClock{machine.Clock}
+		if _, err := node.StartOn(within(t), unchanged, machine); !errors.Is(err, node.ErrConfiguration) {
+			t.Fatalf("a replacement with mesh.create: %v", err)
+		}
 
-	s.startEmpty("fra", "tok")
-	for _, name := range []string{"far", "shop"} {
-		put(t, s.at("fra", name), "c", "new", 2)
-		s.converge(name, "fra", "tok")
-	}
-	s.awaitMembers("fra", "other", "_system", s.names...)
-	eventually(t, "a write to a document whose owning location was lost", func() bool {
-		status, _ := sendRequest(t, s.nodes["fra"], "apikey "+key, "PATCH", "/_fabric/shop/_api/document/accounts/ana", `{"n":1}`)
-		return status < 300
+		s.startEmpty("fra", "tok")
+		for _, name := range []string{"far", "shop"} {
+			put(t, s.at("fra", name), "c", "new", 2)
+			s.converge(name, "fra", "tok")
+		}
+		s.awaitMembers("fra", "other", "_system", s.names...)
+		eventually(t, "a write to a document whose owning location was lost", func() bool {
+			status, _ := sendRequest(t, s.nodes["fra"], "apikey "+key, "PATCH", "/_fabric/shop/_api/document/accounts/ana", `{"n":1}`)
+			return status < 300
+		})
+		caller{t, s.nodes["fra"]}.expect(404, "", "DELETE", "/_api/database/without", "")
+		caller{t, s.nodes["fra"]}.expect(200, "", "DELETE", "/_api/database/solo", "")
+		caller{t, s.nodes["fra"]}.expect(201, "", "POST", "/_api/database", `{"name":"solo","options":{"dcList":"fra"}}`)
+		put(t, s.at("fra", "shop"), "c", "last", 3)
 	})
-	caller{t, s.nodes["fra"]}.expect(404, "", "DELETE", "/_api/database/without", "")
-	caller{t, s.nodes["fra"]}.expect(200, "", "DELETE", "/_api/database/solo", "")
-	caller{t, s.nodes["fra"]}.expect(201, "", "POST", "/_api/database", `{"name":"solo","options":{"dcList":"fra"}}`)
-	put(t, s.at("fra", "shop"), "c", "last", 3)
 }
 
 // Two of three locations fail. Replacing only one is refused because the other is unreachable too, so both must be named in one eviction.

@@ -18,6 +18,7 @@ import (
 	"github.com/selvedge-db/selvedge/dispatch/command"
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/gateway/listen"
+	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/node"
 )
 
@@ -80,7 +81,7 @@ type probeClient struct {
 }
 
 func (g *machineGroup) dialProbe(i int) probeClient {
-	conn, err := net.Dial("tcp", g.configs[i].HTTP.Listen)
+	conn, err := testnet.Dial(g.t.Context(), "tcp", g.configs[i].HTTP.Listen)
 	g.must(err)
 	g.t.Cleanup(func() { _ = conn.Close() })
 	g.must(conn.SetDeadline(time.Now().Add(3 * time.Minute)))
@@ -117,78 +118,81 @@ func (g *machineGroup) createProbedDocument() {
 }
 
 func TestProtocolOnSeveralMachines(t *testing.T) {
-	t.Parallel()
-	g := newMachineGroup(t, func(c *node.Config) { addProbeGateway(c, "probe") })
-	g.start(0, 1, 2)
-	g.makeOwner(0)
-	g.createProbedDocument()
-	var unattached, attached [3]probeClient
-	for i := range 3 {
-		unattached[i], attached[i] = g.dialProbe(i), g.dialProbe(i)
-		unattached[i].expect("get", g.configs[i].Machine.Name)
-		attached[i].expect("attach", "a")
-	}
-	g.moveFabric("shop", 1)
-	for i := range 3 {
-		attached[i].expectEnd()
-		attached[i] = g.dialProbe(i)
-		attached[i].expect("attach", "b")
-		attached[i].expect("get", "b")
-	}
+	testnet.Run(t, func(t *testing.T) {
+		g := newMachineGroup(t, func(c *node.Config) { addProbeGateway(c, "probe") })
+		g.start(0, 1, 2)
+		g.makeOwner(0)
+		g.createProbedDocument()
+		var unattached, attached [3]probeClient
+		for i := range 3 {
+			unattached[i], attached[i] = g.dialProbe(i), g.dialProbe(i)
+			unattached[i].expect("get", g.configs[i].Machine.Name)
+			attached[i].expect("attach", "a")
+		}
+		g.moveFabric("shop", 1)
+		for i := range 3 {
+			attached[i].expectEnd()
+			attached[i] = g.dialProbe(i)
+			attached[i].expect("attach", "b")
+			attached[i].expect("get", "b")
+		}
 
-	wrong := "Basic " + base64.StdEncoding.EncodeToString([]byte("root:wrong"))
-	eventually(t, "wrong passwords are throttled", func() bool {
-		return g.dialProbe(1).ask("attach", wrong) == "429"
+		wrong := "Basic " + base64.StdEncoding.EncodeToString([]byte("root:wrong"))
+		eventually(t, "wrong passwords are throttled", func() bool {
+			return g.dialProbe(1).ask("attach", wrong) == "429"
+		})
+
+		g.makeOwner(2)
+		for i := range 3 {
+			attached[i].expectEnd()
+			unattached[i].expect("get", g.configs[i].Machine.Name)
+		}
+		g.stop(0)
+		unattached[0].expectEnd()
 	})
-
-	g.makeOwner(2)
-	for i := range 3 {
-		attached[i].expectEnd()
-		unattached[i].expect("get", g.configs[i].Machine.Name)
-	}
-	g.stop(0)
-	unattached[0].expectEnd()
 }
 
 func TestProtocolOnOneMachine(t *testing.T) {
-	t.Parallel()
-	g := newMachineGroup(t, nil)
-	cfg := g.configs[0]
-	cfg.Machine = node.MachineConfig{}
-	addProbeGateway(&cfg, "probe")
-	newProbe := cfg.Protocols[0]
-	cfg.Protocols[0] = func(d *dispatch.Dispatcher) listen.Protocol { // the store is not open yet
-		s := d.NewSession("127.0.0.1")
-		s.Authorization = "apikey " + key
-		_, runErr := dispatch.Run(t.Context(), s, command.Get{Collection: "c", Key: "k"})
-		_, attachErr := s.Attach(t.Context(), dispatch.Connection{})
-		for _, err := range []error{runErr, attachErr} {
-			if err == nil || !strings.Contains(err.Error(), "it is starting") {
-				t.Errorf("during the start: %v", err)
+	testnet.Run(t, func(t *testing.T) {
+		g := newMachineGroup(t, nil)
+		cfg := g.configs[0]
+		cfg.Machine = node.MachineConfig{}
+		addProbeGateway(&cfg, "probe")
+		newProbe := cfg.Protocols[0]
+		cfg.Protocols[0] = func(d *dispatch.Dispatcher) listen.Protocol { // the store is not open yet
+			s := d.NewSession("127.0.0.1")
+			s.Authorization = "apikey " + key
+			_, runErr := dispatch.Run(t.Context(), s, command.Get{Collection: "c", Key: "k"})
+			_, attachErr := s.Attach(t.Context(), dispatch.Connection{})
+			for _, err := range []error{runErr, attachErr} {
+				if err == nil || !strings.Contains(err.Error(), "it is starting") {
+					t.Errorf("during the start: %v", err)
+				}
 			}
+			return newProbe(d)
 		}
-		return newProbe(d)
-	}
-	single, err := node.Start(within(t), cfg)
-	g.must(err)
-	g.createProbedDocument()
-	c := g.dialProbe(0)
-	c.expect("attach", "")
-	c.expect("get", "")
-	g.must(single.Close(within(t)))
-	c.expectEnd()
+		single, err := node.Start(within(t), cfg)
+		g.must(err)
+		g.createProbedDocument()
+		c := g.dialProbe(0)
+		c.expect("attach", "")
+		c.expect("get", "")
+		g.must(single.Close(within(t)))
+		c.expectEnd()
+	})
 }
 
 func TestProtocolNamesAreChecked(t *testing.T) {
-	t.Parallel()
-	g := newMachineGroup(t, nil)
-	for _, name := range []string{"", "raft", "mqtt", "delegate-mqtt"} { // each start needs the ports that the last one has freed
-		cfg := g.configs[0]
-		addProbeGateway(&cfg, name)
-		_, err := node.StartMachine(within(t), cfg)
-		wantMisconfigured(t, err, fmt.Sprintf("protocol %q", name))
-		cfg.Machine = node.MachineConfig{}
-		_, err = node.Start(within(t), cfg)
-		wantMisconfigured(t, err, fmt.Sprintf("protocol %q", name))
-	}
+	testnet.Run(t, func(t *testing.T) {
+		g := newMachineGroup(t, nil)
+		for _, name := range []string{"", "raft", "mqtt", "delegate-mqtt"} { // each start needs the ports that the last one has freed
+			cfg := g.configs[0]
+			addProbeGateway(&cfg, name)
+			_, err := node.StartMachine(within(t), cfg)
+			wantMisconfigured(t, err, fmt.Sprintf("protocol %q", name))
+			cfg.Machine = node.MachineConfig{}
+			_, err = node.Start(within(t), cfg)
+			wantMisconfigured(t, err, fmt.Sprintf("protocol %q", name))
+		}
+	})
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/schema"
+	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/node"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -18,27 +19,29 @@ import (
 // rejoins, its transactions reach all locations, except one that violates a unique constraint. That one appears whole in the
 // list of conflicts.
 func TestEvictedLocationRecommitsUnsentWrites(t *testing.T) {
-	t.Parallel()
-	checkRecommitAfterEviction(t, func(d *node.Dev) { d.Links().HealAll() })
+	testnet.Run(t, func(t *testing.T) {
+		checkRecommitAfterEviction(t, func(d *node.Dev) { d.Links().HealAll() })
+	})
 }
 
 // TestRejoinWithStaleDirectoryRefusesWrites lets the location rejoin before it learns that it was removed from the fabric's
 // list of locations. It must refuse writes meanwhile.
 func TestRejoinWithStaleDirectoryRefusesWrites(t *testing.T) {
-	t.Parallel()
-	checkRecommitAfterEviction(t, func(d *node.Dev) {
-		syd := d.Node("syd")
-		f, err := syd.Fabric("demo", "shop")
-		if err != nil {
-			t.Fatal(err)
-		}
-		syd.Deafen("demo", "_system", true) // drops updates of the directory
-		d.Links().HealAll()
-		eventually(t, "syd has the fabric again and refuses writes", func() bool {
-			err := f.WritesRefused()
-			return err != nil && strings.Contains(err.Error(), "off the list") && has(t, f, "users", "frankfurt")
+	testnet.Run(t, func(t *testing.T) {
+		checkRecommitAfterEviction(t, func(d *node.Dev) {
+			syd := d.Node("syd")
+			f, err := syd.Fabric("demo", "shop")
+			if err != nil {
+				t.Fatal(err)
+			}
+			syd.Deafen("demo", "_system", true) // drops updates of the directory
+			d.Links().HealAll()
+			eventually(t, "syd has the fabric again and refuses writes", func() bool {
+				err := f.WritesRefused()
+				return err != nil && strings.Contains(err.Error(), "off the list") && has(t, f, "users", "frankfurt")
+			})
+			syd.Deafen("demo", "_system", false)
 		})
-		syd.Deafen("demo", "_system", false)
 	})
 }
 
@@ -137,33 +140,34 @@ func restoreLostWrite(t *testing.T, whyURL string) {
 
 // TestLocationEvictedFromThePlanetCommitsAgain evicts a location from the whole cluster, and restarts the process before it rejoins.
 func TestLocationEvictedFromThePlanetCommitsAgain(t *testing.T) {
-	t.Parallel()
-	dir := t.TempDir()
-	d := startDev(t, "fra,syd,tok", dir)
-	fra, syd := at(t, d, "fra", "_system"), at(t, d, "syd", "_system")
-	makeCollection(t, fra, "c")
-	eventually(t, "the collection at syd", func() bool { _, ok := syd.Collection("c"); return ok })
-	for _, other := range []string{"fra", "tok"} {
-		if err := d.Links().Cut("syd", other, false); err != nil {
+	testnet.Run(t, func(t *testing.T) {
+		dir := t.TempDir()
+		d := startDev(t, "fra,syd,tok", dir)
+		fra, syd := at(t, d, "fra", "_system"), at(t, d, "syd", "_system")
+		makeCollection(t, fra, "c")
+		eventually(t, "the collection at syd", func() bool { _, ok := syd.Collection("c"); return ok })
+		for _, other := range []string{"fra", "tok"} {
+			if err := d.Links().Cut("syd", other, false); err != nil {
+				t.Fatal(err)
+			}
+		}
+		makeCollection(t, syd, "new")
+		write(t, syd, insert("c", "a", `{}`), insert("new", "b", `{}`))
+		if err := evictVia(t, d.Node("tok"), "", "syd"); err != nil {
 			t.Fatal(err)
 		}
-	}
-	makeCollection(t, syd, "new")
-	write(t, syd, insert("c", "a", `{}`), insert("new", "b", `{}`))
-	if err := evictVia(t, d.Node("tok"), "", "syd"); err != nil {
-		t.Fatal(err)
-	}
-	eventually(t, "syd is out", func() bool { return len(fra.Status().Members.Counted()) == 2 })
-	d.Links().HealAll()
-	eventually(t, "syd stops in order to rejoin", func() bool { return d.Node("syd") == nil })
-	closeDev(t, d)
+		eventually(t, "syd is out", func() bool { return len(fra.Status().Members.Counted()) == 2 })
+		d.Links().HealAll()
+		eventually(t, "syd stops in order to rejoin", func() bool { return d.Node("syd") == nil })
+		closeDev(t, d)
 
-	d = startDev(t, "fra,syd,tok", dir)
-	defer closeDev(t, d)
-	for _, name := range []string{"fra", "syd", "tok"} {
-		f := at(t, d, name, "_system")
-		eventually(t, "what syd had written at "+name, func() bool { return has(t, f, "c", "a") && has(t, f, "new", "b") })
-	}
+		d = startDev(t, "fra,syd,tok", dir)
+		defer closeDev(t, d)
+		for _, name := range []string{"fra", "syd", "tok"} {
+			f := at(t, d, name, "_system")
+			eventually(t, "what syd had written at "+name, func() bool { return has(t, f, "c", "a") && has(t, f, "new", "b") })
+		}
+	})
 }
 
 func mustParse(text string) value.Value {

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/node"
 	"github.com/selvedge-db/selvedge/store/kv"
 	"github.com/selvedge-db/selvedge/store/kv/memory"
@@ -15,259 +16,268 @@ import (
 // Reconciliation compares a location's fabrics with the directory, which lists where each fabric belongs. A fabric that is
 // created or joined between reading the directory and acting on it must not be removed.
 func TestStaleReconciliationKeepsNewFabric(t *testing.T) {
-	t.Parallel()
-	dir := t.TempDir()
-	d := startDev(t, "fra,syd", dir)
-	defer closeDev(t, d)
-	fra, syd := d.Node("fra"), d.Node("syd")
-	finishRound := fra.Compare() // reads the directory now; finishRound acts on what was read
-	if err := fra.CreateFabric(within(t), "demo", api.FabricSpec{Name: "shop", Locations: []string{"fra"}}); err != nil {
-		t.Fatal(err)
-	}
-	shop := at(t, d, "fra", "shop")
-	makeCollection(t, shop, "c")
-	put(t, shop, "c", "first", 1)
-	finishRound()
-	if f, err := fra.Fabric("demo", "shop"); err != nil || !has(t, f, "c", "first") {
-		t.Fatalf("the new fabric is gone: %v", err)
-	}
+	testnet.Run(t, func(t *testing.T) {
+		dir := t.TempDir()
+		d := startDev(t, "fra,syd", dir)
+		defer closeDev(t, d)
+		fra, syd := d.Node("fra"), d.Node("syd")
+		finishRound := fra.Compare() // reads the directory now; finishRound acts on what was read
+		if err := fra.CreateFabric(within(t), "demo", api.FabricSpec{Name: "shop", Locations: []string{"fra"}}); err != nil {
+			t.Fatal(err)
+		}
+		shop := at(t, d, "fra", "shop")
+		makeCollection(t, shop, "c")
+		put(t, shop, "c", "first", 1)
+		finishRound()
+		if f, err := fra.Fabric("demo", "shop"); err != nil || !has(t, f, "c", "first") {
+			t.Fatalf("the new fabric is gone: %v", err)
+		}
 
-	finishRound = syd.Compare()
-	if err := fra.SetFabricLocations(within(t), "demo", "shop", []string{"fra", "syd"}, false); err != nil {
-		t.Fatal(err)
-	}
-	sydShop := at(t, d, "syd", "shop")
-	before := sydShop.Status().Self
-	finishRound()
-	put(t, sydShop, "c", "second", 2)
-	if f := at(t, d, "syd", "shop"); f != sydShop || f.Status().Self != before {
-		t.Error("syd has left the fabric that it had just joined")
-	}
+		finishRound = syd.Compare()
+		if err := fra.SetFabricLocations(within(t), "demo", "shop", []string{"fra", "syd"}, false); err != nil {
+			t.Fatal(err)
+		}
+		sydShop := at(t, d, "syd", "shop")
+		before := sydShop.Status().Self
+		finishRound()
+		put(t, sydShop, "c", "second", 2)
+		if f := at(t, d, "syd", "shop"); f != sydShop || f.Status().Self != before {
+			t.Error("syd has left the fabric that it had just joined")
+		}
+	})
 }
 
 // TestListedLocationRejoinsAfterLeaving ends a location's membership while the directory lists it for the fabric. It must rejoin
 // with a new replica id (incarnation), and stay.
 func TestListedLocationRejoinsAfterLeaving(t *testing.T) {
-	t.Parallel()
-	d := startDev(t, "fra,syd", t.TempDir())
-	defer closeDev(t, d)
-	if err := d.Node("fra").CreateFabric(within(t), "demo", api.FabricSpec{Name: "shop"}); err != nil {
-		t.Fatal(err)
-	}
-	makeCollection(t, at(t, d, "fra", "shop"), "c")
-	before := at(t, d, "syd", "shop").Status().Self
-	if err := d.Node("syd").AskOut(within(t), "demo", "shop"); err != nil { // asks to leave, without changing the directory
-		t.Fatal(err)
-	}
-	eventually(t, "syd is back", func() bool {
-		f, err := d.Node("syd").Fabric("demo", "shop")
-		return err == nil && f.WritesRefused() == nil && f.Status().Self != before
+	testnet.Run(t, func(t *testing.T) {
+		d := startDev(t, "fra,syd", t.TempDir())
+		defer closeDev(t, d)
+		if err := d.Node("fra").CreateFabric(within(t), "demo", api.FabricSpec{Name: "shop"}); err != nil {
+			t.Fatal(err)
+		}
+		makeCollection(t, at(t, d, "fra", "shop"), "c")
+		before := at(t, d, "syd", "shop").Status().Self
+		if err := d.Node("syd").AskOut(within(t), "demo", "shop"); err != nil { // asks to leave, without changing the directory
+			t.Fatal(err)
+		}
+		eventually(t, "syd is back", func() bool {
+			f, err := d.Node("syd").Fabric("demo", "shop")
+			return err == nil && f.WritesRefused() == nil && f.Status().Self != before
+		})
+		syd := at(t, d, "syd", "shop")
+		back := syd.Status().Self
+		for range 3 {
+			d.Node("syd").Reconcile()
+		}
+		put(t, syd, "c", "after", 1)
+		if now := at(t, d, "syd", "shop").Status().Self; now != back {
+			t.Errorf("syd is %s, and was %s when it had come back", now, back)
+		}
+		same(t, at(t, d, "fra", "shop"), at(t, d, "syd", "shop")) // waits for replication, and compares the data
 	})
-	syd := at(t, d, "syd", "shop")
-	back := syd.Status().Self
-	for range 3 {
-		d.Node("syd").Reconcile()
-	}
-	put(t, syd, "c", "after", 1)
-	if now := at(t, d, "syd", "shop").Status().Self; now != back {
-		t.Errorf("syd is %s, and was %s when it had come back", now, back)
-	}
-	same(t, at(t, d, "fra", "shop"), at(t, d, "syd", "shop")) // waits for replication, and compares the data
 }
 
 // TestDelistingEndsUnconfirmedJoin delists a location whose join was committed, but which lost the reply. It must not remain a member.
 func TestDelistingEndsUnconfirmedJoin(t *testing.T) {
-	t.Parallel()
-	d := startDev(t, "fra,syd", t.TempDir())
-	defer closeDev(t, d)
-	fra, syd := d.Node("fra"), d.Node("syd")
-	sendJoin, release := syd.HoldJoin("demo", "shop") // suspends the automatic join; sendJoin discards the reply
-	if err := fra.CreateFabric(within(t), "demo", api.FabricSpec{Name: "shop"}); err != nil {
-		t.Fatal(err)
-	}
-	if err := sendJoin(within(t)); err != nil {
-		t.Fatal(err)
-	}
-	members := func() int { return len(at(t, d, "fra", "shop").Status().Members.Counted()) }
-	if n := members(); n != 2 {
-		t.Fatalf("the fabric has %d members", n)
-	}
-	if err := fra.Delist(within(t), "demo", "shop", "syd"); err != nil {
-		t.Fatal(err)
-	}
-	if err := at(t, d, "syd", "_system").Await(within(t), at(t, d, "fra", "_system").Seen()); err != nil {
-		t.Fatal(err)
-	}
-	release()
-	eventually(t, "fra is the only member", func() bool { return members() == 1 })
-	if _, err := syd.Fabric("demo", "shop"); err == nil {
-		t.Error("syd has the fabric")
-	}
-	if err := fra.SetFabricLocations(within(t), "demo", "shop", []string{"fra", "syd"}, false); err != nil {
-		t.Fatal(err)
-	}
-	makeCollection(t, at(t, d, "syd", "shop"), "c")
-	same(t, at(t, d, "fra", "shop"), at(t, d, "syd", "shop"))
+	testnet.Run(t, func(t *testing.T) {
+		d := startDev(t, "fra,syd", t.TempDir())
+		defer closeDev(t, d)
+		fra, syd := d.Node("fra"), d.Node("syd")
+		sendJoin, release := syd.HoldJoin("demo", "shop") // suspends the automatic join; sendJoin discards the reply
+		if err := fra.CreateFabric(within(t), "demo", api.FabricSpec{Name: "shop"}); err != nil {
+			t.Fatal(err)
+		}
+		if err := sendJoin(within(t)); err != nil {
+			t.Fatal(err)
+		}
+		members := func() int { return len(at(t, d, "fra", "shop").Status().Members.Counted()) }
+		if n := members(); n != 2 {
+			t.Fatalf("the fabric has %d members", n)
+		}
+		if err := fra.Delist(within(t), "demo", "shop", "syd"); err != nil {
+			t.Fatal(err)
+		}
+		if err := at(t, d, "syd", "_system").Await(within(t), at(t, d, "fra", "_system").Seen()); err != nil {
+			t.Fatal(err)
+		}
+		release()
+		eventually(t, "fra is the only member", func() bool { return members() == 1 })
+		if _, err := syd.Fabric("demo", "shop"); err == nil {
+			t.Error("syd has the fabric")
+		}
+		if err := fra.SetFabricLocations(within(t), "demo", "shop", []string{"fra", "syd"}, false); err != nil {
+			t.Fatal(err)
+		}
+		makeCollection(t, at(t, d, "syd", "shop"), "c")
+		same(t, at(t, d, "fra", "shop"), at(t, d, "syd", "shop"))
+	})
 }
 
 // TestFabricDroppedDuringRejoin drops a fabric that a location is rejoining. The rejoin fails, and a new fabric of the same name
 // still reaches that location.
 func TestFabricDroppedDuringRejoin(t *testing.T) {
-	t.Parallel()
-	d := startDev(t, "fra,syd", t.TempDir())
-	defer closeDev(t, d)
-	fra, syd := d.Node("fra"), d.Node("syd")
-	if err := fra.CreateFabric(within(t), "demo", api.FabricSpec{Name: "shop"}); err != nil {
-		t.Fatal(err)
-	}
-	sydShop := at(t, d, "syd", "shop")
-	syd.Deafen("demo", "_system", true) // drops updates of the directory
-	if err := fra.DropFabric(within(t), "demo", "shop"); err != nil {
-		t.Fatal(err)
-	}
-	rejoinDone := syd.Replace("demo", "shop")                                       // starts a rejoin, but fra no longer has the fabric
-	eventually(t, "syd asks to join again", func() bool { return !sydShop.Here() }) // Here is false while the data is being copied
-	syd.Deafen("demo", "_system", false)
-	if err := ends(t, "joining what was dropped", rejoinDone); err == nil {
-		t.Error("syd has joined a fabric that was dropped")
-	}
-	if err := fra.CreateFabric(within(t), "demo", api.FabricSpec{Name: "shop"}); err != nil {
-		t.Fatal(err)
-	}
-	makeCollection(t, at(t, d, "syd", "shop"), "c")
-	same(t, at(t, d, "fra", "shop"), at(t, d, "syd", "shop"))
+	testnet.Run(t, func(t *testing.T) {
+		d := startDev(t, "fra,syd", t.TempDir())
+		defer closeDev(t, d)
+		fra, syd := d.Node("fra"), d.Node("syd")
+		if err := fra.CreateFabric(within(t), "demo", api.FabricSpec{Name: "shop"}); err != nil {
+			t.Fatal(err)
+		}
+		sydShop := at(t, d, "syd", "shop")
+		syd.Deafen("demo", "_system", true) // drops updates of the directory
+		if err := fra.DropFabric(within(t), "demo", "shop"); err != nil {
+			t.Fatal(err)
+		}
+		rejoinDone := syd.Replace("demo", "shop")                                       // starts a rejoin, but fra no longer has the fabric
+		eventually(t, "syd asks to join again", func() bool { return !sydShop.Here() }) // Here is false while the data is being copied
+		syd.Deafen("demo", "_system", false)
+		if err := ends(t, "joining what was dropped", rejoinDone); err == nil {
+			t.Error("syd has joined a fabric that was dropped")
+		}
+		if err := fra.CreateFabric(within(t), "demo", api.FabricSpec{Name: "shop"}); err != nil {
+			t.Fatal(err)
+		}
+		makeCollection(t, at(t, d, "syd", "shop"), "c")
+		same(t, at(t, d, "fra", "shop"), at(t, d, "syd", "shop"))
+	})
 }
 
 // TestRecreatedFabricReachesLaggingLocation drops and recreates a fabric before another location has learned of either change.
 func TestRecreatedFabricReachesLaggingLocation(t *testing.T) {
-	t.Parallel()
-	d := startDev(t, "fra,syd", t.TempDir())
-	defer closeDev(t, d)
-	fra, syd := d.Node("fra"), d.Node("syd")
-	if err := fra.CreateFabric(within(t), "demo", api.FabricSpec{Name: "shop"}); err != nil {
-		t.Fatal(err)
-	}
-	makeCollection(t, at(t, d, "syd", "shop"), "old")
-	eventually(t, "syd has ruled out concurrent creations of the fabric", func() bool { return !syd.Founding("demo", "shop") })
-	syd.Deafen("demo", "_system", true)
-	if err := fra.DropFabric(within(t), "demo", "shop"); err != nil {
-		t.Fatal(err)
-	}
-	if err := fra.CreateFabric(within(t), "demo", api.FabricSpec{Name: "shop"}); err != nil {
-		t.Fatal(err)
-	}
-	makeCollection(t, at(t, d, "fra", "shop"), "new")
-	syd.Deafen("demo", "_system", false)
-	eventually(t, "the new fabric at syd", func() bool {
-		f, err := syd.Fabric("demo", "shop")
-		if err != nil {
-			return false
+	testnet.Run(t, func(t *testing.T) {
+		d := startDev(t, "fra,syd", t.TempDir())
+		defer closeDev(t, d)
+		fra, syd := d.Node("fra"), d.Node("syd")
+		if err := fra.CreateFabric(within(t), "demo", api.FabricSpec{Name: "shop"}); err != nil {
+			t.Fatal(err)
 		}
-		_, exists := f.Collection("new")
-		return exists
+		makeCollection(t, at(t, d, "syd", "shop"), "old")
+		eventually(t, "syd has ruled out concurrent creations of the fabric", func() bool { return !syd.Founding("demo", "shop") })
+		syd.Deafen("demo", "_system", true)
+		if err := fra.DropFabric(within(t), "demo", "shop"); err != nil {
+			t.Fatal(err)
+		}
+		if err := fra.CreateFabric(within(t), "demo", api.FabricSpec{Name: "shop"}); err != nil {
+			t.Fatal(err)
+		}
+		makeCollection(t, at(t, d, "fra", "shop"), "new")
+		syd.Deafen("demo", "_system", false)
+		eventually(t, "the new fabric at syd", func() bool {
+			f, err := syd.Fabric("demo", "shop")
+			if err != nil {
+				return false
+			}
+			_, exists := f.Collection("new")
+			return exists
+		})
+		same(t, at(t, d, "fra", "shop"), at(t, d, "syd", "shop"))
 	})
-	same(t, at(t, d, "fra", "shop"), at(t, d, "syd", "shop"))
 }
 
 // TestFabricRecreatedAfterUnseenLeave drops and recreates a fabric at fra, whose directory does not yet show that syd has left it. The
 // new fabric must be at both locations.
 func TestFabricRecreatedAfterUnseenLeave(t *testing.T) {
-	t.Parallel()
-	d := startDev(t, "fra,syd", t.TempDir())
-	defer closeDev(t, d)
-	fra, syd := d.Node("fra"), d.Node("syd")
-	if err := fra.CreateFabric(within(t), "demo", api.FabricSpec{Name: "shop"}); err != nil {
-		t.Fatal(err)
-	}
-	at(t, d, "syd", "shop")
-	fra.Deafen("demo", "_system", true)
-	if err := syd.Leave(within(t), "demo", "shop", false); err != nil {
-		t.Fatal(err)
-	}
-	if err := fra.DropFabric(within(t), "demo", "shop"); err != nil {
-		t.Fatal(err)
-	}
-	if err := fra.CreateFabric(within(t), "demo", api.FabricSpec{Name: "shop"}); err != nil {
-		t.Fatal(err)
-	}
-	fra.Deafen("demo", "_system", false)
-	makeCollection(t, at(t, d, "fra", "shop"), "new")
-	eventually(t, "the new fabric at syd", func() bool {
-		f, err := syd.Fabric("demo", "shop")
-		if err != nil {
-			return false
+	testnet.Run(t, func(t *testing.T) {
+		d := startDev(t, "fra,syd", t.TempDir())
+		defer closeDev(t, d)
+		fra, syd := d.Node("fra"), d.Node("syd")
+		if err := fra.CreateFabric(within(t), "demo", api.FabricSpec{Name: "shop"}); err != nil {
+			t.Fatal(err)
 		}
-		_, exists := f.Collection("new")
-		return exists
+		at(t, d, "syd", "shop")
+		fra.Deafen("demo", "_system", true)
+		if err := syd.Leave(within(t), "demo", "shop", false); err != nil {
+			t.Fatal(err)
+		}
+		if err := fra.DropFabric(within(t), "demo", "shop"); err != nil {
+			t.Fatal(err)
+		}
+		if err := fra.CreateFabric(within(t), "demo", api.FabricSpec{Name: "shop"}); err != nil {
+			t.Fatal(err)
+		}
+		fra.Deafen("demo", "_system", false)
+		makeCollection(t, at(t, d, "fra", "shop"), "new")
+		eventually(t, "the new fabric at syd", func() bool {
+			f, err := syd.Fabric("demo", "shop")
+			if err != nil {
+				return false
+			}
+			_, exists := f.Collection("new")
+			return exists
+		})
+		same(t, at(t, d, "fra", "_system"), at(t, d, "syd", "_system"))
+		same(t, at(t, d, "fra", "shop"), at(t, d, "syd", "shop"))
 	})
-	same(t, at(t, d, "fra", "_system"), at(t, d, "syd", "_system"))
-	same(t, at(t, d, "fra", "shop"), at(t, d, "syd", "shop"))
 }
 
 // TestFabricRecreatedDuringCopy drops and recreates a fabric while syd still waits for a copy of the old one. The anchor
 // (membership coordinator) that admitted syd is not the fabric's creator.
 func TestFabricRecreatedDuringCopy(t *testing.T) {
-	t.Parallel()
-	d := startDev(t, "fra,syd,tok", t.TempDir())
-	defer closeDev(t, d)
-	fra, syd := d.Node("fra"), d.Node("syd")
-	if err := fra.CreateFabric(within(t), "demo", api.FabricSpec{Name: "shop"}); err != nil {
-		t.Fatal(err)
-	}
-	at(t, d, "tok", "shop")
-	sydShop := at(t, d, "syd", "shop")
-	if err := moveAnchorVia(t, fra, "shop", "tok"); err != nil {
-		t.Fatal(err)
-	}
-	eventually(t, "the anchor at syd", func() bool { return anchorAt(t, syd, "shop") == "tok" })
-	eventually(t, "the anchor in the directory at fra", func() bool {
-		entry, _, _ := at(t, d, "fra", "_system").Get(within(t), "_fabrics", "demo:shop:g1")
-		return strings.Contains(string(entry.Text), `"anchor":"tok"`)
+	testnet.Run(t, func(t *testing.T) {
+		d := startDev(t, "fra,syd,tok", t.TempDir())
+		defer closeDev(t, d)
+		fra, syd := d.Node("fra"), d.Node("syd")
+		if err := fra.CreateFabric(within(t), "demo", api.FabricSpec{Name: "shop"}); err != nil {
+			t.Fatal(err)
+		}
+		at(t, d, "tok", "shop")
+		sydShop := at(t, d, "syd", "shop")
+		if err := moveAnchorVia(t, fra, "shop", "tok"); err != nil {
+			t.Fatal(err)
+		}
+		eventually(t, "the anchor at syd", func() bool { return anchorAt(t, syd, "shop") == "tok" })
+		eventually(t, "the anchor in the directory at fra", func() bool {
+			entry, _, _ := at(t, d, "fra", "_system").Get(within(t), "_fabrics", "demo:shop:g1")
+			return strings.Contains(string(entry.Text), `"anchor":"tok"`)
+		})
+		syd.Deafen("demo", "shop", true)
+		if err := ends(t, "joining again", syd.Replace("demo", "shop")); err != nil || sydShop.Here() {
+			t.Fatalf("syd does not wait for a copy: %v", err)
+		}
+		syd.Deafen("demo", "_system", true)
+		if err := fra.DropFabric(within(t), "demo", "shop"); err != nil {
+			t.Fatal(err)
+		}
+		if err := fra.CreateFabric(within(t), "demo", api.FabricSpec{Name: "shop"}); err != nil {
+			t.Fatal(err)
+		}
+		syd.Deafen("demo", "_system", false)
+		makeCollection(t, at(t, d, "syd", "shop"), "c")
+		same(t, at(t, d, "fra", "shop"), at(t, d, "syd", "shop"), at(t, d, "tok", "shop"))
 	})
-	syd.Deafen("demo", "shop", true)
-	if err := ends(t, "joining again", syd.Replace("demo", "shop")); err != nil || sydShop.Here() {
-		t.Fatalf("syd does not wait for a copy: %v", err)
-	}
-	syd.Deafen("demo", "_system", true)
-	if err := fra.DropFabric(within(t), "demo", "shop"); err != nil {
-		t.Fatal(err)
-	}
-	if err := fra.CreateFabric(within(t), "demo", api.FabricSpec{Name: "shop"}); err != nil {
-		t.Fatal(err)
-	}
-	syd.Deafen("demo", "_system", false)
-	makeCollection(t, at(t, d, "syd", "shop"), "c")
-	same(t, at(t, d, "fra", "shop"), at(t, d, "syd", "shop"), at(t, d, "tok", "shop"))
 }
 
 // TestStaleJoinDoesNotOpenFabricTwice checks that a stale decision to join has no effect if the fabric has arrived meanwhile. Opening it twice would give it two writers.
 func TestStaleJoinDoesNotOpenFabricTwice(t *testing.T) {
-	t.Parallel()
-	d := startDev(t, "fra,syd", t.TempDir())
-	defer closeDev(t, d)
-	if err := d.Node("fra").CreateFabric(within(t), "demo", api.FabricSpec{Name: "shop"}); err != nil {
-		t.Fatal(err)
-	}
-	at(t, d, "syd", "shop")
-	if twice, err := d.Node("syd").AdoptLate(within(t), "demo", "shop"); twice || err != nil {
-		t.Errorf("syd has opened the fabric twice: %t, %v", twice, err)
-	}
+	testnet.Run(t, func(t *testing.T) {
+		d := startDev(t, "fra,syd", t.TempDir())
+		defer closeDev(t, d)
+		if err := d.Node("fra").CreateFabric(within(t), "demo", api.FabricSpec{Name: "shop"}); err != nil {
+			t.Fatal(err)
+		}
+		at(t, d, "syd", "shop")
+		if twice, err := d.Node("syd").AdoptLate(within(t), "demo", "shop"); twice || err != nil {
+			t.Errorf("syd has opened the fabric twice: %t, %v", twice, err)
+		}
+	})
 }
 
 // A fabric whose copy was complete is ready after a restart, even if the location crashed before it recorded the completion.
 func TestCrashBeforeCopyIsRecordedAsComplete(t *testing.T) {
-	t.Parallel()
-	d := startDev(t, "fra,syd", t.TempDir())
-	defer closeDev(t, d)
-	if err := d.Node("fra").CreateFabric(within(t), "demo", api.FabricSpec{Name: "shop"}); err != nil {
-		t.Fatal(err)
-	}
-	makeCollection(t, at(t, d, "syd", "shop"), "c")
-	if err := d.Node("syd").Crash("demo", "shop"); err != nil {
-		t.Fatal(err)
-	}
-	put(t, at(t, d, "syd", "shop"), "c", "after", 1)
-	same(t, at(t, d, "fra", "shop"), at(t, d, "syd", "shop"))
+	testnet.Run(t, func(t *testing.T) {
+		d := startDev(t, "fra,syd", t.TempDir())
+		defer closeDev(t, d)
+		if err := d.Node("fra").CreateFabric(within(t), "demo", api.FabricSpec{Name: "shop"}); err != nil {
+			t.Fatal(err)
+		}
+		makeCollection(t, at(t, d, "syd", "shop"), "c")
+		if err := d.Node("syd").Crash("demo", "shop"); err != nil {
+			t.Fatal(err)
+		}
+		put(t, at(t, d, "syd", "shop"), "c", "after", 1)
+		same(t, at(t, d, "fra", "shop"), at(t, d, "syd", "shop"))
+	})
 }
 
 // yieldingDB yields the processor after each Get, to provoke races between a read and the following write.
@@ -300,70 +310,72 @@ func TestConcurrentFabricNumbersAreUnique(t *testing.T) {
 
 // TestFabricsWithSameNumberRecover restarts a location in whose store two fabrics have the same number. Both must recover, each with its own data.
 func TestFabricsWithSameNumberRecover(t *testing.T) {
-	t.Parallel()
-	dir, names := t.TempDir(), []string{"books", "shop"}
-	d := startDev(t, "fra,syd", dir)
-	for _, name := range names {
-		if err := d.Node("fra").CreateFabric(within(t), "demo", api.FabricSpec{Name: name}); err != nil {
+	testnet.Run(t, func(t *testing.T) {
+		dir, names := t.TempDir(), []string{"books", "shop"}
+		d := startDev(t, "fra,syd", dir)
+		for _, name := range names {
+			if err := d.Node("fra").CreateFabric(within(t), "demo", api.FabricSpec{Name: name}); err != nil {
+				t.Fatal(err)
+			}
+			f := at(t, d, "syd", name)
+			makeCollection(t, f, name)
+			put(t, f, name, name, 1)
+			same(t, at(t, d, "fra", name), f)
+		}
+		if err := d.Node("syd").Mix("demo", "books", "shop"); err != nil { // gives books the number of shop
 			t.Fatal(err)
 		}
-		f := at(t, d, "syd", name)
-		makeCollection(t, f, name)
-		put(t, f, name, name, 1)
-		same(t, at(t, d, "fra", name), f)
-	}
-	if err := d.Node("syd").Mix("demo", "books", "shop"); err != nil { // gives books the number of shop
-		t.Fatal(err)
-	}
-	closeDev(t, d)
-	d = startDev(t, "fra,syd", dir)
-	defer closeDev(t, d)
-	for _, name := range names {
-		f := at(t, d, "syd", name)
-		put(t, f, name, "after", 1)
-		if !has(t, f, name, name) {
-			t.Errorf("%s has lost its document", name)
+		closeDev(t, d)
+		d = startDev(t, "fra,syd", dir)
+		defer closeDev(t, d)
+		for _, name := range names {
+			f := at(t, d, "syd", name)
+			put(t, f, name, "after", 1)
+			if !has(t, f, name, name) {
+				t.Errorf("%s has lost its document", name)
+			}
+			same(t, at(t, d, "fra", name), f)
 		}
-		same(t, at(t, d, "fra", name), f)
-	}
+	})
 }
 
 // A fabric whose entry in the directory cannot be read must not pass for one that was dropped.
 func TestUnreadableDirectoryDiscardsNoFabric(t *testing.T) {
-	t.Parallel()
-	d := startDev(t, "fra", t.TempDir())
-	defer closeDev(t, d)
-	fra, spec := d.Node("fra"), api.FabricSpec{Name: "shop"}
-	if err := fra.CreateFabric(within(t), "demo", spec); err != nil {
-		t.Fatal(err)
-	}
-	shop := at(t, d, "fra", "shop")
-	makeCollection(t, shop, "c")
-	put(t, shop, "c", "kept", 1)
-	repair, err := fra.DamageListing("demo:shop:g1")
-	if err != nil {
-		t.Fatal(err)
-	}
-	if fra.Reconcile() {
-		t.Error("reconciliation reports success")
-	}
-	if _, err := fra.Fabric("demo", "shop"); err != nil {
-		t.Fatalf("reconciliation has discarded the fabric: %v", err)
-	}
-	for request, err := range map[string]error{
-		"create":        fra.CreateFabric(within(t), "demo", spec),
-		"drop":          fra.DropFabric(within(t), "demo", "shop"),
-		"set locations": fra.SetFabricLocations(within(t), "demo", "shop", []string{"fra"}, false),
-	} {
-		if err == nil || !strings.Contains(err.Error(), "reading the directory") {
-			t.Errorf("%s: %v", request, err)
+	testnet.Run(t, func(t *testing.T) {
+		d := startDev(t, "fra", t.TempDir())
+		defer closeDev(t, d)
+		fra, spec := d.Node("fra"), api.FabricSpec{Name: "shop"}
+		if err := fra.CreateFabric(within(t), "demo", spec); err != nil {
+			t.Fatal(err)
 		}
-	}
-	if err := repair(); err != nil {
-		t.Fatal(err)
-	}
-	eventually(t, "reconciliation succeeds again", fra.Reconcile)
-	if !has(t, at(t, d, "fra", "shop"), "c", "kept") {
-		t.Error("the document is gone")
-	}
+		shop := at(t, d, "fra", "shop")
+		makeCollection(t, shop, "c")
+		put(t, shop, "c", "kept", 1)
+		repair, err := fra.DamageListing("demo:shop:g1")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if fra.Reconcile() {
+			t.Error("reconciliation reports success")
+		}
+		if _, err := fra.Fabric("demo", "shop"); err != nil {
+			t.Fatalf("reconciliation has discarded the fabric: %v", err)
+		}
+		for request, err := range map[string]error{
+			"create":        fra.CreateFabric(within(t), "demo", spec),
+			"drop":          fra.DropFabric(within(t), "demo", "shop"),
+			"set locations": fra.SetFabricLocations(within(t), "demo", "shop", []string{"fra"}, false),
+		} {
+			if err == nil || !strings.Contains(err.Error(), "reading the directory") {
+				t.Errorf("%s: %v", request, err)
+			}
+		}
+		if err := repair(); err != nil {
+			t.Fatal(err)
+		}
+		eventually(t, "reconciliation succeeds again", fra.Reconcile)
+		if !has(t, at(t, d, "fra", "shop"), "c", "kept") {
+			t.Error("the document is gone")
+		}
+	})
 }

@@ -2,13 +2,13 @@ package node_test
 
 import (
 	"net/http"
-	"net/http/httptest"
 	"os"
 	"strings"
 	"testing"
 
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
+	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -153,7 +153,7 @@ func regionsFunctions(t *testing.T, p *regionPlanet) {
 // subject is moving to another region and then after its erasure.
 func regionsRunnersAndSubjects(t *testing.T, p *regionPlanet) {
 	f, eu := newComputeShop(t, p, "runners"), []string{region.Header, "eu"}
-	receiver := httptest.NewServer(http.NotFoundHandler())
+	receiver := testnet.NewServer(t, http.NotFoundHandler())
 	defer receiver.Close()
 	sendAtFra(f, "POST", "/streams/notes?global=true", `{"placement":{"by":"_key"}}`)
 	sendAtFra(f, "PUT", "/pipelines/copy", bodyWithText("text", `CREATE STREAM notes (_key STRING); CREATE TABLE copies (_key STRING); INSERT INTO copies SELECT _key FROM notes;`, ""))

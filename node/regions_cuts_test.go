@@ -10,14 +10,14 @@ import (
 	"github.com/selvedge-db/selvedge/client"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/regionschema"
+	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/node"
 	"github.com/selvedge-db/selvedge/region"
 )
 
-// TestRegionsDuringCuts runs its subtests one after another in one planet. Each has its own fabric, whose anchor is fra.
+// TestRegionsDuringCuts gives each subtest a fabric whose anchor is fra.
 func TestRegionsDuringCuts(t *testing.T) {
 	t.Parallel()
-	p := startRegionPlanet(t)
 	for name, test := range map[string]func(cutFabric){
 		"session":    cutFabric.sessionWaitsForANewRegion,
 		"erasure":    cutFabric.erasureExtendsTheSession,
@@ -31,11 +31,13 @@ func TestRegionsDuringCuts(t *testing.T) {
 		"takeover":   cutFabric.twoAnchorsCreateOneRegion,
 	} {
 		t.Run(name, func(t *testing.T) {
-			f := cutFabric{routedFabric{p.createFabric(t, name, euAndUS("forward")...)}}
-			f.expect(200, "", `fra POST /collection {"name":"people","placement":{"by":"_key"}}`)
-			f.awaitReplication()
-			defer f.heal()
-			test(f)
+			testnet.Run(t, func(t *testing.T) {
+				f := cutFabric{routedFabric{startRegionPlanet(t).createFabric(t, name, euAndUS("forward")...)}}
+				f.expect(200, "", `fra POST /collection {"name":"people","placement":{"by":"_key"}}`)
+				f.awaitReplication()
+				defer f.heal()
+				test(f)
+			})
 		})
 	}
 }
@@ -208,28 +210,29 @@ func (f cutFabric) twoAnchorsCreateOneRegion() {
 }
 
 func TestStrongWritesOutliveAFollowerWhileAlone(t *testing.T) {
-	t.Parallel()
-	s := newServed(t, 1, "syd")
-	g := newMachineGroup(t, func(c *node.Config) { c.Mesh.Create, c.Mesh.Join = false, []string{s.config("syd").Mesh.Listen} })
-	g.start(0, 1, 2)
-	g.createFabric("shop")
-	s.at("syd", "shop")
-	owner := g.awaitOwner(0, 1, 2)
-	shop, follower := g.client(owner).InFabric("shop"), (owner+1)%3
-	_, err := shop.CreateCollection(within(t), client.CollectionSpec{Name: "lamps", Strong: client.HomeDocument})
-	g.must(err)
-	write := func() bool {
-		_, err := shop.Insert(within(t), "lamps", struct{}{}, client.WriteOptions{})
-		return err == nil
-	}
-	g.moveFabric("shop", follower)
-	eventually(t, "a strong write succeeds", write)
-	s.stop("syd")
-	g.stop(follower)
-	eventually(t, "the owner takes strong writes", write)
-	g.start(follower)
-	g.moveFabric("shop", follower)
-	eventually(t, "the restarted follower takes strong writes", write)
+	testnet.Run(t, func(t *testing.T) {
+		s := newServed(t, 1, "syd")
+		g := newMachineGroup(t, func(c *node.Config) { c.Mesh.Create, c.Mesh.Join = false, []string{s.config("syd").Mesh.Listen} })
+		g.start(0, 1, 2)
+		g.createFabric("shop")
+		s.at("syd", "shop")
+		owner := g.awaitOwner(0, 1, 2)
+		shop, follower := g.client(owner).InFabric("shop"), (owner+1)%3
+		_, err := shop.CreateCollection(within(t), client.CollectionSpec{Name: "lamps", Strong: client.HomeDocument})
+		g.must(err)
+		write := func() bool {
+			_, err := shop.Insert(within(t), "lamps", struct{}{}, client.WriteOptions{})
+			return err == nil
+		}
+		g.moveFabric("shop", follower)
+		eventually(t, "a strong write succeeds", write)
+		s.stop("syd")
+		g.stop(follower)
+		eventually(t, "the owner takes strong writes", write)
+		g.start(follower)
+		g.moveFabric("shop", follower)
+		eventually(t, "the restarted follower takes strong writes", write)
+	})
 }
 
 // An outsider must not begin its subscription again at a new member, while the one that has it is silent.

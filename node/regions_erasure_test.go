@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/client"
+	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/node"
 	"github.com/selvedge-db/selvedge/region"
 )
@@ -119,26 +120,27 @@ func regionsGatheredCopies(t *testing.T, p *regionPlanet) {
 }
 
 func TestReceiptWaitsForMembersOfADroppedRegion(t *testing.T) {
-	t.Parallel()
-	const address = "dropped-canary"
-	p := startRegionPlanet(t)
-	f := p.createFabric(t, "dropped", client.Region{Name: "eu", Locations: []string{"fra", "nyc"}})
-	sendAtFra(f, "POST", "/collection", placedByKey)
-	sendAtFra(f, "POST", "/document/people", `{"_key":"eu:ana","email":"`+address+`"}`)
-	f.awaitReplication()
-	for _, other := range []string{"fra", "lon"} {
-		f.must(p.Links().Cut("nyc", other, false))
-	}
-	sendAtFra(f, "DELETE", "/regions/eu", "")
-	_, err := f.regions("fra").Create(within(t), client.Region{Name: "eu", Locations: []string{"fra"}})
-	f.must(err)
-	eventually(t, "the receipt names the location that still has the subject", func() bool {
-		receipt, err := client.Subjects{Client: f.client("fra")}.Erase(within(t), "eu:ana", true)
-		if receipt.Complete {
-			t.Fatalf("%+v, although nyc has %v", receipt, f.filesWith(node.DataFolder(p.Node("nyc")), address))
+	testnet.Run(t, func(t *testing.T) {
+		const address = "dropped-canary"
+		p := startRegionPlanet(t)
+		f := p.createFabric(t, "dropped", client.Region{Name: "eu", Locations: []string{"fra", "nyc"}})
+		sendAtFra(f, "POST", "/collection", placedByKey)
+		sendAtFra(f, "POST", "/document/people", `{"_key":"eu:ana","email":"`+address+`"}`)
+		f.awaitReplication()
+		for _, other := range []string{"fra", "lon"} {
+			f.must(p.Links().Cut("nyc", other, false))
 		}
-		return err == nil && strings.Contains(receipt.Regions[0].Problem, "waiting for nyc to confirm")
+		sendAtFra(f, "DELETE", "/regions/eu", "")
+		_, err := f.regions("fra").Create(within(t), client.Region{Name: "eu", Locations: []string{"fra"}})
+		f.must(err)
+		eventually(t, "the receipt names the location that still has the subject", func() bool {
+			receipt, err := client.Subjects{Client: f.client("fra")}.Erase(within(t), "eu:ana", true)
+			if receipt.Complete {
+				t.Fatalf("%+v, although nyc has %v", receipt, f.filesWith(node.DataFolder(p.Node("nyc")), address))
+			}
+			return err == nil && strings.Contains(receipt.Regions[0].Problem, "waiting for nyc to confirm")
+		})
+		p.Links().HealAll()
+		eraseAna(f, filepath.Dir(node.DataFolder(p.Node("fra"))), address)
 	})
-	p.Links().HealAll()
-	eraseAna(f, filepath.Dir(node.DataFolder(p.Node("fra"))), address)
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/client"
+	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/region"
 )
@@ -82,29 +83,30 @@ func TestRepeatsFollowARegion(t *testing.T) {
 		"after an eviction":   {[]string{"lon", "fra"}, "lon", true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			f := startOutsider(t, c.members...)
-			f.expect(200, "", `nyc PUT /functions/enrol {"code":"export default (_, db) => db.insert('people', {region: 'eu'})"}`)
-			first := f.sendKeyedWrites("nyc")
-			if c.evict {
-				f.awaitReplication()
-				f.cutFrankfurtFrom("lon", "nyc")
-				f.awaitReach(false)
-				for _, result := range f.sendKeyedWrites("nyc") {
-					expectContains(t, result, `"inDoubt":true`)
+			testnet.Run(t, func(t *testing.T) {
+				f := startOutsider(t, c.members...)
+				f.expect(200, "", `nyc PUT /functions/enrol {"code":"export default (_, db) => db.insert('people', {region: 'eu'})"}`)
+				first := f.sendKeyedWrites("nyc")
+				if c.evict {
+					f.awaitReplication()
+					f.cutFrankfurtFrom("lon", "nyc")
+					f.awaitReach(false)
+					for _, result := range f.sendKeyedWrites("nyc") {
+						expectContains(t, result, `"inDoubt":true`)
+					}
 				}
-			}
-			_, err := f.regions("nyc").Update(within(t), "eu", client.RegionChange{Locations: []string{c.to}, Force: c.evict})
-			f.must(err)
-			for _, location := range []string{"nyc", c.to} {
-				if repeated := f.sendKeyedWrites(location); !slices.Equal(repeated, first) {
-					t.Errorf("at %s:\n%q\nwant\n%q", location, repeated, first)
+				_, err := f.regions("nyc").Update(within(t), "eu", client.RegionChange{Locations: []string{c.to}, Force: c.evict})
+				f.must(err)
+				for _, location := range []string{"nyc", c.to} {
+					if repeated := f.sendKeyedWrites(location); !slices.Equal(repeated, first) {
+						t.Errorf("at %s:\n%q\nwant\n%q", location, repeated, first)
+					}
 				}
-			}
-			f.expect(200, `"count":5`, c.to+" GET /collection/people/count")
-			if got := f.clicksAt(c.to); len(got) != 1 {
-				t.Errorf("messages: %v", got)
-			}
+				f.expect(200, `"count":5`, c.to+" GET /collection/people/count")
+				if got := f.clicksAt(c.to); len(got) != 1 {
+					t.Errorf("messages: %v", got)
+				}
+			})
 		})
 	}
 }
@@ -147,148 +149,154 @@ func (f routedFabric) producers() []func(key string) {
 }
 
 func TestProducersAtAnOutsiderKeepTheirOrder(t *testing.T) {
-	t.Parallel()
-	f := startOutsider(t, "lon", "fra")
-	producers := f.producers()
-	var want []string
-	publish := func() {
-		for _, produce := range producers {
-			want = append(want, fmt.Sprint("eu:", len(want)))
-			produce(want[len(want)-1])
+	testnet.Run(t, func(t *testing.T) {
+		f := startOutsider(t, "lon", "fra")
+		producers := f.producers()
+		var want []string
+		publish := func() {
+			for _, produce := range producers {
+				want = append(want, fmt.Sprint("eu:", len(want)))
+				produce(want[len(want)-1])
+			}
 		}
-	}
-	f.must(f.planet.Links().Set("fra", "lon", mesh.LinkSettings{OneWay: time.Second}))
-	publish()
-	f.cutFrankfurtFrom("nyc")
-	f.awaitReach(false)
-	publish() // lon must first get the messages of fra
-	f.cutFrankfurtFrom("lon")
-	publish()
-	f.must(f.planet.Links().Heal("fra", "nyc", false))
-	f.awaitReach(true)
-	publish() // fra is nearer, but cannot get the messages of lon
-	f.must(f.planet.Links().Set("fra", "lon", mesh.LinkSettings{}))
-	f.planet.Links().HealAll()
-	f.awaitReplication()
-	for _, member := range []string{"lon", "fra"} {
-		if got := f.clicksAt(member); !slices.Equal(got, want) {
-			t.Errorf("at %s: %v", member, got)
+		f.must(f.planet.Links().Set("fra", "lon", mesh.LinkSettings{OneWay: time.Second}))
+		publish()
+		f.cutFrankfurtFrom("nyc")
+		f.awaitReach(false)
+		publish() // lon must first get the messages of fra
+		f.cutFrankfurtFrom("lon")
+		publish()
+		f.must(f.planet.Links().Heal("fra", "nyc", false))
+		f.awaitReach(true)
+		publish() // fra is nearer, but cannot get the messages of lon
+		f.must(f.planet.Links().Set("fra", "lon", mesh.LinkSettings{}))
+		f.planet.Links().HealAll()
+		f.awaitReplication()
+		for _, member := range []string{"lon", "fra"} {
+			if got := f.clicksAt(member); !slices.Equal(got, want) {
+				t.Errorf("at %s: %v", member, got)
+			}
 		}
-	}
+	})
 }
 
 // The only copy of a write is at a member that is cut off, evicted and admitted again.
 func TestRegionOutlivesAMemberWithUnreplicatedWrites(t *testing.T) {
-	t.Parallel()
-	f := startOutsider(t, "lon", "fra")
-	const insert = `nyc POST /document/people {"region":"eu"}`
-	f.cutFrankfurtFrom("lon")
-	f.expect(202, "", insert, "Idempotency-Key", "repeated")
-	f.expect(202, "", `nyc POST /document/people {"_key":"last","region":"eu"}`)
-	const publish = `nyc POST /streams/clicks/messages [{"key":"eu:a","value":1}]`
-	f.expect(202, "", publish)
-	f.cutFrankfurtFrom("nyc")
-	f.awaitReach(false)
-	f.expect(202, "", insert, "Idempotency-Key", "new")
-	f.expect(503, `"inDoubt":true`, insert, "Idempotency-Key", "repeated")
-	f.expect(503, "would overtake", publish)
-	f.expect(503, "would overtake", `nyc POST /batch/atomic {"operations":[{"op":"publish","stream":"clicks","key":"eu:a","value":1}]}`)
-	if answer := f.dialProducer()("eu:a"); strings.Contains(answer, "messageId") || len(f.clicksAt("lon")) > 0 {
-		t.Errorf("the message of a WebSocket has overtaken an earlier one: %s", answer)
-	}
-	f.expect(202, "", publish, "Selvedge-Consistency", "eventual")
-	f.expect(200, "", `nyc PATCH /regions/eu {"locations":["lon"],"force":true}`)
-	eventually(t, "messages go on", func() bool {
-		return f.send("nyc", "POST", "/streams/clicks/messages", `[{"key":"eu:a","value":1}]`).status == 202
+	testnet.Run(t, func(t *testing.T) {
+		f := startOutsider(t, "lon", "fra")
+		const insert = `nyc POST /document/people {"region":"eu"}`
+		f.cutFrankfurtFrom("lon")
+		f.expect(202, "", insert, "Idempotency-Key", "repeated")
+		f.expect(202, "", `nyc POST /document/people {"_key":"last","region":"eu"}`)
+		const publish = `nyc POST /streams/clicks/messages [{"key":"eu:a","value":1}]`
+		f.expect(202, "", publish)
+		f.cutFrankfurtFrom("nyc")
+		f.awaitReach(false)
+		f.expect(202, "", insert, "Idempotency-Key", "new")
+		f.expect(503, `"inDoubt":true`, insert, "Idempotency-Key", "repeated")
+		f.expect(503, "would overtake", publish)
+		f.expect(503, "would overtake", `nyc POST /batch/atomic {"operations":[{"op":"publish","stream":"clicks","key":"eu:a","value":1}]}`)
+		if answer := f.dialProducer()("eu:a"); strings.Contains(answer, "messageId") || len(f.clicksAt("lon")) > 0 {
+			t.Errorf("the message of a WebSocket has overtaken an earlier one: %s", answer)
+		}
+		f.expect(202, "", publish, "Selvedge-Consistency", "eventual")
+		f.expect(200, "", `nyc PATCH /regions/eu {"locations":["lon"],"force":true}`)
+		eventually(t, "messages go on", func() bool {
+			return f.send("nyc", "POST", "/streams/clicks/messages", `[{"key":"eu:a","value":1}]`).status == 202
+		})
+		f.expect(202, "", insert, "Idempotency-Key", "repeated")
+		f.planet.Links().HealAll()
+		f.expect(200, "", `nyc PATCH /regions/eu {"locations":["lon","fra"]}`)
+		eventually(t, "fra commits its writes again", func() bool { return f.send("lon", "GET", "/document/people/eu:last", "").status == 200 })
+		f.expect(200, `"count":3`, "lon GET /collection/people/count")
 	})
-	f.expect(202, "", insert, "Idempotency-Key", "repeated")
-	f.planet.Links().HealAll()
-	f.expect(200, "", `nyc PATCH /regions/eu {"locations":["lon","fra"]}`)
-	eventually(t, "fra commits its writes again", func() bool { return f.send("lon", "GET", "/document/people/eu:last", "").status == 200 })
-	f.expect(200, `"count":3`, "lon GET /collection/people/count")
 }
 
 func TestMemberWithoutWritesAnswersRepeats(t *testing.T) {
-	t.Parallel()
-	f := startOutsider(t, "fra")
-	f.expect(200, "", `nyc PUT /functions/enrol {"code":"export default (_, db) => db.insert('people', {region: 'eu'})"}`)
-	first := f.sendKeyedWrites("nyc")
-	f.open("fra", "eu").RefuseWrites("test", "it is leaving")
-	for _, location := range []string{"nyc", "fra"} {
-		if repeated := f.sendKeyedWrites(location); !slices.Equal(repeated, first) {
-			t.Errorf("at %s:\n%q\nwant\n%q", location, repeated, first)
+	testnet.Run(t, func(t *testing.T) {
+		f := startOutsider(t, "fra")
+		f.expect(200, "", `nyc PUT /functions/enrol {"code":"export default (_, db) => db.insert('people', {region: 'eu'})"}`)
+		first := f.sendKeyedWrites("nyc")
+		f.open("fra", "eu").RefuseWrites("test", "it is leaving")
+		for _, location := range []string{"nyc", "fra"} {
+			if repeated := f.sendKeyedWrites(location); !slices.Equal(repeated, first) {
+				t.Errorf("at %s:\n%q\nwant\n%q", location, repeated, first)
+			}
 		}
-	}
-	f.expect(503, "read-only", `fra POST /document/people {"region":"eu"}`, "Idempotency-Key", "new")
+		f.expect(503, "read-only", `fra POST /document/people {"region":"eu"}`, "Idempotency-Key", "new")
+	})
 }
 
 // The requests that a location has run as a member are unknown to its router.
 func TestFormerMemberForwardsOnlyBehindItsOwnWrites(t *testing.T) {
-	t.Parallel()
-	f := startOutsider(t, "lon", "fra")
-	insert := func(header ...string) regionReply {
-		return f.send("fra", "POST", "/document/people", `{"region":"eu"}`, append(header, "Idempotency-Key", "once")...)
-	}
-	publish := func(header ...string) regionReply {
-		return f.send("fra", "POST", "/streams/clicks/messages", `[{"key":"eu:a","value":1}]`, header...)
-	}
-	lon := f.planet.Node("lon")
-	lon.Deafen("demo", "shop.eu", true)
-	first := insert()
-	if message := publish(); first.status != 202 || message.status != 202 {
-		t.Fatal(first.body, message.body)
-	}
-	f.must(f.planet.Node("fra").Delist(within(t), "demo", "shop.eu", "fra"))
-	eventually(t, "fra is an outsider", func() bool { return !f.listed("fra")[0].Member })
-	for _, send := range []func(...string) regionReply{insert, publish} {
-		if reply := send("Selvedge-Deadline", "500ms"); reply.status < 500 {
-			t.Fatalf("lon has answered without the writes of fra: %s", reply.body)
+	testnet.Run(t, func(t *testing.T) {
+		f := startOutsider(t, "lon", "fra")
+		insert := func(header ...string) regionReply {
+			return f.send("fra", "POST", "/document/people", `{"region":"eu"}`, append(header, "Idempotency-Key", "once")...)
 		}
-	}
-	lon.Deafen("demo", "shop.eu", false)
-	eventually(t, "the repeat gets the first reply", func() bool { return insert().body == first.body })
-	f.expect(200, `"count":1`, "lon GET /collection/people/count")
+		publish := func(header ...string) regionReply {
+			return f.send("fra", "POST", "/streams/clicks/messages", `[{"key":"eu:a","value":1}]`, header...)
+		}
+		lon := f.planet.Node("lon")
+		lon.Deafen("demo", "shop.eu", true)
+		first := insert()
+		if message := publish(); first.status != 202 || message.status != 202 {
+			t.Fatal(first.body, message.body)
+		}
+		f.must(f.planet.Node("fra").Delist(within(t), "demo", "shop.eu", "fra"))
+		eventually(t, "fra is an outsider", func() bool { return !f.listed("fra")[0].Member })
+		for _, send := range []func(...string) regionReply{insert, publish} {
+			if reply := send("Selvedge-Deadline", "500ms"); reply.status < 500 {
+				t.Fatalf("lon has answered without the writes of fra: %s", reply.body)
+			}
+		}
+		lon.Deafen("demo", "shop.eu", false)
+		eventually(t, "the repeat gets the first reply", func() bool { return insert().body == first.body })
+		f.expect(200, `"count":1`, "lon GET /collection/people/count")
+	})
 }
 
 func TestLeasesOfAFormerMemberAreNotFound(t *testing.T) {
-	t.Parallel()
-	f := startOutsider(t, "fra")
-	f.expect(202, "", `nyc POST /document/people [{"region":"eu"},{"region":"eu"}]`)
-	cursor := f.expect(201, "", `nyc POST /cursor?region=eu {"query":"FOR p IN people RETURN p","batchSize":1}`).field("id").Str()
-	transaction, _ := f.expect(201, "", `nyc POST /transaction/begin?region=eu {"collections":{"write":["people"]}}`).field("result").Get("id")
-	f.expect(200, "", `nyc PATCH /regions/eu {"locations":["lon"]}`)
-	f.awaitReplication()
-	f.expect(404, "cursor-not-found", "nyc PUT /cursor/"+cursor)
-	f.expect(404, "transaction-not-found", "nyc PUT /transaction/"+transaction.Str())
+	testnet.Run(t, func(t *testing.T) {
+		f := startOutsider(t, "fra")
+		f.expect(202, "", `nyc POST /document/people [{"region":"eu"},{"region":"eu"}]`)
+		cursor := f.expect(201, "", `nyc POST /cursor?region=eu {"query":"FOR p IN people RETURN p","batchSize":1}`).field("id").Str()
+		transaction, _ := f.expect(201, "", `nyc POST /transaction/begin?region=eu {"collections":{"write":["people"]}}`).field("result").Get("id")
+		f.expect(200, "", `nyc PATCH /regions/eu {"locations":["lon"]}`)
+		f.awaitReplication()
+		f.expect(404, "cursor-not-found", "nyc PUT /cursor/"+cursor)
+		f.expect(404, "transaction-not-found", "nyc PUT /transaction/"+transaction.Str())
+	})
 }
 
 func TestErrorsOfASilentRegion(t *testing.T) {
-	t.Parallel()
-	f := startOutsider(t, "fra")
-	f.sendKeyedWrites("nyc")
-	const query = `nyc POST /cursor?region=eu {"query":"FOR p IN people RETURN p","batchSize":1}`
-	cursor := f.expect(201, "", query).field("id").Str()
-	for _, method := range []string{"command", "request", "rows.1"} {
-		f.directory("fra").Handle(method, func(context.Context, regional.Inbound) ([]byte, error) {
-			<-t.Context().Done()
-			return nil, nil
-		})
-	}
-	lostBatch := f.expect(503, `"region":"eu"`, "nyc PUT /cursor/"+cursor, "Selvedge-Deadline", "700ms")
-	expectContains(t, lostBatch.body, `"inDoubt":true`) // the cursor may have advanced
-	for read, status := range map[string]int{"nyc GET /document/people/eu:a": 503, "nyc GET /export/people": 504, query: 504} {
-		if reply := f.expect(status, `"region":"eu"`, read, "Selvedge-Deadline", "700ms"); strings.Contains(reply.body, `"inDoubt"`) {
-			t.Errorf("%s: %s", read, reply.body)
+	testnet.Run(t, func(t *testing.T) {
+		f := startOutsider(t, "fra")
+		f.sendKeyedWrites("nyc")
+		const query = `nyc POST /cursor?region=eu {"query":"FOR p IN people RETURN p","batchSize":1}`
+		cursor := f.expect(201, "", query).field("id").Str()
+		for _, method := range []string{"command", "request", "rows.1"} {
+			f.directory("fra").Handle(method, func(context.Context, regional.Inbound) ([]byte, error) {
+				<-t.Context().Done()
+				return nil, nil
+			})
 		}
-	}
-	const insert = `nyc POST /document/people {"region":"eu"}`
-	for write, status := range map[string]int{insert: 503, `nyc POST /cursor?region=eu {"query":"INSERT {region: 'eu'} INTO people"}`: 504} {
-		expectContains(t, f.expect(status, `"region":"eu"`, write, "Selvedge-Deadline", "700ms").body, `"inDoubt":true`)
-	}
-	f.cutFrankfurtFrom("nyc")
-	f.awaitReach(false)
-	for _, request := range []string{insert, query, `nyc POST /document/people {"region":"eu","text":"` + strings.Repeat("x", 5000) + `"}`} {
-		f.expect(503, `"region":"eu"`, request)
-	}
-	f.expect(503, `"region":"eu"`, insert, "Idempotency-Key", "0")
+		lostBatch := f.expect(503, `"region":"eu"`, "nyc PUT /cursor/"+cursor, "Selvedge-Deadline", "700ms")
+		expectContains(t, lostBatch.body, `"inDoubt":true`) // the cursor may have advanced
+		for read, status := range map[string]int{"nyc GET /document/people/eu:a": 503, "nyc GET /export/people": 504, query: 504} {
+			if reply := f.expect(status, `"region":"eu"`, read, "Selvedge-Deadline", "700ms"); strings.Contains(reply.body, `"inDoubt"`) {
+				t.Errorf("%s: %s", read, reply.body)
+			}
+		}
+		const insert = `nyc POST /document/people {"region":"eu"}`
+		for write, status := range map[string]int{insert: 503, `nyc POST /cursor?region=eu {"query":"INSERT {region: 'eu'} INTO people"}`: 504} {
+			expectContains(t, f.expect(status, `"region":"eu"`, write, "Selvedge-Deadline", "700ms").body, `"inDoubt":true`)
+		}
+		f.cutFrankfurtFrom("nyc")
+		f.awaitReach(false)
+		for _, request := range []string{insert, query, `nyc POST /document/people {"region":"eu","text":"` + strings.Repeat("x", 5000) + `"}`} {
+			f.expect(503, `"region":"eu"`, request)
+		}
+		f.expect(503, `"region":"eu"`, insert, "Idempotency-Key", "0")
+	})
 }

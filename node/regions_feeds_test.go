@@ -12,6 +12,7 @@ import (
 	"github.com/coder/websocket"
 
 	"github.com/selvedge-db/selvedge/client"
+	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -234,28 +235,29 @@ func regionsStatus(t *testing.T, p *regionPlanet) {
 }
 
 func TestFeedsFollowShardsBetweenMachines(t *testing.T) {
-	t.Parallel()
-	g, _ := withOtherLocation(t, 0, 1)
-	owner := g.awaitOwner(0, 1)
-	shop := g.client(owner).InFabric("shop")
-	_, err := shop.CreateCollection(within(t), client.CollectionSpec{Name: "pages", Events: true, Placement: &client.Placement{ShardBy: "_key", Shards: 2}})
-	g.must(err)
-	events := shop.Stream("pages:events")
-	g.must(events.Subscribe(within(t), client.SubscriptionInfo{Name: "index"}, ""))
-	feed := dialFeed(t, shop.URL()+"/_fabric/shop/_api/_ws/changes?collection=pages")
-	for round, to := range []int{1 - owner, owner} {
-		g.moveFabric("shop.s1of2", to)
-		for i := range 4 {
-			meta, err := shop.Insert(within(t), "pages", map[string]string{"_key": fmt.Sprint("p", round, "-", i)}, client.WriteOptions{})
-			g.must(err)
-			feed.expect(meta.Key)
-			pulled, err := events.Pull(within(t), "index", 10, time.Minute, time.Minute)
-			if err != nil || len(pulled.Messages) != 1 || pulled.Messages[0].Key != meta.Key {
-				t.Fatalf("pulled %+v, %v, want %s", pulled, err, meta.Key)
+	testnet.Run(t, func(t *testing.T) {
+		g, _ := withOtherLocation(t, 0, 1)
+		owner := g.awaitOwner(0, 1)
+		shop := g.client(owner).InFabric("shop")
+		_, err := shop.CreateCollection(within(t), client.CollectionSpec{Name: "pages", Events: true, Placement: &client.Placement{ShardBy: "_key", Shards: 2}})
+		g.must(err)
+		events := shop.Stream("pages:events")
+		g.must(events.Subscribe(within(t), client.SubscriptionInfo{Name: "index"}, ""))
+		feed := dialFeed(t, shop.URL()+"/_fabric/shop/_api/_ws/changes?collection=pages")
+		for round, to := range []int{1 - owner, owner} {
+			g.moveFabric("shop.s1of2", to)
+			for i := range 4 {
+				meta, err := shop.Insert(within(t), "pages", map[string]string{"_key": fmt.Sprint("p", round, "-", i)}, client.WriteOptions{})
+				g.must(err)
+				feed.expect(meta.Key)
+				pulled, err := events.Pull(within(t), "index", 10, time.Minute, time.Minute)
+				if err != nil || len(pulled.Messages) != 1 || pulled.Messages[0].Key != meta.Key {
+					t.Fatalf("pulled %+v, %v, want %s", pulled, err, meta.Key)
+				}
+				g.must(events.Acknowledge(within(t), "index", pulled.Lease, []string{pulled.Messages[0].ID}, nil))
 			}
-			g.must(events.Acknowledge(within(t), "index", pulled.Lease, []string{pulled.Messages[0].ID}, nil))
 		}
-	}
+	})
 }
 
 // regionsReplacedMembers moves a region to another location under a feed and an MQTT session at an outsider.

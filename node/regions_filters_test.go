@@ -6,37 +6,39 @@ import (
 
 	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/client"
+	"github.com/selvedge-db/selvedge/internal/testnet"
 )
 
 func TestErasureEndsMQTTFilters(t *testing.T) {
-	t.Parallel()
-	folder := t.TempDir()
-	s := startSystemFabric(t, "fra,lon,nyc", folder)
-	sendAtFra(s.regionFabric, "POST", "/regions", `{"name":"eu","locations":["fra"],"outside":"forward"}`)
-	sendAtFra(s.regionFabric, "POST", "/streams/chat", `{"placement":{"by":"_key"}}`)
-	sendAtFra(s.regionFabric, "POST", "/streams/news", `{}`)
-	s.awaitReplication()
-	member, outsider := s.connectDevice("fra", s.name+".eu", true), s.connectDevice("nyc", s.name, true)
-	for _, prefix := range []string{"+", "chat", "$share/g/+", "$share/g/chat"} {
-		member.subscribe(prefix+"/eu:ana/canary", true)
-		outsider.subscribe(prefix+"/eu:ana/canary", true)
-	}
-	outsider.subscribe("+/eu:bob/#", true)
-	outsider.subscribe("news/eu:ana/#", true)
-	s.awaitReplication()
-	if len(s.filesWith(folder, "f:eu:nyc")) == 0 {
-		t.Error("the format of the registration has changed")
-	}
+	testnet.Run(t, func(t *testing.T) {
+		folder := t.TempDir()
+		s := startSystemFabric(t, "fra,lon,nyc", folder)
+		sendAtFra(s.regionFabric, "POST", "/regions", `{"name":"eu","locations":["fra"],"outside":"forward"}`)
+		sendAtFra(s.regionFabric, "POST", "/streams/chat", `{"placement":{"by":"_key"}}`)
+		sendAtFra(s.regionFabric, "POST", "/streams/news", `{}`)
+		s.awaitReplication()
+		member, outsider := s.connectDevice("fra", s.name+".eu", true), s.connectDevice("nyc", s.name, true)
+		for _, prefix := range []string{"+", "chat", "$share/g/+", "$share/g/chat"} {
+			member.subscribe(prefix+"/eu:ana/canary", true)
+			outsider.subscribe(prefix+"/eu:ana/canary", true)
+		}
+		outsider.subscribe("+/eu:bob/#", true)
+		outsider.subscribe("news/eu:ana/#", true)
+		s.awaitReplication()
+		if len(s.filesWith(folder, "f:eu:nyc")) == 0 {
+			t.Error("the format of the registration has changed")
+		}
 
-	eraseAna(s.regionFabric, folder, "canary")
+		eraseAna(s.regionFabric, folder, "canary")
 
-	outsider = s.connectSession("nyc", s.name, true, "\xc0")
-	s.connectDevice("fra", s.name+".eu", true).publishRetained("chat/eu:bob/x", 1, true)
-	expectContains(t, outsider.read(), "chat/eu:bob/x")
-	s.expect(`fra POST /streams/news/messages [{"key":"eu:ana/x","value":1}]`, 202, "")
-	expectContains(t, outsider.read(), "news/eu:ana/x")
-	_, err := s.planet.Node("fra").Service().Regions.CallAt(within(t), "nyc", s.ref(""), "purge-filters.1", []byte(`{"region":"eu","subjects":["00"]}`))
-	s.must(err)
+		outsider = s.connectSession("nyc", s.name, true, "\xc0")
+		s.connectDevice("fra", s.name+".eu", true).publishRetained("chat/eu:bob/x", 1, true)
+		expectContains(t, outsider.read(), "chat/eu:bob/x")
+		s.expect(`fra POST /streams/news/messages [{"key":"eu:ana/x","value":1}]`, 202, "")
+		expectContains(t, outsider.read(), "news/eu:ana/x")
+		_, err := s.planet.Node("fra").Service().Regions.CallAt(within(t), "nyc", s.ref(""), "purge-filters.1", []byte(`{"region":"eu","subjects":["00"]}`))
+		s.must(err)
+	})
 }
 
 func TestRestoredOutsiderEndsTheFiltersOfErasedSubjects(t *testing.T) {
@@ -100,62 +102,65 @@ func (f regionFabric) cutOff(location string) {
 }
 
 func TestOutsiderEndsTheFiltersThatItStoredDuringACut(t *testing.T) {
-	t.Parallel()
-	folder := t.TempDir()
-	s := startSystemFabric(t, "fra,lon,nyc", folder)
-	sendAtFra(s.regionFabric, "POST", "/regions", `{"name":"eu","locations":["fra"],"outside":"forward"}`)
-	s.awaitReplication()
-	s.cutOff("nyc")
-	outsider := s.connectDevice("nyc", s.name, true)
-	outsider.subscribe("+/eu:ana/erased-canary", true)
-	outsider.subscribe("+/eu:bob/kept-canary", true)
-	_, err := client.Subjects{Client: s.client("fra")}.AwaitErasure(within(t), "eu:ana", true)
-	s.must(err)
-	s.planet.Links().HealAll()
-	eventually(t, "the filter is in no file", func() bool { return len(s.filesWith(folder, "erased-canary")) == 0 })
-	if len(s.filesWith(folder, "kept-canary")) == 0 {
-		t.Error("the filter of a living subject is gone")
-	}
+	testnet.Run(t, func(t *testing.T) {
+		folder := t.TempDir()
+		s := startSystemFabric(t, "fra,lon,nyc", folder)
+		sendAtFra(s.regionFabric, "POST", "/regions", `{"name":"eu","locations":["fra"],"outside":"forward"}`)
+		s.awaitReplication()
+		s.cutOff("nyc")
+		outsider := s.connectDevice("nyc", s.name, true)
+		outsider.subscribe("+/eu:ana/erased-canary", true)
+		outsider.subscribe("+/eu:bob/kept-canary", true)
+		_, err := client.Subjects{Client: s.client("fra")}.AwaitErasure(within(t), "eu:ana", true)
+		s.must(err)
+		s.planet.Links().HealAll()
+		eventually(t, "the filter is in no file", func() bool { return len(s.filesWith(folder, "erased-canary")) == 0 })
+		if len(s.filesWith(folder, "kept-canary")) == 0 {
+			t.Error("the filter of a living subject is gone")
+		}
+	})
 }
 
 // The check cannot finish while nyc is away, so it is repeated after the region was created again.
 func TestFiltersOfARecreatedRegionOutlastAnUnfinishedCheck(t *testing.T) {
-	t.Parallel()
-	folder := t.TempDir()
-	s := startSystemFabric(t, "fra,lon,nyc", folder)
-	const region = `{"name":"eu","locations":["fra"],"outside":"forward"}`
-	sendAtFra(s.regionFabric, "POST", "/regions", region)
-	s.awaitReplication()
-	first := s.listed("lon")[0].Creations
-	s.cutOff("nyc")
-	outsider := s.connectDevice("lon", s.name, true)
-	outsider.subscribe("+/eu:ana/ended-canary", true)
-	eventually(t, "lon has noted the region", func() bool { return len(s.filesWith(folder, `{"regions":{"eu":{"creations":["`)) > 0 })
-	sendAtFra(s.regionFabric, "DELETE", "/regions/eu", "")
-	sendAtFra(s.regionFabric, "POST", "/regions", region)
-	eventually(t, "lon lists the new region", func() bool {
-		return slices.ContainsFunc(s.listed("lon"), func(r regional.Info) bool { return !slices.Equal(r.Creations, first) })
+	testnet.Run(t, func(t *testing.T) {
+		folder := t.TempDir()
+		s := startSystemFabric(t, "fra,lon,nyc", folder)
+		const region = `{"name":"eu","locations":["fra"],"outside":"forward"}`
+		sendAtFra(s.regionFabric, "POST", "/regions", region)
+		s.awaitReplication()
+		first := s.listed("lon")[0].Creations
+		s.cutOff("nyc")
+		outsider := s.connectDevice("lon", s.name, true)
+		outsider.subscribe("+/eu:ana/ended-canary", true)
+		eventually(t, "lon has noted the region", func() bool { return len(s.filesWith(folder, `{"regions":{"eu":{"creations":["`)) > 0 })
+		sendAtFra(s.regionFabric, "DELETE", "/regions/eu", "")
+		sendAtFra(s.regionFabric, "POST", "/regions", region)
+		eventually(t, "lon lists the new region", func() bool {
+			return slices.ContainsFunc(s.listed("lon"), func(r regional.Info) bool { return !slices.Equal(r.Creations, first) })
+		})
+		eventually(t, "the old filter is in no file", func() bool { return len(s.filesWith(folder, "ended-canary")) == 0 })
+		s.connectDevice("lon", s.name, true).subscribe("+/eu:bob/kept-canary", true)
+		s.planet.Links().HealAll()
+		eventually(t, "the check has finished", func() bool { return len(s.filesWith(folder, `"],"by":`)) > 0 })
+		if len(s.filesWith(folder, "kept-canary")) == 0 {
+			t.Error("the filter of a living subject is gone")
+		}
 	})
-	eventually(t, "the old filter is in no file", func() bool { return len(s.filesWith(folder, "ended-canary")) == 0 })
-	s.connectDevice("lon", s.name, true).subscribe("+/eu:bob/kept-canary", true)
-	s.planet.Links().HealAll()
-	eventually(t, "the check has finished", func() bool { return len(s.filesWith(folder, `"],"by":`)) > 0 })
-	if len(s.filesWith(folder, "kept-canary")) == 0 {
-		t.Error("the filter of a living subject is gone")
-	}
 }
 
 func TestReceiptNamesAnEvictedOutsiderWithFilters(t *testing.T) {
-	t.Parallel()
-	p := startRegionPlanet(t)
-	f := p.createFabric(t, "filtered", client.Region{Name: "eu", Locations: []string{"fra"}, Outside: "forward"})
-	sendAtFra(f, "POST", "/streams/chat", `{"placement":{"by":"_key"}}`)
-	f.awaitReplication()
-	f.connectDevice("nyc", f.name, true).subscribe("+/eu:ana/#", true)
-	f.awaitReplication()
-	f.must(p.Node("fra").Evict(within(t), "demo", f.name, "nyc"))
-	receipt, err := client.Subjects{Client: f.client("fra")}.AwaitErasure(within(t), "eu:ana", true)
-	if err != nil || !slices.Equal(receipt.Regions[0].Evicted, []string{"nyc"}) {
-		t.Errorf("%v: %+v", err, receipt)
-	}
+	testnet.Run(t, func(t *testing.T) {
+		p := startRegionPlanet(t)
+		f := p.createFabric(t, "filtered", client.Region{Name: "eu", Locations: []string{"fra"}, Outside: "forward"})
+		sendAtFra(f, "POST", "/streams/chat", `{"placement":{"by":"_key"}}`)
+		f.awaitReplication()
+		f.connectDevice("nyc", f.name, true).subscribe("+/eu:ana/#", true)
+		f.awaitReplication()
+		f.must(p.Node("fra").Evict(within(t), "demo", f.name, "nyc"))
+		receipt, err := client.Subjects{Client: f.client("fra")}.AwaitErasure(within(t), "eu:ana", true)
+		if err != nil || !slices.Equal(receipt.Regions[0].Evicted, []string{"nyc"}) {
+			t.Errorf("%v: %+v", err, receipt)
+		}
+	})
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/client"
+	"github.com/selvedge-db/selvedge/internal/testnet"
 )
 
 // regionsGatheredTotals counts the changes of a placed collection by city, while regions come, change their policy and members, and go.
@@ -70,17 +71,18 @@ func regionsGatheredTotals(t *testing.T, p *regionPlanet) {
 }
 
 func TestFaultOfADelayedMessageNamesItsShard(t *testing.T) {
-	t.Parallel()
-	f := startRegionPlanet(t).createFabric(t, "delayedfault")
-	sendAtFra(f, "POST", "/streams/notes", `{`+twoShards+`}`)
-	const program = `@App:placement('one') CREATE STREAM notes (n LONG); INSERT INTO sums SELECT sum(n) AS n FROM notes;`
-	sendAtFra(f, "PUT", "/pipelines/sum", bodyWithText("text", program, ""))
-	f.awaitReplication()
-	publish := func(shard int, due time.Time) {
-		sendAtFra(f, "POST", "/streams/notes/messages", fmt.Sprintf(`[{"key":%q,"value":{"n":"x"},"due":%d}]`, keyInShard(shard, "a"), due.UnixMilli()))
-	}
-	publish(1, time.Now())
-	awaitRead(f, "fra", "/streams/sum-faults/messages", `.s1of2"`) // the pipeline runs
-	publish(2, time.Now().Add(time.Second))
-	awaitRead(f, "fra", "/streams/sum-faults/messages", `.s2of2"`)
+	testnet.Run(t, func(t *testing.T) {
+		f := startRegionPlanet(t).createFabric(t, "delayedfault")
+		sendAtFra(f, "POST", "/streams/notes", `{`+twoShards+`}`)
+		const program = `@App:placement('one') CREATE STREAM notes (n LONG); INSERT INTO sums SELECT sum(n) AS n FROM notes;`
+		sendAtFra(f, "PUT", "/pipelines/sum", bodyWithText("text", program, ""))
+		f.awaitReplication()
+		publish := func(shard int, due time.Time) {
+			sendAtFra(f, "POST", "/streams/notes/messages", fmt.Sprintf(`[{"key":%q,"value":{"n":"x"},"due":%d}]`, keyInShard(shard, "a"), due.UnixMilli()))
+		}
+		publish(1, time.Now())
+		awaitRead(f, "fra", "/streams/sum-faults/messages", `.s1of2"`) // the pipeline runs
+		publish(2, time.Now().Add(time.Second))
+		awaitRead(f, "fra", "/streams/sum-faults/messages", `.s2of2"`)
+	})
 }

@@ -3,12 +3,12 @@ package node_test
 import (
 	"fmt"
 	"net/http"
-	"net/http/httptest"
 	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/selvedge-db/selvedge/client"
+	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/node"
 	"github.com/selvedge-db/selvedge/region"
 )
@@ -121,7 +121,7 @@ func regionsPipelineErasure(t *testing.T, p *regionPlanet) {
 func regionsDerivedMessages(t *testing.T, p *regionPlanet) {
 	const address = "derived-canary"
 	f, eu := p.createFabric(t, "derivedmessages", euAndUS("refuse")[0]), []string{region.Header, "eu"}
-	receiver := httptest.NewServer(http.NotFoundHandler())
+	receiver := testnet.NewServer(t, http.NotFoundHandler())
 	defer receiver.Close()
 	sendAtFra(f, "POST", "/streams/visits?global=true", `{"placement":{"by":"_key"}}`)
 	sendAtFra(f, "PUT", "/pipelines/mailer", bodyWithText("text", `CREATE STREAM visits (email STRING);

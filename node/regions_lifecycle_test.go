@@ -11,6 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/client"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/node"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -143,28 +144,29 @@ func regionsMembers(t *testing.T, p *regionPlanet) {
 
 // A location that is added to a fabric again while it is still deleting its old copy must join anew, and not reopen that copy.
 func TestLocationIsListedAgainWhileItDropsAFabric(t *testing.T) {
-	t.Parallel()
-	p := startRegionPlanet(t) // not the shared one, because a paused drop blocks the creation of other fabrics
-	f, fra, nyc := p.createFabric(t, "shop"), p.Node("fra"), p.Node("nyc")
-	former := at(t, p.Dev, "nyc", f.name).Status().Self
-	isClosed := func() bool {
-		_, err := nyc.Fabric("demo", f.name)
-		return err != nil
-	}
-	resume := nyc.PauseDrop("demo", f.name)
-	defer resume()
-	f.must(fra.SetFabricLocations(within(t), "demo", f.name, []string{"fra", "lon"}, false))
-	eventually(t, "nyc closes the fabric", isClosed)
-	f.must(at(t, p.Dev, "fra", "_system").Await(within(t), at(t, p.Dev, "nyc", "_system").Seen()))
-	f.must(fra.SetFabricLocations(within(t), "demo", f.name, []string{"fra", "lon", "nyc"}, false))
-	eventually(t, "nyc is listed again", func() bool { return nyc.IsListed("demo", f.name, "nyc") })
-	f.must(nyc.TryAdopt(within(t), "demo", f.name))
-	if !isClosed() {
-		t.Fatal("nyc has reopened the copy that it is deleting")
-	}
-	resume()
-	f.awaitReplication()
-	if at(t, p.Dev, "nyc", f.name).Status().Self == former {
-		t.Error("nyc still has its old replica id")
-	}
+	testnet.Run(t, func(t *testing.T) {
+		p := startRegionPlanet(t) // not the shared one, because a paused drop blocks the creation of other fabrics
+		f, fra, nyc := p.createFabric(t, "shop"), p.Node("fra"), p.Node("nyc")
+		former := at(t, p.Dev, "nyc", f.name).Status().Self
+		isClosed := func() bool {
+			_, err := nyc.Fabric("demo", f.name)
+			return err != nil
+		}
+		resume := nyc.PauseDrop("demo", f.name)
+		defer resume()
+		f.must(fra.SetFabricLocations(within(t), "demo", f.name, []string{"fra", "lon"}, false))
+		eventually(t, "nyc closes the fabric", isClosed)
+		f.must(at(t, p.Dev, "fra", "_system").Await(within(t), at(t, p.Dev, "nyc", "_system").Seen()))
+		f.must(fra.SetFabricLocations(within(t), "demo", f.name, []string{"fra", "lon", "nyc"}, false))
+		eventually(t, "nyc is listed again", func() bool { return nyc.IsListed("demo", f.name, "nyc") })
+		f.must(nyc.TryAdopt(within(t), "demo", f.name))
+		if !isClosed() {
+			t.Fatal("nyc has reopened the copy that it is deleting")
+		}
+		resume()
+		f.awaitReplication()
+		if at(t, p.Dev, "nyc", f.name).Status().Self == former {
+			t.Error("nyc still has its old replica id")
+		}
+	})
 }

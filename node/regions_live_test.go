@@ -9,6 +9,7 @@ import (
 	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/client"
 	"github.com/selvedge-db/selvedge/compute/matview"
+	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -150,97 +151,100 @@ func regionsLivePolicies(t *testing.T, p *regionPlanet) {
 }
 
 func TestStandingQueriesFollowShardsBetweenMachines(t *testing.T) {
-	t.Parallel()
-	g, _ := withOtherLocation(t, 0, 1)
-	owner := g.awaitOwner(0, 1)
-	shop := g.client(owner).InFabric("shop")
-	for _, spec := range []client.CollectionSpec{{Name: "visits", Placement: &client.Placement{ShardBy: "n", Shards: 2}},
-		{Name: "reports", Placement: &client.Placement{ShardBy: "_key", Shards: 2}},
-		{Name: "total", Materialized: "FOR v IN visits COLLECT WITH COUNT INTO n RETURN {n}"}} {
-		_, err := shop.CreateCollection(within(t), spec)
-		g.must(err)
-	}
-	count, inserted := followLive(t, shop, "FOR v IN visits COLLECT WITH COUNT INTO n RETURN n"), 0
-	count("[0]")
-	for _, move := range []struct {
-		fabric string
-		to     int
-	}{{"shop.s1of2", 1 - owner}, {"shop", 1 - owner}, {"shop.s1of2", owner}} {
-		g.moveFabric(move.fabric, move.to)
-		for range 4 {
-			inserted++
-			var total []int
-			g.must(shop.QueryAll(within(t), client.Query{Text: fmt.Sprintf("INSERT {n: %d} INTO visits", inserted)}, &total))
-			read := "FOR t IN total RETURN t.n"
-			if inserted%4 != 0 { // this one runs in the first shard
-				read = fmt.Sprintf("FOR t IN total INSERT {_key: %q} INTO reports RETURN t.n", keyInShard(1, fmt.Sprint("r", inserted, "-")))
-			}
-			g.must(shop.QueryAll(within(t), client.Query{Text: read}, &total))
-			if fmt.Sprint(total) != fmt.Sprint([]int{inserted}) {
-				t.Fatalf("after moving %s: %v, want %d", move.fabric, total, inserted)
-			}
-			count(fmt.Sprint(total))
+	testnet.Run(t, func(t *testing.T) {
+		g, _ := withOtherLocation(t, 0, 1)
+		owner := g.awaitOwner(0, 1)
+		shop := g.client(owner).InFabric("shop")
+		for _, spec := range []client.CollectionSpec{{Name: "visits", Placement: &client.Placement{ShardBy: "n", Shards: 2}},
+			{Name: "reports", Placement: &client.Placement{ShardBy: "_key", Shards: 2}},
+			{Name: "total", Materialized: "FOR v IN visits COLLECT WITH COUNT INTO n RETURN {n}"}} {
+			_, err := shop.CreateCollection(within(t), spec)
+			g.must(err)
 		}
-	}
+		count, inserted := followLive(t, shop, "FOR v IN visits COLLECT WITH COUNT INTO n RETURN n"), 0
+		count("[0]")
+		for _, move := range []struct {
+			fabric string
+			to     int
+		}{{"shop.s1of2", 1 - owner}, {"shop", 1 - owner}, {"shop.s1of2", owner}} {
+			g.moveFabric(move.fabric, move.to)
+			for range 4 {
+				inserted++
+				var total []int
+				g.must(shop.QueryAll(within(t), client.Query{Text: fmt.Sprintf("INSERT {n: %d} INTO visits", inserted)}, &total))
+				read := "FOR t IN total RETURN t.n"
+				if inserted%4 != 0 { // this one runs in the first shard
+					read = fmt.Sprintf("FOR t IN total INSERT {_key: %q} INTO reports RETURN t.n", keyInShard(1, fmt.Sprint("r", inserted, "-")))
+				}
+				g.must(shop.QueryAll(within(t), client.Query{Text: read}, &total))
+				if fmt.Sprint(total) != fmt.Sprint([]int{inserted}) {
+					t.Fatalf("after moving %s: %v, want %d", move.fabric, total, inserted)
+				}
+				count(fmt.Sprint(total))
+			}
+		}
+	})
 }
 
 func TestLiveJoinsOverScopesStopRerunning(t *testing.T) {
-	t.Parallel()
-	p := &regionPlanet{startDev(t, "fra", t.TempDir())}
-	t.Cleanup(func() { closeDev(t, p.Dev) })
-	f := regionFabric{t, p, "_system"}
-	sendAtFra(f, "POST", "/regions", `{"name":"eu","locations":["fra"]}`)
-	sendAtFra(f, "POST", "/collection", `{"name":"products"}`)
-	sendAtFra(f, "POST", "/document/products", `{"_key":"tea"}`)
-	for name, placement := range map[string]string{"sharded": `{"shardBy":"n","shards":2}`, "placed": `{"by":"region"}`} {
-		sendAtFra(f, "POST", "/collection", `{"name":"`+name+`","placement":`+placement+`}`)
-		count, price := 0, 0
-		insert := func(n int) {
-			var orders []string
-			for range n {
-				count++
-				orders = append(orders, fmt.Sprintf(`{"region":"eu","item":"tea","n":%d}`, count))
+	testnet.Run(t, func(t *testing.T) {
+		p := &regionPlanet{startDev(t, "fra", t.TempDir())}
+		t.Cleanup(func() { closeDev(t, p.Dev) })
+		f := regionFabric{t, p, "_system"}
+		sendAtFra(f, "POST", "/regions", `{"name":"eu","locations":["fra"]}`)
+		sendAtFra(f, "POST", "/collection", `{"name":"products"}`)
+		sendAtFra(f, "POST", "/document/products", `{"_key":"tea"}`)
+		for name, placement := range map[string]string{"sharded": `{"shardBy":"n","shards":2}`, "placed": `{"by":"region"}`} {
+			sendAtFra(f, "POST", "/collection", `{"name":"`+name+`","placement":`+placement+`}`)
+			count, price := 0, 0
+			insert := func(n int) {
+				var orders []string
+				for range n {
+					count++
+					orders = append(orders, fmt.Sprintf(`{"region":"eu","item":"tea","n":%d}`, count))
+				}
+				sendAtFra(f, "POST", "/document/"+name+"?silent=true", "["+strings.Join(orders, ",")+"]")
 			}
-			sendAtFra(f, "POST", "/document/"+name+"?silent=true", "["+strings.Join(orders, ",")+"]")
+			insert(1100)
+			total := followLive(t, f.client("fra"), strings.Replace(revenue, "orders", name+` FILTER o.region == "eu"`, 1))
+			eventually(t, "the result over "+name+" changes without a run", func() bool {
+				runs := p.Node("fra").Service().Figures().Started
+				price++
+				insert(4)
+				sendAtFra(f, "PATCH", "/document/products/tea", fmt.Sprintf(`{"price":%d}`, price))
+				total(fmt.Sprintf(`[{"_key":"all","sum":%d}]`, count*price))
+				return p.Node("fra").Service().Figures().Started == runs
+			})
 		}
-		insert(1100)
-		total := followLive(t, f.client("fra"), strings.Replace(revenue, "orders", name+` FILTER o.region == "eu"`, 1))
-		eventually(t, "the result over "+name+" changes without a run", func() bool {
-			runs := p.Node("fra").Service().Figures().Started
-			price++
-			insert(4)
-			sendAtFra(f, "PATCH", "/document/products/tea", fmt.Sprintf(`{"price":%d}`, price))
-			total(fmt.Sprintf(`[{"_key":"all","sum":%d}]`, count*price))
-			return p.Node("fra").Service().Figures().Started == runs
-		})
-	}
+	})
 }
 
 func TestErasurePurgesGlobalViewsAtOutsiders(t *testing.T) {
-	t.Parallel()
-	const mail = "canary-in-a-view"
-	folder := t.TempDir()
-	p := &regionPlanet{startDev(t, "fra,nyc", folder)}
-	t.Cleanup(func() { closeDev(t, p.Dev) })
-	f := regionFabric{t, p, "_system"}
-	sendAtFra(f, "POST", "/regions", `{"name":"eu","locations":["fra"],"outside":"forward"}`)
-	sendAtFra(f, "POST", "/collection", `{"name":"people","placement":{"by":"region"}}`)
-	sendAtFra(f, "POST", "/collection", `{"name":"mails","materialized":"FOR p IN people RETURN DISTINCT p.mail","acrossRegions":true}`)
-	sendAtFra(f, "POST", "/document/people", `{"_key":"ana","region":"eu","mail":"`+mail+`"}`)
-	for _, location := range []string{"fra", "nyc"} {
-		awaitRead(f, location, "/collection/mails/count", `"count":1`)
-	}
-	if len(f.filesWith(folder, mail)) == 0 {
-		t.Fatal("the search does not find the value before its erasure")
-	}
-	_, err := client.Subjects{Client: f.client("fra")}.AwaitErasure(within(t), "eu:ana", true)
-	f.must(err)
-	if found := f.filesWith(folder, mail); len(found) > 0 {
-		t.Errorf("after the receipt, the data folders have %v", found)
-	}
-	sample := `{"region":"eu","marks":["eu/fra/1"],"now":true,"files":false}`
-	eventually(t, "a call of version 1 finishes its mark", func() bool {
-		reply, _ := p.Node("fra").Service().Regions.CallAt(within(t), "nyc", regional.Ref{Tenant: "demo", Fabric: f.name}, "purge-global-views.1", []byte(sample))
-		return string(reply) == `["eu/fra/1"]`
+	testnet.Run(t, func(t *testing.T) {
+		const mail = "canary-in-a-view"
+		folder := t.TempDir()
+		p := &regionPlanet{startDev(t, "fra,nyc", folder)}
+		t.Cleanup(func() { closeDev(t, p.Dev) })
+		f := regionFabric{t, p, "_system"}
+		sendAtFra(f, "POST", "/regions", `{"name":"eu","locations":["fra"],"outside":"forward"}`)
+		sendAtFra(f, "POST", "/collection", `{"name":"people","placement":{"by":"region"}}`)
+		sendAtFra(f, "POST", "/collection", `{"name":"mails","materialized":"FOR p IN people RETURN DISTINCT p.mail","acrossRegions":true}`)
+		sendAtFra(f, "POST", "/document/people", `{"_key":"ana","region":"eu","mail":"`+mail+`"}`)
+		for _, location := range []string{"fra", "nyc"} {
+			awaitRead(f, location, "/collection/mails/count", `"count":1`)
+		}
+		if len(f.filesWith(folder, mail)) == 0 {
+			t.Fatal("the search does not find the value before its erasure")
+		}
+		_, err := client.Subjects{Client: f.client("fra")}.AwaitErasure(within(t), "eu:ana", true)
+		f.must(err)
+		if found := f.filesWith(folder, mail); len(found) > 0 {
+			t.Errorf("after the receipt, the data folders have %v", found)
+		}
+		sample := `{"region":"eu","marks":["eu/fra/1"],"now":true,"files":false}`
+		eventually(t, "a call of version 1 finishes its mark", func() bool {
+			reply, _ := p.Node("fra").Service().Regions.CallAt(within(t), "nyc", regional.Ref{Tenant: "demo", Fabric: f.name}, "purge-global-views.1", []byte(sample))
+			return string(reply) == `["eu/fra/1"]`
+		})
 	})
 }

@@ -6,22 +6,24 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/client"
+	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/region"
 )
 
 func TestMovesTakeMoreThanDocuments(t *testing.T) {
-	t.Parallel()
-	s := &spreadSession{regionFabric: startRegionPlanet(t).createFabric(t, "wholemoves", euAndUS("forward")...)}
-	s.expect(`fra POST /collection {"name":"people","placement":{"by":"_key"},"invariants":{"reference":{"boss":"people"}}}`, 200, "")
-	s.expect(`fra POST /collection {"name":"meters","timeseries":{"series":["of"],"time":"at","values":["v"],"rollups":["1h"]},"placement":{"by":"of"}}`, 200, "")
-	s.expect(`fra POST /streams/notes?global=true&compact=true {"placement":{"by":"_key"}}`, 202, "")
-	s.deploy("f", evalFunction+" // timers", `,"stream":"notes","attempts":1`)
-	s.awaitReplication()
-	s.expect(`fra POST /document/people [{"_key":"eu:bo"},{"_key":"eu:ana","boss":"eu:bo","n":0},{"_key":"us:cy"}]`, 202, "")
-	s.checkMovedMessagesAndTimers()
-	s.checkMoveWaitsForConsumers()
-	s.checkMoveBesidePipelines()
-	s.checkPartialCopyIsHidden()
+	testnet.Run(t, func(t *testing.T) {
+		s := &spreadSession{regionFabric: startRegionPlanet(t).createFabric(t, "wholemoves", euAndUS("forward")...)}
+		s.expect(`fra POST /collection {"name":"people","placement":{"by":"_key"},"invariants":{"reference":{"boss":"people"}}}`, 200, "")
+		s.expect(`fra POST /collection {"name":"meters","timeseries":{"series":["of"],"time":"at","values":["v"],"rollups":["1h"]},"placement":{"by":"of"}}`, 200, "")
+		s.expect(`fra POST /streams/notes?global=true&compact=true {"placement":{"by":"_key"}}`, 202, "")
+		s.deploy("f", evalFunction+" // timers", `,"stream":"notes","attempts":1`)
+		s.awaitReplication()
+		s.expect(`fra POST /document/people [{"_key":"eu:bo"},{"_key":"eu:ana","boss":"eu:bo","n":0},{"_key":"us:cy"}]`, 202, "")
+		s.checkMovedMessagesAndTimers()
+		s.checkMoveWaitsForConsumers()
+		s.checkMoveBesidePipelines()
+		s.checkPartialCopyIsHidden()
+	})
 }
 
 func (s *spreadSession) checkMovedMessagesAndTimers() {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/client"
 	"github.com/selvedge-db/selvedge/internal/env/disk/canary"
+	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/node"
 	"github.com/selvedge-db/selvedge/node/machine"
 	"github.com/selvedge-db/selvedge/region"
@@ -80,45 +81,46 @@ func regionsPurge(t *testing.T, p *regionPlanet) {
 }
 
 func TestErasureIsConfirmedOnlyAfterAllMachinesPurge(t *testing.T) {
-	t.Parallel()
-	g := newMachineGroup(t, nil)
-	g.start(0, 1)
-	c := g.client(0)
-	_, err := client.Regions{Client: c}.Create(within(t), client.Region{Name: "eu", Locations: []string{"fra"}, Outside: "forward"})
-	g.must(err)
-	_, err = c.CreateCollection(within(t), client.CollectionSpec{Name: "people", Placement: &client.Placement{By: region.KeyField}, Events: true})
-	g.must(err)
-	_, err = c.DeployPipeline(within(t), "lists", `CREATE SOURCE people WITH (type = 'database', collection = 'people') (_key STRING);
+	testnet.Run(t, func(t *testing.T) {
+		g := newMachineGroup(t, nil)
+		g.start(0, 1)
+		c := g.client(0)
+		_, err := client.Regions{Client: c}.Create(within(t), client.Region{Name: "eu", Locations: []string{"fra"}, Outside: "forward"})
+		g.must(err)
+		_, err = c.CreateCollection(within(t), client.CollectionSpec{Name: "people", Placement: &client.Placement{By: region.KeyField}, Events: true})
+		g.must(err)
+		_, err = c.DeployPipeline(within(t), "lists", `CREATE SOURCE people WITH (type = 'database', collection = 'people') (_key STRING);
 		INSERT INTO keys SELECT list:collect(_key) AS keys FROM people WINDOW TUMBLING_LENGTH(9);`)
-	g.must(err)
-	g.moveFabric("_system.eu", 1-g.awaitOwner(0, 1))
-	eventually(t, "the region takes a write", func() bool {
-		_, err := c.Insert(within(t), "people", map[string]string{"_key": "eu:canary"}, client.WriteOptions{})
-		return err == nil
-	})
-	eventually(t, "the window has it", func() bool {
-		p, err := c.InRegion("eu").Pipeline(within(t), "lists")
-		return err == nil && p.Events == 1
-	})
-	files := regionFabric{t: t}
-	eventually(t, "the raft log of the follower has it", func() bool {
-		return len(files.filesWith(filepath.Join(g.configs[1].Data, machine.LogFolder), "canary")) > 0
-	})
-	_, err = client.Subjects{Client: c}.AwaitErasure(within(t), "eu:canary", true)
-	g.must(err)
-	if found := files.filesWith(filepath.Dir(g.configs[0].Data), "eu:canary"); len(found) > 0 {
-		t.Errorf("after the receipt, the machines have %v", found)
-	}
-
-	owner := g.awaitOwner(0, 1)
-	c, other := g.client(owner), g.configs[1-owner].Machine.Name
-	g.must(client.Machines{Client: c}.Remove(within(t), other))
-	for subject, want := range map[string][]string{"eu:canary": nil, "eu:later": {"fra/" + other}} {
-		receipt, err := client.Subjects{Client: c}.AwaitErasure(within(t), subject, true)
-		if err != nil || !slices.Equal(receipt.Regions[0].RemovedMachines, want) {
-			t.Errorf("%s: %+v, %v; want the removed machines %v", subject, receipt, err, want)
+		g.must(err)
+		g.moveFabric("_system.eu", 1-g.awaitOwner(0, 1))
+		eventually(t, "the region takes a write", func() bool {
+			_, err := c.Insert(within(t), "people", map[string]string{"_key": "eu:canary"}, client.WriteOptions{})
+			return err == nil
+		})
+		eventually(t, "the window has it", func() bool {
+			p, err := c.InRegion("eu").Pipeline(within(t), "lists")
+			return err == nil && p.Events == 1
+		})
+		files := regionFabric{t: t}
+		eventually(t, "the raft log of the follower has it", func() bool {
+			return len(files.filesWith(filepath.Join(g.configs[1].Data, machine.LogFolder), "canary")) > 0
+		})
+		_, err = client.Subjects{Client: c}.AwaitErasure(within(t), "eu:canary", true)
+		g.must(err)
+		if found := files.filesWith(filepath.Dir(g.configs[0].Data), "eu:canary"); len(found) > 0 {
+			t.Errorf("after the receipt, the machines have %v", found)
 		}
-	}
+
+		owner := g.awaitOwner(0, 1)
+		c, other := g.client(owner), g.configs[1-owner].Machine.Name
+		g.must(client.Machines{Client: c}.Remove(within(t), other))
+		for subject, want := range map[string][]string{"eu:canary": nil, "eu:later": {"fra/" + other}} {
+			receipt, err := client.Subjects{Client: c}.AwaitErasure(within(t), subject, true)
+			if err != nil || !slices.Equal(receipt.Regions[0].RemovedMachines, want) {
+				t.Errorf("%s: %+v, %v; want the removed machines %v", subject, receipt, err, want)
+			}
+		}
+	})
 }
 
 // BenchmarkErasureReceipt measures the erasure of one data subject, without waiting for the log's retention. The region has one

@@ -6,28 +6,31 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/client"
+	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/region"
 )
 
 func TestReferencesAcrossScopes(t *testing.T) {
-	t.Parallel()
-	p := startRegionPlanet(t)
-	f := p.createFabric(t, "crossing", euAndUS("forward")...)
-	for _, definition := range []string{
-		`"products"`,
-		`"people","placement":{"by":"_key"},"invariants":{"reference":{"boss":"people","likes":"products"}},"schema":{"rule":{"anyOf":[{"properties":{"boss":{"type":"string"}}},{"properties":{"junior":{"const":false}}}]}}`,
-		`"nodes",` + twoShards + `,"invariants":{"reference":{"up":"nodes"}}`,
-		`"notes"`,
-	} {
-		sendAtFra(f, "POST", "/collection", `{"name":`+definition+`}`)
-	}
-	f.awaitReplication()
-	for _, check := range []func(regionFabric){checkGlobalParents, checkRacingRemovals, checkShardedTree, checkShardedChain, checkLateReference, checkReferredSubjects, checkReferencesInACut} {
-		check(f)
-	}
+	testnet.Run(t, func(t *testing.T) {
+		p := startRegionPlanet(t)
+		f := p.createFabric(t, "crossing", euAndUS("forward")...)
+		for _, definition := range []string{
+			`"products"`,
+			`"people","placement":{"by":"_key"},"invariants":{"reference":{"boss":"people","likes":"products"}},"schema":{"rule":{"anyOf":[{"properties":{"boss":{"type":"string"}}},{"properties":{"junior":{"const":false}}}]}}`,
+			`"nodes",` + twoShards + `,"invariants":{"reference":{"up":"nodes"}}`,
+			`"notes"`,
+		} {
+			sendAtFra(f, "POST", "/collection", `{"name":`+definition+`}`)
+		}
+		f.awaitReplication()
+		for _, check := range []func(regionFabric){checkGlobalParents, checkRacingRemovals, checkShardedTree, checkShardedChain, checkLateReference, checkReferredSubjects, checkReferencesInACut} {
+			check(f)
+		}
+	})
 }
 
 func expectRefusal(f regionFabric, want, location, method, path, body string, header ...string) {
@@ -166,30 +169,55 @@ func checkReferencesInACut(f regionFabric) {
 
 // Only lon has the parent when it is evicted from eu. The policy of ch no longer lets a key be sent there.
 func TestEvictionReportsChildrenWithoutParents(t *testing.T) {
-	t.Parallel()
-	p := startRegionPlanet(t)
-	f := p.createFabric(t, "orphaned", client.Region{Name: "eu", Locations: []string{"fra", "lon"}, Outside: "forward"},
-		client.Region{Name: "uk", Locations: []string{"lon"}, Outside: "forward"}, client.Region{Name: "ch", Locations: []string{"fra"}, Outside: "forward"})
-	sendAtFra(f, "POST", "/collection", `{"name":"people","placement":{"by":"_key"},"invariants":{"reference":{"boss":"people"}}}`)
-	sendAtFra(f, "POST", "/document/people", `[{"_key":"eu:ana"},{"_key":"ch:urs"}]`)
-	f.awaitReplication()
-	awaitRead(f, "lon", "/collection/people/properties", activeState)
-	expectNoFailedItem(f, "POST", "/document/people", []string{`{"_key":"uk:cy","boss":"eu:ana"}`, `{"_key":"uk:di","boss":"ch:urs"}`})
-	sendAtFra(f, "PATCH", "/regions/ch", `{"outside":"refuse"}`)
-	awaitRead(f, "lon", "/regions/ch", "refuse")
-	p.Node("fra").Deafen("demo", f.ref("eu").FabricName(), true)
-	f.expectStatus(202, "lon", "POST", "/document/people", `{"_key":"eu:bob"}`)
-	f.expectStatus(202, "lon", "POST", "/document/people", `{"_key":"uk:tom","boss":"eu:bob"}`)
-	f.must(p.Node("fra").Evict(within(t), "demo", f.ref("eu").FabricName(), "lon"))
-	p.Node("fra").Deafen("demo", f.ref("eu").FabricName(), false)
-	awaitRead(f, "lon", "/collection/people/properties", `"broken":["uk"]`)
-	for _, warning := range []string{"people.boss has no parent for 1 document", "people.boss could not be checked for 1 document whose parents in people belong to ch:"} {
-		eventually(t, warning, func() bool {
-			return slices.ContainsFunc(p.Node("lon").Notable(nil, 1000), func(e api.Event) bool { return strings.Contains(e.Text, warning) })
-		})
-	}
-	sendAtFra(f, "POST", "/document/people", `{"_key":"eu:bob"}`)
-	awaitRead(f, "lon", "/collection/people/properties", activeState)
+	testnet.Run(t, func(t *testing.T) {
+		p := startRegionPlanet(t)
+		f := p.createFabric(t, "orphaned", client.Region{Name: "eu", Locations: []string{"fra", "lon"}, Outside: "forward"},
+			client.Region{Name: "uk", Locations: []string{"lon"}, Outside: "forward"}, client.Region{Name: "ch", Locations: []string{"fra"}, Outside: "forward"})
+		sendAtFra(f, "POST", "/collection", `{"name":"people","placement":{"by":"_key"},"invariants":{"reference":{"boss":"people"}}}`)
+		sendAtFra(f, "POST", "/document/people", `[{"_key":"eu:ana"},{"_key":"ch:urs"}]`)
+		f.awaitReplication()
+		awaitRead(f, "lon", "/collection/people/properties", activeState)
+		expectNoFailedItem(f, "POST", "/document/people", []string{`{"_key":"uk:cy","boss":"eu:ana"}`, `{"_key":"uk:di","boss":"ch:urs"}`})
+		sendAtFra(f, "PATCH", "/regions/ch", `{"outside":"refuse"}`)
+		awaitRead(f, "lon", "/regions/ch", "refuse")
+		p.Node("fra").Deafen("demo", f.ref("eu").FabricName(), true)
+		f.expectStatus(202, "lon", "POST", "/document/people", `{"_key":"eu:bob"}`)
+		f.expectStatus(202, "lon", "POST", "/document/people", `{"_key":"uk:tom","boss":"eu:bob"}`)
+		f.must(p.Node("fra").Evict(within(t), "demo", f.ref("eu").FabricName(), "lon"))
+		p.Node("fra").Deafen("demo", f.ref("eu").FabricName(), false)
+		awaitRead(f, "lon", "/collection/people/properties", `"broken":["uk"]`)
+		for _, warning := range []string{"people.boss has no parent for 1 document", "people.boss could not be checked for 1 document whose parents in people belong to ch:"} {
+			eventually(t, warning, func() bool {
+				return slices.ContainsFunc(p.Node("lon").Notable(nil, 1000), func(e api.Event) bool { return strings.Contains(e.Text, warning) })
+			})
+		}
+		sendAtFra(f, "POST", "/document/people", `{"_key":"eu:bob"}`)
+		awaitRead(f, "lon", "/collection/people/properties", activeState)
+	})
+}
+
+func TestEvictedMemberVouchesForNoLostParent(t *testing.T) {
+	testnet.Run(t, func(t *testing.T) {
+		p := startRegionPlanet(t)
+		f := p.createFabric(t, "orphaned", client.Region{Name: "eu", Locations: []string{"fra", "lon"}, Outside: "forward"},
+			client.Region{Name: "uk", Locations: []string{"lon"}, Outside: "forward"})
+		sendAtFra(f, "POST", "/collection", `{"name":"people","placement":{"by":"_key"},"invariants":{"reference":{"boss":"people"}}}`)
+		sendAtFra(f, "POST", "/document/people", `{"_key":"eu:ana"}`)
+		f.awaitReplication()
+		awaitRead(f, "lon", "/collection/people/properties", activeState)
+		sendAtFra(f, "POST", "/document/people", `{"_key":"uk:cy","boss":"eu:ana"}`)
+		for _, location := range []string{"fra", "lon"} { // so lon never learns of its eviction
+			p.Node(location).Deafen("demo", f.ref("eu").FabricName(), true)
+		}
+		f.expectStatus(202, "lon", "POST", "/document/people", `{"_key":"eu:bob"}`)
+		f.expectStatus(202, "lon", "POST", "/document/people", `{"_key":"uk:tom","boss":"eu:bob"}`)
+		<-time.After(time.Second)
+		f.must(p.Node("fra").Evict(within(t), "demo", f.ref("eu").FabricName(), "lon"))
+		<-time.After(20 * time.Second)
+		if people, _ := at(t, p.Dev, "lon", f.ref("uk").FabricName()).Collection("people"); people.Active(people.Crossing[0].PromiseName()) {
+			t.Error("the reference is active again, although a child has lost its parent")
+		}
+	})
 }
 
 // Neither restore has a list of erasures.
@@ -213,45 +241,46 @@ func TestRestoreChecksReferencesAcrossScopes(t *testing.T) {
 }
 
 func TestTruncationOfShardsSaysWhatItDid(t *testing.T) {
-	t.Parallel()
-	f := startRegionPlanet(t).createFabric(t, "truncations", euAndUS("forward")...)
-	const truncate = "/collection/nodes/truncate"
-	sendAtFra(f, "POST", "/collection", `{"name":"nodes",`+twoShards+`,"invariants":{"reference":{"up":"nodes"}}}`)
-	sendAtFra(f, "POST", "/collection", `{"name":"people","placement":{"here":["us"]}}`)
-	f.awaitReplication()
-	first, second := keyInShard(1, "a"), keyInShard(2, "b")
-	sendAtFra(f, "POST", "/document/nodes", `[{"_key":"`+first+`"},{"_key":"`+second+`","up":"`+first+`"}]`)
-	sendAtFra(f, "PATCH", "/document/nodes/"+first, `{"up":"`+second+`"}`)
+	testnet.Run(t, func(t *testing.T) {
+		f := startRegionPlanet(t).createFabric(t, "truncations", euAndUS("forward")...)
+		const truncate = "/collection/nodes/truncate"
+		sendAtFra(f, "POST", "/collection", `{"name":"nodes",`+twoShards+`,"invariants":{"reference":{"up":"nodes"}}}`)
+		sendAtFra(f, "POST", "/collection", `{"name":"people","placement":{"here":["us"]}}`)
+		f.awaitReplication()
+		first, second := keyInShard(1, "a"), keyInShard(2, "b")
+		sendAtFra(f, "POST", "/document/nodes", `[{"_key":"`+first+`"},{"_key":"`+second+`","up":"`+first+`"}]`)
+		sendAtFra(f, "PATCH", "/document/nodes/"+first, `{"up":"`+second+`"}`)
 
-	expectContains(t, f.expectStatus(400, "fra", "PUT", truncate+"-atomically", "").body, "nothing was removed")
-	expectContains(t, sendAtFra(f, "GET", "/collection/nodes/count", ""), `"count":2`)
-	f.expectStatus(202, "nyc", "POST", "/document/people", `{}`)
-	if body := sendAtFra(f, "PUT", "/collection/people/truncate-atomically", ""); strings.Contains(body, "warnings") {
-		t.Error(body)
-	}
-	expectContains(t, sendAtFra(f, "GET", "/collection/people/count", ""), `"count":0`)
+		expectContains(t, f.expectStatus(400, "fra", "PUT", truncate+"-atomically", "").body, "nothing was removed")
+		expectContains(t, sendAtFra(f, "GET", "/collection/nodes/count", ""), `"count":2`)
+		f.expectStatus(202, "nyc", "POST", "/document/people", `{}`)
+		if body := sendAtFra(f, "PUT", "/collection/people/truncate-atomically", ""); strings.Contains(body, "warnings") {
+			t.Error(body)
+		}
+		expectContains(t, sendAtFra(f, "GET", "/collection/people/count", ""), `"count":0`)
 
-	// The schema lets only one of the two references become null.
-	const properties = "/collection/nodes/properties"
-	sendAtFra(f, "PATCH", "/document/nodes/"+second, `{"fixed":true}`)
-	sendAtFra(f, "PUT", properties, `{"schema":{"rule":{"anyOf":[{"properties":{"up":{"type":"string"}}},{"properties":{"fixed":{"const":false}}}]}}}`)
-	f.awaitReplication()
-	expectRefusal(f, "references between the remaining rows to null", "fra", "PUT", truncate, "")
-	sendAtFra(f, "PUT", properties, `{"schema":null}`)
-	shard, _, _ := strings.Cut(first, ":")
-	for _, location := range []string{"fra", "lon"} {
-		expectContains(t, awaitConflicts(f, location, shard, "truncated"), `"value":"`+second+`"`)
-	}
-	lost := f.expectStatus(200, "fra", "GET", "/why/nodes/"+first, "").field("lost").Items()
-	token, _ := lost[0].Get("restore")
-	sendAtFra(f, "POST", "/why/nodes/"+first, bodyWithText("restore", token.Str(), ""))
-	expectContains(t, sendAtFra(f, "GET", "/document/nodes/"+first, ""), `"up":"`+second+`"`)
+		// The schema lets only one of the two references become null.
+		const properties = "/collection/nodes/properties"
+		sendAtFra(f, "PATCH", "/document/nodes/"+second, `{"fixed":true}`)
+		sendAtFra(f, "PUT", properties, `{"schema":{"rule":{"anyOf":[{"properties":{"up":{"type":"string"}}},{"properties":{"fixed":{"const":false}}}]}}}`)
+		f.awaitReplication()
+		expectRefusal(f, "references between the remaining rows to null", "fra", "PUT", truncate, "")
+		sendAtFra(f, "PUT", properties, `{"schema":null}`)
+		shard, _, _ := strings.Cut(first, ":")
+		for _, location := range []string{"fra", "lon"} {
+			expectContains(t, awaitConflicts(f, location, shard, "truncated"), `"value":"`+second+`"`)
+		}
+		lost := f.expectStatus(200, "fra", "GET", "/why/nodes/"+first, "").field("lost").Items()
+		token, _ := lost[0].Get("restore")
+		sendAtFra(f, "POST", "/why/nodes/"+first, bodyWithText("restore", token.Str(), ""))
+		expectContains(t, sendAtFra(f, "GET", "/document/nodes/"+first, ""), `"up":"`+second+`"`)
 
-	f.awaitReplication()
-	expectContains(t, sendAtFra(f, "PUT", truncate, ""), "emptied by itself")
-	expectContains(t, sendAtFra(f, "GET", "/collection/nodes/count", ""), `"count":0`)
-	expectContains(t, sendAtFra(f, "GET", "/conflicts", "", "Selvedge-Region", shard), `"result":[]`)
-	expectContains(t, sendAtFra(f, "POST", "/import?collection=nodes&overwrite=true", `{"_key":"a"}`), "emptied by itself")
+		f.awaitReplication()
+		expectContains(t, sendAtFra(f, "PUT", truncate, ""), "emptied by itself")
+		expectContains(t, sendAtFra(f, "GET", "/collection/nodes/count", ""), `"count":0`)
+		expectContains(t, sendAtFra(f, "GET", "/conflicts", "", "Selvedge-Region", shard), `"result":[]`)
+		expectContains(t, sendAtFra(f, "POST", "/import?collection=nodes&overwrite=true", `{"_key":"a"}`), "emptied by itself")
+	})
 }
 
 // awaitConflicts returns the conflicts of a scope, which must have a reason.
@@ -264,17 +293,18 @@ func awaitConflicts(f regionFabric, location, scope, reason string) string {
 }
 
 func TestCopyInAnotherShardNamesItsOriginal(t *testing.T) {
-	t.Parallel()
-	f := startRegionPlanet(t).createFabric(t, "copies", euAndUS("forward")...)
-	sendAtFra(f, "POST", "/collection", `{"name":"parcels",`+twoShards+`}`)
-	f.awaitReplication()
-	original, copied := keyInShard(1, "a"), keyInShard(2, "b")
-	sendAtFra(f, "POST", "/document/parcels", `{"_key":"`+original+`"}`)
-	sendAtFra(f, "PUT", "/files/parcels/"+original+"/photo", "signature")
-	code := fmt.Sprintf(`export default (_, db) => { db.insert("parcels", {...db.get("parcels", %q), _key: %q}) }`, original, copied)
-	sendAtFra(f, "PUT", "/functions/copy", bodyWithText("code", code, ""))
-	f.awaitReplication()
-	expectContains(t, f.expectStatus(200, "fra", "POST", "/functions/copy/call", "{}").header.Get("Selvedge-Warning"), "lacks the bytes")
-	shard, _, _ := strings.Cut(copied, ":")
-	expectContains(t, awaitConflicts(f, "fra", shard, "not-copied"), `"original":"parcels/`+original+`"`)
+	testnet.Run(t, func(t *testing.T) {
+		f := startRegionPlanet(t).createFabric(t, "copies", euAndUS("forward")...)
+		sendAtFra(f, "POST", "/collection", `{"name":"parcels",`+twoShards+`}`)
+		f.awaitReplication()
+		original, copied := keyInShard(1, "a"), keyInShard(2, "b")
+		sendAtFra(f, "POST", "/document/parcels", `{"_key":"`+original+`"}`)
+		sendAtFra(f, "PUT", "/files/parcels/"+original+"/photo", "signature")
+		code := fmt.Sprintf(`export default (_, db) => { db.insert("parcels", {...db.get("parcels", %q), _key: %q}) }`, original, copied)
+		sendAtFra(f, "PUT", "/functions/copy", bodyWithText("code", code, ""))
+		f.awaitReplication()
+		expectContains(t, f.expectStatus(200, "fra", "POST", "/functions/copy/call", "{}").header.Get("Selvedge-Warning"), "lacks the bytes")
+		shard, _, _ := strings.Cut(copied, ":")
+		expectContains(t, awaitConflicts(f, "fra", shard, "not-copied"), `"original":"parcels/`+original+`"`)
+	})
 }

@@ -3,7 +3,6 @@ package node_test
 import (
 	"fmt"
 	"net/http"
-	"net/http/httptest"
 	"strings"
 	"testing"
 	"time"
@@ -13,6 +12,7 @@ import (
 	"github.com/selvedge-db/selvedge/client"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
+	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -194,7 +194,7 @@ func (f routedFabric) checkPermissions() {
 
 func (f routedFabric) checkIssuerTokens() {
 	provider := new(issuertest.Provider)
-	server := httptest.NewUnstartedServer(provider)
+	server := testnet.NewUnstartedServer(f.t, provider)
 	provider.URL = "http://" + server.Listener.Addr().String()
 	server.Start()
 	defer server.Close()
@@ -319,34 +319,35 @@ func (f routedFabric) checkHiddenSubjectStates() {
 // In a location with several machines, a request must reach the machine that runs its region, even though the region is known
 // only after the receiving machine has read the body.
 func TestRegionalRequestsFindTheirMachine(t *testing.T) {
-	t.Parallel()
-	g, outsider := withOtherLocation(t, 0, 1) // g has the machines of fra; outsider is a client of syd
-	owner := g.awaitOwner(0, 1)
-	shop := g.client(owner).InFabric("shop")
-	eventually(t, "the region is created", func() bool {
-		_, err := client.Regions{Client: shop}.Create(within(t), client.Region{Name: "eu", Locations: []string{"fra"}, Outside: "forward"})
-		return err == nil
-	})
-	_, err := shop.CreateCollection(within(t), client.CollectionSpec{Name: "people", Placement: &client.Placement{By: "region"}})
-	g.must(err)
-	doc := map[string]string{"region": "eu", "text": strings.Repeat("x", 10_000)}
-	eventually(t, "the outsider knows the collection", func() bool {
-		_, err := outsider.Insert(within(t), "people", doc, client.WriteOptions{})
-		return err == nil
-	})
-	for _, regionAt := range []int{1 - owner, owner} {
-		g.moveFabric("shop.eu", regionAt)
-		g.moveFabric("shop", 1-regionAt)
-		for _, c := range []*client.Client{shop, g.client(1 - owner).InFabric("shop"), outsider} {
-			inserted, err := c.Insert(within(t), "people", doc, client.WriteOptions{})
-			g.must(err)
-			_, err = c.Get(within(t), "people", inserted.Key, new(map[string]any))
-			g.must(err)
-			tx, err := c.InRegion("eu").Begin(within(t), client.TransactionOptions{Write: []string{"people"}})
-			g.must(err)
-			_, err = tx.Insert(within(t), "people", doc, client.WriteOptions{})
-			g.must(err)
-			g.must(tx.Commit(within(t)))
+	testnet.Run(t, func(t *testing.T) {
+		g, outsider := withOtherLocation(t, 0, 1) // g has the machines of fra; outsider is a client of syd
+		owner := g.awaitOwner(0, 1)
+		shop := g.client(owner).InFabric("shop")
+		eventually(t, "the region is created", func() bool {
+			_, err := client.Regions{Client: shop}.Create(within(t), client.Region{Name: "eu", Locations: []string{"fra"}, Outside: "forward"})
+			return err == nil
+		})
+		_, err := shop.CreateCollection(within(t), client.CollectionSpec{Name: "people", Placement: &client.Placement{By: "region"}})
+		g.must(err)
+		doc := map[string]string{"region": "eu", "text": strings.Repeat("x", 10_000)}
+		eventually(t, "the outsider knows the collection", func() bool {
+			_, err := outsider.Insert(within(t), "people", doc, client.WriteOptions{})
+			return err == nil
+		})
+		for _, regionAt := range []int{1 - owner, owner} {
+			g.moveFabric("shop.eu", regionAt)
+			g.moveFabric("shop", 1-regionAt)
+			for _, c := range []*client.Client{shop, g.client(1 - owner).InFabric("shop"), outsider} {
+				inserted, err := c.Insert(within(t), "people", doc, client.WriteOptions{})
+				g.must(err)
+				_, err = c.Get(within(t), "people", inserted.Key, new(map[string]any))
+				g.must(err)
+				tx, err := c.InRegion("eu").Begin(within(t), client.TransactionOptions{Write: []string{"people"}})
+				g.must(err)
+				_, err = tx.Insert(within(t), "people", doc, client.WriteOptions{})
+				g.must(err)
+				g.must(tx.Commit(within(t)))
+			}
 		}
-	}
+	})
 }

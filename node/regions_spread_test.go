@@ -14,7 +14,7 @@ import (
 	"github.com/coder/websocket"
 
 	"github.com/selvedge-db/selvedge/client"
-	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/region"
 )
 
@@ -172,7 +172,7 @@ func (f regionFabric) connectSession(location, scope string, accepted bool, flag
 
 func (f regionFabric) connectTo(url, scope string, accepted bool, flags string) regionDevice {
 	f.t.Helper()
-	conn, err := env.Real().Net.Dial(within(f.t), "tcp", strings.TrimPrefix(url, "http://"))
+	conn, err := testnet.Dial(within(f.t), "tcp", strings.TrimPrefix(url, "http://"))
 	f.must(err)
 	f.t.Cleanup(func() { _ = conn.Close() })
 	d := regionDevice{f, conn, bufio.NewReader(conn)}

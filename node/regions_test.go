@@ -10,54 +10,33 @@ import (
 	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/client"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/node"
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// TestRegions tests regions: child fabrics whose rows only some locations of the parent fabric store. The subtests share two
-// clusters. Each has its own fabric, and none partitions the network.
+// TestRegions tests regions: child fabrics whose rows only some locations of the parent fabric store. No subtest partitions the network.
 func TestRegions(t *testing.T) {
 	t.Parallel()
-	runSerialRegionTests(t)
-	runParallelRegionTests(t)
-}
-
-// startSharedPlanet raises the default deadline, which is too short for many fabrics under the race detector. MQTT cannot name its own.
-func startSharedPlanet(t *testing.T) *regionPlanet {
-	return &regionPlanet{startConfigured(t, "fra,lon,nyc", node.DevConfig{Data: t.TempDir(), Limits: node.LimitsConfig{Deadline: patience / 2}})}
-}
-
-// runSerialRegionTests closes its cluster, so that the idle fabrics do not slow the other subtests.
-func runSerialRegionTests(t *testing.T) {
-	p := startSharedPlanet(t)
-	defer closeDev(t, p.Dev)
-	// These run alone, because a purge waits for the readers of all fabrics and delays their writes.
-	t.Run("purge", func(t *testing.T) { regionsPurge(t, p) })
-	t.Run("live erasure", func(t *testing.T) { regionsLiveErasure(t, p) })
-	t.Run("erased result", func(t *testing.T) { regionsErasedResult(t, p) })
-	t.Run("queue subjects", func(t *testing.T) { queueSubjects(t, p) })
-	t.Run("subjects", func(t *testing.T) { regionsSubjects(t, p) })
-	t.Run("unique across", func(t *testing.T) { regionsUniqueAcross(t, p) })
-	t.Run("dropped link", func(t *testing.T) { regionsDroppedLink(t, p) })
-	t.Run("derived messages", func(t *testing.T) { regionsDerivedMessages(t, p) })
-	t.Run("pipeline erasure", func(t *testing.T) { regionsPipelineErasure(t, p) })
-	t.Run("erasure after a departure", func(t *testing.T) { regionsErasureAfterDeparture(t, p) })
-	t.Run("gathered copies", func(t *testing.T) { regionsGatheredCopies(t, p) })
-	t.Run("waiting copies", func(t *testing.T) { regionsWaitingCopies(t, p) })
-	// This one runs alone too: its calls to the anchor (the membership coordinator) could time out under the load of the other subtests.
-	t.Run("apply", func(t *testing.T) { regionsApply(t, p) })
-	t.Run("migrations", func(t *testing.T) { regionsMigrations(t, p) })
-}
-
-func runParallelRegionTests(t *testing.T) {
-	p := startSharedPlanet(t)
-	t.Cleanup(func() { closeDev(t, p.Dev) })
 	run := func(name string, test func(*testing.T, *regionPlanet)) {
 		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			test(t, p)
+			testnet.Run(t, func(t *testing.T) { test(t, startRegionPlanet(t)) })
 		})
 	}
+	run("purge", regionsPurge)
+	run("live erasure", regionsLiveErasure)
+	run("erased result", regionsErasedResult)
+	run("queue subjects", queueSubjects)
+	run("subjects", regionsSubjects)
+	run("unique across", regionsUniqueAcross)
+	run("dropped link", regionsDroppedLink)
+	run("derived messages", regionsDerivedMessages)
+	run("pipeline erasure", regionsPipelineErasure)
+	run("erasure after a departure", regionsErasureAfterDeparture)
+	run("gathered copies", regionsGatheredCopies)
+	run("waiting copies", regionsWaitingCopies)
+	run("apply", regionsApply)
+	run("migrations", regionsMigrations)
 	run("key forms", regionsKeyForms)
 	run("bare keys are unique", regionsUniqueBareKeys)
 	run("older keys", regionsOlderKeys)

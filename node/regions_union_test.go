@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/client"
+	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/region"
 )
 
@@ -97,37 +98,38 @@ func (f queryShop) expectOnce(at string) {
 }
 
 func TestReadsSeeAMovingSubjectOnce(t *testing.T) {
-	t.Parallel()
-	p := startRegionPlanet(t)
-	f := newQueryShop(t, p, "moving", "forward")
-	subjects, ctx, done := client.Subjects{Client: f.client("fra")}, within(t), make(chan error, 1)
-	go func() {
-		name, err := subjects.Move(ctx, "eu:ana", "us")
-		if err == nil {
-			_, err = subjects.Move(ctx, name, "eu")
+	testnet.Run(t, func(t *testing.T) {
+		p := startRegionPlanet(t)
+		f := newQueryShop(t, p, "moving", "forward")
+		subjects, ctx, done := client.Subjects{Client: f.client("fra")}, within(t), make(chan error, 1)
+		go func() {
+			name, err := subjects.Move(ctx, "eu:ana", "us")
+			if err == nil {
+				_, err = subjects.Move(ctx, name, "eu")
+			}
+			done <- err
+		}()
+		for len(done) == 0 && !t.Failed() {
+			f.expectOnce("fra")
 		}
-		done <- err
-	}()
-	for len(done) == 0 && !t.Failed() {
+		f.must(<-done)
+
+		// Without lon the import cannot become stable, so both regions keep the subject.
+		f.awaitReplication()
+		for _, other := range []string{"fra", "nyc"} {
+			f.must(p.Links().Cut("lon", other, false))
+		}
+		f.expectStatus(202, "nyc", "POST", "/regions/us/moves", `{"subject":"us:bob","to":"eu"}`)
+		eventually(t, "eu imports the subject", func() bool {
+			return f.send("fra", "GET", "/collection/orders/count", "", region.Header, "eu").field("count").String() == "3"
+		})
 		f.expectOnce("fra")
-	}
-	f.must(<-done)
 
-	// Without lon the import cannot become stable, so both regions keep the subject.
-	f.awaitReplication()
-	for _, other := range []string{"fra", "nyc"} {
-		f.must(p.Links().Cut("lon", other, false))
-	}
-	f.expectStatus(202, "nyc", "POST", "/regions/us/moves", `{"subject":"us:bob","to":"eu"}`)
-	eventually(t, "eu imports the subject", func() bool {
-		return f.send("fra", "GET", "/collection/orders/count", "", region.Header, "eu").field("count").String() == "3"
+		// The session of a query covers that import, which lon lacks.
+		for _, text := range []string{`RETURN LENGTH(orders)`, `FOR a IN orders FOR b IN orders RETURN 1`} {
+			token := f.expectStatus(201, "fra", "POST", "/cursor", fmt.Sprintf(`{"query":%q}`, text)).header.Get("Selvedge-Session")
+			f.expectStatus(504, "lon", "GET", "/collection/orders/count", "", region.Header, "eu", "Selvedge-Session", token, "Selvedge-Deadline", "200ms")
+		}
+		f.expectStatus(200, "lon", "GET", "/collection/orders/count", "", region.Header, "eu")
 	})
-	f.expectOnce("fra")
-
-	// The session of a query covers that import, which lon lacks.
-	for _, text := range []string{`RETURN LENGTH(orders)`, `FOR a IN orders FOR b IN orders RETURN 1`} {
-		token := f.expectStatus(201, "fra", "POST", "/cursor", fmt.Sprintf(`{"query":%q}`, text)).header.Get("Selvedge-Session")
-		f.expectStatus(504, "lon", "GET", "/collection/orders/count", "", region.Header, "eu", "Selvedge-Session", token, "Selvedge-Deadline", "200ms")
-	}
-	f.expectStatus(200, "lon", "GET", "/collection/orders/count", "", region.Header, "eu")
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/fabric/spanning"
+	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -195,44 +196,45 @@ func regionsUniqueAcross(t *testing.T, p *regionPlanet) {
 
 // The writers, the registrars and the rows are on different machines and locations.
 func TestSpanningPromisesOnMachines(t *testing.T) {
-	t.Parallel()
-	g, other := withOtherLocation(t, 0, 1, 2)
-	owner := g.awaitOwner(0, 1, 2)
-	shop := func(i int) *client.Client { return g.client(i).InFabric("shop") }
-	for _, name := range []string{"eu", "us"} {
-		_, err := other.Regions().Create(within(t), client.Region{Name: name, Locations: []string{"fra"}, Outside: "forward"})
+	testnet.Run(t, func(t *testing.T) {
+		g, other := withOtherLocation(t, 0, 1, 2)
+		owner := g.awaitOwner(0, 1, 2)
+		shop := func(i int) *client.Client { return g.client(i).InFabric("shop") }
+		for _, name := range []string{"eu", "us"} {
+			_, err := other.Regions().Create(within(t), client.Region{Name: name, Locations: []string{"fra"}, Outside: "forward"})
+			g.must(err)
+		}
+		placements := map[string]*client.Placement{"users": {ShardBy: "_key", Shards: 2}, "people": {By: "region"}}
+		for name, placement := range placements {
+			_, err := other.CreateCollection(within(t), client.CollectionSpec{Name: name, Placement: placement, Invariants: &client.Invariants{Unique: [][]string{{"email"}}, AcrossRegions: true}})
+			g.must(err)
+		}
+		for name := range placements {
+			eventually(t, "the key is active", func() bool {
+				c, err := shop((owner+1)%3).Properties(within(t), name)
+				return err == nil && c.Promises[0].State == "active"
+			})
+		}
+		_, err := other.CreateCollection(within(t), client.CollectionSpec{Name: "notes", Invariants: &client.Invariants{Reference: map[string]client.Reference{"by": {Collection: "users"}}}})
 		g.must(err)
-	}
-	placements := map[string]*client.Placement{"users": {ShardBy: "_key", Shards: 2}, "people": {By: "region"}}
-	for name, placement := range placements {
-		_, err := other.CreateCollection(within(t), client.CollectionSpec{Name: name, Placement: placement, Invariants: &client.Invariants{Unique: [][]string{{"email"}}, AcrossRegions: true}})
-		g.must(err)
-	}
-	for name := range placements {
-		eventually(t, "the key is active", func() bool {
-			c, err := shop((owner+1)%3).Properties(within(t), name)
-			return err == nil && c.Promises[0].State == "active"
-		})
-	}
-	_, err := other.CreateCollection(within(t), client.CollectionSpec{Name: "notes", Invariants: &client.Invariants{Reference: map[string]client.Reference{"by": {Collection: "users"}}}})
-	g.must(err)
-	for i, name := range []string{"shop.s1of2", "shop.s2of2", "shop.eu", "shop"} {
-		g.moveFabric(name, (owner+1+i%2)%3)
-	}
-	for name := range placements {
-		insertOneAddress(t, name, shop(0), shop(1), shop(2), other)
-	}
-	for i, c := range []*client.Client{shop(0), shop(1)} {
-		user := keyInShard(i+1, "author")
-		_, err := c.Insert(within(t), "users", map[string]string{"_key": user}, client.WriteOptions{})
-		g.must(err)
-		_, err = c.Insert(within(t), "notes", map[string]string{"_key": "note", "by": user}, client.WriteOptions{})
-		g.must(err)
-		_, err = c.Remove(within(t), "users", user, client.WriteOptions{})
-		expectContains(t, fmt.Sprint(err), "notes.by")
-		_, err = c.Remove(within(t), "notes", "note", client.WriteOptions{})
-		g.must(err)
-		_, err = c.Remove(within(t), "users", user, client.WriteOptions{})
-		g.must(err)
-	}
+		for i, name := range []string{"shop.s1of2", "shop.s2of2", "shop.eu", "shop"} {
+			g.moveFabric(name, (owner+1+i%2)%3)
+		}
+		for name := range placements {
+			insertOneAddress(t, name, shop(0), shop(1), shop(2), other)
+		}
+		for i, c := range []*client.Client{shop(0), shop(1)} {
+			user := keyInShard(i+1, "author")
+			_, err := c.Insert(within(t), "users", map[string]string{"_key": user}, client.WriteOptions{})
+			g.must(err)
+			_, err = c.Insert(within(t), "notes", map[string]string{"_key": "note", "by": user}, client.WriteOptions{})
+			g.must(err)
+			_, err = c.Remove(within(t), "users", user, client.WriteOptions{})
+			expectContains(t, fmt.Sprint(err), "notes.by")
+			_, err = c.Remove(within(t), "notes", "note", client.WriteOptions{})
+			g.must(err)
+			_, err = c.Remove(within(t), "users", user, client.WriteOptions{})
+			g.must(err)
+		}
+	})
 }

@@ -5,45 +5,44 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/internal/testnet"
 )
 
 const peopleQuery = `{"query":"FOR p IN people SORT p._key RETURN p._key"}`
 
 func TestUnreadableListOfRegions(t *testing.T) {
-	t.Parallel()
-	f := startRegionPlanet(t).createFabric(t, "shop", euAndUS("forward")...)
-	f.send("fra", "POST", "/collection", placedByKey)
-	f.send("fra", "POST", "/collection", `{"name":"products"}`)
-	f.awaitReplication()
-	f.send("fra", "POST", "/document/people", `{"_key":"eu:ann"}`)
-	f.send("nyc", "POST", "/document/people", `{"_key":"us:bob"}`)
-	// The last step leaves nyc unusable.
-	for _, step := range []struct {
-		name string
-		run  func(regionFabric)
-	}{{"hides no rows", damageHidesNoRows}, {"another member answers", damagedMemberDeclines}, {"copied again", emptyDirectoryDropsNoRegion}} {
-		eventually(t, "the query finds all rows", f.findsAllPeople)
-		t.Run(step.name, func(t *testing.T) { step.run(regionFabric{t, f.planet, f.name}) })
-	}
+	testnet.Run(t, func(t *testing.T) {
+		f := startRegionPlanet(t).createFabric(t, "shop", euAndUS("forward")...)
+		f.send("fra", "POST", "/collection", placedByKey)
+		f.send("fra", "POST", "/collection", `{"name":"products"}`)
+		f.awaitReplication()
+		f.send("fra", "POST", "/document/people", `{"_key":"eu:ann"}`)
+		f.send("nyc", "POST", "/document/people", `{"_key":"us:bob"}`)
+		// The last step leaves nyc unusable.
+		for _, step := range []func(regionFabric){damageHidesNoRows, damagedMemberDeclines, emptyDirectoryDropsNoRegion} {
+			eventually(t, "the query finds all rows", f.findsAllPeople)
+			step(f)
+		}
+	})
 }
 
 func (f regionFabric) findsAllPeople() bool {
 	return strings.Contains(f.send("nyc", "POST", "/cursor", peopleQuery).body, `["eu:ann","us:bob"]`)
 }
 
-// damage makes the directory entry of a region unreadable at one location until the test ends.
-func (f regionFabric) damage(location, region string) {
+// damage makes the directory entry of a region unreadable at one location, until mend.
+func (f regionFabric) damage(location, region string) (mend func()) {
 	for _, name := range []string{"fra", "lon", "nyc"} {
 		eventually(f.t, "reconciliation has nothing to write", f.planet.Node(name).Reconcile)
 	}
 	f.awaitReplication()
 	repair, err := f.planet.Node(location).DamageListing("demo:" + f.ref(region).FabricName() + ":g1")
 	f.must(err)
-	f.t.Cleanup(func() { f.must(repair()) })
+	return func() { f.must(repair()) }
 }
 
 func damageHidesNoRows(f regionFabric) {
-	f.damage("nyc", "us")
+	defer f.damage("nyc", "us")()
 	if _, err := f.directory("nyc").List("acme", "shop"); err != nil {
 		f.t.Errorf("the regions of another tenant: %v", err)
 	}
@@ -69,14 +68,12 @@ func damageHidesNoRows(f regionFabric) {
 // Each member is damaged in turn, because the order in which nyc asks them depends on which it has heard from.
 func damagedMemberDeclines(f regionFabric) {
 	for _, member := range []string{"fra", "lon"} {
-		f.t.Run(member, func(t *testing.T) {
-			f := regionFabric{t, f.planet, f.name}
-			f.damage(member, "eu")
-			eventually(t, "the other member answers the query", f.findsAllPeople)
-			if r := f.send("nyc", "GET", "/document/people/eu:ann", ""); r.status != 200 {
-				t.Errorf("a forwarded read: %d %s", r.status, r.body)
-			}
-		})
+		mend := f.damage(member, "eu")
+		eventually(f.t, "the other member answers the query", f.findsAllPeople)
+		if r := f.send("nyc", "GET", "/document/people/eu:ann", ""); r.status != 200 {
+			f.t.Errorf("a forwarded read with %s damaged: %d %s", member, r.status, r.body)
+		}
+		mend()
 	}
 }
 

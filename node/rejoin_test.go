@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/node"
 )
 
@@ -28,25 +29,26 @@ func evictCreator(t *testing.T, creator, other *node.Node) clock.Origin {
 }
 
 func TestEvictedCreatorOfADevPlanetComesBack(t *testing.T) {
-	t.Parallel()
-	dir := t.TempDir()
-	d := startDev(t, "fra,syd,tok", dir)
-	at(t, d, "tok", "_system")
-	makeCollection(t, at(t, d, "syd", "_system"), "c")
-	before := evictCreator(t, d.Node("fra"), d.Node("syd"))
-	eventually(t, "the creator stops", func() bool { return d.Node("fra") == nil })
-	put(t, at(t, d, "syd", "_system"), "c", "meanwhile", 1)
-	closeDev(t, d)
-	d = startDev(t, "fra,syd,tok", dir)
-	defer closeDev(t, d)
-	fra, syd := at(t, d, "fra", "_system"), at(t, d, "syd", "_system")
-	if fra.Status().Self == before || d.APIKey() != key {
-		t.Errorf("fra is %s as before, the key %s", fra.Status().Self, d.APIKey())
-	}
-	eventually(t, "what was written meanwhile at fra", func() bool { return has(t, fra, "c", "meanwhile") })
-	put(t, fra, "c", "after", 2)
-	eventually(t, "what fra wrote after", func() bool { return has(t, syd, "c", "after") })
-	same(t, fra, syd, at(t, d, "tok", "_system"))
+	testnet.Run(t, func(t *testing.T) {
+		dir := t.TempDir()
+		d := startDev(t, "fra,syd,tok", dir)
+		at(t, d, "tok", "_system")
+		makeCollection(t, at(t, d, "syd", "_system"), "c")
+		before := evictCreator(t, d.Node("fra"), d.Node("syd"))
+		eventually(t, "the creator stops", func() bool { return d.Node("fra") == nil })
+		put(t, at(t, d, "syd", "_system"), "c", "meanwhile", 1)
+		closeDev(t, d)
+		d = startDev(t, "fra,syd,tok", dir)
+		defer closeDev(t, d)
+		fra, syd := at(t, d, "fra", "_system"), at(t, d, "syd", "_system")
+		if fra.Status().Self == before || d.APIKey() != key {
+			t.Errorf("fra is %s as before, the key %s", fra.Status().Self, d.APIKey())
+		}
+		eventually(t, "what was written meanwhile at fra", func() bool { return has(t, fra, "c", "meanwhile") })
+		put(t, fra, "c", "after", 2)
+		eventually(t, "what fra wrote after", func() bool { return has(t, syd, "c", "after") })
+		same(t, fra, syd, at(t, d, "tok", "_system"))
+	})
 }
 
 func TestEvictedCreatorComesBack(t *testing.T) {

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/node"
 	"github.com/selvedge-db/selvedge/node/backup"
 )
@@ -57,47 +58,48 @@ func (m *memoryObjectStore) reads() int {
 }
 
 func TestInterruptedDownloadIsResumed(t *testing.T) {
-	t.Parallel()
-	s, store := newShop(t, "fra"), &memoryObjectStore{objects: map[string][]byte{}}
-	fillShop(s, 3)
-	s.stop("fra")
-	m, cfg := newMonitored(s, nil), s.config("fra")
-	useObjectStore(t, &cfg, store)
-	m.startWith(cfg)
-	m.await("a snapshot", allPositive("selvedge_last_backup_timestamp_seconds"))
-	s.stop("fra")
-	repository, release, err := cfg.Backup.ObjectStore.OpenRepository(within(t), cfg.Backup.To, "", node.EncryptionConfig{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer release()
-	plan, err := repository.Plan(within(t), backup.Point{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, addedKey := range []string{"", node.NewEncryptionKey()} { // with a key, the download in plain text is discarded
-		ctx, cancel := context.WithCancel(within(t))
-		r := node.Restorer{Plan: plan, Data: t.TempDir(), Alone: true, Progress: func(done, total int64) {
-			if done == total {
-				cancel()
-			}
-		}}
-		_, err := r.Run(ctx)
-		if cancel(); !errors.Is(err, context.Canceled) || !strings.Contains(err.Error(), "resume") {
-			t.Fatalf("the cancelled restore: %v", err)
-		}
-		r.Encryption.Key = addedKey
-		cfg.Data, cfg.Encryption, cfg.Backup.To = r.Data, r.Encryption, ""
-		if _, err := node.Start(within(t), cfg); err == nil || !strings.Contains(err.Error(), "unfinished restore") {
-			t.Fatalf("a start on the unfinished restore: %v", err)
-		}
-		before := store.reads()
-		if _, err := r.Run(within(t)); err != nil || (store.reads() > before) != (addedKey != "") {
-			t.Fatalf("the second attempt read %d chunks: %v", store.reads()-before, err)
-		}
-		m.startWith(cfg)
-		s.at("fra", "shop")
-		s.shopRequest("fra", "GET", "/document/c/k0002", "")
+	testnet.Run(t, func(t *testing.T) {
+		s, store := newShop(t, "fra"), &memoryObjectStore{objects: map[string][]byte{}}
+		fillShop(s, 3)
 		s.stop("fra")
-	}
+		m, cfg := newMonitored(s, nil), s.config("fra")
+		useObjectStore(t, &cfg, store)
+		m.startWith(cfg)
+		m.await("a snapshot", allPositive("selvedge_last_backup_timestamp_seconds"))
+		s.stop("fra")
+		repository, release, err := cfg.Backup.ObjectStore.OpenRepository(within(t), cfg.Backup.To, "", node.EncryptionConfig{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer release()
+		plan, err := repository.Plan(within(t), backup.Point{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, addedKey := range []string{"", node.NewEncryptionKey()} { // with a key, the download in plain text is discarded
+			ctx, cancel := context.WithCancel(within(t))
+			r := node.Restorer{Plan: plan, Data: t.TempDir(), Alone: true, Progress: func(done, total int64) {
+				if done == total {
+					cancel()
+				}
+			}}
+			_, err := r.Run(ctx)
+			if cancel(); !errors.Is(err, context.Canceled) || !strings.Contains(err.Error(), "resume") {
+				t.Fatalf("the cancelled restore: %v", err)
+			}
+			r.Encryption.Key = addedKey
+			cfg.Data, cfg.Encryption, cfg.Backup.To = r.Data, r.Encryption, ""
+			if _, err := node.Start(within(t), cfg); err == nil || !strings.Contains(err.Error(), "unfinished restore") {
+				t.Fatalf("a start on the unfinished restore: %v", err)
+			}
+			before := store.reads()
+			if _, err := r.Run(within(t)); err != nil || (store.reads() > before) != (addedKey != "") {
+				t.Fatalf("the second attempt read %d chunks: %v", store.reads()-before, err)
+			}
+			m.startWith(cfg)
+			s.at("fra", "shop")
+			s.shopRequest("fra", "GET", "/document/c/k0002", "")
+			s.stop("fra")
+		}
+	})
 }

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/node"
 )
 
@@ -35,36 +36,37 @@ func sendRequest(t *testing.T, n *node.Node, credential, method, path, body stri
 // The first assignment of roles to a user revokes the user's other permissions. Another location must enforce that before it
 // shows any data that was written after the assignment.
 func TestRevocationAppliesBeforeLaterWrites(t *testing.T) {
-	t.Parallel()
-	dev := startDev(t, "fra,syd", t.TempDir())
-	t.Cleanup(func() { closeDev(t, dev) })
-	fra, syd := dev.Node("fra"), dev.Node("syd")
-	if err := fra.CreateFabric(within(t), "demo", api.FabricSpec{Name: "shop"}); err != nil {
-		t.Fatal(err)
-	}
-	makeCollection(t, at(t, dev, "fra", "shop"), "c")
-	put(t, at(t, dev, "fra", "shop"), "c", "early", 1)
-	shop := at(t, dev, "syd", "shop")
-	mustSend := func(method, path, body string) {
-		t.Helper()
-		if status, text := sendRequest(t, fra, "apikey "+key, method, path, body); status >= 300 {
-			t.Fatalf("%s %s: %d %s", method, path, status, text)
+	testnet.Run(t, func(t *testing.T) {
+		dev := startDev(t, "fra,syd", t.TempDir())
+		t.Cleanup(func() { closeDev(t, dev) })
+		fra, syd := dev.Node("fra"), dev.Node("syd")
+		if err := fra.CreateFabric(within(t), "demo", api.FabricSpec{Name: "shop"}); err != nil {
+			t.Fatal(err)
 		}
-	}
-	for i := range 5 {
-		name := fmt.Sprintf("kim%d", i)
-		mustSend("POST", "/_api/user", `{"user":"`+name+`","passwd":"hay stack"}`)
-		credential := "Basic " + base64.StdEncoding.EncodeToString([]byte("demo/"+name+":hay stack"))
-		eventually(t, name+" reads at syd", func() bool {
-			status, _ := sendRequest(t, syd, credential, "GET", "/_fabric/shop/_api/document/c/early", "")
-			return status == 200
-		})
-		mustSend("PUT", "/_api/user/"+name+"/roles", `[]`)
-		later := "later" + name
-		put(t, at(t, dev, "fra", "shop"), "c", later, 1)
-		eventually(t, later, func() bool { return has(t, shop, "c", later) })
-		if status, text := sendRequest(t, syd, credential, "GET", "/_fabric/shop/_api/document/c/"+later, ""); status != 404 {
-			t.Errorf("%s can read a document that was written after the revocation: %d %s", name, status, text)
+		makeCollection(t, at(t, dev, "fra", "shop"), "c")
+		put(t, at(t, dev, "fra", "shop"), "c", "early", 1)
+		shop := at(t, dev, "syd", "shop")
+		mustSend := func(method, path, body string) {
+			t.Helper()
+			if status, text := sendRequest(t, fra, "apikey "+key, method, path, body); status >= 300 {
+				t.Fatalf("%s %s: %d %s", method, path, status, text)
+			}
 		}
-	}
+		for i := range 5 {
+			name := fmt.Sprintf("kim%d", i)
+			mustSend("POST", "/_api/user", `{"user":"`+name+`","passwd":"hay stack"}`)
+			credential := "Basic " + base64.StdEncoding.EncodeToString([]byte("demo/"+name+":hay stack"))
+			eventually(t, name+" reads at syd", func() bool {
+				status, _ := sendRequest(t, syd, credential, "GET", "/_fabric/shop/_api/document/c/early", "")
+				return status == 200
+			})
+			mustSend("PUT", "/_api/user/"+name+"/roles", `[]`)
+			later := "later" + name
+			put(t, at(t, dev, "fra", "shop"), "c", later, 1)
+			eventually(t, later, func() bool { return has(t, shop, "c", later) })
+			if status, text := sendRequest(t, syd, credential, "GET", "/_fabric/shop/_api/document/c/"+later, ""); status != 404 {
+				t.Errorf("%s can read a document that was written after the revocation: %d %s", name, status, text)
+			}
+		}
+	})
 }

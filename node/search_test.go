@@ -9,17 +9,19 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/client"
+	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/node"
 )
 
 func TestSearchDefinitionsAcrossACut(t *testing.T) {
-	t.Parallel()
-	d, fra, syd := startStrongShop(t, "fra,syd")
-	for _, location := range []string{"fra", "syd"} {
-		awaitLevel(t, at(t, d, location, "shop"))
-	}
-	checkIndexSwaps(t, d, fra, syd)
-	checkDropsAgainstNewUses(t, d, fra, syd)
+	testnet.Run(t, func(t *testing.T) {
+		d, fra, syd := startStrongShop(t, "fra,syd")
+		for _, location := range []string{"fra", "syd"} {
+			awaitLevel(t, at(t, d, location, "shop"))
+		}
+		checkIndexSwaps(t, d, fra, syd)
+		checkDropsAgainstNewUses(t, d, fra, syd)
+	})
 }
 
 // awaitCount repeats a search until it finds count documents. Each earlier reply must contain a tolerated text.

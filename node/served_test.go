@@ -3,7 +3,6 @@ package node_test
 import (
 	"fmt"
 	"log/slog"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -12,7 +11,8 @@ import (
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/env"
-	"github.com/selvedge-db/selvedge/internal/testport"
+	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 	"github.com/selvedge-db/selvedge/node"
 )
 
@@ -31,7 +31,7 @@ type served struct {
 
 // newServed prepares a planet whose first location creates it, and starts the first n.
 func newServed(t *testing.T, n int, names ...string) *served {
-	s := &served{t: t, dir: t.TempDir(), port: testport.Take(t, 2*len(names)), names: names, limit: node.DefaultConfig().Limits, nodes: map[string]*node.Node{}}
+	s := &served{t: t, dir: t.TempDir(), port: testnet.Ports(t, 2*len(names)), names: names, limit: node.DefaultConfig().Limits, nodes: map[string]*node.Node{}}
 	t.Cleanup(func() {
 		for _, name := range names {
 			s.stop(name)
@@ -59,9 +59,9 @@ func (s *served) awaitContact() {
 // config is the configuration of a location; it may join through any other.
 func (s *served) config(name string) node.Config {
 	c := node.DefaultConfig()
-	c.Limits, c.Fixture = s.limit, fixture
+	c.Limits, c.Fixture = s.limit, testplanet.Fixture(s.t)
 	c.Location.Name, c.Data = name, filepath.Join(s.dir, name)
-	c.Logger = slog.New(slog.NewTextHandler(os.Stderr, nil))
+	c.Logger = slog.New(slog.NewTextHandler(s.t.Output(), nil))
 	c.Machine.FakeFeatureLevel(s.levels[name])
 	c.Mesh.Key = "a-key-for-all-of-them"
 	for i, other := range s.names {
@@ -85,7 +85,7 @@ func (s *served) config(name string) node.Config {
 // start starts a location.
 func (s *served) start(name string) *node.Node {
 	s.t.Helper()
-	e := env.Real()
+	e := testnet.Env(s.t, name)
 	if clock := s.bent[name]; clock != nil {
 		e.Clock = clock
 	}

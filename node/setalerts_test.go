@@ -8,7 +8,8 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/client"
-	"github.com/selvedge-db/selvedge/internal/testport"
+	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 	"github.com/selvedge-db/selvedge/node"
 )
 
@@ -22,8 +23,8 @@ func scrapeTwoSets(t *testing.T) scrape {
 	}
 	places, err := node.ParsePlaces("fra")
 	check(err)
-	d, err := node.StartDev(t.Context(), node.DevConfig{Places: places, Sets: 2, Port: testport.Take(t, 2), APIKey: apiKey, Data: t.TempDir(),
-		Limits: node.DefaultConfig().Limits})
+	d, err := node.StartDev(t.Context(), node.DevConfig{Places: places, Sets: 2, Port: testnet.Ports(t, 2), APIKey: apiKey, Data: t.TempDir(),
+		Limits: node.DefaultConfig().Limits, Fixture: testplanet.Fixture(t)})
 	check(err)
 	defer func() { check(d.Close(context.Background())) }()
 	s := scrape{}
@@ -42,37 +43,38 @@ func scrapeTwoSets(t *testing.T) scrape {
 }
 
 func TestSetAlerts(t *testing.T) {
-	t.Parallel()
-	healthy, rules := scrapeTwoSets(t), newRuleTest(t)
-	for series := range healthy {
-		switch {
-		case strings.HasPrefix(series, "selvedge_last_backup"):
-			healthy[series] = float64(time.Now().Unix())
-		case strings.HasPrefix(series, "selvedge_set_up"):
-			healthy[series] = 1 // a stalled host may have missed a poll
-		case !strings.HasPrefix(series, "selvedge_set_"):
-			delete(healthy, series)
+	testnet.Run(t, func(t *testing.T) {
+		healthy, rules := scrapeTwoSets(t), newRuleTest(t)
+		for series := range healthy {
+			switch {
+			case strings.HasPrefix(series, "selvedge_last_backup"):
+				healthy[series] = float64(time.Now().Unix())
+			case strings.HasPrefix(series, "selvedge_set_up"):
+				healthy[series] = 1 // a stalled host may have missed a poll
+			case !strings.HasPrefix(series, "selvedge_set_"):
+				delete(healthy, series)
+			}
 		}
-	}
-	rules.add("healthy", healthy, healthy)
-	const ofB = `{instance="b",location="fra",set="b"}`
-	for alert, c := range map[string]struct {
-		series string
-		value  float64
-	}{
-		"SelvedgeSetDown":      {`selvedge_set_up{instance="a",location="fra",set="b"}`, 0},
-		"SelvedgePassiveLag":   {"selvedge_set_passive_lag_seconds" + ofB, 90},
-		"SelvedgeMovesFailing": {"selvedge_set_moves_cancelled_total" + ofB, 1},
-		"SelvedgeScopeLarge":   {"selvedge_set_largest_scope_ratio" + ofB, 0.6},
-		"SelvedgeSetBackupOld": {`selvedge_last_backup_timestamp_seconds{instance="b",}`, 0},
-	} {
-		faulty := maps.Clone(healthy)
-		if faulty[c.series] = c.value; len(faulty) != len(healthy) {
-			t.Errorf("no set reports %s", c.series)
+		rules.add("healthy", healthy, healthy)
+		const ofB = `{instance="b",location="fra",set="b"}`
+		for alert, c := range map[string]struct {
+			series string
+			value  float64
+		}{
+			"SelvedgeSetDown":      {`selvedge_set_up{instance="a",location="fra",set="b"}`, 0},
+			"SelvedgePassiveLag":   {"selvedge_set_passive_lag_seconds" + ofB, 90},
+			"SelvedgeMovesFailing": {"selvedge_set_moves_cancelled_total" + ofB, 1},
+			"SelvedgeScopeLarge":   {"selvedge_set_largest_scope_ratio" + ofB, 0.6},
+			"SelvedgeSetBackupOld": {`selvedge_last_backup_timestamp_seconds{instance="b",}`, 0},
+		} {
+			faulty := maps.Clone(healthy)
+			if faulty[c.series] = c.value; len(faulty) != len(healthy) {
+				t.Errorf("no set reports %s", c.series)
+			}
+			rules.add(alert, healthy, faulty, alert)
 		}
-		rules.add(alert, healthy, faulty, alert)
-	}
-	maps.DeleteFunc(healthy, func(series string, _ float64) bool { return strings.Contains(series, `instance="b"`) })
-	rules.add("a target is missing", healthy, healthy, "SelvedgeSetNotScraped")
-	rules.run(t)
+		maps.DeleteFunc(healthy, func(series string, _ float64) bool { return strings.Contains(series, `instance="b"`) })
+		rules.add("a target is missing", healthy, healthy, "SelvedgeSetNotScraped")
+		rules.run(t)
+	})
 }

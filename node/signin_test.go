@@ -7,7 +7,8 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/access/provider/providertest"
-	"github.com/selvedge-db/selvedge/internal/testport"
+	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 	"github.com/selvedge-db/selvedge/node"
 )
 
@@ -47,40 +48,42 @@ func TestSignInConfigFromDocs(t *testing.T) {
 
 // A location starts while the identity provider is down, and redirects users to it once it is up.
 func TestLocationStartsWithoutProvider(t *testing.T) {
-	t.Parallel()
-	provider, port := providertest.New(t), testport.Take(t, 2)
-	provider.SetDown(true)
-	c := node.DefaultConfig()
-	c.Location.Name, c.Data, c.RootKey, c.Mesh.Create, c.Mesh.Key = "fra", t.TempDir(), key, true, "a-key-for-all-of-them"
-	c.HTTP.Listen, c.Mesh.Listen, c.HTTP.URL = address(port), address(port+1), "http://"+address(port)
-	c.SignIn.Issuer, c.SignIn.ClientID, c.SignIn.ClientSecret = provider.URL, providertest.ClientID, providertest.ClientSecret
-	n, err := node.Start(within(t), c)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() {
-		if err := n.Close(within(t)); err != nil {
-			t.Error(err)
-		}
-	}()
-	startURL := c.HTTP.URL + "/_open/oidc/start"
-	if code, _, text := page(t, c.HTTP.URL+"/_open/sign-in", ""); code != 200 || !strings.Contains(text, startURL) {
-		t.Errorf("listing the sign-in methods: %d %s", code, text)
-	}
-	if code, _, text := page(t, startURL, ""); code != 503 || !strings.Contains(text, "provider-unreachable") {
-		t.Errorf("without the provider: %d %s", code, text)
-	}
-	provider.SetDown(false)
-	eventually(t, "users are redirected to the provider", func() bool {
-		r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, startURL, nil)
+	testnet.Run(t, func(t *testing.T) {
+		provider, port := providertest.New(t), testnet.Ports(t, 2)
+		provider.SetDown(true)
+		c := node.DefaultConfig()
+		c.Fixture = testplanet.Fixture(t)
+		c.Location.Name, c.Data, c.RootKey, c.Mesh.Create, c.Mesh.Key = "fra", t.TempDir(), key, true, "a-key-for-all-of-them"
+		c.HTTP.Listen, c.Mesh.Listen, c.HTTP.URL = address(port), address(port+1), "http://"+address(port)
+		c.SignIn.Issuer, c.SignIn.ClientID, c.SignIn.ClientSecret = provider.URL, providertest.ClientID, providertest.ClientSecret
+		n, err := node.Start(within(t), c)
 		if err != nil {
 			t.Fatal(err)
 		}
-		res, err := http.DefaultTransport.RoundTrip(r)
-		if err != nil {
-			t.Fatal(err)
+		defer func() {
+			if err := n.Close(within(t)); err != nil {
+				t.Error(err)
+			}
+		}()
+		startURL := c.HTTP.URL + "/_open/oidc/start"
+		if code, _, text := page(t, c.HTTP.URL+"/_open/sign-in", ""); code != 200 || !strings.Contains(text, startURL) {
+			t.Errorf("listing the sign-in methods: %d %s", code, text)
 		}
-		_ = res.Body.Close()
-		return res.StatusCode == http.StatusFound && strings.HasPrefix(res.Header.Get("Location"), provider.URL+"/authorize?")
+		if code, _, text := page(t, startURL, ""); code != 503 || !strings.Contains(text, "provider-unreachable") {
+			t.Errorf("without the provider: %d %s", code, text)
+		}
+		provider.SetDown(false)
+		eventually(t, "users are redirected to the provider", func() bool {
+			r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, startURL, nil)
+			if err != nil {
+				t.Fatal(err)
+			}
+			res, err := http.DefaultTransport.RoundTrip(r)
+			if err != nil {
+				t.Fatal(err)
+			}
+			_ = res.Body.Close()
+			return res.StatusCode == http.StatusFound && strings.HasPrefix(res.Header.Get("Location"), provider.URL+"/authorize?")
+		})
 	})
 }

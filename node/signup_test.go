@@ -11,7 +11,8 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/api/signup/signuptest"
-	"github.com/selvedge-db/selvedge/internal/testport"
+	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 	"github.com/selvedge-db/selvedge/node"
 )
 
@@ -43,82 +44,85 @@ func TestSignUpConfigFromDocs(t *testing.T) {
 
 // The link in a sign-up email creates a tenant exactly once. A second sign-up with the same address gets an email that says the account exists.
 func TestSignUp(t *testing.T) {
-	t.Parallel()
-	server, mails := signuptest.StartServer(t)
-	port := testport.Take(t, 2)
-	c := node.DefaultConfig()
-	c.Location.Name, c.Data, c.RootKey, c.Mesh.Create, c.Mesh.Key = "fra", filepath.Join(t.TempDir(), "data"), key, true, "one secret for all locations of this test"
-	c.HTTP.Listen, c.Mesh.Listen, c.HTTP.URL = address(port), address(port+1), "http://"+address(port)
-	c.SignUp.SMTP, c.SignUp.From = server, "accounts@planet.example"
-	c.Fixture = fixture // on a busy machine a real password hash takes longer than a request may
-	n, err := node.Start(within(t), c)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = n.Close(within(t)) }()
-	post := func(path, body string) (int, map[string]any) {
-		t.Helper()
-		res, err := http.Post(c.HTTP.URL+path, "application/json", strings.NewReader(body))
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer func() { _ = res.Body.Close() }()
-		var out map[string]any
-		if err := json.NewDecoder(res.Body).Decode(&out); err != nil {
-			t.Fatal(err)
-		}
-		return res.StatusCode, out
-	}
-	if code, got := post("/_open/sign-up", `{"email":"kim@acme.example"}`); code != 202 {
-		t.Fatalf("%d %v", code, got)
-	}
-	link := regexp.MustCompile(`#sign-up=(\S+)`).FindStringSubmatch(<-mails)[1]
-	for body, want := range map[string]int{`{"token":"` + link + `x","password":"hay stack"}`: 401, `{"token":"` + link + `","password":"short"}`: 400} {
-		if code, got := post("/_open/sign-up/confirm", body); code != want {
-			t.Errorf("%d %v, want %d", code, got, want)
-		}
-	}
-	confirmation := `{"token":"` + link + `","password":"hay stack"}`
-	if code, got := post("/_open/sign-up/confirm", confirmation); code != 201 || got["tenant"] != "kim_acme.example" || got["username"] != "root" || got["jwt"] == "" {
-		t.Fatalf("%d %v", code, got)
-	}
-	if code, _ := post("/_open/sign-up/confirm", confirmation); code != 409 {
-		t.Errorf("reusing the link did not conflict: %d", code)
-	}
-	if code, _ := post("/_open/auth", `{"email":"kim@acme.example","password":"hay stack"}`); code != 200 {
-		t.Errorf("the password is refused: %d", code)
-	}
-	if code, _ := post("/_open/sign-up", `{"email":"kim@acme.example"}`); code != 202 {
-		t.Errorf("the reply reveals that the account exists: %d", code)
-	}
-	if mail := <-mails; strings.Contains(mail, "#sign-up") || !strings.Contains(mail, "There is one already") {
-		t.Error(mail)
-	}
-}
-
-// A location still starts if sign-up.plan names an unknown plan. It logs the setting and the available plans.
-func TestSignUpPlanIsChecked(t *testing.T) {
-	t.Parallel()
-	port := testport.Take(t, 2)
-	c := node.DefaultConfig()
-	c.Location.Name, c.Data, c.RootKey, c.Mesh.Create, c.Mesh.Key = "fra", filepath.Join(t.TempDir(), "data"), key, true, "one secret for all locations of this test"
-	c.HTTP.Listen, c.Mesh.Listen, c.HTTP.URL = address(port), address(port+1), "http://"+address(port)
-	c.SignUp.SMTP, c.SignUp.From = "127.0.0.1:1", "accounts@planet.example" // never contacted: the test sends no email
-	for plan, warned := range map[string]bool{"gold": true, "free": false, "FREE": false} {
-		var log strings.Builder
-		c.SignUp.Plan, c.Logger = plan, slog.New(slog.NewTextHandler(&log, nil))
+	testnet.Run(t, func(t *testing.T) {
+		server, mails := signuptest.StartServer(t)
+		port := testnet.Ports(t, 2)
+		c := node.DefaultConfig()
+		c.Location.Name, c.Data, c.RootKey, c.Mesh.Create, c.Mesh.Key = "fra", filepath.Join(t.TempDir(), "data"), key, true, "one secret for all locations of this test"
+		c.HTTP.Listen, c.Mesh.Listen, c.HTTP.URL = address(port), address(port+1), "http://"+address(port)
+		c.SignUp.SMTP, c.SignUp.From = server, "accounts@planet.example"
+		c.Fixture = testplanet.Fixture(t) // on a busy machine a real password hash takes longer than a request may
 		n, err := node.Start(within(t), c)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := n.Close(within(t)); err != nil {
-			t.Fatal(err)
+		defer func() { _ = n.Close(within(t)) }()
+		post := func(path, body string) (int, map[string]any) {
+			t.Helper()
+			res, err := http.Post(c.HTTP.URL+path, "application/json", strings.NewReader(body))
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer func() { _ = res.Body.Close() }()
+			var out map[string]any
+			if err := json.NewDecoder(res.Body).Decode(&out); err != nil {
+				t.Fatal(err)
+			}
+			return res.StatusCode, out
 		}
-		if got := strings.Contains(log.String(), "sign-up.plan"); got != warned {
-			t.Errorf("plan %s: warned is %t: %s", plan, got, log.String())
+		if code, got := post("/_open/sign-up", `{"email":"kim@acme.example"}`); code != 202 {
+			t.Fatalf("%d %v", code, got)
 		}
-		if want := `error="plan not found: gold" plans="free, unlimited"`; warned && !strings.Contains(log.String(), want) {
-			t.Errorf("the log does not say %s: %s", want, log.String())
+		link := regexp.MustCompile(`#sign-up=(\S+)`).FindStringSubmatch(<-mails)[1]
+		for body, want := range map[string]int{`{"token":"` + link + `x","password":"hay stack"}`: 401, `{"token":"` + link + `","password":"short"}`: 400} {
+			if code, got := post("/_open/sign-up/confirm", body); code != want {
+				t.Errorf("%d %v, want %d", code, got, want)
+			}
 		}
-	}
+		confirmation := `{"token":"` + link + `","password":"hay stack"}`
+		if code, got := post("/_open/sign-up/confirm", confirmation); code != 201 || got["tenant"] != "kim_acme.example" || got["username"] != "root" || got["jwt"] == "" {
+			t.Fatalf("%d %v", code, got)
+		}
+		if code, _ := post("/_open/sign-up/confirm", confirmation); code != 409 {
+			t.Errorf("reusing the link did not conflict: %d", code)
+		}
+		if code, _ := post("/_open/auth", `{"email":"kim@acme.example","password":"hay stack"}`); code != 200 {
+			t.Errorf("the password is refused: %d", code)
+		}
+		if code, _ := post("/_open/sign-up", `{"email":"kim@acme.example"}`); code != 202 {
+			t.Errorf("the reply reveals that the account exists: %d", code)
+		}
+		if mail := <-mails; strings.Contains(mail, "#sign-up") || !strings.Contains(mail, "There is one already") {
+			t.Error(mail)
+		}
+	})
+}
+
+// A location still starts if sign-up.plan names an unknown plan. It logs the setting and the available plans.
+func TestSignUpPlanIsChecked(t *testing.T) {
+	testnet.Run(t, func(t *testing.T) {
+		port := testnet.Ports(t, 2)
+		c := node.DefaultConfig()
+		c.Fixture = testplanet.Fixture(t)
+		c.Location.Name, c.Data, c.RootKey, c.Mesh.Create, c.Mesh.Key = "fra", filepath.Join(t.TempDir(), "data"), key, true, "one secret for all locations of this test"
+		c.HTTP.Listen, c.Mesh.Listen, c.HTTP.URL = address(port), address(port+1), "http://"+address(port)
+		c.SignUp.SMTP, c.SignUp.From = "127.0.0.1:1", "accounts@planet.example" // never contacted: the test sends no email
+		for plan, warned := range map[string]bool{"gold": true, "free": false, "FREE": false} {
+			var log strings.Builder
+			c.SignUp.Plan, c.Logger = plan, slog.New(slog.NewTextHandler(&log, nil))
+			n, err := node.Start(within(t), c)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if err := n.Close(within(t)); err != nil {
+				t.Fatal(err)
+			}
+			if got := strings.Contains(log.String(), "sign-up.plan"); got != warned {
+				t.Errorf("plan %s: warned is %t: %s", plan, got, log.String())
+			}
+			if want := `error="plan not found: gold" plans="free, unlimited"`; warned && !strings.Contains(log.String(), want) {
+				t.Errorf("the log does not say %s: %s", want, log.String())
+			}
+		}
+	})
 }

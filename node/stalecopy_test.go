@@ -13,6 +13,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/fabric/schema"
+	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/node"
 )
 
@@ -140,46 +141,47 @@ func (c caller) setLamp(key, doc string) {
 
 // TestStrongWritesUseCurrentDocumentNotStaleCopy starts each request during a network partition, so that it runs on a stale copy.
 func TestStrongWritesUseCurrentDocumentNotStaleCopy(t *testing.T) {
-	t.Parallel()
-	d, fra, syd := startStrongShop(t, "fra,syd", `{"name":"lamp","strong":true,"invariants":{"increasing":["n"]}}`, `{"name":"log"}`)
-	fra.expect(202, "", "POST", "graph", `{"name":"g","edgeDefinitions":[{"collection":"wire","from":["lamp"],"to":["lamp"]}]}`)
-	fra.expect(200, "", "PUT", "role/partial", `{"collections":{"lamp":["read","write"]},"fields":{"lamp":{"hide":["secret"]}}}`)
-	restricted := "apikey " + field(t, fra.expectFrom("fra", 201, "key", "POST", "/_api/key", `{"keyid":"partial"}`), "key")
-	fra.expect(200, "", "PUT", "apikey/partial/roles", `["partial"]`)
-	same(t, at(t, d, "fra", "_system"), at(t, d, "syd", "_system"))
-	writes := staleWrites(restricted)
-	for _, w := range writes {
-		fra.setLamp(w.key, w.stale)
-	}
-	syncAndPartition(t, d)
-	for _, w := range writes {
-		fra.setLamp(w.key, w.current)
-	}
-	var requests sync.WaitGroup
-	answered := make(chan struct{}, len(writes))
-	for _, w := range writes {
-		requests.Go(func() {
-			if got := syd.exchange(w.method, w.path, w.body, w.headers...); !strings.HasPrefix(got, w.status) {
-				t.Errorf("%s: %.300s; want %s", w.key, got, w.status)
-			}
-			answered <- struct{}{}
-		})
-	}
-	shop := at(t, d, "syd", "shop")
-	eventually(t, "each request is answered or waits for a home", func() bool {
-		lamp, _ := shop.Collection("lamp")
-		homes, err := shop.Promises().CountHomes(lamp)
-		return err == nil && homes.Waiting[shop.Status().Self]+len(answered) >= len(writes)
-	})
-	d.Links().HealAll()
-	requests.Wait()
-	same(t, at(t, d, "fra", "shop"), shop)
-	for _, w := range writes {
-		if got := documentText(t, shop, "lamp", w.key); got != w.result {
-			t.Errorf("%s is %q, want %q", w.key, got, w.result)
+	testnet.Run(t, func(t *testing.T) {
+		d, fra, syd := startStrongShop(t, "fra,syd", `{"name":"lamp","strong":true,"invariants":{"increasing":["n"]}}`, `{"name":"log"}`)
+		fra.expect(202, "", "POST", "graph", `{"name":"g","edgeDefinitions":[{"collection":"wire","from":["lamp"],"to":["lamp"]}]}`)
+		fra.expect(200, "", "PUT", "role/partial", `{"collections":{"lamp":["read","write"]},"fields":{"lamp":{"hide":["secret"]}}}`)
+		restricted := "apikey " + field(t, fra.expectFrom("fra", 201, "key", "POST", "/_api/key", `{"keyid":"partial"}`), "key")
+		fra.expect(200, "", "PUT", "apikey/partial/roles", `["partial"]`)
+		same(t, at(t, d, "fra", "_system"), at(t, d, "syd", "_system"))
+		writes := staleWrites(restricted)
+		for _, w := range writes {
+			fra.setLamp(w.key, w.stale)
 		}
-	}
-	fra.expect(200, `"count":1,`, "GET", "collection/log/count", "")
+		syncAndPartition(t, d)
+		for _, w := range writes {
+			fra.setLamp(w.key, w.current)
+		}
+		var requests sync.WaitGroup
+		answered := make(chan struct{}, len(writes))
+		for _, w := range writes {
+			requests.Go(func() {
+				if got := syd.exchange(w.method, w.path, w.body, w.headers...); !strings.HasPrefix(got, w.status) {
+					t.Errorf("%s: %.300s; want %s", w.key, got, w.status)
+				}
+				answered <- struct{}{}
+			})
+		}
+		shop := at(t, d, "syd", "shop")
+		eventually(t, "each request is answered or waits for a home", func() bool {
+			lamp, _ := shop.Collection("lamp")
+			homes, err := shop.Promises().CountHomes(lamp)
+			return err == nil && homes.Waiting[shop.Status().Self]+len(answered) >= len(writes)
+		})
+		d.Links().HealAll()
+		requests.Wait()
+		same(t, at(t, d, "fra", "shop"), shop)
+		for _, w := range writes {
+			if got := documentText(t, shop, "lamp", w.key); got != w.result {
+				t.Errorf("%s is %q, want %q", w.key, got, w.result)
+			}
+		}
+		fra.expect(200, `"count":1,`, "GET", "collection/log/count", "")
+	})
 }
 
 // begin opens an interactive transaction and returns its id.
@@ -192,123 +194,127 @@ func (c caller) begin(body string, headers ...string) string {
 const inTransaction = "X-Gdn-Trxid"
 
 func TestInteractiveTransactionsOnAStaleCopyConflict(t *testing.T) {
-	t.Parallel()
-	d, fra, syd := startStrongShop(t, "fra,syd", `{"name":"lamp","strong":true}`, `{"name":"empty","strong":true}`)
-	fra.setLamp("same", `{"on":false}`)
-	fra.setLamp("gone", `{"on":false}`)
-	syncAndPartition(t, d)
-	fra.setLamp("same", `{"on":true}`)
-	fra.setLamp("gone", "")
-	fra.setLamp("new", `{"on":true}`)
-	fra.expect(202, "", "POST", "document/empty", `{}`)
-	var ids [6]string
-	for i := range ids {
-		ids[i] = syd.begin(`{"collections":{"write":["lamp","empty"]}}`)
-	}
-	syd.expect(202, "", "PATCH", "document/lamp/same", `{"on":false}`, inTransaction, ids[0])
-	syd.expect(503, "home-unreachable", "PATCH", "document/lamp/new", `{}`, inTransaction, ids[1], "Selvedge-Deadline", "")
-	syd.expectTimeout(503, "fra", "PUT", "collection/empty/truncate", "")
-	d.Links().HealAll()
+	testnet.Run(t, func(t *testing.T) {
+		d, fra, syd := startStrongShop(t, "fra,syd", `{"name":"lamp","strong":true}`, `{"name":"empty","strong":true}`)
+		fra.setLamp("same", `{"on":false}`)
+		fra.setLamp("gone", `{"on":false}`)
+		syncAndPartition(t, d)
+		fra.setLamp("same", `{"on":true}`)
+		fra.setLamp("gone", "")
+		fra.setLamp("new", `{"on":true}`)
+		fra.expect(202, "", "POST", "document/empty", `{}`)
+		var ids [6]string
+		for i := range ids {
+			ids[i] = syd.begin(`{"collections":{"write":["lamp","empty"]}}`)
+		}
+		syd.expect(202, "", "PATCH", "document/lamp/same", `{"on":false}`, inTransaction, ids[0])
+		syd.expect(503, "home-unreachable", "PATCH", "document/lamp/new", `{}`, inTransaction, ids[1], "Selvedge-Deadline", "")
+		syd.expectTimeout(503, "fra", "PUT", "collection/empty/truncate", "")
+		d.Links().HealAll()
 
-	const conflict = `"errorNum":1200`
-	syd.expect(409, conflict, "PUT", "transaction/"+ids[0], "")
-	syd.expect(409, conflict, "PATCH", "document/lamp/new", `{}`, inTransaction, ids[1])
-	syd.expect(409, conflict, "POST", "document/lamp", `{"_key":"gone"}`, inTransaction, ids[2])
-	syd.expect(409, conflict, "DELETE", "document/lamp", `["new"]`, inTransaction, ids[3])
-	syd.expect(200, "", "PUT", "collection/empty/truncate", "", inTransaction, ids[4])
-	syd.expect(409, conflict, "PUT", "transaction/"+ids[4], "")
+		const conflict = `"errorNum":1200`
+		syd.expect(409, conflict, "PUT", "transaction/"+ids[0], "")
+		syd.expect(409, conflict, "PATCH", "document/lamp/new", `{}`, inTransaction, ids[1])
+		syd.expect(409, conflict, "POST", "document/lamp", `{"_key":"gone"}`, inTransaction, ids[2])
+		syd.expect(409, conflict, "DELETE", "document/lamp", `["new"]`, inTransaction, ids[3])
+		syd.expect(200, "", "PUT", "collection/empty/truncate", "", inTransaction, ids[4])
+		syd.expect(409, conflict, "PUT", "transaction/"+ids[4], "")
 
-	// If the owning location confirms the error (the document really is missing), the transaction stays usable.
-	syd.expect(404, "", "PATCH", "document/lamp/never", `{}`, inTransaction, ids[5])
-	syd.expect(202, "", "POST", "document/lamp", `{"_key":"never"}`, inTransaction, ids[5])
-	syd.expect(200, "committed", "PUT", "transaction/"+ids[5], "")
+		// If the owning location confirms the error (the document really is missing), the transaction stays usable.
+		syd.expect(404, "", "PATCH", "document/lamp/never", `{}`, inTransaction, ids[5])
+		syd.expect(202, "", "POST", "document/lamp", `{"_key":"never"}`, inTransaction, ids[5])
+		syd.expect(200, "committed", "PUT", "transaction/"+ids[5], "")
+	})
 }
 
 // TestRepeatedWritesMeetTheirDurability retries writes that require two copies at an isolated location. No retry may succeed
 // until the link is restored.
 func TestRepeatedWritesMeetTheirDurability(t *testing.T) {
-	t.Parallel()
-	d, fra, syd := startStrongShop(t, "fra,syd", `{"name":"c"}`)
-	syd.expect(200, "", "POST", "collection", `{"name":"cache","isLocal":true}`)
-	syd.expect(400, "is local", "POST", "document/cache", `{}`, "Selvedge-Durability", "2")
-	fra.expect(202, "", "POST", "streams/s", "")
-	fra.expect(200, "", "PUT", "functions/f", `{"code":"export default (e, db) => db.insert('c', {})"}`)
-	same(t, at(t, d, "fra", "shop"), at(t, d, "syd", "shop"))
-	const durability, collections = "Selvedge-Durability", `{"collections":{"write":["c"]}}`
-	atCommit, atBegin, atWrite := syd.begin(collections), syd.begin(collections, durability, "2"), syd.begin(collections)
-	syncAndPartition(t, d)
-	syd.expect(202, "", "POST", "document/c", `{}`, inTransaction, atCommit)
-	syd.expect(202, "", "POST", "document/c", `{}`, inTransaction, atBegin)
-	syd.expect(202, "", "POST", "document/c", `{}`, inTransaction, atWrite, durability, "2")
-	requests := [][]string{
-		{"PUT", "transaction/" + atCommit, "", durability, "2"},
-		{"PUT", "transaction/" + atBegin, ""},
-		{"PUT", "transaction/" + atWrite, ""},
-		{"POST", "document/c", `{}`, durability, "2", "Idempotency-Key", "one"},
-		{"POST", "document/c?overwrite=true", `{"_key":"same"}`, durability, "2"},
-		{"POST", "document/c?overwriteMode=ignore", `[{"_key":"a"},{"_key":"b"}]`, durability, "2"},
-		{"POST", "import?collection=c&onDuplicate=ignore", `{"_key":"row"}`, durability, "2"},
-		{"POST", "cursor", `{"query":"UPSERT {_key: 'q'} INSERT {_key: 'q'} UPDATE {} IN c"}`, durability, "2"},
-		{"POST", "streams/s/messages", `[{"value":1}]`, durability, "2", "Idempotency-Key", "two"},
-		{"POST", "functions/f/call", `{}`, durability, "2", "Idempotency-Key", "three"},
-	}
-	var all sync.WaitGroup
-	for _, r := range requests {
-		all.Go(func() {
-			for range 2 {
-				syd.expectTimeout(504, "waited for fra", r[0], r[1], r[2], r[3:]...)
-			}
-		})
-	}
-	all.Wait()
-	syd.expectTimeout(504, "fra", "GET", "transaction/"+atCommit, "", durability, "2")
-	d.Links().HealAll()
-	for _, r := range requests {
-		if got := syd.exchange(r[0], r[1], r[2], r[3:]...); !strings.HasPrefix(got, "20") {
-			t.Errorf("%s %s after the partition healed: %.300s", r[0], r[1], got)
+	testnet.Run(t, func(t *testing.T) {
+		d, fra, syd := startStrongShop(t, "fra,syd", `{"name":"c"}`)
+		syd.expect(200, "", "POST", "collection", `{"name":"cache","isLocal":true}`)
+		syd.expect(400, "is local", "POST", "document/cache", `{}`, "Selvedge-Durability", "2")
+		fra.expect(202, "", "POST", "streams/s", "")
+		fra.expect(200, "", "PUT", "functions/f", `{"code":"export default (e, db) => db.insert('c', {})"}`)
+		same(t, at(t, d, "fra", "shop"), at(t, d, "syd", "shop"))
+		const durability, collections = "Selvedge-Durability", `{"collections":{"write":["c"]}}`
+		atCommit, atBegin, atWrite := syd.begin(collections), syd.begin(collections, durability, "2"), syd.begin(collections)
+		syncAndPartition(t, d)
+		syd.expect(202, "", "POST", "document/c", `{}`, inTransaction, atCommit)
+		syd.expect(202, "", "POST", "document/c", `{}`, inTransaction, atBegin)
+		syd.expect(202, "", "POST", "document/c", `{}`, inTransaction, atWrite, durability, "2")
+		requests := [][]string{
+			{"PUT", "transaction/" + atCommit, "", durability, "2"},
+			{"PUT", "transaction/" + atBegin, ""},
+			{"PUT", "transaction/" + atWrite, ""},
+			{"POST", "document/c", `{}`, durability, "2", "Idempotency-Key", "one"},
+			{"POST", "document/c?overwrite=true", `{"_key":"same"}`, durability, "2"},
+			{"POST", "document/c?overwriteMode=ignore", `[{"_key":"a"},{"_key":"b"}]`, durability, "2"},
+			{"POST", "import?collection=c&onDuplicate=ignore", `{"_key":"row"}`, durability, "2"},
+			{"POST", "cursor", `{"query":"UPSERT {_key: 'q'} INSERT {_key: 'q'} UPDATE {} IN c"}`, durability, "2"},
+			{"POST", "streams/s/messages", `[{"value":1}]`, durability, "2", "Idempotency-Key", "two"},
+			{"POST", "functions/f/call", `{}`, durability, "2", "Idempotency-Key", "three"},
 		}
-	}
+		var all sync.WaitGroup
+		for _, r := range requests {
+			all.Go(func() {
+				for range 2 {
+					syd.expectTimeout(504, "waited for fra", r[0], r[1], r[2], r[3:]...)
+				}
+			})
+		}
+		all.Wait()
+		syd.expectTimeout(504, "fra", "GET", "transaction/"+atCommit, "", durability, "2")
+		d.Links().HealAll()
+		for _, r := range requests {
+			if got := syd.exchange(r[0], r[1], r[2], r[3:]...); !strings.HasPrefix(got, "20") {
+				t.Errorf("%s %s after the partition healed: %.300s", r[0], r[1], got)
+			}
+		}
+	})
 }
 
 // A no-op write at syd that requires three copies must wait until the original write, made at fra, has three copies.
 func TestNoOpWriteAwaitsDurabilityOfOriginal(t *testing.T) {
-	t.Parallel()
-	d, fra, syd := startStrongShop(t, "fra,syd,tok", `{"name":"c"}`)
-	same(t, at(t, d, "fra", "shop"), at(t, d, "syd", "shop"), at(t, d, "tok", "shop"))
-	for _, other := range []string{"fra", "syd"} {
-		if err := d.Links().Cut("tok", other, false); err != nil {
-			t.Fatal(err)
+	testnet.Run(t, func(t *testing.T) {
+		d, fra, syd := startStrongShop(t, "fra,syd,tok", `{"name":"c"}`)
+		same(t, at(t, d, "fra", "shop"), at(t, d, "syd", "shop"), at(t, d, "tok", "shop"))
+		for _, other := range []string{"fra", "syd"} {
+			if err := d.Links().Cut("tok", other, false); err != nil {
+				t.Fatal(err)
+			}
 		}
-	}
-	fra.expect(202, "", "POST", "document/c", `{"_key":"k"}`)
-	eventually(t, "the document at syd", func() bool { return has(t, at(t, d, "syd", "shop"), "c", "k") })
-	syd.expectTimeout(504, "tok", "PUT", "document/c/k", `{}`, "Selvedge-Durability", "3")
-	d.Links().HealAll()
-	syd.expect(202, "", "PUT", "document/c/k", `{}`, "Selvedge-Durability", "3")
+		fra.expect(202, "", "POST", "document/c", `{"_key":"k"}`)
+		eventually(t, "the document at syd", func() bool { return has(t, at(t, d, "syd", "shop"), "c", "k") })
+		syd.expectTimeout(504, "tok", "PUT", "document/c/k", `{}`, "Selvedge-Durability", "3")
+		d.Links().HealAll()
+		syd.expect(202, "", "PUT", "document/c/k", `{}`, "Selvedge-Durability", "3")
+	})
 }
 
 // A WebSocket producer that requires two copies is acknowledged only after the second location has the message.
 func TestProducerSocketMeetsItsDurability(t *testing.T) {
-	t.Parallel()
-	d, fra, syd := startStrongShop(t, "fra,syd")
-	fra.expect(202, "", "POST", "streams/s", "")
-	syncAndPartition(t, d)
-	url := "ws" + strings.TrimPrefix(syd.to.URL(), "http") + "/_ws/ws/v2/producer/persistent/demo/c8global.shop/s"
-	socket, _, err := websocket.Dial(within(t), url, &websocket.DialOptions{HTTPHeader: http.Header{"Authorization": {"apikey " + key}, "Selvedge-Durability": {"2"}}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = socket.CloseNow() }()
-	shop := at(t, d, "syd", "shop")
-	self := shop.Status().Self
-	before := shop.Seen().At(self)
-	if err := socket.Write(within(t), websocket.MessageText, []byte(`{"payload":"YQ=="}`)); err != nil {
-		t.Fatal(err)
-	}
-	eventually(t, "the message at syd", func() bool { return shop.Seen().At(self) > before })
-	d.Links().HealAll()
-	_, reply, err := socket.Read(within(t))
-	if copied := at(t, d, "fra", "shop").Seen().At(self) > before; err != nil || !copied || field(t, string(reply), "result") != "ok" {
-		t.Errorf("the reply is %s, %v; fra has the message: %v", reply, err, copied)
-	}
+	testnet.Run(t, func(t *testing.T) {
+		d, fra, syd := startStrongShop(t, "fra,syd")
+		fra.expect(202, "", "POST", "streams/s", "")
+		syncAndPartition(t, d)
+		url := "ws" + strings.TrimPrefix(syd.to.URL(), "http") + "/_ws/ws/v2/producer/persistent/demo/c8global.shop/s"
+		socket, _, err := websocket.Dial(within(t), url, &websocket.DialOptions{HTTPHeader: http.Header{"Authorization": {"apikey " + key}, "Selvedge-Durability": {"2"}}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer func() { _ = socket.CloseNow() }()
+		shop := at(t, d, "syd", "shop")
+		self := shop.Status().Self
+		before := shop.Seen().At(self)
+		if err := socket.Write(within(t), websocket.MessageText, []byte(`{"payload":"YQ=="}`)); err != nil {
+			t.Fatal(err)
+		}
+		eventually(t, "the message at syd", func() bool { return shop.Seen().At(self) > before })
+		d.Links().HealAll()
+		_, reply, err := socket.Read(within(t))
+		if copied := at(t, d, "fra", "shop").Seen().At(self) > before; err != nil || !copied || field(t, string(reply), "result") != "ok" {
+			t.Errorf("the reply is %s, %v; fra has the message: %v", reply, err, copied)
+		}
+	})
 }

@@ -8,15 +8,17 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/selvedge-db/selvedge/internal/testport"
+	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 	"github.com/selvedge-db/selvedge/node"
 )
 
 // startCopy starts a location from a copy of its folder, on ports of its own.
 func (s *served) startCopy(name, data string) *node.Node {
 	s.t.Helper()
-	port := testport.Take(s.t, 2)
+	port := testnet.Ports(s.t, 2)
 	c := node.DefaultConfig()
+	c.Fixture = testplanet.Fixture(s.t)
 	c.Limits, c.Location.Name, c.Data = s.limit, name, data
 	c.Logger = slog.New(slog.NewTextHandler(os.Stderr, nil))
 	c.Mesh.Key, c.Mesh.Join = "a-key-for-all-of-them", []string{address(s.port)}

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/node"
 )
 
@@ -47,80 +48,82 @@ func login(t *testing.T, d *node.Dev, location, tenant, password string) string 
 
 // A tenant is usable at each location once it has replicated there, and at none after it is deactivated or deleted.
 func TestTenantIsEverywhere(t *testing.T) {
-	t.Parallel()
-	d := startDev(t, "fra,syd,tok", t.TempDir())
-	defer closeDev(t, d)
-	if code, got := requestJSON(t, d, "fra", "POST", "/_api/tenant", `{"email":"kim@acme.example","passwd":"hay"}`, rootAuth); code != 201 || got["tenant"] != "kim_acme.example" {
-		t.Fatalf("%d %v", code, got)
-	}
-	const tenant = "kim_acme.example"
-	for _, location := range []string{"syd", "tok", "fra"} {
-		token := ""
-		eventually(t, "the tenant at "+location, func() bool { token = login(t, d, location, tenant, "hay"); return token != "" })
-		if code, got := requestJSON(t, d, location, "POST", "/_fabric/_system/_api/collection", `{"name":"of`+location+`"}`, "bearer "+token); code != 200 {
-			t.Errorf("%s: %d %v", location, code, got)
-		}
-		if code, _ := requestJSON(t, d, location, "DELETE", "/_fabric/_system/_api/mesh/locations/tok", "", "bearer "+token); code != 403 {
-			t.Errorf("%s: a tenant was not forbidden to remove a location from _system: %d", location, code)
-		}
-	}
-	if code, got := requestJSON(t, d, "syd", "POST", "/_api/database", `{"name":"shop","options":{"dcList":"syd"}}`, "bearer "+login(t, d, "syd", tenant, "hay")); code != 201 {
-		t.Fatalf("%d %v", code, got)
-	}
-	// fra can drop only the fabrics that it knows about, so wait for replication.
-	same(t, at(t, d, "fra", "_system"), at(t, d, "syd", "_system"))
-	token := login(t, d, "tok", tenant, "hay")
-	acceptsToken := func(location string) bool {
-		code, _ := requestJSON(t, d, location, "GET", "/_fabric/_system/_api/collection", "", "bearer "+token)
-		return code == 200
-	}
-	for _, active := range []string{"false", "true"} {
-		if code, got := requestJSON(t, d, "syd", "PATCH", "/_api/tenant/"+tenant, `{"active":`+active+`}`, rootAuth); code != 200 {
+	testnet.Run(t, func(t *testing.T) {
+		d := startDev(t, "fra,syd,tok", t.TempDir())
+		defer closeDev(t, d)
+		if code, got := requestJSON(t, d, "fra", "POST", "/_api/tenant", `{"email":"kim@acme.example","passwd":"hay"}`, rootAuth); code != 201 || got["tenant"] != "kim_acme.example" {
 			t.Fatalf("%d %v", code, got)
 		}
-		eventually(t, "active="+active+" at tok", func() bool { return acceptsToken("tok") == (active == "true") })
-	}
-	eventually(t, "fra deletes the tenant", func() bool {
-		code, got := requestJSON(t, d, "fra", "DELETE", "/_api/tenant/"+tenant, "", rootAuth)
-		return code == 200 && got["result"] == true
+		const tenant = "kim_acme.example"
+		for _, location := range []string{"syd", "tok", "fra"} {
+			token := ""
+			eventually(t, "the tenant at "+location, func() bool { token = login(t, d, location, tenant, "hay"); return token != "" })
+			if code, got := requestJSON(t, d, location, "POST", "/_fabric/_system/_api/collection", `{"name":"of`+location+`"}`, "bearer "+token); code != 200 {
+				t.Errorf("%s: %d %v", location, code, got)
+			}
+			if code, _ := requestJSON(t, d, location, "DELETE", "/_fabric/_system/_api/mesh/locations/tok", "", "bearer "+token); code != 403 {
+				t.Errorf("%s: a tenant was not forbidden to remove a location from _system: %d", location, code)
+			}
+		}
+		if code, got := requestJSON(t, d, "syd", "POST", "/_api/database", `{"name":"shop","options":{"dcList":"syd"}}`, "bearer "+login(t, d, "syd", tenant, "hay")); code != 201 {
+			t.Fatalf("%d %v", code, got)
+		}
+		// fra can drop only the fabrics that it knows about, so wait for replication.
+		same(t, at(t, d, "fra", "_system"), at(t, d, "syd", "_system"))
+		token := login(t, d, "tok", tenant, "hay")
+		acceptsToken := func(location string) bool {
+			code, _ := requestJSON(t, d, location, "GET", "/_fabric/_system/_api/collection", "", "bearer "+token)
+			return code == 200
+		}
+		for _, active := range []string{"false", "true"} {
+			if code, got := requestJSON(t, d, "syd", "PATCH", "/_api/tenant/"+tenant, `{"active":`+active+`}`, rootAuth); code != 200 {
+				t.Fatalf("%d %v", code, got)
+			}
+			eventually(t, "active="+active+" at tok", func() bool { return acceptsToken("tok") == (active == "true") })
+		}
+		eventually(t, "fra deletes the tenant", func() bool {
+			code, got := requestJSON(t, d, "fra", "DELETE", "/_api/tenant/"+tenant, "", rootAuth)
+			return code == 200 && got["result"] == true
+		})
+		for _, location := range []string{"fra", "syd", "tok"} {
+			eventually(t, "the tenant leaves "+location, func() bool { return !acceptsToken(location) && len(d.Node(location).ListFabrics(tenant)) == 0 })
+		}
+		if code, _ := requestJSON(t, d, "fra", "DELETE", "/_api/tenant/demo", "", rootAuth); code != 403 {
+			t.Errorf("deleting the operator's tenant: %d", code)
+		}
 	})
-	for _, location := range []string{"fra", "syd", "tok"} {
-		eventually(t, "the tenant leaves "+location, func() bool { return !acceptsToken(location) && len(d.Node(location).ListFabrics(tenant)) == 0 })
-	}
-	if code, _ := requestJSON(t, d, "fra", "DELETE", "/_api/tenant/demo", "", rootAuth); code != 403 {
-		t.Errorf("deleting the operator's tenant: %d", code)
-	}
 }
 
 // Two tenants with the same name would share their data. So during a network partition, only the side with the anchor (the
 // membership coordinator) can create a tenant.
 func TestOnlyAnchorSideCreatesTenantDuringPartition(t *testing.T) {
-	t.Parallel()
-	d := startDev(t, "fra,syd", t.TempDir())
-	defer closeDev(t, d)
-	setLinkState := func(state string) {
-		for _, link := range []string{"fra/syd", "syd/fra"} {
-			if code, got := requestJSON(t, d, "fra", "PUT", "/_fabric/_system/_api/mesh/links/"+link, `{"state":"`+state+`"}`, rootAuth); code != 200 {
-				t.Fatalf("%d %v", code, got)
+	testnet.Run(t, func(t *testing.T) {
+		d := startDev(t, "fra,syd", t.TempDir())
+		defer closeDev(t, d)
+		setLinkState := func(state string) {
+			for _, link := range []string{"fra/syd", "syd/fra"} {
+				if code, got := requestJSON(t, d, "fra", "PUT", "/_fabric/_system/_api/mesh/links/"+link, `{"state":"`+state+`"}`, rootAuth); code != 200 {
+					t.Fatalf("%d %v", code, got)
+				}
 			}
 		}
-	}
-	create := func(location, name string) int {
-		code, _ := requestJSON(t, d, location, "POST", "/_api/tenant", `{"name":"`+name+`","passwd":"`+location+`"}`, rootAuth)
-		return code
-	}
-	// Creating the first tenant requires knowing the versions of all locations. syd must also have the collection of tenant names before the partition.
-	eventually(t, "a first tenant", func() bool { return create("fra", "first") == 201 })
-	eventually(t, "the first tenant at syd", func() bool { return login(t, d, "syd", "first", "fra") != "" })
-	setLinkState("cut")
-	if anchor, other := create("fra", "acme"), create("syd", "acme"); anchor != 201 || other != 503 {
-		t.Fatalf("during the partition the anchor answers %d, the other location %d", anchor, other)
-	}
-	setLinkState("up")
-	code := 0
-	eventually(t, "syd reaches the anchor", func() bool { code = create("syd", "acme"); return code != 503 })
-	if code != 409 || login(t, d, "syd", "acme", "fra") == "" {
-		t.Errorf("after the partition syd answers %d, or refuses the first password", code)
-	}
-	eventually(t, "another tenant at syd", func() bool { return create("syd", "other") == 201 })
+		create := func(location, name string) int {
+			code, _ := requestJSON(t, d, location, "POST", "/_api/tenant", `{"name":"`+name+`","passwd":"`+location+`"}`, rootAuth)
+			return code
+		}
+		// Creating the first tenant requires knowing the versions of all locations. syd must also have the collection of tenant names before the partition.
+		eventually(t, "a first tenant", func() bool { return create("fra", "first") == 201 })
+		eventually(t, "the first tenant at syd", func() bool { return login(t, d, "syd", "first", "fra") != "" })
+		setLinkState("cut")
+		if anchor, other := create("fra", "acme"), create("syd", "acme"); anchor != 201 || other != 503 {
+			t.Fatalf("during the partition the anchor answers %d, the other location %d", anchor, other)
+		}
+		setLinkState("up")
+		code := 0
+		eventually(t, "syd reaches the anchor", func() bool { code = create("syd", "acme"); return code != 503 })
+		if code != 409 || login(t, d, "syd", "acme", "fra") == "" {
+			t.Errorf("after the partition syd answers %d, or refuses the first password", code)
+		}
+		eventually(t, "another tenant at syd", func() bool { return create("syd", "other") == 201 })
+	})
 }

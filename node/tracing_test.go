@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"net/http/httptest"
 	"slices"
 	"strings"
 	"sync"
@@ -16,7 +15,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/selvedge-db/selvedge/api"
-	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/node"
 )
 
@@ -108,7 +107,7 @@ func startTracedPair(t *testing.T, collectorURL string) (s *served, fra, tok cal
 		c := s.config(name)
 		c.Tracing = node.TracingConfig{Endpoint: collectorURL, Headers: []string{"X-Key=" + confidential}, MaxPerSecond: 100}
 		c.Functions.Networks = []string{"127.0.0.0/8"}
-		n, err := node.StartOn(within(t), c, env.Real())
+		n, err := node.Start(within(t), c)
 		check(err)
 		s.nodes[name] = n
 	}
@@ -128,66 +127,68 @@ func startTracedPair(t *testing.T, collectorURL string) (s *served, fra, tok cal
 // The function keeps failing until fra, which committed the order, has left the fabric. It then runs at tok, which can have the
 // trace context only through replication.
 func TestOneTraceFromRequestToWebhook(t *testing.T) {
-	t.Parallel()
-	spans := &spanCollector{t: t}
-	collector := httptest.NewServer(spans)
-	t.Cleanup(collector.Close)
-	var received sync.Map
-	webhook := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { received.Store(r.Header.Get("Traceparent"), true) }))
-	t.Cleanup(webhook.Close)
-	s, fra, tok := startTracedPair(t, collector.URL)
-	code := fmt.Sprintf(`export default (event, db) => {
+	testnet.Run(t, func(t *testing.T) {
+		spans := &spanCollector{t: t}
+		collector := testnet.NewServer(t, spans)
+		t.Cleanup(collector.Close)
+		var received sync.Map
+		webhook := testnet.NewServer(t, http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { received.Store(r.Header.Get("Traceparent"), true) }))
+		t.Cleanup(webhook.Close)
+		s, fra, tok := startTracedPair(t, collector.URL)
+		code := fmt.Sprintf(`export default (event, db) => {
   if (!db.get('gates', 'open')) throw new Error(event.key)
   db.request('%s/' + event.key, {body: event.value, headers: {Authorization: event.key}})
 }`, webhook.URL)
-	fra.expect(200, "", "PUT", "functions/notify", fmt.Sprintf(`{"stream":"orders:events","attempts":100,"hosts":[%q],"code":%q}`, webhook.Listener.Addr(), code))
+		fra.expect(200, "", "PUT", "functions/notify", fmt.Sprintf(`{"stream":"orders:events","attempts":100,"hosts":[%q],"code":%q}`, webhook.Listener.Addr(), code))
 
-	tok.expectFrom("fra", 201, "", "POST", "document/orders?waitForSync=true", `{"_key":"`+confidential+`"}`, "Traceparent", "00-"+clientTrace+"-"+clientSpan+"-01")
-	tok.to.Deafen("demo", "shop", false) // lets tok's snapshot transfer proceed
-	const committed = "tok insertDocuments, tok forward, fra insertDocuments, fra commit, "
-	spans.await(committed + "fra process orders:events failed, fra function notify failed")
-	same(t, s.at("fra", "shop"), s.at("tok", "shop"))
-	eventually(t, "fra leaves the fabric", func() bool { return fra.to.Leave(within(t), "demo", "shop", true) == nil })
-	put(t, s.at("tok", "shop"), "gates", "open", 1)
+		tok.expectFrom("fra", 201, "", "POST", "document/orders?waitForSync=true", `{"_key":"`+confidential+`"}`, "Traceparent", "00-"+clientTrace+"-"+clientSpan+"-01")
+		tok.to.Deafen("demo", "shop", false) // lets tok's snapshot transfer proceed
+		const committed = "tok insertDocuments, tok forward, fra insertDocuments, fra commit, "
+		spans.await(committed + "fra process orders:events failed, fra function notify failed")
+		same(t, s.at("fra", "shop"), s.at("tok", "shop"))
+		eventually(t, "fra leaves the fabric", func() bool { return fra.to.Leave(within(t), "demo", "shop", true) == nil })
+		put(t, s.at("tok", "shop"), "gates", "open", 1)
 
-	spans.await(committed + "tok process orders:events, tok function notify")
-	post := spans.await(committed + "tok process orders:events, tok commit, tok process notify-requests, tok POST")
-	if _, ok := received.Load("00-" + clientTrace + "-" + post + "-01"); !ok {
-		t.Error("the webhook did not get the span of its request as traceparent")
-	}
+		spans.await(committed + "tok process orders:events, tok function notify")
+		post := spans.await(committed + "tok process orders:events, tok commit, tok process notify-requests, tok POST")
+		if _, ok := received.Load("00-" + clientTrace + "-" + post + "-01"); !ok {
+			t.Error("the webhook did not get the span of its request as traceparent")
+		}
+	})
 }
 
 // A 404 fails the span of the client that receives it, but not that of the server that sends it.
 func TestTraceOfAFetchAndOfAMissingDocument(t *testing.T) {
-	t.Parallel()
-	spans := &spanCollector{t: t}
-	collector := httptest.NewServer(spans)
-	t.Cleanup(collector.Close)
-	var received sync.Map
-	receiver := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if received.Store(r.Method, r.Header.Get("Traceparent")); r.Method == http.MethodGet {
-			w.WriteHeader(http.StatusNotFound)
-		}
-	}))
-	t.Cleanup(receiver.Close)
-	_, fra, tok := startTracedPair(t, collector.URL)
-	code := fmt.Sprintf(`export default async () => {
+	testnet.Run(t, func(t *testing.T) {
+		spans := &spanCollector{t: t}
+		collector := testnet.NewServer(t, spans)
+		t.Cleanup(collector.Close)
+		var received sync.Map
+		receiver := testnet.NewServer(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if received.Store(r.Method, r.Header.Get("Traceparent")); r.Method == http.MethodGet {
+				w.WriteHeader(http.StatusNotFound)
+			}
+		}))
+		t.Cleanup(receiver.Close)
+		_, fra, tok := startTracedPair(t, collector.URL)
+		code := fmt.Sprintf(`export default async () => {
   await fetch('%[1]s/%[2]s')
   await fetch('%[1]s', {method: 'PUT', headers: {traceparent: 'own'}})
 }`, receiver.URL, confidential)
-	fra.expect(200, "", "PUT", "functions/ask", fmt.Sprintf(`{"action":true,"hosts":[%q],"code":%q}`, receiver.Listener.Addr(), code))
-	const parent = "00-" + clientTrace + "-" + clientSpan + "-01"
-	fra.expect(200, "", "POST", "functions/ask/call", "{}", "Traceparent", parent)
-	fra.expect(404, "", "GET", "document/orders/"+confidential, "", "Traceparent", parent)
-	tok.expectFrom("fra", 404, "", "GET", "document/orders/"+confidential, "", "Traceparent", parent)
+		fra.expect(200, "", "PUT", "functions/ask", fmt.Sprintf(`{"action":true,"hosts":[%q],"code":%q}`, receiver.Listener.Addr(), code))
+		const parent = "00-" + clientTrace + "-" + clientSpan + "-01"
+		fra.expect(200, "", "POST", "functions/ask/call", "{}", "Traceparent", parent)
+		fra.expect(404, "", "GET", "document/orders/"+confidential, "", "Traceparent", parent)
+		tok.expectFrom("fra", 404, "", "GET", "document/orders/"+confidential, "", "Traceparent", parent)
 
-	spans.await("fra getDocument")
-	spans.await("tok getDocument")
-	spans.await("fra callFunction, fra function ask, fra PUT")
-	get := spans.await("fra callFunction, fra function ask, fra GET failed")
-	for method, want := range map[string]string{"GET": "00-" + clientTrace + "-" + get + "-01", "PUT": "own"} {
-		if got, _ := received.Load(method); got != want {
-			t.Errorf("%s has the traceparent %v, want %s", method, got, want)
+		spans.await("fra getDocument")
+		spans.await("tok getDocument")
+		spans.await("fra callFunction, fra function ask, fra PUT")
+		get := spans.await("fra callFunction, fra function ask, fra GET failed")
+		for method, want := range map[string]string{"GET": "00-" + clientTrace + "-" + get + "-01", "PUT": "own"} {
+			if got, _ := received.Load(method); got != want {
+				t.Errorf("%s has the traceparent %v, want %s", method, got, want)
+			}
 		}
-	}
+	})
 }

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/node"
 )
 
@@ -42,47 +43,49 @@ func usageTotals(t *testing.T, n *node.Node, tenant string) map[string]float64 {
 
 // A new tenant does not inherit the usage of a deleted tenant with the same name, and so is not billed for it.
 func TestUsageIsDeletedWithTenant(t *testing.T) {
-	t.Parallel()
-	d := startDev(t, "fra", t.TempDir())
-	defer closeDev(t, d)
-	n := d.Node("fra")
-	for _, want := range []float64{1, 1} {
-		n.Measure(func() {
-			if code, got := requestJSON(t, d, "fra", "POST", "/_api/tenant", `{"name":"acme","passwd":"hay"}`, rootAuth); code != 201 {
+	testnet.Run(t, func(t *testing.T) {
+		d := startDev(t, "fra", t.TempDir())
+		defer closeDev(t, d)
+		n := d.Node("fra")
+		for _, want := range []float64{1, 1} {
+			n.Measure(func() {
+				if code, got := requestJSON(t, d, "fra", "POST", "/_api/tenant", `{"name":"acme","passwd":"hay"}`, rootAuth); code != 201 {
+					t.Fatalf("%d %v", code, got)
+				}
+				requestJSON(t, d, "fra", "GET", "/_fabric/_system/_api/collection", "", "bearer "+login(t, d, "fra", "acme", "hay"))
+			})
+			if got := usageTotals(t, n, "acme"); got["calls"]+got["reads"] != want {
+				t.Errorf("used: %v, want %v requests", got, want)
+			}
+			if code, got := requestJSON(t, d, "fra", "DELETE", "/_api/tenant/acme", "", rootAuth); code != 200 {
 				t.Fatalf("%d %v", code, got)
 			}
-			requestJSON(t, d, "fra", "GET", "/_fabric/_system/_api/collection", "", "bearer "+login(t, d, "fra", "acme", "hay"))
-		})
-		if got := usageTotals(t, n, "acme"); got["calls"]+got["reads"] != want {
-			t.Errorf("used: %v, want %v requests", got, want)
+			if got := usageTotals(t, n, "acme"); got["calls"]+got["reads"] != 0 {
+				t.Errorf("a deleted tenant still has usage %v", got)
+			}
 		}
-		if code, got := requestJSON(t, d, "fra", "DELETE", "/_api/tenant/acme", "", rootAuth); code != 200 {
-			t.Fatalf("%d %v", code, got)
-		}
-		if got := usageTotals(t, n, "acme"); got["calls"]+got["reads"] != 0 {
-			t.Errorf("a deleted tenant still has usage %v", got)
-		}
-	}
+	})
 }
 
 func TestUsageOutlivesARestart(t *testing.T) {
-	t.Parallel()
-	folder := t.TempDir()
-	for start := range 2 {
-		d := startDev(t, "fra", folder)
-		n := d.Node("fra")
-		at(t, d, "fra", "_system")
-		n.Measure(func() {
-			for range 3 {
-				if status := sendAsRoot(t, n, http.MethodGet, "/collection", ""); status != http.StatusOK {
-					t.Errorf("status %d", status)
+	testnet.Run(t, func(t *testing.T) {
+		folder := t.TempDir()
+		for start := range 2 {
+			d := startDev(t, "fra", folder)
+			n := d.Node("fra")
+			at(t, d, "fra", "_system")
+			n.Measure(func() {
+				for range 3 {
+					if status := sendAsRoot(t, n, http.MethodGet, "/collection", ""); status != http.StatusOK {
+						t.Errorf("status %d", status)
+					}
 				}
+			})
+			n.Measure(func() {}) // an interval without usage
+			if got, want := usageTotals(t, n, "demo"), float64(3*(start+1)); got["calls"]+got["reads"] != want || got["bytesOut"] < 10*want || got["writes"] != 0 {
+				t.Errorf("after start %d: %v, want %v requests", start, got, want)
 			}
-		})
-		n.Measure(func() {}) // an interval without usage
-		if got, want := usageTotals(t, n, "demo"), float64(3*(start+1)); got["calls"]+got["reads"] != want || got["bytesOut"] < 10*want || got["writes"] != 0 {
-			t.Errorf("after start %d: %v, want %v requests", start, got, want)
+			closeDev(t, d)
 		}
-		closeDev(t, d)
-	}
+	})
 }

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/fabric"
-	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -17,7 +17,7 @@ import (
 // connectWithWill connects an MQTT 5 client to the parent fabric, with the will "off".
 func (f regionFabric) connectWithWill(location, client, topic string) regionDevice {
 	f.t.Helper()
-	conn, err := env.Real().Net.Dial(within(f.t), "tcp", strings.TrimPrefix(f.planet.Node(location).URL(), "http://"))
+	conn, err := testnet.Dial(within(f.t), "tcp", strings.TrimPrefix(f.planet.Node(location).URL(), "http://"))
 	f.must(err)
 	f.t.Cleanup(func() { _ = conn.Close() })
 	d := regionDevice{f, conn, bufio.NewReader(conn)}
@@ -63,61 +63,63 @@ func (f regionFabric) crashWith(wills storedWills) {
 }
 
 func TestWillToARegionIsPublishedOnceAfterACrash(t *testing.T) {
-	t.Parallel()
-	folder := t.TempDir()
-	s := startSystemFabric(t, "fra,lon,nyc", folder)
-	sendAtFra(s.regionFabric, "POST", "/regions", `{"name":"eu","locations":["fra","lon"],"outside":"forward"}`)
-	s.expect(`fra POST /streams/placed {"placement":{"by":"_key"}}`, 202, "")
-	s.expect(`fra POST /streams/state {"placement":{"shardBy":"_key","shards":2}}`, 202, "")
-	s.awaitReplication()
-	shard, err := (&region.Placement{ShardBy: "_key", Shards: 2}).RegionOfValue(value.String("lamp"))
-	s.must(err)
-	regions := map[string]string{"state/lamp": shard, "state/" + shard + ":lamp": shard, "placed/eu:bob/will-canary": "eu"}
-	var devices []regionDevice
-	for topic := range regions {
-		devices = append(devices, s.connectWithWill("nyc", strconv.Itoa(len(devices)), topic))
-	}
-	wills, parent := s.storedWills(), [2]string{"nyc", s.name}
-	const sample = `{"stream":"placed","key":"eu:bob/will-canary","payload":"b2Zm","properties":null,"tag":`
-	if found := s.filesWith(folder, sample); len(found) == 0 || len(wills[parent]) != len(regions) {
-		t.Fatalf("the stored wills are %q", wills)
-	}
-	for _, d := range devices {
-		_, err := d.conn.Write([]byte{0xe0, 0}) // DISCONNECT
-		s.must(err)
-		_, _ = io.Copy(io.Discard, d.in) // the location closes the connection
-	}
-	s.awaitNoWills()
-	// The second crash comes after the publication, and before nyc has removed its records.
-	for _, left := range []storedWills{wills, {parent: wills[parent]}} {
-		s.crashWith(left)
-		s.awaitNoWills()
+	testnet.Run(t, func(t *testing.T) {
+		folder := t.TempDir()
+		s := startSystemFabric(t, "fra,lon,nyc", folder)
+		sendAtFra(s.regionFabric, "POST", "/regions", `{"name":"eu","locations":["fra","lon"],"outside":"forward"}`)
+		s.expect(`fra POST /streams/placed {"placement":{"by":"_key"}}`, 202, "")
+		s.expect(`fra POST /streams/state {"placement":{"shardBy":"_key","shards":2}}`, 202, "")
 		s.awaitReplication()
-		for topic, name := range regions {
-			stream, key, _ := strings.Cut(topic, "/")
-			reply := s.expectStatus(200, "fra", "GET", "/streams/"+stream+"/messages?after=earliest", "", region.Header, name)
-			if count := strings.Count(reply.body, `"key":"`+key+`"`); count != 1 {
-				t.Errorf("the will to %s is published %d times", topic, count)
+		shard, err := (&region.Placement{ShardBy: "_key", Shards: 2}).RegionOfValue(value.String("lamp"))
+		s.must(err)
+		regions := map[string]string{"state/lamp": shard, "state/" + shard + ":lamp": shard, "placed/eu:bob/will-canary": "eu"}
+		var devices []regionDevice
+		for topic := range regions {
+			devices = append(devices, s.connectWithWill("nyc", strconv.Itoa(len(devices)), topic))
+		}
+		wills, parent := s.storedWills(), [2]string{"nyc", s.name}
+		const sample = `{"stream":"placed","key":"eu:bob/will-canary","payload":"b2Zm","properties":null,"tag":`
+		if found := s.filesWith(folder, sample); len(found) == 0 || len(wills[parent]) != len(regions) {
+			t.Fatalf("the stored wills are %q", wills)
+		}
+		for _, d := range devices {
+			_, err := d.conn.Write([]byte{0xe0, 0}) // DISCONNECT
+			s.must(err)
+			_, _ = io.Copy(io.Discard, d.in) // the location closes the connection
+		}
+		s.awaitNoWills()
+		// The second crash comes after the publication, and before nyc has removed its records.
+		for _, left := range []storedWills{wills, {parent: wills[parent]}} {
+			s.crashWith(left)
+			s.awaitNoWills()
+			s.awaitReplication()
+			for topic, name := range regions {
+				stream, key, _ := strings.Cut(topic, "/")
+				reply := s.expectStatus(200, "fra", "GET", "/streams/"+stream+"/messages?after=earliest", "", region.Header, name)
+				if count := strings.Count(reply.body, `"key":"`+key+`"`); count != 1 {
+					t.Errorf("the will to %s is published %d times", topic, count)
+				}
 			}
 		}
-	}
-	if found := s.filesWith(filepath.Join(folder, "nyc"), "will-canary"); len(found) > 0 {
-		t.Errorf("the outsider has stored the topic: %v", found)
-	}
-	s.connectWithWill("nyc", "erased", "placed/eu:ana/erased-canary")
-	eraseAna(s.regionFabric, folder, "erased-canary")
+		if found := s.filesWith(filepath.Join(folder, "nyc"), "will-canary"); len(found) > 0 {
+			t.Errorf("the outsider has stored the topic: %v", found)
+		}
+		s.connectWithWill("nyc", "erased", "placed/eu:ana/erased-canary")
+		eraseAna(s.regionFabric, folder, "erased-canary")
+	})
 }
 
 func TestWillWaitsForItsRegion(t *testing.T) {
-	t.Parallel()
-	s := startSystemFabric(t, "fra,lon,nyc", t.TempDir())
-	sendAtFra(s.regionFabric, "POST", "/regions", `{"name":"eu","locations":["fra"],"outside":"forward"}`)
-	s.expect(`fra POST /streams/placed {"placement":{"by":"_key"}}`, 202, "")
-	s.awaitReplication()
-	s.cutOff("nyc")
-	s.connectWithWill("nyc", "a", "placed/eu:ana")
-	s.planet.Links().HealAll()
-	eventually(t, "the region has the will", func() bool { return len(s.storedWills()) == 2 })
-	s.must(s.planet.Restart(within(t), "nyc")) // a stop publishes the will
-	s.expect(`fra GET /streams/placed/messages?after=earliest&wait=20`, 200, `"key":"eu:ana"`, region.Header, "eu")
+	testnet.Run(t, func(t *testing.T) {
+		s := startSystemFabric(t, "fra,lon,nyc", t.TempDir())
+		sendAtFra(s.regionFabric, "POST", "/regions", `{"name":"eu","locations":["fra"],"outside":"forward"}`)
+		s.expect(`fra POST /streams/placed {"placement":{"by":"_key"}}`, 202, "")
+		s.awaitReplication()
+		s.cutOff("nyc")
+		s.connectWithWill("nyc", "a", "placed/eu:ana")
+		s.planet.Links().HealAll()
+		eventually(t, "the region has the will", func() bool { return len(s.storedWills()) == 2 })
+		s.must(s.planet.Restart(within(t), "nyc")) // a stop publishes the will
+		s.expect(`fra GET /streams/placed/messages?after=earliest&wait=20`, 200, `"key":"eu:ana"`, region.Header, "eu")
+	})
 }

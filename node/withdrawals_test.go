@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/node"
 )
 
@@ -63,93 +64,97 @@ func (p accessPlanet) expectStatus(user string, want int) {
 }
 
 func TestDeletedUserStaysDeletedAfterACut(t *testing.T) {
-	t.Parallel()
-	p := cutAfter(t, `POST /user {"user":"kim","passwd":"old password","roles":["admin"]}`, `PATCH /user/kim {"active":false}`)
-	p.send("fra", "DELETE /user/kim")
-	p.send("tok", `PUT /user/kim {"passwd":"hay stack"}`)
-	p.Links().HealAll()
-	p.awaitWrites("fra", "tok")
-	p.awaitWrites("tok", "fra")
-	p.expectStatus("kim", 401)
+	testnet.Run(t, func(t *testing.T) {
+		p := cutAfter(t, `POST /user {"user":"kim","passwd":"old password","roles":["admin"]}`, `PATCH /user/kim {"active":false}`)
+		p.send("fra", "DELETE /user/kim")
+		p.send("tok", `PUT /user/kim {"passwd":"hay stack"}`)
+		p.Links().HealAll()
+		p.awaitWrites("fra", "tok")
+		p.awaitWrites("tok", "fra")
+		p.expectStatus("kim", 401)
+	})
 }
 
 func TestEvictedLocationRepeatsItsWithdrawals(t *testing.T) {
-	t.Parallel()
-	create := func(name string) string {
-		return `POST /user {"user":"` + name + `","passwd":"hay stack","roles":["read"]}`
-	}
-	p := cutAfter(t, create("removed"), create("inactive"), create("reused"), create("raised"), create("last"))
-	trust := func(name, role string) string { // the location itself stands for a provider without keys
-		return `PUT /issuers/` + name + ` {"issuer":"` + p.Node("fra").URL() + `","audience":"` + name + `","roles":["` + role + `"]}`
-	}
-	p.Links().HealAll()
-	p.send("fra", trust("dropped", "read"), trust("narrowed", "admin"))
-	p.awaitWrites("fra", "tok")
-	if err := p.Links().Cut("fra", "tok", false); err != nil {
-		t.Fatal(err)
-	}
-	p.send("tok", "DELETE /user/removed", `PATCH /user/inactive {"active":false}`, "DELETE /user/reused", create("added"),
-		`PUT /user/raised/roles ["read","admin"]`, "DELETE /issuers/dropped", trust("narrowed", "read"), "DELETE /user/last")
-	if err := p.Node("fra").Evict(within(t), "demo", "_system", "tok"); err != nil {
-		t.Fatal(err)
-	}
-	p.send("fra", "DELETE /user/reused", create("reused"), trust("dropped", "write"))
-	p.Links().HealAll()
-	eventually(t, "tok stops", func() bool { return p.Node("tok") == nil })
-	closeDev(t, p.Dev)
-	p.Dev = startDev(t, "fra,tok", p.dir)
-	eventually(t, "the last withdrawal", func() bool { return !strings.Contains(p.send("fra", "GET /user"), `"last"`) })
-	for user, want := range map[string]int{"removed": 401, "inactive": 401, "added": 401, "reused": 200, "raised": 200} {
-		p.expectStatus(user, want)
-	}
-	for _, request := range []string{"GET /user/raised/roles", "GET /issuers"} {
-		if reply := p.send("fra", request); !strings.Contains(reply, "read") || strings.Contains(reply, "admin") || strings.Contains(reply, "dropped") {
-			t.Errorf("%s: %s", request, reply)
+	testnet.Run(t, func(t *testing.T) {
+		create := func(name string) string {
+			return `POST /user {"user":"` + name + `","passwd":"hay stack","roles":["read"]}`
 		}
-	}
+		p := cutAfter(t, create("removed"), create("inactive"), create("reused"), create("raised"), create("last"))
+		trust := func(name, role string) string { // the location itself stands for a provider without keys
+			return `PUT /issuers/` + name + ` {"issuer":"` + p.Node("fra").URL() + `","audience":"` + name + `","roles":["` + role + `"]}`
+		}
+		p.Links().HealAll()
+		p.send("fra", trust("dropped", "read"), trust("narrowed", "admin"))
+		p.awaitWrites("fra", "tok")
+		if err := p.Links().Cut("fra", "tok", false); err != nil {
+			t.Fatal(err)
+		}
+		p.send("tok", "DELETE /user/removed", `PATCH /user/inactive {"active":false}`, "DELETE /user/reused", create("added"),
+			`PUT /user/raised/roles ["read","admin"]`, "DELETE /issuers/dropped", trust("narrowed", "read"), "DELETE /user/last")
+		if err := p.Node("fra").Evict(within(t), "demo", "_system", "tok"); err != nil {
+			t.Fatal(err)
+		}
+		p.send("fra", "DELETE /user/reused", create("reused"), trust("dropped", "write"))
+		p.Links().HealAll()
+		eventually(t, "tok stops", func() bool { return p.Node("tok") == nil })
+		closeDev(t, p.Dev)
+		p.Dev = startDev(t, "fra,tok", p.dir)
+		eventually(t, "the last withdrawal", func() bool { return !strings.Contains(p.send("fra", "GET /user"), `"last"`) })
+		for user, want := range map[string]int{"removed": 401, "inactive": 401, "added": 401, "reused": 200, "raised": 200} {
+			p.expectStatus(user, want)
+		}
+		for _, request := range []string{"GET /user/raised/roles", "GET /issuers"} {
+			if reply := p.send("fra", request); !strings.Contains(reply, "read") || strings.Contains(reply, "admin") || strings.Contains(reply, "dropped") {
+				t.Errorf("%s: %s", request, reply)
+			}
+		}
+	})
 }
 
 func TestChangeOfTheRootPasswordWarnsOfTheSetting(t *testing.T) {
-	t.Parallel()
-	p := cutAfter(t, `POST /user {"user":"kim","passwd":"hay stack"}`)
-	p.send("fra", `POST /tenant {"name":"other","passwd":"hay stack"}`)
-	for path, want := range map[string]bool{"/user/root": true, "/user/kim": false, "/tenant/demo": true, "/tenant/other": false} {
-		if reply := p.send("fra", "PATCH "+path+` {"passwd":"another one"}`); strings.Contains(reply, "root-password") != want {
-			t.Errorf("%s: %s", path, reply)
+	testnet.Run(t, func(t *testing.T) {
+		p := cutAfter(t, `POST /user {"user":"kim","passwd":"hay stack"}`)
+		p.send("fra", `POST /tenant {"name":"other","passwd":"hay stack"}`)
+		for path, want := range map[string]bool{"/user/root": true, "/user/kim": false, "/tenant/demo": true, "/tenant/other": false} {
+			if reply := p.send("fra", "PATCH "+path+` {"passwd":"another one"}`); strings.Contains(reply, "root-password") != want {
+				t.Errorf("%s: %s", path, reply)
+			}
 		}
-	}
+	})
 }
 
 func TestRootKeyRotatedAtAnEvictedLocationIsValid(t *testing.T) {
-	t.Parallel()
-	p := cutAfter(t)
-	create := func(body string) string {
-		var reply struct{ Key string }
-		if err := json.Unmarshal([]byte(p.send("tok", "POST /key "+body)), &reply); err != nil {
+	testnet.Run(t, func(t *testing.T) {
+		p := cutAfter(t)
+		create := func(body string) string {
+			var reply struct{ Key string }
+			if err := json.Unmarshal([]byte(p.send("tok", "POST /key "+body)), &reply); err != nil {
+				t.Fatal(err)
+			}
+			return reply.Key
+		}
+		reader, narrowed, next := create(`{"keyid":"a","roles":["read"]}`), create(`{"keyid":"b"}`), create(`{"keyid":"next"}`)
+		p.send("tok", `PUT /key/b/roles ["read"]`, "DELETE /key/"+strings.Split(key, ".")[1])
+		if err := p.Node("fra").Evict(within(t), "demo", "_system", "tok"); err != nil {
 			t.Fatal(err)
 		}
-		return reply.Key
-	}
-	reader, narrowed, next := create(`{"keyid":"a","roles":["read"]}`), create(`{"keyid":"b"}`), create(`{"keyid":"next"}`)
-	p.send("tok", `PUT /key/b/roles ["read"]`, "DELETE /key/"+strings.Split(key, ".")[1])
-	if err := p.Node("fra").Evict(within(t), "demo", "_system", "tok"); err != nil {
-		t.Fatal(err)
-	}
-	p.Links().HealAll()
-	eventually(t, "tok stops", func() bool { return p.Node("tok") == nil })
-	closeDev(t, p.Dev)
-	p.Dev = startDev(t, "fra,tok", p.dir)
-	status := func(apiKey string) int {
-		got, _ := sendRequest(t, p.Node("fra"), "apikey "+apiKey, "GET", "/_api/user", "")
-		return got
-	}
-	eventually(t, "the old key is refused", func() bool { return status(key) == 401 })
-	eventually(t, "the new key", func() bool {
-		return strings.Contains(fmt.Sprint(p.Node("fra").Service().Access().Keys("demo")), "next")
-	})
-	for apiKey, want := range map[string]int{next: 200, reader: 401, narrowed: 401} {
-		if got := status(apiKey); got != want {
-			t.Errorf("%s: %d, want %d", apiKey, got, want)
+		p.Links().HealAll()
+		eventually(t, "tok stops", func() bool { return p.Node("tok") == nil })
+		closeDev(t, p.Dev)
+		p.Dev = startDev(t, "fra,tok", p.dir)
+		status := func(apiKey string) int {
+			got, _ := sendRequest(t, p.Node("fra"), "apikey "+apiKey, "GET", "/_api/user", "")
+			return got
 		}
-	}
+		eventually(t, "the old key is refused", func() bool { return status(key) == 401 })
+		eventually(t, "the new key", func() bool {
+			return strings.Contains(fmt.Sprint(p.Node("fra").Service().Access().Keys("demo")), "next")
+		})
+		for apiKey, want := range map[string]int{next: 200, reader: 401, narrowed: 401} {
+			if got := status(apiKey); got != want {
+				t.Errorf("%s: %d, want %d", apiKey, got, want)
+			}
+		}
+	})
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/testnet"
 )
 
 // witnessPlanet is a dev planet with a collection c in the system fabric and in a fabric shop, at every location.
@@ -73,104 +74,107 @@ func (p planetAt) follows(t *testing.T, key, cause string) {
 }
 
 func TestDataFollowsTheSystemFabric(t *testing.T) {
-	t.Parallel()
-	d := witnessPlanet(t, "fra", "syd", "tok")
-	fra, syd, tok := d["fra"], d["syd"], d["tok"]
+	testnet.Run(t, func(t *testing.T) {
+		d := witnessPlanet(t, "fra", "syd", "tok")
+		fra, syd, tok := d["fra"], d["syd"], d["tok"]
 
-	// What fra itself changed before.
-	syd.deafen(true)
-	put(t, fra.system, "c", "own", 1)
-	put(t, fra.shop, "c", "after-own", 1)
-	tok.follows(t, "after-own", "own")
-	syd.holds(t, "fra", "after-own")
-	// What tok writes having seen that waits as well, though it has nothing to do with the system fabric.
-	put(t, tok.shop, "c", "after-after", 1)
-	if has(t, syd.shop, "c", "after-after") {
-		t.Fatal("an effect shows before its cause")
-	}
-	syd.deafen(false)
-	syd.follows(t, "after-own", "own")
-	syd.follows(t, "after-after", "own")
+		// What fra itself changed before.
+		syd.deafen(true)
+		put(t, fra.system, "c", "own", 1)
+		put(t, fra.shop, "c", "after-own", 1)
+		tok.follows(t, "after-own", "own")
+		syd.holds(t, "fra", "after-own")
+		// What tok writes having seen that waits as well, though it has nothing to do with the system fabric.
+		put(t, tok.shop, "c", "after-after", 1)
+		if has(t, syd.shop, "c", "after-after") {
+			t.Fatal("an effect shows before its cause")
+		}
+		syd.deafen(false)
+		syd.follows(t, "after-own", "own")
+		syd.follows(t, "after-after", "own")
 
-	// What fra had only heard of: a change made at syd, which tok does not hear of.
-	tok.deafen(true)
-	put(t, syd.system, "c", "heard", 1)
-	eventually(t, "the change at fra", func() bool { return has(t, fra.system, "c", "heard") })
-	put(t, fra.shop, "c", "after-heard", 1)
-	syd.follows(t, "after-heard", "heard")
-	tok.holds(t, "fra", "after-heard")
-	tok.deafen(false)
-	tok.follows(t, "after-heard", "heard")
-	same(t, fra.shop, syd.shop, tok.shop)
-	same(t, fra.system, syd.system, tok.system)
+		// What fra had only heard of: a change made at syd, which tok does not hear of.
+		tok.deafen(true)
+		put(t, syd.system, "c", "heard", 1)
+		eventually(t, "the change at fra", func() bool { return has(t, fra.system, "c", "heard") })
+		put(t, fra.shop, "c", "after-heard", 1)
+		syd.follows(t, "after-heard", "heard")
+		tok.holds(t, "fra", "after-heard")
+		tok.deafen(false)
+		tok.follows(t, "after-heard", "heard")
+		same(t, fra.shop, syd.shop, tok.shop)
+		same(t, fra.system, syd.system, tok.system)
+	})
 }
 
 func TestMarksAreMadeOnlyForChanges(t *testing.T) {
-	t.Parallel()
-	d := witnessPlanet(t, "fra", "syd", "tok")
-	for name, p := range d { // everybody has marked what there is
-		put(t, p.shop, "c", "first-"+name, 1)
-	}
-	same(t, d["fra"].system, d["syd"].system, d["tok"].system)
-	before := d["fra"].system.Seen()
-	for i := range int64(5) {
+	testnet.Run(t, func(t *testing.T) {
+		d := witnessPlanet(t, "fra", "syd", "tok")
+		for name, p := range d { // everybody has marked what there is
+			put(t, p.shop, "c", "first-"+name, 1)
+		}
+		same(t, d["fra"].system, d["syd"].system, d["tok"].system)
+		before := d["fra"].system.Seen()
+		for i := range int64(5) {
+			for name, p := range d {
+				put(t, p.shop, "c", "more-"+name, i)
+			}
+			same(t, d["fra"].shop, d["syd"].shop, d["tok"].shop)
+		}
 		for name, p := range d {
-			put(t, p.shop, "c", "more-"+name, i)
+			if now := p.system.Seen(); !now.Equal(before) {
+				t.Fatalf("the idle system fabric went on at %s from %s to %s", name, before, now)
+			}
 		}
-		same(t, d["fra"].shop, d["syd"].shop, d["tok"].shop)
-	}
-	for name, p := range d {
-		if now := p.system.Seen(); !now.Equal(before) {
-			t.Fatalf("the idle system fabric went on at %s from %s to %s", name, before, now)
-		}
-	}
 
-	put(t, d["syd"].system, "c", "change", 1)
-	changed := d["syd"].system.Seen()
-	for _, p := range d {
-		eventually(t, "the change", func() bool { return p.system.Seen().Dominates(changed) })
-	}
-	logs := func() (n uint64) {
+		put(t, d["syd"].system, "c", "change", 1)
+		changed := d["syd"].system.Seen()
 		for _, p := range d {
-			n += p.system.Status().Counters.Commits
+			eventually(t, "the change", func() bool { return p.system.Seen().Dominates(changed) })
 		}
-		return n
-	}
-	committed := logs()
-	for i := range int64(5) {
-		for name, p := range d {
-			put(t, p.shop, "c", "still-more-"+name, i)
+		logs := func() (n uint64) {
+			for _, p := range d {
+				n += p.system.Status().Counters.Commits
+			}
+			return n
 		}
-	}
-	if marks := logs() - committed; marks != 2 {
-		t.Fatalf("%d marks were made for one change that two locations had not made themselves", marks)
-	}
+		committed := logs()
+		for i := range int64(5) {
+			for name, p := range d {
+				put(t, p.shop, "c", "still-more-"+name, i)
+			}
+		}
+		if marks := logs() - committed; marks != 2 {
+			t.Fatalf("%d marks were made for one change that two locations had not made themselves", marks)
+		}
+	})
 }
 
 // A system fabric that takes no writes stops nobody else's.
 func TestCommitsGoOnWithoutTheirMark(t *testing.T) {
-	t.Parallel()
-	d := witnessPlanet(t, "fra", "syd")
-	fra, syd := d["fra"], d["syd"]
-	put(t, syd.system, "c", "change", 1)
-	eventually(t, "the change at fra", func() bool { return has(t, fra.system, "c", "change") })
-	fra.system.RefuseWrites("test", "for a test")
-	put(t, fra.shop, "c", "unmarked", 1)
-	if n := fra.shop.Status().Counters.Unmarked; n == 0 {
-		t.Fatal("a commit without its mark is not counted")
-	}
-	says := func() bool { return strings.Contains(strings.Join(fra.health().Reasons, " "), "users and permissions") }
-	if !says() {
-		t.Fatalf("health does not tell of it: %q", fra.health().Reasons)
-	}
-	eventually(t, "the document at syd", func() bool { return has(t, syd.shop, "c", "unmarked") })
-	fra.system.AllowWrites("test")
-	if says() {
-		t.Fatal("health still tells of it")
-	}
-	put(t, fra.shop, "c", "marked", 1)
-	if n := fra.shop.Status().Counters.Unmarked; n != 1 {
-		t.Fatalf("%d commits without their mark, want 1", n)
-	}
-	same(t, fra.shop, syd.shop)
+	testnet.Run(t, func(t *testing.T) {
+		d := witnessPlanet(t, "fra", "syd")
+		fra, syd := d["fra"], d["syd"]
+		put(t, syd.system, "c", "change", 1)
+		eventually(t, "the change at fra", func() bool { return has(t, fra.system, "c", "change") })
+		fra.system.RefuseWrites("test", "for a test")
+		put(t, fra.shop, "c", "unmarked", 1)
+		if n := fra.shop.Status().Counters.Unmarked; n == 0 {
+			t.Fatal("a commit without its mark is not counted")
+		}
+		says := func() bool { return strings.Contains(strings.Join(fra.health().Reasons, " "), "users and permissions") }
+		if !says() {
+			t.Fatalf("health does not tell of it: %q", fra.health().Reasons)
+		}
+		eventually(t, "the document at syd", func() bool { return has(t, syd.shop, "c", "unmarked") })
+		fra.system.AllowWrites("test")
+		if says() {
+			t.Fatal("health still tells of it")
+		}
+		put(t, fra.shop, "c", "marked", 1)
+		if n := fra.shop.Status().Counters.Unmarked; n != 1 {
+			t.Fatalf("%d commits without their mark, want 1", n)
+		}
+		same(t, fra.shop, syd.shop)
+	})
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/selvedge-db/selvedge/client"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/env/disk"
+	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/node"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -40,13 +41,13 @@ func (d operatedDisk) GetDiskUsage(string) (vfs.DiskUsage, error) {
 
 func newOperated(t *testing.T, configure func(*node.Config), machines ...string) *operated {
 	p := &operated{planet: newPlanet(t)}
-	hardware := p.fixture.Hardware
-	p.fixture.Hardware = func(c node.Config) (env.Env, disk.FS) {
+	hardware := p.Fixture.Hardware
+	p.Fixture.Hardware = func(c node.Config) (env.Env, disk.FS) {
 		e, fs := hardware(c)
 		return e, operatedDisk{fs, p, c.Machine.Set}
 	}
-	p.configure, p.fixture.ImbalanceDelay = configure, 200*time.Millisecond
-	p.add(machines...)
+	p.Configure, p.Fixture.ImbalanceDelay = configure, 200*time.Millisecond
+	p.Add(machines...)
 	return p
 }
 
@@ -55,14 +56,14 @@ func (p *operated) setFree(set string, bytes int64) {
 }
 
 func (p *operated) sets(machine string) client.Sets {
-	return client.Sets{Client: p.client(machine, "_system")}
+	return client.Sets{Client: p.Client(machine, "_system")}
 }
 
 // awaitReply waits until the reply has each text, or lacks it if it begins with "!".
 func (p *operated) awaitReply(machine, request string, texts ...string) {
 	p.Helper()
-	p.eventually(func() error {
-		reply, err := p.try(machine, "_system", request)
+	p.Eventually(func() error {
+		reply, err := p.Try(machine, "_system", request)
 		body := string(value.AppendJSON(nil, reply))
 		for _, text := range texts {
 			if part, absent := strings.CutPrefix(text, "!"); strings.Contains(body, part) == absent {
@@ -75,15 +76,15 @@ func (p *operated) awaitReply(machine, request string, texts ...string) {
 
 func (p *operated) wantRefusal(machine, request string, texts ...string) {
 	p.Helper()
-	_, err := p.try(machine, "_system", request)
-	p.wantError(err, texts...)
+	_, err := p.Try(machine, "_system", request)
+	p.WantError(err, texts...)
 }
 
 // awaitScopes waits until the set with an index has so many copies whose names begin with a prefix.
 func (p *operated) awaitScopes(set int, prefix string, count int) (found []client.SetScope) {
 	p.Helper()
 	sets := p.sets("fra/a1")
-	p.eventually(func() error {
+	p.Eventually(func() error {
 		list, err := sets.List(p.Context())
 		if err != nil {
 			return err
@@ -99,150 +100,154 @@ func (p *operated) awaitScopes(set int, prefix string, count int) (found []clien
 
 // fillShop creates a fabric of more than a megabyte in the first set, whose restart puts it on disk.
 func (p *operated) fillShop() {
-	p.call("fra/a1", "_system", `POST /database {"name": "shop"}`)
-	p.call("fra/a1", "shop", `POST /collection {"name": "c"}`)
+	p.Call("fra/a1", "_system", `POST /database {"name": "shop"}`)
+	p.Call("fra/a1", "shop", `POST /collection {"name": "c"}`)
 	for seed := range uint64(4) {
-		p.call("fra/a1", "shop", fmt.Sprintf(`POST /document/c {"text": "%x"}`, env.Bytes(env.Seeded(seed), 300<<10)))
+		p.Call("fra/a1", "shop", fmt.Sprintf(`POST /document/c {"text": "%x"}`, env.Bytes(env.Seeded(seed), 300<<10)))
 	}
-	p.stop("fra/a1")
-	p.start("fra/a1")
+	p.Stop("fra/a1")
+	p.Start("fra/a1")
 }
 
 func TestOperatorMoves(t *testing.T) {
-	t.Parallel()
-	p := newOperated(t, nil, "fra/a1")
-	p.fillShop()
-	p.wantRefusal("fra/a1", `POST /sets/b/fabrics {"fabric": "shop"}`, "one replica set")
-	p.add("fra/b1")
-	sets, shop := p.sets("fra/b1"), client.FabricMove{Fabric: "shop"}
-	p.wantRefusal("fra/b1", `POST /sets/x/fabrics {"fabric": "shop"}`, " 400 ", "a, b")
-	p.wantRefusal("fra/b1", `POST /sets/a/fabrics {"tenant": "other", "fabric": "shop"}`, " 404 ")
-	p.wantRefusal("fra/b1", `DELETE /sets/b/moves/shop?tenant=other`, " 404 ")
-	p.wantRefusal("fra/b1", `POST /sets/b/fabrics {"fabric": "_system"}`, "serves every fabric")
+	testnet.Run(t, func(t *testing.T) {
+		p := newOperated(t, nil, "fra/a1")
+		p.fillShop()
+		p.wantRefusal("fra/a1", `POST /sets/b/fabrics {"fabric": "shop"}`, "one replica set")
+		p.Add("fra/b1")
+		sets, shop := p.sets("fra/b1"), client.FabricMove{Fabric: "shop"}
+		p.wantRefusal("fra/b1", `POST /sets/x/fabrics {"fabric": "shop"}`, " 400 ", "a, b")
+		p.wantRefusal("fra/b1", `POST /sets/a/fabrics {"tenant": "other", "fabric": "shop"}`, " 404 ")
+		p.wantRefusal("fra/b1", `DELETE /sets/b/moves/shop?tenant=other`, " 404 ")
+		p.wantRefusal("fra/b1", `POST /sets/b/fabrics {"fabric": "_system"}`, "serves every fabric")
 
-	p.setFree("b", node.DefaultConfig().Limits.DiskReserve*3/2+p.awaitScopes(0, "shop", 1)[0].Bytes/2)
-	p.wantError(sets.Move(p.ctx(), shop, "b", nil), "stays in set a", "would need")
-	p.usage.Clear()
+		p.setFree("b", node.DefaultConfig().Limits.DiskReserve*3/2+p.awaitScopes(0, "shop", 1)[0].Bytes/2)
+		p.WantError(sets.Move(p.Ctx(), shop, "b", nil), "stays in set a", "would need")
+		p.usage.Clear()
 
-	// The cursor delays each handover.
-	p.call("fra/a1", "shop", `POST /cursor {"query": "FOR i IN 1..9 RETURN i", "batchSize": 1, "ttl": 120}`)
-	p.wantError(sets.Move(p.ctx(), shop, "b", func(s client.SetScope) {
-		if strings.Contains(s.Move.WaitsFor, "cursors") {
-			p.setFree("b", 0)
+		// The cursor delays each handover.
+		p.Call("fra/a1", "shop", `POST /cursor {"query": "FOR i IN 1..9 RETURN i", "batchSize": 1, "ttl": 120}`)
+		p.WantError(sets.Move(p.Ctx(), shop, "b", func(s client.SetScope) {
+			if strings.Contains(s.Move.WaitsFor, "cursors") {
+				p.setFree("b", 0)
+			}
+		}), "would need")
+		p.awaitScopes(1, "shop", 0)
+		p.usage.Clear()
+		for range 5 {
+			p.Call("fra/a1", "_system", `POST /sets/b/fabrics {"fabric": "shop"}`)
+			p.Must(sets.CancelMove(p.Ctx(), shop, "b"))
 		}
-	}), "would need")
-	p.awaitScopes(1, "shop", 0)
-	p.usage.Clear()
-	for range 5 {
-		p.call("fra/a1", "_system", `POST /sets/b/fabrics {"fabric": "shop"}`)
-		p.must(sets.CancelMove(p.ctx(), shop, "b"))
-	}
-	p.wantError(sets.Move(p.ctx(), shop, "b", func(client.SetScope) { p.must(sets.CancelMove(p.ctx(), shop, "b")) }), "was cancelled")
-	p.call("fra/b1", "_system", `POST /sets/b/fabrics {"fabric": "shop", "force": true}`)
-	p.must(sets.Move(p.ctx(), shop, "b", nil))
-	p.wantError(sets.CancelMove(p.ctx(), shop, "b"), "past its handover")
+		p.WantError(sets.Move(p.Ctx(), shop, "b", func(client.SetScope) { p.Must(sets.CancelMove(p.Ctx(), shop, "b")) }), "was cancelled")
+		p.Call("fra/b1", "_system", `POST /sets/b/fabrics {"fabric": "shop", "force": true}`)
+		p.Must(sets.Move(p.Ctx(), shop, "b", nil))
+		p.WantError(sets.CancelMove(p.Ctx(), shop, "b"), "past its handover")
 
-	p.call("fra/a1", "shop", `POST /cursor {"query": "FOR i IN 1..9 RETURN i", "batchSize": 1, "ttl": 120}`)
-	restart := sync.OnceFunc(func() { p.stop("fra/b1"); p.start("fra/b1") })
-	p.must(sets.Move(p.ctx(), shop, "a", func(client.SetScope) { restart() }))
-	if got := p.query("fra/b1", "shop", "RETURN LENGTH(c)"); got != "[4]" {
-		t.Fatal(got)
-	}
+		p.Call("fra/a1", "shop", `POST /cursor {"query": "FOR i IN 1..9 RETURN i", "batchSize": 1, "ttl": 120}`)
+		restart := sync.OnceFunc(func() { p.Stop("fra/b1"); p.Start("fra/b1") })
+		p.Must(sets.Move(p.Ctx(), shop, "a", func(client.SetScope) { restart() }))
+		if got := p.Query("fra/b1", "shop", "RETURN LENGTH(c)"); got != "[4]" {
+			t.Fatal(got)
+		}
+	})
 }
 
 func TestFirstSetAtItsReserveGrows(t *testing.T) {
-	t.Parallel()
-	p := newOperated(t, nil, "fra/a1")
-	p.fillShop()
-	p.usage.Store("a", vfs.DiskUsage{AvailBytes: 1 << 10, TotalBytes: 2 << 20})
-	p.awaitReply("fra/a1", "GET /mesh/self", "kept in reserve")
-	p.add("fra/b1")
-	p.awaitReply("fra/a1", "GET /mesh/self", "half of the disk")
-	p.awaitReply("fra/b1", "GET /health/ready", "!kept in reserve")
-	p.awaitReply("fra/a1", "GET /sets", `!"down"`)
-	p.must(p.sets("fra/a1").Drain(p.ctx(), "a", nil))
-	p.awaitScopes(0, "shop", 0)
-	p.call("fra/a1", "shop", `POST /document/c {}`)
-	p.wantRefusal("fra/a1", `POST /collection {"name": "c"}`, "kept in reserve")
-	p.wantRefusal("fra/a1", "DELETE /sets/a", "cannot be removed")
-	p.wantRefusal("fra/a1", "POST /sets/b/drain", "no set besides")
-	p.eventually(func() error {
-		p.query("fra/b1", "shop", "RETURN 1")
-		rates := field(p.call("fra/a1", "_system", "GET /mesh/history?span=minutes"), "figures", "queries")
-		if !strings.ContainsAny(string(value.AppendJSON(nil, rates)), "123456789") {
-			return errors.New("the history lacks the queries of set b")
-		}
-		return nil
+	testnet.Run(t, func(t *testing.T) {
+		p := newOperated(t, nil, "fra/a1")
+		p.fillShop()
+		p.usage.Store("a", vfs.DiskUsage{AvailBytes: 1 << 10, TotalBytes: 2 << 20})
+		p.awaitReply("fra/a1", "GET /mesh/self", "kept in reserve")
+		p.Add("fra/b1")
+		p.awaitReply("fra/a1", "GET /mesh/self", "half of the disk")
+		p.awaitReply("fra/b1", "GET /health/ready", "!kept in reserve")
+		p.awaitReply("fra/a1", "GET /sets", `!"down"`)
+		p.Must(p.sets("fra/a1").Drain(p.Ctx(), "a", nil))
+		p.awaitScopes(0, "shop", 0)
+		p.Call("fra/a1", "shop", `POST /document/c {}`)
+		p.wantRefusal("fra/a1", `POST /collection {"name": "c"}`, "kept in reserve")
+		p.wantRefusal("fra/a1", "DELETE /sets/a", "cannot be removed")
+		p.wantRefusal("fra/a1", "POST /sets/b/drain", "no set besides")
+		p.Eventually(func() error {
+			p.Query("fra/b1", "shop", "RETURN 1")
+			rates := field(p.Call("fra/a1", "_system", "GET /mesh/history?span=minutes"), "figures", "queries")
+			if !strings.ContainsAny(string(value.AppendJSON(nil, rates)), "123456789") {
+				return errors.New("the history lacks the queries of set b")
+			}
+			return nil
+		})
 	})
 }
 
 func TestMachineRequestsReachTheirSet(t *testing.T) {
-	t.Parallel()
-	p := newOperated(t, func(c *node.Config) { c.Machine.Name = "m" + c.Machine.Name[1:] }, "fra/a1", "fra/b1", "fra/b2")
-	p.call("fra/a1", "_system", `POST /database {"name": "shop"}`)
-	p.move("shop", "fra/b")
-	p.awaitReply("fra/a1", "GET /machines", `"set":"a"`, `"follower"`)
-	p.awaitReply("fra/a1", "GET /mesh/self", `"m2"`, "!address")
-	p.awaitReply("fra/a1", "GET /mesh/events", "set b: set b serves", "!set b: set a:")
-	p.wantRefusal("fra/a1", "POST /machines/m1/drain", "a or b", "--set")
-	p.wantRefusal("fra/a1", "DELETE /machines/m2?set=a", " 404 ")
-	p.wantRefusal("fra/a1", `POST /machines/m1/fabrics?set=a {"fabric": "shop"}`, "set b serves shop")
-	p.awaitReply("fra/a1", `POST /machines/m2/fabrics {"fabric": "shop"}`)
-	machines := client.Machines{Client: p.client("fra/a1", "_system"), Set: "b"}
-	if owner, err := machines.Drain(p.ctx(), "m1"); err != nil || owner != "m2" {
-		t.Fatal(owner, err)
-	}
-	p.must(machines.Remove(p.ctx(), "m1"))
-	p.must(machines.Add(p.ctx(), p.find("fra/b1")[0].config.Machine.Listen))
+	testnet.Run(t, func(t *testing.T) {
+		p := newOperated(t, func(c *node.Config) { c.Machine.Name = "m" + c.Machine.Name[1:] }, "fra/a1", "fra/b1", "fra/b2")
+		p.Call("fra/a1", "_system", `POST /database {"name": "shop"}`)
+		p.Move("shop", "fra/b")
+		p.awaitReply("fra/a1", "GET /machines", `"set":"a"`, `"follower"`)
+		p.awaitReply("fra/a1", "GET /mesh/self", `"m2"`, "!address")
+		p.awaitReply("fra/a1", "GET /mesh/events", "set b: set b serves", "!set b: set a:")
+		p.wantRefusal("fra/a1", "POST /machines/m1/drain", "a or b", "--set")
+		p.wantRefusal("fra/a1", "DELETE /machines/m2?set=a", " 404 ")
+		p.wantRefusal("fra/a1", `POST /machines/m1/fabrics?set=a {"fabric": "shop"}`, "set b serves shop")
+		p.awaitReply("fra/a1", `POST /machines/m2/fabrics {"fabric": "shop"}`)
+		machines := client.Machines{Client: p.Client("fra/a1", "_system"), Set: "b"}
+		if owner, err := machines.Drain(p.Ctx(), "m1"); err != nil || owner != "m2" {
+			t.Fatal(owner, err)
+		}
+		p.Must(machines.Remove(p.Ctx(), "m1"))
+		p.Must(machines.Add(p.Ctx(), p.Find("fra/b1")[0].Config.Machine.Listen))
 
-	p.stop("fra/a1")
-	p.awaitReply("fra/b2", "GET /sets", `"state":"down","url":"`+p.url("fra/a1"), `"state":"up"`)
-	p.awaitReply("fra/b2", "GET /health/ready", "set a does not answer", "passive copy is cut off")
+		p.Stop("fra/a1")
+		p.awaitReply("fra/b2", "GET /sets", `"state":"down","url":"`+p.URL("fra/a1"), `"state":"up"`)
+		p.awaitReply("fra/b2", "GET /health/ready", "set a does not answer", "passive copy is cut off")
+	})
 }
 
 func TestDrainAndRemoveSet(t *testing.T) {
-	t.Parallel()
-	p := newOperated(t, func(c *node.Config) { c.Machine.Balance = true }, "fra/a1")
-	p.call("fra/a1", "_system", `POST /collection {"name": "c", "placement": {"shardBy": "_key", "shards": 4}}`)
-	p.call("fra/a1", "_system", `POST /document/c [{"_key": "a"}, {"_key": "b"}, {"_key": "c"}, {"_key": "d"}, {"_key": "e"}]`)
-	p.add("fra/b1", "fra/b2")
-	shard := p.awaitScopes(1, "_system.", 2)[0].Fabric // by the balancer
-	p.awaitReply("fra/b1", "GET /sets/moves/plan", `"result":[]`)
-	sets := p.sets("fra/a1")
-	p.wantError(sets.Remove(p.ctx(), "b"), "machine drain --set b")
+	testnet.Run(t, func(t *testing.T) {
+		p := newOperated(t, func(c *node.Config) { c.Machine.Balance = true }, "fra/a1")
+		p.Call("fra/a1", "_system", `POST /collection {"name": "c", "placement": {"shardBy": "_key", "shards": 4}}`)
+		p.Call("fra/a1", "_system", `POST /document/c [{"_key": "a"}, {"_key": "b"}, {"_key": "c"}, {"_key": "d"}, {"_key": "e"}]`)
+		p.Add("fra/b1", "fra/b2")
+		shard := p.awaitScopes(1, "_system.", 2)[0].Fabric // by the balancer
+		p.awaitReply("fra/b1", "GET /sets/moves/plan", `"result":[]`)
+		sets := p.sets("fra/a1")
+		p.WantError(sets.Remove(p.Ctx(), "b"), "machine drain --set b")
 
-	p.setFree("a", 10<<30)
-	p.wantError(sets.Drain(p.ctx(), "b", func(left client.DrainProgress) {
-		if strings.Contains(left.WaitsFor, "fifth of its disk") {
-			p.wantError(sets.Remove(p.ctx(), "b"), "still has", shard)
-			p.must(sets.Undrain(p.ctx(), "b"))
-		}
-	}), "ended the drain")
-	p.call("fra/b1", "_system", "POST /sets/b/drain")
-	p.call("fra/a1", "_system", `POST /database {"name": "late"}`)
-	p.wantRefusal("fra/a1", `POST /sets/b/fabrics {"fabric": "late"}`, "is draining")
-	p.stop("")
-	p.usage.Clear()
-	p.start("fra/a1")
-	p.awaitReply("fra/a1", "GET /sets", `"state":"down"`, shard)
-	p.wantError(sets.Remove(p.ctx(), "b"), "still has")
-	p.start("fra/b")
-	p.eventually(func() error { return sets.Remove(p.Context(), "b") })
-	for _, m := range p.find("fra/b") {
-		select {
-		case err := <-m.running.Failed():
-			if p.wantError(err, "set was removed"); !errors.Is(err, node.ErrLeft) {
-				t.Error(err)
+		p.setFree("a", 10<<30)
+		p.WantError(sets.Drain(p.Ctx(), "b", func(left client.DrainProgress) {
+			if strings.Contains(left.WaitsFor, "fifth of its disk") {
+				p.WantError(sets.Remove(p.Ctx(), "b"), "still has", shard)
+				p.Must(sets.Undrain(p.Ctx(), "b"))
 			}
-		case <-p.ctx().Done():
-			t.Fatal(m.name, "goes on")
+		}), "ended the drain")
+		p.Call("fra/b1", "_system", "POST /sets/b/drain")
+		p.Call("fra/a1", "_system", `POST /database {"name": "late"}`)
+		p.wantRefusal("fra/a1", `POST /sets/b/fabrics {"fabric": "late"}`, "is draining")
+		p.Stop("")
+		p.usage.Clear()
+		p.Start("fra/a1")
+		p.awaitReply("fra/a1", "GET /sets", `"state":"down"`, shard)
+		p.WantError(sets.Remove(p.Ctx(), "b"), "still has")
+		p.Start("fra/b")
+		p.Eventually(func() error { return sets.Remove(p.Context(), "b") })
+		for _, m := range p.Find("fra/b") {
+			select {
+			case err := <-m.Running.Failed():
+				if p.WantError(err, "set was removed"); !errors.Is(err, node.ErrLeft) {
+					t.Error(err)
+				}
+			case <-p.Ctx().Done():
+				t.Fatal(m.Name, "goes on")
+			}
+			_ = m.Running.Close(context.Background()) // it has failed
+			m.Running = nil
 		}
-		_ = m.running.Close(context.Background()) // it has failed
-		m.running = nil
-	}
-	p.wantError(p.tryStart("fra/b"), "set was removed")
-	p.awaitReply("fra/a1", "GET /sets", `!"name":"b"`)
-	if got := p.query("fra/a1", "_system", "RETURN LENGTH(c)"); got != "[5]" {
-		t.Fatal(got)
-	}
+		p.WantError(p.TryStart("fra/b"), "set was removed")
+		p.awaitReply("fra/a1", "GET /sets", `!"name":"b"`)
+		if got := p.Query("fra/a1", "_system", "RETURN LENGTH(c)"); got != "[5]" {
+			t.Fatal(got)
+		}
+	})
 }

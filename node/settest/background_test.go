@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/client"
+	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -29,9 +30,9 @@ func (s *busyShop) send(format string, arguments ...any) (reply value.Value) {
 	s.Helper()
 	n := int(s.requests.Add(1))
 	header := fmt.Sprint("Idempotency-Key: ", n)
-	s.eventually(func() (err error) {
+	s.Eventually(func() (err error) {
 		n++
-		reply, err = s.try(s.machines[n%len(s.machines)], "shop", fmt.Sprintf(format, arguments...), header)
+		reply, err = s.Try(s.machines[n%len(s.machines)], "shop", fmt.Sprintf(format, arguments...), header)
 		return err
 	})
 	return reply
@@ -39,7 +40,7 @@ func (s *busyShop) send(format string, arguments ...any) (reply value.Value) {
 
 func (s *busyShop) await(query string, want ...any) {
 	s.Helper()
-	s.eventually(func() error {
+	s.Eventually(func() error {
 		if got := field(s.send(`POST /cursor {"query": %q}`, query), "result").Items(); fmt.Sprint(got) != "["+strings.TrimSpace(fmt.Sprintln(want...))+"]" {
 			return fmt.Errorf("%s: %v, want %v", query, got, want)
 		}
@@ -49,21 +50,21 @@ func (s *busyShop) await(query string, want ...any) {
 
 // loseAWrite creates the fabric with a second location, which leaves it after a conflict.
 func (s *busyShop) loseAWrite() (conflicts string) {
-	s.call("fra/a1", "_system", `POST /database {"name": "shop"}`)
-	s.call("fra/a1", "shop", `POST /collection {"name": "contested"}`)
-	s.eventually(func() error {
-		_, err := s.try("syd/a1", "shop", `POST /document/contested?overwriteMode=replace {"_key": "k"}`, "Selvedge-Durability: 2")
+	s.Call("fra/a1", "_system", `POST /database {"name": "shop"}`)
+	s.Call("fra/a1", "shop", `POST /collection {"name": "contested"}`)
+	s.Eventually(func() error {
+		_, err := s.Try("syd/a1", "shop", `POST /document/contested?overwriteMode=replace {"_key": "k"}`, "Selvedge-Durability: 2")
 		return err
 	})
-	s.eventually(func() error { // until it has its copy, syd forwards its writes
-		defer s.cut("fra", "syd")()
-		_, err := s.try("syd/a1", "shop", `PATCH /document/contested/k {"by": "syd"}`, "Selvedge-Deadline: 1s")
-		s.call("fra/a1", "shop", fmt.Sprintf(`PATCH /document/contested/k {"by": %d}`, s.requests.Add(1)))
+	s.Eventually(func() error { // until it has its copy, syd forwards its writes
+		defer s.Cut("fra", "syd")()
+		_, err := s.Try("syd/a1", "shop", `PATCH /document/contested/k {"by": "syd"}`, "Selvedge-Deadline: 1s")
+		s.Call("fra/a1", "shop", fmt.Sprintf(`PATCH /document/contested/k {"by": %d}`, s.requests.Add(1)))
 		return err
 	})
-	s.eventually(func() error {
-		_, err := s.try("fra/a1", "_system", `PUT /database/locations/shop {"locations": ["fra"]}`)
-		if conflicts = field(s.call("fra/a1", "shop", "GET /conflicts"), "result").String(); conflicts == "[]" {
+	s.Eventually(func() error {
+		_, err := s.Try("fra/a1", "_system", `PUT /database/locations/shop {"locations": ["fra"]}`)
+		if conflicts = field(s.Call("fra/a1", "shop", "GET /conflicts"), "result").String(); conflicts == "[]" {
 			return fmt.Errorf("no conflict: %v", err)
 		}
 		return err
@@ -153,9 +154,9 @@ type busyFeed struct {
 
 func (f *busyFeed) catchUp(s *busyShop) {
 	defer f.feed.Close()
-	s.eventually(func() error {
+	s.Eventually(func() error {
 		for want := int(s.rounds.Load()); len(f.keys) < want; {
-			message, err := f.feed.Next(s.ctx())
+			message, err := f.feed.Next(s.Ctx())
 			if err != nil {
 				return err
 			}
@@ -177,7 +178,7 @@ func (s *busyShop) moveWithCrashes(between func()) {
 			var crashed atomic.Bool
 			hook := func(_, step string) bool { return step == crashAt && !crashed.Swap(true) }
 			s.onStep.Store(&hook)
-			s.move(scope, map[string]string{"a": "fra/b", "b": "fra/a"}[s.setOf("fra", scope)])
+			s.Move(scope, map[string]string{"a": "fra/b", "b": "fra/a"}[s.SetOf("fra", scope)])
 			if crashed.Load() != (crashAt != "") {
 				s.Fatalf("%s has moved without the step %s", scope, crashAt)
 			}
@@ -189,56 +190,57 @@ func (s *busyShop) moveWithCrashes(between func()) {
 }
 
 func TestBackgroundWorkIsExactThroughMovesAndCrashes(t *testing.T) {
-	t.Parallel()
-	s := &busyShop{planet: newPlanet(t, "fra/a1", "syd/a1"), machines: []string{"fra/a1", "fra/b1"}}
-	conflicts := s.loseAWrite()
-	s.add("fra/b1")
-	s.send(`POST /collection {"name": "ticks"}`)
-	var consumers []*busyConsumer
-	var feeds []*busyFeed
-	for _, kind := range busyKinds {
-		s.declare(kind)
-		for _, name := range busySubscriptions(kind) {
-			consumers = append(consumers, &busyConsumer{"/streams/" + kind + "Events/subscriptions/" + name, map[int64]bool{}, map[int64]bool{}})
+	testnet.Run(t, func(t *testing.T) {
+		s := &busyShop{planet: newPlanet(t, "fra/a1", "syd/a1"), machines: []string{"fra/a1", "fra/b1"}}
+		conflicts := s.loseAWrite()
+		s.Add("fra/b1")
+		s.send(`POST /collection {"name": "ticks"}`)
+		var consumers []*busyConsumer
+		var feeds []*busyFeed
+		for _, kind := range busyKinds {
+			s.declare(kind)
+			for _, name := range busySubscriptions(kind) {
+				consumers = append(consumers, &busyConsumer{"/streams/" + kind + "Events/subscriptions/" + name, map[int64]bool{}, map[int64]bool{}})
+			}
+			feed := s.Client("fra/b1", "shop").Changes(client.FeedConfig{Collection: kind + "Rows"})
+			s.Must(feed.Open(s.Ctx()))
+			feeds = append(feeds, &busyFeed{feed: feed})
 		}
-		feed := s.client("fra/b1", "shop").Changes(client.FeedConfig{Collection: kind + "Rows"})
-		s.must(feed.Open(s.ctx()))
-		feeds = append(feeds, &busyFeed{feed: feed})
-	}
-	s.send(`PUT /functions/tick {"strict": true, "schedule": "every 1s", "code": "export default (e, db) => { db.insert('ticks', e.value) }"}`)
-	s.move("shop.s2of2", "fra/b")
-	read := func() {
-		for _, c := range consumers {
-			c.pull(s)
+		s.send(`PUT /functions/tick {"strict": true, "schedule": "every 1s", "code": "export default (e, db) => { db.insert('ticks', e.value) }"}`)
+		s.Move("shop.s2of2", "fra/b")
+		read := func() {
+			for _, c := range consumers {
+				c.pull(s)
+			}
+			for _, f := range feeds {
+				f.catchUp(s)
+			}
 		}
-		for _, f := range feeds {
-			f.catchUp(s)
-		}
-	}
-	stop := s.load()
-	s.moveWithCrashes(read)
-	stop()
+		stop := s.load()
+		s.moveWithCrashes(read)
+		stop()
 
-	n := s.rounds.Load()
-	s.eventually(func() error {
-		read()
-		if i := slices.IndexFunc(consumers, func(c *busyConsumer) bool { return len(c.acked) != int(n) }); i >= 0 {
-			return fmt.Errorf("%s has delivered %d of %d", consumers[i].path, len(consumers[i].acked), n)
+		n := s.rounds.Load()
+		s.Eventually(func() error {
+			read()
+			if i := slices.IndexFunc(consumers, func(c *busyConsumer) bool { return len(c.acked) != int(n) }); i >= 0 {
+				return fmt.Errorf("%s has delivered %d of %d", consumers[i].path, len(consumers[i].acked), n)
+			}
+			return nil
+		})
+		for _, kind := range busyKinds {
+			for _, collection := range []string{"Rows", "Effects", "View", "Total"} {
+				s.await("RETURN SUM(FOR d IN "+kind+collection+" RETURN d.n)", n*(n+1)/2)
+			}
+			if got := field(s.send("GET /streams/%sEvents/messages?after=earliest&limit=1000", kind), "result").Len(); got != min(int(n), 1000) {
+				t.Errorf("stream %s has %d of %d messages", kind, got, n)
+			}
 		}
-		return nil
+		if got := field(s.send("GET /conflicts"), "result").String(); got != conflicts {
+			t.Errorf("conflicts %s, want %s", got, conflicts)
+		}
+		s.checkSchedule()
 	})
-	for _, kind := range busyKinds {
-		for _, collection := range []string{"Rows", "Effects", "View", "Total"} {
-			s.await("RETURN SUM(FOR d IN "+kind+collection+" RETURN d.n)", n*(n+1)/2)
-		}
-		if got := field(s.send("GET /streams/%sEvents/messages?after=earliest&limit=1000", kind), "result").Len(); got != min(int(n), 1000) {
-			t.Errorf("stream %s has %d of %d messages", kind, got, n)
-		}
-	}
-	if got := field(s.send("GET /conflicts"), "result").String(); got != conflicts {
-		t.Errorf("conflicts %s, want %s", got, conflicts)
-	}
-	s.checkSchedule()
 }
 
 // checkSchedule wants one call for each event, also after the last move, while set b has a passive copy.

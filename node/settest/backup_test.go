@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
@@ -16,6 +15,7 @@ import (
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/client"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/node"
 	"github.com/selvedge-db/selvedge/node/backup"
 	"github.com/selvedge-db/selvedge/node/backup/s3"
@@ -56,46 +56,46 @@ type backupPlanet struct{ *planet }
 // create makes a fabric with one row in the collection c.
 func (p backupPlanet) create(fabric, set string) {
 	p.Helper()
-	p.call("fra/a1", "_system", `POST /database {"name": "`+fabric+`"}`)
-	p.move(fabric, "fra/"+set)
-	p.call("fra/a1", fabric, `POST /collection {"name": "c"}`)
-	p.call("fra/a1", fabric, `POST /document/c {}`)
+	p.Call("fra/a1", "_system", `POST /database {"name": "`+fabric+`"}`)
+	p.Move(fabric, "fra/"+set)
+	p.Call("fra/a1", fabric, `POST /collection {"name": "c"}`)
+	p.Call("fra/a1", fabric, `POST /document/c {}`)
 }
 
 // addPeople gives shop a region in a set, with two data subjects.
 func (p backupPlanet) addPeople(set string) {
 	p.Helper()
-	p.call("fra/a1", "shop", `POST /regions {"name": "eu", "locations": ["fra"]}`)
-	p.call("fra/a1", "shop", `POST /collection {"name": "people", "placement": {"by": "region"}}`)
-	p.move("shop.eu", "fra/"+set)
-	p.call("fra/a1", "shop", `POST /document/people [{"_key": "eu:ana", "region": "eu"}, {"_key": "eu:bob", "region": "eu"}]`)
+	p.Call("fra/a1", "shop", `POST /regions {"name": "eu", "locations": ["fra"]}`)
+	p.Call("fra/a1", "shop", `POST /collection {"name": "people", "placement": {"by": "region"}}`)
+	p.Move("shop.eu", "fra/"+set)
+	p.Call("fra/a1", "shop", `POST /document/people [{"_key": "eu:ana", "region": "eu"}, {"_key": "eu:bob", "region": "eu"}]`)
 }
 
 func (p backupPlanet) backUp(machine string) string {
 	p.Helper()
 	folder := filepath.Join(p.TempDir(), "backup")
-	p.eventually(func() error { return p.client(machine, "_system").Backup(p.ctx(), folder) })
+	p.Eventually(func() error { return p.Client(machine, "_system").Backup(p.Ctx(), folder) })
 	return folder
 }
 
 // restore stops a location, or its set r.Set, and gives the machines restored folders.
 func (p backupPlanet) restore(location string, r node.Restorer) {
 	p.Helper()
-	p.stop(location + "/" + r.Set)
-	machines := p.find(location + "/" + r.Set)
-	r.Data, r.Encryption = p.TempDir(), machines[0].config.Encryption
+	p.Stop(location + "/" + r.Set)
+	machines := p.Find(location + "/" + r.Set)
+	r.Data, r.Encryption = p.TempDir(), machines[0].Config.Encryption
 	r.OnMissing = func(_, name string) { p.Errorf("%s is reported as missing", name) }
-	_, err := r.Run(p.ctx())
-	p.must(err)
+	_, err := r.Run(p.Ctx())
+	p.Must(err)
 	for _, m := range machines {
-		m.config.Mesh.Create, m.config.Mesh.Join = false, nil
-		for _, first := range p.find("") {
-			if first.config.Machine.Name == "a1" {
-				m.config.Mesh.Join = append(m.config.Mesh.Join, first.config.Mesh.Listen)
+		m.Config.Mesh.Create, m.Config.Mesh.Join = false, nil
+		for _, first := range p.Find("") {
+			if first.Config.Machine.Name == "a1" {
+				m.Config.Mesh.Join = append(m.Config.Mesh.Join, first.Config.Mesh.Listen)
 			}
 		}
-		if m.config.Data = r.Data; r.Set == "" {
-			m.config.Data = filepath.Join(r.Data, m.config.Machine.Set)
+		if m.Config.Data = r.Data; r.Set == "" {
+			m.Config.Data = filepath.Join(r.Data, m.Config.Machine.Set)
 		}
 	}
 }
@@ -103,15 +103,15 @@ func (p backupPlanet) restore(location string, r node.Restorer) {
 // wantRows waits until each machine is ready and counts that many rows.
 func (p backupPlanet) wantRows(fabric, collection string, want int64) {
 	p.Helper()
-	for _, m := range p.find("") {
-		p.eventually(func() error {
-			endpoint := strings.TrimSuffix(m.config.Location.Name+"."+m.config.Machine.Set, ".a")
-			if health := p.fixture.Owner(endpoint).Health(); !health.Ready {
-				return fmt.Errorf("%s: %v", m.name, health.Reasons)
+	for _, m := range p.Find("") {
+		p.Eventually(func() error {
+			endpoint := strings.TrimSuffix(m.Config.Location.Name+"."+m.Config.Machine.Set, ".a")
+			if health := p.Fixture.Owner(endpoint).Health(); !health.Ready {
+				return fmt.Errorf("%s: %v", m.Name, health.Reasons)
 			}
-			reply, err := p.try(m.name, fabric, `POST /cursor {"query": "FOR d IN `+collection+` RETURN 1"}`, "Selvedge-Deadline: 2s")
+			reply, err := p.Try(m.Name, fabric, `POST /cursor {"query": "FOR d IN `+collection+` RETURN 1"}`, "Selvedge-Deadline: 2s")
 			if got := int64(len(field(reply, "result").Items())); err == nil && got != want {
-				err = fmt.Errorf("%s of %s has %d rows at %s, want %d", collection, fabric, got, m.name, want)
+				err = fmt.Errorf("%s of %s has %d rows at %s, want %d", collection, fabric, got, m.Name, want)
 			}
 			return err
 		})
@@ -123,80 +123,82 @@ func (p backupPlanet) wantOneServer(fabric string, rows int64) {
 	p.Helper()
 	p.wantRows(fabric, "c", rows)
 	for _, machine := range []string{"fra/a1", "fra/b1"} {
-		p.call(machine, fabric, `POST /document/c {}`)
+		p.Call(machine, fabric, `POST /document/c {}`)
 	}
 	p.wantRows(fabric, "c", rows+2)
 }
 
 func (p backupPlanet) wantIsolated(r node.Restorer, scope, collection string, want int64) {
 	p.Helper()
-	r.Data, r.Encryption = p.TempDir(), p.find("")[0].config.Encryption
-	isolated, err := r.OpenIsolated(p.ctx(), tenant, scope)
-	p.must(err)
-	defer func() { p.must(isolated.Close(p.ctx())) }()
+	r.Data, r.Encryption = p.TempDir(), p.Find("")[0].Config.Encryption
+	isolated, err := r.OpenIsolated(p.Ctx(), tenant, scope)
+	p.Must(err)
+	defer func() { p.Must(isolated.Close(p.Ctx())) }()
 	fabric, name := region.SplitFabric(scope)
 	c, err := client.New(client.Config{URL: isolated.URL(), HTTP: isolated.HTTP, Fabric: fabric})
-	p.must(err)
-	if got, err := c.InRegion(name).Count(p.ctx(), collection); err != nil || got != want {
+	p.Must(err)
+	if got, err := c.InRegion(name).Count(p.Ctx(), collection); err != nil || got != want {
 		p.Fatalf("the isolated copy of %s has %d rows, want %d: %v", scope, got, want, err)
 	}
 }
 
 func TestEncryptedFolderHasAllSets(t *testing.T) {
-	t.Parallel()
-	p, encryption := backupPlanet{newPlanet(t)}, node.EncryptionConfig{Key: node.NewEncryptionKey()}
-	p.configure = func(c *node.Config) { c.Encryption = encryption }
-	p.add("fra/a1", "fra/b1")
-	p.create("shop", "a")
-	p.addPeople("b")
-	r := node.Restorer{Backup: p.backUp("fra/b1"), Alone: true, Erasures: map[node.RegionName][]string{{Tenant: tenant, Fabric: "shop", Region: "eu"}: {region.RecordKey("eu:ana")}}}
-	if sample, err := os.ReadFile(filepath.Join(r.Backup, "SELVEDGE-SETS")); string(sample) != `{"version":1,"sets":["a","b"]}` {
-		t.Fatal(string(sample), err)
-	}
-	p.wantError(p.fixture.Owner("fra").Backup(p.ctx(), r.Backup), "exists already")
-	if report, err := node.Verify(p.ctx(), r.Backup, encryption, nil); err != nil || report.Err() != nil || !report.Clean {
-		t.Fatal(report, err)
-	}
-	p.stop("fra/b")
-	p.wantError(p.fixture.Owner("fra").Backup(p.ctx(), r.Backup+"2"), "set b cannot be backed up")
-	p.wantIsolated(r, "shop.eu", "people", 1)
+	testnet.Run(t, func(t *testing.T) {
+		p, encryption := backupPlanet{newPlanet(t)}, node.EncryptionConfig{Key: node.NewEncryptionKey()}
+		p.Configure = func(c *node.Config) { c.Encryption = encryption }
+		p.Add("fra/a1", "fra/b1")
+		p.create("shop", "a")
+		p.addPeople("b")
+		r := node.Restorer{Backup: p.backUp("fra/b1"), Alone: true, Erasures: map[node.RegionName][]string{{Tenant: tenant, Fabric: "shop", Region: "eu"}: {region.RecordKey("eu:ana")}}}
+		if sample, err := os.ReadFile(filepath.Join(r.Backup, "SELVEDGE-SETS")); string(sample) != `{"version":1,"sets":["a","b"]}` {
+			t.Fatal(string(sample), err)
+		}
+		p.WantError(p.Fixture.Owner("fra").Backup(p.Ctx(), r.Backup), "exists already")
+		if report, err := node.Verify(p.Ctx(), r.Backup, encryption, nil); err != nil || report.Err() != nil || !report.Clean {
+			t.Fatal(report, err)
+		}
+		p.Stop("fra/b")
+		p.WantError(p.Fixture.Owner("fra").Backup(p.Ctx(), r.Backup+"2"), "set b cannot be backed up")
+		p.wantIsolated(r, "shop.eu", "people", 1)
 
-	p.restore("fra", r)
-	single := p.find("fra/a1")[0].config
-	single.Machine = node.DefaultConfig().Machine
-	_, err := node.Start(p.ctx(), single)
-	p.wantError(err, "machine.name", "one replica set of several")
-	p.start("fra/a")
-	_, err = p.try("fra/a1", "shop", "GET /collection", "Selvedge-Deadline: 100ms")
-	if err == nil || strings.Contains(err.Error(), " 404 ") {
-		t.Fatalf("a fabric that another set may have must wait: %v", err)
-	}
-	p.start("fra/b")
-	p.wantOneServer("shop", 1)
-	p.add("fra/b2")
-	p.wantRows("shop", "people", 1)
-	p.move("shop", "fra/b")
-	p.wantIsolated(node.Restorer{Backup: p.backUp("fra/b2")}, "shop", "c", 3)
+		p.restore("fra", r)
+		single := p.Find("fra/a1")[0].Config
+		single.Machine = node.DefaultConfig().Machine
+		_, err := node.Start(p.Ctx(), single)
+		p.WantError(err, "machine.name", "one replica set of several")
+		p.Start("fra/a")
+		_, err = p.Try("fra/a1", "shop", "GET /collection", "Selvedge-Deadline: 100ms")
+		if err == nil || strings.Contains(err.Error(), " 404 ") {
+			t.Fatalf("a fabric that another set may have must wait: %v", err)
+		}
+		p.Start("fra/b")
+		p.wantOneServer("shop", 1)
+		p.Add("fra/b2")
+		p.wantRows("shop", "people", 1)
+		p.Move("shop", "fra/b")
+		p.wantIsolated(node.Restorer{Backup: p.backUp("fra/b2")}, "shop", "c", 3)
 
-	p.must(os.RemoveAll(filepath.Join(r.Backup, "b")))
-	_, err = node.Verify(p.ctx(), r.Backup, encryption, nil)
-	p.wantError(err, "lacks set b")
-	p.wantError(node.Restore(p.ctx(), r.Backup, t.TempDir(), true, encryption), "lacks set b")
-	_, err = node.Restorer{Backup: filepath.Join(r.Backup, "a"), Set: "b", Data: t.TempDir(), Encryption: encryption}.Run(p.ctx())
-	p.wantError(err, "that of set a")
+		p.Must(os.RemoveAll(filepath.Join(r.Backup, "b")))
+		_, err = node.Verify(p.Ctx(), r.Backup, encryption, nil)
+		p.WantError(err, "lacks set b")
+		p.WantError(node.Restore(p.Ctx(), r.Backup, t.TempDir(), true, encryption), "lacks set b")
+		_, err = node.Restorer{Backup: filepath.Join(r.Backup, "a"), Set: "b", Data: t.TempDir(), Encryption: encryption}.Run(p.Ctx())
+		p.WantError(err, "that of set a")
+	})
 }
 
 // newBucketPlanet returns a planet with a continuous backup.
 func newBucketPlanet(t *testing.T, bucket http.Handler) backupPlanet {
-	server := httptest.NewServer(bucket)
+	server := testnet.NewServer(t, bucket)
 	t.Cleanup(server.Close)
 	p, keys := backupPlanet{newPlanet(t)}, node.EncryptionConfig{Key: node.NewEncryptionKey()}
-	p.configure = func(c *node.Config) {
+	p.Configure = func(c *node.Config) {
 		c.Backup.To = "s3://backups"
 		c.Backup.ObjectStore = node.ObjectStoreConfig{Keys: keys, S3: s3.Config{Endpoint: server.URL, Region: "here", AccessKey: "id", SecretKey: "secret"}}
+		p.Fixture.Connect(&c.Backup.ObjectStore, p.Network.Host(testnet.Client))
 	}
-	p.add("fra/a1", "fra/b1")
-	p.eventually(func() error { return p.fixture.Owner("fra").Backup(p.ctx(), "s3://backups") })
+	p.Add("fra/a1", "fra/b1")
+	p.Eventually(func() error { return p.Fixture.Owner("fra").Backup(p.Ctx(), "s3://backups") })
 	return p
 }
 
@@ -208,191 +210,195 @@ func backupInstant() *time.Time {
 }
 
 func TestSetsAreRestoredToAnyStepOfAMove(t *testing.T) {
-	t.Parallel()
-	bucket, times := new(backupBucket), new(sync.Map)
-	p := newBucketPlanet(t, bucket)
-	times.Store("uncreated", backupInstant())
-	p.create("shop", "a")
-	p.addPeople("a")
-	hook := func(_, step string) bool {
-		times.LoadOrStore(step, backupInstant())
-		return false
-	}
-	p.onStep.Store(&hook)
-	p.move("shop", "fra/b")
-	times.Store("listed", backupInstant())
-	p.move("shop.eu", "fra/b")
-	p.call("fra/b1", "shop", `POST /regions/eu/erasures {"subject": "eu:ana"}`)
-	p.wantRows("shop", "people", 1)
-	p.stop("")
-	for _, m := range p.find("") {
-		m.config.Backup.To = ""
-	}
-	repository, release, err := p.find("")[0].config.Backup.ObjectStore.OpenRepository(p.ctx(), "s3://backups", "", node.EncryptionConfig{})
-	p.must(err)
-	defer release()
-	at := func(set, step string) node.Restorer {
-		r := node.Restorer{Set: set, Alone: true}
-		instant, _ := times.Load(step)
-		p.must(r.UseRepository(p.ctx(), repository, backup.Point{Time: instant.(*time.Time)}))
-		return r
-	}
-	p.wantIsolated(at("", "applied"), "shop", "c", 1)
-	for _, steps := range [][2]string{{"copying", "copying"}, {"applied", "applied"}, {"copying", "listed"}, {"handed-over", "uncreated"}} {
-		if t.Log(steps); steps[0] == steps[1] {
-			p.restore("fra", at("", steps[0]))
-		} else {
-			p.restore("fra", at("a", steps[0]))
-			p.restore("fra", at("b", steps[1]))
+	testnet.Run(t, func(t *testing.T) {
+		bucket, times := new(backupBucket), new(sync.Map)
+		p := newBucketPlanet(t, bucket)
+		times.Store("uncreated", backupInstant())
+		p.create("shop", "a")
+		p.addPeople("a")
+		hook := func(_, step string) bool {
+			times.LoadOrStore(step, backupInstant())
+			return false
 		}
-		p.start("")
-		p.wantOneServer("shop", 1)
-		p.wantRows("shop", "people", 1) // only the history of set b has the erasure
-	}
-	histories, err := node.SetRepositories(p.ctx(), repository)
-	p.must(err)
-	p.must(node.CheckSetHistories(p.ctx(), histories))
-	delete(histories, "b")
-	p.wantError(node.CheckSetHistories(p.ctx(), histories), "lacks set b")
-	for name := range bucket.objects.Range {
-		if strings.Contains(name.(string), "/fra.b/") {
-			bucket.objects.Delete(name)
+		p.onStep.Store(&hook)
+		p.Move("shop", "fra/b")
+		times.Store("listed", backupInstant())
+		p.Move("shop.eu", "fra/b")
+		p.Call("fra/b1", "shop", `POST /regions/eu/erasures {"subject": "eu:ana"}`)
+		p.wantRows("shop", "people", 1)
+		p.Stop("")
+		for _, m := range p.Find("") {
+			m.Config.Backup.To = ""
 		}
-	}
-	r := at("", "listed")
-	r.Data = t.TempDir()
-	_, err = r.Run(p.ctx())
-	p.wantError(err, "lacks set b")
+		repository, release, err := p.Find("")[0].Config.Backup.ObjectStore.OpenRepository(p.Ctx(), "s3://backups", "", node.EncryptionConfig{})
+		p.Must(err)
+		defer release()
+		at := func(set, step string) node.Restorer {
+			r := node.Restorer{Set: set, Alone: true}
+			instant, _ := times.Load(step)
+			p.Must(r.UseRepository(p.Ctx(), repository, backup.Point{Time: instant.(*time.Time)}))
+			return r
+		}
+		p.wantIsolated(at("", "applied"), "shop", "c", 1)
+		for _, steps := range [][2]string{{"copying", "copying"}, {"applied", "applied"}, {"copying", "listed"}, {"handed-over", "uncreated"}} {
+			if t.Log(steps); steps[0] == steps[1] {
+				p.restore("fra", at("", steps[0]))
+			} else {
+				p.restore("fra", at("a", steps[0]))
+				p.restore("fra", at("b", steps[1]))
+			}
+			p.Start("")
+			p.wantOneServer("shop", 1)
+			p.wantRows("shop", "people", 1) // only the history of set b has the erasure
+		}
+		histories, err := node.SetRepositories(p.Ctx(), repository)
+		p.Must(err)
+		p.Must(node.CheckSetHistories(p.Ctx(), histories))
+		delete(histories, "b")
+		p.WantError(node.CheckSetHistories(p.Ctx(), histories), "lacks set b")
+		for name := range bucket.objects.Range {
+			if strings.Contains(name.(string), "/fra.b/") {
+				bucket.objects.Delete(name)
+			}
+		}
+		r := at("", "listed")
+		r.Data = t.TempDir()
+		_, err = r.Run(p.Ctx())
+		p.WantError(err, "lacks set b")
+	})
 }
 
 func TestBackupHoldsHandovers(t *testing.T) {
-	t.Parallel()
-	bucket, uploading, resume := new(backupBucket), make(chan struct{}), make(chan struct{})
-	signal, release := sync.OnceFunc(func() { close(uploading) }), sync.OnceFunc(func() { close(resume) })
-	p := newBucketPlanet(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if strings.HasPrefix(r.URL.Path, "/backups/slow/chunks/fra/") {
-			signal()
-			<-resume
-		}
-		bucket.ServeHTTP(w, r)
-	}))
-	defer release()
-	p.create("shop", "b")
-	done, attempts := make(chan error, 1), 0
-	go func() {
-		defer signal()
-		done <- p.fixture.Owner("fra").Backup(t.Context(), "s3://backups/slow")
-	}()
-	<-uploading
-	hook := func(_, step string) bool {
-		if step == "copying" {
-			if attempts++; attempts == 15 {
-				release()
+	testnet.Run(t, func(t *testing.T) {
+		bucket, uploading, resume := new(backupBucket), make(chan struct{}), make(chan struct{})
+		signal, release := sync.OnceFunc(func() { close(uploading) }), sync.OnceFunc(func() { close(resume) })
+		p := newBucketPlanet(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if strings.HasPrefix(r.URL.Path, "/backups/slow/chunks/fra/") {
+				signal()
+				<-resume
 			}
-		} else if step == "closed" && attempts < 15 {
-			t.Error("a handover has begun during the backup")
+			bucket.ServeHTTP(w, r)
+		}))
+		defer release()
+		p.create("shop", "b")
+		done, attempts := make(chan error, 1), 0
+		go func() {
+			defer signal()
+			done <- p.Fixture.Owner("fra").Backup(t.Context(), "s3://backups/slow")
+		}()
+		<-uploading
+		hook := func(_, step string) bool {
+			if step == "copying" {
+				if attempts++; attempts == 15 {
+					release()
+				}
+			} else if step == "closed" && attempts < 15 {
+				t.Error("a handover has begun during the backup")
+			}
+			return false
 		}
-		return false
-	}
-	p.onStep.Store(&hook)
-	p.move("shop", "fra/a")
-	release()
-	p.must(<-done)
+		p.onStep.Store(&hook)
+		p.Move("shop", "fra/a")
+		release()
+		p.Must(<-done)
+	})
 }
 
 func TestOneSetGoesBackBesideTheOther(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ old, other, from string }{{"a", "b", "backup"}, {"a", "b", "disk"}, {"b", "a", "disk"}} {
 		t.Run(c.old+" from its "+c.from, func(t *testing.T) {
-			t.Parallel()
-			p := backupPlanet{newPlanet(t, "fra/a1", "fra/b1")}
-			p.create("shop", c.old)
-			p.create("leaves", c.old)
-			m, folder := p.find("fra/" + c.old)[0], t.TempDir()
-			if c.from == "disk" {
-				p.stop(m.name)
-				p.must(os.CopyFS(folder, os.DirFS(m.config.Data)))
-				p.start(m.name)
-			} else {
-				folder = p.backUp("fra/a1")
-			}
-			p.move("leaves", "fra/"+c.other)
-			p.call("fra/a1", "leaves", `POST /document/c {}`)
-			p.create("newer", c.other)
-			p.addPeople(c.other)
+			testnet.Run(t, func(t *testing.T) {
+				p := backupPlanet{newPlanet(t, "fra/a1", "fra/b1")}
+				p.create("shop", c.old)
+				p.create("leaves", c.old)
+				m, folder := p.Find("fra/" + c.old)[0], t.TempDir()
+				if c.from == "disk" {
+					p.Stop(m.Name)
+					p.Must(os.CopyFS(folder, os.DirFS(m.Config.Data)))
+					p.Start(m.Name)
+				} else {
+					folder = p.backUp("fra/a1")
+				}
+				p.Move("leaves", "fra/"+c.other)
+				p.Call("fra/a1", "leaves", `POST /document/c {}`)
+				p.create("newer", c.other)
+				p.addPeople(c.other)
 
-			if p.stop(m.name); c.from == "disk" {
-				m.config.Data = folder
-			} else {
-				p.restore("fra", node.Restorer{Backup: folder, Set: c.old})
-			}
-			if c.old == "b" { // it starts while no set can tell it what has moved
-				p.stop("fra/a")
-				m.config.Machine.StartAlone = true
-			}
-			p.start(m.name)
-			p.start("")
-			p.wantRows("newer", "c", 1)
-			p.wantOneServer("leaves", 2)
-			p.wantOneServer("shop", 1)
-			p.move("shop", "fra/"+c.other)
-			p.wantRows("shop", "people", 2)
+				if p.Stop(m.Name); c.from == "disk" {
+					m.Config.Data = folder
+				} else {
+					p.restore("fra", node.Restorer{Backup: folder, Set: c.old})
+				}
+				if c.old == "b" { // it starts while no set can tell it what has moved
+					p.Stop("fra/a")
+					m.Config.Machine.StartAlone = true
+				}
+				p.Start(m.Name)
+				p.Start("")
+				p.wantRows("newer", "c", 1)
+				p.wantOneServer("leaves", 2)
+				p.wantOneServer("shop", 1)
+				p.Move("shop", "fra/"+c.other)
+				p.wantRows("shop", "people", 2)
+			})
 		})
 	}
 }
 
 func TestRestoreKeepsOutErasedSubjectsAndLaterTenants(t *testing.T) {
-	t.Parallel()
-	p := backupPlanet{newPlanet(t, "fra/a1", "fra/b1")}
-	p.create("shop", "a")
-	p.addPeople("b")
-	p.call("fra/a1", "shop", `POST /regions {"name": "us", "locations": ["fra"]}`)
-	p.move("shop.us", "fra/a")
-	p.eventually(func() error {
-		return p.replyHas("fra/a1", "shop", `POST /regions/eu/moves {"subject": "eu:ana", "to": "us"}`, `"movedTo":"us:`)
-	})
-	folder := p.backUp("fra/a1")
-	p.call("fra/a1", "_system", `POST /tenant {"name": "acme", "passwd": "a long password"}`)
-	p.must(p.fixture.Owner("fra").CreateFabric(p.ctx(), "acme", api.FabricSpec{Name: "private", Metadata: value.Object()}))
-	p.eventually(func() error { return p.fixture.Owner("fra").MoveToSet(p.ctx(), "acme", "private", "b", true) })
-	p.call("fra/a1", "acme/_system", `POST /database {"name": "parent"}`)
-	p.call("fra/a1", "acme/parent", `POST /regions {"name": "eu", "locations": ["fra"]}`)
-	for scope, set := range map[string]string{"parent": "a", "parent.eu": "b"} {
-		p.eventually(func() error { return p.fixture.Owner("fra").MoveToSet(p.ctx(), "acme", scope, set, true) })
-	}
-	for _, fabric := range []string{"acme/private", "acme/parent", "_system"} { // no log entry has the whole document
-		for _, request := range []string{`POST /collection {"name": "c"}`, `POST /document/c {"_key": "k", "a": 1}`, `PATCH /document/c/k {"b": 2}`} {
-			p.call("fra/a1", fabric, request)
+	testnet.Run(t, func(t *testing.T) {
+		p := backupPlanet{newPlanet(t, "fra/a1", "fra/b1")}
+		p.create("shop", "a")
+		p.addPeople("b")
+		p.Call("fra/a1", "shop", `POST /regions {"name": "us", "locations": ["fra"]}`)
+		p.Move("shop.us", "fra/a")
+		p.Eventually(func() error {
+			return p.replyHas("fra/a1", "shop", `POST /regions/eu/moves {"subject": "eu:ana", "to": "us"}`, `"movedTo":"us:`)
+		})
+		folder := p.backUp("fra/a1")
+		p.Call("fra/a1", "_system", `POST /tenant {"name": "acme", "passwd": "a long password"}`)
+		p.Must(p.Fixture.Owner("fra").CreateFabric(p.Ctx(), "acme", api.FabricSpec{Name: "private", Metadata: value.Object()}))
+		p.Eventually(func() error { return p.Fixture.Owner("fra").MoveToSet(p.Ctx(), "acme", "private", "b", true) })
+		p.Call("fra/a1", "acme/_system", `POST /database {"name": "parent"}`)
+		p.Call("fra/a1", "acme/parent", `POST /regions {"name": "eu", "locations": ["fra"]}`)
+		for scope, set := range map[string]string{"parent": "a", "parent.eu": "b"} {
+			p.Eventually(func() error { return p.Fixture.Owner("fra").MoveToSet(p.Ctx(), "acme", scope, set, true) })
 		}
-	}
-	for _, request := range []string{`POST /collection {"name": "m", "timeseries": {"time": "at", "values": ["v"]}}`, `POST /document/m {"at": 1, "v": 7}`,
-		"POST /streams/news?global=true", `POST /streams/news/messages [{"value": "extra"}]`, `POST /redis/redis0 ["HSET","hash","field","member"]`,
-		`POST /document/c {"_key": "owner"}`, "PUT /files/c/owner/photo bytes"} {
-		p.call("fra/a1", "acme/private", request)
-	}
+		for _, fabric := range []string{"acme/private", "acme/parent", "_system"} { // no log entry has the whole document
+			for _, request := range []string{`POST /collection {"name": "c"}`, `POST /document/c {"_key": "k", "a": 1}`, `PATCH /document/c/k {"b": 2}`} {
+				p.Call("fra/a1", fabric, request)
+			}
+		}
+		for _, request := range []string{`POST /collection {"name": "m", "timeseries": {"time": "at", "values": ["v"]}}`, `POST /document/m {"at": 1, "v": 7}`,
+			"POST /streams/news?global=true", `POST /streams/news/messages [{"value": "extra"}]`, `POST /redis/redis0 ["HSET","hash","field","member"]`,
+			`POST /document/c {"_key": "owner"}`, "PUT /files/c/owner/photo bytes"} {
+			p.Call("fra/a1", "acme/private", request)
+		}
 
-	p.call("fra/a1", "shop", "DELETE /regions/us?force=true") // so that no list has ana's name in the backup
-	p.eventually(func() error { return p.replyHas("fra/a1", "shop", "GET /erasures/dropped", `"region":"us"`) })
-	r := p.restorerWithLists()
-	r.Backup, r.Set, r.Erasures = folder, "a", map[node.RegionName][]string{{Tenant: tenant, Fabric: "shop", Region: "eu"}: {region.RecordKey("eu:ana")}}
-	p.restore("fra", r)
-	p.start("")
-	p.wantRows("shop", "people", 1)
-	p.awaitNoCopy("acme", "private", "fra.b")
-	for _, fabric := range []string{"acme-private", "acme-parent", "_system"} {
-		p.awaitSalvage("fra/b1", fabric, `"value":{"a":1,"b":2}`)
-	}
-	files, err := filepath.Glob(filepath.Join(p.find("fra/b1")[0].config.Data, "salvage-acme-private-*"))
-	p.must(err)
-	data, err := os.ReadFile(files[0])
-	p.must(err)
-	_, afterLog, _ := strings.Cut(string(data), `"value":{"a":1,"b":2}`) // the collections follow the log, by name
-	for _, text := range []string{`"v":7`, `"payload":"extra"`, `"member"`} {
-		if !strings.Contains(afterLog, text) {
-			t.Errorf("the salvage file lacks %s: %s", text, afterLog)
+		p.Call("fra/a1", "shop", "DELETE /regions/us?force=true") // so that no list has ana's name in the backup
+		p.Eventually(func() error { return p.replyHas("fra/a1", "shop", "GET /erasures/dropped", `"region":"us"`) })
+		r := p.restorerWithLists()
+		r.Backup, r.Set, r.Erasures = folder, "a", map[node.RegionName][]string{{Tenant: tenant, Fabric: "shop", Region: "eu"}: {region.RecordKey("eu:ana")}}
+		p.restore("fra", r)
+		p.Start("")
+		p.wantRows("shop", "people", 1)
+		p.awaitNoCopy("acme", "private", "fra.b")
+		for _, fabric := range []string{"acme-private", "acme-parent", "_system"} {
+			p.awaitSalvage("fra/b1", fabric, `"value":{"a":1,"b":2}`)
 		}
-	}
-	if strings.Count(string(data), "Ynl0ZXM=") < 2 {
-		t.Errorf("only the log has the bytes of the file: %s", data)
-	}
+		files, err := filepath.Glob(filepath.Join(p.Find("fra/b1")[0].Config.Data, "salvage-acme-private-*"))
+		p.Must(err)
+		data, err := os.ReadFile(files[0])
+		p.Must(err)
+		_, afterLog, _ := strings.Cut(string(data), `"value":{"a":1,"b":2}`) // the collections follow the log, by name
+		for _, text := range []string{`"v":7`, `"payload":"extra"`, `"member"`} {
+			if !strings.Contains(afterLog, text) {
+				t.Errorf("the salvage file lacks %s: %s", text, afterLog)
+			}
+		}
+		if strings.Count(string(data), "Ynl0ZXM=") < 2 {
+			t.Errorf("only the log has the bytes of the file: %s", data)
+		}
+	})
 }

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/client"
+	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/node"
 )
 
@@ -24,15 +25,15 @@ type actionShop struct {
 // newActionShop starts some machines. members is the JSON list of the locations of the region eu.
 func newActionShop(t *testing.T, members string, machines ...string) actionShop {
 	p := newPlanet(t)
-	p.configure = func(c *node.Config) { c.Functions.Networks = []string{"127.0.0.0/8"} }
+	p.Configure = func(c *node.Config) { c.Functions.Networks = []string{"127.0.0.0/8"} }
 	for _, name := range machines {
-		p.add(name)
+		p.Add(name)
 	}
 	s := actionShop{erasureShop: erasureShop{p}, paths: new(sync.Map), pauses: new(sync.Map)}
-	s.call("fra/a1", "_system", `POST /database {"name": "shop"}`)
+	s.Call("fra/a1", "_system", `POST /database {"name": "shop"}`)
 	s.await(`POST /regions {"name": "eu", "outside": "forward", "locations": ` + members + `}`)
 	s.await(`POST /collection {"name": "people", "placement": {"by": "region"}}`)
-	s.receiver = httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+	s.receiver = testnet.NewServer(t, http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		s.paths.Store(r.URL.Path, nil)
 		if name, pauses := strings.CutPrefix(r.URL.Path, "/pause/"); pauses {
 			select {
@@ -52,7 +53,7 @@ func (s actionShop) pause(name string) chan struct{} {
 
 func (s actionShop) awaitPath(path string) {
 	s.Helper()
-	s.eventually(func() error {
+	s.Eventually(func() error {
 		if _, found := s.paths.Load(path); !found {
 			return fmt.Errorf("the receiver has not got %s", path)
 		}
@@ -75,17 +76,17 @@ const lateRequest = `const {mail} = await db.get('people', a.key); if (!a.pause)
 func (s actionShop) startCall(machine, name string, headers ...string) (finish func()) {
 	s.Helper()
 	call := `POST /functions/slow/call {"key": "eu:` + name + `"`
-	s.eventually(func() error { _, err := s.try(machine, "shop", call+"}", headers...); return err })
+	s.Eventually(func() error { _, err := s.Try(machine, "shop", call+"}", headers...); return err })
 	ended := make(chan error, 1)
 	go func() {
-		_, err := s.try(machine, "shop", call+`, "pause": "`+name+`"}`, headers...)
+		_, err := s.Try(machine, "shop", call+`, "pause": "`+name+`"}`, headers...)
 		ended <- err
 	}()
 	s.awaitPath("/pause/" + name)
 	return func() {
 		s.Helper()
 		close(s.pause(name))
-		s.must(<-ended)
+		s.Must(<-ended)
 	}
 }
 
@@ -95,121 +96,129 @@ func TestReceiptCoversTheLateRequestOfAnAction(t *testing.T) {
 	t.Parallel()
 	for name, members := range map[string]string{"outsider": `["fra"]`, "member": `["fra", "syd"]`} {
 		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			s := newActionShop(t, members, "fra/a1", "syd/a1")
-			s.insert("in-action")
-			s.insert("bystander")
-			s.deploy("slow", "", lateRequest)
-			finish := s.startCall("syd/a1", "in-action")
-			s.await(erasureOf("eu:in-action"), `"complete":false`, waitsForSlow+" at syd")
-			if name == "outsider" { // the only member has noted the running calls, so a later one holds nothing up
-				s.startCall("fra/a1", "bystander")
-			}
-			finish()
-			s.awaitPath("/in-action@example.org")
-			s.erase("in-action")
+			testnet.Run(t, func(t *testing.T) {
+				s := newActionShop(t, members, "fra/a1", "syd/a1")
+				s.insert("in-action")
+				s.insert("bystander")
+				s.deploy("slow", "", lateRequest)
+				finish := s.startCall("syd/a1", "in-action")
+				s.await(erasureOf("eu:in-action"), `"complete":false`, waitsForSlow+" at syd")
+				if name == "outsider" { // the only member has noted the running calls, so a later one holds nothing up
+					s.startCall("fra/a1", "bystander")
+				}
+				finish()
+				s.awaitPath("/in-action@example.org")
+				s.erase("in-action")
+			})
 		})
 	}
 }
 
 func TestReceiptWaitsForAnActionInAnotherSet(t *testing.T) {
-	t.Parallel()
-	s := newActionShop(t, `["fra"]`, "fra/a1", "fra/b1")
-	s.move("shop.eu", "fra/b")
-	s.insert("in-action")
-	s.deploy("slow", "", lateRequest)
-	finish := s.startCall("fra/a1", "in-action", "Selvedge-Region: eu")
-	s.await(erasureOf("eu:in-action"), `"complete":false`, waitsForSlow)
-	finish()
-	s.await(erasureOf("eu:in-action"), `"complete":true`)
+	testnet.Run(t, func(t *testing.T) {
+		s := newActionShop(t, `["fra"]`, "fra/a1", "fra/b1")
+		s.Move("shop.eu", "fra/b")
+		s.insert("in-action")
+		s.deploy("slow", "", lateRequest)
+		finish := s.startCall("fra/a1", "in-action", "Selvedge-Region: eu")
+		s.await(erasureOf("eu:in-action"), `"complete":false`, waitsForSlow)
+		finish()
+		s.await(erasureOf("eu:in-action"), `"complete":true`)
+	})
 }
 
 func TestReceiptWaitsForTheCallOfADroppedAction(t *testing.T) {
-	t.Parallel()
-	s := newActionShop(t, `["fra"]`, "fra/a1")
-	s.insert("in-action")
-	s.deploy("slow", "", `await db.get('people', a.key); if (a.pause) await fetch(url + '/pause/' + a.pause)`)
-	finish := s.startCall("fra/a1", "in-action")
-	s.await("DELETE /functions/slow")
-	s.await(erasureOf("eu:in-action"), `"complete":false`, waitsForSlow)
-	finish()
-	s.erase("in-action")
+	testnet.Run(t, func(t *testing.T) {
+		s := newActionShop(t, `["fra"]`, "fra/a1")
+		s.insert("in-action")
+		s.deploy("slow", "", `await db.get('people', a.key); if (a.pause) await fetch(url + '/pause/' + a.pause)`)
+		finish := s.startCall("fra/a1", "in-action")
+		s.await("DELETE /functions/slow")
+		s.await(erasureOf("eu:in-action"), `"complete":false`, waitsForSlow)
+		finish()
+		s.erase("in-action")
+	})
 }
 
 func TestReceiptDoesNotWaitForAnActionThatIsNotRunning(t *testing.T) {
-	t.Parallel()
-	s := newActionShop(t, `["fra"]`, "fra/a1")
-	s.insert("not-in-action")
-	s.deploy("slow", "", `await db.request(url)`)
-	s.erase("not-in-action")
+	testnet.Run(t, func(t *testing.T) {
+		s := newActionShop(t, `["fra"]`, "fra/a1")
+		s.insert("not-in-action")
+		s.deploy("slow", "", `await db.request(url)`)
+		s.erase("not-in-action")
+	})
 }
 
 func TestReceiptOfAFabricWithActionsNamesALocationThatIsDown(t *testing.T) {
-	t.Parallel()
-	s := newActionShop(t, `["fra"]`, "fra/a1", "syd/a1")
-	s.deploy("slow", "", lateRequest)
-	s.eventually(func() error { return s.replyHas("syd/a1", "shop", "GET /functions", "slow") })
-	s.stop("syd")
-	s.await(erasureOf("eu:ana"), `"complete":false`, "bring syd back, or evict it")
-	s.eventually(func() error {
-		_, err := s.client("fra/a1", "_system").EvictFromPlanet(s.Context(), client.Eviction{Locations: []string{"syd"}})
-		return err
+	testnet.Run(t, func(t *testing.T) {
+		s := newActionShop(t, `["fra"]`, "fra/a1", "syd/a1")
+		s.deploy("slow", "", lateRequest)
+		s.Eventually(func() error { return s.replyHas("syd/a1", "shop", "GET /functions", "slow") })
+		s.Stop("syd")
+		s.await(erasureOf("eu:ana"), `"complete":false`, "bring syd back, or evict it")
+		s.Eventually(func() error {
+			_, err := s.Client("fra/a1", "_system").EvictFromPlanet(s.Context(), client.Eviction{Locations: []string{"syd"}})
+			return err
+		})
+		s.await(erasureOf("eu:ana"), `"complete":true`, `"evicted":["syd"]`)
 	})
-	s.await(erasureOf("eu:ana"), `"complete":true`, `"evicted":["syd"]`)
 }
 
 func TestTriggeredActionGetsNoMessageThatWasErasedWhileItWaited(t *testing.T) {
-	t.Parallel()
-	s := newActionShop(t, `["fra"]`, "fra/a1")
-	s.await(`POST /streams/chat?global=true {"placement": {"by": "_key"}}`)
-	s.deploy("slow", `"stream": "chat",`, `await fetch(url + a.value)`)
-	s.await(`POST /streams/chat/messages [{"key": "eu:bob", "value": "/first"}, {"key": "eu:bob", "value": "/pause/bob"}, ` +
-		`{"key": "eu:ana", "value": "/erased"}, {"key": "eu:bob", "value": "/last"}]`)
-	s.awaitPath("/pause/bob")
-	s.await(erasureOf("eu:ana"), `"complete":false`, waitsForSlow)
-	close(s.pause("bob"))
-	s.awaitPath("/last")
-	if _, found := s.paths.Load("/erased"); found {
-		t.Error("a call has begun with the erased message")
-	}
+	testnet.Run(t, func(t *testing.T) {
+		s := newActionShop(t, `["fra"]`, "fra/a1")
+		s.await(`POST /streams/chat?global=true {"placement": {"by": "_key"}}`)
+		s.deploy("slow", `"stream": "chat",`, `await fetch(url + a.value)`)
+		s.await(`POST /streams/chat/messages [{"key": "eu:bob", "value": "/first"}, {"key": "eu:bob", "value": "/pause/bob"}, ` +
+			`{"key": "eu:ana", "value": "/erased"}, {"key": "eu:bob", "value": "/last"}]`)
+		s.awaitPath("/pause/bob")
+		s.await(erasureOf("eu:ana"), `"complete":false`, waitsForSlow)
+		close(s.pause("bob"))
+		s.awaitPath("/last")
+		if _, found := s.paths.Load("/erased"); found {
+			t.Error("a call has begun with the erased message")
+		}
+	})
 }
 
 func TestReceiptWaitsForTheUpgradeOfAFabricWithActions(t *testing.T) {
-	t.Parallel()
-	s, upgrade := newOlderShop(t)
-	s.eventually(func() error {
-		f, err := s.fixture.Owner("fra").Fabric(tenant, "shop")
-		if err == nil && f.FeatureLevel() == 0 {
-			err = errors.New("the feature level is not known yet")
-		}
-		return err
+	testnet.Run(t, func(t *testing.T) {
+		s, upgrade := newOlderShop(t)
+		s.Eventually(func() error {
+			f, err := s.Fixture.Owner("fra").Fabric(tenant, "shop")
+			if err == nil && f.FeatureLevel() == 0 {
+				err = errors.New("the feature level is not known yet")
+			}
+			return err
+		})
+		s.insert("in-older")
+		s.await(`PUT /functions/relay {"action": true, "hosts": ["127.0.0.1:1"], "code": "export default () => 1"}`)
+		s.await(erasureOf("eu:in-older"), `"complete":false`, "finish the upgrade")
+		upgrade()
+		s.erase("in-older")
 	})
-	s.insert("in-older")
-	s.await(`PUT /functions/relay {"action": true, "hosts": ["127.0.0.1:1"], "code": "export default () => 1"}`)
-	s.await(erasureOf("eu:in-older"), `"complete":false`, "finish the upgrade")
-	upgrade()
-	s.erase("in-older")
 }
 
 func TestReceiptNamesAnEvictedOutsiderOnceTheParentHasHadData(t *testing.T) {
-	t.Parallel()
-	p := newPlanet(t)
-	p.configure = func(c *node.Config) { c.Functions.Networks = []string{"127.0.0.0/8"} }
-	p.add("fra/a1")
-	p.add("syd/a1")
-	s := newErasureShop(p, "eu")
-	s.eventually(func() error { return s.replyHas("syd/a1", "shop", "GET /collection", "people") })
-	s.stop("syd")
-	s.eventually(func() error {
-		_, err := s.client("fra/a1", "_system").EvictFromPlanet(s.Context(), client.Eviction{Locations: []string{"syd"}})
-		return err
+	testnet.Run(t, func(t *testing.T) {
+		p := newPlanet(t)
+		p.Configure = func(c *node.Config) { c.Functions.Networks = []string{"127.0.0.0/8"} }
+		p.Add("fra/a1")
+		p.Add("syd/a1")
+		s := newErasureShop(p, "eu")
+		s.Eventually(func() error { return s.replyHas("syd/a1", "shop", "GET /collection", "people") })
+		s.Stop("syd")
+		s.Eventually(func() error {
+			_, err := s.Client("fra/a1", "_system").EvictFromPlanet(s.Context(), client.Eviction{Locations: []string{"syd"}})
+			return err
+		})
+		if receipt := s.await(erasureOf("eu:first"), `"complete":true`).String(); strings.Contains(receipt, "syd") {
+			t.Errorf("the parent has had no data of the region, but the receipt is %s", receipt)
+		}
+		receiver := testnet.NewServer(t, http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+		defer receiver.Close()
+		s.await(`PUT /functions/notify {"hosts": ["` + receiver.Listener.Addr().String() + `"], "code": "export default (a, db) => { db.request('` + receiver.URL + `') }"}`)
+		s.await(`POST /functions/notify/call {}`)
+		s.await(erasureOf("eu:second"), `"complete":true`, `"evicted":["syd"]`)
 	})
-	if receipt := s.await(erasureOf("eu:first"), `"complete":true`).String(); strings.Contains(receipt, "syd") {
-		t.Errorf("the parent has had no data of the region, but the receipt is %s", receipt)
-	}
-	receiver := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
-	defer receiver.Close()
-	s.await(`PUT /functions/notify {"hosts": ["` + receiver.Listener.Addr().String() + `"], "code": "export default (a, db) => { db.request('` + receiver.URL + `') }"}`)
-	s.await(`POST /functions/notify/call {}`)
-	s.await(erasureOf("eu:second"), `"complete":true`, `"evicted":["syd"]`)
 }

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/region"
 )
 
@@ -27,31 +28,32 @@ func TestReceiptWaitsForWhatCameFromAnUnclearKey(t *testing.T) {
 			remedies: []string{"DELETE /functions/reader", `PUT /functions/reader {"stream": "chat", "code": "export default () => {}"}`}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			s := newErasureShop(newPlanet(t, "fra/a1"), "eu")
-			var key string // the second shard stores its messages, and the first its documents
-			for i := 0; key == "" || (&region.Placement{ShardBy: region.KeyField, Shards: 2}).WholeKeys(key)[0][:5] != "s2of2"; i++ {
-				key = fmt.Sprint("ana", i)
-			}
-			s.await(`POST /collection {"name": "users", "placement": {"shardBy": "team", "shards": 2}}`)
-			s.await(`POST /streams/chat?global=true {"placement": {"shardBy": "_key", "shards": 2}}`)
-			s.await(`POST /streams/done?global=true {}`)
-			s.await(c.deploy)
-			s.await(`POST /streams/chat/messages [{"key": "` + key + `", "value": {"text": "secret-text"}}]`)
-			s.await(c.handled[0], c.handled[1])
-			s.await("PUT /collection/chat/truncate")
-
-			s.await(erasureInShard("s1of2:bystander"), `"complete":true`)
-			s.await(erasureInShard("s1of2:"+key), `"complete":false`, c.problem)
-			for _, request := range c.remedies {
-				if strings.Contains(request, "reader-log") {
-					s.awaitIn("s2of2", request, "")
-				} else {
-					s.await(request)
+			testnet.Run(t, func(t *testing.T) {
+				s := newErasureShop(newPlanet(t, "fra/a1"), "eu")
+				var key string // the second shard stores its messages, and the first its documents
+				for i := 0; key == "" || (&region.Placement{ShardBy: region.KeyField, Shards: 2}).WholeKeys(key)[0][:5] != "s2of2"; i++ {
+					key = fmt.Sprint("ana", i)
 				}
-			}
-			s.await(erasureInShard("s1of2:"+key), `"complete":true`)
-			s.must(s.checkFiles("", "secret-", false))
+				s.await(`POST /collection {"name": "users", "placement": {"shardBy": "team", "shards": 2}}`)
+				s.await(`POST /streams/chat?global=true {"placement": {"shardBy": "_key", "shards": 2}}`)
+				s.await(`POST /streams/done?global=true {}`)
+				s.await(c.deploy)
+				s.await(`POST /streams/chat/messages [{"key": "` + key + `", "value": {"text": "secret-text"}}]`)
+				s.await(c.handled[0], c.handled[1])
+				s.await("PUT /collection/chat/truncate")
+
+				s.await(erasureInShard("s1of2:bystander"), `"complete":true`)
+				s.await(erasureInShard("s1of2:"+key), `"complete":false`, c.problem)
+				for _, request := range c.remedies {
+					if strings.Contains(request, "reader-log") {
+						s.awaitIn("s2of2", request, "")
+					} else {
+						s.await(request)
+					}
+				}
+				s.await(erasureInShard("s1of2:"+key), `"complete":true`)
+				s.Must(s.checkFiles("", "secret-", false))
+			})
 		})
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/internal/testsize"
 )
 
@@ -25,14 +26,14 @@ func (s erasureStorm) disturb() {
 	scope, set, machine := s.pick("shop.eu", "shop.eu", "shop"), s.pick("a", "b", "b", "c"), s.pick("b1", "b2", "b3")
 	send := func(format string, args ...any) {
 		request := fmt.Sprintf(format, args...)
-		_, err := s.try("fra/a1", "shop", request, "Selvedge-Deadline: 5s")
+		_, err := s.Try("fra/a1", "shop", request, "Selvedge-Deadline: 5s")
 		s.Logf("%s: %v", request, err)
 	}
 	switch s.pick("move", "move", "move", "cancel", "delegate", "drain", "restart") {
 	case "move":
 		ctx, cancel := context.WithTimeout(s.Context(), 5*time.Second)
 		defer cancel()
-		s.Logf("move %s to %s: %v", scope, set, s.fixture.Owner("fra").MoveToSet(ctx, tenant, scope, set, true))
+		s.Logf("move %s to %s: %v", scope, set, s.Fixture.Owner("fra").MoveToSet(ctx, tenant, scope, set, true))
 	case "cancel":
 		send(`POST /sets/%s/fabrics {"fabric": %q, "force": true}`, set, scope)
 		send("DELETE /sets/%s/moves/%s", set, scope)
@@ -46,15 +47,15 @@ func (s erasureStorm) disturb() {
 	case "restart":
 		name := "fra/" + s.pick(machine, machine, "c1")
 		s.Logf("restart %s", name)
-		s.stop(name)
-		s.start(name)
+		s.Stop(name)
+		s.Start(name)
 	}
 }
 
 // searchAtReceipt erases a subject, and searches all disks as soon as the receipt is complete.
 func (s erasureStorm) searchAtReceipt(ctx context.Context, name string) error {
 	for {
-		reply, err := s.try("fra/a1", "shop", erasureOf("eu:"+name))
+		reply, err := s.Try("fra/a1", "shop", erasureOf("eu:"+name))
 		if err == nil && field(reply, "result", "complete").Bool() {
 			s.Logf("the receipt of %s is complete", name)
 			return s.checkFiles("", name, false)
@@ -68,7 +69,7 @@ func (s erasureStorm) searchAtReceipt(ctx context.Context, name string) error {
 func (s erasureStorm) eraseDuringSteps(name string, steps int) {
 	s.insert(name)
 	s.await(fmt.Sprintf(`POST /streams/chat/messages [{"key": "eu:%s", "value": {"text": "from %[1]s"}}]`, name))
-	s.eventually(func() error {
+	s.Eventually(func() error {
 		if s.checkFiles("", name, false) == nil {
 			return fmt.Errorf("the search does not find %s before its erasure", name)
 		}
@@ -94,18 +95,19 @@ func TestReceiptLeavesNoBytesWhileScopesMoveAndOwnersChange(t *testing.T) {
 	t.Parallel()
 	for seed := range testsize.Of[uint64](1, 40) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
-			t.Parallel()
-			s := erasureStorm{newErasureShop(newPlanet(t, "fra/a1"), "eu"), rand.New(rand.NewPCG(seed, 0))}
-			s.add("fra/b1", "fra/b2", "fra/b3", "fra/c1")
-			s.await(`POST /streams/chat?global=true {"placement": {"by": "_key"}}`)
-			s.move("shop.eu", "fra/b")
-			for round := range testsize.Of(1, 4) {
-				// A purge of the parent comes last, because it rewrites files that the region's own purge might miss.
-				if round == 2 {
-					s.await(`POST /collection {"name": "mails", "acrossRegions": true, "materialized": "FOR p IN people COLLECT m = p.mail RETURN {m}"}`)
+			testnet.Run(t, func(t *testing.T) {
+				s := erasureStorm{newErasureShop(newPlanet(t, "fra/a1"), "eu"), rand.New(rand.NewPCG(seed, 0))}
+				s.Add("fra/b1", "fra/b2", "fra/b3", "fra/c1")
+				s.await(`POST /streams/chat?global=true {"placement": {"by": "_key"}}`)
+				s.Move("shop.eu", "fra/b")
+				for round := range testsize.Of(1, 4) {
+					// A purge of the parent comes last, because it rewrites files that the region's own purge might miss.
+					if round == 2 {
+						s.await(`POST /collection {"name": "mails", "acrossRegions": true, "materialized": "FOR p IN people COLLECT m = p.mail RETURN {m}"}`)
+					}
+					s.eraseDuringSteps(fmt.Sprint("canary-of-round-", round), 3)
 				}
-				s.eraseDuringSteps(fmt.Sprint("canary-of-round-", round), 3)
-			}
+			})
 		})
 	}
 }

@@ -6,6 +6,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+
+	"github.com/selvedge-db/selvedge/internal/testnet"
 )
 
 // incrementer adds to a plain field through several machines. It repeats each request with its idempotency key until it succeeds.
@@ -21,86 +23,88 @@ func (p *planet) increment(fabric, collection, key string, machines ...string) *
 	for _, machine := range machines {
 		in.writers.Go(func() {
 			for i := 0; !in.stopped.Load() && !p.Failed(); i++ {
-				p.eventually(func() error {
-					_, err := p.try(machine, fabric, request, fmt.Sprintf("Idempotency-Key: %s-%s-%d", collection, machine, i))
+				p.Eventually(func() error {
+					_, err := p.Try(machine, fabric, request, fmt.Sprintf("Idempotency-Key: %s-%s-%d", collection, machine, i))
 					return err
 				})
 				in.count.Add(1)
 			}
 		})
 	}
-	p.Cleanup(func() { in.stop() })
+	p.Cleanup(func() { in.Stop() })
 	return in
 }
 
-func (in *incrementer) stop() string {
+func (in *incrementer) Stop() string {
 	in.stopped.Store(true)
 	in.writers.Wait()
 	return fmt.Sprintf("[%d]", in.count.Load())
 }
 
 func TestIncrementsCountExactlyThroughMovesAndCrashes(t *testing.T) {
-	t.Parallel()
-	machines := []string{"fra/a1", "fra/b1", "fra/c1"}
-	p := newPlanet(t, machines...)
-	p.call("fra/c1", "_system", `POST /database {"name": "shop"}`)
-	p.call("fra/a1", "shop", `POST /collection {"name": "global"}`)
-	p.call("fra/b1", "shop", `POST /collection {"name": "sharded", "placement": {"shardBy": "_key", "shards": 3}}`)
-	p.call("fra/c1", "shop", `POST /document/global {"_key": "k", "n": 0}`)
-	stored := field(p.call("fra/c1", "shop", `POST /document/sharded {"_key": "k", "n": 0}`), "_key").Str()
-	global, sharded := p.increment("shop", "global", "k", machines...), p.increment("shop", "sharded", stored, machines...)
+	testnet.Run(t, func(t *testing.T) {
+		machines := []string{"fra/a1", "fra/b1", "fra/c1"}
+		p := newPlanet(t, machines...)
+		p.Call("fra/c1", "_system", `POST /database {"name": "shop"}`)
+		p.Call("fra/a1", "shop", `POST /collection {"name": "global"}`)
+		p.Call("fra/b1", "shop", `POST /collection {"name": "sharded", "placement": {"shardBy": "_key", "shards": 3}}`)
+		p.Call("fra/c1", "shop", `POST /document/global {"_key": "k", "n": 0}`)
+		stored := field(p.Call("fra/c1", "shop", `POST /document/sharded {"_key": "k", "n": 0}`), "_key").Str()
+		global, sharded := p.increment("shop", "global", "k", machines...), p.increment("shop", "sharded", stored, machines...)
 
-	next := map[string]string{"a": "fra/b", "b": "fra/c", "c": "fra/a"}
-	for _, crashAt := range []string{"", "copying", "closed", "handed-over", "applied", "serving"} {
-		for _, scope := range []string{"shop", "shop." + stored[:5]} {
-			var crashed atomic.Bool
-			hook := func(_, step string) bool { return step == crashAt && !crashed.Swap(true) }
-			p.onStep.Store(&hook)
-			p.move(scope, next[p.setOf("fra", scope)])
-			if crashed.Load() != (crashAt != "") {
-				t.Fatalf("%s has moved without the step %s", scope, crashAt)
+		next := map[string]string{"a": "fra/b", "b": "fra/c", "c": "fra/a"}
+		for _, crashAt := range []string{"", "copying", "closed", "handed-over", "applied", "serving"} {
+			for _, scope := range []string{"shop", "shop." + stored[:5]} {
+				var crashed atomic.Bool
+				hook := func(_, step string) bool { return step == crashAt && !crashed.Swap(true) }
+				p.onStep.Store(&hook)
+				p.Move(scope, next[p.SetOf("fra", scope)])
+				if crashed.Load() != (crashAt != "") {
+					t.Fatalf("%s has moved without the step %s", scope, crashAt)
+				}
 			}
 		}
-	}
-	for collection, want := range map[string]string{"global": global.stop(), "sharded": sharded.stop()} {
-		for _, machine := range machines {
-			if got := p.query(machine, "shop", "FOR d IN "+collection+" RETURN d.n"); got != want || want == "[0]" {
-				t.Errorf("%s at %s: %s, want %s", collection, machine, got, want)
+		for collection, want := range map[string]string{"global": global.Stop(), "sharded": sharded.Stop()} {
+			for _, machine := range machines {
+				if got := p.Query(machine, "shop", "FOR d IN "+collection+" RETURN d.n"); got != want || want == "[0]" {
+					t.Errorf("%s at %s: %s, want %s", collection, machine, got, want)
+				}
 			}
 		}
-	}
+	})
 }
 
 func TestSetWithoutMajorityFailsOnlyItsScopes(t *testing.T) {
-	t.Parallel()
-	p := newPlanet(t, "fra/a1", "fra/b1", "fra/b2", "fra/c1")
-	p.call("fra/b2", "_system", `POST /collection {"name": "c", "placement": {"shardBy": "_key", "shards": 3}}`)
-	keyOf := map[string]string{}
-	for i := range 20 {
-		stored := field(p.call("fra/b2", "_system", fmt.Sprintf(`POST /document/c {"_key": "k%d"}`, i)), "_key").Str()
-		keyOf[stored[:5]] = stored
-	}
-	for shard, set := range map[string]string{"s1of3": "fra/a", "s2of3": "fra/b", "s3of3": "fra/c"} {
-		p.move("_system."+shard, set)
-	}
-	for _, down := range []struct{ machine, set, shard, other string }{{"fra/b2", "b", "s2of3", "s1of3"}, {"fra/a1", "a", "s1of3", "s2of3"}} {
-		p.stop(down.machine)
-		p.stop("fra/c1") // it must start without the other set
-		p.start("fra/c1")
-		var err error
-		p.eventually(func() error { // on a busy host the deadline can end before the request is routed
-			_, err = p.try("fra/c1", "_system", "GET /document/c/"+keyOf[down.shard], "Selvedge-Deadline: 300ms")
-			if strings.Contains(fmt.Sprint(err), "set "+down.set) {
-				return nil
-			}
-			return err
-		})
-		p.wantError(err, " 503 ", "set "+down.set, down.shard)
-		p.call("fra/c1", "_system", "PATCH /document/c/"+keyOf["s3of3"]+` {"n": 1}`)
-		p.call("fra/c1", "_system", "PATCH /document/c/"+keyOf[down.other]+` {"n": 1}`)
-		p.start(down.machine)
-		if got := p.query("fra/b2", "_system", "RETURN LENGTH(c)"); got != "[20]" {
-			t.Fatal(got)
+	testnet.Run(t, func(t *testing.T) {
+		p := newPlanet(t, "fra/a1", "fra/b1", "fra/b2", "fra/c1")
+		p.Call("fra/b2", "_system", `POST /collection {"name": "c", "placement": {"shardBy": "_key", "shards": 3}}`)
+		keyOf := map[string]string{}
+		for i := range 20 {
+			stored := field(p.Call("fra/b2", "_system", fmt.Sprintf(`POST /document/c {"_key": "k%d"}`, i)), "_key").Str()
+			keyOf[stored[:5]] = stored
 		}
-	}
+		for shard, set := range map[string]string{"s1of3": "fra/a", "s2of3": "fra/b", "s3of3": "fra/c"} {
+			p.Move("_system."+shard, set)
+		}
+		for _, down := range []struct{ machine, set, shard, other string }{{"fra/b2", "b", "s2of3", "s1of3"}, {"fra/a1", "a", "s1of3", "s2of3"}} {
+			p.Stop(down.machine)
+			p.Stop("fra/c1") // it must start without the other set
+			p.Start("fra/c1")
+			var err error
+			p.Eventually(func() error { // on a busy host the deadline can end before the request is routed
+				_, err = p.Try("fra/c1", "_system", "GET /document/c/"+keyOf[down.shard], "Selvedge-Deadline: 300ms")
+				if strings.Contains(fmt.Sprint(err), "set "+down.set) {
+					return nil
+				}
+				return err
+			})
+			p.WantError(err, " 503 ", "set "+down.set, down.shard)
+			p.Call("fra/c1", "_system", "PATCH /document/c/"+keyOf["s3of3"]+` {"n": 1}`)
+			p.Call("fra/c1", "_system", "PATCH /document/c/"+keyOf[down.other]+` {"n": 1}`)
+			p.Start(down.machine)
+			if got := p.Query("fra/b2", "_system", "RETURN LENGTH(c)"); got != "[20]" {
+				t.Fatal(got)
+			}
+		}
+	})
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/node"
 )
 
@@ -18,18 +19,18 @@ var stepsOfAMove = []string{"copying", "closed", "handed-over", "applied", "serv
 
 // createTwoCounters gives the fabric shop a global row and a sharded one.
 func (p *planet) createTwoCounters() (shard, shardedKey string) {
-	p.call("fra/a1", "_system", `POST /database {"name": "shop"}`)
-	p.call("fra/a1", "shop", `POST /collection {"name": "global"}`)
-	p.call("fra/a1", "shop", `POST /collection {"name": "sharded", "placement": {"shardBy": "_key", "shards": 2}}`)
-	p.call("fra/a1", "shop", `POST /document/global {"_key": "k", "n": 0}`)
-	shardedKey = field(p.call("fra/a1", "shop", `POST /document/sharded {"_key": "k", "n": 0}`), "_key").Str()
+	p.Call("fra/a1", "_system", `POST /database {"name": "shop"}`)
+	p.Call("fra/a1", "shop", `POST /collection {"name": "global"}`)
+	p.Call("fra/a1", "shop", `POST /collection {"name": "sharded", "placement": {"shardBy": "_key", "shards": 2}}`)
+	p.Call("fra/a1", "shop", `POST /document/global {"_key": "k", "n": 0}`)
+	shardedKey = field(p.Call("fra/a1", "shop", `POST /document/sharded {"_key": "k", "n": 0}`), "_key").Str()
 	return "shop." + shardedKey[:5], shardedKey
 }
 
 // writeAndReadEverywhere accepts errors for a while, but no outdated answer.
 func (p *planet) writeAndReadEverywhere(document string, n int) {
 	p.Helper()
-	p.eventually(func() error {
+	p.Eventually(func() error {
 		return p.replyHas("fra/a1", "shop", fmt.Sprintf(`PATCH /document/%s {"n": %d}`, document, n))
 	})
 	p.readEverywhere(document, n)
@@ -38,12 +39,12 @@ func (p *planet) writeAndReadEverywhere(document string, n int) {
 func (p *planet) readEverywhere(document string, want int) {
 	p.Helper()
 	collection, _, _ := strings.Cut(document, "/")
-	for _, m := range p.find("") {
+	for _, m := range p.Find("") {
 		for _, request := range []string{"GET /document/" + document, `POST /cursor {"query": "FOR d IN ` + collection + ` RETURN d"}`} {
-			p.eventually(func() error {
-				reply, err := p.try(m.name, "shop", request)
+			p.Eventually(func() error {
+				reply, err := p.Try(m.Name, "shop", request)
 				if err == nil && !strings.Contains(reply.String(), fmt.Sprintf(`"n":%d}`, want)) || strings.Contains(fmt.Sprint(err), " 404 ") {
-					p.Fatalf("%s at %s: want %d: %s, %v", request, m.name, want, reply, err)
+					p.Fatalf("%s at %s: want %d: %s, %v", request, m.Name, want, reply, err)
 				}
 				return err
 			})
@@ -52,38 +53,39 @@ func (p *planet) readEverywhere(document string, want int) {
 }
 
 func TestMovesOfASetWithFollowers(t *testing.T) {
-	t.Parallel()
-	p := newPlanet(t, "fra/a1", "fra/b1", "fra/b2", "fra/b3")
-	shard, key := p.createTwoCounters()
-	documents := map[string]string{"shop": "global/k", shard: "sharded/" + key}
-	for _, scope := range []string{shard, "shop"} {
-		document := documents[scope]
-		p.move(scope, "fra/b")
-		p.eventually(func() error { return p.fixture.RunOn(p.ctx(), "fra.b", tenant, scope, "b2") })
-		p.writeAndReadEverywhere(document, 1)
-		p.call("fra/b2", "shop", "PATCH /document/"+document+`?waitForSync=false {"n": 2}`)
+	testnet.Run(t, func(t *testing.T) {
+		p := newPlanet(t, "fra/a1", "fra/b1", "fra/b2", "fra/b3")
+		shard, key := p.createTwoCounters()
+		documents := map[string]string{"shop": "global/k", shard: "sharded/" + key}
+		for _, scope := range []string{shard, "shop"} {
+			document := documents[scope]
+			p.Move(scope, "fra/b")
+			p.Eventually(func() error { return p.Fixture.RunOn(p.Ctx(), "fra.b", tenant, scope, "b2") })
+			p.writeAndReadEverywhere(document, 1)
+			p.Call("fra/b2", "shop", "PATCH /document/"+document+`?waitForSync=false {"n": 2}`)
 
-		// The followers still have the old rows, and a directory that names their own set.
-		resume := holdMove(p, scope, "serving")
-		p.readEverywhere(document, 2)
-		p.writeAndReadEverywhere(document, 3)
-		resume()
-		p.move(scope, "fra/a")
-	}
-	for i, crashAt := range stepsOfAMove {
-		from, to, scope := "fra/b", "fra/a", []string{"shop", shard}[i%2]
-		if crashAt == "applied" || crashAt == "serving" {
-			from, to = to, from
+			// The followers still have the old rows, and a directory that names their own set.
+			resume := holdMove(p, scope, "serving")
+			p.readEverywhere(document, 2)
+			p.writeAndReadEverywhere(document, 3)
+			resume()
+			p.Move(scope, "fra/a")
 		}
-		p.move(scope, from)
-		p.writeAndReadEverywhere(documents[scope], 10+i)
-		var crashed atomic.Bool
-		hook := func(endpoint, step string) bool { return endpoint == "fra.b" && step == crashAt && !crashed.Swap(true) }
-		p.onStep.Store(&hook)
-		p.move(scope, to)
-		p.readEverywhere(documents[scope], 10+i)
-		p.writeAndReadEverywhere(documents[scope], 20+i)
-	}
+		for i, crashAt := range stepsOfAMove {
+			from, to, scope := "fra/b", "fra/a", []string{"shop", shard}[i%2]
+			if crashAt == "applied" || crashAt == "serving" {
+				from, to = to, from
+			}
+			p.Move(scope, from)
+			p.writeAndReadEverywhere(documents[scope], 10+i)
+			var crashed atomic.Bool
+			hook := func(endpoint, step string) bool { return endpoint == "fra.b" && step == crashAt && !crashed.Swap(true) }
+			p.onStep.Store(&hook)
+			p.Move(scope, to)
+			p.readEverywhere(documents[scope], 10+i)
+			p.writeAndReadEverywhere(documents[scope], 20+i)
+		}
+	})
 }
 
 // moveThroughFault starts a fault at a step of a move to set b, and ends it when set a has lost that set.
@@ -99,16 +101,16 @@ func (p *planet) moveThroughFault(step string, begin func() (end func())) {
 	p.onStep.Store(&hook)
 	var moving sync.WaitGroup
 	defer moving.Wait()
-	moving.Go(func() { p.move("shop", "fra/b") })
-	p.eventually(func() error {
+	moving.Go(func() { p.Move("shop", "fra/b") })
+	p.Eventually(func() error {
 		if len(ends) == 0 {
 			return errors.New("the move has not reached the step " + step)
 		}
 		return nil
 	})
 	defer (<-ends)()
-	p.eventually(func() error {
-		if reasons := fmt.Sprint(p.fixture.Owner("fra").Health().Reasons); !strings.Contains(reasons, "set b does not answer") {
+	p.Eventually(func() error {
+		if reasons := fmt.Sprint(p.Fixture.Owner("fra").Health().Reasons); !strings.Contains(reasons, "set b does not answer") {
 			return fmt.Errorf("at the step %s: %s", step, reasons)
 		}
 		return nil
@@ -116,74 +118,76 @@ func (p *planet) moveThroughFault(step string, begin func() (end func())) {
 }
 
 func TestMovesSurviveCutsAndAFullTarget(t *testing.T) {
-	t.Parallel()
-	p := newPlanet(t, "fra/a1", "fra/b1")
-	p.createTwoCounters()
-	n := 0
-	check := func(step string, fault func() func()) {
-		p.move("shop", "fra/a")
-		n++
-		p.call("fra/a1", "shop", fmt.Sprintf(`PATCH /document/global/k?waitForSync=false {"n": %d}`, n))
-		p.moveThroughFault(step, fault)
-		p.readEverywhere("global/k", n)
-	}
-	for _, step := range stepsOfAMove {
-		check(step, func() func() { return p.cut("fra/a", "fra/b") })
-	}
-	marker := p.find("fra/b1")[0].config.Data + ".full"
-	check("applied", func() func() {
-		if err := os.WriteFile(marker, nil, 0o600); err != nil {
-			t.Error(err)
+	testnet.Run(t, func(t *testing.T) {
+		p := newPlanet(t, "fra/a1", "fra/b1")
+		p.createTwoCounters()
+		n := 0
+		check := func(step string, fault func() func()) {
+			p.Move("shop", "fra/a")
+			n++
+			p.Call("fra/a1", "shop", fmt.Sprintf(`PATCH /document/global/k?waitForSync=false {"n": %d}`, n))
+			p.moveThroughFault(step, fault)
+			p.readEverywhere("global/k", n)
 		}
-		return func() { p.must(os.Remove(marker)) }
-	})
+		for _, step := range stepsOfAMove {
+			check(step, func() func() { return p.Cut("fra/a", "fra/b") })
+		}
+		marker := p.Find("fra/b1")[0].Config.Data + ".full"
+		check("applied", func() func() {
+			if err := os.WriteFile(marker, nil, 0o600); err != nil {
+				t.Error(err)
+			}
+			return func() { p.Must(os.Remove(marker)) }
+		})
 
-	// A source without shards keeps the parent open for a while, and splits requests by it.
-	p.move("shop", "fra/a")
-	for _, scope := range []string{"shop.s1of2", "shop.s2of2", "shop"} {
-		p.move(scope, "fra/b")
-	}
-	p.call("fra/b1", "shop", `POST /collection {"name": "later"}`)
-	if left, err := p.fixture.Owner("fra").Fabric(tenant, "shop"); err == nil {
-		if _, current := left.Collection("later"); !current {
-			t.Error("the source has an open copy that is outdated")
+		// A source without shards keeps the parent open for a while, and splits requests by it.
+		p.Move("shop", "fra/a")
+		for _, scope := range []string{"shop.s1of2", "shop.s2of2", "shop"} {
+			p.Move(scope, "fra/b")
 		}
-	}
-	p.awaitNoCopy(tenant, "shop", "fra")
+		p.Call("fra/b1", "shop", `POST /collection {"name": "later"}`)
+		if left, err := p.Fixture.Owner("fra").Fabric(tenant, "shop"); err == nil {
+			if _, current := left.Collection("later"); !current {
+				t.Error("the source has an open copy that is outdated")
+			}
+		}
+		p.awaitNoCopy(tenant, "shop", "fra")
+	})
 }
 
 func TestPassiveCopiesBehindTheLogAreReplaced(t *testing.T) {
-	t.Parallel()
-	p := newOperated(t, func(c *node.Config) { c.Machine.Balance = false }, "fra/a1", "fra/b1", "fra/b2")
-	shard, key := p.createTwoCounters()
-	p.call("fra/a1", "_system", `POST /collection {"name": "global"}`)
-	p.move("shop", "fra/a")
-	p.move(shard, "fra/b")
-	p.usage.Store("a", vfs.DiskUsage{AvailBytes: 90 << 30, TotalBytes: 2 << 20}) // a log may have 64 KiB
-	for i, fabric := range []string{"shop", "_system"} {
-		p.eventually(func() error { return p.fixture.RunOn(p.ctx(), "fra.b", tenant, shard, "b2") })
-		p.writeAndReadEverywhere("sharded/"+key, 1)
-		heal := p.cut("fra/a", "fra/b")
-		p.call("fra/a1", fabric, fmt.Sprintf(`POST /document/global {"text": %q}`, strings.Repeat("x", 200<<10)))
-		p.eventually(func() error {
-			if p.fixture.HasRedoLog("fra", tenant, fabric) {
-				return errors.New("the log is still kept")
-			}
-			return nil
-		})
-		heal()
-		p.eventually(func() error {
-			if !p.fixture.HasRedoLog("fra", tenant, fabric) {
-				return errors.New("set b does not pull")
-			}
-			return nil
-		})
-		p.writeAndReadEverywhere("sharded/"+key, 2)
-		name := fmt.Sprint("later", i)
-		p.call("fra/a1", "shop", `POST /collection {"name": "`+name+`", "placement": {"shardBy": "_key", "shards": 2}}`)
-		p.eventually(func() error {
-			return p.replyHas("fra/b2", "shop", "POST /document/"+name+`?overwrite=true {"_key": "k", "n": 3}`)
-		})
-		p.readEverywhere(name+"/"+key, 3)
-	}
+	testnet.Run(t, func(t *testing.T) {
+		p := newOperated(t, func(c *node.Config) { c.Machine.Balance = false }, "fra/a1", "fra/b1", "fra/b2")
+		shard, key := p.createTwoCounters()
+		p.Call("fra/a1", "_system", `POST /collection {"name": "global"}`)
+		p.Move("shop", "fra/a")
+		p.Move(shard, "fra/b")
+		p.usage.Store("a", vfs.DiskUsage{AvailBytes: 90 << 30, TotalBytes: 2 << 20}) // a log may have 64 KiB
+		for i, fabric := range []string{"shop", "_system"} {
+			p.Eventually(func() error { return p.Fixture.RunOn(p.Ctx(), "fra.b", tenant, shard, "b2") })
+			p.writeAndReadEverywhere("sharded/"+key, 1)
+			heal := p.Cut("fra/a", "fra/b")
+			p.Call("fra/a1", fabric, fmt.Sprintf(`POST /document/global {"text": %q}`, strings.Repeat("x", 200<<10)))
+			p.Eventually(func() error {
+				if p.Fixture.HasRedoLog("fra", tenant, fabric) {
+					return errors.New("the log is still kept")
+				}
+				return nil
+			})
+			heal()
+			p.Eventually(func() error {
+				if !p.Fixture.HasRedoLog("fra", tenant, fabric) {
+					return errors.New("set b does not pull")
+				}
+				return nil
+			})
+			p.writeAndReadEverywhere("sharded/"+key, 2)
+			name := fmt.Sprint("later", i)
+			p.Call("fra/a1", "shop", `POST /collection {"name": "`+name+`", "placement": {"shardBy": "_key", "shards": 2}}`)
+			p.Eventually(func() error {
+				return p.replyHas("fra/b2", "shop", "POST /document/"+name+`?overwrite=true {"_key": "k", "n": 3}`)
+			})
+			p.readEverywhere(name+"/"+key, 3)
+		}
+	})
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
@@ -13,6 +14,7 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/client"
+	"github.com/selvedge-db/selvedge/internal/testnet"
 )
 
 // replacePlanet has syd, and fra, which loses a set.
@@ -20,17 +22,17 @@ type replacePlanet struct{ *planet }
 
 func (p replacePlanet) await(machine, fabric, request string, texts ...string) {
 	p.Helper()
-	p.eventually(func() error { return p.replyHas(machine, fabric, request, texts...) })
+	p.Eventually(func() error { return p.replyHas(machine, fabric, request, texts...) })
 }
 
 // create makes a fabric with the document c/old, and the same in the local collection own.
 func (p replacePlanet) create(fabric, locations, set string) {
 	p.Helper()
-	p.call("fra/a1", "_system", fmt.Sprintf(`POST /database {"name": %q, "options": {"dcList": %q}}`, fabric, locations))
-	p.move(fabric, "fra/"+set)
+	p.Call("fra/a1", "_system", fmt.Sprintf(`POST /database {"name": %q, "options": {"dcList": %q}}`, fabric, locations))
+	p.Move(fabric, "fra/"+set)
 	for _, request := range []string{`POST /collection {"name": "c"}`, `POST /collection {"name": "own", "isLocal": true}`,
 		`POST /document/own {"_key": "old"}`, `POST /document/c {"_key": "old"}`} {
-		p.call("fra/a1", fabric, request)
+		p.Call("fra/a1", fabric, request)
 	}
 	if locations == "*" {
 		p.await("syd/a1", fabric, "GET /document/c/old")
@@ -40,13 +42,13 @@ func (p replacePlanet) create(fabric, locations, set string) {
 func (p replacePlanet) addRegion(fabric, region, set string) {
 	p.Helper()
 	p.await("fra/a1", fabric, `POST /regions {"name": "`+region+`", "locations": ["fra"]}`)
-	p.move(fabric+"."+region, "fra/"+set)
+	p.Move(fabric+"."+region, "fra/"+set)
 }
 
 // syncDirectory waits until syd has what fra has written to the system fabric.
 func (p replacePlanet) syncDirectory(marker string) {
 	p.Helper()
-	p.call("fra/a1", "_system", `POST /collection {"name": "`+marker+`"}`)
+	p.Call("fra/a1", "_system", `POST /collection {"name": "`+marker+`"}`)
 	p.await("syd/a1", "_system", "GET /collection/"+marker)
 }
 
@@ -55,34 +57,34 @@ func (p replacePlanet) lose(set, other string) {
 	p.create("shop", "*", set)
 	p.addRegion("shop", "us", other)
 	p.addRegion("shop", "eu", set)
-	p.call("fra/a1", "shop", `POST /collection {"name": "people", "placement": {"by": "region"}}`)
-	p.call("fra/a1", "shop", "POST /streams/events?global=true")
-	p.call("fra/a1", "shop", `PUT /streams/events/subscriptions/mine {"scope": "local"}`)
+	p.Call("fra/a1", "shop", `POST /collection {"name": "people", "placement": {"by": "region"}}`)
+	p.Call("fra/a1", "shop", "POST /streams/events?global=true")
+	p.Call("fra/a1", "shop", `PUT /streams/events/subscriptions/mine {"scope": "local"}`)
 	p.await("fra/a1", "shop", erasureOf("eu:closed"))
 	p.await("fra/a1", "shop", "DELETE /regions/eu?force=true")
 	p.create("moving", "*", other)
 	erasureShop(p).awaitFiles("fra/"+other, "shop\x00eu\x00m", true)
 	p.await("syd/a1", "shop", "GET /streams", "events")
 	p.syncDirectory("before")
-	defer p.cuts.Clear()
-	p.cut("fra/"+set, "syd")
-	p.call("fra/a1", "shop", `POST /document/c {"_key": "unreplicated"}`)
+	defer p.Network.HealAll()
+	p.Cut("fra/"+set, "syd")
+	p.Call("fra/a1", "shop", `POST /document/c {"_key": "unreplicated"}`)
 	erasureShop(p).awaitFiles("fra/"+other, "unreplicated", true)
 
-	ctx, applied := context.WithCancel(p.ctx())
+	ctx, applied := context.WithCancel(p.Ctx())
 	defer applied()
 	hook := func(_, step string) bool {
 		if step == "applied" {
-			p.cut("fra/"+set, "fra")
+			p.Cut("fra/"+set, "fra")
 			applied()
 		}
 		return false
 	}
 	p.onStep.Store(&hook)
 	defer p.onStep.Store(nil)
-	_ = p.fixture.Owner("fra").MoveToSet(ctx, tenant, "moving", set, true)
+	_ = p.Fixture.Owner("fra").MoveToSet(ctx, tenant, "moving", set, true)
 	<-ctx.Done()
-	p.stop("fra/" + set)
+	p.Stop("fra/" + set)
 }
 
 func (p replacePlanet) wantNothingLost(machine string) {
@@ -114,46 +116,47 @@ func (w awaitedWarning) Write(line []byte) (int, error) {
 
 func (p replacePlanet) onWarning(machine, text string, seen func()) {
 	log := awaitedWarning{p.Output(), text, sync.OnceFunc(seen)}
-	p.find(machine)[0].config.Logger = slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelWarn}))
+	p.Find(machine)[0].Config.Logger = slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelWarn}))
 }
 
 func TestReplacementOfAFurtherSetKeepsWhatOthersHave(t *testing.T) {
-	t.Parallel()
-	p := replacePlanet{newPlanet(t, "syd/a1", "fra/a1", "fra/b1", "fra/c1")}
-	p.create("solo", "fra", "b")
-	p.lose("b", "c")
-	p.stop("fra/c")
-	if plan := p.replaceInFra("b", false); len(plan) != 2 || !strings.Contains(plan["solo"].Warning, "does not answer (c)") {
-		t.Fatal(plan)
-	}
-	p.start("fra/c")
-	p.wantNothingLost("fra/c1")
-	p.syncDirectory("after")
+	testnet.Run(t, func(t *testing.T) {
+		p := replacePlanet{newPlanet(t, "syd/a1", "fra/a1", "fra/b1", "fra/c1")}
+		p.create("solo", "fra", "b")
+		p.lose("b", "c")
+		p.Stop("fra/c")
+		if plan := p.replaceInFra("b", false); len(plan) != 2 || !strings.Contains(plan["solo"].Warning, "does not answer (c)") {
+			t.Fatal(plan)
+		}
+		p.Start("fra/c")
+		p.wantNothingLost("fra/c1")
+		p.syncDirectory("after")
 
-	// The old set reaches nothing until it waits, and then only syd.
-	p.cut("fra/b", "fra")
-	heal := p.cut("fra/b", "syd")
-	p.onWarning("fra/b1", "machine.start-alone", func() {
-		defer heal()
-		reply, err := p.http.Get(p.url("fra/b1") + "/health/ready")
-		if err != nil {
-			t.Error(err)
-			return
-		}
-		defer reply.Body.Close()
-		if body, _ := io.ReadAll(reply.Body); !strings.Contains(string(body), "machine.start-alone") {
-			t.Errorf("the health page does not say why the set waits: %s", body)
-		}
+		// The old set reaches nothing until it waits, and then only syd.
+		p.Cut("fra/b", "fra")
+		heal := p.Cut("fra/b", "syd")
+		p.onWarning("fra/b1", "machine.start-alone", func() {
+			defer heal()
+			reply, err := http.DefaultClient.Get(p.URL("fra/b1") + "/health/ready")
+			if err != nil {
+				t.Error(err)
+				return
+			}
+			defer reply.Body.Close()
+			if body, _ := io.ReadAll(reply.Body); !strings.Contains(string(body), "machine.start-alone") {
+				t.Errorf("the health page does not say why the set waits: %s", body)
+			}
+		})
+		p.WantError(p.TryStart("fra/b1"), "was replaced")
+		p.awaitSalvage("fra/b1", "demo-solo", `"collection":"c","key":"old"`)
 	})
-	p.wantError(p.tryStart("fra/b1"), "was replaced")
-	p.awaitSalvage("fra/b1", "demo-solo", `"collection":"c","key":"old"`)
 }
 
 // awaitSalvage waits for a salvage file of a fabric that has all texts.
 func (p *planet) awaitSalvage(machine, fabric string, texts ...string) {
 	p.Helper()
-	p.eventually(func() error {
-		files, err := filepath.Glob(filepath.Join(p.find(machine)[0].config.Data, "salvage-"+fabric+"-*.jsonl"))
+	p.Eventually(func() error {
+		files, err := filepath.Glob(filepath.Join(p.Find(machine)[0].Config.Data, "salvage-"+fabric+"-*.jsonl"))
 		var data []byte
 		for _, file := range files {
 			data, err = os.ReadFile(file)
@@ -166,179 +169,183 @@ func (p *planet) awaitSalvage(machine, fabric string, texts ...string) {
 }
 
 func TestReplacedSetLosesNoAcknowledgedWrite(t *testing.T) {
-	t.Parallel()
-	p := replacePlanet{newPlanet(t, "syd/a1", "fra/a1", "fra/b1")}
-	p.create("shop", "*", "b")
-	p.create("solo", "fra", "b")
-	heal := p.cut("fra/b", "")
-	if plan := p.replaceInFra("b", true); !strings.Contains(plan["shop"].Warning, "goes on acknowledging writes") {
-		t.Errorf("the dry run does not say what is at stake: %v", plan)
-	}
-	p.replaceInFra("b", false)
-	p.await("fra/a1", "_system", "GET /mesh/events?since=0&limit=1000", "goes on acknowledging writes")
-	for _, fabric := range []string{"shop", "solo"} {
-		p.call("fra/b1", fabric, `POST /document/c {"_key": "cut-off", "text": "acknowledged alone"}`)
-	}
-	heal()
-	p.fixture.SimulatePause("fra.b")
-	if _, err := p.try("fra/b1", "shop", `POST /document/c {"_key": "awake"}`, "Selvedge-Deadline: 2s"); err == nil {
-		p.await("syd/a1", "shop", "GET /document/c/awake") // it has passed the request on
-	}
-	p.awaitEnd("fra/b", "salvage files")
-	for _, fabric := range []string{"demo-shop", "demo-solo"} {
-		p.awaitSalvage("fra/b1", fabric, `"key":"cut-off"`, `"collection":"own","key":"old"`, `"acknowledged alone"`)
-	}
+	testnet.Run(t, func(t *testing.T) {
+		p := replacePlanet{newPlanet(t, "syd/a1", "fra/a1", "fra/b1")}
+		p.create("shop", "*", "b")
+		p.create("solo", "fra", "b")
+		heal := p.Cut("fra/b", "")
+		if plan := p.replaceInFra("b", true); !strings.Contains(plan["shop"].Warning, "goes on acknowledging writes") {
+			t.Errorf("the dry run does not say what is at stake: %v", plan)
+		}
+		p.replaceInFra("b", false)
+		p.await("fra/a1", "_system", "GET /mesh/events?since=0&limit=1000", "goes on acknowledging writes")
+		for _, fabric := range []string{"shop", "solo"} {
+			p.Call("fra/b1", fabric, `POST /document/c {"_key": "cut-off", "text": "acknowledged alone"}`)
+		}
+		heal()
+		p.Fixture.SimulatePause("fra.b")
+		if _, err := p.Try("fra/b1", "shop", `POST /document/c {"_key": "awake"}`, "Selvedge-Deadline: 2s"); err == nil {
+			p.await("syd/a1", "shop", "GET /document/c/awake") // it has passed the request on
+		}
+		p.awaitEnd("fra/b", "salvage files")
+		for _, fabric := range []string{"demo-shop", "demo-solo"} {
+			p.awaitSalvage("fra/b1", fabric, `"key":"cut-off"`, `"collection":"own","key":"old"`, `"acknowledged alone"`)
+		}
+	})
 }
 
 func TestHandoverDoesNotGoToASuccessorOfItsTarget(t *testing.T) {
-	t.Parallel()
-	p := replacePlanet{newPlanet(t, "syd/a1", "fra/a1", "fra/b1", "fra/c1")}
-	p.lose("b", "c")
-	p.stop("fra/c")
-	p.replaceInFra("b", false)
-	p.must(os.RemoveAll(p.find("fra/b1")[0].config.Data))
-	p.start("fra/b")
-	p.start("fra/c")
-	p.wantNothingLost("fra/c1")
-	if set := p.setOf("fra", "moving"); set != "c" {
-		t.Errorf("set %s continues under the replica id that the lost set may have used", set)
-	}
+	testnet.Run(t, func(t *testing.T) {
+		p := replacePlanet{newPlanet(t, "syd/a1", "fra/a1", "fra/b1", "fra/c1")}
+		p.lose("b", "c")
+		p.Stop("fra/c")
+		p.replaceInFra("b", false)
+		p.Must(os.RemoveAll(p.Find("fra/b1")[0].Config.Data))
+		p.Start("fra/b")
+		p.Start("fra/c")
+		p.wantNothingLost("fra/c1")
+		if set := p.SetOf("fra", "moving"); set != "c" {
+			t.Errorf("set %s continues under the replica id that the lost set may have used", set)
+		}
+	})
 }
 
 func TestReplacementOfTheFirstSetKeepsWhatOthersHave(t *testing.T) {
-	t.Parallel()
-	p := replacePlanet{newPlanet(t, "syd/a1", "fra/a1", "fra/b1")}
-	p.create("solo", "fra", "a")
-	p.addRegion("solo", "eu", "b")
-	for _, request := range []string{`POST /collection {"name": "own", "isLocal": true}`, `POST /document/own {"_key": "old", "n": 1}`,
-		`POST /index/persistent?collection=own {"fields": ["n"], "name": "by-n"}`} {
-		p.call("fra/a1", "_system", request)
-	}
-	p.lose("a", "b")
-	if plan := p.replaceInFra("a", false); len(plan) != 4 || plan["solo"].Outcome != "kept" || plan["moving"].Outcome != "kept" {
-		t.Fatal(plan)
-	}
-	p.onWarning("fra/a1", "machine.start-alone", p.cut("fra/a", ""))
-	p.wantReplaced("fra/a1")
-	p.must(os.RemoveAll(p.find("fra/a1")[0].config.Data))
-	p.start("fra/a1")
-	p.await("fra/a1", "solo", "GET /document/c/old")
-	p.wantNothingLost("fra/a1")
-	p.await("fra/a1", "_system", "GET /document/own/old", `"n":1`)
-	p.await("fra/a1", "_system", "GET /index/own/by-n")
-	p.await("fra/a1", "_system", "GET /collection/own", `"isLocal":true`)
+	testnet.Run(t, func(t *testing.T) {
+		p := replacePlanet{newPlanet(t, "syd/a1", "fra/a1", "fra/b1")}
+		p.create("solo", "fra", "a")
+		p.addRegion("solo", "eu", "b")
+		for _, request := range []string{`POST /collection {"name": "own", "isLocal": true}`, `POST /document/own {"_key": "old", "n": 1}`,
+			`POST /index/persistent?collection=own {"fields": ["n"], "name": "by-n"}`} {
+			p.Call("fra/a1", "_system", request)
+		}
+		p.lose("a", "b")
+		if plan := p.replaceInFra("a", false); len(plan) != 4 || plan["solo"].Outcome != "kept" || plan["moving"].Outcome != "kept" {
+			t.Fatal(plan)
+		}
+		p.onWarning("fra/a1", "machine.start-alone", p.Cut("fra/a", ""))
+		p.wantReplaced("fra/a1")
+		p.Must(os.RemoveAll(p.Find("fra/a1")[0].Config.Data))
+		p.Start("fra/a1")
+		p.await("fra/a1", "solo", "GET /document/c/old")
+		p.wantNothingLost("fra/a1")
+		p.await("fra/a1", "_system", "GET /document/own/old", `"n":1`)
+		p.await("fra/a1", "_system", "GET /index/own/by-n")
+		p.await("fra/a1", "_system", "GET /collection/own", `"isLocal":true`)
+	})
 }
 
 func TestReplacementOfTheFirstSetKeepsOrNamesLocalDataOfSystemFabrics(t *testing.T) {
-	t.Parallel()
-	const subscription = "/streams/events/subscriptions/mine"
-	p := replacePlanet{newPlanet(t, "syd/a1", "fra/a1", "fra/b1")}
-	for _, name := range []string{"acme", "bare"} {
-		p.call("fra/a1", "_system", fmt.Sprintf(`POST /tenant {"name": %q, "email": "root@%[1]s.example", "passwd": "hay stack"}`, name))
-	}
-	p.await("fra/a1", "acme/_system", `POST /collection {"name": "sharded", "placement": {"shardBy": "_key", "shards": 2}}`)
-	p.eventually(func() error { return p.fixture.Owner("fra").MoveToSet(p.ctx(), "acme", "_system.s1of2", "b", true) })
-	for _, fabric := range []string{"_system", "acme/_system"} {
-		for _, request := range []string{`POST /collection {"name": "own", "isLocal": true}`, `POST /document/own {"_key": "old"}`,
-			"POST /streams/events?global=true", "PUT " + subscription + ` {"type": "shared", "scope": "local"}`,
-			`POST /streams/events/messages [{"value": "handled"}, {"value": "parked", "due": 4102444800000}]`} {
-			p.call("fra/a1", fabric, request)
+	testnet.Run(t, func(t *testing.T) {
+		const subscription = "/streams/events/subscriptions/mine"
+		p := replacePlanet{newPlanet(t, "syd/a1", "fra/a1", "fra/b1")}
+		for _, name := range []string{"acme", "bare"} {
+			p.Call("fra/a1", "_system", fmt.Sprintf(`POST /tenant {"name": %q, "email": "root@%[1]s.example", "passwd": "hay stack"}`, name))
 		}
-		pulled := p.call("fra/a1", fabric, "POST "+subscription+"/pull?limit=10")
-		p.call("fra/a1", fabric, fmt.Sprintf(`POST %s/ack {"lease": %s, "ids": [%s]}`, subscription, field(pulled, "lease"), field(field(pulled, "result").Items()[0], "id")))
-		p.call("fra/a1", fabric, `POST /streams/events/messages [{"value": "waiting"}]`)
-		p.await("fra/a1", fabric, "GET /streams/events/backlog", `"backlog":2`)
-		p.call("fra/a1", fabric, `POST /collection {"name": "replicated"}`)
-		p.await("syd/a1", fabric, "GET /collection/replicated")
-	}
-	p.await("syd/a1", "bare/_system", "GET /collection")
-	p.syncDirectory("before")
-	p.stop("fra/a")
+		p.await("fra/a1", "acme/_system", `POST /collection {"name": "sharded", "placement": {"shardBy": "_key", "shards": 2}}`)
+		p.Eventually(func() error { return p.Fixture.Owner("fra").MoveToSet(p.Ctx(), "acme", "_system.s1of2", "b", true) })
+		for _, fabric := range []string{"_system", "acme/_system"} {
+			for _, request := range []string{`POST /collection {"name": "own", "isLocal": true}`, `POST /document/own {"_key": "old"}`,
+				"POST /streams/events?global=true", "PUT " + subscription + ` {"type": "shared", "scope": "local"}`,
+				`POST /streams/events/messages [{"value": "handled"}, {"value": "parked", "due": 4102444800000}]`} {
+				p.Call("fra/a1", fabric, request)
+			}
+			pulled := p.Call("fra/a1", fabric, "POST "+subscription+"/pull?limit=10")
+			p.Call("fra/a1", fabric, fmt.Sprintf(`POST %s/ack {"lease": %s, "ids": [%s]}`, subscription, field(pulled, "lease"), field(field(pulled, "result").Items()[0], "id")))
+			p.Call("fra/a1", fabric, `POST /streams/events/messages [{"value": "waiting"}]`)
+			p.await("fra/a1", fabric, "GET /streams/events/backlog", `"backlog":2`)
+			p.Call("fra/a1", fabric, `POST /collection {"name": "replicated"}`)
+			p.await("syd/a1", fabric, "GET /collection/replicated")
+		}
+		p.await("syd/a1", "bare/_system", "GET /collection")
+		p.syncDirectory("before")
+		p.Stop("fra/a")
 
-	p.eventually(func() error {
-		plan, err := p.client("syd/a1", "_system").EvictFromPlanet(p.Context(), client.Eviction{Locations: []string{"fra"}, Set: "a", Replace: true, DryRun: true})
-		warnings := map[string]string{}
-		for _, f := range plan {
-			warnings[f.Tenant+"/"+f.Fabric] = f.Warning
-		}
-		for fabric, want := range map[string]string{"demo": "back from another set", "acme": "back from another set", "bare": "Only the lost set knows"} {
-			if got := warnings[fabric+"/_system"]; err == nil && (!strings.Contains(got, want) || !strings.Contains(got, "from a backup")) {
-				t.Errorf("the warning about %s is %q", fabric, got)
+		p.Eventually(func() error {
+			plan, err := p.Client("syd/a1", "_system").EvictFromPlanet(p.Context(), client.Eviction{Locations: []string{"fra"}, Set: "a", Replace: true, DryRun: true})
+			warnings := map[string]string{}
+			for _, f := range plan {
+				warnings[f.Tenant+"/"+f.Fabric] = f.Warning
+			}
+			for fabric, want := range map[string]string{"demo": "back from another set", "acme": "back from another set", "bare": "Only the lost set knows"} {
+				if got := warnings[fabric+"/_system"]; err == nil && (!strings.Contains(got, want) || !strings.Contains(got, "from a backup")) {
+					t.Errorf("the warning about %s is %q", fabric, got)
+				}
+			}
+			return err
+		})
+		p.replaceInFra("a", false)
+		p.await("syd/a1", "_system", "GET /mesh/events?since=0&limit=1000", `bare\" at fra loses its local collections`)
+		p.Must(os.RemoveAll(p.Find("fra/a1")[0].Config.Data))
+		p.Start("fra/a1")
+		for _, fabric := range []string{"_system", "acme/_system"} {
+			p.await("fra/a1", fabric, "GET /document/own/old")
+			p.await("fra/a1", fabric, "GET /streams/events/backlog", `"backlog":2`, `"shared"`)
+			if got := p.Call("fra/a1", fabric, "POST "+subscription+"/pull?limit=10").String(); !strings.Contains(got, "waiting") || strings.Contains(got, "handled") {
+				t.Errorf("%s delivers %s", fabric, got)
 			}
 		}
-		return err
 	})
-	p.replaceInFra("a", false)
-	p.await("syd/a1", "_system", "GET /mesh/events?since=0&limit=1000", `bare\" at fra loses its local collections`)
-	p.must(os.RemoveAll(p.find("fra/a1")[0].config.Data))
-	p.start("fra/a1")
-	for _, fabric := range []string{"_system", "acme/_system"} {
-		p.await("fra/a1", fabric, "GET /document/own/old")
-		p.await("fra/a1", fabric, "GET /streams/events/backlog", `"backlog":2`, `"shared"`)
-		if got := p.call("fra/a1", fabric, "POST "+subscription+"/pull?limit=10").String(); !strings.Contains(got, "waiting") || strings.Contains(got, "handled") {
-			t.Errorf("%s delivers %s", fabric, got)
-		}
-	}
 }
 
 func TestLateSetReturnsNoCollectionThatWasDroppedSince(t *testing.T) {
-	t.Parallel()
-	p := replacePlanet{newPlanet(t, "syd/a1", "fra/a1", "fra/b1", "fra/c1")}
-	p.call("fra/a1", "_system", `POST /collection {"name": "own", "isLocal": true}`)
-	p.call("fra/a1", "_system", `POST /document/own {"_key": "before-the-loss"}`)
-	p.syncDirectory("before")
-	for _, set := range []string{"fra/b", "fra/c"} {
-		erasureShop(p).awaitFiles(set, "before-the-loss", true)
-	}
-	p.stop("fra/c")
-	p.stop("fra/a")
-	p.replaceInFra("a", false)
-	p.must(os.RemoveAll(p.find("fra/a1")[0].config.Data))
-	p.start("fra/a1")
-	p.await("fra/a1", "_system", "GET /document/own/before-the-loss")
-	p.call("fra/a1", "_system", "DELETE /collection/own")
-	p.call("fra/a1", "_system", `POST /document/before {"_key": "after-the-drop"}`)
-	p.start("fra/c1")
-	erasureShop(p).awaitFiles("fra/c", "after-the-drop", true) // the new copy follows the return of the old one's data
-	_, err := p.try("fra/a1", "_system", "GET /collection/own")
-	p.wantError(err, "404")
+	testnet.Run(t, func(t *testing.T) {
+		p := replacePlanet{newPlanet(t, "syd/a1", "fra/a1", "fra/b1", "fra/c1")}
+		p.Call("fra/a1", "_system", `POST /collection {"name": "own", "isLocal": true}`)
+		p.Call("fra/a1", "_system", `POST /document/own {"_key": "before-the-loss"}`)
+		p.syncDirectory("before")
+		for _, set := range []string{"fra/b", "fra/c"} {
+			erasureShop(p).awaitFiles(set, "before-the-loss", true)
+		}
+		p.Stop("fra/c")
+		p.Stop("fra/a")
+		p.replaceInFra("a", false)
+		p.Must(os.RemoveAll(p.Find("fra/a1")[0].Config.Data))
+		p.Start("fra/a1")
+		p.await("fra/a1", "_system", "GET /document/own/before-the-loss")
+		p.Call("fra/a1", "_system", "DELETE /collection/own")
+		p.Call("fra/a1", "_system", `POST /document/before {"_key": "after-the-drop"}`)
+		p.Start("fra/c1")
+		erasureShop(p).awaitFiles("fra/c", "after-the-drop", true) // the new copy follows the return of the old one's data
+		_, err := p.Try("fra/a1", "_system", "GET /collection/own")
+		p.WantError(err, "404")
+	})
 }
 
 func TestEvictedLocationWaitsForItsLateSet(t *testing.T) {
 	t.Parallel()
-	t.Run("known", func(t *testing.T) { evictWithLateSet(t, "b") })
-	t.Run("added during the cut", func(t *testing.T) { evictWithLateSet(t, "c") })
+	t.Run("known", func(t *testing.T) { testnet.Run(t, func(t *testing.T) { evictWithLateSet(t, "b") }) })
+	t.Run("added during the cut", func(t *testing.T) { testnet.Run(t, func(t *testing.T) { evictWithLateSet(t, "c") }) })
 }
 
 // evictWithLateSet evicts a location whose set b returns late. The other locations have only heard of the sets a and known.
 func evictWithLateSet(t *testing.T, known string) {
-	t.Parallel()
 	p := replacePlanet{newPlanet(t, "syd/a1", "fra/a1", "fra/"+known+"1")}
 	p.create("shop", "*", "a")
 	p.syncDirectory("before")
-	heal := p.cut("fra", "syd")
+	heal := p.Cut("fra", "syd")
 	if known != "b" {
-		p.add("fra/b1")
+		p.Add("fra/b1")
 	}
-	p.move("shop", "fra/b")
-	p.call("fra/a1", "shop", `POST /document/c {"_key": "unreplicated"}`)
+	p.Move("shop", "fra/b")
+	p.Call("fra/a1", "shop", `POST /document/c {"_key": "unreplicated"}`)
 	(&operated{planet: p.planet}).awaitScopes(0, "shop", 0)
-	p.stop("fra/b")
+	p.Stop("fra/b")
 	p.replaceInFra("", false)
 	heal()
 	p.awaitEnd("fra/a", "evicted")
-	p.stop("fra")
-	waits, seen := context.WithCancel(p.ctx())
+	p.Stop("fra")
+	waits, seen := context.WithCancel(p.Ctx())
 	p.onWarning("fra/a1", "set b may have its unreplicated writes", seen)
-	p.start("fra/a")
+	p.Start("fra/a")
 	if <-waits.Done(); waits.Err() != context.Canceled {
 		t.Fatal("the first set has not waited")
 	}
-	p.start("fra")
+	p.Start("fra")
 	p.await("syd/a1", "shop", "GET /document/c/unreplicated")
 
 	// A set that has returned holds up no later join.
-	p.stop("fra/b")
-	p.call("syd/a1", "_system", `POST /database {"name": "later", "options": {"dcList": "*"}}`)
+	p.Stop("fra/b")
+	p.Call("syd/a1", "_system", `POST /database {"name": "later", "options": {"dcList": "*"}}`)
 	p.await("fra/a1", "later", "GET /collection")
 }

@@ -13,7 +13,7 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/client"
-	"github.com/selvedge-db/selvedge/internal/testport"
+	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/node"
 )
 
@@ -30,72 +30,74 @@ func (l *lostFabricLog) Write(line []byte) (int, error) {
 }
 
 func TestPlanetOfSetsIsRestored(t *testing.T) {
-	t.Parallel()
-	p := backupPlanet{newPlanet(t, "fra/a1", "fra/b1", "syd/a1", "syd/b1")}
-	for fabric, sets := range map[string]string{"one": "ab", "two": "ba"} { // elections before the start would wait for each other
-		p.create(fabric, sets[:1])
-		p.wantRows(fabric, "c", 1)
-		p.move(fabric, "syd/"+sets[1:])
-	}
-	older := p.backUp("syd/a1")
-	p.call("fra/a1", "one", `POST /document/c {}`)
-	p.call("fra/a1", "two", `POST /document/c {}`)
-	newer := p.backUp("fra/a1")
-	p.stop("")
-	p.restore("fra", node.Restorer{Backup: newer})
-	p.restore("syd", node.Restorer{Backup: older})
-	p.start("")
-	p.wantOneServer("one", 2)
-	p.wantOneServer("two", 2)
+	testnet.Run(t, func(t *testing.T) {
+		p := backupPlanet{newPlanet(t, "fra/a1", "fra/b1", "syd/a1", "syd/b1")}
+		for fabric, sets := range map[string]string{"one": "ab", "two": "ba"} { // elections before the start would wait for each other
+			p.create(fabric, sets[:1])
+			p.wantRows(fabric, "c", 1)
+			p.Move(fabric, "syd/"+sets[1:])
+		}
+		older := p.backUp("syd/a1")
+		p.Call("fra/a1", "one", `POST /document/c {}`)
+		p.Call("fra/a1", "two", `POST /document/c {}`)
+		newer := p.backUp("fra/a1")
+		p.Stop("")
+		p.restore("fra", node.Restorer{Backup: newer})
+		p.restore("syd", node.Restorer{Backup: older})
+		p.Start("")
+		p.wantOneServer("one", 2)
+		p.wantOneServer("two", 2)
 
-	// One set goes back to a time before it has given a fabric away and got another.
-	p.move("one", "syd/a")
-	p.move("two", "syd/b")
-	warnings := &lostFabricLog{Writer: t.Output()}
-	p.find("syd/b1")[0].config.Logger = slog.New(slog.NewTextHandler(warnings, &slog.HandlerOptions{Level: slog.LevelWarn}))
-	p.restore("syd", node.Restorer{Backup: older, Set: "b"})
-	p.start("")
-	p.wantOneServer("one", 4)
-	p.wantOneServer("two", 4)
-	if !warnings.named.Load() {
-		t.Fatal("the log does not name the fabric that the backup lacks")
-	}
+		// One set goes back to a time before it has given a fabric away and got another.
+		p.Move("one", "syd/a")
+		p.Move("two", "syd/b")
+		warnings := &lostFabricLog{Writer: t.Output()}
+		p.Find("syd/b1")[0].Config.Logger = slog.New(slog.NewTextHandler(warnings, &slog.HandlerOptions{Level: slog.LevelWarn}))
+		p.restore("syd", node.Restorer{Backup: older, Set: "b"})
+		p.Start("")
+		p.wantOneServer("one", 4)
+		p.wantOneServer("two", 4)
+		if !warnings.named.Load() {
+			t.Fatal("the log does not name the fabric that the backup lacks")
+		}
+	})
 }
 
 func unpackReleasedStore(p *planet, name string) {
 	file, err := os.Open(filepath.Join("..", "..", "apptest", "testdata", "sample", name+".tar.gz"))
-	p.must(err)
+	p.Must(err)
 	defer file.Close()
 	plain, err := gzip.NewReader(file)
-	p.must(err)
+	p.Must(err)
 	for entries := tar.NewReader(plain); ; {
 		entry, err := entries.Next()
 		if errors.Is(err, io.EOF) {
 			return
 		}
-		if p.must(err); !entry.FileInfo().IsDir() {
+		if p.Must(err); !entry.FileInfo().IsDir() {
 			data, err := io.ReadAll(entries)
-			path := filepath.Join(p.folder, entry.Name)
-			p.must(errors.Join(err, os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, data, 0o600)))
+			path := filepath.Join(p.Folder, entry.Name)
+			p.Must(errors.Join(err, os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, data, 0o600)))
 		}
 	}
 }
 
 func TestReleasedStoreMovesAFabricToASecondSet(t *testing.T) {
-	t.Parallel()
-	p := newPlanet(t)
-	unpackReleasedStore(p, "7cbb6a5")
-	places, err := node.ParsePlaces("fra,syd")
-	p.must(err)
-	d, err := node.StartDev(p.ctx(), node.DevConfig{Places: places, Sets: 2, Port: testport.Take(t, 4), Data: filepath.Join(p.folder, "data"),
-		Limits: node.DefaultConfig().Limits, APIKey: "demo.root.secret", Fixture: p.fixture})
-	p.must(err)
-	defer func() { p.must(d.Close(p.ctx())) }()
-	p.move("shop", "fra/b")
-	c, err := client.New(client.Config{URL: d.Node("fra").URL(), APIKey: d.APIKey(), Fabric: "shop"})
-	p.must(err)
-	defer c.CloseIdle()
-	if rows, err := c.Count(p.ctx(), "things"); rows != 1 || p.setOf("fra", "shop") != "b" {
-		t.Fatal(rows, err)
-	}
+	testnet.Run(t, func(t *testing.T) {
+		p := newPlanet(t)
+		unpackReleasedStore(p, "7cbb6a5")
+		places, err := node.ParsePlaces("fra,syd")
+		p.Must(err)
+		d, err := node.StartDev(p.Ctx(), node.DevConfig{Places: places, Sets: 2, Port: testnet.Ports(t, 4), Data: filepath.Join(p.Folder, "data"),
+			Limits: node.DefaultConfig().Limits, APIKey: "demo.root.secret", Fixture: p.Fixture})
+		p.Must(err)
+		defer func() { p.Must(d.Close(p.Ctx())) }()
+		p.Move("shop", "fra/b")
+		c, err := client.New(client.Config{URL: d.Node("fra").URL(), APIKey: d.APIKey(), Fabric: "shop"})
+		p.Must(err)
+		defer c.CloseIdle()
+		if rows, err := c.Count(p.Ctx(), "things"); rows != 1 || p.SetOf("fra", "shop") != "b" {
+			t.Fatal(rows, err)
+		}
+	})
 }
