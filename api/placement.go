@@ -133,7 +133,7 @@ const shardReservationTimeout = 2 * time.Second
 func offerReservation(ctx context.Context, s *Service, c *Call) {
 	timeout := shardReservationTimeout
 	if deadline, ok := ctx.Deadline(); ok {
-		timeout = min(timeout, deadline.Sub(time.UnixMilli(s.Now()))/4)
+		timeout = min(timeout, deadline.Sub(time.UnixMilli(s.realClock.WallMs()))/4)
 	}
 	limited, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()

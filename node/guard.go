@@ -21,15 +21,16 @@ type guard struct {
 	clock   *clock.Guard
 	env     env.Clock
 	trusted trusted           // what the fabrics here go by
+	agreed  agreedClock       // what requests go by
 	settled bool              // the wall clock was trusted at least once
 	seen    int64             // the wall clock less the monotonic one, when last looked at
 	moved   int64             // monotonic milliseconds when that, or the trusted clock, last moved
 	reasons map[string]string // name of the refusal -> text
 	alarm   string            // the clock is behind: writes go on, health tells
 	fabrics func() []*hosted
-	heardOf bool            // some other clock is known
-	peers   map[string]bool // the locations whose clocks count now
-	holding chan struct{}   // closed when the hold ends
+	heardOf bool             // some other clock is known
+	peers   map[string]int64 // the locations whose clocks count now, with their time less the monotonic clock
+	holding chan struct{}    // closed when the hold ends
 	tell    func(level, kind, text string)
 	disk    diskWatch
 }
@@ -37,9 +38,10 @@ type guard struct {
 // newGuard makes a guard that trusts no clock yet: until another location's is heard (untilHeard), or until it is known
 // that there is nobody to hear (release).
 func newGuard(c env.Clock, maxOffset time.Duration, fabrics func() []*hosted) *guard {
-	g := &guard{clock: clock.NewGuard(maxOffset.Milliseconds()), env: c, reasons: map[string]string{}, peers: map[string]bool{}, fabrics: fabrics}
+	g := &guard{clock: clock.NewGuard(maxOffset.Milliseconds()), env: c, reasons: map[string]string{}, peers: map[string]int64{}, fabrics: fabrics}
 	g.disk.wake = make(chan struct{}, 1)
 	g.trusted.Clock, g.tell = c, func(string, string, string) {}
+	g.agreed.trusted = &g.trusted
 	_, g.seen = g.read()
 	g.trusted.offset.Store(g.seen)
 	g.hold()
@@ -129,7 +131,11 @@ func (g *guard) heard(peer string, offsetMs, agoMs int64) {
 		return // it was measured against a clock that has moved since
 	}
 	g.clock.Heard(peer, offsetMs+g.trusted.offset.Load()-g.seen)
-	g.peers[peer] = true
+	_, known := g.peers[peer]
+	g.peers[peer] = offsetMs + g.trusted.offset.Load()
+	if !known { // writes begin now, before the next check
+		g.agreed.vote(g.peers, g.clock.Limit())
+	}
 	first := !g.heardOf
 	g.heardOf = true
 	g.mu.Unlock()
@@ -233,6 +239,7 @@ func (g *guard) standing() (aheadMs float64, trusted bool) {
 func (g *guard) check() {
 	g.mu.Lock()
 	verdict := g.look()
+	g.agreed.vote(g.peers, g.clock.Limit())
 	refusal := ""
 	if verdict.RefusesWrites() {
 		refusal = g.wrong(verdict)
@@ -278,7 +285,7 @@ func (g *guard) forget() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.clock.Retain(func(location string) bool { return members[location] })
-	maps.DeleteFunc(g.peers, func(location string, _ bool) bool { return !members[location] })
+	maps.DeleteFunc(g.peers, func(location string, _ int64) bool { return !members[location] })
 }
 
 func (g *guard) refuse(name, text string) {

@@ -489,7 +489,7 @@ func (n *Node) openAccess(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	n.access, err = access.Open(access.Config{System: system.fabric, Clock: n.env.Clock, Rand: n.env.Rand,
+	n.access, err = access.Open(access.Config{System: system.fabric, Clock: &n.guard.agreed, Rand: n.env.Rand,
 		Open: n.shared.open, OpenTenant: cmp.Or(n.shared.isolatedTenant, n.tenant), Home: system.reg.Tenant, Operations: operation.Denials(),
 		FabricCreations: n.regions.reader().fabricCreations, CheapHashes: n.cfg.Fixture != nil})
 	if n.cfg.RootPassword != "" && !n.cfg.Mesh.Create {
