@@ -50,7 +50,7 @@ func (p *Planet) Exchange(machine, fabric, request string, headers ...string) (v
 	defer reply.Body.Close()
 	body, err := io.ReadAll(reply.Body)
 	if err == nil && reply.StatusCode >= 300 {
-		err = fmt.Errorf("%.200s at %s: %d %s", request, machine, reply.StatusCode, body)
+		err = &StatusError{reply.StatusCode, fmt.Sprintf("%.200s at %s: %d %s", request, machine, reply.StatusCode, body)}
 	}
 	parsed, _ := value.Parse(body, value.Limits{Bytes: len(body)})
 	return parsed, reply.Header, err
