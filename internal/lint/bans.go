@@ -144,7 +144,7 @@ func checkState(t *Tree) (out []Finding) {
 		clean := underAny(p.Path, pure())
 		names := packageVariables(p)
 		for _, f := range p.Files {
-			if f.Test {
+			if f.Test || underAny(p.Path, processWide()) {
 				continue
 			}
 			if clean {
@@ -170,6 +170,9 @@ func checkState(t *Tree) (out []Finding) {
 	}
 	return out
 }
+
+// processWide lists the folders that connect the bubbles of one test process, and so need package variables.
+func processWide() []string { return []string{"internal/testnet", "internal/testplanet", "internal/waitlock"} }
 
 func packageVariables(p *Package) map[string]bool {
 	names := map[string]bool{}
@@ -306,6 +309,9 @@ func parallel(fn *ast.FuncDecl) bool {
 			switch s.Sel.Name {
 			case "Parallel", "Setenv", "Chdir", "AllocsPerRun":
 				found = true
+			case "Run":
+				id, _ := s.X.(*ast.Ident)
+				found = id != nil && id.Name == "testnet" || found
 			}
 		}
 		return !found

@@ -1,4 +1,4 @@
-package testnet
+package testnet_test
 
 import (
 	"errors"
@@ -12,13 +12,14 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/testnet"
 )
 
-func TestMain(m *testing.M) { Main(m) }
+func TestMain(m *testing.M) { testnet.Main(m) }
 
 // echo returns the address of the host server, which answers with what it gets.
 func echo(t *testing.T) string {
-	l := Listen(t)
+	l := testnet.Listen(t)
 	go func() {
 		for conn, err := l.Accept(); err == nil; conn, err = l.Accept() {
 			go func() { _, _ = io.Copy(conn, conn) }()
@@ -36,8 +37,8 @@ func roundTrip(conn net.Conn) error {
 }
 
 func TestDelaysDeadlinesAndCuts(t *testing.T) {
-	Run(t, func(t *testing.T) {
-		address, n := echo(t), Of(t)
+	testnet.Run(t, func(t *testing.T) {
+		address, n := echo(t), testnet.Of(t)
 		dial := func() (net.Conn, error) { return n.Host("fra/a1").Dial(t.Context(), "tcp", address) }
 		conn, err := dial()
 		if err != nil {
@@ -63,8 +64,8 @@ func TestDelaysDeadlinesAndCuts(t *testing.T) {
 }
 
 func TestOnlyAllowedLoopbackAddressesAreReached(t *testing.T) {
-	Run(t, func(t *testing.T) {
-		address, host := echo(t), Of(t).Host("fra")
+	testnet.Run(t, func(t *testing.T) {
+		address, host := echo(t), testnet.Of(t).Host("fra")
 		if _, err := env.NetTo(host, func(netip.Addr) bool { return false }).Dial(t.Context(), "tcp", address); !errors.Is(err, env.ErrNotAllowed) {
 			t.Errorf("a forbidden address: %v", err)
 		}
@@ -77,7 +78,7 @@ func TestOnlyAllowedLoopbackAddressesAreReached(t *testing.T) {
 func TestDefaultClientFindsTheServerOfItsTest(t *testing.T) {
 	t.Parallel()
 	check := func(t *testing.T) {
-		server := NewServer(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, t.Name()) }))
+		server := testnet.NewServer(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, t.Name()) }))
 		defer server.Close()
 		reply, err := http.Get(server.URL)
 		if err != nil {
@@ -88,7 +89,7 @@ func TestDefaultClientFindsTheServerOfItsTest(t *testing.T) {
 			t.Errorf("%s: %v", body, err)
 		}
 	}
-	t.Run("one bubble", func(t *testing.T) { Run(t, check) })
-	t.Run("another", func(t *testing.T) { Run(t, check) })
+	t.Run("one bubble", func(t *testing.T) { testnet.Run(t, check) })
+	t.Run("another", func(t *testing.T) { testnet.Run(t, check) })
 	t.Run("real time", check)
 }

@@ -7,9 +7,12 @@ import (
 	"time"
 )
 
-func TestTimePassesWhileOthersWaitForALock(t *testing.T) {
-	onChannels = true
+func TestLocks(t *testing.T) {
+	t.Parallel()
+	checkAttempts(t)
+	WaitOnChannels()
 	defer func() { onChannels = false }()
+	checkAttempts(t)
 	synctest.Test(t, func(t *testing.T) {
 		var m Mutex
 		var rw RWMutex
@@ -32,18 +35,15 @@ func TestTimePassesWhileOthersWaitForALock(t *testing.T) {
 	})
 }
 
-func TestHeldLocksRefuseAttempts(t *testing.T) {
-	defer func() { onChannels = false }()
-	for _, onChannels = range []bool{false, true} {
-		var m Mutex
-		var rw RWMutex
-		if !m.TryLock() || m.TryLock() || !rw.TryRLock() || rw.TryLock() {
-			t.Fatalf("on channels %t: a lock has two holders, or none", onChannels)
-		}
-		m.Unlock()
-		rw.RUnlock()
-		if !m.TryLock() || !rw.TryLock() || rw.TryRLock() {
-			t.Errorf("on channels %t: a released lock is held, or a reader joins a writer", onChannels)
-		}
+func checkAttempts(t *testing.T) {
+	var m Mutex
+	var rw RWMutex
+	if !m.TryLock() || m.TryLock() || !rw.TryRLock() || rw.TryLock() {
+		t.Fatalf("on channels %t: a lock has two holders, or none", onChannels)
+	}
+	m.Unlock()
+	rw.RUnlock()
+	if !m.TryLock() || !rw.TryLock() || rw.TryRLock() {
+		t.Errorf("on channels %t: a released lock is held, or a reader joins a writer", onChannels)
 	}
 }
