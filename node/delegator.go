@@ -11,6 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/rpc"
+	"github.com/selvedge-db/selvedge/internal/waitlock"
 )
 
 // delegator spreads the work of a location over its machines. They form a Raft group, so each has the data of every fabric, but only
@@ -30,7 +31,7 @@ type delegator struct {
 	stopping    context.Context
 	stop        context.CancelFunc
 
-	mu               sync.Mutex
+	mu               waitlock.Mutex
 	moved            sync.Cond                      // signals the end of a move
 	followers        map[string]*followerLink       // by machine name
 	delegates        map[machineroute.Fabric]string // the name of the follower that runs each delegated fabric

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"sync"
 	"time"
 
 	"github.com/selvedge-db/selvedge/api"
@@ -14,6 +13,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/internal/rpc"
+	"github.com/selvedge-db/selvedge/internal/waitlock"
 )
 
 // In a location with several machines, each machine stores all the location's fabrics, but only one runs the writes and background
@@ -282,7 +282,7 @@ func (d *delegator) reasonToStay(h *hosted) string {
 
 // listingCache caches the directory until the system fabric changes, because reasonToStayOnOwner reads it for each fabric in each follower's report.
 type listingCache struct {
-	mu       sync.Mutex
+	mu       waitlock.Mutex
 	version  clock.Vector // the system fabric's version vector when listings was read
 	listings map[string]listing.Listing
 }

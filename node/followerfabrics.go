@@ -14,6 +14,7 @@ import (
 	"github.com/selvedge-db/selvedge/api/machineroute"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/rpc"
+	"github.com/selvedge-db/selvedge/internal/waitlock"
 	"github.com/selvedge-db/selvedge/store/replicated"
 )
 
@@ -39,7 +40,7 @@ type followerFabrics struct {
 	tokens         sync.Map                      // the id of a delegated fabric to its fencing token (replicated.Token)
 	reopening      atomic.Bool                   // reopenParents is running
 
-	mu           sync.Mutex // held while a fabric is opened or closed
+	mu           waitlock.Mutex // held while a fabric is opened or closed
 	closed       bool
 	sweptVersion uint64 // the catalogVersion at the last closeDropped
 }

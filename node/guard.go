@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -12,12 +11,13 @@ import (
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/waitlock"
 )
 
 // guard watches what makes it unsafe to take writes: the clock and the disk. It closes and opens the gates of all
 // fabrics here.
 type guard struct {
-	mu      sync.Mutex
+	mu      waitlock.Mutex
 	clock   *clock.Guard
 	env     env.Clock
 	trusted trusted           // what the fabrics here go by

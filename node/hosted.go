@@ -45,7 +45,7 @@ type hosted struct {
 	remote      *remoteRunner // set if another machine runs the fabric, and this one follows it
 	passive     atomic.Bool   // another replica set serves the fabric, or is about to
 	tenure      *tenure
-	mu          sync.Mutex
+	mu          waitlock.Mutex
 	known       map[string]bool          // locations that take part, beyond the members that the log tells
 	sources     []string                 // those that a newcomer takes the data from
 	wanted      atomic.Pointer[[]string] // to whom replication wants links, nil as long as it has not said so

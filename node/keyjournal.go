@@ -6,10 +6,10 @@ import (
 	"encoding/binary"
 	"errors"
 	"log/slog"
-	"sync"
 	"time"
 
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/waitlock"
 	"github.com/selvedge-db/selvedge/store/kv"
 	"github.com/selvedge-db/selvedge/store/replicated"
 )
@@ -34,7 +34,7 @@ type keyJournal struct {
 	wake       chan struct{} // tells run of a new group
 	stopped    chan struct{} // closed when run has returned
 
-	mu     sync.Mutex
+	mu     waitlock.Mutex
 	queued *journalGroup // or nil
 
 	// Only run uses these.

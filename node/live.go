@@ -5,13 +5,13 @@ import (
 	"runtime/metrics"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/waitlock"
 	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/replication"
 )
@@ -22,7 +22,7 @@ import (
 // the time.
 type notables struct {
 	clock env.Clock
-	mu    sync.Mutex
+	mu    waitlock.Mutex
 	ring  []api.Event // in order of their numbers
 	next  uint64
 	links map[[2]string]mesh.LinkSettings // as last told
@@ -141,7 +141,7 @@ func (h *hosted) alarmed(a replication.Alarm) {
 
 // watched is what people were told, or may be told again for a moment.
 type watched struct {
-	mu    sync.Mutex
+	mu    waitlock.Mutex
 	state api.MeshState // with the planet's locations that are no members behind those that are
 	at    time.Duration
 	fresh bool
@@ -306,7 +306,7 @@ func (n *Node) deliveries(h *hosted) []api.Delivery {
 
 // reported is how many entries of this location others have, by name, as last told.
 type reported struct {
-	mu   sync.Mutex
+	mu   waitlock.Mutex
 	most map[string]uint64
 }
 

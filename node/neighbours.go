@@ -4,10 +4,10 @@ import (
 	"context"
 	"maps"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/selvedge-db/selvedge/fabric/member"
+	"github.com/selvedge-db/selvedge/internal/waitlock"
 	"github.com/selvedge-db/selvedge/mesh"
 )
 
@@ -66,7 +66,7 @@ const linkGracePerMember = time.Second / 4
 
 // linkGrace delays the closing of unneeded links after a membership change.
 type linkGrace struct {
-	mu         sync.Mutex
+	mu         waitlock.Mutex
 	members    member.Table
 	changed    time.Duration // monotonic
 	hasSurplus bool          // links are waiting to be closed
@@ -167,7 +167,7 @@ func wantedLinks(n *Node) map[string]bool {
 // concurrent requests. Otherwise an older set could overwrite a newer one, and a wanted link
 // would be missing until the next change.
 type peerUpdates struct {
-	mu              sync.Mutex
+	mu              waitlock.Mutex
 	busy, requested bool
 }
 

@@ -149,7 +149,7 @@ type Node struct {
 	hint        chan struct{} // something in the directory may have changed
 	serving     chan struct{} // closed when the start is complete
 	changed     atomic.Uint64 // grows when a fabric here changes in what the directory is compared with: see reconcilepoll.go
-	mu          sync.Mutex
+	mu          waitlock.Mutex
 	extra       map[string]string             // addresses of peers beside those that members tell
 	adopting    map[string]context.CancelFunc // fabrics being joined now
 	dropping    sync.Map                      // ids of the fabrics being dropped now

@@ -20,6 +20,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/changelog"
 	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/waitlock"
 	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/region"
 )
@@ -38,14 +39,14 @@ type regionDirectory struct {
 	system    atomic.Pointer[hosted] // the open local replica of the system fabric
 	version   atomic.Uint64          // grows with each change of the directory's collections
 	cached    atomic.Pointer[regionCatalog]
-	rebuildMu sync.Mutex  // held while the catalog is rebuilt
-	handlers  sync.Map    // method to regional.Handler
-	addresses sync.Map    // name of a location to cachedAddress
-	claiming  regionLocks // held by the parent's anchor during a creation
-	founding  regionLocks // held while this location creates the first copy
-	joining   regionLocks // held while the members of a new region get a moment to copy it
-	purging   sync.Map    // the running purges of dropped regions, and those of filters that are done
-	holdups   sync.Map    // holdupKey to what the purge of a subject waits for
+	rebuildMu waitlock.Mutex // held while the catalog is rebuilt
+	handlers  sync.Map       // method to regional.Handler
+	addresses sync.Map       // name of a location to cachedAddress
+	claiming  regionLocks    // held by the parent's anchor during a creation
+	founding  regionLocks    // held while this location creates the first copy
+	joining   regionLocks    // held while the members of a new region get a moment to copy it
+	purging   sync.Map       // the running purges of dropped regions, and those of filters that are done
+	holdups   sync.Map       // holdupKey to what the purge of a subject waits for
 	peerSets  peerSets
 	// absent returns an empty stand-in for a parent that this machine does not have yet.
 	absent func() *fabric.Fabric

@@ -51,7 +51,7 @@ const backupLease = 30 * time.Second
 type handoverHolds struct {
 	handovers waitlock.RWMutex // read-locked during each handover
 
-	mu      sync.Mutex
+	mu      waitlock.Mutex
 	until   map[uint64]time.Duration // monotonic, by backupOrder.ID
 	folders sync.Map                 // the IDs of the backups whose folder this set has written
 }

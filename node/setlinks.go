@@ -11,6 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/dispatch"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/rpc"
+	"github.com/selvedge-db/selvedge/internal/waitlock"
 	"github.com/selvedge-db/selvedge/node/regioncall"
 )
 
@@ -20,7 +21,7 @@ type setLinks struct {
 	dialled sync.Map // the name of a set to its *setLink
 	sources sync.Map // the name of a set to the *copySource of its latest pull
 
-	mu       sync.Mutex
+	mu       waitlock.Mutex
 	accepted sync.WaitGroup
 }
 

@@ -84,7 +84,7 @@ type replicaSet struct {
 	marks    systemMarks
 
 	passives sync.Map       // fabricName to *passiveCopy
-	mu       sync.Mutex     // held while a passive copy is added or removed
+	mu       waitlock.Mutex // held while a passive copy is added or removed
 	expiring waitlock.Mutex // held by droppedStore.expire
 
 	moves   sync.Map       // fabricName to the *setMove that takes it away, or the last one if that has failed

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/internal/waitlock"
 	"github.com/selvedge-db/selvedge/mesh"
 )
 
@@ -25,7 +26,7 @@ type peerSession struct {
 	location string
 	target   atomic.Pointer[frameTarget]
 
-	mu     sync.Mutex     // held while a frame is delivered, so that none of an earlier tenure follows a reset
+	mu     waitlock.Mutex // held while a frame is delivered, so that none of an earlier tenure follows a reset
 	epoch  uint64         // of the last frame
 	origin clock.Origin   // the incarnation that epoch belongs to
 	listed listedEndpoint // when the directory was last read

@@ -12,6 +12,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/internal/backoff"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/waitlock"
 	"github.com/selvedge-db/selvedge/store/kv"
 )
 
@@ -62,7 +63,7 @@ type Shipper struct {
 	archivedChunks atomic.Int64
 	keepsVersions  atomic.Bool
 
-	mu           sync.Mutex
+	mu           waitlock.Mutex
 	queue        []sealedSegment
 	uploadBuffer []byte // memory of an uploaded segment, for the encryption of the next
 }

@@ -14,6 +14,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/selvedge-db/selvedge/internal/waitlock"
 	"github.com/selvedge-db/selvedge/store/replicated"
 )
 
@@ -31,7 +32,7 @@ type peer struct {
 	// goingAway is set once the peer refuses forwarded requests until it restarts. Each further attempt would waste a TLS handshake.
 	goingAway atomic.Bool
 
-	mu            sync.Mutex
+	mu            waitlock.Mutex
 	streamsCtx    context.Context // the lifetime of the current connections
 	cancelStreams context.CancelFunc
 

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/waitlock"
 	"github.com/selvedge-db/selvedge/store/replicated"
 )
 
@@ -29,7 +30,7 @@ type peers struct {
 	open       sync.Map // has each *peer that may have connections as a key, also one that is no longer listed
 	clockCheck atomic.Pointer[clockCheck]
 
-	mu   sync.Mutex
+	mu   waitlock.Mutex
 	byID map[string]*peer
 }
 

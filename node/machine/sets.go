@@ -13,6 +13,7 @@ import (
 	"github.com/selvedge-db/selvedge/internal/backoff"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/rpc"
+	"github.com/selvedge-db/selvedge/internal/waitlock"
 	"github.com/selvedge-db/selvedge/store/replicated"
 )
 
@@ -24,7 +25,7 @@ type Sets struct {
 	own      *peers
 	trackers sync.WaitGroup
 
-	mu     sync.Mutex
+	mu     waitlock.Mutex
 	byName map[string]*peers
 }
 

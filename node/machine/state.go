@@ -2,10 +2,10 @@ package machine
 
 import (
 	"context"
-	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/selvedge-db/selvedge/internal/waitlock"
 	"github.com/selvedge-db/selvedge/store/replicated"
 )
 
@@ -67,7 +67,7 @@ func (v *view) unfitReason() string {
 // state publishes views.
 type state struct {
 	cfg     *Config
-	mu      sync.Mutex
+	mu      waitlock.Mutex
 	current atomic.Pointer[view]
 }
 
