@@ -217,6 +217,7 @@ func (p *Purge) runScanRound() error {
 // their mark hold their data, or will, so their purge must start again.
 func (p *Purge) finish() error {
 	s := &p.sweep
+	s.core.streams.purges.Add(1) // the deletions were in earlier group commits, so new views show them
 	done := slices.DeleteFunc(p.due, func(subject string) bool {
 		p.WaitsFor = cmp.Or(s.blocked[subject], s.held[subject], p.WaitsFor)
 		return s.blocked[subject] != "" || s.held[subject] != ""

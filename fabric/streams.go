@@ -39,6 +39,7 @@ type Streams struct {
 	watchers          streamWatchers
 	counters          sync.Map      // a *streamCounter by the number of its stream
 	lastErasureCommit atomic.Uint64 // the number of the last commit that erased messages
+	purges            atomic.Uint64 // see Purges
 	// awaitsWatermark is set while the deletion of expired messages waits for the watermark, the time up to which the writes of all
 	// locations are applied here (see maxWatermarkLagMs). The fabric is not idle then.
 	awaitsWatermark atomic.Bool
@@ -502,6 +503,11 @@ func (ss *Streams) RecentTruncation(stream *Collection) clock.Stamp {
 	defer w.mu.Unlock()
 	return w.ends[stream.Number].truncated
 }
+
+// Purges returns a number that rises when a pass of an erasure has deleted its messages. A reader that keeps messages in memory calls it
+// before it reads them, and reads them again once it has changed. It also rises if the pass found none, because a message may have
+// expired after it was read.
+func (ss *Streams) Purges() uint64 { return ss.purges.Load() }
 
 // Watch returns a channel that is closed when more messages of a stream are durable, the stream is truncated or dropped, or the
 // fabric is closed or replaced by a snapshot. A reader that calls it before reading misses no message.

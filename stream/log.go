@@ -10,7 +10,7 @@
 //
 // # Guarantees
 //
-//   - Readers see only messages that are durable.
+//   - Readers see only messages that are durable, and none that an erasure has purged since they were read ahead.
 //   - A position is committed in the same transaction as the dead letters, or as the writes, that it accounts for.
 //   - A stored position survives the installation of a snapshot.
 //
@@ -120,6 +120,14 @@ func (l Log) Truncated() clock.Stamp {
 		return clock.Stamp{}
 	}
 	return l.Core.Streams().RecentTruncation(coll)
+}
+
+// Purges implements delivery.Stream.
+func (l Log) Purges() uint64 {
+	if l.IsStale() || fabric.CodeOf(l.Fabric.WritesRefused()) == fabric.Closed { // no later erasure would be counted
+		return math.MaxUint64
+	}
+	return l.Core.Streams().Purges()
 }
 
 // EachBatch decodes and visits the batches with numbers in [from, end). It reassembles the fragments of a batch that compaction or the

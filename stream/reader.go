@@ -14,6 +14,7 @@ type Reader struct {
 	log      Log
 	after    subscription.ID // the last message that was returned
 	buffered []delivery.Message
+	purges   uint64          // Log.Purges before buffered was read
 	changed  <-chan struct{} // closed when the stream changes; nil if more messages may already be available
 }
 
@@ -60,6 +61,9 @@ func (r *Reader) Next(ctx context.Context) (*delivery.Message, error) {
 
 // TryNext returns the next message, or nil if there is none yet.
 func (r *Reader) TryNext() (*delivery.Message, error) {
+	if purges := r.log.Purges(); purges != r.purges {
+		r.purges, r.buffered, r.changed = purges, nil, nil
+	}
 	if len(r.buffered) == 0 {
 		if err := r.fill(); err != nil || len(r.buffered) == 0 {
 			return nil, Translate(err)

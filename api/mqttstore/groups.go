@@ -194,9 +194,12 @@ type GroupMessage struct {
 
 // Next waits for a message. It fails with ErrGone if the stream was dropped.
 func (g *Group) Next(ctx context.Context) (*GroupMessage, error) {
+	purges := g.stream.log.Purges()
 	m, err := g.next(ctx)
 	if err == nil {
-		return &GroupMessage{Message: g.message(m.Message), group: g, receipt: m.Receipt}, nil
+		out := &GroupMessage{Message: g.message(m.Message), group: g, receipt: m.Receipt}
+		out.purges = purges
+		return out, nil
 	}
 	if _, exists := g.store.StreamByID(g.stream.ID); !exists {
 		return nil, ErrGone
@@ -217,13 +220,21 @@ func (g *Group) next(ctx context.Context) (m stream.LeasedMessage, err error) {
 		m.Receipt = stream.Receipt{Holder: g.local.Holder, ID: m.ID}
 		return m, err
 	}
-	for len(g.pulled) == 0 {
-		if err := g.pull(ctx); err != nil {
+	for {
+		for len(g.pulled) == 0 {
+			if err := g.pull(ctx); err != nil {
+				return m, err
+			}
+		}
+		dropped, err := g.pulled[0].DropIfPurged()
+		if err != nil {
 			return m, err
 		}
+		if m, g.pulled = g.pulled[0], g.pulled[1:]; !dropped {
+			return m, nil
+		}
+		(&GroupMessage{group: g, receipt: m.Receipt}).finish(nil)
 	}
-	m, g.pulled = g.pulled[0], g.pulled[1:]
-	return m, nil
 }
 
 // pull leases as many messages as the window has room for, or waits for room.

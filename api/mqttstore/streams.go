@@ -170,7 +170,11 @@ type Message struct {
 	replayEnd    uint64
 	inside       clock.Stamp
 	partial      partialBatches
+	purges       uint64 // stream.Log.Purges before the message was read, or zero
 }
+
+// MayBePurged reports whether an erasure may have deleted a message since it was read. A Loader finds out.
+func (s *Store) MayBePurged(m *Message) bool { return m.purges != s.fabric.Streams().Purges() }
 
 // Properties returns an object of strings, or null.
 func (m *Message) Properties() value.Value {
@@ -273,7 +277,7 @@ func (s *Stream) Read(from Position, visit func(*Message) bool) (end Position, m
 	if err := s.log.Fabric.WritesRefused(); fabric.CodeOf(err) == fabric.Closed {
 		return from, false, translate(err)
 	}
-	end, size := from, 0
+	end, size, purges := from, 0, s.log.Purges()
 	var m Message
 	err = s.log.Read(from.NextBatch(), func(number uint64, batch []delivery.Message) bool {
 		if len(batch) == 0 {
@@ -290,7 +294,7 @@ func (s *Stream) Read(from Position, visit func(*Message) bool) (end Position, m
 				continue
 			}
 			m = s.message(&batch[i])
-			m.seen, m.replayEnd, m.inside, m.partial = end.seen, end.replayEnd, end.inside, end.partial
+			m.seen, m.replayEnd, m.inside, m.partial, m.purges = end.seen, end.replayEnd, end.inside, end.partial, purges
 			if more = !visit(&m); more && i < len(batch)-1 {
 				end.after = m.id
 				return false
@@ -310,6 +314,7 @@ type Loader struct {
 	Store    *Store
 	batchRef Ref // any message of the batch
 	batch    []delivery.Message
+	purges   uint64 // stream.Log.Purges before the batch was read
 }
 
 // Load returns a message and the name of its stream. It returns nil if the message was deleted, or is a retained message that has been replaced.
@@ -332,11 +337,14 @@ func (l *Loader) Load(r *Ref) (m *Message, streamName string, err error) {
 func (l *Loader) load(s *Stream, r *Ref) (*Message, error) {
 	if r.copy != "" {
 		decoded, err := delivery.DecodeCopy([]byte(r.copy))
+		if erased := l.Store.erased; err == nil && erased != nil && erased(string(decoded.Key)) {
+			return nil, nil
+		}
 		m := s.message(&decoded)
 		m.Ref = *r
 		return &m, err
 	}
-	if l.batchRef.Stream != r.Stream || l.batchRef.stamp != r.stamp {
+	if purges := s.log.Purges(); l.batchRef.Stream != r.Stream || l.batchRef.stamp != r.stamp || l.purges != purges {
 		v, coll, err := s.log.Open()
 		if err != nil {
 			return nil, err
@@ -350,7 +358,7 @@ func (l *Loader) load(s *Stream, r *Ref) (*Message, error) {
 		if err != nil {
 			return nil, err
 		}
-		l.batchRef = *r
+		l.batchRef, l.purges = *r, purges
 	}
 	for i := min(int(r.id.Index), len(l.batch)-1); i >= 0; i-- { // compaction leaves gaps
 		if l.batch[i].ID.Index == r.id.Index {

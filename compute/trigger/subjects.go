@@ -37,8 +37,8 @@ func (h handler) cutSubject(fn *function.Function, m *stream.LeasedMessage) (sub
 	return scope.Subject(regionName, first), fabric.SecondSubject(regionName, subject), &fired
 }
 
-// dropIfErased acknowledges a message that the subscription had read before an erasure deleted it. The erasure waits only for the calls
-// of actions that are running, so no later one may get its subject's data.
+// dropIfErased acknowledges a message of an erased subject that the stream still has: only the last pass of an erasure deletes a fired timer.
+// Before that pass it waits only for the calls of actions that are running, so no later one may get its subject's data.
 func (h handler) dropIfErased(ctx context.Context, fn *function.Function, m *stream.LeasedMessage) (dropped bool, _ error) {
 	subject, _, _ := h.cutSubject(fn, m)
 	if erased, err := h.consumer.IsErased(m, subject); err != nil || !erased {

@@ -16,6 +16,9 @@ import (
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/functions"
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/codec"
+	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -250,5 +253,36 @@ func TestFaultOfLargeMessage(t *testing.T) {
 		time.Sleep(2 * time.Second)
 		l.expect("out", "1")
 		l.expectOne("copy-faults", "no number", "too large", `"id":"`)
+	})
+}
+
+// The second pull has 2 and 3, and the subscription has read 4 and 5 ahead.
+func TestPurgedMessagesAreNotHandled(t *testing.T) {
+	t.Parallel()
+	inLocation(t, func(l *location) {
+		var handled []string
+		paused, resume := make(chan struct{}), make(chan struct{})
+		l.deploy(functions.DeployRequest{Name: "slow", Stream: "in", Action: true}, func(event value.Value, _ func(string, ...string)) error {
+			if handled = append(handled, field(event, "value").String()); len(handled) == 2 {
+				close(paused)
+				<-resume
+			}
+			return nil
+		})
+		l.publish("in", "1", "2", "3", "4", "5")
+		<-paused
+		in, _ := l.fabric.FindStream("in")
+		l.check(fabric.PurgeMessages(map[string]fabric.MessageSelector{in.ID(): func(_ clock.Stamp, m *codec.Message) []string {
+			if strings.Contains("34", string(m.Payload)) {
+				return []string{"mark"}
+			}
+			return nil
+		}}).Run(l.Context(), l.fabric))
+		close(resume)
+		time.Sleep(time.Minute)
+		synctest.Wait()
+		if got := strings.Join(handled, " "); got != "1 2 5" {
+			l.Errorf("handled %s, want 1 2 5", got)
+		}
 	})
 }

@@ -305,7 +305,7 @@ func (s *sender) nextBatch(loader *mqttstore.Loader, now int64) (batch []*flight
 		if f == nil {
 			break
 		}
-		if f.message == nil {
+		if f.message == nil || f.part == nil && loader.Store.MayBePurged(&f.message.Message) {
 			if f.message, err = s.sources.load(loader, &f.Ref); err != nil {
 				return nil, err
 			}

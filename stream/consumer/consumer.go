@@ -131,6 +131,24 @@ func (s *session) Receive(ctx context.Context, limit int) ([]stream.LeasedMessag
 	}
 }
 
+// Handle implements Steps. It leaves out the messages that an erasure has deleted while the earlier ones of their pull were handled.
+func (s *session) Handle(ctx context.Context, messages []stream.LeasedMessage) error {
+	kept := make([]stream.LeasedMessage, 0, len(messages))
+	for i := range messages {
+		dropped, err := messages[i].DropIfPurged()
+		if err != nil {
+			return fmt.Errorf("%w: %w", ErrUnavailable, stream.Translate(err))
+		}
+		if !dropped {
+			kept = append(kept, messages[i])
+		}
+	}
+	if len(kept) == 0 {
+		return nil
+	}
+	return s.Handler.Handle(ctx, kept)
+}
+
 func (c Consumer) reportHealthy() {
 	if c.OnHealthy != nil {
 		c.OnHealthy()

@@ -95,7 +95,7 @@ func (r *deferralRound) Handle(ctx context.Context, messages []stream.LeasedMess
 		}
 	}
 	start := r.consumer.Clock.Monotonic()
-	err := r.Handler.Handle(ctx, messages)
+	err := r.session.Handle(ctx, messages)
 	if err == nil {
 		return nil
 	}

@@ -93,6 +93,7 @@ func (c *Consumer) TryNext() (Delivery, bool, error) {
 		if !ok || err != nil {
 			return Delivery{}, false, err
 		}
+		purges := c.runner.stream.Purges()
 		m, found, err := c.runner.message(d.ID)
 		if found && err == nil && c.Filter != nil {
 			filtered := m // keeps m off the heap for consumers without a filter
@@ -104,7 +105,7 @@ func (c *Consumer) TryNext() (Delivery, bool, error) {
 			return Delivery{}, false, err
 		}
 		if found {
-			return Delivery{Message: m, Failed: d.Failed}, true, nil
+			return Delivery{Message: m, Failed: d.Failed, consumer: c, purges: purges}, true, nil
 		}
 		if err := c.Done(d.ID); err != nil { // the stream does not have the message any more, or it is hidden
 			return Delivery{}, false, err

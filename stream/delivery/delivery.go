@@ -12,6 +12,7 @@
 //     dead-letter stream, in the transaction that acknowledges it.
 //   - A consumer holds at most as many messages as its prefetch limit. A consumer that is slow or vanishes delays no other consumer.
 //   - A message is not delivered once it is durably truncated from the stream. It counts as done, even if a consumer holds it.
+//   - Nor is it delivered once an erasure has purged it. A consumer that keeps deliveries for later calls DropIfPurged before it uses one.
 //   - Only the consumer that received a message last can acknowledge it.
 //   - What Flush waited for is durable. Without Flush, acknowledgements are durable soon after, or when the last consumer leaves
 //     or Subscriptions is closed; a crash before that leads to another delivery.
@@ -97,6 +98,8 @@ type Stream interface {
 	// Truncated returns a stamp below which the messages of earlier Reads have been removed. Changed signals when it rises.
 	// It is called for each delivery, so it must be cheap.
 	Truncated() clock.Stamp
+	// Purges returns a number that changes when an erasure may have deleted messages of earlier Reads. It must be cheap too.
+	Purges() uint64
 	// Store makes a position and its parked messages durable, and publishes dead messages in the same transaction.
 	Store(ctx context.Context, c *parking.Commit, dead []Message) error
 }
@@ -122,4 +125,19 @@ type Config struct {
 type Delivery struct {
 	Message
 	Failed uint16 // earlier attempts
+
+	consumer *Consumer
+	purges   uint64 // Stream.Purges before the message was read
+}
+
+// DropIfPurged acknowledges a message that an erasure has deleted since its delivery, and reports that it must not be used.
+func (d *Delivery) DropIfPurged() (dropped bool, _ error) {
+	if d.consumer == nil || d.consumer.runner.stream.Purges() == d.purges {
+		return false, nil
+	}
+	if _, found, err := d.consumer.runner.message(d.ID); found || err != nil {
+		return false, err
+	}
+	_ = d.consumer.Done(d.ID) // if the message has gone to another consumer, that one skips it
+	return true, nil
 }

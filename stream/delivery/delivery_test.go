@@ -24,6 +24,7 @@ type fakeStream struct {
 	dropped     int // batches that retention has removed
 	changed     chan struct{}
 	truncated   clock.Stamp
+	purges      uint64
 	position    []byte
 	deadLetters []string
 	storeErr    error
@@ -74,6 +75,12 @@ func (l *fakeStream) Truncated() clock.Stamp {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.truncated
+}
+
+func (l *fakeStream) Purges() uint64 {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.purges
 }
 
 func (l *fakeStream) Store(_ context.Context, c *parking.Commit, dead []Message) error {

@@ -19,10 +19,18 @@ type reader struct {
 	stream Stream
 	wanted func(m *Message) bool // nil for all
 
-	mu    sync.Mutex
-	cache map[uint64]batch
-	order []uint64 // the numbers of the cached batches, in the order in which they were read
-	bytes int
+	mu     sync.Mutex
+	cache  map[uint64]batch
+	order  []uint64 // the numbers of the cached batches, in the order in which they were read
+	bytes  int
+	purges uint64 // Stream.Purges before the cached batches were read
+}
+
+// dropPurged empties the cache if an erasure may have deleted some of its messages. The caller holds mu.
+func (r *reader) dropPurged() {
+	if purges := r.stream.Purges(); purges != r.purges {
+		r.cache, r.order, r.bytes, r.purges = nil, nil, 0, purges
+	}
 }
 
 // batch is a cache entry: the decoded messages that one transaction has published.
@@ -59,6 +67,7 @@ func newBatch(number uint64, messages []Message) batch {
 func (r *reader) readAfter(id subscription.ID, limit int) (out []Message, more bool, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	r.dropPurged()
 	got, err := Scan{After: id, MaxMessages: limit, MaxBytes: readAheadBytes, Exact: true}.Run(r.readAndCache, nil)
 	return got.Messages, got.More, err
 }
@@ -77,6 +86,7 @@ func (r *reader) readAndCache(from uint64, visit func(uint64, []Message) bool) e
 func (r *reader) message(id subscription.ID) (Message, bool, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	r.dropPurged()
 	if b, cached := r.cache[id.Number]; cached {
 		m, ok := b.find(id)
 		return m, ok, nil

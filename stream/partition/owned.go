@@ -19,7 +19,7 @@ import (
 // stores progress as a checkpoint, which names messages by commit timestamp; a Tracker converts between the two. Each such write carries
 // the term, a fencing token for this period of ownership, so it fails after a takeover.
 //
-// Owned implements delivery.Stream. Read, Changed, Truncated and Verify may be called at any time, the others by one goroutine at a time.
+// Owned implements delivery.Stream. Read, Changed, Truncated, Purges and Verify may be called at any time, the others by one goroutine at a time.
 type Owned struct {
 	Partition
 	Log      stream.Log
@@ -58,6 +58,9 @@ func (o *Owned) Changed() <-chan struct{} { return o.Log.Changed() }
 
 // Truncated implements delivery.Stream.
 func (o *Owned) Truncated() clock.Stamp { return o.Log.Truncated() }
+
+// Purges implements delivery.Stream.
+func (o *Owned) Purges() uint64 { return o.Log.Purges() }
 
 // PositionWrites returns one write, which stores a position and which the fabric refuses after the term has ended. The caller calls
 // committed after its commit.
