@@ -28,6 +28,7 @@ import (
 	"github.com/selvedge-db/selvedge/api/operation"
 	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/gateway/mqtt"
+	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -56,6 +57,7 @@ func newPublishWorld(t *testing.T) *publishWorld {
 			return serve(ctx, in)
 		}
 	}
+	w.level.Store(feature.Oldest) // so no copies of wills are sent, which this member would not answer
 	w.server = w.outsider
 	return w
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/selvedge-db/selvedge/gateway/mqtt"
+	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/region"
 )
 
@@ -29,6 +30,7 @@ type subscribeWorld struct {
 
 func newSubscribeWorld(t *testing.T) *subscribeWorld {
 	w := &subscribeWorld{&publishWorld{regionWorld: newRegionWorld(t)}, map[*Server]*mqtt.Server{}}
+	w.level.Store(feature.Oldest)
 	w.good(202, "POST", ordersStream, `{"placement":{"by":"_key"}}`)
 	w.good(202, "POST", clicksStream, `{"placement":{"shardBy":"_key","shards":2}}`)
 	w.good(202, "POST", base+"/streams/mqtt", "")

@@ -2,6 +2,7 @@ package http
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"flag"
 	"fmt"
@@ -72,6 +73,7 @@ type world struct {
 	backups    []string
 	events     []api.Event
 	moved      []api.Delivery
+	level      atomic.Uint32 // the lowest feature level of the locations; 0 for the current one
 	unmet      atomic.Pointer[replication.Unmet]
 	settles    atomic.Bool                            // what is durable counts as being everywhere
 	awaited    atomic.Pointer[replication.Want]       // the last wait
@@ -186,7 +188,8 @@ func (w *world) openLocked(tenant, name string) *fabric.Fabric {
 		scope = fabric.Scope{Region: regionName, Parent: func() *fabric.Fabric { return parent }}
 	}
 	var opened atomic.Pointer[fabric.Fabric]
-	f, err := fabric.Open(fabric.Config{Name: name, Feature: func() uint32 { return feature.Current }, Scope: scope, DB: db, Env: env.Real(), Options: fabric.Options{Number: w.number, Limits: w.fabricLimits, Compile: compileCheck}, OnDurable: func() {
+	level := func() uint32 { return cmp.Or(w.level.Load(), feature.Current) }
+	f, err := fabric.Open(fabric.Config{Name: name, Feature: level, Scope: scope, DB: db, Env: env.Real(), Options: fabric.Options{Number: w.number, Limits: w.fabricLimits, Compile: compileCheck}, OnDurable: func() {
 		if f := opened.Load(); f != nil && w.settles.Load() {
 			f.SetStable(f.Seen())
 		}
