@@ -144,7 +144,7 @@ func (d *delegator) delegate(closed *hosted, to *followerLink) error {
 	// The owner reopens the fabric read-only, and issues the follower a revocable permission (grant) to write it.
 	remote := &remoteRunner{delegate: to, grant: n.shared.owned.Store.Grant()}
 	remote.status.Store(&status)
-	h, err := remote.follow(n, reg, fabric.Config{Feature: func() uint32 { return min(remote.Status().Feature, n.floorLevel()) }})
+	h, err := remote.follow(n, reg, fabric.Config{Feature: func() uint32 { return n.withinFloor(remote.Status().Feature) }})
 	if err != nil {
 		return d.restartOnError(err)
 	}

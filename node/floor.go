@@ -49,6 +49,15 @@ func (id identityRecord) checkFloor(own uint32) error {
 // floorLevel returns the floor as far as this location knows it.
 func (n *Node) floorLevel() uint32 { return max(n.floor.Load(), feature.Oldest) }
 
+// withinFloor returns the level of a fabric, given the lowest of its members or 0 while one has not been heard. Until the floor has
+// risen, an unheard member may run the previous release, and such a location may yet join.
+func (n *Node) withinFloor(heard uint32) uint32 {
+	if floor := n.floorLevel(); floor < feature.Current {
+		return floor
+	}
+	return heard
+}
+
 // watchFloor runs until the floor has reached the level of this location.
 func (n *Node) watchFloor(ctx context.Context) {
 	for n.floorLevel() < n.level && env.Sleep(ctx, n.env.Clock, floorPollInterval) == nil {
@@ -116,7 +125,8 @@ func lowestLevel(system *hosted) (uint32, error) {
 	}
 	err := n.everyOf(locationsCollection, func(d fabric.Document, doc value.Value) {
 		location := mesh.LocationOf(d.Key)
-		if _, isMember := members.ByName(location); isMember && location != d.Key { // only its first set speaks for a location
+		isFurther := location != d.Key && d.Key != location+"."+firstSet // the first set speaks for its location, and has been heard
+		if _, isMember := members.ByName(location); isMember && isFurther {
 			lowest = min(lowest, cmp.Or(levelOf(doc), feature.Oldest))
 		}
 	})

@@ -204,9 +204,8 @@ func (h *hosted) drive() {
 	h.driven.Store(replication.Start(config))
 }
 
-// feature returns the level that the fabric may use, or 0 while a member has not been heard. It stays within the floor, because any
-// location of the planet may yet join the fabric.
-func (h *hosted) feature() uint32 { return min(h.heardLevel(), h.node.floorLevel()) }
+// feature returns the level that the fabric may use.
+func (h *hosted) feature() uint32 { return h.node.withinFloor(h.heardLevel()) }
 
 // heardLevel returns the lowest level of the members, or 0 while one has not been heard.
 func (h *hosted) heardLevel() uint32 {
