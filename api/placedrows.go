@@ -145,6 +145,8 @@ type regionalMessage struct {
 }
 
 // Publish commits messages of a connection at a member, which relies on AuthorizeMessage. It may be called concurrently.
+//
+// Deprecated: messages reach a member as commands.
 func (p *PlacedRows) Publish(ctx context.Context, regionName string, list []StreamMessage) (ids []string, err error) {
 	messages := make([]regionalMessage, len(list))
 	for i, m := range list {

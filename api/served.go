@@ -6,6 +6,8 @@ import (
 )
 
 // ParseServed reverses Document.AppendServed. The text must be canonical JSON.
+//
+// Deprecated: nothing uses it any more.
 func ParseServed(collection string, text []byte) (d Document, ok bool) {
 	served := value.Lazy(text)
 	key, _ := served.Get("_key")
