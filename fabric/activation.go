@@ -30,6 +30,7 @@ import (
 // restart.
 type activation struct {
 	pending       map[string]uint64 // by promise name: the id of the schema change that declared it
+	stored        string            // the outcome that the collection had when this began, or when its own was last seen there
 	declared      clock.Vector      // step 1 ends when every location has applied this version vector
 	converged     clock.Vector      // the same for step 2; nil during step 1
 	inspections   map[string]inspection
@@ -77,9 +78,9 @@ func (ps *Promises) Activate() (change SchemaChange, more bool, err error) {
 		a := ps.activations[coll.Number]
 		switch {
 		case a != nil && a.done && a.isRecorded(coll) && a.covers(pending):
-			a.pending = pending // the promises that are no longer pending have become active
-		case a == nil || !maps.Equal(a.pending, pending):
-			a = &activation{pending: pending, declared: c.pub.vector}
+			a.pending, a.stored = pending, coll.Extra[schema.ExtraActive] // the promises that are no longer pending have become active
+		case a == nil || !maps.Equal(a.pending, pending) || a.isWithdrawn(coll):
+			a = &activation{pending: pending, stored: coll.Extra[schema.ExtraActive], declared: c.pub.vector}
 			ps.activations[coll.Number] = a
 		}
 		stepMore, err := a.step(c, coll)
@@ -126,6 +127,11 @@ func setOptionIfUnchanged(coll *Collection, option, text string) SchemaChange {
 		extra := value.Object().With(option, value.String(text))
 		return []Write{NewWrite(Update, home(coll.Local), coll.Key(), value.Object().With("extra", extra))}, nil
 	}
+}
+
+// isWithdrawn reports whether a recheck has replaced the outcome, perhaps before any round has seen it. Recording it again would skip the check.
+func (a *activation) isWithdrawn(coll *Collection) bool {
+	return len(coll.Activation.Rechecked) > 0 && a.stored != coll.Extra[schema.ExtraActive] && !a.isRecorded(coll)
 }
 
 // covers reports whether a was started for each of these declarations, and not for an earlier one of the same promise.

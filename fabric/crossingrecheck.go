@@ -122,7 +122,7 @@ func (s *crossingStage) deactivateReferences() (err error) {
 				case fk.To.Name != s.Request.Collection:
 				case !from.Active(name):
 					s.Reply.Busy = "a reference is not active yet"
-				case next.Since[name] < s.Request.LostMs:
+				case next.Since[name] <= s.Request.LostMs:
 					next.Rechecked[name] = next.Active[name]
 					delete(next.Active, name)
 				}

@@ -37,7 +37,7 @@ const (
 	FindChildren                   // report which rows of the sender are referred to
 	FenceChildren                  // like FindChildren, but fence the writers of new references
 	DetachChildren                 // fence those writers, and end the references
-	RecheckChildren                // check the stored references again if they became active before Request.LostMs; needs feature.Repairs
+	RecheckChildren                // check the stored references again if they became active by Request.LostMs; needs feature.Repairs
 )
 
 // Selection says which references a request about children concerns, if its only item is empty.
