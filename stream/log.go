@@ -109,8 +109,18 @@ func (l Log) Changed() <-chan struct{} {
 		return closed
 	}
 	defer closeView(v)
+	if l.isClosed() {
+		later := make(chan struct{})
+		time.AfterFunc(closedPollInterval, func() { close(later) })
+		return later
+	}
 	return l.Fabric.Streams().Watch(coll)
 }
+
+// closedPollInterval paces the readers of a closed fabric until their owners end them. Its watch would wake them without a pause.
+const closedPollInterval = 50 * time.Millisecond
+
+func (l Log) isClosed() bool { return fabric.CodeOf(l.Fabric.WritesRefused()) == fabric.Closed }
 
 // Truncated implements delivery.Stream.
 func (l Log) Truncated() clock.Stamp {
@@ -123,7 +133,7 @@ func (l Log) Truncated() clock.Stamp {
 
 // Purges implements delivery.Stream.
 func (l Log) Purges() uint64 {
-	if l.IsStale() || fabric.CodeOf(l.Fabric.WritesRefused()) == fabric.Closed { // no later erasure would be counted
+	if l.IsStale() || l.isClosed() { // no later erasure would be counted
 		return math.MaxUint64
 	}
 	return l.Core.Streams().Purges()
