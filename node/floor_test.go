@@ -9,7 +9,6 @@ import (
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/cluster"
 	"github.com/selvedge-db/selvedge/fabric"
-	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/node"
@@ -65,7 +64,7 @@ func TestFloorRisesWithTheLastUpgrade(t *testing.T) {
 
 		s.stop("tok")
 		s.levels["tok"] = feature.Oldest
-		_, err := node.StartOn(within(t), s.config("tok"), env.Real())
+		_, err := node.Start(within(t), s.config("tok"))
 		expectContains(t, fmt.Sprint(err), "start the release that last ran here")
 
 		// The floor holds after a restart, although tok is not heard.
@@ -95,7 +94,7 @@ func (s *served) startInVain(name string) (giveUp func()) {
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
-		if n, err := node.StartOn(ctx, s.config(name), env.Real()); err == nil {
+		if n, err := node.Start(ctx, s.config(name)); err == nil {
 			s.t.Errorf("%s has started; its stop gives %v", name, n.Close(context.WithoutCancel(ctx)))
 		}
 	}()

@@ -6,13 +6,18 @@ import (
 
 	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/node"
 )
 
 func TestReferenceThatMeetsExpiryBesideAnOlderVersionIsReported(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		p := newPlanet(t, "fra/a1")
-		p.Fixture.SetFeatureLevel(&p.Define("syd/a1").Config, feature.Repairs-1)
-		p.Start("syd")
+		p := newPlanet(t)
+		p.Configure = func(c *node.Config) { p.Fixture.SetFeatureLevel(c, feature.Oldest) }
+		p.Add("fra/a1", "syd/a1")
+		p.Stop("fra")
+		p.Fixture.SetFeatureLevel(&p.Find("fra")[0].Config, feature.Current)
+		p.Start("fra")
+		p.Settle("_system")
 		p.Call("fra/a1", "_system", `POST /database {"name": "shop", "options": {"dcList": "*"}}`)
 		for _, name := range []string{"countries", "orders"} {
 			p.Eventually(func() error { return p.replyHas("fra/a1", "shop", `POST /collection {"name": "`+name+`"}`) })
