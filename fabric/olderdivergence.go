@@ -25,7 +25,7 @@ func (f *Fabric) MayHaveDiverged() bool { return f.Core().promises.mayHaveDiverg
 // mayHaveOlderMember reports whether another member may be below feature.Repairs.
 func (ps *Promises) mayHaveOlderMember() bool {
 	f := ps.fabric
-	return f != nil && lastKnownLevel(f) < feature.Repairs && len(ps.core.state.Load().members.Counted()) > 1
+	return f != nil && !f.AllUpgraded() && len(ps.core.state.Load().members.Counted()) > 1
 }
 
 // errLevelUnknown is the cause of a refusal that may end when all members have been heard.

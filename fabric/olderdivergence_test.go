@@ -18,7 +18,11 @@ import (
 
 // openWithSilentMember returns a fabric or region with a second member that acknowledges nothing, and its warnings.
 func openWithSilentMember(t *testing.T, region string, level *atomic.Uint32) (*fabric.Fabric, chan string) {
-	cfg, warnings := configOf(1), make(chan string, 10)
+	return addSilentMember(t, configOf(1), region, level)
+}
+
+func addSilentMember(t *testing.T, cfg fabric.Config, region string, level *atomic.Uint32) (*fabric.Fabric, chan string) {
+	warnings := make(chan string, 10)
 	cfg.DB, cfg.Scope.Region, cfg.Feature = autoSyncDB{memory.New(memory.Options{})}, region, level.Load
 	cfg.OnDivergenceRisk = func(warning string) { warnings <- warning }
 	f, err := fabric.Open(cfg)
@@ -62,6 +66,30 @@ func TestReferenceAfterAnIndexDropIsRefusedBesideAnOlderVersion(t *testing.T) {
 			})
 		}
 	}
+}
+
+func TestUnheardMemberOfAnUpgradedPlanetIsNotOlder(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		var planetLevel, unknown atomic.Uint32
+		planetLevel.Store(feature.Repairs)
+		cfg := configOf(1)
+		cfg.System, _ = openWithSilentMember(t, "", &planetLevel)
+		f, _ := addSilentMember(t, cfg, "", &unknown)
+		extra := map[string]string{schema.ExtraPlacement: `{"here":["eu"]}`}
+		for _, change := range []fabric.SchemaChange{
+			fabric.CreateCollection(fabric.CollectionSpec{Name: "countries", Type: fabric.DocumentCollection, Extra: extra}, nil),
+			fabric.CreateCollection(fabric.CollectionSpec{Name: "orders", Type: fabric.DocumentCollection, Extra: extra}, nil),
+			fabric.CreateIndex("countries", fabric.IndexSpec{Name: "t", Type: schema.Persistent, Fields: []string{"at"}}, new(fabric.Index)),
+			fabric.DropIndex("countries", "t", new(fabric.Index)),
+			changeReferences("orders", "country->countries"),
+		} {
+			noError(t, f.SchemaUpdate(t.Context(), change))
+		}
+		if f.MayHaveDiverged() {
+			t.Error("the fabric warns of an older version")
+		}
+	})
 }
 
 func TestRegionWarnsOfDeclarationsThatAnOlderVersionMergesDifferently(t *testing.T) {
