@@ -170,7 +170,7 @@ type Message struct {
 	replayEnd    uint64
 	inside       clock.Stamp
 	partial      partialBatches
-	purges       uint64 // stream.Log.Purges before the message was read, or zero
+	purges       uint64 // stream.Log.Purges before the message was read
 }
 
 // MayBePurged reports whether an erasure may have deleted a message since it was read. A Loader finds out.
@@ -323,10 +323,14 @@ func (l *Loader) Load(r *Ref) (m *Message, streamName string, err error) {
 	if !ok {
 		return nil, "", nil
 	}
+	purges := s.log.Purges()
 	if r.retained {
 		m, err = s.loadRetained(r)
 	} else {
-		m, err = l.load(&s, r)
+		m, err = l.load(&s, r, purges)
+	}
+	if m != nil {
+		m.purges = purges
 	}
 	if errors.Is(err, ErrGone) {
 		return nil, "", nil
@@ -334,7 +338,7 @@ func (l *Loader) Load(r *Ref) (m *Message, streamName string, err error) {
 	return m, s.Name, translate(err)
 }
 
-func (l *Loader) load(s *Stream, r *Ref) (*Message, error) {
+func (l *Loader) load(s *Stream, r *Ref, purges uint64) (*Message, error) {
 	if r.copy != "" {
 		decoded, err := delivery.DecodeCopy([]byte(r.copy))
 		if erased := l.Store.erased; err == nil && erased != nil && erased(string(decoded.Key)) {
@@ -344,7 +348,7 @@ func (l *Loader) load(s *Stream, r *Ref) (*Message, error) {
 		m.Ref = *r
 		return &m, err
 	}
-	if purges := s.log.Purges(); l.batchRef.Stream != r.Stream || l.batchRef.stamp != r.stamp || l.purges != purges {
+	if l.batchRef.Stream != r.Stream || l.batchRef.stamp != r.stamp || l.purges != purges {
 		v, coll, err := s.log.Open()
 		if err != nil {
 			return nil, err
@@ -400,6 +404,7 @@ func (s *Stream) retainedMessage(stored *retained.Message) Message {
 // Retained returns a page of the retained messages whose keys begin with a prefix. Pass next as after for the following page; it is empty after the
 // last. A topic can have a retained message in its own stream and in api.TopicsStream; only the newer one is returned.
 func (s *Stream) Retained(ctx context.Context, prefix, after string) (out []Message, next string, err error) {
+	purges := s.log.Purges()
 	v, coll, err := s.log.Open()
 	if err != nil {
 		return nil, "", translate(err)
@@ -410,6 +415,7 @@ func (s *Stream) Retained(ctx context.Context, prefix, after string) (out []Mess
 		var replaced bool
 		if replaced, err = s.hasNewerInOtherStream(v, &page[i]); err == nil && !replaced {
 			m := s.retainedMessage(&page[i])
+			m.purges = purges
 			m.id.Number, _, err = v.BatchOf(coll, m.stamp)
 			out = append(out, m)
 		}

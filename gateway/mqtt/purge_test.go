@@ -7,9 +7,11 @@ import (
 
 	"github.com/mochi-mqtt/server/v2/packets"
 
+	"github.com/selvedge-db/selvedge/api/mqttstore"
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/codec"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/env"
 )
 
 func TestQueuedMessagesAreReadAgainAfterAPurge(t *testing.T) {
@@ -37,4 +39,37 @@ func TestQueuedMessagesAreReadAgainAfterAPurge(t *testing.T) {
 			p.expect("nothing")
 		})
 	}
+}
+
+func TestMessagesThatWereReadAfterAPurgeAreCurrent(t *testing.T) {
+	t.Parallel()
+	withBroker(t, func(t *testing.T, b *broker) {
+		b.newPeer(5, "writer").publish(flagQoS1|flagRetain, "news/a=1")
+		store := mqttstore.New(&mqttstore.Config{Service: b.service, Clock: env.RealClock()}, b.callAs(rootKey))
+		news, _ := store.Stream("news")
+		purge := func() {
+			coll, _ := b.fabric.FindStream("news")
+			none := func(clock.Stamp, *codec.Message) []string { return nil }
+			must(t, fabric.PurgeMessages(map[string]fabric.MessageSelector{coll.ID(): none}).Run(t.Context(), b.fabric))
+		}
+		purge()
+		read, _, err := news.Retained(t.Context(), "", "")
+		must(t, err)
+		refs := []mqttstore.Ref{read[0].Ref}
+		_, _, err = news.Read(news.Beginning(), func(m *mqttstore.Message) bool { refs = append(refs, m.Ref); return true })
+		must(t, err)
+		for _, ref := range refs {
+			m, _, err := (&mqttstore.Loader{Store: store}).Load(&ref)
+			must(t, err)
+			read = append(read, *m)
+		}
+		for _, want := range []bool{false, true} {
+			for i := range 3 {
+				if got := store.MayBePurged(&read[i]); got != want {
+					t.Errorf("message %d may be purged: got %v, want %v", i, got, want)
+				}
+			}
+			purge()
+		}
+	})
 }
