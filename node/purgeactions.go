@@ -68,7 +68,7 @@ func (p regionPurger) removeDerivedAndAwaitActions(ctx context.Context, e fabric
 		return e, waitsFor, err
 	}
 	unmarked, err := inView(p.fabric, e.Unmarked)
-	erasedAt, erasedErr := subject.ErasedAt(p.fabric, unmarked.Subjects)
+	erasedAt, erasedErr := subject.ErasedAtWithAliases(p.fabric, unmarked.Subjects)
 	if err = cmp.Or(err, erasedErr); err != nil || len(erasedAt) == 0 {
 		return e, "", err
 	}

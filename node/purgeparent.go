@@ -76,7 +76,7 @@ func (p parentPurger) held(c parentCopies, parent *hosted, hashes []string) (map
 	if !c.joins.InParent() && len(c.requests.All)+len(c.sources.Existing) == 0 {
 		return nil, nil
 	}
-	erasedAt, err := subject.ErasedAt(p.region.fabric, hashes)
+	erasedAt, err := subject.ErasedAtWithAliases(p.region.fabric, hashes)
 	if err != nil || len(erasedAt) == 0 {
 		return nil, err
 	}
@@ -147,7 +147,7 @@ func purgeRequests(ctx context.Context, parent *fabric.Fabric, readMs map[string
 
 // lastReads returns, for those of some subjects whose erasure is unfinished, the latest time at which their rows were readable.
 func (p parentPurger) lastReads(hashes []string) (map[string]int64, error) {
-	erasedAt, err := subject.ErasedAt(p.region.fabric, hashes)
+	erasedAt, err := subject.ErasedAtWithAliases(p.region.fabric, hashes)
 	markedAt, marksErr := inView(p.region.fabric, fabric.Erasure{Subjects: hashes}.MarkedAt)
 	for hash, erasedMs := range erasedAt {
 		erasedAt[hash] = max(erasedMs, markedAt[hash])

@@ -133,7 +133,7 @@ func (p parentPurger) purge(ctx context.Context, e fabric.Erasure, files bool, h
 	case len(copies.requests.All) == 0:
 		return e.Subjects, nil
 	}
-	erasedAt, err := subject.ErasedAt(p.region.fabric, e.Subjects)
+	erasedAt, err := subject.ErasedAtWithAliases(p.region.fabric, e.Subjects)
 	if err != nil {
 		return nil, err
 	}

@@ -51,17 +51,9 @@ func sourceProblem(collection string) string {
 	return collection + " was copied into shards, and still has rows of the data subject: remove them, or drop it"
 }
 
-// ErasedAt returns when some subjects were erased, in Unix milliseconds. It omits moves, aliases and complete erasures.
-func ErasedAt(f *fabric.Fabric, hashes []string) (map[string]int64, error) {
-	return erasureTimes(f, hashes, false)
-}
-
-// ErasedAtWithAliases is ErasedAt, but includes the aliases of the subjects of other regions.
+// ErasedAtWithAliases returns when some subjects were erased, in Unix milliseconds. It omits moves and complete erasures. It includes the
+// aliases of the subjects of other regions, because their data can be read until they are closed, which may be long after the subject.
 func ErasedAtWithAliases(f *fabric.Fabric, hashes []string) (map[string]int64, error) {
-	return erasureTimes(f, hashes, true)
-}
-
-func erasureTimes(f *fabric.Fabric, hashes []string, withAliases bool) (map[string]int64, error) {
 	s := openView(f.Core(), f.Scope.Region, 0)
 	defer s.Close()
 	times := map[string]int64{}
@@ -70,7 +62,7 @@ func erasureTimes(f *fabric.Fabric, hashes []string, withAliases bool) (map[stri
 		if err != nil {
 			return nil, err
 		}
-		if r.isErased() && (withAliases || !r.IsAlias) && len(r.Confirmed) == 0 {
+		if r.isErased() && len(r.Confirmed) == 0 {
 			times[hash] = r.ClosedMs
 		}
 	}

@@ -1,6 +1,7 @@
 package settest
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -10,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/client"
+	"github.com/selvedge-db/selvedge/cluster/subject"
 	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/node"
 )
@@ -124,6 +126,29 @@ func TestReceiptWaitsForAnActionInAnotherSet(t *testing.T) {
 		s.await(erasureOf("eu:in-action"), `"complete":false`, waitsForSlow)
 		finish()
 		s.await(erasureOf("eu:in-action"), `"complete":true`)
+	})
+}
+
+// Another shard can show a subject's messages after its home has asked for the running calls, so it has to ask too.
+func TestPurgeOfAnAliasWaitsForAnAction(t *testing.T) {
+	testnet.Run(t, func(t *testing.T) {
+		s := newActionShop(t, `["fra"]`, "fra/a1")
+		s.await(`POST /collection {"name": "users", "placement": {"shardBy": "team", "shards": 2}}`)
+		s.await(`POST /streams/chat?global=true {"placement": {"shardBy": "_key", "shards": 2}}`)
+		s.insert("in-action")
+		s.deploy("slow", "", lateRequest)
+		finish := s.startCall("fra/a1", "in-action")
+		s.Eventually(func() error {
+			var receipt subject.Receipt
+			reply := s.await(erasureInShard("s1of2:ana")).String()
+			s.Must(json.Unmarshal([]byte(reply), &receipt))
+			if parts := receipt.Regions; len(parts) != 2 || !strings.Contains(parts[1].Problem, waitsForSlow) {
+				return fmt.Errorf("the receipt is %s", reply)
+			}
+			return nil
+		})
+		finish()
+		s.await(erasureInShard("s1of2:ana"), `"complete":true`)
 	})
 }
 
