@@ -136,17 +136,17 @@ func searchBareKeys(ctx context.Context, f *fabric.Fabric, query bareKeyQuery) (
 
 // holdName makes the subjects wait whom a bare name may mean. "" means all.
 func (s *bareKeySearch) holdName(name, place, remedy string) {
-	hashes := s.query.Subjects
+	hashes, owner := s.query.Subjects, "is too long to tell whose it is"
 	if name != "" {
-		hashes = nil
+		hashes, owner = nil, "can be the data subject's or another's"
 		for _, home := range s.homes {
 			hashes = append(hashes, region.RecordKey(region.SubjectInShard(s.query.Shard, home+":"+name)))
 		}
 	}
 	for _, hash := range hashes {
 		if _, asked := slices.BinarySearch(s.query.Subjects, hash); asked && s.problems[hash] == "" {
-			s.problems[hash] = place + " in " + s.fabric.Scope.Region + " has data from a bare key that can be the data subject's or another's, " +
-				"because documents are sharded by a field: publish with whole keys, and " + remedy
+			s.problems[hash] = place + " in " + s.fabric.Scope.Region + " has data from a bare key that " + owner +
+				", because documents are sharded by a field: publish with whole keys, and " + remedy
 		}
 	}
 }

@@ -2,6 +2,7 @@ package scope
 
 import (
 	"bytes"
+	"encoding/base64"
 	"iter"
 	"net/url"
 	"strings"
@@ -17,7 +18,9 @@ import (
 const (
 	placeholderStart = ":bare="
 	placeholderEnd   = ";"
-	// maxPlaceholderName keeps the key of a timer or request within its limit. The placeholder of a longer name has none.
+	// base64Mark precedes a name in base64, which is shorter than its escaped form in most scripts. Escaping never writes it.
+	base64Mark = "*"
+	// maxPlaceholderName keeps the key of a timer or request within its limit. The placeholder of a name whose encoding is longer has none.
 	maxPlaceholderName = 80
 )
 
@@ -31,10 +34,27 @@ func SubjectOfMessage(s *schema.Schema, shard, key string, payload []byte) strin
 		return subject
 	}
 	name, _, _ = strings.Cut(name, ":") // as in region.SubjectOf
-	if name = url.QueryEscape(name); len(name) > maxPlaceholderName {
-		name = ""
+	return shard + placeholderStart + encodeName(name) + placeholderEnd
+}
+
+// encodeName returns a bare name as a placeholder has it, or "" if it does not fit.
+func encodeName(name string) string {
+	encoded := url.QueryEscape(name)
+	if len(encoded) > maxPlaceholderName {
+		encoded = base64Mark + base64.RawURLEncoding.EncodeToString([]byte(name))
 	}
-	return shard + placeholderStart + name + placeholderEnd
+	if len(encoded) > maxPlaceholderName {
+		return ""
+	}
+	return encoded
+}
+
+func decodeName(encoded string) (string, error) {
+	if rest, found := strings.CutPrefix(encoded, base64Mark); found {
+		name, err := base64.RawURLEncoding.DecodeString(rest)
+		return string(name), err
+	}
+	return url.QueryUnescape(encoded)
 }
 
 // IsPlaceholder reports whether a result of SubjectOfMessage stands for an unclear subject.
@@ -49,7 +69,7 @@ func PlaceholderNames(shard string, stored []byte) iter.Seq[string] {
 		start := []byte(shard + placeholderStart)
 		for _, rest, found := bytes.Cut(stored, start); found; _, rest, found = bytes.Cut(rest, start) {
 			escaped, _, ends := bytes.Cut(rest[:min(len(rest), maxPlaceholderName+len(placeholderEnd))], []byte(placeholderEnd))
-			if name, err := url.QueryUnescape(string(escaped)); ends && err == nil && !yield(name) {
+			if name, err := decodeName(string(escaped)); ends && err == nil && !yield(name) {
 				return
 			}
 		}
