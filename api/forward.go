@@ -30,6 +30,11 @@ type Routing struct {
 // replies to earlier forwarded calls. If the copy cannot be used, route fails, with an *Elsewhere as the cause if the call can be forwarded.
 func route(ctx context.Context, s *Service, c *Call, e *Envelope) error {
 	c.forwarded = e.Routing.Forwarded
+	if e.Data && c.FabricName == SystemFabric && s.checkSystem != nil {
+		if err := s.checkSystem(c.Tenant); err != nil {
+			return err
+		}
+	}
 	if !e.Data || s.forwarders == nil { // only requests for the contents of a fabric (Data) are forwarded
 		return nil
 	}

@@ -145,12 +145,15 @@ type Config struct {
 	Plans    *replication.Plans                                          // of replication, for the trees of locations
 	// Forwarders gives the forwarder of a fabric that was copied to this location, else nil. The field may be nil.
 	Forwarders func(tenant, fabric string) *locationroute.Forwarder
-	Access     *access.Access
-	Queries    *query.Engine
-	Env        env.Env
-	Version    string
-	Limits     Limits
-	Cores      int // that the process may use; those of the machine when zero
+	// CheckSystemData returns why the contents of a tenant's system fabric are not served here. Planet.Fabric cannot refuse that fabric,
+	// which all requests need. The field may be nil.
+	CheckSystemData func(tenant string) error
+	Access          *access.Access
+	Queries         *query.Engine
+	Env             env.Env
+	Version         string
+	Limits          Limits
+	Cores           int // that the process may use; those of the machine when zero
 	// MachineLevel returns the lowest feature level among the machines of this location.
 	//
 	// Deprecated: It is not called.
@@ -220,6 +223,7 @@ type Service struct {
 	rooms        func(tenant, fabric string) (*presence.Rooms, error)
 	holders      func(tenant, fabric string) ([]Near, error)
 	forwarders   func(tenant, fabric string) *locationroute.Forwarder
+	checkSystem  func(tenant string) error
 	plans        *replication.Plans
 	live         livequery.Registry
 	maintained   func(tenant, fabric string) (*matview.Views, error)
@@ -247,7 +251,7 @@ const maxConnectionLeases = 10_000
 
 // New makes a service. Close ends what it keeps between requests.
 func New(cfg Config) *Service {
-	s := &Service{planet: cfg.Planet, access: cfg.Access, clock: cfg.Env.Clock, realClock: env.RealClock(), version: cfg.Version, limits: cfg.Limits.orDefaults(), queries: cfg.Queries, accounts: cfg.Accounts, rooms: cfg.Rooms, holders: cfg.Holders, plans: cfg.Plans, maintained: cfg.Views, forwarders: cfg.Forwarders}
+	s := &Service{planet: cfg.Planet, access: cfg.Access, clock: cfg.Env.Clock, realClock: env.RealClock(), version: cfg.Version, limits: cfg.Limits.orDefaults(), queries: cfg.Queries, accounts: cfg.Accounts, rooms: cfg.Rooms, holders: cfg.Holders, plans: cfg.Plans, maintained: cfg.Views, forwarders: cfg.Forwarders, checkSystem: cfg.CheckSystemData}
 	s.Sessions.listed = listedSessions(s.limits.Streams.Subscriptions)
 	s.cursorMemory.Limit, s.jobMemory.Limit = s.limits.Cursors.Memory, s.limits.Jobs.Memory
 	s.cursors = lease.New(cfg.Env, s.limits.Cursors.Open, s.endCursor)

@@ -89,10 +89,10 @@ func (l *followerLink) readIndex(context.Context, []byte) ([]byte, error) {
 	return append(binary.BigEndian.AppendUint64(nil, l.node.catalog.Load()), commit.Encode()...), cmp.Or(err, l.conn.Context().Err())
 }
 
-// readableFabric returns this location's catalog entry for a fabric, or nil if the fabric is missing or still being copied to this location.
+// readableFabric returns this location's catalog entry for a fabric, or nil if the fabric is missing, an old copy, or still being copied here.
 func (l *followerLink) readableFabric(_ context.Context, f machineroute.Fabric) (*registration, error) {
 	h, _ := l.node.find(f.Tenant, f.Name)
-	if h == nil || h.registered.Load().Joining || h.isCopying() {
+	if h == nil || h.registered.Load().Joining || h.isCopying() || h.isOldCopy() {
 		return nil, nil
 	}
 	reg := *h.registered.Load()

@@ -96,7 +96,7 @@ func forwardedHandler(n *Node) locationroute.Holder {
 	}
 	return locationroute.Holder{Serve: serve, Find: func(id string) (replica, system *fabric.Fabric) {
 		h := n.fabricByID(id)
-		if h == nil || h.passive.Load() || !n.started.Load() || h.isCopying() {
+		if h == nil || h.passive.Load() || !n.started.Load() || h.isCopying() || h.isOldCopy() {
 			return nil, nil
 		}
 		if found, _ := n.find(h.reg.Tenant, h.reg.Name); found != h {

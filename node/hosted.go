@@ -135,6 +135,9 @@ func (n *Node) host(reg registration, joining bool, known []string, first ...fun
 		n.log.Error("a fabric refuses writes until its entry in the directory can be read", "fabric", h.reg.ID, "error", err)
 		h.fabric.RefuseWrites(delistedGate, "this location cannot read whether it still belongs to the fabric; its log says why")
 	}
+	if h.isOldCopy() {
+		h.fabric.RefuseWrites(fabric.RejectedGate, oldCopyText)
+	}
 	refusals := n.guard.apply(h.fabric, nil)
 	h.lasts, h.end = context.WithCancel(n.ctx)
 	h.refuseUntilListed(reg.Directory)

@@ -37,6 +37,9 @@ func (n *Node) Fabric(tenant, name string) (*fabric.Fabric, error) {
 		}
 		return nil, err
 	}
+	if name != systemID && h.isOldCopy() {
+		return nil, oldCopyError(name)
+	}
 	if name == systemID && h.reg.ID != systemID { // requests wait for it
 		select {
 		case <-h.ready:

@@ -335,6 +335,9 @@ func (d *regionDirectory) awaitCopy(ctx context.Context, ref regional.Ref) (*hos
 		}
 		h := n.fabricByID(r.ID)
 		if isUsableCopy(r.founders, h) && !h.mayHaveLeftSet() && isUsableCopy(r.parentFounders, h.parent.resolve()) {
+			if h.isOldCopy() || h.parent.resolve().isOldCopy() {
+				return nil, api.Fail(api.RegionUnreachable, "region %q does not serve at %s: %s", ref.Region, here, oldCopyText)
+			}
 			return h, nil
 		}
 		if h == nil && d.setCatalog().lost[fabricName{r.Tenant, r.Name}] {

@@ -53,6 +53,8 @@ type registration struct {
 	Alone bool `json:"alone"`
 	// Out says that the location has left the planet or was evicted. A start lets it join again, but a takeover by another machine does not.
 	Out bool `json:"out,omitempty"`
+	// OldCopy is an incarnation whose data is known to be outdated, and may have erased subjects. The fabric serves nothing while it has that data.
+	OldCopy clock.Origin `json:"oldCopy,omitempty"`
 	// KeepLocal says that the local collections and subscriptions of a backup outlive the join that is asked for.
 	KeepLocal bool `json:"keepLocal,omitempty"`
 	// Passive says that another replica set of the location serves the fabric. With Joining, the copy must be replaced.

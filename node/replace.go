@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/cluster"
 	"github.com/selvedge-db/selvedge/cluster/election"
 	"github.com/selvedge-db/selvedge/fabric"
@@ -21,20 +22,52 @@ func (n *Node) replace(h *hosted, r replication.Rejected) {
 			n.log.Error("the location could not rejoin", "fabric", h.reg.ID, "error", err)
 			h.fabric.RefuseWrites(fabric.RejectedGate, fmt.Sprintf("this incarnation must not go on (%s), and rejoining failed; the log of this location says why", r.Text))
 			if h.mayShowErasedData(r) {
-				n.fail(fmt.Errorf("%w: %s could not rejoin: %w", ErrOldDisk, h.reg.Name, err))
+				h.markOldCopy()
 			}
 		}
 	})
 }
 
-// ErrOldDisk ends a location or replica set that cannot replace an old copy of a region, or of the global collections beside one.
-var ErrOldDisk = errors.New("this data folder is an old copy, which may have data of subjects that were erased since, so it does not serve; " +
-	"`selvedge restore` takes the folder as a backup")
-
 // mayShowErasedData reports whether a rejected copy is older than what the other members know, and an erasure could have changed it since.
 func (h *hosted) mayShowErasedData(r replication.Rejected) bool {
 	isOld := r.Reason == replication.Behind || r.Reason == replication.Forked
 	return isOld && h.fabric.Here() && (h.parent != nil || h.fabric.Schema().HasPlaced())
+}
+
+// oldCopyText says why a fabric with registration.OldCopy refuses reads and writes.
+const oldCopyText = "this location has an old copy of it, which may have data of subjects that were erased since, and could not rejoin; " +
+	"use another location, and follow the advice in the log of this one, or pass its data folder to `selvedge restore`"
+
+func oldCopyError(name string) error {
+	return api.Fail(api.ReadOnly, "fabric %q does not serve here: %s", name, oldCopyText)
+}
+
+// systemDataCheck returns api.Config.CheckSystemData.
+func systemDataCheck(n *Node) func(tenant string) error {
+	return func(tenant string) error {
+		if h := n.named(fabricName{tenant, systemID}); h != nil && h.isOldCopy() {
+			return oldCopyError(systemID)
+		}
+		return nil
+	}
+}
+
+// markOldCopy makes the fabric refuse reads here until it has another incarnation, also after a restart.
+func (h *hosted) markOldCopy() {
+	n, reg := h.node, *h.registered.Load()
+	reg.OldCopy = h.fabric.Status().Self
+	h.registered.Store(&reg)
+	n.catalog.Add(1) // the other machines look the fabric up again
+	n.log.Error("a fabric refuses reads: "+oldCopyText, "fabric", reg.ID)
+	if err := n.registry.set(reg); err != nil {
+		n.log.Error("after a restart the old copy will serve until it reaches another member", "fabric", reg.ID, "error", err)
+	}
+}
+
+// isOldCopy reports whether the fabric still has the data that markOldCopy has closed.
+func (h *hosted) isOldCopy() bool {
+	old := h.registered.Load().OldCopy
+	return old != 0 && old == h.fabric.Status().Self
 }
 
 func (n *Node) replaceNow(h *hosted, r replication.Rejected) (err error) {

@@ -1,7 +1,6 @@
 package settest
 
 import (
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -9,7 +8,6 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/internal/testnet"
-	"github.com/selvedge-db/selvedge/node"
 )
 
 const globalMails = `POST /collection {"name": "mails", "acrossRegions": true, "materialized": "FOR p IN people COLLECT m = p.mail RETURN {m}"}`
@@ -84,27 +82,72 @@ func TestSetOnAnOlderImageErasesAgain(t *testing.T) {
 	})
 }
 
-func TestAnchorOnAnOlderImageStops(t *testing.T) {
+func TestAnchorOnAnOlderImageRefusesReads(t *testing.T) {
+	t.Parallel()
+	for _, fabric := range []string{"shop", "_system"} {
+		t.Run(fabric, func(t *testing.T) {
+			testnet.Run(t, func(t *testing.T) {
+				s := newErasureShop(newPlanet(t, "fra/a1", "lon/a1"), "eu")
+				s.Call("fra/a1", "_system", `POST /database {"name": "plain"}`)
+				s.Call("fra/a1", "plain", `POST /collection {"name": "notes"}`)
+				s.Call("fra/a1", fabric, `POST /collection {"name": "users", "placement": {"shardBy": "_key", "shards": 2}}`)
+				s.Call("fra/a1", fabric, `POST /collection {"name": "mails"}`)
+				s.Call("fra/a1", fabric, `POST /document/mails?waitForSync=true {"_key": "in-image"}`)
+				startOnImage := s.takeImage("fra/a1")
+				const read = "GET /document/mails/in-image"
+				s.Eventually(func() error { return s.replyHas("fra/a1", fabric, `POST /document/mails {"_key": "later"}`) })
+				s.Eventually(func() error { return s.replyHas("lon/a1", fabric, "GET /document/mails/later") })
+				s.Must(startOnImage())
+				s.awaitRefusal(fabric, read)
+
+				s.Stop("lon")
+				s.Stop("fra")
+				s.Start("fra/a1")
+				s.failsWith("fra/a1", fabric, read, oldCopy)
+				s.failsWith("fra/a1", fabric, `POST /document/mails {}`, oldCopy)
+				s.Must(s.replyHas("fra/a1", "plain", "GET /collection", "notes"))
+			})
+		})
+	}
+}
+
+const oldCopy = "has an old copy"
+
+// awaitRefusal waits until fra/a1 refuses a request because of an old copy.
+func (p *planet) awaitRefusal(fabric, request string) {
+	p.Helper()
+	p.Eventually(func() error {
+		if reply, err := p.Try("fra/a1", fabric, request); !strings.Contains(fmt.Sprint(err), oldCopy) {
+			return fmt.Errorf("%s: got %s, %v", request, reply, err)
+		}
+		return nil
+	})
+}
+
+func TestOtherMemberAnswersForARegionOnAnOlderImage(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
 		s := newErasureShop(newPlanet(t, "fra/a1", "lon/a1"), "eu")
 		s.Eventually(func() error { return s.replyHas("lon/a1", "shop", "GET /collection", "people") })
 		s.await(`POST /regions {"name": "us", "locations": ["fra", "lon"], "outside": "forward"}`)
 		s.await(`POST /document/people?waitForSync=true {"_key": "in-image", "region": "us"}`)
+		s.await(`POST /document/people?waitForSync=true {"_key": "bystander", "region": "us"}`)
 		s.awaitFiles("", "in-image", true)
 		startOnImage := s.takeImage("fra/a1")
 		s.await(erasureOf("us:in-image"), `"complete":true`)
 
-		err := startOnImage()
-		if m := s.Find("fra/a1")[0]; err == nil {
-			select {
-			case err = <-m.Running.Failed():
-			case <-s.Ctx().Done():
+		s.Must(startOnImage())
+		const read = "GET /document/people/us:in-image"
+		s.Eventually(func() error {
+			if reply, err := s.Try("fra/a1", "shop", read); !strings.Contains(fmt.Sprint(err), " 410 ") {
+				return fmt.Errorf("got %s, %v", reply, err)
 			}
-			_ = m.Running.Close(s.Ctx()) // it may repeat the error
-			m.Running = nil
-		}
-		if !errors.Is(err, node.ErrOldDisk) {
-			t.Errorf("the location has ended with %v", err)
-		}
+			return nil
+		})
+		s.await("GET /document/people/us:bystander")
+
+		s.Stop("lon")
+		s.Stop("fra")
+		s.Start("fra/a1")
+		s.failsWith("fra/a1", "shop", read, oldCopy)
 	})
 }
