@@ -139,10 +139,10 @@ func TestPurgeOfAnAliasWaitsForAnAction(t *testing.T) {
 		s.deploy("slow", "", lateRequest)
 		finish := s.startCall("fra/a1", "in-action")
 		s.Eventually(func() error {
-			var receipt subject.Receipt
+			var receipt struct{ Result subject.Receipt }
 			reply := s.await(erasureInShard("s1of2:ana")).String()
 			s.Must(json.Unmarshal([]byte(reply), &receipt))
-			if parts := receipt.Regions; len(parts) != 2 || !strings.Contains(parts[1].Problem, waitsForSlow) {
+			if parts := receipt.Result.Regions; len(parts) != 2 || !strings.Contains(parts[1].Problem, waitsForSlow) {
 				return fmt.Errorf("the receipt is %s", reply)
 			}
 			return nil
