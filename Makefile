@@ -10,8 +10,6 @@ COUNT     ?= 20
 LOAD      ?= $(shell getconf _NPROCESSORS_ONLN)
 PREFIX    ?= /usr/local
 PLATFORMS ?= linux/amd64,linux/arm64,darwin/amd64,darwin/arm64,windows/amd64,windows/arm64
-# The race detector looks at packages that have goroutines or locks; others cannot race.
-RACE       = $(shell grep -rlE '"sync["/]|go func|[.]Go.func' --include='*.go' --exclude='*_test.go' access store internal/env internal/multiplex fabric mesh replication api dispatch/*.go client query/*.go query/exec stream compute gateway node/backup internal/rpc | xargs -n1 dirname | sort -u | sed 's|^|./|')
 VERSION   := $(shell git describe --tags --always --dirty 2>/dev/null || echo unknown)
 
 # The program that people install is static. CI compiles everything this way, so that all clones share one build cache.
@@ -25,7 +23,7 @@ INSTALLED := node_modules/.package-lock.json
 %/$(INSTALLED): %/package.json %/package-lock.json
 	cd $* && npm ci --no-audit --no-fund
 
-.PHONY: build install dist packages vet format lint static test test-full test-binary test-stories test-sim test-arm64 race race-compile race-units race-node stress ci ci-foreground ci-background
+.PHONY: build install dist packages vet format lint static test test-full test-binary test-stories test-sim test-arm64 race race-compile race-units race-node stress ci ci-foreground ci-background nightly
 .PHONY: jsc8 arangojs redis openapi client-js board console planet-200 console-check quickjs-check console-lint screenshots bench bench-go sim pipeline-kills region-faults fleet differ redis-differ layouts fuzz clean
 .DEFAULT_GOAL := build
 
@@ -78,7 +76,7 @@ ENGINE     := $(CURDIR)/bin/engine
 SERVERTEST  = SELVEDGE_TEST_ENGINE='$(ENGINE)' $(GOTEST) -p 3 -parallel 4
 stress jsc8 arangojs redis client-js console: export SELVEDGE_TEST_ENGINE := $(ENGINE)
 
-SERVERS = ./node ./cmd/selvedge ./gateway/http ./dispatch/dispatchtest ./node/settest ./cmd/selvedge/reshard
+SERVERS = ./node ./cmd/selvedge ./gateway/http ./dispatch/dispatchtest ./node/settest ./node/clocktest ./cmd/selvedge/reshard
 # Of these packages `make test` runs only the tests in QUICK. TestReadme is its story with real processes.
 LONG    = ./apptest ./apptest/layouts ./docs ./sim
 QUICK   = ^Test(Readme|Links|Map|EveryBlockIsTested|Released.*Client|OneSeedIsOneRun|Sessions.*)$$
@@ -116,41 +114,27 @@ stress: test-binary
 		for i in $$(seq $(LOAD)); do while :; do :; done & loops="$$loops $$!"; done; \
 		$(GOTEST) -count=$(COUNT) -failfast -timeout 2h -parallel 8 -run '$(value RUN)' $(PKG)
 
-# Left to `make test` are tests that take long here and have one goroutine, or many that do what those of other tests do: they break a store at each point in turn,
-# ask one request after the other, measure memory, or compare random runs with a model.
-UNRACED    = CrashWhileRotating|Damage|OpenRemovesPartialFlushOnFullDisk|EveryFault|AgreesWithMemory|KeptIteratorsAgreeWithMemory \
-	|TenPlacesSellOneItem|IndexesLeaveNoDocumentOut|ChecksSurviveMerges|EventsChangeNoDocument|RandomQueriesMatchFilteredStore \
-	|RandomSchedules|RandomSchedulesOverFewLinks|RandomQueriesOverAFabric|RandomQueriesThroughTheEngine|DistinctIsEstimated|Profile|RowsComeInBatches \
-	|PointsConverge|FeedCopiesConvergeToCollections|Compaction|MessagesConverge|ReplicasConverge|ReferencesNeverDangle|LateDeclarationsConverge|Auctions|RivalDeclarations \
-	|IncrementalSchemaMatchesRebuiltSchema|EachChangeIsPublishedOnce|AHalfSnapshotIsNothing|ChosenKeys|ManyReadsBecomeCoarse|PartsAreEven|DocumentsMoveBetweenManyGroups \
-	|CrashWhileOpening|VerifyFindsDamageAnywhereInATable|CatchUpAfterMonthOffline|ClaimsBypassFeederLoop|BatchesAndJobsAreLimited|PagesForBrowsers \
-	|RandomFaults|CheckersCatchMutants|AlertRules|MemoryIsLimited|MemoryOfPlaces|MemoryIsGivenBack|PeakIsWithinTheLimit|TopRowsAreThoseOfASort|OptionsActOrAreRefused \
-	|InheritedErasureEndsReferences|ErasuresOfAnEarlierDropDoNotSuffice|ReceiptCoversQueriesOverADroppedShard|FaultOfADelayedMessageNamesItsShard \
-	|ErasureSparesUnrelatedFailedViews|ReferencesBesideAnOlderLocation|MovesTakeMoreThanDocuments|LargeTableFitsTheDefaultLimits|SortCountsItsHeap \
-	|RemovedTriggerIsStoppedFirst|RowsOfTheOldVersionAreMigrated|RandomSearches.*|ResultsDoNotDependOnSegments|RandomQueriesEqualNaiveOverTheUnion|FollowerStateMatchesRunningFabric \
-	|RandomConditionsKeepJoinsLinear|JoinsStayLinearInWritesAndShards|JoinsThatKeepTheirRanges|RangeTableNeverExhaustsMemory|PlannerDoesNotExpandRepeatedConstants \
-	|ValueAboveTheMemoryLimitIsNotEncoded|CopiesOfNestedObjectsAreCharged|ZeroFilledLogSurvivesTornWrites|AscendingReaderAgreesWithGet|IndexesAreAsIfMadeAnew \
-	|DeferredTruncationsConverge|ChangeInSeveralCommitsSurvivesCrash|IntlMatchesRecordedNodeJSResults|GlobalsMatchRecordedNodeJSResults|StrictFailsWhatIsOtherwiseLogged|FilesInFunctions
-# So are these subtests, whose many shards stay on a shared planet and together fill both cores under the detector.
-UNRACED_REGIONS = unique_across|migrations|key_forms|writes_find_their_scope|feeds|subscriptions|status|live_shards|live_policies|functions_in_shards|functions_under_policies|shard_promises|shard_joins|joins|rules_choose_regions
+# The race detector looks at the packages that have goroutines or locks; others cannot race. A test that it leaves out says so (internal/testrace).
+CONCURRENT = $(shell git grep -lE '"sync["/]|/waitlock"|go func|[.]Go.func' -- '*.go' ':!*_test.go' ':!cmd' ':!bench' ':!examples' ':!packaging' | xargs -n1 dirname | sort -u | sed 's|^|./|')
+RACE_UNITS = $(filter-out $(SERVERS) $(LONG),$(CONCURRENT))
 # The detector leaves out wazero's code generator, which works on one goroutine and is slow with it. It still sees wazero's runtime.
 RACEFLAGS  = -race $(foreach p,ssa frontend backend/...,'-gcflags=github.com/tetratelabs/wazero/internal/engine/wazevo/$p=-dwarf=false -race=false')
 # By default the detector makes every process sleep for a second before it exits, and maps the shadow of each large allocation again.
-RACETEST   = GORACE='atexit_sleep_ms=50 clear_shadow_mmap_threshold=67108864' CGO_ENABLED=1 $(GOTEST) $(RACEFLAGS) -skip '^Test($(subst $() ,,$(UNRACED)))$$|^TestRegions$$/^($(UNRACED_REGIONS))$$'
-# Selects the tests of node and gateway/http, which start locations.
+RACETEST   = GORACE='atexit_sleep_ms=50 clear_shadow_mmap_threshold=67108864' CGO_ENABLED=1 $(GOTEST) $(RACEFLAGS)
+RACE_SERVERS = ./node ./node/settest ./node/clocktest ./gateway/http
+# Selects the tests of these packages.
 RACE_RUN  ?= .
 race: race-units race-node
 
 race-units: test-binary
-	$(RACETEST) $(filter-out ./gateway/http,$(RACE))
+	$(RACETEST) $(RACE_UNITS)
 
 # Fills the build cache for race-units and race-node.
 race-compile:
-	GOGC=400 CGO_ENABLED=1 $(GO) list $(RACEFLAGS) -export -test $(RACE) ./node >/dev/null
+	GOGC=400 CGO_ENABLED=1 $(GO) list $(RACEFLAGS) -export -test $(RACE_UNITS) $(RACE_SERVERS) >/dev/null
 
 race-node: test-binary
-	$(RACETEST) -run '$(RACE_RUN)' -parallel 4 ./node
-	$(RACETEST) -run '$(RACE_RUN)' -parallel 3 ./gateway/http
+	$(RACETEST) -run '$(RACE_RUN)' -p 1 $(RACE_SERVERS)
 
 # Everything that decides a merge. With CI set, a test that would skip fails.
 # .ci/run adds `packages` as CI_EXTRA. It installs a service, which developers may not want on their own machines.
@@ -167,6 +151,10 @@ ci-foreground:
 # These checks have no deadlines, so they run while the others wait.
 ci-background:
 	nice -n 19 $(MAKE) -j1 vet static race-compile test-sim test-arm64 quickjs-check
+
+# What takes hours, or repeats a check of `make ci` at a larger size.
+nightly:
+	$(MAKE) -k -j1 test-full race sim layouts differ redis-differ pipeline-kills region-faults fleet planet-200 fuzz
 
 # Published clients, and a public validator of OpenAPI documents, against the real binary.
 jsc8 arangojs redis openapi: %: build apptest/%/$(INSTALLED)

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/testrace"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -46,6 +47,7 @@ const intervalCheck = "end > start AND at.to > at.from"
 // constraint after every merge.
 func TestChecksSurviveMerges(t *testing.T) {
 	t.Parallel()
+	testrace.Exclude(t, "it compares many random runs, which takes too long")
 	check, err := compileCheck(intervalCheck)
 	if err != nil {
 		t.Fatal(err)

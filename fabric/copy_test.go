@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/testrace"
 	"github.com/selvedge-db/selvedge/internal/testsize"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -118,6 +119,7 @@ func (p *planet) checkFeedCopies(copies []*feedCopy) {
 
 func TestFeedCopiesConvergeToCollections(t *testing.T) {
 	t.Parallel()
+	testrace.Exclude(t, "it compares many random runs, which takes too long")
 	for seed := range testsize.Of[uint64](12, 40) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/testrace"
 	"github.com/selvedge-db/selvedge/internal/testsize"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -77,6 +78,7 @@ func (p *rival) compare(when string) {
 // everywhere, whatever was folded.
 func TestRivalDeclarations(t *testing.T) {
 	t.Parallel()
+	testrace.Exclude(t, "it compares many random runs, which takes too long")
 	for seed := range testsize.Of[uint64](20, 60) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()

@@ -12,6 +12,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/fabric/schema"
+	"github.com/selvedge-db/selvedge/internal/testrace"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -152,6 +153,7 @@ func TestInteractiveTransactionAcquiresEscrow(t *testing.T) {
 // Ten locations sell the same item. Until the last 5% of the stock, at most about 1% of the sales need a round trip. Nothing is oversold.
 func TestTenPlacesSellOneItem(t *testing.T) {
 	t.Parallel()
+	testrace.Exclude(t, "it compares many random runs, which takes too long")
 	synctest.Test(t, func(t *testing.T) {
 		const stock = 2500
 		all := startWithStock(t, stock, "a", "b", "c", "d", "e", "f", "g", "h", "i", "j")

@@ -12,6 +12,7 @@ import (
 	"github.com/selvedge-db/selvedge/codec"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/schema"
+	"github.com/selvedge-db/selvedge/internal/testrace"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -106,6 +107,7 @@ func (r *replica) randomWrites(rng *rand.Rand, number int) (clock.Stamp, []strin
 // TestEachChangeIsPublishedOnce checks that each committed change appears exactly once in the event stream of every location.
 func TestEachChangeIsPublishedOnce(t *testing.T) {
 	t.Parallel()
+	testrace.Exclude(t, "it compares many random runs, which takes too long")
 	for seed := range uint64(20) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()

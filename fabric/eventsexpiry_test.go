@@ -8,6 +8,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/schema"
+	"github.com/selvedge-db/selvedge/internal/testrace"
 	"github.com/selvedge-db/selvedge/internal/testsize"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -101,6 +102,7 @@ func TestExpiryWaitsUntilTTLIndexIsReplicated(t *testing.T) {
 // TestEventsChangeNoDocument writes the same to a collection with events and to one without: expiry must leave the same documents in both.
 func TestEventsChangeNoDocument(t *testing.T) {
 	t.Parallel()
+	testrace.Exclude(t, "it compares many random runs, which takes too long")
 	expired := 0
 	for seed := range testsize.Of[uint64](18, 30) {
 		rng := rand.New(rand.NewPCG(seed, 23))

@@ -9,6 +9,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/fabrictest"
 	"github.com/selvedge-db/selvedge/fabric/member"
+	"github.com/selvedge-db/selvedge/internal/testrace"
 	"github.com/selvedge-db/selvedge/internal/testsize"
 	"github.com/selvedge-db/selvedge/store/kv"
 	"github.com/selvedge-db/selvedge/value"
@@ -98,6 +99,7 @@ func (p *planet) changeExtra(r *replica) {
 
 func TestFollowerStateMatchesRunningFabric(t *testing.T) {
 	t.Parallel()
+	testrace.Exclude(t, "it compares many random runs, which takes too long")
 	for seed := range testsize.Of[uint64](5, 10) {
 		t.Run(fmt.Sprint("documents ", seed), func(t *testing.T) {
 			p := newPlanet(t, seed, 3)

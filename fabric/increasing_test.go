@@ -8,6 +8,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/testrace"
 	"github.com/selvedge-db/selvedge/internal/testsize"
 )
 
@@ -162,6 +163,7 @@ func (a *auction) check(r *replica) {
 // TestAuctions runs random auctions at several replicas. A result that is reported as final must agree with all acknowledged bids and seals.
 func TestAuctions(t *testing.T) {
 	t.Parallel()
+	testrace.Exclude(t, "it compares many random runs, which takes too long")
 	for seed := range testsize.Of[uint64](21, 60) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()

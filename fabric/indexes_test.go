@@ -11,6 +11,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/layout"
+	"github.com/selvedge-db/selvedge/internal/testrace"
 	"github.com/selvedge-db/selvedge/store/kv/memory"
 	"github.com/selvedge-db/selvedge/store/kv/pebble"
 	"github.com/selvedge-db/selvedge/store/kv/recordcache"
@@ -167,6 +168,7 @@ func TestUniqueIndexes(t *testing.T) {
 // TestIndexesLeaveNoDocumentOut writes documents with as many entries in an index as one may have, and with more.
 func TestIndexesLeaveNoDocumentOut(t *testing.T) {
 	t.Parallel()
+	testrace.Exclude(t, "it compares many random runs, which takes too long")
 	f := inMemory(t, fabric.Limits{})
 	create(t, f, "c", nil)
 	ctx := context.Background()

@@ -11,6 +11,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/layout"
+	"github.com/selvedge-db/selvedge/internal/testrace"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -59,6 +60,7 @@ func (r *replica) index(name string) fabric.Index {
 // TestIndexesAreAsIfMadeAnew keeps indexes up through random writes, and compares them with ones made anew.
 func TestIndexesAreAsIfMadeAnew(t *testing.T) {
 	t.Parallel()
+	testrace.Exclude(t, "it compares many random runs, which takes too long")
 	rapid.Check(t, func(rt *rapid.T) {
 		r := newReplica(t, "one", rapid.Uint64().Draw(rt, "seed"))
 		r.found()

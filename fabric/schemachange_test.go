@@ -8,6 +8,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/fabric/schema"
+	"github.com/selvedge-db/selvedge/internal/testrace"
 	"github.com/selvedge-db/selvedge/store/kv/memory"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -15,6 +16,7 @@ import (
 // After each random schema change, the incrementally updated schema must equal one that is rebuilt from the schema documents.
 func TestIncrementalSchemaMatchesRebuiltSchema(t *testing.T) {
 	t.Parallel()
+	testrace.Exclude(t, "it compares many random runs, which takes too long")
 	for seed := range uint64(20) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()

@@ -8,6 +8,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/layout"
 	"github.com/selvedge-db/selvedge/fabric/member"
+	"github.com/selvedge-db/selvedge/internal/testrace"
 )
 
 // TestSnapshotsLeaveLocalThingsOut takes a snapshot half, crashes, goes on, and compares what came.
@@ -53,6 +54,7 @@ func TestSnapshotsLeaveLocalThingsOut(t *testing.T) {
 
 func TestAHalfSnapshotIsNothing(t *testing.T) {
 	t.Parallel()
+	testrace.Exclude(t, "it repeats one run for many points of failure")
 	p := newPlanet(t, 22, 1)
 	a := p.all[0]
 	big := make([]byte, 3<<20)

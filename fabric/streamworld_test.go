@@ -10,6 +10,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/testrace"
 	"github.com/selvedge-db/selvedge/internal/testsize"
 )
 
@@ -294,6 +295,7 @@ func TestDigestsAgreeAfterRetentionIsExtended(t *testing.T) {
 // Every location has each message exactly once and in its producer's order, until the message expires.
 func TestMessagesConverge(t *testing.T) {
 	t.Parallel()
+	testrace.Exclude(t, "it compares many random runs, which takes too long")
 	for seed := range testsize.Of[uint64](12, 30) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()

@@ -15,6 +15,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/fabric/sequencer"
 	"github.com/selvedge-db/selvedge/internal/feature"
+	"github.com/selvedge-db/selvedge/internal/testrace"
 	"github.com/selvedge-db/selvedge/internal/testsize"
 	"github.com/selvedge-db/selvedge/store/kv"
 	"github.com/selvedge-db/selvedge/store/kv/memory"
@@ -198,6 +199,7 @@ func TestPurgeFollowsTheSweepOfATruncation(t *testing.T) {
 // The second replica rewrites all records at once, and the others must agree with it.
 func TestDeferredTruncationsConverge(t *testing.T) {
 	t.Parallel()
+	testrace.Exclude(t, "it compares many random runs, which takes too long")
 	for seed := range testsize.Of[uint64](3, 6) {
 		p := newPlanet(t, seed, 3)
 		promises := schema.Promises{Owner: 1, Unique: [][]string{{"a"}}}

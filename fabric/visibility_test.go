@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/testrace"
 	"github.com/selvedge-db/selvedge/internal/testsize"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -308,6 +309,7 @@ func (w *referenceWorkload) check(r *replica) {
 
 func TestReferencesNeverDangle(t *testing.T) {
 	t.Parallel()
+	testrace.Exclude(t, "it compares many random runs, which takes too long")
 	for _, arrow := range []string{"->", "=>"} {
 		for seed := range testsize.Of[uint64](15, 40) {
 			t.Run(fmt.Sprint(arrow, seed), func(t *testing.T) {
@@ -343,6 +345,7 @@ func (w *referenceWorkload) declareRandomReferences(r *replica) {
 // Replicas converge even if they concurrently declare references that existing documents violate.
 func TestLateDeclarationsConverge(t *testing.T) {
 	t.Parallel()
+	testrace.Exclude(t, "it compares many random runs, which takes too long")
 	for seed := range testsize.Of[uint64](20, 60) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/testrace"
 	"github.com/selvedge-db/selvedge/query"
 	"github.com/selvedge-db/selvedge/query/querytest"
 	"github.com/selvedge-db/selvedge/rows"
@@ -20,6 +21,7 @@ func (fixed) WallMs() int64 { return querytest.NowMs }
 // engine serves all data, so that plans that were kept for others must be told apart.
 func TestRandomQueriesThroughTheEngine(t *testing.T) {
 	t.Parallel()
+	testrace.Exclude(t, "it compares many random runs, which takes too long")
 	e := query.New(query.Config{Clock: fixed{env.RealClock()}, Random: env.Seeded(1), Limits: query.Limits{Warnings: 1000}})
 	turn := 0
 	run := func(ctx context.Context, store rows.Store, text string, bind map[string]value.Value) querytest.Outcome {

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/selvedge-db/selvedge/internal/testrace"
 	"github.com/selvedge-db/selvedge/query"
 	"github.com/selvedge-db/selvedge/query/predicate"
 	"github.com/selvedge-db/selvedge/query/querytest/memory"
@@ -57,6 +58,7 @@ func withoutRangeHash(r query.Request) query.Request {
 // for each outer row takes up to 60 times as many. The rows and their order must be those of the plain ranges.
 func TestRandomConditionsKeepJoinsLinear(t *testing.T) {
 	t.Parallel()
+	testrace.Exclude(t, "it compares many random runs, which takes too long")
 	b, random := newPeople(t), rand.New(rand.NewPCG(1, 2))
 	pick := func(list ...string) string { return list[random.IntN(len(list))] }
 	quadratic := 0
@@ -107,6 +109,7 @@ func TestNarrowRangesBuildNoTable(t *testing.T) {
 // The table does not fit beside the count at all, and must give way to the sort as that grows.
 func TestRangeTableNeverExhaustsMemory(t *testing.T) {
 	t.Parallel()
+	testrace.Exclude(t, "it measures memory on large inputs")
 	b := newPeople(t)
 	for _, end := range []string{"COLLECT WITH COUNT INTO n RETURN n", "SORT a.n + b.n, a.n RETURN b.n"} {
 		r := b.request(duplicates + end)
@@ -169,6 +172,7 @@ func TestJoinScansIfALookupIsRefused(t *testing.T) {
 
 func TestJoinsThatKeepTheirRanges(t *testing.T) {
 	t.Parallel()
+	testrace.Exclude(t, "it repeats the same calls on many inputs, which takes too long")
 	b := newPeople(t)
 	check := func(name string, r query.Request) {
 		if got, want := b.rowsRead(r), b.rowsRead(withoutRangeHash(r)); got != want {
@@ -194,6 +198,7 @@ func TestJoinsThatKeepTheirRanges(t *testing.T) {
 
 func TestJoinsStayLinearInWritesAndShards(t *testing.T) {
 	t.Parallel()
+	testrace.Exclude(t, "it repeats the same calls on many inputs, which takes too long")
 	b := newPeople(t)
 	check := func(name string, r query.Request) {
 		if got := b.rowsRead(r); got > 10*people {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/testrace"
 	"github.com/selvedge-db/selvedge/query"
 	"github.com/selvedge-db/selvedge/query/querytest/memory"
 	"github.com/selvedge-db/selvedge/rows"
@@ -18,6 +19,7 @@ import (
 
 func TestMemoryIsLimited(t *testing.T) {
 	t.Parallel()
+	testrace.Exclude(t, "it measures memory on large inputs")
 	const limit = 4 << 20
 	b := newBed(t, query.Limits{}).fill(3000, 2000)
 	for _, text := range []string{
@@ -50,6 +52,7 @@ func TestMemoryIsLimited(t *testing.T) {
 // TestMemoryOfPlaces holds the keys of all documents that an index of places finds.
 func TestMemoryOfPlaces(t *testing.T) {
 	t.Parallel()
+	testrace.Exclude(t, "it measures memory on large inputs")
 	b := newBed(t, query.Limits{})
 	b.data.Create(rows.Collection{Name: "places", Indexes: []*rows.Index{{Name: "byPlace", Type: rows.Geo, Fields: memory.Fields("at"), GeoJSON: true}}})
 	list := make([]value.Value, 6000)
@@ -75,6 +78,7 @@ func TestMemoryOfPlaces(t *testing.T) {
 
 func TestPeakIsWithinTheLimit(t *testing.T) {
 	t.Parallel()
+	testrace.Exclude(t, "it measures memory on large inputs")
 	b := newBed(t, query.Limits{}).fill(3000, 100)
 	x := b.start(b.request("FOR d IN c SORT d.text, d.n RETURN d.n"))
 	peak := x.Stats().PeakMemoryUsage
@@ -90,6 +94,7 @@ func TestPeakIsWithinTheLimit(t *testing.T) {
 
 func TestMemoryIsGivenBack(t *testing.T) {
 	t.Parallel()
+	testrace.Exclude(t, "it measures memory on large inputs")
 	b := newBed(t, query.Limits{})
 	// Each array is gone before the next one is made.
 	r := b.request("FOR i IN 1..2000 LET a = (FOR j IN 1..500 RETURN CONCAT(i, '-', j)) FILTER LENGTH(a) == 0 RETURN a")

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/testrace"
 	"github.com/selvedge-db/selvedge/query"
 	"github.com/selvedge-db/selvedge/query/querytest/memory"
 	"github.com/selvedge-db/selvedge/rows"
@@ -102,6 +103,7 @@ func (b *bed) refused(r query.Request, number int) *query.Error {
 
 func TestRowsComeInBatches(t *testing.T) {
 	t.Parallel()
+	testrace.Exclude(t, "it repeats the same calls on many inputs, which takes too long")
 	for _, stream := range []bool{false, true} {
 		b := newBed(t, query.Limits{}).fill(2500, 1)
 		r := b.request("FOR d IN c SORT d.n RETURN d.n")
@@ -479,6 +481,7 @@ func TestExplainAndParse(t *testing.T) {
 
 func TestProfile(t *testing.T) {
 	t.Parallel()
+	testrace.Exclude(t, "it repeats the same calls on many inputs, which takes too long")
 	b := newBed(t, query.Limits{}).fill(5000, 1)
 	r := b.request("FOR d IN c FILTER d.n < 50 SORT d.n DESC RETURN d.n")
 	r.Options.Profile = 2

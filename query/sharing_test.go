@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/selvedge-db/selvedge/internal/testrace"
 	"github.com/selvedge-db/selvedge/query"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -116,6 +117,7 @@ func TestRepeatedTextIsRefused(t *testing.T) {
 
 func TestPlannerDoesNotExpandRepeatedConstants(t *testing.T) {
 	t.Parallel()
+	testrace.Exclude(t, "it measures memory on large inputs")
 	b := newBed(t, query.Limits{})
 	text := `LET s = "` + strings.Repeat("x", 100_000) + `" RETURN [` + repeated("s", 3000) + `]`
 	b.tooLarge(text)
@@ -205,6 +207,7 @@ func TestMaximumRefundsOnlyWhatItWasCharged(t *testing.T) {
 
 // The JSON of big has 200 MB. The test measures the allocations of the process, so it does not run in parallel.
 func TestValueAboveTheMemoryLimitIsNotEncoded(t *testing.T) {
+	testrace.Exclude(t, "it measures memory on large inputs")
 	b := newBed(t, query.Limits{})
 	for _, rest := range []string{
 		`RETURN big`,
@@ -250,6 +253,7 @@ func tree(doublings int) string {
 
 func TestCopiesOfNestedObjectsAreCharged(t *testing.T) {
 	t.Parallel()
+	testrace.Exclude(t, "it measures memory on large inputs")
 	b := newBed(t, query.Limits{})
 	for _, call := range []string{
 		`MERGE_RECURSIVE(tree, tree, {i})`,

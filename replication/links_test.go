@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/fabric/member"
+	"github.com/selvedge-db/selvedge/internal/testrace"
 	"github.com/selvedge-db/selvedge/internal/testsize"
 	"github.com/selvedge-db/selvedge/replication"
 	"github.com/selvedge-db/selvedge/replication/plan"
@@ -101,6 +102,7 @@ func TestEntriesGoDownTheTrees(t *testing.T) {
 // become full meshes again when members leave.
 func TestRandomSchedulesOverFewLinks(t *testing.T) {
 	t.Parallel()
+	testrace.Exclude(t, "it compares many random runs, which takes too long")
 	seeds := testsize.Of(12, 24)
 	if n, err := strconv.Atoi(os.Getenv("SELVEDGE_REPLICATION_SEEDS")); err == nil {
 		seeds = n

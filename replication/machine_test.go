@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/fabric/member"
+	"github.com/selvedge-db/selvedge/internal/testrace"
 	"github.com/selvedge-db/selvedge/internal/testsize"
 	"github.com/selvedge-db/selvedge/replication"
 )
@@ -37,6 +38,7 @@ func TestFiveFollowEachOther(t *testing.T) {
 // TestRandomSchedules drives fabrics through faults; every effect is checked.
 func TestRandomSchedules(t *testing.T) {
 	t.Parallel()
+	testrace.Exclude(t, "it compares many random runs, which takes too long")
 	seeds := testsize.Of(30, 60)
 	if n, err := strconv.Atoi(os.Getenv("SELVEDGE_REPLICATION_SEEDS")); err == nil {
 		seeds = n

@@ -7,6 +7,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/internal/feature"
+	"github.com/selvedge-db/selvedge/internal/testrace"
 	"github.com/selvedge-db/selvedge/replication"
 	"github.com/selvedge-db/selvedge/replication/plan"
 )
@@ -133,6 +134,7 @@ func findFeederLoop(t *testing.T, w *world) (origin, a, b *site, plans *replicat
 // TestCatchUpAfterMonthOffline reconnects a location after a month of hourly writes. Each missed entry must be sent about once.
 func TestCatchUpAfterMonthOffline(t *testing.T) {
 	t.Parallel()
+	testrace.Exclude(t, "it repeats the same calls on many inputs, which takes too long")
 	w := newSparseWorld(t)
 	away := w.site("d")
 	for _, s := range w.sites {
@@ -218,6 +220,7 @@ func TestClocksOverSlowLinks(t *testing.T) {
 // watermarks.
 func TestClaimsBypassFeederLoop(t *testing.T) {
 	t.Parallel()
+	testrace.Exclude(t, "it repeats the same calls on many inputs, which takes too long")
 	var names []string
 	for i := range 34 {
 		names = append(names, fmt.Sprintf("l%02d", i))

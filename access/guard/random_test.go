@@ -10,6 +10,7 @@ import (
 	"github.com/selvedge-db/selvedge/access/guard"
 	"github.com/selvedge-db/selvedge/access/policy"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/testrace"
 	"github.com/selvedge-db/selvedge/query"
 	"github.com/selvedge-db/selvedge/query/querytest"
 	"github.com/selvedge-db/selvedge/query/querytest/memory"
@@ -158,6 +159,7 @@ func explainAndRun(ctx context.Context, e *query.Engine, store rows.Store, q que
 // engine, so its plan cache must distinguish them.
 func TestRandomQueriesMatchFilteredStore(t *testing.T) {
 	t.Parallel()
+	testrace.Exclude(t, "it compares many random runs, which takes too long")
 	ctx := t.Context()
 	e := query.New(query.Config{Clock: fixedClock{env.RealClock()}, Random: env.Seeded(1), Limits: query.Limits{Warnings: 1000}})
 	cover, failures := querytest.NewCoverage(), 0

@@ -11,6 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/fabric/rowset"
+	"github.com/selvedge-db/selvedge/internal/testrace"
 	"github.com/selvedge-db/selvedge/internal/testsize"
 	"github.com/selvedge-db/selvedge/query"
 	"github.com/selvedge-db/selvedge/query/querytest"
@@ -114,6 +115,7 @@ func differingSearch(t *testing.T, all *fixture, store rows.Store, r searchRule,
 
 func TestRandomSearchesSeeOnlyVisibleData(t *testing.T) {
 	t.Parallel()
+	testrace.Exclude(t, "it compares many random runs, which takes too long")
 	all := fillLibrary(t, searchRule{})
 	rules := []searchRule{
 		{"d.owner == @user", func(i int) bool { return i%3 == 1 }, nil},

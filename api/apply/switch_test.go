@@ -22,6 +22,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/changelog"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/testrace"
 	"github.com/selvedge-db/selvedge/internal/testsize"
 )
 
@@ -205,6 +206,7 @@ func TestDeployBetweenLookupAndStartOfAnAction(t *testing.T) {
 
 func TestRemovedTriggerIsStoppedFirst(t *testing.T) {
 	t.Parallel()
+	testrace.Exclude(t, "it repeats the same calls on many inputs, which takes too long")
 	w := newFixtureWith(t, engine())
 	const collections = `"collections":{"a":{"events":true},"seen":{}}`
 	trigger := func(name string) string {

@@ -11,6 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/testrace"
 	"github.com/selvedge-db/selvedge/region"
 )
 
@@ -36,6 +37,7 @@ func (w *fixture) afterMigrations(collections string, codes ...string) Request {
 // Between a failed deploy and its correction, the old version changes n of x and the note of y, and inserts w.
 func TestRowsOfTheOldVersionAreMigrated(t *testing.T) {
 	t.Parallel()
+	testrace.Exclude(t, "it repeats the same calls on many inputs, which takes too long")
 	const collections, again, notByRow = `"collections":{"a":{},"b":{}}`, "a second run", "one by one"
 	const script = "export default (_, db) => { const all = () => db.query('FOR d IN a SORT d._key RETURN d'); "
 	for _, c := range []struct{ name, code, want, warning string }{

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/selvedge-db/selvedge/internal/testrace"
 	"github.com/selvedge-db/selvedge/internal/testsize"
 	"github.com/selvedge-db/selvedge/region"
 )
@@ -133,6 +134,7 @@ func (g *generator) block(depth int) string {
 // the keys of another.
 func TestRandomQueriesEqualNaiveOverTheUnion(t *testing.T) {
 	t.Parallel()
+	testrace.Exclude(t, "it compares many random runs, which takes too long")
 	p := newFakeRegions(t, region.Refuse).joinAll()
 	seeds := testsize.Of(250, 3000)
 	for seed := 0; seed < seeds && !t.Failed(); seed++ {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/compute/matview"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/testrace"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -162,6 +163,7 @@ func TestOversizedDocumentIsLeftOutOfItsGroup(t *testing.T) {
 // One update can move a document from thousands of groups to thousands of others.
 func TestDocumentsMoveBetweenManyGroups(t *testing.T) {
 	t.Parallel()
+	testrace.Exclude(t, "it repeats the same calls on many inputs, which takes too long")
 	withOrders(t, func(p *location) {
 		p.define("groups", `FOR o IN orders FOR i IN o.from..o.from + 5999 COLLECT g = i WITH COUNT INTO n RETURN {n}`)
 		for _, from := range []int{0, 10_000} {

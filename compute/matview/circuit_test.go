@@ -15,6 +15,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/testrace"
 	"github.com/selvedge-db/selvedge/rows"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -74,6 +75,7 @@ func TestOldRowsStayReadableUntilTheSwap(t *testing.T) {
 // One document joins with more rows than fit into one commit, and the location crashes between two of the commits.
 func TestChangeInSeveralCommitsSurvivesCrash(t *testing.T) {
 	t.Parallel()
+	testrace.Exclude(t, "it repeats one run for many points of failure")
 	withOrders(t, func(p *location) {
 		const orders = 40
 		p.createCollection("cities")

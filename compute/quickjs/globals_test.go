@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/compute/quickjs"
+	"github.com/selvedge-db/selvedge/internal/testrace"
 )
 
 func fileText(t *testing.T, name string) string {
@@ -41,6 +42,7 @@ func loadWithLongTimeout(t testing.TB, code string, strict bool) *quickjs.Instan
 
 func TestGlobalsMatchRecordedNodeJSResults(t *testing.T) {
 	t.Parallel()
+	testrace.Exclude(t, "it repeats the same calls on many inputs, which takes too long")
 	compareWithRecording(t, "testdata/globals")
 }
 
@@ -101,6 +103,7 @@ func TestGlobalsInTheEngine(t *testing.T) {
 
 func TestStrictFailsWhatIsOtherwiseLogged(t *testing.T) {
 	t.Parallel()
+	testrace.Exclude(t, "it repeats the same calls on many inputs, which takes too long")
 	for _, c := range []struct{ expression, lenient, message string }{
 		{`new Date(0).toLocaleTimeString('yo', {timeZone: 'Asia/Tokyo'})`, `"12:00:00 AM"`, "the locale yo"},
 		{`[0, 0].map(t => new Date(t).toLocaleTimeString('en', {timeZone: 'Asia/Tokyo', hours: 'long'}))[1]`, `"9:00:00 AM"`, "option hours"},

@@ -6,10 +6,13 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/selvedge-db/selvedge/internal/testrace"
 )
 
 func TestIntlMatchesRecordedNodeJSResults(t *testing.T) {
 	t.Parallel()
+	testrace.Exclude(t, "it compares many random runs, which takes too long")
 	compareWithRecording(t, "testdata/intl")
 }
 

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/fabric/blockcache"
+	"github.com/selvedge-db/selvedge/internal/testrace"
 	"github.com/selvedge-db/selvedge/rows"
 	"github.com/selvedge-db/selvedge/search"
 	"github.com/selvedge-db/selvedge/store/kv"
@@ -127,6 +128,7 @@ func randomQuery(r *rand.Rand, depth int) *search.Query {
 // with a single new segment.
 func TestResultsDoNotDependOnSegments(t *testing.T) {
 	t.Parallel()
+	testrace.Exclude(t, "it compares many random runs, which takes too long")
 	r, x, merges, found := rand.New(rand.NewPCG(1, 2)), newIndex(t, 64<<10), 0, 0
 	for round := range 40 {
 		changes := map[string]string{}

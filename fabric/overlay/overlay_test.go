@@ -10,6 +10,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/layout"
 	"github.com/selvedge-db/selvedge/fabric/overlay"
 	"github.com/selvedge-db/selvedge/fabric/sequencer"
+	"github.com/selvedge-db/selvedge/internal/testrace"
 	"github.com/selvedge-db/selvedge/store/kv"
 	"github.com/selvedge-db/selvedge/store/kv/memory"
 )
@@ -216,6 +217,7 @@ func TestStateIsNotNoted(t *testing.T) {
 // TestManyReadsBecomeCoarse reads more pieces than are kept apart, at once and in the end.
 func TestManyReadsBecomeCoarse(t *testing.T) {
 	t.Parallel()
+	testrace.Exclude(t, "it repeats the same calls on many inputs, which takes too long")
 	for _, stretches := range []bool{false, true} {
 		r := overlay.New(memory.New(memory.Options{}).Snapshot(), 7)
 		most := 0

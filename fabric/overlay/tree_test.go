@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/cespare/xxhash/v2"
+
+	"github.com/selvedge-db/selvedge/internal/testrace"
 )
 
 func depth(n *node) int {
@@ -17,6 +19,7 @@ func depth(n *node) int {
 // TestChosenKeys sets keys whose hashes rise with them: their tree must not be a list.
 func TestChosenKeys(t *testing.T) {
 	t.Parallel()
+	testrace.Exclude(t, "it repeats the same calls on many inputs, which takes too long")
 	const keys = 2000
 	tree := Tree{seed: 0x9e3779b97f4a7c15}
 	least := uint64(0)

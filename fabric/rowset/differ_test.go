@@ -6,6 +6,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/testrace"
 	"github.com/selvedge-db/selvedge/query"
 	"github.com/selvedge-db/selvedge/query/querytest"
 	"github.com/selvedge-db/selvedge/rows"
@@ -138,6 +139,7 @@ func (at) WallMs() int64 { return querytest.NowMs }
 // roll-ups, with what reads everything.
 func TestRandomQueriesOverAFabric(t *testing.T) {
 	t.Parallel()
+	testrace.Exclude(t, "it compares many random runs, which takes too long")
 	e := query.New(query.Config{Clock: at{env.RealClock()}, Random: env.Seeded(1), Limits: query.Limits{Warnings: 1000}})
 	const datasets, queries = 4, 75
 	for seed := range uint64(datasets) {

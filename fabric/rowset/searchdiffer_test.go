@@ -13,6 +13,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/fabric/rowset"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/testrace"
 	"github.com/selvedge-db/selvedge/query"
 	"github.com/selvedge-db/selvedge/query/ast"
 	"github.com/selvedge-db/selvedge/query/check"
@@ -196,6 +197,7 @@ func dropLimit(q *check.Checked) bool {
 
 func TestRandomSearchesEqualNaive(t *testing.T) {
 	t.Parallel()
+	testrace.Exclude(t, "it compares many random runs, which takes too long")
 	const seeds = 2
 	for seed := range uint64(seeds) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
@@ -264,6 +266,7 @@ func (w wrongSearcher) Nearest(c *rows.Collection, x *rows.Index, s rows.VectorS
 
 func TestRandomSearchesCatchMutants(t *testing.T) {
 	t.Parallel()
+	testrace.Exclude(t, "it compares many random runs, which takes too long")
 	const harmless = "none"
 	for _, mutant := range []string{
 		harmless, "a removed document still counts", "a link uses its own statistics", "own writes are not found", "a page skips equal scores",

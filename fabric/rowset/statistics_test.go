@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/testrace"
 	"github.com/selvedge-db/selvedge/rows"
 )
 
@@ -26,6 +27,7 @@ func (w *world) fill(collection string, n int, doc func(i int) (key, text string
 // TestDistinctIsEstimated compares estimates with what is there.
 func TestDistinctIsEstimated(t *testing.T) {
 	t.Parallel()
+	testrace.Exclude(t, "it repeats the same calls on many inputs, which takes too long")
 	const n = 20_000
 	w := newWorld(t)
 	w.collection(fabric.CollectionSpec{Name: "c"},
@@ -79,6 +81,7 @@ func TestDistinctIsEstimated(t *testing.T) {
 // TestPartsAreEven cuts a collection.
 func TestPartsAreEven(t *testing.T) {
 	t.Parallel()
+	testrace.Exclude(t, "it repeats the same calls on many inputs, which takes too long")
 	for name, key := range map[string]func(i int) string{
 		"padded":    func(i int) string { return fmt.Sprintf("%08d", i) },
 		"plain":     func(i int) string { return fmt.Sprint(i) },

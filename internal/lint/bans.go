@@ -266,9 +266,9 @@ func (t *Tree) lockedVariables(f *File) (out []Finding) {
 	return out
 }
 
-// mayskip lists the folders whose test code may skip: the one that looks for
-// data files, and fails instead of skipping when CI is set.
-func mayskip() []string { return []string{"internal/datatest"} }
+// mayskip lists the folders whose test code may skip: the one that looks for data files, and fails instead when CI is set, and the one
+// that leaves a test to the run without the race detector.
+func mayskip() []string { return []string{"internal/datatest", "internal/testrace"} }
 
 // checkTests demands tests that run in parallel and do not skip.
 func checkTests(t *Tree) (out []Finding) {

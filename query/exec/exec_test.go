@@ -9,6 +9,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/selvedge-db/selvedge/internal/testrace"
 	"github.com/selvedge-db/selvedge/query/exec"
 	"github.com/selvedge-db/selvedge/query/exec/spill"
 	"github.com/selvedge-db/selvedge/query/plan"
@@ -173,6 +174,7 @@ func TestProgramsAreShared(t *testing.T) {
 
 func TestTopRowsAreThoseOfASort(t *testing.T) {
 	t.Parallel()
+	testrace.Exclude(t, "it compares many random runs, which takes too long")
 	s := snapshot(t, documents(t, 3000))
 	for _, keys := range []string{"d.a, d.n", "d.a DESC, d.b, d.n", "d.b DESC", "d.o.p.q % 13, d.b DESC"} {
 		whole := all(t, compiled(t, s, "FOR d IN c SORT "+keys+" RETURN d.n", false), exec.Config{Snapshot: s})

@@ -6,6 +6,7 @@ import (
 	"runtime"
 	"testing"
 
+	"github.com/selvedge-db/selvedge/internal/testrace"
 	"github.com/selvedge-db/selvedge/query/exec"
 )
 
@@ -20,6 +21,7 @@ func liveHeap() int64 {
 // Parallel tests share the heap, so the test runs itself as a child.
 func TestSortCountsItsHeap(t *testing.T) {
 	t.Parallel()
+	testrace.Exclude(t, "it measures memory on large inputs")
 	const isChild = "SORT_HEAP_CHILD"
 	if os.Getenv(isChild) == "" {
 		child := osexec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$")

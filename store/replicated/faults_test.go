@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/selvedge-db/selvedge/internal/testrace"
 	"github.com/selvedge-db/selvedge/internal/testsize"
 )
 
@@ -34,6 +35,7 @@ var faults = []struct {
 // The seed determines the faults. Raft's timers and the scheduler add their own randomness, so repeat a failed seed with -count.
 func TestRandomFaults(t *testing.T) {
 	t.Parallel()
+	testrace.Exclude(t, "it repeats one run for many points of failure")
 	for seed := range testsize.Of[uint64](2, 100) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
@@ -163,6 +165,7 @@ func leaveBehind(c *cluster) {
 // one fault per step, and a full run all of them.
 func TestEveryFault(t *testing.T) {
 	t.Parallel()
+	testrace.Exclude(t, "it repeats one run for many points of failure")
 	for name, prepare := range procedures {
 		for offset := range testsize.Of(1, len(faults)) {
 			t.Run(fmt.Sprint(name, offset), func(t *testing.T) {

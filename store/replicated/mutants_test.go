@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/selvedge-db/selvedge/internal/testrace"
 	"github.com/selvedge-db/selvedge/store/kv"
 	"github.com/selvedge-db/selvedge/store/kv/kvtest"
 )
@@ -17,6 +18,7 @@ var quickElections = clusterConfig{size: 3, timeout: 10 * time.Millisecond}
 // Each scenario must pass as it is, and report the expected violation when mutated enables its deliberate bug (mutant).
 func TestCheckersCatchMutants(t *testing.T) {
 	t.Parallel()
+	testrace.Exclude(t, "it compares many random runs, which takes too long")
 	for name, m := range map[string]struct {
 		layout   clusterConfig
 		scenario func(c *cluster, mutated bool) error

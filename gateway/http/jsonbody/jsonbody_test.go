@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/selvedge-db/selvedge/internal/testrace"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -55,6 +56,7 @@ func TestOnlyWhatCannotShrinkIsRefused(t *testing.T) {
 
 func TestLargeTableFitsTheDefaultLimits(t *testing.T) {
 	t.Parallel()
+	testrace.Exclude(t, "it measures memory on large inputs")
 	const rows, columns = 95_000, 45
 	if rows*columns <= value.DefaultLimits.Members {
 		t.Fatal("value.Parse takes this table too: enlarge it")

@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"github.com/selvedge-db/selvedge/internal/testrace"
 	"github.com/selvedge-db/selvedge/store/kv"
 	"github.com/selvedge-db/selvedge/store/kv/pebble"
 )
@@ -22,6 +23,7 @@ func (c *countedGets) Get(key []byte) ([]byte, bool, error) {
 
 func TestAscendingReaderAgreesWithGet(t *testing.T) {
 	t.Parallel()
+	testrace.Exclude(t, "it compares many random runs, which takes too long")
 	db, err := pebble.Open(t.TempDir(), pebble.Options{MemtableBytes: 256 << 10})
 	if err != nil {
 		t.Fatal(err)

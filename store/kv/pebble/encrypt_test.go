@@ -15,6 +15,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/internal/env/disk"
 	"github.com/selvedge-db/selvedge/internal/env/disk/encrypted"
+	"github.com/selvedge-db/selvedge/internal/testrace"
 	"github.com/selvedge-db/selvedge/store/kv"
 	"github.com/selvedge-db/selvedge/store/kv/kvtest"
 	"github.com/selvedge-db/selvedge/store/kv/pebble"
@@ -186,6 +187,7 @@ func TestWrongKey(t *testing.T) {
 // without a first encryption key. After unsynced data is dropped, the store must reopen with all its keys.
 func TestCrashWhileOpening(t *testing.T) {
 	t.Parallel()
+	testrace.Exclude(t, "it repeats one run for many points of failure")
 	for name, options := range map[string]func(disk.FS) pebble.Options{"plain": small, "encrypted": locked} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -241,6 +243,7 @@ func crashDuringOpen(t *testing.T, source disk.FS, k int64, options func(disk.FS
 // had succeeded, the new key alone must reopen the store; otherwise both keys must. No data may be lost.
 func TestCrashWhileRotating(t *testing.T) {
 	t.Parallel()
+	testrace.Exclude(t, "it repeats one run for many points of failure")
 	source, other := disk.Memory(), encrypted.NewKey()
 	db := open(t, "store", locked(source))
 	putMarked(t, db, 0, 10)

@@ -13,6 +13,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/selvedge-db/selvedge/internal/env/disk"
+	"github.com/selvedge-db/selvedge/internal/testrace"
 	"github.com/selvedge-db/selvedge/internal/testsize"
 	"github.com/selvedge-db/selvedge/store/kv"
 	"github.com/selvedge-db/selvedge/store/kv/pebble"
@@ -86,6 +87,7 @@ func load(t *testing.T, db kv.DB, value []byte) (acknowledged, tried int, dead e
 // acknowledged and a prefix of the rest.
 func TestEveryFault(t *testing.T) {
 	t.Parallel()
+	testrace.Exclude(t, "it repeats one run for many points of failure")
 	for _, c := range []struct {
 		name    string
 		err     error
@@ -281,6 +283,7 @@ func TestFullDiskPasses(t *testing.T) {
 // must give the right values or an error, never wrong values and never a panic.
 func TestDamage(t *testing.T) {
 	t.Parallel()
+	testrace.Exclude(t, "it repeats one run for many points of failure")
 	source := disk.Memory()
 	db := open(t, "store", small(source))
 	for i := range 24 {

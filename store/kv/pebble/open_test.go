@@ -13,6 +13,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/selvedge-db/selvedge/internal/env/disk"
+	"github.com/selvedge-db/selvedge/internal/testrace"
 	"github.com/selvedge-db/selvedge/store/kv"
 	"github.com/selvedge-db/selvedge/store/kv/pebble"
 )
@@ -102,6 +103,7 @@ func TestOpenOnFullDisk(t *testing.T) {
 // Open flushes the WAL to several sstables. If only the first one fits on the disk, it must be removed again.
 func TestOpenRemovesPartialFlushOnFullDisk(t *testing.T) {
 	t.Parallel()
+	testrace.Exclude(t, "it repeats one run for many points of failure")
 	f := disk.NewFault(disk.Memory())
 	o := small(f)
 	o.MemtableBytes = 64 << 20

@@ -11,6 +11,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/internal/env/disk"
 	"github.com/selvedge-db/selvedge/internal/env/disk/encrypted"
+	"github.com/selvedge-db/selvedge/internal/testrace"
 	"github.com/selvedge-db/selvedge/store/kv"
 	"github.com/selvedge-db/selvedge/store/kv/kvtest"
 	"github.com/selvedge-db/selvedge/store/kv/memory"
@@ -87,6 +88,7 @@ func TestConformance(t *testing.T) {
 // operations.
 func TestAgreesWithMemory(t *testing.T) {
 	t.Parallel()
+	testrace.Exclude(t, "it compares many random runs, which takes too long")
 	kvtest.Differential(t, func(t *rapid.T) (kv.DB, kv.DB, func()) {
 		db, err := pebble.Open("store", small(disk.Memory()))
 		if err != nil {

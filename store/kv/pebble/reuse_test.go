@@ -8,6 +8,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/selvedge-db/selvedge/internal/env/disk"
+	"github.com/selvedge-db/selvedge/internal/testrace"
 	"github.com/selvedge-db/selvedge/store/kv"
 	"github.com/selvedge-db/selvedge/store/kv/kvtest"
 	"github.com/selvedge-db/selvedge/store/kv/memory"
@@ -30,6 +31,7 @@ func TestKeptIteratorsConform(t *testing.T) {
 
 func TestKeptIteratorsAgreeWithMemory(t *testing.T) {
 	t.Parallel()
+	testrace.Exclude(t, "it compares many random runs, which takes too long")
 	kvtest.Differential(t, func(t *rapid.T) (kv.DB, kv.DB, func()) {
 		db, err := pebble.Open("store", small(disk.Memory()))
 		if err != nil {

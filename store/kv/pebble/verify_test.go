@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/internal/env/disk"
+	"github.com/selvedge-db/selvedge/internal/testrace"
 	"github.com/selvedge-db/selvedge/store/kv"
 	"github.com/selvedge-db/selvedge/store/kv/pebble"
 )
@@ -117,6 +118,7 @@ func TestDiscardDamagedLogKeepsEarlierWrites(t *testing.T) {
 
 func TestVerifyFindsDamageAnywhereInATable(t *testing.T) {
 	t.Parallel()
+	testrace.Exclude(t, "it repeats one run for many points of failure")
 	forPlainAndEncrypted(t, func(t *testing.T, options func(disk.FS) pebble.Options) {
 		f := disk.Memory()
 		db := withTableAndLog(t, options(f))

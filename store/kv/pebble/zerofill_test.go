@@ -10,6 +10,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/selvedge-db/selvedge/internal/env/disk"
+	"github.com/selvedge-db/selvedge/internal/testrace"
 	"github.com/selvedge-db/selvedge/store/kv/pebble"
 )
 
@@ -77,6 +78,7 @@ func TestZeroFilledLogReopensWithoutLoss(t *testing.T) {
 
 func TestZeroFilledLogSurvivesTornWrites(t *testing.T) {
 	t.Parallel()
+	testrace.Exclude(t, "it repeats one run for many points of failure")
 	f := vfs.NewCrashableMem()
 	db := withBusyLog(t, small(f))
 	defer db.Close()
