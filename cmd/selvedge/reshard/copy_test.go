@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/client"
+	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/region"
 )
 
@@ -17,11 +18,9 @@ const setsReadOnly = `{"readOnly":true}`
 
 func TestOneLocation(t *testing.T) {
 	t.Parallel()
-	l := startPlanet(t, "fra")
-	l.send(`POST /collection {"name":"first","placement":{"shardBy":"_key","shards":2}}`)
-	l.runAll(map[string]func(location){"definition": copiesDefinition, "key-values": copiesKeyValues, "resume": resumes, "expired token": survivesExpiredToken,
+	runAll(t, map[string]func(location){"definition": copiesDefinition, "key-values": copiesKeyValues, "resume": resumes, "expired token": survivesExpiredToken,
 		"other writers": noticesOtherWriters, "rows": refusesRows, "collections": refusesCollections, "rights": checksRights, "interruption": undoesReadOnly,
-		"write paths": refusesAllWrites, "expiry": expiresWhileReadOnly, "stalled command": fencesStalledCommand, "outage": comparesBeforeOutage,
+		"write paths": refusesAllWrites, "expiry": expiresWhileReadOnly, "outage": comparesBeforeOutage,
 		"files": copiesFiles, "caught up": reportsCaughtUp, "erasure without shards": erasureWaitsForUnshardedSource})
 }
 
@@ -68,10 +67,10 @@ func copiesKeyValues(l location) {
 func resumes(l location) {
 	l.send(`POST /collection {"name":"r"}`, `POST /document/r [{"_key":"a"},{"_key":"b"},{"_key":"c"}]`)
 	source, err := l.client().Properties(l.Context(), "r")
-	l.check(err)
+	l.Must(err)
 	feed := l.client().Changes(client.FeedConfig{Collection: "r"})
-	l.check(feed.Open(l.Context()))
-	l.check(feed.Close())
+	l.Must(feed.Open(l.Context()))
+	l.Must(feed.Close())
 	// The first is the mark of the key a, and the second that of no row.
 	for mark, sendsFirst := range map[string]bool{"ca978112ca1bbdcafac231b3": false, "00": true} {
 		o := options("r", "_key")
@@ -161,8 +160,8 @@ func checksRights(l location) {
 	l.refused(o, "the role part")
 	l.send(`PUT /role/part {"collections":{"*":["read","write"]},"rows":{"secret":"d.open == true","secret2":"d.open == true"}}`)
 	key, err := l.client().CreateKeyWith(l.Context(), "partial", client.Assignment{Roles: []string{"part"}})
-	l.check(err)
-	location{T: l.T, port: l.port, key: key.Key}.refused(o, "without roles")
+	l.Must(err)
+	location{Planet: l.Planet, machine: l.machine, key: key.Key}.refused(o, "without roles")
 	l.send(`POST /key {"keyid":"levels"}`, `PUT /key/levels/database/_system {"grant":"rw"}`, `PUT /key/levels/database/_system/collection/secret {"grant":"none"}`)
 	l.refused(o, "the key levels")
 	l.expect(`GET /collection/secret2/count`, `"count":0`)
@@ -185,36 +184,37 @@ func undoesReadOnly(l location) {
 }
 
 func TestTwoLocations(t *testing.T) {
-	t.Parallel()
-	fra := startPlanet(t, "fra,lon")
-	lon := location{T: t, port: fra.port + 1, key: rootKey}
-	fra.send(`POST /collection {"name":"c","crdt":{"n":{"type":"counter"}}}`, `GET /collection/c?consistency=stable`)
-	copyUnderWriters(options("c", "f"), fra, lon)
-	lon.send(`POST /document/c2 {"_key":"erased","f":1}`)
-	lon.erase(lon.storedKey("c2", "erased"))
-	o := options("c2", "")
-	o.Shards = 4
-	copyUnderWriters(o, fra, lon)
-	lon.expect(`POST /document/c22 {"_key":"erased","f":1}`, subjectErased)
+	testnet.Run(t, func(t *testing.T) {
+		fra := startPlanet(t, "fra", "lon")
+		lon := location{Planet: fra.Planet, machine: "lon", key: fra.key}
+		fra.send(`POST /collection {"name":"c","crdt":{"n":{"type":"counter"}}}`, `GET /collection/c?consistency=stable`)
+		copyUnderWriters(options("c", "f"), fra, lon)
+		lon.send(`POST /document/c2 {"_key":"erased","f":1}`)
+		lon.erase(lon.storedKey("c2", "erased"))
+		o := options("c2", "")
+		o.Shards = 4
+		copyUnderWriters(o, fra, lon)
+		lon.expect(`POST /document/c22 {"_key":"erased","f":1}`, subjectErased)
 
-	fencesOtherLocation(fra, lon)
+		fencesOtherLocation(fra, lon)
 
-	// Concurrent inserts give two shards one key.
-	fra.check(fra.client().CutLink(t.Context(), "fra", "lon"))
-	var keys []string
-	for f := 0; len(keys) < 2; f++ {
-		l := []location{fra, lon}[len(keys)]
-		row, err := l.client().Insert(t.Context(), "c22", map[string]any{"_key": "twice", "f": f}, client.WriteOptions{})
-		l.check(err)
-		if len(keys) == 1 && keys[0] == row.Key {
-			t.Fatal("choose values for two shards")
+		// Concurrent inserts give two shards one key.
+		heal := fra.Cut("fra", "lon")
+		var keys []string
+		for f := 0; len(keys) < 2; f++ {
+			l := []location{fra, lon}[len(keys)]
+			row, err := l.client().Insert(t.Context(), "c22", map[string]any{"_key": "twice", "f": f}, client.WriteOptions{})
+			l.Must(err)
+			if len(keys) == 1 && keys[0] == row.Key {
+				t.Fatal("choose values for two shards")
+			}
+			keys = append(keys, row.Key)
 		}
-		keys = append(keys, row.Key)
-	}
-	fra.check(fra.client().HealAll(t.Context()))
-	fra.await("GET /document/c22/"+keys[1], `"_rev"`)
-	o.Source, o.Target = "c22", "c3"
-	fra.refused(o, "c22/"+region.BareKey(keys[0])+" cannot be copied")
+		heal()
+		fra.await("GET /document/c22/"+keys[1], `"_rev"`)
+		o.Source, o.Target = "c22", "c3"
+		fra.refused(o, "c22/"+region.BareKey(keys[0])+" cannot be copied")
+	})
 }
 
 // copyUnderWriters cuts lon off just before the source becomes read-only, so that lon takes a later write and changes another option.
@@ -235,14 +235,12 @@ func copyUnderWriters(o Options, fra, lon location) {
 	}
 	admin := fra.client()
 	fra.before(setsReadOnly, func() {
-		fra.check(admin.CutLink(ctx, "fra", "lon"))
-		fra.check(admin.SetReadOnly(ctx, o.Source, true))
+		heal := fra.Cut("fra", "lon")
+		fra.Must(admin.SetReadOnly(ctx, o.Source, true))
 		lon.send(fmt.Sprintf(`POST /document/%s {"_key":"late-%[1]s","f":1}`, o.Source), `PUT /collection/`+o.Source+`/properties {"readOnly":false,"consistency":"session"}`)
 		writers.Go(func() {
 			time.Sleep(time.Second) // a copy that does not wait has finished by then
-			if err := admin.HealAll(ctx); err != nil {
-				fra.Error(err)
-			}
+			heal()
 		})
 	}).finish(o)
 	lon.send("GET /document/" + o.Target + "/late-" + o.Source)

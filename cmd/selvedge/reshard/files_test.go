@@ -9,7 +9,7 @@ func copiesFiles(l location) {
 	l.before("/files/photos/b/", func() { l.send(`PUT /files/photos/b/f replaced`, `DELETE /files/photos/c/f`) }).start(o)
 	copied := l.client().File("photos2", "a", "f")
 	first, err := copied.Info(l.Context())
-	l.check(err)
+	l.Must(err)
 	l.send(`PATCH /document/photos/a {"more":1}`, `PATCH /document/photos/d {"n":5}`, `PUT /collection/photos/properties {"files":{"maxSize":1}}`)
 	l.finish(o)
 	for key, want := range map[string]string{"a": "kept", "b": "replaced", "c": "file-not-found", "d": "moved"} {

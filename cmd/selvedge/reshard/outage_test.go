@@ -44,10 +44,10 @@ func reportsCaughtUp(l location) {
 		feed, got := l.client().Changes(client.FeedConfig{Collection: "feed", Since: token, ReportCaughtUp: true}), 0
 		for done := false; !done; {
 			m, err := feed.Next(l.Context())
-			l.check(err)
+			l.Must(err)
 			got, token, done = got+len(m.Changes), m.Token, m.CaughtUp
 		}
-		if l.check(feed.Close()); got != want {
+		if l.Must(feed.Close()); got != want {
 			l.Errorf("caught up after %d changes, want %d", got, want)
 		}
 	}

@@ -2,11 +2,9 @@ package reshard
 
 import (
 	"bytes"
-	"context"
 	"encoding/json"
 	"fmt"
 	"io"
-	"log/slog"
 	"net/http"
 	"regexp"
 	"slices"
@@ -15,56 +13,40 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/client"
-	"github.com/selvedge-db/selvedge/internal/testport"
-	"github.com/selvedge-db/selvedge/node"
+	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 )
 
-const rootKey = "demo.root.0123456789abcdef0123456789abcdef"
+func TestMain(m *testing.M) { testnet.Main(m) }
 
 // location is one location of a planet, as one test uses it.
 type location struct {
-	*testing.T
-	port int
-	key  string
+	*testplanet.Planet
+	machine string
+	key     string
 	// intercept, unless nil, sees each request of a client as "METHOD PATH BODY". A result other than "" is the body of a 410.
 	intercept func(request string) string
 }
 
-func startPlanet(t *testing.T, names string) location { return startSets(t, names, 0) }
-
-func startSets(t *testing.T, names string, sets int) location { return startIn(t, "", names, sets) }
-
-// startIn keeps the data in a folder, unless that is "".
-func startIn(t *testing.T, folder, names string, sets int) location {
-	l := location{T: t, key: rootKey}
-	places, err := node.ParsePlaces(names)
-	l.check(err)
-	l.port = testport.Take(t, len(places))
-	limits := node.DefaultConfig().Limits
-	limits.Deadline = time.Minute
-	planet, err := node.StartDev(t.Context(), node.DevConfig{Places: places, Data: folder, Sets: sets, Port: l.port, APIKey: rootKey, Limits: limits, Logger: slog.New(slog.DiscardHandler)})
-	l.check(err)
-	t.Cleanup(func() { l.check(planet.Close(context.Background())) })
-	return l
+// startPlanet returns the first of the machines.
+func startPlanet(t *testing.T, machines ...string) location {
+	p := testplanet.New(t, machines...)
+	p.Settle("_system")
+	return location{Planet: p, machine: machines[0], key: testplanet.Key}
 }
 
-func (l location) runAll(cases map[string]func(location)) {
+// runAll gives each case a location of its own, which has two shards.
+func runAll(t *testing.T, cases map[string]func(location)) {
 	for name, run := range cases {
-		l.Run(name, func(t *testing.T) {
-			t.Parallel()
-			run(location{T: t, port: l.port, key: l.key})
+		t.Run(name, func(t *testing.T) {
+			testnet.Run(t, func(t *testing.T) {
+				l := startPlanet(t, "fra")
+				l.send(`POST /collection {"name":"first","placement":{"shardBy":"_key","shards":2}}`)
+				run(l)
+			})
 		})
 	}
 }
-
-func (l location) check(err error) {
-	l.Helper()
-	if err != nil {
-		l.Fatal(err)
-	}
-}
-
-func (l location) url() string { return fmt.Sprintf("http://127.0.0.1:%d", l.port) }
 
 func (l location) RoundTrip(r *http.Request) (*http.Response, error) {
 	if l.intercept != nil {
@@ -94,8 +76,8 @@ func (l location) before(text string, do func()) location {
 }
 
 func (l location) client() *client.Client {
-	c, err := client.New(client.Config{URL: l.url(), APIKey: l.key, HTTP: &http.Client{Transport: l}})
-	l.check(err)
+	c, err := client.New(client.Config{URL: l.URL(l.machine), APIKey: l.key, HTTP: &http.Client{Transport: l}})
+	l.Must(err)
 	return c
 }
 
@@ -103,14 +85,14 @@ func (l location) client() *client.Client {
 func (l location) try(line string) string {
 	l.Helper()
 	parts := append(strings.SplitN(line, " ", 3), "")
-	request, err := http.NewRequestWithContext(l.Context(), parts[0], l.url()+"/_api"+parts[1], strings.NewReader(parts[2]))
-	l.check(err)
+	request, err := http.NewRequestWithContext(l.Context(), parts[0], l.URL(l.machine)+"/_api"+parts[1], strings.NewReader(parts[2]))
+	l.Must(err)
 	request.Header.Set("Authorization", "apikey "+l.key)
 	response, err := http.DefaultClient.Do(request)
-	l.check(err)
+	l.Must(err)
 	reply, err := io.ReadAll(response.Body)
-	l.check(err)
-	l.check(response.Body.Close())
+	l.Must(err)
+	l.Must(response.Body.Close())
 	return string(reply)
 }
 
@@ -133,7 +115,7 @@ func (l location) expect(line, want string) {
 func (l location) await(line, want string) {
 	l.Helper()
 	for start := time.Now(); !strings.Contains(l.try(line), want) && time.Since(start) < time.Minute; {
-		l.check(pause(l.Context()))
+		l.Must(pause(l.Context()))
 	}
 	l.expect(line, want)
 }
@@ -145,7 +127,7 @@ func options(source, field string) Options {
 func (l location) start(o Options) {
 	l.Helper()
 	_, err := Copy(l.Context(), l.client(), o)
-	l.check(err)
+	l.Must(err)
 }
 
 func (l location) refused(o Options, want string) {
@@ -161,7 +143,7 @@ func (l location) finish(o Options) {
 	l.Helper()
 	o.Finish = true
 	result, err := Copy(l.Context(), l.client(), o)
-	l.check(err)
+	l.Must(err)
 	if from, to := l.dump(o.Source), l.dump(o.Target); !slices.Equal(from, to) || !result.Finished || result.Rows != int64(len(from)-1) {
 		l.Fatalf("%+v\nsource %.900s\ntarget %.900s", result, fmt.Sprint(from), fmt.Sprint(to))
 	}
@@ -170,13 +152,13 @@ func (l location) finish(o Options) {
 
 func (l location) dump(name string) []string {
 	d, err := l.client().Definition(l.Context(), name)
-	l.check(err)
+	l.Must(err)
 	d.Name = ""
 	delete(d.Properties, "placement")
 	text, err := json.Marshal(d)
-	l.check(err)
+	l.Must(err)
 	lines, shard := []string{" " + string(text)}, regexp.MustCompile(`"_key":"s\d+of\d+:`)
-	l.check(l.client().ExportEach(l.Context(), name, func(document json.RawMessage) error {
+	l.Must(l.client().ExportEach(l.Context(), name, func(document json.RawMessage) error {
 		for _, file := range client.FilesOf(document) {
 			document = []byte(strings.Replace(string(document), file.ID, "", 1))
 		}

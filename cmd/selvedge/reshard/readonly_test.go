@@ -17,9 +17,9 @@ func refusesAllWrites(l location) {
 		`PUT /functions/f {"code":"export default (event, db) => db.insert('ro', {})"}`,
 		`PUT /pipelines/p {"text":"CREATE SOURCE input WITH (type = 'database') (n INT); CREATE TABLE ro (n INT); INSERT INTO ro SELECT n FROM input;"}`)
 	tx, err := l.client().Begin(l.Context(), client.TransactionOptions{Write: []string{"ro"}})
-	l.check(err)
+	l.Must(err)
 	_, err = tx.Insert(l.Context(), "ro", map[string]any{}, client.WriteOptions{})
-	l.check(err)
+	l.Must(err)
 	l.send(`PUT /collection/ro/properties `+setsReadOnly, `PUT /collection/rokv/properties `+setsReadOnly)
 	if err := tx.Commit(l.Context()); err == nil || !strings.Contains(err.Error(), readOnlyText) {
 		l.Errorf("commit of an earlier transaction: %v", err)
@@ -40,7 +40,7 @@ func refusesAllWrites(l location) {
 	if after := l.dump("ro"); !slices.Equal(before, after) || len(after) != 2 {
 		l.Errorf("before %s, after %s", before, after)
 	}
-	l.check(l.client().SetReadOnly(l.Context(), "ro", false))
+	l.Must(l.client().SetReadOnly(l.Context(), "ro", false))
 	l.send(`POST /document/ro {}`, `POST /collection {"name":"series","timeseries":{"time":"t","values":["v"]}}`)
 	l.expect(`PUT /collection/series/properties `+setsReadOnly, "a time series")
 	l.expect(`POST /collection {"name":"fresh","readOnly":true}`, "no effect on a new collection")

@@ -3,10 +3,12 @@ package reshard
 import (
 	"fmt"
 	"slices"
+	"testing"
 )
 
-// fencesStalledCommand holds back each kind of write until another command has finished the copy, and the application has used it.
-func fencesStalledCommand(l location) {
+// TestStalledCommandIsFenced holds back each kind of write until another command has finished the copy, and the application has used it.
+func TestStalledCommandIsFenced(t *testing.T) {
+	t.Parallel()
 	cases := map[string]func(location){}
 	for name, c := range map[string]struct {
 		request string
@@ -37,7 +39,7 @@ func fencesStalledCommand(l location) {
 			l.send(`POST /document/` + o.Source + ` {}`)
 		}
 	}
-	l.runAll(cases)
+	runAll(t, cases)
 }
 
 func fencesOtherLocation(fra, lon location) {
