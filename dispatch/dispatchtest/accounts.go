@@ -32,8 +32,8 @@ func (u *usage) add(class operation.Class, requests int) {
 
 // counters returns what each location has counted for the tenant, on all its machines.
 func (n *tenant) counters() (all []api.UsageCounters) {
-	for _, location := range n.planet.Nodes() {
-		service := location.Service()
+	for _, location := range n.planet.locationNames() {
+		service := n.planet.Node(location).Service()
 		if service.FlushFollowers != nil {
 			service.FlushFollowers()
 		}

@@ -53,26 +53,28 @@ func machineFaults() []fault {
 	}
 }
 
-// runFault checks each gateway, and then the mutant with the first one.
+// runFault checks each gateway, then the mutant with the first one, and then Redis.
 func (s *suite) runFault(t *testing.T, p *planet, f fault) {
 	n := newTenant(t, p, f.name, f.layout)
-	check := func(t *testing.T, g Gateway, mutated bool) error {
+	check := func(g Gateway, mutated bool) error {
+		t.Log("gateway", g.Name)
 		d := newDataset(t, n, g)
 		d.mutated = mutated
 		n.awaitReplication(t)
 		return f.check(t, d)
 	}
 	for _, g := range s.gateways {
-		t.Run(g.Name, func(t *testing.T) { must(t, check(t, g, false)) })
+		must(t, check(g, false))
 	}
-	if f.mutant.name == "" {
-		return
-	}
-	t.Run("mutant-"+f.mutant.name, func(t *testing.T) {
+	if f.mutant.name != "" {
 		g := s.gateways[0]
 		g.Name = "mutant"
-		if err := check(t, g, true); !strings.Contains(fmt.Sprint(err), f.mutant.symptom) {
-			t.Errorf("the check found %v, want %s", err, f.mutant.symptom)
+		if err := check(g, true); !strings.Contains(fmt.Sprint(err), f.mutant.symptom) {
+			t.Errorf("mutant %s: the check found %v, want %s", f.mutant.name, err, f.mutant.symptom)
 		}
-	})
+	}
+	if f.redis != nil {
+		t.Log("gateway redis")
+		f.redis(t, newRedisDataset(t, newTenant(t, p, "keys", f.layout)))
+	}
 }

@@ -11,7 +11,10 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/dispatch/dispatchtest"
+	"github.com/selvedge-db/selvedge/internal/testnet"
 )
+
+func TestMain(m *testing.M) { testnet.Main(m) }
 
 func TestGateways(t *testing.T) {
 	t.Parallel()

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -26,7 +27,9 @@ type httpClient struct {
 	session, cursor, transaction string
 }
 
-func newHTTPClient(login Login) *httpClient { return &httpClient{login: login, session: login.Session} }
+func newHTTPClient(login Login) *httpClient {
+	return &httpClient{login: login, transport: http.Transport{DialContext: testnet.Dial}, session: login.Session}
+}
 
 // Session implements Client.
 func (c *httpClient) Session() string { return c.session }

@@ -9,6 +9,7 @@ import (
 	"net"
 
 	"github.com/selvedge-db/selvedge/dispatch/dispatchtest"
+	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -20,7 +21,7 @@ type lineClient struct {
 }
 
 func dialLine(ctx context.Context, l dispatchtest.Login) (dispatchtest.Client, error) {
-	conn, err := new(net.Dialer).DialContext(ctx, "tcp", l.Address)
+	conn, err := testnet.Dial(ctx, "tcp", l.Address)
 	if err != nil {
 		return nil, err
 	}

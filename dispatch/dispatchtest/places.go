@@ -14,7 +14,7 @@ import (
 // place is an arrangement in which all scripts run.
 type place struct {
 	name    string
-	planet  *planet
+	planet  string // its machines
 	layout  layout
 	arrange arrangement
 	moving  []string // the fabrics that move between machines during the script
@@ -24,29 +24,29 @@ type place struct {
 // arrangement prepares a place whose collections exist, and returns the address for its clients.
 type arrangement func(*testing.T, *tenant) string
 
-func (s *suite) places() []place {
+func places() []place {
 	const all = "fra lon nyc"
 	global, sharded := layout{locations: "fra"}, layout{locations: "fra", sharded: true}
 	atHome := func(locations string, outside region.Policy) layout {
 		return layout{locations: locations, eu: "fra", us: "fra", outside: outside}
 	}
 	return []place{
-		{name: "one-machine", planet: s.single, layout: global, arrange: at("fra")},
-		{name: "copying", planet: s.single, layout: global, arrange: atCopyingLocation},
-		{name: "copying-regions", planet: s.single, layout: atHome("fra", region.Forward), arrange: atCopyingLocation},
-		{name: "member", planet: s.single, layout: layout{locations: "fra lon", eu: "fra lon", us: "fra", outside: region.Refuse}, arrange: at("fra")},
-		{name: "member-of-one", planet: s.single, layout: layout{locations: "fra lon", eu: "fra", us: "lon", outside: region.Forward}, arrange: at("fra")},
-		{name: "outsider-forward", planet: s.single, layout: layout{locations: all, eu: "fra", us: "lon", outside: region.Forward}, arrange: at("nyc")},
-		{name: "outsider-aggregates", planet: s.single, layout: atHome("fra nyc", region.Aggregates), arrange: at("nyc"), barred: true},
-		{name: "outsider-refuse", planet: s.single, layout: atHome("fra nyc", region.Refuse), arrange: at("nyc"), barred: true},
-		{name: "shards", planet: s.single, layout: sharded, arrange: at("fra")},
-		{name: "follower", planet: s.paired, layout: global, arrange: atFollower("fra")},
-		{name: "delegate", planet: s.paired, layout: global, arrange: delegating(shop, atFollower("fra"))},
-		{name: "owner-of-delegate", planet: s.paired, layout: global, arrange: delegating(shop, atOwner)},
-		{name: "moving", planet: s.paired, layout: global, arrange: atFollower("fra"), moving: []string{shop}},
-		{name: "moving-regions", planet: s.paired, layout: atHome("fra", region.Forward), arrange: atFollower("fra"), moving: []string{shop, "shop.eu"}},
-		{name: "machines-shards", planet: s.paired, layout: sharded, arrange: delegating("shop.s1of2", atFollower("fra"))},
-		{name: "machines-outsider", planet: s.paired, layout: atHome("fra lon", region.Forward), arrange: delegating("shop.eu", atFollower("lon"))},
+		{name: "one-machine", planet: single, layout: global, arrange: at("fra")},
+		{name: "copying", planet: single, layout: global, arrange: atCopyingLocation},
+		{name: "copying-regions", planet: single, layout: atHome("fra", region.Forward), arrange: atCopyingLocation},
+		{name: "member", planet: single, layout: layout{locations: "fra lon", eu: "fra lon", us: "fra", outside: region.Refuse}, arrange: at("fra")},
+		{name: "member-of-one", planet: single, layout: layout{locations: "fra lon", eu: "fra", us: "lon", outside: region.Forward}, arrange: at("fra")},
+		{name: "outsider-forward", planet: single, layout: layout{locations: all, eu: "fra", us: "lon", outside: region.Forward}, arrange: at("nyc")},
+		{name: "outsider-aggregates", planet: single, layout: atHome("fra nyc", region.Aggregates), arrange: at("nyc"), barred: true},
+		{name: "outsider-refuse", planet: single, layout: atHome("fra nyc", region.Refuse), arrange: at("nyc"), barred: true},
+		{name: "shards", planet: single, layout: sharded, arrange: at("fra")},
+		{name: "follower", planet: paired, layout: global, arrange: atFollower("fra")},
+		{name: "delegate", planet: paired, layout: global, arrange: delegating(shop, atFollower("fra"))},
+		{name: "owner-of-delegate", planet: paired, layout: global, arrange: delegating(shop, atOwner)},
+		{name: "moving", planet: paired, layout: global, arrange: atFollower("fra"), moving: []string{shop}},
+		{name: "moving-regions", planet: paired, layout: atHome("fra", region.Forward), arrange: atFollower("fra"), moving: []string{shop, "shop.eu"}},
+		{name: "machines-shards", planet: paired, layout: sharded, arrange: delegating("shop.s1of2", atFollower("fra"))},
+		{name: "machines-outsider", planet: paired, layout: atHome("fra lon", region.Forward), arrange: delegating("shop.eu", atFollower("lon"))},
 	}
 }
 

@@ -3,71 +3,65 @@ package dispatchtest
 import (
 	"context"
 	"fmt"
-	"log/slog"
+	"path"
+	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/internal/env"
-	"github.com/selvedge-db/selvedge/internal/testport"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 	"github.com/selvedge-db/selvedge/node"
 	"github.com/selvedge-db/selvedge/value"
 )
 
 const (
-	operatorTenant = "demo"
-	operatorKey    = "demo.root.0123456789abcdef0123456789abcdef"
+	operatorTenant = testplanet.Tenant
+	operatorKey    = testplanet.Key
 
-	// patience bounds the wait for what must happen.
-	patience     = time.Minute
+	patience     = testplanet.Patience
 	pollInterval = 20 * time.Millisecond
 )
 
-// planet is an installation that several places share. It starts on first use, so that a run of one place starts only its own.
+// The machines of the planets.
+const (
+	single = "fra lon nyc"
+	paired = "fra/a1 fra/a2 lon/a1 lon/a2"
+	triple = "fra/a1 fra/a2 fra/a3"
+
+	pairedSets = "fra/a1 fra/a2 fra/b1 fra/b2"
+	singleSets = "fra/a1 lon/a1 nyc/a1 fra/b1 lon/b1 nyc/b1"
+)
+
+// planet serves the gateways, and has seams for faults.
 type planet struct {
-	*node.Dev
-	start func() error
+	*testplanet.Planet
 	seams *seams
 }
 
-func (s *suite) newPlanet(t *testing.T, locations string, sets, machines int) *planet {
-	places, err := node.ParsePlaces(locations)
-	must(t, err)
-	p := &planet{seams: new(seams)}
-	fixture := node.NewFixture()
-	fixture.Seams = p.seams
-	cfg := node.DevConfig{
-		Places: places, Sets: sets, Machines: machines, Port: testport.Take(t, len(places)*sets*machines), Data: t.TempDir(), APIKey: operatorKey,
-		Limits: node.DefaultConfig().Limits, Fixture: fixture,
-		Logger: slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelError})),
-	}
-	for _, g := range s.gateways {
-		if g.Protocol != nil {
-			cfg.Protocols = append(cfg.Protocols, g.Protocol)
+func (s *suite) newPlanet(t *testing.T, machines string) *planet {
+	p := &planet{testplanet.New(t), new(seams)}
+	p.Fixture.Seams = p.seams
+	p.Configure = func(c *node.Config) {
+		places, err := node.ParsePlaces(c.Location.Name)
+		must(t, err)
+		c.Location.Latitude, c.Location.Longitude = places[0].Latitude, places[0].Longitude
+		for _, g := range s.gateways {
+			if g.Protocol != nil {
+				c.Protocols = append(c.Protocols, g.Protocol)
+			}
 		}
 	}
-	p.start = sync.OnceValue(func() (err error) {
-		p.Dev, err = node.StartDev(within(t), cfg)
-		return err
-	})
-	t.Cleanup(func() {
-		if p.Dev != nil {
-			must(t, p.Close(within(t)))
-		}
-	})
+	p.Delay(outsider, home, time.Millisecond) // so that the other location is the nearest
+	p.Add(strings.Fields(machines)...)
+	p.Settle(api.SystemFabric)
 	return p
 }
 
 // address returns where a machine serves clients. The empty name stands for the location's first machine.
 func (p *planet) address(location, machine string) string {
-	for _, m := range p.Machines() {
-		if m.Location == location && (m.Name == machine || machine == "") {
-			return strings.TrimPrefix(m.URL, "http://")
-		}
-	}
-	return strings.TrimPrefix(p.Node(location).URL(), "http://")
+	return p.Find(path.Join(location, machine))[0].Config.HTTP.Listen
 }
 
 // operator returns the login of the installation's operator at a location.
@@ -142,8 +136,10 @@ func (p *planet) awaitReplication(t *testing.T, tenant, fabric string, locations
 }
 
 func (p *planet) locationNames() (names []string) {
-	for _, l := range p.Locations() {
-		names = append(names, l.Name)
+	for _, m := range p.Find("") {
+		if name := m.Config.Location.Name; !slices.Contains(names, name) {
+			names = append(names, name)
+		}
 	}
 	return names
 }

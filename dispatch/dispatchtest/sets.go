@@ -14,15 +14,14 @@ import (
 	"github.com/selvedge-db/selvedge/region"
 )
 
-// setPlaces have their clients at a replica set that does not serve the rows. The machines a and b are set a, and b1 and b2 are set b.
-// The first of each begins as the owner.
-func (s *suite) setPlaces() []place {
+// setPlaces have their clients at a replica set that does not serve the rows. The first machine of each set begins as the owner.
+func setPlaces() []place {
 	global, sharded := layout{locations: home}, layout{locations: home, sharded: true}
 	return []place{
-		{name: "sets-fabric", planet: s.sets, layout: global, arrange: inSets("b", "a")},
-		{name: "sets-follower", planet: s.sets, layout: global, arrange: inSets("a", "b2")},
-		{name: "sets-passive-parent", planet: s.sets, layout: sharded, arrange: inSets("a a b", "b2")},
-		{name: "sets-no-parent", planet: s.sets, layout: sharded, arrange: inSets("b b b", "b")},
+		{name: "sets-fabric", planet: pairedSets, layout: global, arrange: inSets("b", "a1")},
+		{name: "sets-follower", planet: pairedSets, layout: global, arrange: inSets("a", "b2")},
+		{name: "sets-passive-parent", planet: pairedSets, layout: sharded, arrange: inSets("a a b", "b2")},
+		{name: "sets-no-parent", planet: pairedSets, layout: sharded, arrange: inSets("b b b", "a2")},
 	}
 }
 
@@ -58,12 +57,12 @@ func inSets(sets, clientsAt string) arrangement {
 }
 
 func lostReplyOfSet(t *testing.T, d *dataset) error {
-	return d.loseReplies(d.connect(t, admin, inSets("b", "a")(t, d.tenant)))
+	return d.loseReplies(d.connect(t, admin, inSets("b", "a1")(t, d.tenant)))
 }
 
 // insertsDuringSetMoves writes through both sets while the shards and their parent move. The writes must wait, not fail.
 func insertsDuringSetMoves(t *testing.T, d *dataset) error {
-	connections := d.connectToEach(t, "a", "b1")
+	connections := d.connectToEach(t, "a1", "b1")
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
 	outcome := make(chan error, 1)

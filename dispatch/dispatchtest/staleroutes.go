@@ -25,7 +25,7 @@ func staleRoutes(t *testing.T, d *dataset) error {
 		want     errcode.Code
 		lagging  replica
 	}{
-		{[]string{`PATCH /regions/eu {"outside":"refuse"}`}, errcode.OutsideRegion, replica{}}, // other cases share the system fabric
+		{[]string{`PATCH /regions/eu {"outside":"refuse"}`}, errcode.OutsideRegion, replica{}},
 		{create("null"), errcode.DocumentNotFound, replica{home, d.name, shop}},
 		{create(`{"shardBy":"_key","shards":2}`), errcode.DocumentNotFound, replica{}},
 		{[]string{`DELETE /key/$admin`}, errcode.Unauthorized, replica{}},

@@ -3,84 +3,60 @@ package dispatchtest
 import (
 	"testing"
 
+	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/value"
 )
 
-type suite struct {
-	gateways []Gateway
-	single   *planet // fra, lon and nyc, with one machine each
-	paired   *planet // fra and lon, with two machines each
-	sets     *planet // fra, with two replica sets of two machines
-}
+type suite struct{ gateways []Gateway }
 
-// Run checks the gateways in parallel subtests, named PLACE/GATEWAY or FAULT/GATEWAY.
+// Run checks the gateways in parallel subtests, one for each place and each fault.
 func Run(t *testing.T, gateways ...Gateway) {
-	s := &suite{gateways: gateways}
-	s.single, s.paired = s.newPlanet(t, "fra,lon,nyc", 1, 1), s.newPlanet(t, "fra,lon", 1, 2)
-	s.sets = s.newPlanet(t, home, 2, 2)
-	for _, p := range append(s.places(), s.setPlaces()...) {
+	s := &suite{gateways}
+	for _, p := range append(places(), setPlaces()...) {
 		t.Run(p.name, func(t *testing.T) {
-			t.Parallel()
-			s.runPlace(t, p)
-		})
-	}
-	for _, f := range regionFaults() {
-		t.Run(f.name, func(t *testing.T) {
-			t.Parallel()
-			s.runFault(t, s.single, f)
+			testnet.Run(t, func(t *testing.T) { s.runPlace(t, p) })
 		})
 	}
 	move := fault{name: "move-at-new-member", layout: layout{locations: "fra lon", eu: home, us: home, outside: region.Forward}, check: moveAtNewMember}
-	t.Run(move.name, func(t *testing.T) {
-		t.Parallel()
-		s.runFault(t, s.paired, move)
-	})
-	for _, f := range machineFaults() {
-		t.Run(f.name, func(t *testing.T) {
-			t.Parallel()
-			p := s.newPlanet(t, home, 1, 3) // these faults affect the whole location
-			s.runFault(t, p, f)
-			if f.redis != nil {
-				t.Run("redis", func(t *testing.T) { f.redis(t, newRedisDataset(t, newTenant(t, p, "keys", f.layout))) })
-			}
-		})
-	}
-	t.Run("sets-faults", func(t *testing.T) {
-		t.Parallel()
-		p := s.newPlanet(t, "fra,lon,nyc", 2, 1)
-		for _, f := range setFaults() {
-			t.Run(f.name, func(t *testing.T) { s.runFault(t, p, f) })
+	for machines, faults := range map[string][]fault{single: regionFaults(), paired: {move}, triple: machineFaults(), singleSets: setFaults()} {
+		for _, f := range faults {
+			t.Run(f.name, func(t *testing.T) {
+				testnet.Run(t, func(t *testing.T) { s.runFault(t, s.newPlanet(t, machines), f) })
+			})
 		}
-	})
+	}
 }
 
-// runPlace runs one gateway after the other, because usage is counted by tenant.
+// runPlace runs one gateway after the other, because usage is counted by tenant. Another tenant has the same names, and must keep its rows.
 func (s *suite) runPlace(t *testing.T, p place) {
-	n := newTenant(t, p.planet, p.name, p.layout)
+	planet := s.newPlanet(t, p.planet)
+	n, other := newTenant(t, planet, p.name, p.layout), newTenant(t, planet, "neighbour", p.layout)
 	var datasets []*dataset
 	for _, g := range s.gateways {
 		datasets = append(datasets, newDataset(t, n, g))
 	}
-	keys := newRedisDataset(t, n)
+	keys, neighbour := newRedisDataset(t, n), newDataset(t, other, s.gateways[0]).connectTo(t, home)
 	n.awaitReplication(t)
+	other.awaitReplication(t)
+	must(t, neighbour.checkAll(seedRows()...))
 	address := p.arrange(t, n)
-	t.Run("redis", func(t *testing.T) {
-		n.whileMoving(t, p.moving, func() { keys.checkRedis(t, address, p.moving != nil) })
-	})
+	t.Log("gateway redis")
+	n.whileMoving(t, p.moving, func() { keys.checkRedis(t, address, p.moving != nil) })
 	for _, d := range datasets {
-		t.Run(d.gateway.Name, func(t *testing.T) {
-			if !p.barred {
-				n.whileMoving(t, p.moving, func() { d.runScript(t, address, fullScript(p.layout)) })
-				must(t, d.connect(t, admin, address).checkTraffic())
-				return
-			}
-			member := d.connect(t, admin, p.planet.address(home, ""))
-			must(t, member.checkAll(seedRows()...))
-			d.runScript(t, address, barredScript(p.layout.outside))
-			must(t, member.checkAll(seededRowsAreUnchanged()...))
-		})
+		t.Log("gateway", d.gateway.Name)
+		if !p.barred {
+			n.whileMoving(t, p.moving, func() { d.runScript(t, address, fullScript(p.layout)) })
+			must(t, d.connect(t, admin, address).checkTraffic())
+			continue
+		}
+		member := d.connectTo(t, home)
+		must(t, member.checkAll(seedRows()...))
+		d.runScript(t, address, barredScript(p.layout.outside))
+		must(t, member.checkAll(seededRowsAreUnchanged()...))
 	}
+	t.Log("the other tenant")
+	must(t, neighbour.checkAll(seededRowsAreUnchanged()...))
 }
 
 // runScript checks the outcome and the usage of each step, and then the audit log.

@@ -81,7 +81,6 @@ type tenant struct {
 
 func newTenant(t *testing.T, p *planet, name string, l layout) *tenant {
 	t.Helper()
-	must(t, p.start())
 	n := &tenant{layout: l, planet: p, name: name}
 	operator := p.operator(home, "", api.SystemFabric)
 	_, err := call(operator, fmt.Sprintf(`POST /tenant {"name":%q,"email":"root@%s.example","passwd":"hay stack"}`, name, name))

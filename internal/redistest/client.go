@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/testnet"
 )
 
 const patience = time.Minute
@@ -27,7 +28,7 @@ type Client struct {
 // Dial connects until the end of the test.
 func Dial(t testing.TB, address string) *Client {
 	t.Helper()
-	conn, err := env.Real().Net.Dial(t.Context(), "tcp", address)
+	conn, err := testnet.Dial(t.Context(), "tcp", address)
 	if err != nil {
 		t.Fatal(err)
 	}
