@@ -11,7 +11,7 @@
 // The layouts with several replica sets send no session token, and move their scopes between the steps.
 //
 // Each layout plays the seeds at its own pace. With -v the test prints differences and progress as they happen, and at the end its
-// slowest steps and its counts of answers and refusals.
+// slowest steps and its counts of answers and refusals. All times are virtual.
 //
 //	go test ./apptest/layouts -run SameAnswers -v -seed 17 -seeds 1 -layouts forward,machines -areas queries,moves -steps
 //

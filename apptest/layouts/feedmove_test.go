@@ -7,53 +7,54 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/client"
-	"github.com/selvedge-db/selvedge/node"
+	"github.com/selvedge-db/selvedge/internal/testnet"
 )
 
 // A token is valid while one location that had the rows remains, in a plain fabric as in a shard.
 func TestFeedAfterMove(t *testing.T) {
-	t.Parallel()
-	plain, sites := startSites(t, node.NewFixture(), selectLayouts(t, "spread"), nil)
-	must := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
+	testnet.Run(t, func(t *testing.T) {
+		plain, sites := startSites(t, selectLayouts(t, "spread"), nil)
+		must := func(err error) {
+			t.Helper()
+			if err != nil {
+				t.Fatal(err)
+			}
 		}
-	}
-	expectGone := func(u *user, token string) {
-		t.Helper()
-		if a := u.send("GET /changes?collection=customers&since=" + url.QueryEscape(token)); a.status != http.StatusGone {
-			t.Errorf("layout %s without its old locations: %d %s", u.name, a.status, encode(a.body))
+		expectGone := func(u *user, token string) {
+			t.Helper()
+			if a := u.send("GET /changes?collection=customers&since=" + url.QueryEscape(token)); a.status != http.StatusGone {
+				t.Errorf("layout %s without its old locations: %d %s", u.name, a.status, encode(a.body))
+			}
 		}
-	}
 
-	u := sites[0].newUser(false)
-	u.at = 2 // tok
-	token := tokenBeforeCustomers(t, u)
-	must(u.require(moveRegion("s1of2", "syd", "tok")))
-	must(u.awaitReplication("spread.s1of2", []string{"syd", "tok"}))
-	expectCustomers(t, u, token)
-	heal := cutOff(t, u, "syd")
-	if a := u.send("GET /changes?collection=customers&since=" + url.QueryEscape(token)); !a.ok() {
-		t.Errorf("while the member with the history is cut off: %d %s", a.status, encode(a.body))
-	}
-	ctx, cancel := context.WithTimeout(t.Context(), u.patience)
-	defer cancel()
-	waiting := openCustomers(ctx, t, u, token)
-	heal()
-	readCustomers(ctx, t, u, waiting)
-	must(u.require(moveRegion("s1of2", "tok")))
-	expectGone(u, token)
+		u := sites[0].newUser(false)
+		u.at = 2 // tok
+		token := tokenBeforeCustomers(t, u)
+		must(u.require(moveRegion("s1of2", "syd", "tok")))
+		must(u.awaitReplication("spread.s1of2", []string{"syd", "tok"}))
+		expectCustomers(t, u, token)
+		heal := cutOff(t, u, "syd")
+		if a := u.send("GET /changes?collection=customers&since=" + url.QueryEscape(token)); !a.ok() {
+			t.Errorf("while the member with the history is cut off: %d %s", a.status, encode(a.body))
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), u.patience)
+		defer cancel()
+		waiting := openCustomers(ctx, t, u, token)
+		heal()
+		readCustomers(ctx, t, u, waiting)
+		must(u.require(moveRegion("s1of2", "tok")))
+		expectGone(u, token)
 
-	u = plain.newUser(false)
-	token = tokenBeforeCustomers(t, u)
-	const move = "PUT /_fabric/_system/_api/database/locations/plain "
-	must(u.require(move + `{"locations":["fra","tok"]}`))
-	must(u.awaitReplication(u.name, []string{hub, "tok"}))
-	expectCustomers(t, u, token)
-	plain.locations = []string{"tok"}
-	must(u.require(`POST /mesh/anchor {"location":"tok"}`, move+`{"locations":["tok"]}`))
-	expectGone(u, token)
+		u = plain.newUser(false)
+		token = tokenBeforeCustomers(t, u)
+		const move = "PUT /_fabric/_system/_api/database/locations/plain "
+		must(u.require(move + `{"locations":["fra","tok"]}`))
+		must(u.awaitReplication(u.name, []string{hub, "tok"}))
+		expectCustomers(t, u, token)
+		plain.locations = []string{"tok"}
+		must(u.require(`POST /mesh/anchor {"location":"tok"}`, move+`{"locations":["tok"]}`))
+		expectGone(u, token)
+	})
 }
 
 func openCustomers(ctx context.Context, t *testing.T, u *user, since string) *client.Feed {

@@ -10,8 +10,8 @@ import (
 	"text/tabwriter"
 	"time"
 
+	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/internal/testsize"
-	"github.com/selvedge-db/selvedge/node"
 )
 
 const shortSeeds = 8
@@ -26,34 +26,33 @@ var (
 )
 
 func TestSameAnswers(t *testing.T) {
-	t.Parallel()
-	layouts, areas := selectLayouts(t, *layoutNames), selectAreas(t, *areaNames)
-	began := time.Now()
-	plain, sites := startSites(t, node.NewFixture(), layouts, areas)
-	t.Logf("setup took %.1f s", time.Since(began).Seconds())
-	for _, s := range append(sites, plain) {
-		checkDefinitions(t, s, areas)
-	}
-	var runs []*seedRun
-	used := map[string]bool{}
-	for seed := *firstSeed; seed < *firstSeed+*seedCount; seed++ {
-		chosen := areas
-		if *areaNames == "" {
-			chosen = areasOf(seed, areas)
+	testnet.Run(t, func(t *testing.T) {
+		layouts, areas := selectLayouts(t, *layoutNames), selectAreas(t, *areaNames)
+		plain, sites := startSites(t, layouts, areas)
+		for _, s := range append(sites, plain) {
+			checkDefinitions(t, s, areas)
 		}
-		var names []string
-		for _, a := range chosen {
-			names, used[a.name] = append(names, a.name), true
+		var runs []*seedRun
+		used := map[string]bool{}
+		for seed := *firstSeed; seed < *firstSeed+*seedCount; seed++ {
+			chosen := areas
+			if *areaNames == "" {
+				chosen = areasOf(seed, areas)
+			}
+			var names []string
+			for _, a := range chosen {
+				names, used[a.name] = append(names, a.name), true
+			}
+			runs = append(runs, &seedRun{program: generate(seed, chosen), areas: names, recorded: make(chan struct{})})
 		}
-		runs = append(runs, &seedRun{program: generate(seed, chosen), areas: names, recorded: make(chan struct{})})
-	}
-	var all sync.WaitGroup
-	for _, s := range append(sites, plain) {
-		all.Go(func() { s.playAll(t, runs) })
-	}
-	all.Wait()
-	logSlowSteps(t, append(sites, plain))
-	checkTallies(t, sites, slices.DeleteFunc(areas, func(a area) bool { return !used[a.name] && (*firstSeed > 1 || *seedCount < shortSeeds) }))
+		var all sync.WaitGroup
+		for _, s := range append(sites, plain) {
+			all.Go(func() { s.playAll(t, runs) })
+		}
+		all.Wait()
+		logSlowSteps(t, append(sites, plain))
+		checkTallies(t, sites, slices.DeleteFunc(areas, func(a area) bool { return !used[a.name] && (*firstSeed > 1 || *seedCount < shortSeeds) }))
+	})
 }
 
 func checkDefinitions(t *testing.T, s *site, areas []area) {

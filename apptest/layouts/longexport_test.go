@@ -5,16 +5,18 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/selvedge-db/selvedge/node"
+	"github.com/selvedge-db/selvedge/internal/testnet"
 )
 
 // The programs have few points. These need several chunks from each shard, and the second export stops within one.
 func TestLongExportOfPoints(t *testing.T) {
-	t.Parallel()
-	_, sites := startSites(t, node.NewFixture(), selectLayouts(t, "spread,sets"), selectAreas(t, "series"))
-	for _, s := range sites {
-		t.Run(s.name, func(t *testing.T) { checkLongExport(t, s.newUser(false)) })
-	}
+	testnet.Run(t, func(t *testing.T) {
+		_, sites := startSites(t, selectLayouts(t, "spread,sets"), selectAreas(t, "series"))
+		for _, s := range sites {
+			t.Log("layout", s.name)
+			checkLongExport(t, s.newUser(false))
+		}
+	})
 }
 
 func checkLongExport(t *testing.T, u *user) {

@@ -3,13 +3,14 @@ package layouts
 import (
 	"context"
 	"fmt"
-	"net"
 	"net/http"
 	"slices"
 	"strings"
 
 	"github.com/eclipse/paho.golang/packets"
 	"github.com/eclipse/paho.golang/paho"
+
+	"github.com/selvedge-db/selvedge/internal/testnet"
 )
 
 // device is a connection of an MQTT client.
@@ -23,7 +24,7 @@ type device struct {
 // withDevice connects at the entrance of the step. A session with an expiry of 0 replaces the stored one, and ends with the connection.
 func (u *user) withDevice(id string, expiry uint32, use func(*device) answer) answer {
 	url, _ := u.entrance(u.at)
-	conn, err := net.Dial("tcp", strings.TrimPrefix(url, "http://"))
+	conn, err := testnet.Dial(context.Background(), "tcp", strings.TrimPrefix(url, "http://"))
 	if err != nil {
 		return failure(err)
 	}

@@ -9,8 +9,9 @@ import (
 	"github.com/selvedge-db/selvedge/dispatch"
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 	"github.com/selvedge-db/selvedge/mesh"
-	"github.com/selvedge-db/selvedge/node"
 	"github.com/selvedge-db/selvedge/node/regioncall"
 )
 
@@ -63,26 +64,28 @@ func (s *seams) WrapCalls(_ string, handler mesh.CallHandler) mesh.CallHandler {
 
 func TestMutantsAreCaught(t *testing.T) {
 	t.Parallel()
-	const maxSeeds = 40
-	fixture, seams := node.NewFixture(), new(seams)
-	fixture.Seams = seams
-	plain, sites := startSites(t, fixture, selectLayouts(t, "forward"), nil)
 	for _, m := range allMutants() {
-		t.Run(m.name, func(t *testing.T) {
-			for seed := 1; seed <= maxSeeds; seed++ {
-				p := generate(seed, selectAreas(t, m.area))
-				seams.planted.Store(&m)
-				found := differences(p, plain, sites)
-				if seams.planted.Store(nil); found == nil {
-					continue
-				}
-				t.Logf("caught by seed %d, step %d (%s)", seed, found[0].index, found[0].step.name)
-				for _, d := range differences(p, plain, sites) {
-					t.Errorf("step %d differs without the mutant too: %s", d.index, d.detail)
-				}
-				return
-			}
-			t.Errorf("%d seeds have passed", maxSeeds)
-		})
+		t.Run(m.name, func(t *testing.T) { testnet.Run(t, m.checkCaught) })
 	}
+}
+
+func (m mutant) checkCaught(t *testing.T) {
+	const maxSeeds = 40
+	seams := new(seams)
+	testplanet.Fixture(t).Seams = seams
+	plain, sites := startSites(t, selectLayouts(t, "forward"), nil)
+	for seed := 1; seed <= maxSeeds; seed++ {
+		p := generate(seed, selectAreas(t, m.area))
+		seams.planted.Store(&m)
+		found := differences(p, plain, sites)
+		if seams.planted.Store(nil); found == nil {
+			continue
+		}
+		t.Logf("caught by seed %d, step %d (%s)", seed, found[0].index, found[0].step.name)
+		for _, d := range differences(p, plain, sites) {
+			t.Errorf("step %d differs without the mutant too: %s", d.index, d.detail)
+		}
+		return
+	}
+	t.Errorf("%d seeds have passed", maxSeeds)
 }

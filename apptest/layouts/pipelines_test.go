@@ -8,15 +8,15 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/selvedge-db/selvedge/node"
+	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/region"
 )
 
 func TestPipelinesOverShards(t *testing.T) {
-	t.Parallel()
-	plain, sites := startSites(t, node.NewFixture(), selectLayouts(t, "by-field,spread,machines,sets"), nil)
-	for _, s := range append(sites, plain) {
-		t.Run(s.name, func(t *testing.T) {
+	testnet.Run(t, func(t *testing.T) {
+		plain, sites := startSites(t, selectLayouts(t, "by-field,spread,machines,sets"), nil)
+		for _, s := range append(sites, plain) {
+			t.Log("layout", s.name)
 			p := pipelineUser{s.newUser(false), t}
 			p.must(placedStream("scans"), placedStream("relayed"), `POST /collection {"name":"parts","placement":PLACED(team)}`,
 				`POST /index?collection=parts {"type":"persistent","fields":["indexed"]}`)
@@ -52,12 +52,16 @@ func TestPipelinesOverShards(t *testing.T) {
 			p.replacePrograms()
 			p.tryJoin()
 			p.updateShardedTable()
-		})
-	}
-	t.Run("late", func(t *testing.T) { pipelineUser{sites[0].newUser(false), t}.keepLateEvents() })
-	t.Run("own-shard", func(t *testing.T) { pipelineUser{sites[0].newUser(false), t}.updateOwnShard() })
-	t.Run("concurrent", func(t *testing.T) { pipelineUser{sites[1].newUser(false), t}.keepConcurrentWrites() })
-	t.Run("cut", func(t *testing.T) { pipelineUser{sites[1].newUser(false), t}.joinWaitsForAShard() })
+		}
+		t.Log("case", "late")
+		pipelineUser{sites[0].newUser(false), t}.keepLateEvents()
+		t.Log("case", "own-shard")
+		pipelineUser{sites[0].newUser(false), t}.updateOwnShard()
+		t.Log("case", "concurrent")
+		pipelineUser{sites[1].newUser(false), t}.keepConcurrentWrites()
+		t.Log("case", "cut")
+		pipelineUser{sites[1].newUser(false), t}.joinWaitsForAShard()
+	})
 }
 
 type pipelineUser struct {

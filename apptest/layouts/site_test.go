@@ -12,13 +12,15 @@ import (
 	"testing"
 	"time"
 
-	"github.com/selvedge-db/selvedge/internal/testport"
+	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
+	"github.com/selvedge-db/selvedge/internal/waitlock"
 	"github.com/selvedge-db/selvedge/node"
 	"github.com/selvedge-db/selvedge/region"
 )
 
 const (
-	apiKey        = "demo.root.0123456789abcdef0123456789abcdef"
+	apiKey        = testplanet.Key
 	setupPatience = 3 * time.Minute
 )
 
@@ -31,13 +33,16 @@ type site struct {
 	undefined map[string]error // by area: why its definitions were refused
 	tallies   map[string]*tally
 	timings   map[string]timing // by step.kind
-	moving    sync.Mutex        // held during a move between sets
+	moving    waitlock.Mutex    // held during a move between sets
 }
 
 // tally counts the steps of an area by their outcome. A refused step counts again when it is repeated at a member.
 type tally struct{ successes, errors, policyRefusals, scopeRefusals int }
 
-func startPlanet(t *testing.T, fixture *node.Fixture, l layout) *node.Dev {
+func TestMain(m *testing.M) { testnet.Main(m) }
+
+// startPlanet uses node.StartDev, because tests cut its links through the API.
+func startPlanet(t *testing.T, l layout) *node.Dev {
 	locations := "fra,syd,tok"
 	if l.size() > 1 {
 		locations = hub
@@ -48,11 +53,9 @@ func startPlanet(t *testing.T, fixture *node.Fixture, l layout) *node.Dev {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), setupPatience)
 	defer cancel()
-	limits := node.DefaultConfig().Limits
-	limits.Deadline = time.Minute // requests over HTTP ask for as much, which an MQTT client cannot
 	planet, err := node.StartDev(ctx, node.DevConfig{
-		Places: places, Machines: max(l.machines, 1), Sets: l.sets, Port: testport.Take(t, len(places)*l.size()), Data: t.TempDir(), APIKey: apiKey,
-		Limits: limits, Fixture: fixture,
+		Places: places, Machines: max(l.machines, 1), Sets: l.sets, Port: testnet.Ports(t, len(places)*l.size()), Data: t.TempDir(), APIKey: apiKey,
+		Limits: node.DefaultConfig().Limits, Fixture: testplanet.Fixture(t),
 		Logger: slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelError})),
 	})
 	if err != nil {
@@ -69,16 +72,16 @@ func startPlanet(t *testing.T, fixture *node.Fixture, l layout) *node.Dev {
 }
 
 // startSites creates a plain fabric and one for each layout, with the definitions of the areas.
-func startSites(t *testing.T, fixture *node.Fixture, layouts []layout, areas []area) (plain *site, others []*site) {
+func startSites(t *testing.T, layouts []layout, areas []area) (plain *site, others []*site) {
 	planets := map[[2]int]*node.Dev{}
 	var sites []*site
 	for _, l := range append([]layout{plainLayout()}, layouts...) {
 		shape := [2]int{l.sets, l.machines}
 		if planets[shape] == nil {
-			planets[shape] = startPlanet(t, fixture, l)
+			planets[shape] = startPlanet(t, l)
 		}
 		s := &site{layout: l, planet: planets[shape], undefined: map[string]error{}, tallies: map[string]*tally{}, timings: map[string]timing{}, http: &http.Client{
-			Transport:     &http.Transport{DisableCompression: true},
+			Transport:     &http.Transport{DialContext: testnet.Dial, DisableCompression: true},
 			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 		}}
 		t.Cleanup(s.http.CloseIdleConnections)
@@ -86,15 +89,10 @@ func startSites(t *testing.T, fixture *node.Fixture, layouts []layout, areas []a
 	}
 	failures := make([]error, len(sites))
 	var all sync.WaitGroup
-	// The others fill the processors for seconds, and machines that miss their heartbeats elect another owner.
-	for _, hasMachines := range []bool{false, true} {
-		for i, s := range sites {
-			if hasMachines == (s.size() > 1) {
-				all.Go(func() { failures[i] = s.create(areas) })
-			}
-		}
-		all.Wait()
+	for i, s := range sites {
+		all.Go(func() { failures[i] = s.create(areas) })
 	}
+	all.Wait()
 	if err := errors.Join(failures...); err != nil {
 		t.Fatal(err)
 	}

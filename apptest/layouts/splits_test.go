@@ -5,17 +5,18 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/selvedge-db/selvedge/node"
+	"github.com/selvedge-db/selvedge/internal/testnet"
 )
 
 // TestSplitCodeKeepsItsAnswer runs migrations and schedules that scan and write twelve rows in four shards.
 func TestSplitCodeKeepsItsAnswer(t *testing.T) {
 	t.Parallel()
-	_, sites := startSites(t, node.NewFixture(), selectLayouts(t, "by-key,sets"), nil)
-	for _, s := range sites {
-		t.Run(s.name, func(t *testing.T) {
-			t.Parallel()
-			checkSplitCode(t, s)
+	for _, l := range selectLayouts(t, "by-key,sets") {
+		t.Run(l.name, func(t *testing.T) {
+			testnet.Run(t, func(t *testing.T) {
+				_, sites := startSites(t, []layout{l}, nil)
+				checkSplitCode(t, sites[0])
+			})
 		})
 	}
 }
