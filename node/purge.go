@@ -110,7 +110,8 @@ func (p regionPurger) purge(ctx context.Context, e fabric.Erasure) (done []strin
 	e.Subjects = slices.DeleteFunc(pass.Done, func(s string) bool { _, found := slices.BinarySearch(ready, s); return !found })
 	if p.beforeFiles != nil && len(e.Subjects) > 0 {
 		if behind = p.beforeFiles(ctx, e.Subjects); behind != nil {
-			return nil, holdAll(held, e.Subjects, "the list of former machines: "+behind.Error()), nil
+			problem := cmp.Or(setPurger{p.parent.region.node}.silentSet(), "the list of former machines: "+behind.Error())
+			return nil, holdAll(held, e.Subjects, problem), nil
 		}
 	}
 	if pass.Done, behind = p.parent.purge(ctx, e, true, held); behind != nil {
