@@ -10,6 +10,7 @@ import (
 	"github.com/selvedge-db/selvedge/cluster"
 	"github.com/selvedge-db/selvedge/cluster/listing"
 	"github.com/selvedge-db/selvedge/fabric/member"
+	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -33,8 +34,14 @@ func (n *Node) reconcile(ctx context.Context) {
 		if last = began; !awaitChange(ctx, n.env.Clock, looks, n.hint, changed) {
 			return
 		}
+		// A comparison can ask for the next one, as that of a set does until its record has come back from the first set.
+		if n.env.Clock.Monotonic()-began < minReconcileInterval && env.Sleep(ctx, n.env.Clock, minReconcileInterval) != nil {
+			return
+		}
 	}
 }
+
+const minReconcileInterval = time.Millisecond
 
 // nudge makes the next comparison happen at once.
 func (n *Node) nudge() {
