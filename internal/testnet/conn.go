@@ -14,6 +14,13 @@ import (
 // often holds a mutex, and virtual time stands still while another goroutine waits for one.
 const bufferBytes = 1 << 20
 
+// A connection that carries more than stormWrites at one instant slows down by stormDelay. Two servers that keep each other busy until
+// something happens later would otherwise stop the clock.
+const (
+	stormWrites = 2000
+	stormDelay  = time.Millisecond
+)
+
 // pipe is one direction of a connection.
 type pipe struct {
 	mu                          sync.Mutex
@@ -23,6 +30,8 @@ type pipe struct {
 	readDeadline, writeDeadline time.Time
 	readerClosed, writerClosed  bool
 	broken                      bool
+	instant                     time.Time // of the last write
+	writes                      int       // at that instant
 }
 
 type segment struct {
@@ -122,6 +131,12 @@ func (p *pipe) isFull() bool {
 func (p *pipe) write(data []byte, delay time.Duration) (n int, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	if now := time.Now(); !now.Equal(p.instant) {
+		p.instant, p.writes = now, 0
+	}
+	if p.writes++; p.writes > stormWrites {
+		delay += stormDelay
+	}
 	for {
 		switch {
 		case p.writerClosed:
