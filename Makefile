@@ -87,7 +87,7 @@ test: test-binary
 	$(SERVERTEST) $(SERVERS)
 	$(SERVERTEST) -run '$(QUICK)' $(LONG)
 
-# The layouts are many locations in one process. Beside the many processes of the other stories, they would get too little time to renew their leases.
+# The layouts fill both cores, which would make the stories miss their deadlines.
 test-stories: test-binary
 	$(SERVERTEST) -skip '$(QUICK)' ./apptest ./docs
 	$(SERVERTEST) -skip '$(QUICK)' ./apptest/layouts
