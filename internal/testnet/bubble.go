@@ -40,10 +40,10 @@ var networks sync.Map // *Network by the name of its test
 
 // Main runs the tests of a package that calls Run. It routes http.DefaultTransport, so that a client without options reaches the
 // servers in a bubble.
-func Main(m *testing.M) {
+func Main(m *testing.M) (exitCode int) {
 	waitlock.WaitOnChannels()
 	http.DefaultTransport = router{http.DefaultTransport}
-	m.Run()
+	return m.Run()
 }
 
 type router struct{ outside http.RoundTripper }

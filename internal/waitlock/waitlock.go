@@ -16,6 +16,13 @@ var onChannels bool
 // WaitOnChannels prepares the process for virtual time. Call it before any lock is used.
 func WaitOnChannels() { onChannels = true }
 
+// WaitPlainly undoes WaitOnChannels until restore, for a measurement of what locks cost in production. No other test may run meanwhile.
+func WaitPlainly() (restore func()) {
+	before := onChannels
+	onChannels = false
+	return func() { onChannels = before }
+}
+
 // The weights of the holders of a queue.
 const (
 	reader = 1
