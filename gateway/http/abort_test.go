@@ -12,7 +12,7 @@ import (
 
 // An HTTP/1.0 proxy treats an orderly close as the end of the reply, so an aborted reply must reset the connection.
 func TestOnlyAnAbortedExportResetsAnHTTP10Connection(t *testing.T) {
-	t.Parallel()
+	t.Parallel() // in real time, because only a real socket can be reset
 	w := newWorld(t)
 	address := w.listen()
 	export := func(rows int) io.Reader {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/access"
+	"github.com/selvedge-db/selvedge/internal/waitlock"
 )
 
 // hotRoute is a request with its allocation limit, which covers everything from Server.ServeHTTP to the in-memory store.
@@ -90,6 +91,7 @@ func (r hotRoute) sender(t testing.TB, w *world) func() {
 // Other goroutines, emptied pools and growing trees can only add allocations, so the minimum of many samples is the route's own count.
 func TestHotRouteAllocations(t *testing.T) {
 	const minSamples, maxSamples = 20, 300
+	t.Cleanup(waitlock.WaitPlainly())
 	w := hotWorld(t)
 	for _, r := range hotRoutes {
 		lowest := math.Inf(1)

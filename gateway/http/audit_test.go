@@ -6,11 +6,11 @@ import (
 	"net/url"
 	"strings"
 	"testing"
-	"testing/synctest"
 
 	"github.com/selvedge-db/selvedge/access"
 	"github.com/selvedge-db/selvedge/api/operation"
 	"github.com/selvedge-db/selvedge/gateway/openapi"
+	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -34,8 +34,7 @@ func (w *world) auditEntries(query string, header ...string) []string {
 }
 
 func TestAuditLog(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) { // repeats are counted per minute, so the test must not cross a minute boundary
+	testnet.Run(t, func(t *testing.T) { // repeats are counted per minute, so the test must not cross a minute boundary
 		w := newWorld(t)
 		w.good(201, "POST", "/_api/user", `{"user":"ann","passwd":"secret of ann"}`)
 		w.good(200, "POST", base+"/collection", `{"name":"orders"}`)
@@ -80,36 +79,37 @@ func TestAuditLog(t *testing.T) {
 
 // The audit log cannot be modified, and only administrators of _system can read it.
 func TestAuditLogIsReadOnlyAndRestricted(t *testing.T) {
-	t.Parallel()
-	w := newWorld(t)
-	w.open("demo", "shop")
-	w.good(201, "POST", "/_api/user", `{"user":"ann","passwd":"secret of ann"}`)
-	key, _ := field(t, w.good(200, "GET", base+"/audit", ""), "result").Items()[0].Get("_key")
-	for _, request := range []string{"GET /document/_audit/" + key.Str(), "DELETE /document/_audit/" + key.Str(), "PATCH /document/_audit/" + key.Str(), "DELETE /collection/_audit",
-		"PUT /collection/_audit/truncate", "PUT /collection/_audit/properties", "POST /document/_audit", "GET /export/_audit"} {
-		method, path, _ := strings.Cut(request, " ")
-		w.bad(404, 1203, method, base+path, `{"name":"x"}`)
-	}
-	w.bad(404, 1203, "POST", base+"/cursor", `{"query":"FOR e IN _audit REMOVE e IN _audit"}`)
-	w.bad(409, 1207, "POST", base+"/collection", `{"name":"_audit","isSystem":true}`)
-	if got := w.auditEntries("operation=createUser"); len(got) != 1 {
-		t.Errorf("afterwards: %q", got)
-	}
-	ctx := context.Background()
-	ann, err := w.access.CreateKey(ctx, "demo", "ann", "ann", "")
-	if err != nil {
-		t.Fatal(err)
-	}
-	w.good(200, "GET", base+"/audit", "", "Authorization", "apikey "+ann)
-	if err := w.access.SetRoles(ctx, access.Holder{Tenant: "demo", Name: "ann"}, "_system", []string{"write"}); err != nil {
-		t.Fatal(err)
-	}
-	w.bad(403, 11, "GET", base+"/audit", "", "Authorization", "apikey "+ann)
-	w.bad(404, 1203, "POST", base+"/changes/ticket?collection=_audit", "", "Authorization", "apikey "+ann)
-	w.good(201, "POST", base+"/changes/ticket?collection=_audit", "")
-	if a := w.call("GET", "/_fabric/shop/_api/audit", ""); a.status < 400 {
-		t.Errorf("outside _system: %s", a.body)
-	}
+	testnet.Run(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.open("demo", "shop")
+		w.good(201, "POST", "/_api/user", `{"user":"ann","passwd":"secret of ann"}`)
+		key, _ := field(t, w.good(200, "GET", base+"/audit", ""), "result").Items()[0].Get("_key")
+		for _, request := range []string{"GET /document/_audit/" + key.Str(), "DELETE /document/_audit/" + key.Str(), "PATCH /document/_audit/" + key.Str(), "DELETE /collection/_audit",
+			"PUT /collection/_audit/truncate", "PUT /collection/_audit/properties", "POST /document/_audit", "GET /export/_audit"} {
+			method, path, _ := strings.Cut(request, " ")
+			w.bad(404, 1203, method, base+path, `{"name":"x"}`)
+		}
+		w.bad(404, 1203, "POST", base+"/cursor", `{"query":"FOR e IN _audit REMOVE e IN _audit"}`)
+		w.bad(409, 1207, "POST", base+"/collection", `{"name":"_audit","isSystem":true}`)
+		if got := w.auditEntries("operation=createUser"); len(got) != 1 {
+			t.Errorf("afterwards: %q", got)
+		}
+		ctx := context.Background()
+		ann, err := w.access.CreateKey(ctx, "demo", "ann", "ann", "")
+		if err != nil {
+			t.Fatal(err)
+		}
+		w.good(200, "GET", base+"/audit", "", "Authorization", "apikey "+ann)
+		if err := w.access.SetRoles(ctx, access.Holder{Tenant: "demo", Name: "ann"}, "_system", []string{"write"}); err != nil {
+			t.Fatal(err)
+		}
+		w.bad(403, 11, "GET", base+"/audit", "", "Authorization", "apikey "+ann)
+		w.bad(404, 1203, "POST", base+"/changes/ticket?collection=_audit", "", "Authorization", "apikey "+ann)
+		w.good(201, "POST", base+"/changes/ticket?collection=_audit", "")
+		if a := w.call("GET", "/_fabric/shop/_api/audit", ""); a.status < 400 {
+			t.Errorf("outside _system: %s", a.body)
+		}
+	})
 }
 
 // Operations that need administrator rights or more are always audited; reads are not.
@@ -129,34 +129,36 @@ func TestWhichOperationsAreAudited(t *testing.T) {
 
 // A change feed on the audit log delivers new entries.
 func TestAuditLogChangeFeed(t *testing.T) {
-	t.Parallel()
-	w := newWorld(t)
-	feed := getWithoutHeaders(t, "http://"+w.listen()+base+"/changes?since=now&collection=_audit&"+"ticket="+field(t, w.good(201, "POST", base+"/changes/ticket?collection=_audit", ""), "ticket").Str())
-	w.good(201, "POST", "/_api/user", `{"user":"ann","passwd":"secret of ann"}`)
-	lines := bufio.NewScanner(feed.Body)
-	for lines.Scan() {
-		if text, ok := strings.CutPrefix(lines.Text(), "data: "); ok {
-			message, err := value.Parse([]byte(text), value.DefaultLimits)
-			if err != nil {
-				t.Fatal(err)
+	testnet.Run(t, func(t *testing.T) {
+		w := newWorld(t)
+		feed := getWithoutHeaders(t, "http://"+w.listen()+base+"/changes?since=now&collection=_audit&"+"ticket="+field(t, w.good(201, "POST", base+"/changes/ticket?collection=_audit", ""), "ticket").Str())
+		w.good(201, "POST", "/_api/user", `{"user":"ann","passwd":"secret of ann"}`)
+		lines := bufio.NewScanner(feed.Body)
+		for lines.Scan() {
+			if text, ok := strings.CutPrefix(lines.Text(), "data: "); ok {
+				message, err := value.Parse([]byte(text), value.DefaultLimits)
+				if err != nil {
+					t.Fatal(err)
+				}
+				if name := field(t, field(t, message, "changes").Items()[0], "document.name"); name.Str() != "ann" {
+					t.Errorf("the feed sent %s", text)
+				}
+				return
 			}
-			if name := field(t, field(t, message, "changes").Items()[0], "document.name"); name.Str() != "ann" {
-				t.Errorf("the feed sent %s", text)
-			}
-			return
 		}
-	}
-	t.Errorf("the feed sent nothing: %v", lines.Err())
+		t.Errorf("the feed sent nothing: %v", lines.Err())
+	})
 }
 
 func TestPanicIsAuditedAsFailed(t *testing.T) {
-	t.Parallel()
-	w := newWorld(t)
-	w.server.routes.byID["createCollection"].handle = func(*request) error { panic("boom") }
-	defer func() {
-		if p, got := recover(), w.auditEntries("operation=createCollection"); p != "boom" || len(got) != 1 || !strings.Contains(got[0], "failed") {
-			t.Errorf("after the panic %v: %q", p, got)
-		}
-	}()
-	w.sendUnchecked("POST", base+"/collection", `{"name":"c"}`)
+	testnet.Run(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.server.routes.byID["createCollection"].handle = func(*request) error { panic("boom") }
+		defer func() {
+			if p, got := recover(), w.auditEntries("operation=createCollection"); p != "boom" || len(got) != 1 || !strings.Contains(got[0], "failed") {
+				t.Errorf("after the panic %v: %q", p, got)
+			}
+		}()
+		w.sendUnchecked("POST", base+"/collection", `{"name":"c"}`)
+	})
 }

@@ -4,13 +4,14 @@ import (
 	"bufio"
 	"net"
 	"net/http"
-	"sync"
+
+	"github.com/selvedge-db/selvedge/internal/waitlock"
 )
 
 // batchConn batches the writes of a WebSocket. A system call for each short message would cost more than all other work for it.
 type batchConn struct {
 	net.Conn
-	mu        sync.Mutex
+	mu        waitlock.Mutex
 	buffering bool
 	batch     []byte
 }

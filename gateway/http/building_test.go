@@ -10,6 +10,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 	members "github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/store/kv/memory"
 )
 
@@ -36,61 +37,62 @@ func (frozenTimer) Reset(time.Duration) {}
 // While an index is partly built, query functions scan the documents instead. A query that requires the index reports that it
 // is being built, not that it is missing.
 func TestIndexesBeingBuilt(t *testing.T) {
-	t.Parallel()
-	w := newWorld(t)
-	ctx, giveUp := context.WithCancel(t.Context())
-	machine := env.Real()
-	machine.Clock = &frozenClock{machine.Clock, giveUp}
-	f, err := fabric.Open(fabric.Config{Name: "slow", DB: memory.New(memory.Options{}), Env: machine, Options: fabric.Options{Number: 77}})
-	if err == nil {
-		err = f.Create(t.Context(), members.Change{Kind: members.Create, Origin: 1, Fabric: "demo/slow", Name: "fra"})
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	w.mu.Lock()
-	w.fabrics["demo/slow"] = f
-	w.mu.Unlock()
-	base := "/_fabric/slow/_api"
-	w.good(200, "POST", base+"/collection", `{"name":"c"}`)
-	var rows strings.Builder
-	for i := range 1024 {
-		fmt.Fprintf(&rows, "{\"n\":%d,\"at\":[1,2],\"text\":\"word\"}\n", i)
-	}
-	w.good(201, "POST", base+"/import?collection=c", rows.String())
-	for i, spec := range []fabric.IndexSpec{{Name: "a", Type: "persistent", Fields: []string{"n"}}, {Name: "p", Type: "geo", Fields: []string{"at"}}, {Name: "w", Type: "fulltext", Fields: []string{"text"}}} {
-		if i > 0 {
-			err = f.SchemaUpdate(t.Context(), fabric.CreateIndex("c", spec, new(fabric.Index)))
-		} else if _, _, err = f.CreateIndex(ctx, "c", spec); fabric.CodeOf(err) == fabric.Timeout {
-			err = nil
+	testnet.Run(t, func(t *testing.T) {
+		w := newWorld(t)
+		ctx, giveUp := context.WithCancel(t.Context())
+		machine := env.Real()
+		machine.Clock = &frozenClock{machine.Clock, giveUp}
+		f, err := fabric.Open(fabric.Config{Name: "slow", DB: memory.New(memory.Options{}), Env: machine, Options: fabric.Options{Number: 77}})
+		if err == nil {
+			err = f.Create(t.Context(), members.Change{Kind: members.Create, Origin: 1, Fabric: "demo/slow", Name: "fra"})
 		}
 		if err != nil {
 			t.Fatal(err)
 		}
-	}
-	for name, want := range map[string]string{"a": "25", "p": "0", "w": "0"} {
-		got := w.good(200, "GET", base+"/index/c/"+name, "")
-		if field(t, got, "isBuilding").String() != "true" || field(t, got, "progress").String() != want {
-			t.Errorf("%s after one round of four is %s", name, got)
+		w.mu.Lock()
+		w.fabrics["demo/slow"] = f
+		w.mu.Unlock()
+		base := "/_fabric/slow/_api"
+		w.good(200, "POST", base+"/collection", `{"name":"c"}`)
+		var rows strings.Builder
+		for i := range 1024 {
+			fmt.Fprintf(&rows, "{\"n\":%d,\"at\":[1,2],\"text\":\"word\"}\n", i)
 		}
-	}
-	query := func(text string) string { return `{"query":"` + text + `"}` }
-	w.bad(503, 30014, "POST", base+"/cursor", query("FOR x IN c OPTIONS {indexHint: 'a', forceIndexHint: true} FILTER x.n == 3 RETURN x"))
-	for text, want := range map[string]string{
-		"RETURN LENGTH(NEAR(c, 1, 2, 5))": "[5]", "RETURN SUM(NEAR(c, 1, 2, 5, 'm')[*].m)": "[0]", "RETURN LENGTH(FOR x IN NEAR(c, 1, 2) RETURN 1)": "[100]",
-		"RETURN LENGTH(WITHIN(c, 1, 2, 5))": "[1024]", "RETURN LENGTH(WITHIN(c, 2, 1, 5))": "[0]",
-		"RETURN LENGTH(WITHIN_RECTANGLE(c, 0, 1, 2, 3))": "[1024]", "RETURN LENGTH(WITHIN_RECTANGLE(c, 2, 0, 5, 5))": "[0]",
-		"RETURN LENGTH(FULLTEXT(c, 'text', 'word'))": "[1024]", "RETURN LENGTH(FULLTEXT(c, 'text', 'word', 7))": "[7]", "RETURN LENGTH(FULLTEXT(c, 'text', 'sword'))": "[0]",
-	} {
-		if got := field(t, w.good(201, "POST", base+"/cursor", query(text)), "result").String(); got != want {
-			t.Errorf("%s gives %s, want %s", text, got, want)
+		w.good(201, "POST", base+"/import?collection=c", rows.String())
+		for i, spec := range []fabric.IndexSpec{{Name: "a", Type: "persistent", Fields: []string{"n"}}, {Name: "p", Type: "geo", Fields: []string{"at"}}, {Name: "w", Type: "fulltext", Fields: []string{"text"}}} {
+			if i > 0 {
+				err = f.SchemaUpdate(t.Context(), fabric.CreateIndex("c", spec, new(fabric.Index)))
+			} else if _, _, err = f.CreateIndex(ctx, "c", spec); fabric.CodeOf(err) == fabric.Timeout {
+				err = nil
+			}
+			if err != nil {
+				t.Fatal(err)
+			}
 		}
-	}
-	hinted := w.good(201, "POST", base+"/cursor", query("FOR x IN c OPTIONS {indexHint: 'a'} FILTER x.n == 3 RETURN x.n"))
-	plain := w.good(200, "POST", base+"/query/explain", query("FOR x IN c FILTER x.n == 3 RETURN x.n"))
-	for _, got := range []string{fmt.Sprint(hinted), fmt.Sprint(plain)} {
-		if !strings.Contains(got, "index a of c is being built") {
-			t.Errorf("no warning in %s", got)
+		for name, want := range map[string]string{"a": "25", "p": "0", "w": "0"} {
+			got := w.good(200, "GET", base+"/index/c/"+name, "")
+			if field(t, got, "isBuilding").String() != "true" || field(t, got, "progress").String() != want {
+				t.Errorf("%s after one round of four is %s", name, got)
+			}
 		}
-	}
+		query := func(text string) string { return `{"query":"` + text + `"}` }
+		w.bad(503, 30014, "POST", base+"/cursor", query("FOR x IN c OPTIONS {indexHint: 'a', forceIndexHint: true} FILTER x.n == 3 RETURN x"))
+		for text, want := range map[string]string{
+			"RETURN LENGTH(NEAR(c, 1, 2, 5))": "[5]", "RETURN SUM(NEAR(c, 1, 2, 5, 'm')[*].m)": "[0]", "RETURN LENGTH(FOR x IN NEAR(c, 1, 2) RETURN 1)": "[100]",
+			"RETURN LENGTH(WITHIN(c, 1, 2, 5))": "[1024]", "RETURN LENGTH(WITHIN(c, 2, 1, 5))": "[0]",
+			"RETURN LENGTH(WITHIN_RECTANGLE(c, 0, 1, 2, 3))": "[1024]", "RETURN LENGTH(WITHIN_RECTANGLE(c, 2, 0, 5, 5))": "[0]",
+			"RETURN LENGTH(FULLTEXT(c, 'text', 'word'))": "[1024]", "RETURN LENGTH(FULLTEXT(c, 'text', 'word', 7))": "[7]", "RETURN LENGTH(FULLTEXT(c, 'text', 'sword'))": "[0]",
+		} {
+			if got := field(t, w.good(201, "POST", base+"/cursor", query(text)), "result").String(); got != want {
+				t.Errorf("%s gives %s, want %s", text, got, want)
+			}
+		}
+		hinted := w.good(201, "POST", base+"/cursor", query("FOR x IN c OPTIONS {indexHint: 'a'} FILTER x.n == 3 RETURN x.n"))
+		plain := w.good(200, "POST", base+"/query/explain", query("FOR x IN c FILTER x.n == 3 RETURN x.n"))
+		for _, got := range []string{fmt.Sprint(hinted), fmt.Sprint(plain)} {
+			if !strings.Contains(got, "index a of c is being built") {
+				t.Errorf("no warning in %s", got)
+			}
+		}
+	})
 }

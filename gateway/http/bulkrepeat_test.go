@@ -4,12 +4,13 @@ import (
 	"sync"
 	"testing"
 	"testing/synctest"
+
+	"github.com/selvedge-db/selvedge/internal/testnet"
 )
 
 // A client repeats a request whose commit is still waiting for the disk.
 func TestBulkRetryReplaysCommitInFlight(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	testnet.Run(t, func(t *testing.T) {
 		w := newWorld(t)
 		w.good(200, "POST", base+"/collection", `{"name":"c"}`)
 		resume := w.disks["demo/_system"].block()
@@ -30,8 +31,7 @@ func TestBulkRetryReplaysCommitInFlight(t *testing.T) {
 // The writes of a caller with a row filter run in an interactive transaction. Here the retry begins its transaction before the
 // first commit is visible.
 func TestRetryWithRowFilterReplaysCommitInFlight(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	testnet.Run(t, func(t *testing.T) {
 		w := newWorld(t)
 		w.good(200, "POST", base+"/collection", `{"name":"c"}`)
 		w.good(200, "PUT", base+"/role/clerk", `{"collections":{"c":["read","write"]},"rows":{"c":"d.open == true"}}`)

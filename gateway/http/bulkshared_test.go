@@ -11,6 +11,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -66,34 +67,35 @@ func TestBulkCallsAgreeWithSingleWrites(t *testing.T) {
 		{"reference", `"events":true,"invariants":{"reference":{"parent":"c"}}`, "refer to it", false},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			t.Parallel()
-			var limits api.Limits
-			if !test.repeatKeys {
-				limits.Parallel = 1 // a background commit can send items from a shared commit to single ones, which would then race
-			}
-			bulk, single := limitedWorld(t, limits), newWorld(t)
-			for _, w := range []*world{bulk, single} {
-				w.good(200, "POST", base+"/collection", `{"name":"c",`+test.spec+`}`)
-				if test.name == "local" {
-					w.good(201, "POST", base+"/index/persistent?collection=c", `{"fields":["u"],"unique":true}`)
+			testnet.Run(t, func(t *testing.T) {
+				var limits api.Limits
+				if !test.repeatKeys {
+					limits.Parallel = 1 // a background commit can send items from a shared commit to single ones, which would then race
 				}
-			}
-			random, refusals := rand.New(rand.NewPCG(1, 2)), 0
-			for call := range 40 {
-				verb := [][2]string{{"POST", ""}, {"POST", "&overwriteMode=update"}, {"POST", "&overwriteMode=ignore"}, {"PATCH", ""}, {"PUT", ""}, {"DELETE", ""}}[random.IntN(6)]
-				path, items := base+"/document/c?returnOld=true&returnNew=true"+verb[1], randomItems(random, test.repeatKeys)
-				got := itemTexts(t, bulk.call(verb[0], path, "["+strings.Join(items, ",")+"]", "Idempotency-Key", fmt.Sprint(call)))
-				for i, item := range items {
-					want := itemTexts(t, single.call(verb[0], path, "["+item+"]"))[0]
-					if got[i] != want {
-						t.Fatalf("call %d, %v %v, item %d:\n%s\nwant\n%s", call, verb, items, i, got[i], want)
+				bulk, single := limitedWorld(t, limits), newWorld(t)
+				for _, w := range []*world{bulk, single} {
+					w.good(200, "POST", base+"/collection", `{"name":"c",`+test.spec+`}`)
+					if test.name == "local" {
+						w.good(201, "POST", base+"/index/persistent?collection=c", `{"fields":["u"],"unique":true}`)
 					}
-					refusals += strings.Count(want, test.refusal)
 				}
-			}
-			if got, want := bulk.contents(test.spec), single.contents(test.spec); got != want || refusals == 0 {
-				t.Errorf("after %d refusals with %q:\n%s\nwant\n%s", refusals, test.refusal, got, want)
-			}
+				random, refusals := rand.New(rand.NewPCG(1, 2)), 0
+				for call := range 40 {
+					verb := [][2]string{{"POST", ""}, {"POST", "&overwriteMode=update"}, {"POST", "&overwriteMode=ignore"}, {"PATCH", ""}, {"PUT", ""}, {"DELETE", ""}}[random.IntN(6)]
+					path, items := base+"/document/c?returnOld=true&returnNew=true"+verb[1], randomItems(random, test.repeatKeys)
+					got := itemTexts(t, bulk.call(verb[0], path, "["+strings.Join(items, ",")+"]", "Idempotency-Key", fmt.Sprint(call)))
+					for i, item := range items {
+						want := itemTexts(t, single.call(verb[0], path, "["+item+"]"))[0]
+						if got[i] != want {
+							t.Fatalf("call %d, %v %v, item %d:\n%s\nwant\n%s", call, verb, items, i, got[i], want)
+						}
+						refusals += strings.Count(want, test.refusal)
+					}
+				}
+				if got, want := bulk.contents(test.spec), single.contents(test.spec); got != want || refusals == 0 {
+					t.Errorf("after %d refusals with %q:\n%s\nwant\n%s", refusals, test.refusal, got, want)
+				}
+			})
 		})
 	}
 }
@@ -115,83 +117,87 @@ func (w *world) contents(spec string) string {
 }
 
 func TestBulkItemsShareCommits(t *testing.T) {
-	t.Parallel()
-	const n = fabric.ChunkItems + 10
-	w := newWorld(t)
-	w.good(200, "POST", base+"/collection", `{"name":"parents"}`)
-	w.good(202, "POST", base+"/document/parents", `{"_key":"p"}`)
-	w.good(200, "POST", base+"/collection", `{"name":"plain"}`)
-	w.good(200, "POST", base+"/collection", `{"name":"promised","strong":true,"events":true,"crdt":{"n":{"type":"counter","min":0}},`+
-		`"invariants":{"unique":[["value"]],"check":["value >= 0"],"reference":{"parent":"parents"}}}`)
-	w.good(200, "POST", base+"/kv/pairs", "")
-	items := make([]string, n)
-	for i := range items {
-		items[i] = fmt.Sprintf(`{"_key":"k%d","value":%d,"n":1,"parent":"p"}`, i, i)
-	}
-	items[5] = `{"_key":"a b","value":5}`
-	body := "[" + strings.Join(items, ",") + "]"
-	for _, call := range [][3]string{{"POST", "/document/plain", "plain"}, {"POST", "/document/promised", "promised"}, {"PUT", "/kv/pairs/value", "pairs"}} {
-		first := w.call(call[0], base+call[1], body, "Idempotency-Key", call[1])
-		if again := w.call(call[0], base+call[1], body, "Idempotency-Key", call[1]); again.body != first.body {
-			t.Errorf("%s: the repeat has another answer", call[1])
+	testnet.Run(t, func(t *testing.T) {
+		const n = fabric.ChunkItems + 10
+		w := newWorld(t)
+		w.good(200, "POST", base+"/collection", `{"name":"parents"}`)
+		w.good(202, "POST", base+"/document/parents", `{"_key":"p"}`)
+		w.good(200, "POST", base+"/collection", `{"name":"plain"}`)
+		w.good(200, "POST", base+"/collection", `{"name":"promised","strong":true,"events":true,"crdt":{"n":{"type":"counter","min":0}},`+
+			`"invariants":{"unique":[["value"]],"check":["value >= 0"],"reference":{"parent":"parents"}}}`)
+		w.good(200, "POST", base+"/kv/pairs", "")
+		items := make([]string, n)
+		for i := range items {
+			items[i] = fmt.Sprintf(`{"_key":"k%d","value":%d,"n":1,"parent":"p"}`, i, i)
 		}
-		w.expectCount(call[2], fmt.Sprint(n-1))
-		commits := map[string]bool{}
-		for _, rev := range regexp.MustCompile(`"_rev":"([^"]*)"`).FindAllStringSubmatch(first.body, -1) {
-			stamp, _, _ := fabric.ParseRev(rev[1])
-			commits[stamp.String()] = true
+		items[5] = `{"_key":"a b","value":5}`
+		body := "[" + strings.Join(items, ",") + "]"
+		for _, call := range [][3]string{{"POST", "/document/plain", "plain"}, {"POST", "/document/promised", "promised"}, {"PUT", "/kv/pairs/value", "pairs"}} {
+			first := w.call(call[0], base+call[1], body, "Idempotency-Key", call[1])
+			if again := w.call(call[0], base+call[1], body, "Idempotency-Key", call[1]); again.body != first.body {
+				t.Errorf("%s: the repeat has another answer", call[1])
+			}
+			w.expectCount(call[2], fmt.Sprint(n-1))
+			commits := map[string]bool{}
+			for _, rev := range regexp.MustCompile(`"_rev":"([^"]*)"`).FindAllStringSubmatch(first.body, -1) {
+				stamp, _, _ := fabric.ParseRev(rev[1])
+				commits[stamp.String()] = true
+			}
+			if len(commits) != 2 {
+				t.Errorf("%s: %d commits, want 2", call[1], len(commits))
+			}
 		}
-		if len(commits) != 2 {
-			t.Errorf("%s: %d commits, want 2", call[1], len(commits))
-		}
-	}
+	})
 }
 
 func TestBulkItemsReferToEarlierOnes(t *testing.T) {
-	t.Parallel()
-	w := newWorld(t)
-	w.good(200, "POST", base+"/collection", `{"name":"c","invariants":{"reference":{"parent":"c"}}}`)
-	restricted := w.caller("rows", `{"fabric":["read","write"],"rows":{"c":"d._key != 'hidden'"}}`)
-	for chain, header := range [][]string{nil, restricted} {
-		items := []string{fmt.Sprintf(`{"_key":"k%d"}`, chain*40)}
-		for i := chain*40 + 1; len(items) < 40; i++ {
-			items = append(items, fmt.Sprintf(`{"_key":"k%d","parent":"k%d"}`, i, i-1))
+	testnet.Run(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.good(200, "POST", base+"/collection", `{"name":"c","invariants":{"reference":{"parent":"c"}}}`)
+		restricted := w.caller("rows", `{"fabric":["read","write"],"rows":{"c":"d._key != 'hidden'"}}`)
+		for chain, header := range [][]string{nil, restricted} {
+			items := []string{fmt.Sprintf(`{"_key":"k%d"}`, chain*40)}
+			for i := chain*40 + 1; len(items) < 40; i++ {
+				items = append(items, fmt.Sprintf(`{"_key":"k%d","parent":"k%d"}`, i, i-1))
+			}
+			w.call("POST", base+"/document/c", "["+strings.Join(items, ",")+"]", header...)
+			w.expectCount("c", fmt.Sprint((chain+1)*40))
 		}
-		w.call("POST", base+"/document/c", "["+strings.Join(items, ",")+"]", header...)
-		w.expectCount("c", fmt.Sprint((chain+1)*40))
-	}
-	for chain, header := range [][]string{nil, restricted} { // removals need the opposite order
-		var keys []string
-		for i := chain*40 + 39; len(keys) < 40; i-- {
-			keys = append(keys, fmt.Sprintf(`"k%d"`, i))
+		for chain, header := range [][]string{nil, restricted} { // removals need the opposite order
+			var keys []string
+			for i := chain*40 + 39; len(keys) < 40; i-- {
+				keys = append(keys, fmt.Sprintf(`"k%d"`, i))
+			}
+			w.call("DELETE", base+"/document/c", "["+strings.Join(keys, ",")+"]", header...)
+			w.expectCount("c", fmt.Sprint(40-chain*40))
 		}
-		w.call("DELETE", base+"/document/c", "["+strings.Join(keys, ",")+"]", header...)
-		w.expectCount("c", fmt.Sprint(40-chain*40))
-	}
+	})
 }
 
 // The lookup of an earlier attempt must not make a write wait for the commits of others.
 func TestLoneBulkItemDoesNotWaitForOtherCommits(t *testing.T) {
-	t.Parallel()
-	w := newWorld(t)
-	w.good(200, "POST", base+"/collection", `{"name":"c","allowAsync":true}`)
-	var write sync.WaitGroup
-	defer write.Wait()
-	defer w.stalledInsert(&write, "c", "a")()
-	if a := w.call("POST", base+"/document/c?waitForSync=false", `[{"_key":"b"}]`, "Idempotency-Key", "k"); strings.Contains(a.body, "error") {
-		t.Errorf("%d %s", a.status, a.body)
-	}
+	testnet.Run(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.good(200, "POST", base+"/collection", `{"name":"c","allowAsync":true}`)
+		var write sync.WaitGroup
+		defer write.Wait()
+		defer w.stalledInsert(&write, "c", "a")()
+		if a := w.call("POST", base+"/document/c?waitForSync=false", `[{"_key":"b"}]`, "Idempotency-Key", "k"); strings.Contains(a.body, "error") {
+			t.Errorf("%d %s", a.status, a.body)
+		}
+	})
 }
 
 // A retry with a single item replays its result from the commit that the items of the first attempt shared (a chunk).
 func TestLoneBulkItemIsAnsweredFromItsChunk(t *testing.T) {
-	t.Parallel()
-	w := newWorld(t)
-	w.good(200, "POST", base+"/collection", `{"name":"c"}`)
-	first := w.call("POST", base+"/document/c", `[{"n":1},{"n":2}]`, "Idempotency-Key", "k")
-	again := w.call("POST", base+"/document/c", `[{"n":1}]`, "Idempotency-Key", "k")
-	if !strings.HasPrefix(first.body, strings.TrimSuffix(again.body, "]")) {
-		t.Errorf("%s, then %s", first.body, again.body)
-	}
-	w.expectCount("c", "2")
+	testnet.Run(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.good(200, "POST", base+"/collection", `{"name":"c"}`)
+		first := w.call("POST", base+"/document/c", `[{"n":1},{"n":2}]`, "Idempotency-Key", "k")
+		again := w.call("POST", base+"/document/c", `[{"n":1}]`, "Idempotency-Key", "k")
+		if !strings.HasPrefix(first.body, strings.TrimSuffix(again.body, "]")) {
+			t.Errorf("%s, then %s", first.body, again.body)
+		}
+		w.expectCount("c", "2")
+	})
 }

@@ -11,7 +11,7 @@ import (
 // A digest (state checksum) reads the whole fabric, so it gets the timeout of a query instead of the default deadline. A
 // deadline set by the caller still applies.
 func TestDigestUsesQueryTimeout(t *testing.T) {
-	t.Parallel()
+	t.Parallel() // in real time, because its deadline must pass while the digest is computed
 	w := limitedWorld(t, api.Limits{BodyBytes: 8 << 20, Deadline: time.Nanosecond})
 	base := "/_fabric/_system/_api"
 	w.good(200, "POST", base+"/collection", `{"name":"c"}`, "Selvedge-Deadline", "1m")

@@ -5,6 +5,8 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+
+	"github.com/selvedge-db/selvedge/internal/testnet"
 )
 
 // firstEventRecorder ends a stream of server-sent events once it has data.
@@ -34,22 +36,23 @@ func (w *world) sendAsRoot(method, path, body string, header ...string) answer {
 }
 
 func TestEmptyNameReachesNoOtherRoute(t *testing.T) {
-	t.Parallel()
-	w := newWorld(t)
-	w.good(200, "POST", base+"/kv/values", "")
-	w.good(201, "POST", base+"/user", `{"user":"u","passwd":"secret"}`)
-	w.good(202, "POST", base+"/graph", `{"name":"g","edgeDefinitions":[{"collection":"e","from":["v"],"to":["v"]}],"orphanCollections":["o"]}`)
-	for _, request := range []string{"DELETE /kv//values", "DELETE /kv//values/", "DELETE /graph/g/edge/e/", "DELETE /graph/g/vertex//o", "DELETE /graph/g/vertex/o//",
-		"POST /streams/clearbacklog/", "POST /streams//clearbacklog/s", "POST /streams//publish", "PUT /user/u/database/_system/", "PUT /user/u/database/_system/collection/",
-		"GET /collection//count"} {
-		method, path, _ := strings.Cut(request, " ")
-		if got := w.sendAsRoot(method, base+path, `{"grant":"rw"}`); got.status != 400 || !strings.Contains(got.body, "is empty") {
-			t.Errorf("%s: %d %s", request, got.status, got.body)
+	testnet.Run(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.good(200, "POST", base+"/kv/values", "")
+		w.good(201, "POST", base+"/user", `{"user":"u","passwd":"secret"}`)
+		w.good(202, "POST", base+"/graph", `{"name":"g","edgeDefinitions":[{"collection":"e","from":["v"],"to":["v"]}],"orphanCollections":["o"]}`)
+		for _, request := range []string{"DELETE /kv//values", "DELETE /kv//values/", "DELETE /graph/g/edge/e/", "DELETE /graph/g/vertex//o", "DELETE /graph/g/vertex/o//",
+			"POST /streams/clearbacklog/", "POST /streams//clearbacklog/s", "POST /streams//publish", "PUT /user/u/database/_system/", "PUT /user/u/database/_system/collection/",
+			"GET /collection//count"} {
+			method, path, _ := strings.Cut(request, " ")
+			if got := w.sendAsRoot(method, base+path, `{"grant":"rw"}`); got.status != 400 || !strings.Contains(got.body, "is empty") {
+				t.Errorf("%s: %d %s", request, got.status, got.body)
+			}
 		}
-	}
-	w.good(200, "GET", base+"//collection/", "")
-	w.good(201, "POST", base+"/cursor/", `{"query":"RETURN 1"}`)
-	w.good(202, "POST", base+"/document//v", `{"_key":"a"}`)
-	w.good(202, "DELETE", base+"/document/v/", `["a"]`)
-	w.good(200, "DELETE", base+"/kv/values/", "")
+		w.good(200, "GET", base+"//collection/", "")
+		w.good(201, "POST", base+"/cursor/", `{"query":"RETURN 1"}`)
+		w.good(202, "POST", base+"/document//v", `{"_key":"a"}`)
+		w.good(202, "DELETE", base+"/document/v/", `["a"]`)
+		w.good(200, "DELETE", base+"/kv/values/", "")
+	})
 }

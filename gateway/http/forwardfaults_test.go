@@ -19,114 +19,122 @@ import (
 	"github.com/selvedge-db/selvedge/dispatch/command"
 	"github.com/selvedge-db/selvedge/gateway/http/peer"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/region"
 )
 
 func TestMemberRefusesAReadLabelledAsACount(t *testing.T) {
-	t.Parallel()
-	w := newRowsWorld(t)
-	w.good(202, "POST", base+"/document/c", `{"_key":"a","r":"eu"}`)
-	encoded := func(operation string) []byte {
-		c := command.NewEncoder(nil)
-		start := len(c.Message())
-		c.Strings(&operation)
-		return c.Message()[start:]
-	}
-	serve := w.handlers["command"]
-	w.handlers["command"] = func(ctx context.Context, in regional.Inbound) ([]byte, error) {
-		w.policies.Store("eu", region.Aggregates)
-		in.Body = bytes.Replace(in.Body, encoded("getDocument"), encoded("countDocuments"), 1)
-		return serve(ctx, in)
-	}
-	w.expectReply("command is malformed", "GET /document/c/eu:a")
+	testnet.Run(t, func(t *testing.T) {
+		w := newRowsWorld(t)
+		w.good(202, "POST", base+"/document/c", `{"_key":"a","r":"eu"}`)
+		encoded := func(operation string) []byte {
+			c := command.NewEncoder(nil)
+			start := len(c.Message())
+			c.Strings(&operation)
+			return c.Message()[start:]
+		}
+		serve := w.handlers["command"]
+		w.handlers["command"] = func(ctx context.Context, in regional.Inbound) ([]byte, error) {
+			w.policies.Store("eu", region.Aggregates)
+			in.Body = bytes.Replace(in.Body, encoded("getDocument"), encoded("countDocuments"), 1)
+			return serve(ctx, in)
+		}
+		w.expectReply("command is malformed", "GET /document/c/eu:a")
+	})
 }
 
 func TestFailedForwardingIsAudited(t *testing.T) {
-	t.Parallel()
-	w := newRowsWorld(t)
-	for method := range w.handlers {
-		w.handlers[method] = func(context.Context, regional.Inbound) ([]byte, error) {
-			return nil, api.Fail(api.RegionUnreachable, "no member answers")
+	testnet.Run(t, func(t *testing.T) {
+		w := newRowsWorld(t)
+		for method := range w.handlers {
+			w.handlers[method] = func(context.Context, regional.Inbound) ([]byte, error) {
+				return nil, api.Fail(api.RegionUnreachable, "no member answers")
+			}
 		}
-	}
-	w.expectReply("no member answers", "PUT /collection/c/truncate", region.Header, "eu")
-	if got := w.auditEntries("operation=truncateCollection"); len(got) != 1 {
-		t.Errorf("want one entry: %q", got)
-	}
+		w.expectReply("no member answers", "PUT /collection/c/truncate", region.Header, "eu")
+		if got := w.auditEntries("operation=truncateCollection"); len(got) != 1 {
+			t.Errorf("want one entry: %q", got)
+		}
+	})
 }
 
 func TestAuditOfFailedForwardingHasTheNameFromTheBody(t *testing.T) {
-	t.Parallel()
-	w := newRegionWorld(t)
-	copying := locationroute.New(locationroute.Config{Clock: &fastClock{Clock: env.RealClock()}, Holders: func() []mesh.Peer { return nil }})
-	w.config.Forwarders = func(_, _ string) *locationroute.Forwarder { return copying }
-	w.server = w.startServer("tok")
-	w.expectReply("no other location", `POST /collection {"name":"orders"}`)
-	if got := w.auditEntries("operation=createCollection"); len(got) != 1 || !strings.HasSuffix(got[0], " orders") {
-		t.Errorf("want one entry with the name: %q", got)
-	}
+	testnet.Run(t, func(t *testing.T) {
+		w := newRegionWorld(t)
+		copying := locationroute.New(locationroute.Config{Clock: &fastClock{Clock: env.RealClock()}, Holders: func() []mesh.Peer { return nil }})
+		w.config.Forwarders = func(_, _ string) *locationroute.Forwarder { return copying }
+		w.server = w.startServer("tok")
+		w.expectReply("no other location", `POST /collection {"name":"orders"}`)
+		if got := w.auditEntries("operation=createCollection"); len(got) != 1 || !strings.HasSuffix(got[0], " orders") {
+			t.Errorf("want one entry with the name: %q", got)
+		}
+	})
 }
 
 func TestFollowerLeavesAFabricThatItLacksToTheOwner(t *testing.T) {
-	t.Parallel()
-	w := newMachinesWorld(t)
-	s := w.server.backend.Dispatcher.NewSession("")
-	defer s.Close()
-	s.Authorization, s.Fabric, s.Region = "apikey "+rootKey, "unopened", "eu"
-	_, err := dispatch.Run(api.ViaOwner(t.Context()), s, command.Get{Collection: "c", Key: "eu:a"})
-	if err == nil || api.AsError(err).Code != api.FabricNotFound || w.lastHop.Load() != w.machines[machineroute.Owner] {
-		t.Errorf("want the answer of the owner: %v", err)
-	}
+	testnet.Run(t, func(t *testing.T) {
+		w := newMachinesWorld(t)
+		s := w.server.backend.Dispatcher.NewSession("")
+		defer s.Close()
+		s.Authorization, s.Fabric, s.Region = "apikey "+rootKey, "unopened", "eu"
+		_, err := dispatch.Run(api.ViaOwner(t.Context()), s, command.Get{Collection: "c", Key: "eu:a"})
+		if err == nil || api.AsError(err).Code != api.FabricNotFound || w.lastHop.Load() != w.machines[machineroute.Owner] {
+			t.Errorf("want the answer of the owner: %v", err)
+		}
+	})
 }
 
 func TestPartsRunWhileTheirBackendDrains(t *testing.T) {
-	t.Parallel()
-	w := newRowsWorld(t)
-	expired, cancel := context.WithCancel(t.Context())
-	cancel()
-	serve := w.handlers["command"]
-	w.handlers["command"] = func(ctx context.Context, in regional.Inbound) ([]byte, error) {
-		w.outsider.backend.Drain(expired) // between the truncation and the inserts
-		return serve(ctx, in)
-	}
-	w.expectReply(`"created":2`, `POST /import?collection=c&type=list&overwrite=true [{"r":"eu"},{"r":"us"}]`)
+	testnet.Run(t, func(t *testing.T) {
+		w := newRowsWorld(t)
+		expired, cancel := context.WithCancel(t.Context())
+		cancel()
+		serve := w.handlers["command"]
+		w.handlers["command"] = func(ctx context.Context, in regional.Inbound) ([]byte, error) {
+			w.outsider.backend.Drain(expired) // between the truncation and the inserts
+			return serve(ctx, in)
+		}
+		w.expectReply(`"created":2`, `POST /import?collection=c&type=list&overwrite=true [{"r":"eu"},{"r":"us"}]`)
+	})
 }
 
 func TestOpaqueRequestToAFrozenOwnerMeetsItsDeadline(t *testing.T) {
-	t.Parallel()
-	w := newMachinesWorld(t)
-	frozen, thaw := context.WithTimeout(t.Context(), 30*time.Second)
-	defer thaw()
-	w.machines[machineroute.Owner].proxy = peer.NewProxy(func(context.Context) (net.Conn, error) {
-		near, far := net.Pipe()
-		context.AfterFunc(frozen, func() { _ = far.Close() })
-		return near, nil
+	testnet.Run(t, func(t *testing.T) {
+		w := newMachinesWorld(t)
+		frozen, thaw := context.WithTimeout(t.Context(), 30*time.Second)
+		defer thaw()
+		w.machines[machineroute.Owner].proxy = peer.NewProxy(func(context.Context) (net.Conn, error) {
+			near, far := net.Pipe()
+			context.AfterFunc(frozen, func() { _ = far.Close() })
+			return near, nil
+		})
+		for _, request := range []string{`POST /collection {"name":"c"}`, `POST /import?collection=c&type=list [{}]`, `POST /batch -`, `GET /changes `} {
+			words := strings.SplitN(request, " ", 3)
+			got := w.sendUnchecked(words[0], base+words[1], words[2], deadlineHeader, "100ms")
+			if frozen.Err() != nil {
+				t.Fatalf("%s has waited for the end of the connection", request)
+			}
+			if unsent := strings.Contains(got.Body.String(), "Nothing was written"); !unsent && !strings.Contains(got.Body.String(), `"inDoubt":true`) {
+				t.Errorf("%s: %d %s", request, got.Code, got.Body)
+			}
+		}
 	})
-	for _, request := range []string{`POST /collection {"name":"c"}`, `POST /import?collection=c&type=list [{}]`, `POST /batch -`, `GET /changes `} {
-		words := strings.SplitN(request, " ", 3)
-		got := w.sendUnchecked(words[0], base+words[1], words[2], deadlineHeader, "100ms")
-		if frozen.Err() != nil {
-			t.Fatalf("%s has waited for the end of the connection", request)
-		}
-		if unsent := strings.Contains(got.Body.String(), "Nothing was written"); !unsent && !strings.Contains(got.Body.String(), `"inDoubt":true`) {
-			t.Errorf("%s: %d %s", request, got.Code, got.Body)
-		}
-	}
 }
 
 func TestUntrustedCertificateIsNotVouchedFor(t *testing.T) {
-	t.Parallel()
-	w := newPublishWorld(t)
-	chain := []*x509.Certificate{w.certify("lamp")}
-	device := credential.Certificate(w.authorities, chain, time.UnixMilli(w.server.service.Now()))
-	if device.Proof().Holder.Scope == "" {
-		t.Fatal("a trusted certificate has no proof")
-	}
-	if err := w.authorities[0].Load(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: w.certify("lamp").Raw})); err != nil {
-		t.Fatal(err)
-	}
-	if proof := device.Proof(); *proof != (credential.Proof{}) {
-		t.Errorf("the receiver would accept %+v", proof)
-	}
+	testnet.Run(t, func(t *testing.T) {
+		w := newPublishWorld(t)
+		chain := []*x509.Certificate{w.certify("lamp")}
+		device := credential.Certificate(w.authorities, chain, time.UnixMilli(w.server.service.Now()))
+		if device.Proof().Holder.Scope == "" {
+			t.Fatal("a trusted certificate has no proof")
+		}
+		if err := w.authorities[0].Load(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: w.certify("lamp").Raw})); err != nil {
+			t.Fatal(err)
+		}
+		if proof := device.Proof(); *proof != (credential.Proof{}) {
+			t.Errorf("the receiver would accept %+v", proof)
+		}
+	})
 }

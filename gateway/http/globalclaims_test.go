@@ -1,12 +1,14 @@
 package http
 
 import (
+	"fmt"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -52,8 +54,7 @@ func (w *world) startNewTerm(t *testing.T) {
 // A claim is the commit that begins a partition's term. Consumers that start while the first claim waits for the disk must
 // share it, because a second claim would fence off the first consumer.
 func TestFirstConsumersShareOneClaim(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	testnet.Run(t, func(t *testing.T) {
 		w := newCrewWorld(t, `"type":"shared"`)
 		w.good(202, "POST", base+"/streams/orders/messages", `[{"value":1},{"value":2}]`)
 		commits := func() uint64 {
@@ -84,29 +85,31 @@ func TestNewTermFencesLeaseAndRedelivers(t *testing.T) {
 		window int
 		waited bool
 	}{{1, true}, {1, false}, {100, true}, {100, false}} {
-		synctest.Test(t, func(t *testing.T) {
-			w := limitedWorld(t, api.Limits{Streams: api.StreamLimits{Window: c.window}})
-			w.good(202, "POST", base+"/streams/orders", "")
-			w.good(200, "PUT", crewPath, `{"scope":"global","type":"shared"}`)
-			w.good(202, "POST", base+"/streams/orders/messages", `[{"value":1}]`)
-			staleAck := atomicAck(t, w.good(200, "POST", crewPath+"/pull?limit=1", ""))
-			began := time.Now()
-			var next value.Value
-			if c.waited {
-				pending := w.startCrewPull()
-				w.startNewTerm(t)
-				w.bad(409, 30063, "POST", base+"/batch/atomic", staleAck)
-				next = <-pending
-			} else {
-				synctest.Wait()
-				w.startNewTerm(t)
-				next = w.good(200, "POST", crewPath+"/pull?limit=1", "")
-				w.bad(409, 30063, "POST", base+"/batch/atomic", staleAck)
-			}
-			if took := time.Since(began); took >= 100*time.Millisecond { // virtual time
-				t.Errorf("%+v: the message came after %v", c, took)
-			}
-			w.good(202, "POST", base+"/batch/atomic", atomicAck(t, next))
+		t.Run(fmt.Sprintf("%+v", c), func(t *testing.T) {
+			testnet.Run(t, func(t *testing.T) {
+				w := limitedWorld(t, api.Limits{Streams: api.StreamLimits{Window: c.window}})
+				w.good(202, "POST", base+"/streams/orders", "")
+				w.good(200, "PUT", crewPath, `{"scope":"global","type":"shared"}`)
+				w.good(202, "POST", base+"/streams/orders/messages", `[{"value":1}]`)
+				staleAck := atomicAck(t, w.good(200, "POST", crewPath+"/pull?limit=1", ""))
+				began := time.Now()
+				var next value.Value
+				if c.waited {
+					pending := w.startCrewPull()
+					w.startNewTerm(t)
+					w.bad(409, 30063, "POST", base+"/batch/atomic", staleAck)
+					next = <-pending
+				} else {
+					synctest.Wait()
+					w.startNewTerm(t)
+					next = w.good(200, "POST", crewPath+"/pull?limit=1", "")
+					w.bad(409, 30063, "POST", base+"/batch/atomic", staleAck)
+				}
+				if took := time.Since(began); took >= 100*time.Millisecond { // virtual time
+					t.Errorf("%+v: the message came after %v", c, took)
+				}
+				w.good(202, "POST", base+"/batch/atomic", atomicAck(t, next))
+			})
 		})
 	}
 }

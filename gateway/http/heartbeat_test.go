@@ -6,16 +6,16 @@ import (
 	"net/http"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/coder/websocket"
+
+	"github.com/selvedge-db/selvedge/internal/testnet"
 )
 
 // Browser scripts cannot see WebSocket pings, so they can request heartbeat messages instead.
 func TestWebSocketsSendHeartbeats(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	testnet.Run(t, func(t *testing.T) {
 		w := newWorld(t)
 		w.good(200, "POST", base+"/collection", `{"name":"c"}`)
 		w.good(202, "POST", base+"/streams/s", "")

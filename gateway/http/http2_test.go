@@ -12,10 +12,11 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/coder/websocket"
+
+	"github.com/selvedge-db/selvedge/internal/testnet"
 )
 
 // serveTLS starts the server with TLS, and returns a client that counts its connections.
@@ -27,7 +28,7 @@ func (w *world) serveTLS(t *testing.T) (address string, client *http.Client, dia
 	transport := &http.Transport{ForceAttemptHTTP2: true, TLSClientConfig: &tls.Config{RootCAs: roots, ServerName: "localhost"},
 		DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {
 			dialed.Add(1)
-			return new(net.Dialer).DialContext(ctx, network, address)
+			return testnet.Dial(ctx, network, address)
 		}}
 	address = w.listen()
 	t.Cleanup(transport.CloseIdleConnections)
@@ -52,48 +53,48 @@ func getAsRoot(t *testing.T, client *http.Client, address string) *http.Response
 
 // Over TLS, many feeds and ordinary requests share one HTTP/2 connection. WebSockets use separate connections.
 func TestManyFeedsOverOneConnection(t *testing.T) {
-	t.Parallel()
-	w := newWorld(t)
-	w.good(200, "POST", base+"/collection", `{"name":"c"}`)
-	address, client, dialed := w.serveTLS(t)
-	if res := getAsRoot(t, client, "https://"+address+base+"/version"); res.ProtoMajor != 2 {
-		t.Fatalf("over TLS the server speaks %s", res.Proto)
-	}
-	const many = 50
-	var feeds [many]*bufio.Scanner
-	for i := range feeds {
-		feeds[i] = bufio.NewScanner(getAsRoot(t, client, "https://"+address+base+"/changes?collection=c").Body)
-	}
-	for i := range 3 {
-		key := "k" + strconv.Itoa(i)
-		w.good(202, "POST", base+"/document/c", `{"_key":"`+key+`"}`)
-		if res := getAsRoot(t, client, "https://"+address+base+"/document/c/"+key); res.StatusCode != 200 {
-			t.Errorf("a request beside the feeds: %d", res.StatusCode)
+	testnet.Run(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.good(200, "POST", base+"/collection", `{"name":"c"}`)
+		address, client, dialed := w.serveTLS(t)
+		if res := getAsRoot(t, client, "https://"+address+base+"/version"); res.ProtoMajor != 2 {
+			t.Fatalf("over TLS the server speaks %s", res.Proto)
 		}
-		for _, feed := range feeds {
-			if _, data := event(t, feed); !strings.Contains(data, `"key":"`+key+`"`) {
-				t.Errorf("want %s, got %s", key, data)
+		const many = 50
+		var feeds [many]*bufio.Scanner
+		for i := range feeds {
+			feeds[i] = bufio.NewScanner(getAsRoot(t, client, "https://"+address+base+"/changes?collection=c").Body)
+		}
+		for i := range 3 {
+			key := "k" + strconv.Itoa(i)
+			w.good(202, "POST", base+"/document/c", `{"_key":"`+key+`"}`)
+			if res := getAsRoot(t, client, "https://"+address+base+"/document/c/"+key); res.StatusCode != 200 {
+				t.Errorf("a request beside the feeds: %d", res.StatusCode)
+			}
+			for _, feed := range feeds {
+				if _, data := event(t, feed); !strings.Contains(data, `"key":"`+key+`"`) {
+					t.Errorf("want %s, got %s", key, data)
+				}
 			}
 		}
-	}
-	if n := dialed.Load(); n != 1 {
-		t.Errorf("%d connections", n)
-	}
-	socket, _, err := websocket.Dial(t.Context(), "wss://"+address+"/_fabric/_system/_ws/changes?collection=c&since=start",
-		&websocket.DialOptions{HTTPClient: client, HTTPHeader: http.Header{"Authorization": {"apikey " + rootKey}}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = socket.CloseNow() }()
-	if _, text, err := socket.Read(t.Context()); err != nil || !strings.Contains(string(text), `"key":"k0"`) {
-		t.Errorf("over a WebSocket: %s, %v", text, err)
-	}
+		if n := dialed.Load(); n != 1 {
+			t.Errorf("%d connections", n)
+		}
+		socket, _, err := websocket.Dial(t.Context(), "wss://"+address+"/_fabric/_system/_ws/changes?collection=c&since=start",
+			&websocket.DialOptions{HTTPClient: client, HTTPHeader: http.Header{"Authorization": {"apikey " + rootKey}}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer func() { _ = socket.CloseNow() }()
+		if _, text, err := socket.Read(t.Context()); err != nil || !strings.Contains(string(text), `"key":"k0"`) {
+			t.Errorf("over a WebSocket: %s, %v", text, err)
+		}
+	})
 }
 
 // Each HTTP/2 stream has its own write timeout: a slow reader gets everything, and a stalled one is cut off without affecting the others.
 func TestHTTP2WriteTimeoutIsPerStream(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	testnet.Run(t, func(t *testing.T) {
 		w := newWorld(t)
 		w.big("c")
 		w.big("d") // both collections exceed the flow-control window of a stream
@@ -123,8 +124,7 @@ func TestHTTP2WriteTimeoutIsPerStream(t *testing.T) {
 
 // An unauthenticated HTTP/2 client that does not read its response times out, for both a short reply and a console page.
 func TestStalledUnauthenticatedClientTimesOut(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	testnet.Run(t, func(t *testing.T) {
 		w := newWorld(t)
 		w.server.pages.handlers = map[string]http.Handler{"console": http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			_, _ = w.Write(make([]byte, 64<<10)) // more than net/http buffers until the handler returns

@@ -12,6 +12,7 @@ import (
 	"github.com/selvedge-db/selvedge/dispatch"
 	"github.com/selvedge-db/selvedge/dispatch/command"
 	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -72,69 +73,72 @@ func commandError[C command.Command[C, R], R any](t *testing.T, s *dispatch.Sess
 }
 
 func TestSessionCloseFreesItsLeases(t *testing.T) {
-	t.Parallel()
-	w := newLeasesWorld(t)
-	s, _ := w.connectSession()
-	two := command.Query{Text: "FOR i IN 1..2 RETURN i", BatchSize: 1}
-	commandResult(t, s, two)
-	commandResult(t, s, command.Close{Cursor: commandResult(t, s, two).ID})
-	for _, two.Retry = range []bool{false, true} {
-		commandResult(t, s, command.Next{Cursor: commandResult(t, s, two).ID})
-	}
-	commandResult(t, s, command.Begin{})
-	commandError(t, s, command.Begin{}, errcode.TransactionOperation)
-	commandResult(t, s, command.Query{Text: "FOR i IN 1..2 INSERT {} INTO c RETURN i", BatchSize: 1})
-	w.expectLeases(3, 1)
-	s.Fabric = "another"
-	s.Close()
-	w.expectLeases(0, 0)
-	if got := w.rowsOf("RETURN LENGTH(c)"); got != "[0]" {
-		t.Errorf("the collection has %s documents", got)
-	}
+	testnet.Run(t, func(t *testing.T) {
+		w := newLeasesWorld(t)
+		s, _ := w.connectSession()
+		two := command.Query{Text: "FOR i IN 1..2 RETURN i", BatchSize: 1}
+		commandResult(t, s, two)
+		commandResult(t, s, command.Close{Cursor: commandResult(t, s, two).ID})
+		for _, two.Retry = range []bool{false, true} {
+			commandResult(t, s, command.Next{Cursor: commandResult(t, s, two).ID})
+		}
+		commandResult(t, s, command.Begin{})
+		commandError(t, s, command.Begin{}, errcode.TransactionOperation)
+		commandResult(t, s, command.Query{Text: "FOR i IN 1..2 INSERT {} INTO c RETURN i", BatchSize: 1})
+		w.expectLeases(3, 1)
+		s.Fabric = "another"
+		s.Close()
+		w.expectLeases(0, 0)
+		if got := w.rowsOf("RETURN LENGTH(c)"); got != "[0]" {
+			t.Errorf("the collection has %s documents", got)
+		}
+	})
 }
 
 func TestSessionRepeatsWhatWasLost(t *testing.T) {
-	t.Parallel()
-	w := newLeasesWorld(t)
-	s, link := w.connectSession()
-	commandResult(t, s, command.Begin{Write: []string{"c"}})
-	insert := func() string {
-		s.Idempotency = "once"
-		return string(commandResult(t, s, command.Query{Text: "INSERT {} INTO c RETURN NEW"}).Rows)
-	}
-	if first, repeat := insert(), insert(); first != repeat {
-		t.Errorf("the repeat got %s, want %s", repeat, first)
-	}
-	link.loses = true
-	if help, repeatable := commandError(t, s, command.Commit{Transaction: s.Transaction}, errcode.ShuttingDown).Advice(); !repeatable.Bool() {
-		t.Errorf("after a lost commit: %s", help)
-	}
-	link.loses = false
-	commandResult(t, s, command.Commit{Transaction: s.Transaction})
-	if got := w.rowsOf("RETURN LENGTH(c)"); got != "[1]" || s.Transaction != "" {
-		t.Errorf("%s documents, and the session is in transaction %q", got, s.Transaction)
-	}
-	link.loses = true
-	for text, want := range map[string]bool{"FOR i IN 1..2 RETURN {updatedAt: i}": true, "FOR d IN c remove d IN c": false} {
-		if help, repeatable := commandError(t, s, command.Query{Text: text, BatchSize: 1}, errcode.ShuttingDown).Advice(); repeatable.Bool() != want {
-			t.Errorf("%s: %s", text, help)
+	testnet.Run(t, func(t *testing.T) {
+		w := newLeasesWorld(t)
+		s, link := w.connectSession()
+		commandResult(t, s, command.Begin{Write: []string{"c"}})
+		insert := func() string {
+			s.Idempotency = "once"
+			return string(commandResult(t, s, command.Query{Text: "INSERT {} INTO c RETURN NEW"}).Rows)
 		}
-	}
+		if first, repeat := insert(), insert(); first != repeat {
+			t.Errorf("the repeat got %s, want %s", repeat, first)
+		}
+		link.loses = true
+		if help, repeatable := commandError(t, s, command.Commit{Transaction: s.Transaction}, errcode.ShuttingDown).Advice(); !repeatable.Bool() {
+			t.Errorf("after a lost commit: %s", help)
+		}
+		link.loses = false
+		commandResult(t, s, command.Commit{Transaction: s.Transaction})
+		if got := w.rowsOf("RETURN LENGTH(c)"); got != "[1]" || s.Transaction != "" {
+			t.Errorf("%s documents, and the session is in transaction %q", got, s.Transaction)
+		}
+		link.loses = true
+		for text, want := range map[string]bool{"FOR i IN 1..2 RETURN {updatedAt: i}": true, "FOR d IN c remove d IN c": false} {
+			if help, repeatable := commandError(t, s, command.Query{Text: text, BatchSize: 1}, errcode.ShuttingDown).Advice(); repeatable.Bool() != want {
+				t.Errorf("%s: %s", text, help)
+			}
+		}
+	})
 }
 
 func TestSessionLeavesATransactionThatCannotCommit(t *testing.T) {
-	t.Parallel()
-	w := newLeasesWorld(t)
-	s, _ := w.connectSession()
-	id := commandResult(t, s, command.Begin{})
-	halfway := []command.Operation{{Kind: "insert", Collection: "c", Document: value.Object()}, {Kind: "remove", Collection: "c", Key: "missing"}}
-	commandError(t, s, command.Atomic{Operations: halfway}, errcode.DocumentNotFound)
-	commandError(t, s, command.Commit{Transaction: id}, errcode.TransactionAborted)
-	w.expectLeases(0, 0)
-	commandResult(t, s, command.Abort{Transaction: commandResult(t, s, command.Begin{})})
-	if s.Transaction != "" {
-		t.Error("the session is still in a transaction")
-	}
+	testnet.Run(t, func(t *testing.T) {
+		w := newLeasesWorld(t)
+		s, _ := w.connectSession()
+		id := commandResult(t, s, command.Begin{})
+		halfway := []command.Operation{{Kind: "insert", Collection: "c", Document: value.Object()}, {Kind: "remove", Collection: "c", Key: "missing"}}
+		commandError(t, s, command.Atomic{Operations: halfway}, errcode.DocumentNotFound)
+		commandError(t, s, command.Commit{Transaction: id}, errcode.TransactionAborted)
+		w.expectLeases(0, 0)
+		commandResult(t, s, command.Abort{Transaction: commandResult(t, s, command.Begin{})})
+		if s.Transaction != "" {
+			t.Error("the session is still in a transaction")
+		}
+	})
 }
 
 // departingClient disconnects when its reply begins.
@@ -149,35 +153,37 @@ func (c departingClient) WriteHeader(status int) {
 }
 
 func TestCursorOfADepartedClientIsFreed(t *testing.T) {
-	t.Parallel()
-	w := newLeasesWorld(t)
-	depart := func(machine, options string) {
-		ctx, cancel := context.WithCancel(t.Context())
-		defer cancel()
-		body := strings.NewReader(`{"query":"FOR i IN 1..2 RETURN i","batchSize":1` + options + `}`)
-		hr, reply := httptest.NewRequestWithContext(ctx, "POST", "http://localhost"+base+"/cursor", body), httptest.NewRecorder()
-		hr.Header.Set("Authorization", "apikey "+rootKey)
-		w.machines[machine].server.ServeHTTP(departingClient{reply, cancel}, hr)
-		if reply.Code != http.StatusCreated {
-			t.Fatal(reply.Body)
+	testnet.Run(t, func(t *testing.T) {
+		w := newLeasesWorld(t)
+		depart := func(machine, options string) {
+			ctx, cancel := context.WithCancel(t.Context())
+			defer cancel()
+			body := strings.NewReader(`{"query":"FOR i IN 1..2 RETURN i","batchSize":1` + options + `}`)
+			hr, reply := httptest.NewRequestWithContext(ctx, "POST", "http://localhost"+base+"/cursor", body), httptest.NewRecorder()
+			hr.Header.Set("Authorization", "apikey "+rootKey)
+			w.machines[machine].server.ServeHTTP(departingClient{reply, cancel}, hr)
+			if reply.Code != http.StatusCreated {
+				t.Fatal(reply.Body)
+			}
 		}
-	}
-	depart("c", "")
-	depart("b", "")
-	depart("b", strings.Repeat(" ", maxShortBodyBytes))
-	w.expectLeases(0, 0)
-	depart("c", `,"allowRetry":true`)
-	w.expectLeases(1, 0)
+		depart("c", "")
+		depart("b", "")
+		depart("b", strings.Repeat(" ", maxShortBodyBytes))
+		w.expectLeases(0, 0)
+		depart("c", `,"allowRetry":true`)
+		w.expectLeases(1, 0)
+	})
 }
 
 func TestRefusedQueryCommandsAreAuditedByName(t *testing.T) {
-	t.Parallel()
-	w := limitedWorld(t, api.Limits{})
-	for id, path := range map[string]string{"runWorker": "POST /restql/execute/", "nextBatch": "PUT /cursor/", "commitTransaction": "PUT /transaction/"} {
-		method, path, _ := strings.Cut(path, " ")
-		w.good(401, method, base+path+"123", "", "Authorization", "apikey wrong")
-		if got := w.call("GET", base+"/audit?operation="+id, "").body; !strings.Contains(got, `"name":"123"`) || strings.Contains(got, `"collection":"123"`) {
-			t.Errorf("%s: %s", id, got)
+	testnet.Run(t, func(t *testing.T) {
+		w := limitedWorld(t, api.Limits{})
+		for id, path := range map[string]string{"runWorker": "POST /restql/execute/", "nextBatch": "PUT /cursor/", "commitTransaction": "PUT /transaction/"} {
+			method, path, _ := strings.Cut(path, " ")
+			w.good(401, method, base+path+"123", "", "Authorization", "apikey wrong")
+			if got := w.call("GET", base+"/audit?operation="+id, "").body; !strings.Contains(got, `"name":"123"`) || strings.Contains(got, `"collection":"123"`) {
+				t.Errorf("%s: %s", id, got)
+			}
 		}
-	}
+	})
 }

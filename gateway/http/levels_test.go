@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/replication"
 )
 
@@ -15,54 +16,57 @@ var sydUnreachable = &replication.Unmet{Locations: []string{"syd"}, AgeMs: -1}
 // A write at the consistency level stable waits until all locations have it. If that times out, the error says that the write
 // is committed nonetheless.
 func TestStableWriteIsCommitted(t *testing.T) {
-	t.Parallel()
-	w := newWorld(t)
-	w.good(200, "POST", base+"/collection", `{"name":"c"}`)
-	w.unmet.Store(sydUnreachable)
-	for _, c := range []struct {
-		method, path string
-		committed    bool
-	}{{"POST", "/document/c", true}, {"GET", "/document/c/a", false}} {
-		v := w.bad(504, 30004, c.method, base+c.path, `{"_key":"a"}`, "Selvedge-Consistency", "stable")
-		if text := field(t, v, "errorMessage").Str(); strings.Contains(text, "is committed") != c.committed {
-			t.Errorf("%s: %s", c.method, text)
+	testnet.Run(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.good(200, "POST", base+"/collection", `{"name":"c"}`)
+		w.unmet.Store(sydUnreachable)
+		for _, c := range []struct {
+			method, path string
+			committed    bool
+		}{{"POST", "/document/c", true}, {"GET", "/document/c/a", false}} {
+			v := w.bad(504, 30004, c.method, base+c.path, `{"_key":"a"}`, "Selvedge-Consistency", "stable")
+			if text := field(t, v, "errorMessage").Str(); strings.Contains(text, "is committed") != c.committed {
+				t.Errorf("%s: %s", c.method, text)
+			}
 		}
-	}
+	})
 }
 
 // Rechecking the credential of an open feed (request.again) must not repeat the feed's initial wait for other locations.
 func TestFeedRecheckDoesNotWaitForOtherLocations(t *testing.T) {
-	t.Parallel()
-	w := newWorld(t)
-	q := &request{server: w.server, envelope: api.Envelope{Authorization: "apikey " + rootKey, Consistency: "bounded=500ms"}}
-	if err := w.server.service.Begin(t.Context(), &q.call, &q.envelope); err != nil {
-		t.Fatal(err)
-	}
-	w.unmet.Store(sydUnreachable)
-	if err := q.again(t.Context()); err != nil {
-		t.Error(err)
-	}
+	testnet.Run(t, func(t *testing.T) {
+		w := newWorld(t)
+		q := &request{server: w.server, envelope: api.Envelope{Authorization: "apikey " + rootKey, Consistency: "bounded=500ms"}}
+		if err := w.server.service.Begin(t.Context(), &q.call, &q.envelope); err != nil {
+			t.Fatal(err)
+		}
+		w.unmet.Store(sydUnreachable)
+		if err := q.again(t.Context()); err != nil {
+			t.Error(err)
+		}
+	})
 }
 
 // Wrong passwords from a caller's address throttle new requests, but do not end the caller's open feed.
 func TestFeedSurvivesPasswordThrottling(t *testing.T) {
-	t.Parallel()
-	w := newWorld(t)
-	withPassword := func(password string) api.Envelope {
-		return api.Envelope{Address: "192.0.2.1", Authorization: "Basic " + base64.StdEncoding.EncodeToString([]byte("other/root:"+password))}
-	}
-	q := &request{server: w.server, envelope: withPassword("other's")}
-	if err := w.server.service.Begin(t.Context(), &q.call, &q.envelope); err != nil {
-		t.Fatal(err)
-	}
-	for i := range 11 {
-		var call api.Call
-		guess := withPassword("wrong")
-		if err := w.server.service.Begin(t.Context(), &call, &guess); (api.AsError(err).Code == api.PasswordLimit) != (i == 10) {
-			t.Errorf("guess %d: %v", i, err)
+	testnet.Run(t, func(t *testing.T) {
+		w := newWorld(t)
+		withPassword := func(password string) api.Envelope {
+			return api.Envelope{Address: "192.0.2.1", Authorization: "Basic " + base64.StdEncoding.EncodeToString([]byte("other/root:"+password))}
 		}
-	}
-	if err := q.again(t.Context()); err != nil {
-		t.Error(err)
-	}
+		q := &request{server: w.server, envelope: withPassword("other's")}
+		if err := w.server.service.Begin(t.Context(), &q.call, &q.envelope); err != nil {
+			t.Fatal(err)
+		}
+		for i := range 11 {
+			var call api.Call
+			guess := withPassword("wrong")
+			if err := w.server.service.Begin(t.Context(), &call, &guess); (api.AsError(err).Code == api.PasswordLimit) != (i == 10) {
+				t.Errorf("guess %d: %v", i, err)
+			}
+		}
+		if err := q.again(t.Context()); err != nil {
+			t.Error(err)
+		}
+	})
 }

@@ -4,8 +4,9 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
+
+	"github.com/selvedge-db/selvedge/internal/testnet"
 )
 
 // withUsers creates the collection users with 1,200 documents, so that a truncation or an index build needs several batches.
@@ -32,8 +33,7 @@ func TestLongWorkOutlastsTheDefaultDeadline(t *testing.T) {
 		"promise":  {"PUT", "/collection/users/properties", `{"invariants":{"check":["badge > 0"]}}`, "1200"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			synctest.Test(t, func(t *testing.T) {
+			testnet.Run(t, func(t *testing.T) {
 				w := withUsers(t, `{"unique":[["email"]]}`)
 				time.AfterFunc(time.Minute, w.disks["demo/_system"].stall())
 				a := w.call(c.method, base+c.path, c.body)
@@ -47,8 +47,7 @@ func TestLongWorkOutlastsTheDefaultDeadline(t *testing.T) {
 }
 
 func TestDeadlineOfTheCallerEndsATruncation(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	testnet.Run(t, func(t *testing.T) {
 		w := withUsers(t, `{"unique":[["email"]]}`)
 		resume := w.disks["demo/_system"].stall()
 		w.bad(504, 30004, "PUT", base+"/collection/users/truncate", "", "Selvedge-Deadline", "1s")
@@ -58,8 +57,7 @@ func TestDeadlineOfTheCallerEndsATruncation(t *testing.T) {
 
 // References within a collection do not block its truncation. A reference from another collection blocks it before anything is removed.
 func TestTruncationInBatchesAndReferences(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	testnet.Run(t, func(t *testing.T) {
 		w := withUsers(t, `{"unique":[["email"]],"reference":{"of.boss":"users"}}`)
 		w.good(200, "PUT", base+"/collection/users/truncate", "")
 		if left := w.usersLeft(); left != "0" {
@@ -76,8 +74,7 @@ func TestTruncationInBatchesAndReferences(t *testing.T) {
 }
 
 func TestActiveUniqueKeyTakesInserts(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	testnet.Run(t, func(t *testing.T) {
 		w := withUsers(t, `{}`)
 		declared := w.good(200, "PUT", base+"/collection/users/properties", `{"invariants":{"unique":[["email"]]}}`)
 		if !strings.Contains(declared.String(), `"state":"active"`) {
@@ -92,23 +89,24 @@ func TestActiveUniqueKeyTakesInserts(t *testing.T) {
 
 // A change of properties warns of each constraint (promise) that it removes.
 func TestRemovingConstraintsReturnsWarnings(t *testing.T) {
-	t.Parallel()
-	w := newWorld(t)
-	w.settles.Store(true)
-	w.good(200, "POST", base+"/collection", `{"name":"users","strong":true,"invariants":{"unique":[["email"]],"check":["age > 0"]}}`)
-	for _, c := range [][2]string{
-		{`{"invariants":{"unique":[["email"],["badge"]]}}`, "[]"},
-		{`{"invariants":{"unique":[["badge"]]}}`, "[unique(email)]"},
-		{`{"strong":false,"invariants":null}`, "[strong unique(badge) check(age > 0)]"},
-	} {
-		warnings, _ := w.good(200, "PUT", base+"/collection/users/properties", c[0]).Get("warnings")
-		var names []string
-		for _, warning := range warnings.Items() {
-			name, _, _ := strings.Cut(warning.Str(), " is withdrawn")
-			names = append(names, name)
+	testnet.Run(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.settles.Store(true)
+		w.good(200, "POST", base+"/collection", `{"name":"users","strong":true,"invariants":{"unique":[["email"]],"check":["age > 0"]}}`)
+		for _, c := range [][2]string{
+			{`{"invariants":{"unique":[["email"],["badge"]]}}`, "[]"},
+			{`{"invariants":{"unique":[["badge"]]}}`, "[unique(email)]"},
+			{`{"strong":false,"invariants":null}`, "[strong unique(badge) check(age > 0)]"},
+		} {
+			warnings, _ := w.good(200, "PUT", base+"/collection/users/properties", c[0]).Get("warnings")
+			var names []string
+			for _, warning := range warnings.Items() {
+				name, _, _ := strings.Cut(warning.Str(), " is withdrawn")
+				names = append(names, name)
+			}
+			if fmt.Sprint(names) != c[1] {
+				t.Errorf("%s warns of %v, want %s", c[0], names, c[1])
+			}
 		}
-		if fmt.Sprint(names) != c[1] {
-			t.Errorf("%s warns of %v, want %s", c[0], names, c[1])
-		}
-	}
+	})
 }

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/selvedge-db/selvedge/internal/testnet"
 )
 
 // recordedMachines is a fake of a location's machine management. It lists one machine and records the requested changes.
@@ -33,23 +35,24 @@ func (m *recordedMachines) Remove(_ context.Context, name string) error {
 }
 
 func TestMachineRoutes(t *testing.T) {
-	t.Parallel()
-	w, machines := newWorld(t), &recordedMachines{}
-	if self := w.good(200, "GET", base+"/mesh/self", "").String(); strings.Contains(self, "machines") {
-		t.Errorf("a single machine reports %s", self)
-	}
-	w.server.machines = machines
-	w.good(202, "POST", "/_api/machines/b/drain", "")
-	w.good(200, "DELETE", "/_api/machines/b", "")
-	w.good(200, "PUT", "/_api/machines/%5B::1%5D:8600", "")
-	if !slices.Equal(machines.changes, []string{"drain b", "remove b", "add [::1]:8600"}) {
-		t.Errorf("the changes are %q", machines.changes)
-	}
-	for path, withAddress := range map[string]bool{"/_api/machines": true, base + "/mesh/self": false} {
-		if reply := w.good(200, "GET", path, "").String(); !strings.Contains(reply, `"owner"`) || strings.Contains(reply, `"address"`) != withAddress {
-			t.Errorf("%s: %s", path, reply)
+	testnet.Run(t, func(t *testing.T) {
+		w, machines := newWorld(t), &recordedMachines{}
+		if self := w.good(200, "GET", base+"/mesh/self", "").String(); strings.Contains(self, "machines") {
+			t.Errorf("a single machine reports %s", self)
 		}
-	}
+		w.server.machines = machines
+		w.good(202, "POST", "/_api/machines/b/drain", "")
+		w.good(200, "DELETE", "/_api/machines/b", "")
+		w.good(200, "PUT", "/_api/machines/%5B::1%5D:8600", "")
+		if !slices.Equal(machines.changes, []string{"drain b", "remove b", "add [::1]:8600"}) {
+			t.Errorf("the changes are %q", machines.changes)
+		}
+		for path, withAddress := range map[string]bool{"/_api/machines": true, base + "/mesh/self": false} {
+			if reply := w.good(200, "GET", path, "").String(); !strings.Contains(reply, `"owner"`) || strings.Contains(reply, `"address"`) != withAddress {
+				t.Errorf("%s: %s", path, reply)
+			}
+		}
+	})
 }
 
 func (m *recordedMachines) Move(_ context.Context, tenant, fabric, machine string, force bool) error {
@@ -61,24 +64,25 @@ func (*recordedMachines) Placement(string) ([]string, float64) {
 }
 
 func TestMachineFabricRoutes(t *testing.T) {
-	t.Parallel()
-	w, machines := newWorld(t), &recordedMachines{}
-	w.server.machines, w.server.fabrics = machines, machines
-	const move = "/_api/machines/b/fabrics"
-	user := w.createUser("ana")
-	w.good(200, "POST", move, `{"fabric":"shop"}`)
-	w.good(200, "POST", move, `{"tenant":"acme","fabric":"lab","force":true}`)
-	w.expectStatus(400, [][3]string{{"POST", move, `{}`}, {"POST", move, `{"fabric":"shop","force":"yes"}`}})
-	w.expectStatus(403, [][3]string{{"POST", move, `{"fabric":"shop"}`}}, user...)
-	if !slices.Equal(machines.changes, []string{"demo/shop b false", "acme/lab b true"}) {
-		t.Errorf("the moves are %q", machines.changes)
-	}
-	for _, path := range []string{"/_api/machines", base + "/mesh/self"} {
-		if reply := w.good(200, "GET", path, "").String(); !strings.Contains(reply, `["acme/lab","demo/shop"]`) || !strings.Contains(reply, `"busy":0.25`) {
-			t.Errorf("%s: %s", path, reply)
+	testnet.Run(t, func(t *testing.T) {
+		w, machines := newWorld(t), &recordedMachines{}
+		w.server.machines, w.server.fabrics = machines, machines
+		const move = "/_api/machines/b/fabrics"
+		user := w.createUser("ana")
+		w.good(200, "POST", move, `{"fabric":"shop"}`)
+		w.good(200, "POST", move, `{"tenant":"acme","fabric":"lab","force":true}`)
+		w.expectStatus(400, [][3]string{{"POST", move, `{}`}, {"POST", move, `{"fabric":"shop","force":"yes"}`}})
+		w.expectStatus(403, [][3]string{{"POST", move, `{"fabric":"shop"}`}}, user...)
+		if !slices.Equal(machines.changes, []string{"demo/shop b false", "acme/lab b true"}) {
+			t.Errorf("the moves are %q", machines.changes)
 		}
-	}
-	if reply := w.good(200, "GET", base+"/mesh/self", "", user...).String(); strings.Contains(reply, "acme") {
-		t.Errorf("a user sees the fabric of another tenant: %s", reply)
-	}
+		for _, path := range []string{"/_api/machines", base + "/mesh/self"} {
+			if reply := w.good(200, "GET", path, "").String(); !strings.Contains(reply, `["acme/lab","demo/shop"]`) || !strings.Contains(reply, `"busy":0.25`) {
+				t.Errorf("%s: %s", path, reply)
+			}
+		}
+		if reply := w.good(200, "GET", base+"/mesh/self", "", user...).String(); strings.Contains(reply, "acme") {
+			t.Errorf("a user sees the fabric of another tenant: %s", reply)
+		}
+	})
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/selvedge-db/selvedge/api/locationroute"
 	"github.com/selvedge-db/selvedge/api/machineroute"
 	"github.com/selvedge-db/selvedge/gateway/http/peer"
+	"github.com/selvedge-db/selvedge/internal/testnet"
 )
 
 // expectAnsweredBy checks a request's status, and that the given machine has answered. The location has three machines: its
@@ -36,38 +37,39 @@ func (w *machinesWorld) expectAnsweredBy(machine string, status int, method, pat
 }
 
 func TestWhichMachineAnswers(t *testing.T) {
-	t.Parallel()
-	w := newMachinesWorld(t)
-	w.settles.Store(true) // durable writes count as replicated everywhere
-	for _, spec := range []string{`"c"`, `"bank","strong":true`, `"fast","allowAsync":true`, `"agreed","consistency":"stable"`} {
-		w.good(200, "POST", base+"/collection", `{"name":`+spec+`}`)
-	}
-	w.deploy("hello", `export default () => 1`, `,"public":true`)
-	session := w.call("POST", base+"/document/c", `{"_key":"a"}`).header.Get(sessionHeader)
-	const wrongPassword = "Basic cm9vdDp4"
-	for _, runner := range []string{machineroute.Owner, "b", "c"} {
-		w.moveFabric(runner, true)
-		w.expectAnsweredBy("c", 200, "GET", "/document/c/a", "", sessionHeader, session)
-		w.expectAnsweredBy("c", 404, "GET", "/document/c/b", "", "Selvedge-Consistency", "eventual")
-		w.expectAnsweredBy("c", 200, "PUT", "/document/c?onlyget=true", `["a"]`)
-		w.expectAnsweredBy(runner, 202, "POST", "/document/c", `{"text":"`+strings.Repeat("x", 2*maxShortBodyBytes)+`"}`)
-		w.expectAnsweredBy("c", 201, "POST", "/cursor", `{"query":"RETURN 1"}`)
-		w.expectAnsweredBy(runner, 200, "POST", "/web/hello", "{}", "Authorization", wrongPassword)
-		w.expectAnsweredBy(runner, 200, "GET", "/document/c/a", "", "Selvedge-Consistency", "bounded=1s")
-		w.expectAnsweredBy(runner, 200, "GET", "/document/c/a", "", durabilityHeader, "1")
-		w.expectAnsweredBy(runner, 400, "GET", "/document/c/a", "", sessionHeader, "?")
-		w.expectAnsweredBy(runner, 200, "GET", "/document/c/a", "", transactionHeader, w.openTransaction())
-		for _, collection := range []string{"bank", "fast", "agreed", "missing"} {
-			w.expectAnsweredBy(runner, 404, "GET", "/document/"+collection+"/a", "")
+	testnet.Run(t, func(t *testing.T) {
+		w := newMachinesWorld(t)
+		w.settles.Store(true) // durable writes count as replicated everywhere
+		for _, spec := range []string{`"c"`, `"bank","strong":true`, `"fast","allowAsync":true`, `"agreed","consistency":"stable"`} {
+			w.good(200, "POST", base+"/collection", `{"name":`+spec+`}`)
 		}
-		w.expectAnsweredBy(machineroute.Owner, 200, "GET", "/database/current", "")
-		w.expectAnsweredBy(machineroute.Owner, 401, "GET", "/document/c/a", "", "Authorization", "apikey demo.root.wrong")
-		w.expectAnsweredBy(machineroute.Owner, 401, "GET", "/document/c/a", "", "Authorization", wrongPassword)
-		w.expectAnsweredBy(machineroute.Owner, 401, "GET", "/changes?ticket=wrong", "")
-		w.expectAnsweredBy(machineroute.Owner, 404, "GET", "/document/c/a", "", "Authorization", "apikey other.root.secret")
-	}
-	w.machines["c"].cutOff.Store(true)
-	w.expectAnsweredBy(machineroute.Owner, 200, "GET", "/document/c/a", "")
+		w.deploy("hello", `export default () => 1`, `,"public":true`)
+		session := w.call("POST", base+"/document/c", `{"_key":"a"}`).header.Get(sessionHeader)
+		const wrongPassword = "Basic cm9vdDp4"
+		for _, runner := range []string{machineroute.Owner, "b", "c"} {
+			w.moveFabric(runner, true)
+			w.expectAnsweredBy("c", 200, "GET", "/document/c/a", "", sessionHeader, session)
+			w.expectAnsweredBy("c", 404, "GET", "/document/c/b", "", "Selvedge-Consistency", "eventual")
+			w.expectAnsweredBy("c", 200, "PUT", "/document/c?onlyget=true", `["a"]`)
+			w.expectAnsweredBy(runner, 202, "POST", "/document/c", `{"text":"`+strings.Repeat("x", 2*maxShortBodyBytes)+`"}`)
+			w.expectAnsweredBy("c", 201, "POST", "/cursor", `{"query":"RETURN 1"}`)
+			w.expectAnsweredBy(runner, 200, "POST", "/web/hello", "{}", "Authorization", wrongPassword)
+			w.expectAnsweredBy(runner, 200, "GET", "/document/c/a", "", "Selvedge-Consistency", "bounded=1s")
+			w.expectAnsweredBy(runner, 200, "GET", "/document/c/a", "", durabilityHeader, "1")
+			w.expectAnsweredBy(runner, 400, "GET", "/document/c/a", "", sessionHeader, "?")
+			w.expectAnsweredBy(runner, 200, "GET", "/document/c/a", "", transactionHeader, w.openTransaction())
+			for _, collection := range []string{"bank", "fast", "agreed", "missing"} {
+				w.expectAnsweredBy(runner, 404, "GET", "/document/"+collection+"/a", "")
+			}
+			w.expectAnsweredBy(machineroute.Owner, 200, "GET", "/database/current", "")
+			w.expectAnsweredBy(machineroute.Owner, 401, "GET", "/document/c/a", "", "Authorization", "apikey demo.root.wrong")
+			w.expectAnsweredBy(machineroute.Owner, 401, "GET", "/document/c/a", "", "Authorization", wrongPassword)
+			w.expectAnsweredBy(machineroute.Owner, 401, "GET", "/changes?ticket=wrong", "")
+			w.expectAnsweredBy(machineroute.Owner, 404, "GET", "/document/c/a", "", "Authorization", "apikey other.root.secret")
+		}
+		w.machines["c"].cutOff.Store(true)
+		w.expectAnsweredBy(machineroute.Owner, 200, "GET", "/document/c/a", "")
+	})
 }
 
 func (w *world) openTransaction() string {
@@ -75,46 +77,47 @@ func (w *world) openTransaction() string {
 }
 
 func TestRequestsWithoutAConnectionReachTheDelegate(t *testing.T) {
-	t.Parallel()
-	w := newMachinesWorld(t)
-	w.moveFabric("b", false)
-	owner := w.machines[machineroute.Owner].server
-	w.server = owner
-	w.good(200, "POST", base+"/collection", `{"name":"c"}`)
-	w.good(200, "POST", base+"/collection", `{"name":"here","isLocal":true}`)
-	batch := w.sendUnchecked("POST", base+"/batch", "--x\r\n\r\nPOST /document/c\r\n\r\n{\"_key\":\"a\"}\r\n--x\r\n\r\nGET /document/c/a\r\n--x--")
-	if batch.Header().Get("X-C8-Errors") != "0" {
-		t.Errorf("a batch: %s", batch.Body)
-	}
-	if batch = w.sendUnchecked("POST", base+"/batch", "--x\r\n\r\nPOST /collection\r\nA b: c\r\n\r\n{}\r\n--x--"); !strings.Contains(batch.Body.String(), "HTTP forbids") {
-		t.Errorf("a part with a malformed header: %s", batch.Body)
-	}
-	hr, accepted := httptest.NewRequest("POST", "http://localhost"+base+"/document/c", strings.NewReader(`{}`)), httptest.NewRecorder()
-	hr.ProtoMajor, hr.Header = 2, http.Header{"Authorization": {"apikey " + rootKey}, asyncHeader: {"store"}, "Expect": {"100-continue"}}
-	owner.ServeHTTP(accepted, hr)
-	job := accepted.Header().Get(asyncIDHeader)
-	owner.jobs.Wait()
-	w.expectAnsweredBy(machineroute.Owner, 202, "PUT", "/job/"+job, "")
+	testnet.Run(t, func(t *testing.T) {
+		w := newMachinesWorld(t)
+		w.moveFabric("b", false)
+		owner := w.machines[machineroute.Owner].server
+		w.server = owner
+		w.good(200, "POST", base+"/collection", `{"name":"c"}`)
+		w.good(200, "POST", base+"/collection", `{"name":"here","isLocal":true}`)
+		batch := w.sendUnchecked("POST", base+"/batch", "--x\r\n\r\nPOST /document/c\r\n\r\n{\"_key\":\"a\"}\r\n--x\r\n\r\nGET /document/c/a\r\n--x--")
+		if batch.Header().Get("X-C8-Errors") != "0" {
+			t.Errorf("a batch: %s", batch.Body)
+		}
+		if batch = w.sendUnchecked("POST", base+"/batch", "--x\r\n\r\nPOST /collection\r\nA b: c\r\n\r\n{}\r\n--x--"); !strings.Contains(batch.Body.String(), "HTTP forbids") {
+			t.Errorf("a part with a malformed header: %s", batch.Body)
+		}
+		hr, accepted := httptest.NewRequest("POST", "http://localhost"+base+"/document/c", strings.NewReader(`{}`)), httptest.NewRecorder()
+		hr.ProtoMajor, hr.Header = 2, http.Header{"Authorization": {"apikey " + rootKey}, asyncHeader: {"store"}, "Expect": {"100-continue"}}
+		owner.ServeHTTP(accepted, hr)
+		job := accepted.Header().Get(asyncIDHeader)
+		owner.jobs.Wait()
+		w.expectAnsweredBy(machineroute.Owner, 202, "PUT", "/job/"+job, "")
 
-	relayed := func(method, path, body string) *locationroute.Reply {
-		return owner.ServeForwarded(t.Context(), &locationroute.Request{Method: method, Target: base + path, Host: "syd.example", Body: []byte(body),
-			Header: http.Header{"Authorization": {"apikey " + rootKey}}})
-	}
-	// The reply to a forwarded request names the open transaction (Lease), and carries a version vector (Seen).
-	if r := relayed("POST", "/transaction/begin", `{"collections":{}}`); r.Status != 201 || r.Lease == "" || len(r.Seen) == 0 {
-		t.Errorf("a transaction of another location: %+v", r)
-	}
-	if r := relayed("GET", "/collection/here/count", ""); r.Status != 404 {
-		t.Errorf("another location sees a local collection: %s", r.Body)
-	}
-	for name, m := range w.machines {
-		w.server = m.server
-		w.expectAnsweredBy(name, 421, "GET", "/document/c/a", "", peer.RelayHeader, "1") // only the owner may send this header, not a client
-	}
+		relayed := func(method, path, body string) *locationroute.Reply {
+			return owner.ServeForwarded(t.Context(), &locationroute.Request{Method: method, Target: base + path, Host: "syd.example", Body: []byte(body),
+				Header: http.Header{"Authorization": {"apikey " + rootKey}}})
+		}
+		// The reply to a forwarded request names the open transaction (Lease), and carries a version vector (Seen).
+		if r := relayed("POST", "/transaction/begin", `{"collections":{}}`); r.Status != 201 || r.Lease == "" || len(r.Seen) == 0 {
+			t.Errorf("a transaction of another location: %+v", r)
+		}
+		if r := relayed("GET", "/collection/here/count", ""); r.Status != 404 {
+			t.Errorf("another location sees a local collection: %s", r.Body)
+		}
+		for name, m := range w.machines {
+			w.server = m.server
+			w.expectAnsweredBy(name, 421, "GET", "/document/c/a", "", peer.RelayHeader, "1") // only the owner may send this header, not a client
+		}
+	})
 }
 
 func TestMovesFailNoShortRequest(t *testing.T) {
-	t.Parallel()
+	t.Parallel() // in real time, because writers race with the moves without a pause
 	w := newMachinesWorld(t)
 	w.good(200, "POST", base+"/collection", `{"name":"c"}`)
 	var writers sync.WaitGroup
@@ -147,46 +150,46 @@ func TestMovesFailNoShortRequest(t *testing.T) {
 // Open transactions, cursors and leases block the move of a fabric to another machine. A move closes WebSockets, and keeps
 // transaction outcomes, query settings and function logs.
 func TestFabricMoveWithOpenClientState(t *testing.T) {
-	t.Parallel()
-	w := newMachinesWorld(t)
-	w.moveFabric("b", false)
-	wantBusy := func(with string) {
-		if err := w.machines["b"].routes.Drain(t.Context(), worldFabric, false); !errors.Is(err, machineroute.ErrBusy) {
-			t.Fatalf("a drain with %s: %v", with, err)
+	testnet.Run(t, func(t *testing.T) {
+		w := newMachinesWorld(t)
+		w.moveFabric("b", false)
+		wantBusy := func(with string) {
+			if err := w.machines["b"].routes.Drain(t.Context(), worldFabric, false); !errors.Is(err, machineroute.ErrBusy) {
+				t.Fatalf("a drain with %s: %v", with, err)
+			}
 		}
-	}
-	transaction := w.openTransaction()
-	wantBusy("a transaction")
-	w.good(200, "PUT", base+"/transaction/"+transaction, "")
-	cursor := field(t, w.good(201, "POST", base+"/cursor", `{"query":"FOR i IN 1..9 RETURN i","batchSize":1}`), "id").Str()
-	wantBusy("a cursor")
-	w.good(202, "DELETE", base+"/cursor/"+cursor, "")
-	w.good(202, "POST", base+"/streams/s?global=false", "")
-	w.good(200, "PUT", base+"/streams/s/subscriptions/a", `{}`)
-	producer := w.openSocket(w.listen(), "producer/persistent/demo/c8local._system/s?")
-	sendText(t, producer, `{"payload":"YQ=="}`)
-	id := field(t, receiveJSON(t, producer), "messageId").Str()
-	lease := field(t, w.good(200, "POST", base+"/streams/s/subscriptions/a/pull?wait=60", ""), "lease").Str()
-	wantBusy("pulled messages")
-	w.good(200, "POST", base+"/streams/s/subscriptions/a/ack", `{"lease":"`+lease+`","ids":["`+id+`"]}`)
-	w.good(200, "PUT", base+"/query/properties", `{"slowQueryThreshold":77}`)
-	w.deploy("hello", `export default () => console.log('before the move')`, `,"public":true`)
-	w.sendUnchecked("GET", base+"/web/hello", "")
+		transaction := w.openTransaction()
+		wantBusy("a transaction")
+		w.good(200, "PUT", base+"/transaction/"+transaction, "")
+		cursor := field(t, w.good(201, "POST", base+"/cursor", `{"query":"FOR i IN 1..9 RETURN i","batchSize":1}`), "id").Str()
+		wantBusy("a cursor")
+		w.good(202, "DELETE", base+"/cursor/"+cursor, "")
+		w.good(202, "POST", base+"/streams/s?global=false", "")
+		w.good(200, "PUT", base+"/streams/s/subscriptions/a", `{}`)
+		producer := w.openSocket(w.listen(), "producer/persistent/demo/c8local._system/s?")
+		sendText(t, producer, `{"payload":"YQ=="}`)
+		id := field(t, receiveJSON(t, producer), "messageId").Str()
+		lease := field(t, w.good(200, "POST", base+"/streams/s/subscriptions/a/pull?wait=60", ""), "lease").Str()
+		wantBusy("pulled messages")
+		w.good(200, "POST", base+"/streams/s/subscriptions/a/ack", `{"lease":"`+lease+`","ids":["`+id+`"]}`)
+		w.good(200, "PUT", base+"/query/properties", `{"slowQueryThreshold":77}`)
+		w.deploy("hello", `export default () => console.log('before the move')`, `,"public":true`)
+		w.sendUnchecked("GET", base+"/web/hello", "")
 
-	closed := producer.CloseRead(t.Context())
-	w.moveFabric("c", false)
-	<-closed.Done()
-	w.good(200, "PUT", base+"/transaction/"+transaction, "")
-	for path, want := range map[string]string{"/query/properties": ":77", "/functions/hello/logs": "before the move"} {
-		if got := w.call("GET", base+path, ""); !strings.Contains(got.body, want) {
-			t.Errorf("%s after a move: %s", path, got.body)
+		closed := producer.CloseRead(t.Context())
+		w.moveFabric("c", false)
+		<-closed.Done()
+		w.good(200, "PUT", base+"/transaction/"+transaction, "")
+		for path, want := range map[string]string{"/query/properties": ":77", "/functions/hello/logs": "before the move"} {
+			if got := w.call("GET", base+path, ""); !strings.Contains(got.body, want) {
+				t.Errorf("%s after a move: %s", path, got.body)
+			}
 		}
-	}
+	})
 }
 
 func TestRequestsThatWaitDuringAMove(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	testnet.Run(t, func(t *testing.T) {
 		w := limitedWorld(t, api.Limits{})
 		routes := machineroute.NewTable(machineroute.Config{Clock: w.config.Env.Clock})
 		w.server.service.Routes = routes

@@ -7,7 +7,6 @@ import (
 	"flag"
 	"log/slog"
 	"net"
-	"net/http/httptest"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -21,6 +20,7 @@ import (
 	"github.com/selvedge-db/selvedge/gateway/http/peer"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/feature"
+	"github.com/selvedge-db/selvedge/internal/testnet"
 	engine "github.com/selvedge-db/selvedge/query"
 )
 
@@ -86,8 +86,10 @@ func (w *machinesWorld) startMachine(name string) *testMachine {
 	if m.server, err = New(Config{Service: service, Backend: dispatch.NewBackend(service, d, log), Log: log}); err != nil {
 		w.t.Fatal(err)
 	}
-	front := httptest.NewServer(NewInnerFront(1, d, log).http.Handler)
-	m.proxy = peer.NewProxy(func(context.Context) (net.Conn, error) { return net.Dial("tcp", front.Listener.Addr().String()) })
+	front := testnet.NewServer(w.t, NewInnerFront(1, d, log).http.Handler)
+	m.proxy = peer.NewProxy(func(ctx context.Context) (net.Conn, error) {
+		return testnet.Dial(ctx, "tcp", front.Listener.Addr().String())
+	})
 	w.t.Cleanup(func() {
 		_ = m.server.Shutdown(context.Background())
 		front.Close()

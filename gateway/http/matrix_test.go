@@ -20,6 +20,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/gateway/openapi"
+	"github.com/selvedge-db/selvedge/internal/testnet"
 )
 
 // Canary words. Each appears in the names, keys, fields or values of data that some callers must not see, so finding it in a reply proves a leak.
@@ -316,20 +317,21 @@ func (p *matrixCaller) leakedWord(a *httpExchange) string {
 
 // Every operation allows and refuses each caller as the table of operations specifies, and leaks no hidden data.
 func TestMatrix(t *testing.T) {
-	t.Parallel()
-	m := newMatrix(t)
-	for _, o := range openapi.All() {
-		s, ok := samples[o.ID]
-		switch {
-		case o.Right == "" || o.Scope == "":
-			t.Errorf("the operation %s has no right or no scope: say in gateway/openapi what a caller needs for it", o.ID)
-		case !ok:
-			t.Errorf("the operation %s has no sample: add a request that fits it to the table in gateway/http/sampletable_test.go", o.ID)
-		case o.Path == "": // not routed by a path of its own
-		default:
-			m.checkOperation(&o, &s)
+	testnet.Run(t, func(t *testing.T) {
+		m := newMatrix(t)
+		for _, o := range openapi.All() {
+			s, ok := samples[o.ID]
+			switch {
+			case o.Right == "" || o.Scope == "":
+				t.Errorf("the operation %s has no right or no scope: say in gateway/openapi what a caller needs for it", o.ID)
+			case !ok:
+				t.Errorf("the operation %s has no sample: add a request that fits it to the table in gateway/http/sampletable_test.go", o.ID)
+			case o.Path == "": // not routed by a path of its own
+			default:
+				m.checkOperation(&o, &s)
+			}
 		}
-	}
+	})
 }
 
 // checkOperation runs an operation as every caller: on the caller's own resource, where that applies, and on someone else's.

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/coder/websocket"
+
+	"github.com/selvedge-db/selvedge/internal/testnet"
 )
 
 // probes are queries that each try a different way to read hidden data. That data contains canary words such as rowsecret; see matrix_test.go.
@@ -26,53 +28,55 @@ var probes = []string{
 
 // Query results, plans, errors and diagnostic lists leak no hidden data to any caller.
 func TestContentIsHidden(t *testing.T) {
-	t.Parallel()
-	m := newMatrix(t)
-	m.good(202, "POST", base+"/document/orders", `{"_key":"b1","owner":"rows"}`)
-	m.good(200, "POST", base+"/collection", `{"name":"vaultsecretnotes","invariants":{"reference":{"order":"orders"}}}`)
-	m.good(202, "POST", base+"/document/vaultsecretnotes", `{"order":"b1"}`)
-	if slow := m.call("GET", base+"/query/slow", ""); !strings.Contains(slow.body, vaultCanary) {
-		t.Errorf("root does not see slow queries, so that this test shows nothing: %s", slow.body)
-	}
-	for _, p := range m.allCallers {
-		if p.root || p.unrestricted {
-			continue
+	testnet.Run(t, func(t *testing.T) {
+		m := newMatrix(t)
+		m.good(202, "POST", base+"/document/orders", `{"_key":"b1","owner":"rows"}`)
+		m.good(200, "POST", base+"/collection", `{"name":"vaultsecretnotes","invariants":{"reference":{"order":"orders"}}}`)
+		m.good(202, "POST", base+"/document/vaultsecretnotes", `{"order":"b1"}`)
+		if slow := m.call("GET", base+"/query/slow", ""); !strings.Contains(slow.body, vaultCanary) {
+			t.Errorf("root does not see slow queries, so that this test shows nothing: %s", slow.body)
 		}
-		prefix := base
-		if p.otherTenant {
-			prefix = "/_tenant/demo" + base
-		}
-		for _, path := range []string{"/query/slow", "/query/slow?all=true", "/query/current?all=true", "/conflicts", "/collection?excludeSystem=false"} {
-			a := httpExchange{"GET", path, "", m.call("GET", prefix+path, "", p.header...)}
-			if word := p.leakedWord(&a); word != "" {
-				t.Errorf("%s of %s leaks %s: %.600s", path, p.name, word, a.answer.body)
+		for _, p := range m.allCallers {
+			if p.root || p.unrestricted {
+				continue
 			}
-		}
-		for _, query := range probes {
-			for _, form := range []struct{ path, rest string }{{"/explain", `,"options":{"allPlans":true}`}, {"/export", ""}, {"/cursor", `,"options":{"profile":2,"fullCount":true}`}} {
-				body := `{"query":` + strconv.Quote(query) + form.rest + "}"
-				rec := m.sendUnchecked("POST", prefix+form.path, body, p.header...)
-				a := httpExchange{"POST", prefix + form.path, body, answer{rec.Code, rec.Header(), rec.Body.String()}}
-				if word := p.leakedWord(&a); word != "" || a.status >= 500 {
-					t.Errorf("%s asks %s %s: %d leaks %s: %.600s", p.name, form.path, query, a.status, word, a.answer.body)
+			prefix := base
+			if p.otherTenant {
+				prefix = "/_tenant/demo" + base
+			}
+			for _, path := range []string{"/query/slow", "/query/slow?all=true", "/query/current?all=true", "/conflicts", "/collection?excludeSystem=false"} {
+				a := httpExchange{"GET", path, "", m.call("GET", prefix+path, "", p.header...)}
+				if word := p.leakedWord(&a); word != "" {
+					t.Errorf("%s of %s leaks %s: %.600s", path, p.name, word, a.answer.body)
 				}
 			}
+			for _, query := range probes {
+				for _, form := range []struct{ path, rest string }{{"/explain", `,"options":{"allPlans":true}`}, {"/export", ""}, {"/cursor", `,"options":{"profile":2,"fullCount":true}`}} {
+					body := `{"query":` + strconv.Quote(query) + form.rest + "}"
+					rec := m.sendUnchecked("POST", prefix+form.path, body, p.header...)
+					a := httpExchange{"POST", prefix + form.path, body, answer{rec.Code, rec.Header(), rec.Body.String()}}
+					if word := p.leakedWord(&a); word != "" || a.status >= 500 {
+						t.Errorf("%s asks %s %s: %d leaks %s: %.600s", p.name, form.path, query, a.status, word, a.answer.body)
+					}
+				}
+			}
+			m.restore()
 		}
-		m.restore()
-	}
+	})
 }
 
 // Change feeds apply the same restrictions as reads: over HTTP and WebSockets, in local and in global order.
 func TestChangeFeedsApplyReadRestrictions(t *testing.T) {
-	t.Parallel()
-	m := newMatrix(t)
-	address := m.listen()
-	m.good(202, "POST", base+"/document/orders", `{"_key":"last","owner":"rows"}`)
-	f := m.fabrics["demo/_system"]
-	f.SetWatermark(f.Seen().Newest())
-	for _, level := range []string{"session", "stable"} {
-		m.checkFeeds(address, "?since=start&consistency="+level)
-	}
+	testnet.Run(t, func(t *testing.T) {
+		m := newMatrix(t)
+		address := m.listen()
+		m.good(202, "POST", base+"/document/orders", `{"_key":"last","owner":"rows"}`)
+		f := m.fabrics["demo/_system"]
+		f.SetWatermark(f.Seen().Newest())
+		for _, level := range []string{"session", "stable"} {
+			m.checkFeeds(address, "?since=start&consistency="+level)
+		}
+	})
 }
 
 // checkFeeds reads the feed up to the last document as every caller, and checks it for leaks.
@@ -125,28 +129,29 @@ func (m *matrix) readFeedSocket(address, query string, p *matrixCaller) string {
 
 // A request inside a batch or an asynchronous job gets the same status as on its own, and leaks nothing.
 func TestBatchesAndJobsAreLimited(t *testing.T) {
-	t.Parallel()
-	m := newMatrix(t)
-	for _, id := range []string{"getDocument", "insertDocuments", "updateDocument", "removeDocument", "exportCollection", "runQuery", "countDocuments", "getCollection",
-		"listCollections", "truncateCollection", "importLines", "writeAtomically", "runWorker", "getWorker", "getGraph", "getWhy", "listUsers", "listSlowQueries"} {
-		o, s := &m.server.routes.byID[id].Operation, samples[id]
-		for _, p := range m.allCallers {
-			if p.otherTenant {
-				continue
-			}
-			method, path, body := s.request(m, p, o, false)
-			alone := m.sendUnchecked(method, path, body, p.header...)
-			m.restore()
-			for way, send := range map[string]func(method, path, body string, p *matrixCaller) *httptest.ResponseRecorder{"a batch": m.sendInBatch, "the background": m.sendAsJob} {
-				rec := send(method, path, body, p)
-				a := httpExchange{method, path, body, answer{rec.Code, rec.Header(), rec.Body.String()}}
-				if word := p.leakedWord(&a); word != "" || a.status != alone.Code {
-					t.Errorf("%s for %s in %s: %s %s: %d instead of %d, leaks %q: %.400s", id, p.name, way, method, path, a.status, alone.Code, word, a.answer.body)
+	testnet.Run(t, func(t *testing.T) {
+		m := newMatrix(t)
+		for _, id := range []string{"getDocument", "insertDocuments", "updateDocument", "removeDocument", "exportCollection", "runQuery", "countDocuments", "getCollection",
+			"listCollections", "truncateCollection", "importLines", "writeAtomically", "runWorker", "getWorker", "getGraph", "getWhy", "listUsers", "listSlowQueries"} {
+			o, s := &m.server.routes.byID[id].Operation, samples[id]
+			for _, p := range m.allCallers {
+				if p.otherTenant {
+					continue
 				}
+				method, path, body := s.request(m, p, o, false)
+				alone := m.sendUnchecked(method, path, body, p.header...)
 				m.restore()
+				for way, send := range map[string]func(method, path, body string, p *matrixCaller) *httptest.ResponseRecorder{"a batch": m.sendInBatch, "the background": m.sendAsJob} {
+					rec := send(method, path, body, p)
+					a := httpExchange{method, path, body, answer{rec.Code, rec.Header(), rec.Body.String()}}
+					if word := p.leakedWord(&a); word != "" || a.status != alone.Code {
+						t.Errorf("%s for %s in %s: %s %s: %d instead of %d, leaks %q: %.400s", id, p.name, way, method, path, a.status, alone.Code, word, a.answer.body)
+					}
+					m.restore()
+				}
 			}
 		}
-	}
+	})
 }
 
 // sendInBatch sends a request as the one part of a batch.

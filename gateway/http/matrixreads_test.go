@@ -11,6 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/access/policy"
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/gateway/openapi"
+	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -222,25 +223,27 @@ func (m *readMatrix) readCases(paths []readPath) []readCase {
 }
 
 func TestReadMatrix(t *testing.T) {
-	t.Parallel()
-	w := newWorld(t)
-	checkReadMatrix(t, newReadMatrix(t, w, w.server.service))
+	testnet.Run(t, func(t *testing.T) {
+		w := newWorld(t)
+		checkReadMatrix(t, newReadMatrix(t, w, w.server.service))
+	})
 }
 
 func TestReadMatrixAtAFollower(t *testing.T) {
-	t.Parallel()
-	w := newMachinesWorld(t)
-	if *matrixDelegated {
-		w.moveFabric("b", false)
-	}
-	m := newReadMatrix(t, w.world, w.runner.Load().server.service)
-	w.good(200, "PUT", base+"/query/properties", `{"slowQueryThreshold":3600}`) // the fixture sets the threshold to 0
-	before := w.server.service.Figures().Started
-	checkReadMatrix(t, m)
-	answered := int(w.server.service.Figures().Started - before)
-	if t.Logf("the follower has answered %d queries", answered); answered < len(restrictions()) {
-		t.Error("too few queries have run on the followed fabric")
-	}
+	testnet.Run(t, func(t *testing.T) {
+		w := newMachinesWorld(t)
+		if *matrixDelegated {
+			w.moveFabric("b", false)
+		}
+		m := newReadMatrix(t, w.world, w.runner.Load().server.service)
+		w.good(200, "PUT", base+"/query/properties", `{"slowQueryThreshold":3600}`) // the fixture sets the threshold to 0
+		before := w.server.service.Figures().Started
+		checkReadMatrix(t, m)
+		answered := int(w.server.service.Figures().Started - before)
+		if t.Logf("the follower has answered %d queries", answered); answered < len(restrictions()) {
+			t.Error("too few queries have run on the followed fabric")
+		}
+	})
 }
 
 func checkReadMatrix(t *testing.T, m *readMatrix) {

@@ -14,6 +14,7 @@ import (
 	"github.com/selvedge-db/selvedge/compute/trigger"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/gateway/openapi"
+	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/stream"
 	"github.com/selvedge-db/selvedge/value"
@@ -63,86 +64,88 @@ const (
 )
 
 func TestReadMatrixInRegions(t *testing.T) {
-	t.Parallel()
-	w := newRegionWorld(t)
-	w.placeShop() // stores the rows of the test collections in the region eu
-	m := newReadMatrix(t, w.world, w.member.service, euRegionHeader...)
-	paths := slices.DeleteFunc(readPaths(), func(p readPath) bool {
-		// No region has keys of Redis.
-		return regexp.MustCompile(readsDefinitions).MatchString(p.operation+" "+p.variant) || strings.HasPrefix(p.operation, "runRedis")
-	})
-	paths = append(paths, readPath{operation: "followChanges", variant: "a collection", filtersRows: true,
-		read: viaEventStream("GET", "/changes?collection=orders&since=start", "", "the last change")}) // which viaCollectionStream has written
-	// check expects that the cases whose names match refused fail even for root, and runs the matrix on the others.
-	check := func(situation, refused string, header ...string) {
-		t.Log(situation)
-		m.sendUnchecked("DELETE", base+"/streams/mqtt", "") // a caller with topics has made it, and it would accept any filter
-		m.allCallers[0].name += "x"                         // for subscriptions that have not been consumed
+	testnet.Run(t, func(t *testing.T) {
+		w := newRegionWorld(t)
+		w.placeShop() // stores the rows of the test collections in the region eu
+		m := newReadMatrix(t, w.world, w.member.service, euRegionHeader...)
+		paths := slices.DeleteFunc(readPaths(), func(p readPath) bool {
+			// No region has keys of Redis.
+			return regexp.MustCompile(readsDefinitions).MatchString(p.operation+" "+p.variant) || strings.HasPrefix(p.operation, "runRedis")
+		})
+		paths = append(paths, readPath{operation: "followChanges", variant: "a collection", filtersRows: true,
+			read: viaEventStream("GET", "/changes?collection=orders&since=start", "", "the last change")}) // which viaCollectionStream has written
+		// check expects that the cases whose names match refused fail even for root, and runs the matrix on the others.
+		check := func(situation, refused string, header ...string) {
+			t.Log(situation)
+			m.sendUnchecked("DELETE", base+"/streams/mqtt", "") // a caller with topics has made it, and it would accept any filter
+			m.allCallers[0].name += "x"                         // for subscriptions that have not been consumed
 
-		m.allCallers[0].header = slices.Concat(m.allCallers[0].header[:2], header) // root's credentials, then the given header
-		isRefused, refusal := regexp.MustCompile(refused), regexp.MustCompile(`wrong-scope|outside-region|^refused with|not-found`)
-		checkReadCases(t, m, slices.DeleteFunc(m.readCases(paths), func(c readCase) bool {
-			if !isRefused.MatchString(c.name) {
-				return false
-			}
-			globalFeed := header == nil && strings.HasPrefix(c.name, "followChanges")
-			closedAtOnce := c.root.status == 101 && c.root.answer.body == ""
-			// c.root is the reply to root, and c.secrets lists the marker strings (canaries) of the test data that it contains.
-			if slices.Contains(c.secrets, rowCanary) || !globalFeed && !closedAtOnce && c.root.status != 421 && !refusal.MatchString(c.root.answer.body) {
-				t.Errorf("%s is not refused: %d %.300s", c.name, c.root.status, c.root.answer.body)
-			}
-			return true
-		}), header...)
-	}
-	check("at a member, with the header", takesNoHeader, euRegionHeader...)
-	m.streams = m.streams[:1] // without the header, the others are the parent's streams of the same names
-	check("at a member, without the header", needsHeader)
-	w.server, m.service = w.outsider, w.outsider.service
-	m.address = m.listen()
-	check("at an outsider, with the header", needsMember+`|^askStreamApp|`+takesNoHeader, euRegionHeader...)
-	check("at an outsider, without the header", needsHeader)
-	w.policies.Store("eu", region.Refuse) // the region now refuses requests through outsiders
-	check("at a refused outsider, with the header", `.`, euRegionHeader...)
-	w.policies.Store("us", region.Refuse) // otherwise readers of streams would wait for messages of us
-	check("at a refused outsider, without the header", `.`)
+			m.allCallers[0].header = slices.Concat(m.allCallers[0].header[:2], header) // root's credentials, then the given header
+			isRefused, refusal := regexp.MustCompile(refused), regexp.MustCompile(`wrong-scope|outside-region|^refused with|not-found`)
+			checkReadCases(t, m, slices.DeleteFunc(m.readCases(paths), func(c readCase) bool {
+				if !isRefused.MatchString(c.name) {
+					return false
+				}
+				globalFeed := header == nil && strings.HasPrefix(c.name, "followChanges")
+				closedAtOnce := c.root.status == 101 && c.root.answer.body == ""
+				// c.root is the reply to root, and c.secrets lists the marker strings (canaries) of the test data that it contains.
+				if slices.Contains(c.secrets, rowCanary) || !globalFeed && !closedAtOnce && c.root.status != 421 && !refusal.MatchString(c.root.answer.body) {
+					t.Errorf("%s is not refused: %d %.300s", c.name, c.root.status, c.root.answer.body)
+				}
+				return true
+			}), header...)
+		}
+		check("at a member, with the header", takesNoHeader, euRegionHeader...)
+		m.streams = m.streams[:1] // without the header, the others are the parent's streams of the same names
+		check("at a member, without the header", needsHeader)
+		w.server, m.service = w.outsider, w.outsider.service
+		m.address = m.listen()
+		check("at an outsider, with the header", needsMember+`|^askStreamApp|`+takesNoHeader, euRegionHeader...)
+		check("at an outsider, without the header", needsHeader)
+		w.policies.Store("eu", region.Refuse) // the region now refuses requests through outsiders
+		check("at a refused outsider, with the header", `.`, euRegionHeader...)
+		w.policies.Store("us", region.Refuse) // otherwise readers of streams would wait for messages of us
+		check("at a refused outsider, without the header", `.`)
+	})
 }
 
 // TestMatrixOfWritesInRegions is TestMatrix for the operations that write rows. Requests name no region unless they must, so
 // the server splits bulk requests by region.
 func TestMatrixOfWritesInRegions(t *testing.T) {
-	t.Parallel()
-	w := newRegionWorld(t)
-	w.settles.Store(true) // durable writes count as replicated everywhere
-	w.placeShop()
-	m := newMatrixIn(w.world, slices.DeleteFunc(matrixCallers(), func(p *matrixCaller) bool {
-		return !slices.Contains([]string{"root", "reader", "rows", "insert", "other"}, p.name)
-	}))
-	// Wait until all constraints (promises) are active: a later activation would look like the effect of a request.
-	for attempt := 0; strings.Contains(m.tenantState(), `"state":"pending"`); attempt++ {
-		if attempt == 20 {
-			t.Fatal("promises are still pending:", m.sendUnchecked("GET", base+"/collection", "").Body)
-		}
-		for _, name := range []string{"_system", "_system.eu", "_system.us"} {
-			f, err := w.Fabric("demo", name)
-			if err != nil {
-				t.Fatal(err)
+	testnet.Run(t, func(t *testing.T) {
+		w := newRegionWorld(t)
+		w.settles.Store(true) // durable writes count as replicated everywhere
+		w.placeShop()
+		m := newMatrixIn(w.world, slices.DeleteFunc(matrixCallers(), func(p *matrixCaller) bool {
+			return !slices.Contains([]string{"root", "reader", "rows", "insert", "other"}, p.name)
+		}))
+		// Wait until all constraints (promises) are active: a later activation would look like the effect of a request.
+		for attempt := 0; strings.Contains(m.tenantState(), `"state":"pending"`); attempt++ {
+			if attempt == 20 {
+				t.Fatal("promises are still pending:", m.sendUnchecked("GET", base+"/collection", "").Body)
 			}
-			for _, collection := range shopCollections {
-				f.Promises().AwaitActive(t.Context(), collection)
+			for _, name := range []string{"_system", "_system.eu", "_system.us"} {
+				f, err := w.Fabric("demo", name)
+				if err != nil {
+					t.Fatal(err)
+				}
+				for _, collection := range shopCollections {
+					f.Promises().AwaitActive(t.Context(), collection)
+				}
 			}
 		}
-	}
-	for _, o := range openapi.All() {
-		writes := o.Right == operation.Write || o.Right == operation.Admin && o.Transaction == operation.TxJoined
-		if !writes || !o.Data || !o.Regional.TakesRegion() || o.Regional == operation.ByPath || o.Path == "" {
-			continue
+		for _, o := range openapi.All() {
+			writes := o.Right == operation.Write || o.Right == operation.Admin && o.Transaction == operation.TxJoined
+			if !writes || !o.Data || !o.Regional.TakesRegion() || o.Regional == operation.ByPath || o.Path == "" {
+				continue
+			}
+			s := samples[o.ID]
+			if o.ID == "sayInRoom" {
+				s.header = slices.Concat(s.header, euRegionHeader)
+			}
+			m.checkOperation(&o, &s)
 		}
-		s := samples[o.ID]
-		if o.ID == "sayInRoom" {
-			s.header = slices.Concat(s.header, euRegionHeader)
-		}
-		m.checkOperation(&o, &s)
-	}
+	})
 }
 
 // regionalRows exports the region's rows to detect changes. Counting commits would not work, because regions activate their

@@ -10,6 +10,7 @@ import (
 	"github.com/selvedge-db/selvedge/api/machineroute"
 	"github.com/selvedge-db/selvedge/gateway/http/peer"
 	"github.com/selvedge-db/selvedge/gateway/openapi"
+	"github.com/selvedge-db/selvedge/internal/testnet"
 )
 
 // twoSets is enough for requests that need no call between sets.
@@ -31,33 +32,36 @@ func newSetsWorld(t *testing.T) *machinesWorld {
 }
 
 func TestReadMatrixAtAnotherSet(t *testing.T) {
-	t.Parallel()
-	w := newSetsWorld(t)
-	checkReadMatrix(t, newReadMatrix(t, w.world, w.owner.service))
+	testnet.Run(t, func(t *testing.T) {
+		w := newSetsWorld(t)
+		checkReadMatrix(t, newReadMatrix(t, w.world, w.owner.service))
+	})
 }
 
 func TestMatrixOfWritesAtAnotherSet(t *testing.T) {
-	t.Parallel()
-	m := newMatrixIn(newSetsWorld(t).world, matrixCallers())
-	for _, o := range openapi.All() {
-		if s := samples[o.ID]; o.MayGrowStorage() || o.FreesStorage {
-			m.checkOperation(&o, &s)
+	testnet.Run(t, func(t *testing.T) {
+		m := newMatrixIn(newSetsWorld(t).world, matrixCallers())
+		for _, o := range openapi.All() {
+			if s := samples[o.ID]; o.MayGrowStorage() || o.FreesStorage {
+				m.checkOperation(&o, &s)
+			}
 		}
-	}
+	})
 }
 
 func TestRelayedRequestFollowsItsScopeToAnotherSet(t *testing.T) {
-	t.Parallel()
-	w := newSetsWorld(t)
-	reply := w.server.ServeForwarded(t.Context(), &peer.Request{Method: "GET", Target: base + "/collection", From: "lon", Header: http.Header{"Authorization": {"apikey " + rootKey}}})
-	if reply == nil || reply.Status != http.StatusOK {
-		t.Errorf("%+v", reply)
-	}
-	if got := w.sendUnchecked("GET", base+"/collection", "", peer.RelayHeader, "1"); got.Code != http.StatusMisdirectedRequest {
-		t.Errorf("the header of a client: %d", got.Code)
-	}
-	w.server.sites.domain = "localhost"
-	if got := browse(w.server, "GET", "_system.localhost/_api/collection", ""); got.Code != http.StatusMisdirectedRequest {
-		t.Errorf("a set that does not know the site's host: %d %s", got.Code, got.Body)
-	}
+	testnet.Run(t, func(t *testing.T) {
+		w := newSetsWorld(t)
+		reply := w.server.ServeForwarded(t.Context(), &peer.Request{Method: "GET", Target: base + "/collection", From: "lon", Header: http.Header{"Authorization": {"apikey " + rootKey}}})
+		if reply == nil || reply.Status != http.StatusOK {
+			t.Errorf("%+v", reply)
+		}
+		if got := w.sendUnchecked("GET", base+"/collection", "", peer.RelayHeader, "1"); got.Code != http.StatusMisdirectedRequest {
+			t.Errorf("the header of a client: %d", got.Code)
+		}
+		w.server.sites.domain = "localhost"
+		if got := browse(w.server, "GET", "_system.localhost/_api/collection", ""); got.Code != http.StatusMisdirectedRequest {
+			t.Errorf("a set that does not know the site's host: %d %s", got.Code, got.Body)
+		}
+	})
 }

@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/internal/testnet"
 )
 
 // memberRole has a membership: an attribute that is looked up in a collection. Here @owners lists the owners that the
@@ -27,90 +28,91 @@ func memberShop(t *testing.T) (w *world, kim, lee []string) {
 }
 
 func TestMembershipsDecideReadsAndWrites(t *testing.T) {
-	t.Parallel()
-	w, kim, lee := memberShop(t)
-	w.good(201, "POST", base+"/cursor", `{"query":"FOR i IN 1..1000 INSERT {owner: i} INTO orders"}`)
-	const query = `{"query":"FOR o IN orders SORT o.sum RETURN o._key"}`
-	expect := func(caller []string, want string) {
-		t.Helper()
-		if got := field(t, w.good(201, "POST", base+"/cursor", query, caller...), "result").String(); got != want {
-			t.Errorf("the query gives %s, want %s", got, want)
+	testnet.Run(t, func(t *testing.T) {
+		w, kim, lee := memberShop(t)
+		w.good(201, "POST", base+"/cursor", `{"query":"FOR i IN 1..1000 INSERT {owner: i} INTO orders"}`)
+		const query = `{"query":"FOR o IN orders SORT o.sum RETURN o._key"}`
+		expect := func(caller []string, want string) {
+			t.Helper()
+			if got := field(t, w.good(201, "POST", base+"/cursor", query, caller...), "result").String(); got != want {
+				t.Errorf("the query gives %s, want %s", got, want)
+			}
 		}
-	}
-	expect(kim, `["a1","a2"]`)
-	w.good(202, "PATCH", base+"/document/orders/a1", `{"sum":11}`, kim...)
-	w.bad(403, 11, "PATCH", base+"/document/orders/a1", `{"owner":"bob"}`, kim...)
-	w.bad(403, 11, "POST", base+"/document/orders", `{"owner":"bob"}`, kim...)
-	w.bad(404, 1202, "DELETE", base+"/document/orders/b1", "", kim...)
+		expect(kim, `["a1","a2"]`)
+		w.good(202, "PATCH", base+"/document/orders/a1", `{"sum":11}`, kim...)
+		w.bad(403, 11, "PATCH", base+"/document/orders/a1", `{"owner":"bob"}`, kim...)
+		w.bad(403, 11, "POST", base+"/document/orders", `{"owner":"bob"}`, kim...)
+		w.bad(404, 1202, "DELETE", base+"/document/orders/b1", "", kim...)
 
-	open := func(caller []string) (cursor, transaction, job string) {
-		defer w.server.jobs.Wait()
-		return field(t, w.good(201, "POST", base+"/cursor", `{"query":"FOR o IN orders RETURN o","batchSize":1}`, caller...), "id").Str(),
-			field(t, w.good(201, "POST", base+"/transaction/begin", `{"collections":{"write":["orders","members"]}}`, caller...), "result.id").Str(),
-			w.call("GET", base+"/document/orders/a1", "", append(caller, asyncHeader, "store")...).header.Get(asyncIDHeader)
-	}
-	cursor, transaction, job := open(kim)
-	otherCursor, otherTransaction, otherJob := open(lee)
-	w.good(202, "PATCH", base+"/document/members/kim", `{"owner":"bob"}`)
-	w.bad(404, 1600, "PUT", base+"/cursor/"+cursor, "", kim...)
-	w.bad(403, 11, "PUT", base+"/job/"+job, "", kim...)
-	if a := w.call("PUT", base+"/transaction/"+transaction, "", kim...); a.status != 404 {
-		t.Errorf("the transaction: %d %s", a.status, a.body)
-	}
-	w.bad(404, 1202, "GET", base+"/document/orders/a1", "", kim...)
-	expect(kim, `["b1"]`)
-	expect(lee, `["a1","a2"]`)
-	w.good(200, "PUT", base+"/cursor/"+otherCursor, "", lee...)
-	if a := w.sendUnchecked("PUT", base+"/job/"+otherJob, "", lee...); a.Code != 200 {
-		t.Errorf("the job of another caller: %d %s", a.Code, a.Body)
-	}
-	w.good(202, "DELETE", base+"/document/members/lee", "", append(lee, "x-gdn-trxid", otherTransaction)...)
-	for range 2 { // a commit that has changed the caller's memberships can be repeated
-		w.good(200, "PUT", base+"/transaction/"+otherTransaction, "", lee...)
-	}
-	expect(lee, `[]`)
+		open := func(caller []string) (cursor, transaction, job string) {
+			defer w.server.jobs.Wait()
+			return field(t, w.good(201, "POST", base+"/cursor", `{"query":"FOR o IN orders RETURN o","batchSize":1}`, caller...), "id").Str(),
+				field(t, w.good(201, "POST", base+"/transaction/begin", `{"collections":{"write":["orders","members"]}}`, caller...), "result.id").Str(),
+				w.call("GET", base+"/document/orders/a1", "", append(caller, asyncHeader, "store")...).header.Get(asyncIDHeader)
+		}
+		cursor, transaction, job := open(kim)
+		otherCursor, otherTransaction, otherJob := open(lee)
+		w.good(202, "PATCH", base+"/document/members/kim", `{"owner":"bob"}`)
+		w.bad(404, 1600, "PUT", base+"/cursor/"+cursor, "", kim...)
+		w.bad(403, 11, "PUT", base+"/job/"+job, "", kim...)
+		if a := w.call("PUT", base+"/transaction/"+transaction, "", kim...); a.status != 404 {
+			t.Errorf("the transaction: %d %s", a.status, a.body)
+		}
+		w.bad(404, 1202, "GET", base+"/document/orders/a1", "", kim...)
+		expect(kim, `["b1"]`)
+		expect(lee, `["a1","a2"]`)
+		w.good(200, "PUT", base+"/cursor/"+otherCursor, "", lee...)
+		if a := w.sendUnchecked("PUT", base+"/job/"+otherJob, "", lee...); a.Code != 200 {
+			t.Errorf("the job of another caller: %d %s", a.Code, a.Body)
+		}
+		w.good(202, "DELETE", base+"/document/members/lee", "", append(lee, "x-gdn-trxid", otherTransaction)...)
+		for range 2 { // a commit that has changed the caller's memberships can be repeated
+			w.good(200, "PUT", base+"/transaction/"+otherTransaction, "", lee...)
+		}
+		expect(lee, `[]`)
 
-	w.good(202, "POST", base+"/document/members", `{"user":"function list","owner":"bob"}`)
-	w.deploy("list", `export default (event, db) => db.query('FOR o IN orders RETURN o._key')`, `,"roles":["kim"]`)
-	if a := w.call("POST", base+"/functions/list/call", "{}"); !strings.Contains(a.body, `["b1"]`) {
-		t.Errorf("a function with the role: %d %s", a.status, a.body)
-	}
-	if plan := w.call("POST", base+"/explain", query, kim...); !strings.Contains(plan.body, "byowner") {
-		t.Errorf("the plan uses no index: %s", plan.body)
-	}
+		w.good(202, "POST", base+"/document/members", `{"user":"function list","owner":"bob"}`)
+		w.deploy("list", `export default (event, db) => db.query('FOR o IN orders RETURN o._key')`, `,"roles":["kim"]`)
+		if a := w.call("POST", base+"/functions/list/call", "{}"); !strings.Contains(a.body, `["b1"]`) {
+			t.Errorf("a function with the role: %d %s", a.status, a.body)
+		}
+		if plan := w.call("POST", base+"/explain", query, kim...); !strings.Contains(plan.body, "byowner") {
+			t.Errorf("the plan uses no index: %s", plan.body)
+		}
+	})
 }
 
 func TestMembershipChangesUpdateLiveQueries(t *testing.T) {
-	t.Parallel()
-	w, kim, lee := memberShop(t)
-	address := w.listen()
-	follow := func(caller []string) func(want string) {
-		feed, _ := openLiveQuery(t, address, strings.TrimPrefix(caller[1], "apikey "), "query="+url.QueryEscape("FOR o IN orders SORT o.sum RETURN o.sum"))
-		var rows liveRows
-		return func(want string) {
-			t.Helper()
-			_, message := event(t, feed)
-			if rows.apply(t, message); fmt.Sprintf("%s", rows) != want {
-				t.Fatalf("the rows are %s, want %s", rows, want)
+	testnet.Run(t, func(t *testing.T) {
+		w, kim, lee := memberShop(t)
+		address := w.listen()
+		follow := func(caller []string) func(want string) {
+			feed, _ := openLiveQuery(t, address, strings.TrimPrefix(caller[1], "apikey "), "query="+url.QueryEscape("FOR o IN orders SORT o.sum RETURN o.sum"))
+			var rows liveRows
+			return func(want string) {
+				t.Helper()
+				_, message := event(t, feed)
+				if rows.apply(t, message); fmt.Sprintf("%s", rows) != want {
+					t.Fatalf("the rows are %s, want %s", rows, want)
+				}
 			}
 		}
-	}
-	kimSees, leeSees := follow(kim), follow(lee)
-	kimSees("[10 20]")
-	leeSees("[10 20]")
-	w.good(201, "POST", base+"/cursor", `{"query":"UPDATE 'kim' WITH {owner: 'bob'} IN members INSERT {owner: 'ann', sum: 25} INTO orders"}`)
-	kimSees("[30]")
-	leeSees("[10 20 25]")
-	w.good(202, "POST", base+"/document/members", `{"user":"lee","owner":"bob"}`)
-	leeSees("[10 20 25 30]")
-	w.good(200, "DELETE", base+"/collection/members", "")
-	kimSees("[]")
-	leeSees("[]")
+		kimSees, leeSees := follow(kim), follow(lee)
+		kimSees("[10 20]")
+		leeSees("[10 20]")
+		w.good(201, "POST", base+"/cursor", `{"query":"UPDATE 'kim' WITH {owner: 'bob'} IN members INSERT {owner: 'ann', sum: 25} INTO orders"}`)
+		kimSees("[30]")
+		leeSees("[10 20 25]")
+		w.good(202, "POST", base+"/document/members", `{"user":"lee","owner":"bob"}`)
+		leeSees("[10 20 25 30]")
+		w.good(200, "DELETE", base+"/collection/members", "")
+		kimSees("[]")
+		leeSees("[]")
+	})
 }
 
 func TestMembershipChangeInvalidatesFeedAndResumeToken(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	testnet.Run(t, func(t *testing.T) {
 		w, kim, lee := memberShop(t)
 		var feeds sync.WaitGroup
 		var revoked, kept, products string
@@ -145,17 +147,18 @@ func TestMembershipChangeInvalidatesFeedAndResumeToken(t *testing.T) {
 }
 
 func TestMembershipRecheckFailsAfterFabricIsReplaced(t *testing.T) {
-	t.Parallel()
-	w, kim, _ := memberShop(t)
-	var call api.Call
-	envelope := api.Envelope{Authorization: kim[1]}
-	if err := w.server.service.Begin(t.Context(), &call, &envelope); err != nil {
-		t.Fatal(err)
-	}
-	w.mu.Lock()
-	w.fabrics["demo/_system"], w.fabrics["other/_system"] = w.fabrics["other/_system"], w.fabrics["demo/_system"]
-	w.mu.Unlock()
-	if err := api.Reauthenticate(t.Context(), w.server.service, &call, envelope); err == nil || api.AsError(err).Status != 503 {
-		t.Errorf("a call whose fabric was replaced: %v", err)
-	}
+	testnet.Run(t, func(t *testing.T) {
+		w, kim, _ := memberShop(t)
+		var call api.Call
+		envelope := api.Envelope{Authorization: kim[1]}
+		if err := w.server.service.Begin(t.Context(), &call, &envelope); err != nil {
+			t.Fatal(err)
+		}
+		w.mu.Lock()
+		w.fabrics["demo/_system"], w.fabrics["other/_system"] = w.fabrics["other/_system"], w.fabrics["demo/_system"]
+		w.mu.Unlock()
+		if err := api.Reauthenticate(t.Context(), w.server.service, &call, envelope); err == nil || api.AsError(err).Status != 503 {
+			t.Errorf("a call whose fabric was replaced: %v", err)
+		}
+	})
 }

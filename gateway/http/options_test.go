@@ -15,6 +15,7 @@ import (
 	"github.com/coder/websocket"
 
 	"github.com/selvedge-db/selvedge/gateway/openapi"
+	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -38,6 +39,11 @@ func (c *optionCase) name() string {
 
 // lastName returns the name by which the manual knows the input.
 func (c *optionCase) lastName() string { return c.name()[strings.LastIndexAny(c.name(), "?.^%")+1:] }
+
+// timesAQuery reports whether the case depends on how long a query takes.
+func (c *optionCase) timesAQuery() bool {
+	return c.lastName() == "maxRuntime" || strings.Contains(strings.Join(c.setup, " "), "QueryThreshold")
+}
 
 func readText(t *testing.T, path string) string {
 	t.Helper()
@@ -199,30 +205,38 @@ func TestOptionsActOrAreRefused(t *testing.T) {
 	for _, cases := range byBaseline {
 		first := cases[0]
 		t.Run(first.place+" "+first.operation, func(t *testing.T) {
-			t.Parallel()
-			plainStatus, plain := first.observe(t, first.context)
-			if first.verdict == "acts" { // noise must not pass for an effect
-				if _, again := first.observe(t, first.context); again != plain {
-					t.Fatalf("two equal runs differ; extend volatile:\n%s\n%s", plain, again)
+			run := testnet.Run
+			if slices.ContainsFunc(cases, func(c optionCase) bool { return c.timesAQuery() }) {
+				run = func(t *testing.T, test func(*testing.T)) {
+					t.Parallel() // in real time, because no virtual time passes while a query computes
+					test(t)
 				}
 			}
-			for _, c := range cases {
-				status, seen := c.observe(t, append(slices.Clone(c.context), c.input))
-				got := "hint"
-				switch {
-				case status >= 400 && plainStatus >= 400, status == 500:
-					got = "broken"
-				case status >= 400:
-					got = "fails"
-				case textWarnings.ReplaceAllString(seen, "") != textWarnings.ReplaceAllString(plain, ""):
-					got = "acts"
-				case seen != plain:
-					got = "warns"
+			run(t, func(t *testing.T) {
+				plainStatus, plain := first.observe(t, first.context)
+				if first.verdict == "acts" { // noise must not pass for an effect
+					if _, again := first.observe(t, first.context); again != plain {
+						t.Fatalf("two equal runs differ; extend volatile:\n%s\n%s", plain, again)
+					}
 				}
-				if got != strings.Replace(c.verdict, "moot", "hint", 1) {
-					t.Errorf("%s: %s, want %s\nwithout: %s\nwith: %s", c.input, got, c.verdict, plain, seen)
+				for _, c := range cases {
+					status, seen := c.observe(t, append(slices.Clone(c.context), c.input))
+					got := "hint"
+					switch {
+					case status >= 400 && plainStatus >= 400, status == 500:
+						got = "broken"
+					case status >= 400:
+						got = "fails"
+					case textWarnings.ReplaceAllString(seen, "") != textWarnings.ReplaceAllString(plain, ""):
+						got = "acts"
+					case seen != plain:
+						got = "warns"
+					}
+					if got != strings.Replace(c.verdict, "moot", "hint", 1) {
+						t.Errorf("%s: %s, want %s\nwithout: %s\nwith: %s", c.input, got, c.verdict, plain, seen)
+					}
 				}
-			}
+			})
 		})
 	}
 }
@@ -306,101 +320,108 @@ var socketHints = strings.Fields(`producerName consumerName readerName initialSe
 	batchingMaxMessages batchingMaxPublishDelay compressionType messageRoutingMode`)
 
 func TestOptionsOfSocketsThatAreHints(t *testing.T) {
-	t.Parallel()
-	w := newWorld(t)
-	address, hints := w.listen(), "?"+strings.Join(socketHints, "=1&")+"=1&"
-	const topic = "/persistent/demo/c8global._system/c8globals.s"
-	consumer, reader := w.openSocket(address, "consumer"+topic+"/mail"+hints), w.openSocket(address, "reader"+topic+hints)
-	for _, payload := range []string{"YQ==", "Yg=="} {
-		sendText(t, w.openSocket(address, "producer"+topic+hints), `{"payload":"`+payload+`"}`)
-		for _, got := range []value.Value{receiveJSON(t, consumer), receiveJSON(t, reader)} {
-			if field(t, got, "payload").Str() != payload {
-				t.Errorf("received %s, want %s", got, payload)
+	testnet.Run(t, func(t *testing.T) {
+		w := newWorld(t)
+		address, hints := w.listen(), "?"+strings.Join(socketHints, "=1&")+"=1&"
+		const topic = "/persistent/demo/c8global._system/c8globals.s"
+		consumer, reader := w.openSocket(address, "consumer"+topic+"/mail"+hints), w.openSocket(address, "reader"+topic+hints)
+		for _, payload := range []string{"YQ==", "Yg=="} {
+			sendText(t, w.openSocket(address, "producer"+topic+hints), `{"payload":"`+payload+`"}`)
+			for _, got := range []value.Value{receiveJSON(t, consumer), receiveJSON(t, reader)} {
+				if field(t, got, "payload").Str() != payload {
+					t.Errorf("received %s, want %s", got, payload)
+				}
 			}
 		}
-	}
+	})
 }
 
 func TestOptionsOfJobs(t *testing.T) {
-	t.Parallel()
-	w := newWorld(t)
-	for range 2 {
-		w.good(202, "GET", base+"/collection", "", asyncHeader, "store")
-	}
-	w.server.jobs.Wait()
-	if got := w.sendAsRoot("GET", base+"/job/done?count=1", "").body; strings.Count(got, `"`) != 2 {
-		t.Errorf("count=1: %s", got)
-	}
-	for i, stamp := range []string{"1", "99999999999.5"} {
-		w.good(200, "DELETE", base+"/job/expired?stamp="+stamp, "")
-		if got := w.good(200, "GET", base+"/job/done", ""); got.Len() != 2-2*i {
-			t.Errorf("after stamp=%s: %s", stamp, got)
+	testnet.Run(t, func(t *testing.T) {
+		w := newWorld(t)
+		for range 2 {
+			w.good(202, "GET", base+"/collection", "", asyncHeader, "store")
 		}
-	}
+		w.server.jobs.Wait()
+		if got := w.sendAsRoot("GET", base+"/job/done?count=1", "").body; strings.Count(got, `"`) != 2 {
+			t.Errorf("count=1: %s", got)
+		}
+		for i, stamp := range []string{"1", "99999999999.5"} {
+			w.good(200, "DELETE", base+"/job/expired?stamp="+stamp, "")
+			if got := w.good(200, "GET", base+"/job/done", ""); got.Len() != 2-2*i {
+				t.Errorf("after stamp=%s: %s", stamp, got)
+			}
+		}
+	})
 }
 
 func TestOptionsOfRooms(t *testing.T) {
-	t.Parallel()
-	w := newWorld(t)
-	w.good(202, "POST", base+"/streams/s", "")
-	otp := field(t, w.good(200, "POST", "/apid/otp", ""), "otp").Str()
-	socket, _, err := websocket.Dial(t.Context(), "ws://"+w.listen()+base+"/streams/s/rooms/r/enter?data=4711&otp="+otp, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = socket.CloseNow() }()
-	receiveJSON(t, socket)
-	if got := w.call("GET", base+"/streams/s/rooms/r", "").body; !strings.Contains(got, `"data":4711`) {
-		t.Errorf("guests: %s", got)
-	}
+	testnet.Run(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.good(202, "POST", base+"/streams/s", "")
+		otp := field(t, w.good(200, "POST", "/apid/otp", ""), "otp").Str()
+		socket, _, err := websocket.Dial(t.Context(), "ws://"+w.listen()+base+"/streams/s/rooms/r/enter?data=4711&otp="+otp, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer func() { _ = socket.CloseNow() }()
+		receiveJSON(t, socket)
+		if got := w.call("GET", base+"/streams/s/rooms/r", "").body; !strings.Contains(got, `"data":4711`) {
+			t.Errorf("guests: %s", got)
+		}
+	})
 }
 
 func TestOptionsOfLogs(t *testing.T) {
-	t.Parallel()
-	w := newWorld(t)
-	w.good(200, "PUT", base+"/functions/f", `{"code":"export default () => console.log('awaited')"}`)
-	var call sync.WaitGroup
-	defer call.Wait()
-	call.Go(func() { w.call("POST", base+"/functions/f/call", "{}") })
-	if got := w.call("GET", base+"/functions/f/logs?wait=60", "").body; !strings.Contains(got, "awaited") {
-		t.Errorf("logs: %s", got)
-	}
+	testnet.Run(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.good(200, "PUT", base+"/functions/f", `{"code":"export default () => console.log('awaited')"}`)
+		var call sync.WaitGroup
+		defer call.Wait()
+		call.Go(func() { w.call("POST", base+"/functions/f/call", "{}") })
+		if got := w.call("GET", base+"/functions/f/logs?wait=60", "").body; !strings.Contains(got, "awaited") {
+			t.Errorf("logs: %s", got)
+		}
+	})
 }
 
 func TestOptionsOfTheSignInCallback(t *testing.T) {
-	t.Parallel()
-	w, _ := newOIDCWorld(t, "http://127.0.0.1:8400")
-	for first, want := range map[string]string{"?state=x": "belongs to no sign-in", "?code=x": "rejected the authorization code",
-		"?error=no&error_description=tomorrow": "tomorrow"} {
-		start := w.browse("/_open/oidc/start", "")
-		back := strings.Replace(authorizeAtProvider(t, start.Header.Get("Location")), "?", first+"&", 1)
-		page, err := io.ReadAll(w.browse(back, start.Cookies()[0].Name+"="+start.Cookies()[0].Value).Body)
-		if !strings.Contains(string(page), want) {
-			t.Errorf("%s: %s, %v", first, page, err)
+	testnet.Run(t, func(t *testing.T) {
+		w, _ := newOIDCWorld(t, "http://127.0.0.1:8400")
+		for first, want := range map[string]string{"?state=x": "belongs to no sign-in", "?code=x": "rejected the authorization code",
+			"?error=no&error_description=tomorrow": "tomorrow"} {
+			start := w.browse("/_open/oidc/start", "")
+			back := strings.Replace(authorizeAtProvider(t, start.Header.Get("Location")), "?", first+"&", 1)
+			page, err := io.ReadAll(w.browse(back, start.Cookies()[0].Name+"="+start.Cookies()[0].Value).Body)
+			if !strings.Contains(string(page), want) {
+				t.Errorf("%s: %s, %v", first, page, err)
+			}
 		}
-	}
+	})
 }
 
 func TestOptionsOfPeriodicQueries(t *testing.T) {
-	t.Parallel()
-	w := newWorld(t)
-	feed, status := openLiveQuery(t, w.listen(), rootKey, "query=RETURN+RAND()&every=1")
-	for results := 0; results < 2; results += strings.Count(feed.Text(), "data:") {
-		if !feed.Scan() {
-			t.Fatalf("the feed ended without a second result: %d, %v", status, feed.Err())
+	testnet.Run(t, func(t *testing.T) {
+		w := newWorld(t)
+		feed, status := openLiveQuery(t, w.listen(), rootKey, "query=RETURN+RAND()&every=1")
+		for results := 0; results < 2; results += strings.Count(feed.Text(), "data:") {
+			if !feed.Scan() {
+				t.Fatalf("the feed ended without a second result: %d, %v", status, feed.Err())
+			}
 		}
-	}
+	})
 }
 
 func TestOptionsOfExpiry(t *testing.T) {
-	t.Parallel()
-	w := newWorld(t)
-	for expiration, want := range map[string]int{"true": 0, "false": 1} {
-		path := base + "/kv/c" + expiration
-		w.good(200, "POST", path+"?expiration="+expiration, "")
-		got := w.good(202, "PUT", path+"/value", `[{"_key":"a","value":1,"expireAt":-1},{"_key":"b","value":1,"expireAt":9e9},{"_key":"c","value":1,"expireAt":9e9}]`)
-		if strings.Count(got.String(), "warnings") != want || strings.Count(got.Items()[1].String(), "warnings") != want {
-			t.Errorf("expiration=%s: %s", expiration, got)
+	testnet.Run(t, func(t *testing.T) {
+		w := newWorld(t)
+		for expiration, want := range map[string]int{"true": 0, "false": 1} {
+			path := base + "/kv/c" + expiration
+			w.good(200, "POST", path+"?expiration="+expiration, "")
+			got := w.good(202, "PUT", path+"/value", `[{"_key":"a","value":1,"expireAt":-1},{"_key":"b","value":1,"expireAt":9e9},{"_key":"c","value":1,"expireAt":9e9}]`)
+			if strings.Count(got.String(), "warnings") != want || strings.Count(got.Items()[1].String(), "warnings") != want {
+				t.Errorf("expiration=%s: %s", expiration, got)
+			}
 		}
-	}
+	})
 }

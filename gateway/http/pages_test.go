@@ -11,12 +11,12 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/selvedge-db/selvedge/access"
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/testnet"
 	engine "github.com/selvedge-db/selvedge/query"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -39,40 +39,41 @@ func paged(t testing.TB) *world {
 }
 
 func TestPages(t *testing.T) {
-	t.Parallel()
-	w := paged(t)
-	for path, want := range map[string]string{"/console/": "console /console/", "/console": "console /console", "/console/data/a/b/c/d/e/f/g/h": "console /console/data/a/b/c/d/e/f/g/h",
-		"/docs/guides/x.html": "docs /docs/guides/x.html", "/openapi.json": "openapi /openapi.json"} {
-		a := w.call("GET", path, "", "Authorization", "")
-		if a.status != 200 || a.body != want {
-			t.Errorf("%s: %d %s", path, a.status, a.body)
-		}
-		for name, part := range map[string]string{"X-Content-Type-Options": "nosniff", "Referrer-Policy": "no-referrer", "Cross-Origin-Opener-Policy": "same-origin", "Permissions-Policy": "camera=()",
-			"Content-Security-Policy": "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; font-src 'self'; connect-src 'self' " +
-				"http://localhost:8400 ws://localhost:8400 http://localhost:8401 ws://localhost:8401; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"} {
-			if got := a.header.Get(name); !strings.HasPrefix(got, part) {
-				t.Errorf("%s: %s is %q, want %q", path, name, got, part)
+	testnet.Run(t, func(t *testing.T) {
+		w := paged(t)
+		for path, want := range map[string]string{"/console/": "console /console/", "/console": "console /console", "/console/data/a/b/c/d/e/f/g/h": "console /console/data/a/b/c/d/e/f/g/h",
+			"/docs/guides/x.html": "docs /docs/guides/x.html", "/openapi.json": "openapi /openapi.json"} {
+			a := w.call("GET", path, "", "Authorization", "")
+			if a.status != 200 || a.body != want {
+				t.Errorf("%s: %d %s", path, a.status, a.body)
+			}
+			for name, part := range map[string]string{"X-Content-Type-Options": "nosniff", "Referrer-Policy": "no-referrer", "Cross-Origin-Opener-Policy": "same-origin", "Permissions-Policy": "camera=()",
+				"Content-Security-Policy": "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; font-src 'self'; connect-src 'self' " +
+					"http://localhost:8400 ws://localhost:8400 http://localhost:8401 ws://localhost:8401; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"} {
+				if got := a.header.Get(name); !strings.HasPrefix(got, part) {
+					t.Errorf("%s: %s is %q, want %q", path, name, got, part)
+				}
+			}
+			if got := a.header.Get("Access-Control-Allow-Origin"); got != "" {
+				t.Errorf("%s may be read by every site: %q", path, got)
 			}
 		}
-		if got := a.header.Get("Access-Control-Allow-Origin"); got != "" {
-			t.Errorf("%s may be read by every site: %q", path, got)
+		if a := w.call("GET", "/", "", "Authorization", ""); a.status != 302 || a.header.Get("Location") != "/console/planet" {
+			t.Errorf("/: %d %v", a.status, a.header)
 		}
-	}
-	if a := w.call("GET", "/", "", "Authorization", ""); a.status != 302 || a.header.Get("Location") != "/console/planet" {
-		t.Errorf("/: %d %v", a.status, a.header)
-	}
-	if a := w.call("GET", "/console/none", ""); a.status != 404 {
-		t.Errorf("a file that is not there: %d", a.status)
-	}
-	w.bad(405, 405, "POST", "/console/", "{}")
-	w.bad(404, 404, "GET", "/absent/", "")
-	for _, path := range []string{"/console/", "/docs/", "/", "/openapi.json"} {
-		w.bad(421, 421, "GET", path, "", "Host", "evil.example")
-	}
-	w.good(200, "GET", "/_fabric/_system/_api/collection", "")
-	if a := w.call("OPTIONS", "/console/", ""); a.status != 204 {
-		t.Errorf("preflight: %d", a.status)
-	}
+		if a := w.call("GET", "/console/none", ""); a.status != 404 {
+			t.Errorf("a file that is not there: %d", a.status)
+		}
+		w.bad(405, 405, "POST", "/console/", "{}")
+		w.bad(404, 404, "GET", "/absent/", "")
+		for _, path := range []string{"/console/", "/docs/", "/", "/openapi.json"} {
+			w.bad(421, 421, "GET", path, "", "Host", "evil.example")
+		}
+		w.good(200, "GET", "/_fabric/_system/_api/collection", "")
+		if a := w.call("OPTIONS", "/console/", ""); a.status != 204 {
+			t.Errorf("preflight: %d", a.status)
+		}
+	})
 }
 
 // lettingIn is a world whose planet lets this machine in without credentials.
@@ -93,56 +94,58 @@ func lettingIn(t testing.TB) *world {
 
 // A page of another site, in a browser on the machine of a planet that is open there, can do nothing.
 func TestOtherSitesCannotAct(t *testing.T) {
-	t.Parallel()
-	w := lettingIn(t)
-	basic := "Basic " + base64.StdEncoding.EncodeToString([]byte("demo/root:"))
-	send := func(method, path, body string, header ...string) int {
-		hr := httptest.NewRequest(method, "http://127.0.0.1:8400"+path, strings.NewReader(body))
-		hr.RemoteAddr = "127.0.0.1:5555"
-		for i := 0; i+1 < len(header); i += 2 {
-			hr.Header.Set(header[i], header[i+1])
+	testnet.Run(t, func(t *testing.T) {
+		w := lettingIn(t)
+		basic := "Basic " + base64.StdEncoding.EncodeToString([]byte("demo/root:"))
+		send := func(method, path, body string, header ...string) int {
+			hr := httptest.NewRequest(method, "http://127.0.0.1:8400"+path, strings.NewReader(body))
+			hr.RemoteAddr = "127.0.0.1:5555"
+			for i := 0; i+1 < len(header); i += 2 {
+				hr.Header.Set(header[i], header[i+1])
+			}
+			rec := httptest.NewRecorder()
+			w.server.ServeHTTP(rec, hr)
+			return rec.Code
 		}
-		rec := httptest.NewRecorder()
-		w.server.ServeHTTP(rec, hr)
-		return rec.Code
-	}
-	requests := []struct{ method, path, body string }{
-		{"GET", base + "/collection", ""}, {"GET", base + "/mesh", ""}, {"GET", base + "/mesh/live", ""}, {"GET", base + "/mesh/self", ""}, {"GET", base + "/mesh/events", ""},
-		{"GET", base + "/limits", ""}, {"GET", "/metrics", ""}, {"GET", base + "/changes", ""}, {"GET", "/_ws/_tenant/demo/_fabric/_system/changes", ""}, {"GET", "/_fabric/_system/_ws/changes", ""},
-		{"POST", base + "/collection", `{"name":"evil"}`}, {"PUT", base + "/mesh/links/fra/syd", `{"state":"cut"}`}, {"DELETE", base + "/mesh/links", ""},
-		{"POST", base + "/cursor", `{"query":"RETURN 1"}`}, {"POST", "/_open/auth", `{"tenant":"demo","username":"root","password":""}`}, {"POST", base + "/key", `{"keyid":"evil"}`}}
-	for _, r := range requests {
-		for _, from := range [][]string{{"Origin", "https://evil.example"}, {"Origin", "https://evil.example", "Sec-Fetch-Site", "cross-site"}, {"Origin", "null"},
-			{"Origin", "http://192.0.2.1:8400"}, {"Origin", "http://localhost:3000", "Sec-Fetch-Site", "same-site"}, {"Sec-Fetch-Site", "cross-site"},
-			{"Sec-Fetch-Site", "cross-site", "Authorization", basic}, {"Origin", "https://evil.example", "Authorization", basic}} {
-			if status := send(r.method, r.path, r.body, from...); status != 401 && status != 404 {
-				t.Errorf("%s %s from %v: %d, want 401", r.method, r.path, from, status)
+		requests := []struct{ method, path, body string }{
+			{"GET", base + "/collection", ""}, {"GET", base + "/mesh", ""}, {"GET", base + "/mesh/live", ""}, {"GET", base + "/mesh/self", ""}, {"GET", base + "/mesh/events", ""},
+			{"GET", base + "/limits", ""}, {"GET", "/metrics", ""}, {"GET", base + "/changes", ""}, {"GET", "/_ws/_tenant/demo/_fabric/_system/changes", ""}, {"GET", "/_fabric/_system/_ws/changes", ""},
+			{"POST", base + "/collection", `{"name":"evil"}`}, {"PUT", base + "/mesh/links/fra/syd", `{"state":"cut"}`}, {"DELETE", base + "/mesh/links", ""},
+			{"POST", base + "/cursor", `{"query":"RETURN 1"}`}, {"POST", "/_open/auth", `{"tenant":"demo","username":"root","password":""}`}, {"POST", base + "/key", `{"keyid":"evil"}`}}
+		for _, r := range requests {
+			for _, from := range [][]string{{"Origin", "https://evil.example"}, {"Origin", "https://evil.example", "Sec-Fetch-Site", "cross-site"}, {"Origin", "null"},
+				{"Origin", "http://192.0.2.1:8400"}, {"Origin", "http://localhost:3000", "Sec-Fetch-Site", "same-site"}, {"Sec-Fetch-Site", "cross-site"},
+				{"Sec-Fetch-Site", "cross-site", "Authorization", basic}, {"Origin", "https://evil.example", "Authorization", basic}} {
+				if status := send(r.method, r.path, r.body, from...); status != 401 && status != 404 {
+					t.Errorf("%s %s from %v: %d, want 401", r.method, r.path, from, status)
+				}
 			}
 		}
-	}
-	for _, from := range [][]string{{}, {"Origin", "http://127.0.0.1:8400", "Sec-Fetch-Site", "same-origin"}, {"Origin", "http://localhost:8401", "Sec-Fetch-Site", "cross-site"},
-		{"Authorization", basic}, {"Authorization", basic, "Origin", "http://127.0.0.1:8401"}} {
-		if status := send("GET", base+"/collection", "", from...); status != 200 {
-			t.Errorf("the planet's own pages and programs, %v: %d", from, status)
+		for _, from := range [][]string{{}, {"Origin", "http://127.0.0.1:8400", "Sec-Fetch-Site", "same-origin"}, {"Origin", "http://localhost:8401", "Sec-Fetch-Site", "cross-site"},
+			{"Authorization", basic}, {"Authorization", basic, "Origin", "http://127.0.0.1:8401"}} {
+			if status := send("GET", base+"/collection", "", from...); status != 200 {
+				t.Errorf("the planet's own pages and programs, %v: %d", from, status)
+			}
 		}
-	}
-	if status := send("GET", base+"/collection", "", "Origin", "https://app.example", "Sec-Fetch-Site", "cross-site", "Authorization", "apikey "+rootKey); status != 200 {
-		t.Errorf("another site with a key: %d", status)
-	}
-	if got := field(t, w.good(200, "GET", base+"/collection", ""), "result").String(); strings.Contains(got, "evil") {
-		t.Errorf("another site has acted: %s", got)
-	}
+		if status := send("GET", base+"/collection", "", "Origin", "https://app.example", "Sec-Fetch-Site", "cross-site", "Authorization", "apikey "+rootKey); status != 200 {
+			t.Errorf("another site with a key: %d", status)
+		}
+		if got := field(t, w.good(200, "GET", base+"/collection", ""), "result").String(); strings.Contains(got, "evil") {
+			t.Errorf("another site has acted: %s", got)
+		}
+	})
 }
 
 func TestNoPasswordWindowInBrowsers(t *testing.T) {
-	t.Parallel()
-	w := newWorld(t)
-	if a := w.call("GET", base+"/collection", "", "Authorization", "", "Sec-Fetch-Mode", "cors"); a.status != 401 || strings.Contains(a.header.Get("Www-Authenticate"), "Basic") {
-		t.Errorf("a browser: %d %v", a.status, a.header)
-	}
-	if a := w.call("GET", base+"/collection", "", "Authorization", ""); a.status != 401 || !strings.Contains(a.header.Get("Www-Authenticate"), "Basic") {
-		t.Errorf("another program: %d %v", a.status, a.header)
-	}
+	testnet.Run(t, func(t *testing.T) {
+		w := newWorld(t)
+		if a := w.call("GET", base+"/collection", "", "Authorization", "", "Sec-Fetch-Mode", "cors"); a.status != 401 || strings.Contains(a.header.Get("Www-Authenticate"), "Basic") {
+			t.Errorf("a browser: %d %v", a.status, a.header)
+		}
+		if a := w.call("GET", base+"/collection", "", "Authorization", ""); a.status != 401 || !strings.Contains(a.header.Get("Www-Authenticate"), "Basic") {
+			t.Errorf("another program: %d %v", a.status, a.header)
+		}
+	})
 }
 
 // liveReader reads events of mesh/live.
@@ -192,141 +195,146 @@ func (r *liveReader) next(name string) value.Value {
 }
 
 func TestLive(t *testing.T) {
-	t.Parallel()
-	w := newWorld(t)
-	w.mu.Lock()
-	w.moved = []api.Delivery{{From: "fra", To: "syd", Entries: 100, LagMs: 1}}
-	w.mu.Unlock()
-	w.happen(api.Event{Text: "of before"})
-	at := w.listen()
-	r, status := w.watchLive(t, at, "?interval=100", "other.root.secret")
-	if status != 200 {
-		t.Fatalf("status %d", status)
-	}
-	state := r.next("state")
-	if got := keysOf(field(t, state, "locations").Items()[0]); got != "city clockOffsetMs commits copying country incarnation latitude longitude member name ready state url" {
-		t.Errorf("a location has %s", got)
-	}
-	if got := keysOf(field(t, state, "links").Items()[0]); got != "delivered dev from jitterMs lag lossPercent oneWayMs rttMs state to" {
-		t.Errorf("a link has %s", got)
-	}
-	w.mu.Lock()
-	w.moved[0].Entries = 107
-	w.moved = append(w.moved, api.Delivery{From: "syd", To: "fra", Entries: 2, LagMs: -1})
-	w.mu.Unlock()
-	travel := r.next("travel")
-	if got := field(t, travel, "moves").String(); got != `[{"entries":7,"from":"fra","lagMs":1,"to":"syd"},{"entries":2,"from":"syd","to":"fra"}]` {
-		t.Errorf("moves: %s", got)
-	}
-	w.happen(api.Event{Text: "another's", Tenant: "demo"})
-	w.happen(api.Event{Level: "warn", Kind: "cut", Location: "fra", Text: "the link was cut"})
-	if got := r.next("notable"); field(t, got, "text").Str() != "the link was cut" || field(t, got, "number").Digits() != "3" {
-		t.Errorf("notable: %s", got)
-	}
-	r.next("state")
-	if _, status := w.watchLive(t, at, "?interval=99", rootKey); status != 400 {
-		t.Errorf("interval 99: %d", status)
-	}
+	testnet.Run(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.mu.Lock()
+		w.moved = []api.Delivery{{From: "fra", To: "syd", Entries: 100, LagMs: 1}}
+		w.mu.Unlock()
+		w.happen(api.Event{Text: "of before"})
+		at := w.listen()
+		r, status := w.watchLive(t, at, "?interval=100", "other.root.secret")
+		if status != 200 {
+			t.Fatalf("status %d", status)
+		}
+		state := r.next("state")
+		if got := keysOf(field(t, state, "locations").Items()[0]); got != "city clockOffsetMs commits copying country incarnation latitude longitude member name ready state url" {
+			t.Errorf("a location has %s", got)
+		}
+		if got := keysOf(field(t, state, "links").Items()[0]); got != "delivered dev from jitterMs lag lossPercent oneWayMs rttMs state to" {
+			t.Errorf("a link has %s", got)
+		}
+		w.mu.Lock()
+		w.moved[0].Entries = 107
+		w.moved = append(w.moved, api.Delivery{From: "syd", To: "fra", Entries: 2, LagMs: -1})
+		w.mu.Unlock()
+		travel := r.next("travel")
+		if got := field(t, travel, "moves").String(); got != `[{"entries":7,"from":"fra","lagMs":1,"to":"syd"},{"entries":2,"from":"syd","to":"fra"}]` {
+			t.Errorf("moves: %s", got)
+		}
+		w.happen(api.Event{Text: "another's", Tenant: "demo"})
+		w.happen(api.Event{Level: "warn", Kind: "cut", Location: "fra", Text: "the link was cut"})
+		if got := r.next("notable"); field(t, got, "text").Str() != "the link was cut" || field(t, got, "number").Digits() != "3" {
+			t.Errorf("notable: %s", got)
+		}
+		r.next("state")
+		if _, status := w.watchLive(t, at, "?interval=99", rootKey); status != 400 {
+			t.Errorf("interval 99: %d", status)
+		}
+	})
 }
 
 func TestLiveEndsWithTheCredential(t *testing.T) {
-	t.Parallel()
-	w := newWorld(t)
-	key := field(t, w.good(201, "POST", base+"/key", `{"keyid":"watcher"}`), "key").Str()
-	at := w.listen()
-	r, _ := w.watchLive(t, at, "", key)
-	r.next("state")
-	w.good(202, "DELETE", base+"/key/watcher", "")
-	if got := r.next("error"); field(t, got, "code").Digits() != "401" {
-		t.Errorf("the end: %s", got)
-	}
-	if _, err := r.lines.ReadString(0); err == nil {
-		t.Error("the stream goes on")
-	}
-	if _, status := w.watchLive(t, at, "", key); status != 401 {
-		t.Errorf("a new stream: %d", status)
-	}
-	if n := w.server.live.Load(); n != 0 {
-		t.Errorf("%d streams are still counted", n)
-	}
+	testnet.Run(t, func(t *testing.T) {
+		w := newWorld(t)
+		key := field(t, w.good(201, "POST", base+"/key", `{"keyid":"watcher"}`), "key").Str()
+		at := w.listen()
+		r, _ := w.watchLive(t, at, "", key)
+		r.next("state")
+		w.good(202, "DELETE", base+"/key/watcher", "")
+		if got := r.next("error"); field(t, got, "code").Digits() != "401" {
+			t.Errorf("the end: %s", got)
+		}
+		if _, err := r.lines.ReadString(0); err == nil {
+			t.Error("the stream goes on")
+		}
+		if _, status := w.watchLive(t, at, "", key); status != 401 {
+			t.Errorf("a new stream: %d", status)
+		}
+		if n := w.server.live.Load(); n != 0 {
+			t.Errorf("%d streams are still counted", n)
+		}
+	})
 }
 
 func TestLiveStreamsAreBounded(t *testing.T) {
-	t.Parallel()
-	w := newWorld(t)
-	at := w.listen()
-	w.server.live.Store(api.LiveStreams - 1)
-	r, status := w.watchLive(t, at, "", rootKey)
-	if status != 200 {
-		t.Fatalf("the last: %d", status)
-	}
-	r.next("state")
-	w.bad(503, 30001, "GET", base+"/mesh/live", "")
-	if n := w.server.live.Load(); n != api.LiveStreams {
-		t.Errorf("%d are counted", n)
-	}
+	testnet.Run(t, func(t *testing.T) {
+		w := newWorld(t)
+		at := w.listen()
+		w.server.live.Store(api.LiveStreams - 1)
+		r, status := w.watchLive(t, at, "", rootKey)
+		if status != 200 {
+			t.Fatalf("the last: %d", status)
+		}
+		r.next("state")
+		w.bad(503, 30001, "GET", base+"/mesh/live", "")
+		if n := w.server.live.Load(); n != api.LiveStreams {
+			t.Errorf("%d are counted", n)
+		}
+	})
 }
 
 func TestEventsAndSelf(t *testing.T) {
-	t.Parallel()
-	w := newWorld(t)
-	for i := range 5 {
-		w.happen(api.Event{At: 1000, Level: "info", Kind: "start", Location: "fra", Text: fmt.Sprint(i)})
-	}
-	w.happen(api.Event{Tenant: "demo", Text: "secret"})
-	got := w.good(200, "GET", base+"/mesh/events?since=1&limit=2", "")
-	if field(t, got, "result").String() != `[{"at":"1970-01-01T00:00:01.000Z","kind":"start","level":"info","location":"fra","number":2,"text":"1"},`+
-		`{"at":"1970-01-01T00:00:01.000Z","kind":"start","level":"info","location":"fra","number":3,"text":"2"}]` || field(t, got, "next").Digits() != "3" {
-		t.Errorf("events: %s", got)
-	}
-	if got := w.good(200, "GET", base+"/mesh/events?limit=2", "", "Authorization", "apikey other.root.secret"); field(t, got, "result").Len() != 1 || field(t, got, "next").Digits() != "6" {
-		t.Errorf("the newest: %s", got)
-	}
-	if got := w.good(200, "GET", base+"/mesh/events?since=5", ""); !strings.Contains(got.String(), `"tenant":"demo"`) {
-		t.Errorf("an event of a tenant: %s", got)
-	}
-	if got := w.good(200, "GET", base+"/mesh/events?since=6", ""); field(t, got, "result").Len() != 0 || field(t, got, "next").Digits() != "6" {
-		t.Errorf("none: %s", got)
-	}
-	for _, query := range []string{"?limit=0", "?limit=1001", "?since=x", "?since=-1"} {
-		w.bad(400, 10, "GET", base+"/mesh/events"+query, "")
-	}
-	history := w.good(200, "GET", base+"/mesh/history", "")
-	if got := field(t, history, "figures").String(); got != `{"lagMs":[null,2.5]}` || field(t, history, "at").String() != "[1,10001]" {
-		t.Errorf("history: %s", history)
-	}
-	w.bad(400, 10, "GET", base+"/mesh/history?span=century", "")
-	self := w.good(200, "GET", base+"/mesh/self", "")
-	if got := keysOf(self); got != "clockOffsetMs clockTrusted incarnation location memoryBytes peers readOnly ready reasons stable storage uptimeMs vector version waits watermark" {
-		t.Errorf("self has %s", got)
-	}
-	if got := field(t, self, "waits").String(); got != `[{"entries":3,"entry":"0000000000000009","forMs":0,"origin":"fra","pulling":"","reason":"dependency"}]` {
-		t.Errorf("waits: %s", got)
-	}
-	w.bad(405, 405, "POST", base+"/mesh/self", "{}")
-	limits := field(t, w.good(200, "GET", base+"/limits", ""), "result")
-	if got := limits.Items()[0].String(); got != `{"name":"limits.body","text":"Largest request body.","unit":"bytes","value":8388608}` || limits.Len() < 5 {
-		t.Errorf("limits: %s", limits)
-	}
-	w.bad(405, 405, "POST", base+"/limits", "{}")
+	testnet.Run(t, func(t *testing.T) {
+		w := newWorld(t)
+		for i := range 5 {
+			w.happen(api.Event{At: 1000, Level: "info", Kind: "start", Location: "fra", Text: fmt.Sprint(i)})
+		}
+		w.happen(api.Event{Tenant: "demo", Text: "secret"})
+		got := w.good(200, "GET", base+"/mesh/events?since=1&limit=2", "")
+		if field(t, got, "result").String() != `[{"at":"1970-01-01T00:00:01.000Z","kind":"start","level":"info","location":"fra","number":2,"text":"1"},`+
+			`{"at":"1970-01-01T00:00:01.000Z","kind":"start","level":"info","location":"fra","number":3,"text":"2"}]` || field(t, got, "next").Digits() != "3" {
+			t.Errorf("events: %s", got)
+		}
+		if got := w.good(200, "GET", base+"/mesh/events?limit=2", "", "Authorization", "apikey other.root.secret"); field(t, got, "result").Len() != 1 || field(t, got, "next").Digits() != "6" {
+			t.Errorf("the newest: %s", got)
+		}
+		if got := w.good(200, "GET", base+"/mesh/events?since=5", ""); !strings.Contains(got.String(), `"tenant":"demo"`) {
+			t.Errorf("an event of a tenant: %s", got)
+		}
+		if got := w.good(200, "GET", base+"/mesh/events?since=6", ""); field(t, got, "result").Len() != 0 || field(t, got, "next").Digits() != "6" {
+			t.Errorf("none: %s", got)
+		}
+		for _, query := range []string{"?limit=0", "?limit=1001", "?since=x", "?since=-1"} {
+			w.bad(400, 10, "GET", base+"/mesh/events"+query, "")
+		}
+		history := w.good(200, "GET", base+"/mesh/history", "")
+		if got := field(t, history, "figures").String(); got != `{"lagMs":[null,2.5]}` || field(t, history, "at").String() != "[1,10001]" {
+			t.Errorf("history: %s", history)
+		}
+		w.bad(400, 10, "GET", base+"/mesh/history?span=century", "")
+		self := w.good(200, "GET", base+"/mesh/self", "")
+		if got := keysOf(self); got != "clockOffsetMs clockTrusted incarnation location memoryBytes peers readOnly ready reasons stable storage uptimeMs vector version waits watermark" {
+			t.Errorf("self has %s", got)
+		}
+		if got := field(t, self, "waits").String(); got != `[{"entries":3,"entry":"0000000000000009","forMs":0,"origin":"fra","pulling":"","reason":"dependency"}]` {
+			t.Errorf("waits: %s", got)
+		}
+		w.bad(405, 405, "POST", base+"/mesh/self", "{}")
+		limits := field(t, w.good(200, "GET", base+"/limits", ""), "result")
+		if got := limits.Items()[0].String(); got != `{"name":"limits.body","text":"Largest request body.","unit":"bytes","value":8388608}` || limits.Len() < 5 {
+			t.Errorf("limits: %s", limits)
+		}
+		w.bad(405, 405, "POST", base+"/limits", "{}")
+	})
 }
 
 func TestProvenance(t *testing.T) {
-	t.Parallel()
-	w := newWorld(t)
-	w.good(200, "POST", base+"/collection", `{"name":"c","crdt":{"n":{"type":"counter"}}}`)
-	w.good(202, "POST", base+"/document/c", `{"_key":"k","a":{"b":1},"n":2}`)
-	got := w.good(200, "GET", base+"/provenance/c/k", "")
-	fields := field(t, got, "fields").Items()
-	if field(t, got, "_id").Str() != "c/k" || len(fields) != 3 || field(t, fields[0], "path").Len() != 0 || field(t, fields[0], "location").Str() != "fra" ||
-		!strings.HasSuffix(field(t, fields[0], "at").Str(), "Z") || field(t, fields[1], "path").String() != `["a","b"]` {
-		t.Errorf("provenance: %s", got)
-	}
-	w.bad(404, 1202, "GET", base+"/provenance/c/none", "")
-	w.bad(404, 1203, "GET", base+"/provenance/none/k", "")
-	w.bad(404, 1203, "GET", base+"/provenance/_users/demo:root", "")
-	w.bad(404, 404, "GET", base+"/provenance/c", "")
-	w.bad(405, 405, "PUT", base+"/provenance/c/k", "{}")
+	testnet.Run(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.good(200, "POST", base+"/collection", `{"name":"c","crdt":{"n":{"type":"counter"}}}`)
+		w.good(202, "POST", base+"/document/c", `{"_key":"k","a":{"b":1},"n":2}`)
+		got := w.good(200, "GET", base+"/provenance/c/k", "")
+		fields := field(t, got, "fields").Items()
+		if field(t, got, "_id").Str() != "c/k" || len(fields) != 3 || field(t, fields[0], "path").Len() != 0 || field(t, fields[0], "location").Str() != "fra" ||
+			!strings.HasSuffix(field(t, fields[0], "at").Str(), "Z") || field(t, fields[1], "path").String() != `["a","b"]` {
+			t.Errorf("provenance: %s", got)
+		}
+		w.bad(404, 1202, "GET", base+"/provenance/c/none", "")
+		w.bad(404, 1203, "GET", base+"/provenance/none/k", "")
+		w.bad(404, 1203, "GET", base+"/provenance/_users/demo:root", "")
+		w.bad(404, 404, "GET", base+"/provenance/c", "")
+		w.bad(405, 405, "PUT", base+"/provenance/c/k", "{}")
+	})
 }
 
 // stuck is a reader that takes one write after another, as it is told to.
@@ -345,8 +353,7 @@ func (s *stuck) Write(b []byte) (int, error) {
 
 // A reader that is slow is told what it missed at once, and nothing piles up for it.
 func TestLiveJoinsTurns(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	testnet.Run(t, func(t *testing.T) {
 		w := newWorld(t)
 		out := &stuck{http.Header{}, make(chan []byte)}
 		ctx, cancel := context.WithCancel(context.Background())

@@ -8,7 +8,7 @@ import (
 )
 
 func TestPipelineScriptsRunInTheSandbox(t *testing.T) {
-	t.Parallel()
+	t.Parallel() // in real time, because a time limit must end an endless script
 	w := newWorld(t)
 	program := func(body string) string {
 		return value.String(`define function change[javascript] return string {` + body + `};

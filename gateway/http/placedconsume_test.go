@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/api/regional"
+	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -52,56 +53,58 @@ func TestMessageIDsDifferBetweenShards(t *testing.T) {
 }
 
 func TestLocationsKeepTheirOwnDeadLetters(t *testing.T) {
-	t.Parallel()
-	w := newSubscribeWorld(t)
-	for i, s := range []*Server{w.member, w.outsider} {
-		w.server = s
-		w.good(200, "PUT", clicksStream+"/subscriptions/work", `{"attempts":1}`)
-		w.good(202, "POST", clicksStream+"/messages", fmt.Sprintf(`[{"key":"a","value":%d}]`, i))
-		pulled := w.good(200, "POST", clicksStream+"/subscriptions/work/pull", "")
-		id := field(t, field(t, pulled, "result").Items()[0], "id")
-		w.good(200, "POST", clicksStream+"/subscriptions/work/ack", fmt.Sprintf(`{"lease":%s,"failed":[%s]}`, field(t, pulled, "lease"), id))
-		w.good(200, "GET", clicksStream+"-work-DLQ/messages?wait=60", "")
-	}
-	for i, s := range []*Server{w.member, w.outsider} {
-		w.server = s
-		dead := w.good(200, "GET", clicksStream+"-work-DLQ/messages?wait=60", "")
-		if wantMessageValues(t, dead, fmt.Sprint(i)); !strings.Contains(dead.String(), `"REAL_SUBSCRIPTION":"work"`) {
-			t.Errorf("the dead letters are %s", dead)
+	testnet.Run(t, func(t *testing.T) {
+		w := newSubscribeWorld(t)
+		for i, s := range []*Server{w.member, w.outsider} {
+			w.server = s
+			w.good(200, "PUT", clicksStream+"/subscriptions/work", `{"attempts":1}`)
+			w.good(202, "POST", clicksStream+"/messages", fmt.Sprintf(`[{"key":"a","value":%d}]`, i))
+			pulled := w.good(200, "POST", clicksStream+"/subscriptions/work/pull", "")
+			id := field(t, field(t, pulled, "result").Items()[0], "id")
+			w.good(200, "POST", clicksStream+"/subscriptions/work/ack", fmt.Sprintf(`{"lease":%s,"failed":[%s]}`, field(t, pulled, "lease"), id))
+			w.good(200, "GET", clicksStream+"-work-DLQ/messages?wait=60", "")
 		}
-		shard, _ := (&region.Placement{ShardBy: region.KeyField, Shards: 2}).RegionOfValue(value.String("a"))
-		if counted := w.good(200, "GET", base+"/collection/clicks-work-DLQ/count", "", region.Header, shard); field(t, counted, "count").String() != "1" {
-			t.Errorf("one dead letter is counted as %s", counted)
-		}
-		for _, counted := range []fmt.Stringer{
-			w.good(200, "PUT", clicksStream+"-work-DLQ/subscriptions/again", `{"after":"earliest"}`),
-			w.good(200, "POST", clicksStream+"-work-DLQ/subscriptions/again/seek", `{"after":"earliest"}`),
-		} {
-			if text := counted.String(); !strings.Contains(text, `"backlog":1,`) {
-				t.Errorf("one dead letter is counted as %s", text)
+		for i, s := range []*Server{w.member, w.outsider} {
+			w.server = s
+			dead := w.good(200, "GET", clicksStream+"-work-DLQ/messages?wait=60", "")
+			if wantMessageValues(t, dead, fmt.Sprint(i)); !strings.Contains(dead.String(), `"REAL_SUBSCRIPTION":"work"`) {
+				t.Errorf("the dead letters are %s", dead)
 			}
+			shard, _ := (&region.Placement{ShardBy: region.KeyField, Shards: 2}).RegionOfValue(value.String("a"))
+			if counted := w.good(200, "GET", base+"/collection/clicks-work-DLQ/count", "", region.Header, shard); field(t, counted, "count").String() != "1" {
+				t.Errorf("one dead letter is counted as %s", counted)
+			}
+			for _, counted := range []fmt.Stringer{
+				w.good(200, "PUT", clicksStream+"-work-DLQ/subscriptions/again", `{"after":"earliest"}`),
+				w.good(200, "POST", clicksStream+"-work-DLQ/subscriptions/again/seek", `{"after":"earliest"}`),
+			} {
+				if text := counted.String(); !strings.Contains(text, `"backlog":1,`) {
+					t.Errorf("one dead letter is counted as %s", text)
+				}
+			}
+			wantMessageValues(t, w.good(200, "POST", clicksStream+"-work-DLQ/subscriptions/again/pull?limit=9&wait=60", ""), fmt.Sprint(i))
 		}
-		wantMessageValues(t, w.good(200, "POST", clicksStream+"-work-DLQ/subscriptions/again/pull?limit=9&wait=60", ""), fmt.Sprint(i))
-	}
+	})
 }
 
 // A shard that does not answer must not hold up a waiting pull when a message arrives in another.
 func TestPullGoesOnWithoutASilentShard(t *testing.T) {
-	t.Parallel()
-	w := newSubscribeWorld(t)
-	w.server = w.outsider
-	w.good(200, "PUT", ordersStream+"/subscriptions/all", `{"type":"shared"}`)
-	var calls atomic.Int32
-	serve := w.handlers["subscription/1"]
-	w.handlers["subscription/1"] = func(ctx context.Context, in regional.Inbound) ([]byte, error) {
-		if in.Region != "us" {
-			return serve(ctx, in)
+	testnet.Run(t, func(t *testing.T) {
+		w := newSubscribeWorld(t)
+		w.server = w.outsider
+		w.good(200, "PUT", ordersStream+"/subscriptions/all", `{"type":"shared"}`)
+		var calls atomic.Int32
+		serve := w.handlers["subscription/1"]
+		w.handlers["subscription/1"] = func(ctx context.Context, in regional.Inbound) ([]byte, error) {
+			if in.Region != "us" {
+				return serve(ctx, in)
+			}
+			if calls.Add(1) == 2 { // the pull has found nothing elsewhere
+				time.AfterFunc(time.Second, func() { w.sendUnchecked("POST", ordersStream+"/messages", `[{"key":"eu:a","value":1}]`) })
+			}
+			<-ctx.Done()
+			return nil, ctx.Err()
 		}
-		if calls.Add(1) == 2 { // the pull has found nothing elsewhere
-			time.AfterFunc(time.Second, func() { w.sendUnchecked("POST", ordersStream+"/messages", `[{"key":"eu:a","value":1}]`) })
-		}
-		<-ctx.Done()
-		return nil, ctx.Err()
-	}
-	wantMessageValues(t, w.good(200, "POST", ordersStream+"/subscriptions/all/pull?wait=30", "", "Selvedge-Deadline", "30s"), "1")
+		wantMessageValues(t, w.good(200, "POST", ordersStream+"/subscriptions/all/pull?wait=30", "", "Selvedge-Deadline", "30s"), "1")
+	})
 }

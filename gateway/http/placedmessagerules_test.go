@@ -14,28 +14,30 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/selvedge-db/selvedge/gateway/mqtt"
+	"github.com/selvedge-db/selvedge/internal/testnet"
 )
 
 func TestRulesApplyToPublishingInRegions(t *testing.T) {
-	t.Parallel()
-	w := newRegionWorld(t)
-	w.good(202, "POST", ordersStream, `{"placement":{"by":"_key"}}`)
-	ann := w.caller("ann", ownMessages)
-	const own = `{"owner":"ann"}`
-	for _, w.server = range []*Server{w.outsider, w.member} {
-		address := w.listen()
-		for _, message := range []string{`{"owner":"bob"}`, `{"owner":"ann","pin":1}`, own} {
-			socket, _ := w.dialStream(address, "producer", "", ann)
-			_ = socket.Write(t.Context(), websocket.MessageText, []byte(`{"key":"eu:a","payload":"`+base64.StdEncoding.EncodeToString([]byte(message))+`"}`))
-			if _, answer, err := socket.Read(t.Context()); err != nil || strings.Contains(string(answer), `"ok"`) != (message == own) {
-				t.Errorf("the frame with %s: %s, %v", message, answer, err)
-			}
-			if refused := w.refusesMQTT(ann, "orders/eu:a", message); refused == (message == own) {
-				t.Errorf("MQTT with %s is refused: %t", message, refused)
+	testnet.Run(t, func(t *testing.T) {
+		w := newRegionWorld(t)
+		w.good(202, "POST", ordersStream, `{"placement":{"by":"_key"}}`)
+		ann := w.caller("ann", ownMessages)
+		const own = `{"owner":"ann"}`
+		for _, w.server = range []*Server{w.outsider, w.member} {
+			address := w.listen()
+			for _, message := range []string{`{"owner":"bob"}`, `{"owner":"ann","pin":1}`, own} {
+				socket, _ := w.dialStream(address, "producer", "", ann)
+				_ = socket.Write(t.Context(), websocket.MessageText, []byte(`{"key":"eu:a","payload":"`+base64.StdEncoding.EncodeToString([]byte(message))+`"}`))
+				if _, answer, err := socket.Read(t.Context()); err != nil || strings.Contains(string(answer), `"ok"`) != (message == own) {
+					t.Errorf("the frame with %s: %s, %v", message, answer, err)
+				}
+				if refused := w.refusesMQTT(ann, "orders/eu:a", message); refused == (message == own) {
+					t.Errorf("MQTT with %s is refused: %t", message, refused)
+				}
 			}
 		}
-	}
-	wantMessageValues(t, w.good(200, "GET", ordersStream+"/messages", "", euRegionHeader...), own+strings.Repeat(" "+own, 3))
+		wantMessageValues(t, w.good(200, "GET", ordersStream+"/messages", "", euRegionHeader...), own+strings.Repeat(" "+own, 3))
+	})
 }
 
 // refusesMQTT publishes a message with QoS 1, and reports whether the answer is "not authorized".

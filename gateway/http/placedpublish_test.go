@@ -29,6 +29,7 @@ import (
 	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/gateway/mqtt"
 	"github.com/selvedge-db/selvedge/internal/feature"
+	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -77,49 +78,51 @@ func usIsDown(name string) error {
 }
 
 func TestPublishingSplitsByRegion(t *testing.T) {
-	t.Parallel()
-	w := newPublishWorld(t)
-	const list = `[{"key":"eu:a","value":1,"due":5,"eventTime":6,"properties":{"p":"q"}},{"key":"us:a","value":2},{"key":"eu:a","value":3}]`
-	w.onCall = usIsDown
-	if a := w.call("POST", ordersStream+"/messages", list, "Idempotency-Key", "k"); !strings.Contains(a.body, "failed in us, and took effect in eu") {
-		t.Errorf("while us is down: %s", a.body)
-	}
-	w.onCall = func(string) error { return nil }
-	ids := field(t, w.good(202, "POST", ordersStream+"/messages", list, "Idempotency-Key", "k"), "result").Items()
-	w.good(404, "POST", ordersStream+"/messages?global=false", list)
-	w.good(404, "POST", base+"/streams/c8locals.news/publish", "1")
-	w.good(400, "POST", ordersStream+"/messages", "[]")
-	w.good(404, "POST", ordersStream+"/messages", `[{"key":"eu:a","value":0},{"key":"mars:a","value":0}]`)
-	wantMessageValues(t, w.stored("eu"), "1 3")
-	w.good(202, "POST", ordersStream+"/publish?key=us:a;b", "\xff\xfe\x00")
-	w.good(202, "POST", ordersStream+"/messages", `[{"key":"us:c","payload":"MQ=="}]`)
-	all := w.stored("eu").String() + w.stored("us").String()
-	for _, want := range []string{`"due":5`, `"eventTime":6`, `"p":"q"`, ids[1].String() + `,"key":"us:a"`, `"us:a;b","payload":"//4A"`, `"payload":"MQ=="`} {
-		if !strings.Contains(all, want) {
-			t.Errorf("%s lacks %s", all, want)
+	testnet.Run(t, func(t *testing.T) {
+		w := newPublishWorld(t)
+		const list = `[{"key":"eu:a","value":1,"due":5,"eventTime":6,"properties":{"p":"q"}},{"key":"us:a","value":2},{"key":"eu:a","value":3}]`
+		w.onCall = usIsDown
+		if a := w.call("POST", ordersStream+"/messages", list, "Idempotency-Key", "k"); !strings.Contains(a.body, "failed in us, and took effect in eu") {
+			t.Errorf("while us is down: %s", a.body)
 		}
-	}
+		w.onCall = func(string) error { return nil }
+		ids := field(t, w.good(202, "POST", ordersStream+"/messages", list, "Idempotency-Key", "k"), "result").Items()
+		w.good(404, "POST", ordersStream+"/messages?global=false", list)
+		w.good(404, "POST", base+"/streams/c8locals.news/publish", "1")
+		w.good(400, "POST", ordersStream+"/messages", "[]")
+		w.good(404, "POST", ordersStream+"/messages", `[{"key":"eu:a","value":0},{"key":"mars:a","value":0}]`)
+		wantMessageValues(t, w.stored("eu"), "1 3")
+		w.good(202, "POST", ordersStream+"/publish?key=us:a;b", "\xff\xfe\x00")
+		w.good(202, "POST", ordersStream+"/messages", `[{"key":"us:c","payload":"MQ=="}]`)
+		all := w.stored("eu").String() + w.stored("us").String()
+		for _, want := range []string{`"due":5`, `"eventTime":6`, `"p":"q"`, ids[1].String() + `,"key":"us:a"`, `"us:a;b","payload":"//4A"`, `"payload":"MQ=="`} {
+			if !strings.Contains(all, want) {
+				t.Errorf("%s lacks %s", all, want)
+			}
+		}
+	})
 }
 
 func TestEachFrameGetsItsOwnOutcome(t *testing.T) {
-	t.Parallel()
-	w := newPublishWorld(t)
-	w.onCall = usIsDown
-	socket, _ := w.dialStream(w.listen(), "producer", "", w.writer)
-	frames := [][2]string{
-		{`"key":"eu:a"`, `"messageId"`}, {`"key":"us:a"`, "region-unreachable"}, {`"key":"eu:a"`, `"messageId"`},
-		{`"key":"mars:a"`, "region-not-found"}, {`"key":"eu:a","properties":1`, "bad-parameter"}, {`"key":"eu:a"`, `"messageId"`},
-	}
-	for i, frame := range frames {
-		text := fmt.Appendf(nil, `{%s,"payload":%q}`, frame[0], base64.StdEncoding.EncodeToString(fmt.Append(nil, i)))
-		_ = socket.Write(t.Context(), websocket.MessageText, text) // a failure shows in the answer
-	}
-	for _, frame := range frames {
-		if _, answer, err := socket.Read(t.Context()); !strings.Contains(string(answer), frame[1]) {
-			t.Errorf("%s: %s, %v", frame, answer, err)
+	testnet.Run(t, func(t *testing.T) {
+		w := newPublishWorld(t)
+		w.onCall = usIsDown
+		socket, _ := w.dialStream(w.listen(), "producer", "", w.writer)
+		frames := [][2]string{
+			{`"key":"eu:a"`, `"messageId"`}, {`"key":"us:a"`, "region-unreachable"}, {`"key":"eu:a"`, `"messageId"`},
+			{`"key":"mars:a"`, "region-not-found"}, {`"key":"eu:a","properties":1`, "bad-parameter"}, {`"key":"eu:a"`, `"messageId"`},
 		}
-	}
-	wantMessageValues(t, w.stored("eu"), "0 2 5")
+		for i, frame := range frames {
+			text := fmt.Appendf(nil, `{%s,"payload":%q}`, frame[0], base64.StdEncoding.EncodeToString(fmt.Append(nil, i)))
+			_ = socket.Write(t.Context(), websocket.MessageText, text) // a failure shows in the answer
+		}
+		for _, frame := range frames {
+			if _, answer, err := socket.Read(t.Context()); !strings.Contains(string(answer), frame[1]) {
+				t.Errorf("%s: %s, %v", frame, answer, err)
+			}
+		}
+		wantMessageValues(t, w.stored("eu"), "0 2 5")
+	})
 }
 
 // pipedDevice is an MQTT client with a persistent session.
@@ -223,74 +226,77 @@ func (w *publishWorld) writesCounted() (writes uint64) {
 }
 
 func TestFailedRegionRepeatsNoOtherMessage(t *testing.T) {
-	t.Parallel()
-	w := newPublishWorld(t)
-	d, before := w.connect(5, w.writerLogin()), w.writesCounted()
-	d.inOneBatch(func() {
-		d.publish(2, 1, "orders/mars:a")
-		d.publish(3, 2, "orders/eu:a")
-		d.publish(3, 2, "orders/eu:a")
-		d.publish(4, 1, "orders/eu:a")
+	testnet.Run(t, func(t *testing.T) {
+		w := newPublishWorld(t)
+		d, before := w.connect(5, w.writerLogin()), w.writesCounted()
+		d.inOneBatch(func() {
+			d.publish(2, 1, "orders/mars:a")
+			d.publish(3, 2, "orders/eu:a")
+			d.publish(3, 2, "orders/eu:a")
+			d.publish(4, 1, "orders/eu:a")
+			d.publish(5, 1, "orders/us:a")
+			d.publish(6, 2, "news/a")
+			d.publish(7, 1, "orders/us:a")
+			d.publish(8, 1, "orders/eu:a")
+		})
+		d.expect("1 2:83 3:83 3:83 4 6 8")
+		if reason := w.readPacket(d.in); reason[0] != packets.ErrServerBusy.Code {
+			t.Errorf("DISCONNECT %x", reason)
+		}
+		d.close()
+		if counted := w.writesCounted() - before; counted != 2 {
+			t.Errorf("two batches count as %d writes", counted)
+		}
+		w.onCall = func(string) error { return nil }
+		d = w.connect(5, w.writerLogin())
 		d.publish(5, 1, "orders/us:a")
 		d.publish(6, 2, "news/a")
 		d.publish(7, 1, "orders/us:a")
-		d.publish(8, 1, "orders/eu:a")
+		d.expect("5 6 7")
+		wantMessageValues(t, w.stored("eu"), "1 4 8")
+		wantMessageValues(t, w.stored("us"), "5 7")
+		wantMessageValues(t, w.good(200, "GET", base+"/streams/news/messages", ""), "6")
 	})
-	d.expect("1 2:83 3:83 3:83 4 6 8")
-	if reason := w.readPacket(d.in); reason[0] != packets.ErrServerBusy.Code {
-		t.Errorf("DISCONNECT %x", reason)
-	}
-	d.close()
-	if counted := w.writesCounted() - before; counted != 2 {
-		t.Errorf("two batches count as %d writes", counted)
-	}
-	w.onCall = func(string) error { return nil }
-	d = w.connect(5, w.writerLogin())
-	d.publish(5, 1, "orders/us:a")
-	d.publish(6, 2, "news/a")
-	d.publish(7, 1, "orders/us:a")
-	d.expect("5 6 7")
-	wantMessageValues(t, w.stored("eu"), "1 4 8")
-	wantMessageValues(t, w.stored("us"), "5 7")
-	wantMessageValues(t, w.good(200, "GET", base+"/streams/news/messages", ""), "6")
 }
 
 func TestNoMessageOvertakesARefusalInMQTT3(t *testing.T) {
-	t.Parallel()
-	w := newPublishWorld(t)
-	d := w.connect(4, w.writerLogin())
-	d.inOneBatch(func() {
-		for i, topic := range []string{"orders/eu:a", "orders/mars:a", "orders/eu:a", "news/a"} {
-			d.publish(uint16(i+2), 1, topic)
+	testnet.Run(t, func(t *testing.T) {
+		w := newPublishWorld(t)
+		d := w.connect(4, w.writerLogin())
+		d.inOneBatch(func() {
+			for i, topic := range []string{"orders/eu:a", "orders/mars:a", "orders/eu:a", "news/a"} {
+				d.publish(uint16(i+2), 1, topic)
+			}
+		})
+		d.expect("1 2")
+		if _, err := d.in.ReadByte(); err == nil {
+			t.Error("the connection stays open")
 		}
+		wantMessageValues(t, w.stored("eu"), "1 2")
+		wantMessageValues(t, w.good(200, "GET", base+"/streams/news/messages", ""), "")
 	})
-	d.expect("1 2")
-	if _, err := d.in.ReadByte(); err == nil {
-		t.Error("the connection stays open")
-	}
-	wantMessageValues(t, w.stored("eu"), "1 2")
-	wantMessageValues(t, w.good(200, "GET", base+"/streams/news/messages", ""), "")
 }
 
 func TestWillsReachTheirRegionAfterDrain(t *testing.T) {
-	t.Parallel()
-	w := newPublishWorld(t)
-	for _, w.server = range []*Server{w.outsider, w.member} {
-		login := w.writerLogin()
-		login.WillFlag, login.WillRetain, login.WillTopic, login.WillPayload = true, true, "orders/eu:a", []byte("1")
-		d := w.connect(5, login)
-		expired, cancel := context.WithCancel(t.Context())
-		cancel()
-		w.server.backend.Drain(expired)
-		w.server.backend.Abort()
-		d.close()
-	}
-	w.member = w.startServer("fra")
-	w.server = w.member
-	wantMessageValues(t, w.stored("eu"), "1 1")
-	if count := field(t, w.good(200, "GET", base+"/collection/orders-retained/count", "", euRegionHeader...), "count"); count.String() != "1" {
-		t.Errorf("%s retained messages", count)
-	}
+	testnet.Run(t, func(t *testing.T) {
+		w := newPublishWorld(t)
+		for _, w.server = range []*Server{w.outsider, w.member} {
+			login := w.writerLogin()
+			login.WillFlag, login.WillRetain, login.WillTopic, login.WillPayload = true, true, "orders/eu:a", []byte("1")
+			d := w.connect(5, login)
+			expired, cancel := context.WithCancel(t.Context())
+			cancel()
+			w.server.backend.Drain(expired)
+			w.server.backend.Abort()
+			d.close()
+		}
+		w.member = w.startServer("fra")
+		w.server = w.member
+		wantMessageValues(t, w.stored("eu"), "1 1")
+		if count := field(t, w.good(200, "GET", base+"/collection/orders-retained/count", "", euRegionHeader...), "count"); count.String() != "1" {
+			t.Errorf("%s retained messages", count)
+		}
+	})
 }
 
 // certify returns a client certificate that only the next connections' server trusts.
@@ -327,54 +333,56 @@ func TestRegionChecksDevicesAgain(t *testing.T) {
 		"certificate": func(w *publishWorld) *pipedDevice { return w.connect(5, packets.ConnectParams{}, w.certify("lamp")) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			w := newPublishWorld(t)
-			w.good(200, "PUT", base+"/role/lamp", `{"topics":{"orders/eu:a":["publish"]}}`)
-			d := connect(w)
-			d.publish(1, 1, "orders/eu:a")
-			d.publish(2, 1, "orders/eu:b")
-			d.expect("1 2:87")
+			testnet.Run(t, func(t *testing.T) {
+				w := newPublishWorld(t)
+				w.good(200, "PUT", base+"/role/lamp", `{"topics":{"orders/eu:a":["publish"]}}`)
+				d := connect(w)
+				d.publish(1, 1, "orders/eu:a")
+				d.publish(2, 1, "orders/eu:b")
+				d.expect("1 2:87")
 
-			w.onCall = func(name string) error {
-				w.policies.Store(name, region.Refuse)
-				return nil
-			}
-			d.publish(3, 1, "orders/eu:a")
-			d.expect("3:83")
-			w.policies.Clear()
+				w.onCall = func(name string) error {
+					w.policies.Store(name, region.Refuse)
+					return nil
+				}
+				d.publish(3, 1, "orders/eu:a")
+				d.expect("3:83")
+				w.policies.Clear()
 
-			status := make(chan int, 1)
-			w.onCall = func(string) error {
-				status <- w.call("PUT", base+"/role/lamp", `{"topics":{"orders/eu:b":["publish"]}}`).status
-				return nil
-			}
-			d.publish(4, 1, "orders/eu:a")
-			if got := <-status; got != 200 {
-				t.Errorf("changing the role: %d", got)
-			}
-			d.close()
-			wantMessageValues(t, w.stored("eu"), "1")
+				status := make(chan int, 1)
+				w.onCall = func(string) error {
+					status <- w.call("PUT", base+"/role/lamp", `{"topics":{"orders/eu:b":["publish"]}}`).status
+					return nil
+				}
+				d.publish(4, 1, "orders/eu:a")
+				if got := <-status; got != 200 {
+					t.Errorf("changing the role: %d", got)
+				}
+				d.close()
+				wantMessageValues(t, w.stored("eu"), "1")
+			})
 		})
 	}
 }
 
 // Version 0.4.0 sends the messages of a connection in this call until it has heard from all locations.
 func TestMemberServesThePublishCall(t *testing.T) {
-	t.Parallel()
-	w := newRegionWorld(t)
-	w.good(202, "POST", ordersStream, `{"placement":{"by":"_key"}}`)
-	var body bytes.Buffer
-	err := gob.NewEncoder(&body).Encode([]struct {
-		Stream, Key         string
-		Properties, Payload []byte
-		JSON                bool
-	}{{"orders", "eu:a", []byte("{}"), []byte("1"), true}})
-	if err == nil {
-		ref := regional.Ref{Tenant: "demo", Fabric: api.SystemFabric, Region: "eu"}
-		_, err = worldDirectory{world: w, location: "nyc"}.Call(t.Context(), ref, "publish", body.Bytes())
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	wantMessageValues(t, w.good(200, "GET", ordersStream+"/messages", "", euRegionHeader...), "1")
+	testnet.Run(t, func(t *testing.T) {
+		w := newRegionWorld(t)
+		w.good(202, "POST", ordersStream, `{"placement":{"by":"_key"}}`)
+		var body bytes.Buffer
+		err := gob.NewEncoder(&body).Encode([]struct {
+			Stream, Key         string
+			Properties, Payload []byte
+			JSON                bool
+		}{{"orders", "eu:a", []byte("{}"), []byte("1"), true}})
+		if err == nil {
+			ref := regional.Ref{Tenant: "demo", Fabric: api.SystemFabric, Region: "eu"}
+			_, err = worldDirectory{world: w, location: "nyc"}.Call(t.Context(), ref, "publish", body.Bytes())
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		wantMessageValues(t, w.good(200, "GET", ordersStream+"/messages", "", euRegionHeader...), "1")
+	})
 }

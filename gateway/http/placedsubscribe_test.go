@@ -17,6 +17,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/gateway/mqtt"
 	"github.com/selvedge-db/selvedge/internal/feature"
+	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/region"
 )
 
@@ -49,12 +50,13 @@ func newSubscribeWorld(t *testing.T) *subscribeWorld {
 func atMemberAndOutsider(t *testing.T, test func(*testing.T, *subscribeWorld)) {
 	for _, place := range []string{"member", "outsider"} {
 		t.Run(place, func(t *testing.T) {
-			t.Parallel()
-			w := newSubscribeWorld(t)
-			if place == "outsider" {
-				w.server = w.outsider
-			}
-			test(t, w)
+			testnet.Run(t, func(t *testing.T) {
+				w := newSubscribeWorld(t)
+				if place == "outsider" {
+					w.server = w.outsider
+				}
+				test(t, w)
+			})
 		})
 	}
 }
@@ -84,13 +86,10 @@ func (w *subscribeWorld) subscriber(id string, clean bool, window uint16) *subsc
 	return d
 }
 
-// socketPair returns the ends of a connection on loopback, whose buffers let both sides write at once.
+// socketPair returns the ends of a connection whose buffers let both sides write at once.
 func socketPair(t testing.TB) (client, server net.Conn) {
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err == nil {
-		defer listener.Close()
-		client, err = net.Dial("tcp", listener.Addr().String())
-	}
+	listener := testnet.Listen(t)
+	client, err := testnet.Dial(t.Context(), "tcp", listener.Addr().String())
 	if err == nil {
 		server, err = listener.Accept()
 	}
@@ -311,51 +310,53 @@ func TestMQTTGroupSharesAllShardsWithPulls(t *testing.T) {
 }
 
 func TestMQTTRefusesWhatItCannotServe(t *testing.T) {
-	t.Parallel()
-	w := newSubscribeWorld(t)
-	w.policies.Store("us", region.Refuse)
-	w.server = w.outsider
-	d := w.subscriber("d", false, 50)
-	for _, filter := range []string{"orders/#", "orders/us:ana/#", "$share/g/orders/#"} {
-		d.subscribe(filter, 1, packets.ErrNotAuthorized.Code)
-	}
-	d.subscribe("+/status", 1, 1) // no key of orders can be this
-	d.subscribe("orders/eu:ana/#", 1, 1)
-	d.disconnect()
-	w.good(202, "POST", ordersStream+"/messages", `[{"key":"eu:bob/cart","value":1},{"key":"eu:ana/cart","value":2}]`)
-	w.subscriber("d", false, 50).want("orders/eu:ana/cart=2")
-
-	parent, err := w.Fabric("demo", "_system")
-	if err != nil {
-		t.Fatal(err)
-	}
-	v := parent.View()
-	defer v.Close()
-	heads := 0
-	err = parent.Streams().EachRecordKey(v, "mqtt/", "mqtt0", func(key string) bool {
-		data, _, _ := parent.Streams().Record(v, key)
-		if heads += strings.Count(string(data), `"parts"`); strings.Contains(string(data), "eu:ana") {
-			t.Errorf("the parent stores %s", data)
+	testnet.Run(t, func(t *testing.T) {
+		w := newSubscribeWorld(t)
+		w.policies.Store("us", region.Refuse)
+		w.server = w.outsider
+		d := w.subscriber("d", false, 50)
+		for _, filter := range []string{"orders/#", "orders/us:ana/#", "$share/g/orders/#"} {
+			d.subscribe(filter, 1, packets.ErrNotAuthorized.Code)
 		}
-		return true
+		d.subscribe("+/status", 1, 1) // no key of orders can be this
+		d.subscribe("orders/eu:ana/#", 1, 1)
+		d.disconnect()
+		w.good(202, "POST", ordersStream+"/messages", `[{"key":"eu:bob/cart","value":1},{"key":"eu:ana/cart","value":2}]`)
+		w.subscriber("d", false, 50).want("orders/eu:ana/cart=2")
+
+		parent, err := w.Fabric("demo", "_system")
+		if err != nil {
+			t.Fatal(err)
+		}
+		v := parent.View()
+		defer v.Close()
+		heads := 0
+		err = parent.Streams().EachRecordKey(v, "mqtt/", "mqtt0", func(key string) bool {
+			data, _, _ := parent.Streams().Record(v, key)
+			if heads += strings.Count(string(data), `"parts"`); strings.Contains(string(data), "eu:ana") {
+				t.Errorf("the parent stores %s", data)
+			}
+			return true
+		})
+		if err != nil || heads != 1 {
+			t.Errorf("%d sessions have parts, %v", heads, err)
+		}
 	})
-	if err != nil || heads != 1 {
-		t.Errorf("%d sessions have parts, %v", heads, err)
-	}
 }
 
 func TestMQTTLeadingWildcardGoesOnWithoutAHiddenRegion(t *testing.T) {
-	t.Parallel()
-	w := newSubscribeWorld(t)
-	w.policies.Store("us", region.Refuse)
-	producer := w.subscriber("p", true, 10)
-	w.server = w.outsider
-	d := w.subscriber("d", false, 50)
-	d.subscribe("#", 1, 1)
-	for i, topic := range []string{"orders/us:a", "orders/eu:a", "plain"} {
-		producer.publish(uint16(i+1), 1, topic)
-	}
-	d.want("orders/eu:a=2 plain=3")
+	testnet.Run(t, func(t *testing.T) {
+		w := newSubscribeWorld(t)
+		w.policies.Store("us", region.Refuse)
+		producer := w.subscriber("p", true, 10)
+		w.server = w.outsider
+		d := w.subscriber("d", false, 50)
+		d.subscribe("#", 1, 1)
+		for i, topic := range []string{"orders/us:a", "orders/eu:a", "plain"} {
+			producer.publish(uint16(i+1), 1, topic)
+		}
+		d.want("orders/eu:a=2 plain=3")
+	})
 }
 
 func TestRemovingAnMQTTSessionFromAllShards(t *testing.T) {

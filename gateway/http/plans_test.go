@@ -3,13 +3,13 @@ package http
 import (
 	"strings"
 	"testing"
-	"testing/synctest"
+
+	"github.com/selvedge-db/selvedge/internal/testnet"
 )
 
 // TestPlans covers tenant plans, which are named sets of limits.
 func TestPlans(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) { // virtual time keeps the per-minute request counter from resetting
+	testnet.Run(t, func(t *testing.T) { // virtual time keeps the per-minute request counter from resetting
 		w := newWorld(t)
 		other := []string{"Authorization", "apikey other.root.secret"}
 		w.bad(403, 11, "GET", base+"/plans", "", other...)

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/access"
+	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -78,47 +79,48 @@ func shows(want, got value.Value) bool {
 
 // TestReference runs the examples of the reference in their order.
 func TestReference(t *testing.T) {
-	t.Parallel()
-	text, err := os.ReadFile("../../docs/reference/rest.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	w := newWorld(t)
-	if _, err := w.access.Bootstrap(context.Background(), access.Root{Tenant: "demo", Password: "docs", APIKey: rootKey}); err != nil {
-		t.Fatal(err)
-	}
-	count := 0
-	rest := string(text)
-	for {
-		_, after, found := strings.Cut(rest, "\n```http\n")
-		if !found {
-			break
-		}
-		block, tail, closed := strings.Cut(after, "\n```\n")
-		if !closed {
-			t.Fatal("a block is not closed")
-		}
-		rest, count = "\n"+tail, count+1
-		e := parseExample(t, block)
-		a := w.call(e.method, e.path, e.body, e.header...)
-		got, err := value.Parse([]byte(a.body), value.DefaultLimits)
+	testnet.Run(t, func(t *testing.T) {
+		text, err := os.ReadFile("../../docs/reference/rest.md")
 		if err != nil {
-			t.Fatalf("%s %s: %s: %v", e.method, e.path, a.body, err)
+			t.Fatal(err)
 		}
-		want, err := value.Parse([]byte(e.reply), value.DefaultLimits)
-		if err != nil {
-			t.Fatalf("the reply of %s %s in the reference: %v", e.method, e.path, err)
+		w := newWorld(t)
+		if _, err := w.access.Bootstrap(context.Background(), access.Root{Tenant: "demo", Password: "docs", APIKey: rootKey}); err != nil {
+			t.Fatal(err)
 		}
-		if a.status != e.status || !shows(want, got) {
-			t.Errorf("%s %s: %d %s\nthe reference shows %d %s", e.method, e.path, a.status, a.body, e.status, want)
+		count := 0
+		rest := string(text)
+		for {
+			_, after, found := strings.Cut(rest, "\n```http\n")
+			if !found {
+				break
+			}
+			block, tail, closed := strings.Cut(after, "\n```\n")
+			if !closed {
+				t.Fatal("a block is not closed")
+			}
+			rest, count = "\n"+tail, count+1
+			e := parseExample(t, block)
+			a := w.call(e.method, e.path, e.body, e.header...)
+			got, err := value.Parse([]byte(a.body), value.DefaultLimits)
+			if err != nil {
+				t.Fatalf("%s %s: %s: %v", e.method, e.path, a.body, err)
+			}
+			want, err := value.Parse([]byte(e.reply), value.DefaultLimits)
+			if err != nil {
+				t.Fatalf("the reply of %s %s in the reference: %v", e.method, e.path, err)
+			}
+			if a.status != e.status || !shows(want, got) {
+				t.Errorf("%s %s: %d %s\nthe reference shows %d %s", e.method, e.path, a.status, a.body, e.status, want)
+			}
 		}
-	}
-	if count < 40 {
-		t.Errorf("%d examples found; has the form of the reference changed?", count)
-	}
-	for _, method := range []string{http.MethodGet, http.MethodPost, http.MethodPut, http.MethodPatch, http.MethodDelete} {
-		if !strings.Contains(string(text), "```http\n"+method+" ") {
-			t.Errorf("no example of %s", method)
+		if count < 40 {
+			t.Errorf("%d examples found; has the form of the reference changed?", count)
 		}
-	}
+		for _, method := range []string{http.MethodGet, http.MethodPost, http.MethodPut, http.MethodPatch, http.MethodDelete} {
+			if !strings.Contains(string(text), "```http\n"+method+" ") {
+				t.Errorf("no example of %s", method)
+			}
+		}
+	})
 }

@@ -7,24 +7,26 @@ import (
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/regional"
+	"github.com/selvedge-db/selvedge/internal/testnet"
 )
 
 // Locations of other versions send these texts.
 func TestFormatsOfTransactionsAndSeedsForRegions(t *testing.T) {
-	t.Parallel()
-	w := newListWorld(t)
-	w.settles.Store(true)
-	caller := base64.StdEncoding.EncodeToString(w.outsider.service.Scopes.EncodeCaller(&api.Call{InFunction: true}))
-	from, eu := worldDirectory{world: w, location: "syd"}, regional.Ref{Tenant: "demo", Fabric: api.SystemFabric, Region: "eu"}
-	for _, c := range []struct{ method, request, reply string }{
-		{"transaction.1", `{"Caller":"@","ID":"7","Declared":{"Write":["d"]},"Reads":[{"Kind":"count","Collection":"d","Digest":2}],"TimeLeft":60000000000}`, ".eu.fra"},
-		{"transaction.1", `{"Caller":"@","ID":"7"}`, "7.eu.fra"},
-		{"migrate.1", `{"caller":"@","task":{"seed":{"d":[{"_key":"eu:seed"}]}}}`, `{"Progress":{`},
-	} {
-		reply, err := from.Call(t.Context(), eu, c.method, []byte(strings.Replace(c.request, "@", caller, 1)))
-		if err != nil || !strings.Contains(string(reply), c.reply) {
-			t.Errorf("%s: %s, %v", c.request, reply, err)
+	testnet.Run(t, func(t *testing.T) {
+		w := newListWorld(t)
+		w.settles.Store(true)
+		caller := base64.StdEncoding.EncodeToString(w.outsider.service.Scopes.EncodeCaller(&api.Call{InFunction: true}))
+		from, eu := worldDirectory{world: w, location: "syd"}, regional.Ref{Tenant: "demo", Fabric: api.SystemFabric, Region: "eu"}
+		for _, c := range []struct{ method, request, reply string }{
+			{"transaction.1", `{"Caller":"@","ID":"7","Declared":{"Write":["d"]},"Reads":[{"Kind":"count","Collection":"d","Digest":2}],"TimeLeft":60000000000}`, ".eu.fra"},
+			{"transaction.1", `{"Caller":"@","ID":"7"}`, "7.eu.fra"},
+			{"migrate.1", `{"caller":"@","task":{"seed":{"d":[{"_key":"eu:seed"}]}}}`, `{"Progress":{`},
+		} {
+			reply, err := from.Call(t.Context(), eu, c.method, []byte(strings.Replace(c.request, "@", caller, 1)))
+			if err != nil || !strings.Contains(string(reply), c.reply) {
+				t.Errorf("%s: %s, %v", c.request, reply, err)
+			}
 		}
-	}
-	w.good(200, "GET", base+"/document/d/eu:seed", "")
+		w.good(200, "GET", base+"/document/d/eu:seed", "")
+	})
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/dispatch"
 	"github.com/selvedge-db/selvedge/dispatch/command"
+	"github.com/selvedge-db/selvedge/internal/testnet"
 )
 
 func newListWorld(t *testing.T) *regionWorld {
@@ -43,8 +44,7 @@ var collectionReads = map[string]string{
 }
 
 func TestOutsidersGiveTheSameCountsAndLists(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, compareMemberAndOutsider) // no time passes, so the figures of the points stay the same
+	testnet.Run(t, compareMemberAndOutsider) // no time passes, so the figures of the points stay the same
 }
 
 func compareMemberAndOutsider(t *testing.T) {
@@ -78,8 +78,7 @@ func compareMemberAndOutsider(t *testing.T) {
 }
 
 func TestReadsNameASilentRegion(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, readFromSilentRegions)
+	testnet.Run(t, readFromSilentRegions)
 }
 
 func readFromSilentRegions(t *testing.T) {
@@ -111,27 +110,28 @@ func readFromSilentRegions(t *testing.T) {
 }
 
 func TestListPagesAreBoundedOnEveryLayout(t *testing.T) {
-	t.Parallel()
-	w := newRegionWorld(t)
-	large := strings.Repeat("x", 900<<10)
-	for name, spec := range map[string]string{"global": `{}`, "placed": `{"placement":{"by":"_key"}}`} {
-		w.good(200, "POST", base+"/kv/"+name, spec)
-		keys := strings.Fields("eu:1 eu:2 eu:3 eu:4 eu:5 eu:6 us:1 us:2")
-		for _, key := range keys {
-			w.good(202, "PUT", base+"/kv/"+name+"/value", fmt.Sprintf(`{"_key":"%s","value":"%s"}`, key, large))
-		}
-		for _, server := range []*Server{w.member, w.outsider} {
-			session := server.backend.Dispatcher.NewSession("127.0.0.1")
-			session.Authorization = "apikey " + rootKey
-			list := command.List{Collection: name, KeyValue: true, Range: command.Range{Offset: 1, Limit: 6}}
-			for i, want := range [][]string{keys[1:6], keys[6:7]} {
-				page, err := dispatch.Run(t.Context(), session, list)
-				matches := slices.EqualFunc(page.Rows, want, func(d api.Document, key string) bool { return d.Key == key && len(d.Text) > len(large) })
-				if err != nil || !matches || page.More != (i == 0) {
-					t.Fatalf("%s, page %d: %d rows, more %v, %v; want %v", name, i, len(page.Rows), page.More, err, want)
+	testnet.Run(t, func(t *testing.T) {
+		w := newRegionWorld(t)
+		large := strings.Repeat("x", 900<<10)
+		for name, spec := range map[string]string{"global": `{}`, "placed": `{"placement":{"by":"_key"}}`} {
+			w.good(200, "POST", base+"/kv/"+name, spec)
+			keys := strings.Fields("eu:1 eu:2 eu:3 eu:4 eu:5 eu:6 us:1 us:2")
+			for _, key := range keys {
+				w.good(202, "PUT", base+"/kv/"+name+"/value", fmt.Sprintf(`{"_key":"%s","value":"%s"}`, key, large))
+			}
+			for _, server := range []*Server{w.member, w.outsider} {
+				session := server.backend.Dispatcher.NewSession("127.0.0.1")
+				session.Authorization = "apikey " + rootKey
+				list := command.List{Collection: name, KeyValue: true, Range: command.Range{Offset: 1, Limit: 6}}
+				for i, want := range [][]string{keys[1:6], keys[6:7]} {
+					page, err := dispatch.Run(t.Context(), session, list)
+					matches := slices.EqualFunc(page.Rows, want, func(d api.Document, key string) bool { return d.Key == key && len(d.Text) > len(large) })
+					if err != nil || !matches || page.More != (i == 0) {
+						t.Fatalf("%s, page %d: %d rows, more %v, %v; want %v", name, i, len(page.Rows), page.More, err, want)
+					}
+					list = list.Next(page)
 				}
-				list = list.Next(page)
 			}
 		}
-	}
+	})
 }

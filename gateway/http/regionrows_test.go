@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/region"
 )
 
@@ -51,76 +52,82 @@ var rowSteps = [][2]string{
 }
 
 func TestPartsGiveTheSameRepliesByEveryWay(t *testing.T) {
-	t.Parallel()
-	local, commands := newRowsWorld(t), newRowsWorld(t)
-	local.server = local.member
-	revisions := regexp.MustCompile(`(ev":"|revision )[^" ]+`)
-	for _, step := range rowSteps {
-		words := strings.SplitN(step[0], " ", 3)
-		var replies []string
-		for _, w := range []*regionWorld{local, commands} {
-			got := w.sendUnchecked(words[0], base+words[1], words[2])
-			replies = append(replies, fmt.Sprintf("%d %s %s", got.Code, revisions.ReplaceAllString(got.Body.String(), "$1"), got.Header().Get("X-C8-Error-Codes")))
+	testnet.Run(t, func(t *testing.T) {
+		local, commands := newRowsWorld(t), newRowsWorld(t)
+		local.server = local.member
+		revisions := regexp.MustCompile(`(ev":"|revision )[^" ]+`)
+		for _, step := range rowSteps {
+			words := strings.SplitN(step[0], " ", 3)
+			var replies []string
+			for _, w := range []*regionWorld{local, commands} {
+				got := w.sendUnchecked(words[0], base+words[1], words[2])
+				replies = append(replies, fmt.Sprintf("%d %s %s", got.Code, revisions.ReplaceAllString(got.Body.String(), "$1"), got.Header().Get("X-C8-Error-Codes")))
+			}
+			if replies = slices.Compact(replies); len(replies) > 1 || !regexp.MustCompile(step[1]).MatchString(replies[0]) {
+				t.Errorf("%s: want %s\n%s", step[0], step[1], strings.Join(replies, "\n"))
+			}
 		}
-		if replies = slices.Compact(replies); len(replies) > 1 || !regexp.MustCompile(step[1]).MatchString(replies[0]) {
-			t.Errorf("%s: want %s\n%s", step[0], step[1], strings.Join(replies, "\n"))
-		}
-	}
+	})
 }
 
 func TestRepeatedPartsWriteOnce(t *testing.T) {
-	t.Parallel()
-	w := newRowsWorld(t)
-	for range 2 {
-		w.good(202, "POST", base+"/document/c", `[{"r":"eu"},{"r":"us","n":1.50}]`, "Idempotency-Key", "bulk")
-		w.expectReply(`"created":2`, `POST /import?collection=c&type=list [{"r":"eu"},{"r":"us"}]`, "Idempotency-Key", "import")
-	}
-	w.expectReply(`"count":4`, "GET /collection/c/count")
+	testnet.Run(t, func(t *testing.T) {
+		w := newRowsWorld(t)
+		for range 2 {
+			w.good(202, "POST", base+"/document/c", `[{"r":"eu"},{"r":"us","n":1.50}]`, "Idempotency-Key", "bulk")
+			w.expectReply(`"created":2`, `POST /import?collection=c&type=list [{"r":"eu"},{"r":"us"}]`, "Idempotency-Key", "import")
+		}
+		w.expectReply(`"count":4`, "GET /collection/c/count")
+	})
 }
 
 func TestPartsShareTheLimitOnBytes(t *testing.T) {
-	t.Parallel()
-	w := newRowsWorld(t)
-	w.config.Limits.BodyBytes = 1000
-	w.server = w.startServer("fra")
-	for _, name := range []string{"eu", "us"} {
-		w.good(202, "POST", base+"/document/c", fmt.Sprintf(`{"_key":"a","r":%q,"text":%q}`, name, strings.Repeat("x", 800)))
-	}
-	w.expectReply("xxx", `PUT /document/c?onlyget=true ["eu:a","eu:a"]`)
-	w.expectReply("more than 2000 bytes", `PUT /document/c?onlyget=true ["eu:a","eu:a","us:a"]`)
+	testnet.Run(t, func(t *testing.T) {
+		w := newRowsWorld(t)
+		w.config.Limits.BodyBytes = 1000
+		w.server = w.startServer("fra")
+		for _, name := range []string{"eu", "us"} {
+			w.good(202, "POST", base+"/document/c", fmt.Sprintf(`{"_key":"a","r":%q,"text":%q}`, name, strings.Repeat("x", 800)))
+		}
+		w.expectReply("xxx", `PUT /document/c?onlyget=true ["eu:a","eu:a"]`)
+		w.expectReply("more than 2000 bytes", `PUT /document/c?onlyget=true ["eu:a","eu:a","us:a"]`)
+	})
 }
 
 func TestRefusedKeyValuesAreAudited(t *testing.T) {
-	t.Parallel()
-	w := newRowsWorld(t)
-	w.server = w.member
-	w.good(200, "POST", base+"/kv/global", "")
-	bob := w.caller("bob", `{"fabric":["read","write"],"rows":{"k":"d.value == 1","global":"d.value == 1"}}`)
-	for _, name := range []string{"global", "k"} {
-		w.expectReply(`"code":403`, "PUT /kv/"+name+`/value {"_key":"a","value":2}`, bob...)
-		w.good(202, "PUT", base+"/kv/"+name+"/value", `[{"_key":"a","value":2},{"_key":"a","value":1}]`, bob...)
-	}
-	if got := w.auditEntries("operation=setValues"); len(got) != 3 || strings.Contains(fmt.Sprint(got), " x") {
-		t.Errorf("want one entry for each refused request, and one for the part: %q", got)
-	}
+	testnet.Run(t, func(t *testing.T) {
+		w := newRowsWorld(t)
+		w.server = w.member
+		w.good(200, "POST", base+"/kv/global", "")
+		bob := w.caller("bob", `{"fabric":["read","write"],"rows":{"k":"d.value == 1","global":"d.value == 1"}}`)
+		for _, name := range []string{"global", "k"} {
+			w.expectReply(`"code":403`, "PUT /kv/"+name+`/value {"_key":"a","value":2}`, bob...)
+			w.good(202, "PUT", base+"/kv/"+name+"/value", `[{"_key":"a","value":2},{"_key":"a","value":1}]`, bob...)
+		}
+		if got := w.auditEntries("operation=setValues"); len(got) != 3 || strings.Contains(fmt.Sprint(got), " x") {
+			t.Errorf("want one entry for each refused request, and one for the part: %q", got)
+		}
+	})
 }
 
 func TestImportEmptiesNoRegionWithoutTheRight(t *testing.T) {
-	t.Parallel()
-	w := newRowsWorld(t)
-	w.good(202, "POST", base+"/document/c", `{"r":"us"}`)
-	const overwrite = `POST /import?collection=c&type=list&overwrite=true [{"r":"eu"},{"r":"eu"}]`
-	w.expectReply(`"code":403`, overwrite, w.caller("bob", `{"fabric":["read","write"]}`)...)
-	w.policies.Store("eu", region.Aggregates)
-	w.expectReply("outside-region", overwrite)
-	w.expectReply(`"count":1`, "GET /collection/c/count")
+	testnet.Run(t, func(t *testing.T) {
+		w := newRowsWorld(t)
+		w.good(202, "POST", base+"/document/c", `{"r":"us"}`)
+		const overwrite = `POST /import?collection=c&type=list&overwrite=true [{"r":"eu"},{"r":"eu"}]`
+		w.expectReply(`"code":403`, overwrite, w.caller("bob", `{"fabric":["read","write"]}`)...)
+		w.policies.Store("eu", region.Aggregates)
+		w.expectReply("outside-region", overwrite)
+		w.expectReply(`"count":1`, "GET /collection/c/count")
+	})
 }
 
 func TestStrongReadOfNoKeys(t *testing.T) {
-	t.Parallel()
-	w := newWorld(t)
-	w.good(200, "POST", base+"/collection", `{"name":"c"}`)
-	if got := w.sendUnchecked("PUT", base+"/document/c?onlyget=true", "[]", "Selvedge-Consistency", "strong"); got.Code != 200 {
-		t.Errorf("%d %s", got.Code, got.Body)
-	}
+	testnet.Run(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.good(200, "POST", base+"/collection", `{"name":"c"}`)
+		if got := w.sendUnchecked("PUT", base+"/document/c?onlyget=true", "[]", "Selvedge-Consistency", "strong"); got.Code != 200 {
+			t.Errorf("%d %s", got.Code, got.Body)
+		}
+	})
 }

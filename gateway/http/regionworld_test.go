@@ -12,6 +12,7 @@ import (
 	"github.com/selvedge-db/selvedge/api/regionquery"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/regionschema"
+	"github.com/selvedge-db/selvedge/internal/waitlock"
 	"github.com/selvedge-db/selvedge/region"
 )
 
@@ -25,7 +26,7 @@ type regionWorld struct {
 	policies         sync.Map // region name to region.Policy; the default is Forward
 
 	// Readers close remote snapshots in the background, which must not reach a closed store.
-	rowCalls sync.RWMutex
+	rowCalls waitlock.RWMutex
 	stopped  bool
 }
 

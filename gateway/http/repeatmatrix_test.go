@@ -11,6 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/crdt"
 	members "github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/gateway/openapi"
+	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -73,23 +74,24 @@ var perAttempt = regexp.MustCompile(`"(executionTime|peakMemoryUsage)":[-+.e0-9]
 
 // Each keyed operation commits something, and its repeat commits nothing and gets the same reply: for root, and under row rules.
 func TestKeyedOperationsTakeEffectOnce(t *testing.T) {
-	t.Parallel()
-	shared := newMatrix(t)
-	for _, o := range openapi.All() {
-		if o.Retry != operation.Keyed {
-			continue
-		}
-		m, s := shared, samples[o.ID]
-		if o.ID == "restoreLost" { // its second member would hold up the later cases
-			m = newMatrix(t)
-		}
-		for _, p := range m.allCallers {
-			if p.root || p.restriction == "rows" && p.isAllowed(&o, &s, true) {
-				m.restore()
-				m.repeatWithKey(&o, s, p)
+	testnet.Run(t, func(t *testing.T) {
+		shared := newMatrix(t)
+		for _, o := range openapi.All() {
+			if o.Retry != operation.Keyed {
+				continue
+			}
+			m, s := shared, samples[o.ID]
+			if o.ID == "restoreLost" { // its second member would hold up the later cases
+				m = newMatrix(t)
+			}
+			for _, p := range m.allCallers {
+				if p.root || p.restriction == "rows" && p.isAllowed(&o, &s, true) {
+					m.restore()
+					m.repeatWithKey(&o, s, p)
+				}
 			}
 		}
-	}
+	})
 }
 
 func (m *matrix) repeatWithKey(o *openapi.Operation, s sample, p *matrixCaller) {
@@ -132,30 +134,31 @@ var perWrite = regexp.MustCompile(`"(_rev|deployed)":"[^"]*"`)
 
 // The repeat of a safe operation leaves what the first request has left.
 func TestSafeOperationsCanBeRepeated(t *testing.T) {
-	t.Parallel()
-	m := newMatrix(t)
-	root := m.allCallers[0]
-	state := func() string {
-		text := m.tenantState()
-		for _, path := range []string{"/functions/report", "/c8qlfunction", "/streams", "/streams/news/subscriptions", "/token/" + userCanary} {
-			text += m.sendUnchecked("GET", base+path, "").Body.String()
+	testnet.Run(t, func(t *testing.T) {
+		m := newMatrix(t)
+		root := m.allCallers[0]
+		state := func() string {
+			text := m.tenantState()
+			for _, path := range []string{"/functions/report", "/c8qlfunction", "/streams", "/streams/news/subscriptions", "/token/" + userCanary} {
+				text += m.sendUnchecked("GET", base+path, "").Body.String()
+			}
+			return perWrite.ReplaceAllString(text, "")
 		}
-		return perWrite.ReplaceAllString(text, "")
-	}
-	for _, o := range openapi.All() {
-		s := samples[o.ID]
-		if o.Retry != operation.Safe || o.Method == "GET" || o.Method == "HEAD" || o.Path == "" || o.ReadOnly() || s.fails {
-			continue
+		for _, o := range openapi.All() {
+			s := samples[o.ID]
+			if o.Retry != operation.Safe || o.Method == "GET" || o.Method == "HEAD" || o.Path == "" || o.ReadOnly() || s.fails {
+				continue
+			}
+			method, path, body := s.request(m, root, &o, true)
+			m.send(root, &o, &s, method, path, body)
+			first := state()
+			if repeat := m.send(root, &o, &s, method, path, body); repeat.status >= 500 {
+				t.Errorf("%s: the repeat gets %d %s", o.ID, repeat.status, repeat.answer.body)
+			}
+			if second := state(); second != first {
+				t.Errorf("%s is not safe to repeat:\n\t%s", o.ID, firstDifference(first, second))
+			}
+			m.restore()
 		}
-		method, path, body := s.request(m, root, &o, true)
-		m.send(root, &o, &s, method, path, body)
-		first := state()
-		if repeat := m.send(root, &o, &s, method, path, body); repeat.status >= 500 {
-			t.Errorf("%s: the repeat gets %d %s", o.ID, repeat.status, repeat.answer.body)
-		}
-		if second := state(); second != first {
-			t.Errorf("%s is not safe to repeat:\n\t%s", o.ID, firstDifference(first, second))
-		}
-		m.restore()
-	}
+	})
 }

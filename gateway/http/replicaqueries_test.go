@@ -11,6 +11,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/api/machineroute"
 	"github.com/selvedge-db/selvedge/api/metering"
+	"github.com/selvedge-db/selvedge/internal/testnet"
 )
 
 // queryCounts holds the query metrics of one machine.
@@ -56,97 +57,100 @@ func (w *machinesWorld) expectQueryAt(machine, want, text, options string, heade
 
 // The fabric runs on the leader (machineroute.Owner) or on machine b. The follower c answers simple reads itself, and forwards other queries.
 func TestWhichMachineAnswersAQuery(t *testing.T) {
-	t.Parallel()
-	for _, runner := range []string{machineroute.Owner, "b"} {
-		w := newMachinesWorld(t)
-		w.settles.Store(true) // durable writes count as replicated everywhere
-		w.moveFabric(runner, false)
-		w.good(200, "POST", base+"/collection", `{"name":"e","type":3}`)
-		for name, spec := range map[string]string{"c": "", "bank": `,"strong":true`, "fast": `,"allowAsync":true`, "agreed": `,"consistency":"stable"`} {
-			w.good(200, "POST", base+"/collection", `{"name":"`+name+`"`+spec+`}`)
-			w.good(201, "POST", base+"/index?collection="+name, `{"type":"geo","fields":["at"]}`)
-			w.expectQueryAt(runner, `"writesExecuted":1`, "INSERT {_key: 'a', n: 7, at: [1, 1]} INTO "+name, "")
-			w.good(202, "POST", base+"/document/e", `{"_from":"`+name+`/a","_to":"`+name+`/a"}`)
-			at := runner
-			if name == "c" { // only the collection with default consistency and durability is read at the follower
-				at = "c"
-			}
-			for _, text := range []string{"FOR d IN %s RETURN d.n", "FOR i IN ['%s'] RETURN DOCUMENT(CONCAT(i, '/a')).n",
-				"FOR v IN OUTBOUND '%s/a' e RETURN v.n", "RETURN 7 * LENGTH(%s)", "FOR d IN NEAR('%s', 1, 1, 1) RETURN d.n"} {
-				for i, options := range []string{"", `,"skipInaccessibleCollections":true`, `,"stream":true`} {
-					w.expectQueryAt(at, `"result":[7]`, fmt.Sprintf(text, name)+strings.Repeat(" ", i), options) // a new text avoids the follower's backoff for forwarded queries
+	testnet.Run(t, func(t *testing.T) {
+		for _, runner := range []string{machineroute.Owner, "b"} {
+			w := newMachinesWorld(t)
+			w.settles.Store(true) // durable writes count as replicated everywhere
+			w.moveFabric(runner, false)
+			w.good(200, "POST", base+"/collection", `{"name":"e","type":3}`)
+			for name, spec := range map[string]string{"c": "", "bank": `,"strong":true`, "fast": `,"allowAsync":true`, "agreed": `,"consistency":"stable"`} {
+				w.good(200, "POST", base+"/collection", `{"name":"`+name+`"`+spec+`}`)
+				w.good(201, "POST", base+"/index?collection="+name, `{"type":"geo","fields":["at"]}`)
+				w.expectQueryAt(runner, `"writesExecuted":1`, "INSERT {_key: 'a', n: 7, at: [1, 1]} INTO "+name, "")
+				w.good(202, "POST", base+"/document/e", `{"_from":"`+name+`/a","_to":"`+name+`/a"}`)
+				at := runner
+				if name == "c" { // only the collection with default consistency and durability is read at the follower
+					at = "c"
+				}
+				for _, text := range []string{"FOR d IN %s RETURN d.n", "FOR i IN ['%s'] RETURN DOCUMENT(CONCAT(i, '/a')).n",
+					"FOR v IN OUTBOUND '%s/a' e RETURN v.n", "RETURN 7 * LENGTH(%s)", "FOR d IN NEAR('%s', 1, 1, 1) RETURN d.n"} {
+					for i, options := range []string{"", `,"skipInaccessibleCollections":true`, `,"stream":true`} {
+						w.expectQueryAt(at, `"result":[7]`, fmt.Sprintf(text, name)+strings.Repeat(" ", i), options) // a new text avoids the follower's backoff for forwarded queries
+					}
 				}
 			}
+			w.good(201, "POST", base+"/c8qlfunction", `{"name":"my::seven","code":"function () { return 7 }"}`)
+			w.expectQueryAt(runner, `[7]`, "RETURN my::seven()", "")
+			w.expectQueryAt(runner, `"bank"`, "RETURN COLLECTIONS()", "")
+			w.expectQueryAt(runner, `"bank"`, "FOR d IN _collections RETURN d.name", "")
+			w.expectQueryAt(runner, `"error":true`, "RETURN", "")
+			w.expectQueryAt(runner, `"error":true`, "FOR i IN 1..2 RETURN ASSERT(i < 2, 'no')", `,"stream":true`)
+			w.expectQueryAt("c", `"count":2`, "FOR i IN 1..2 RETURN i", `,"batchSize":2,"count":true`)
+			w.expectQueryAt(runner, `"hasMore":true`, "FOR i IN 1..2 RETURN i", `,"batchSize":1`)
+			w.expectQueryAt(runner, `[1]`, "RETURN 1"+strings.Repeat(" ", maxShortBodyBytes), "")
+			w.expectQueryAt(runner, `[1]`, "RETURN 1", "", "Selvedge-Consistency", "stable")
+			w.expectQueryAt(runner, `[1]`, "RETURN 1", "", transactionHeader, w.openTransaction())
+			for name, text := range map[string]string{"read": "FOR d IN c RETURN d", "write": "INSERT {} INTO c"} {
+				w.good(200, "POST", base+"/restql", fmt.Sprintf(`{"query":{"name":%q,"value":%q}}`, name, text))
+			}
+			w.expectAnsweredBy("c", 201, "POST", "/restql/execute/read", "")
+			w.expectAnsweredBy(runner, 201, "POST", "/restql/execute/write", "")
+			w.expectAnsweredBy(runner, 404, "POST", "/restql/execute/missing", "{}")
 		}
-		w.good(201, "POST", base+"/c8qlfunction", `{"name":"my::seven","code":"function () { return 7 }"}`)
-		w.expectQueryAt(runner, `[7]`, "RETURN my::seven()", "")
-		w.expectQueryAt(runner, `"bank"`, "RETURN COLLECTIONS()", "")
-		w.expectQueryAt(runner, `"bank"`, "FOR d IN _collections RETURN d.name", "")
-		w.expectQueryAt(runner, `"error":true`, "RETURN", "")
-		w.expectQueryAt(runner, `"error":true`, "FOR i IN 1..2 RETURN ASSERT(i < 2, 'no')", `,"stream":true`)
-		w.expectQueryAt("c", `"count":2`, "FOR i IN 1..2 RETURN i", `,"batchSize":2,"count":true`)
-		w.expectQueryAt(runner, `"hasMore":true`, "FOR i IN 1..2 RETURN i", `,"batchSize":1`)
-		w.expectQueryAt(runner, `[1]`, "RETURN 1"+strings.Repeat(" ", maxShortBodyBytes), "")
-		w.expectQueryAt(runner, `[1]`, "RETURN 1", "", "Selvedge-Consistency", "stable")
-		w.expectQueryAt(runner, `[1]`, "RETURN 1", "", transactionHeader, w.openTransaction())
-		for name, text := range map[string]string{"read": "FOR d IN c RETURN d", "write": "INSERT {} INTO c"} {
-			w.good(200, "POST", base+"/restql", fmt.Sprintf(`{"query":{"name":%q,"value":%q}}`, name, text))
-		}
-		w.expectAnsweredBy("c", 201, "POST", "/restql/execute/read", "")
-		w.expectAnsweredBy(runner, 201, "POST", "/restql/execute/write", "")
-		w.expectAnsweredBy(runner, 404, "POST", "/restql/execute/missing", "{}")
-	}
+	})
 }
 
 func TestFollowerQueryPlansTrackSchemaChanges(t *testing.T) {
-	t.Parallel()
-	w := newMachinesWorld(t)
-	const text = "FOR d IN c FILTER d.n == 7 RETURN d.n"
-	for _, runner := range []string{"b", "c", machineroute.Owner} {
+	testnet.Run(t, func(t *testing.T) {
+		w := newMachinesWorld(t)
+		const text = "FOR d IN c FILTER d.n == 7 RETURN d.n"
+		for _, runner := range []string{"b", "c", machineroute.Owner} {
+			w.good(200, "POST", base+"/collection", `{"name":"c"}`)
+			w.expectQueryAt("c", `"result":[]`, text, "")
+			w.good(202, "POST", base+"/document/c", `[{"n":7},{"n":8},{"n":9}]`)
+			w.expectQueryAt("c", `"scannedFull":3`, text, "")
+			index := field(t, w.good(201, "POST", base+"/index?collection=c", `{"type":"persistent","fields":["n"]}`), "id").Str()
+			w.expectQueryAt("c", `"scannedIndex":1`, text, "")
+			w.moveFabric(runner, false)
+			w.expectQueryAt("c", `"scannedIndex":1`, text, "")
+			w.good(200, "DELETE", base+"/index/"+index, "")
+			w.expectQueryAt("c", `"scannedFull":3`, text, "")
+			w.good(200, "DELETE", base+"/collection/c", "")
+		}
 		w.good(200, "POST", base+"/collection", `{"name":"c"}`)
 		w.expectQueryAt("c", `"result":[]`, text, "")
-		w.good(202, "POST", base+"/document/c", `[{"n":7},{"n":8},{"n":9}]`)
-		w.expectQueryAt("c", `"scannedFull":3`, text, "")
-		index := field(t, w.good(201, "POST", base+"/index?collection=c", `{"type":"persistent","fields":["n"]}`), "id").Str()
-		w.expectQueryAt("c", `"scannedIndex":1`, text, "")
-		w.moveFabric(runner, false)
-		w.expectQueryAt("c", `"scannedIndex":1`, text, "")
-		w.good(200, "DELETE", base+"/index/"+index, "")
-		w.expectQueryAt("c", `"scannedFull":3`, text, "")
-		w.good(200, "DELETE", base+"/collection/c", "")
-	}
-	w.good(200, "POST", base+"/collection", `{"name":"c"}`)
-	w.expectQueryAt("c", `"result":[]`, text, "")
-	w.good(200, "PUT", base+"/collection/c/properties", `{"allowAsync":true}`)
-	w.expectQueryAt(machineroute.Owner, `"result":[]`, text, "")
+		w.good(200, "PUT", base+"/collection/c/properties", `{"allowAsync":true}`)
+		w.expectQueryAt(machineroute.Owner, `"result":[]`, text, "")
+	})
 }
 
 func TestQueriesOfAFollowerAreListedAndKilled(t *testing.T) {
-	t.Parallel()
-	w := newMachinesWorld(t)
-	w.moveFabric("b", false)
-	w.good(200, "PUT", base+"/query/properties", `{"slowQueryThreshold":0}`)
-	w.expectQueryAt("b", `[1]`, "RETURN 1", "")
-	if slow := w.call("GET", base+"/query/slow", ""); strings.Count(slow.body, "RETURN 1") != 1 {
-		t.Errorf("slow queries: %s", slow.body)
-	}
-	w.good(200, "PUT", base+"/query/properties", `{"trackSlowQueries":false}`)
-	w.expectQueryAt("c", `[1]`, "RETURN 1", "")
-
-	w.server.service.Offload.Budget = time.Millisecond
-	var sleeper sync.WaitGroup
-	defer sleeper.Wait()
-	sleeper.Go(func() { w.expectQueryAt("b", "killed", "RETURN SLEEP(90)", "") })
-	for !t.Failed() {
-		if running := w.good(200, "GET", base+"/query/current", "").Items(); len(running) > 0 {
-			w.good(200, "DELETE", base+"/query/"+field(t, running[0], "id").Str(), "")
-			return
+	testnet.Run(t, func(t *testing.T) {
+		w := newMachinesWorld(t)
+		w.moveFabric("b", false)
+		w.good(200, "PUT", base+"/query/properties", `{"slowQueryThreshold":0}`)
+		w.expectQueryAt("b", `[1]`, "RETURN 1", "")
+		if slow := w.call("GET", base+"/query/slow", ""); strings.Count(slow.body, "RETURN 1") != 1 {
+			t.Errorf("slow queries: %s", slow.body)
 		}
-	}
+		w.good(200, "PUT", base+"/query/properties", `{"trackSlowQueries":false}`)
+		w.expectQueryAt("c", `[1]`, "RETURN 1", "")
+
+		w.server.service.Offload.Budget = time.Millisecond
+		var sleeper sync.WaitGroup
+		defer sleeper.Wait()
+		sleeper.Go(func() { w.expectQueryAt("b", "killed", "RETURN SLEEP(90)", "") })
+		for ; !t.Failed(); time.Sleep(time.Millisecond) {
+			if running := w.good(200, "GET", base+"/query/current", "").Items(); len(running) > 0 {
+				w.good(200, "DELETE", base+"/query/"+field(t, running[0], "id").Str(), "")
+				return
+			}
+		}
+	})
 }
 
 func TestMovesFailNoQuery(t *testing.T) {
-	t.Parallel()
+	t.Parallel() // in real time, because clients race with the moves without a pause
 	w := newMachinesWorld(t)
 	w.good(200, "POST", base+"/collection", `{"name":"c"}`)
 	var clients sync.WaitGroup

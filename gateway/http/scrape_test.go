@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/selvedge-db/selvedge/internal/testnet"
 )
 
 // faultyCollector sends a series twice, and then one whose label is invalid UTF-8.
@@ -20,18 +22,19 @@ func (faultyCollector) Collect(to chan<- prometheus.Metric) {
 }
 
 func TestFaultySeriesLeavesOtherMetrics(t *testing.T) {
-	t.Parallel()
-	w := newShopWorld(t)
-	registry := prometheus.NewRegistry()
-	registry.MustRegister(faultyCollector{})
-	server, err := New(Config{Service: w.server.service, Registry: registry})
-	if err != nil {
-		t.Fatal(err)
-	}
-	w.server = server
-	for name, headers := range map[string][]string{"root": nil, "ann": w.caller("ann", `{"collections":{"orders":["read"]}}`)} {
-		if got := w.call("GET", "/metrics", "", headers...); !strings.Contains(got.body, "\nselvedge_cursor_bytes ") {
-			t.Errorf("%s gets %.300s", name, got.body)
+	testnet.Run(t, func(t *testing.T) {
+		w := newShopWorld(t)
+		registry := prometheus.NewRegistry()
+		registry.MustRegister(faultyCollector{})
+		server, err := New(Config{Service: w.server.service, Registry: registry})
+		if err != nil {
+			t.Fatal(err)
 		}
-	}
+		w.server = server
+		for name, headers := range map[string][]string{"root": nil, "ann": w.caller("ann", `{"collections":{"orders":["read"]}}`)} {
+			if got := w.call("GET", "/metrics", "", headers...); !strings.Contains(got.body, "\nselvedge_cursor_bytes ") {
+				t.Errorf("%s gets %.300s", name, got.body)
+			}
+		}
+	})
 }

@@ -5,49 +5,51 @@ import (
 
 	"github.com/selvedge-db/selvedge/clock"
 	members "github.com/selvedge-db/selvedge/fabric/member"
+	"github.com/selvedge-db/selvedge/internal/testnet"
 )
 
 // TestSeal runs an auction. Sealing closes an increasing field to further writes; the result is final only once no bid of
 // another location can still arrive.
 func TestSeal(t *testing.T) {
-	t.Parallel()
-	w := newWorld(t)
-	f := w.fabrics["demo/_system"]
-	if err := f.AppendMember(t.Context(), members.Change{Kind: members.Join, Origin: 2, Name: "syd"}); err != nil {
-		t.Fatal(err)
-	}
-	w.settles.Store(true) // durable writes count as fully replicated, so the constraint becomes active
-	w.good(200, "POST", base+"/collection", `{"name":"lots","invariants":{"increasing":["highest.amount"]}}`)
-	w.settles.Store(false)
-	w.good(202, "POST", base+"/document/lots", `{"_key":"vase"}`)
-	const lot = base + "/document/lots/vase"
-	if got := w.good(202, "PATCH", lot, `{"highest":{"amount":7,"by":"ada"}}`); !field(t, got, "provisional").Bool() {
-		t.Errorf("a bid: %s", got)
-	}
-	if _, provisional := w.good(202, "PATCH", lot, `{"name":"vase"}`).Get("provisional"); provisional {
-		t.Error("a write that is not a bid is marked provisional")
-	}
-	if got := w.bad(409, 30041, "PATCH", lot, `{"highest":{"amount":7,"by":"bob"}}`); field(t, got, "present.by").Str() != "ada" {
-		t.Errorf("a bid that is too low: %s", got)
-	}
-	if got := w.good(200, "GET", lot+"/seal", ""); !field(t, got, "sealed").IsNull() || field(t, got, "final").Bool() || field(t, got, "field").Str() != "highest.amount" {
-		t.Errorf("before the seal: %s", got)
-	}
-	first := w.good(200, "PUT", lot+"/seal", `{"field":"highest"}`)
-	if field(t, first, "sealed").Str() == "" || field(t, first, "final").Bool() || field(t, first, "value.by").Str() != "ada" {
-		t.Errorf("sealed: %s", first)
-	}
-	w.bad(409, 30042, "PATCH", lot, `{"highest":{"amount":8}}`)
-	w.bad(504, 30004, "GET", lot+"/seal?wait=true", "", "Selvedge-Deadline", "5ms")
-	w.bad(504, 30004, "GET", lot+"/seal", "", "Selvedge-Deadline", "5ms", "Selvedge-Consistency", "stable")
-	f.SetWatermark(f.Seen().At(clock.Origin(1))) // as if all of syd's writes up to the seal had arrived
-	again := w.good(200, "PUT", lot+"/seal?wait=true", "")
-	if field(t, again, "sealed").Str() != field(t, first, "sealed").Str() || !field(t, again, "final").Bool() {
-		t.Errorf("sealed again: %s, first %s", again, first)
-	}
-	w.bad(400, 10, "PUT", lot+"/seal", `{"field":"name"}`)
-	w.bad(400, 10, "PUT", lot+"/seal", `{"field":7}`)
-	w.bad(404, 1202, "GET", base+"/document/lots/none/seal", "")
-	w.bad(404, 1202, "PUT", base+"/document/lots/none/seal", "")
-	w.bad(405, 405, "DELETE", lot+"/seal", "")
+	testnet.Run(t, func(t *testing.T) {
+		w := newWorld(t)
+		f := w.fabrics["demo/_system"]
+		if err := f.AppendMember(t.Context(), members.Change{Kind: members.Join, Origin: 2, Name: "syd"}); err != nil {
+			t.Fatal(err)
+		}
+		w.settles.Store(true) // durable writes count as fully replicated, so the constraint becomes active
+		w.good(200, "POST", base+"/collection", `{"name":"lots","invariants":{"increasing":["highest.amount"]}}`)
+		w.settles.Store(false)
+		w.good(202, "POST", base+"/document/lots", `{"_key":"vase"}`)
+		const lot = base + "/document/lots/vase"
+		if got := w.good(202, "PATCH", lot, `{"highest":{"amount":7,"by":"ada"}}`); !field(t, got, "provisional").Bool() {
+			t.Errorf("a bid: %s", got)
+		}
+		if _, provisional := w.good(202, "PATCH", lot, `{"name":"vase"}`).Get("provisional"); provisional {
+			t.Error("a write that is not a bid is marked provisional")
+		}
+		if got := w.bad(409, 30041, "PATCH", lot, `{"highest":{"amount":7,"by":"bob"}}`); field(t, got, "present.by").Str() != "ada" {
+			t.Errorf("a bid that is too low: %s", got)
+		}
+		if got := w.good(200, "GET", lot+"/seal", ""); !field(t, got, "sealed").IsNull() || field(t, got, "final").Bool() || field(t, got, "field").Str() != "highest.amount" {
+			t.Errorf("before the seal: %s", got)
+		}
+		first := w.good(200, "PUT", lot+"/seal", `{"field":"highest"}`)
+		if field(t, first, "sealed").Str() == "" || field(t, first, "final").Bool() || field(t, first, "value.by").Str() != "ada" {
+			t.Errorf("sealed: %s", first)
+		}
+		w.bad(409, 30042, "PATCH", lot, `{"highest":{"amount":8}}`)
+		w.bad(504, 30004, "GET", lot+"/seal?wait=true", "", "Selvedge-Deadline", "5ms")
+		w.bad(504, 30004, "GET", lot+"/seal", "", "Selvedge-Deadline", "5ms", "Selvedge-Consistency", "stable")
+		f.SetWatermark(f.Seen().At(clock.Origin(1))) // as if all of syd's writes up to the seal had arrived
+		again := w.good(200, "PUT", lot+"/seal?wait=true", "")
+		if field(t, again, "sealed").Str() != field(t, first, "sealed").Str() || !field(t, again, "final").Bool() {
+			t.Errorf("sealed again: %s, first %s", again, first)
+		}
+		w.bad(400, 10, "PUT", lot+"/seal", `{"field":"name"}`)
+		w.bad(400, 10, "PUT", lot+"/seal", `{"field":7}`)
+		w.bad(404, 1202, "GET", base+"/document/lots/none/seal", "")
+		w.bad(404, 1202, "PUT", base+"/document/lots/none/seal", "")
+		w.bad(405, 405, "DELETE", lot+"/seal", "")
+	})
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/selvedge-db/selvedge/compute/matview"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -41,94 +42,98 @@ func (w *world) createMenu(placement string) {
 }
 
 func TestFollowerAnswersSearches(t *testing.T) {
-	t.Parallel()
-	w := newMachinesWorld(t)
-	w.createMenu("")
-	w.expectQueryAt("c", `"result":[[0,`, bestDishes, "")
-	w.expectQueryAt("c", `"result":[0,1]`, nearDishes, "")
-	w.expectQueryAt("c", `"result":[{"n":0},{"n":1},{"n":5}]`, onMenu, "")
-	w.good(202, "DELETE", base+"/document/dishes/k0", "")
-	if err := w.fabrics["demo/_system"].MergeSearch(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	w.expectQueryAt("c", `"result":[1,2]`, nearDishes, "")
-	w.expectQueryAt("c", `"result":[{"n":1},{"n":5}]`, onMenu, "")
-	w.good(200, "PUT", base+"/view/menu/properties", `{"links":{"drinks":`+dishLink+`}}`)
-	w.expectQueryAt("c", `"result":[]`, onMenu, "")
+	testnet.Run(t, func(t *testing.T) {
+		w := newMachinesWorld(t)
+		w.createMenu("")
+		w.expectQueryAt("c", `"result":[[0,`, bestDishes, "")
+		w.expectQueryAt("c", `"result":[0,1]`, nearDishes, "")
+		w.expectQueryAt("c", `"result":[{"n":0},{"n":1},{"n":5}]`, onMenu, "")
+		w.good(202, "DELETE", base+"/document/dishes/k0", "")
+		if err := w.fabrics["demo/_system"].MergeSearch(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		w.expectQueryAt("c", `"result":[1,2]`, nearDishes, "")
+		w.expectQueryAt("c", `"result":[{"n":1},{"n":5}]`, onMenu, "")
+		w.good(200, "PUT", base+"/view/menu/properties", `{"links":{"drinks":`+dishLink+`}}`)
+		w.expectQueryAt("c", `"result":[]`, onMenu, "")
+	})
 }
 
 func TestSearchesOfRemoteShardsEqualThoseOfOneCollection(t *testing.T) {
-	t.Parallel()
-	plain, sharded := newWorld(t), newRegionWorld(t)
-	var answers [2][]string
-	for i, w := range []*world{plain, sharded.world} {
-		w.createMenu([]string{"", inShards}[i])
-		restricted := w.caller("ann", `{"rows":{"dishes":"d.n > 0"}}`)
-		w.good(200, "PUT", base+"/role/few", `{"rows":{"dishes":"d.n > 0"}}`)
-		w.deploy("find", fmt.Sprintf(`export default (_, db) => [db.query(%q), db.query(%q)]`, bestDishes, nearDishes), `,"roles":["few"]`)
-		if w != plain {
-			w.server = sharded.outsider
+	testnet.Run(t, func(t *testing.T) {
+		plain, sharded := newWorld(t), newRegionWorld(t)
+		var answers [2][]string
+		for i, w := range []*world{plain, sharded.world} {
+			w.createMenu([]string{"", inShards}[i])
+			restricted := w.caller("ann", `{"rows":{"dishes":"d.n > 0"}}`)
+			w.good(200, "PUT", base+"/role/few", `{"rows":{"dishes":"d.n > 0"}}`)
+			w.deploy("find", fmt.Sprintf(`export default (_, db) => [db.query(%q), db.query(%q)]`, bestDishes, nearDishes), `,"roles":["few"]`)
+			if w != plain {
+				w.server = sharded.outsider
+			}
+			for _, header := range [][]string{nil, restricted, {transactionHeader, w.openTransaction()}} {
+				answers[i] = append(answers[i], w.rowsOf(bestDishes, header...), w.rowsOf(nearDishes, header...), w.rowsOf(onMenu, header...))
+			}
+			answers[i] = append(answers[i], w.good(200, "POST", base+"/functions/find/call", `{}`).String())
 		}
-		for _, header := range [][]string{nil, restricted, {transactionHeader, w.openTransaction()}} {
-			answers[i] = append(answers[i], w.rowsOf(bestDishes, header...), w.rowsOf(nearDishes, header...), w.rowsOf(onMenu, header...))
+		if got, want := strings.Join(answers[1], "\n"), strings.Join(answers[0], "\n"); got != want || answers[0][0] == answers[0][3] {
+			t.Errorf("got\n%s\nwant\n%s", got, want)
 		}
-		answers[i] = append(answers[i], w.good(200, "POST", base+"/functions/find/call", `{}`).String())
-	}
-	if got, want := strings.Join(answers[1], "\n"), strings.Join(answers[0], "\n"); got != want || answers[0][0] == answers[0][3] {
-		t.Errorf("got\n%s\nwant\n%s", got, want)
-	}
+	})
 }
 
 func TestScoresAcrossRegionsNeedForward(t *testing.T) {
-	t.Parallel()
-	w := newRegionWorld(t)
-	w.createMenu(`,"placement":{"by":"in"}`)
-	all := w.rowsOf(bestDishes)
-	w.policies.Store("us", region.Refuse)
-	for _, header := range [][]string{nil, {transactionHeader, w.openTransaction()}} {
-		if got := w.call("POST", base+"/cursor", fmt.Sprintf(`{"query":%q}`, bestDishes), header...); !strings.Contains(got.body, "may not leave it: name one region") {
-			t.Errorf("%q: %s", header, got.body)
+	testnet.Run(t, func(t *testing.T) {
+		w := newRegionWorld(t)
+		w.createMenu(`,"placement":{"by":"in"}`)
+		all := w.rowsOf(bestDishes)
+		w.policies.Store("us", region.Refuse)
+		for _, header := range [][]string{nil, {transactionHeader, w.openTransaction()}} {
+			if got := w.call("POST", base+"/cursor", fmt.Sprintf(`{"query":%q}`, bestDishes), header...); !strings.Contains(got.body, "may not leave it: name one region") {
+				t.Errorf("%q: %s", header, got.body)
+			}
 		}
-	}
-	if own := w.rowsOf(bestDishes, euRegionHeader...); !strings.HasPrefix(own, "[[0,") || strings.HasPrefix(all, strings.TrimSuffix(own, "]")) {
-		t.Errorf("eu alone has %s, and all regions have %s", own, all)
-	}
+		if own := w.rowsOf(bestDishes, euRegionHeader...); !strings.HasPrefix(own, "[[0,") || strings.HasPrefix(all, strings.TrimSuffix(own, "]")) {
+			t.Errorf("eu alone has %s, and all regions have %s", own, all)
+		}
+	})
 }
 
 func TestLiveAndMaterializedSearchesFollowTheirView(t *testing.T) {
-	t.Parallel()
-	for placement, w := range map[string]*world{"": newWorld(t), inShards: newRegionWorld(t).world} {
-		w.createMenu(placement)
-		w.good(202, "POST", base+"/document/drinks", `{"n":9,"text":"pizza water"}`)
-		const scores = `FOR d IN menu SEARCH PHRASE(d.text, "pizza", "text_en") FILTER d._key == "k1" RETURN {score: BM25(d)}`
-		f := w.fabrics["demo/_system"]
-		w.viewScopes = map[*fabric.Fabric]func() matview.Scopes{f: func() matview.Scopes { return api.ViewScopes(w.server.service, "demo", "_system", f) }}
-		w.materialize("scores", scores)
-		if because := field(t, w.good(200, "GET", base+"/collection/scores/properties", ""), "upkeep.because").Str(); !strings.Contains(because, "searches") {
-			t.Errorf("because %q", because)
-		}
-		feed, _ := openLiveQuery(t, w.listen(), rootKey, "query="+url.QueryEscape(scores))
-		rows, before := liveRows{}, ""
-		for _, change := range [][3]string{
-			{"GET", "/view/menu"}, {"DELETE", "/document/dishes/k2"}, {"DELETE", "/document/dishes/k3"}, {"DELETE", "/document/dishes/k4"},
-			{"PATCH", "/view/menu/properties", `{"links":{"drinks":` + dishLink + `}}`}, {"POST", "/document/drinks", `{"text":"tea"}`},
-		} {
-			reply := w.call(change[0], base+change[1], change[2])
-			want := w.rowsOf(scores)
-			if want == before {
-				t.Fatalf("%s has changed no score: %s", change, reply.body)
+	testnet.Run(t, func(t *testing.T) {
+		for placement, w := range map[string]*world{"": newWorld(t), inShards: newRegionWorld(t).world} {
+			w.createMenu(placement)
+			w.good(202, "POST", base+"/document/drinks", `{"n":9,"text":"pizza water"}`)
+			const scores = `FOR d IN menu SEARCH PHRASE(d.text, "pizza", "text_en") FILTER d._key == "k1" RETURN {score: BM25(d)}`
+			f := w.fabrics["demo/_system"]
+			w.viewScopes = map[*fabric.Fabric]func() matview.Scopes{f: func() matview.Scopes { return api.ViewScopes(w.server.service, "demo", "_system", f) }}
+			w.materialize("scores", scores)
+			if because := field(t, w.good(200, "GET", base+"/collection/scores/properties", ""), "upkeep.because").Str(); !strings.Contains(because, "searches") {
+				t.Errorf("because %q", because)
 			}
-			for before = want; fmt.Sprintf("%s", rows) != want; {
-				_, message := event(t, feed)
-				rows.apply(t, message)
-			}
-			for polls := 0; w.rowsOf(`FOR s IN scores RETURN {score: s.score}`) != want; polls++ {
-				if env.Sleep(t.Context(), env.RealClock(), 10*time.Millisecond) != nil || polls == 6000 {
-					t.Fatalf("the materialized query has missed %s", change)
+			feed, _ := openLiveQuery(t, w.listen(), rootKey, "query="+url.QueryEscape(scores))
+			rows, before := liveRows{}, ""
+			for _, change := range [][3]string{
+				{"GET", "/view/menu"}, {"DELETE", "/document/dishes/k2"}, {"DELETE", "/document/dishes/k3"}, {"DELETE", "/document/dishes/k4"},
+				{"PATCH", "/view/menu/properties", `{"links":{"drinks":` + dishLink + `}}`}, {"POST", "/document/drinks", `{"text":"tea"}`},
+			} {
+				reply := w.call(change[0], base+change[1], change[2])
+				want := w.rowsOf(scores)
+				if want == before {
+					t.Fatalf("%s has changed no score: %s", change, reply.body)
+				}
+				for before = want; fmt.Sprintf("%s", rows) != want; {
+					_, message := event(t, feed)
+					rows.apply(t, message)
+				}
+				for polls := 0; w.rowsOf(`FOR s IN scores RETURN {score: s.score}`) != want; polls++ {
+					if env.Sleep(t.Context(), env.RealClock(), 10*time.Millisecond) != nil || polls == 6000 {
+						t.Fatalf("the materialized query has missed %s", change)
+					}
 				}
 			}
 		}
-	}
+	})
 }
 
 func TestLiveAndMaterializedSearchesFollowReplacements(t *testing.T) {
@@ -147,151 +152,157 @@ func TestLiveAndMaterializedSearchesFollowReplacements(t *testing.T) {
 		"analyzer": {inRegions, analyzer, ",", " ", `FOR d IN dishes RETURN {n: LENGTH(TOKENS(d.text, "own"))}`},
 	} {
 		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			var w *world
-			if c.placement == "" {
-				w = newWorld(t)
-			} else {
-				w = newRegionWorld(t).world
-			}
-			create, drop, header := "/index?collection=dishes", "/index/dishes/own", []string(nil)
-			if c.definition == analyzer {
-				create, drop, header = "/analyzer", "/analyzer/own", euRegionHeader
-			}
-			w.good(200, "POST", base+"/collection", `{"name":"dishes"`+c.placement+`}`)
-			w.good(202, "POST", base+"/document/dishes", `{"text":"a cold pizza","v":[1,1],"in":"eu"}`)
-			w.good(201, "POST", base+create, fmt.Sprintf(c.definition, c.first))
-			if c.placement == "" {
-				w.materialize("found", c.query)
-			}
-			feed, _ := openLiveQuery(t, w.listen(), rootKey, "query="+url.QueryEscape(c.query), header...)
-			rows := liveRows{}
-			await := func() string {
-				want := w.rowsOf(c.query)
-				for fmt.Sprintf("%s", rows) != want {
-					_, message := event(t, feed)
-					rows.apply(t, message)
+			testnet.Run(t, func(t *testing.T) {
+				var w *world
+				if c.placement == "" {
+					w = newWorld(t)
+				} else {
+					w = newRegionWorld(t).world
 				}
-				for polls := 0; c.placement == "" && w.rowsOf(`FOR f IN found RETURN {n: f.n}`) != want; polls++ {
-					if env.Sleep(t.Context(), env.RealClock(), 10*time.Millisecond) != nil || polls == 6000 {
-						t.Fatalf("the materialized query lacks %s", want)
+				create, drop, header := "/index?collection=dishes", "/index/dishes/own", []string(nil)
+				if c.definition == analyzer {
+					create, drop, header = "/analyzer", "/analyzer/own", euRegionHeader
+				}
+				w.good(200, "POST", base+"/collection", `{"name":"dishes"`+c.placement+`}`)
+				w.good(202, "POST", base+"/document/dishes", `{"text":"a cold pizza","v":[1,1],"in":"eu"}`)
+				w.good(201, "POST", base+create, fmt.Sprintf(c.definition, c.first))
+				if c.placement == "" {
+					w.materialize("found", c.query)
+				}
+				feed, _ := openLiveQuery(t, w.listen(), rootKey, "query="+url.QueryEscape(c.query), header...)
+				rows := liveRows{}
+				await := func() string {
+					want := w.rowsOf(c.query)
+					for fmt.Sprintf("%s", rows) != want {
+						_, message := event(t, feed)
+						rows.apply(t, message)
+					}
+					for polls := 0; c.placement == "" && w.rowsOf(`FOR f IN found RETURN {n: f.n}`) != want; polls++ {
+						if env.Sleep(t.Context(), env.RealClock(), 10*time.Millisecond) != nil || polls == 6000 {
+							t.Fatalf("the materialized query lacks %s", want)
+						}
+					}
+					return want
+				}
+				for _, setting := range []string{c.second, c.first, c.second} { // a query may run again by itself soon after it opens
+					before := await()
+					w.good(200, "DELETE", base+drop, "")
+					w.good(201, "POST", base+create, fmt.Sprintf(c.definition, setting))
+					if await() == before {
+						t.Fatalf("%q has not changed the result %s", setting, before)
 					}
 				}
-				return want
-			}
-			for _, setting := range []string{c.second, c.first, c.second} { // a query may run again by itself soon after it opens
-				before := await()
-				w.good(200, "DELETE", base+drop, "")
-				w.good(201, "POST", base+create, fmt.Sprintf(c.definition, setting))
-				if await() == before {
-					t.Fatalf("%q has not changed the result %s", setting, before)
-				}
-			}
+			})
 		})
 	}
 }
 
 func TestEachRegionExpandsTyposOnEveryRoute(t *testing.T) {
-	t.Parallel()
-	w := newRegionWorld(t)
-	w.createMenu(`,"placement":{"by":"in"}`)
-	w.good(200, "PATCH", base+"/view/menu/properties", `{"links":{"drinks":`+dishLink+`}}`)
-	w.good(202, "POST", base+"/document/drinks", `{"n":9,"text":"pizzo","in":"eu"}`)
-	const nearest = `FOR d IN menu SEARCH ANALYZER(LEVENSHTEIN_MATCH(d.text, "pizzo", 1, true, 1), "text_en") SORT d.n RETURN d.n`
-	for policy, want := range map[region.Policy]string{region.Forward: "[9]", region.Refuse: "[1,5,9]"} {
-		w.policies.Store("us", policy)
-		for _, header := range [][]string{nil, {transactionHeader, w.openTransaction()}} {
-			for _, text := range []string{nearest, `FOR d IN menu SEARCH MATCHES_TEXT(d, "pizzo") SORT d.n RETURN d.n`} {
-				if got := w.rowsOf(text, header...); got != want {
-					t.Errorf("%v %q, %s: got %s, want %s", policy, header, text, got, want)
+	testnet.Run(t, func(t *testing.T) {
+		w := newRegionWorld(t)
+		w.createMenu(`,"placement":{"by":"in"}`)
+		w.good(200, "PATCH", base+"/view/menu/properties", `{"links":{"drinks":`+dishLink+`}}`)
+		w.good(202, "POST", base+"/document/drinks", `{"n":9,"text":"pizzo","in":"eu"}`)
+		const nearest = `FOR d IN menu SEARCH ANALYZER(LEVENSHTEIN_MATCH(d.text, "pizzo", 1, true, 1), "text_en") SORT d.n RETURN d.n`
+		for policy, want := range map[region.Policy]string{region.Forward: "[9]", region.Refuse: "[1,5,9]"} {
+			w.policies.Store("us", policy)
+			for _, header := range [][]string{nil, {transactionHeader, w.openTransaction()}} {
+				for _, text := range []string{nearest, `FOR d IN menu SEARCH MATCHES_TEXT(d, "pizzo") SORT d.n RETURN d.n`} {
+					if got := w.rowsOf(text, header...); got != want {
+						t.Errorf("%v %q, %s: got %s, want %s", policy, header, text, got, want)
+					}
 				}
 			}
 		}
-	}
-	expectParts(t, w.call("POST", base+"/cursor", `{"query":"FOR d IN drinks SEARCH d.n == 1 RETURN d"}`).body, "1571", `"no search index: `)
-	expectParts(t, w.call("POST", base+"/cursor", `{"query":"RETURN FULLTEXT(drinks, 'text', 'a')"}`, euRegionHeader...).body, "1571", `"no fulltext index`)
+		expectParts(t, w.call("POST", base+"/cursor", `{"query":"FOR d IN drinks SEARCH d.n == 1 RETURN d"}`).body, "1571", `"no search index: `)
+		expectParts(t, w.call("POST", base+"/cursor", `{"query":"RETURN FULLTEXT(drinks, 'text', 'a')"}`, euRegionHeader...).body, "1571", `"no fulltext index`)
+	})
 }
 
 // The shards get the new index only with the next call, and must then build it.
 func TestLiveSearchAwaitsLateIndexesOfRemoteShards(t *testing.T) {
-	t.Parallel()
-	w := newRegionWorld(t)
-	w.createMenu(inShards)
-	w.server = w.outsider
-	f := w.fabrics["demo/_system"]
-	catalog := api.SearchCatalog(w.server.service, &api.Call{Tenant: "demo", FabricName: "_system", Fabric: f})
-	feed, _ := openLiveQuery(t, w.listen(), rootKey, "query="+url.QueryEscape(`FOR d IN dishes SEARCH d.text == "pizza" COLLECT WITH COUNT INTO n RETURN {n}`))
-	rows := liveRows{}
-	await := func(want string, err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
+	testnet.Run(t, func(t *testing.T) {
+		w := newRegionWorld(t)
+		w.createMenu(inShards)
+		w.server = w.outsider
+		f := w.fabrics["demo/_system"]
+		catalog := api.SearchCatalog(w.server.service, &api.Call{Tenant: "demo", FabricName: "_system", Fabric: f})
+		feed, _ := openLiveQuery(t, w.listen(), rootKey, "query="+url.QueryEscape(`FOR d IN dishes SEARCH d.text == "pizza" COLLECT WITH COUNT INTO n RETURN {n}`))
+		rows := liveRows{}
+		await := func(want string, err error) {
+			t.Helper()
+			if err != nil {
+				t.Fatal(err)
+			}
+			for fmt.Sprintf("%s", rows) != want {
+				_, message := event(t, feed)
+				rows.apply(t, message)
+			}
 		}
-		for fmt.Sprintf("%s", rows) != want {
-			_, message := event(t, feed)
-			rows.apply(t, message)
-		}
-	}
-	coll, _ := f.Collection("dishes")
-	original, _ := coll.IndexNamed("inverted_text")
-	exact, err := searchcatalog.ParseIndex("inverted", value.Lazy([]byte(`{"fields":["text"]}`)), catalog.Resolver(t.Context()))
-	await(`[{"n":3}]`, err)
-	exact.Name = "_link_exact"
-	await(`[{"n":3}]`, f.SchemaUpdate(t.Context(), fabric.CreateIndex("dishes", exact, new(fabric.Index))))
-	await(`[{"n":1}]`, f.SchemaUpdate(t.Context(), fabric.ReplaceSearchIndex("dishes", original.Name, exact.Name, original.Name)))
-	await(`[{"n":3}]`, catalog.ReplaceIndex(t.Context(), "dishes", original.Name, original.IndexSpec))
+		coll, _ := f.Collection("dishes")
+		original, _ := coll.IndexNamed("inverted_text")
+		exact, err := searchcatalog.ParseIndex("inverted", value.Lazy([]byte(`{"fields":["text"]}`)), catalog.Resolver(t.Context()))
+		await(`[{"n":3}]`, err)
+		exact.Name = "_link_exact"
+		await(`[{"n":3}]`, f.SchemaUpdate(t.Context(), fabric.CreateIndex("dishes", exact, new(fabric.Index))))
+		await(`[{"n":1}]`, f.SchemaUpdate(t.Context(), fabric.ReplaceSearchIndex("dishes", original.Name, exact.Name, original.Name)))
+		await(`[{"n":3}]`, catalog.ReplaceIndex(t.Context(), "dishes", original.Name, original.IndexSpec))
+	})
 }
 
 func TestLostLinkOfShardsIsRebuilt(t *testing.T) {
-	t.Parallel()
-	w := newRegionWorld(t)
-	w.createMenu(inShards)
-	f := w.fabrics["demo/_system"]
-	catalog := api.SearchCatalog(w.server.service, &api.Call{Tenant: "demo", FabricName: "_system", Fabric: f})
-	menu, err := catalog.View(t.Context(), "menu")
-	if err == nil {
-		_, err = f.DropIndex(t.Context(), "dishes", menu.Links[0].Index)
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	var repair sync.WaitGroup
-	defer repair.Wait()
-	ctx, stop := context.WithTimeout(t.Context(), time.Minute)
-	defer stop()
-	repair.Go(func() { catalog.Maintain(ctx, env.RealClock(), func(err error) { t.Error(err) }) })
-	for !strings.Contains(w.sendUnchecked("POST", base+"/cursor", fmt.Sprintf(`{"query":%q}`, onMenu)).Body.String(), `[{"n":0},{"n":1},{"n":5}]`) {
-		if env.Sleep(ctx, env.RealClock(), 100*time.Millisecond) != nil {
-			t.Fatal("the view still lacks its index")
+	testnet.Run(t, func(t *testing.T) {
+		w := newRegionWorld(t)
+		w.createMenu(inShards)
+		f := w.fabrics["demo/_system"]
+		catalog := api.SearchCatalog(w.server.service, &api.Call{Tenant: "demo", FabricName: "_system", Fabric: f})
+		menu, err := catalog.View(t.Context(), "menu")
+		if err == nil {
+			_, err = f.DropIndex(t.Context(), "dishes", menu.Links[0].Index)
 		}
-	}
+		if err != nil {
+			t.Fatal(err)
+		}
+		var repair sync.WaitGroup
+		defer repair.Wait()
+		ctx, stop := context.WithTimeout(t.Context(), time.Minute)
+		defer stop()
+		repair.Go(func() { catalog.Maintain(ctx, env.RealClock(), func(err error) { t.Error(err) }) })
+		for !strings.Contains(w.sendUnchecked("POST", base+"/cursor", fmt.Sprintf(`{"query":%q}`, onMenu)).Body.String(), `[{"n":0},{"n":1},{"n":5}]`) {
+			if env.Sleep(ctx, env.RealClock(), 100*time.Millisecond) != nil {
+				t.Fatal("the view still lacks its index")
+			}
+		}
+	})
 }
 
 func TestTuningOptionsOfSearchAreKept(t *testing.T) {
-	t.Parallel()
-	w := newWorld(t)
-	w.good(200, "POST", base+"/collection", `{"name":"c"}`)
-	const indexes, vector = base + "/index?collection=c", `{"type":"vector","fields":["v"],"params":{"metric":"l2","dimension":2}`
-	field(t, w.good(201, "POST", indexes, `{"type":"inverted","fields":["t"],"consolidationPolicy":{"type":"tier"}}`), "consolidationPolicy.type")
-	w.good(201, "POST", indexes, vector+`,"storedValues":["t"]}`)
-	if got := field(t, w.good(200, "POST", indexes, vector+"}"), "storedValues").String(); got != `["t"]` {
-		t.Errorf("the equal index has the storedValues %s", got)
-	}
-
-	const order = `[{"asc":true,"field":"n"}]`
-	w.good(201, "POST", base+"/view", `{"name":"v","type":"arangosearch","primarySort":`+order+`}`)
-	for _, method := range []string{"PUT", "PATCH"} {
-		reply := w.good(200, method, base+"/view/v/properties", `{"primarySort":[],"commitIntervalMsec":5}`)
-		if field(t, reply, "primarySort").String() != order || field(t, reply, "commitIntervalMsec").String() != "5" {
-			t.Errorf("%s gives %s", method, reply)
+	testnet.Run(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.good(200, "POST", base+"/collection", `{"name":"c"}`)
+		const indexes, vector = base + "/index?collection=c", `{"type":"vector","fields":["v"],"params":{"metric":"l2","dimension":2}`
+		field(t, w.good(201, "POST", indexes, `{"type":"inverted","fields":["t"],"consolidationPolicy":{"type":"tier"}}`), "consolidationPolicy.type")
+		w.good(201, "POST", indexes, vector+`,"storedValues":["t"]}`)
+		if got := field(t, w.good(200, "POST", indexes, vector+"}"), "storedValues").String(); got != `["t"]` {
+			t.Errorf("the equal index has the storedValues %s", got)
 		}
-	}
+
+		const order = `[{"asc":true,"field":"n"}]`
+		w.good(201, "POST", base+"/view", `{"name":"v","type":"arangosearch","primarySort":`+order+`}`)
+		for _, method := range []string{"PUT", "PATCH"} {
+			reply := w.good(200, method, base+"/view/v/properties", `{"primarySort":[],"commitIntervalMsec":5}`)
+			if field(t, reply, "primarySort").String() != order || field(t, reply, "commitIntervalMsec").String() != "5" {
+				t.Errorf("%s gives %s", method, reply)
+			}
+		}
+	})
 }
 
 func TestBadFulltextQueryIsNamed(t *testing.T) {
-	t.Parallel()
-	w := newWorld(t)
-	w.good(200, "POST", base+"/collection", `{"name":"c"}`)
-	w.good(201, "POST", base+"/index?collection=c", `{"type":"fulltext","fields":["name"]}`)
-	expectParts(t, w.bad(400, 10, "POST", base+"/cursor", `{"query":"RETURN FULLTEXT(c, 'name', 'pizza,')"}`).String(), "fulltext query")
+	testnet.Run(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.good(200, "POST", base+"/collection", `{"name":"c"}`)
+		w.good(201, "POST", base+"/index?collection=c", `{"type":"fulltext","fields":["name"]}`)
+		expectParts(t, w.bad(400, 10, "POST", base+"/cursor", `{"query":"RETURN FULLTEXT(c, 'name', 'pizza,')"}`).String(), "fulltext query")
+	})
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/api/regionquery"
 	"github.com/selvedge-db/selvedge/fabric/rowset"
+	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/internal/testsize"
 	"github.com/selvedge-db/selvedge/query/querytest"
 	"github.com/selvedge-db/selvedge/rows"
@@ -55,182 +56,189 @@ func (w *world) compareSearch(plain rows.Store, q querytest.SearchCase, options 
 }
 
 func TestShardsAddUpTheNeighboursOfARareWord(t *testing.T) {
-	t.Parallel()
-	w, _ := newShardedLibrary(t)
-	put := func(n int, title string) {
-		w.good(202, "POST", base+"/document/a", fmt.Sprintf(`{"n":%d,"title":%q}`, n, title))
-	}
-	put(0, "gnochi")
-	for n := range 49 {
-		put(n, "gnocchi")
-	}
-	for _, want := range []string{"[1]", "[51]"} {
-		reply := w.good(201, "POST", base+"/cursor", `{"query":"RETURN LENGTH(FOR d IN a SEARCH MATCHES_TEXT(d, 'gnochi') RETURN 1)"}`)
-		if got := field(t, reply, "result").String(); got != want {
-			t.Errorf("got %s, want %s", got, want)
+	testnet.Run(t, func(t *testing.T) {
+		w, _ := newShardedLibrary(t)
+		put := func(n int, title string) {
+			w.good(202, "POST", base+"/document/a", fmt.Sprintf(`{"n":%d,"title":%q}`, n, title))
 		}
-		put(0, "gnocchi")
-	}
+		put(0, "gnochi")
+		for n := range 49 {
+			put(n, "gnocchi")
+		}
+		for _, want := range []string{"[1]", "[51]"} {
+			reply := w.good(201, "POST", base+"/cursor", `{"query":"RETURN LENGTH(FOR d IN a SEARCH MATCHES_TEXT(d, 'gnochi') RETURN 1)"}`)
+			if got := field(t, reply, "result").String(); got != want {
+				t.Errorf("got %s, want %s", got, want)
+			}
+			put(0, "gnocchi")
+		}
+	})
 }
 
 func TestRandomSearchesOverShards(t *testing.T) {
-	t.Parallel()
-	w, plain := newShardedLibrary(t)
-	var ownStatistics atomic.Bool // the mutant
-	serve := w.handlers[regionquery.RowsMethod]
-	w.rowCalls.Lock()
-	w.handlers[regionquery.RowsMethod] = func(ctx context.Context, in regional.Inbound) ([]byte, error) {
-		if r, err := regionquery.DecodeRowsRequest(in.Body); err == nil && r.Search != nil && ownStatistics.Load() {
-			r.Search.Statistics = nil
-			in.Body, _ = json.Marshal(r)
+	testnet.Run(t, func(t *testing.T) {
+		w, plain := newShardedLibrary(t)
+		var ownStatistics atomic.Bool // the mutant
+		serve := w.handlers[regionquery.RowsMethod]
+		w.rowCalls.Lock()
+		w.handlers[regionquery.RowsMethod] = func(ctx context.Context, in regional.Inbound) ([]byte, error) {
+			if r, err := regionquery.DecodeRowsRequest(in.Body); err == nil && r.Search != nil && ownStatistics.Load() {
+				r.Search.Statistics = nil
+				in.Body, _ = json.Marshal(r)
+			}
+			return serve(ctx, in)
 		}
-		return serve(ctx, in)
-	}
-	w.rowCalls.Unlock()
-	g := querytest.NewSearches(2)
-	for i := range testsize.Of(300, 10_000) {
-		q := []querytest.SearchCase{g.Text("both"), g.Text("both"), g.Text("a"), g.Vector("b")}[i%4]
-		w.server = []*Server{w.member, w.member, w.outsider}[i%3]
-		if difference := w.compareSearch(plain, q, []string{"", `,"stream":true`, ""}[i%3]); difference != "" {
-			t.Fatal(difference)
+		w.rowCalls.Unlock()
+		g := querytest.NewSearches(2)
+		for i := range testsize.Of(300, 10_000) {
+			q := []querytest.SearchCase{g.Text("both"), g.Text("both"), g.Text("a"), g.Vector("b")}[i%4]
+			w.server = []*Server{w.member, w.member, w.outsider}[i%3]
+			if difference := w.compareSearch(plain, q, []string{"", `,"stream":true`, ""}[i%3]); difference != "" {
+				t.Fatal(difference)
+			}
 		}
-	}
-	w.server = w.outsider
-	for _, text := range []string{
-		`FOR d IN both SEARCH d.flag == true FILTER d.n == 3 SORT d._id RETURN [d._id, BM25(d)]`,
-		`FOR d IN both SEARCH d.flag == true OPTIONS {collections: ["b"]} SORT d._id RETURN d._id`,
-		`FOR x IN a FILTER x.n IN [3] FOR d IN both SEARCH d.flag == x.flag SORT x._id, d._id RETURN d._id`,
-		`LET least = MIN(FOR x IN a RETURN x.n) FOR d IN b FILTER d.n >= least SORT APPROX_NEAR_L2(d.v, [1, 1, 1]), d._key LIMIT 99 RETURN d._id`,
-		`FOR w IN ["cart", "card", "fixx", "pita"] FOR d IN a SEARCH MATCHES_TEXT(d, w) SORT w, d._id RETURN [w, d._id]`,
-		`FOR d IN both SEARCH d.flag == true SORT d._id RETURN HIGHLIGHT(TO_STRING(d.title), "cart")`,
-		`RETURN [(FOR both IN [1] RETURN both), LENGTH(FOR d IN both RETURN 1)]`,
-	} {
-		if difference := w.compareSearch(plain, querytest.SearchCase{Text: text}, ""); difference != "" {
-			t.Error(difference)
+		w.server = w.outsider
+		for _, text := range []string{
+			`FOR d IN both SEARCH d.flag == true FILTER d.n == 3 SORT d._id RETURN [d._id, BM25(d)]`,
+			`FOR d IN both SEARCH d.flag == true OPTIONS {collections: ["b"]} SORT d._id RETURN d._id`,
+			`FOR x IN a FILTER x.n IN [3] FOR d IN both SEARCH d.flag == x.flag SORT x._id, d._id RETURN d._id`,
+			`LET least = MIN(FOR x IN a RETURN x.n) FOR d IN b FILTER d.n >= least SORT APPROX_NEAR_L2(d.v, [1, 1, 1]), d._key LIMIT 99 RETURN d._id`,
+			`FOR w IN ["cart", "card", "fixx", "pita"] FOR d IN a SEARCH MATCHES_TEXT(d, w) SORT w, d._id RETURN [w, d._id]`,
+			`FOR d IN both SEARCH d.flag == true SORT d._id RETURN HIGHLIGHT(TO_STRING(d.title), "cart")`,
+			`RETURN [(FOR both IN [1] RETURN both), LENGTH(FOR d IN both RETURN 1)]`,
+		} {
+			if difference := w.compareSearch(plain, querytest.SearchCase{Text: text}, ""); difference != "" {
+				t.Error(difference)
+			}
 		}
-	}
-	ownStatistics.Store(true)
-	for range 50 {
-		if w.compareSearch(plain, g.Text("a"), "") != "" {
-			return
+		ownStatistics.Store(true)
+		for range 50 {
+			if w.compareSearch(plain, g.Text("a"), "") != "" {
+				return
+			}
 		}
-	}
-	t.Error("no search notices that a shard uses its own statistics")
+		t.Error("no search notices that a shard uses its own statistics")
+	})
 }
 
 func TestRandomSearchesAtAFollower(t *testing.T) {
-	t.Parallel()
-	w, g := newMachinesWorld(t), querytest.NewSearches(3)
-	w.good(200, "POST", base+"/collection", `{"name":"a"}`)
-	w.good(201, "POST", base+"/index?collection=a", querytest.SearchIndex)
-	w.good(201, "POST", base+"/index?collection=a", querytest.SearchVectorIndex)
-	w.good(201, "POST", base+"/view", `{"name":"linked","type":"arangosearch","links":{"a":`+querytest.SearchLink+`}}`)
-	f, searches := w.fabrics["demo/_system"], testsize.Of(200, 10_000)
-	for i := range searches {
-		if key := fmt.Sprint("k", i%31); i%7 == 6 {
-			w.call("DELETE", base+"/document/a/"+key, "")
-		} else {
-			w.good(202, "POST", base+"/document/a?overwriteMode=replace", g.Document().With("_key", value.String(key)).String())
-		}
-		if i%10 == 9 {
-			if err := f.MergeSearch(t.Context()); err != nil {
-				t.Fatal(err)
+	testnet.Run(t, func(t *testing.T) {
+		w, g := newMachinesWorld(t), querytest.NewSearches(3)
+		w.good(200, "POST", base+"/collection", `{"name":"a"}`)
+		w.good(201, "POST", base+"/index?collection=a", querytest.SearchIndex)
+		w.good(201, "POST", base+"/index?collection=a", querytest.SearchVectorIndex)
+		w.good(201, "POST", base+"/view", `{"name":"linked","type":"arangosearch","links":{"a":`+querytest.SearchLink+`}}`)
+		f, searches := w.fabrics["demo/_system"], testsize.Of(200, 10_000)
+		for i := range searches {
+			if key := fmt.Sprint("k", i%31); i%7 == 6 {
+				w.call("DELETE", base+"/document/a/"+key, "")
+			} else {
+				w.good(202, "POST", base+"/document/a?overwriteMode=replace", g.Document().With("_key", value.String(key)).String())
+			}
+			if i%10 == 9 {
+				if err := f.MergeSearch(t.Context()); err != nil {
+					t.Fatal(err)
+				}
+			}
+			q := []querytest.SearchCase{g.Text("linked"), g.Text("a"), g.Vector("a")}[i%3]
+			if difference := w.compareSearch(rowset.New(f, rowset.Options{}), q, ""); difference != "" {
+				t.Fatal(difference)
 			}
 		}
-		q := []querytest.SearchCase{g.Text("linked"), g.Text("a"), g.Vector("a")}[i%3]
-		if difference := w.compareSearch(rowset.New(f, rowset.Options{}), q, ""); difference != "" {
-			t.Fatal(difference)
+		if answered := int(w.machines["c"].queryCounts().started); answered < searches/2 {
+			t.Errorf("the follower has answered only %d of %d searches itself", answered, searches)
 		}
-	}
-	if answered := int(w.machines["c"].queryCounts().started); answered < searches/2 {
-		t.Errorf("the follower has answered only %d of %d searches itself", answered, searches)
-	}
+	})
 }
 
 func TestSearchAcceptsBareKeys(t *testing.T) {
-	t.Parallel()
-	w := newRegionWorld(t)
-	w.createMenu(inShards)
-	w.good(201, "POST", base+"/view", `{"name":"keyed","type":"arangosearch","links":{"dishes":{"fields":{"_key":{},"_id":{},"with":{}}}}}`)
-	w.good(202, "PATCH", base+"/document/dishes/k3", `{"with":"k1"}`)
-	for _, w.server = range []*Server{w.member, w.outsider} {
-		for _, condition := range []string{`d._key == "k1"`, `"dishes/k2" != d._id`, `d._key NOT IN ["k1", "k4"]`, `["k1"] ANY == d._key`, `d["_key"] == "k1"`, "d.`with` == x._key"} {
-			const text = `FOR x IN dishes FILTER x.n == 1 FOR d IN %s %s SORT d.n RETURN d.n`
-			if got, want := w.rowsOf(fmt.Sprintf(text, "keyed SEARCH", condition)), w.rowsOf(fmt.Sprintf(text, "dishes FILTER", condition)); got != want || got == "[]" {
-				t.Errorf("%s: got %s, want %s", condition, got, want)
+	testnet.Run(t, func(t *testing.T) {
+		w := newRegionWorld(t)
+		w.createMenu(inShards)
+		w.good(201, "POST", base+"/view", `{"name":"keyed","type":"arangosearch","links":{"dishes":{"fields":{"_key":{},"_id":{},"with":{}}}}}`)
+		w.good(202, "PATCH", base+"/document/dishes/k3", `{"with":"k1"}`)
+		for _, w.server = range []*Server{w.member, w.outsider} {
+			for _, condition := range []string{`d._key == "k1"`, `"dishes/k2" != d._id`, `d._key NOT IN ["k1", "k4"]`, `["k1"] ANY == d._key`, `d["_key"] == "k1"`, "d.`with` == x._key"} {
+				const text = `FOR x IN dishes FILTER x.n == 1 FOR d IN %s %s SORT d.n RETURN d.n`
+				if got, want := w.rowsOf(fmt.Sprintf(text, "keyed SEARCH", condition)), w.rowsOf(fmt.Sprintf(text, "dishes FILTER", condition)); got != want || got == "[]" {
+					t.Errorf("%s: got %s, want %s", condition, got, want)
+				}
 			}
 		}
-	}
-	expectParts(t, w.call("POST", base+"/cursor", `{"query":"FOR d IN keyed SEARCH STARTS_WITH(d._key, 'k') RETURN d"}`).body, "sharded collection")
-	expectParts(t, w.call("POST", base+"/cursor", `{"query":"FOR f IN ['_key'] FOR d IN keyed SEARCH d[f] == 'k1' RETURN d"}`).body, "sharded collection")
-	expectParts(t, w.call("POST", base+"/cursor", `{"query":"FOR d IN keyed SEARCH d[@f] == 'k1' RETURN d.n","bindVars":{"f":"_key"}}`).body, `"result":[1]`)
+		expectParts(t, w.call("POST", base+"/cursor", `{"query":"FOR d IN keyed SEARCH STARTS_WITH(d._key, 'k') RETURN d"}`).body, "sharded collection")
+		expectParts(t, w.call("POST", base+"/cursor", `{"query":"FOR f IN ['_key'] FOR d IN keyed SEARCH d[f] == 'k1' RETURN d"}`).body, "sharded collection")
+		expectParts(t, w.call("POST", base+"/cursor", `{"query":"FOR d IN keyed SEARCH d[@f] == 'k1' RETURN d.n","bindVars":{"f":"_key"}}`).body, `"result":[1]`)
+	})
 }
 
 // A transaction finds its shard with its first write, and repeats there what it has searched before.
 func TestCommitValidatesEarlierSearchesOfAShard(t *testing.T) {
-	t.Parallel()
-	w := newRegionWorld(t)
-	w.createMenu(inShards)
-	for _, overtaken := range []bool{false, true} {
-		id := field(t, w.good(201, "POST", base+"/transaction/begin", `{"collections":{"write":["drinks"]}}`), "result.id").Str()
-		w.rowsOf(nearDishes, transactionHeader, id)
-		if w.rowsOf(bestDishes, transactionHeader, id); overtaken {
-			w.good(202, "POST", base+"/document/dishes", `{"_key":"new","text":"pizza"}`)
+	testnet.Run(t, func(t *testing.T) {
+		w := newRegionWorld(t)
+		w.createMenu(inShards)
+		for _, overtaken := range []bool{false, true} {
+			id := field(t, w.good(201, "POST", base+"/transaction/begin", `{"collections":{"write":["drinks"]}}`), "result.id").Str()
+			w.rowsOf(nearDishes, transactionHeader, id)
+			if w.rowsOf(bestDishes, transactionHeader, id); overtaken {
+				w.good(202, "POST", base+"/document/dishes", `{"_key":"new","text":"pizza"}`)
+			}
+			write := w.call("POST", base+"/document/drinks?overwriteMode=replace", `{"_key":"new"}`, transactionHeader, id)
+			if commit := w.call("PUT", base+"/transaction/"+id, ""); overtaken && write.status != 409 && commit.status != 409 || !overtaken && commit.status != 200 {
+				t.Errorf("overtaken %t: %s %s", overtaken, write.body, commit.body)
+			}
 		}
-		write := w.call("POST", base+"/document/drinks?overwriteMode=replace", `{"_key":"new"}`, transactionHeader, id)
-		if commit := w.call("PUT", base+"/transaction/"+id, ""); overtaken && write.status != 409 && commit.status != 409 || !overtaken && commit.status != 200 {
-			t.Errorf("overtaken %t: %s %s", overtaken, write.body, commit.body)
-		}
-	}
+	})
 }
 
 func TestShardsCannotComputeTermsWithADroppedAnalyzer(t *testing.T) {
-	t.Parallel()
-	w, _ := newShardedLibrary(t)
-	w.good(201, "POST", base+"/analyzer", `{"name":"csv","type":"delimiter","properties":{"delimiter":","}}`)
-	w.good(200, "POST", base+"/collection", `{"name":"global"}`)
-	for _, name := range []string{"a", "global"} {
-		w.good(201, "POST", base+"/index?collection="+name, `{"type":"inverted","name":"tags","fields":[{"name":"tags","analyzer":"csv"}]}`)
-		w.good(202, "POST", base+"/document/"+name, `{"n":1,"tags":"x,y"}`)
-	}
-	check := func(want string) {
-		for _, terms := range []string{`TOKENS('x', 'csv')[0]`,
-			`FIRST(FOR x IN a FILTER x.tags == 'x,y' RETURN TOKENS(x.tags, 'csv')[0])`,
-			`MAX(FOR x IN a FILTER x.tags == 'x,y' RETURN TOKENS(x.tags, CONCAT('cs', x.z, 'v'))[0])`} {
-			for _, source := range []string{"a", "global"} {
-				for _, result := range []string{"1", "BM25(d) > 0 ? 1 : 0"} {
-					text := fmt.Sprintf(`LET t = %s FOR d IN %s SEARCH d.tags == t OPTIONS {indexHint: 'tags'} RETURN %s`, terms, source, result)
-					if got := w.sendUnchecked("POST", base+"/cursor", `{"query":"`+text+`"}`).Body.String(); !strings.Contains(got, want) {
-						t.Errorf("%s: got %.200s, want %s", text, got, want)
+	testnet.Run(t, func(t *testing.T) {
+		w, _ := newShardedLibrary(t)
+		w.good(201, "POST", base+"/analyzer", `{"name":"csv","type":"delimiter","properties":{"delimiter":","}}`)
+		w.good(200, "POST", base+"/collection", `{"name":"global"}`)
+		for _, name := range []string{"a", "global"} {
+			w.good(201, "POST", base+"/index?collection="+name, `{"type":"inverted","name":"tags","fields":[{"name":"tags","analyzer":"csv"}]}`)
+			w.good(202, "POST", base+"/document/"+name, `{"n":1,"tags":"x,y"}`)
+		}
+		check := func(want string) {
+			for _, terms := range []string{`TOKENS('x', 'csv')[0]`,
+				`FIRST(FOR x IN a FILTER x.tags == 'x,y' RETURN TOKENS(x.tags, 'csv')[0])`,
+				`MAX(FOR x IN a FILTER x.tags == 'x,y' RETURN TOKENS(x.tags, CONCAT('cs', x.z, 'v'))[0])`} {
+				for _, source := range []string{"a", "global"} {
+					for _, result := range []string{"1", "BM25(d) > 0 ? 1 : 0"} {
+						text := fmt.Sprintf(`LET t = %s FOR d IN %s SEARCH d.tags == t OPTIONS {indexHint: 'tags'} RETURN %s`, terms, source, result)
+						if got := w.sendUnchecked("POST", base+"/cursor", `{"query":"`+text+`"}`).Body.String(); !strings.Contains(got, want) {
+							t.Errorf("%s: got %.200s, want %s", text, got, want)
+						}
 					}
 				}
 			}
 		}
-	}
-	w.server = w.outsider
-	check(`"result":[1]`)
-	w.good(200, "DELETE", base+"/analyzer/csv?force=true", "")
-	check("if it was dropped, create it again")
+		w.server = w.outsider
+		check(`"result":[1]`)
+		w.good(200, "DELETE", base+"/analyzer/csv?force=true", "")
+		check("if it was dropped, create it again")
+	})
 }
 
 func TestHighlightFetchesNoWholeHitFromShards(t *testing.T) {
-	t.Parallel()
-	w, _ := newShardedLibrary(t)
-	w.good(202, "POST", base+"/document/a", `{"n":1,"title":"cart","unsearched":"canary"}`)
-	w.server = w.outsider
-	w.rowCalls.Lock()
-	for method, serve := range w.handlers {
-		w.handlers[method] = func(ctx context.Context, in regional.Inbound) ([]byte, error) {
-			reply, err := serve(ctx, in)
-			if strings.Contains(string(reply), "canary") {
-				t.Errorf("%s sends the whole hit", method)
+	testnet.Run(t, func(t *testing.T) {
+		w, _ := newShardedLibrary(t)
+		w.good(202, "POST", base+"/document/a", `{"n":1,"title":"cart","unsearched":"canary"}`)
+		w.server = w.outsider
+		w.rowCalls.Lock()
+		for method, serve := range w.handlers {
+			w.handlers[method] = func(ctx context.Context, in regional.Inbound) ([]byte, error) {
+				reply, err := serve(ctx, in)
+				if strings.Contains(string(reply), "canary") {
+					t.Errorf("%s sends the whole hit", method)
+				}
+				return reply, err
 			}
-			return reply, err
 		}
-	}
-	w.rowCalls.Unlock()
-	reply := w.good(201, "POST", base+"/cursor", `{"query":"FOR d IN a SEARCH d.title == 'cart' SORT d.n LIMIT 50 RETURN HIGHLIGHT(d.title, 'cart')"}`)
-	if got := field(t, reply, "result").Items(); len(got) == 0 || !strings.Contains(got[0].Str(), "<mark>") {
-		t.Errorf("got %s", got)
-	}
+		w.rowCalls.Unlock()
+		reply := w.good(201, "POST", base+"/cursor", `{"query":"FOR d IN a SEARCH d.title == 'cart' SORT d.n LIMIT 50 RETURN HIGHLIGHT(d.title, 'cart')"}`)
+		if got := field(t, reply, "result").Items(); len(got) == 0 || !strings.Contains(got[0].Str(), "<mark>") {
+			t.Errorf("got %s", got)
+		}
+	})
 }

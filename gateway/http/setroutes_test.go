@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/selvedge-db/selvedge/internal/testnet"
 )
 
 // recordedSets remembers the last change that was asked for.
@@ -39,26 +41,27 @@ func (*recordedSets) List(context.Context) []Set {
 }
 
 func TestSetRoutes(t *testing.T) {
-	t.Parallel()
-	w, sets := newWorld(t), new(recordedSets)
-	w.server.sets = sets
-	for _, c := range []struct {
-		status                   int
-		method, path, body, want string
-	}{
-		{202, "POST", "/b/fabrics", `{"fabric":"shop","force":true}`, "move {demo shop b true}"},
-		{200, "DELETE", "/b/moves/shop.s1of2?tenant=other", "", "cancel {other shop.s1of2 b false}"},
-		{202, "POST", "/b/drain", "", "drain b true"},
-		{200, "PUT", "/b", "", "drain b false"},
-		{200, "DELETE", "/b", "", "remove b"},
-	} {
-		if w.good(c.status, c.method, "/_api/sets"+c.path, c.body); sets.last != c.want {
-			t.Errorf("%s %s: %s, want %s", c.method, c.path, sets.last, c.want)
+	testnet.Run(t, func(t *testing.T) {
+		w, sets := newWorld(t), new(recordedSets)
+		w.server.sets = sets
+		for _, c := range []struct {
+			status                   int
+			method, path, body, want string
+		}{
+			{202, "POST", "/b/fabrics", `{"fabric":"shop","force":true}`, "move {demo shop b true}"},
+			{200, "DELETE", "/b/moves/shop.s1of2?tenant=other", "", "cancel {other shop.s1of2 b false}"},
+			{202, "POST", "/b/drain", "", "drain b true"},
+			{200, "PUT", "/b", "", "drain b false"},
+			{200, "DELETE", "/b", "", "remove b"},
+		} {
+			if w.good(c.status, c.method, "/_api/sets"+c.path, c.body); sets.last != c.want {
+				t.Errorf("%s %s: %s, want %s", c.method, c.path, sets.last, c.want)
+			}
 		}
-	}
-	for path, want := range map[string]string{"": `"copiedBytes":3`, "/moves/plan": `"reason":"disk"`} {
-		if reply := w.call("GET", "/_api/sets"+path, ""); !strings.Contains(reply.body, want) {
-			t.Errorf("GET %s: %s lacks %s", path, reply.body, want)
+		for path, want := range map[string]string{"": `"copiedBytes":3`, "/moves/plan": `"reason":"disk"`} {
+			if reply := w.call("GET", "/_api/sets"+path, ""); !strings.Contains(reply.body, want) {
+				t.Errorf("GET %s: %s lacks %s", path, reply.body, want)
+			}
 		}
-	}
+	})
 }

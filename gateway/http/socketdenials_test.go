@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/coder/websocket"
+
+	"github.com/selvedge-db/selvedge/internal/testnet"
 )
 
 // expectAudited checks the outcomes of an operation in the audit log.
@@ -23,36 +25,38 @@ func (w *world) expectAudited(id string, outcomes ...string) {
 
 // A stream that a WebSocket creates implicitly is authorized and audited as the operation createStream.
 func TestSocketCreatesStreamAsAnOperation(t *testing.T) {
-	t.Parallel()
-	w := newWorld(t)
-	denied := w.caller("ann", `{"fabric":["admin"],"collections":{"*":["admin"]},"operations":{"deny":["createStream"]}}`)
-	url := "ws://" + w.listen() + "/_ws/ws/v2/producer/persistent/demo/c8global._system/c8globals.fresh"
-	for _, step := range []struct {
-		authorization string
-		status        int
-	}{{denied[1], http.StatusForbidden}, {"apikey " + rootKey, http.StatusSwitchingProtocols}} {
-		socket, reply, err := websocket.Dial(t.Context(), url, &websocket.DialOptions{HTTPHeader: http.Header{"Authorization": {step.authorization}}})
-		if socket != nil {
-			_ = socket.CloseNow()
+	testnet.Run(t, func(t *testing.T) {
+		w := newWorld(t)
+		denied := w.caller("ann", `{"fabric":["admin"],"collections":{"*":["admin"]},"operations":{"deny":["createStream"]}}`)
+		url := "ws://" + w.listen() + "/_ws/ws/v2/producer/persistent/demo/c8global._system/c8globals.fresh"
+		for _, step := range []struct {
+			authorization string
+			status        int
+		}{{denied[1], http.StatusForbidden}, {"apikey " + rootKey, http.StatusSwitchingProtocols}} {
+			socket, reply, err := websocket.Dial(t.Context(), url, &websocket.DialOptions{HTTPHeader: http.Header{"Authorization": {step.authorization}}})
+			if socket != nil {
+				_ = socket.CloseNow()
+			}
+			if reply == nil || reply.StatusCode != step.status {
+				t.Fatalf("%v, want status %d", err, step.status)
+			}
 		}
-		if reply == nil || reply.StatusCode != step.status {
-			t.Fatalf("%v, want status %d", err, step.status)
-		}
-	}
-	w.expectAudited("createStream", "refused", "done")
+		w.expectAudited("createStream", "refused", "done")
+	})
 }
 
 func TestDeniedRoomBroadcastIsRefusedOverWebSocket(t *testing.T) {
-	t.Parallel()
-	w := newWorld(t)
-	w.good(202, "POST", base+"/streams/boards", "")
-	denied := w.caller("ann", `{"collections":{"boards":["read","write"]},"operations":{"deny":["sayInRoom"]}}`)
-	ann := joinRoom(t, w.listen(), "boards/rooms/a/enter", denied...)
-	expectSocketText(t, ann, `"guests"`)
-	sendText(t, ann, `{"message":1}`)
-	_ = ann.Write(t.Context(), websocket.MessageText, []byte(`{}`)) // ends the connection with another error if the message was accepted
-	if _, _, err := ann.Read(t.Context()); websocket.CloseStatus(err) != websocket.StatusPolicyViolation {
-		t.Errorf("the connection ends with %v, want a refusal", err)
-	}
-	w.expectAudited("sayInRoom", "refused")
+	testnet.Run(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.good(202, "POST", base+"/streams/boards", "")
+		denied := w.caller("ann", `{"collections":{"boards":["read","write"]},"operations":{"deny":["sayInRoom"]}}`)
+		ann := joinRoom(t, w.listen(), "boards/rooms/a/enter", denied...)
+		expectSocketText(t, ann, `"guests"`)
+		sendText(t, ann, `{"message":1}`)
+		_ = ann.Write(t.Context(), websocket.MessageText, []byte(`{}`)) // ends the connection with another error if the message was accepted
+		if _, _, err := ann.Read(t.Context()); websocket.CloseStatus(err) != websocket.StatusPolicyViolation {
+			t.Errorf("the connection ends with %v, want a refusal", err)
+		}
+		w.expectAudited("sayInRoom", "refused")
+	})
 }

@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/coder/websocket"
+
+	"github.com/selvedge-db/selvedge/internal/testnet"
 )
 
 // pipeListener is a listener whose connections are pipes: they have no buffers, and their deadlines run in virtual time.
@@ -93,8 +95,7 @@ func TestSlowReadersGetCompleteResponses(t *testing.T) {
 		{"cursor", "POST", "/cursor", `{"query":"FOR d IN c RETURN d","batchSize":1000}`},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			t.Parallel()
-			synctest.Test(t, func(t *testing.T) {
+			testnet.Run(t, func(t *testing.T) {
 				w := newWorld(t)
 				w.big("c")
 				c := w.serveOverPipes().dial()
@@ -127,8 +128,7 @@ func TestStalledReadersAreDisconnected(t *testing.T) {
 	t.Parallel()
 	for _, path := range []string{"/export/c?limit=0", "/changes?since=start", "/document/c/k0001"} {
 		t.Run(path, func(t *testing.T) {
-			t.Parallel()
-			synctest.Test(t, func(t *testing.T) {
+			testnet.Run(t, func(t *testing.T) {
 				w := newWorld(t)
 				w.big("c")
 				c := w.serveOverPipes().dial()
@@ -146,8 +146,7 @@ func TestStalledReadersAreDisconnected(t *testing.T) {
 
 // A steady upload may outlast both the request's deadline and the stall timeout. A stalled upload is refused.
 func TestSlowUploadsArrive(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	testnet.Run(t, func(t *testing.T) {
 		w := newWorld(t)
 		w.good(200, "POST", base+"/collection", `{"name":"c"}`)
 		p := w.serveOverPipes()
@@ -187,8 +186,7 @@ func TestSlowUploadsArrive(t *testing.T) {
 
 // A WebSocket with a slow reader stays open, both during a long message and while idle.
 func TestSlowWebSocketsStayOpen(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	testnet.Run(t, func(t *testing.T) {
 		w := newWorld(t)
 		w.good(200, "POST", base+"/collection", `{"name":"c"}`)
 		p := w.serveOverPipes()

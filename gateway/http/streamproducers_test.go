@@ -9,11 +9,12 @@ import (
 	"time"
 
 	"github.com/coder/websocket"
+
+	"github.com/selvedge-db/selvedge/internal/testnet"
 )
 
 func TestProducerEndsWithAFullQueue(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	testnet.Run(t, func(t *testing.T) {
 		w := newWorld(t)
 		w.good(202, "POST", base+"/streams/s", "")
 		writer := w.caller("writer", `{"fabric":["read","write"]}`)
@@ -66,15 +67,16 @@ func TestProducerFrameMembers(t *testing.T) {
 }
 
 func TestUnreadableEventTimeWarns(t *testing.T) {
-	t.Parallel()
-	w := newWorld(t)
-	w.good(202, "POST", base+"/streams/s", "")
-	producer := w.openSocket(w.listen(), "producer/persistent/demo/c8global._system/s?")
-	for eventTime, want := range map[string]bool{`"yesterday"`: true, `5`: false, `null`: false} {
-		sendText(t, producer, `{"payload":"YQ==","eventTime":`+eventTime+`}`)
-		got := receiveJSON(t, producer)
-		if _, warned := got.Get("warnings"); warned != want || field(t, got, "result").Str() != "ok" {
-			t.Errorf("eventTime %s: %s", eventTime, got)
+	testnet.Run(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.good(202, "POST", base+"/streams/s", "")
+		producer := w.openSocket(w.listen(), "producer/persistent/demo/c8global._system/s?")
+		for eventTime, want := range map[string]bool{`"yesterday"`: true, `5`: false, `null`: false} {
+			sendText(t, producer, `{"payload":"YQ==","eventTime":`+eventTime+`}`)
+			got := receiveJSON(t, producer)
+			if _, warned := got.Get("warnings"); warned != want || field(t, got, "result").Str() != "ok" {
+				t.Errorf("eventTime %s: %s", eventTime, got)
+			}
 		}
-	}
+	})
 }

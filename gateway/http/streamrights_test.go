@@ -10,6 +10,7 @@ import (
 	"github.com/coder/websocket"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/internal/testnet"
 )
 
 const (
@@ -81,204 +82,212 @@ func (w *world) expectStatus(status int, calls [][3]string, caller ...string) {
 }
 
 func TestOnlyCreatorsAndAdminsManageSubscriptions(t *testing.T) {
-	t.Parallel()
-	for _, scope := range []string{"local", "global"} {
-		w := newWorld(t)
-		w.good(202, "POST", ordersStream, "")
-		ann, writer, admin := w.caller("ann", readsOrders), w.caller("bob", writesOrders), w.caller("eve", managesOrders)
-		ticket := []string{"Authorization", "Bearer " + field(t, w.good(201, "POST", base+"/ticket", `{"roles":["ann"]}`), "token").Str()}
-		declaration := `{"type":"shared","scope":"` + scope + `"}`
-		w.good(200, "PUT", ordersStream+"/subscriptions/mail", declaration)
-		w.good(202, "POST", ordersStream+"/publish", "1")
-		for _, caller := range [][]string{ann, writer, ticket} {
-			w.expectStatus(403, append(managingCalls("mail"), [3]string{"POST", base + "/streams/clearbacklog", ""}), caller...)
+	testnet.Run(t, func(t *testing.T) {
+		for _, scope := range []string{"local", "global"} {
+			w := newWorld(t)
+			w.good(202, "POST", ordersStream, "")
+			ann, writer, admin := w.caller("ann", readsOrders), w.caller("bob", writesOrders), w.caller("eve", managesOrders)
+			ticket := []string{"Authorization", "Bearer " + field(t, w.good(201, "POST", base+"/ticket", `{"roles":["ann"]}`), "token").Str()}
+			declaration := `{"type":"shared","scope":"` + scope + `"}`
+			w.good(200, "PUT", ordersStream+"/subscriptions/mail", declaration)
+			w.good(202, "POST", ordersStream+"/publish", "1")
+			for _, caller := range [][]string{ann, writer, ticket} {
+				w.expectStatus(403, append(managingCalls("mail"), [3]string{"POST", base + "/streams/clearbacklog", ""}), caller...)
+			}
+			// A read-only caller can repeat the same declaration, and consume.
+			w.good(200, "PUT", ordersStream+"/subscriptions/mail", declaration, ann...)
+			w.good(200, "POST", ordersStream+"/subscriptions/mail/seek", `{"after":"latest","dryRun":true}`, ann...)
+			if got := w.good(200, "POST", ordersStream+"/subscriptions/mail/pull?wait=20", "", ann...); field(t, got, "result").Len() != 1 {
+				t.Errorf("%s: the reader pulled %s", scope, got)
+			}
+			for _, manager := range [][]string{ticket, admin} {
+				w.good(200, "PUT", ordersStream+"/subscriptions/own", declaration, ticket...)
+				w.good(200, "PUT", ordersStream+"/subscriptions/own", `{"ackTimeout":9000}`, admin...) // does not change the recorded creator
+				w.expectStatus(403, managingCalls("own"), ann...)
+				w.expectStatus(200, managingCalls("own"), manager...)
+			}
 		}
-		// A read-only caller can repeat the same declaration, and consume.
-		w.good(200, "PUT", ordersStream+"/subscriptions/mail", declaration, ann...)
-		w.good(200, "POST", ordersStream+"/subscriptions/mail/seek", `{"after":"latest","dryRun":true}`, ann...)
-		if got := w.good(200, "POST", ordersStream+"/subscriptions/mail/pull?wait=20", "", ann...); field(t, got, "result").Len() != 1 {
-			t.Errorf("%s: the reader pulled %s", scope, got)
-		}
-		for _, manager := range [][]string{ticket, admin} {
-			w.good(200, "PUT", ordersStream+"/subscriptions/own", declaration, ticket...)
-			w.good(200, "PUT", ordersStream+"/subscriptions/own", `{"ackTimeout":9000}`, admin...) // does not change the recorded creator
-			w.expectStatus(403, managingCalls("own"), ann...)
-			w.expectStatus(200, managingCalls("own"), manager...)
-		}
-	}
+	})
 }
 
 func TestSocketsDoNotChangeSubscriptionsOfOthers(t *testing.T) {
-	t.Parallel()
-	w := newWorld(t)
-	address := w.listen()
-	w.good(202, "POST", ordersStream, "")
-	ann := w.caller("ann", readsOrders)
-	w.good(200, "PUT", ordersStream+"/subscriptions/mail", `{"type":"shared","attempts":3}`)
-	for _, c := range []struct {
-		query  string
-		status int
-	}{{"maxRedeliverCount=1", 403}, {"subscriptionType=Failover", 403}, {"subscriptionType=Shared", 101}} {
-		if _, status := w.dialStream(address, "consumer", "/mail?"+c.query, ann); status != c.status {
-			t.Errorf("%s: status %d, want %d", c.query, status, c.status)
+	testnet.Run(t, func(t *testing.T) {
+		w := newWorld(t)
+		address := w.listen()
+		w.good(202, "POST", ordersStream, "")
+		ann := w.caller("ann", readsOrders)
+		w.good(200, "PUT", ordersStream+"/subscriptions/mail", `{"type":"shared","attempts":3}`)
+		for _, c := range []struct {
+			query  string
+			status int
+		}{{"maxRedeliverCount=1", 403}, {"subscriptionType=Failover", 403}, {"subscriptionType=Shared", 101}} {
+			if _, status := w.dialStream(address, "consumer", "/mail?"+c.query, ann); status != c.status {
+				t.Errorf("%s: status %d, want %d", c.query, status, c.status)
+			}
 		}
-	}
-	if got := w.good(200, "GET", ordersStream+"/backlog", "").String(); !strings.Contains(got, `"attempts":3`) || !strings.Contains(got, `"shared"`) {
-		t.Errorf("the subscription changed: %s", got)
-	}
+		if got := w.good(200, "GET", ordersStream+"/backlog", "").String(); !strings.Contains(got, `"attempts":3`) || !strings.Contains(got, `"shared"`) {
+			t.Errorf("the subscription changed: %s", got)
+		}
+	})
 }
 
 func TestPrivateSubscriptions(t *testing.T) {
-	t.Parallel()
-	for _, scope := range []string{"local", "global"} {
-		w := newWorld(t)
-		w.good(202, "POST", ordersStream, "")
-		ann, bob := w.caller("ann", readsOrders), w.caller("bob", writesOrders)
-		w.good(200, "PUT", ordersStream+"/subscriptions/mail", `{"type":"shared","private":true,"scope":"`+scope+`"}`, ann...)
-		w.good(202, "POST", ordersStream+"/publish", "1")
-		got := w.good(200, "POST", ordersStream+"/subscriptions/mail/pull?wait=20", "", ann...)
-		calls := consumingCalls("mail", field(t, got, "lease").Str(), pluck(t, field(t, got, "result"), "id")[0])
-		w.expectStatus(403, calls, bob...)
-		if _, status := w.dialStream(w.listen(), "consumer", "/mail", bob); status != 403 {
-			t.Errorf("%s: a WebSocket of another caller gets the status %d", scope, status)
+	testnet.Run(t, func(t *testing.T) {
+		for _, scope := range []string{"local", "global"} {
+			w := newWorld(t)
+			w.good(202, "POST", ordersStream, "")
+			ann, bob := w.caller("ann", readsOrders), w.caller("bob", writesOrders)
+			w.good(200, "PUT", ordersStream+"/subscriptions/mail", `{"type":"shared","private":true,"scope":"`+scope+`"}`, ann...)
+			w.good(202, "POST", ordersStream+"/publish", "1")
+			got := w.good(200, "POST", ordersStream+"/subscriptions/mail/pull?wait=20", "", ann...)
+			calls := consumingCalls("mail", field(t, got, "lease").Str(), pluck(t, field(t, got, "result"), "id")[0])
+			w.expectStatus(403, calls, bob...)
+			if _, status := w.dialStream(w.listen(), "consumer", "/mail", bob); status != 403 {
+				t.Errorf("%s: a WebSocket of another caller gets the status %d", scope, status)
+			}
+			w.expectStatus(200, calls[:3], ann...)
 		}
-		w.expectStatus(200, calls[:3], ann...)
-	}
+	})
 }
 
 // No caller, not even root, can consume or manage the subscription of a function or pipeline.
 func TestFunctionAndPipelineSubscriptionsAreReserved(t *testing.T) {
-	t.Parallel()
-	for _, global := range []string{"true", "false"} {
+	testnet.Run(t, func(t *testing.T) {
+		for _, global := range []string{"true", "false"} {
+			w := newWorld(t)
+			w.good(202, "POST", ordersStream+"?global="+global, "")
+			w.deploy("count", "export default () => 1", `,"stream":"orders"`)
+			name := field(t, w.good(200, "GET", ordersStream+"/subscriptions", ""), "result").Items()[0].Str()
+			id := field(t, w.good(202, "POST", ordersStream+"/publish", "1"), "result").Str()
+			calls := append(consumingCalls(name, "1", id), managingCalls(name)...)
+			for _, caller := range [][]string{w.caller("ann", readsOrders), {"Authorization", "apikey " + rootKey}} {
+				w.expectStatus(403, calls, caller...)
+				w.expectStatus(200, [][3]string{{"POST", base + "/streams/clearbacklog", ""}}, caller...) // skips the function's subscription
+				if _, status := w.dialStream(w.listen(), "consumer", "/"+name, caller); status != 403 {
+					t.Errorf("a WebSocket gets the status %d", status)
+				}
+				for _, reserved := range []string{"function:next:1", "mqtt:lamp:0123456789ab"} {
+					w.bad(403, 11, "PUT", ordersStream+"/subscriptions/"+reserved, "", caller...)
+				}
+			}
+			if got := w.good(200, "GET", ordersStream+"/backlog", "").String(); !strings.Contains(got, `"backlog":1`) {
+				t.Errorf("the function lost its message: %s", got)
+			}
+		}
 		w := newWorld(t)
-		w.good(202, "POST", ordersStream+"?global="+global, "")
-		w.deploy("count", "export default () => 1", `,"stream":"orders"`)
-		name := field(t, w.good(200, "GET", ordersStream+"/subscriptions", ""), "result").Items()[0].Str()
-		id := field(t, w.good(202, "POST", ordersStream+"/publish", "1"), "result").Str()
-		calls := append(consumingCalls(name, "1", id), managingCalls(name)...)
-		for _, caller := range [][]string{w.caller("ann", readsOrders), {"Authorization", "apikey " + rootKey}} {
-			w.expectStatus(403, calls, caller...)
-			w.expectStatus(200, [][3]string{{"POST", base + "/streams/clearbacklog", ""}}, caller...) // skips the function's subscription
-			if _, status := w.dialStream(w.listen(), "consumer", "/"+name, caller); status != 403 {
-				t.Errorf("a WebSocket gets the status %d", status)
-			}
-			for _, reserved := range []string{"function:next:1", "mqtt:lamp:0123456789ab"} {
-				w.bad(403, 11, "PUT", ordersStream+"/subscriptions/"+reserved, "", caller...)
-			}
-		}
-		if got := w.good(200, "GET", ordersStream+"/backlog", "").String(); !strings.Contains(got, `"backlog":1`) {
-			t.Errorf("the function lost its message: %s", got)
-		}
-	}
-	w := newWorld(t)
-	const program = `{"text":"CREATE STREAM orders (sum DOUBLE); INSERT INTO sums SELECT sum FROM orders;"}`
-	w.good(200, "PUT", base+"/pipelines/total", program)
-	w.expectStatus(412, append(managingCalls("pipeline-total"), consumingCalls("pipeline-total", "1", "1")...))
-	// A pipeline does not adopt a subscription that a reader has created under the pipeline's name.
-	w.good(200, "PUT", ordersStream+"/subscriptions/pipeline-next", `{"scope":"global","type":"shared"}`, w.caller("ann", readsOrders)...)
-	w.expectStatus(400, [][3]string{{"PUT", base + "/pipelines/next", program}})
+		const program = `{"text":"CREATE STREAM orders (sum DOUBLE); INSERT INTO sums SELECT sum FROM orders;"}`
+		w.good(200, "PUT", base+"/pipelines/total", program)
+		w.expectStatus(412, append(managingCalls("pipeline-total"), consumingCalls("pipeline-total", "1", "1")...))
+		// A pipeline does not adopt a subscription that a reader has created under the pipeline's name.
+		w.good(200, "PUT", ordersStream+"/subscriptions/pipeline-next", `{"scope":"global","type":"shared"}`, w.caller("ann", readsOrders)...)
+		w.expectStatus(400, [][3]string{{"PUT", base + "/pipelines/next", program}})
+	})
 }
 
 func TestNonAdminsCannotExhaustSubscriptionLimit(t *testing.T) {
-	t.Parallel()
-	for _, scope := range []string{"local", "global"} {
-		w := limitedWorld(t, api.Limits{Streams: api.StreamLimits{Subscriptions: 10}})
-		w.good(202, "POST", ordersStream, "")
-		var counts []int
-		for i, caller := range [][]string{w.caller("ann", readsOrders), w.caller("bob", readsOrders), w.caller("kim", writesOrders), nil} {
-			n := 0
-			for w.call("PUT", fmt.Sprint(ordersStream, "/subscriptions/s", i, "-", n), `{"scope":"`+scope+`","type":"shared"}`, caller...).status == 200 {
-				n++
+	testnet.Run(t, func(t *testing.T) {
+		for _, scope := range []string{"local", "global"} {
+			w := limitedWorld(t, api.Limits{Streams: api.StreamLimits{Subscriptions: 10}})
+			w.good(202, "POST", ordersStream, "")
+			var counts []int
+			for i, caller := range [][]string{w.caller("ann", readsOrders), w.caller("bob", readsOrders), w.caller("kim", writesOrders), nil} {
+				n := 0
+				for w.call("PUT", fmt.Sprint(ordersStream, "/subscriptions/s", i, "-", n), `{"scope":"`+scope+`","type":"shared"}`, caller...).status == 200 {
+					n++
+				}
+				counts = append(counts, n)
 			}
-			counts = append(counts, n)
+			if fmt.Sprint(counts) != "[10 1 0 1]" {
+				t.Errorf("%s: three callers without admin and then root created %v subscriptions", scope, counts)
+			}
 		}
-		if fmt.Sprint(counts) != "[10 1 0 1]" {
-			t.Errorf("%s: three callers without admin and then root created %v subscriptions", scope, counts)
-		}
-	}
+	})
 }
 
 func TestPutKeepsOmittedSettings(t *testing.T) {
-	t.Parallel()
-	for _, scope := range []string{"local", "global"} {
-		w := newWorld(t)
-		w.good(202, "POST", ordersStream+"?retention=30d", "")
-		const mail = ordersStream + "/subscriptions/mail"
-		ann := w.caller("ann", readsOrders)
-		created := w.good(200, "PUT", mail, `{"scope":"`+scope+`","type":"shared","ackTimeout":5000,"retryDelay":20,"attempts":3}`, ann...).String()
-		for _, body := range []string{"", `{}`, `{"type":""}`, `{"attempts":3}`} {
-			if got := w.call("PUT", mail, body, ann...).body; strings.TrimSpace(got) != created {
-				t.Errorf("PUT %s gives %s, want %s", body, got, created)
+	testnet.Run(t, func(t *testing.T) {
+		for _, scope := range []string{"local", "global"} {
+			w := newWorld(t)
+			w.good(202, "POST", ordersStream+"?retention=30d", "")
+			const mail = ordersStream + "/subscriptions/mail"
+			ann := w.caller("ann", readsOrders)
+			created := w.good(200, "PUT", mail, `{"scope":"`+scope+`","type":"shared","ackTimeout":5000,"retryDelay":20,"attempts":3}`, ann...).String()
+			for _, body := range []string{"", `{}`, `{"type":""}`, `{"attempts":3}`} {
+				if got := w.call("PUT", mail, body, ann...).body; strings.TrimSpace(got) != created {
+					t.Errorf("PUT %s gives %s, want %s", body, got, created)
+				}
+			}
+			if got := w.call("PUT", mail, `{"retryDelay":30}`, ann...).body; strings.TrimSpace(got) != strings.Replace(created, `"retryDelay":20`, `"retryDelay":30`, 1) {
+				t.Errorf("after a change of retryDelay: %s", got)
+			}
+			if got := w.call("PUT", mail, `{"attempts":0}`, ann...); got.status != 200 || strings.Contains(got.body, "deadLetter") {
+				t.Errorf("without attempts: %s", got.body)
+			}
+			w.expectStatus(400, [][3]string{{"PUT", mail, `{"type":1}`}, {"PUT", mail, `{"attempts":"3"}`}, {"PUT", mail, `[]`}, {"PUT", ordersStream, `{"retention":"1d"}`}})
+			for _, c := range [][2]string{{"", "30d"}, {"?compact=true", "30d"}, {"?retention=", "3d"}} {
+				if got := field(t, w.good(200, "PUT", ordersStream+c[0], ""), "result.retention").Str(); got != c[1] {
+					t.Errorf("PUT of the stream with %q: the retention is %s, want %s", c[0], got, c[1])
+				}
 			}
 		}
-		if got := w.call("PUT", mail, `{"retryDelay":30}`, ann...).body; strings.TrimSpace(got) != strings.Replace(created, `"retryDelay":20`, `"retryDelay":30`, 1) {
-			t.Errorf("after a change of retryDelay: %s", got)
-		}
-		if got := w.call("PUT", mail, `{"attempts":0}`, ann...); got.status != 200 || strings.Contains(got.body, "deadLetter") {
-			t.Errorf("without attempts: %s", got.body)
-		}
-		w.expectStatus(400, [][3]string{{"PUT", mail, `{"type":1}`}, {"PUT", mail, `{"attempts":"3"}`}, {"PUT", mail, `[]`}, {"PUT", ordersStream, `{"retention":"1d"}`}})
-		for _, c := range [][2]string{{"", "30d"}, {"?compact=true", "30d"}, {"?retention=", "3d"}} {
-			if got := field(t, w.good(200, "PUT", ordersStream+c[0], ""), "result.retention").Str(); got != c[1] {
-				t.Errorf("PUT of the stream with %q: the retention is %s, want %s", c[0], got, c[1])
-			}
-		}
-	}
+	})
 }
 
 func TestWriteOnlyCallerCanPublishButNotConsume(t *testing.T) {
-	t.Parallel()
-	w := newWorld(t)
-	address := w.listen()
-	w.good(202, "POST", ordersStream, "")
-	w.good(200, "PUT", ordersStream+"/subscriptions/mail", "")
-	id := field(t, w.good(202, "POST", ordersStream+"/publish", `"secret"`), "result").Str()
-	device := w.caller("device", `{"collections":{"orders":["write"]}}`)
-	publishing := [][3]string{
-		{"POST", ordersStream + "/publish", "1"},
-		{"POST", ordersStream + "/messages", `[{"value":2}]`},
-		{"POST", base + "/batch/atomic", `{"operations":[{"op":"publish","stream":"orders","value":3}]}`},
-		{"POST", ordersStream + "/rooms/hall", "1"},
-	}
-	query := [][3]string{{"POST", base + "/cursor", `{"query":"INSERT {n: 4} INTO orders"}`}}
-	w.expectStatus(202, publishing, device...)
-	w.expectStatus(201, query, device...)
-	txID := field(t, w.good(201, "POST", base+"/transaction/begin", `{"collections":{"write":["orders"]}}`, device...), "result.id").Str()
-	w.expectStatus(202, publishing[:3], append(device, "x-gdn-trxid", txID)...)
-	w.good(200, "PUT", base+"/transaction/"+txID, "", device...)
-	producer, status := w.dialStream(address, "producer", "", device)
-	if producer == nil {
-		t.Fatalf("the producer gets the status %d", status)
-	}
-	if sendText(t, producer, `{"payload":"NQ=="}`); field(t, receiveJSON(t, producer), "result").Str() != "ok" {
-		t.Error("the message of the producer was refused")
-	}
-	if got := field(t, w.good(200, "GET", ordersStream+"/messages", ""), "result"); got.Len() != 9 {
-		t.Errorf("the stream has %d messages, want 9: %s", got.Len(), got)
-	}
-
-	reading := append(consumingCalls("mail", "1", id), [][3]string{{"GET", ordersStream + "/messages", ""}, {"GET", ordersStream + "/backlog", ""},
-		{"GET", ordersStream + "/subscriptions", ""}, {"PUT", ordersStream + "/subscriptions/own", ""}, {"GET", ordersStream + "/rooms/hall", ""},
-		{"GET", base + "/collection/orders/count", ""}}...)
-	w.expectStatus(403, reading, device...)
-	for kind, rest := range map[string]string{"reader": "", "consumer": "/mail"} {
-		if _, status := w.dialStream(address, kind, rest, device); status != 403 {
-			t.Errorf("a %s gets the status %d", kind, status)
+	testnet.Run(t, func(t *testing.T) {
+		w := newWorld(t)
+		address := w.listen()
+		w.good(202, "POST", ordersStream, "")
+		w.good(200, "PUT", ordersStream+"/subscriptions/mail", "")
+		id := field(t, w.good(202, "POST", ordersStream+"/publish", `"secret"`), "result").Str()
+		device := w.caller("device", `{"collections":{"orders":["write"]}}`)
+		publishing := [][3]string{
+			{"POST", ordersStream + "/publish", "1"},
+			{"POST", ordersStream + "/messages", `[{"value":2}]`},
+			{"POST", base + "/batch/atomic", `{"operations":[{"op":"publish","stream":"orders","value":3}]}`},
+			{"POST", ordersStream + "/rooms/hall", "1"},
 		}
-	}
-	// Only the message of the query meets the row rule.
-	limited := w.caller("limited", `{"collections":{"orders":["write"]},"rows":{"orders":"d.n == 4"}}`)
-	w.expectStatus(403, publishing, limited...)
-	w.expectStatus(201, query, limited...)
+		query := [][3]string{{"POST", base + "/cursor", `{"query":"INSERT {n: 4} INTO orders"}`}}
+		w.expectStatus(202, publishing, device...)
+		w.expectStatus(201, query, device...)
+		txID := field(t, w.good(201, "POST", base+"/transaction/begin", `{"collections":{"write":["orders"]}}`, device...), "result.id").Str()
+		w.expectStatus(202, publishing[:3], append(device, "x-gdn-trxid", txID)...)
+		w.good(200, "PUT", base+"/transaction/"+txID, "", device...)
+		producer, status := w.dialStream(address, "producer", "", device)
+		if producer == nil {
+			t.Fatalf("the producer gets the status %d", status)
+		}
+		if sendText(t, producer, `{"payload":"NQ=="}`); field(t, receiveJSON(t, producer), "result").Str() != "ok" {
+			t.Error("the message of the producer was refused")
+		}
+		if got := field(t, w.good(200, "GET", ordersStream+"/messages", ""), "result"); got.Len() != 9 {
+			t.Errorf("the stream has %d messages, want 9: %s", got.Len(), got)
+		}
+
+		reading := append(consumingCalls("mail", "1", id), [][3]string{{"GET", ordersStream + "/messages", ""}, {"GET", ordersStream + "/backlog", ""},
+			{"GET", ordersStream + "/subscriptions", ""}, {"PUT", ordersStream + "/subscriptions/own", ""}, {"GET", ordersStream + "/rooms/hall", ""},
+			{"GET", base + "/collection/orders/count", ""}}...)
+		w.expectStatus(403, reading, device...)
+		for kind, rest := range map[string]string{"reader": "", "consumer": "/mail"} {
+			if _, status := w.dialStream(address, kind, rest, device); status != 403 {
+				t.Errorf("a %s gets the status %d", kind, status)
+			}
+		}
+		// Only the message of the query meets the row rule.
+		limited := w.caller("limited", `{"collections":{"orders":["write"]},"rows":{"orders":"d.n == 4"}}`)
+		w.expectStatus(403, publishing, limited...)
+		w.expectStatus(201, query, limited...)
+	})
 }
 
 func TestASubscriptionThatIsOpenByDefaultWarns(t *testing.T) {
-	t.Parallel()
-	w := newWorld(t)
-	w.good(202, "POST", ordersStream, "")
-	for i, body := range []string{`{}`, `{"private":false}`, `{"private":true}`, `{}`} {
-		if _, warns := w.good(200, "PUT", ordersStream+"/subscriptions/mail", body).Get("warnings"); warns != (i == 0) {
-			t.Errorf("request %d warns: %t", i, warns)
+	testnet.Run(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.good(202, "POST", ordersStream, "")
+		for i, body := range []string{`{}`, `{"private":false}`, `{"private":true}`, `{}`} {
+			if _, warns := w.good(200, "PUT", ordersStream+"/subscriptions/mail", body).Get("warnings"); warns != (i == 0) {
+				t.Errorf("request %d warns: %t", i, warns)
+			}
 		}
-	}
+	})
 }

@@ -3,16 +3,15 @@ package http
 import (
 	"strings"
 	"testing"
-	"testing/synctest"
 
 	"github.com/selvedge-db/selvedge/fabric/schema"
+	"github.com/selvedge-db/selvedge/internal/testnet"
 )
 
 // At the consistency level strong, a transaction that writes must also reach the owning locations (homes) of the collections
 // that it has read. In this test they are unreachable.
 func TestStrongCommitFailsIfHomeOfReadIsUnreachable(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	testnet.Run(t, func(t *testing.T) {
 		w := newWorld(t)
 		w.createRemoteStrongCollection("one", schema.HomeCollection)
 		w.createRemoteStrongCollection("each", schema.HomeDocument)

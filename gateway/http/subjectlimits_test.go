@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/internal/testnet"
 )
 
 const callerLimitNumber = 30089
@@ -41,7 +42,7 @@ func (w *world) exhaust(limit, method, path, body string, header ...string) {
 }
 
 func TestEndUserRateLimits(t *testing.T) {
-	t.Parallel()
+	t.Parallel() // in real time, because queries are charged for the time that they compute
 	w := newWorld(t)
 	for _, body := range []string{`{"stream":1}`, `{"streams":-1}`, `{"streams":0.5}`, `[]`} {
 		w.good(400, "PUT", base+"/subject-limits", body)
@@ -61,53 +62,56 @@ func TestEndUserRateLimits(t *testing.T) {
 
 // The limit "streams" counts an end user's open cursors, transactions, jobs and feeds together.
 func TestEndUserOpenResourceLimit(t *testing.T) {
-	t.Parallel()
-	w := newWorld(t)
-	w.good(200, "POST", base+"/collection", `{"name":"c"}`)
-	w.good(200, "PUT", base+"/subject-limits", `{"streams":1}`)
-	const reads, writes = `{"query":"FOR i IN 1..2 RETURN i","batchSize":1,"ttl":600}`, `{"query":"FOR i IN 1..2 INSERT {} INTO c RETURN i","batchSize":1,"ttl":600}`
-	ann := w.subjectTicket("ann")
-	feed := "http://" + strings.TrimPrefix(w.listen(), "http://") + base + "/changes?collection=c&ticket=" + strings.TrimPrefix(ann[1], "bearer ")
-	expectAtLimit := func() {
-		t.Helper()
-		w.bad(429, callerLimitNumber, "POST", base+"/cursor", reads, ann...)
-		w.bad(429, callerLimitNumber, "POST", base+"/transaction/begin", "", w.subjectTicket("ann")...)
-		w.bad(429, callerLimitNumber, "GET", base+"/collection", "", append(ann, asyncHeader, "store")...)
-		if status := getWithoutHeaders(t, feed).StatusCode; status != 429 {
-			t.Errorf("a feed: %d", status)
+	testnet.Run(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.good(200, "POST", base+"/collection", `{"name":"c"}`)
+		w.good(200, "PUT", base+"/subject-limits", `{"streams":1}`)
+		const reads, writes = `{"query":"FOR i IN 1..2 RETURN i","batchSize":1,"ttl":600}`, `{"query":"FOR i IN 1..2 INSERT {} INTO c RETURN i","batchSize":1,"ttl":600}`
+		ann := w.subjectTicket("ann")
+		feed := "http://" + strings.TrimPrefix(w.listen(), "http://") + base + "/changes?collection=c&ticket=" + strings.TrimPrefix(ann[1], "bearer ")
+		expectAtLimit := func() {
+			t.Helper()
+			w.bad(429, callerLimitNumber, "POST", base+"/cursor", reads, ann...)
+			w.bad(429, callerLimitNumber, "POST", base+"/transaction/begin", "", w.subjectTicket("ann")...)
+			w.bad(429, callerLimitNumber, "GET", base+"/collection", "", append(ann, asyncHeader, "store")...)
+			if status := getWithoutHeaders(t, feed).StatusCode; status != 429 {
+				t.Errorf("a feed: %d", status)
+			}
 		}
-	}
-	id := field(t, w.good(201, "POST", base+"/cursor", reads, ann...), "id").Str()
-	expectAtLimit()
-	w.good(200, "PUT", base+"/cursor/"+id, "", ann...)
-	id = field(t, w.good(201, "POST", base+"/transaction/begin", "", ann...), "result.id").Str()
-	expectAtLimit()
-	w.good(200, "DELETE", base+"/transaction/"+id, "", ann...)
-	if status := getWithoutHeaders(t, feed).StatusCode; status != 200 {
-		t.Fatalf("a feed: %d", status)
-	}
-	expectAtLimit()
-	w.good(201, "POST", base+"/cursor", writes, ann...) // a query that has already written gets its cursor despite the limit
-	w.bad(429, callerLimitNumber, "POST", base+"/cursor", writes, ann...)
-	w.good(201, "POST", base+"/cursor", reads, w.subjectTicket("bob")...)
+		id := field(t, w.good(201, "POST", base+"/cursor", reads, ann...), "id").Str()
+		expectAtLimit()
+		w.good(200, "PUT", base+"/cursor/"+id, "", ann...)
+		id = field(t, w.good(201, "POST", base+"/transaction/begin", "", ann...), "result.id").Str()
+		expectAtLimit()
+		w.good(200, "DELETE", base+"/transaction/"+id, "", ann...)
+		if status := getWithoutHeaders(t, feed).StatusCode; status != 200 {
+			t.Fatalf("a feed: %d", status)
+		}
+		expectAtLimit()
+		w.good(201, "POST", base+"/cursor", writes, ann...) // a query that has already written gets its cursor despite the limit
+		w.bad(429, callerLimitNumber, "POST", base+"/cursor", writes, ann...)
+		w.good(201, "POST", base+"/cursor", reads, w.subjectTicket("bob")...)
+	})
 }
 
 func TestLimitedEndUserIsServedByOneMachine(t *testing.T) {
-	t.Parallel()
-	w := newMachinesWorld(t)
-	w.good(200, "POST", base+"/collection", `{"name":"c"}`)
-	w.moveFabric("b", true)
-	ann := w.subjectTicket("ann")
-	w.expectAnsweredBy("c", 404, "GET", "/document/c/a", "", ann...)
-	w.good(200, "PUT", base+"/subject-limits", `{"streams":1}`)
-	w.expectAnsweredBy("b", 404, "GET", "/document/c/a", "", ann...)
-	w.expectAnsweredBy("b", 201, "POST", "/cursor", `{"query":"RETURN 1"}`, ann...)
+	testnet.Run(t, func(t *testing.T) {
+		w := newMachinesWorld(t)
+		w.good(200, "POST", base+"/collection", `{"name":"c"}`)
+		w.moveFabric("b", true)
+		ann := w.subjectTicket("ann")
+		w.expectAnsweredBy("c", 404, "GET", "/document/c/a", "", ann...)
+		w.good(200, "PUT", base+"/subject-limits", `{"streams":1}`)
+		w.expectAnsweredBy("b", 404, "GET", "/document/c/a", "", ann...)
+		w.expectAnsweredBy("b", 201, "POST", "/cursor", `{"query":"RETURN 1"}`, ann...)
+	})
 }
 
 func TestPublicFunctionLimits(t *testing.T) {
-	t.Parallel()
-	w := newWorld(t)
-	w.good(400, "PUT", base+"/functions/hello", `{"code":"export default () => 1","limits":{"streams":1}}`)
-	w.deploy("hello", `export default () => 1`, `,"public":true,"limits":{"requestsPerSecond":2,"streams":1}`)
-	w.exhaust("requestsPerSecond of function", "POST", base+"/web/hello", "{}")
+	testnet.Run(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.good(400, "PUT", base+"/functions/hello", `{"code":"export default () => 1","limits":{"streams":1}}`)
+		w.deploy("hello", `export default () => 1`, `,"public":true,"limits":{"requestsPerSecond":2,"streams":1}`)
+		w.exhaust("requestsPerSecond of function", "POST", base+"/web/hello", "{}")
+	})
 }

@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"testing/synctest"
 
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/testnet"
 )
 
 const smallBase = "/_fabric/small/_api"
@@ -58,22 +58,22 @@ func TestTruncationsInBatchesWarnOrAreRefused(t *testing.T) {
 		{`POST /transaction {"action":"function () { require('internal').db.c.truncate() }"}`, 20, 21, "more than 20 documents", 21},
 	} {
 		t.Run(fmt.Sprint(c.request, " of ", c.stored), func(t *testing.T) {
-			t.Parallel()
-			w := newSmallWorld(t, c.limit)
-			fillGroup(w, c.stored)
-			parts := append(strings.SplitN(c.request, " ", 3), "")
-			got := w.sendAsRoot(parts[0], smallBase+parts[1], parts[2])
-			left := field(t, w.good(200, "GET", smallBase+"/kv/c/count", ""), "count").String()
-			if !strings.Contains(got.body, c.want) || c.want == "" && (got.status >= 300 || strings.Contains(got.body, "warnings")) || left != fmt.Sprint(c.left) {
-				t.Errorf("%s rows are left: %d %s", left, got.status, got.body)
-			}
+			testnet.Run(t, func(t *testing.T) {
+				w := newSmallWorld(t, c.limit)
+				fillGroup(w, c.stored)
+				parts := append(strings.SplitN(c.request, " ", 3), "")
+				got := w.sendAsRoot(parts[0], smallBase+parts[1], parts[2])
+				left := field(t, w.good(200, "GET", smallBase+"/kv/c/count", ""), "count").String()
+				if !strings.Contains(got.body, c.want) || c.want == "" && (got.status >= 300 || strings.Contains(got.body, "warnings")) || left != fmt.Sprint(c.left) {
+					t.Errorf("%s rows are left: %d %s", left, got.status, got.body)
+				}
+			})
 		})
 	}
 }
 
 func TestFlushIsOneTransactionOrRefused(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	testnet.Run(t, func(t *testing.T) {
 		w := newSmallWorld(t, 20)
 		w.good(200, "POST", smallBase+"/collection", `{"name":"r","strong":true}`)
 		redis := func(command string) string { return w.call("POST", smallBase+"/redis/r", command).body }

@@ -8,38 +8,38 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/state"
+	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/value"
 )
 
 func TestUsage(t *testing.T) {
-	t.Parallel()
-	w := newWorld(t)
-	got := w.good(200, "GET", "/_fabric/_system/_api/usage?span=day", "")
-	if limits := field(t, got, "limits").String(); !strings.Contains(limits, `{"most":0,"name":"collections","unit":"collections","used":0}`) {
-		t.Errorf("limits: %s", limits)
-	}
-	if total := field(t, got, "total").String(); total != `{"openStreams":5,"reads":5}` {
-		t.Errorf("total: %s", total)
-	}
-	if steps := field(t, got, "figures").String(); steps != `{"openStreams":[null,5],"reads":[2,3]}` {
-		t.Errorf("figures: %s", steps)
-	}
-	if tenant, _ := got.Get("tenant"); !value.Equal(tenant, value.String("demo")) {
-		t.Errorf("tenant: %s", tenant)
-	}
-	w.bad(400, 10, "GET", "/_fabric/_system/_api/usage?span=century", "")
-	w.bad(403, 11, "GET", "/_fabric/_system/_api/usage?tenant=demo", "", "Authorization", "apikey other.root.secret")
+	testnet.Run(t, func(t *testing.T) {
+		w := newWorld(t)
+		got := w.good(200, "GET", "/_fabric/_system/_api/usage?span=day", "")
+		if limits := field(t, got, "limits").String(); !strings.Contains(limits, `{"most":0,"name":"collections","unit":"collections","used":0}`) {
+			t.Errorf("limits: %s", limits)
+		}
+		if total := field(t, got, "total").String(); total != `{"openStreams":5,"reads":5}` {
+			t.Errorf("total: %s", total)
+		}
+		if steps := field(t, got, "figures").String(); steps != `{"openStreams":[null,5],"reads":[2,3]}` {
+			t.Errorf("figures: %s", steps)
+		}
+		if tenant, _ := got.Get("tenant"); !value.Equal(tenant, value.String("demo")) {
+			t.Errorf("tenant: %s", tenant)
+		}
+		w.bad(400, 10, "GET", "/_fabric/_system/_api/usage?span=century", "")
+		w.bad(403, 11, "GET", "/_fabric/_system/_api/usage?tenant=demo", "", "Authorization", "apikey other.root.secret")
+	})
 }
 
 func TestAFeedEndsAtTheLimitOfEgress(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) { // virtual time keeps the daily egress counter from resetting
+	testnet.Run(t, func(t *testing.T) { // virtual time keeps the daily egress counter from resetting
 		w := newWorld(t)
 		w.good(200, "POST", base+"/collection", `{"name":"things"}`)
 		w.good(202, "POST", base+"/document/things", `{"_key":"first"}`)
@@ -62,8 +62,7 @@ func TestAFeedEndsAtTheLimitOfEgress(t *testing.T) {
 }
 
 func TestLimitsOfTenants(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) { // virtual time keeps the per-minute request counter from resetting
+	testnet.Run(t, func(t *testing.T) { // virtual time keeps the per-minute request counter from resetting
 		w := newWorld(t)
 		w.good(200, "POST", base+"/collection", `{"name":"things"}`)
 		w.good(202, "POST", base+"/document/things", `{"_key":"a","text":"some text"}`)
@@ -82,29 +81,31 @@ func TestLimitsOfTenants(t *testing.T) {
 }
 
 func TestStateTablesCountAsStoredBytes(t *testing.T) {
-	t.Parallel()
-	w := newWorld(t)
-	w.good(200, "POST", base+"/collection", `{"name":"things"}`)
-	f, _ := w.Fabric("demo", "_system")
-	changes := state.Changes{Cells: []state.Cell{{Key: []byte("k"), Value: make([]byte, 9999)}}, Bytes: 10_000}
-	if _, err := f.Commit(t.Context(), fabric.Transaction{Cells: []fabric.CellsWrite{{Table: fabric.LocalTable("t"), Changes: changes}}}); err != nil {
-		t.Fatal(err)
-	}
-	w.server.service.MeasureTenants()
-	w.most.Store(&api.TenantLimits{StoredBytes: 10_000})
-	w.bad(429, 30046, "POST", base+"/document/things", `{}`)
+	testnet.Run(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.good(200, "POST", base+"/collection", `{"name":"things"}`)
+		f, _ := w.Fabric("demo", "_system")
+		changes := state.Changes{Cells: []state.Cell{{Key: []byte("k"), Value: make([]byte, 9999)}}, Bytes: 10_000}
+		if _, err := f.Commit(t.Context(), fabric.Transaction{Cells: []fabric.CellsWrite{{Table: fabric.LocalTable("t"), Changes: changes}}}); err != nil {
+			t.Fatal(err)
+		}
+		w.server.service.MeasureTenants()
+		w.most.Store(&api.TenantLimits{StoredBytes: 10_000})
+		w.bad(429, 30046, "POST", base+"/document/things", `{}`)
+	})
 }
 
 func TestAcknowledgeAtTheStorageLimit(t *testing.T) {
-	t.Parallel()
-	w := newShopWorld(t)
-	const mail = base + "/streams/s/subscriptions/mail"
-	w.good(202, "POST", base+"/streams/s", "")
-	w.good(200, "PUT", mail, `{}`)
-	w.good(202, "POST", base+"/streams/s/publish", "1")
-	w.server.service.MeasureTenants()
-	w.most.Store(&api.TenantLimits{StoredBytes: 10})
-	w.bad(429, 30046, "POST", base+"/streams/s/publish", "2")
-	got := w.good(200, "POST", mail+"/pull?wait=20", "")
-	w.good(200, "POST", mail+"/ack", `{"lease":"`+field(t, got, "lease").Str()+`","ids":["`+pluck(t, field(t, got, "result"), "id")[0]+`"]}`)
+	testnet.Run(t, func(t *testing.T) {
+		w := newShopWorld(t)
+		const mail = base + "/streams/s/subscriptions/mail"
+		w.good(202, "POST", base+"/streams/s", "")
+		w.good(200, "PUT", mail, `{}`)
+		w.good(202, "POST", base+"/streams/s/publish", "1")
+		w.server.service.MeasureTenants()
+		w.most.Store(&api.TenantLimits{StoredBytes: 10})
+		w.bad(429, 30046, "POST", base+"/streams/s/publish", "2")
+		got := w.good(200, "POST", mail+"/pull?wait=20", "")
+		w.good(200, "POST", mail+"/ack", `{"lease":"`+field(t, got, "lease").Str()+`","ids":["`+pluck(t, field(t, got, "result"), "id")[0]+`"]}`)
+	})
 }

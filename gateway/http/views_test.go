@@ -4,6 +4,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/selvedge-db/selvedge/internal/testnet"
 )
 
 // runViewScript sends lines of the form "STATUS METHOD PATH BODY => TEXT". The reply must contain the text or, after "!", lack it.
@@ -33,11 +35,11 @@ func newViewWorld(t *testing.T) *world {
 const searchForRed = `POST /cursor {"query":"FOR d IN v SEARCH d.x == 'red' SORT d._key RETURN d._key"}`
 
 func TestSearchIndexRoutes(t *testing.T) {
-	t.Parallel()
-	w := newViewWorld(t)
-	f, _ := w.Fabric("demo", "_system")
-	coll, _ := f.Collection("a")
-	runViewScript(w, `
+	testnet.Run(t, func(t *testing.T) {
+		w := newViewWorld(t)
+		f, _ := w.Fabric("demo", "_system")
+		coll, _ := f.Collection("a")
+		runViewScript(w, `
 		200 GET /index?collection=a => !inverted
 		404 DELETE /index/a/`+coll.Indexes[0].Name+`
 		404 GET /index/a/`+coll.Indexes[0].ID+`
@@ -61,12 +63,13 @@ func TestSearchIndexRoutes(t *testing.T) {
 		409 DELETE /index/a/i => the view
 		200 PATCH /view/w/properties {"indexes":[{"collection":"a","index":"i","operation":"del"}]} => "indexes":[]
 		200 DELETE /index/a/i`)
+	})
 }
 
 func TestViewsFollowTheirCollections(t *testing.T) {
-	t.Parallel()
-	w := newViewWorld(t)
-	runViewScript(w, `
+	testnet.Run(t, func(t *testing.T) {
+		w := newViewWorld(t)
+		runViewScript(w, `
 		201 `+searchForRed+` => "result":["1","2"]
 		200 GET /collection?excludeSystem=false => !_system.views
 		404 POST /document/_system.views {}
@@ -83,9 +86,9 @@ func TestViewsFollowTheirCollections(t *testing.T) {
 		400 PATCH /view/v/properties {"link":{}} => no property
 		200 POST /collection {"name":"a.staged-1"}
 		202 POST /document/a.staged-1 {"_key":"3","x":"red"}`)
-	// The OpenAPI document hides this route. The next search shows its effect.
-	w.sendUnchecked("PUT", base+"/collection/a.staged-1/rename", `{"name":"a","replace":true}`)
-	runViewScript(w, `
+		// The OpenAPI document hides this route. The next search shows its effect.
+		w.sendUnchecked("PUT", base+"/collection/a.staged-1/rename", `{"name":"a","replace":true}`)
+		runViewScript(w, `
 		201 `+searchForRed+` => "result":["2","3"]
 		200 POST /collection {"name":"m","materialized":"FOR d IN v SEARCH d.x == 'red' RETURN {x: d.x}"}
 		409 DELETE /collection/b => materialized
@@ -102,12 +105,13 @@ func TestViewsFollowTheirCollections(t *testing.T) {
 		400 POST /search {"collection":"a","search":"REMOVE doc IN a"} => only reads
 		200 PUT /view/v/rename {"name":"w"}
 		404 `+searchForRed)
+	})
 }
 
 func TestAnalyzersAreImmutable(t *testing.T) {
-	t.Parallel()
-	const csv = `POST /analyzer {"name":"csv","type":"delimiter","properties":{"delimiter":","}}`
-	runViewScript(newViewWorld(t), `
+	testnet.Run(t, func(t *testing.T) {
+		const csv = `POST /analyzer {"name":"csv","type":"delimiter","properties":{"delimiter":","}}`
+		runViewScript(newViewWorld(t), `
 		201 `+csv+`
 		200 `+csv+`
 		409 POST /analyzer {"name":"csv","type":"identity"}
@@ -118,31 +122,33 @@ func TestAnalyzersAreImmutable(t *testing.T) {
 		409 POST /analyzer {"name":"csv","type":"identity"} => earlier definition
 		200 DELETE /view/v
 		201 POST /analyzer {"name":"csv","type":"identity"}`)
+	})
 }
 
 func TestViewsNeedRightsToTheirCollections(t *testing.T) {
-	t.Parallel()
-	w := newViewWorld(t)
-	runViewScript(w, `
+	testnet.Run(t, func(t *testing.T) {
+		w := newViewWorld(t)
+		runViewScript(w, `
 		200 PUT /role/half {"fabric":["read"],"collections":{"b":[]}}
 		200 PUT /role/keeper {"fabric":["read"],"collections":{"b":["admin"]}}
 		200 PUT /role/masked {"fabric":["read"],"fields":{"a":{"hide":["x"]}}}`)
-	for role, script := range map[string]string{
-		"half": `200 GET /view => "result":[]
+		for role, script := range map[string]string{
+			"half": `200 GET /view => "result":[]
 			200 GET /view?hiddenFor=a => "hidden":true
 			200 GET /view?hiddenFor=b => "hidden":false
 			200 GET /view?hiddenFor=none => "hidden":false
 			404 GET /view/v
 			404 GET /view/v/properties`,
-		"keeper": `200 GET /view/v/properties
+			"keeper": `200 GET /view/v/properties
 			403 DELETE /view/v
 			403 PUT /view/v/properties {}
 			403 POST /search/collection/b?field=x`,
-		"masked": `200 GET /view/v
+			"masked": `200 GET /view/v
 			403 GET /view/v/properties`,
-	} {
-		header := (&matrix{world: w}).newAccount(role)
-		runViewScript(w, `200 PUT /user/`+role+`/roles ["`+role+`"]`)
-		runViewScript(w, script, header...)
-	}
+		} {
+			header := (&matrix{world: w}).newAccount(role)
+			runViewScript(w, `200 PUT /user/`+role+`/roles ["`+role+`"]`)
+			runViewScript(w, script, header...)
+		}
+	})
 }

@@ -10,7 +10,6 @@ import (
 	"log/slog"
 	"maps"
 	"math"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
@@ -37,6 +36,8 @@ import (
 	"github.com/selvedge-db/selvedge/gateway/openapi/conform"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/feature"
+	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/internal/waitlock"
 	engine "github.com/selvedge-db/selvedge/query"
 	"github.com/selvedge-db/selvedge/query/predicate"
 	"github.com/selvedge-db/selvedge/region"
@@ -83,9 +84,8 @@ type world struct {
 	fabricLimits fabric.Limits // of the fabrics that are created from now on
 }
 
-// functionPool runs the functions of all worlds, as to make an engine takes long. It exists before any test begins: a pool that is
-// created in a synctest bubble cannot be used outside of it. For the same reason no test in a bubble may call a function.
-var functionPool = sandbox.NewPool(env.RealClock(), quickjs.DefaultLimits())
+// functionEngine is forked for each world, because compiling the JavaScript engine takes long and bubbles cannot share a pool.
+var functionEngine = sandbox.NewPool(env.RealClock(), quickjs.DefaultLimits())
 
 func newWorld(t testing.TB) *world {
 	t.Helper()
@@ -100,13 +100,16 @@ func limitedWorld(t testing.TB, limits api.Limits) *world {
 // worldOver keeps the first fabric in a store that can be followed, unless that is nil.
 func worldOver(t testing.TB, limits api.Limits, shared *fabrictest.Store) *world {
 	t.Helper()
-	// On a busy machine, large requests outlast the default deadline. Tests in virtual time, which begins in 2000, keep it.
-	if limits.Deadline == 0 && time.Now().Year() > 2020 {
+	if _, isBenchmark := t.(*testing.B); isBenchmark {
+		t.Cleanup(waitlock.WaitPlainly())
+	}
+	if limits.Deadline == 0 && testnet.Of(t) == nil { // in real time, a large request on a busy machine outlasts the default
 		limits.Deadline = 2 * time.Minute
 	}
 	w := &world{t: t, shared: shared, disks: map[string]*disk{}, fabrics: map[string]*fabric.Fabric{}, rooms: map[string]*presence.Rooms{}, views: map[*fabric.Fabric]*matview.Views{}, meta: map[string]value.Value{}, links: map[string]api.LinkChange{},
 		health: api.Health{Live: true, Ready: true}}
-	machine := env.Real()
+	machine, functions := testnet.Env(t, "fra"), functionEngine.Fork()
+	t.Cleanup(functions.Close)
 	w.open("demo", "_system")
 	w.open("other", "_system")
 	a, err := access.Open(access.Config{System: w.fabrics["demo/_system"], Clock: machine.Clock, Rand: machine.Rand, Home: "demo", Operations: operation.Denials(), CheapHashes: true})
@@ -124,7 +127,7 @@ func worldOver(t testing.TB, limits api.Limits, shared *fabrictest.Store) *world
 	if _, err := a.CreateKey(ctx, "other", "root", "root", "secret"); err != nil {
 		t.Fatal(err)
 	}
-	w.config = api.Config{Planet: w, Rooms: w.roomsOf, Views: w.viewsOf, Delivery: w.deliveryOf, Holders: w.holders, Plans: replication.NewPlans(plan.Default()), Access: a, Env: machine, Queries: engine.New(engine.Config{Clock: machine.Clock, Random: machine.Rand}), Version: "0.1.0", Limits: limits, TenantLimits: w.tenantLimits, Functions: functionPool,
+	w.config = api.Config{Planet: w, Rooms: w.roomsOf, Views: w.viewsOf, Delivery: w.deliveryOf, Holders: w.holders, Plans: replication.NewPlans(plan.Default()), Access: a, Env: machine, Queries: engine.New(engine.Config{Clock: machine.Clock, Random: machine.Rand}), Version: "0.1.0", Limits: limits, TenantLimits: w.tenantLimits, Functions: functions,
 		Networks: []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8"), netip.MustParsePrefix("::1/128")}}
 	service := api.New(w.config)
 	if w.server, err = New(Config{Service: service, Log: slog.New(slog.NewTextHandler(testLog{t}, nil))}); err != nil {
@@ -505,11 +508,11 @@ func (w *world) send(t testing.TB, method, path, body string, header ...string) 
 // TestMain asks, when all tests ran, that every operation of the OpenAPI document was answered in them. Streams do not go
 // through send, and what needs a provider of accounts, a mail server or real regions is tested in other packages.
 func TestMain(m *testing.M) {
-	code := m.Run()
+	code := testnet.Main(m)
 	elsewhere := []string{"followChanges: GET /changes", "followMesh: GET /mesh/live", "followQuery: GET /live", "followLongQuery: POST /live", "endSignIn: GET /_open/oidc/callback",
 		"signUp: POST /_open/sign-up", "confirmSignUp: POST /_open/sign-up/confirm"}
 	unseen := slices.DeleteFunc(described.Unseen(), func(s string) bool { return slices.Contains(elsewhere, s) || strings.Contains(s, " /regions") })
-	if all := flag.Lookup("test.run").Value.String() == "" && flag.Lookup("test.skip").Value.String() == ""; code == 0 && all && len(unseen) > 0 {
+	if all := flag.Lookup("test.run").Value.String()+flag.Lookup("test.skip").Value.String()+flag.Lookup("test.list").Value.String() == ""; code == 0 && all && len(unseen) > 0 {
 		fmt.Fprintf(os.Stderr, "FAIL: described in the OpenAPI document and never answered:\n%s\n", strings.Join(unseen, "\n"))
 		code = 1
 	}
@@ -578,13 +581,10 @@ func field(t testing.TB, v value.Value, dotted string) value.Value {
 	return v
 }
 
-// listen serves a world on a real port.
+// listen serves a world on the test's network.
 func (w *world) listen() string {
 	w.t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		w.t.Fatal(err)
-	}
+	l := testnet.Listen(w.t)
 	done := make(chan error, 1)
 	server := w.server
 	go func() { done <- server.Serve(l) }()
