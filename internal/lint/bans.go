@@ -53,7 +53,7 @@ func checkCalls(t *Tree) (out []Finding) {
 	list := bans()
 	for _, p := range t.Packages {
 		for _, f := range p.Files {
-			synctest := slices.Contains(importPaths(f), "testing/synctest")
+			synctest := slices.Contains(importPaths(f), "testing/synctest") || slices.Contains(importPaths(f), Module+"/internal/testnet")
 			ast.Inspect(f.AST, func(n ast.Node) bool {
 				switch n := n.(type) {
 				case *ast.SelectorExpr:
