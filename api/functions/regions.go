@@ -1,6 +1,8 @@
 package functions
 
 import (
+	"cmp"
+
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/compute/export"
 	"github.com/selvedge-db/selvedge/compute/scope"
@@ -68,10 +70,7 @@ func (h *functionHost) recordSubject(key string) {
 func (h *functionHost) subjectKey() string {
 	f := h.call.Fabric
 	key := fabric.JoinSubjects(h.subject, scope.Subject(f.Scope.Region, h.keySubject))
-	if len(key) > f.Limits().KeyBytes {
-		return h.subject
-	}
-	return key
+	return cmp.Or(scope.FitSubjects(f.Scope.Region, key, f.Limits().KeyBytes), h.subject)
 }
 
 // export publishes from a region to a global stream through a transactional outbox. The function's transaction stores the

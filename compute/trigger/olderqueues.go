@@ -22,7 +22,8 @@ import (
 
 // An older version does not file a timer, request or export under the data subject of a bare key, and a timer passes that gap on to what its call
 // queues. So in a shard, all that such a function has queued may have the data of any subject, unless its key has a second subject
-// (fabric.JoinSubjects), which only newer versions write.
+// (fabric.JoinSubjects), which only newer versions write. The same search finds what any version has queued for subjects whose names
+// did not fit into its key (scope.FitSubjects).
 
 // maxTimerRemovals limits the commit of one OlderQueues. The purge is repeated while timers are left.
 const maxTimerRemovals = 1000
@@ -32,25 +33,26 @@ type olderSearch struct {
 	fabric *fabric.Fabric
 	view   *fabric.View
 	erased []string
+	older  bool                          // an older version may have run functions
 	sound  map[string]*function.Function // by name, those that have lost no subject themselves; an earlier one of the name may have
 	held   map[string]string
 }
 
-// OlderQueues returns those of some erased subjects of a shard that wait for what an older version's function has queued, each with the
+// OlderQueues returns those of some erased subjects of a shard that wait for what a function has queued without its subjects, each with the
 // problem for its receipt. It removes the timers from before a function was dropped and deployed again, which never fire.
 func OlderQueues(ctx context.Context, f *fabric.Fabric, erased []string) (held map[string]string, err error) {
 	if _, isShard := region.CutShard(f.Scope.Region); !isShard || len(erased) == 0 {
 		return nil, nil
 	}
 	parent, err := scope.DefiningFabric(f)
-	if err != nil || !scope.HadOlder(parent, function.Collection) {
+	if err != nil {
 		return nil, err
 	}
 	all, err := function.All(parent)
 	if err != nil {
 		return nil, err
 	}
-	s := olderSearch{fabric: f, erased: erased, sound: map[string]*function.Function{}, held: map[string]string{}}
+	s := olderSearch{fabric: f, erased: erased, older: scope.HadOlder(parent, function.Collection), sound: map[string]*function.Function{}, held: map[string]string{}}
 	for i := range all {
 		if lost, err := all[i].MayHaveLostSubjects(parent); err != nil {
 			return nil, err
@@ -72,18 +74,33 @@ func OlderQueues(ctx context.Context, f *fabric.Fabric, erased []string) (held m
 	return s.held, err
 }
 
-// hold makes the subjects wait for something of a function, except the one whose purge deletes it by its key.
+// hold makes the subjects wait for something that an older version may have queued.
 func (s *olderSearch) hold(name, key, what string) {
-	shard, own := s.fabric.Scope.Region, ""
-	if len(s.held) == len(s.erased) || fabric.SecondSubject(shard, key) != "" {
+	if s.older && fabric.SecondSubject(s.fabric.Scope.Region, key) == "" {
+		s.holdOthers(key, "function "+name+": an older version may have run it, so values of the data subject may be in "+what)
+	}
+}
+
+// holdUnnamed makes the subjects wait if a key or some stored bytes have the mark of scope.FitSubjects.
+func (s *olderSearch) holdUnnamed(name, key, what string, stored ...[]byte) {
+	if scope.HasUnnamed(s.fabric.Scope.Region, append(stored, []byte(key))...) {
+		first, _, _ := strings.Cut(key, "/")
+		s.holdOthers(first, "function "+name+": the names of a call's data subjects were too long to record, so values of this one may be in "+what)
+	}
+}
+
+// holdOthers makes the subjects wait, except the one whose purge deletes the thing by its key.
+func (s *olderSearch) holdOthers(key, problem string) {
+	if len(s.held) == len(s.erased) {
 		return
 	}
-	if subject := scope.Subject(shard, key); subject != "" {
+	own := ""
+	if subject := scope.Subject(s.fabric.Scope.Region, key); subject != "" {
 		own = region.RecordKey(subject)
 	}
 	for _, hash := range s.erased {
 		if hash != own && s.held[hash] == "" {
-			s.held[hash] = "function " + name + ": an older version may have run it, so values of the data subject may be in " + what
+			s.held[hash] = problem
 		}
 	}
 }
@@ -100,12 +117,13 @@ func (s *olderSearch) timers() (removals []fabric.Write, err error) {
 		name, rest, _ := strings.Cut(d.Key, ":") // see function.TimerPrefix
 		digits, _, _ := strings.Cut(rest, ":")
 		created, parseErr := strconv.ParseInt(digits, 36, 64)
+		subject, _ := value.Lazy(d.Text).Get("subject")
+		s.holdUnnamed(name, subject.Str(), "a timer; let it fire, cancel it, or drop the function and deploy it again, which deletes its timers")
 		switch fn, known := s.sound[name]; {
-		case known && created >= fn.Created:
+		case known && created >= fn.Created, !s.older && !scope.HasUnnamed(s.fabric.Scope.Region, []byte(subject.Str())):
 		case known && parseErr == nil && len(removals) < maxTimerRemovals:
 			removals = append(removals, function.DropTimer("", strings.Clone(d.Key)))
 		default:
-			subject, _ := value.Lazy(d.Text).Get("subject")
 			s.hold(name, subject.Str(), "a timer; let its timers fire, cancel them, or drop the function and deploy it again"+scope.OnceUpgraded+", which deletes them")
 		}
 		return true
@@ -134,8 +152,9 @@ func (s *olderSearch) exports() error {
 	}
 	return s.view.Each(reserved.Exports, "", false, func(d fabric.Document) bool {
 		name := export.FunctionOf(d.Key)
+		subject, _ := value.Lazy(d.Text).Get("subject")
+		s.holdUnnamed(name, subject.Str(), "its messages in the outbox; wait until they are sent")
 		if since, advice := s.tracedSince(name); name != "" && d.Stamp.Time.Millis() < since {
-			subject, _ := value.Lazy(d.Text).Get("subject")
 			s.hold(name, subject.Str(), "its messages in the outbox; wait until they are sent, see the function's status if that lasts"+advice)
 		}
 		return true
@@ -152,12 +171,16 @@ func (s *olderSearch) messages(coll *fabric.Collection) error {
 	since, advice := s.tracedSince(name)
 	what := "the stream " + coll.Name + "; let its messages expire" + advice
 	visit := func(m *delivery.Message) error {
+		key := string(m.Key)
+		if id, subject, found := strings.Cut(key, " "); found && function.IsTimerID(id, m.EventTime) {
+			key = subject
+		}
+		s.holdUnnamed(name, key, "the stream "+coll.Name+"; let its messages expire", m.Properties, m.Payload)
+		if !s.older {
+			return nil
+		}
 		isOlder := m.Stamp.Time.Millis() < since && (suffix != FaultsSuffix || isFaultOfQueue(name, m))
 		if isOlder || suffix == FaultsSuffix && isFaultOfExport(m) {
-			key := string(m.Key)
-			if id, subject, found := strings.Cut(key, " "); found && function.IsTimerID(id, m.EventTime) {
-				key = subject
-			}
 			s.hold(name, key, what)
 		}
 		return nil

@@ -12,11 +12,12 @@ import (
 
 // timerKey returns the key of a fired timer's message: its id and, after a space, its data subject, by which an erasure finds it.
 func (t *trigger) timerKey(timer function.Timer) string {
-	f, key := t.env.Fabric, timer.ID+" "+timer.Subject
-	if timer.Subject == "" || len(key) > f.Limits().KeyBytes {
+	f := t.env.Fabric
+	subject := scope.FitSubjects(f.Scope.Region, timer.Subject, f.Limits().KeyBytes-len(timer.ID+" "))
+	if subject == "" {
 		return timer.ID
 	}
-	return key
+	return timer.ID + " " + subject
 }
 
 // cutSubject returns the data subjects of a message, as in compute.Invocation, and the message as the function sees it.
