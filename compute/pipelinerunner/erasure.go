@@ -204,7 +204,12 @@ func (r *partitionRun) eraseStep(ctx context.Context, pass *flow.Erasure, eviden
 	pass.OthersHave = evidence.ofOthers(subjects, r.program.subscribed)
 	result := pass.Step(p.run, subjects)
 	if !result.More {
-		writeMarks(p.cells.table, r.erasures.pending, pass.Undecided)
+		unclear, err := p.unclearInState(v, r.Fabric.Scope.Region, r.erasures.pending)
+		if err != nil {
+			return false, err
+		}
+		writeMarks(p.cells.table, r.erasures.pending, unclear, pass.Undecided)
+		pass.Undecided = pass.Undecided || len(unclear) > 0 // so that it is repeated
 	}
 	if err := errors.Join(p.run.Err(), subjects.err); err != nil {
 		return false, errors.Join(errUnreadable, err)

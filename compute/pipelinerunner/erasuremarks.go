@@ -15,6 +15,7 @@ const (
 
 	markErased    = "e"
 	markUndecided = "u" // the table keeps values that may be the subject's
+	markUnclear   = "b" // it has had values from a bare key that may be the subject's, and needs another pass; see erasureunclear.go
 )
 
 func markKey(hash string) []byte { return []byte(markPrefix + hash) }
@@ -27,18 +28,20 @@ func isMarked(table *state.Table, hashes []string) bool {
 }
 
 // writeMarks records a finished pass, and deletes the marks of erasures that are complete. pending is sorted.
-func writeMarks(table *state.Table, pending []string, undecided bool) {
+func writeMarks(table *state.Table, pending, unclear []string, undecided bool) {
 	table.Scan(markKey(""), state.PrefixEnd(markKey("")), func(key, _ []byte) bool {
 		if _, found := slices.BinarySearch(pending, string(key[len(markPrefix):])); !found {
 			table.Delete(key)
 		}
 		return !table.Full()
 	})
-	mark := markErased
-	if undecided {
-		mark = markUndecided
-	}
 	for _, hash := range pending {
+		mark := markErased
+		if undecided {
+			mark = markUndecided
+		} else if slices.Contains(unclear, hash) {
+			mark = markUnclear
+		}
 		if old, _ := table.Get(markKey(hash)); string(old) != markErased && string(old) != mark {
 			table.Put(markKey(hash), []byte(mark))
 		}

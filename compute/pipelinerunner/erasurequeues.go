@@ -42,7 +42,7 @@ func Undelivered(f *fabric.Fabric, e fabric.Erasure) (held map[string]string, er
 			err = errors.Join(err, s.searchRequests(f, d), s.searchFaults(d))
 		}
 	}
-	return s.held, errors.Join(err, s.searchExports())
+	return s.held, errors.Join(err, s.searchExports(), s.searchUnclearMarks(f))
 }
 
 func (s *queueSearch) hold(hashes []string, problem string) {

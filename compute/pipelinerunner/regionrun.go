@@ -184,6 +184,7 @@ func (s *regionStep) attach(v *fabric.View, step *flow.Step) {
 		return
 	}
 	s.subjects = newRegionSubjects(s.scope, v)
+	s.subjects.bareNames = map[string]bool{}
 	s.subjects.gathered, s.subjects.joined, step.Subjects, s.nowMs = s.gathered, s.joined, s.subjects, step.Now
 	find, write := step.Find, step.Write
 	step.Find = func(table, field string, want value.Value, visit func(value.Value) bool) (bool, error) {

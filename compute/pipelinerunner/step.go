@@ -178,6 +178,9 @@ func (r *partitionRun) attempt(ctx context.Context, cpuSlot rows.Turn, limit int
 	own := r.attachOwnShard(ctx, cpuSlot, &step)
 	stateSizeBefore := r.processor.cells.size()
 	out, more, err := r.processor.Run(v, step, limit, r.Clock.Monotonic())
+	if out != nil && r.processor.region != nil {
+		r.reopenErasures(r.processor.region.subjects)
+	}
 	closeView(v)
 	own.end()
 	if err := cmp.Or(r.processor.region.end(), shards.end(), scripts.err); err != nil {

@@ -24,6 +24,8 @@ type regionSubjects struct {
 	erased map[string]bool // a cache; nil if the region has never erased or moved a subject
 	err    error           // a failed read, after which the step must not commit
 
+	bareNames map[string]bool // unless nil, it collects those in the placeholders that OfMessage returns
+
 	gathered []string // the pipeline also has the subjects of these shards or regions, under their aliases
 	joined   []string // and those of these shards, but only through joins, so they give no message its key
 }
@@ -47,7 +49,13 @@ func (s *regionSubjects) Of(key string) string {
 }
 
 func (s *regionSubjects) OfMessage(key, payload []byte) string {
-	return scope.SubjectOfMessage(s.view.Ground().Schema, s.scope.Region, string(key), payload)
+	subject := scope.SubjectOfMessage(s.view.Ground().Schema, s.scope.Region, string(key), payload)
+	if scope.IsPlaceholder(s.scope.Region, subject) && s.bareNames != nil {
+		for name := range scope.PlaceholderNames(s.scope.Region, []byte(subject)) {
+			s.bareNames[name] = true
+		}
+	}
+	return subject
 }
 
 // hasBareKeys reports whether the publishers of the input choose the keys of a sharded stream. Older versions give such events no subject.
