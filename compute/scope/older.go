@@ -3,6 +3,8 @@ package scope
 import (
 	"context"
 	"fmt"
+	"strconv"
+	"strings"
 
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
@@ -48,9 +50,14 @@ func TraceMark(createdMs, sinceMs int64) string {
 }
 
 // TracedSince returns the time in a TraceMark, or 0. A merge can leave a definition with the mark of another one, which does not count.
-func TracedSince(mark string, createdMs int64) (sinceMs int64) {
-	var markedMs int64
-	if _, err := fmt.Sscan(mark, &markedMs, &sinceMs); err != nil || markedMs != createdMs {
+func TracedSince(mark string, createdMs int64) int64 {
+	created, since, found := strings.Cut(mark, " ")
+	if !found {
+		return 0
+	}
+	markedMs, _ := strconv.ParseInt(created, 10, 64) // both are 0 if they are no numbers
+	sinceMs, _ := strconv.ParseInt(since, 10, 64)
+	if markedMs != createdMs {
 		return 0
 	}
 	return sinceMs
