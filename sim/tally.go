@@ -127,8 +127,8 @@ type Membership struct {
 	AnchorMoves uint64 `json:"anchorMoves" sim:"anchor"`
 	Evicts      uint64 `json:"evicts" sim:"evict"`
 	Closed      uint64 `json:"closed" sim:"evict"`
-	LastSteps   uint64 `json:"lastSteps" sim:"rare"` // evictions of a location whose last step of a pipeline had reached one other
-	Converted   uint64 `json:"converted"`            // always 0; released reports have it
+	LastSteps   uint64 `json:"lastSteps" sim:"rare"`  // evictions of a location whose last step of a pipeline had reached one other
+	Converted   uint64 `json:"converted" sim:"never"` // always 0; released reports have it
 	Snapshots   uint64 `json:"snapshots" sim:"join"`
 }
 
