@@ -159,7 +159,7 @@ func (o *ownershipTable) load(c *Core) error {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	coll, ok := c.schema.Collection(OwnersCollection)
-	if !ok || o.space != nil {
+	if !ok || bytes.Equal(o.space, c.keys.DocumentSpace(coll.Number)) { // another one was a user's, which the upgrade has renamed
 		return nil
 	}
 	o.space, o.requests, o.successors, o.reserved = c.keys.DocumentSpace(coll.Number), map[string]ownershipRequest{}, map[clock.Origin]clock.Origin{}, map[string]bool{}
