@@ -172,7 +172,9 @@ func checkState(t *Tree) (out []Finding) {
 }
 
 // processWide lists the folders that connect the bubbles of one test process, and so need package variables.
-func processWide() []string { return []string{"internal/testnet", "internal/testplanet", "internal/waitlock"} }
+func processWide() []string {
+	return []string{"internal/testnet", "internal/testplanet", "internal/waitlock"}
+}
 
 func packageVariables(p *Package) map[string]bool {
 	names := map[string]bool{}
