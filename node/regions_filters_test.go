@@ -157,6 +157,7 @@ func TestReceiptNamesAnEvictedOutsiderWithFilters(t *testing.T) {
 		f.awaitReplication()
 		f.connectDevice("nyc", f.name, true).subscribe("+/eu:ana/#", true)
 		f.awaitReplication()
+		cutFabric{routedFabric{f}}.isolate("nyc") // it could otherwise join again before it sees the new list, and purge its filters itself
 		f.must(p.Node("fra").Evict(within(t), "demo", f.name, "nyc"))
 		receipt, err := client.Subjects{Client: f.client("fra")}.AwaitErasure(within(t), "eu:ana", true)
 		if err != nil || !slices.Equal(receipt.Regions[0].Evicted, []string{"nyc"}) {
