@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/selvedge-db/selvedge/internal/testrace"
 )
 
 func scripts(texts map[string]string) map[string]*file {
@@ -46,6 +48,7 @@ func staticImports(f *file) []string {
 // sharedModules from each other, and that two builds of the frame are identical, so that every location serves the same bytes.
 func TestBundleConsole(t *testing.T) {
 	t.Parallel()
+	testrace.Exclude(t, "esbuild writes one value from two goroutines when it bundles the console")
 	files, err := load(embedded)
 	if err != nil {
 		t.Fatal(err)
@@ -96,6 +99,7 @@ func TestBundleConsole(t *testing.T) {
 // and what that file requests.
 func TestBundleAssignment(t *testing.T) {
 	t.Parallel()
+	testrace.Exclude(t, "esbuild writes one value from two goroutines when it bundles the console")
 	out, err := bundle(scripts(map[string]string{
 		"app/main.js":                  "import { a } from './part.js'\nconsole.log(a)",
 		"app/part.js":                  "export let a = 'in part'\nexport default 1",

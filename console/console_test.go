@@ -11,10 +11,13 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/selvedge-db/selvedge/internal/testrace"
 )
 
 func serve(t *testing.T) http.Handler {
 	t.Helper()
+	testrace.Exclude(t, "esbuild writes one value from two goroutines when it bundles the console")
 	h, err := Handler()
 	if err != nil {
 		t.Fatal(err)

@@ -9,6 +9,7 @@ import (
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/internal/testrace"
 	"github.com/selvedge-db/selvedge/node"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -168,6 +169,7 @@ func TestLiveStateOfServe(t *testing.T) {
 
 // What browsers open is there, without credentials, and only under the names of the location.
 func TestPagesForBrowsers(t *testing.T) {
+	testrace.Exclude(t, "esbuild writes one value from two goroutines when it bundles the console")
 	testnet.Run(t, func(t *testing.T) {
 		d := startDev(t, "fra", t.TempDir())
 		defer closeDev(t, d)

@@ -5,9 +5,11 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/internal/testrace"
 )
 
 func TestFilesInFunctions(t *testing.T) {
+	testrace.Exclude(t, "its large files would exceed the time limit of a function")
 	testnet.Run(t, func(t *testing.T) {
 		w := newWorld(t)
 		w.good(200, "POST", base+"/collection", `{"name":"p","files":{"types":["application/*","text/plain"]}}`)
