@@ -12,6 +12,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/selvedge-db/selvedge/client"
 	"github.com/selvedge-db/selvedge/internal/testnet"
@@ -123,6 +124,7 @@ func TestReplacementOfAFurtherSetKeepsWhatOthersHave(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
 		p := replacePlanet{newPlanet(t, "syd/a1", "fra/a1", "fra/b1", "fra/c1")}
 		p.create("solo", "fra", "b")
+		p.Pass(30 * time.Second) // set a deletes the copy that the move has left
 		p.lose("b", "c")
 		p.Stop("fra/c")
 		if plan := p.replaceInFra("b", false); len(plan) != 2 || !strings.Contains(plan["solo"].Warning, "does not answer (c)") {
