@@ -389,12 +389,14 @@ func (f *Feed) nextInScope(ctx context.Context) (Message, error) {
 	if err != nil {
 		return Message{}, AsError(err)
 	}
-	out := Message{Token: f.Position(), Transaction: m.Transaction}
+	out := Message{Transaction: m.Transaction}
 	if f.backlog != nil && f.backlog.done {
 		out.CaughtUp, f.backlog = true, nil
 	}
 	if f.ordered == nil {
 		out.Token = f.memberships.Mark(m.Token.String())
+	} else {
+		out.Token = f.memberships.Mark(f.ordered.Token())
 	}
 	for i := range m.Changes {
 		ch := &m.Changes[i]
