@@ -75,13 +75,14 @@ func (s *server) serve(ctx context.Context, socket net.Conn) {
 	from, _ := netip.ParseAddrPort(socket.RemoteAddr().String()) // without an address the client is not local
 	c := &conn{server: s, ctx: ctx, socket: socket, in: resp.NewReader(socket, maxBytesBeforeLogin), address: from.Addr().Unmap(),
 		id: s.accepted.Add(1), version: 2, collection: verbs.Database(0)}
-	c.out.init(socket)
+	c.out.init(socket, s.clock, func() func() { return c.readAhead(maxUnsentBytes, func() {}) })
 	c.awaitLogin()
 	for !c.closing {
 		c.handleArrived()
+		incomplete := c.in.Buffered()
 		c.runPipeline()
 		c.flush()
-		c.closing = c.closing || c.in.Fill() != nil
+		c.closing = c.closing || c.in.Buffered() == incomplete && c.in.Fill() != nil // more may have been read ahead
 	}
 	c.unwatch()
 	c.unsubscribeAll()
@@ -123,11 +124,32 @@ func (c *conn) flush() {
 	if c.login.accepted {
 		limit = maxUnsentBytes
 	}
-	// A client may send a whole pipeline before it reads, so only the reply to a single command may block the reader.
-	inline := c.count == 1 && c.in.Buffered() == 0 && len(c.replies) <= keptReplyBytes
+	// The client of a single command most likely waits for the reply.
+	inline := c.login.accepted && c.count == 1 && c.in.Buffered() == 0 && len(c.replies) <= keptReplyBytes
 	c.closing = !c.out.send(c.replies, inline, limit) || c.closing
 	if c.replies, c.count = c.replies[:0], 0; cap(c.replies) > 2*keptReplyBytes {
 		c.replies = nil
+	}
+}
+
+// readAhead fills the reader in another goroutine, and calls ended when it has more than limit bytes, the client has gone, or stop
+// is called. Nothing else may use the reader until stop has returned.
+func (c *conn) readAhead(limit int, ended func()) (stop func()) {
+	in, reading := c.in, make(chan struct{})
+	go func() {
+		defer close(reading)
+		defer ended()
+		for in.Buffered() <= limit && in.Fill() == nil {
+		}
+	}()
+	return func() {
+		c.setReadTimeout(-time.Hour)
+		<-reading
+		if c.login.accepted {
+			c.setReadTimeout(0)
+		} else {
+			c.setReadTimeout(loginTimeout)
+		}
 	}
 }
 

@@ -1,16 +1,25 @@
 package redis
 
 import (
+	"context"
 	"net"
 	"sync"
+	"time"
+
+	"github.com/selvedge-db/selvedge/internal/env"
 )
 
 // maxUnsentBytes is how far the replies may be ahead of their client. Beyond it no more commands are read.
 const maxUnsentBytes = 64 << 20
 
-// output writes to a client in order. It has a goroutine only while it has a backlog. It is safe for concurrent use.
+// inlinePatience is how long an inline write may keep the connection from reading.
+const inlinePatience = 100 * time.Millisecond
+
+// output writes to a client in order. An idle one has no goroutine. It is safe for concurrent use.
 type output struct {
-	socket net.Conn
+	socket    net.Conn
+	clock     env.Clock
+	readAhead func() (stop func()) // reads for a caller of send that waits in an inline write
 
 	mu      sync.Mutex
 	changed sync.Cond
@@ -18,9 +27,15 @@ type output struct {
 	unsent  int // the backlog and the write in progress
 	writing bool
 	failed  bool
+
+	inline      bool   // a caller of send is writing
+	watched     bool   // watchInline is running
+	stopReading func() // nil unless readAhead runs
 }
 
-func (o *output) init(socket net.Conn) { o.socket, o.changed.L = socket, &o.mu }
+func (o *output) init(socket net.Conn, clock env.Clock, readAhead func() (stop func())) {
+	o.socket, o.clock, o.readAhead, o.changed.L = socket, clock, readAhead, &o.mu
+}
 
 // send returns when at most limit bytes are unsent, or false if a write has failed. With inline it may write by itself. Package listen
 // fails the writes to a client that has stopped reading.
@@ -29,9 +44,7 @@ func (o *output) send(data []byte, inline bool, limit int) bool {
 	defer o.mu.Unlock()
 	o.unsent += len(data)
 	if inline && !o.writing {
-		o.writing = true
-		o.write(data)
-		o.writeBacklog()
+		o.writeInline(data)
 		return !o.failed
 	}
 	o.backlog = append(o.backlog, data...)
@@ -47,6 +60,34 @@ func (o *output) send(data []byte, inline bool, limit int) bool {
 		o.changed.Wait()
 	}
 	return !o.failed
+}
+
+// writeInline saves the switch to another goroutine. It releases the lock meanwhile.
+func (o *output) writeInline(data []byte) {
+	o.writing, o.inline = true, true
+	if !o.watched {
+		o.watched = true
+		go o.watchInline()
+	}
+	o.write(data)
+	o.writeBacklog()
+	stop := o.stopReading
+	if o.inline, o.stopReading = false, nil; stop != nil {
+		o.mu.Unlock()
+		stop()
+		o.mu.Lock()
+	}
+}
+
+// watchInline prevents a deadlock with a client that sends a long pipeline before it reads. Its commands look like single ones if they
+// arrive one by one.
+func (o *output) watchInline() {
+	_ = env.Sleep(context.Background(), o.clock, inlinePatience) // fails only when its context ends
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.watched = false; o.inline {
+		o.stopReading = o.readAhead()
+	}
 }
 
 func (o *output) unsentBytes() int {

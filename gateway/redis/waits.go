@@ -4,7 +4,6 @@ import (
 	"context"
 	"math"
 	"strconv"
-	"time"
 
 	"github.com/selvedge-db/selvedge/dispatch/command"
 	"github.com/selvedge-db/selvedge/redis"
@@ -14,25 +13,13 @@ import (
 // sends meanwhile stays in the reader, up to the size of a command.
 func (c *conn) untilClosed(wait func()) {
 	c.flush()
-	outer, reading := c.ctx, make(chan struct{})
+	outer := c.ctx
 	ctx, cancel := context.WithCancel(outer)
-	in, limit := c.in, c.login.maxBytes
-	go func() {
-		defer close(reading)
-		defer cancel()
-		for in.Buffered() <= limit && in.Fill() == nil {
-		}
-	}()
+	stop := c.readAhead(c.login.maxBytes, cancel)
 	c.ctx = ctx
 	wait()
 	c.ctx, c.closing = outer, c.closing || ctx.Err() != nil
-	c.setReadTimeout(-time.Hour)
-	<-reading
-	if c.login.accepted {
-		c.setReadTimeout(0)
-	} else {
-		c.setReadTimeout(loginTimeout)
-	}
+	stop()
 }
 
 // countdown returns a function that gives the milliseconds that are left of a timeout. The timeout 0 never ends.
