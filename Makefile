@@ -23,7 +23,7 @@ INSTALLED := node_modules/.package-lock.json
 %/$(INSTALLED): %/package.json %/package-lock.json
 	cd $* && npm ci --no-audit --no-fund
 
-.PHONY: build install dist packages vet format lint static test test-full test-binary test-stories test-sim test-arm64 race race-compile race-units race-node stress ci ci-foreground ci-background nightly
+.PHONY: build install dist packages vet format lint static test test-full test-binary test-arm64 race race-compile stress ci ci-foreground ci-background nightly
 .PHONY: jsc8 arangojs redis openapi client-js board console planet-200 console-check quickjs-check console-lint screenshots bench bench-go sim pipeline-kills region-faults fleet differ redis-differ layouts fuzz clean
 .DEFAULT_GOAL := build
 
@@ -66,47 +66,33 @@ static:
 	@found=$$(GOGC=400 GOMEMLIMIT=3GiB $(GO) tool staticcheck ./...) || [ $$? -eq 1 ] && printf '%s\n' "$$found" | \
 		awk -F: 'NR == FNR { older[$$1]; next } { file = $$1; sub("^([.][.]/)+", "/", file); while (file ~ "^/" && !(substr(file, 2) in older) && sub("^/[^/]*", "", file)); sub("^/", "", file) } $$1 && !(file in older) { print; bad = 1 } END { exit bad }' internal/lint/testdata/older.txt -
 
-# Random tests run fewer seeds when it is short, and all when it is full (internal/testsize).
-TEST_SIZE ?= short
+# quick leaves out the long tests, short has all tests with few seeds, and full has all seeds (internal/testsize).
+TEST_SIZE ?= quick
 TEST_BIN  := bin/test/selvedge
+# The locations that tests start share the compiled JavaScript engine.
+test race stress jsc8 arangojs redis client-js console: export SELVEDGE_TEST_ENGINE := $(CURDIR)/bin/engine
 # The compiler, the tests and the servers that they start have small heaps and much garbage, so they collect it less often.
 GOTEST = GOGC=400 GOMEMLIMIT=3GiB TEST_SIZE=$(TEST_SIZE) SELVEDGE_BINARY='$(CURDIR)/$(TEST_BIN)' $(GO) test -vet=off -count=1 -timeout 60m
-# Tests that start locations mostly wait for them, so more run at once than there are cores. The locations share the compiled JavaScript engine.
-ENGINE     := $(CURDIR)/bin/engine
-SERVERTEST  = SELVEDGE_TEST_ENGINE='$(ENGINE)' $(GOTEST) -p 3 -parallel 4
-stress jsc8 arangojs redis client-js console: export SELVEDGE_TEST_ENGINE := $(ENGINE)
+# These packages start real processes, which have real deadlines. So they run after the others, which fill the processors.
+STORIES = ./apptest ./docs
 
-SERVERS = ./node ./cmd/selvedge ./gateway/http ./dispatch/dispatchtest ./node/settest ./node/clocktest ./cmd/selvedge/reshard
-# Of these packages `make test` runs only the tests in QUICK. TestReadme is its story with real processes.
-LONG    = ./apptest ./apptest/layouts ./docs ./sim
-QUICK   = ^Test(Readme|Links|Map|EveryBlockIsTested|Released.*Client|OneSeedIsOneRun|Sessions.*)$$
-
-# The suite to run before a commit.
+# The suite to run before a commit. Tests in real time mostly wait, so more run at once than there are processors.
 test: test-binary
-	all=$$($(GO) list ./...) && $(GOTEST) $$(echo "$$all" | grep -vxF "$$($(GO) list $(SERVERS) $(LONG))")
-	$(SERVERTEST) $(SERVERS)
-	$(SERVERTEST) -run '$(QUICK)' $(LONG)
+	all=$$($(GO) list ./...) && $(GOTEST) -parallel 4 $$(echo "$$all" | grep -vxF "$$($(GO) list $(STORIES))")
+	$(GOTEST) -parallel 4 $(STORIES)
 
-# The layouts fill both cores, which would make the stories miss their deadlines.
-test-stories: test-binary
-	$(SERVERTEST) -skip '$(QUICK)' ./apptest ./docs
-	$(SERVERTEST) -skip '$(QUICK)' ./apptest/layouts
-
-test-sim:
-	$(GOTEST) -skip '$(QUICK)' ./sim
+test-full:
+	$(MAKE) test TEST_SIZE=full
 
 # Compares the vector kernels of arm64 with plain Go, in an emulator.
 test-arm64:
 	GOARCH=arm64 CGO_ENABLED=0 $(GOTEST) -exec qemu-aarch64 ./fabric/vectors/kernel
 
-# All Go tests, with all seeds.
-test-full:
-	$(MAKE) test test-stories test-sim TEST_SIZE=full
-
 test-binary:
 	$(BUILD) -o $(TEST_BIN) ./cmd/selvedge
 
 # Repeats the tests RUN of the packages PKG, COUNT times, beside LOAD busy loops.
+stress: TEST_SIZE = short
 stress: test-binary
 	@test -n '$(PKG)' || { echo 'name a package: make stress PKG=./node RUN=TestLeaving'; exit 2; }
 	$(GO) list -export -test $(PKG) >/dev/null
@@ -114,47 +100,39 @@ stress: test-binary
 		for i in $$(seq $(LOAD)); do while :; do :; done & loops="$$loops $$!"; done; \
 		$(GOTEST) -count=$(COUNT) -failfast -timeout 2h -parallel 8 -run '$(value RUN)' $(PKG)
 
-# The race detector looks at the packages that have goroutines or locks; others cannot race. A test that it leaves out says so (internal/testrace).
-CONCURRENT = $(shell git grep -lE '"sync["/]|/waitlock"|go func|[.]Go.func' -- '*.go' ':!*_test.go' ':!cmd' ':!bench' ':!examples' ':!packaging' | xargs -n1 dirname | sort -u | sed 's|^|./|')
-RACE_UNITS = $(filter-out $(SERVERS) $(LONG),$(CONCURRENT))
+# The race detector looks at the packages that have goroutines or locks, or start locations; others cannot race.
+# A test that it leaves out says so (internal/testrace).
+CONCURRENT = $(sort $(dir $(addprefix ./,$(shell git grep -lE '"sync["/]|/waitlock"|go func|[.]Go.func' -- '*.go' ':!*_test.go' ':!*/testdata/*'; \
+	git grep -l '/testplanet"' -- '*.go'))))
 # The detector leaves out wazero's code generator, which works on one goroutine and is slow with it. It still sees wazero's runtime.
 RACEFLAGS  = -race $(foreach p,ssa frontend backend/...,'-gcflags=github.com/tetratelabs/wazero/internal/engine/wazevo/$p=-dwarf=false -race=false')
 # By default the detector makes every process sleep for a second before it exits, and maps the shadow of each large allocation again.
-RACETEST   = GORACE='atexit_sleep_ms=50 clear_shadow_mmap_threshold=67108864' CGO_ENABLED=1 $(GOTEST) $(RACEFLAGS)
-RACE_SERVERS = ./node ./node/settest ./node/clocktest ./gateway/http
-# Selects the tests of these packages.
-RACE_RUN  ?= .
-race: race-units race-node
+race: TEST_SIZE = short
+race: test-binary
+	GORACE='atexit_sleep_ms=50 clear_shadow_mmap_threshold=67108864' CGO_ENABLED=1 $(GOTEST) $(RACEFLAGS) $(CONCURRENT)
 
-race-units: test-binary
-	$(RACETEST) $(RACE_UNITS)
-
-# Fills the build cache for race-units and race-node.
+# Fills the build cache for `race`.
 race-compile:
-	GOGC=400 CGO_ENABLED=1 $(GO) list $(RACEFLAGS) -export -test $(RACE_UNITS) $(RACE_SERVERS) >/dev/null
-
-race-node: test-binary
-	$(RACETEST) -run '$(RACE_RUN)' -p 1 $(RACE_SERVERS)
+	GOGC=400 CGO_ENABLED=1 $(GO) list $(RACEFLAGS) -export -test $(CONCURRENT) >/dev/null
 
 # Everything that decides a merge. With CI set, a test that would skip fails.
 # .ci/run adds `packages` as CI_EXTRA. It installs a service, which developers may not want on their own machines.
 ci: export CI := true
 ci: export SELVEDGE_KILLS ?= 20
-# Under the detector, all tests of node and gateway/http would not fit into the hour, so the last commit to Go code chooses a sixth.
-ci: export RACE_RUN = ^Test[$(shell git log -1 --format=%H -- '*.go' | awk '{ print /[0-2]$$/ ? "A-C" : /[3-5]$$/ ? "D-F" : /[6-7]$$/ ? "G-L" : /[8-9]$$/ ? "M-Q" : /[a-c]$$/ ? "R" : "^A-R" }')]
+ci: export TEST_SIZE := short
 ci: build
 	$(MAKE) -k -j2 ci-foreground ci-background
 
 ci-foreground:
-	$(MAKE) -j1 format test test-stories console-check console-lint jsc8 arangojs redis openapi client-js $(CI_EXTRA) console race-node race-units
+	$(MAKE) -j1 format test console-check console-lint jsc8 arangojs redis openapi client-js $(CI_EXTRA) console race
 
 # These checks have no deadlines, so they run while the others wait.
 ci-background:
-	nice -n 19 $(MAKE) -j1 vet static race-compile test-sim test-arm64 quickjs-check
+	nice -n 19 $(MAKE) -j1 vet static race-compile test-arm64 quickjs-check
 
 # What takes hours, or repeats a check of `make ci` at a larger size.
 nightly:
-	$(MAKE) -k -j1 test-full race sim layouts differ redis-differ pipeline-kills region-faults fleet planet-200 fuzz
+	$(MAKE) -k -j1 test-full sim layouts differ redis-differ pipeline-kills region-faults fleet planet-200 fuzz
 
 # Published clients, and a public validator of OpenAPI documents, against the real binary.
 jsc8 arangojs redis openapi: %: build apptest/%/$(INSTALLED)
@@ -228,6 +206,7 @@ differ:
 	$(GO) test -count=1 -timeout 2h -v -run 'RandomQueries$$' ./query/querytest/planned -queries $(QUERIES)
 
 # Random commands at a location and in redis-server; compares their replies.
+redis-differ: TEST_SIZE = full
 redis-differ: test-binary
 	$(GOTEST) -timeout 2h -v -run RedisMatchesRedisServer ./apptest -redis-commands 1000000 -redis-seed $(or $(SEED),1)
 

@@ -7,11 +7,13 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/client"
+	"github.com/selvedge-db/selvedge/internal/testsize"
 )
 
 // TestEventsAtTwoLocations checks that each change publishes one event, whichever location makes it, and that a global
 // subscription delivers each event once.
 func TestEventsAtTwoLocations(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	m := twoLocations(t)
 	_, err := at(t, m.port).CreateCollection(t.Context(), client.CollectionSpec{Name: "orders", Events: true})

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/client"
+	"github.com/selvedge-db/selvedge/internal/testsize"
 )
 
 // twoLocations starts the first two locations of the cluster that the documentation configures.
@@ -41,6 +42,7 @@ func readAllMessages(t *testing.T, s client.Stream) (out []client.StreamMessage)
 
 // TestCompactionAtTwoLocations publishes to the same keys at two locations, and waits until both retain only the last message of each key.
 func TestCompactionAtTwoLocations(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	m := twoLocations(t)
 	prices := at(t, m.port).Stream("prices")

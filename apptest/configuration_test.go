@@ -8,6 +8,7 @@ import (
 
 	"github.com/knadh/koanf/parsers/yaml"
 
+	"github.com/selvedge-db/selvedge/internal/testsize"
 	"github.com/selvedge-db/selvedge/node"
 )
 
@@ -16,6 +17,7 @@ const installPage = "../docs/operate/install.md"
 // TestPackagedConfigurations reads the configuration of the packages, of the image and of the Kubernetes manifest, each with
 // its secrets, and also with the settings of the documentation for a location that joins a mesh.
 func TestPackagedConfigurations(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	secrets := []string{"SELVEDGE_ROOT_KEY=_mm.root.secret", "SELVEDGE_MESH_KEY=one-secret-for-all-locations"}
 	var joining []string

@@ -15,6 +15,8 @@ import (
 	"github.com/selvedge-db/selvedge/client"
 	"github.com/selvedge-db/selvedge/internal/s3test"
 	"github.com/selvedge-db/selvedge/internal/testport"
+	"github.com/selvedge-db/selvedge/internal/testprogram"
+	"github.com/selvedge-db/selvedge/internal/testsize"
 )
 
 // numberFeeds offers 1, 2, 3 and so on through a broker, server-sent events and a bucket.
@@ -79,11 +81,9 @@ func awaitLinkOwners(t *testing.T, c *client.Client, location string) {
 // TestConnectorsAcrossLocations moves a pipeline with sources and sinks of MQTT, server-sent events and S3 to another location, and then loses
 // that location with commits that no other has.
 func TestConnectorsAcrossLocations(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
-	program, ok := debianProgram(t, "mosquitto")
-	if !ok {
-		return
-	}
+	program := testprogram.Path(t, "mosquitto")
 	port, folder := testport.Take(t, 1), t.TempDir()
 	me, err := user.Current()
 	must(t, err)

@@ -17,6 +17,7 @@ import (
 	"github.com/selvedge-db/selvedge/client"
 	"github.com/selvedge-db/selvedge/internal/datatest"
 	"github.com/selvedge-db/selvedge/internal/testport"
+	"github.com/selvedge-db/selvedge/internal/testsize"
 )
 
 // dev starts a planet and waits until it serves.
@@ -28,6 +29,7 @@ func dev(t *testing.T, folder string, port int, args ...string) *process {
 }
 
 func TestDevServesWhatItsFlagsSay(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	folder, port := t.TempDir(), testport.Take(t, 3)
 	p := dev(t, folder, port, "--locations", "fra,syd,tok", "--api-key", apiKey, "--data", "planet", "--wan", "none")
@@ -64,6 +66,7 @@ func TestDevServesWhatItsFlagsSay(t *testing.T) {
 }
 
 func TestDevWithoutPassword(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	port := testport.Take(t, 1)
 	dev(t, t.TempDir(), port, "--locations", "1", "--root-password", "", "--wan", "none")
@@ -76,6 +79,7 @@ func TestDevWithoutPassword(t *testing.T) {
 
 // The same folder goes on where it was, keys included.
 func TestDevGoesOn(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	folder, port := t.TempDir(), testport.Take(t, 2)
 	args := []string{"--locations", "2", "--data", "planet", "--wan", "none"}
@@ -113,6 +117,7 @@ const airportColumns = "id,name,city,country,iata,icao,latitude,longitude,altitu
 
 // All airports go in at the first location and come out at the third.
 func TestAirports(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	data := filepath.Join(datatest.Dir(t), "openflights", "airports.dat")
 	text, err := os.ReadFile(data)
@@ -154,6 +159,7 @@ func TestAirports(t *testing.T) {
 
 // A bulk call that is sent twice under one Idempotency-Key writes once.
 func TestBulkCallsAreIdempotent(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	port := testport.Take(t, 1)
 	dev(t, t.TempDir(), port, "--locations", "1", "--api-key", apiKey, "--wan", "none")
@@ -178,6 +184,7 @@ func TestBulkCallsAreIdempotent(t *testing.T) {
 
 // Sessions of concurrent calls join: the client's next read sees them all.
 func TestConcurrentSession(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	port := testport.Take(t, 3)
 	dev(t, t.TempDir(), port, "--locations", "3", "--api-key", apiKey, "--wan", "40")

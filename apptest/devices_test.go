@@ -55,12 +55,10 @@ type devicePlanet struct {
 // TestManyDevices checks a pipeline's totals and join for each device across a network partition, a crash and an eviction.
 // SELVEDGE_TEST_DEVICES sets the number of devices.
 func TestManyDevices(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	m, links := newDistantMesh(t, []string{"GOGC=", "GOMEMLIMIT="}) // memory is measured with the defaults of a server
 	p := &devicePlanet{planetOfProcesses: m, devices: 100_000}
-	if testsize.Short() && os.Getenv("CI") != "true" {
-		p.devices = 12_000 // two requests to each location in each phase
-	}
 	if text := os.Getenv("SELVEDGE_TEST_DEVICES"); text != "" {
 		var err error
 		p.devices, err = strconv.ParseInt(text, 10, 64)

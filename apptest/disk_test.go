@@ -14,6 +14,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/client"
 	"github.com/selvedge-db/selvedge/internal/testport"
+	"github.com/selvedge-db/selvedge/internal/testsize"
 )
 
 // insertOnce inserts a document without retries.
@@ -39,6 +40,7 @@ func awaitDocument(t *testing.T, port int, key string) {
 // TestFullDisk starts one of three locations on a full disk. It must serve reads and replicate its earlier writes. Once space
 // is free, it must accept writes and catch up without a restart.
 func TestFullDisk(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	fullMarker := filepath.Join(t.TempDir(), "full") // the disk reports that it is full while this file exists
 	m := newMesh(t, []string{"SELVEDGE_TEST_DISK=full=" + fullMarker})
@@ -113,6 +115,7 @@ func writeStandaloneConfig(t *testing.T, data string) (folder string, port int) 
 
 // TestNoDataFolder checks that the process exits with one error line if it cannot create its data folder.
 func TestNoDataFolder(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	fullMarker := filepath.Join(t.TempDir(), "full")
 	must(t, os.WriteFile(fullMarker, nil, 0o600))
@@ -130,6 +133,7 @@ func TestNoDataFolder(t *testing.T) {
 
 // TestSignalWhileTheDiskHangs checks that SIGTERM stops a process that is blocked on its disk. A named pipe without a writer simulates the hang.
 func TestSignalWhileTheDiskHangs(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	folder, port := writeStandaloneConfig(t, "fra")
 	must(t, os.Mkdir(filepath.Join(folder, "fra"), 0o700))

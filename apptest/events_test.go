@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/client"
+	"github.com/selvedge-db/selvedge/internal/testsize"
 )
 
 // startDelayProxy starts a TCP proxy to a local port that adds a delay in each direction, and returns its address.
@@ -106,6 +107,7 @@ func (s *shop) run(what, city string) *process {
 // TestEvents runs the guide about events: three cities sell, and each packs its orders exactly once, while one location is
 // killed and restarted. A reader at another location must never see a message before the order that it refers to.
 func TestEvents(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	s := newShop(t)
 	commands := &story{t: t, folder: s.folder, port: s.port, env: []string{"PATH=" + filepath.Dir(built) + ":" + os.Getenv("PATH"), "SELVEDGE_URL=" + url(s.port)}}

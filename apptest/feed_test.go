@@ -6,11 +6,13 @@ import (
 
 	"github.com/selvedge-db/selvedge/client"
 	"github.com/selvedge-db/selvedge/internal/testport"
+	"github.com/selvedge-db/selvedge/internal/testsize"
 )
 
 // TestCopyOfWhatHasExpired merges an older patch into a document whose expiry the change feed has already reported. A copy
 // built from the feed must not regain the document.
 func TestCopyOfWhatHasExpired(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	port, ctx := testport.Take(t, 2), t.Context()
 	dev(t, t.TempDir(), port, "--locations", "fra,tok", "--api-key", apiKey, "--wan", "none")

@@ -16,6 +16,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/client"
 	"github.com/selvedge-db/selvedge/internal/testport"
+	"github.com/selvedge-db/selvedge/internal/testsize"
 )
 
 // TestFleet runs the guide about a fleet: vehicles publish to ten locations while a link is cut and the cluster is killed.
@@ -23,6 +24,7 @@ import (
 // SELVEDGE_FLEET sets the arguments of the program. The default is 40 vehicles with 25 positions each; the guide uses 1000 and
 // 120.
 func TestFleet(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	s := &story{t: t, folder: t.TempDir(), port: testport.Take(t, 10)}
 	s.env = []string{"PATH=" + filepath.Dir(built) + ":" + os.Getenv("PATH"), "SELVEDGE_URL=" + url(s.port), "SELVEDGE_API_KEY=" + apiKey}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/internal/datatest"
 	"github.com/selvedge-db/selvedge/internal/testport"
+	"github.com/selvedge-db/selvedge/internal/testsize"
 )
 
 const routeColumns = "airline,airlineId,source,_from,destination,_to,codeshare,stops,equipment"
@@ -173,6 +174,7 @@ func flights(t *testing.T) (*world, ask) {
 
 // Questions across documents, edges and places are answered at any location, by indexes where there are some.
 func TestQueriesOverFlights(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	w, ask := flights(t)
 	t.Run("airports per country", func(t *testing.T) { countries(t, w, ask) })

@@ -12,6 +12,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/client"
 	"github.com/selvedge-db/selvedge/internal/testport"
+	"github.com/selvedge-db/selvedge/internal/testsize"
 )
 
 // shopCluster is three locations, each of which can create the fabric "shop". The tests check that concurrent creations merge.
@@ -147,6 +148,7 @@ func (f *shopCluster) wantNoSalvageFiles() {
 // TestOneNameCreatedEverywhereAtOnce creates the same fabric at all locations concurrently. Each location whose creation
 // succeeds accepts writes, and all acknowledged writes eventually reach every location.
 func TestOneNameCreatedEverywhereAtOnce(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	f := newShopCluster(t, "300")
 	var all sync.WaitGroup
@@ -179,6 +181,7 @@ func TestOneNameCreatedEverywhereAtOnce(t *testing.T) {
 // TestOneNameCreatedOnAllSidesOfACut isolates three locations. Each creates the fabric with a different list of locations and
 // writes to it, and then the network heals. One variant first kills and restarts all of them.
 func TestOneNameCreatedOnAllSidesOfACut(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	for name, killed := range map[string]bool{"healed": false, "killed and healed": true} {
 		t.Run(name, func(t *testing.T) {
@@ -233,6 +236,7 @@ func TestOneNameCreatedOnAllSidesOfACut(t *testing.T) {
 // TestCreationSurvivesADropThatHasNotSeenIt drops, and optionally recreates, a fabric on one side of a network partition. The
 // fabric of that name on the other side must survive.
 func TestCreationSurvivesADropThatHasNotSeenIt(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	for name, again := range map[string]bool{"dropped": false, "dropped and created again": true} {
 		t.Run(name, func(t *testing.T) {

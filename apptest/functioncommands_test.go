@@ -18,10 +18,12 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/internal/testport"
+	"github.com/selvedge-db/selvedge/internal/testsize"
 )
 
 // TestFunctionCommands deploys functions from the command line: webhooks, and a file whenever it is saved.
 func TestFunctionCommands(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	folder, port := t.TempDir(), testport.Take(t, 1)
 	dev(t, folder, port, "--locations", "fra", "--api-key", apiKey, "--data", "planet")
@@ -98,6 +100,7 @@ func testWebhooks(t *testing.T, folder string, environment []string) {
 
 // TestWebhookWaitsForAllLocations writes at a distant location as soon as the command has ended. With a cut link the command warns instead.
 func TestWebhookWaitsForAllLocations(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	folder, port := t.TempDir(), testport.Take(t, 2)
 	dev(t, folder, port, "--locations", "fra,syd", "--api-key", apiKey, "--data", "planet")

@@ -11,10 +11,12 @@ import (
 
 	"github.com/selvedge-db/selvedge/client"
 	"github.com/selvedge-db/selvedge/internal/testport"
+	"github.com/selvedge-db/selvedge/internal/testsize"
 )
 
 // TestFunctionHints makes the mistakes of a new user, and checks the hints that the command line prints.
 func TestFunctionHints(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	folder, port := t.TempDir(), testport.Take(t, 1)
 	// This location caches the JavaScript engine in its data folder, as those of users do.

@@ -5,11 +5,13 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/client"
+	"github.com/selvedge-db/selvedge/internal/testsize"
 )
 
 // TestFunctionsOnPlanet triggers functions by a stream, a schedule and timers at three locations, one of which is killed. Each
 // message, scheduled run and timer must take effect exactly once.
 func TestFunctionsOnPlanet(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	g := &globalPlanet{planetOfProcesses: newMesh(t, []string{"SELVEDGE_TEST_DISK=strict"})}
 	for i := range g.files {

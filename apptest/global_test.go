@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/client"
+	"github.com/selvedge-db/selvedge/internal/testsize"
 )
 
 const globalTasks = 60 // messages that each location publishes in each step
@@ -78,6 +79,7 @@ func (g *globalPlanet) awaitHandled(i, messages int) {
 
 // TestGlobalSubscription moves consumers between three locations, one of which is killed. Each message must take effect exactly once.
 func TestGlobalSubscription(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	g := &globalPlanet{planetOfProcesses: newMesh(t, []string{"SELVEDGE_TEST_DISK=strict"})}
 	for i := range g.files {
@@ -153,6 +155,7 @@ func TestGlobalSubscription(t *testing.T) {
 
 // TestGlobalSubscriptionWaits moves the only consumer from location to location, and checks that the messages follow it.
 func TestGlobalSubscriptionWaits(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	g := &globalPlanet{planetOfProcesses: newMesh(t, nil)}
 	for i := range g.files {

@@ -17,6 +17,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/client"
 	"github.com/selvedge-db/selvedge/internal/testport"
+	"github.com/selvedge-db/selvedge/internal/testsize"
 )
 
 // importRows is large enough to need several requests, and several reads of the input.
@@ -51,6 +52,7 @@ func wantRows(t *testing.T, port int, collection string) {
 
 // Input from a pipe, which can be read only once, is imported completely.
 func TestImportFromPipes(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	port := testport.Take(t, 1)
 	dev(t, t.TempDir(), port, "--locations", "1", "--api-key", apiKey, "--wan", "none")
@@ -70,6 +72,7 @@ func TestImportFromPipes(t *testing.T) {
 
 // An import generates no keys for a collection that forbids user keys.
 func TestImportWithoutKeys(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	port := testport.Take(t, 1)
 	dev(t, t.TempDir(), port, "--locations", "1", "--api-key", apiKey, "--wan", "none")
@@ -84,6 +87,7 @@ func TestImportWithoutKeys(t *testing.T) {
 
 // Bodies may begin with a byte order mark, and a bulk write in which every item fails returns an error status.
 func TestBulkRequests(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	port := testport.Take(t, 1)
 	dev(t, t.TempDir(), port, "--locations", "1", "--api-key", apiKey, "--wan", "none")
@@ -155,6 +159,7 @@ func (f *faultProxy) serve(t *testing.T, port int) string {
 
 // Rows of a request with an unknown outcome are neither lost nor duplicated.
 func TestImportOfUnknownOutcome(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	port := testport.Take(t, 1)
 	dev(t, t.TempDir(), port, "--locations", "1", "--api-key", apiKey, "--wan", "none")

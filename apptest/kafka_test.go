@@ -12,11 +12,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/selvedge-db/selvedge/client"
+	"github.com/selvedge-db/selvedge/internal/testsize"
 )
 
 // TestKafkaAcrossLocations runs a pipeline that writes a running count and sum of one Kafka topic to another. Each record must
 // count exactly once across a crash, a move of the pipeline and an eviction.
 func TestKafkaAcrossLocations(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	cluster, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(3, "in"), kfake.SeedTopics(1, "out"))
 	must(t, err)

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/client"
+	"github.com/selvedge-db/selvedge/internal/testsize"
 )
 
 // recorder stands outside the processes and knows what was acknowledged.
@@ -46,6 +47,7 @@ func (r *recorder) count() int {
 // on the disk that really loses what was not synced. What was acknowledged
 // must be everywhere, and nothing twice.
 func TestKill(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	rounds := 5
 	if text := os.Getenv("SELVEDGE_KILLS"); text != "" {
@@ -61,6 +63,7 @@ func TestKill(t *testing.T) {
 // TestKillSeesMissingSync: the same rounds must catch a location that says
 // durable without syncing.
 func TestKillSeesMissingSync(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	if wrong := killRounds(t, "nosync", 5); wrong == "" {
 		t.Fatal("5 rounds without any sync look right, so the check sees nothing")
@@ -73,6 +76,7 @@ func TestKillSeesMissingSync(t *testing.T) {
 // log and nothing else, a location that is alone starts again and has lost
 // what it acknowledged last. The same rounds find nothing on the strict disk.
 func TestKillSeesLostWrites(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	if wrong := killAlone(t, "strict", 2); wrong != "" {
 		t.Fatal(wrong)

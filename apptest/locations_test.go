@@ -10,11 +10,13 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/client"
+	"github.com/selvedge-db/selvedge/internal/testsize"
 )
 
 // TestFabricLosesALocationAndNoWrite removes a location from a fabric while it accepts writes, over links so slow that the
 // others lag behind. Every acknowledged write must reach them, and must remain after the location is added again.
 func TestFabricLosesALocationAndNoWrite(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	p := newShopCluster(t, "300")
 	must(t, p.root("fra").CreateFabric(t.Context(), "shop"))
@@ -49,6 +51,7 @@ func TestFabricLosesALocationAndNoWrite(t *testing.T) {
 // TestFabricKeepsALocationThatCannotHandOver checks that removing an unreachable location fails with an error that explains the
 // possible loss and suggests force. With force, the location saves its unreplicated writes in a salvage file.
 func TestFabricKeepsALocationThatCannotHandOver(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	p := newShopCluster(t, "none")
 	must(t, p.root("fra").CreateFabric(t.Context(), "shop"))
@@ -91,6 +94,7 @@ func TestFabricKeepsALocationThatCannotHandOver(t *testing.T) {
 
 // TestFabricOfAnEarlierVersionLosesALocation removes a location from a fabric that a released version created, and adds it again.
 func TestFabricOfAnEarlierVersionLosesALocation(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	eachSample(t, func(t *testing.T, fra *client.Client) {
 		for _, list := range [][]string{{"fra"}, {"fra", "syd"}, {"fra"}, {"fra", "syd"}} {
@@ -113,6 +117,7 @@ func TestFabricOfAnEarlierVersionLosesALocation(t *testing.T) {
 // removed from the fabric nor leave it, and that the error names the collection. With force, the location saves the documents
 // in a salvage file.
 func TestLocalCollectionsAreNotDeletedUnasked(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	p := newShopCluster(t, "none")
 	must(t, p.root("fra").CreateFabric(t.Context(), "shop"))

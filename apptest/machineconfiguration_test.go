@@ -9,6 +9,7 @@ import (
 
 	"github.com/knadh/koanf/parsers/yaml"
 
+	"github.com/selvedge-db/selvedge/internal/testsize"
 	"github.com/selvedge-db/selvedge/node"
 )
 
@@ -51,6 +52,7 @@ func podMachines(t *testing.T, manifest string) (machines []node.MachineConfig) 
 }
 
 func TestManifestOfThreeMachines(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	text, err := os.ReadFile("../packaging/kubernetes-machines.yaml")
 	must(t, err)
@@ -70,6 +72,7 @@ func TestManifestOfThreeMachines(t *testing.T) {
 }
 
 func TestPackagedMachineSection(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	text, err := os.ReadFile("../packaging/linux/selvedge.yaml")
 	must(t, err)

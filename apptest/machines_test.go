@@ -16,12 +16,14 @@ import (
 	"github.com/eclipse/paho.golang/paho"
 
 	"github.com/selvedge-db/selvedge/client"
+	"github.com/selvedge-db/selvedge/internal/testsize"
 )
 
 // TestEveryMachineIsKilled records sales at three locations of three machines each. A function and a pipeline count the sales.
 // The first round kills the owners (leaders) of all three locations at once, so the locations must find each other at new
 // addresses. Later rounds move the fabric to a machine before killing it.
 func TestEveryMachineIsKilled(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	p := newMachinePlanet(t, crashTestEnv, "fra", "syd", "tok")
 	p.useFabric("shop")
@@ -147,6 +149,7 @@ var registerModel = porcupine.Model{
 // location stay linearizable. It pauses the machine that runs the fabric, pauses and then kills the leader (owner), and finally
 // kills all machines. Before that, it passes one MQTT message between two machines.
 func TestStrongOperationsAcrossTakeovers(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	p := newMachinePlanet(t, crashTestEnv, "fra")
 	p.useFabric("shop")

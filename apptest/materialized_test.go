@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/client"
+	"github.com/selvedge-db/selvedge/internal/testsize"
 )
 
 // writerRow is a row of the materialized query of the test.
@@ -22,6 +23,7 @@ const perWriter = `FOR d IN c LET parts = SPLIT(d.id, "-") COLLECT writer = CONC
 // TestMaterializedQueriesSurviveKills writes at two locations, kills them in turn, and compares the materialized rows with the
 // query's result: no write is lost or counted twice. It then checks that clients read their own writes in those rows.
 func TestMaterializedQueriesSurviveKills(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	m := newMesh(t, []string{"SELVEDGE_TEST_DISK=strict"})
 	m.files, m.names, m.processes = m.files[:2], m.names[:2], m.processes[:2]

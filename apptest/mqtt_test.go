@@ -18,20 +18,9 @@ import (
 	"github.com/coder/websocket"
 
 	"github.com/selvedge-db/selvedge/client"
+	"github.com/selvedge-db/selvedge/internal/testprogram"
+	"github.com/selvedge-db/selvedge/internal/testsize"
 )
-
-// hasMosquitto reports whether the Mosquitto clients are installed. In CI, where .ci/run installs them, their absence fails the test.
-func hasMosquitto(t *testing.T) bool {
-	t.Helper()
-	_, err := exec.LookPath("mosquitto_pub")
-	if err != nil && os.Getenv("CI") != "" {
-		t.Fatal(err)
-	}
-	if err != nil {
-		t.Logf("nothing is tested: install the package mosquitto-clients (%v)", err)
-	}
-	return err == nil
-}
 
 // mosquitto runs a Mosquitto client to completion. It signs in with the test's API key unless args contain -u.
 func mosquitto(t *testing.T, port int, name, input string, args ...string) (code int, output string) {
@@ -58,20 +47,18 @@ func mosquittoCommand(ctx context.Context, port int, name string, args ...string
 
 // TestMQTTGuide runs the commands of the MQTT guide.
 func TestMQTTGuide(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
-	if !hasMosquitto(t) {
-		return
-	}
+	testprogram.Path(t, "mosquitto_pub")
 	runGuide(t, "mqtt", 18, 6)
 }
 
 // TestKillKeepsMQTT kills a location while a device publishes to it with QoS 1, on the disk that loses what was not synced. A session at
 // another location, which is killed as well, receives every message that was acknowledged.
 func TestKillKeepsMQTT(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
-	if !hasMosquitto(t) {
-		return
-	}
+	testprogram.Path(t, "mosquitto_pub")
 	m := newMesh(t, []string{"SELVEDGE_TEST_DISK=strict"})
 	m.files, m.names, m.processes = m.files[:2], m.names[:2], m.processes[:2]
 	for i := range m.files {
@@ -147,10 +134,9 @@ func publishUntilKill(t *testing.T, m *planetOfProcesses) (acknowledged map[stri
 
 // TestMQTTRefuses checks the reasons that clients get for forbidden or invalid requests.
 func TestMQTTRefuses(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
-	if !hasMosquitto(t) {
-		return
-	}
+	testprogram.Path(t, "mosquitto_pub")
 	m := newMesh(t, nil)
 	m.files, m.names, m.processes = m.files[:1], m.names[:1], m.processes[:1]
 	m.launch(0)
@@ -214,6 +200,7 @@ func TestMQTTRefuses(t *testing.T) {
 
 // TestMQTTOverWebSocket speaks with a location as MQTT.js does in a browser.
 func TestMQTTOverWebSocket(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	m := newMesh(t, nil)
 	m.files, m.names, m.processes = m.files[:1], m.names[:1], m.processes[:1]

@@ -13,6 +13,8 @@ import (
 	"github.com/eclipse/paho.golang/paho"
 
 	"github.com/selvedge-db/selvedge/internal/testport"
+	"github.com/selvedge-db/selvedge/internal/testprogram"
+	"github.com/selvedge-db/selvedge/internal/testsize"
 )
 
 // siteConfig is the configuration of a Mosquitto broker at a customer's site, with placeholders for the port, the user and the folder.
@@ -46,11 +48,9 @@ type siteBridge struct {
 // TestMQTTBridge attaches Mosquitto to a location by a bridge with default settings, and by one that speaks MQTT 5. Messages and retained messages
 // cross in both directions without loops. The first bridge loses nothing when either side restarts.
 func TestMQTTBridge(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
-	program, ok := debianProgram(t, "mosquitto")
-	if !ok {
-		return
-	}
+	program := testprogram.Path(t, "mosquitto")
 	m, port, folder := startOneLocation(t), testport.Take(t, 1), t.TempDir()
 	me, err := user.Current()
 	must(t, err)

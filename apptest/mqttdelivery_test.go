@@ -44,6 +44,7 @@ func exchangeMessages(ctx context.Context, all []*sessionClient, port, count int
 // TestMQTTThroughBrokenConnections breaks the connections of 100 sessions at every packet in turn. Nothing is lost, QoS 2 repeats nothing, and
 // every topic stays in order.
 func TestMQTTThroughBrokenConnections(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	m := startOneLocation(t)
 	relay := startBreakingRelay(t, m.port)
@@ -62,6 +63,7 @@ func TestMQTTThroughBrokenConnections(t *testing.T) {
 // TestMQTTThroughKills kills the location while 100 sessions exchange messages, on the disk that loses what was not synced. Nothing is lost, QoS 2
 // repeats nothing, and every topic stays in order.
 func TestMQTTThroughKills(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	m := startOneLocation(t, "SELVEDGE_TEST_DISK=strict")
 	all, subscribers := sessionChains()
@@ -102,6 +104,7 @@ func TestMQTTThroughKills(t *testing.T) {
 
 // TestMQTTManyPersistentSessions stores the sessions of a fleet in one stream. After a kill, a sample of them gets what was published in its absence.
 func TestMQTTManyPersistentSessions(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	m := startOneLocation(t)
 	const atOnce = 100

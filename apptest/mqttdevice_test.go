@@ -13,6 +13,7 @@ import (
 	"github.com/mochi-mqtt/server/v2/packets"
 
 	"github.com/selvedge-db/selvedge/client"
+	"github.com/selvedge-db/selvedge/internal/testsize"
 )
 
 // device is an MQTT 5 client that a test drives packet by packet.
@@ -111,6 +112,7 @@ func (d *device) publish(topic, payload string, qos byte, id uint16) {
 // TestMQTTSubscribers checks that devices at another location get exactly the messages that match their filter, each once and
 // in the order of its topic. The devices read and acknowledge nothing until all messages are published.
 func TestMQTTSubscribers(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	m := newMesh(t, nil)
 	m.files, m.names, m.processes = m.files[:2], m.names[:2], m.processes[:2]
@@ -172,6 +174,7 @@ func TestMQTTSubscribers(t *testing.T) {
 
 // No acknowledgement slows a publisher with QoS 0, and its messages must still be stored completely and in order.
 func TestMQTTBurstWithoutAcknowledgements(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	m := newMesh(t, nil)
 	m.files, m.names, m.processes = m.files[:1], m.names[:1], m.processes[:1]
@@ -192,6 +195,7 @@ func TestMQTTBurstWithoutAcknowledgements(t *testing.T) {
 
 // TestMQTTWill checks that a will is published when the connection drops or another client takes over its id, but not after a normal DISCONNECT.
 func TestMQTTWill(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	m := newMesh(t, nil)
 	m.files, m.names, m.processes = m.files[:1], m.names[:1], m.processes[:1]
@@ -230,6 +234,7 @@ func TestMQTTWill(t *testing.T) {
 // TestMQTTExactlyOnce checks that a QoS 2 message that is resent before PUBREL is published once, and that an invalid packet
 // ends the connection with a reason code.
 func TestMQTTExactlyOnce(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	m := newMesh(t, nil)
 	m.files, m.names, m.processes = m.files[:1], m.names[:1], m.processes[:1]

@@ -13,10 +13,13 @@ import (
 	"github.com/mochi-mqtt/server/v2/packets"
 
 	"github.com/selvedge-db/selvedge/client"
+	"github.com/selvedge-db/selvedge/internal/testprogram"
+	"github.com/selvedge-db/selvedge/internal/testsize"
 )
 
 // TestMQTTWithPaho runs the Eclipse Paho client against two locations. The subtests share the locations, and use distinct topics and client ids.
 func TestMQTTWithPaho(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	m := twoLocations(t)
 	fra, syd := m.port, m.port+1
@@ -72,9 +75,7 @@ func pahoRequestAndResponse(t *testing.T, fra, syd int) {
 }
 
 func pahoAnswersMosquitto(t *testing.T, fra, syd int) {
-	if !hasMosquitto(t) {
-		return
-	}
+	testprogram.Path(t, "mosquitto_pub")
 	responder := connectPaho(t, syd, "clock").subscribe("clock/requests", 1)
 	requester := startCommand(t, mosquittoCommand(t.Context(), fra, "mosquitto_rr", "-h", "127.0.0.1", "-q", "1", "-t", "clock/requests", "-e", "clock/replies",
 		"-m", "time?", "-D", "publish", "correlation-data", "first", "-F", "%D %p"))

@@ -8,11 +8,13 @@ import (
 	"github.com/mochi-mqtt/server/v2/packets"
 
 	"github.com/selvedge-db/selvedge/client"
+	"github.com/selvedge-db/selvedge/internal/testsize"
 )
 
 // TestMQTTMovesBetweenLocations checks that once a device has connected to another location, the will of its old connection is
 // not published, and that its messages reach the first location with their properties.
 func TestMQTTMovesBetweenLocations(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	m := newMesh(t, nil)
 	m.files, m.names, m.processes = m.files[:2], m.names[:2], m.processes[:2]

@@ -7,6 +7,7 @@ import (
 	"github.com/mochi-mqtt/server/v2/packets"
 
 	"github.com/selvedge-db/selvedge/client"
+	"github.com/selvedge-db/selvedge/internal/testsize"
 )
 
 // retain publishes a retained message, and returns the reason code of the acknowledgement.
@@ -21,6 +22,7 @@ func (d *device) retain(topic, payload string, id uint16) byte {
 // TestMQTTRetained checks that retained messages can be queried, and that they are never written to a user's collection that
 // happens to be named STREAM-retained.
 func TestMQTTRetained(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	m := startOneLocation(t)
 	c := at(t, m.port)

@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/mochi-mqtt/server/v2/packets"
+
+	"github.com/selvedge-db/selvedge/internal/testsize"
 )
 
 // startOneLocation starts a cluster of one location, with extra environment variables.
@@ -79,6 +81,7 @@ func (d *device) expect(kind byte, id uint16) {
 // TestMQTTSessionFilters: a session keeps all of its filters, and changing them sends nothing again. A device may acknowledge after it has
 // unsubscribed.
 func TestMQTTSessionFilters(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	m := startOneLocation(t)
 	writer := newDevice(t, m.port, "writer")
@@ -124,6 +127,7 @@ func TestMQTTSessionFilters(t *testing.T) {
 
 // TestMQTTMaximumPacketSize checks that a message above a client's maximum packet size is skipped and counts as delivered.
 func TestMQTTMaximumPacketSize(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	m := startOneLocation(t)
 	small := func(p *packets.Packet) { p.Properties.MaximumPacketSize = 100 }

@@ -8,11 +8,13 @@ import (
 	"github.com/selvedge-db/selvedge/client"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/multiplex"
+	"github.com/selvedge-db/selvedge/internal/testsize"
 )
 
 // TestMultiplexingAtEveryMachine sends multiplexed requests (parts) to the three machines of a location: its leader, the
 // machine that runs the fabric, and a follower. It revokes their API key while the connections are open.
 func TestMultiplexingAtEveryMachine(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	p := newMachinePlanet(t, nil, "fra")
 	admin := p.client(0)

@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/client"
+	"github.com/selvedge-db/selvedge/internal/testsize"
 )
 
 // imageConfig is the part of an image's configuration that says what to run.
@@ -27,6 +28,7 @@ type imageConfig struct {
 // TestPackageImage unpacks the image and runs its command as a container engine does: with the image as its root folder,
 // as the image's user and with its environment.
 func TestPackageImage(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	s := newInstallStory(t, "new")
 	image, root := filepath.Join(s.folder, "image"), filepath.Join(s.folder, "root")

@@ -22,6 +22,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/internal/testport"
+	"github.com/selvedge-db/selvedge/internal/testsize"
 )
 
 // packageFolder returns the folder in which check.sh has put the packages of a version, "old" or "new".
@@ -118,6 +119,7 @@ func (s *story) runReadme(program string) {
 
 // TestPackageArchive installs the archive for one user and runs the README's story with it.
 func TestPackageArchive(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	s := newInstallStory(t, "new")
 	s.runInstallBlocks("archive")
@@ -126,6 +128,7 @@ func TestPackageArchive(t *testing.T) {
 
 // TestPackageSource installs what make has built, from the folder of the repository.
 func TestPackageSource(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	s := newInstallStory(t, "new")
 	home := s.folder
@@ -221,6 +224,7 @@ func purge(t *testing.T) {
 // TestPackageDebian installs the package of the previous release and works with its service, upgrades it with the data in
 // place, runs the README's story, and removes it.
 func TestPackageDebian(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	if text, err := os.ReadFile(secretsFile); err == nil && strings.HasPrefix(string(text), testMarker) {
 		purge(t) // an earlier run of this test was killed

@@ -10,11 +10,13 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/client"
+	"github.com/selvedge-db/selvedge/internal/testsize"
 )
 
 // TestPipelinesAndWhatTheyReach deploys four pipelines at one of two locations: one joins streams, one runs at every location,
 // one updates documents on a timer, and one writes to HTTP, MQTT and log sinks.
 func TestPipelinesAndWhatTheyReach(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	got, tried := make(chan string, 100), make(chan string, 100)
 	var accepting atomic.Bool

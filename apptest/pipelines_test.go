@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/client"
+	"github.com/selvedge-db/selvedge/internal/testsize"
 )
 
 // TestPipelinesCountOnceThroughKills publishes sales at three locations and kills the locations in turn, on a disk that loses
@@ -22,6 +23,7 @@ import (
 // its subscription. Just before each kill, the pipelines are moved away from the victim. SELVEDGE_PIPELINE_KILLS sets the
 // number of kills.
 func TestPipelinesCountOnceThroughKills(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	rounds := 3
 	if text := os.Getenv("SELVEDGE_PIPELINE_KILLS"); text != "" {
@@ -137,6 +139,7 @@ func (m *planetOfProcesses) sellAndKill(round int) {
 // TestPipelinesAndTheirCollection checks that rows which the output collection rejects become faults (dead letters), and that a
 // pipeline waits without losing rows while its collection is missing.
 func TestPipelinesAndTheirCollection(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	m := newMesh(t, nil)
 	m.files, m.names, m.processes = m.files[:1], m.names[:1], m.processes[:1]

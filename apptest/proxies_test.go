@@ -24,6 +24,8 @@ import (
 	"github.com/coder/websocket"
 
 	"github.com/selvedge-db/selvedge/internal/testport"
+	"github.com/selvedge-db/selvedge/internal/testprogram"
+	"github.com/selvedge-db/selvedge/internal/testsize"
 )
 
 const (
@@ -45,6 +47,7 @@ http {
 
 // TestProxies runs the files of the page about proxies, on ports of this test.
 func TestProxies(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	files := map[string]string{}
 	for _, b := range blocks(t, proxiesPage, "") {
@@ -59,10 +62,7 @@ func TestProxies(t *testing.T) {
 		"nginx": {"nginx", files["nginx"]}, "haproxy": {"haproxy", files["haproxy"]}, "defaults": {"nginx", plainNginx},
 	} {
 		t.Run(name, func(t *testing.T) {
-			program, ok := debianProgram(t, c.program)
-			if !ok {
-				return
-			}
+			program := testprogram.Path(t, c.program)
 			p := startReverseProxy(t, program, c.config, port)
 			p.post("/_api/collection", `{"name":"`+name+`"}`)
 			p.checkEvents(name)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/gateway/openapi/conform"
 	"github.com/selvedge-db/selvedge/internal/testport"
+	"github.com/selvedge-db/selvedge/internal/testsize"
 )
 
 // pyCall is a request as pyC8 1.1.2 makes it and what its method wants of the reply. Paths are below pyC8's prefix, unless
@@ -156,6 +157,7 @@ const pyPrefix = "/_fabric/_system/_api"
 
 // TestPyC8 makes the requests of pyC8, taken down from its release 1.1.2.
 func TestPyC8(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	port := testport.Take(t, 1)
 	dev(t, t.TempDir(), port, "--locations", "1", "--api-key", apiKey, "--root-password", "known to the test", "--wan", "none")

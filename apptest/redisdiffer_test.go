@@ -16,6 +16,8 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/internal/testport"
+	"github.com/selvedge-db/selvedge/internal/testprogram"
+	"github.com/selvedge-db/selvedge/internal/testsize"
 	"github.com/selvedge-db/selvedge/redis"
 )
 
@@ -27,11 +29,9 @@ var (
 // TestRedisMatchesRedisServer sends the same random commands to a location and to redis-server, and compares replies and data.
 // Each connection has its own seed and database; half of them speak RESP3.
 func TestRedisMatchesRedisServer(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
-	program, ok := debianProgram(t, "redis-server")
-	if !ok {
-		return
-	}
+	program := testprogram.Path(t, "redis-server")
 	const connections = 8
 	port := testport.Take(t, 3)
 	server := exec.CommandContext(t.Context(), program, "--bind", "127.0.0.1", "--port", strconv.Itoa(port+2), "--save", "", "--hz", "500", "--dir", t.TempDir())

@@ -13,27 +13,16 @@ import (
 
 	"github.com/selvedge-db/selvedge/internal/redistest"
 	"github.com/selvedge-db/selvedge/internal/testport"
+	"github.com/selvedge-db/selvedge/internal/testprogram"
+	"github.com/selvedge-db/selvedge/internal/testsize"
 	"github.com/selvedge-db/selvedge/redis/resp"
 )
 
-// hasRedisProgram reports whether a program of Redis is installed. In CI, where .ci/run installs them, its absence fails the test.
-func hasRedisProgram(t *testing.T, name string) bool {
-	t.Helper()
-	_, err := exec.LookPath(name)
-	if err != nil && os.Getenv("CI") != "" {
-		t.Fatal(err)
-	}
-	if err != nil {
-		t.Logf("nothing is tested: install the package redis-server (%v)", err)
-	}
-	return err == nil
-}
-
 func TestRedisScriptsGuide(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
-	if hasRedisProgram(t, "redis-cli") {
-		runGuide(t, "redis-scripts", 8, 5)
-	}
+	testprogram.Path(t, "redis-cli")
+	runGuide(t, "redis-scripts", 8, 5)
 }
 
 // channelPlanet has two locations with two machines each.
@@ -55,6 +44,7 @@ func (p channelPlanet) cli(t *testing.T, line string) {
 }
 
 func TestRedisScriptsAndChannels(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	p := channelPlanet{&story{t: t, folder: t.TempDir(), port: testport.Take(t, 10)}}
 	p.env = []string{"SELVEDGE_URL=" + url(p.port), "SELVEDGE_API_KEY=" + apiKey}
@@ -89,9 +79,7 @@ func expectReplies(t *testing.T, c *redistest.Client, wanted ...string) {
 
 // checkRepliesOfRedis compares the bytes of replies with those of redis-server, in both protocols.
 func checkRepliesOfRedis(t *testing.T, p channelPlanet) {
-	if !hasRedisProgram(t, "redis-server") {
-		return
-	}
+	testprogram.Path(t, "redis-server")
 	port := strconv.Itoa(testport.Take(t, 1))
 	server := startCommand(t, exec.CommandContext(t.Context(), "redis-server", "--bind", "127.0.0.1", "--port", port, "--save", "", "--dir", t.TempDir()))
 	until(t, "redis-server is ready", func() string {

@@ -9,12 +9,14 @@ import (
 
 	"github.com/selvedge-db/selvedge/client"
 	"github.com/selvedge-db/selvedge/internal/testport"
+	"github.com/selvedge-db/selvedge/internal/testsize"
 )
 
 // TestACustomerIsRemovedWhileAnotherLocationTakesAnOrder tests foreign keys across a network partition: one location removes a
 // document while the other inserts a reference to it. By default the removed customer comes back until its last order is
 // removed. With OnConflict "child" the removal wins, and the visit disappears with its guest.
 func TestACustomerIsRemovedWhileAnotherLocationTakesAnOrder(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	port, ctx := testport.Take(t, 2), t.Context()
 	dev(t, t.TempDir(), port, "--locations", "fra,syd", "--api-key", apiKey, "--wan", "none")

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/client"
+	"github.com/selvedge-db/selvedge/internal/testsize"
 	"github.com/selvedge-db/selvedge/region"
 )
 
@@ -21,6 +22,7 @@ import (
 // store them and that members no longer do after an erasure. SELVEDGE_REGION_FAULTS sets a number of further moves and erasures
 // under random kills and network partitions.
 func TestRegionalShop(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	rounds, err := strconv.Atoi(cmp.Or(os.Getenv("SELVEDGE_REGION_FAULTS"), "0"))
 	must(t, err)

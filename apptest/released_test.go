@@ -13,6 +13,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/apptest/released"
 	"github.com/selvedge-db/selvedge/internal/testport"
+	"github.com/selvedge-db/selvedge/internal/testsize"
 )
 
 // CONTRIBUTING.md says how a release is recorded.
@@ -75,6 +76,7 @@ func sendAsRoot(t *testing.T, port int, r released.Request) released.Reply {
 }
 
 func TestReleasedReplies(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	checkReleases(t, "replies.txt", func(release string) (released.Facts, error) {
 		script, err := os.ReadFile(filepath.Join(recordings, release, "requests.txt"))
@@ -84,6 +86,7 @@ func TestReleasedReplies(t *testing.T) {
 }
 
 func TestReleasedOpenAPI(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	document := releasedLocation(t)(released.Request{Method: http.MethodGet, Path: "/openapi.json"}).Body
 	checkReleases(t, "openapi.txt", func(string) (released.Facts, error) { return released.OpenAPI(document) })

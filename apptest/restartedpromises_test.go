@@ -5,10 +5,13 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/selvedge-db/selvedge/internal/testsize"
 )
 
 // Two locations declare promises while each runs alone after a restart, and so has heard no other location's version.
 func TestPromisesMergeAfterRestartsInAPartition(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	m := newMesh(t, nil)
 	const path = "/collection/users/properties"

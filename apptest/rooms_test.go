@@ -10,11 +10,13 @@ import (
 
 	"github.com/selvedge-db/selvedge/client"
 	"github.com/selvedge-db/selvedge/internal/testport"
+	"github.com/selvedge-db/selvedge/internal/testsize"
 )
 
 // TestRoomOfTwoLocations checks that the guests of a room (a presence channel) at two locations see each other's presence and
 // messages. Each sees the other leave when the link is cut, and join again when it heals.
 func TestRoomOfTwoLocations(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	port := testport.Take(t, 2)
 	dev(t, t.TempDir(), port, "--locations", "fra,syd", "--api-key", apiKey)

@@ -26,6 +26,7 @@ type searchedPlanet struct {
 }
 
 func TestSearchesEqualNaiveThroughFaults(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	m, wan := newDistantMesh(t, []string{"SELVEDGE_TEST_DISK=strict"})
 	p := &searchedPlanet{planetOfProcesses: m, generator: querytest.NewSearches(1)}

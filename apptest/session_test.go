@@ -9,6 +9,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/client"
 	"github.com/selvedge-db/selvedge/internal/testport"
+	"github.com/selvedge-db/selvedge/internal/testsize"
 )
 
 // roamingClient is a client with a session token. It records its SessionLost callbacks, which name the locations whose writes were lost.
@@ -50,6 +51,7 @@ func awaitCollection(t *testing.T, port int, fabric, collection string) {
 // TestSessionOutlivesItsLocation checks that a session keeps working after a write that it has seen is lost in an eviction, and
 // after its fabric is dropped and created again.
 func TestSessionOutlivesItsLocation(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	port, ctx := testport.Take(t, 3), t.Context()
 	dev(t, t.TempDir(), port, "--locations", "fra,syd,tok", "--api-key", apiKey, "--wan", "none")
@@ -102,6 +104,7 @@ func TestSessionOutlivesItsLocation(t *testing.T) {
 // TestRepeatAtBothSidesOfACut sends a request with one idempotency key to both sides of a network partition. After it heals,
 // all locations have both writes, and answer a further retry with the result of the later one.
 func TestRepeatAtBothSidesOfACut(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	port, ctx := testport.Take(t, 3), t.Context()
 	dev(t, t.TempDir(), port, "--locations", "fra,syd,tok", "--api-key", apiKey, "--wan", "none")

@@ -15,6 +15,7 @@ import (
 	"github.com/knadh/koanf/parsers/yaml"
 
 	"github.com/selvedge-db/selvedge/internal/testport"
+	"github.com/selvedge-db/selvedge/internal/testsize"
 )
 
 // podSettings is what Kubernetes gives to the process of a pod.
@@ -126,6 +127,7 @@ func (l *setLocation) awaitAtHost(i int, host, path, text string) {
 }
 
 func TestManifestOfAFurtherSet(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	configMaps := map[string]map[string]string{}
 	pods := readPods(t, "kubernetes-machines.yaml", configMaps)

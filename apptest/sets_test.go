@@ -39,6 +39,7 @@ func keepDoing(t testing.TB, machines []int, work func(machine int) error) (stop
 }
 
 func TestIncrementsSurviveAKillAtEachStepOfAMove(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	steps := t.TempDir()
 	l := newSetLocation(t, built, 1, "SELVEDGE_TEST_DISK=strict", "SELVEDGE_TEST_MOVE="+steps)
@@ -116,6 +117,7 @@ func insertLargeRows(t testing.TB, c *client.Client, last *atomic.Int64, count i
 
 // The full size stores 2 GiB on disks of 1 GiB. The short one takes the same steps with a sixteenth of the rows.
 func TestLocationOutgrowsItsDisks(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	total := testsize.Of[int64](128<<20, 2<<30)
 	l := newSetLocation(t, built, 1, fmt.Sprintf("SELVEDGE_TEST_DISK=limited=%d:DATA", 1<<30), "SELVEDGE_MACHINE_TIMEOUT=2s",

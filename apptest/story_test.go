@@ -14,6 +14,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/internal/doctest"
 	"github.com/selvedge-db/selvedge/internal/testport"
+	"github.com/selvedge-db/selvedge/internal/testsize"
 )
 
 // block is a fenced block of a document.
@@ -56,18 +57,21 @@ type story struct {
 
 // TestTenLocations runs that guide.
 func TestTenLocations(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	runGuide(t, "ten-locations", 15, 10)
 }
 
 // TestPromises runs that guide: ten locations with realistic delays keep promises, also through a cut link.
 func TestPromises(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	runGuide(t, "promises", 20, 8)
 }
 
 // The shop of the guide about permissions: each of its callers sees and changes what its role says, and nothing else.
 func TestPermissions(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	runGuide(t, "permissions", 20, 8)
 }
@@ -178,6 +182,7 @@ func (s *story) shell(line string) string {
 // TestThreeFiles starts the three locations of docs/operate/mesh.md, the
 // joining ones first.
 func TestThreeFiles(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	m := newMesh(t, nil)
 	for i := len(m.files) - 1; i >= 0; i-- {

@@ -8,11 +8,13 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/client"
+	"github.com/selvedge-db/selvedge/internal/testsize"
 )
 
 // TestKillKeepsMessages kills a location while clients publish, on a disk that loses unsynced writes. After the restart, the
 // subscription delivers every message whose publish succeeded, and none that a consumer had acknowledged.
 func TestKillKeepsMessages(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	m := newMesh(t, []string{"SELVEDGE_TEST_DISK=strict"})
 	m.files, m.names, m.processes = m.files[:1], m.names[:1], m.processes[:1]
@@ -65,6 +67,7 @@ func TestKillKeepsMessages(t *testing.T) {
 // replication backlog. After the restart it still gets the documents, and its subscription reports how many messages it
 // skipped.
 func TestExpiredMessagesLeaveTheLog(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	m := newMesh(t, nil)
 	m.files, m.names, m.processes = m.files[:2], m.names[:2], m.processes[:2]

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/selvedge-db/selvedge/internal/testsize"
 )
 
 const (
@@ -38,6 +40,7 @@ INSERT INTO totals SELECT flight AS _key, count() AS booked FROM bookings GROUP 
 // pipeline totals the bookings. Every count must be exact after a network partition, a kill, and a restore of the whole cluster
 // from one backup.
 func TestTicketShop(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	s := openTicketShop(t, built)
 	s.sell(5, false)

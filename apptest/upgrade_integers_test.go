@@ -7,10 +7,12 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/client"
+	"github.com/selvedge-db/selvedge/internal/testsize"
 )
 
 // Adjacent integers above 2^53 compare as different, also in indexes that a released version wrote.
 func TestUpgradeTellsIntegersApart(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	large := []string{"-9223372036854775808", "-9007199254740993", "-9007199254740992", "9007199254740991", "9007199254740992", "9007199254740993",
 		"369553424691494911", "369553424691494912", "369553424691494913", "369553424691494914", "369553424691494915",

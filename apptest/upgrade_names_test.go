@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/apptest/released"
+	"github.com/selvedge-db/selvedge/internal/testsize"
 	"github.com/selvedge-db/selvedge/store/kv/pebble"
 )
 
@@ -51,6 +52,7 @@ func (m *planetOfProcesses) upgradeAll() {
 
 // An upgrade renames a user's collection whose name the system now reserves, by adding the prefix "_moved". All locations do that at once.
 func TestUpgradeMovesCollectionsWithTakenNames(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	m, _ := startWriters(t, firstRelease)
 	fra, syd, tok := m.port, m.port+1, m.port+2
@@ -114,6 +116,7 @@ func TestUpgradeMovesCollectionsWithTakenNames(t *testing.T) {
 
 // No route lets a user create a collection with a dot in its name. The naming rule for system collections relies on this.
 func TestUsersCannotCreateNamesWithADot(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	send := releasedLocation(t)
 	for _, r := range []released.Request{

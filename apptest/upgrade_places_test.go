@@ -5,11 +5,13 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/client"
+	"github.com/selvedge-db/selvedge/internal/testsize"
 )
 
 // Full-text search handles punctuation, case and non-Latin scripts in the store of a released version, both during and after
 // the rebuild of its indexes.
 func TestUpgradeFindsWords(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	eachSample(t, func(t *testing.T, fra *client.Client) {
 		for _, ready := range []bool{false, true} {
@@ -41,6 +43,7 @@ func TestUpgradeFindsWords(t *testing.T) {
 
 // Polygons contain their corners and may span the globe, both before and after the geo indexes of a released version are rebuilt.
 func TestUpgradeFindsPlaces(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	eachSample(t, func(t *testing.T, fra *client.Client) {
 		for _, ready := range []bool{false, true} {

@@ -5,11 +5,14 @@ import (
 	"slices"
 	"sync"
 	"testing"
+
+	"github.com/selvedge-db/selvedge/internal/testsize"
 )
 
 // TestPromisesConvergeDuringAnUpgrade declares a check at all locations at once, after each step of a rolling upgrade. All locations
 // must agree on the outcome, whatever their versions.
 func TestPromisesConvergeDuringAnUpgrade(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	m := startRelease(t, previousRelease)
 	send := func(location int, method, path string, body any) (r restReply) {

@@ -9,6 +9,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/selvedge-db/selvedge/internal/testsize"
 )
 
 // regionsRelease is the first release with regions, machines and applications.
@@ -38,6 +40,7 @@ type regionalUpgrade struct {
 // from the last release, and all at once from an earlier one. The server generates the keys, so only the idempotency keys keep a
 // repeat from writing twice.
 func TestUpgradeOfRegionsAndMachines(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	for _, release := range []string{regionsRelease, previousRelease} {
 		t.Run(release, func(t *testing.T) {

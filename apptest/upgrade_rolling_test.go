@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/client"
+	"github.com/selvedge-db/selvedge/internal/testsize"
 )
 
 const (
@@ -271,6 +272,7 @@ func upgradeAtOnce(t *testing.T, m *planetOfProcesses, writers []*rollingWriter)
 
 // TestUpgradeWhileWriting follows docs/operate/upgrade.md on clusters of the first and the last release.
 func TestUpgradeWhileWriting(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	for _, release := range []string{firstRelease, previousRelease} {
 		t.Run(release, func(t *testing.T) {

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/client"
+	"github.com/selvedge-db/selvedge/internal/testsize"
 )
 
 // errorNumOf returns the number of a server error, or 0 for nil.
@@ -24,6 +25,7 @@ func errorNumOf(t *testing.T, err error) int {
 // Collections created by a version without schema validation have no schema after the upgrade: they keep their documents and
 // accept any new ones. A schema that is set afterwards is enforced.
 func TestUpgradeOfSchemas(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	eachSample(t, func(t *testing.T, fra *client.Client) {
 		hasSchema := rowsOf(t, fra, `RETURN SCHEMA_GET(orders) != null`) == `[true]`
@@ -55,6 +57,7 @@ func TestUpgradeOfSchemas(t *testing.T) {
 
 // CRDT declarations with wildcards, which an earlier version accepted, are kept but match no field. The other declarations still apply.
 func TestUpgradeOfWildcards(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	eachSample(t, func(t *testing.T, fra *client.Client) {
 		if rowsOf(t, fra, `FOR c IN COLLECTIONS() FILTER c.name == "baskets" RETURN 1`) == `[]` {

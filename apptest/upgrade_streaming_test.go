@@ -197,6 +197,7 @@ func (u streamingUpgrade) checkSubscriptions() {
 // recordsRelease wrote. At the full test size it also builds the last release for a rolling upgrade. The sample is written as
 // sampleFolder describes, with the name of this test.
 func TestStreamingGoesOnAfterAnUpgrade(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	if *sampleFolder != "" {
 		writeStreamingSample(t)

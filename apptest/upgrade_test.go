@@ -18,6 +18,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/client"
 	"github.com/selvedge-db/selvedge/internal/testport"
+	"github.com/selvedge-db/selvedge/internal/testsize"
 )
 
 // sampleFolder is used to record a sample store when a version with a new format is released:
@@ -132,6 +133,7 @@ func checkCounts(t *testing.T, c *client.Client) {
 
 // All data that a released version stored is present after the upgrade, and can be written to.
 func TestUpgradeKeepsAll(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	eachSample(t, func(t *testing.T, fra *client.Client) {
 		checkCounts(t, fra)
@@ -158,6 +160,7 @@ func TestUpgradeKeepsAll(t *testing.T) {
 
 // A digest of what a released version stored is the same at all locations, also while indexes are rebuilt.
 func TestUpgradeKeepsDigests(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	eachSample(t, func(t *testing.T, fra *client.Client) {
 		until(t, "equal digests", func() string {
@@ -189,6 +192,7 @@ func rowsOf(t *testing.T, c *client.Client, text string) string {
 
 // A store keeps the sample data across a clean stop. With -sample, the test leaves the store behind as a new sample.
 func TestSampleStops(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	folder, port := t.TempDir(), testport.Take(t, 2)
 	if *sampleFolder != "" {

@@ -6,6 +6,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+
+	"github.com/selvedge-db/selvedge/internal/testsize"
 )
 
 const (
@@ -24,6 +26,7 @@ type upgradingShop struct {
 // TestTicketShopThroughAnUpgrade upgrades each location of a shop while it sells, with network partitions and kills in between. The
 // client never looks whether a write has happened: it repeats it as the error advises.
 func TestTicketShopThroughAnUpgrade(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	const fra, syd, tok = 0, 1, 2
 	s := &upgradingShop{ticketShop: openTicketShop(t, releaseBinary(t, previousRelease))}

@@ -4,7 +4,6 @@ import (
 	"flag"
 	"fmt"
 	"maps"
-	"os"
 	"reflect"
 	"slices"
 	"strings"
@@ -53,6 +52,7 @@ func TestWriteMatrixIsComplete(t *testing.T) {
 // compares the replies and the converged documents with the scenario. With TEST_SIZE=short, except in CI, each cell of the
 // matrix runs in only two of the eight rounds.
 func TestWriteMatrix(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	m := newWriteMatrix(t, matrixCells(t), "")
 	for _, durability := range []string{"local", "2"} {
@@ -74,8 +74,7 @@ type situation struct {
 
 type writeMatrix struct {
 	fra, syd restClient
-	all      []*matrixCell
-	cells    []*matrixCell // the cells of the current round
+	cells    []*matrixCell
 	round    int
 	region   string // the region that stores all collections and streams, or ""
 }
@@ -168,11 +167,11 @@ func newWriteMatrix(t *testing.T, cells []*matrixCell, region string) *writeMatr
 	port := testport.Take(t, 2**matrixMachines)
 	dev(t, t.TempDir(), port, "--locations", "fra,syd", "--api-key", apiKey, "--wan", "none", "--machines", fmt.Sprint(*matrixMachines))
 	port += 2 * (*matrixMachines - 1)
-	m := &writeMatrix{fra: restClient{port: port}, syd: restClient{port: port + 1}, all: cells, region: region}
+	m := &writeMatrix{fra: restClient{port: port}, syd: restClient{port: port + 1}, cells: cells, region: region}
 	if *matrixDelegated {
 		m.delegate(t)
 	}
-	if m.cells = m.all; region != "" {
+	if region != "" {
 		m.createRegion(t)
 	}
 	m.admin(t, "POST", "/collection", m.withPlacement(object{"name": "results"}))
@@ -300,17 +299,8 @@ func (m *writeMatrix) setLinks(t *testing.T, settings object) {
 	m.admin(t, "PUT", "/mesh/links/syd/fra", settings)
 }
 
-// nextRound chooses the cells of the next round. A short run takes a quarter of them, such that each cell gets both durability
-// levels, in different situations.
-func (m *writeMatrix) nextRound() {
-	if m.region == "" && testsize.Short() && os.Getenv("CI") != "true" {
-		m.cells = slices.DeleteFunc(slices.Clone(m.all), func(c *matrixCell) bool { return (c.number+m.round+m.round/4)%4 != 0 })
-	}
-	m.round++
-}
-
 func (m *writeMatrix) run(t *testing.T, s situation) {
-	m.nextRound()
+	m.round++
 	m.forEachCell(func(c *matrixCell) {
 		c.round = m.round
 		c.write = matrixWrite{verb: c.verb, collection: c.collection, key: fmt.Sprint(c.keyPrefix, "r", m.round, "c", c.number), stream: c.stream(), cut: s.cut, region: m.region}

@@ -7,12 +7,14 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/client"
+	"github.com/selvedge-db/selvedge/internal/testsize"
 )
 
 // TestWriteMatrixInARegion runs a sample of the cases of TestWriteMatrix on collections in a region: a geo-partition that only
 // some locations store. The other locations are called outsiders. Each case, or cell, tests one scenario of a constraint
 // (promise) through one API (path) with one kind of write (verb).
 func TestWriteMatrixInARegion(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	m := newWriteMatrix(t, sampleCells(t), "eu")
 	for _, s := range []situation{{name: "at a stale location", remote: true, durability: "2"}, {name: "cut off", remote: true, cut: true, durability: "local"}} {
@@ -47,7 +49,7 @@ func sampleCells(t *testing.T) (sample []*matrixCell) {
 
 // createRegion creates the region at fra and then adds syd, so that fra is its anchor (membership coordinator).
 func (m *writeMatrix) createRegion(t *testing.T) {
-	for _, c := range m.all {
+	for _, c := range m.cells {
 		c.keyPrefix = m.region + ":"
 	}
 	m.admin(t, "POST", "/regions", object{"name": m.region, "locations": []string{"fra"}})

@@ -8,6 +8,9 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/selvedge-db/selvedge/internal/testprogram"
+	"github.com/selvedge-db/selvedge/internal/testsize"
 )
 
 // programs are the languages of the page about clients: what runs a file, and how the file is called.
@@ -16,6 +19,7 @@ var programs = map[string][2]string{"js": {"node", "main.mjs"}, "python": {"pyth
 // TestClients runs the commands and the programs of the page about clients, on other ports. A program prints what the block of
 // text behind it shows.
 func TestClients(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	s := newStory(t, 2)
 	printed, shown := "", 0
@@ -43,18 +47,11 @@ func TestClients(t *testing.T) {
 	}
 }
 
-// program runs one; where its language is not installed that is passed over, save in CI.
+// program runs one.
 func (s *story) program(t *testing.T, b block) string {
 	t.Helper()
 	how := programs[b.kind]
-	interpreter, err := exec.LookPath(how[0])
-	if err != nil {
-		if os.Getenv("CI") == "true" {
-			t.Fatalf("line %d: %v", b.line, err)
-		}
-		t.Logf("line %d is passed over: %v", b.line, err)
-		return ""
-	}
+	interpreter := testprogram.Path(t, how[0])
 	file := filepath.Join(s.folder, how[1])
 	text := firstURL.ReplaceAllStringFunc(b.text, func(port string) string {
 		return fmt.Sprintf(":%d", s.port+int(port[len(port)-1]-'0'))

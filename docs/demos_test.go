@@ -9,10 +9,12 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/client"
+	"github.com/selvedge-db/selvedge/internal/testsize"
 )
 
 // TestDemos starts each demo of that page as the page says, on three locations, and asks its queries until they give rows.
 func TestDemos(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	list := blocks(t, "guides/demos.md")
 	demos, queries := 0, 0

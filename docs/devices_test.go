@@ -1,22 +1,19 @@
 package docs_test
 
 import (
-	"os"
-	"os/exec"
 	"strings"
 	"testing"
+
+	"github.com/selvedge-db/selvedge/internal/testprogram"
+	"github.com/selvedge-db/selvedge/internal/testsize"
 )
 
 // TestDevicesGuide runs the commands of guides/devices.md, with the Mosquitto clients and OpenSSL.
 func TestDevicesGuide(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	for _, program := range []string{"mosquitto_pub", "mosquitto_sub", "openssl"} {
-		if _, err := exec.LookPath(program); err != nil && os.Getenv("CI") != "" {
-			t.Fatal(err)
-		} else if err != nil {
-			t.Logf("nothing is tested: %v", err)
-			return
-		}
+		testprogram.Path(t, program)
 	}
 	s := newStory(t, 4)
 	for _, b := range blocks(t, "guides/devices.md") {

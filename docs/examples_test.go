@@ -17,6 +17,7 @@ import (
 	"github.com/selvedge-db/selvedge/gateway/openapi/conform"
 	"github.com/selvedge-db/selvedge/internal/doctest"
 	"github.com/selvedge-db/selvedge/internal/testport"
+	"github.com/selvedge-db/selvedge/internal/testsize"
 	"github.com/selvedge-db/selvedge/node"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -58,6 +59,7 @@ func blocks(t *testing.T, file string) []block {
 
 // TestConcepts runs the examples of the pages about concepts.
 func TestConcepts(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	for page, least := range map[string]int{"data-model": 25, "merging": 45, "consistency": 12, "promises": 25, "roles": 5} {
 		t.Run(page, func(t *testing.T) {

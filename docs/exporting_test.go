@@ -3,10 +3,13 @@ package docs_test
 import (
 	"strings"
 	"testing"
+
+	"github.com/selvedge-db/selvedge/internal/testsize"
 )
 
 // TestExportingPage runs the commands of guides/exporting.md.
 func TestExportingPage(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	s := newStory(t, 1)
 	s.env = append(s.env, "SELVEDGE_API_KEY="+apiKey)

@@ -5,10 +5,13 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/selvedge-db/selvedge/internal/testsize"
 )
 
 // TestFilesPage runs the commands of guides/files.md, with the files that it shows.
 func TestFilesPage(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	s := newStory(t, 1)
 	s.env = append(s.env, "SELVEDGE_API_KEY="+apiKey)

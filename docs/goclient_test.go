@@ -8,11 +8,14 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/selvedge-db/selvedge/internal/testsize"
 )
 
 // TestGoClient runs the program of the page about the Go client against the planet that the page starts, on other ports. It
 // prints what the page shows.
 func TestGoClient(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	s := newStory(t, 2)
 	s.env = append(s.env, "SELVEDGE_API_KEY="+apiKey)

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/client"
+	"github.com/selvedge-db/selvedge/internal/testsize"
 )
 
 // storied guides have tests of their own: those of commands and programs here, ten-locations.md, promises.md, permissions.md, mqtt.md, events.md, fleet.md and regional-shop.md in apptest,
@@ -27,6 +28,7 @@ var storied = map[string]bool{"quickstart.md": true, "redis.md": true, "go-clien
 
 // TestGuides runs every request and every query of the guides, each page on a planet of its own.
 func TestGuides(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	files, err := filepath.Glob("guides/*.md")
 	if err != nil || len(files) < 2 {
@@ -161,6 +163,7 @@ func (r *reader) explain(t *testing.T, b block) {
 // The functions of the reference are those that are there, with their examples: see query/fn. Here it is only that the
 // page is linked and not empty.
 func TestFunctionsPage(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	text, err := os.ReadFile("reference/functions.md")
 	if err != nil || bytes.Count(text, []byte("\n### ")) < 200 {

@@ -3,10 +3,13 @@ package docs_test
 import (
 	"strings"
 	"testing"
+
+	"github.com/selvedge-db/selvedge/internal/testsize"
 )
 
 // TestImportGuide runs the commands of the guide and looks for the output that it shows.
 func TestImportGuide(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	s := newStory(t, 1)
 	for _, b := range blocks(t, "guides/importing.md") {

@@ -10,10 +10,13 @@ import (
 	"testing"
 
 	"github.com/knadh/koanf/parsers/yaml"
+
+	"github.com/selvedge-db/selvedge/internal/testsize"
 )
 
 // TestBackupPage runs the commands of the page about backups at a location with the first of the files of the page about a mesh.
 func TestBackupPage(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	s := newStory(t, 4)
 	s.env = append(s.env, "SELVEDGE_API_KEY="+apiKey)
@@ -38,6 +41,7 @@ func TestBackupPage(t *testing.T) {
 // TestEncryptionPage runs the commands of that page at a location with the first of the files of the page about a mesh and the setting
 // that the page shows.
 func TestEncryptionPage(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	s := newStory(t, 2)
 	config := blocks(t, "operate/mesh.md")[0]
@@ -60,6 +64,7 @@ func TestEncryptionPage(t *testing.T) {
 
 // TestCommandLine runs the commands of that guide, with a home of its own.
 func TestCommandLine(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	s := newStory(t, 3)
 	s.env = slices.DeleteFunc(s.env, func(setting string) bool { return strings.HasPrefix(setting, "SELVEDGE_") })
@@ -77,6 +82,7 @@ func TestCommandLine(t *testing.T) {
 
 // TestTroubleshooting runs the commands of that page and of the ones about security and limits.
 func TestTroubleshooting(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	s := newStory(t, 3)
 	s.env = append(s.env, "SELVEDGE_API_KEY="+apiKey)
@@ -98,6 +104,7 @@ func TestTroubleshooting(t *testing.T) {
 
 // TestLinksPage runs the commands and requests of that page on a planet with three locations.
 func TestLinksPage(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	s := newStory(t, 3)
 	s.env = append(s.env, "SELVEDGE_API_KEY="+apiKey)
@@ -121,6 +128,7 @@ func TestLinksPage(t *testing.T) {
 
 // TestPlacementPage runs the commands of that page on its files, without any location.
 func TestPlacementPage(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	s := newStory(t, 1)
 	files := 0
@@ -140,6 +148,7 @@ func TestPlacementPage(t *testing.T) {
 
 // TestMonitoringFiles reads the files of that page.
 func TestMonitoringFiles(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	files := blocks(t, "operate/monitoring.md")
 	if len(files) < 2 {
@@ -155,6 +164,7 @@ func TestMonitoringFiles(t *testing.T) {
 // TestDashboard compares the dashboard with the page about metrics: each metric that it asks for is there, with the labels and
 // values that it selects.
 func TestDashboard(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	rows := map[string]string{}
 	for _, m := range regexp.MustCompile("(?m)^\\| `([a-z_]+)` \\|.*$").FindAllStringSubmatch(read(t, metricsPage), -1) {

@@ -4,10 +4,13 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/selvedge-db/selvedge/internal/testsize"
 )
 
 // TestRedisPage runs the commands of guides/redis.md.
 func TestRedisPage(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	s := newStory(t, 4)
 	ports := strings.NewReplacer("6379", strconv.Itoa(s.port+2), "6380", strconv.Itoa(s.port+3))

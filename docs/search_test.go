@@ -9,10 +9,12 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/client"
+	"github.com/selvedge-db/selvedge/internal/testsize"
 )
 
 // TestSearchGuides runs both guides on one planet, each in the fabric that it declares.
 func TestSearchGuides(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	r := startReader(t)
 	r.runProject(t, "guides/search.md", "shop", checkShopSearches)

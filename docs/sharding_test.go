@@ -3,9 +3,12 @@ package docs_test
 import (
 	"strings"
 	"testing"
+
+	"github.com/selvedge-db/selvedge/internal/testsize"
 )
 
 func TestShardingPage(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	s := newStory(t, 1)
 	s.env = append(s.env, "SELVEDGE_API_KEY="+apiKey)

@@ -16,11 +16,13 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/internal/testport"
+	"github.com/selvedge-db/selvedge/internal/testsize"
 )
 
 // TestQuickstart runs the commands of the quickstart line by line, each once, on other ports. What the page shows as
 // output must be in what the command above it prints.
 func TestQuickstart(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	s := newStory(t, 3)
 	for _, b := range blocks(t, "guides/quickstart.md") {

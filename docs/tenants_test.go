@@ -3,10 +3,13 @@ package docs_test
 import (
 	"strings"
 	"testing"
+
+	"github.com/selvedge-db/selvedge/internal/testsize"
 )
 
 // TestTenantsPage runs the requests of the page about tenants.
 func TestTenantsPage(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	r := startReader(t)
 	count := 0

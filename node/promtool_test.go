@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/selvedge-db/selvedge/internal/testprogram"
 )
 
 // scrape maps series to their values. The first label of each series is instance.
@@ -100,10 +102,7 @@ func (r *ruleTest) add(name string, before, after scrape, alerts ...string) {
 
 func (r *ruleTest) run(t *testing.T) {
 	t.Helper()
-	if _, err := exec.LookPath("promtool"); err != nil && os.Getenv("CI") == "" {
-		t.Logf("the rules are not tested: install the package prometheus (%v)", err)
-		return
-	}
+	testprogram.Path(t, "promtool")
 	cases, err := json.Marshal(map[string]any{"rule_files": []string{"alerts.yml"}, "evaluation_interval": "1m", "tests": r.cases})
 	if err != nil {
 		t.Fatal(err)

@@ -10,6 +10,7 @@ import (
 // TestCellsConverge checks that the cells (key-value pairs) of stream-processing state tables converge while their ownership
 // moves between locations. It injects crashes, network partitions and evictions, in a full mesh and over planned links.
 func TestCellsConverge(t *testing.T) {
+	long(t)
 	t.Parallel()
 	for seed := range uint64(testsize.Of(2, 12)) {
 		r, err := Run(Config{Seed: seed, Locations: 6, Duration: 30 * time.Second, CommitsPerSecond: 0.2, Merging: true, Global: true, Cells: true, Sparse: seed%2 == 1})

@@ -38,6 +38,7 @@ func (p *place) stableToken(t *testing.T) (rows clock.Vector) {
 // An evicted location must not serve a session that has seen later writes, even though tokens omit stable writes. The test
 // evicts a partitioned location, a connected one, and then the anchor (the membership coordinator) that evicted both.
 func TestEvictedLocationServesNoNewerSession(t *testing.T) {
+	long(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		// A slowDisk would sleep while holding a mutex, which stops synctest's virtual clock.

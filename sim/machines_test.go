@@ -9,6 +9,7 @@ import (
 // machines of a location. One run has no other faults, because a connection reset would hide a replication session that a move
 // has stalled.
 func TestTakeoversAndMoves(t *testing.T) {
+	long(t)
 	t.Parallel()
 	for name, cfg := range map[string]Config{
 		"full mesh":   {Seed: 1, Locations: 3, Takeovers: true, Faults: "loss,repeat,reorder,cut", Checks: true},

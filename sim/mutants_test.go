@@ -11,6 +11,7 @@ import (
 // TestMutants makes each mistake and wants it caught, as the property that it breaks, in a run in which nothing is
 // found without the mistake; the log tells by which seed and how.
 func TestMutants(t *testing.T) {
+	long(t)
 	t.Parallel()
 	control := &controls{runs: map[string]func() (Result, error){}}
 	for _, m := range Mutants() {

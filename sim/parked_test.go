@@ -11,6 +11,7 @@ import (
 // TestParkedMessages checks that parked (delayed or retried) messages are handled once and in order, despite crashes, network
 // partitions, ownership changes and evictions.
 func TestParkedMessages(t *testing.T) {
+	long(t)
 	t.Parallel()
 	for seed := range uint64(testsize.Of(1, 6)) {
 		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {

@@ -8,6 +8,7 @@ import (
 )
 
 func TestRedisKeysMerge(t *testing.T) {
+	long(t)
 	t.Parallel()
 	var expired, closed, snapshots uint64
 	for seed := range uint64(testsize.Of(3, 60)) {
@@ -24,6 +25,7 @@ func TestRedisKeysMerge(t *testing.T) {
 
 // The faults leave out those that lose acknowledged writes, after which no history is linearizable.
 func TestStrongRedisKeysAreLinearizable(t *testing.T) {
+	long(t)
 	t.Parallel()
 	for seed := range uint64(testsize.Of(2, 30)) {
 		r, err := Run(Config{Seed: seed, Locations: 4, Duration: 30 * time.Second, CommitsPerSecond: 0.2, Redis: true, strongKeys: true,

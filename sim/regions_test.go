@@ -12,6 +12,7 @@ import (
 
 // TestRegions checks that the simulation of regions (geo-partitions) finds no violation and is deterministic.
 func TestRegions(t *testing.T) {
+	long(t)
 	t.Parallel()
 	cfg := Config{Regions: true, Seed: 1, Duration: 8 * time.Second}
 	var hashes [2]uint64
@@ -46,6 +47,7 @@ func regionProfile(mutant string) Config {
 }
 
 func TestReferencesHoldAcrossScopes(t *testing.T) {
+	long(t)
 	t.Parallel()
 	var children uint64
 	for seed := range uint64(testsize.Of(4, 100)) {
@@ -63,6 +65,7 @@ func TestReferencesHoldAcrossScopes(t *testing.T) {
 // TestRegionMutants checks that the simulator catches each mutant, and that the same seed passes without it. It tries further
 // seeds after the known one, because any code change can alter every run.
 func TestRegionMutants(t *testing.T) {
+	long(t)
 	t.Parallel()
 	const tries = 300
 	control := &controls{runs: map[string]func() (Result, error){}}

@@ -10,6 +10,7 @@ import (
 )
 
 func TestSets(t *testing.T) {
+	long(t)
 	t.Parallel()
 	cfg := Config{Sets: true, Duration: 10 * time.Second}
 	var all Campaign
@@ -36,6 +37,7 @@ func TestSets(t *testing.T) {
 }
 
 func TestSetMutants(t *testing.T) {
+	long(t)
 	t.Parallel()
 	const tries = 300
 	control := &controls{runs: map[string]func() (Result, error){}}

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/selvedge-db/selvedge/internal/testrace"
 	"github.com/selvedge-db/selvedge/internal/testsize"
 )
 
@@ -33,6 +34,7 @@ func TestMain(m *testing.M) {
 }
 
 func TestEverythingGoesWrong(t *testing.T) {
+	long(t)
 	t.Parallel()
 	for seed := range seeds(t) {
 		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
@@ -55,6 +57,7 @@ func TestEverythingGoesWrong(t *testing.T) {
 
 // TestFewLinks has locations speak with a few others each. Entries and claims go down trees, with all faults.
 func TestFewLinks(t *testing.T) {
+	long(t)
 	t.Parallel()
 	for seed := range (seeds(t) + 5) / 6 {
 		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
@@ -88,6 +91,7 @@ func locations(t *testing.T) int {
 
 // TestReferencesHold removes documents while others are made to refer to them, at all locations and with all faults.
 func TestReferencesHold(t *testing.T) {
+	long(t)
 	t.Parallel()
 	for seed := range testsize.Of[uint64](2, 4) {
 		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
@@ -108,6 +112,7 @@ func TestReferencesHold(t *testing.T) {
 
 // TestChecksHold declares a check and takes it back, again and again, while documents are written everywhere.
 func TestChecksHold(t *testing.T) {
+	long(t)
 	t.Parallel()
 	for _, cfg := range []Config{{Seed: 1, Faults: "none"}, {Seed: 2, Faults: "cut,slow,loss,crash"}, {Seed: 3}} {
 		t.Run(fmt.Sprint("seed=", cfg.Seed), func(t *testing.T) {
@@ -125,6 +130,7 @@ func TestChecksHold(t *testing.T) {
 }
 
 func TestManyLocations(t *testing.T) {
+	long(t)
 	t.Parallel()
 	for _, cfg := range []Config{
 		{Seed: 1, Locations: 25, Duration: 20 * time.Second, Merging: true},
@@ -205,6 +211,7 @@ func TestMissingCounters(t *testing.T) {
 // TestMessagesExpireWhileALocationIsAway cuts a location off for longer than messages are kept, while all publish. It gets entries without
 // them, and so do the others.
 func TestMessagesExpireWhileALocationIsAway(t *testing.T) {
+	long(t)
 	t.Parallel()
 	for seed := range testsize.Of[uint64](1, 3) {
 		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
@@ -225,6 +232,7 @@ func TestMessagesExpireWhileALocationIsAway(t *testing.T) {
 
 // TestWorkers has each message of a stream handled once at each location, through crashes, cuts and snapshots.
 func TestWorkers(t *testing.T) {
+	long(t)
 	t.Parallel()
 	for seed := range testsize.Of[uint64](2, 4) {
 		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
@@ -246,6 +254,7 @@ func TestWorkers(t *testing.T) {
 // TestEventsOfCollections has collections publish their changes whose documents expire. Each expiry is a transaction then, and changes nothing else.
 // In the second run a location comes back without its disk while its eviction is under way.
 func TestEventsOfCollections(t *testing.T) {
+	long(t)
 	t.Parallel()
 	for _, seed := range []uint64{1, 15} {
 		r, err := Run(Config{Seed: seed, Locations: 4, Duration: 40 * time.Second, CommitsPerSecond: 4, Merging: true, Events: true})
@@ -264,6 +273,7 @@ func TestEventsOfCollections(t *testing.T) {
 // TestGlobalSubscription has each message handled once by all locations together, and added up once by pipelines, while consumers come and go
 // and locations are evicted.
 func TestGlobalSubscription(t *testing.T) {
+	long(t)
 	t.Parallel()
 	for _, seed := range []uint64{0, 1, 2, 4}[:testsize.Of(2, 4)] { // seeds in which an eviction meets a last step
 		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
@@ -293,4 +303,11 @@ func BenchmarkManyLocations(b *testing.B) {
 		lasted += r.Lasted
 	}
 	b.ReportMetric(lasted.Seconds()/b.Elapsed().Seconds(), "virtual-s/s")
+}
+
+// long marks a test that simulates for long.
+func long(t *testing.T) {
+	t.Helper()
+	testsize.Long(t)
+	testrace.Exclude(t, "a simulation runs on one goroutine")
 }

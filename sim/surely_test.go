@@ -1,10 +1,13 @@
 package sim
 
-import "testing"
+import (
+	"testing"
+)
 
 // TestSurely takes everything away that leads to a stale write, a conflict or a broken disk by chance: they happen all
 // the same.
 func TestSurely(t *testing.T) {
+	long(t)
 	t.Parallel()
 	cfg := Config{Seed: 1, Locations: 3, CommitsPerSecond: 0.001, Faults: "disk"}
 	if err := cfg.check(); err != nil {

@@ -8,6 +8,7 @@ import (
 // TestTraffic checks the bounds on bandwidth and latency in a cluster that relays logs along trees, before and after locations
 // fail. The "lost" locations are down for one phase, and then catch up. All times are virtual.
 func TestTraffic(t *testing.T) {
+	long(t)
 	t.Parallel()
 	for name, lost := range map[string]int{"one is lost": 1, "a region is lost": 6} {
 		t.Run(name, func(t *testing.T) {

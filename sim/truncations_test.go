@@ -8,6 +8,7 @@ import (
 )
 
 func TestDeferredTruncations(t *testing.T) {
+	long(t)
 	t.Parallel()
 	for seed := range max(1, seeds(t)/6) {
 		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {

@@ -17,6 +17,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/compute/remote"
 	"github.com/selvedge-db/selvedge/internal/testport"
+	"github.com/selvedge-db/selvedge/internal/testprogram"
 )
 
 const (
@@ -35,10 +36,7 @@ type mosquitto struct {
 
 func TestMosquitto(t *testing.T) {
 	t.Parallel()
-	if _, err := exec.LookPath("mosquitto_passwd"); err != nil && os.Getenv("CI") == "" {
-		t.Logf("other brokers are not tested: install Mosquitto (%v)", err)
-		return
-	}
+	testprogram.Path(t, "mosquitto_passwd")
 	for name, test := range map[string]func(*testing.T, *mosquitto){"guide": runOvens, "source": loseNoMessage, "sink": keepRowsDuringOutage, "QoS": reportLowerQoS,
 		"second copy": acknowledgeAfterSecondCopy, "TLS": connectWithTLS, "stored": continueStoredSession} {
 		t.Run(name, func(t *testing.T) {
@@ -63,13 +61,11 @@ func newMosquitto(t *testing.T) *mosquitto {
 }
 
 func (m *mosquitto) startBroker() {
-	program, err := exec.LookPath("mosquitto")
-	if err != nil {
-		program = "/usr/sbin/mosquitto" // Debian's place, which is not in the PATH of users
-	}
+	program := testprogram.Path(m.t, "mosquitto")
 	m.process = exec.Command(program, "-c", m.config)
 	m.check(m.process.Start())
 	var conn net.Conn
+	var err error
 	m.await(func() (any, bool) { conn, err = net.Dial("tcp", m.address); return err, err == nil })
 	m.client = paho.NewClient(paho.ClientConfig{Conn: packets.NewThreadSafeConn(conn), OnPublishReceived: []func(paho.PublishReceived) (bool, error){
 		func(p paho.PublishReceived) (bool, error) {

@@ -37,9 +37,6 @@ type bucket struct {
 func TestS3(t *testing.T) {
 	t.Parallel()
 	address := seaweedtest.Start(t, "edge", bucketSecret)
-	if address == "" {
-		return
-	}
 	client, err := minio.New(address, &minio.Options{Creds: credentials.NewStaticV4("edge", bucketSecret, ""), Region: "us-east-1", MaxRetries: 1})
 	if err != nil {
 		t.Fatal(err)

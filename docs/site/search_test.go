@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/selvedge-db/selvedge/internal/testprogram"
 )
 
 func consoleStyle(t *testing.T) []byte {
@@ -62,14 +64,7 @@ func TestWords(t *testing.T) {
 // TestSearchFinds asks search.js, as browsers do, for what people look for.
 func TestSearchFinds(t *testing.T) {
 	t.Parallel()
-	node, err := exec.LookPath("node")
-	if err != nil {
-		if os.Getenv("CI") == "true" {
-			t.Fatal("Node.js is not installed")
-		}
-		t.Log("passed over: needs Node.js")
-		return
-	}
+	node := testprogram.Path(t, "node")
 	wanted := []struct{ text, href string }{
 		{"counter", "/docs/concepts/merging#counter"},
 		{"backup", "/docs/operate/backup"},

@@ -21,7 +21,7 @@ type ban struct {
 // outside lists the folders that stand outside the simulated world: they talk
 // to the machine because that is their purpose.
 func outside() []string {
-	return []string{"internal/env", "internal/lint", "internal/datatest", "internal/testport", "internal/testnet", "internal/testplanet", "internal/seaweedtest", "internal/s3test", "cmd", "bench", "apptest", "examples", "packaging"}
+	return []string{"internal/env", "internal/lint", "internal/datatest", "internal/testprogram", "internal/testport", "internal/testnet", "internal/testplanet", "internal/seaweedtest", "internal/s3test", "cmd", "bench", "apptest", "examples", "packaging"}
 }
 
 func bans() []ban {
@@ -268,9 +268,10 @@ func (t *Tree) lockedVariables(f *File) (out []Finding) {
 	return out
 }
 
-// mayskip lists the folders whose test code may skip: the one that looks for data files, and fails instead when CI is set, and the one
-// that leaves a test to the run without the race detector.
-func mayskip() []string { return []string{"internal/datatest", "internal/testrace"} }
+// mayskip lists the folders whose test code may skip. In CI none does, except that a test can leave out the race detector.
+func mayskip() []string {
+	return []string{"internal/datatest", "internal/testprogram", "internal/testsize", "internal/testrace"}
+}
 
 // checkTests demands tests that run in parallel and do not skip.
 func checkTests(t *Tree) (out []Finding) {
@@ -279,7 +280,7 @@ func checkTests(t *Tree) (out []Finding) {
 			ast.Inspect(f.AST, func(n ast.Node) bool {
 				if s, ok := n.(*ast.SelectorExpr); ok && slices.Contains([]string{"Skip", "Skipf", "SkipNow"}, s.Sel.Name) {
 					if id, ok := s.X.(*ast.Ident); ok && slices.Contains([]string{"t", "b", "tb", "f"}, id.Name) && !underAny(p.Path, mayskip()) {
-						out = append(out, Finding{"tests", t.place(s.Pos()), "a test must not skip; data files come from internal/datatest"})
+						out = append(out, Finding{"tests", t.place(s.Pos()), "a test must not skip; data files come from internal/datatest, and programs from internal/testprogram"})
 					}
 				}
 				return true

@@ -10,16 +10,13 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/internal/testport"
+	"github.com/selvedge-db/selvedge/internal/testprogram"
 )
 
 // Start starts a server without buckets, which takes the given keys, and returns its host and port. It answers after some seconds, and ends with the test.
-// If SeaweedFS is not installed, the address is empty, and in CI the test fails.
 func Start(t *testing.T, accessKey, secretKey string) (address string) {
 	t.Helper()
-	if _, err := exec.LookPath("weed"); err != nil && os.Getenv("CI") == "" {
-		t.Logf("S3 is not tested: install SeaweedFS (%v)", err)
-		return ""
-	}
+	testprogram.Path(t, "weed")
 	dir, port := t.TempDir(), testport.Take(t, 8)
 	identities := filepath.Join(t.TempDir(), "s3.json")
 	err := os.WriteFile(identities, fmt.Appendf(nil, `{"identities":[{"name":"test","credentials":[{"accessKey":%q,"secretKey":%q}],"actions":["Admin","Read","Write","List"]}]}`,
