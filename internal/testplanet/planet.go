@@ -56,12 +56,15 @@ type Planet struct {
 	mu       sync.Mutex
 	machines []*Machine
 	offsets  sync.Map // time.Duration by host
+	rooms    sync.Map // free bytes by host
+	disks    sync.Map // Machine.Disk by data folder
 }
 
 // Machine is a server of a planet.
 type Machine struct {
 	Name    string
 	Config  node.Config
+	Disk    disk.FS       // unless nil, the disk of its next start
 	Running *node.Machine // nil while it is stopped, and for a location of one machine
 	Single  *node.Node    // the running location of one machine
 }
@@ -105,7 +108,7 @@ func hostOf(c *node.Config) string { return c.Location.Name + "/" + c.Machine.Na
 func (p *Planet) hardware(c node.Config) (env.Env, disk.FS) {
 	e := testnet.Env(p, hostOf(&c))
 	e.Clock = offsetClock{e.Clock, p, hostOf(&c)}
-	return e, disk.NewFull(disk.NewDeaf(disk.Real()), c.Data+".full")
+	return e, p.diskOf(&c)
 }
 
 // Add defines and starts machines.
@@ -121,7 +124,7 @@ func (p *Planet) Add(names ...string) {
 func (p *Planet) Define(name string) *Machine {
 	location, own, _ := strings.Cut(name, "/")
 	c := node.DefaultConfig()
-	c.Location.Name, c.Data, c.Fixture = location, filepath.Join(p.Folder, location+"."+own), p.Fixture
+	c.Location.Name, c.Data, c.Fixture = location, filepath.Join(p.Folder, strings.ReplaceAll(name, "/", ".")), p.Fixture
 	c.Logger = slog.New(slog.NewTextHandler(p.Output(), &slog.HandlerOptions{Level: slog.LevelWarn}))
 	c.HTTP.Listen, c.Mesh = p.Network.Address(), node.MeshConfig{Listen: p.Network.Address(), Key: "a-key-for-all-of-them"}
 	c.Limits.Memtable = 4 << 20
@@ -156,6 +159,9 @@ func (p *Planet) Forget(prefix string) {
 	p.machines = slices.DeleteFunc(p.machines, func(m *Machine) bool { return strings.HasPrefix(m.Name, prefix) })
 }
 
+// Machine returns the first machine with a prefix. The test may change its Config and Disk while it is stopped.
+func (p *Planet) Machine(prefix string) *Machine { return p.Find(prefix)[0] }
+
 // Find returns the machines in the order of their definition.
 func (p *Planet) Find(prefix string) (found []*Machine) {
 	p.mu.Lock()
@@ -178,43 +184,6 @@ func (p *Planet) Each(prefix string, do func(*Machine) error) error {
 	}
 	work.Wait()
 	return errors.Join(failures...)
-}
-
-// TryStart starts the machines that are stopped.
-func (p *Planet) TryStart(prefix string) error {
-	return p.Each(prefix, func(m *Machine) (err error) {
-		switch {
-		case m.Running != nil || m.Single != nil:
-		case m.Config.Machine.Name == "":
-			m.Single, err = node.Start(p.Ctx(), m.Config)
-		default:
-			m.Running, err = node.StartMachine(p.Ctx(), m.Config)
-		}
-		return err
-	})
-}
-
-// Start is TryStart, and fails the test on an error.
-func (p *Planet) Start(prefix string) {
-	p.Helper()
-	p.Must(p.TryStart(prefix))
-}
-
-// Stop stops machines in order.
-func (p *Planet) Stop(prefix string) {
-	p.Helper()
-	p.Must(p.Each(prefix, (*Machine).stop))
-}
-
-func (m *Machine) stop() error {
-	running, single := m.Running, m.Single
-	switch m.Running, m.Single = nil, nil; {
-	case running != nil:
-		return running.Close(context.Background())
-	case single != nil:
-		return single.Close(context.Background())
-	}
-	return nil
 }
 
 // Node returns the running location of one machine, or the last owner of a location or of a further set (fra.b).

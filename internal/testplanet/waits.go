@@ -2,9 +2,11 @@ package testplanet
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
+	"testing"
 	"time"
 
 	"github.com/selvedge-db/selvedge/fabric"
@@ -31,12 +33,15 @@ func (p *Planet) WantError(err error, texts ...string) {
 	}
 }
 
-// Ctx returns a context that ends after Patience.
-func (p *Planet) Ctx() context.Context {
-	ctx, cancel := context.WithTimeout(p.Context(), Patience)
-	p.Cleanup(cancel)
+// Ctx returns a context that ends after Patience. It is for helpers that have a test, but not its planet.
+func Ctx(tb testing.TB) context.Context {
+	ctx, cancel := context.WithTimeout(tb.Context(), Patience)
+	tb.Cleanup(cancel)
 	return ctx
 }
+
+// Ctx returns a context that ends after Patience.
+func (p *Planet) Ctx() context.Context { return Ctx(p.T) }
 
 // Pass lets time pass.
 func (p *Planet) Pass(d time.Duration) { time.Sleep(d) }
@@ -44,12 +49,33 @@ func (p *Planet) Pass(d time.Duration) { time.Sleep(d) }
 // Eventually repeats an attempt until it succeeds.
 func (p *Planet) Eventually(attempt func() error) {
 	p.Helper()
-	for ctx := p.Ctx(); ; {
-		if err := attempt(); err == nil || env.Sleep(ctx, env.RealClock(), pollInterval) != nil {
-			p.Must(err)
-			return
+	eventually(p.T, attempt)
+}
+
+func eventually(tb testing.TB, attempt func() error) {
+	tb.Helper()
+	for ctx, err := Ctx(tb), attempt(); err != nil; err = attempt() {
+		if env.Sleep(ctx, env.RealClock(), pollInterval) != nil {
+			tb.Fatal(err)
 		}
 	}
+}
+
+// Await waits until a condition holds. It is for helpers that have a test, but not its planet.
+func Await(tb testing.TB, what string, holds func() bool) {
+	tb.Helper()
+	eventually(tb, func() error {
+		if holds() {
+			return nil
+		}
+		return errors.New("waited in vain for: " + what)
+	})
+}
+
+// Await is Eventually for a condition. what names it in the failure.
+func (p *Planet) Await(what string, holds func() bool) {
+	p.Helper()
+	Await(p.T, what, holds)
 }
 
 // Settle waits until all members of each scope, such as shop or shop.eu, have heard each other, take writes and have applied the same
