@@ -21,6 +21,17 @@ import (
 // Schema is all collections of a fabric at one moment. It never changes. A schema shares its unchanged parts with the schema that
 // it was derived from, so a change takes about as long in a fabric with 50,000 collections as in one with ten.
 type Schema struct {
+	// trees is a *trees. With that type here, every package that can reach a Schema would compile the generic trees again.
+	trees any
+	// placed counts the collections of byNumber that are geo-partitioned, that is, have a Placement.
+	placed int
+	// searchable counts those that have an inverted or vector index.
+	searchable int
+	// appended has the shardings of all definitions of streams and series, and byField those of documents that are sharded by a field.
+	appended, byField shardings
+}
+
+type trees struct {
 	byName   *btreemap.BTreeMap[string, nameEntry]
 	byNumber *btreemap.BTreeMap[uint32, *Collection]
 	// upkeep has the collections of byNumber that need background maintenance.
@@ -33,13 +44,10 @@ type Schema struct {
 	references *btreemap.BTreeMap[reference, *Collection]
 	// definitions has the schema document of each geo-partitioned collection, live or dropped, by its key.
 	definitions *btreemap.BTreeMap[string, *Definition]
-	// placed counts the collections of byNumber that are geo-partitioned, that is, have a Placement.
-	placed int
-	// searchable counts those that have an inverted or vector index.
-	searchable int
-	// appended has the shardings of all definitions of streams and series, and byField those of documents that are sharded by a field.
-	appended, byField shardings
 }
+
+// treesOf is no method, for the same reason.
+func treesOf(s *Schema) *trees { return s.trees.(*trees) }
 
 // nameEntry is what the schema knows of a name.
 type nameEntry struct {
@@ -62,7 +70,7 @@ type reference struct {
 const treeDegree = 16
 
 func (s *Schema) lookupName(name string) (nameEntry, bool) {
-	_, n, ok := s.byName.Get(name)
+	_, n, ok := treesOf(s).byName.Get(name)
 	return n, ok
 }
 
@@ -104,14 +112,14 @@ func (s *Schema) Described(schemaCollection, key string) (*Collection, bool) {
 
 // Numbered finds a live collection by its local number.
 func (s *Schema) Numbered(number uint32) (*Collection, bool) {
-	_, c, ok := s.byNumber.Get(number)
+	_, c, ok := treesOf(s).byNumber.Get(number)
 	return c, ok
 }
 
 // Names lists the live collections of users in order.
 func (s *Schema) Names() []string {
-	names := make([]string, 0, s.byName.Len())
-	for name, n := range s.byName.Ascend(btreemap.Min[string](), btreemap.Max[string]()) {
+	names := make([]string, 0, treesOf(s).byName.Len())
+	for name, n := range treesOf(s).byName.Ascend(btreemap.Min[string](), btreemap.Max[string]()) {
 		if len(n.live) > 0 && n.live[0].Number >= FirstNumber {
 			names = append(names, name)
 		}
@@ -120,7 +128,7 @@ func (s *Schema) Names() []string {
 }
 
 // All lists the live collections of users, every generation of them, in order of number.
-func (s *Schema) All() []*Collection { return userCollections(s.byNumber) }
+func (s *Schema) All() []*Collection { return userCollections(treesOf(s).byNumber) }
 
 // HasSearchIndex reports whether any collection has an inverted or vector index.
 func (s *Schema) HasSearchIndex() bool { return s.searchable > 0 }
@@ -128,15 +136,15 @@ func (s *Schema) HasSearchIndex() bool { return s.searchable > 0 }
 // WithUpkeep lists, in order of number, the collections that may need background work: those whose documents
 // expire, time series, and those with constraints (Promises), with indexes that are being filled, or with counter bounds that
 // some locations may not know yet (PendingEscrow).
-func (s *Schema) WithUpkeep() []*Collection { return userCollections(s.upkeep) }
+func (s *Schema) WithUpkeep() []*Collection { return userCollections(treesOf(s).upkeep) }
 
 // Local lists, in order of number, the collections of users that are not replicated.
-func (s *Schema) Local() []*Collection { return userCollections(s.local) }
+func (s *Schema) Local() []*Collection { return userCollections(treesOf(s).local) }
 
 // Streams lists up to limit streams in order of number, starting at from.
 func (s *Schema) Streams(from uint32, limit int) []*Collection {
 	var out []*Collection
-	for _, c := range s.streams.Ascend(btreemap.GE(from), btreemap.Max[uint32]()) {
+	for _, c := range treesOf(s).streams.Ascend(btreemap.GE(from), btreemap.Max[uint32]()) {
 		if len(out) == limit {
 			break
 		}
@@ -161,7 +169,7 @@ func (c *Collection) needsUpkeep() bool {
 
 // Referring lists the live collections that declare a foreign key to a name, in order of number.
 func (s *Schema) Referring(to string) (out []*Collection) {
-	for _, c := range s.references.Ascend(btreemap.GE(reference{to, 0}), btreemap.LE(reference{to, math.MaxUint32})) {
+	for _, c := range treesOf(s).references.Ascend(btreemap.GE(reference{to, 0}), btreemap.LE(reference{to, math.MaxUint32})) {
 		out = append(out, c)
 	}
 	return out
@@ -184,7 +192,7 @@ type Builder struct {
 
 // NewBuilder starts a schema with only the two system collections that hold schema documents.
 func NewBuilder() *Builder {
-	b := &Builder{own: map[*Collection]bool{}, schema: &Schema{
+	b := &Builder{own: map[*Collection]bool{}, schema: &Schema{trees: &trees{
 		byName:      btreemap.New[string, nameEntry](treeDegree, strings.Compare),
 		definitions: btreemap.New[string, *Definition](treeDegree, strings.Compare),
 		byNumber:    btreemap.New[uint32, *Collection](treeDegree, cmp.Compare[uint32]),
@@ -193,7 +201,7 @@ func NewBuilder() *Builder {
 		local:       btreemap.New[uint32, *Collection](treeDegree, cmp.Compare[uint32]),
 		references: btreemap.New[reference, *Collection](treeDegree, func(a, b reference) int {
 			return cmp.Or(strings.Compare(a.to, b.to), cmp.Compare(a.from, b.from))
-		})}}
+		})}}}
 	b.Add(&Collection{CollectionSpec: CollectionSpec{Name: Replicated, Type: DocumentCollection, System: true}, Number: replicatedNumber})
 	b.Add(&Collection{CollectionSpec: CollectionSpec{Name: Private, Type: DocumentCollection, System: true, Local: true}, Number: privateNumber})
 	return b
@@ -201,9 +209,10 @@ func NewBuilder() *Builder {
 
 // Edit starts a new schema as a copy of s. One goroutine at a time may call it, while others read s.
 func (s *Schema) Edit() *Builder {
-	return &Builder{own: map[*Collection]bool{}, schema: &Schema{byName: s.byName.Clone(), byNumber: s.byNumber.Clone(), definitions: s.definitions.Clone(),
-		upkeep: s.upkeep.Clone(), streams: s.streams.Clone(), local: s.local.Clone(), references: s.references.Clone(), placed: s.placed,
-		searchable: s.searchable, appended: s.appended, byField: s.byField}}
+	next, t := *s, treesOf(s)
+	next.trees = &trees{byName: t.byName.Clone(), byNumber: t.byNumber.Clone(), definitions: t.definitions.Clone(),
+		upkeep: t.upkeep.Clone(), streams: t.streams.Clone(), local: t.local.Clone(), references: t.references.Clone()}
+	return &Builder{own: map[*Collection]bool{}, schema: &next}
 }
 
 // Reserved finds one of the two collections that hold schema documents: Replicated, or Private for those of local collections.
@@ -224,7 +233,7 @@ func (b *Builder) Add(c *Collection) {
 	if c.MovedFrom != "" {
 		from, _ := b.schema.lookupName(c.MovedFrom)
 		from.moved = append(slices.Clone(from.moved), c)
-		b.schema.byName.ReplaceOrInsert(c.MovedFrom, from)
+		treesOf(b.schema).byName.ReplaceOrInsert(c.MovedFrom, from)
 		b.relink = append(b.relink, c.Name)
 	}
 	n, _ := b.schema.lookupName(c.Name)
@@ -238,10 +247,10 @@ func (b *Builder) Add(c *Collection) {
 		at = len(n.live)
 	}
 	n.live = slices.Insert(slices.Clone(n.live), at, c)
-	b.schema.byName.ReplaceOrInsert(c.Name, n)
-	b.schema.byNumber.ReplaceOrInsert(c.Number, c)
+	treesOf(b.schema).byName.ReplaceOrInsert(c.Name, n)
+	treesOf(b.schema).byNumber.ReplaceOrInsert(c.Number, c)
 	for _, r := range c.Promises.Reference {
-		b.schema.references.ReplaceOrInsert(reference{r.Collection, c.Number}, c)
+		treesOf(b.schema).references.ReplaceOrInsert(reference{r.Collection, c.Number}, c)
 	}
 	if c.EventStream != nil { // its change feed, which is a collection too
 		events := *c.EventStream // copied, because an earlier schema may share it
@@ -271,18 +280,18 @@ func (b *Builder) Remove(id Identity) {
 	if c.MovedFrom != "" {
 		from, _ := b.schema.lookupName(c.MovedFrom)
 		from.moved = slices.DeleteFunc(slices.Clone(from.moved), removed)
-		b.schema.byName.ReplaceOrInsert(c.MovedFrom, from)
+		treesOf(b.schema).byName.ReplaceOrInsert(c.MovedFrom, from)
 		b.relink = append(b.relink, c.Name)
 	}
 	n, _ := b.schema.lookupName(c.Name)
 	n.live = slices.DeleteFunc(slices.Clone(n.live), removed)
-	b.schema.byName.ReplaceOrInsert(c.Name, n)
-	b.schema.byNumber.Delete(c.Number)
-	b.schema.upkeep.Delete(c.Number)
-	b.schema.streams.Delete(c.Number)
-	b.schema.local.Delete(c.Number)
+	treesOf(b.schema).byName.ReplaceOrInsert(c.Name, n)
+	treesOf(b.schema).byNumber.Delete(c.Number)
+	treesOf(b.schema).upkeep.Delete(c.Number)
+	treesOf(b.schema).streams.Delete(c.Number)
+	treesOf(b.schema).local.Delete(c.Number)
 	for _, r := range c.Promises.Reference {
-		b.schema.references.Delete(reference{r.Collection, c.Number})
+		treesOf(b.schema).references.Delete(reference{r.Collection, c.Number})
 		b.relink = append(b.relink, r.Collection)
 	}
 }
@@ -294,7 +303,7 @@ func (b *Builder) Seen(name string, generation uint32, local bool) {
 	if n.newest[r] = max(n.newest[r], generation); r == ordinaryRange && !local {
 		n.newestReplicated = max(n.newestReplicated, generation)
 	}
-	b.schema.byName.ReplaceOrInsert(name, n)
+	treesOf(b.schema).byName.ReplaceOrInsert(name, n)
 }
 
 // Schema returns the finished schema. It also returns, in order of number, the collections that are in no earlier schema. They may be
@@ -308,13 +317,13 @@ func (b *Builder) Schema() (*Schema, []*Collection) {
 	for c := range b.own {
 		changed = append(changed, c)
 		if c.Number >= FirstNumber && c.needsUpkeep() {
-			b.schema.upkeep.ReplaceOrInsert(c.Number, c)
+			treesOf(b.schema).upkeep.ReplaceOrInsert(c.Number, c)
 		}
 		if c.Stream != nil {
-			b.schema.streams.ReplaceOrInsert(c.Number, c)
+			treesOf(b.schema).streams.ReplaceOrInsert(c.Number, c)
 		}
 		if c.Number >= FirstNumber && c.Local {
-			b.schema.local.ReplaceOrInsert(c.Number, c)
+			treesOf(b.schema).local.ReplaceOrInsert(c.Number, c)
 		}
 	}
 	slices.SortFunc(changed, byNumber)

@@ -274,20 +274,20 @@ func (d *Definition) Missing(member string) (index string, missing bool) {
 
 // Definition finds the definition of a placed collection by the key of its schema document, or returns nil.
 func (s *Schema) Definition(key string) *Definition {
-	_, d, _ := s.definitions.Get(key)
+	_, d, _ := treesOf(s).definitions.Get(key)
 	return d
 }
 
 // Definitions visits the definitions of all placed collections, dropped ones included, in order of their keys.
 func (s *Schema) Definitions() iter.Seq2[string, *Definition] {
-	return s.definitions.Ascend(btreemap.Min[string](), btreemap.Max[string]())
+	return treesOf(s).definitions.Ascend(btreemap.Min[string](), btreemap.Max[string]())
 }
 
 // Record notes c's name and generation as used, and keeps its Definition, if any. For a dropped collection, call it instead of Add.
 func (b *Builder) Record(c *Collection) {
 	b.Seen(c.StoredName(), c.Generation, c.Local)
 	if c.Definition != nil {
-		b.schema.definitions.ReplaceOrInsert(c.Key(), c.Definition)
+		treesOf(b.schema).definitions.ReplaceOrInsert(c.Key(), c.Definition)
 		b.schema.noteSharding(c.Definition)
 	}
 }

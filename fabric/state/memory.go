@@ -9,20 +9,21 @@ import (
 
 // Memory holds the committed cells (key-value pairs) of a table that lives only in memory. The zero value is empty.
 type Memory struct {
-	cells *btreemap.BTreeMap[string, []byte]
+	cells any // see treeOf
 	bytes int64
 }
 
-func (m *Memory) tree() *btreemap.BTreeMap[string, []byte] {
+// treeOf is no method, and the field has no type, because every package that can reach a Memory would compile the generic tree again.
+func treeOf(m *Memory) *btreemap.BTreeMap[string, []byte] {
 	if m.cells == nil {
 		m.cells = btreemap.New[string, []byte](treeDegree, strings.Compare)
 	}
-	return m.cells
+	return m.cells.(*btreemap.BTreeMap[string, []byte])
 }
 
 // Get implements Reader.
 func (m *Memory) Get(key []byte) (value []byte, found bool, err error) {
-	_, value, found = m.tree().Get(string(key))
+	_, value, found = treeOf(m).Get(string(key))
 	return value, found, nil
 }
 
@@ -35,9 +36,9 @@ func (m *Memory) Scan(from, to []byte, reverse bool, visit func(key, value []byt
 		return visit(buffer, value)
 	}
 	if reverse {
-		m.tree().DescendFunc(upper, lower, each)
+		treeOf(m).DescendFunc(upper, lower, each)
 	} else {
-		m.tree().AscendFunc(lower, upper, each)
+		treeOf(m).AscendFunc(lower, upper, each)
 	}
 	return nil
 }
@@ -46,25 +47,25 @@ func (m *Memory) Scan(from, to []byte, reverse bool, visit func(key, value []byt
 func (m *Memory) Apply(c Changes) {
 	var deleted []string
 	for _, r := range c.Ranges {
-		for key := range m.tree().Ascend(bounds(r.From, r.To)) {
+		for key := range treeOf(m).Ascend(bounds(r.From, r.To)) {
 			deleted = append(deleted, key)
 		}
 	}
 	for _, key := range deleted {
-		m.tree().Delete(key)
+		treeOf(m).Delete(key)
 	}
 	for _, cell := range c.Cells {
 		if cell.Value == nil {
-			m.tree().Delete(string(cell.Key))
+			treeOf(m).Delete(string(cell.Key))
 		} else {
-			m.tree().ReplaceOrInsert(string(cell.Key), bytes.Clone(cell.Value))
+			treeOf(m).ReplaceOrInsert(string(cell.Key), bytes.Clone(cell.Value))
 		}
 	}
 	m.bytes = c.Bytes
 }
 
 // Len returns the number of cells.
-func (m *Memory) Len() int { return m.tree().Len() }
+func (m *Memory) Len() int { return treeOf(m).Len() }
 
 // Bytes returns the last Changes.Bytes.
 func (m *Memory) Bytes() int64 { return m.bytes }

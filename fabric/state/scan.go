@@ -76,13 +76,18 @@ func (s *scan) run(from, to []byte) {
 	}
 }
 
+// sortedOf hides the generic type, as treeOf does.
+func sortedOf(s *step) *btreemap.BTreeMap[string, *entry] {
+	return s.sorted.(*btreemap.BTreeMap[string, *entry])
+}
+
 func (s *step) sortDirty() {
 	if s.sorted == nil {
 		s.sorted = btreemap.New[string, *entry](treeDegree, strings.Compare)
 	}
 	for _, e := range s.unsorted {
 		if e.queued = false; e.dirty {
-			s.sorted.ReplaceOrInsert(e.key, e)
+			sortedOf(s).ReplaceOrInsert(e.key, e)
 		}
 	}
 	s.unsorted = s.unsorted[:0]
@@ -93,10 +98,10 @@ func (s *scan) advance() {
 	s.next = nil
 	found := func(_ string, e *entry) bool { s.next = e; return false }
 	if s.reverse {
-		if s.table.sorted.DescendFunc(s.upper, s.lower, found); s.next != nil {
+		if sortedOf(&s.table.step).DescendFunc(s.upper, s.lower, found); s.next != nil {
 			s.upper = btreemap.LT(s.next.key)
 		}
-	} else if s.table.sorted.AscendFunc(s.lower, s.upper, found); s.next != nil {
+	} else if sortedOf(&s.table.step).AscendFunc(s.lower, s.upper, found); s.next != nil {
 		s.lower = btreemap.GT(s.next.key)
 	}
 }

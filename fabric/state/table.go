@@ -41,7 +41,7 @@ type step struct {
 	last    *entry   // the most recently used entry; a write usually follows a read of the same cell
 	recent  []*entry // the entries added since Begin
 	// A dirty entry is in sorted or in unsorted. Only a scan moves it into the tree, so a step without scans sorts once.
-	sorted   *btreemap.BTreeMap[string, *entry]
+	sorted   any // nil before the first scan; see sortedOf
 	unsorted []*entry
 	ranges   []Range // the deleted ranges, sorted and disjoint
 
@@ -190,7 +190,7 @@ func (s *step) set(e *entry, value []byte) {
 			s.unsorted, e.queued = append(s.unsorted, e), true
 		}
 	case wasDirty && !e.queued:
-		s.sorted.Delete(e.key)
+		sortedOf(s).Delete(e.key)
 	}
 }
 
@@ -219,7 +219,7 @@ func (t *Table) Full() bool { return t.dirtyBytes >= StepBytes || t.writtenBytes
 func (s *step) dirtyEntries() []*entry {
 	all := slices.DeleteFunc(slices.Clone(s.unsorted), func(e *entry) bool { return !e.dirty })
 	if s.sorted != nil {
-		for _, e := range s.sorted.Ascend(btreemap.Min[string](), btreemap.Max[string]()) {
+		for _, e := range sortedOf(s).Ascend(btreemap.Min[string](), btreemap.Max[string]()) {
 			all = append(all, e)
 		}
 	}

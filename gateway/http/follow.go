@@ -29,7 +29,7 @@ type source[M any] interface {
 
 // follower reads a change feed or live query for a client, and ends when the client loses access.
 type follower[M any] struct {
-	*request
+	request       *request // not embedded: each instance of the generic type would get its own wrapper of every method
 	feed          source[M]
 	ctx           context.Context // has no deadline; ends when the client leaves or the server stops
 	checkedAt     time.Duration   // when the credential was last checked
@@ -57,13 +57,13 @@ func watch[M any](q *request, feed source[M]) (*follower[M], context.CancelFunc)
 }
 
 // next waits for a message and puts it in f.message. When a heartbeat is due, it reports neither a message nor an error. It
-// authenticates the client again (f.again) periodically and after every change of permissions.
+// authenticates the client again (f.request.again) periodically and after every change of permissions.
 func (f *follower[M]) next() (got bool, err error) {
 	f.message = *new(M) // an idle reader must not keep its last message alive
 	for {
 		if f.rightsChanged == nil || f.rightsChanged.Err() != nil {
-			f.rightsChanged = f.server.service.UntilRightsChange()
-			if err := f.again(f.ctx); err != nil {
+			f.rightsChanged = f.request.server.service.UntilRightsChange()
+			if err := f.request.again(f.ctx); err != nil {
 				return false, err
 			}
 		}
@@ -76,19 +76,19 @@ func (f *follower[M]) next() (got bool, err error) {
 	if err != nil && (f.ctx.Err() != nil || f.wait.ctx.Err() == nil) {
 		return false, err
 	}
-	if err := f.api.CheckQueryTime(); err != nil {
+	if err := f.request.api.CheckQueryTime(); err != nil {
 		return false, err
 	}
 	if got = err == nil; got {
-		if err := f.server.service.CheckRightsUnchanged(&f.call); err != nil {
-			return false, cmp.Or(f.again(f.ctx), err) // a revoked credential is the better explanation
+		if err := f.request.server.service.CheckRightsUnchanged(&f.request.call); err != nil {
+			return false, cmp.Or(f.request.again(f.ctx), err) // a revoked credential is the better explanation
 		}
-		if err := api.CheckEgress(&f.call); err != nil {
+		if err := api.CheckEgress(&f.request.call); err != nil {
 			return false, err
 		}
 	}
-	if now := f.server.service.Monotonic(); !got || now-f.checkedAt >= recheckInterval {
-		if err := f.again(f.ctx); err != nil {
+	if now := f.request.server.service.Monotonic(); !got || now-f.checkedAt >= recheckInterval {
+		if err := f.request.again(f.ctx); err != nil {
 			return false, err
 		}
 		f.checkedAt = now
@@ -98,7 +98,7 @@ func (f *follower[M]) next() (got bool, err error) {
 
 // renewWait makes sure that the wait context has at least half of its time left.
 func (f *follower[M]) renewWait() {
-	now := f.server.service.Monotonic()
+	now := f.request.server.service.Monotonic()
 	if f.wait.ctx != nil && f.wait.ctx.Err() == nil && now < f.wait.renewAt {
 		return
 	}

@@ -195,14 +195,14 @@ func deliver(f *follower[api.StreamMessage], r *socketClient) error {
 	for {
 		got, err := f.next()
 		switch {
-		case f.ctx.Err() != nil && !f.server.stopped(&f.api):
+		case f.ctx.Err() != nil && !f.request.server.stopped(&f.request.api):
 			return nil
 		case err != nil:
 			return err
 		case !got:
 			r.ping(f.ctx)
 		default:
-			if err := f.sendFrame(f.ctx, r, socketMessage(&f.message)); err != nil {
+			if err := f.request.sendFrame(f.ctx, r, socketMessage(&f.message)); err != nil {
 				return nil
 			}
 		}
