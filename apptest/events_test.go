@@ -40,7 +40,7 @@ func startDelayProxy(t *testing.T, port int, delay time.Duration) string {
 	return l.Addr().String()
 }
 
-// shop is the cluster and the example program of docs/guides/events.md.
+// shop is the cluster and the example program of docs/streams/events.md.
 type shop struct {
 	*planetOfProcesses
 	program string
@@ -112,7 +112,7 @@ func TestEvents(t *testing.T) {
 	s := newShop(t)
 	commands := &story{t: t, folder: s.folder, port: s.port, env: []string{"PATH=" + filepath.Dir(built) + ":" + os.Getenv("PATH"), "SELVEDGE_URL=" + url(s.port)}}
 	check := ""
-	for _, b := range blocks(t, "../docs/guides/events.md", "") {
+	for _, b := range blocks(t, "../docs/streams/events.md", "") {
 		switch b.kind {
 		case "sh":
 			commands.script(b.text)

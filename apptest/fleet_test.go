@@ -35,7 +35,7 @@ func TestFleet(t *testing.T) {
 	var vehicles *process
 	var view *fleetMap
 	totals := ""
-	for _, b := range blocks(t, "../docs/guides/fleet.md", "") {
+	for _, b := range blocks(t, "../docs/pipelines/fleet.md", "") {
 		switch b.kind {
 		case "sh server":
 			s.serve(strings.TrimSpace(b.text))

@@ -50,7 +50,7 @@ func TestMQTTGuide(t *testing.T) {
 	testsize.Long(t)
 	t.Parallel()
 	testprogram.Path(t, "mosquitto_pub")
-	runGuide(t, "mqtt", 18, 6)
+	runGuide(t, "streams/mqtt", 18, 6)
 }
 
 // TestKillKeepsMQTT kills a location while a device publishes to it with QoS 1, on the disk that loses what was not synced. A session at

@@ -22,7 +22,7 @@ func TestRedisScriptsGuide(t *testing.T) {
 	testsize.Long(t)
 	t.Parallel()
 	testprogram.Path(t, "redis-cli")
-	runGuide(t, "redis-scripts", 8, 5)
+	runGuide(t, "clients/redis-scripts", 8, 5)
 }
 
 // channelPlanet has two locations with two machines each.

@@ -135,7 +135,7 @@ type regionalShop struct {
 func (s *regionalShop) runGuide() {
 	s.commands = &story{t: s.t, folder: s.folder, port: s.port,
 		env: []string{"PATH=" + filepath.Dir(built) + ":" + os.Getenv("PATH"), "SELVEDGE_URL=" + url(s.port)}}
-	for _, b := range blocks(s.t, "../docs/guides/regional-shop.md", "") {
+	for _, b := range blocks(s.t, "../docs/regions/shop.md", "") {
 		if b.kind == "sh" {
 			s.commands.script(b.text)
 		}

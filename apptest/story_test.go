@@ -59,21 +59,21 @@ type story struct {
 func TestTenLocations(t *testing.T) {
 	testsize.Long(t)
 	t.Parallel()
-	runGuide(t, "ten-locations", 15, 10)
+	runGuide(t, "start/ten-locations", 15, 10)
 }
 
 // TestPromises runs that guide: ten locations with realistic delays keep promises, also through a cut link.
 func TestPromises(t *testing.T) {
 	testsize.Long(t)
 	t.Parallel()
-	runGuide(t, "promises", 20, 8)
+	runGuide(t, "consistency/ticket-sale", 20, 8)
 }
 
 // The shop of the guide about permissions: each of its callers sees and changes what its role says, and nothing else.
 func TestPermissions(t *testing.T) {
 	testsize.Long(t)
 	t.Parallel()
-	runGuide(t, "permissions", 20, 8)
+	runGuide(t, "auth/shop", 20, 8)
 }
 
 // runGuide runs a guide line by line, each command once. What it shows as output must be found in what the command above it
@@ -86,7 +86,7 @@ func runGuide(t *testing.T, name string, leastCommands, leastChecks int) {
 	must(t, os.Symlink(built, filepath.Join(bin, "selvedge")))
 	s.env = []string{"PATH=" + bin + ":" + os.Getenv("PATH"), "SELVEDGE_URL=" + url(s.port)}
 	commands := 0
-	for _, b := range blocks(t, "../docs/guides/"+name+".md", "") {
+	for _, b := range blocks(t, "../docs/"+name+".md", "") {
 		switch b.kind {
 		case "sh server":
 			s.serve(strings.TrimSpace(b.text))

@@ -9,48 +9,46 @@ import (
 	"testing"
 )
 
-// tested are the kinds of blocks that a test runs, reads or compares, by page or by folder. Blocks without a kind only show
+// tested are the kinds of blocks that a test runs, reads or compares, by page. Blocks without a kind only show
 // something.
 var tested = map[string]string{
 	"README.md":                  "",    // docs/README.md, the map
 	"compat.md":                  "sql", // compute/pipeline
-	"concepts/":                  "http sh",
-	"guides/":                    "http c8ql explain sh",
-	"guides/quickstart.md":       "sh",
-	"guides/ten-locations.md":    "sh",      // apptest
-	"guides/promises.md":         "sh",      // apptest
-	"guides/permissions.md":      "sh",      // apptest
-	"guides/mqtt.md":             "sh ini",  // apptest
-	"guides/redis-scripts.md":    "sh",      // apptest
-	"guides/change-feeds.md":     "http js", // the script: apptest/console
-	"guides/live-queries.md":     "http js", // likewise
-	"guides/presence.md":         "http js", // likewise
-	"guides/actions.md":          "http js", // the script: gateway/http
-	"guides/clients.md":          "sh js python text",
-	"guides/events.md":           "sh go c8ql",
-	"guides/end-users.md":        "js json",        // gateway/http
-	"guides/test-users.md":       "js yaml",        // apptest/console
-	"guides/fleet.md":            "sh sql go c8ql", // apptest
-	"guides/command-line.md":     "sh",
-	"guides/search.md":           "sh yaml js http c8ql",
-	"guides/embeddings.md":       "sh yaml js c8ql",
-	"guides/files.md":            "sh yaml js",
-	"guides/exporting.md":        "sh",
-	"guides/redis.md":            "sh",
-	"guides/devices.md":          "sh sql js ini yaml",
-	"guides/demos.md":            "sh c8ql",
-	"guides/go-client.md":        "sh go text",
-	"guides/offline.md":          "js jsx text",    // client/js
-	"guides/javascript.md":       "sh js jsx text", // client/js
-	"guides/kafka.md":            "sql",            // compute/pipelinerunner
-	"guides/connectors.md":       "sql",            // likewise
-	"guides/pipeline-formats.md": "sql",            // likewise
-	"guides/event-time.md":       "sql",            // likewise
-	"guides/pipeline-calls.md":   "sql",            // likewise
-	"guides/bundling.md":         "js",             // cmd/selvedge/bundle
-	"guides/migrations.md":       "c8ql js",        // gateway/http
-	"guides/console.md":          "",
-	"guides/pipelines.md":        "http sql",
+	"start/quickstart.md":        "sh",
+	"start/ten-locations.md":     "sh",      // apptest
+	"consistency/ticket-sale.md": "sh",      // apptest
+	"auth/shop.md":               "sh",      // apptest
+	"streams/mqtt.md":            "sh ini",  // apptest
+	"clients/redis-scripts.md":   "sh",      // apptest
+	"live/change-feeds.md":       "http js", // the script: apptest/console
+	"live/live-queries.md":       "http js", // likewise
+	"live/presence.md":           "http js", // likewise
+	"functions/actions.md":       "http js", // the script: gateway/http
+	"clients/clients.md":         "sh js python text",
+	"streams/events.md":          "sh go c8ql",
+	"auth/end-users.md":          "js json",        // gateway/http
+	"auth/test-users.md":         "js yaml",        // apptest/console
+	"pipelines/fleet.md":         "sh sql go c8ql", // apptest
+	"clients/command-line.md":    "sh",
+	"queries/search.md":          "sh yaml js http c8ql",
+	"queries/embeddings.md":      "sh yaml js c8ql",
+	"data/files.md":              "sh yaml js",
+	"data/exporting.md":          "sh",
+	"clients/redis.md":           "sh",
+	"streams/devices.md":         "sh sql js ini yaml",
+	"start/demos.md":             "sh c8ql",
+	"clients/go.md":              "sh go text",
+	"live/offline.md":            "js jsx text",    // client/js
+	"clients/javascript.md":      "sh js jsx text", // client/js
+	"pipelines/kafka.md":         "sql",            // compute/pipelinerunner
+	"pipelines/connectors.md":    "sql",            // likewise
+	"pipelines/formats.md":       "sql",            // likewise
+	"pipelines/event-time.md":    "sql",            // likewise
+	"pipelines/calls.md":         "sql",            // likewise
+	"functions/bundling.md":      "js",             // cmd/selvedge/bundle
+	"apps/migrations.md":         "c8ql js",        // gateway/http
+	"clients/console.md":         "",
+	"pipelines/pipelines.md":     "http sql",
 	"operate/mesh.md":            "yaml", // apptest
 	"operate/machines.md":        "yaml", // apptest
 	"operate/sets.md":            "yaml", // apptest
@@ -78,10 +76,10 @@ var tested = map[string]string{
 	"reference/cli.md":           "sh text",   // cmd/selvedge
 	"reference/pipelines.md":     "sql",       // compute/pipeline/flow
 
-	"guides/regional-compute.md":    "sql",             // node
+	"regions/compute.md":            "sql",             // node
 	"reference/function-globals.md": "js",              // compute/quickjs
 	"reference/function-intl.md":    "js",              // likewise
-	"guides/first-application.md":   "sh diff ts c8ql", // cmd/selvedge
+	"start/tutorial.md":             "sh diff ts c8ql", // cmd/selvedge
 	"reference/project.md":          "yaml",            // likewise
 	"reference/definition.md":       "json",            // api/apply
 }
@@ -96,9 +94,8 @@ func TestEveryBlockIsTested(t *testing.T) {
 			return err
 		}
 		kinds, found := tested[file]
-		if !found {
-			folder, _, _ := strings.Cut(file, "/")
-			kinds = tested[folder+"/"]
+		if folder, _, _ := strings.Cut(file, "/"); !found && slices.Contains(sections, folder) {
+			kinds = "http c8ql explain sh" // TestExamples
 		}
 		for _, b := range blocks(t, file) {
 			kind, _, _ := strings.Cut(b.kind, " ")

@@ -23,7 +23,7 @@ func TestClients(t *testing.T) {
 	t.Parallel()
 	s := newStory(t, 2)
 	printed, shown := "", 0
-	for _, b := range blocks(t, "guides/clients.md") {
+	for _, b := range blocks(t, "clients/clients.md") {
 		switch b.kind {
 		case "sh server":
 			s.serve(t, strings.Fields(b.text))

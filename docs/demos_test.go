@@ -16,7 +16,7 @@ import (
 func TestDemos(t *testing.T) {
 	testsize.Long(t)
 	t.Parallel()
-	list := blocks(t, "guides/demos.md")
+	list := blocks(t, "start/demos.md")
 	demos, queries := 0, 0
 	for i, b := range list {
 		if b.kind != "sh server" {

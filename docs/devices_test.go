@@ -8,7 +8,7 @@ import (
 	"github.com/selvedge-db/selvedge/internal/testsize"
 )
 
-// TestDevicesGuide runs the commands of guides/devices.md, with the Mosquitto clients and OpenSSL.
+// TestDevicesGuide runs the commands of streams/devices.md, with the Mosquitto clients and OpenSSL.
 func TestDevicesGuide(t *testing.T) {
 	testsize.Long(t)
 	t.Parallel()
@@ -16,7 +16,7 @@ func TestDevicesGuide(t *testing.T) {
 		testprogram.Path(t, program)
 	}
 	s := newStory(t, 4)
-	for _, b := range blocks(t, "guides/devices.md") {
+	for _, b := range blocks(t, "streams/devices.md") {
 		switch b.kind {
 		case "sh server":
 			s.serve(t, strings.Fields(b.text))

@@ -3,7 +3,7 @@
 //
 // # Guarantees
 //
-// Every example of the pages about concepts runs, in its order, against a planet of three locations in this process,
+// Every example of the pages about features runs, in its order, against a planet of three locations in this process,
 // and gives what the page shows; the commands of the quickstart run as a reader would type them, and so
 // does the program of the page about the Go client; every link inside the
 // repository leads to a file, and to a heading where it names one. A page that has lost its examples fails.
@@ -32,7 +32,7 @@ import (
 	"io/fs"
 )
 
-//go:embed *.md concepts guides reference operate internals images
+//go:embed *.md */*.md */*.json images moved.txt
 var files embed.FS
 
 // Files are the pages and pictures, by their paths below this folder.

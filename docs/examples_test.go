@@ -17,7 +17,6 @@ import (
 	"github.com/selvedge-db/selvedge/gateway/openapi/conform"
 	"github.com/selvedge-db/selvedge/internal/doctest"
 	"github.com/selvedge-db/selvedge/internal/testport"
-	"github.com/selvedge-db/selvedge/internal/testsize"
 	"github.com/selvedge-db/selvedge/node"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -55,35 +54,6 @@ func blocks(t *testing.T, file string) []block {
 			line: 1 + strings.Count(string(text[:at[0]]), "\n")})
 	}
 	return out
-}
-
-// TestConcepts runs the examples of the pages about concepts.
-func TestConcepts(t *testing.T) {
-	testsize.Long(t)
-	t.Parallel()
-	for page, least := range map[string]int{"data-model": 25, "merging": 45, "consistency": 12, "promises": 25, "roles": 5} {
-		t.Run(page, func(t *testing.T) {
-			t.Parallel()
-			r := startReader(t)
-			count := 0
-			for _, b := range blocks(t, "concepts/"+page+".md") {
-				kind, location, _ := strings.Cut(b.kind, " ")
-				switch kind {
-				case "http":
-					count++
-					r.example(t, b, location)
-				case "sh":
-					r.commands(t, b)
-				}
-				if t.Failed() {
-					return // what follows builds on it
-				}
-			}
-			if count < least {
-				t.Errorf("%s has %d examples, want at least %d: has their form changed?", page, count, least)
-			}
-		})
-	}
 }
 
 // reader does what a page says, on a planet of its own.

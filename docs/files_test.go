@@ -9,13 +9,13 @@ import (
 	"github.com/selvedge-db/selvedge/internal/testsize"
 )
 
-// TestFilesPage runs the commands of guides/files.md, with the files that it shows.
+// TestFilesPage runs the commands of data/files.md, with the files that it shows.
 func TestFilesPage(t *testing.T) {
 	testsize.Long(t)
 	t.Parallel()
 	s := newStory(t, 1)
 	s.env = append(s.env, "SELVEDGE_API_KEY="+apiKey)
-	for _, b := range blocks(t, "guides/files.md") {
+	for _, b := range blocks(t, "data/files.md") {
 		switch _, name, _ := strings.Cut(b.kind, " "); {
 		case b.kind == "sh server":
 			s.serve(t, strings.Fields(b.text))

@@ -22,7 +22,7 @@ func TestGoClient(t *testing.T) {
 	program := filepath.Join(s.folder, "main.go")
 	ran := false
 	var printed []byte
-	for _, b := range blocks(t, "guides/go-client.md") {
+	for _, b := range blocks(t, "clients/go.md") {
 		switch b.kind {
 		case "sh server":
 			s.serve(t, strings.Fields(b.text))

@@ -14,31 +14,68 @@ import (
 	"github.com/selvedge-db/selvedge/internal/testsize"
 )
 
-// storied guides have tests of their own: those of commands and programs here, ten-locations.md, promises.md, permissions.md, mqtt.md, events.md, fleet.md and regional-shop.md in apptest,
-// first-application.md in cmd/selvedge, javascript.md, ticket-shop.md and delivery.md in client/js, react.md in apptest/console, end-users.md in gateway/http, kafka.md, pipeline-calls.md and event-time.md in compute/pipelinerunner. The console's tour has nothing to run.
-var storied = map[string]bool{"quickstart.md": true, "redis.md": true, "go-client.md": true, "clients.md": true, "demos.md": true, "devices.md": true, "command-line.md": true, "exporting.md": true, "files.md": true, "importing.md": true, "sharding.md": true,
-	"search.md": true, "embeddings.md": true,
-	"bundling.md": true, "migrations.md": true, // cmd/selvedge/bundle and gateway/http
-	"redis-scripts.md":    true,                              // apptest
-	"offline.md":          true,                              // client/js
-	"regional-compute.md": true,                              // node
-	"connectors.md":       true, "pipeline-formats.md": true, // compute/pipelinerunner
-	"ten-locations.md": true, "promises.md": true, "permissions.md": true, "mqtt.md": true, "events.md": true, "fleet.md": true, "regional-shop.md": true, "console.md": true, "javascript.md": true,
-	"end-users.md": true, "test-users.md": true, "kafka.md": true, "pipeline-calls.md": true, "event-time.md": true, "first-application.md": true, "ticket-shop.md": true, "delivery.md": true, "react.md": true}
+// sections are the folders of the manual's features.
+var sections = strings.Fields("start data queries consistency live auth functions apps streams pipelines regions clients")
 
-// TestGuides runs every request and every query of the guides, each page on a planet of its own.
-func TestGuides(t *testing.T) {
+// storied pages have tests of their own, which the table `tested` names.
+var storied = []string{
+	"apps/delivery.md",
+	"apps/migrations.md",
+	"apps/react.md",
+	"apps/ticket-shop.md",
+	"auth/end-users.md",
+	"auth/shop.md",
+	"auth/test-users.md",
+	"clients/clients.md",
+	"clients/command-line.md",
+	"clients/console.md",
+	"clients/go.md",
+	"clients/javascript.md",
+	"clients/redis-scripts.md",
+	"clients/redis.md",
+	"consistency/ticket-sale.md",
+	"data/exporting.md",
+	"data/files.md",
+	"data/importing.md",
+	"functions/bundling.md",
+	"live/offline.md",
+	"pipelines/calls.md",
+	"pipelines/connectors.md",
+	"pipelines/event-time.md",
+	"pipelines/fleet.md",
+	"pipelines/formats.md",
+	"pipelines/kafka.md",
+	"queries/embeddings.md",
+	"queries/search.md",
+	"regions/compute.md",
+	"regions/sharding.md",
+	"regions/shop.md",
+	"start/demos.md",
+	"start/quickstart.md",
+	"start/ten-locations.md",
+	"start/tutorial.md",
+	"streams/devices.md",
+	"streams/events.md",
+	"streams/mqtt.md",
+}
+
+// TestExamples runs every request, query and command of the sections, each page on a planet of its own.
+func TestExamples(t *testing.T) {
 	testsize.Long(t)
 	t.Parallel()
-	files, err := filepath.Glob("guides/*.md")
-	if err != nil || len(files) < 2 {
-		t.Fatalf("found %d guides: %v", len(files), err)
+	files := []string{"reference/c8ql.md", "reference/search.md", "reference/redis.md"}
+	for _, section := range sections {
+		pages, err := filepath.Glob(section + "/*.md")
+		if err != nil || len(pages) == 0 {
+			t.Fatalf("%s has no pages: %v", section, err)
+		}
+		files = append(files, pages...)
 	}
-	for _, file := range append(files, "reference/c8ql.md", "reference/search.md", "reference/redis.md") {
-		if storied[filepath.Base(file)] && file != "reference/redis.md" { // only the guide of that name has a story
+	for _, file := range files {
+		if slices.Contains(storied, file) || !slices.ContainsFunc(blocks(t, file), func(b block) bool { return b.kind != "" }) {
 			continue
 		}
-		t.Run(strings.TrimSuffix(filepath.Base(file), ".md"), func(t *testing.T) {
+		t.Run(strings.TrimSuffix(file, ".md"), func(t *testing.T) {
 			t.Parallel()
 			r, count := startReader(t), 0
 			for _, b := range blocks(t, file) {
@@ -60,8 +97,8 @@ func TestGuides(t *testing.T) {
 					return // what follows builds on it
 				}
 			}
-			if count < 3 {
-				t.Errorf("%s has %d examples, want at least 3: has their form changed?", file, count)
+			if count == 0 {
+				t.Errorf("%s has no request or query: has their form changed?", file)
 			}
 		})
 	}

@@ -12,7 +12,7 @@ func TestImportGuide(t *testing.T) {
 	testsize.Long(t)
 	t.Parallel()
 	s := newStory(t, 1)
-	for _, b := range blocks(t, "guides/importing.md") {
+	for _, b := range blocks(t, "data/importing.md") {
 		switch b.kind {
 		case "sh server":
 			s.serve(t, strings.Fields(b.text))

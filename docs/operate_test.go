@@ -69,7 +69,7 @@ func TestCommandLine(t *testing.T) {
 	s := newStory(t, 3)
 	s.env = slices.DeleteFunc(s.env, func(setting string) bool { return strings.HasPrefix(setting, "SELVEDGE_") })
 	s.env = append(s.env, "HOME="+s.folder, "XDG_CONFIG_HOME="+filepath.Join(s.folder, "config"))
-	for _, b := range blocks(t, "guides/command-line.md") {
+	for _, b := range blocks(t, "clients/command-line.md") {
 		switch b.kind {
 		case "sh server":
 			s.serve(t, strings.Fields(b.text))

@@ -10,9 +10,10 @@ import (
 // TestProgramsOfPipelines checks that the pipeline programs in the guides compile, and rely on no default that a deployment warns of.
 func TestProgramsOfPipelines(t *testing.T) {
 	t.Parallel()
-	for _, guide := range []string{"pipelines", "event-time", "kafka", "connectors", "pipeline-formats", "pipeline-calls", "fleet", "regional-compute"} {
+	for _, guide := range []string{"pipelines/pipelines", "pipelines/event-time", "pipelines/kafka", "pipelines/connectors", "pipelines/formats", "pipelines/calls",
+		"pipelines/fleet", "regions/compute"} {
 		count := 0
-		for _, b := range blocks(t, "guides/"+guide+".md") {
+		for _, b := range blocks(t, guide+".md") {
 			if b.kind != "sql" {
 				continue
 			}

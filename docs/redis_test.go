@@ -8,13 +8,13 @@ import (
 	"github.com/selvedge-db/selvedge/internal/testsize"
 )
 
-// TestRedisPage runs the commands of guides/redis.md.
+// TestRedisPage runs the commands of clients/redis.md.
 func TestRedisPage(t *testing.T) {
 	testsize.Long(t)
 	t.Parallel()
 	s := newStory(t, 4)
 	ports := strings.NewReplacer("6379", strconv.Itoa(s.port+2), "6380", strconv.Itoa(s.port+3))
-	for _, b := range blocks(t, "guides/redis.md") {
+	for _, b := range blocks(t, "clients/redis.md") {
 		if b.text = ports.Replace(b.text); b.kind == "sh server" {
 			s.serve(t, strings.Fields(b.text))
 		} else {

@@ -19,7 +19,7 @@ const rulesHead = `# Rules of the planner
 The page is made from the planner itself: ` + "`go test ./docs -run PlannerRules -update`" + `.
 
 A query becomes a plan as it is written; then these rules change the plan, one after another. They never change which rows a
-query gives, save for a ` + "`LIMIT`" + ` without an order and approximate vector searches. [EXPLAIN](../guides/queries.md#does-it-read-more-than-it-needs) names those that changed something.
+query gives, save for a ` + "`LIMIT`" + ` without an order and approximate vector searches. [EXPLAIN](../queries/queries.md#does-it-read-more-than-it-needs) names those that changed something.
 
 A rule is switched off with ` + "`-name`" + ` and on with ` + "`+name`" + ` under ` + "`options.optimizer.rules`" + ` of a query, or with
 ` + "`selvedge query --rule=-name`" + `; ` + "`-all`" + ` switches all off. That is for finding out what a rule is worth, and for getting

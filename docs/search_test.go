@@ -17,8 +17,8 @@ func TestSearchGuides(t *testing.T) {
 	testsize.Long(t)
 	t.Parallel()
 	r := startReader(t)
-	r.runProject(t, "guides/search.md", "shop", checkShopSearches)
-	r.runProject(t, "guides/embeddings.md", "help", func(*testing.T, *client.Client) {})
+	r.runProject(t, "queries/search.md", "shop", checkShopSearches)
+	r.runProject(t, "queries/embeddings.md", "help", func(*testing.T, *client.Client) {})
 }
 
 // runProject writes the files of a page and runs its examples. It calls applied after the block that applies the project.
@@ -72,7 +72,7 @@ func checkShopSearches(t *testing.T, c *client.Client) {
 			t.Errorf("%q with %+v finds %q (%v), want %q", text, options, got, err, want)
 		}
 	}
-	table := regexp.MustCompile("(?m)^\\| `(.+)` \\|([a-z, ]+)\\| .+ \\|$").FindAllStringSubmatch(read(t, "guides/search.md"), -1)
+	table := regexp.MustCompile("(?m)^\\| `(.+)` \\|([a-z, ]+)\\| .+ \\|$").FindAllStringSubmatch(read(t, "queries/search.md"), -1)
 	if len(table) < 8 {
 		t.Errorf("the table has %d searches: has its form changed?", len(table))
 	}

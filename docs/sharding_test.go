@@ -12,7 +12,7 @@ func TestShardingPage(t *testing.T) {
 	t.Parallel()
 	s := newStory(t, 1)
 	s.env = append(s.env, "SELVEDGE_API_KEY="+apiKey)
-	for _, b := range blocks(t, "guides/sharding.md") {
+	for _, b := range blocks(t, "regions/sharding.md") {
 		switch b.kind {
 		case "sh server":
 			s.serve(t, strings.Fields(b.text))

@@ -25,7 +25,7 @@ func TestQuickstart(t *testing.T) {
 	testsize.Long(t)
 	t.Parallel()
 	s := newStory(t, 3)
-	for _, b := range blocks(t, "guides/quickstart.md") {
+	for _, b := range blocks(t, "start/quickstart.md") {
 		switch b.kind {
 		case "sh server":
 			s.serve(t, strings.Fields(b.text))

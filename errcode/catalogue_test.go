@@ -29,7 +29,7 @@ Every failure answers with this envelope:
 its meaning: test for that one. ` + "`errorMessage`" + ` is for people and may change. In bulk replies a failed item is the same object
 without ` + "`code`" + `. A failed step of an atomic batch has its ` + "`index`" + `; a failed precondition has ` + "`_id`, `_key` and `_rev`" + ` of the document
 as it is now. A refused write of an increasing field has the value that is there as ` + "`present`" + `. A refused write with ` + "`inDoubt`" + ` may
-have happened all the same: ` + "`repeatable`" + ` says whether to [send it again](../concepts/consistency.md#repeating-a-write). "Retry" is what ` + "`Retry-After`" + ` says, in seconds.
+have happened all the same: ` + "`repeatable`" + ` says whether to [send it again](../consistency/levels.md#repeating-a-write). "Retry" is what ` + "`Retry-After`" + ` says, in seconds.
 
 ` + "`errorMessage` says what failed and why, `errorHelp`" + ` what to do next. Some codes cover several causes, each with its own
 message and help; the table shows the usual one. Where a program needs the cause, ` + "`errorReason`" + ` has it: stream-not-found, version-not-found (of a function),

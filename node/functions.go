@@ -32,13 +32,13 @@ type FunctionsConfig struct {
 
 func functionKeys() []ConfigKey {
 	return []ConfigKey{
-		{"functions.networks", "list", "", "Non-public networks to which [functions](../guides/functions.md) may send requests, for example 10.0.0.0/8.",
+		{"functions.networks", "list", "", "Non-public networks to which [functions](../functions/functions.md) may send requests, for example 10.0.0.0/8.",
 			func(c *Config) any { return &c.Functions.Networks }},
 		{"functions.proxy", "text", "", "The [HTTP proxy](outgoing-requests.md#proxy) for all requests of functions and pipelines, for example http://USER:PASSWORD@proxy.internal:3128.",
 			func(c *Config) any { return &c.Functions.Proxy }},
 		{"functions.proxy-by-name", "bool", "false", "The proxy gets the names of hosts in place of the addresses that the location has checked. It must then refuse private addresses itself.",
 			func(c *Config) any { return &c.Functions.ProxyByName }},
-		{"functions.trusted", "list", "", "Tenants whose JavaScript runs [in the process of the location](../guides/functions.md#limits): faster, but a function that hangs in one long operation can stop the location.",
+		{"functions.trusted", "list", "", "Tenants whose JavaScript runs [in the process of the location](../functions/functions.md#limits): faster, but a function that hangs in one long operation can stop the location.",
 			func(c *Config) any { return &c.Functions.Trusted }},
 	}
 }

@@ -51,7 +51,7 @@ func awaitRead(f regionFabric, location, read, want string, header ...string) {
 func regionsTotals(t *testing.T, p *regionPlanet) {
 	regions := euAndUS("aggregates", "readings.kind")
 	f := p.createFabric(t, "totals", regions...)
-	page, err := os.ReadFile("../docs/guides/regional-compute.md")
+	page, err := os.ReadFile("../docs/regions/compute.md")
 	f.must(err)
 	program := strings.TrimPrefix(strings.Split(string(page), "```")[1], "sql")
 	sendAtFra(f, "POST", "/streams/readings?global=true", `{"placement":{"here":["eu","us"]}}`)

@@ -173,8 +173,9 @@ func pages() (map[string]http.Handler, error) {
 	if err != nil {
 		return nil, err
 	}
+	manual := site.Handler()
 	return map[string]http.Handler{"": http.RedirectHandler("/console/planet", http.StatusFound), "console": files,
-		"docs": site.Handler(), "openapi.json": openapi.Handler(Version)}, nil
+		"docs": manual, site.List[1:]: manual, "openapi.json": openapi.Handler(Version)}, nil
 }
 
 // engine makes what runs queries.

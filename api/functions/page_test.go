@@ -36,7 +36,7 @@ func methodsPage() string {
 	var b strings.Builder
 	b.WriteString(`# Methods and limits of functions
 
-This page is written from the declarations that check the calls of [functions](../guides/functions.md) (` + "`compute/binding`" + `), and a test runs the examples.
+This page is written from the declarations that check the calls of [functions](../functions/functions.md) (` + "`compute/binding`" + `), and a test runs the examples.
 
 A function gets its event, the database, and an object with the rest: ` + "`export default function (event, db, { kv, files, secrets, timers, tickets, trigger, caller })`" + `. All methods return at once,
 without promises. What stands in square brackets may be left out. An error is a ` + "`DatabaseError` with `code` and `errorNum`" + `, as in the [list of errors](errors.md).
@@ -57,7 +57,7 @@ a collection ` + "`totals` with the counter `n`, a stream `payments`" + `, and a
 			fmt.Fprintf(&b, "| `%s` | %s | `%s`%s |\n", m.Signature(), m.Doc, strings.ReplaceAll(m.Example, "|", `\|`), result)
 		}
 	}
-	b.WriteString("\n## trigger and caller\n\nThe [guide](../guides/functions.md#trigger-and-caller) has their members.\n\n| property | what it is |\n| --- | --- |\n")
+	b.WriteString("\n## trigger and caller\n\nThe [guide](../functions/functions.md#trigger-and-caller) has their members.\n\n| property | what it is |\n| --- | --- |\n")
 	for _, p := range binding.Properties() {
 		fmt.Fprintf(&b, "| `%s` | %s |\n", p.Name, p.Doc)
 	}
@@ -69,7 +69,7 @@ a collection ` + "`totals` with the counter `n`, a stream `payments`" + `, and a
 		{"requests to other servers of a transaction", fmt.Sprint(maxRequests, ", with ", bytesText(requests.MaxBodyBytes), " each")}, {"rows of a query", maxFunctionRows},
 		{"calls at once at a location, for all fabrics of a tenant", fmt.Sprint(sandbox.MaxCallsPerTenant, "; more wait")},
 		{"log of a call", fmt.Sprint(quickjs.MaxLogLines, " lines, ", bytesText(quickjs.MaxLogBytes))}, {"code", fmt.Sprint(bytesText(function.MaxSourceBytes), "; of a bundle ", bytesText(function.MaxBundleBytes), "; of a module in WebAssembly ", bytesText(program.MaxModuleBytes))},
-		{"[actions](../guides/actions.md) at once on a machine, for all fabrics of a tenant", fmt.Sprint(action.MaxCalls, ", with ", bytesText(action.MaxBytes), " together; more get 503")},
+		{"[actions](../functions/actions.md) at once on a machine, for all fabrics of a tenant", fmt.Sprint(action.MaxCalls, ", with ", bytesText(action.MaxBytes), " together; more get 503")},
 		{"`fetch` of an action", fmt.Sprint(action.MaxFetches, " requests; ", action.MaxConnections, " are sent at once, and more wait")},
 		{"one `fetch`", fmt.Sprint(action.FetchTimeout, " for the headers and for each part of the response; a body of ", bytesText(requests.MaxBodyBytes), " in the request")},
 		{"files", fmt.Sprint(bytesText(maxFileWriteBytes), " for `files.put`, and ", bytesText(maxFileReadBytes), " for one `files.get`")},

@@ -1,4 +1,4 @@
-// Runs the program of docs/guides/clients.md that carries sessions with arangojs, between two locations. What one
+// Runs the program of docs/clients/clients.md that carries sessions with arangojs, between two locations. What one
 // writes takes so long to the other that a program without a session does not find it there.
 "use strict";
 
@@ -8,7 +8,7 @@ const path = require("node:path");
 
 const { run, check } = require("../planet");
 
-const page = fs.readFileSync(path.join(__dirname, "../../docs/guides/clients.md"), "utf8");
+const page = fs.readFileSync(path.join(__dirname, "../../docs/clients/clients.md"), "utf8");
 const [, program, output] = /```js arangojs\n(.*?)```.*?```text\n(.*?)```/s.exec(page);
 
 run("the recipe for arangojs", async ({ port, apiKey, password }) => {

@@ -1,4 +1,4 @@
-// Runs the examples of docs/guides/test-users.md: oidc-client-ts signs in at the issuer of selvedge dev.
+// Runs the examples of docs/auth/test-users.md: oidc-client-ts signs in at the issuer of selvedge dev.
 
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
@@ -10,7 +10,7 @@ import { join } from 'node:path'
 import { after, test } from 'node:test'
 import { binary, freePorts, long, start } from './harness.mjs'
 
-const guide = readFileSync(new URL('../../docs/guides/test-users.md', import.meta.url), 'utf8')
+const guide = readFileSync(new URL('../../docs/auth/test-users.md', import.meta.url), 'utf8')
 const [manifest, script] = [...guide.matchAll(/```\w+\n(.*?)```/gs)].map((block) => block[1])
 const library = readFileSync(new URL('node_modules/oidc-client-ts/dist/browser/oidc-client-ts.min.js', import.meta.url), 'utf8')
 

@@ -21,7 +21,7 @@ test('reads without a credential, and leads from page to page', async ({ page, u
 })
 
 test('searches by keyboard', async ({ page, url, axe }) => {
-  await page.goto(`${url}/docs/guides/geo`)
+  await page.goto(`${url}/docs/queries/geo`)
   await page.getByTestId('docs-search').waitFor()
   await page.keyboard.press('/')
   await page.keyboard.type('counter')
@@ -52,7 +52,7 @@ test('says so when the index cannot be had', async ({ page, url, expect }) => {
 
 test('copies code without what it prints', async ({ page, url, context }) => {
   await context.grantPermissions(['clipboard-read', 'clipboard-write'])
-  await page.goto(`${url}/docs/guides/quickstart`)
+  await page.goto(`${url}/docs/start/quickstart`)
   const block = page.locator('figure.code', { hasText: 'selvedge status' }).first()
   await block.hover()
   await block.getByTestId('docs-copy').click()
@@ -63,7 +63,7 @@ test('copies code without what it prints', async ({ page, url, context }) => {
 })
 
 test('is light and dark, and remembers', { colorScheme: 'dark' }, async ({ page, url, axe }) => {
-  await page.goto(`${url}/docs/guides/clients`)
+  await page.goto(`${url}/docs/clients/clients`)
   const background = () => page.evaluate(() => getComputedStyle(document.body).backgroundColor)
   const dark = await background()
   await axe(page)
@@ -77,7 +77,7 @@ test('is light and dark, and remembers', { colorScheme: 'dark' }, async ({ page,
 
 test('fits a narrow screen', async ({ page, url, axe, narrow }) => {
   await narrow()
-  for (const path of ['', 'reference/rest', 'operate/troubleshooting', 'benchmarks', 'guides/console']) {
+  for (const path of ['', 'reference/rest', 'operate/troubleshooting', 'benchmarks', 'clients/console']) {
     await page.goto(`${url}/docs/${path}`)
     await page.getByTestId('docs-search').waitFor()
     const beyond = await page.evaluate(() => document.documentElement.scrollWidth - document.documentElement.clientWidth)
@@ -92,7 +92,7 @@ test('fits a narrow screen', async ({ page, url, axe, narrow }) => {
 
 test('offers search where there is no page', async ({ page, url, axe, expect }) => {
   expect.errors(/404/)
-  const answer = await page.goto(`${url}/docs/guides/none`)
+  const answer = await page.goto(`${url}/docs/data/none`)
   assert.equal(answer.status(), 404)
   await axe(page)
   await page.keyboard.press('/')
@@ -104,7 +104,7 @@ test('can be read without scripts', async ({ browser, url }) => {
   const context = await browser.newContext({ javaScriptEnabled: false })
   try {
     const page = await context.newPage()
-    await page.goto(`${url}/docs/guides/queries`)
+    await page.goto(`${url}/docs/queries/queries`)
     assert.equal(await page.getByTestId('docs-search').isVisible(), false)
     assert.equal(await page.getByRole('heading', { level: 1 }).textContent(), 'Queries')
     await page.locator('[rel=next]').click()

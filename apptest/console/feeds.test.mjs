@@ -20,7 +20,7 @@ await api('POST', '/collection', { name: 'orders' })
 
 // shown is the script of a guide, for this planet.
 function shown(url = planet.url(), name = 'change-feeds') {
-  const guide = readFileSync(new URL(`../../docs/guides/${name}.md`, import.meta.url), 'utf8')
+  const guide = readFileSync(new URL(`../../docs/live/${name}.md`, import.meta.url), 'utf8')
   const [, script] = /```js\n(.*?)```/s.exec(guide) ?? []
   assert.ok(script)
   return script.replace('https://fra.example.com', url).replace('bearer TOKEN', `apikey ${planet.key}`)
@@ -111,7 +111,7 @@ test('pages in a room see and hear each other', async ({ page, context }) => {
 })
 
 test('a dashboard of orders per minute is always equal to the query', async ({ page }) => {
-  const guide = readFileSync(new URL('../../docs/guides/events.md', import.meta.url), 'utf8')
+  const guide = readFileSync(new URL('../../docs/streams/events.md', import.meta.url), 'utf8')
   const [, counting] = /Text: `(.*?)`/s.exec(guide) ?? []
   const query = counting.replace('IN orders', 'IN sold')
   await api('POST', '/collection', { name: 'sold' })

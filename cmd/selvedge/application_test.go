@@ -151,7 +151,7 @@ func (w *workspace) codeBlocks(page string) [][]string {
 
 // followGuide runs the commands and makes the file edits of the guide first-application.md.
 func (w *workspace) followGuide() {
-	for _, block := range w.codeBlocks("guides/first-application.md") {
+	for _, block := range w.codeBlocks("start/tutorial.md") {
 		switch language, argument, text := block[1], block[2], block[3]; {
 		case argument == "server":
 			w.serve(text)

@@ -23,7 +23,7 @@ var addedFunctions = append([]Function{
 	{"math", "oct", "number", "A whole number in octal digits, with its sign.", `CHANGE_BASE(@number, 10, 8)`, `math:oct(64)`, `"100"`},
 
 	{"time", "currentTimestamp", "zone", "The time of the step in a time zone, as yyyy-MM-dd HH:mm:ss.", `TIME_FORMAT(LEFT(DATE_UTCTOLOCAL(DATE_NOW(), @zone), 19), 'yyyy-MM-dd HH:mm:ss')`, `str:length(time:currentTimestamp('Asia/Tokyo'))`, `19`},
-	{"time", "date", "text, pattern", "The day of a time that is written with a [pattern](../guides/pipeline-languages.md#patterns-of-times).", `TIME_FORMAT(TIME_PARSE(@text, @pattern), 'yyyy-MM-dd')`, `time:date('3.2.2026', 'd.M.yyyy')`, `"2026-02-03"`},
+	{"time", "date", "text, pattern", "The day of a time that is written with a [pattern](../pipelines/language.md#patterns-of-times).", `TIME_FORMAT(TIME_PARSE(@text, @pattern), 'yyyy-MM-dd')`, `time:date('3.2.2026', 'd.M.yyyy')`, `"2026-02-03"`},
 	{"time", "dateAdd", "text, count, unit, pattern", "A later time, with the same pattern.", `TIME_ADD`, `time:dateAdd('31.01.2026', 1, 'month', 'dd.MM.yyyy')`, `"28.02.2026"`},
 	{"time", "dateDiff", "text, earlier, pattern, earlierPattern", "How many whole days lie between two times.", `QUOTIENT(TIME_PARSE(@text, @pattern) - TIME_PARSE(@earlier, @earlierPattern), 86400000)`, `time:dateDiff('20260203', '2026', 'yyyyMMdd', 'yyyy')`, `33`},
 	{"time", "dateFormat", "text, newPattern, pattern", "A time with another pattern.", `TIME_FORMAT(TIME_PARSE(@text, @pattern), @newPattern)`, `time:dateFormat('14:05', 'h:mm a', 'HH:mm')`, `"2:05 PM"`},
@@ -50,7 +50,7 @@ var language2Functions = []Function{
 	{"time", "date", "time", "As in language 1. Here and below, a time can also be a text with Unix milliseconds.", `TIME_FORMAT(@time, 'yyyy-MM-dd')`, `time:date('86400000')`, `"1970-01-02"`},
 	{"time", "dateAdd", "time, count, unit", "A later time as a text: yyyy-MM-dd HH:mm:ss.SSS for a text, and Unix milliseconds for a number.", `TIME_ADD`, `time:dateAdd('2026-01-31 08:00:00', 1, 'DAY')`, `"2026-02-01 08:00:00.000"`},
 	{"time", "dateDiff", "time, earlier", "How many whole days lie between two times.", `QUOTIENT(TIME_PARSE(@time) - TIME_PARSE(@earlier), 86400000)`, `time:dateDiff('2026-01-03 23:00:00', '2026-01-01')`, `2`},
-	{"time", "dateFormat", "time, pattern", "The time in UTC with a [pattern](../guides/pipeline-languages.md#patterns-of-times).", `TIME_FORMAT`, `time:dateFormat(0, 'EEE, d MMMM yy')`, `"Thu, 1 January 70"`},
+	{"time", "dateFormat", "time, pattern", "The time in UTC with a [pattern](../pipelines/language.md#patterns-of-times).", `TIME_FORMAT`, `time:dateFormat(0, 'EEE, d MMMM yy')`, `"Thu, 1 January 70"`},
 	{"time", "dateSub", "time, count, unit", "An earlier time, in the same forms.", `TIME_ADD(@time, -@count, @unit)`, `time:dateSub(90000, 1, 'MINUTE')`, `"30000"`},
 	{"time", "dayOfWeek", "time", "The English name of the day.", `TIME_FORMAT(@time, 'EEEE')`, `time:dayOfWeek('2026-01-04')`, `"Sunday"`},
 	{"time", "extract", "unit, time", "As in language 1, and also the 'quarter' or the 'week' of ISO 8601. Unix milliseconds can come first.", `TIME_EXTRACT`, `time:extract(7200000, 'HOUR')`, `2`},

@@ -45,12 +45,12 @@ type Connector struct {
 
 // connectorOptions are the options that pair sinks with replies, and those that fill fields from replies and Kafka records.
 var connectorOptions = []Option{
-	{"sink.id", "sinks of the types http and query-worker, sources of replies", "sink.id = 'prices'", "Pairs a sink with the sources of its [replies](../guides/pipeline-calls.md)."},
+	{"sink.id", "sinks of the types http and query-worker, sources of replies", "sink.id = 'prices'", "Pairs a sink with the sources of its [replies](../pipelines/calls.md)."},
 	{"ignore.params", "sinks of the type query-worker", "ignore.params = 'true'", "The query runs without the row as its parameters."},
 	{"http.status.code", "sources of the type http-call-response", "http.status.code = '4..'", "A regular expression for the statuses that the source takes. The default is `200`."},
-	{"map.attributes", "sources", `map.attributes = "town = '$.address.town'"`, "[Where fields come from](../guides/pipeline-formats.md#sources)."},
-	{"map.payload", "sinks", `map.payload = '{"text": "{{machine}} is hot"}'`, "A [template](../guides/pipeline-formats.md#sinks) for each payload."},
-	{"url", "sources and sinks of the type mqtt", "url = 'tcp://broker.example.org:1883'", "The address of [another broker](../guides/connectors.md#another-mqtt-broker)."},
+	{"map.attributes", "sources", `map.attributes = "town = '$.address.town'"`, "[Where fields come from](../pipelines/formats.md#sources)."},
+	{"map.payload", "sinks", `map.payload = '{"text": "{{machine}} is hot"}'`, "A [template](../pipelines/formats.md#sinks) for each payload."},
+	{"url", "sources and sinks of the type mqtt", "url = 'tcp://broker.example.org:1883'", "The address of [another broker](../pipelines/connectors.md#another-mqtt-broker)."},
 }
 
 // UsesConnectors reports whether a program has a source or sink with a Connector.

@@ -20,14 +20,14 @@ func Declarations() []Declaration { return slices.Clone(declarations) }
 
 var declarations = []Declaration{
 	{formStream, "CREATE STREAM readings (machine STRING, temperature DOUBLE)", "A stream of the fabric, if the program only reads it or only writes it. One that the program both writes and reads is internal. With `CREATE STREAM GLOBAL` its rows are also published, but the program still reads only its own."},
-	{formSource, "CREATE SOURCE sales WITH (type = 'database') (_key STRING, sum DOUBLE)", "A stream that is only read, or the changes of a collection: each write gives a row with the new document, and a removal gives none. With the reference rules, a field `_json STRING` has the whole document as text. The collection publishes its [events](../guides/change-feeds.md#every-change-with-the-document-before-it) from then on."},
+	{formSource, "CREATE SOURCE sales WITH (type = 'database') (_key STRING, sum DOUBLE)", "A stream that is only read, or the changes of a collection: each write gives a row with the new document, and a removal gives none. With the reference rules, a field `_json STRING` has the whole document as text. The collection publishes its [events](../live/change-feeds.md#every-change-with-the-document-before-it) from then on."},
 	{formSink, "CREATE SINK lines WITH (type = 'log') (machine STRING)", "A stream that is only written, or another destination for rows."},
 	{formTable, "CREATE TABLE machines (_key STRING, most DOUBLE)", "A collection. Each row is a document; a field `_key` is its key, and a row with the same key replaces it."},
 	{formStore, "CREATE STORE halls WITH (type = 'database') (_key STRING)", "The same as `CREATE TABLE`."},
 	{formWindow, "CREATE WINDOW recent (temperature DOUBLE) SLIDING_TIME(5 min)", "A [stream with a window](#create-window)."},
 	{formTrigger, "CREATE TRIGGER tick EVERY 5 sec", "A stream whose [rows come on a schedule](#create-trigger)."},
-	{formFunction, "CREATE FUNCTION twice[javascript] RETURN DOUBLE { return 2 * data[0]; }", "A [function in JavaScript](../guides/pipeline-calls.md)."},
-	{formAggregation, "CREATE AGGREGATION peaks SELECT max(a) AS peak FROM s AGGREGATE EVERY hour ... year", "[Totals for several units of time](../guides/pipelines.md#named-aggregations), kept in collections."},
+	{formFunction, "CREATE FUNCTION twice[javascript] RETURN DOUBLE { return 2 * data[0]; }", "A [function in JavaScript](../pipelines/calls.md)."},
+	{formAggregation, "CREATE AGGREGATION peaks SELECT max(a) AS peak FROM s AGGREGATE EVERY hour ... year", "[Totals for several units of time](../pipelines/pipelines.md#named-aggregations), kept in collections."},
 }
 
 // formNames lists the words that can follow CREATE.
@@ -48,10 +48,10 @@ func Annotations() []Annotation { return slices.Clone(annotations) }
 var annotations = []Annotation{
 	{"name", "@App:name('averages')", "The name of the pipeline."},
 	{"description", "@App:description('of machines')", "What it is for."},
-	{"language", "@App:language('2')", "The [version of the language](../guides/pipeline-languages.md). The default is 1."},
-	{"rules", "@App:rules('reference')", "Language 2, with the [rules of the reference system](../guides/pipeline-languages.md#workers-of-the-reference-system)."},
-	{"separate", "@App:separate('c8globals.orders')", "The program's global stream `orders` is the one [with this name](../guides/streams.md#local-and-global-names). Deployments add it where it is needed."},
-	{"local", "@App:local('orders')", "The program's stream `orders` is local, unless it is declared as `GLOBAL`. Deployments of [workers](../guides/pipeline-languages.md#workers-of-the-reference-system) add it."},
+	{"language", "@App:language('2')", "The [version of the language](../pipelines/language.md). The default is 1."},
+	{"rules", "@App:rules('reference')", "Language 2, with the [rules of the reference system](../pipelines/language.md#workers-of-the-reference-system)."},
+	{"separate", "@App:separate('c8globals.orders')", "The program's global stream `orders` is the one [with this name](../streams/streams.md#local-and-global-names). Deployments add it where it is needed."},
+	{"local", "@App:local('orders')", "The program's stream `orders` is local, unless it is declared as `GLOBAL`. Deployments of [workers](../pipelines/language.md#workers-of-the-reference-system) add it."},
 	// origin groups events by the location that published them, and key by their message key. With one, a single location processes
 	// all events; with everywhere, each location does.
 	{"placement", "@App:placement('one')", "Which events are processed together: `origin`, `key`, `one` or `everywhere`."},
@@ -60,7 +60,7 @@ var annotations = []Annotation{
 	{"idle", "@App:idle('30 sec')", "How long an input without messages holds back the watermark, or `never`. The default is 0."},
 	{"provisional", "@App:provisional('10 sec')", "After how long a window that waits only for unreachable locations emits provisional rows."},
 	{"state", "@App:state('local')", "The state of the placement `origin` is not replicated, and is lost with its location. The default is `replicated`."},
-	{"acrossRegions", "@App:acrossRegions('true')", "Windows and totals cover [all regions](../guides/regional-compute.md#windows-and-totals) of a placed input, and updates reach [all shards](../guides/regional-compute.md#updating-a-sharded-table) of a table."},
+	{"acrossRegions", "@App:acrossRegions('true')", "Windows and totals cover [all regions](../regions/compute.md#windows-and-totals) of a placed input, and updates reach [all shards](../regions/compute.md#updating-a-sharded-table) of a table."},
 }
 
 func knownAnnotations() string {

@@ -24,14 +24,14 @@ type Option struct {
 func Options() []Option { return slices.Concat(options, connectorOptions) }
 
 var options = []Option{
-	{"type", "all", "type = 'database'", "The default is `stream`. A source can also be `database`, for the changes of a collection, or `mqtt`. A sink can also be `log`, `http`, `mqtt` or `query-worker`. Both can be [`kafka`](../guides/kafka.md) or [`s3`](../guides/connectors.md). A source can be [`sse`](../guides/connectors.md) or `http`, or have the [replies](../guides/pipeline-calls.md) of a sink."},
-	{"map.type", "all", "map.type = 'csv'", "The [format](../guides/pipeline-formats.md) of a source or sink: `json`, which is the default, `csv` or `text`."},
+	{"type", "all", "type = 'database'", "The default is `stream`. A source can also be `database`, for the changes of a collection, or `mqtt`. A sink can also be `log`, `http`, `mqtt` or `query-worker`. Both can be [`kafka`](../pipelines/kafka.md) or [`s3`](../pipelines/connectors.md). A source can be [`sse`](../pipelines/connectors.md) or `http`, or have the [replies](../pipelines/calls.md) of a sink."},
+	{"map.type", "all", "map.type = 'csv'", "The [format](../pipelines/formats.md) of a source or sink: `json`, which is the default, `csv` or `text`."},
 	{"stream", "streams, sources, sinks", "stream = 'readings'", "The name of the stream, if it differs from the name in the program. `stream.list` is the same."},
 	{"collection", "tables, sources", "collection = 'machines'", "The name of the collection, likewise."},
 	{"collection.type", "tables", "collection.type = 'doc'", "Documents."},
 	{"replication.type", "all", "replication.type = 'local'", "`global`, or `local` as with `CREATE TABLE LOCAL`."},
 	{"subscription.initial.position", "sources", "subscription.initial.position = 'Earliest'", "`Latest`, or `Earliest` for the messages that the stream has already. The default is the last such option in the program, or else `Latest`."},
-	{"event.time", "streams, sources, sinks of the type kafka", "event.time = 'at'", "The field that has the time of the event, in Unix milliseconds or as an ISO 8601 string. The default is the `eventTime` of the message, or its time of publication. On an output it sets the `eventTime` of the messages. A stream that the program both writes and reads cannot change its time. On a [Kafka sink](../guides/kafka.md#sinks) it sets the timestamp of the records."},
+	{"event.time", "streams, sources, sinks of the type kafka", "event.time = 'at'", "The field that has the time of the event, in Unix milliseconds or as an ISO 8601 string. The default is the `eventTime` of the message, or its time of publication. On an output it sets the `eventTime` of the messages. A stream that the program both writes and reads cannot change its time. On a [Kafka sink](../pipelines/kafka.md#sinks) it sets the timestamp of the records."},
 	{"onerror.action", "all", "OnError.action = 'stream'", "With `stream`, a stream or source has a [fault stream](#fault-streams). `log` and `wait` both select the default: failures go to the pipeline's faults, and sinks retry."},
 	{"key", "streams, sinks", "key = 'machine'", "The field whose value is the key of messages."},
 	{"prefix", "sinks of the type log", "prefix = 'hot'", "The prefix of each line."},
@@ -40,7 +40,7 @@ var options = []Option{
 	{"headers", "sinks of the type http or kafka", "headers = 'X-Source: selvedge, X-Kind: alarm'", "Headers of the request or the record."},
 	{"idempotency.key", "sinks of the type http", "idempotency.key = 'order'", "The field whose value is the header `Idempotency-Key`. By default each row gets a new key."},
 	{"sign.secret", "sinks of the type http", "sign.secret = 'shop-key'", "The secret that [signs](outgoing-requests.md#signatures) each request."},
-	{"query.worker.name", "sinks of the type query-worker", "query.worker.name = 'raise'", "The [saved query](../guides/query-workers.md) that runs for each row, in one transaction. The fields of the row are its parameters."},
+	{"query.worker.name", "sinks of the type query-worker", "query.worker.name = 'raise'", "The [saved query](../queries/query-workers.md) that runs for each row, in one transaction. The fields of the row are its parameters."},
 	{"topic", "sinks of the type mqtt", "topic = 'alarms/{{machine}}'", "The MQTT topic of each row, for devices that are connected to a location. Levels after the first can contain fields."},
 	{"topic", "sources of the type mqtt", "topic = 'sensors/{{room}}/#'", "The MQTT topics to read; other messages are skipped. A level `{{name}}` matches like `+` and fills that field. The first level names the stream that stores these topics. Create the source before devices publish there."},
 	{"topic.field", "sources", "topic.field = 'topic'", "The field that gets the whole MQTT topic of the message."},

@@ -14,7 +14,7 @@ const exampleFence = `'{"type": "Polygon", "coordinates": [[[0, 0], [2, 0], [2, 
 var workerFunctions = []Function{
 	{"context", "getVar", "name, [otherwise]", "For 'region', the name of the location that handles the event. For other names, `otherwise`.", `NOT_NULL(CALL_SCRIPT('context:getVar', @name), @otherwise)`, `context:getVar('colour', 'none')`, `"none"`},
 
-	{"cache", "count", "", "How many keys the [cache](../guides/pipeline-state.md#caches) has.", `CALL_SCRIPT('cache:count')`, `cache:count()`, `0`},
+	{"cache", "count", "", "How many keys the [cache](../pipelines/state.md#caches) has.", `CALL_SCRIPT('cache:count')`, `cache:count()`, `0`},
 	{"cache", "delete", "key", "Removes a key, and gives true.", `CALL_SCRIPT('cache:delete', @key)`, `cache:delete('a')`, `true`},
 	{"cache", "get", "key, [otherwise]", "The value of a key, or `otherwise`.", `NOT_NULL(CALL_SCRIPT('cache:get', @key), @otherwise)`, `cache:get('a', 0)`, `0`},
 	{"cache", "purge", "", "Removes all keys, and gives true.", `CALL_SCRIPT('cache:purge')`, `cache:purge()`, `true`},

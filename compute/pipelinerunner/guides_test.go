@@ -32,11 +32,11 @@ var (
 func TestProgramsOfGuides(t *testing.T) {
 	t.Parallel()
 	for page, tests := range map[string][]func(t *testing.T, program string){
-		"kafka.md":          {runLargeOrders, runReadings},
-		"pipeline-calls.md": {runTowns, runInitials},
-		"event-time.md":     {runOuterJoin, runProvisionalRevenue},
+		"kafka.md":      {runLargeOrders, runReadings},
+		"calls.md":      {runTowns, runInitials},
+		"event-time.md": {runOuterJoin, runProvisionalRevenue},
 	} {
-		text, err := os.ReadFile("../../docs/guides/" + page)
+		text, err := os.ReadFile("../../docs/pipelines/" + page)
 		programs := programBlock.FindAllStringSubmatch(string(text), -1)
 		if err != nil || len(programs) != len(tests) {
 			t.Fatalf("%s has %d programs and %d tests: %v", page, len(programs), len(tests), err)

@@ -17,7 +17,7 @@ import (
 
 // guideProgram returns a program of a guide as the pipeline p, with address in place of the example hosts.
 func guideProgram(t *testing.T, page string, index int, address string) string {
-	text, err := os.ReadFile("../../docs/guides/" + page)
+	text, err := os.ReadFile("../../docs/pipelines/" + page)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -36,7 +36,7 @@ func (l *location) publishText(name string, texts ...string) {
 func TestProgramOfTheGuideToFormats(t *testing.T) {
 	t.Parallel()
 	atLocation(t, func(l *location) {
-		l.deploy(guideProgram(t, "pipeline-formats.md", 0, ""))
+		l.deploy(guideProgram(t, "formats.md", 0, ""))
 		source, err := pipelines.Of(l.service).HTTPSource(l.rootCall(), "p", "weighings")
 		l.check(err)
 		messages, err := source.Messages([]byte("A;12\nB \"7\";41,5"))

@@ -21,12 +21,14 @@
 // The handler wants its requests with their whole paths, /docs/ included:
 //
 //	/docs/                   the map, README.md
-//	/docs/guides/geo         a page: guides/geo.md
+//	/docs/queries/           the overview of a section: queries/README.md
+//	/docs/queries/geo        a page: queries/geo.md
 //	/docs/images/NAME        a picture
 //	/docs/assets/NAME        style and scripts
 //	/docs/search.json        the index that search.js reads
+//	/llms.txt                the list of all pages
 //
-// Addresses with .md or a slash at the end, and those of a section alone, are led to the page. What does not exist is a
+// Addresses with .md or a slash at the end, those of a section alone, and the former ones of moved.txt are led to the page. What does not exist is a
 // page with status 404 that offers search. Methods besides GET and HEAD are answered with 405.
 //
 // # Errors

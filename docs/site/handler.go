@@ -22,7 +22,7 @@ import (
 //go:embed page.html assets
 var assets embed.FS
 
-// Handler shows the documentation that is in the binary. It is mounted at /docs/ and sees whole paths.
+// Handler shows the documentation that is in the binary. It is mounted at /docs/ and at List, and sees whole paths.
 func Handler() http.Handler {
 	load := sync.OnceValues(func() (*site, error) { return build(docs.Files()) })
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -95,13 +95,17 @@ func build(files fs.FS) (*site, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &site{answers: map[string]*answer{}, moved: map[string]string{strings.TrimSuffix(root, "/"): root}}
+	s := &site{answers: map[string]*answer{}, moved: map[string]string{}}
 	for i := range b.pages {
 		if s.answers[b.pages[i].address], err = show(layout, b.view(i)); err != nil {
 			return nil, err
 		}
 		s.lead(b.pages[i])
 	}
+	for former, to := range b.moved {
+		s.moved[former], s.moved[former+".md"], s.moved[former+"/"] = to, to, to
+	}
+	s.answers[List] = newAnswer("text/plain; charset=utf-8", b.list())
 	lost := view{Title: "Page not found", Lost: true, Groups: b.navigation("")}
 	if s.lost, err = show(layout, lost); err != nil {
 		return nil, err
@@ -128,8 +132,8 @@ func build(files fs.FS) (*site, error) {
 
 // lead notes the other addresses of a page.
 func (s *site) lead(p *page) {
-	if p.file == index {
-		s.moved[root+index] = root
+	if path.Base(p.file) == index {
+		s.moved[p.address+index], s.moved[strings.TrimSuffix(p.address, "/")] = p.address, p.address
 		return
 	}
 	s.moved[p.address+".md"] = p.address

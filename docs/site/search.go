@@ -70,7 +70,7 @@ func indexOf(b *book) searchIndex {
 			add(p.title, inPageTitle, mostInText+inPageTitle, true)
 			add(s.title, inTitle, inTitle+inPageTitle+mostInText, true)
 			if i == 0 {
-				add(strings.TrimSuffix(p.file, ".md"), inTitle, inTitle, true) // who types geo wants guides/geo.md
+				add(strings.TrimSuffix(p.file, ".md"), inTitle, inTitle, true) // who types geo wants queries/geo.md
 			}
 		}
 	}

@@ -66,19 +66,19 @@ func TestSearchFinds(t *testing.T) {
 	t.Parallel()
 	node := testprogram.Path(t, "node")
 	wanted := []struct{ text, href string }{
-		{"counter", "/docs/concepts/merging#counter"},
+		{"counter", "/docs/consistency/merging#counter"},
 		{"backup", "/docs/operate/backup"},
-		{"quickstart", "/docs/guides/quickstart"},
+		{"quickstart", "/docs/start/quickstart"},
 		{"how do i evict a location", "/docs/operate/members#evicting"},
 		{"limits.history-age", "/docs/reference/configuration"},
-		{"idempotency", "/docs/concepts/consistency#repeating-a-write"},
-		{"geo", "/docs/guides/geo"},
+		{"idempotency", "/docs/consistency/levels#repeating-a-write"},
+		{"geo", "/docs/queries/geo"},
 		{"keep unique", "/docs/faq#-keep-a-value-unique"},
-		{"x-gdn-trxid", "/docs/guides/transactions#step-by-step"},
+		{"x-gdn-trxid", "/docs/data/transactions#step-by-step"},
 		{"levenshtein", "/docs/reference/functions#levenshtein_distance"},
 		{"clock", "/docs/operate/running#clocks"},
 		{"1202", "/docs/reference/errors"},
-		{"conflict", "/docs/concepts/merging#the-conflicts-feed"},
+		{"conflict", "/docs/consistency/merging#the-conflicts-feed"},
 		{"revoke key", "/docs/operate/security#clients"},
 	}
 	files := t.TempDir()

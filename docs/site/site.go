@@ -2,6 +2,7 @@ package site
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"io/fs"
 	"path"
@@ -15,12 +16,13 @@ const (
 	root       = "/docs/"
 	repository = "https://github.com/selvedge-db/selvedge/blob/main/"
 	index      = "README.md"
+	moves      = "moved.txt"
 )
 
 // page is one Markdown file, made ready to be shown.
 type page struct {
-	file     string // below docs/, as guides/geo.md
-	address  string // as /docs/guides/geo
+	file     string // below docs/, as queries/geo.md
+	address  string // as /docs/queries/geo
 	title    string
 	label    string // in the navigation
 	group    string // the section of the map that names it first
@@ -55,7 +57,8 @@ type book struct {
 	groups []group
 	pages  []*page // the map first
 	byFile map[string]*page
-	flaws  []string // mistakes in the files
+	moved  map[string]string // the addresses of pages by their former ones
+	flaws  []string          // mistakes in the files
 }
 
 // flaw notes a mistake in a file.
@@ -91,13 +94,34 @@ func read(files fs.FS) (*book, error) {
 			p.title = p.file
 		}
 	}
-	return b, b.order()
+	return b, errors.Join(b.order(), b.readMoves())
+}
+
+// readMoves reads the lines "OLD NEW" of moved.txt, whose paths have no .md.
+func (b *book) readMoves() error {
+	text, err := fs.ReadFile(b.files, moves)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	b.moved = map[string]string{}
+	for line := range strings.Lines(string(text)) {
+		if words := strings.Fields(line); len(words) == 2 && b.byFile[words[0]+".md"] == nil {
+			to, anchor, hasAnchor := strings.Cut(words[1], "#")
+			if to += ".md"; hasAnchor {
+				to += "#" + anchor
+			}
+			b.moved[root+words[0]] = b.resolve(moves, to)
+		} else if !strings.HasPrefix(line, "#") {
+			b.flaw(moves, "the line %q names no former page and its successor", line)
+		}
+	}
+	return err
 }
 
 // addressOf is where a Markdown file is shown.
 func addressOf(file string) string {
-	if file == index {
-		return root
+	if path.Base(file) == index {
+		return root + strings.TrimSuffix(file, index)
 	}
 	return root + strings.TrimSuffix(file, ".md")
 }

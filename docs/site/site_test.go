@@ -196,20 +196,23 @@ func TestHandler(t *testing.T) {
 		location     string
 	}{
 		{"GET", "/docs/", 200, ""},
-		{"HEAD", "/docs/guides/geo", 200, ""},
+		{"HEAD", "/docs/queries/geo", 200, ""},
 		{"GET", "/docs", 301, "/docs/"},
 		{"GET", "/docs/README.md", 301, "/docs/"},
-		{"GET", "/docs/guides/geo.md", 301, "/docs/guides/geo"},
-		{"GET", "/docs/guides/geo/", 301, "/docs/guides/geo"},
-		{"GET", "/docs/guides/", 301, "/docs/guides/quickstart"},
-		{"GET", "/docs/guides", 301, "/docs/guides/quickstart"},
+		{"GET", "/docs/queries/geo.md", 301, "/docs/queries/geo"},
+		{"GET", "/docs/queries/geo/", 301, "/docs/queries/geo"},
+		{"GET", "/docs/guides/", 301, "/docs/start/quickstart"},
+		{"GET", "/docs/guides", 301, "/docs/start/quickstart"},
+		{"GET", "/docs/guides/geo", 301, "/docs/queries/geo"},
+		{"GET", "/docs/concepts/promises.md", 301, "/docs/consistency/constraints"},
+		{"GET", "/llms.txt", 200, ""},
 		{"GET", "/docs/assets/style.css", 200, ""},
 		{"GET", "/docs/images/merge.svg", 200, ""},
 		{"GET", "/docs/search.json", 200, ""},
 		{"GET", "/docs/operate/grafana.json", 200, ""},
 		{"GET", "/docs/none", 404, ""},
 		{"GET", "/docs/../secret", 404, ""},
-		{"GET", "/docs/guides/geo.html", 404, ""},
+		{"GET", "/docs/queries/geo.html", 404, ""},
 		{"POST", "/docs/", 405, ""},
 	} {
 		r := get(t, h, c.method, c.path, nil)
@@ -377,5 +380,19 @@ func TestTokens(t *testing.T) {
 	}
 	if count < 12 {
 		t.Errorf("%d tokens are shared: has their form changed?", count)
+	}
+}
+
+func TestListNamesEveryPage(t *testing.T) {
+	t.Parallel()
+	b, err := read(docs.Files())
+	if err != nil {
+		t.Fatal(err)
+	}
+	list := body(t, get(t, Handler(), "GET", List, nil))
+	for _, p := range b.pages[1:] {
+		if !strings.Contains(list, "]("+p.address+"): ") {
+			t.Errorf("%s lacks %s", List, p.file)
+		}
 	}
 }

@@ -13,7 +13,7 @@ import (
 // TestEndUsersGuide runs the examples of the guide. Mail is queued but not sent, and the password hash uses fewer iterations.
 func TestEndUsersGuide(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		text, err := os.ReadFile("../../docs/guides/end-users.md")
+		text, err := os.ReadFile("../../docs/auth/end-users.md")
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -75,7 +75,7 @@ func TestActionOfTheGuide(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
 		w := newWorld(t)
 		host, requests := fetchTarget(t)
-		page, err := os.ReadFile("../../docs/guides/actions.md")
+		page, err := os.ReadFile("../../docs/functions/actions.md")
 		if err != nil {
 			t.Fatal(err)
 		}

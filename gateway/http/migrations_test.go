@@ -41,7 +41,7 @@ const applyDone = `"done":true`
 
 func TestMigrationGuideExamples(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		page, err := os.ReadFile("../../docs/guides/migrations.md")
+		page, err := os.ReadFile("../../docs/apps/migrations.md")
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -35,7 +35,7 @@ func declaredTests(t *testing.T) (names []string) {
 // differencesInGuide returns the ids of the specification's statements in one column of the MQTT guide's table of differences.
 func differencesInGuide(t *testing.T, column int) (ids []string) {
 	t.Helper()
-	_, section, _ := strings.Cut(readText(t, "../../docs/guides/mqtt.md"), "\n## Differences from the specifications\n")
+	_, section, _ := strings.Cut(readText(t, "../../docs/streams/mqtt.md"), "\n## Differences from the specifications\n")
 	id := regexp.MustCompile(`\d+(\.\d+){2}-\d+`)
 	for line := range strings.Lines(section) {
 		if cells := strings.Split(line, "|"); len(cells) > column {

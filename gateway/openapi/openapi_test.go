@@ -96,7 +96,7 @@ func TestOperationsPage(t *testing.T) {
 	b.WriteString("# Operations\n\nEvery operation of the REST surface, as the OpenAPI document at `/openapi.json` of each location has them; that has the shapes\n" +
 		"of bodies and replies too. [REST and WebSocket](rest.md) says what they mean. Paths are below `/_fabric/NAME/_api`.\n" +
 		"The right is what a caller needs: `root` is the first user of a tenant, and whoever has no roles has all rights but that one.\n" +
-		"The column \"repeat\" says what happens if a request is [sent again](../concepts/consistency.md#repeating-a-write).\n\n" +
+		"The column \"repeat\" says what happens if a request is [sent again](../consistency/levels.md#repeating-a-write).\n\n" +
 		"This page is written by `go test ./gateway/openapi -update`.\n")
 	for _, g := range groups {
 		if !g.shown() {

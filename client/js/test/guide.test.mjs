@@ -1,4 +1,4 @@
-// Runs the programs of docs/guides/javascript.md and offline.md, each in its own process. Each must print the output that follows it
+// Runs the programs of docs/clients/javascript.md and offline.md, each in its own process. Each must print the output that follows it
 // on the page.
 
 import assert from 'node:assert/strict'
@@ -19,7 +19,7 @@ const [first] = blocks
 const sockets = 'WebSocket' in globalThis ? [] : ['--experimental-websocket'] // Node.js 20 has them behind a flag
 const again = first.text.split('\n').slice(0, 3).join('\n') // the import and the connection
 
-blocks.push(...guide('offline.md'))
+blocks.push(...guide('live/offline.md'))
 blocks.forEach(({ kind, text, line }, i) => {
   if (kind !== 'js') return
   test(`the program at line ${line}`, async () => {

@@ -438,7 +438,7 @@ test("a bad token or another user's pauses the queue, and users share nothing", 
   await assert.rejects(device({ storage }).collection('notes').count(), { code: 'wrong-user' })
 })
 
-const contents = `${guide('offline.md').find(({ kind }) => kind === 'jsx').text}
+const contents = `${guide('live/offline.md').find(({ kind }) => kind === 'jsx').text}
   import { createRoot } from 'react-dom/client'
   import { connect } from '@selvedge-db/client'
   import { offline } from '@selvedge-db/client/offline'

@@ -15,8 +15,8 @@ export const binary = process.env.SELVEDGE_BINARY || join(client, '../../bin/sel
 export const apiKey = 'demo.root.secret'
 
 // guide returns the code blocks of a guide that name a language.
-export function guide(name = 'javascript.md') {
-  const page = readFileSync(join(client, '../../docs/guides', name), 'utf8')
+export function guide(name = 'clients/javascript.md') {
+  const page = readFileSync(join(client, '../../docs', name), 'utf8')
   return [...page.matchAll(/^```(\w+)[^\n]*\n(.*?)^```$|^```\n.*?^```$/gms)].filter(([, kind]) => kind)
     .map((match) => ({ kind: match[1], text: match[2], line: page.slice(0, match.index).split('\n').length }))
 }

@@ -85,7 +85,7 @@ func TestErrorsNameThePlaceAndTheRemedy(t *testing.T) {
 
 func TestExampleOfTheGuide(t *testing.T) {
 	t.Parallel()
-	page, err := os.ReadFile("../../../docs/guides/bundling.md")
+	page, err := os.ReadFile("../../../docs/functions/bundling.md")
 	if err != nil {
 		t.Fatal(err)
 	}

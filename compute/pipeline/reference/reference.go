@@ -49,10 +49,10 @@ func Page() []byte {
 	var b strings.Builder
 	b.WriteString(`# Windows and functions of pipelines
 
-This page is generated from the declarations of the language (` + "`compute/pipeline`" + `), and a test runs the examples. [Pipelines](../guides/pipelines.md) says how
+This page is generated from the declarations of the language (` + "`compute/pipeline`" + `), and a test runs the examples. [Pipelines](../pipelines/pipelines.md) says how
 programs use them.
 
-Names other than those of units may be written in any case. Arguments in square brackets are optional, and ` + "`...`" + ` marks one that may repeat. [Missing values](../guides/pipelines.md#missing-values) says what null gives.
+Names other than those of units may be written in any case. Arguments in square brackets are optional, and ` + "`...`" + ` marks one that may repeat. [Missing values](../pipelines/pipelines.md#missing-values) says what null gives.
 
 `)
 	writeDeclarations(&b)

@@ -21,7 +21,7 @@ export function streamsView(host) {
     label: 'Streams', testid: 'data-streams', rowId: one => one.name, onOpen: one => store.go([one.name]),
     empty: empty({
       title: 'No streams yet', text: 'A stream holds messages in the order in which they arrive, and delivers them to subscriptions: for work queues, and for events that programs react to.',
-      action: h('div', { class: 'row', data: { needs: 'admin' } }, button('data-streams-first', 'New stream', create, { kind: 'primary' }), h('a', { class: 'button', href: '/docs/guides/streams', target: '_blank' }, 'How streams work')),
+      action: h('div', { class: 'row', data: { needs: 'admin' } }, button('data-streams-first', 'New stream', create, { kind: 'primary' }), h('a', { class: 'button', href: '/docs/streams/streams', target: '_blank' }, 'How streams work')),
     }),
     columns: [
       { name: 'name', title: 'Stream', width: 'minmax(9rem, 1.4fr)', cell: one => link(store, [one.name], one.name) },

@@ -6,8 +6,8 @@ import { busy, failure } from '../../app/states.js'
 import { visible } from '../../app/text.js'
 
 const links = [
-  ['Concepts', '/docs/concepts/what-selvedge-is', 'What it is, and how writes merge'],
-  ['Quickstart', '/docs/guides/quickstart', 'From nothing to a planet on this machine'],
+  ['Concepts', '/docs/start/what-selvedge-is', 'What it is, and how writes merge'],
+  ['Quickstart', '/docs/start/quickstart', 'From nothing to a planet on this machine'],
   ['C8QL', '/docs/reference/c8ql', 'The query language'],
   ['REST', '/docs/reference/rest', 'Every path, with examples'],
   ['Errors', '/docs/reference/errors', 'Every error and what to do about it'],

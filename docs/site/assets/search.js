@@ -61,11 +61,11 @@ function lift(index, { section, score }, text) {
   if (title === text) by = 4
   else if (title.startsWith(text)) by = 2
   if (found.anchor === '') by *= 2.5 // the page itself before its parts
-  return score * by * (explaining.get(index.pages[found.page].group) ?? 1)
+  return score * by * (listing.has(index.pages[found.page].group) ? 1 : 1.3)
 }
 
 // What explains stands before what lists.
-const explaining = new Map([['Concepts', 1.5], ['Guides', 1.3], ['Operate', 1.2]])
+const listing = new Set(['Reference', 'Internals', 'Releases', 'About'])
 
 const PER_PAGE = 4
 

@@ -1,5 +1,5 @@
 # yaml-language-server: $schema=selvedge.schema.json
-# Every location explains this application at /docs/guides/delivery.
+# Every location explains this application at /docs/apps/delivery.
 
 fabric: app
 envFile: .env

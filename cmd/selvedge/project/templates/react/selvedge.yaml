@@ -1,5 +1,5 @@
 # yaml-language-server: $schema=selvedge.schema.json
-# Every location explains this application at /docs/guides/react.
+# Every location explains this application at /docs/apps/react.
 
 fabric: app
 envFile: .env

@@ -1,5 +1,5 @@
 # yaml-language-server: $schema=selvedge.schema.json
-# Every location explains this shop at /docs/guides/ticket-shop.
+# Every location explains this shop at /docs/apps/ticket-shop.
 
 fabric: app
 envFile: .env
