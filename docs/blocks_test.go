@@ -94,7 +94,7 @@ func TestEveryBlockIsTested(t *testing.T) {
 			return err
 		}
 		kinds, found := tested[file]
-		if folder, _, _ := strings.Cut(file, "/"); !found && slices.Contains(sections, folder) {
+		if folder, _, _ := strings.Cut(file, "/"); !found && (slices.Contains(sections, folder) || folder == "testdata") {
 			kinds = "http c8ql explain sh" // TestExamples
 		}
 		for _, b := range blocks(t, file) {

@@ -71,7 +71,11 @@ func TestExamples(t *testing.T) {
 		}
 		files = append(files, pages...)
 	}
-	for _, file := range files {
+	corners, err := filepath.Glob("testdata/examples/*.md") // corner cases in the form of pages
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, file := range append(files, corners...) {
 		if slices.Contains(storied, file) || !slices.ContainsFunc(blocks(t, file), func(b block) bool { return b.kind != "" }) {
 			continue
 		}

@@ -46,7 +46,7 @@ func TestMap(t *testing.T) {
 	index := read(t, "README.md")
 	count := 0
 	err := filepath.WalkDir(".", func(file string, d fs.DirEntry, err error) error {
-		if err == nil && filepath.Ext(file) == ".md" && file != "README.md" {
+		if err == nil && filepath.Ext(file) == ".md" && file != "README.md" && !strings.HasPrefix(file, "testdata") {
 			count++
 			if page := filepath.ToSlash(file); !strings.Contains(index, "("+page+")") && !strings.Contains(index, "`"+page+"`") {
 				t.Errorf("docs/README.md does not name %s", file)
