@@ -23,7 +23,6 @@ var tested = map[string]string{
 	"live/change-feeds.md":       "http js", // the script: apptest/console
 	"live/live-queries.md":       "http js", // likewise
 	"live/presence.md":           "http js", // likewise
-	"functions/actions.md":       "http js", // the script: gateway/http
 	"clients/clients.md":         "sh js python text",
 	"streams/events.md":          "sh go c8ql",
 	"auth/end-users.md":          "js json",        // gateway/http
@@ -76,12 +75,20 @@ var tested = map[string]string{
 	"reference/cli.md":           "sh text",   // cmd/selvedge
 	"reference/pipelines.md":     "sql",       // compute/pipeline/flow
 
-	"regions/compute.md":            "sql",             // node
-	"reference/function-globals.md": "js",              // compute/quickjs
-	"reference/function-intl.md":    "js",              // likewise
-	"start/tutorial.md":             "sh diff ts c8ql", // cmd/selvedge
-	"reference/project.md":          "yaml",            // likewise
-	"reference/definition.md":       "json",            // api/apply
+	"regions/compute.md":            "sql",                       // node
+	"reference/function-globals.md": "js",                        // compute/quickjs
+	"reference/function-intl.md":    "js",                        // likewise
+	"start/tutorial.md":             "sh diff ts c8ql yaml text", // cmd/selvedge
+	"reference/project.md":          "yaml",                      // likewise
+	"reference/definition.md":       "json",                      // api/apply
+
+	"functions/README.md":        "http js yaml",
+	"functions/actions.md":       "http js yaml",
+	"functions/functions.md":     "http js yaml",
+	"functions/http-handlers.md": "http js yaml",
+	"functions/requests.md":      "http js yaml",
+	"functions/timers.md":        "http js yaml",
+	"functions/triggers.md":      "http js yaml",
 }
 
 // TestEveryBlockIsTested demands that each block with a kind is of one that a test looks at, so that none is added that nobody

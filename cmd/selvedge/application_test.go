@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"net/http"
 	"os"
@@ -149,8 +150,20 @@ func (w *workspace) codeBlocks(page string) [][]string {
 	return regexp.MustCompile("(?ms)^```(\\w*) ?([^\n]*)\n(.*?)^```$").FindAllStringSubmatch(doctest.WithOutput(string(text)), -1)
 }
 
-// followGuide runs the commands and makes the file edits of the guide first-application.md.
-func (w *workspace) followGuide() {
+// checkExcerpt demands that a file has the lines of an excerpt, in their order.
+func (w *workspace) checkExcerpt(file, excerpt string) {
+	rest := "\n" + w.read(file)
+	for line := range strings.Lines(excerpt) {
+		_, after, found := strings.Cut(rest, "\n"+line)
+		if !found {
+			w.t.Fatalf("%s lacks the line %q of the tutorial", file, line)
+		}
+		rest = "\n" + after
+	}
+}
+
+// followTutorial runs the commands and makes the file edits of the tutorial. A block of text shows output of dev.
+func (w *workspace) followTutorial() {
 	for _, block := range w.codeBlocks("start/tutorial.md") {
 		switch language, argument, text := block[1], block[2], block[3]; {
 		case argument == "server":
@@ -158,12 +171,12 @@ func (w *workspace) followGuide() {
 		case language == "sh":
 			for line := range strings.Lines(strings.TrimSpace(regexp.MustCompile(`\n+#>`).ReplaceAllString(text, "#>"))) {
 				parts := strings.Split(strings.TrimSpace(line), "#>")
-				if setting, ok := strings.CutPrefix(parts[0], "export "); ok {
-					w.environment = append(w.environment, setting)
-				} else {
-					w.run(parts[0], exitDone, parts[1:]...)
-				}
+				w.typeCommand(parts[0], parts[1:])
 			}
+		case language == "text":
+			w.await(text)
+		case strings.HasPrefix(argument, "from "):
+			w.checkExcerpt(strings.TrimPrefix(argument, "from "), text)
 		case language == "diff":
 			w.patch(argument, text)
 			w.await("all locations have version")
@@ -174,14 +187,43 @@ func (w *workspace) followGuide() {
 	}
 }
 
-// signInGuest signs in at a location as the application's web page does, and returns the guest's client.
-func (w *workspace) signInGuest(location int) *client.Client {
-	response, err := http.Post(w.url(location)+"/_tenant/demo/_fabric/notes/_api/web/signIn", "application/json", nil)
+// typeCommand does what a shell would do with a line of the tutorial.
+func (w *workspace) typeCommand(line string, wants []string) {
+	if setting, ok := strings.CutPrefix(line, "export "); ok {
+		w.environment = append(w.environment, setting)
+	} else if curl := regexp.MustCompile(`^curl -s http://127.0.0.1:8400(\S+) -d '(.*)'$`).FindStringSubmatch(line); curl != nil {
+		_, reply := w.post(w.url(0)+curl[1], curl[2])
+		for _, want := range wants {
+			if !strings.Contains(reply, strings.TrimSpace(want)) {
+				w.t.Fatalf("%s does not print %q:\n%s", line, want, reply)
+			}
+		}
+	} else {
+		w.run(line, exitDone, wants...)
+	}
+}
+
+// post sends a body as curl -d does, and returns the status and the reply.
+func (w *workspace) post(url, body string) (int, string) {
+	response, err := http.Post(url, "application/x-www-form-urlencoded", strings.NewReader(body))
 	w.must(err)
 	defer func() { _ = response.Body.Close() }()
+	reply, err := io.ReadAll(response.Body)
+	w.must(err)
+	return response.StatusCode, string(reply)
+}
+
+const publicFunctions = "/_tenant/demo/_fabric/notes/_api/web/"
+
+// signIn gets a ticket from a public function in Tokyo, as the application's web page does, and returns its client.
+func (w *workspace) signIn(function, body string) *client.Client {
+	status, text := w.post(w.url(2)+publicFunctions+function, body)
+	if status != http.StatusOK {
+		w.t.Fatalf("%s: %d %s", function, status, text)
+	}
 	var reply struct{ Ticket string }
-	w.must(json.NewDecoder(response.Body).Decode(&reply))
-	c, err := client.New(client.Config{URL: w.url(location), Token: reply.Ticket, Fabric: "notes"})
+	w.must(json.Unmarshal([]byte(text), &reply))
+	c, err := client.New(client.Config{URL: w.url(2), Token: reply.Ticket, Fabric: "notes"})
 	w.must(err)
 	return c
 }
@@ -190,28 +232,46 @@ func (w *workspace) signInGuest(location int) *client.Client {
 func TestFirstApplication(t *testing.T) {
 	t.Parallel()
 	w := newWorkspace(t)
-	w.followGuide()
+	w.followTutorial()
 	w.checkPrivateNotes()
 	w.checkDevSurvivesMistakes()
 	w.checkPull()
 	w.checkReferenceManifest()
 }
 
+// asEndUser repeats a request that is throttled: on a busy machine, one call can use up an end user's share of time.
+func asEndUser(request func() error) error {
+	err := request()
+	for deadline := time.Now().Add(examplePatience); client.StatusOf(err) == http.StatusTooManyRequests && time.Now().Before(deadline); {
+		time.Sleep(100 * time.Millisecond)
+		err = request()
+	}
+	return err
+}
+
 func (w *workspace) checkPrivateNotes() {
-	author, stranger := w.signInGuest(2), w.signInGuest(2)
-	w.must(author.CallFunction(w.t.Context(), "addNote", map[string]any{"text": "private"}, nil))
+	const ada = `{"name": "ada", "password": "correct horse"}`
+	if status, reply := w.post(w.url(2)+publicFunctions+"logIn", strings.Replace(ada, "correct", "another", 1)); status != http.StatusUnauthorized {
+		w.t.Errorf("a wrong password gets %d %s", status, reply)
+	}
+	ctx, stranger := w.t.Context(), w.signIn("signIn", "{}")
+	var note struct {
+		Key string `json:"key"`
+	}
+	w.must(w.signIn("logIn", ada).CallFunction(ctx, "addNote", map[string]any{"text": "private"}, &note))
 	w.await("tok addNote info: added note")
-	for c, want := range map[*client.Client]int{author: 3, stranger: 2} {
+	// The timer has removed the note about milk, so two shared ones are left.
+	for c, want := range map[*client.Client]int{w.signIn("logIn", ada): 3, stranger: 2} {
 		var got []int
-		query := client.Query{Text: "FOR n IN notes RETURN 1"}
-		err := c.QueryAll(w.t.Context(), query, &got)
-		// On a busy machine, one call can use up a guest's share of time.
-		for deadline := time.Now().Add(examplePatience); client.StatusOf(err) == http.StatusTooManyRequests && time.Now().Before(deadline); {
-			time.Sleep(100 * time.Millisecond)
-			err = c.QueryAll(w.t.Context(), query, &got)
-		}
+		err := asEndUser(func() error { return c.QueryAll(ctx, client.Query{Text: "FOR n IN notes RETURN 1"}, &got) })
 		if len(got) != want {
-			w.t.Errorf("a guest sees %d notes, want %d: %v", len(got), want, err)
+			w.t.Errorf("an end user sees %d notes, want %d: %v", len(got), want, err)
+		}
+	}
+	for function, want := range map[string]string{"like": "no such note", "removeLater": "not your note"} {
+		err := asEndUser(func() error { return stranger.CallFunction(ctx, function, note, nil) })
+		if err == nil || !strings.Contains(err.Error(), want) {
+			w.t.Errorf("%s for the private note of another: %v", function, err)
 		}
 	}
 }
