@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"maps"
+	"net/http"
 	"regexp"
 	"strings"
 	"testing"
@@ -94,7 +95,7 @@ func (a *growingApplication) apply(t *testing.T, r *reader) {
 			return
 		}
 		// A planet that has just started refuses an apply until its locations have met.
-		if client.StatusOf(err) != 503 || ctx.Err() != nil {
+		if client.StatusOf(err) != http.StatusServiceUnavailable || ctx.Err() != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(pause)
