@@ -98,7 +98,10 @@ func (a *growingApplication) apply(t *testing.T, r *reader) {
 		if client.StatusOf(err) != http.StatusServiceUnavailable || ctx.Err() != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(pause)
+		select {
+		case <-time.After(pause):
+		case <-ctx.Done():
+		}
 	}
 }
 
