@@ -178,6 +178,10 @@ func (c *conn) Read(into []byte) (int, error) {
 }
 
 func (c *conn) Write(data []byte) (int, error) {
+	if c.network.drops(c.host, c.peer) {
+		_, err := c.out.write(nil, 0)
+		return len(data), c.wrap("write", err)
+	}
 	n, err := c.out.write(data, c.network.delay(c.host, c.peer))
 	return n, c.wrap("write", err)
 }

@@ -34,6 +34,7 @@ type Network struct {
 type rule struct {
 	a, b  string
 	cut   bool
+	drop  bool
 	delay time.Duration
 }
 
@@ -88,7 +89,7 @@ func (n *Network) add(r *rule) (remove func()) {
 func (n *Network) HealAll() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.rules = slices.DeleteFunc(n.rules, func(r *rule) bool { return r.cut })
+	n.rules = slices.DeleteFunc(n.rules, func(r *rule) bool { return r.cut || r.drop })
 }
 
 func (n *Network) delay(x, y string) (d time.Duration) {

@@ -63,6 +63,27 @@ func TestDelaysDeadlinesAndCuts(t *testing.T) {
 	})
 }
 
+func TestDroppedDataIsNotReported(t *testing.T) {
+	testnet.Run(t, func(t *testing.T) {
+		address, n := echo(t), testnet.Of(t)
+		conn, err := n.Host("fra").Dial(t.Context(), "tcp", address)
+		if err != nil {
+			t.Fatal(err)
+		}
+		heal := n.Drop("fra", "server")
+		if err := errors.Join(conn.SetReadDeadline(time.Now().Add(time.Minute)), roundTrip(conn)); !errors.Is(err, os.ErrDeadlineExceeded) {
+			t.Errorf("while data is dropped: %v", err)
+		}
+		heal()
+		if err := roundTrip(conn); !errors.Is(err, syscall.EPIPE) {
+			t.Errorf("the connection with a gap: %v", err)
+		}
+		if conn, err = n.Host("fra").Dial(t.Context(), "tcp", address); err != nil || roundTrip(conn) != nil {
+			t.Errorf("a new connection fails: %v", err)
+		}
+	})
+}
+
 func TestOnlyAllowedLoopbackAddressesAreReached(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
 		address, host := echo(t), testnet.Of(t).Host("fra")

@@ -24,6 +24,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -52,6 +53,8 @@ type Planet struct {
 	Network   *testnet.Network
 	Folder    string
 	Configure func(*node.Config) // unless nil, it changes the configuration of each machine that is defined afterwards
+	// MoveHook, unless nil, is called at each step of a move between sets. If it returns true, the owner of the set crashes.
+	MoveHook atomic.Pointer[func(endpoint, step string) (crash bool)]
 
 	mu       sync.Mutex
 	machines []*Machine
@@ -77,6 +80,10 @@ func New(t *testing.T, machines ...string) *Planet {
 		t.Fatal("a planet needs virtual time: call testnet.Run")
 	}
 	p.Fixture.Hardware = p.hardware
+	p.Fixture.OnMoveStep = func(endpoint, step string) bool {
+		hook := p.MoveHook.Load()
+		return hook != nil && (*hook)(endpoint, step)
+	}
 	t.Cleanup(func() {
 		p.Network.HealAll()
 		p.Stop("")
