@@ -10,6 +10,7 @@ import (
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/operation"
 	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 	"github.com/selvedge-db/selvedge/region"
 )
 
@@ -32,7 +33,7 @@ func (u *usage) add(class operation.Class, requests int) {
 
 // counters returns what each location has counted for the tenant, on all its machines.
 func (n *tenant) counters() (all []api.UsageCounters) {
-	for _, location := range n.planet.locationNames() {
+	for _, location := range n.planet.Locations() {
 		service := n.planet.Node(location).Service()
 		if service.FlushFollowers != nil {
 			service.FlushFollowers()
@@ -80,7 +81,7 @@ func (c connection) checkTraffic() error {
 		if err := c.checkAll(s); err != nil {
 			return err
 		}
-		errs = append(errs, poll(accountingTimeout, func() error {
+		errs = append(errs, testplanet.Poll(accountingTimeout, func() error {
 			if charged := c.dataset.traffic() - before; charged < size || charged >= 2*size {
 				return fmt.Errorf("%s of %d bytes was charged as %d", s.command, size, charged)
 			}
@@ -152,8 +153,8 @@ func (log auditLog) expect(d *dataset, s step) {
 // readAuditLog returns the entries about the dataset's keys and collections. Each location is asked for its own, which it first flushes.
 func (d *dataset) readAuditLog() (auditLog, error) {
 	log := auditLog{}
-	for _, location := range d.planet.locationNames() {
-		reply, err := call(d.planet.operator(location, d.name, api.SystemFabric), "GET /audit?limit=1000")
+	for _, location := range d.planet.Locations() {
+		reply, err := call(operatorAt(d.planet, location, d.name, api.SystemFabric), "GET /audit?limit=1000")
 		if err != nil {
 			return nil, err
 		}
@@ -173,7 +174,7 @@ func (d *dataset) readAuditLog() (auditLog, error) {
 }
 
 func (d *dataset) checkAuditLog(want auditLog) error {
-	return poll(accountingTimeout, func() error {
+	return testplanet.Poll(accountingTimeout, func() error {
 		got, err := d.readAuditLog()
 		if err != nil || maps.Equal(got, want) {
 			return err

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 )
 
 // caller is who sends a step.
@@ -68,7 +70,7 @@ func newDataset(t *testing.T, n *tenant, g Gateway) *dataset {
 		clerk:    {Fabric: shop, APIKey: newKey(`{"keyid":"$clerk","roles":["$clerk"]}`)},
 		reader:   {Fabric: shop, APIKey: newKey(`{"keyid":"$reader","roles":["read"]}`)},
 		operator: {Fabric: shop, APIKey: operatorKey, Tenant: n.name},
-		stranger: {Fabric: shop, APIKey: adminKey, Tenant: operatorTenant},
+		stranger: {Fabric: shop, APIKey: adminKey, Tenant: testplanet.Tenant},
 		impostor: {Fabric: shop, APIKey: adminKey + "0"},
 		lost:     {Fabric: "nowhere", APIKey: adminKey},
 	}
@@ -85,7 +87,7 @@ func (d *dataset) connect(t *testing.T, who caller, address string) connection {
 	t.Helper()
 	login := d.logins[who]
 	login.Address = address
-	client, err := d.gateway.Dial(within(t), login)
+	client, err := d.gateway.Dial(d.planet.Ctx(), login)
 	must(t, err)
 	t.Cleanup(func() { must(t, client.Close()) })
 	return connection{d, client}

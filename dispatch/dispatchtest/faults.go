@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 	"github.com/selvedge-db/selvedge/region"
 )
 
@@ -54,7 +55,7 @@ func machineFaults() []fault {
 }
 
 // runFault checks each gateway, then the mutant with the first one, and then Redis.
-func (s *suite) runFault(t *testing.T, p *planet, f fault) {
+func (s *suite) runFault(t *testing.T, p *testplanet.Planet, f fault) {
 	n := newTenant(t, p, f.name, f.layout)
 	check := func(g Gateway, mutated bool) error {
 		t.Log("gateway", g.Name)

@@ -12,46 +12,44 @@ import (
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/dispatch"
 	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 )
 
 // connectToEach returns a connection to each of the machines.
 func (d *dataset) connectToEach(t *testing.T, machines ...string) (connections []connection) {
 	for _, machine := range machines {
-		connections = append(connections, d.connect(t, admin, d.planet.address(home, machine)))
+		connections = append(connections, d.connect(t, admin, addressOf(d.planet, home, machine)))
 	}
 	return connections
 }
 
-// isolate cuts machines off from all others, but not from clients. heal returns when every machine serves again.
-func (p *planet) isolate(t *testing.T, machines ...string) (heal func()) {
-	reply, err := call(p.operator(home, "", api.SystemFabric), "GET /machines")
-	must(t, err)
-	addresses := map[string]string{}
-	for _, m := range field(reply, "result").Items() {
-		addresses[field(m, "name").Str()] = field(m, "address").Str()
-	}
+// isolate silently drops the traffic between machines and all others, but not that of clients. heal returns when every machine serves again.
+func isolate(p *testplanet.Planet, machines ...string) (heal func()) {
+	var drops []func()
 	for _, machine := range machines {
-		p.seams.isolated.Store(addresses[machine], true)
+		drops = append(drops, p.Network.Drop(home+"/"+machine, ""))
 	}
 	return sync.OnceFunc(func() {
-		p.seams.isolated.Clear()
-		for machine := range addresses {
-			p.awaitService(t, machine)
+		for _, end := range drops {
+			end()
+		}
+		for _, m := range p.Find(home) {
+			awaitService(p, m.Config.Machine.Name)
 		}
 	})
 }
 
 // awaitService waits until a machine reaches an owner.
-func (p *planet) awaitService(t *testing.T, machine string) {
-	eventually(t, func() error {
-		_, err := call(Login{Address: p.address(home, machine), Fabric: api.SystemFabric, APIKey: operatorKey}, "GET /database")
+func awaitService(p *testplanet.Planet, machine string) {
+	p.Eventually(func() error {
+		_, err := call(Login{Address: addressOf(p, home, machine), Fabric: api.SystemFabric, APIKey: operatorKey}, "GET /database")
 		return err
 	})
 }
 
 // insertsDuringMoves writes to a region through every machine, while the region and its parent move. The writes must wait, not fail.
 func insertsDuringMoves(t *testing.T, d *dataset) error {
-	owner, followers := d.planet.machines(t, home)
+	owner, followers := ownerAndFollowers(d.planet, home)
 	machines := append(followers, owner)
 	connections := d.connectToEach(t, append(machines, machines...)...)
 	ctx, stop := context.WithCancel(t.Context())
@@ -83,7 +81,7 @@ func insertsDuringMoves(t *testing.T, d *dataset) error {
 
 // lostReplyOfMachine checks that a follower sends a read again, and reports a write as in doubt.
 func lostReplyOfMachine(t *testing.T, d *dataset) error {
-	_, followers := d.planet.machines(t, home)
+	_, followers := ownerAndFollowers(d.planet, home)
 	return d.loseReplies(d.connectToEach(t, followers[0])[0])
 }
 
@@ -98,9 +96,9 @@ func (d *dataset) loseReplies(c connection) error {
 		keyed.wanting("shutting-down in doubt"),
 		do(Get, "missing", `"$a1"`, "collection-not-found"), // a follower leaves this answer to the owner
 	} {
-		d.planet.seams.nextReply.Store(&loss)
+		d.seams.nextReply.Store(&loss)
 		err := c.checkAll(s)
-		if d.planet.seams.nextReply.Swap(nil) != nil {
+		if d.seams.nextReply.Swap(nil) != nil {
 			return errors.Join(fmt.Errorf("%s has not travelled as a command", s), err)
 		}
 		if err != nil {
@@ -113,7 +111,7 @@ func (d *dataset) loseReplies(c connection) error {
 // takeover deposes the owner between the end of two commands and their replies. The read must run again at the new owner, the write
 // is in doubt, an open transaction is lost as a whole, and all sessions go on.
 func takeover(t *testing.T, d *dataset) error {
-	owner, followers := d.planet.machines(t, home)
+	owner, followers := ownerAndFollowers(d.planet, home)
 	connections := d.connectToEach(t, owner, owner, followers[0], followers[1])
 	survivor, inTransaction := connections[2], connections[3]
 	must(t, inTransaction.checkAll(do(Begin, "", `["$docs"]`, ""), do(Insert, docs, `{"_key":"$b1"}`, `"$b1"`)))
@@ -132,9 +130,9 @@ func takeover(t *testing.T, d *dataset) error {
 			return errors.Join(fmt.Errorf("%s was answered without a check of the fence", s), err)
 		}
 	}
-	heal := d.planet.isolate(t, owner)
+	heal := isolate(d.planet, owner)
 	defer heal()
-	eventually(t, func() error {
+	d.planet.Eventually(func() error {
 		return survivor.checkAll(do(Update, docs, `{"_key":"$a1","n":2}`, `"$a1"`).within(shortDeadline))
 	})
 	heal()
@@ -159,16 +157,16 @@ func (d *dataset) pauseAtFence(ctx context.Context) (reached <-chan struct{}) {
 		}
 		return f.Err()
 	}
-	d.planet.seams.nextFence.Store(&check)
+	d.seams.nextFence.Store(&check)
 	return arrived
 }
 
 // noMajority checks that the client's deadline ends the wait for an owner, both before and after the machines notice their isolation.
 func noMajority(t *testing.T, d *dataset) error {
 	const hangUpAfter = 7 * time.Second // far beyond the deadline, and less than a machine waits for an owner without one
-	owner, followers := d.planet.machines(t, home)
+	owner, followers := ownerAndFollowers(d.planet, home)
 	connections := d.connectToEach(t, append(followers, owner)...)
-	defer d.planet.isolate(t, followers...)()
+	defer isolate(d.planet, followers...)()
 	return concurrently(connections, func(c connection) error {
 		for _, s := range append([]step{do(Insert, docs, `{}`, ""), do(Get, docs, `"$a1"`, "")}, spanningReads()...) {
 			ctx, cancel := context.WithTimeout(t.Context(), hangUpAfter)
@@ -188,9 +186,9 @@ func moveAtNewMember(t *testing.T, d *dataset) error {
 	insert := do(Insert, docs, `{"_key":"$a1"}`, `"$a1"`).keyed("once")
 	must(t, d.connectTo(t, joining).checkAll(insert))
 	must(t, d.setMembers(home, joining))
-	d.planet.awaitReplication(t, d.name, "shop.eu", home, joining)
-	_, followers := d.planet.machines(t, joining)
-	if err := poll(patience, func() error { return d.tryMove(joining, "shop.eu", followers[0]) }); err != nil {
+	must(t, d.planet.CatchUp(d.name+"/shop.eu", home, joining))
+	_, followers := ownerAndFollowers(d.planet, joining)
+	if err := testplanet.Poll(patience, func() error { return d.tryMove(joining, "shop.eu", followers[0]) }); err != nil {
 		return err
 	}
 	err := d.connectTo(t, joining).checkAll(insert)

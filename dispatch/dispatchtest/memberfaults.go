@@ -11,7 +11,7 @@ import (
 
 // setMembers changes the members of the region eu.
 func (d *dataset) setMembers(members ...string) error {
-	_, err := call(d.planet.operator(home, d.name, shop), `PATCH /regions/eu {"locations":`+jsonList(members)+`}`)
+	_, err := call(operatorAt(d.planet, home, d.name, shop), `PATCH /regions/eu {"locations":`+jsonList(members)+`}`)
 	return err
 }
 
@@ -28,12 +28,12 @@ func writesDuringHandover(t *testing.T, d *dataset) error {
 	must(t, d.connectTo(t, outsider).checkAll(repeat))
 	d.awaitReplication(t)
 
-	resume := d.planet.seams.stall(replica{home, d.name, "shop.eu"})
+	resume := d.seams.stall(replica{home, d.name, "shop.eu"})
 	defer resume()
 	must(t, d.connectTo(t, nearest).checkAll(do(Insert, docs, `{"_key":"$a2"}`, `"$a2"`))) // the handover waits for this write
 	left := make(chan error, 1)
 	go func() { left <- d.setMembers(home) }()
-	eventually(t, func() error {
+	d.planet.Eventually(func() error {
 		if leaving.WritesRefused() == nil {
 			return errors.New("the handover has not begun")
 		}
@@ -48,7 +48,7 @@ func writesDuringHandover(t *testing.T, d *dataset) error {
 	})
 	must(t, <-left)
 	d.eu = home
-	eventually(t, func() error {
+	d.planet.Eventually(func() error {
 		if _, err := d.planet.Node(nearest).Fabric(d.name, "shop.eu"); err == nil {
 			return errors.New("the former member still has the region")
 		}
@@ -84,14 +84,14 @@ func (d *dataset) writeInEachWay(t *testing.T, location string, more step) error
 		"POST /transaction " + script, "POST /transaction?region=eu " + script,
 	} {
 		writes = append(writes, func() error {
-			_, err := call(d.planet.operator(location, d.name, shop), request)
+			_, err := call(operatorAt(d.planet, location, d.name, shop), request)
 			return err
 		})
 	}
 	writes = append(writes, func() error {
-		c := newHTTPClient(d.planet.operator(location, d.name, shop))
+		c := newHTTPClient(operatorAt(d.planet, location, d.name, shop))
 		defer c.Close()
-		_, err := c.send(within(t), "POST", "/web/insert/x", "{}", map[string]string{"Selvedge-Region": "eu", "Selvedge-Deadline": patience.String()})
+		_, err := c.send(d.planet.Ctx(), "POST", "/web/insert/x", "{}", map[string]string{"Selvedge-Region": "eu", "Selvedge-Deadline": patience.String()})
 		return err
 	})
 	return concurrently(writes, func(write func() error) error { return write() })
@@ -122,7 +122,7 @@ func transactionOrder(t *testing.T, d *dataset) error {
 		})
 	}
 	defer useOnly(nearest)()
-	resume := d.planet.seams.stall(replica{home, d.name, "shop.eu"})
+	resume := d.seams.stall(replica{home, d.name, "shop.eu"})
 	defer resume()
 	c := d.connectTo(t, outsider)
 	begin, commit := do(Begin, "", `["$docs","$news"]`, "").regional(), do(Commit, "", "", "")

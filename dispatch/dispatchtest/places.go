@@ -5,9 +5,10 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/selvedge-db/selvedge/api"
-	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 	"github.com/selvedge-db/selvedge/region"
 )
 
@@ -51,25 +52,25 @@ func places() []place {
 }
 
 func at(location string) arrangement {
-	return func(_ *testing.T, n *tenant) string { return n.planet.address(location, "") }
+	return func(_ *testing.T, n *tenant) string { return addressOf(n.planet, location, "") }
 }
 
 func atOwner(t *testing.T, n *tenant) string {
-	owner, _ := n.planet.machines(t, home)
-	return n.planet.address(home, owner)
+	owner, _ := ownerAndFollowers(n.planet, home)
+	return addressOf(n.planet, home, owner)
 }
 
 func atFollower(location string) arrangement {
 	return func(t *testing.T, n *tenant) string {
-		_, followers := n.planet.machines(t, location)
-		return n.planet.address(location, followers[0])
+		_, followers := ownerAndFollowers(n.planet, location)
+		return addressOf(n.planet, location, followers[0])
 	}
 }
 
 // delegating first moves a fabric or region to a follower.
 func delegating(fabric string, next arrangement) arrangement {
 	return func(t *testing.T, n *tenant) string {
-		_, followers := n.planet.machines(t, home)
+		_, followers := ownerAndFollowers(n.planet, home)
 		n.move(t, home, fabric, followers[0])
 		return next(t, n)
 	}
@@ -78,7 +79,7 @@ func delegating(fabric string, next arrangement) arrangement {
 // atCopyingLocation adds a location to the fabric, whose copy stalls until the test ends.
 func atCopyingLocation(t *testing.T, n *tenant) string {
 	const newcomer = "nyc"
-	resume := n.planet.seams.stall(replica{newcomer, n.name, shop})
+	resume := n.seams.stall(replica{newcomer, n.name, shop})
 	t.Cleanup(func() {
 		defer resume()
 		if f, err := n.planet.Node(newcomer).Fabric(n.name, shop); err == nil && f.Here() {
@@ -86,11 +87,11 @@ func atCopyingLocation(t *testing.T, n *tenant) string {
 		}
 	})
 	n.administer(t, api.SystemFabric, `PUT /database/locations/shop {"locations":`+jsonList(append(strings.Fields(n.locations), newcomer))+`}`)
-	eventually(t, func() error {
-		_, err := call(n.planet.operator(newcomer, n.name, shop), "GET /collection")
+	n.planet.Eventually(func() error {
+		_, err := call(operatorAt(n.planet, newcomer, n.name, shop), "GET /collection")
 		return err
 	})
-	return n.planet.address(newcomer, "")
+	return addressOf(n.planet, newcomer, "")
 }
 
 // whileMoving runs work while fabrics move from the owner to a follower and back, at least once.
@@ -99,7 +100,7 @@ func (n *tenant) whileMoving(t *testing.T, fabrics []string, work func()) {
 		work()
 		return
 	}
-	owner, followers := n.planet.machines(t, home)
+	owner, followers := ownerAndFollowers(n.planet, home)
 	var mover sync.WaitGroup
 	defer mover.Wait()
 	ctx, stop := context.WithCancel(t.Context())
@@ -109,11 +110,11 @@ func (n *tenant) whileMoving(t *testing.T, fabrics []string, work func()) {
 			for _, machine := range []string{followers[0], owner} {
 				for _, fabric := range fabrics {
 					// An open cursor or transaction refuses the move.
-					if err := poll(patience, func() error { return n.tryMove(home, fabric, machine) }); err != nil {
+					if err := testplanet.Poll(patience, func() error { return n.tryMove(home, fabric, machine) }); err != nil {
 						t.Error(err)
 						return
 					}
-					_ = env.Sleep(ctx, env.RealClock(), pollInterval) // lets requests through
+					n.planet.Pass(20 * time.Millisecond) // lets requests through
 				}
 			}
 		}

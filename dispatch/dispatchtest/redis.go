@@ -69,21 +69,23 @@ func (d *dataset) checkRedis(t *testing.T, address string, moving bool) {
 // redisLostReply checks that a follower sends a read again, and no write.
 func redisLostReply(t *testing.T, d *dataset) {
 	d.awaitReplication(t)
-	_, followers := d.planet.machines(t, home)
-	c, loss := d.dialRedis(t, admin, d.planet.address(home, followers[0])), dispatch.ErrInDoubt
-	d.planet.seams.nextReply.Store(&loss)
+	_, followers := ownerAndFollowers(d.planet, home)
+	c, loss := d.dialRedis(t, admin, addressOf(d.planet, home, followers[0])), dispatch.ErrInDoubt
+	d.seams.nextReply.Store(&loss)
 	if got := c.Do("INCR a"); !strings.HasPrefix(got, "-ERR") || !strings.Contains(got, "may have taken effect") {
 		t.Errorf("a write without a reply: got %s", got)
 	}
-	d.planet.seams.nextReply.Store(&loss)
+	d.seams.nextReply.Store(&loss)
 	c.Expect("GET a", "1")
 }
 
 // redisTakeover deposes the owner before a read is answered. The read runs again, a watch counts as changed, and a pop keeps waiting.
 func redisTakeover(t *testing.T, d *dataset) {
 	d.awaitReplication(t)
-	owner, followers := d.planet.machines(t, home)
-	dial := func(machine string) *redistest.Client { return d.dialRedis(t, admin, d.planet.address(home, machine)) }
+	owner, followers := ownerAndFollowers(d.planet, home)
+	dial := func(machine string) *redistest.Client {
+		return d.dialRedis(t, admin, addressOf(d.planet, home, machine))
+	}
 	atOwner, survivor, watcher, consumer := dial(owner), dial(followers[0]), dial(followers[1]), dial(followers[1])
 	watcher.Expect("SET a 1; WATCH b", "OK; OK")
 	paused, release := context.WithCancel(t.Context())
@@ -92,9 +94,9 @@ func redisTakeover(t *testing.T, d *dataset) {
 	atOwner.Send("GET a")
 	<-reached
 	consumer.Block("BLPOP queue 0")
-	heal := d.planet.isolate(t, owner)
+	heal := isolate(d.planet, owner)
 	defer heal()
-	d.planet.awaitService(t, followers[0])
+	awaitService(d.planet, followers[0])
 	survivor.Await("SET a 2", "OK")
 	heal()
 	release()

@@ -26,7 +26,7 @@ const (
 )
 
 func (d *dataset) connectTo(t *testing.T, location string) connection {
-	return d.connect(t, admin, d.planet.address(location, ""))
+	return d.connect(t, admin, addressOf(d.planet, location, ""))
 }
 
 // repeatAfterRegionMove checks that an idempotency key does not stay bound to a member that has left.
@@ -39,7 +39,7 @@ func repeatAfterRegionMove(t *testing.T, d *dataset) error {
 	former := d.eu
 	d.eu = map[string]string{home: nearest, nearest: home}[former]
 	d.administer(t, shop, `PATCH /regions/eu {"locations":["`+d.eu+`"]}`)
-	eventually(t, func() error {
+	d.planet.Eventually(func() error {
 		if _, err := d.planet.Node(former).Fabric(d.name, "shop.eu"); err == nil {
 			return errors.New("the former member still has the region")
 		}
@@ -85,7 +85,7 @@ func spanningReads() []step {
 
 // producerOrder publishes without a session token, while the nearest member comes back and still lacks the first message.
 func producerOrder(t *testing.T, d *dataset) error {
-	resume := d.planet.seams.stall(replica{nearest, d.name, "shop.eu"})
+	resume := d.seams.stall(replica{nearest, d.name, "shop.eu"})
 	defer resume()
 	reconnect := d.intercept(func(ctx context.Context, a arrival) ([]byte, error) {
 		if a.member == nearest {
@@ -103,7 +103,7 @@ func producerOrder(t *testing.T, d *dataset) error {
 	resume()
 	d.awaitReplication(t)
 	for _, member := range d.members(0) {
-		reply, err := call(d.planet.operator(member, d.name, shop), d.names.Replace("GET /streams/$news/messages?after=earliest&region=eu"))
+		reply, err := call(operatorAt(d.planet, member, d.name, shop), d.names.Replace("GET /streams/$news/messages?after=earliest&region=eu"))
 		must(t, err)
 		var order []string
 		for _, message := range field(reply, "result").Items() {
@@ -154,7 +154,7 @@ func lostReplyOfMember(t *testing.T, d *dataset) error {
 // policyChange forbids forwarding while a request is on its way, so only the member can refuse it.
 func policyChange(t *testing.T, d *dataset) error {
 	setPolicy := func(policy region.Policy) error {
-		_, err := call(d.planet.operator(home, d.name, shop), fmt.Sprintf(`PATCH /regions/eu {"outside":%q}`, policy))
+		_, err := call(operatorAt(d.planet, home, d.name, shop), fmt.Sprintf(`PATCH /regions/eu {"outside":%q}`, policy))
 		return err
 	}
 	member, c := d.connectTo(t, home), d.connectTo(t, outsider)
@@ -184,7 +184,7 @@ func policyChange(t *testing.T, d *dataset) error {
 
 // laggingMember checks both directions of a session token: the parts of a write extend it, and the parts of a read wait for it.
 func laggingMember(t *testing.T, d *dataset) error {
-	resume := d.planet.seams.stall(replica{nearest, d.name, "shop.eu"})
+	resume := d.seams.stall(replica{nearest, d.name, "shop.eu"})
 	defer resume()
 	writer := d.connectTo(t, home)
 	must(t, writer.checkAll(seedRows()...))

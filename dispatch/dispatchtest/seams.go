@@ -2,7 +2,6 @@ package dispatchtest
 
 import (
 	"context"
-	"net"
 	"sync"
 	"sync/atomic"
 
@@ -16,7 +15,6 @@ import (
 type seams struct {
 	stalled      sync.Map // the replicas that receive nothing
 	interceptors sync.Map // by tenant
-	isolated     sync.Map // the addresses of machines that are cut off from the others
 
 	nextFence atomic.Pointer[func(dispatch.Fence) error] // replaces the next call of Fence.Err
 	nextReply atomic.Pointer[error]                      // replaces the next reply of a machine to a command
@@ -57,8 +55,8 @@ type interceptor func(context.Context, arrival) ([]byte, error)
 
 // intercept takes the calls to the tenant's regions until undo.
 func (n *tenant) intercept(i interceptor) (undo func()) {
-	n.planet.seams.interceptors.Store(n.name, i)
-	return func() { n.planet.seams.interceptors.Delete(n.name) }
+	n.seams.interceptors.Store(n.name, i)
+	return func() { n.seams.interceptors.Delete(n.name) }
 }
 
 // WrapCalls implements node.Seams.
@@ -74,39 +72,7 @@ func (s *seams) WrapCalls(location string, handler mesh.CallHandler) mesh.CallHa
 }
 
 // WrapNet implements node.Seams.
-func (s *seams) WrapNet(machine string, network env.Net) env.Net {
-	return machineNet{network, s, machine}
-}
-
-type machineNet struct {
-	env.Net
-	seams *seams
-	from  string
-}
-
-func (n machineNet) Dial(ctx context.Context, network, to string) (net.Conn, error) {
-	conn, err := n.Net.Dial(ctx, network, to)
-	if err != nil {
-		return nil, err
-	}
-	return machineConn{conn, n.seams, [2]string{n.from, to}}, nil
-}
-
-// machineConn drops what is sent to or from an isolated machine, without telling the sender.
-type machineConn struct {
-	net.Conn
-	seams *seams
-	ends  [2]string
-}
-
-func (c machineConn) Write(data []byte) (int, error) {
-	for _, address := range c.ends {
-		if _, isolated := c.seams.isolated.Load(address); isolated {
-			return len(data), nil
-		}
-	}
-	return c.Conn.Write(data)
-}
+func (*seams) WrapNet(_ string, network env.Net) env.Net { return network }
 
 // WrapTransport implements node.Seams.
 func (s *seams) WrapTransport(t dispatch.Transport) dispatch.Transport { return transport{t, s} }

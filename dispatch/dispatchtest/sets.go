@@ -10,7 +10,6 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/api"
-	"github.com/selvedge-db/selvedge/node"
 	"github.com/selvedge-db/selvedge/region"
 )
 
@@ -34,15 +33,9 @@ func setFaults() []fault {
 	}
 }
 
-// serving returns the owner of the set that serves a fabric or region at a location.
-func (p *planet) serving(location, tenant, fabric string) *node.Node {
-	first := p.Node(location)
-	return cmp.Or(p.Node(location+"."+first.ServingSet(tenant, fabric)), first)
-}
-
 func (n *tenant) moveToSet(t *testing.T, location, fabric, set string) {
 	t.Helper()
-	eventually(t, func() error { return n.planet.Node(location).MoveToSet(within(t), n.name, fabric, set, false) })
+	n.planet.Eventually(func() error { return n.planet.Node(location).MoveToSet(n.planet.Ctx(), n.name, fabric, set, false) })
 }
 
 // inSets moves the fabric to the first of the sets, and its shards to the following ones.
@@ -52,7 +45,7 @@ func inSets(sets, clientsAt string) arrangement {
 		for i, set := range strings.Fields(sets) {
 			n.moveToSet(t, home, scopes[i], set)
 		}
-		return n.planet.address(home, clientsAt)
+		return addressOf(n.planet, home, clientsAt)
 	}
 }
 
@@ -85,7 +78,7 @@ func insertsDuringSetMoves(t *testing.T, d *dataset) error {
 // repeatAfterSetMove loses the reply to an outsider's keyed write. Although the parent then moves, no other member may get the repeat.
 func repeatAfterSetMove(t *testing.T, d *dataset) error {
 	d.moveToSet(t, outsider, shop, "b")
-	d.planet.awaitReplication(t, operatorTenant, api.SystemFabric, d.planet.locationNames()...)
+	must(t, d.planet.CatchUp(api.SystemFabric, d.planet.Locations()...))
 	members := make(chan string, 1)
 	undo := d.intercept(func(ctx context.Context, a arrival) ([]byte, error) {
 		reply, err := a.answer(ctx)
@@ -108,7 +101,7 @@ func repeatAfterSetMove(t *testing.T, d *dataset) error {
 		return a.answer(ctx)
 	})
 	d.moveToSet(t, outsider, shop, "a")
-	if result, err := c.sendUntil(within(t), insert.within(shortDeadline)); err == nil {
+	if result, err := c.sendUntil(d.planet.Ctx(), insert.within(shortDeadline)); err == nil {
 		return fmt.Errorf("another member has answered the repeat with %s", result)
 	}
 	undo()

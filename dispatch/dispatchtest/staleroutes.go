@@ -13,7 +13,7 @@ func staleRoutes(t *testing.T, d *dataset) error {
 	c, read := d.connectTo(t, outsider), do(Get, docs, `"$a1"`, row)
 	change := func(requests ...string) {
 		for _, request := range requests {
-			_, err := callAs(Login{Address: d.planet.address(outsider, ""), Fabric: shop}, d.token, d.names.Replace(request))
+			_, err := callAs(Login{Address: addressOf(d.planet, outsider, ""), Fabric: shop}, d.token, d.names.Replace(request))
 			must(t, err)
 		}
 	}
@@ -35,7 +35,7 @@ func staleRoutes(t *testing.T, d *dataset) error {
 		if err := c.checkAll(do(Insert, docs, row, `"$a1"`), read, read); err != nil {
 			return err
 		}
-		resume := d.planet.seams.stall(next.lagging)
+		resume := d.seams.stall(next.lagging)
 		change(next.requests...)
 		err := c.checkAll(read.wanting(string(next.want)))
 		resume()

@@ -22,7 +22,7 @@ func Run(t *testing.T, gateways ...Gateway) {
 	for machines, faults := range map[string][]fault{single: regionFaults(), paired: {move}, triple: machineFaults(), singleSets: setFaults()} {
 		for _, f := range faults {
 			t.Run(f.name, func(t *testing.T) {
-				testnet.Run(t, func(t *testing.T) { s.runFault(t, s.newPlanet(t, machines), f) })
+				testnet.Run(t, func(t *testing.T) { s.runFault(t, s.withGateways(t, machines), f) })
 			})
 		}
 	}
@@ -30,7 +30,7 @@ func Run(t *testing.T, gateways ...Gateway) {
 
 // runPlace runs one gateway after the other, because usage is counted by tenant. Another tenant has the same names, and must keep its rows.
 func (s *suite) runPlace(t *testing.T, p place) {
-	planet := s.newPlanet(t, p.planet)
+	planet := s.withGateways(t, p.planet)
 	n, other := newTenant(t, planet, p.name, p.layout), newTenant(t, planet, "neighbour", p.layout)
 	var datasets []*dataset
 	for _, g := range s.gateways {

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -74,23 +75,24 @@ func (l layout) key(scope, n int) string {
 // tenant is a tenant of a planet, with its fabric.
 type tenant struct {
 	layout
-	planet *planet
+	planet *testplanet.Planet
+	seams  *seams
 	name   string
 	token  string // the Authorization header of its user root
 }
 
-func newTenant(t *testing.T, p *planet, name string, l layout) *tenant {
+func newTenant(t *testing.T, p *testplanet.Planet, name string, l layout) *tenant {
 	t.Helper()
-	n := &tenant{layout: l, planet: p, name: name}
-	operator := p.operator(home, "", api.SystemFabric)
+	n := &tenant{layout: l, planet: p, seams: p.Fixture.Seams.(*seams), name: name}
+	operator := operatorAt(p, home, "", api.SystemFabric)
 	_, err := call(operator, fmt.Sprintf(`POST /tenant {"name":%q,"email":"root@%s.example","passwd":"hay stack"}`, name, name))
 	must(t, err)
 	reply, err := call(operator, fmt.Sprintf(`POST /_open/auth {"tenant":%q,"username":"root","password":"hay stack"}`, name))
 	must(t, err)
 	n.token = "bearer " + field(reply, "jwt").Str()
 	n.administer(t, api.SystemFabric, fmt.Sprintf(`POST /database {"name":%q,"options":{"dcList":%q}}`, shop, strings.ReplaceAll(l.locations, " ", ",")))
-	p.awaitReplication(t, name, api.SystemFabric, p.locationNames()...)
-	p.awaitReplication(t, name, shop, strings.Fields(l.locations)...)
+	must(t, p.CatchUp(name+"/"+api.SystemFabric, p.Locations()...))
+	must(t, p.CatchUp(name+"/"+shop, strings.Fields(l.locations)...))
 	if l.eu != "" {
 		for i, scope := range l.scopes() {
 			n.administer(t, shop, fmt.Sprintf(`POST /regions {"name":%q,"locations":%s,"outside":%q}`, scope, jsonList(l.members(i)), l.outside))
@@ -102,7 +104,7 @@ func newTenant(t *testing.T, p *planet, name string, l layout) *tenant {
 // administer sends "METHOD PATH BODY" as the tenant's root.
 func (n *tenant) administer(t *testing.T, fabric, request string) value.Value {
 	t.Helper()
-	reply, err := callAs(Login{Address: n.planet.address(home, ""), Fabric: fabric}, n.token, request)
+	reply, err := callAs(Login{Address: addressOf(n.planet, home, ""), Fabric: fabric}, n.token, request)
 	must(t, err)
 	return reply
 }
@@ -110,24 +112,24 @@ func (n *tenant) administer(t *testing.T, fabric, request string) value.Value {
 // awaitReplication waits until the tenant's credentials, definitions and rows are wherever they belong.
 func (n *tenant) awaitReplication(t *testing.T) {
 	t.Helper()
-	n.planet.awaitReplication(t, operatorTenant, api.SystemFabric, n.planet.locationNames()...)
-	n.planet.awaitReplication(t, n.name, shop, strings.Fields(n.locations)...)
+	must(t, n.planet.CatchUp(api.SystemFabric, n.planet.Locations()...))
+	must(t, n.planet.CatchUp(n.name+"/"+shop, strings.Fields(n.locations)...))
 	if n.isPlaced() {
 		for i, scope := range n.scopes() {
-			n.planet.awaitReplication(t, n.name, region.FabricName(shop, scope), n.members(i)...)
+			must(t, n.planet.CatchUp(n.name+"/"+region.FabricName(shop, scope), n.members(i)...))
 		}
 	}
 }
 
 // tryMove asks a location to run one of the tenant's fabrics or regions on a machine.
 func (n *tenant) tryMove(location, fabric, machine string) error {
-	_, err := call(n.planet.operator(location, "", api.SystemFabric), fmt.Sprintf(`POST /machines/%s/fabrics {"tenant":%q,"fabric":%q}`, machine, n.name, fabric))
+	_, err := call(operatorAt(n.planet, location, "", api.SystemFabric), fmt.Sprintf(`POST /machines/%s/fabrics {"tenant":%q,"fabric":%q}`, machine, n.name, fabric))
 	return err
 }
 
 func (n *tenant) move(t *testing.T, location, fabric, machine string) {
 	t.Helper()
-	eventually(t, func() error { return n.tryMove(location, fabric, machine) })
+	n.planet.Eventually(func() error { return n.tryMove(location, fabric, machine) })
 }
 
 func jsonList(names []string) string { return `["` + strings.Join(names, `","`) + `"]` }
