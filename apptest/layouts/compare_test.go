@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 	"github.com/selvedge-db/selvedge/region"
 )
 
@@ -97,7 +98,7 @@ func (u *user) record() error {
 	st := u.current
 	if st.oracle != nil {
 		st.want = u.canonical(st.oracle(u))
-		return poll(u.patience, func() error { return u.compare(u.perform()) })
+		return testplanet.Poll(u.patience, func() error { return u.compare(u.perform()) })
 	}
 	a := u.perform()
 	st.want = u.canonical(a)
@@ -144,7 +145,7 @@ func (u *user) check() error {
 	}
 	err := u.compare(a)
 	if err != nil && (st.oracle != nil || u.mayReadStaleView(time.Since(began))) && a.ok() {
-		err = poll(u.patience, func() error { return u.compare(u.perform()) })
+		err = testplanet.Poll(u.patience, func() error { return u.compare(u.perform()) })
 	}
 	for err == nil && st.whileMoving && u.move.continues() {
 		err = u.compare(u.perform())

@@ -31,9 +31,9 @@ func TestFeedAfterMove(t *testing.T) {
 		u.at = 2 // tok
 		token := tokenBeforeCustomers(t, u)
 		must(u.require(moveRegion("s1of2", "syd", "tok")))
-		must(u.awaitReplication("spread.s1of2", []string{"syd", "tok"}))
+		must(u.planet.CatchUp("spread.s1of2", "syd", "tok"))
 		expectCustomers(t, u, token)
-		heal := cutOff(t, u, "syd")
+		heal := u.planet.Cut("syd", "")
 		if a := u.send("GET /changes?collection=customers&since=" + url.QueryEscape(token)); !a.ok() {
 			t.Errorf("while the member with the history is cut off: %d %s", a.status, encode(a.body))
 		}
@@ -49,7 +49,7 @@ func TestFeedAfterMove(t *testing.T) {
 		token = tokenBeforeCustomers(t, u)
 		const move = "PUT /_fabric/_system/_api/database/locations/plain "
 		must(u.require(move + `{"locations":["fra","tok"]}`))
-		must(u.awaitReplication(u.name, []string{hub, "tok"}))
+		must(u.planet.CatchUp(u.name, hub, "tok"))
 		expectCustomers(t, u, token)
 		plain.locations = []string{"tok"}
 		must(u.require(`POST /mesh/anchor {"location":"tok"}`, move+`{"locations":["tok"]}`))

@@ -75,9 +75,7 @@ func (s *site) awaitScopes() (err error) {
 		}
 	}
 	for name, members := range scopes {
-		for i := range members {
-			err = errors.Join(err, s.awaitReplication(region.FabricName(s.name, name), slices.Concat(members[i:], members[:i])))
-		}
+		err = errors.Join(err, s.planet.CatchUp(region.FabricName(s.name, name), members...))
 	}
 	return err
 }

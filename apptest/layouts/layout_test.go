@@ -44,6 +44,19 @@ func allLayouts() []layout {
 // size returns the number of machines in a location.
 func (l layout) size() int { return max(l.machines, 1) * max(l.sets, 1) }
 
+// machineNames returns the machines of the layout's planet.
+func (l layout) machineNames() (names []string) {
+	if l.size() == 1 {
+		return []string{hub, "syd", "tok"}
+	}
+	for set := range max(l.sets, 1) {
+		for machine := range max(l.machines, 1) {
+			names = append(names, fmt.Sprintf("%s/%c%d", hub, 'a'+set, machine+1))
+		}
+	}
+	return names
+}
+
 func (l layout) hasRegions() bool { return l.outside != "" }
 
 func (l layout) isRestricted() bool { return l.hasRegions() && l.outside != region.Forward }

@@ -10,7 +10,6 @@ import (
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/testnet"
-	"github.com/selvedge-db/selvedge/internal/testplanet"
 	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/node/regioncall"
 )
@@ -72,8 +71,7 @@ func TestMutantsAreCaught(t *testing.T) {
 func (m mutant) checkCaught(t *testing.T) {
 	const maxSeeds = 40
 	seams := new(seams)
-	testplanet.Fixture(t).Seams = seams
-	plain, sites := startSites(t, selectLayouts(t, "forward"), nil)
+	plain, sites := startSitesWith(t, seams, selectLayouts(t, "forward"), nil)
 	for seed := 1; seed <= maxSeeds; seed++ {
 		p := generate(seed, selectAreas(t, m.area))
 		seams.planted.Store(&m)

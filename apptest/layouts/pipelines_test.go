@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 	"github.com/selvedge-db/selvedge/region"
 )
 
@@ -28,7 +29,7 @@ func TestPipelinesOverShards(t *testing.T) {
 			}
 			for shard := range s.shards { // a join reads the nearest copy of a shard
 				if s.members == nil {
-					if err := s.awaitReplication(region.FabricName(s.name, region.ShardName(shard+1, s.shards)), s.locations); err != nil {
+					if err := s.planet.CatchUp(region.FabricName(s.name, region.ShardName(shard+1, s.shards)), s.locations...); err != nil {
 						t.Fatal(err)
 					}
 				}
@@ -179,7 +180,7 @@ func (p pipelineUser) updateOwnShard() {
 	placement, elsewhere := region.Placement{ShardBy: region.KeyField, Shards: p.shards}, 0
 	own, _ := region.OfKey(placement.WholeKeys("r0")[0])
 	for shard := range p.shards {
-		if err := p.awaitReplication(region.FabricName(p.name, region.ShardName(shard+1, p.shards)), p.locations); err != nil {
+		if err := p.planet.CatchUp(region.FabricName(p.name, region.ShardName(shard+1, p.shards)), p.locations...); err != nil {
 			p.t.Fatal(err)
 		}
 	}
@@ -189,7 +190,7 @@ func (p pipelineUser) updateOwnShard() {
 			elsewhere += 5
 		}
 	}
-	err := poll(setupPatience, func() error {
+	err := testplanet.Poll(setupPatience, func() error {
 		faults := encode(p.send("GET /streams/visits-faults/messages?after=earliest").body)
 		if elsewhere == 0 || strings.Count(faults, "in another shard than its event") != elsewhere {
 			return fmt.Errorf("want %d faults: %s", elsewhere, faults)
@@ -214,7 +215,7 @@ func (p pipelineUser) keepConcurrentWrites() {
 		p.must(`POST /streams/hits/messages [{"key":"a","value":{"page":"a"}}]`,
 			`POST /cursor {"query":"FOR r IN pages FILTER r._key == 'a' UPDATE r WITH {n: r.n + 100} IN pages"}`)
 	}
-	err := poll(setupPatience, func() error {
+	err := testplanet.Poll(setupPatience, func() error {
 		faults := strings.Count(encode(p.send("GET /streams/hits-faults/messages?after=earliest").body), "has changed since")
 		if n := encode(member(p.send("GET /document/pages/a").body, "n")); n != fmt.Sprint(1+101*rounds-faults) {
 			return fmt.Errorf("n is %s, with %d faults", n, faults)
@@ -243,7 +244,7 @@ func (p pipelineUser) awaitStatus(name, want string) {
 
 func (p pipelineUser) awaitText(request, want string) {
 	p.t.Helper()
-	err := poll(setupPatience, func() error {
+	err := testplanet.Poll(setupPatience, func() error {
 		if status := encode(p.send(request).body); !strings.Contains(status, want) {
 			return fmt.Errorf("the answer lacks %s: %s", want, status)
 		}
@@ -306,13 +307,10 @@ func (p pipelineUser) tryJoin() {
 }
 
 func (p pipelineUser) joinWaitsForAShard() {
-	const links = "/_fabric/_system/_api/mesh/links"
 	p.must(fmt.Sprintf(`PUT /pipelines/prices {"text":%q}`, priceProgram), `POST /streams/asked/messages [{"value":{"part":"p1"}}]`)
 	p.await(`FOR r IN prices RETURN r.price`, `[1]`)
 	p.countVisits()
-	for _, link := range []string{"fra/tok", "tok/fra", "syd/tok", "tok/syd"} {
-		p.must("PUT " + links + "/" + link + ` {"state":"cut"}`)
-	}
+	heal := p.planet.Cut("tok", "")
 	for n := 1; n <= 6; n++ {
 		p.must(fmt.Sprintf(`POST /streams/asked/messages [{"value":{"part":"p%d"}}]`, n))
 	}
@@ -325,7 +323,7 @@ func (p pipelineUser) joinWaitsForAShard() {
 		}
 	}
 	p.awaitStatus("prices", "s2of2")
-	p.must("DELETE " + links)
+	heal()
 	p.await(`FOR r IN prices SORT r.price RETURN r.price`, `[1,1,2,3,4,5,6]`)
 	p.awaitText("GET /streams/visits-faults/messages?after=earliest", "could not be searched")
 }
@@ -345,7 +343,7 @@ func (p pipelineUser) sendAsClient(request string) (a answer) {
 		return p.send(request)
 	}
 	key, inDoubt := rand.Text(), false
-	_ = poll(p.patience, func() error { // the last answer is the result
+	_ = testplanet.Poll(p.patience, func() error { // the last answer is the result
 		if a = p.send(request, "Idempotency-Key", key); a.status == http.StatusServiceUnavailable && member(a.body, "repeatable") != false {
 			inDoubt = inDoubt || member(a.body, "inDoubt") == true
 			return io.ErrNoProgress
@@ -360,7 +358,7 @@ func (p pipelineUser) sendAsClient(request string) (a answer) {
 
 func (p pipelineUser) await(query, want string) {
 	p.t.Helper()
-	err := poll(p.patience, func() error {
+	err := testplanet.Poll(p.patience, func() error {
 		if a := p.send(fmt.Sprintf(`POST /cursor {"query":%q}`, query)); encode(member(a.body, "result")) != want {
 			return fmt.Errorf("%s: want %s, got %s", query, want, encode(a.body))
 		}

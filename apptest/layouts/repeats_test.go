@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 )
 
 func startUser(t *testing.T, layoutName string) *user {
@@ -21,19 +22,6 @@ func (u *user) expect(t *testing.T, status int, text, request string, headers ..
 	}
 }
 
-// cutOff cuts all links of a location.
-func cutOff(t *testing.T, u *user, location string) (heal func()) {
-	t.Helper()
-	const links = "/_fabric/_system/_api/mesh/links"
-	for _, other := range u.locations {
-		if other != location {
-			u.administrator().expect(t, http.StatusOK, "", "PUT "+links+"/"+location+"/"+other+` {"state":"cut"}`)
-			u.administrator().expect(t, http.StatusOK, "", "PUT "+links+"/"+other+"/"+location+` {"state":"cut"}`)
-		}
-	}
-	return func() { u.administrator().expect(t, http.StatusOK, "", "DELETE "+links) }
-}
-
 // The repeat would write another shard than the first attempt, whose shard does not answer.
 func TestRepeatBesideASilentShard(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
@@ -45,12 +33,12 @@ func TestRepeatBesideASilentShard(t *testing.T) {
 		u.at = 2 // tok
 		u.expect(t, http.StatusOK, "s2of2:y", "GET /document/products/tea")
 
-		heal := cutOff(t, u, "syd")
+		heal := u.planet.Cut("syd", "")
 		u.expect(t, http.StatusServiceUnavailable, "s1of2", insert, "Idempotency-Key", "once")
 		u.expect(t, http.StatusCreated, "", `POST /cursor {"query":"FOR k IN @keys INSERT {_key: k} INTO customers","bindVars":{"keys":["s2of2:y"]}}`,
 			"Idempotency-Key", "always the same shard")
 		heal()
-		if err := poll(u.patience, func() error { return u.require("GET /document/orders/s1of2:x") }); err != nil {
+		if err := testplanet.Poll(u.patience, func() error { return u.require("GET /document/orders/s1of2:x") }); err != nil {
 			t.Fatal(err)
 		}
 		u.expect(t, http.StatusCreated, "s1of2:x", insert, "Idempotency-Key", "once")

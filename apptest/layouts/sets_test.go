@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 	"github.com/selvedge-db/selvedge/internal/testsize"
 	"github.com/selvedge-db/selvedge/region"
 )
@@ -64,7 +65,7 @@ func (s *site) moveToSet(scope string, set int) error {
 	ctx, cancel := context.WithTimeout(context.Background(), *patience)
 	defer cancel()
 	var reason error // of the last attempt that the deadline has not cut short
-	err := poll(*patience, func() error {
+	err := testplanet.Poll(*patience, func() error {
 		err := s.planet.Node(hub).MoveToSet(ctx, "demo", scope, string(rune('a'+set%s.sets)), false)
 		if ctx.Err() == nil {
 			reason = err

@@ -3,6 +3,8 @@ package layouts
 import (
 	"fmt"
 	"net/url"
+
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 )
 
 // click is a message that a program has published.
@@ -89,7 +91,7 @@ func (p *program) consume(name string, batch func(*user) answer) *step {
 	return p.read(name, step{scans: true, run: func(u *user) answer {
 		byKey, missing := map[string]any{}, len(p.published["clicks"])
 		var last answer
-		err := poll(u.patience, func() error {
+		err := testplanet.Poll(u.patience, func() error {
 			last = batch(u)
 			for _, m := range items(member(last.body, "result")) {
 				if k := fmt.Sprint(member(m, "value", "name")); member(m, "value", "seed") == float64(p.seed) {

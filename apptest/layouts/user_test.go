@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 )
 
 // user runs one program at a site, in one session.
@@ -129,7 +131,7 @@ func decode(text []byte) (v any) {
 // as the clients do.
 func (u *user) send(request string, headers ...string) (a answer) {
 	request = u.render(request)
-	_ = poll(u.patience, func() error { // the last answer is the result
+	_ = testplanet.Poll(u.patience, func() error { // the last answer is the result
 		if a = u.sendOnce(request, headers); u.move != nil && a.status == http.StatusServiceUnavailable && member(a.body, "inDoubt") != true {
 			return io.ErrNoProgress
 		}
