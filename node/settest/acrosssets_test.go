@@ -12,16 +12,17 @@ import (
 	"github.com/selvedge-db/selvedge/compute/scopelog"
 	"github.com/selvedge-db/selvedge/fabric/regionschema"
 	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/value"
 )
 
 // spreadShop has the fabric shop in set c, and its two shards in sets a and b.
-type spreadShop struct{ *planet }
+type spreadShop struct{ *testplanet.Planet }
 
 func TestShardsApartFromTheirParent(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		s := spreadShop{newPlanet(t, "fra/a1")}
+		s := spreadShop{testplanet.New(t, "fra/a1")}
 		s.Call("fra/a1", "_system", `POST /database {"name": "shop"}`)
 		const sharded = `"placement": {"shardBy": "_key", "shards": 2}}`
 		for _, request := range []string{
@@ -147,7 +148,7 @@ func (s spreadShop) failWithoutShard() {
 	const deadLetters = "/streams/events-work-DLQ"
 	s.wantUnavailable("fra/a1", "set b", "POST "+deadLetters+`/subscriptions/audit/seek {"after": "earliest"}`, "POST "+deadLetters+"/clearbacklog/audit",
 		"PUT "+deadLetters+"/subscriptions/audit {}", "DELETE "+deadLetters+"/subscriptions/audit")
-	s.refuseRepeat("fra/a1", "shop", "POST /functions/once/call {}", "once", "set b")
+	refuseRepeat(s.Planet, "fra/a1", "shop", "POST /functions/once/call {}", "once", "set b")
 	s.Call("fra/a1", "shop", "POST /functions/once/call {}")
 }
 

@@ -16,13 +16,14 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/env/disk"
 	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 	"github.com/selvedge-db/selvedge/node"
 	"github.com/selvedge-db/selvedge/value"
 )
 
 // operated is a planet whose disks report what the test wants.
 type operated struct {
-	*planet
+	*testplanet.Planet
 	usage sync.Map // the name of a set to its vfs.DiskUsage
 }
 
@@ -40,7 +41,7 @@ func (d operatedDisk) GetDiskUsage(string) (vfs.DiskUsage, error) {
 }
 
 func newOperated(t *testing.T, configure func(*node.Config), machines ...string) *operated {
-	p := &operated{planet: newPlanet(t)}
+	p := &operated{Planet: testplanet.New(t)}
 	hardware := p.Fixture.Hardware
 	p.Fixture.Hardware = func(c node.Config) (env.Env, disk.FS) {
 		e, fs := hardware(c)

@@ -11,13 +11,14 @@ import (
 
 	"github.com/selvedge-db/selvedge/client"
 	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 	"github.com/selvedge-db/selvedge/value"
 )
 
 // busyShop is a fabric with each kind of background work and local state. The collections whose names begin with "sharded" have two
 // shards, those with "local" are not replicated, and those with "global" are plain.
 type busyShop struct {
-	*planet
+	*testplanet.Planet
 	machines []string
 	requests atomic.Int64
 	rounds   atomic.Int64 // of load that are complete
@@ -177,7 +178,7 @@ func (s *busyShop) moveWithCrashes(between func()) {
 		for _, scope := range []string{"shop", "shop.s1of2"} {
 			var crashed atomic.Bool
 			hook := func(_, step string) bool { return step == crashAt && !crashed.Swap(true) }
-			s.onStep.Store(&hook)
+			s.MoveHook.Store(&hook)
 			s.Move(scope, map[string]string{"a": "fra/b", "b": "fra/a"}[s.SetOf("fra", scope)])
 			if crashed.Load() != (crashAt != "") {
 				s.Fatalf("%s has moved without the step %s", scope, crashAt)
@@ -191,7 +192,7 @@ func (s *busyShop) moveWithCrashes(between func()) {
 
 func TestBackgroundWorkIsExactThroughMovesAndCrashes(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		s := &busyShop{planet: newPlanet(t, "fra/a1", "syd/a1"), machines: []string{"fra/a1", "fra/b1"}}
+		s := &busyShop{Planet: testplanet.New(t, "fra/a1", "syd/a1"), machines: []string{"fra/a1", "fra/b1"}}
 		conflicts := s.loseAWrite()
 		s.Add("fra/b1")
 		s.send(`POST /collection {"name": "ticks"}`)

@@ -16,6 +16,7 @@ import (
 	"github.com/selvedge-db/selvedge/client"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 	"github.com/selvedge-db/selvedge/node"
 	"github.com/selvedge-db/selvedge/node/backup"
 	"github.com/selvedge-db/selvedge/node/backup/s3"
@@ -51,7 +52,7 @@ func (b *backupBucket) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 // backupPlanet has the sets a and b at fra.
-type backupPlanet struct{ *planet }
+type backupPlanet struct{ *testplanet.Planet }
 
 // create makes a fabric with one row in the collection c.
 func (p backupPlanet) create(fabric, set string) {
@@ -144,7 +145,7 @@ func (p backupPlanet) wantIsolated(r node.Restorer, scope, collection string, wa
 
 func TestEncryptedFolderHasAllSets(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		p, encryption := backupPlanet{newPlanet(t)}, node.EncryptionConfig{Key: node.NewEncryptionKey()}
+		p, encryption := backupPlanet{testplanet.New(t)}, node.EncryptionConfig{Key: node.NewEncryptionKey()}
 		p.Configure = func(c *node.Config) { c.Encryption = encryption }
 		p.Add("fra/a1", "fra/b1")
 		p.create("shop", "a")
@@ -162,12 +163,13 @@ func TestEncryptedFolderHasAllSets(t *testing.T) {
 		p.wantIsolated(r, "shop.eu", "people", 1)
 
 		p.restore("fra", r)
-		single := p.Find("fra/a1")[0].Config
-		single.Machine = node.DefaultConfig().Machine
-		_, err := node.Start(p.Ctx(), single)
-		p.WantError(err, "machine.name", "one replica set of several")
+		first := &p.Find("fra/a1")[0].Config
+		machine := first.Machine
+		first.Machine = node.DefaultConfig().Machine
+		p.WantError(p.TryStart("fra/a1"), "machine.name", "one replica set of several")
+		first.Machine = machine
 		p.Start("fra/a")
-		_, err = p.Try("fra/a1", "shop", "GET /collection", "Selvedge-Deadline: 100ms")
+		_, err := p.Try("fra/a1", "shop", "GET /collection", "Selvedge-Deadline: 100ms")
 		if err == nil || strings.Contains(err.Error(), " 404 ") {
 			t.Fatalf("a fabric that another set may have must wait: %v", err)
 		}
@@ -191,7 +193,7 @@ func TestEncryptedFolderHasAllSets(t *testing.T) {
 func newBucketPlanet(t *testing.T, bucket http.Handler) backupPlanet {
 	server := testnet.NewServer(t, bucket)
 	t.Cleanup(server.Close)
-	p, keys := backupPlanet{newPlanet(t)}, node.EncryptionConfig{Key: node.NewEncryptionKey()}
+	p, keys := backupPlanet{testplanet.New(t)}, node.EncryptionConfig{Key: node.NewEncryptionKey()}
 	p.Configure = func(c *node.Config) {
 		c.Backup.To = "s3://backups"
 		c.Backup.ObjectStore = node.ObjectStoreConfig{Keys: keys, S3: s3.Config{Endpoint: server.URL, Region: "here", AccessKey: "id", SecretKey: "secret"}}
@@ -220,7 +222,7 @@ func TestSetsAreRestoredToAnyStepOfAMove(t *testing.T) {
 			times.LoadOrStore(step, backupInstant())
 			return false
 		}
-		p.onStep.Store(&hook)
+		p.MoveHook.Store(&hook)
 		p.Move("shop", "fra/b")
 		times.Store("listed", backupInstant())
 		p.Move("shop.eu", "fra/b")
@@ -297,7 +299,7 @@ func TestBackupHoldsHandovers(t *testing.T) {
 			}
 			return false
 		}
-		p.onStep.Store(&hook)
+		p.MoveHook.Store(&hook)
 		p.Move("shop", "fra/a")
 		release()
 		p.Must(<-done)
@@ -309,7 +311,7 @@ func TestOneSetGoesBackBesideTheOther(t *testing.T) {
 	for _, c := range []struct{ old, other, from string }{{"a", "b", "backup"}, {"a", "b", "disk"}, {"b", "a", "disk"}} {
 		t.Run(c.old+" from its "+c.from, func(t *testing.T) {
 			testnet.Run(t, func(t *testing.T) {
-				p := backupPlanet{newPlanet(t, "fra/a1", "fra/b1")}
+				p := backupPlanet{testplanet.New(t, "fra/a1", "fra/b1")}
 				p.create("shop", c.old)
 				p.create("leaves", c.old)
 				m, folder := p.Find("fra/" + c.old)[0], t.TempDir()
@@ -348,13 +350,13 @@ func TestOneSetGoesBackBesideTheOther(t *testing.T) {
 
 func TestRestoreKeepsOutErasedSubjectsAndLaterTenants(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		p := backupPlanet{newPlanet(t, "fra/a1", "fra/b1")}
+		p := backupPlanet{testplanet.New(t, "fra/a1", "fra/b1")}
 		p.create("shop", "a")
 		p.addPeople("b")
 		p.Call("fra/a1", "shop", `POST /regions {"name": "us", "locations": ["fra"]}`)
 		p.Move("shop.us", "fra/a")
 		p.Eventually(func() error {
-			return p.replyHas("fra/a1", "shop", `POST /regions/eu/moves {"subject": "eu:ana", "to": "us"}`, `"movedTo":"us:`)
+			return replyHas(p.Planet, "fra/a1", "shop", `POST /regions/eu/moves {"subject": "eu:ana", "to": "us"}`, `"movedTo":"us:`)
 		})
 		folder := p.backUp("fra/a1")
 		p.Call("fra/a1", "_system", `POST /tenant {"name": "acme", "passwd": "a long password"}`)
@@ -377,15 +379,15 @@ func TestRestoreKeepsOutErasedSubjectsAndLaterTenants(t *testing.T) {
 		}
 
 		p.Call("fra/a1", "shop", "DELETE /regions/us?force=true") // so that no list has ana's name in the backup
-		p.Eventually(func() error { return p.replyHas("fra/a1", "shop", "GET /erasures/dropped", `"region":"us"`) })
+		p.Eventually(func() error { return replyHas(p.Planet, "fra/a1", "shop", "GET /erasures/dropped", `"region":"us"`) })
 		r := p.restorerWithLists()
 		r.Backup, r.Set, r.Erasures = folder, "a", map[node.RegionName][]string{{Tenant: tenant, Fabric: "shop", Region: "eu"}: {region.RecordKey("eu:ana")}}
 		p.restore("fra", r)
 		p.Start("")
 		p.wantRows("shop", "people", 1)
-		p.awaitNoCopy("acme", "private", "fra.b")
+		awaitNoCopy(p.Planet, "acme", "private", "fra.b")
 		for _, fabric := range []string{"acme-private", "acme-parent", "_system"} {
-			p.awaitSalvage("fra/b1", fabric, `"value":{"a":1,"b":2}`)
+			awaitSalvage(p.Planet, "fra/b1", fabric, `"value":{"a":1,"b":2}`)
 		}
 		files, err := filepath.Glob(filepath.Join(p.Find("fra/b1")[0].Config.Data, "salvage-acme-private-*"))
 		p.Must(err)

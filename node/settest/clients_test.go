@@ -10,6 +10,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/client"
 	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 )
 
 // lastHost notes where the last call for a document went.
@@ -26,7 +27,7 @@ func (l *lastHost) RoundTrip(hr *http.Request) (*http.Response, error) {
 
 func TestClientSendsKeyedCallsToTheServingSet(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		p := newPlanet(t, "fra/a1", "fra/b1")
+		p := testplanet.New(t, "fra/a1", "fra/b1")
 		p.Call("fra/a1", "_system", `POST /collection {"name": "c", "placement": {"shardBy": "_key", "shards": 2}}`)
 		shard := "_system." + field(p.Call("fra/a1", "_system", `POST /document/c {"_key": "k"}`), "_key").Str()[:5]
 		p.Move(shard, "fra/b")

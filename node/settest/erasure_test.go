@@ -23,9 +23,9 @@ import (
 )
 
 // erasureShop is a planet with the fabric shop, whose people are in regions. Their names are the canaries.
-type erasureShop struct{ *planet }
+type erasureShop struct{ *testplanet.Planet }
 
-func newErasureShop(p *planet, regions ...string) erasureShop {
+func newErasureShop(p *testplanet.Planet, regions ...string) erasureShop {
 	p.Call("fra/a1", "_system", `POST /database {"name": "shop"}`)
 	for _, name := range regions {
 		p.Call("fra/a1", "shop", `POST /regions {"name": "`+name+`", "locations": ["fra"], "outside": "forward"}`)
@@ -108,7 +108,7 @@ func (s erasureShop) subscribe(filter string) {
 func (s erasureShop) pauseMove(set, step string, crash bool) (resume func()) {
 	reached, resumed := make(chan struct{}), make(chan struct{})
 	hook := func(_, at string) bool {
-		if at != step || s.onStep.Swap(nil) == nil {
+		if at != step || s.MoveHook.Swap(nil) == nil {
 			return false
 		}
 		close(reached)
@@ -116,7 +116,7 @@ func (s erasureShop) pauseMove(set, step string, crash bool) (resume func()) {
 		return crash
 	}
 	resume = sync.OnceFunc(func() { close(resumed) })
-	s.onStep.Store(&hook)
+	s.MoveHook.Store(&hook)
 	var moving sync.WaitGroup
 	s.Cleanup(func() { resume(); moving.Wait() })
 	moving.Go(func() { _ = s.Fixture.Owner("fra").MoveToSet(s.Context(), tenant, "shop.eu", set, true) })
@@ -130,7 +130,7 @@ func (s erasureShop) pauseMove(set, step string, crash bool) (resume func()) {
 
 func TestReceiptCoversTheCopiesOfMoves(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		s := newErasureShop(newPlanet(t, "fra/a1"), "eu")
+		s := newErasureShop(testplanet.New(t, "fra/a1"), "eu")
 		s.Add("fra/b1", "fra/c1")
 		s.insert("during-move")
 		s.insert("after-cancel")
@@ -154,7 +154,7 @@ func TestReceiptCoversTheCopiesOfMoves(t *testing.T) {
 
 func TestReceiptCoversPassiveParentsAndNamesFormerMachines(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		s := newErasureShop(newPlanet(t, "fra/a1"), "eu")
+		s := newErasureShop(testplanet.New(t, "fra/a1"), "eu")
 		s.Add("fra/b1", "fra/b2")
 		s.Move("shop.eu", "fra/b")
 		s.await(`POST /machines/b2/fabrics {"fabric": "shop.eu"}`)
@@ -181,7 +181,7 @@ func TestReceiptCoversPassiveParentsAndNamesFormerMachines(t *testing.T) {
 
 func TestErasuresOfDroppedRegionAreFoundInAnySet(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		s := newErasureShop(newPlanet(t, "fra/a1"), "eu", "us")
+		s := newErasureShop(testplanet.New(t, "fra/a1"), "eu", "us")
 		s.Add("fra/b1", "fra/c1")
 		s.Move("shop.eu", "fra/b")
 		s.insert("emigrant")
@@ -208,7 +208,7 @@ func TestErasuresOfDroppedRegionAreFoundInAnySet(t *testing.T) {
 
 		// A later fabric of the name inherits nothing.
 		s.Call("fra/a1", "_system", "DELETE /database/shop")
-		newErasureShop(s.planet, "eu")
+		newErasureShop(s.Planet, "eu")
 		s.await("DELETE /regions/eu?force=true")
 		s.await("GET /erasures/dropped", `"region":"eu"`, `"result":[]`)
 	})
@@ -216,7 +216,7 @@ func TestErasuresOfDroppedRegionAreFoundInAnySet(t *testing.T) {
 
 func TestDropDuringHandoverKeepsErasures(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		s := newErasureShop(newPlanet(t, "fra/a1"), "eu")
+		s := newErasureShop(testplanet.New(t, "fra/a1"), "eu")
 		s.Add("fra/b1")
 		s.await(erasureOf("eu:closed"))
 		resume := s.pauseMove("b", "applied", true)
@@ -229,7 +229,7 @@ func TestDropDuringHandoverKeepsErasures(t *testing.T) {
 func TestSetAtItsReservePurgesTheCopyThatHasLeft(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
 		p := newOperated(t, func(*node.Config) {}, "fra/a1")
-		s := newErasureShop(p.planet, "eu")
+		s := newErasureShop(p.Planet, "eu")
 		s.insert("leaves-the-set")
 		s.Add("fra/b1")
 		p.setFree("a", 1<<20)
@@ -246,7 +246,7 @@ func TestSetAtItsReservePurgesTheCopyThatHasLeft(t *testing.T) {
 
 func TestEncryptedSetsKeepNoPlainTextOrDroppedKey(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		p := newPlanet(t)
+		p := testplanet.New(t)
 		p.Configure = func(c *node.Config) { c.Encryption.Key = node.NewEncryptionKey() }
 		p.Add("fra/a1")
 		s := newErasureShop(p, "eu")

@@ -13,6 +13,7 @@ import (
 	"github.com/selvedge-db/selvedge/client"
 	"github.com/selvedge-db/selvedge/cluster/subject"
 	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 	"github.com/selvedge-db/selvedge/node"
 )
 
@@ -26,7 +27,7 @@ type actionShop struct {
 
 // newActionShop starts some machines. members is the JSON list of the locations of the region eu.
 func newActionShop(t *testing.T, members string, machines ...string) actionShop {
-	p := newPlanet(t)
+	p := testplanet.New(t)
 	p.Configure = func(c *node.Config) { c.Functions.Networks = []string{"127.0.0.0/8"} }
 	for _, name := range machines {
 		p.Add(name)
@@ -178,7 +179,7 @@ func TestReceiptOfAFabricWithActionsNamesALocationThatIsDown(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
 		s := newActionShop(t, `["fra"]`, "fra/a1", "syd/a1")
 		s.deploy("slow", "", lateRequest)
-		s.Eventually(func() error { return s.replyHas("syd/a1", "shop", "GET /functions", "slow") })
+		s.Eventually(func() error { return replyHas(s.Planet, "syd/a1", "shop", "GET /functions", "slow") })
 		s.Stop("syd")
 		s.await(erasureOf("eu:ana"), `"complete":false`, "bring syd back, or evict it")
 		s.Eventually(func() error {
@@ -226,12 +227,12 @@ func TestReceiptWaitsForTheUpgradeOfAFabricWithActions(t *testing.T) {
 
 func TestReceiptNamesAnEvictedOutsiderOnceTheParentHasHadData(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		p := newPlanet(t)
+		p := testplanet.New(t)
 		p.Configure = func(c *node.Config) { c.Functions.Networks = []string{"127.0.0.0/8"} }
 		p.Add("fra/a1")
 		p.Add("syd/a1")
 		s := newErasureShop(p, "eu")
-		s.Eventually(func() error { return s.replyHas("syd/a1", "shop", "GET /collection", "people") })
+		s.Eventually(func() error { return replyHas(s.Planet, "syd/a1", "shop", "GET /collection", "people") })
 		s.Stop("syd")
 		s.Eventually(func() error {
 			_, err := s.Client("fra/a1", "_system").EvictFromPlanet(s.Context(), client.Eviction{Locations: []string{"syd"}})

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 	"github.com/selvedge-db/selvedge/region"
 )
 
@@ -29,7 +30,7 @@ func TestReceiptWaitsForWhatCameFromAnUnclearKey(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			testnet.Run(t, func(t *testing.T) {
-				s := newErasureShop(newPlanet(t, "fra/a1"), "eu")
+				s := newErasureShop(testplanet.New(t, "fra/a1"), "eu")
 				var key string // the second shard stores its messages, and the first its documents
 				for i := 0; key == "" || (&region.Placement{ShardBy: region.KeyField, Shards: 2}).WholeKeys(key)[0][:5] != "s2of2"; i++ {
 					key = fmt.Sprint("ana", i)

@@ -8,13 +8,14 @@ import (
 
 	"github.com/selvedge-db/selvedge/internal/env/disk/canary"
 	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 	"github.com/selvedge-db/selvedge/node"
 )
 
 // The set purges the region's departed copy while one of its machines is no member.
 func TestReceiptCoversAMachineThatWasTakenBack(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		s := newErasureShop(newPlanet(t, "fra/a1", "fra/a2"), "eu")
+		s := newErasureShop(testplanet.New(t, "fra/a1", "fra/a2"), "eu")
 		s.Add("fra/b1")
 		s.insert("on-removed-machine")
 		s.awaitFiles("fra/a2", "on-removed-machine", true)
@@ -30,7 +31,7 @@ func TestReceiptCoversAMachineThatWasTakenBack(t *testing.T) {
 // An open transaction delays the purge of set a, which follows that of set b.
 func TestReceiptNamesAMachineThatWasTakenBackDuringThePurge(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		s := newErasureShop(newPlanet(t, "fra/a1"), "eu")
+		s := newErasureShop(testplanet.New(t, "fra/a1"), "eu")
 		s.Add("fra/b1", "fra/b2")
 		s.insert("in-salvage")
 		s.writeSalvage("fra/b1", "in-salvage")
@@ -51,7 +52,7 @@ func TestReceiptNamesAMachineThatWasTakenBackDuringThePurge(t *testing.T) {
 // An erasure reaches only the copies that a set has, or lists as departed. Any of them can be a parent with values of a region.
 func TestSetPurgesEachCopyThatItDeletes(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		s := erasureShop{newPlanet(t, "fra/a1", "fra/b1")}
+		s := erasureShop{testplanet.New(t, "fra/a1", "fra/b1")}
 		backupPlanet(s).create("shop", "b")
 		s.await(`POST /document/c?waitForSync=true {"text": "in-deleted-copy"}`)
 		s.awaitFiles("fra/b", "in-deleted-copy", true)
@@ -63,7 +64,7 @@ func TestSetPurgesEachCopyThatItDeletes(t *testing.T) {
 // Nothing in a salvage file of the parent says whose values a pipeline has joined.
 func TestReceiptWaitsForASalvageFileOfTheParent(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		s := newErasureShop(newPlanet(t, "fra/a1"), "eu")
+		s := newErasureShop(testplanet.New(t, "fra/a1"), "eu")
 		s.Add("fra/b1")
 		s.await(`POST /collection {"name": "users", "placement": {"shardBy": "_key", "shards": 2}}`)
 		ana := field(s.await(`POST /document/users {"_key": "ana", "mail": "ana-joined"}`), "_key").Str()
@@ -81,7 +82,7 @@ func TestReceiptWaitsForASalvageFileOfTheParent(t *testing.T) {
 			if field(s.await(erasureInShard(ana)), "result", "complete").Bool() {
 				t.Fatal("the receipt is complete beside the salvage file")
 			}
-			return s.replyHas("fra/a1", "shop", erasureInShard(ana), name)
+			return replyHas(s.Planet, "fra/a1", "shop", erasureInShard(ana), name)
 		})
 		s.Must(os.Remove(file))
 		s.await(erasureInShard(ana), `"complete":true`)
@@ -92,7 +93,7 @@ func TestReceiptWaitsForASalvageFileOfTheParent(t *testing.T) {
 // The backup of set b has a passive copy from before an erasure, which the included one replaces.
 func TestRestorePurgesTheCopyThatAnIncludedScopeReplaces(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		s := newErasureShop(newPlanet(t, "fra/a1"), "eu")
+		s := newErasureShop(testplanet.New(t, "fra/a1"), "eu")
 		s.Add("fra/b1")
 		s.insert("in-passive-copy")
 		s.pauseMove("b", "copying", false)

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 	"github.com/selvedge-db/selvedge/node"
 	"github.com/selvedge-db/selvedge/region"
 )
@@ -30,7 +31,7 @@ func erasureInShard(key string) string {
 
 func TestReceiptCoversLogLinesWithSharedValues(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		s := newErasureShop(newPlanet(t, "fra/a1"), "eu")
+		s := newErasureShop(testplanet.New(t, "fra/a1"), "eu")
 		s.await(`POST /streams/visits?global=true {"placement": {"by": "_key"}}`)
 		const deploy = `PUT /pipelines/streets {"text": "CREATE STREAM visits (street STRING); CREATE SINK lines WITH (type = 'log') (street STRING, n LONG); ` +
 			`INSERT INTO lines SELECT street, count() AS n FROM visits WINDOW TUMBLING_LENGTH(11) GROUP BY street;"}`
@@ -62,7 +63,7 @@ func TestReceiptCoversLogLinesWithSharedValues(t *testing.T) {
 
 func TestReceiptCoversJoinsWithShards(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		s := newErasureShop(newPlanet(t, "fra/a1"), "eu")
+		s := newErasureShop(testplanet.New(t, "fra/a1"), "eu")
 		s.await(`POST /collection {"name": "users", "placement": {"shardBy": "_key", "shards": 2}}`)
 		insert := func(name string) string {
 			return field(s.await(fmt.Sprintf(`POST /document/users {"_key": %q, "mail": "%[1]s-joined"}`, name)), "_key").Str()
@@ -113,7 +114,7 @@ func TestStoredResultOfAFunctionLosesAnErasedSubject(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
 		receiver := testnet.NewServer(t, http.NotFoundHandler())
 		defer receiver.Close()
-		p := newPlanet(t)
+		p := testplanet.New(t)
 		p.Configure = func(c *node.Config) { c.Functions.Networks = []string{"127.0.0.0/8"} }
 		p.Add("fra/a1")
 		s := newErasureShop(p, "eu")
@@ -144,7 +145,7 @@ func TestStoredResultOfAFunctionLosesAnErasedSubject(t *testing.T) {
 // The owner deletes the redo log, which the delegate's own store must have applied before it is purged.
 func TestDelegatePurgesTheRedoLogOfAMove(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		s := newErasureShop(newPlanet(t, "fra/a1", "fra/a2"), "eu")
+		s := newErasureShop(testplanet.New(t, "fra/a1", "fra/a2"), "eu")
 		s.Add("fra/b1")
 		s.await(`POST /machines/a2/fabrics {"fabric": "shop.eu"}`)
 		s.pauseMove("b", "copying", false)

@@ -8,15 +8,16 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 )
 
 const globalMails = `POST /collection {"name": "mails", "acrossRegions": true, "materialized": "FOR p IN people COLLECT m = p.mail RETURN {m}"}`
 
 func TestReceiptNamesFormerMachinesOfOutsiders(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		s := newErasureShop(newPlanet(t, "fra/a1", "syd/a1", "syd/a2"), "eu")
-		s.Eventually(func() error { return s.replyHas("syd/a1", "shop", "GET /collection", "people") })
-		s.Eventually(func() error { return s.replyHas("syd/a1", "shop", "DELETE /machines/a2") })
+		s := newErasureShop(testplanet.New(t, "fra/a1", "syd/a1", "syd/a2"), "eu")
+		s.Eventually(func() error { return replyHas(s.Planet, "syd/a1", "shop", "GET /collection", "people") })
+		s.Eventually(func() error { return replyHas(s.Planet, "syd/a1", "shop", "DELETE /machines/a2") })
 		if receipt := s.await(erasureOf("eu:first"), `"complete":true`).String(); strings.Contains(receipt, "syd") {
 			t.Errorf("the parent has had no data of the region, but the receipt is %s", receipt)
 		}
@@ -28,7 +29,7 @@ func TestReceiptNamesFormerMachinesOfOutsiders(t *testing.T) {
 }
 
 // takeImage copies the data folder of a machine, and returns the function that starts the machine on that copy.
-func (p *planet) takeImage(machine string) (startOnImage func() error) {
+func takeImage(p *testplanet.Planet, machine string) (startOnImage func() error) {
 	data, image := p.Find(machine)[0].Config.Data, filepath.Join(p.TempDir(), "image")
 	p.Stop(machine)
 	p.Must(os.CopyFS(image, os.DirFS(data)))
@@ -43,9 +44,9 @@ func (p *planet) takeImage(machine string) (startOnImage func() error) {
 
 func TestSetOnAnOlderImageErasesAgain(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		s := newErasureShop(newPlanet(t, "fra/a1", "lon/a1"), "eu", "ch", "uk")
+		s := newErasureShop(testplanet.New(t, "fra/a1", "lon/a1"), "eu", "ch", "uk")
 		s.Add("fra/b1")
-		s.Eventually(func() error { return s.replyHas("lon/a1", "shop", "GET /collection", "people") })
+		s.Eventually(func() error { return replyHas(s.Planet, "lon/a1", "shop", "GET /collection", "people") })
 		s.await(`POST /regions {"name": "us", "locations": ["lon"], "outside": "forward"}`) // its anchor
 		s.await(`PATCH /regions/us {"locations": ["fra", "lon"]}`)
 		for scope, set := range map[string]string{"shop": "fra/a", "shop.eu": "fra/a", "shop.us": "fra/b", "shop.ch": "fra/b", "shop.uk": "fra/b"} {
@@ -59,7 +60,7 @@ func TestSetOnAnOlderImageErasesAgain(t *testing.T) {
 		for _, subject := range subjects {
 			s.awaitFiles("fra/b", subject[3:], true)
 		}
-		startOnImage := s.takeImage("fra/b1")
+		startOnImage := takeImage(s.Planet, "fra/b1")
 		s.Move("shop.ch", "fra/a")
 		for _, subject := range subjects {
 			s.await(erasureOf(subject))
@@ -87,25 +88,25 @@ func TestAnchorOnAnOlderImageRefusesReads(t *testing.T) {
 	for _, fabric := range []string{"shop", "_system"} {
 		t.Run(fabric, func(t *testing.T) {
 			testnet.Run(t, func(t *testing.T) {
-				s := newErasureShop(newPlanet(t, "fra/a1", "lon/a1"), "eu")
+				s := newErasureShop(testplanet.New(t, "fra/a1", "lon/a1"), "eu")
 				s.Call("fra/a1", "_system", `POST /database {"name": "plain"}`)
 				s.Call("fra/a1", "plain", `POST /collection {"name": "notes"}`)
 				s.Call("fra/a1", fabric, `POST /collection {"name": "users", "placement": {"shardBy": "_key", "shards": 2}}`)
 				s.Call("fra/a1", fabric, `POST /collection {"name": "mails"}`)
 				s.Call("fra/a1", fabric, `POST /document/mails?waitForSync=true {"_key": "in-image"}`)
-				startOnImage := s.takeImage("fra/a1")
+				startOnImage := takeImage(s.Planet, "fra/a1")
 				const read = "GET /document/mails/in-image"
-				s.Eventually(func() error { return s.replyHas("fra/a1", fabric, `POST /document/mails {"_key": "later"}`) })
-				s.Eventually(func() error { return s.replyHas("lon/a1", fabric, "GET /document/mails/later") })
+				s.Eventually(func() error { return replyHas(s.Planet, "fra/a1", fabric, `POST /document/mails {"_key": "later"}`) })
+				s.Eventually(func() error { return replyHas(s.Planet, "lon/a1", fabric, "GET /document/mails/later") })
 				s.Must(startOnImage())
-				s.awaitRefusal(fabric, read)
+				awaitRefusal(s.Planet, fabric, read)
 
 				s.Stop("lon")
 				s.Stop("fra")
 				s.Start("fra/a1")
-				s.failsWith("fra/a1", fabric, read, oldCopy)
-				s.failsWith("fra/a1", fabric, `POST /document/mails {}`, oldCopy)
-				s.Must(s.replyHas("fra/a1", "plain", "GET /collection", "notes"))
+				failsWith(s.Planet, "fra/a1", fabric, read, oldCopy)
+				failsWith(s.Planet, "fra/a1", fabric, `POST /document/mails {}`, oldCopy)
+				s.Must(replyHas(s.Planet, "fra/a1", "plain", "GET /collection", "notes"))
 			})
 		})
 	}
@@ -114,7 +115,7 @@ func TestAnchorOnAnOlderImageRefusesReads(t *testing.T) {
 const oldCopy = "has an old copy"
 
 // awaitRefusal waits until fra/a1 refuses a request because of an old copy.
-func (p *planet) awaitRefusal(fabric, request string) {
+func awaitRefusal(p *testplanet.Planet, fabric, request string) {
 	p.Helper()
 	p.Eventually(func() error {
 		if reply, err := p.Try("fra/a1", fabric, request); !strings.Contains(fmt.Sprint(err), oldCopy) {
@@ -126,13 +127,13 @@ func (p *planet) awaitRefusal(fabric, request string) {
 
 func TestOtherMemberAnswersForARegionOnAnOlderImage(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		s := newErasureShop(newPlanet(t, "fra/a1", "lon/a1"), "eu")
-		s.Eventually(func() error { return s.replyHas("lon/a1", "shop", "GET /collection", "people") })
+		s := newErasureShop(testplanet.New(t, "fra/a1", "lon/a1"), "eu")
+		s.Eventually(func() error { return replyHas(s.Planet, "lon/a1", "shop", "GET /collection", "people") })
 		s.await(`POST /regions {"name": "us", "locations": ["fra", "lon"], "outside": "forward"}`)
 		s.await(`POST /document/people?waitForSync=true {"_key": "in-image", "region": "us"}`)
 		s.await(`POST /document/people?waitForSync=true {"_key": "bystander", "region": "us"}`)
 		s.awaitFiles("", "in-image", true)
-		startOnImage := s.takeImage("fra/a1")
+		startOnImage := takeImage(s.Planet, "fra/a1")
 		s.await(erasureOf("us:in-image"), `"complete":true`)
 
 		s.Must(startOnImage())
@@ -148,6 +149,6 @@ func TestOtherMemberAnswersForARegionOnAnOlderImage(t *testing.T) {
 		s.Stop("lon")
 		s.Stop("fra")
 		s.Start("fra/a1")
-		s.failsWith("fra/a1", "shop", read, oldCopy)
+		failsWith(s.Planet, "fra/a1", "shop", read, oldCopy)
 	})
 }

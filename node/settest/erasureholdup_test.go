@@ -5,11 +5,12 @@ import (
 
 	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 )
 
 func TestReceiptNamesTheSilentSetOfAnotherLocation(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		s := erasureShop{newPlanet(t, "fra/a1")}
+		s := erasureShop{testplanet.New(t, "fra/a1")}
 		s.Add("lon/a1")
 		s.Must(s.Client("fra/a1", "_system").CreateFabric(s.Ctx(), "shop", "fra", "lon"))
 		s.await(`POST /regions {"name": "eu", "locations": ["fra", "lon"]}`)

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 	"github.com/selvedge-db/selvedge/node"
 	"github.com/selvedge-db/selvedge/region"
 )
@@ -23,7 +24,7 @@ func TestRequestThatFailsAfterTheReceiptLeavesNoData(t *testing.T) {
 		}))
 		defer receiver.Close()
 		defer answer()
-		p := newPlanet(t)
+		p := testplanet.New(t)
 		p.Configure = func(c *node.Config) { c.Functions.Networks = []string{"127.0.0.0/8"} }
 		p.Add("fra/a1")
 		s := newErasureShop(p, "eu")

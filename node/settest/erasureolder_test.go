@@ -8,13 +8,14 @@ import (
 
 	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 	"github.com/selvedge-db/selvedge/node"
 	"github.com/selvedge-db/selvedge/region"
 )
 
 // newOlderShop returns a shop with the sharded collection users at a location that reports the level of 0.4.0, and its upgrade.
 func newOlderShop(t *testing.T) (s erasureShop, upgrade func()) {
-	p := newPlanet(t)
+	p := testplanet.New(t)
 	p.Configure = func(c *node.Config) { c.Functions.Networks = []string{"127.0.0.0/8"} }
 	fra := p.Define("fra/a1")
 	p.Fixture.SetFeatureLevel(&fra.Config, feature.Repairs-1)

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 	"github.com/selvedge-db/selvedge/node"
 )
 
@@ -33,7 +34,7 @@ func TestErasureWaitsForTheDeliveryOfASharedRequest(t *testing.T) {
 		hook.status.Store(http.StatusServiceUnavailable)
 		receiver := testnet.NewServer(t, &hook)
 		defer receiver.Close()
-		p := newPlanet(t)
+		p := testplanet.New(t)
 		p.Configure = func(c *node.Config) { c.Functions.Networks = []string{"127.0.0.0/8"} }
 		p.Add("fra/a1")
 		s := newErasureShop(p, "eu")
@@ -63,7 +64,7 @@ func TestErasureWaitsForTheDeliveryOfASharedRequest(t *testing.T) {
 // The policy of the region keeps the row in the outbox.
 func TestErasureWaitsForTheExportOfASharedRow(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		s := newErasureShop(newPlanet(t, "fra/a1"), "eu")
+		s := newErasureShop(testplanet.New(t, "fra/a1"), "eu")
 		s.await(`POST /streams/visits?global=true {"placement": {"by": "_key"}}`)
 		s.await(`PUT /pipelines/lists {"text": "CREATE STREAM visits (mail STRING); ` +
 			`INSERT INTO mails SELECT list:collect(mail) AS mails FROM visits WINDOW TUMBLING_LENGTH(2);"}`)

@@ -15,6 +15,7 @@ import (
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 	"github.com/selvedge-db/selvedge/node"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/stream"
@@ -23,7 +24,7 @@ import (
 
 func TestReceiptCoversBareKeys(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		s := newErasureShop(newPlanet(t, "fra/a1"), "eu")
+		s := newErasureShop(testplanet.New(t, "fra/a1"), "eu")
 		shards := region.Placement{ShardBy: region.KeyField, Shards: 2}
 		ana := shards.WholeKeys("ana")[0]
 		elsewhere := "ana/0" // a key of hers that the other shard stores
@@ -92,7 +93,7 @@ func TestReceiptCoversGlobalRequests(t *testing.T) {
 			}
 		}))
 		defer receiver.Close()
-		p := newPlanet(t)
+		p := testplanet.New(t)
 		p.Configure = func(c *node.Config) { c.Functions.Networks = []string{"127.0.0.0/8"} }
 		p.Add("fra/a1")
 		s := newErasureShop(p, "eu")
@@ -150,7 +151,7 @@ func TestErasureWaitsForWhatATriggerHasQueuedForAnother(t *testing.T) {
 			accepted.Add(1)
 		}))
 		defer receiver.Close()
-		p := newPlanet(t)
+		p := testplanet.New(t)
 		p.Configure = func(c *node.Config) { c.Functions.Networks = []string{"127.0.0.0/8"} }
 		p.Add("fra/a1")
 		s := newErasureShop(p, "eu")
@@ -194,7 +195,7 @@ func TestReceiptCoversWhatLocalStateEmitsLater(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			testnet.Run(t, func(t *testing.T) {
-				s := newErasureShop(newPlanet(t, "fra/a1", "lon/a1"), "eu")
+				s := newErasureShop(testplanet.New(t, "fra/a1", "lon/a1"), "eu")
 				s.await(`POST /regions {"name": "us", "locations": ["fra", "lon"], "outside": "forward"}`)
 				s.await(`POST /streams/visits?global=true {"placement": {"by": "_key"}}`)
 				s.await(`PUT /pipelines/tops {"text": "@App:state('local') CREATE STREAM visits (text STRING); CREATE SINK lines WITH (type = 'log') (text STRING); ` + queries + `"}`)
@@ -212,7 +213,9 @@ func TestReceiptCoversWhatLocalStateEmitsLater(t *testing.T) {
 				visit("bob", strings.Repeat("b", 17<<10)) // too long for a runner-up
 				s.awaitIn("us", "GET /pipelines/tops", `"events":2`)
 				s.await(erasureOf("us:ana"), `"complete":false`, "state of pipelines at lon")
-				s.Eventually(func() error { return s.replyHas("lon/a1", "shop", erasureOf("us:ana"), "pipeline tops: its state has") })
+				s.Eventually(func() error {
+					return replyHas(s.Planet, "lon/a1", "shop", erasureOf("us:ana"), "pipeline tops: its state has")
+				})
 				visit("cem", "c")
 				visit("dan", "d")
 				s.await(erasureOf("us:ana"), `"complete":true`)
@@ -227,7 +230,7 @@ func TestErasureInADroppedRegionWaitsForASalvageFileOfTheParent(t *testing.T) {
 		receiver := testnet.NewServer(t, http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 		defer receiver.Close()
 		const name = "salvage-demo-shop-g1-1.jsonl"
-		log, p := &textWatch{text: name}, newPlanet(t)
+		log, p := &textWatch{text: name}, testplanet.New(t)
 		p.Configure = func(c *node.Config) {
 			c.Functions.Networks, c.Logger = []string{"127.0.0.0/8"}, slog.New(slog.NewTextHandler(log, nil))
 		}

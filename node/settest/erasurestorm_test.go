@@ -10,6 +10,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 	"github.com/selvedge-db/selvedge/internal/testsize"
 )
 
@@ -96,7 +97,7 @@ func TestReceiptLeavesNoBytesWhileScopesMoveAndOwnersChange(t *testing.T) {
 	for seed := range testsize.Of[uint64](1, 40) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			testnet.Run(t, func(t *testing.T) {
-				s := erasureStorm{newErasureShop(newPlanet(t, "fra/a1"), "eu"), rand.New(rand.NewPCG(seed, 0))}
+				s := erasureStorm{newErasureShop(testplanet.New(t, "fra/a1"), "eu"), rand.New(rand.NewPCG(seed, 0))}
 				s.Add("fra/b1", "fra/b2", "fra/b3", "fra/c1")
 				s.await(`POST /streams/chat?global=true {"placement": {"by": "_key"}}`)
 				s.Move("shop.eu", "fra/b")

@@ -11,7 +11,7 @@ import (
 )
 
 // replyHas returns an error unless a request succeeds with all texts in its reply.
-func (p *planet) replyHas(machine, fabric, request string, texts ...string) error {
+func replyHas(p *testplanet.Planet, machine, fabric, request string, texts ...string) error {
 	reply, err := p.Try(machine, fabric, request)
 	for _, text := range texts {
 		if err == nil && !strings.Contains(reply.String(), text) {
@@ -21,14 +21,14 @@ func (p *planet) replyHas(machine, fabric, request string, texts ...string) erro
 	return err
 }
 
-func (p *planet) failsWith(machine, fabric, request string, texts ...string) {
+func failsWith(p *testplanet.Planet, machine, fabric, request string, texts ...string) {
 	p.Helper()
 	_, err := p.Try(machine, fabric, request)
 	p.WantError(err, texts...)
 }
 
 // awaitNoCopy waits until the owners of some sets, such as fra.b, have no open copy of a scope.
-func (p *planet) awaitNoCopy(tenant, scope string, endpoints ...string) {
+func awaitNoCopy(p *testplanet.Planet, tenant, scope string, endpoints ...string) {
 	p.Helper()
 	p.Eventually(func() error {
 		for _, endpoint := range endpoints {
@@ -42,33 +42,33 @@ func (p *planet) awaitNoCopy(tenant, scope string, endpoints ...string) {
 
 func TestFabricsOfAllSetsAreThoseOfOneLocation(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		p := newPlanet(t, "fra/a1", "fra/b1")
+		p := testplanet.New(t, "fra/a1", "fra/b1")
 		checkListsAndRightsAcrossSets(p)
 		checkRecreationAcrossSets(p)
 		checkTenantAcrossSets(p)
 	})
 }
 
-func checkListsAndRightsAcrossSets(p *planet) {
+func checkListsAndRightsAcrossSets(p *testplanet.Planet) {
 	p.Call("fra/b1", "_system", `POST /database {"name": "shop"}`)
 	p.Move("shop", "fra/b")
 	p.Call("fra/a1", "shop", `PUT /database/metadata {"metadata": {"team": "sales"}}`)
 	p.Eventually(func() error {
-		return p.replyHas("fra/a1", "shop", `POST /application/apply {"definition": {"collections": {"orders": {}}, "streams": {"news": {}}, "roles": {"clerk": {}}}}`, `"done":true`)
+		return replyHas(p, "fra/a1", "shop", `POST /application/apply {"definition": {"collections": {"orders": {}}, "streams": {"news": {}}, "roles": {"clerk": {}}}}`, `"done":true`)
 	})
 	p.Call("fra/b1", "_system", `POST /user {"user": "ann", "passwd": "a long password", "roles": {"shop": ["clerk"]}}`)
 	for _, fabric := range []string{"_system", "shop"} {
-		p.Must(p.replyHas("fra/b1", fabric, "GET /database/user", "_system", "shop", "sales"))
-		p.failsWith("fra/a1", fabric, "GET /query/current?all=true", "ask each fabric")
+		p.Must(replyHas(p, "fra/b1", fabric, "GET /database/user", "_system", "shop", "sales"))
+		failsWith(p, "fra/a1", fabric, "GET /query/current?all=true", "ask each fabric")
 	}
 	p.Call("fra/b1", "_system", `PUT /user/ann/database/shop {"grant": "ro"}`)
 	p.Call("fra/b1", "_system", `PUT /user/ann/database/shop/collection/orders {"grant": "rw"}`)
-	p.failsWith("fra/b1", "_system", `PUT /user/ann/database/shop/collection/none {"grant": "rw"}`, " 404 ")
-	p.failsWith("fra/b1", "_system", `PUT /user/ann/database/shop/stream/c8locals.news {"grant": "rw"}`, "no local stream")
-	p.Must(p.replyHas("fra/a1", "_system", "GET /user/ann/database?full=true", `"orders":"rw"`))
+	failsWith(p, "fra/b1", "_system", `PUT /user/ann/database/shop/collection/none {"grant": "rw"}`, " 404 ")
+	failsWith(p, "fra/b1", "_system", `PUT /user/ann/database/shop/stream/c8locals.news {"grant": "rw"}`, "no local stream")
+	p.Must(replyHas(p, "fra/a1", "_system", "GET /user/ann/database?full=true", `"orders":"rw"`))
 }
 
-func checkRecreationAcrossSets(p *planet) {
+func checkRecreationAcrossSets(p *testplanet.Planet) {
 	used := map[string]bool{}
 	checkNewOrigin := func(scope, set string) {
 		p.Move(scope, "fra/"+set)
@@ -92,7 +92,7 @@ func checkRecreationAcrossSets(p *planet) {
 		resume := holdMove(p, "shop", event)
 		p.Call("fra/a1", "_system", "DELETE /database/shop")
 		resume()
-		p.failsWith("fra/a1", "shop", "GET /document/orders/once", " 404 ")
+		failsWith(p, "fra/a1", "shop", "GET /document/orders/once", " 404 ")
 		var created atomic.Int32
 		_ = p.Each("fra", func(m *testplanet.Machine) error {
 			if _, err := p.Try(m.Name, "_system", `POST /database {"name": "shop"}`); err == nil {
@@ -103,12 +103,12 @@ func checkRecreationAcrossSets(p *planet) {
 		if p.Start("fra/b1"); created.Load() != 1 {
 			p.Fatalf("%q: %d concurrent creations have succeeded", event, created.Load())
 		}
-		p.Eventually(func() error { return p.replyHas("fra/b1", "shop", `POST /collection {"name": "orders"}`) })
+		p.Eventually(func() error { return replyHas(p, "fra/b1", "shop", `POST /collection {"name": "orders"}`) })
 	}
 }
 
 // holdMove stops set b, or holds a move to set a at a step.
-func holdMove(p *planet, scope, step string) (resume func()) {
+func holdMove(p *testplanet.Planet, scope, step string) (resume func()) {
 	reached, resumed := make(chan struct{}), make(chan struct{})
 	if step == "down" {
 		p.Stop("fra/b1")
@@ -125,7 +125,7 @@ func holdMove(p *planet, scope, step string) (resume func()) {
 			}
 			return false
 		}
-		p.onStep.Store(&hook)
+		p.MoveHook.Store(&hook)
 		go func() { _ = p.Fixture.Owner("fra").MoveToSet(ctx, tenant, scope, "a", true) }()
 		select {
 		case <-reached:
@@ -136,7 +136,7 @@ func holdMove(p *planet, scope, step string) (resume func()) {
 	return func() { close(resumed) }
 }
 
-func checkTenantAcrossSets(p *planet) {
+func checkTenantAcrossSets(p *testplanet.Planet) {
 	p.Call("fra/b1", "_system", `PUT /plan/small {"limits": {"fabrics": 1}}`)
 	p.Call("fra/b1", "_system", `POST /tenant {"name": "acme", "passwd": "a long password", "plan": "small"}`)
 	token, err := p.Client("fra/b1", "_system").Login(p.Ctx(), "acme", "root", "a long password")
@@ -146,5 +146,5 @@ func checkTenantAcrossSets(p *planet) {
 	_, err = p.Try("fra/b1", "_system", `POST /database {"name": "two"}`, "Authorization: bearer "+token)
 	p.WantError(err, "fabrics")
 	p.Call("fra/b1", "_system", "DELETE /tenant/acme")
-	p.awaitNoCopy("acme", "one", "fra", "fra.b")
+	awaitNoCopy(p, "acme", "one", "fra", "fra.b")
 }

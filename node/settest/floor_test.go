@@ -6,11 +6,12 @@ import (
 
 	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 )
 
 func TestFloorWaitsForEverySet(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		p := newPlanet(t)
+		p := testplanet.New(t)
 		for _, machine := range []string{"fra/a1", "fra/b1"} {
 			p.Fixture.SetFeatureLevel(&p.Define(machine).Config, feature.Oldest)
 			p.Start(machine)

@@ -65,6 +65,6 @@ func TestKeysReturnToTheFirstSet(t *testing.T) {
 		p.awaitReply("syd/a1", "GET /regions/eu", "!syd")
 
 		defer p.Cut(*seams.member.Load()+"/", "syd/")()
-		p.refuseRepeat("syd/a1", "_system", request, "k", "went to "+*seams.member.Load())
+		refuseRepeat(p.Planet, "syd/a1", "_system", request, "k", "went to "+*seams.member.Load())
 	})
 }

@@ -18,16 +18,17 @@ import (
 
 	"github.com/selvedge-db/selvedge/access/issuer/issuertest"
 	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 	"github.com/selvedge-db/selvedge/node"
 	"github.com/selvedge-db/selvedge/value"
 )
 
 // gatewayPlanet has the fabric shop in set b, of which the sets a and c have no copy.
-type gatewayPlanet struct{ *planet }
+type gatewayPlanet struct{ *testplanet.Planet }
 
 func TestGatewaysAndAccountsCoverAllSets(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		p := gatewayPlanet{newPlanet(t)}
+		p := gatewayPlanet{testplanet.New(t)}
 		p.Configure = func(c *node.Config) { c.Functions.Networks = []string{"127.0.0.0/8"} }
 		p.Add("fra/a1", "fra/b1", "fra/c1", "fra/c2")
 		p.Call("fra/c2", "_system", `POST /user {"user": "ann", "email": "ann@example.org", "passwd": "hay stack"}`)
@@ -180,7 +181,7 @@ func (p gatewayPlanet) checkPasswords() {
 
 func TestFurtherSetsCountWrongPasswordsTogether(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		p := gatewayPlanet{newPlanet(t, "fra/a1", "fra/b1", "fra/c1")}
+		p := gatewayPlanet{testplanet.New(t, "fra/a1", "fra/b1", "fra/c1")}
 		for _, machine := range []string{"fra/b1", "fra/c1"} {
 			p.Eventually(func() error {
 				if sets := p.Call(machine, "_system", "GET /sets").String(); strings.Count(sets, `"state":"up"`) != 3 {

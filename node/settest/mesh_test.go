@@ -1,7 +1,6 @@
 package settest
 
 import (
-	"context"
 	"fmt"
 	"log/slog"
 	"net/http"
@@ -16,13 +15,14 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/env/disk"
 	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/node"
 )
 
 // meshPlanet has the fabric shop at fra and syd, which have two sets each, and at tok, which is a plain location.
 type meshPlanet struct {
-	*planet
+	*testplanet.Planet
 	rows int // in the collection c
 }
 
@@ -37,7 +37,7 @@ func (l meshLog) Write(line []byte) (int, error) {
 }
 
 // meshAwait waits until the reply of each machine contains a text.
-func (p *planet) meshAwait(request, want string, machines ...string) {
+func meshAwait(p *testplanet.Planet, request, want string, machines ...string) {
 	p.Helper()
 	for _, machine := range machines {
 		p.Eventually(func() error {
@@ -50,9 +50,9 @@ func (p *planet) meshAwait(request, want string, machines ...string) {
 	}
 }
 
-func (p *planet) meshAwaitRows(query, want string, machines ...string) {
+func meshAwaitRows(p *testplanet.Planet, query, want string, machines ...string) {
 	p.Helper()
-	p.meshAwait(fmt.Sprintf(`POST /cursor {"query": %q}`, query), `"result":`+want, machines...)
+	meshAwait(p, fmt.Sprintf(`POST /cursor {"query": %q}`, query), `"result":`+want, machines...)
 }
 
 func (p *meshPlanet) insert(machines ...string) {
@@ -67,7 +67,7 @@ func (p *meshPlanet) insert(machines ...string) {
 func (p *meshPlanet) converge() {
 	p.Helper()
 	p.insert("fra/b1", "syd/b1", "tok")
-	p.meshAwaitRows("RETURN LENGTH(c)", fmt.Sprintf("[%d]", p.rows), "fra/b1", "syd/b1", "tok")
+	meshAwaitRows(p.Planet, "RETURN LENGTH(c)", fmt.Sprintf("[%d]", p.rows), "fra/b1", "syd/b1", "tok")
 }
 
 func (p *meshPlanet) place(sets ...string) {
@@ -79,19 +79,14 @@ func (p *meshPlanet) place(sets ...string) {
 
 func TestScopesReplicateBetweenSets(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		p := &meshPlanet{planet: newPlanet(t)}
+		p := &meshPlanet{Planet: testplanet.New(t)}
 		p.Configure = func(c *node.Config) {
 			c.Logger = slog.New(slog.NewTextHandler(meshLog{t}, &slog.HandlerOptions{Level: slog.LevelWarn}))
 		}
-		p.Add("fra/a1", "fra/b1", "syd/a1", "syd/b1")
-		plain := p.Define("tok/a1").Config
-		plain.Machine = node.DefaultConfig().Machine
-		tok, err := node.Start(p.Ctx(), plain)
-		p.Must(err)
-		t.Cleanup(func() { _ = tok.Close(context.Background()) })
+		p.Add("fra/a1", "fra/b1", "syd/a1", "syd/b1", "tok")
 		p.Call("fra/a1", "_system", `POST /database {"name": "shop", "options": {"dcList": "fra,syd,tok"}}`)
 		p.Call("fra/a1", "shop", `POST /collection {"name": "c"}`)
-		p.meshAwaitRows("RETURN LENGTH(c)", "[0]", "syd/a1", "tok")
+		meshAwaitRows(p.Planet, "RETURN LENGTH(c)", "[0]", "syd/a1", "tok")
 		for _, step := range []func(){p.linksAndLists, p.relayedCalls, p.promises, p.outsider, p.outsiderJoins, p.movesUnderWrites, p.unnoticedMoves, p.rooms, p.firstSetsDown, p.delegate} {
 			step()
 		}
@@ -110,10 +105,10 @@ func (p *meshPlanet) linksAndLists() {
 			return nil
 		})
 	}
-	p.meshAwait("GET /mesh", `"state":"up","to":"syd"`, "fra/a1")
+	meshAwait(p.Planet, "GET /mesh", `"state":"up","to":"syd"`, "fra/a1")
 	for _, machine := range []string{"fra/a1", "syd/b1", "tok"} {
 		for _, path := range []string{"/mesh", "/mesh/self", "/nearest", "/datacenter/all"} {
-			p.meshAwait("GET "+path, `"fra"`, machine)
+			meshAwait(p.Planet, "GET "+path, `"fra"`, machine)
 			if reply := p.Call(machine, "shop", "GET "+path).String(); strings.Contains(reply, `.b"`) || strings.Contains(reply, `.a"`) || strings.Contains(reply, `"down"`) {
 				p.Errorf("%s at %s: %s", path, machine, reply)
 			}
@@ -124,7 +119,7 @@ func (p *meshPlanet) linksAndLists() {
 // relayedCalls go to the first sets, which do not serve shop.
 func (p *meshPlanet) relayedCalls() {
 	p.Call("tok", "shop", `POST /mesh/anchor {"location": "syd"}`)
-	p.meshAwait("GET /mesh", `"anchor":"syd"`, "fra/b1")
+	meshAwait(p.Planet, "GET /mesh", `"anchor":"syd"`, "fra/b1")
 	p.Call("fra/b1", "shop", `POST /collection {"name": "own", "isLocal": true}`)
 	p.Call("fra/b1", "shop", `POST /document/own {}`)
 	_, err := p.Fixture.Transport("syd.b").Call(p.Ctx(), p.Find("fra/a1")[0].Config.Mesh.Listen, "leave-check", []byte("demo:shop:g1"))
@@ -136,16 +131,16 @@ func (p *meshPlanet) promises() {
 	p.Call("fra/a1", "shop", `POST /collection {"name": "shows", "crdt": {"left": {"type": "counter", "min": 0}}}`)
 	p.Call("fra/a1", "shop", `POST /document/users {"_key": "ana", "email": "a", "n": 0}`)
 	p.Call("fra/a1", "shop", `POST /document/shows {"_key": "gala", "left": 2}`)
-	p.meshAwaitRows("RETURN LENGTH(shows)", "[1]", "syd/a1", "tok")
+	meshAwaitRows(p.Planet, "RETURN LENGTH(shows)", "[1]", "syd/a1", "tok")
 	p.place("fra/a")
-	p.meshAwait("GET /home/users/ana", `"home":"fra"`, "fra/b1")
+	meshAwait(p.Planet, "GET /home/users/ana", `"home":"fra"`, "fra/b1")
 	_, err := p.Try("syd/a1", "shop", `POST /document/users {"email": "a"}`)
 	p.WantError(err, " 409 ")
 	const sell = `POST /cursor {"query": "FOR d IN shows UPDATE d WITH {left: d.left - 1} IN shows"}`
 	p.Call("syd/a1", "shop", sell)
 	p.place("fra/b")
 	p.Call("fra/a1", "shop", sell)
-	p.meshAwaitRows("FOR d IN shows RETURN d.left", "[0]", "tok")
+	meshAwaitRows(p.Planet, "FOR d IN shows RETURN d.left", "[0]", "tok")
 	_, err = p.Try("tok", "shop", sell)
 	p.WantError(err, "out-of-bounds")
 }
@@ -153,7 +148,7 @@ func (p *meshPlanet) promises() {
 func (p *meshPlanet) outsider() {
 	p.Call("fra/a1", "shop", `POST /regions {"name": "eu", "locations": ["fra"], "outside": "forward"}`)
 	p.Call("fra/a1", "shop", `POST /collection {"name": "people", "placement": {"by": "region"}}`)
-	p.meshAwaitRows("RETURN LENGTH(people)", "[0]", "syd/a1", "tok")
+	meshAwaitRows(p.Planet, "RETURN LENGTH(people)", "[0]", "syd/a1", "tok")
 	for _, set := range []string{"a", "b"} {
 		p.Move("shop.eu", "fra/"+set)
 		p.place("syd/" + set)
@@ -161,13 +156,13 @@ func (p *meshPlanet) outsider() {
 			p.Call(machine, "shop", `POST /document/people {"region": "eu"}`, "Idempotency-Key: "+machine[:3])
 		}
 	}
-	p.meshAwaitRows("RETURN LENGTH(people)", "[2]", "fra/a1", "syd/a1", "tok")
+	meshAwaitRows(p.Planet, "RETURN LENGTH(people)", "[2]", "fra/a1", "syd/a1", "tok")
 }
 
 // outsiderJoins writes at a set whose router is not used, and repeats that once the location has the region.
 func (p *meshPlanet) outsiderJoins() {
 	p.Call("tok", "shop", `POST /regions {"name": "north", "locations": ["fra", "tok"], "outside": "forward"}`)
-	p.meshAwait("GET /regions", "north", "syd/b1")
+	meshAwait(p.Planet, "GET /regions", "north", "syd/b1")
 	const insert = `POST /document/people {"_key": "north:x", "region": "north"}`
 	p.Call("syd/b1", "shop", insert, "Idempotency-Key: joins")
 	p.Call("syd/b1", "shop", "GET /document/people/north:x")
@@ -186,12 +181,12 @@ func (p *meshPlanet) outsiderJoins() {
 
 // movesUnderWrites takes the home of a strong document back and forth, so a lost or repeated entry changes the count.
 func (p *meshPlanet) movesUnderWrites() {
-	writers := p.increment("shop", "users", "ana", "fra/a1", "syd/b1")
+	writers := increment(p.Planet, "shop", "users", "ana", "fra/a1", "syd/b1")
 	for _, set := range []string{"fra/a", "syd/a", "fra/b"} {
 		p.place(set)
 		p.converge()
 	}
-	p.meshAwaitRows("FOR d IN users RETURN d.n", writers.Stop(), "fra/a1", "syd/a1", "tok")
+	meshAwaitRows(p.Planet, "FOR d IN users RETURN d.n", writers.Stop(), "fra/a1", "syd/a1", "tok")
 }
 
 func (p *meshPlanet) unnoticedMoves() {
@@ -227,7 +222,7 @@ func (p *meshPlanet) unnoticedMoves() {
 	_, err = p.Try("syd/a1", "shop", "GET /document/c/mine", session, "Selvedge-Deadline: 200ms")
 	p.WantError(err, " 50")
 	links.HealAll()
-	p.meshAwait("GET /mesh", `"state":"up","to":"fra"`, "tok") // it follows the frames alone
+	meshAwait(p.Planet, "GET /mesh", `"state":"up","to":"fra"`, "tok") // it follows the frames alone
 	first.HealAll()
 	p.Call("syd/a1", "shop", "GET /document/c/mine", session)
 	p.converge()
@@ -241,10 +236,10 @@ func (p *meshPlanet) rooms() {
 	p.Must(err)
 	for _, set := range []string{"fra/a", "fra/b"} {
 		p.place(set)
-		p.meshAwait("GET "+room, `"data":4711`, "fra/a1", "tok")
+		meshAwait(p.Planet, "GET "+room, `"data":4711`, "fra/a1", "tok")
 	}
 	p.Must(guest.CloseNow())
-	p.meshAwait("GET "+room, `"result":[]`, "fra/a1", "tok")
+	meshAwait(p.Planet, "GET "+room, `"result":[]`, "fra/a1", "tok")
 }
 
 func (p *meshPlanet) firstSetsDown() {
@@ -256,7 +251,7 @@ func (p *meshPlanet) firstSetsDown() {
 		p.Call("syd/b1", "shop", `POST /document/people {"region": "eu"}`)
 		p.Call("tok", "shop", `POST /document/people {"region": "eu"}`)
 	}
-	p.refuseRepeat("syd/b1", "shop", `POST /document/people {"region": "eu"}`, "syd", "set a")
+	refuseRepeat(p.Planet, "syd/b1", "shop", `POST /document/people {"region": "eu"}`, "syd", "set a")
 	p.Start("fra/a1")
 	p.Start("syd/a1")
 }
@@ -283,7 +278,7 @@ func (c meshClock) WallMs() int64 { return c.Clock.WallMs() + c.aheadMs.Load() }
 
 func TestClocksAndRelaysWithSets(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		p := newPlanet(t)
+		p := testplanet.New(t)
 		p.Fixture.FullMesh = 2
 		var aheadMs atomic.Int64
 		hardware := p.Fixture.Hardware
@@ -314,34 +309,32 @@ func TestClocksAndRelaysWithSets(t *testing.T) {
 		p.Add("tok/a1")
 		p.Call("syd", "_system", `POST /database {"name": "shop", "options": {"dcList": "fra,syd,tok"}}`)
 		p.Call("syd", "shop", `POST /collection {"name": "c"}`)
-		p.meshAwaitRows("RETURN LENGTH(c)", "[0]", "fra", "tok")
+		meshAwaitRows(p, "RETURN LENGTH(c)", "[0]", "fra", "tok")
 		p.Cut("fra/b", "syd")
 		for i, set := range []string{"fra/a", "fra/b"} {
 			p.Move("shop", set)
 			p.Call("fra", "shop", "POST /document/c {}")
 			p.Call("syd", "shop", "POST /document/c {}")
-			p.meshAwaitRows("RETURN LENGTH(c)", fmt.Sprintf("[%d]", 2*i+2), "fra", "syd", "tok")
+			meshAwaitRows(p, "RETURN LENGTH(c)", fmt.Sprintf("[%d]", 2*i+2), "fra", "syd", "tok")
 		}
 	})
 }
 
 func TestEmulatedLinksCoverSets(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		p := &meshPlanet{planet: newPlanet(t)}
-		c := node.DevConfig{Sets: 2, APIKey: key, Data: p.Folder, Fixture: p.Fixture, Port: testnet.Ports(t, 4), Limits: node.DefaultConfig().Limits}
-		c.WAN, c.Limits.Memtable = node.WAN{RoundTrip: 4 * time.Millisecond}, 4<<20
-		for i, name := range []string{"fra", "syd"} {
-			c.Places = append(c.Places, mesh.Place{ID: name, Longitude: float64(i)})
-			p.Define(name + "/b1").Config.HTTP.Listen = fmt.Sprintf("127.0.0.1:%d", c.Port+2+i)
+		p := &meshPlanet{Planet: testplanet.New(t)}
+		port := testnet.Ports(t, 4)
+		testplanet.NewDev(t, "fra,syd", p.Folder, func(c *node.DevConfig) {
+			c.Sets, c.Fixture, c.Port, c.WAN = 2, p.Fixture, port, node.WAN{RoundTrip: 4 * time.Millisecond}
+		})
+		for i, name := range []string{"fra/b1", "syd/b1"} { // so that the requests of p reach the second sets
+			p.Define(name).Config.HTTP.Listen = fmt.Sprintf("127.0.0.1:%d", port+2+i)
 		}
-		dev, err := node.StartDev(p.Ctx(), c)
-		p.Must(err)
-		t.Cleanup(func() { _ = dev.Close(context.Background()) })
 		p.Call("fra", "_system", `POST /database {"name": "shop", "options": {"dcList": "fra,syd"}}`)
 		p.Call("fra", "shop", `POST /collection {"name": "c"}`)
-		p.meshAwaitRows("RETURN LENGTH(c)", "[0]", "syd")
+		meshAwaitRows(p.Planet, "RETURN LENGTH(c)", "[0]", "syd")
 		p.place("fra/b", "syd/b")
-		p.meshAwait("GET /mesh", `"state":"up","to":"syd"`, "syd", "fra")
+		meshAwait(p.Planet, "GET /mesh", `"state":"up","to":"syd"`, "syd", "fra")
 		if link := field(p.Call("fra", "shop", "GET /mesh"), "links").Items()[0]; field(link, "oneWayMs").Float64() != 2 {
 			t.Error(link)
 		}
@@ -356,6 +349,6 @@ func TestEmulatedLinksCoverSets(t *testing.T) {
 			return nil
 		})
 		p.Call("syd", "_system", "DELETE /mesh/links")
-		p.meshAwaitRows("RETURN LENGTH(c)", "[1]", "syd")
+		meshAwaitRows(p.Planet, "RETURN LENGTH(c)", "[1]", "syd")
 	})
 }

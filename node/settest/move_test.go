@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 )
 
 // incrementer adds to a plain field through several machines. It repeats each request with its idempotency key until it succeeds.
@@ -17,7 +18,7 @@ type incrementer struct {
 	writers sync.WaitGroup
 }
 
-func (p *planet) increment(fabric, collection, key string, machines ...string) *incrementer {
+func increment(p *testplanet.Planet, fabric, collection, key string, machines ...string) *incrementer {
 	in := new(incrementer)
 	request := fmt.Sprintf(`POST /cursor {"query": "FOR d IN %s FILTER d._key == '%s' UPDATE d WITH {n: d.n + 1} IN %[1]s"}`, collection, key)
 	for _, machine := range machines {
@@ -44,20 +45,20 @@ func (in *incrementer) Stop() string {
 func TestIncrementsCountExactlyThroughMovesAndCrashes(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
 		machines := []string{"fra/a1", "fra/b1", "fra/c1"}
-		p := newPlanet(t, machines...)
+		p := testplanet.New(t, machines...)
 		p.Call("fra/c1", "_system", `POST /database {"name": "shop"}`)
 		p.Call("fra/a1", "shop", `POST /collection {"name": "global"}`)
 		p.Call("fra/b1", "shop", `POST /collection {"name": "sharded", "placement": {"shardBy": "_key", "shards": 3}}`)
 		p.Call("fra/c1", "shop", `POST /document/global {"_key": "k", "n": 0}`)
 		stored := field(p.Call("fra/c1", "shop", `POST /document/sharded {"_key": "k", "n": 0}`), "_key").Str()
-		global, sharded := p.increment("shop", "global", "k", machines...), p.increment("shop", "sharded", stored, machines...)
+		global, sharded := increment(p, "shop", "global", "k", machines...), increment(p, "shop", "sharded", stored, machines...)
 
 		next := map[string]string{"a": "fra/b", "b": "fra/c", "c": "fra/a"}
 		for _, crashAt := range []string{"", "copying", "closed", "handed-over", "applied", "serving"} {
 			for _, scope := range []string{"shop", "shop." + stored[:5]} {
 				var crashed atomic.Bool
 				hook := func(_, step string) bool { return step == crashAt && !crashed.Swap(true) }
-				p.onStep.Store(&hook)
+				p.MoveHook.Store(&hook)
 				p.Move(scope, next[p.SetOf("fra", scope)])
 				if crashed.Load() != (crashAt != "") {
 					t.Fatalf("%s has moved without the step %s", scope, crashAt)
@@ -76,7 +77,7 @@ func TestIncrementsCountExactlyThroughMovesAndCrashes(t *testing.T) {
 
 func TestSetWithoutMajorityFailsOnlyItsScopes(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		p := newPlanet(t, "fra/a1", "fra/b1", "fra/b2", "fra/c1")
+		p := testplanet.New(t, "fra/a1", "fra/b1", "fra/b2", "fra/c1")
 		p.Call("fra/b2", "_system", `POST /collection {"name": "c", "placement": {"shardBy": "_key", "shards": 3}}`)
 		keyOf := map[string]string{}
 		for i := range 20 {

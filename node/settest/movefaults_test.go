@@ -12,13 +12,14 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 	"github.com/selvedge-db/selvedge/node"
 )
 
 var stepsOfAMove = []string{"copying", "closed", "handed-over", "applied", "serving"}
 
 // createTwoCounters gives the fabric shop a global row and a sharded one.
-func (p *planet) createTwoCounters() (shard, shardedKey string) {
+func createTwoCounters(p *testplanet.Planet) (shard, shardedKey string) {
 	p.Call("fra/a1", "_system", `POST /database {"name": "shop"}`)
 	p.Call("fra/a1", "shop", `POST /collection {"name": "global"}`)
 	p.Call("fra/a1", "shop", `POST /collection {"name": "sharded", "placement": {"shardBy": "_key", "shards": 2}}`)
@@ -28,15 +29,15 @@ func (p *planet) createTwoCounters() (shard, shardedKey string) {
 }
 
 // writeAndReadEverywhere accepts errors for a while, but no outdated answer.
-func (p *planet) writeAndReadEverywhere(document string, n int) {
+func writeAndReadEverywhere(p *testplanet.Planet, document string, n int) {
 	p.Helper()
 	p.Eventually(func() error {
-		return p.replyHas("fra/a1", "shop", fmt.Sprintf(`PATCH /document/%s {"n": %d}`, document, n))
+		return replyHas(p, "fra/a1", "shop", fmt.Sprintf(`PATCH /document/%s {"n": %d}`, document, n))
 	})
-	p.readEverywhere(document, n)
+	readEverywhere(p, document, n)
 }
 
-func (p *planet) readEverywhere(document string, want int) {
+func readEverywhere(p *testplanet.Planet, document string, want int) {
 	p.Helper()
 	collection, _, _ := strings.Cut(document, "/")
 	for _, m := range p.Find("") {
@@ -54,20 +55,20 @@ func (p *planet) readEverywhere(document string, want int) {
 
 func TestMovesOfASetWithFollowers(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		p := newPlanet(t, "fra/a1", "fra/b1", "fra/b2", "fra/b3")
-		shard, key := p.createTwoCounters()
+		p := testplanet.New(t, "fra/a1", "fra/b1", "fra/b2", "fra/b3")
+		shard, key := createTwoCounters(p)
 		documents := map[string]string{"shop": "global/k", shard: "sharded/" + key}
 		for _, scope := range []string{shard, "shop"} {
 			document := documents[scope]
 			p.Move(scope, "fra/b")
 			p.Eventually(func() error { return p.Fixture.RunOn(p.Ctx(), "fra.b", tenant, scope, "b2") })
-			p.writeAndReadEverywhere(document, 1)
+			writeAndReadEverywhere(p, document, 1)
 			p.Call("fra/b2", "shop", "PATCH /document/"+document+`?waitForSync=false {"n": 2}`)
 
 			// The followers still have the old rows, and a directory that names their own set.
 			resume := holdMove(p, scope, "serving")
-			p.readEverywhere(document, 2)
-			p.writeAndReadEverywhere(document, 3)
+			readEverywhere(p, document, 2)
+			writeAndReadEverywhere(p, document, 3)
 			resume()
 			p.Move(scope, "fra/a")
 		}
@@ -77,19 +78,19 @@ func TestMovesOfASetWithFollowers(t *testing.T) {
 				from, to = to, from
 			}
 			p.Move(scope, from)
-			p.writeAndReadEverywhere(documents[scope], 10+i)
+			writeAndReadEverywhere(p, documents[scope], 10+i)
 			var crashed atomic.Bool
 			hook := func(endpoint, step string) bool { return endpoint == "fra.b" && step == crashAt && !crashed.Swap(true) }
-			p.onStep.Store(&hook)
+			p.MoveHook.Store(&hook)
 			p.Move(scope, to)
-			p.readEverywhere(documents[scope], 10+i)
-			p.writeAndReadEverywhere(documents[scope], 20+i)
+			readEverywhere(p, documents[scope], 10+i)
+			writeAndReadEverywhere(p, documents[scope], 20+i)
 		}
 	})
 }
 
 // moveThroughFault starts a fault at a step of a move to set b, and ends it when set a has lost that set.
-func (p *planet) moveThroughFault(step string, begin func() (end func())) {
+func moveThroughFault(p *testplanet.Planet, step string, begin func() (end func())) {
 	ends := make(chan func(), 1)
 	var begun atomic.Bool
 	hook := func(_, at string) bool {
@@ -98,7 +99,7 @@ func (p *planet) moveThroughFault(step string, begin func() (end func())) {
 		}
 		return false
 	}
-	p.onStep.Store(&hook)
+	p.MoveHook.Store(&hook)
 	var moving sync.WaitGroup
 	defer moving.Wait()
 	moving.Go(func() { p.Move("shop", "fra/b") })
@@ -119,15 +120,15 @@ func (p *planet) moveThroughFault(step string, begin func() (end func())) {
 
 func TestMovesSurviveCutsAndAFullTarget(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		p := newPlanet(t, "fra/a1", "fra/b1")
-		p.createTwoCounters()
+		p := testplanet.New(t, "fra/a1", "fra/b1")
+		createTwoCounters(p)
 		n := 0
 		check := func(step string, fault func() func()) {
 			p.Move("shop", "fra/a")
 			n++
 			p.Call("fra/a1", "shop", fmt.Sprintf(`PATCH /document/global/k?waitForSync=false {"n": %d}`, n))
-			p.moveThroughFault(step, fault)
-			p.readEverywhere("global/k", n)
+			moveThroughFault(p, step, fault)
+			readEverywhere(p, "global/k", n)
 		}
 		for _, step := range stepsOfAMove {
 			check(step, func() func() { return p.Cut("fra/a", "fra/b") })
@@ -151,21 +152,21 @@ func TestMovesSurviveCutsAndAFullTarget(t *testing.T) {
 				t.Error("the source has an open copy that is outdated")
 			}
 		}
-		p.awaitNoCopy(tenant, "shop", "fra")
+		awaitNoCopy(p, tenant, "shop", "fra")
 	})
 }
 
 func TestPassiveCopiesBehindTheLogAreReplaced(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
 		p := newOperated(t, func(c *node.Config) { c.Machine.Balance = false }, "fra/a1", "fra/b1", "fra/b2")
-		shard, key := p.createTwoCounters()
+		shard, key := createTwoCounters(p.Planet)
 		p.Call("fra/a1", "_system", `POST /collection {"name": "global"}`)
 		p.Move("shop", "fra/a")
 		p.Move(shard, "fra/b")
 		p.usage.Store("a", vfs.DiskUsage{AvailBytes: 90 << 30, TotalBytes: 2 << 20}) // a log may have 64 KiB
 		for i, fabric := range []string{"shop", "_system"} {
 			p.Eventually(func() error { return p.Fixture.RunOn(p.Ctx(), "fra.b", tenant, shard, "b2") })
-			p.writeAndReadEverywhere("sharded/"+key, 1)
+			writeAndReadEverywhere(p.Planet, "sharded/"+key, 1)
 			heal := p.Cut("fra/a", "fra/b")
 			p.Call("fra/a1", fabric, fmt.Sprintf(`POST /document/global {"text": %q}`, strings.Repeat("x", 200<<10)))
 			p.Eventually(func() error {
@@ -181,13 +182,13 @@ func TestPassiveCopiesBehindTheLogAreReplaced(t *testing.T) {
 				}
 				return nil
 			})
-			p.writeAndReadEverywhere("sharded/"+key, 2)
+			writeAndReadEverywhere(p.Planet, "sharded/"+key, 2)
 			name := fmt.Sprint("later", i)
 			p.Call("fra/a1", "shop", `POST /collection {"name": "`+name+`", "placement": {"shardBy": "_key", "shards": 2}}`)
 			p.Eventually(func() error {
-				return p.replyHas("fra/b2", "shop", "POST /document/"+name+`?overwrite=true {"_key": "k", "n": 3}`)
+				return replyHas(p.Planet, "fra/b2", "shop", "POST /document/"+name+`?overwrite=true {"_key": "k", "n": 3}`)
 			})
-			p.readEverywhere(name+"/"+key, 3)
+			readEverywhere(p.Planet, name+"/"+key, 3)
 		}
 	})
 }

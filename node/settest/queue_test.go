@@ -5,11 +5,12 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 )
 
 func TestQueueRunsOnceAcrossSetsAndMoves(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		p := newPlanet(t, "fra/a1", "fra/b1")
+		p := testplanet.New(t, "fra/a1", "fra/b1")
 		p.Call("fra/a1", "_system", `POST /collection {"name": "c", "placement": {"shardBy": "_key", "shards": 2}, "crdt": {"n": {"type": "counter"}}}`)
 		shard := "_system." + field(p.Call("fra/a1", "_system", `POST /document/c {"_key": "k", "n": 0}`), "_key").Str()[:5]
 		pin := field(p.Call("fra/b1", "_system", `POST /queue/device-1 {}`), "pin").Str()

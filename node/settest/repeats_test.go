@@ -21,12 +21,13 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/changelog"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/value"
 )
 
 // refuseRepeat waits for a 503 with a text. No attempt may succeed.
-func (p *planet) refuseRepeat(machine, fabric, request, key, text string) {
+func refuseRepeat(p *testplanet.Planet, machine, fabric, request, key, text string) {
 	p.Helper()
 	ms := 0
 	p.Eventually(func() error {
@@ -113,7 +114,7 @@ func TestJoinsKeepKeysAndFitTheirSets(t *testing.T) {
 
 		joinBySize(p, seams)
 		p.Stop("syd/b1")
-		p.refuseRepeat("syd/a1", "_system", requests[2], "taken by fra", "earlier call")
+		refuseRepeat(p.Planet, "syd/a1", "_system", requests[2], "taken by fra", "earlier call")
 	})
 }
 
@@ -217,7 +218,7 @@ func dropWhileMoveWaits(p *operated) {
 			}
 			return false
 		}
-		p.onStep.Store(&hook)
+		p.MoveHook.Store(&hook)
 		ends, ctx, sets := make(chan error, 2), p.Ctx(), p.sets("fra/b1")
 		go func() { ends <- p.Fixture.Owner("fra").MoveToSet(ctx, tenant, step, "b", true) }()
 		go func() {
@@ -288,7 +289,7 @@ func TestIncrementsCountExactlyThroughTakeoversInAMove(t *testing.T) {
 			return owner
 		}
 		awaitOwner(3, "")
-		writers := p.increment("shop", "c", "k", "fra/a1", "fra/b2")
+		writers := increment(p.Planet, "shop", "c", "k", "fra/a1", "fra/b2")
 		for _, move := range []struct{ to, step string }{{"fra/b", "applied"}, {"fra/a", "handed-over"}} {
 			owner := awaitOwner(3, "")
 			cut := sync.OnceValue(func() func() { return p.Cut(owner, "fra/") })
@@ -298,7 +299,7 @@ func TestIncrementsCountExactlyThroughTakeoversInAMove(t *testing.T) {
 				}
 				return false
 			}
-			p.onStep.Store(&hook)
+			p.MoveHook.Store(&hook)
 			p.Move("shop", move.to)
 			awaitOwner(2, owner)
 			cut()()

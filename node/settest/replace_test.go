@@ -16,14 +16,15 @@ import (
 
 	"github.com/selvedge-db/selvedge/client"
 	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 )
 
 // replacePlanet has syd, and fra, which loses a set.
-type replacePlanet struct{ *planet }
+type replacePlanet struct{ *testplanet.Planet }
 
 func (p replacePlanet) await(machine, fabric, request string, texts ...string) {
 	p.Helper()
-	p.Eventually(func() error { return p.replyHas(machine, fabric, request, texts...) })
+	p.Eventually(func() error { return replyHas(p.Planet, machine, fabric, request, texts...) })
 }
 
 // create makes a fabric with the document c/old, and the same in the local collection own.
@@ -81,8 +82,8 @@ func (p replacePlanet) lose(set, other string) {
 		}
 		return false
 	}
-	p.onStep.Store(&hook)
-	defer p.onStep.Store(nil)
+	p.MoveHook.Store(&hook)
+	defer p.MoveHook.Store(nil)
 	_ = p.Fixture.Owner("fra").MoveToSet(ctx, tenant, "moving", set, true)
 	<-ctx.Done()
 	p.Stop("fra/" + set)
@@ -98,7 +99,7 @@ func (p replacePlanet) wantNothingLost(machine string) {
 	p.await(machine, "shop", "GET /streams/events/subscriptions", "mine")
 	p.await(machine, "shop", `POST /document/people {"region": "us"}`)
 	p.await(machine, "shop", `POST /regions {"name": "eu", "locations": ["fra"], "keepErasures": true}`)
-	p.failsWith("fra/a1", "shop", "GET /document/people/eu:closed", " 410 ")
+	failsWith(p.Planet, "fra/a1", "shop", "GET /document/people/eu:closed", " 410 ")
 }
 
 // awaitedWarning is a log that calls seen for each line with the text.
@@ -122,12 +123,12 @@ func (p replacePlanet) onWarning(machine, text string, seen func()) {
 
 func TestReplacementOfAFurtherSetKeepsWhatOthersHave(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		p := replacePlanet{newPlanet(t, "syd/a1", "fra/a1", "fra/b1", "fra/c1")}
+		p := replacePlanet{testplanet.New(t, "syd/a1", "fra/a1", "fra/b1", "fra/c1")}
 		p.create("solo", "fra", "b")
 		p.Pass(30 * time.Second) // set a deletes the copy that the move has left
 		p.lose("b", "c")
 		p.Stop("fra/c")
-		if plan := p.replaceInFra("b", false); len(plan) != 2 || !strings.Contains(plan["solo"].Warning, "does not answer (c)") {
+		if plan := replaceInFra(p.Planet, "b", false); len(plan) != 2 || !strings.Contains(plan["solo"].Warning, "does not answer (c)") {
 			t.Fatal(plan)
 		}
 		p.Start("fra/c")
@@ -150,12 +151,12 @@ func TestReplacementOfAFurtherSetKeepsWhatOthersHave(t *testing.T) {
 			}
 		})
 		p.WantError(p.TryStart("fra/b1"), "was replaced")
-		p.awaitSalvage("fra/b1", "demo-solo", `"collection":"c","key":"old"`)
+		awaitSalvage(p.Planet, "fra/b1", "demo-solo", `"collection":"c","key":"old"`)
 	})
 }
 
 // awaitSalvage waits for a salvage file of a fabric that has all texts.
-func (p *planet) awaitSalvage(machine, fabric string, texts ...string) {
+func awaitSalvage(p *testplanet.Planet, machine, fabric string, texts ...string) {
 	p.Helper()
 	p.Eventually(func() error {
 		files, err := filepath.Glob(filepath.Join(p.Find(machine)[0].Config.Data, "salvage-"+fabric+"-*.jsonl"))
@@ -172,14 +173,14 @@ func (p *planet) awaitSalvage(machine, fabric string, texts ...string) {
 
 func TestReplacedSetLosesNoAcknowledgedWrite(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		p := replacePlanet{newPlanet(t, "syd/a1", "fra/a1", "fra/b1")}
+		p := replacePlanet{testplanet.New(t, "syd/a1", "fra/a1", "fra/b1")}
 		p.create("shop", "*", "b")
 		p.create("solo", "fra", "b")
 		heal := p.Cut("fra/b", "")
-		if plan := p.replaceInFra("b", true); !strings.Contains(plan["shop"].Warning, "goes on acknowledging writes") {
+		if plan := replaceInFra(p.Planet, "b", true); !strings.Contains(plan["shop"].Warning, "goes on acknowledging writes") {
 			t.Errorf("the dry run does not say what is at stake: %v", plan)
 		}
-		p.replaceInFra("b", false)
+		replaceInFra(p.Planet, "b", false)
 		p.await("fra/a1", "_system", "GET /mesh/events?since=0&limit=1000", "goes on acknowledging writes")
 		for _, fabric := range []string{"shop", "solo"} {
 			p.Call("fra/b1", fabric, `POST /document/c {"_key": "cut-off", "text": "acknowledged alone"}`)
@@ -189,19 +190,19 @@ func TestReplacedSetLosesNoAcknowledgedWrite(t *testing.T) {
 		if _, err := p.Try("fra/b1", "shop", `POST /document/c {"_key": "awake"}`, "Selvedge-Deadline: 2s"); err == nil {
 			p.await("syd/a1", "shop", "GET /document/c/awake") // it has passed the request on
 		}
-		p.awaitEnd("fra/b", "salvage files")
+		awaitEnd(p.Planet, "fra/b", "salvage files")
 		for _, fabric := range []string{"demo-shop", "demo-solo"} {
-			p.awaitSalvage("fra/b1", fabric, `"key":"cut-off"`, `"collection":"own","key":"old"`, `"acknowledged alone"`)
+			awaitSalvage(p.Planet, "fra/b1", fabric, `"key":"cut-off"`, `"collection":"own","key":"old"`, `"acknowledged alone"`)
 		}
 	})
 }
 
 func TestHandoverDoesNotGoToASuccessorOfItsTarget(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		p := replacePlanet{newPlanet(t, "syd/a1", "fra/a1", "fra/b1", "fra/c1")}
+		p := replacePlanet{testplanet.New(t, "syd/a1", "fra/a1", "fra/b1", "fra/c1")}
 		p.lose("b", "c")
 		p.Stop("fra/c")
-		p.replaceInFra("b", false)
+		replaceInFra(p.Planet, "b", false)
 		p.Must(os.RemoveAll(p.Find("fra/b1")[0].Config.Data))
 		p.Start("fra/b")
 		p.Start("fra/c")
@@ -214,7 +215,7 @@ func TestHandoverDoesNotGoToASuccessorOfItsTarget(t *testing.T) {
 
 func TestReplacementOfTheFirstSetKeepsWhatOthersHave(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		p := replacePlanet{newPlanet(t, "syd/a1", "fra/a1", "fra/b1")}
+		p := replacePlanet{testplanet.New(t, "syd/a1", "fra/a1", "fra/b1")}
 		p.create("solo", "fra", "a")
 		p.addRegion("solo", "eu", "b")
 		for _, request := range []string{`POST /collection {"name": "own", "isLocal": true}`, `POST /document/own {"_key": "old", "n": 1}`,
@@ -222,11 +223,11 @@ func TestReplacementOfTheFirstSetKeepsWhatOthersHave(t *testing.T) {
 			p.Call("fra/a1", "_system", request)
 		}
 		p.lose("a", "b")
-		if plan := p.replaceInFra("a", false); len(plan) != 4 || plan["solo"].Outcome != "kept" || plan["moving"].Outcome != "kept" {
+		if plan := replaceInFra(p.Planet, "a", false); len(plan) != 4 || plan["solo"].Outcome != "kept" || plan["moving"].Outcome != "kept" {
 			t.Fatal(plan)
 		}
 		p.onWarning("fra/a1", "machine.start-alone", p.Cut("fra/a", ""))
-		p.wantReplaced("fra/a1")
+		wantReplaced(p.Planet, "fra/a1")
 		p.Must(os.RemoveAll(p.Find("fra/a1")[0].Config.Data))
 		p.Start("fra/a1")
 		p.await("fra/a1", "solo", "GET /document/c/old")
@@ -240,7 +241,7 @@ func TestReplacementOfTheFirstSetKeepsWhatOthersHave(t *testing.T) {
 func TestReplacementOfTheFirstSetKeepsOrNamesLocalDataOfSystemFabrics(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
 		const subscription = "/streams/events/subscriptions/mine"
-		p := replacePlanet{newPlanet(t, "syd/a1", "fra/a1", "fra/b1")}
+		p := replacePlanet{testplanet.New(t, "syd/a1", "fra/a1", "fra/b1")}
 		for _, name := range []string{"acme", "bare"} {
 			p.Call("fra/a1", "_system", fmt.Sprintf(`POST /tenant {"name": %q, "email": "root@%[1]s.example", "passwd": "hay stack"}`, name))
 		}
@@ -276,7 +277,7 @@ func TestReplacementOfTheFirstSetKeepsOrNamesLocalDataOfSystemFabrics(t *testing
 			}
 			return err
 		})
-		p.replaceInFra("a", false)
+		replaceInFra(p.Planet, "a", false)
 		p.await("syd/a1", "_system", "GET /mesh/events?since=0&limit=1000", `bare\" at fra loses its local collections`)
 		p.Must(os.RemoveAll(p.Find("fra/a1")[0].Config.Data))
 		p.Start("fra/a1")
@@ -292,7 +293,7 @@ func TestReplacementOfTheFirstSetKeepsOrNamesLocalDataOfSystemFabrics(t *testing
 
 func TestLateSetReturnsNoCollectionThatWasDroppedSince(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		p := replacePlanet{newPlanet(t, "syd/a1", "fra/a1", "fra/b1", "fra/c1")}
+		p := replacePlanet{testplanet.New(t, "syd/a1", "fra/a1", "fra/b1", "fra/c1")}
 		p.Call("fra/a1", "_system", `POST /collection {"name": "own", "isLocal": true}`)
 		p.Call("fra/a1", "_system", `POST /document/own {"_key": "before-the-loss"}`)
 		p.syncDirectory("before")
@@ -301,7 +302,7 @@ func TestLateSetReturnsNoCollectionThatWasDroppedSince(t *testing.T) {
 		}
 		p.Stop("fra/c")
 		p.Stop("fra/a")
-		p.replaceInFra("a", false)
+		replaceInFra(p.Planet, "a", false)
 		p.Must(os.RemoveAll(p.Find("fra/a1")[0].Config.Data))
 		p.Start("fra/a1")
 		p.await("fra/a1", "_system", "GET /document/own/before-the-loss")
@@ -322,7 +323,7 @@ func TestEvictedLocationWaitsForItsLateSet(t *testing.T) {
 
 // evictWithLateSet evicts a location whose set b returns late. The other locations have only heard of the sets a and known.
 func evictWithLateSet(t *testing.T, known string) {
-	p := replacePlanet{newPlanet(t, "syd/a1", "fra/a1", "fra/"+known+"1")}
+	p := replacePlanet{testplanet.New(t, "syd/a1", "fra/a1", "fra/"+known+"1")}
 	p.create("shop", "*", "a")
 	p.syncDirectory("before")
 	heal := p.Cut("fra", "syd")
@@ -331,11 +332,11 @@ func evictWithLateSet(t *testing.T, known string) {
 	}
 	p.Move("shop", "fra/b")
 	p.Call("fra/a1", "shop", `POST /document/c {"_key": "unreplicated"}`)
-	(&operated{planet: p.planet}).awaitScopes(0, "shop", 0)
+	(&operated{Planet: p.Planet}).awaitScopes(0, "shop", 0)
 	p.Stop("fra/b")
-	p.replaceInFra("", false)
+	replaceInFra(p.Planet, "", false)
 	heal()
-	p.awaitEnd("fra/a", "evicted")
+	awaitEnd(p.Planet, "fra/a", "evicted")
 	p.Stop("fra")
 	waits, seen := context.WithCancel(p.Ctx())
 	p.onWarning("fra/a1", "set b may have its unreplicated writes", seen)

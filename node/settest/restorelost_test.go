@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 	"github.com/selvedge-db/selvedge/node"
 	"github.com/selvedge-db/selvedge/region"
 )
@@ -23,7 +24,7 @@ func (p backupPlanet) awaitLostError(scope, request string) {
 			return nil
 		})
 	}
-	p.Eventually(func() error { return p.replyHas("fra/a1", "_system", "GET /mesh/events", scope+" is lost") })
+	p.Eventually(func() error { return replyHas(p.Planet, "fra/a1", "_system", "GET /mesh/events", scope+" is lost") })
 }
 
 func (p backupPlanet) awaitLostWarning(want bool) {
@@ -43,7 +44,7 @@ func TestBackupFromBeforeAMoveToItsSet(t *testing.T) {
 	for from, to := range map[string]string{"a": "b", "b": "a"} {
 		t.Run(to, func(t *testing.T) {
 			testnet.Run(t, func(t *testing.T) {
-				p := backupPlanet{newPlanet(t, "fra/a1", "fra/b1")}
+				p := backupPlanet{testplanet.New(t, "fra/a1", "fra/b1")}
 				for _, fabric := range []string{"shop", "kept", "dropped"} {
 					p.create(fabric, from)
 				}
@@ -71,7 +72,7 @@ func TestBackupFromBeforeAMoveToItsSet(t *testing.T) {
 				p.awaitLostError("kept", "GET /collection")
 				p.awaitLostError("dropped", "POST /document/c {}")
 				p.Eventually(func() error {
-					return p.replyHas("fra/a1", "_system", "GET /mesh/events", "shop continues from the copy in set "+from)
+					return replyHas(p.Planet, "fra/a1", "_system", "GET /mesh/events", "shop continues from the copy in set "+from)
 				})
 				p.wantOneServer("shop", 2)
 				p.awaitLostError("shop.us", "GET /document/people/us:cy")
@@ -119,7 +120,7 @@ func TestNewerCopyOfARunningSetOutranksTheBackup(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			testnet.Run(t, func(t *testing.T) {
-				p := replacePlanet{newPlanet(t)}
+				p := replacePlanet{testplanet.New(t)}
 				if c.locations == "*" {
 					p.Add("syd/a1")
 				}
@@ -148,7 +149,7 @@ func TestNewerCopyOfARunningSetOutranksTheBackup(t *testing.T) {
 
 func TestRestoreIncludesScopesThatHaveMovedToTheSet(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		p, encryption := backupPlanet{newPlanet(t)}, node.EncryptionConfig{Key: node.NewEncryptionKey()}
+		p, encryption := backupPlanet{testplanet.New(t)}, node.EncryptionConfig{Key: node.NewEncryptionKey()}
 		p.Configure = func(c *node.Config) { c.Encryption = encryption }
 		p.Add("fra/a1", "fra/b1")
 		p.create("shop", "a")

@@ -14,6 +14,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/client"
 	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 	"github.com/selvedge-db/selvedge/node"
 )
 
@@ -31,7 +32,7 @@ func (l *lostFabricLog) Write(line []byte) (int, error) {
 
 func TestPlanetOfSetsIsRestored(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		p := backupPlanet{newPlanet(t, "fra/a1", "fra/b1", "syd/a1", "syd/b1")}
+		p := backupPlanet{testplanet.New(t, "fra/a1", "fra/b1", "syd/a1", "syd/b1")}
 		for fabric, sets := range map[string]string{"one": "ab", "two": "ba"} { // elections before the start would wait for each other
 			p.create(fabric, sets[:1])
 			p.wantRows(fabric, "c", 1)
@@ -63,7 +64,7 @@ func TestPlanetOfSetsIsRestored(t *testing.T) {
 	})
 }
 
-func unpackReleasedStore(p *planet, name string) {
+func unpackReleasedStore(p *testplanet.Planet, name string) {
 	file, err := os.Open(filepath.Join("..", "..", "apptest", "testdata", "sample", name+".tar.gz"))
 	p.Must(err)
 	defer file.Close()
@@ -84,14 +85,11 @@ func unpackReleasedStore(p *planet, name string) {
 
 func TestReleasedStoreMovesAFabricToASecondSet(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		p := newPlanet(t)
+		p := testplanet.New(t)
 		unpackReleasedStore(p, "7cbb6a5")
-		places, err := node.ParsePlaces("fra,syd")
-		p.Must(err)
-		d, err := node.StartDev(p.Ctx(), node.DevConfig{Places: places, Sets: 2, Port: testnet.Ports(t, 4), Data: filepath.Join(p.Folder, "data"),
-			Limits: node.DefaultConfig().Limits, APIKey: "demo.root.secret", Fixture: p.Fixture})
-		p.Must(err)
-		defer func() { p.Must(d.Close(p.Ctx())) }()
+		d := testplanet.NewDev(t, "fra,syd", filepath.Join(p.Folder, "data"), func(c *node.DevConfig) {
+			c.Sets, c.APIKey, c.Fixture = 2, "demo.root.secret", p.Fixture
+		})
 		p.Move("shop", "fra/b")
 		c, err := client.New(client.Config{URL: d.Node("fra").URL(), APIKey: d.APIKey(), Fabric: "shop"})
 		p.Must(err)

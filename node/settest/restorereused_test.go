@@ -5,6 +5,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/client"
 	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 	"github.com/selvedge-db/selvedge/node"
 )
 
@@ -31,10 +32,10 @@ func (p backupPlanet) restorerWithLists(regions ...string) node.Restorer {
 
 func TestRestoreSparesAMovedSubjectWhoseNameWasReused(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		p := backupPlanet{newPlanet(t, "fra/a1", "fra/b1")}
+		p := backupPlanet{testplanet.New(t, "fra/a1", "fra/b1")}
 		await := func(request string, texts ...string) {
 			t.Helper()
-			p.Eventually(func() error { return p.replyHas("fra/a1", "shop", request, texts...) })
+			p.Eventually(func() error { return replyHas(p.Planet, "fra/a1", "shop", request, texts...) })
 		}
 		want := func(r node.Restorer, folder, region string, erased, undecided int) {
 			t.Helper()

@@ -9,6 +9,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/api/metering"
 	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 )
 
 // The first set counts a report, stores its usage and restarts. The answer was lost, so the report comes again.
@@ -56,7 +57,7 @@ func TestUsageReportCountsOnceAcrossARestart(t *testing.T) {
 // Set b runs one fabric on its follower, so that an upload there passes through both owners.
 func TestSetsShareStoredBytesAndWrongPasswords(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		p := newPlanet(t, "fra/a1", "fra/b1", "fra/b2")
+		p := testplanet.New(t, "fra/a1", "fra/b1", "fra/b2")
 		p.Call("fra/a1", "_system", `PUT /plan/small {"limits": {"stored-bytes": 1000000}}`)
 		p.Call("fra/a1", "_system", `POST /tenant {"name": "acme", "email": "root@acme.example", "passwd": "hay stack", "plan": "small"}`)
 		first := p.Fixture.Owner("fra")
