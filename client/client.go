@@ -149,7 +149,7 @@ func newTransport(hosts int, clock env.Clock) http.RoundTripper {
 		t = t.Clone()
 		t.MaxIdleConnsPerHost = 64
 		if hosts > 1 {
-			t.DialContext = (&net.Dialer{Timeout: checkTimeout, KeepAlive: 30 * time.Second}).DialContext
+			t.DialContext = impatient(t.DialContext)
 		}
 		if t.DialContext != nil {
 			t.DialContext = trackUse(t.DialContext, clock)
@@ -157,6 +157,18 @@ func newTransport(hosts int, clock env.Clock) http.RoundTripper {
 		return t
 	}
 	return http.DefaultTransport
+}
+
+// impatient gives up a dial after checkTimeout. A nil dial is that of package net.
+func impatient(dial dialFunc) dialFunc {
+	if dial == nil {
+		dial = new(net.Dialer).DialContext
+	}
+	return func(ctx context.Context, network, address string) (net.Conn, error) {
+		ctx, cancel := context.WithTimeout(ctx, checkTimeout)
+		defer cancel()
+		return dial(ctx, network, address)
+	}
 }
 
 // CloseIdle drops the connections that no call uses.

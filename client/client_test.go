@@ -18,9 +18,14 @@ import (
 	"time"
 
 	"go.uber.org/goleak"
+
+	"github.com/selvedge-db/selvedge/internal/testnet"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	testnet.PrepareForClients()
+	goleak.VerifyTestMain(m)
+}
 
 // serve starts a server and a client of it whose pauses are noted, not slept.
 func serve(t *testing.T, cfg Config, h http.HandlerFunc) (*Client, *[]time.Duration) {

@@ -16,6 +16,7 @@ func planet(ctx context.Context) (fra, syd string, end func()) {
 	return dev.Locations()[0].URL, dev.Locations()[1].URL, end
 }
 
+// start runs in real time, because an example has no testing.T for virtual time.
 func start(ctx context.Context) (dev *node.Dev, end func()) {
 	folder, err := os.MkdirTemp("", "selvedge-example-")
 	check(err)
