@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"io"
 	"net/http"
-	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
 	"os"
@@ -15,6 +14,9 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 )
 
 // openTerminal opens a pseudo-terminal. The test types and reads at person, the master side; the command uses terminal.
@@ -77,34 +79,34 @@ func TestDropsAreConfirmed(t *testing.T) {
 
 // After an accidental drop, an application may create the collection again while the restore is reading the backup.
 func TestRestoreAsksBeforeDroppingACollectionThatAppeared(t *testing.T) {
-	t.Parallel()
-	l, folder := startDevLocation(t), filepath.Join(t.TempDir(), "backup")
-	l.command(t, "collection", "create", "c").want(t, exitDone)
-	l.command(t, "backup", folder).want(t, exitDone)
-	l.command(t, "collection", "drop", "c").want(t, exitDone)
-	target, _ := url.Parse(l.url)
-	proxy := httputil.NewSingleHostReverseProxy(target)
-	recreate := sync.OnceFunc(func() {
-		l.command(t, "collection", "create", "c")
-		l.command(t, "query", `INSERT {_key: "written-since"} INTO c`)
-	})
-	proxy.ModifyResponse = func(r *http.Response) error {
-		if r.StatusCode == http.StatusNotFound && strings.Contains(r.Request.URL.Path, "/collection/c") {
-			recreate()
+	testnet.Run(t, func(t *testing.T) {
+		l, folder := atFra(testplanet.New(t, "fra")), filepath.Join(t.TempDir(), "backup")
+		l.command(t, "collection", "create", "c").want(t, exitDone)
+		l.command(t, "backup", folder).want(t, exitDone)
+		l.command(t, "collection", "drop", "c").want(t, exitDone)
+		target, _ := url.Parse(l.url)
+		proxy := httputil.NewSingleHostReverseProxy(target)
+		recreate := sync.OnceFunc(func() {
+			l.command(t, "collection", "create", "c")
+			l.command(t, "query", `INSERT {_key: "written-since"} INTO c`)
+		})
+		proxy.ModifyResponse = func(r *http.Response) error {
+			if r.StatusCode == http.StatusNotFound && strings.Contains(r.Request.URL.Path, "/collection/c") {
+				recreate()
+			}
+			return nil
 		}
-		return nil
-	}
-	server := httptest.NewServer(proxy)
-	defer server.Close()
-	person, terminal := openTerminal(t)
-	defer terminal.Close()
-	if _, err := person.WriteString("n\n"); err != nil {
-		t.Fatal(err)
-	}
-	go func() { _, _ = io.Copy(io.Discard, person) }()
-	code := run(t.Context(), []string{"restore", folder, "--collection", "c", "--replace"}, terminal, io.Discard, terminal,
-		[]string{"SELVEDGE_URL=" + server.URL, "SELVEDGE_API_KEY=" + l.key})
-	if state := l.dumpCollection(t, "c"); code != exitFailed || !strings.Contains(state, "written-since") {
-		t.Errorf("exit code %d, and the collection is\n%s", code, state)
-	}
+		server := testnet.NewServer(t, proxy)
+		defer server.Close()
+		person, terminal := openTerminal(t)
+		defer terminal.Close()
+		if _, err := person.WriteString("n\n"); err != nil {
+			t.Fatal(err)
+		}
+		code := run(t.Context(), []string{"restore", folder, "--collection", "c", "--replace"}, terminal, io.Discard, terminal,
+			[]string{"SELVEDGE_URL=" + server.URL, "SELVEDGE_API_KEY=" + l.key})
+		if state := l.dumpCollection(t, "c"); code != exitFailed || !strings.Contains(state, "written-since") {
+			t.Errorf("exit code %d, and the collection is\n%s", code, state)
+		}
+	})
 }

@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"fmt"
-	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
@@ -18,6 +17,8 @@ import (
 	"github.com/selvedge-db/selvedge/examples/flights"
 	living "github.com/selvedge-db/selvedge/examples/planet"
 	"github.com/selvedge-db/selvedge/examples/sensors"
+	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 	"github.com/selvedge-db/selvedge/internal/testport"
 	"github.com/selvedge-db/selvedge/node"
 )
@@ -27,7 +28,7 @@ func lively(t *testing.T, c *client.Client, name string, holds func(ctx context.
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	places, err := living.Open(ctx, client.Config{URL: c.URL(), APIKey: testKey})
+	places, err := living.Open(ctx, client.Config{URL: c.URL(), APIKey: testplanet.Key})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -86,58 +87,41 @@ func numbers(ctx context.Context, c *client.Client, query string) (rows []int) {
 }
 
 func TestDemos(t *testing.T) {
-	t.Parallel()
-	dir := t.TempDir()
-	for round := range 2 { // the second goes on with the data of the first
-		places, err := node.ParsePlaces("fra,syd,tok")
-		if err != nil {
-			t.Fatal(err)
+	testnet.Run(t, func(t *testing.T) {
+		dir := t.TempDir()
+		for range 2 { // the second goes on with the data of the first
+			d := testplanet.NewDev(t, "fra,syd,tok", dir, func(c *node.DevConfig) { c.WAN.RoundTrip = 20 * time.Millisecond })
+			c, err := client.New(client.Config{URL: d.Locations()[1].URL, APIKey: testplanet.Key})
+			if err != nil {
+				t.Fatal(err)
+			}
+			lively(t, c, "flights", func(ctx context.Context, c *client.Client) bool {
+				near, err := flights.Near(ctx, c, 50, 8, 21_000)
+				ways, wrong := flights.Connections(ctx, c, "FRA")
+				return err == nil && wrong == nil && len(near) == 60 && len(ways) > 5 && disputed(ctx, c, flights.Aircraft, "gate") &&
+					len(numbers(ctx, c, "RETURN LENGTH(UNIQUE(FOR a IN aircraft RETURN a.handledBy))")) == 1
+			})
+			lively(t, c, "auction", func(ctx context.Context, c *client.Client) bool {
+				leading, err := auction.Leading(ctx, c)
+				high := numbers(ctx, c, "FOR l IN lots FILTER l.bid.amount >= 1000 AND l.bids > 0 RETURN l.bids")
+				return err == nil && len(leading) >= 12 && len(high) > 0 && disputed(ctx, c, auction.Lots, "note")
+			})
+			lively(t, c, "sensors", func(ctx context.Context, c *client.Client) bool {
+				minutes, err := sensors.LastHour(ctx, c)
+				full := slices.ContainsFunc(minutes, func(m sensors.Minute) bool { return m.Points > 18 }) // the first may have had a second only
+				return err == nil && full && disputed(ctx, c, sensors.Stations, "threshold")
+			})
+			d.Stop()
 		}
-		d, err := node.StartDev(t.Context(), node.DevConfig{Places: places, Port: testport.Take(t, len(places)), APIKey: testKey, Data: dir,
-			WAN: node.WAN{RoundTrip: 20 * time.Millisecond}, Limits: node.DefaultConfig().Limits, Logger: slog.New(slog.DiscardHandler)})
-		if err != nil {
-			t.Fatal(err)
-		}
-		c, err := client.New(client.Config{URL: d.Locations()[1].URL, APIKey: testKey})
-		if err != nil {
-			t.Fatal(err)
-		}
-		lively(t, c, "flights", func(ctx context.Context, c *client.Client) bool {
-			near, err := flights.Near(ctx, c, 50, 8, 21_000)
-			ways, wrong := flights.Connections(ctx, c, "FRA")
-			return err == nil && wrong == nil && len(near) == 60 && len(ways) > 5 && disputed(ctx, c, flights.Aircraft, "gate") &&
-				len(numbers(ctx, c, "RETURN LENGTH(UNIQUE(FOR a IN aircraft RETURN a.handledBy))")) == 1
-		})
-		lively(t, c, "auction", func(ctx context.Context, c *client.Client) bool {
-			leading, err := auction.Leading(ctx, c)
-			high := numbers(ctx, c, "FOR l IN lots FILTER l.bid.amount >= 1000 AND l.bids > 0 RETURN l.bids")
-			return err == nil && len(leading) >= 12 && len(high) > 0 && disputed(ctx, c, auction.Lots, "note")
-		})
-		lively(t, c, "sensors", func(ctx context.Context, c *client.Client) bool {
-			minutes, err := sensors.LastHour(ctx, c)
-			full := slices.ContainsFunc(minutes, func(m sensors.Minute) bool { return m.Points > 18 }) // the first may have had a second only
-			return err == nil && full && disputed(ctx, c, sensors.Stations, "threshold")
-		})
-		if err := d.Close(context.WithoutCancel(t.Context())); err != nil {
-			t.Errorf("round %d: %v", round, err)
-		}
-	}
+	})
 }
 
-// A data folder that is served from is not taken, and it is said by whom.
+// A data folder that is served from is not taken, and it is said by whom. It runs in real time, because selvedge dev opens real sockets.
 func TestDataInUse(t *testing.T) {
 	t.Parallel()
-	places, err := node.ParsePlaces("fra")
-	if err != nil {
-		t.Fatal(err)
-	}
-	dir, port := t.TempDir(), testport.Take(t, 2)
-	d, err := node.StartDev(t.Context(), node.DevConfig{Places: places, Port: port, APIKey: testKey, Data: dir,
-		Limits: node.DefaultConfig().Limits, Logger: slog.New(slog.DiscardHandler)})
-	if err != nil {
-		t.Fatal(err)
-	}
-	again := []string{"dev", "--data", dir, "--port", strconv.Itoa(port + 1)}
+	dir, port := t.TempDir(), testport.Take(t, 1)
+	testplanet.NewDev(t, "fra", dir)
+	again := []string{"dev", "--data", dir, "--port", strconv.Itoa(port)}
 	runWith(t, "", nil, again...).want(t, exitFailed, "dev: another process serves from the data folder "+dir+" already", "stop that, or choose another data folder")
 	if err := os.WriteFile(filepath.Join(dir, pidFile), []byte("1\n"), 0o600); err != nil { // as a dev leaves it that was killed
 		t.Fatal(err)
@@ -146,9 +130,6 @@ func TestDataInUse(t *testing.T) {
 	r.want(t, exitFailed, "dev: another process serves from the data folder "+dir+" already", "stop that, or choose another data folder; the last selvedge dev that was ready there was process 1\n")
 	if strings.Contains(r.err, "kill") {
 		t.Error(r.err)
-	}
-	if err := d.Close(context.WithoutCancel(t.Context())); err != nil {
-		t.Error(err)
 	}
 }
 

@@ -19,6 +19,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/internal/testport"
 	"github.com/spf13/cobra"
 )
@@ -30,6 +31,7 @@ func TestMain(m *testing.M) {
 	if os.Getenv(asProgram) != "" || runsFunctions(os.Args) {
 		main() // does not come back
 	}
+	testnet.PrepareForClients()
 	os.Exit(m.Run())
 }
 

@@ -1,11 +1,8 @@
 package main
 
 import (
-	"context"
 	"encoding/json"
-	"fmt"
 	"io"
-	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -14,32 +11,14 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/selvedge-db/selvedge/internal/testport"
-	"github.com/selvedge-db/selvedge/node"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 )
 
-// devLocation is a real location in this process.
+// devLocation is where commands reach a location of a test planet, and with which key.
 type devLocation struct{ url, key string }
 
-func startDevLocation(t *testing.T) devLocation {
-	t.Helper()
-	places, err := node.ParsePlaces("fra")
-	if err != nil {
-		t.Fatal(err)
-	}
-	port := testport.Take(t, 1)
-	d, err := node.StartDev(t.Context(), node.DevConfig{Places: places, Port: port, APIKey: testKey,
-		Limits: node.DefaultConfig().Limits, Logger: slog.New(slog.DiscardHandler)})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := d.Close(context.Background()); err != nil {
-			t.Error(err)
-		}
-	})
-	return devLocation{fmt.Sprintf("http://127.0.0.1:%d", port), testKey}
-}
+// atFra returns how root reaches the location fra.
+func atFra(p *testplanet.Planet) devLocation { return devLocation{p.URL("fra"), testplanet.Key} }
 
 func (l devLocation) command(t *testing.T, args ...string) result {
 	t.Helper()

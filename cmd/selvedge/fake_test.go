@@ -12,6 +12,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/selvedge-db/selvedge/internal/testnet"
 )
 
 // fakeLocation answers as much of the REST surface as the commands need.
@@ -65,7 +67,7 @@ func newFakeLocation(t *testing.T) *fakeLocation {
 		clear(f.cut)
 		return 200, map[string]any{"error": false, "code": 200, "result": true}
 	}))
-	f.Server = httptest.NewServer(mux)
+	f.Server = testnet.NewServer(t, mux)
 	t.Cleanup(f.Close)
 	return f
 }

@@ -9,6 +9,9 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 )
 
 // awkwardDocuments have text that looks like other types, and members that are null, empty, absent, nested or mixed.
@@ -65,28 +68,29 @@ func (l devLocation) createFixture(t *testing.T, kind, name string) {
 
 func TestExportAndImportRestoreTheCollection(t *testing.T) {
 	t.Parallel()
-	l := startDevLocation(t)
 	for kind := range exportFixtures() {
 		t.Run(kind, func(t *testing.T) {
-			t.Parallel()
-			l.createFixture(t, kind, kind)
-			want, dir := l.dumpCollection(t, kind), t.TempDir()
-			forms := [][]string{{"c.csv"}, {"c.jsonl"}}
-			if kind == "awkward" || kind == "random" || kind == "series" || kind == "empty" {
-				forms = append(forms, []string{"c.json"}, []string{"c.parquet"}, []string{"c.tsv.gz", "--escape-formulas", "--null", "NA"})
-			}
-			for _, form := range forms {
-				file := filepath.Join(dir, form[0])
-				l.command(t, append([]string{"export", kind, "--with-definition", "--out", file}, form[1:]...)...).want(t, exitDone, file+definitionSuffix)
-				l.send(t, "DELETE /collection/"+kind)
-				l.command(t, "import", file, "--to", kind).want(t, exitDone)
-				if got := l.dumpCollection(t, kind); got != want {
-					t.Fatalf("%s: got\n%s\nwant\n%s", form[0], got, want)
+			testnet.Run(t, func(t *testing.T) {
+				l := atFra(testplanet.New(t, "fra"))
+				l.createFixture(t, kind, kind)
+				want, dir := l.dumpCollection(t, kind), t.TempDir()
+				forms := [][]string{{"c.csv"}, {"c.jsonl"}}
+				if kind == "awkward" || kind == "random" || kind == "series" || kind == "empty" {
+					forms = append(forms, []string{"c.json"}, []string{"c.parquet"}, []string{"c.tsv.gz", "--escape-formulas", "--null", "NA"})
 				}
-				if kind == "pairs" && !strings.Contains(string(l.send(t, "GET /kv")), `"expiration":true`) {
-					t.Error("the entries do not expire")
+				for _, form := range forms {
+					file := filepath.Join(dir, form[0])
+					l.command(t, append([]string{"export", kind, "--with-definition", "--out", file}, form[1:]...)...).want(t, exitDone, file+definitionSuffix)
+					l.send(t, "DELETE /collection/"+kind)
+					l.command(t, "import", file, "--to", kind).want(t, exitDone)
+					if got := l.dumpCollection(t, kind); got != want {
+						t.Fatalf("%s: got\n%s\nwant\n%s", form[0], got, want)
+					}
+					if kind == "pairs" && !strings.Contains(string(l.send(t, "GET /kv")), `"expiration":true`) {
+						t.Error("the entries do not expire")
+					}
 				}
-			}
+			})
 		})
 	}
 }
@@ -116,13 +120,11 @@ func editFile(t *testing.T, file, old, replacement string) {
 // An import reports every part of an exported definition that it does not restore.
 func TestImportReportsUnrestoredDeclarations(t *testing.T) {
 	t.Parallel()
-	l := startDevLocation(t)
 	for name, test := range map[string]func(*testing.T, devLocation){"existing collection": restoreIntoExisting, "broken definition": restoreBrokenDefinition,
 		"resume": restoreResumed, "keys": restoreKeys, "materialized query": restoreMaterializedQuery, "rights": restoreWithoutRights,
 		"version 1": restoreFirstVersion, "views": restoreViewsAndAnalyzers} {
 		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			test(t, l)
+			testnet.Run(t, func(t *testing.T) { test(t, atFra(testplanet.New(t, "fra"))) })
 		})
 	}
 }

@@ -1,8 +1,8 @@
 package main
 
 import (
-	"context"
 	"encoding/json"
+	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -10,81 +10,70 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/selvedge-db/selvedge/client"
-	"github.com/selvedge-db/selvedge/internal/testport"
+	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 	"github.com/selvedge-db/selvedge/node"
 )
 
 // withDevMachines runs the location fra on a data folder while use runs. Each call takes new ports.
 func withDevMachines(t *testing.T, data string, machines int, use func(devLocation)) {
 	t.Helper()
-	places, err := node.ParsePlaces("fra")
-	if err != nil {
-		t.Fatal(err)
-	}
-	ctx, cancel := context.WithTimeout(t.Context(), examplePatience)
-	defer cancel()
-	d, err := node.StartDev(ctx, node.DevConfig{Places: places, Machines: machines, Port: testport.Take(t, 3), APIKey: testKey, Data: data,
-		Limits: node.DefaultConfig().Limits})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() {
-		if err := d.Close(context.Background()); err != nil {
-			t.Error(err)
-		}
-	}()
-	use(devLocation{d.Locations()[0].URL, testKey})
+	d := testplanet.NewDev(t, "fra", data, func(c *node.DevConfig) { c.Machines, c.Port = machines, testnet.Ports(t, 3) })
+	defer d.Stop()
+	use(devLocation{d.Locations()[0].URL, testplanet.Key})
 }
 
 // awaitFollowers waits until the location has an owner (its leading machine) and exactly the given number of followers. It returns the owner.
-func awaitFollowers(t *testing.T, l devLocation, followers int) client.Machine {
+func awaitFollowers(t *testing.T, l devLocation, followers int) (owner client.Machine) {
 	t.Helper()
-	for deadline := time.Now().Add(examplePatience); ; time.Sleep(20 * time.Millisecond) {
+	err := testplanet.Poll(examplePatience, func() error {
 		r := l.command(t, "machine", "list", "--output", "json")
 		var list []client.Machine
 		if json.Unmarshal([]byte(r.out), &list) == nil && len(list) == followers+1 && strings.Count(r.out, client.MachineFollower) == followers {
-			for _, m := range list {
-				if m.State == client.MachineOwner {
-					return m
+			for _, owner = range list {
+				if owner.State == client.MachineOwner {
+					return nil
 				}
 			}
 		}
-		if time.Now().After(deadline) {
-			t.Fatalf("want %d followers: %+v", followers, r)
-		}
+		return fmt.Errorf("want %d followers: %+v", followers, r)
+	})
+	if err != nil {
+		t.Fatal(err)
 	}
+	return owner
 }
 
 func TestMachineCommands(t *testing.T) {
-	t.Parallel()
-	data := t.TempDir()
-	withDevMachines(t, data, 1, func(l devLocation) {
-		l.command(t, "machine", "list").want(t, exitDone, "single machine")
-		l.command(t, "machine", "remove", "a").want(t, exitFailed, "single machine", "machine.name")
-		l.command(t, "machine", "move", "shop", "a").want(t, exitFailed, "single machine")
-		l.command(t, "collection", "create", "kept").want(t, exitDone)
-	})
-	withDevMachines(t, data, 3, func(l devLocation) {
-		first := awaitFollowers(t, l, 2)
-		l.command(t, "machine", "drain", "x").want(t, exitFailed, "machine not found", "selvedge machine list")
-		l.command(t, "machine", "drain", first.Name).want(t, exitDone, "owns the location")
-		l.command(t, "machine", "list").want(t, exitDone, "drained")
-		l.command(t, "audit", "--operation", "drainMachine").want(t, exitDone, "drainMachine "+first.Name) // the old owner has written it
-		l.command(t, "machine", "add", first.Name).want(t, exitDone)
+	testnet.Run(t, func(t *testing.T) {
+		data := t.TempDir()
+		withDevMachines(t, data, 1, func(l devLocation) {
+			l.command(t, "machine", "list").want(t, exitDone, "single machine")
+			l.command(t, "machine", "remove", "a").want(t, exitFailed, "single machine", "machine.name")
+			l.command(t, "machine", "move", "shop", "a").want(t, exitFailed, "single machine")
+			l.command(t, "collection", "create", "kept").want(t, exitDone)
+		})
+		withDevMachines(t, data, 3, func(l devLocation) {
+			first := awaitFollowers(t, l, 2)
+			l.command(t, "machine", "drain", "x").want(t, exitFailed, "machine not found", "selvedge machine list")
+			l.command(t, "machine", "drain", first.Name).want(t, exitDone, "owns the location")
+			l.command(t, "machine", "list").want(t, exitDone, "drained")
+			l.command(t, "audit", "--operation", "drainMachine").want(t, exitDone, "drainMachine "+first.Name) // the old owner has written it
+			l.command(t, "machine", "add", first.Name).want(t, exitDone)
 
-		second := awaitFollowers(t, l, 2)
-		l.command(t, "machine", "remove", second.Name).want(t, exitDone)
-		awaitFollowers(t, l, 1)
-		l.command(t, "machine", "add", second.Address).want(t, exitDone)
-		awaitFollowers(t, l, 2)
-		l.command(t, "machine", "remove", "c").want(t, exitDone)
-	})
-	withDevMachines(t, data, 0, func(l devLocation) {
-		awaitFollowers(t, l, 2)
-		l.command(t, "collection", "list").want(t, exitDone, "kept")
+			second := awaitFollowers(t, l, 2)
+			l.command(t, "machine", "remove", second.Name).want(t, exitDone)
+			awaitFollowers(t, l, 1)
+			l.command(t, "machine", "add", second.Address).want(t, exitDone)
+			awaitFollowers(t, l, 2)
+			l.command(t, "machine", "remove", "c").want(t, exitDone)
+		})
+		withDevMachines(t, data, 0, func(l devLocation) {
+			awaitFollowers(t, l, 2)
+			l.command(t, "collection", "list").want(t, exitDone, "kept")
+		})
 	})
 }
 

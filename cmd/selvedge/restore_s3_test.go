@@ -17,6 +17,7 @@ import (
 	"github.com/selvedge-db/selvedge/client"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/seaweedtest"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 	"github.com/selvedge-db/selvedge/internal/testport"
 	"github.com/selvedge-db/selvedge/node"
 	"github.com/selvedge-db/selvedge/node/backup/s3"
@@ -24,10 +25,14 @@ import (
 
 func awaitTrue(t *testing.T, what string, holds func() bool) {
 	t.Helper()
-	for end := time.Now().Add(examplePatience); !holds(); time.Sleep(100 * time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("timeout: %s", what)
+	err := testplanet.Poll(examplePatience, func() error {
+		if !holds() {
+			return errors.New("timeout: " + what)
 		}
+		return nil
+	})
+	if err != nil {
+		t.Fatal(err)
 	}
 }
 
@@ -69,25 +74,29 @@ func checkDeletion(t *testing.T, environment []string) {
 	}
 }
 
-// backupCluster is a set of in-process locations on which tests run the manual's steps for backup and restore.
-type backupCluster struct {
+// manualShell runs the manual's steps for backup and restore, in a folder.
+type manualShell struct {
 	*testing.T
 	dir, keyFile string
-	port         int
 	environment  []string
-	fixture      *node.Fixture
 }
 
-// serve starts a location on a data folder. The indexes 0 to 2 are fra, which creates the mesh, and syd and tok, which join it.
+// backupCluster starts locations from the settings in the manual. They run in real time, because SeaweedFS is another process.
+type backupCluster struct {
+	manualShell
+	port int
+}
+
+// serve starts a location on a data folder. The index 0 is fra, which creates the mesh, and 1 is syd, which joins it.
 func (s *backupCluster) serve(index int, folder, settings string) *node.Node {
 	s.Helper()
-	role := []string{"create: true}\nroot-key: " + testKey, fmt.Sprintf("join: ['127.0.0.1:%d']}", s.port+1)}[min(index, 1)]
+	role := []string{"create: true}\nroot-key: " + testKey, fmt.Sprintf("join: ['127.0.0.1:%d']}", s.port+1)}[index]
 	cfg, err := node.LoadConfig(fmt.Appendf(nil, "location: {name: %s}\ndata: %s\nhttp: {listen: '127.0.0.1:%d'}\nmesh: {listen: '127.0.0.1:%d', key: a-key-for-both-of-them, %s\n%s",
-		[]string{"fra", "syd", "tok"}[index], filepath.Join(s.dir, folder), s.port+2*index, s.port+2*index+1, role, settings), s.environment)
+		[]string{"fra", "syd"}[index], filepath.Join(s.dir, folder), s.port+2*index, s.port+2*index+1, role, settings), s.environment)
 	if err != nil {
 		s.Fatal(err)
 	}
-	cfg.Fixture = s.fixture
+	cfg.Fixture = testplanet.Fixture(s.T)
 	n, err := node.Start(s.Context(), cfg)
 	if err != nil {
 		s.Fatal(err)
@@ -106,14 +115,14 @@ func (s *backupCluster) stop(nodes ...*node.Node) {
 }
 
 // run runs a command line from the manual, by default against fra.
-func (s *backupCluster) run(line string) result {
+func (s *manualShell) run(line string) result {
 	s.Helper()
 	line = strings.NewReplacer("selvedge ", "", "backup.key", s.keyFile, "./", s.dir+"/").Replace(line)
 	return runWith(s.T, "", s.environment, strings.Fields(line)...)
 }
 
 // await repeats a command that depends on replication until it exits with code and prints text.
-func (s *backupCluster) await(line string, code int, text string) {
+func (s *manualShell) await(line string, code int, text string) {
 	s.Helper()
 	var r result
 	defer func() {
@@ -143,7 +152,7 @@ func TestBackupToS3(t *testing.T) {
 	if endpoint == "" {
 		return
 	}
-	s := &backupCluster{T: t, dir: t.TempDir(), port: testport.Take(t, 4), keyFile: write(t, "key", node.NewEncryptionKey()), fixture: node.NewFixture()}
+	s := &backupCluster{manualShell{T: t, dir: t.TempDir(), keyFile: write(t, "key", node.NewEncryptionKey())}, testport.Take(t, 4)}
 	s.environment = []string{fmt.Sprintf("SELVEDGE_URL=http://127.0.0.1:%d", s.port), "SELVEDGE_API_KEY=" + testKey, "SELVEDGE_BACKUP_LOG_INTERVAL=500ms",
 		"SELVEDGE_BACKUP_ENDPOINT=" + endpoint, "AWS_ENDPOINT_URL=" + endpoint, "AWS_ACCESS_KEY_ID=id", "AWS_SECRET_ACCESS_KEY=secret"}
 	checkDeletion(t, s.environment)

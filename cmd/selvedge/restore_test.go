@@ -11,130 +11,136 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/client"
+	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 	"github.com/selvedge-db/selvedge/node"
 )
 
 func TestRestoreOneCollection(t *testing.T) {
-	t.Parallel()
-	l := startDevLocation(t)
-	states := map[string]string{}
-	for _, kind := range []string{"declared", "series", "tree", "local", "empty"} {
-		l.createFixture(t, kind, kind)
-		states[kind] = l.dumpCollection(t, kind)
-	}
-	folder := filepath.Join(t.TempDir(), "backup")
-	l.command(t, "backup", folder).want(t, exitDone)
-	restore := func(args ...string) result {
-		return l.command(t, append([]string{"restore", folder, "--collection"}, args...)...)
-	}
-	wantState := func(name, want string) {
-		t.Helper()
-		if got := l.dumpCollection(t, name); got != want {
-			t.Errorf("%s: got\n%s\nwant\n%s", name, got, want)
+	testnet.Run(t, func(t *testing.T) {
+		l := atFra(testplanet.New(t, "fra"))
+		states := map[string]string{}
+		for _, kind := range []string{"declared", "series", "tree", "local", "empty"} {
+			l.createFixture(t, kind, kind)
+			states[kind] = l.dumpCollection(t, kind)
 		}
-	}
-	restore("declared").want(t, exitFailed, "exists", "--replace")
-	restore("unknown", "--as", "declared", "--replace").want(t, exitFailed, "the backup has no collection unknown")
-	l.send(t, `PATCH /document/declared/k {"email":"damaged","stock":3}`)
-	restore("declared", "--overwrite").want(t, exitDone)
-	wantState("declared", states["declared"])
-	restore("series", "--overwrite").want(t, exitFailed, "duplicate")
-	restore("tree", "--as", "copy").want(t, exitDone)
-	wantState("copy", strings.ReplaceAll(states["tree"], `"tree"`, `"copy"`))
-	l.send(t, `POST /document/tree {"_key":"later"}`)
-	for kind, want := range states {
-		restore(kind, "--replace").want(t, exitDone)
-		wantState(kind, want)
-	}
+		folder := filepath.Join(t.TempDir(), "backup")
+		l.command(t, "backup", folder).want(t, exitDone)
+		restore := func(args ...string) result {
+			return l.command(t, append([]string{"restore", folder, "--collection"}, args...)...)
+		}
+		wantState := func(name, want string) {
+			t.Helper()
+			if got := l.dumpCollection(t, name); got != want {
+				t.Errorf("%s: got\n%s\nwant\n%s", name, got, want)
+			}
+		}
+		restore("declared").want(t, exitFailed, "exists", "--replace")
+		restore("unknown", "--as", "declared", "--replace").want(t, exitFailed, "the backup has no collection unknown")
+		l.send(t, `PATCH /document/declared/k {"email":"damaged","stock":3}`)
+		restore("declared", "--overwrite").want(t, exitDone)
+		wantState("declared", states["declared"])
+		restore("series", "--overwrite").want(t, exitFailed, "duplicate")
+		restore("tree", "--as", "copy").want(t, exitDone)
+		wantState("copy", strings.ReplaceAll(states["tree"], `"tree"`, `"copy"`))
+		l.send(t, `POST /document/tree {"_key":"later"}`)
+		for kind, want := range states {
+			restore(kind, "--replace").want(t, exitDone)
+			wantState(kind, want)
+		}
+	})
 }
 
 // A restore also restores seals, which close an increasing field to further writes.
 func TestRestoreBringsSealsBack(t *testing.T) {
-	t.Parallel()
-	l := startDevLocation(t)
-	l.send(t, `POST /collection {"name":"lots","invariants":{"increasing":["top.bid","views"]}}`,
-		`POST /document/lots [{"_key":"sold","top":{"by":"<ana>","bid":5}},{"_key":"open","top":{"bid":5}},{"_key":"unsold"}]`,
-		`PUT /document/lots/sold/seal {"field":"top.bid"}`, `PUT /document/lots/unsold/seal {"field":"top.bid"}`)
-	folder := filepath.Join(t.TempDir(), "backup")
-	l.command(t, "backup", folder).want(t, exitDone)
-	restore := func(args ...string) result {
-		return l.command(t, append([]string{"restore", folder, "--collection", "lots", "--as", "copy"}, args...)...)
-	}
-	bid := func(key string) result { return l.command(t, "put", "copy/"+key, `{"top":{"bid":9}}`) }
+	testnet.Run(t, func(t *testing.T) {
+		l := atFra(testplanet.New(t, "fra"))
+		l.send(t, `POST /collection {"name":"lots","invariants":{"increasing":["top.bid","views"]}}`,
+			`POST /document/lots [{"_key":"sold","top":{"by":"<ana>","bid":5}},{"_key":"open","top":{"bid":5}},{"_key":"unsold"}]`,
+			`PUT /document/lots/sold/seal {"field":"top.bid"}`, `PUT /document/lots/unsold/seal {"field":"top.bid"}`)
+		folder := filepath.Join(t.TempDir(), "backup")
+		l.command(t, "backup", folder).want(t, exitDone)
+		restore := func(args ...string) result {
+			return l.command(t, append([]string{"restore", folder, "--collection", "lots", "--as", "copy"}, args...)...)
+		}
+		bid := func(key string) result { return l.command(t, "put", "copy/"+key, `{"top":{"bid":9}}`) }
 
-	// An interrupted restore has left a document without its seal, and a late bid has changed it.
-	l.send(t, `POST /collection {"name":"copy","invariants":{"increasing":["top.bid","views"]}}`, `POST /document/copy {"_key":"sold","top":{"bid":6}}`)
-	restore().want(t, exitFailed, "interrupted", "--replace")
-	restore("--overwrite").want(t, exitFailed, "incomplete")
-	if r := restore("--overwrite", "--on-error", "skip"); !strings.Contains(r.err, `in "sold" is not restored`) {
-		t.Errorf("no warning: %s", r.err)
-	}
-	bid("sold").want(t, exitDone)
+		// An interrupted restore has left a document without its seal, and a late bid has changed it.
+		l.send(t, `POST /collection {"name":"copy","invariants":{"increasing":["top.bid","views"]}}`, `POST /document/copy {"_key":"sold","top":{"bid":6}}`)
+		restore().want(t, exitFailed, "interrupted", "--replace")
+		restore("--overwrite").want(t, exitFailed, "incomplete")
+		if r := restore("--overwrite", "--on-error", "skip"); !strings.Contains(r.err, `in "sold" is not restored`) {
+			t.Errorf("no warning: %s", r.err)
+		}
+		bid("sold").want(t, exitDone)
 
-	for _, flag := range []string{"--replace", "--overwrite"} {
-		restore(flag).want(t, exitDone, "imported 3")
-		bid("sold").want(t, exitFailed, "sealed")
-		bid("unsold").want(t, exitFailed, "sealed")
-	}
-	bid("open").want(t, exitDone)
-	l.send(t, `PATCH /document/copy/sold {"views":1}`)
+		for _, flag := range []string{"--replace", "--overwrite"} {
+			restore(flag).want(t, exitDone, "imported 3")
+			bid("sold").want(t, exitFailed, "sealed")
+			bid("unsold").want(t, exitFailed, "sealed")
+		}
+		bid("open").want(t, exitDone)
+		l.send(t, `PATCH /document/copy/sold {"views":1}`)
+	})
 }
 
 // A restore of a region skips the data subjects that were erased or moved away after the backup.
 func TestRegionRestoreOmitsErasedAndMovedSubjects(t *testing.T) {
-	t.Parallel()
-	l := startDevLocation(t)
-	l.send(t, `POST /regions {"name":"eu","locations":["fra"]}`, `POST /regions {"name":"us","locations":["fra"]}`,
-		`POST /collection {"name":"global"}`, `POST /collection {"name":"people","placement":{"by":"_key"}}`,
-		`POST /document/people [{"_key":"eu:erased"},{"_key":"eu:moved"},{"_key":"eu:kept"},{"_key":"us:other"}]`)
-	folder := filepath.Join(t.TempDir(), "backup")
-	l.command(t, "backup", folder).want(t, exitDone)
-	l.command(t, "erase", "eu:erased").want(t, exitDone)
-	l.command(t, "move", "eu:moved", "--to", "us").want(t, exitDone)
-	restore := func(args string) result {
-		return l.command(t, append([]string{"restore", folder, "--collection", "people"}, strings.Fields(args)...)...)
-	}
-	restore("--overwrite").want(t, exitFailed, "--data-region")
-	restore("--atomic --replace").want(t, exitFailed, "no commit spans", "leave --atomic out")
-	restore("--atomic --data-region eu").want(t, exitUsage, "no commit spans", "leave --atomic out")
-	restore("--data-region eu --replace").want(t, exitUsage, "all regions")
-	restore("--data-region eu --as global --overwrite --rows-only").want(t, exitFailed, "not a placed collection")
-	restore("--data-region eu --as copy --rows-only").want(t, exitFailed, "not a placed collection")
-	r := restore("--data-region eu --as copy")
-	if r.want(t, exitDone, "imported 1, skipped 0"); !strings.Contains(r.err, "left out: 2") {
-		t.Errorf("the subjects are not counted: %s", r.err)
-	}
-	l.send(t, `GET /document/copy/eu:kept`)
+	testnet.Run(t, func(t *testing.T) {
+		l := atFra(testplanet.New(t, "fra"))
+		l.send(t, `POST /regions {"name":"eu","locations":["fra"]}`, `POST /regions {"name":"us","locations":["fra"]}`,
+			`POST /collection {"name":"global"}`, `POST /collection {"name":"people","placement":{"by":"_key"}}`,
+			`POST /document/people [{"_key":"eu:erased"},{"_key":"eu:moved"},{"_key":"eu:kept"},{"_key":"us:other"}]`)
+		folder := filepath.Join(t.TempDir(), "backup")
+		l.command(t, "backup", folder).want(t, exitDone)
+		l.command(t, "erase", "eu:erased").want(t, exitDone)
+		l.command(t, "move", "eu:moved", "--to", "us").want(t, exitDone)
+		restore := func(args string) result {
+			return l.command(t, append([]string{"restore", folder, "--collection", "people"}, strings.Fields(args)...)...)
+		}
+		restore("--overwrite").want(t, exitFailed, "--data-region")
+		restore("--atomic --replace").want(t, exitFailed, "no commit spans", "leave --atomic out")
+		restore("--atomic --data-region eu").want(t, exitUsage, "no commit spans", "leave --atomic out")
+		restore("--data-region eu --replace").want(t, exitUsage, "all regions")
+		restore("--data-region eu --as global --overwrite --rows-only").want(t, exitFailed, "not a placed collection")
+		restore("--data-region eu --as copy --rows-only").want(t, exitFailed, "not a placed collection")
+		r := restore("--data-region eu --as copy")
+		if r.want(t, exitDone, "imported 1, skipped 0"); !strings.Contains(r.err, "left out: 2") {
+			t.Errorf("the subjects are not counted: %s", r.err)
+		}
+		l.send(t, `GET /document/copy/eu:kept`)
+	})
 }
 
 func TestRestoreEndsReferencesToSubjectsErasedElsewhere(t *testing.T) {
-	t.Parallel()
-	l := startDevLocation(t)
-	const refers, placed = `"invariants":{"reference":{"to.person":"people"}}`, `"placement":{"by":"_key"}`
-	const rows = ` [{"_key":"us:a","to":{"n":1,"person":"people/eu:erased"}},{"_key":"us:b","to":{"person":"eu:kept"}}]`
-	l.send(t, `POST /regions {"name":"eu","locations":["fra"],"outside":"forward"}`, `POST /regions {"name":"us","locations":["fra"]}`,
-		`POST /collection {"name":"people",`+placed+`}`, `POST /document/people [{"_key":"eu:erased"},{"_key":"eu:kept"}]`,
-		`POST /collection {"name":"letters",`+refers+`,`+placed+`}`, `POST /document/letters`+rows,
-		`POST /collection {"name":"notes",`+refers+`}`, `POST /document/notes`+rows,
-		`POST /collection {"name":"bills","invariants":{"reference":{"payer":"people"}},"schema":{"rule":{"properties":{"payer":{"type":"string"}}}},`+placed+`}`,
-		`POST /document/bills {"_key":"us:a","payer":"eu:erased"}`)
-	folder, list := filepath.Join(t.TempDir(), "backup"), filepath.Join(t.TempDir(), "erasures.jsonl")
-	l.command(t, "backup", folder).want(t, exitDone)
-	l.send(t, `DELETE /document/bills/us:a`)
-	l.command(t, "erase", "eu:erased").want(t, exitDone)
-	for name, flags := range map[string][]string{"letters": {"--data-region", "us"}, "notes": nil} {
-		l.command(t, append([]string{"restore", folder, "--collection", name, "--as", name + "2"}, flags...)...).want(t, exitDone, "imported 2, skipped 0")
-		l.command(t, "export", name+"2").want(t, exitDone, `{"n":1,"person":null}`, `"eu:kept"`)
-	}
+	testnet.Run(t, func(t *testing.T) {
+		l := atFra(testplanet.New(t, "fra"))
+		const refers, placed = `"invariants":{"reference":{"to.person":"people"}}`, `"placement":{"by":"_key"}`
+		const rows = ` [{"_key":"us:a","to":{"n":1,"person":"people/eu:erased"}},{"_key":"us:b","to":{"person":"eu:kept"}}]`
+		l.send(t, `POST /regions {"name":"eu","locations":["fra"],"outside":"forward"}`, `POST /regions {"name":"us","locations":["fra"]}`,
+			`POST /collection {"name":"people",`+placed+`}`, `POST /document/people [{"_key":"eu:erased"},{"_key":"eu:kept"}]`,
+			`POST /collection {"name":"letters",`+refers+`,`+placed+`}`, `POST /document/letters`+rows,
+			`POST /collection {"name":"notes",`+refers+`}`, `POST /document/notes`+rows,
+			`POST /collection {"name":"bills","invariants":{"reference":{"payer":"people"}},"schema":{"rule":{"properties":{"payer":{"type":"string"}}}},`+placed+`}`,
+			`POST /document/bills {"_key":"us:a","payer":"eu:erased"}`)
+		folder, list := filepath.Join(t.TempDir(), "backup"), filepath.Join(t.TempDir(), "erasures.jsonl")
+		l.command(t, "backup", folder).want(t, exitDone)
+		l.send(t, `DELETE /document/bills/us:a`)
+		l.command(t, "erase", "eu:erased").want(t, exitDone)
+		for name, flags := range map[string][]string{"letters": {"--data-region", "us"}, "notes": nil} {
+			l.command(t, append([]string{"restore", folder, "--collection", name, "--as", name + "2"}, flags...)...).want(t, exitDone, "imported 2, skipped 0")
+			l.command(t, "export", name+"2").want(t, exitDone, `{"n":1,"person":null}`, `"eu:kept"`)
+		}
 
-	if err := os.WriteFile(list, []byte(l.command(t, "erasures").out), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	l.command(t, "restore", folder, "--collection", "notes", "--as", "notes3", "--erasures", list).want(t, exitDone, "imported 2")
-	r := runWith(t, "", nil, "restore", folder, "--data", filepath.Join(t.TempDir(), "data"), "--erasures", list)
-	if r.want(t, exitDone); !strings.Contains(r.err, "were ended: 1") || !strings.Contains(r.err, "set to null: 1") {
-		t.Errorf("the restore of the folder reports %s", r.err)
-	}
+		if err := os.WriteFile(list, []byte(l.command(t, "erasures").out), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		l.command(t, "restore", folder, "--collection", "notes", "--as", "notes3", "--erasures", list).want(t, exitDone, "imported 2")
+		r := runWith(t, "", nil, "restore", folder, "--data", filepath.Join(t.TempDir(), "data"), "--erasures", list)
+		if r.want(t, exitDone); !strings.Contains(r.err, "were ended: 1") || !strings.Contains(r.err, "set to null: 1") {
+			t.Errorf("the restore of the folder reports %s", r.err)
+		}
+	})
 }
 
 func TestRestoreUsesTheListOfARegionThatIsDown(t *testing.T) {
@@ -159,25 +165,26 @@ func TestRestoreUsesTheListOfARegionThatIsDown(t *testing.T) {
 }
 
 func TestRestoreReadsTheCallersTenant(t *testing.T) {
-	t.Parallel()
-	l := startDevLocation(t)
-	l.send(t, `POST /tenant {"email":"kim@acme.example","passwd":"a long enough password"}`, `POST /collection {"name":"c"}`, `POST /document/c {"_key":"of-the-operator"}`)
-	kim := func(args ...string) result {
-		return runWith(t, "", []string{"SELVEDGE_URL=" + l.url, "SELVEDGE_USER=kim@acme.example", "SELVEDGE_PASSWORD=a long enough password"}, args...)
-	}
-	awaitTrue(t, "the tenant's fabric", func() bool { return kim("collection", "create", "c").code == exitDone })
-	kim("put", "c/of-kim", "{}").want(t, exitDone)
-	folder := filepath.Join(t.TempDir(), "backup")
-	l.command(t, "backup", folder).want(t, exitDone)
-	restored := kim("restore", folder, "--collection", "c", "--as", "d", "--output", "json")
-	if restored.want(t, exitDone); !json.Valid([]byte(restored.out)) {
-		t.Errorf("not JSON: %s", restored.out)
-	}
-	kim("export", "d").wantOut(t, `{"_key":"of-kim"}`+"\n")
-	operator, _, _ := strings.Cut(testKey, ".")
-	kim("restore", folder, "--collection", "c", "--replace", "--tenant", operator).want(t, exitFailed, "not to "+operator)
-	kim("export", "c").wantOut(t, `{"_key":"of-kim"}`+"\n")
-	l.command(t, "restore", folder, "--collection", "c", "--replace", "--tenant", "acme").want(t, exitFailed, "not to acme")
+	testnet.Run(t, func(t *testing.T) {
+		l := atFra(testplanet.New(t, "fra"))
+		l.send(t, `POST /tenant {"email":"kim@acme.example","passwd":"a long enough password"}`, `POST /collection {"name":"c"}`, `POST /document/c {"_key":"of-the-operator"}`)
+		kim := func(args ...string) result {
+			return runWith(t, "", []string{"SELVEDGE_URL=" + l.url, "SELVEDGE_USER=kim@acme.example", "SELVEDGE_PASSWORD=a long enough password"}, args...)
+		}
+		testplanet.Await(t, "the tenant's fabric", func() bool { return kim("collection", "create", "c").code == exitDone })
+		kim("put", "c/of-kim", "{}").want(t, exitDone)
+		folder := filepath.Join(t.TempDir(), "backup")
+		l.command(t, "backup", folder).want(t, exitDone)
+		restored := kim("restore", folder, "--collection", "c", "--as", "d", "--output", "json")
+		if restored.want(t, exitDone); !json.Valid([]byte(restored.out)) {
+			t.Errorf("not JSON: %s", restored.out)
+		}
+		kim("export", "d").wantOut(t, `{"_key":"of-kim"}`+"\n")
+		operator, _, _ := strings.Cut(testKey, ".")
+		kim("restore", folder, "--collection", "c", "--replace", "--tenant", operator).want(t, exitFailed, "not to "+operator)
+		kim("export", "c").wantOut(t, `{"_key":"of-kim"}`+"\n")
+		l.command(t, "restore", folder, "--collection", "c", "--replace", "--tenant", "acme").want(t, exitFailed, "not to acme")
+	})
 }
 
 func TestBackupCommandsRefuseFlagsWithoutEffect(t *testing.T) {

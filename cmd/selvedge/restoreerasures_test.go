@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 	"github.com/selvedge-db/selvedge/node"
 )
 
@@ -41,43 +43,44 @@ func TestErasureListsAreChecked(t *testing.T) {
 }
 
 func TestErasuresOfADroppedRegion(t *testing.T) {
-	t.Parallel()
-	l := startDevLocation(t)
-	const create, insert, drop = `POST /regions {"name":"eu","locations":["fra"]}`, `POST /document/people [{"_key":"eu:ana"},{"_key":"eu:bob"}]`, `DELETE /regions/eu`
-	first, second, list := filepath.Join(t.TempDir(), "first"), filepath.Join(t.TempDir(), "second"), filepath.Join(t.TempDir(), "list")
-	expectErased := func(backup, count string, regions ...string) (warnings string) {
-		t.Helper()
-		export := l.command(t, append([]string{"erasures"}, regions...)...)
-		if err := os.WriteFile(list, []byte(export.out), 0o600); err != nil || export.err != "" {
-			t.Fatal(err, export.err)
+	testnet.Run(t, func(t *testing.T) {
+		l := atFra(testplanet.New(t, "fra"))
+		const create, insert, drop = `POST /regions {"name":"eu","locations":["fra"]}`, `POST /document/people [{"_key":"eu:ana"},{"_key":"eu:bob"}]`, `DELETE /regions/eu`
+		first, second, list := filepath.Join(t.TempDir(), "first"), filepath.Join(t.TempDir(), "second"), filepath.Join(t.TempDir(), "list")
+		expectErased := func(backup, count string, regions ...string) (warnings string) {
+			t.Helper()
+			export := l.command(t, append([]string{"erasures"}, regions...)...)
+			if err := os.WriteFile(list, []byte(export.out), 0o600); err != nil || export.err != "" {
+				t.Fatal(err, export.err)
+			}
+			r := runWith(t, "", nil, "restore", backup, "--data", t.TempDir(), "--erasures", list)
+			if !strings.Contains(r.err, ".eu: "+count) {
+				t.Errorf("want %s erased with %s: %s", count, export.out, r.err)
+			}
+			return r.err
 		}
-		r := runWith(t, "", nil, "restore", backup, "--data", t.TempDir(), "--erasures", list)
-		if !strings.Contains(r.err, ".eu: "+count) {
-			t.Errorf("want %s erased with %s: %s", count, export.out, r.err)
-		}
-		return r.err
-	}
-	l.send(t, create, `POST /collection {"name":"people","placement":{"by":"_key"}}`, insert)
-	l.command(t, "backup", first).want(t, exitDone)
-	l.command(t, "erase", "eu:ana").want(t, exitDone)
-	l.send(t, drop)
-	expectErased(first, "1")
+		l.send(t, create, `POST /collection {"name":"people","placement":{"by":"_key"}}`, insert)
+		l.command(t, "backup", first).want(t, exitDone)
+		l.command(t, "erase", "eu:ana").want(t, exitDone)
+		l.send(t, drop)
+		expectErased(first, "1")
 
-	l.send(t, create, insert) // this is another ana
-	l.command(t, "restore", first, "--collection", "people", "--data-region", "eu", "--as", "copy").want(t, exitDone, "imported 1,")
-	l.command(t, "backup", second).want(t, exitDone)
-	expectErased(second, "0")
-	l.send(t, drop)
-	expectErased(second, "0", "eu")
+		l.send(t, create, insert) // this is another ana
+		l.command(t, "restore", first, "--collection", "people", "--data-region", "eu", "--as", "copy").want(t, exitDone, "imported 1,")
+		l.command(t, "backup", second).want(t, exitDone)
+		expectErased(second, "0")
+		l.send(t, drop)
+		expectErased(second, "0", "eu")
 
-	// The erasure of a later bob says nothing about the one in the backup, also once that later region is dropped.
-	const undecided = "are not erased, because the erased name in a list may have been another person's: eu:bob;"
-	l.send(t, create, insert)
-	l.command(t, "erase", "eu:bob").want(t, exitDone)
-	for range 2 {
-		if warnings := expectErased(second, "0"); !strings.Contains(warnings, undecided) {
-			t.Errorf("the restore does not name bob: %s", warnings)
+		// The erasure of a later bob says nothing about the one in the backup, also once that later region is dropped.
+		const undecided = "are not erased, because the erased name in a list may have been another person's: eu:bob;"
+		l.send(t, create, insert)
+		l.command(t, "erase", "eu:bob").want(t, exitDone)
+		for range 2 {
+			if warnings := expectErased(second, "0"); !strings.Contains(warnings, undecided) {
+				t.Errorf("the restore does not name bob: %s", warnings)
+			}
+			l.send(t, drop, create)
 		}
-		l.send(t, drop, create)
-	}
+	})
 }

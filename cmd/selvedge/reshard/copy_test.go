@@ -11,6 +11,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/client"
 	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 	"github.com/selvedge-db/selvedge/region"
 )
 
@@ -185,7 +186,7 @@ func undoesReadOnly(l location) {
 
 func TestTwoLocations(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		fra := startPlanet(t, "fra", "lon")
+		fra := firstOf(testplanet.New(t, "fra", "lon"))
 		lon := location{Planet: fra.Planet, machine: "lon", key: fra.key}
 		fra.send(`POST /collection {"name":"c","crdt":{"n":{"type":"counter"}}}`, `GET /collection/c?consistency=stable`)
 		copyUnderWriters(options("c", "f"), fra, lon)

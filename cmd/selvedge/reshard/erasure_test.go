@@ -10,6 +10,7 @@ import (
 	"github.com/selvedge-db/selvedge/client"
 	"github.com/selvedge-db/selvedge/internal/env/disk/canary"
 	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 )
 
 func (l location) storedKey(collection, key string) string {
@@ -37,7 +38,7 @@ func (l location) erase(name string) {
 
 func TestErasuresFollowCopies(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		l := startPlanet(t, "fra/a1", "fra/b1")
+		l := firstOf(testplanet.New(t, "fra/a1", "fra/b1"))
 		l.send(`POST /collection {"name":"p","placement":{"shardBy":"f","shards":2}}`, `POST /collection {"name":"other","placement":{"shardBy":"f","shards":2}}`,
 			`POST /document/other {"_key":"shared","f":1}`)
 		for _, id := range []string{"earlier", "exported", "changed", "old", "new", "shared", "dropped", "kept"} {
@@ -75,7 +76,7 @@ func TestErasuresFollowCopies(t *testing.T) {
 
 func TestErasureCoversJoinsWithADroppedShard(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		l := startPlanet(t, "fra")
+		l := firstOf(testplanet.New(t, "fra"))
 		deploy := func(name, options, output string) string {
 			return fmt.Sprintf(`PUT /pipelines/%s {"text": "%s CREATE STREAM %[1]sIn (user STRING); CREATE TABLE p (_key STRING, mail STRING); `+
 				`CREATE SINK lines WITH (type = 'log') (mail STRING); INSERT INTO joined SELECT u.mail AS mail FROM %[1]sIn AS c JOIN p AS u ON c.user == u._key; %[3]s;"}`,
@@ -121,7 +122,7 @@ func erasureWaitsForUnshardedSource(l location) {
 
 func TestReceiptCoversTheLogOfAnUnshardedSource(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		l := startPlanet(t, "fra", "nyc")
+		l := firstOf(testplanet.New(t, "fra", "nyc"))
 		l.send(`POST /regions {"name":"s1of2","locations":["fra"],"outside":"forward"}`, `POST /regions {"name":"s2of2","locations":["fra"],"outside":"forward"}`,
 			`POST /collection {"name":"p"}`, `POST /document/p [{"_key":"ana","mail":"removed@"},{"_key":"bea","mail":"dropped@"}]`)
 		o := options("p", "_key")

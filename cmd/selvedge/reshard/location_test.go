@@ -10,7 +10,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/selvedge-db/selvedge/client"
 	"github.com/selvedge-db/selvedge/internal/testnet"
@@ -28,11 +27,10 @@ type location struct {
 	intercept func(request string) string
 }
 
-// startPlanet returns the first of the machines.
-func startPlanet(t *testing.T, machines ...string) location {
-	p := testplanet.New(t, machines...)
+// firstOf returns the first location of a planet, once all have joined.
+func firstOf(p *testplanet.Planet) location {
 	p.Settle("_system")
-	return location{Planet: p, machine: machines[0], key: testplanet.Key}
+	return location{Planet: p, machine: p.Find("")[0].Name, key: testplanet.Key}
 }
 
 // runAll gives each case a location of its own, which has two shards.
@@ -40,7 +38,7 @@ func runAll(t *testing.T, cases map[string]func(location)) {
 	for name, run := range cases {
 		t.Run(name, func(t *testing.T) {
 			testnet.Run(t, func(t *testing.T) {
-				l := startPlanet(t, "fra")
+				l := firstOf(testplanet.New(t, "fra"))
 				l.send(`POST /collection {"name":"first","placement":{"shardBy":"_key","shards":2}}`)
 				run(l)
 			})
@@ -114,10 +112,12 @@ func (l location) expect(line, want string) {
 
 func (l location) await(line, want string) {
 	l.Helper()
-	for start := time.Now(); !strings.Contains(l.try(line), want) && time.Since(start) < time.Minute; {
-		l.Must(pause(l.Context()))
-	}
-	l.expect(line, want)
+	l.Eventually(func() error {
+		if reply := l.try(line); !strings.Contains(reply, want) {
+			return fmt.Errorf("%s: %.600s, want %s", line, reply, want)
+		}
+		return nil
+	})
 }
 
 func options(source, field string) Options {
