@@ -212,8 +212,13 @@ func (d Declarations) With(path value.Path, decl Declaration) (Declarations, err
 }
 
 func (n *declared) with(path value.Path, decl Declaration) *declared {
+	return n.replace(path, &declared{decl: decl})
+}
+
+// replace returns a copy of the tree that has another node at path.
+func (n *declared) replace(path value.Path, node *declared) *declared {
 	if len(path) == 0 {
-		return &declared{decl: decl}
+		return node
 	}
 	out := &declared{}
 	if n != nil {
@@ -224,7 +229,7 @@ func (n *declared) with(path value.Path, decl Declaration) *declared {
 		out.names = slices.Insert(out.names, i, path[0])
 		out.below = slices.Insert(out.below, i, nil)
 	}
-	out.below[i] = out.below[i].with(path[1:], decl)
+	out.below[i] = out.below[i].replace(path[1:], node)
 	return out
 }
 
@@ -232,6 +237,22 @@ func (n *declared) with(path value.Path, decl Declaration) *declared {
 // Register it only says how the slots of an earlier declaration show.
 func (d Declarations) Overridden(path value.Path, decl Declaration) Declarations {
 	return Declarations{root: d.root.with(path, decl)}
+}
+
+// Dispute returns declarations in which path is written whole. It and the paths below it show as before.
+func (d Declarations) Dispute(path value.Path) Declarations {
+	return Declarations{root: d.root.replace(path, d.at(path).disputed())}
+}
+
+func (n *declared) disputed() *declared {
+	out := &declared{decl: n.declaration()}
+	if out.decl.Disputed = true; n != nil {
+		out.names = n.names
+		for _, child := range n.below {
+			out.below = append(out.below, child.disputed())
+		}
+	}
+	return out
 }
 
 // Above reports whether a path above this one is declared.

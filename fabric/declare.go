@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/selvedge-db/selvedge/crdt"
 	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -66,7 +67,14 @@ func checkNewPromises(s *schema.Schema, spec *CollectionSpec, mergeRules map[str
 		return err
 	}
 	spec.WaitForSync = spec.WaitForSync || coll.Promises.RequiresSync()
-	return checkPromises(s, &coll)
+	if err := checkPromises(s, &coll); err != nil {
+		return err
+	}
+	if len(coll.Promises.Increasing) > 0 && schema.PlacementOf(spec.Extra) == nil {
+		spec.Extra = maps.Clone(spec.Extra)
+		maps.Copy(spec.Extra, schema.RaisedPathOptions(crdt.Declarations{}, coll.CRDT))
+	}
+	return nil
 }
 
 // checkChangedPromises validates the constraints after a change of options and adds the options that they imply to props.
@@ -104,12 +112,17 @@ func checkChangedPromises(s *schema.Schema, c *Collection, props *Properties) er
 		if err := checkRetainedRules(c, next.CRDT); err != nil { // it now has those of the increasing fields
 			return err
 		}
+		if err := checkRaisedPaths(c, next.CRDT); err != nil {
+			return err
+		}
 	}
 	if text := next.Promises.Text(); text != c.Promises.Text() {
 		if props.Extra = maps.Clone(props.Extra); props.Extra == nil {
 			props.Extra = map[string]string{}
 		}
-		props.Extra[schema.ExtraPromises] = text
+		if props.Extra[schema.ExtraPromises] = text; c.Definition == nil {
+			maps.Copy(props.Extra, schema.RaisedPathOptions(c.CRDT, next.CRDT))
+		}
 		if on := true; next.Promises.RequiresSync() {
 			props.WaitForSync = &on
 		}

@@ -65,6 +65,16 @@ func checkStillIncreasing(current, next *schema.Promises) error {
 	return nil
 }
 
+// checkRaisedPaths refuses merge rules that would move an increasing field from an object to its member.
+func checkRaisedPaths(c *Collection, next crdt.Declarations) error {
+	for _, path := range c.RaisedPaths() {
+		if rule := c.CRDT.At(path); rule.Type == crdt.Increasing && next.At(path).Type != crdt.Increasing {
+			return failure(BadArgument, "crdt declaration: %s merges as one unit, because its member %s is increasing: declare a field outside it", path, rule.By).in(c.Name, "")
+		}
+	}
+	return nil
+}
+
 // seal adds a seal to d, the pending change of one document in the transaction p. The write names the field as {"field": ...}; the
 // name may be empty if the collection has only one increasing field.
 func (d *writing) seal(p *Prepared, w *Write, r pendingResult) *Error {

@@ -109,7 +109,7 @@ func (ps *Promises) warnOfOlderMembers(old *schema.Schema, touched []*schema.Col
 		if !existed {
 			continue // no document is older than its references
 		}
-		if now.Definition != nil && now.ContradictsRules(was) {
+		if now.Definition != nil && now.ContradictsRules(was) || now.CountOverruled() > was.CountOverruled() {
 			ps.warnOfDivergence(now, "concurrent merge rules of one field")
 		}
 		if was.Expiring() && !now.Expiring() {

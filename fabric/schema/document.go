@@ -182,6 +182,8 @@ func Read(doc value.Value, numbers Numbers) (c *Collection, dropped bool, err er
 	c.addSpanningKeys(numbers)
 	if err = c.readDeclarations(doc); c.Definition != nil {
 		c.keepFirstRules()
+	} else if len(c.Promises.Increasing) > 0 {
+		c.disputeOverruled()
 	}
 	return c, false, err
 }
