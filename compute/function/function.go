@@ -237,7 +237,7 @@ func singleField(name string, v value.Value) value.Value {
 
 // activate returns the head document (_functions/NAME) that makes next the active version. previous may be empty.
 func activate(ctx context.Context, fab *fabric.Fabric, now int64, next, previous *Function) value.Value {
-	next.Since, next.Created = now, now
+	next.Since, next.Created = max(now, previous.Since+1), now // Since names the subscription, so it must not repeat an earlier one
 	if previous.Created > 0 {
 		next.Created = previous.Created
 	}

@@ -3,7 +3,6 @@ package http
 import (
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/selvedge-db/selvedge/internal/testnet"
 )
@@ -32,7 +31,6 @@ func TestDroppingABacklogWarns(t *testing.T) {
 				t.Errorf("step %d: %s, want a warning with %q", i, reply, step.want)
 			}
 			w.publishValues(step.publishTo, "1")
-			time.Sleep(time.Millisecond) // a trigger's subscription is named after the time of its deployment
 		}
 	})
 }
