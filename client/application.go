@@ -49,6 +49,7 @@ type ApplicationChange struct {
 type ApplicationProblem struct {
 	Path    []string `json:"path"` // member names and array indexes, from the top of the definition
 	Message string   `json:"message"`
+	Reason  string   `json:"reason,omitempty"` // as Error.Reason
 }
 
 // ApplicationDiff is what an apply would do.

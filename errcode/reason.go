@@ -17,6 +17,12 @@ const (
 	ReasonStoredBytes Reason = "stored-bytes"
 	// ReasonFileGone is a BadDocument whose _files names content that is no longer stored.
 	ReasonFileGone Reason = "file-gone"
+	// ReasonModuleFailed is a refused deployment whose shared modules fail while they load.
+	ReasonModuleFailed Reason = "module-failed"
+	// ReasonModuleLimit is a refused deployment whose shared modules are too many or too large.
+	ReasonModuleLimit Reason = "module-limit"
+	// ReasonImportOption is a BadFile that other options of the import may correct.
+	ReasonImportOption Reason = "import-option"
 )
 
 // WithReason sets the reason. It changes and returns e.

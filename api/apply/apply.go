@@ -14,6 +14,7 @@
 package apply
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -22,6 +23,7 @@ import (
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/definition"
 	"github.com/selvedge-db/selvedge/api/operation"
+	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -251,12 +253,13 @@ func (p *plan) checkRunnable(r Request) error {
 		outcome = "nothing more was changed"
 	}
 	var reasons []string
+	var first errcode.Reason
 	for _, problem := range p.problems {
-		reasons = append(reasons, problem.String())
+		reasons, first = append(reasons, problem.String()), cmp.Or(first, errcode.Reason(problem.Reason))
 	}
 	if len(reasons) > 0 {
 		return api.Fail(api.BadParameter, "the definition cannot be applied, and %s: %s", outcome, summarize(reasons)).
-			WithHelp("POST /application/diff lists each problem with its path.")
+			WithHelp("POST /application/diff lists each problem with its path.").WithReason(first)
 	}
 	continues := r.Token != "" && p.stored.Version == p.version
 	for _, s := range p.steps {

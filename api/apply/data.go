@@ -47,7 +47,7 @@ func (p *plan) planData(ctx context.Context) error {
 
 func (p *plan) addProblems(found []migration.Problem) {
 	for _, problem := range found {
-		p.problems = append(p.problems, definition.Problem(problem))
+		p.problems = append(p.problems, definition.Problem{Path: problem.Path, Message: problem.Message})
 	}
 }
 

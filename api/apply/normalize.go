@@ -37,7 +37,8 @@ func (p *problems) add(err error, path ...string) {
 	case errors.As(err, &memberErr):
 		p.add(memberErr.error, slices.Concat(path, memberErr.path)...)
 	case errors.As(err, &apiErr):
-		p.addf(path, "%s", strings.TrimPrefix(apiErr.Message, errcode.Lookup(api.BadParameter).Text+": "))
+		message := strings.TrimPrefix(apiErr.Message, errcode.Lookup(api.BadParameter).Text+": ")
+		*p = append(*p, definition.Problem{Path: orEmpty(path), Message: message, Reason: string(apiErr.Reason)})
 	case err != nil:
 		p.addf(path, "%v", err)
 	}

@@ -30,6 +30,7 @@ func (c Change) String() string { return c.Action + " " + c.Kind + " " + c.Name 
 type Problem struct {
 	Path    []string `json:"path"` // member names and array positions, from the top of the definition
 	Message string   `json:"message"`
+	Reason  string   `json:"reason,omitempty"` // as errorReason of an error; most problems have none
 }
 
 func (p Problem) String() string {

@@ -270,7 +270,11 @@ func (f Verbs) Drop(ctx context.Context, c *api.Call, name string) error {
 func invalidFunction(err error, name string) error {
 	var thrown *quickjs.Error
 	if errors.As(err, &thrown) && thrown.Reason != quickjs.Canceled {
-		return api.Fail(api.FunctionInvalid, "%s", thrown.Error())
+		e := api.Fail(api.FunctionInvalid, "%s", thrown.Error())
+		if thrown.InModules {
+			e.Reason = errcode.ReasonModuleFailed
+		}
+		return e
 	}
 	return reply.Translate(err, name)
 }

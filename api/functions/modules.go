@@ -6,6 +6,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/compute/function"
+	"github.com/selvedge-db/selvedge/errcode"
 )
 
 // checkModules validates the list of a function's shared modules. The caller has validated each.
@@ -21,9 +22,10 @@ func (d *DeployRequest) checkModules() error {
 	case d.SourceMap == "":
 		return api.Fail(api.BadParameter, "modules belong to bundled JavaScript: set sourceMap, or omit modules")
 	case len(digests) > function.MaxModules || len(slices.Compact(slices.Sorted(slices.Values(digests)))) < len(digests):
-		return api.Fail(api.BadParameter, "a function has at most %d shared modules, and each of them once", function.MaxModules)
+		return api.Fail(api.BadParameter, "a function has at most %d shared modules, and each of them once", function.MaxModules).WithReason(errcode.ReasonModuleLimit)
 	case size > function.MaxBundleBytes:
-		return api.Fail(api.BadParameter, "the code has %d bytes with its shared modules, and may have %d: import fewer or smaller packages", size, function.MaxBundleBytes)
+		return api.Fail(api.BadParameter, "the code has %d bytes with its shared modules, and may have %d: import fewer or smaller packages", size, function.MaxBundleBytes).
+			WithReason(errcode.ReasonModuleLimit)
 	}
 	return nil
 }

@@ -205,6 +205,17 @@ test('a file can be imported before there is a collection for it', async ({ page
   await id(page, 'data-foot').getByText('3 documents shown').waitFor()
 })
 
+test('a file that needs an option gets its collection, and one that no option reads gets none', async ({ page, open, shot, expect }) => {
+  expect.errors(/400/)
+  await open('data')
+  await id(page, 'data-import-new-file').setInputFiles(file('report.pdf', '%PDF-1.7\n'))
+  await page.getByText('the file cannot be imported').waitFor()
+  assert.equal(await id(page, 'data-create-dialog').count(), 0)
+  await id(page, 'data-import-new-file').setInputFiles(file('both.zip', zip({ 'a.csv': 'a\n1\n', 'b.csv': 'b\n2\n' })))
+  await id(page, 'data-create-dialog').waitFor()
+  await shot(page, 'data-import-new-option')
+})
+
 test('a table with a title, semicolons and decimal commas is imported as it is', async ({ page, open }) => {
   const rows = Array.from({ length: 200 }, (_, i) => `${i + 1};Köln;1.${String(i).padStart(3, '0')},50`)
   await choose(page, open, 'umsatz', file('umsatz.csv', ['Umsatz 2025;;', 'Nr;Ort;Umsatz', ...rows].join('\r\n')))

@@ -42,6 +42,9 @@ func newFakeLocation(t *testing.T) *fakeLocation {
 	mux := http.NewServeMux()
 	const prefix = "/_fabric/_system/_api"
 	mux.HandleFunc("GET "+prefix+"/collection/{c}", f.locked(f.getCollection))
+	mux.HandleFunc("GET "+prefix+"/collection/{c}/properties", f.locked(func(*http.Request) (int, any) {
+		return 200, map[string]any{"invariants": map[string]any{"unique": [][]string{{"email"}}}}
+	}))
 	mux.HandleFunc("GET "+prefix+"/collection", f.locked(f.listCollections))
 	mux.HandleFunc("DELETE "+prefix+"/collection/{c}", f.locked(f.dropCollection))
 	mux.HandleFunc("POST "+prefix+"/live", f.locked(func(r *http.Request) (int, any) {

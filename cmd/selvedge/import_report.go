@@ -2,9 +2,11 @@ package main
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/selvedge-db/selvedge/client"
@@ -85,7 +87,7 @@ func rowErrorKind(err error) string {
 }
 
 // duplicateAdvice returns advice for a row with a duplicate _key or unique value, or "".
-func (r *importRun) duplicateAdvice(row *indexedRow) string {
+func (r *importRun) duplicateAdvice(ctx context.Context, row *indexedRow) string {
 	var serverErr *client.Error
 	if !errors.As(row.Err, &serverErr) || serverErr.ErrorNum != client.NumUniqueViolated {
 		return ""
@@ -96,11 +98,15 @@ func (r *importRun) duplicateAdvice(row *indexedRow) string {
 		}
 		return "where a document with that _key is there already, --overwrite replaces it"
 	}
-	_, rest, _ := strings.Cut(serverErr.Message, "unique index unique:") // the index of a unique key is named after its fields
-	fields, _, _ := strings.Cut(rest, ":")
-	for field := range strings.SplitSeq(fields, ",") {
-		empty := append(rowfile.AppendString(nil, field), `:""`...)
-		if r.state.DetectedFormat.Format == rowfile.CSV && field != "" && bytes.Contains(row.Document, empty) {
+	if r.state.DetectedFormat.Format != rowfile.CSV {
+		return ""
+	}
+	if r.uniqueFields == nil {
+		coll, _ := r.client.Properties(ctx, r.flags.to) // without them there is only no advice
+		r.uniqueFields = new(slices.Concat(coll.Invariants.Unique...))
+	}
+	for _, field := range *r.uniqueFields {
+		if bytes.Contains(row.Document, append(rowfile.AppendString(nil, field), `:""`...)) {
 			return "the field " + field + " is empty, and empty texts are equal; --null '' makes empty fields null, which a unique key allows more than once"
 		}
 	}

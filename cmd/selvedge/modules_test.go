@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -61,6 +62,18 @@ func TestFunctionsSharePackages(t *testing.T) {
 	w.save("notes/functions/b.ts", "import { ok } from 'mixed'\nexport default () => ok")
 	w.run("selvedge apply notes", exitDone, "own copy")
 	w.run("selvedge fn call b", exitDone, "fine")
+
+	// Diff and apply give the reason, on which that fallback depends.
+	for modules, want := range map[string]string{`["m"]`: "module-failed", `["m","m"]`: "module-limit"} {
+		request := client.ApplyRequest{AllowDestructive: true, Definition: []byte(`{"modules": {"m": {"code": "missing()"}}, "functions": {"f":
+			{"code": "export default () => 1", "sourceMap": "{\"version\":3,\"mappings\":\"\"}", "modules": ` + modules + `}}}`)}
+		diff, err := client.Application{Client: c}.Diff(t.Context(), request)
+		w.must(err)
+		_, err = client.Application{Client: c}.Apply(t.Context(), request)
+		if e, ok := errors.AsType[*client.Error](err); !ok || e.Reason != want || len(diff.Problems) != 1 || diff.Problems[0].Reason != want {
+			t.Errorf("want %s: %+v, %v", want, diff.Problems, err)
+		}
+	}
 
 	// A large file of the project becomes a module too.
 	w.save("notes/lib/large.ts", "import { add } from 'counter'\nadd({})\nexport const fail = (n: number) => { throw new Error('at ' + n) }\n//"+strings.Repeat(" ", 240<<10))

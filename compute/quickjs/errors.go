@@ -35,6 +35,8 @@ type Error struct {
 	Line    int    // 1-based; 0 if unknown
 	Column  int
 	Reply   *Reply // nil unless it is a FunctionError
+
+	InModules bool `json:",omitempty"` // it happened while the shared modules were loading
 }
 
 // Reply is what a FunctionError tells the caller besides its message. A function throws that JavaScript class to choose its error reply.

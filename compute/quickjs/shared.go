@@ -115,6 +115,7 @@ func (i *Instance) start(shared Shared, source string, options Options) (lines i
 	}
 	if thrown, ok := errors.AsType[*Error](err); ok {
 		thrown.Message += ", while loading the shared modules"
+		thrown.InModules = true
 	}
 	if err != nil {
 		return 0, err

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/internal/env/spool"
 	"github.com/selvedge-db/selvedge/rowfile"
 )
@@ -238,7 +239,12 @@ func (f *uploadedFile) replyError(err error) error {
 	case errors.Is(err, syscall.ENOSPC):
 		return spoolError(err, 0)
 	}
-	return api.Fail(api.BadFile, "%s", rowfile.Respell(err.Error(), queryParameterName))
+	var reason errcode.Reason
+	message := rowfile.Respell(err.Error(), func(option string) string {
+		reason = errcode.ReasonImportOption
+		return queryParameterName(option)
+	})
+	return api.Fail(api.BadFile, "%s", message).WithReason(reason)
 }
 
 func (f *uploadedFile) close() {

@@ -132,20 +132,16 @@ func (d *Deployment) Diff(ctx context.Context) (client.ApplicationDiff, error) {
 		fmt.Fprintln(d.target.Messages, "warning:", warning)
 	}
 	var problems project.Problems
-	var failed []string
 	for _, problem := range diff.Problems {
 		if d.project == nil {
 			return diff, fmt.Errorf("cannot return to deploy %d: %s: %s", d.request.Rollback, strings.Join(problem.Path, "."), problem.Message)
 		}
 		problems = append(problems, d.project.Locate(problem.Path, problem.Message))
-		if len(problem.Path) > 1 && isModuleFailure(problem.Message) {
-			failed = append(failed, problem.Path[1])
-		}
 	}
-	if err = problems.Err(); d.fallBackToWholeBundles(err, failed...) {
+	if d.fallBackToWholeBundles(nil, diff.Problems...) {
 		return d.Diff(ctx)
 	}
-	return diff, err
+	return diff, problems.Err()
 }
 
 // CheckDestructive returns ErrDestructive unless the target allows all of the changes.

@@ -30,15 +30,28 @@ func TestFallbackToWholeBundles(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		first, second := d.fallBackToWholeBundles(errors.New(refusal)), d.fallBackToWholeBundles(errors.New(refusal))
+		first, second := d.fallBackToWholeBundles(&client.Error{Message: refusal}), d.fallBackToWholeBundles(&client.Error{Message: refusal})
 		if text := string(d.request.Definition); first != want || second || strings.Contains(text, `"modules"`) == want || !strings.Contains(text, "of npm") {
 			t.Errorf("%s: %v, %v, %s", refusal, first, second, text)
 		}
 	}
-	for refusal, want := range map[error]int{errors.New("thrown, while loading the shared modules"): 2, &client.Error{Status: http.StatusRequestEntityTooLarge}: 0} {
+	ofF := func(reason, message string) []client.ApplicationProblem {
+		return []client.ApplicationProblem{{Path: []string{"functions", "f"}, Reason: reason, Message: message}}
+	}
+	for _, c := range []struct {
+		refusal  error
+		problems []client.ApplicationProblem
+		want     int
+	}{
+		{nil, ofF(reasonModuleFailed, "any text"), 2},
+		{nil, ofF("", "thrown, while loading the shared modules"), 2},
+		{nil, ofF(reasonModuleLimit, "any text"), 0},
+		{&client.Error{Reason: reasonModuleLimit, Message: "any text"}, nil, 0},
+		{&client.Error{Status: http.StatusRequestEntityTooLarge}, nil, 0},
+	} {
 		d, err := Target{Getenv: func(string) string { return "" }, Messages: io.Discard}.resolve(t.Context(), p, "demo")
-		if err != nil || !d.fallBackToWholeBundles(refusal, "f") || strings.Count(string(d.request.Definition), `"modules"`) != want {
-			t.Errorf("%v: %+v, %v", refusal, d, err)
+		if err != nil || !d.fallBackToWholeBundles(c.refusal, c.problems...) || strings.Count(string(d.request.Definition), `"modules"`) != c.want {
+			t.Errorf("%+v: %+v, %v", c, d, err)
 		}
 	}
 	if rollback := new(Deployment); rollback.fallBackToWholeBundles(errors.New("refused")) {

@@ -8,8 +8,6 @@ import { promisedFields } from './promises.js'
 import { together } from './promising.js'
 import { columnNames, dryRun } from './upload.js'
 
-const NAMES_OPTION = /\b(member|sheet|encoding|delimiter|decimal|dateFormat|skipLines|columns|format)\b/
-
 /** A button that asks for a file and makes a collection for it, into which it is then imported. */
 export function importNew(store, testid, props = {}) {
   const chooser = h('input', { type: 'file', class: 'sr-only', tabindex: '-1', data: { testid: `${testid}-file` }, aria: { label: 'File to import into a new collection' }, onchange: async () => {
@@ -23,7 +21,7 @@ export function importNew(store, testid, props = {}) {
     } catch (error) {
       if (store.context.signal.aborted) return
       // The tab Import has the options that may correct it, and the user may have the right to another name.
-      if (error.code === 'bad-file' && !NAMES_OPTION.test(error.message)) store.context.toast('bad', error.message)
+      if (error.code === 'bad-file' && error.body?.errorReason !== 'import-option') store.context.toast('bad', error.message)
       else createCollection(store, name, { file })
     }
   } })
