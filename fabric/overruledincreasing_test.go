@@ -2,10 +2,13 @@ package fabric_test
 
 import (
 	"fmt"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/schema"
+	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/internal/testsize"
 )
 
@@ -31,11 +34,16 @@ func TestRaisedFieldThatMeetsACounterIsWrittenWhole(t *testing.T) {
 	}
 }
 
+// olderIncreasing makes a field of orders increasing without checks, and without the record of its path.
+func olderIncreasing(field string) fabric.SchemaChange {
+	return fabric.SetProperties("orders", fabric.Properties{Extra: map[string]string{schema.ExtraPromises: `{"invariants":{"increasing":["` + field + `"]}}`}})
+}
+
 // Version 0.4.0 records no path, and its users may have counted in such a field ever since.
 func TestCounterThatOverruledAnOlderDeclarationKeepsCounting(t *testing.T) {
 	t.Parallel()
 	w := newExpiryWorkload(t, 0, "", false)
-	w.all[0].mustSchema(fabric.SetProperties("orders", fabric.Properties{Extra: map[string]string{schema.ExtraPromises: `{"invariants":{"increasing":["n"]}}`}}))
+	w.all[0].mustSchema(olderIncreasing("n"))
 	w.all[1].declareRules(`n {"type":"counter"}`)
 	w.all[1].must(put(t, "orders", "eu:1", `{"n":10}`))
 	w.purge()
@@ -46,6 +54,23 @@ func TestCounterThatOverruledAnOlderDeclarationKeepsCounting(t *testing.T) {
 	if got, overruled := w.all[0].text("orders", "eu:1"), w.all[0].definitionOf("orders").CountOverruled(); got != `{"n":13}` || overruled != 1 {
 		t.Errorf("the document is %s, and %d fields are overruled", got, overruled)
 	}
+}
+
+func TestOverruledFieldBesideAnOlderVersionWarns(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		var level atomic.Uint32
+		level.Store(feature.Repairs - 1)
+		f, _ := openWithSilentMember(t, "", &level)
+		for _, change := range []fabric.SchemaChange{collectionOf("orders"), declareCRDT(t, "orders", "n", `{"type":"counter"}`)} {
+			noError(t, f.SchemaUpdate(t.Context(), change))
+		}
+		before := f.MayHaveDiverged()
+		noError(t, f.SchemaUpdate(t.Context(), olderIncreasing("n")))
+		if before || !f.MayHaveDiverged() {
+			t.Errorf("the warning is %t before the contradiction, and %t after it", before, f.MayHaveDiverged())
+		}
+	})
 }
 
 func TestIncreasingObjectIsRecordedAndStaysOneUnit(t *testing.T) {
