@@ -2,7 +2,6 @@ package testplanet
 
 import (
 	"context"
-	"sync"
 	"testing"
 
 	"github.com/selvedge-db/selvedge/node"
@@ -42,9 +41,16 @@ func (p *Planet) Start(prefix string) {
 // them has returned, the test must reach those machines only through the network.
 func (p *Planet) StartInBackground(prefix string) (wait, giveUp func() error) {
 	ctx, cancel := context.WithCancel(p.Ctx())
-	result := make(chan error, 1)
-	go func() { result <- p.start(ctx, prefix) }()
-	wait = sync.OnceValue(func() error { return <-result })
+	var err error
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		err = p.start(ctx, prefix)
+	}()
+	wait = func() error {
+		<-done
+		return err
+	}
 	giveUp = func() error {
 		cancel()
 		return wait()
