@@ -14,13 +14,15 @@ import (
 	"github.com/selvedge-db/selvedge/api/operation"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/env/disk"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
+	"github.com/selvedge-db/selvedge/internal/waitlock"
 	"github.com/selvedge-db/selvedge/value"
 )
 
 // slowDisk holds up flushes while tables is locked.
 type slowDisk struct {
 	disk.FS
-	tables sync.RWMutex
+	tables waitlock.RWMutex
 }
 
 func (d *slowDisk) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
@@ -32,37 +34,34 @@ func (d *slowDisk) Create(name string, category vfs.DiskWriteCategory) (vfs.File
 }
 
 // breakDisk gives a single location a disk that is slow, then full, and then fails.
-func (m *monitoredCluster) breakDisk() {
-	t, cfg, fullMarker := m.t, m.config("fra"), m.dir+"/full"
+func (m *monitor) breakDisk() {
+	t, machine, fullMarker := m.T, m.Machine("fra"), m.Folder+"/full"
 	faulty := disk.NewFault(disk.NewFull(disk.Real(), fullMarker))
 	slow := &slowDisk{FS: faulty}
-	m.disk.FS, cfg.Limits.Memtable = slow, 256<<10
-	m.startWith(cfg)
-	makeCollection(t, m.at("fra", "_system"), "c")
+	machine.Disk, machine.Config.Limits.Memtable = slow, 256<<10
+	m.Restart("fra")
+	makeCollection(t, m.Fabric("fra", "_system"), "c")
 	m.await("a healthy disk", isHealthy)
 	m.stallWrites(slow)
 	m.expect("a disk that is too slow", isHealthy, "SelvedgeWriteStalls")
 
-	m.stop("fra")
+	m.Stop("fra")
 	if err := os.WriteFile(fullMarker, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	m.disk.usedGiB.Store(100)
-	m.startWith(cfg)
+	m.SetRoom("", 0)
+	m.Start("fra")
 	m.expect("a full disk", allPositive("selvedge_read_only"), "SelvedgeReadOnly", "SelvedgeDiskLow")
-	m.stop("fra")
+	m.Stop("fra")
 	if err := os.Remove(fullMarker); err != nil {
 		t.Fatal(err)
 	}
-	m.disk.usedGiB.Store(0)
-	m.startWith(cfg)
+	m.SetRoom("", testplanet.DiskBytes)
+	m.Start("fra")
 	m.await("a disk with room", isHealthy)
 
-	fra := m.nodes["fra"]
-	defer func() {
-		delete(m.nodes, "fra")
-		_ = fra.Close(within(t)) // it reports the failed disk
-	}()
+	fra := m.Node("fra")
+	defer func() { _ = m.TryStop("fra") }() // it reports the failed disk
 	faulty.FailFrom(0, syscall.EIO)
 	caller{t, fra}.expect(503, "", "POST", "/_api/document/c", `{}`)
 	m.expect("a failed disk", func(s scrape) bool { return s.highest("selvedge_read_only") == 1 && s.highest("selvedge_ready") == 0 }, "SelvedgeReadOnly", "SelvedgeNotReady")
@@ -70,13 +69,13 @@ func (m *monitoredCluster) breakDisk() {
 }
 
 // stallWrites causes one write stall and ends it, because a scrape waits for a stalled commit.
-func (m *monitoredCluster) stallWrites(slow *slowDisk) {
-	f, before := m.at("fra", "_system"), m.nodes["fra"].WriteStalls()
+func (m *monitor) stallWrites(slow *slowDisk) {
+	f, before := m.Fabric("fra", "_system"), m.Node("fra").WriteStalls()
 	var writer sync.WaitGroup
 	defer writer.Wait()
 	slow.tables.Lock()
 	defer slow.tables.Unlock()
-	ctx, stop := context.WithCancel(m.t.Context())
+	ctx, stop := context.WithCancel(m.Context())
 	defer stop()
 	writer.Go(func() {
 		doc := value.Object(value.Member{Name: "text", Value: value.String(strings.Repeat("x", 32<<10))})
@@ -86,16 +85,16 @@ func (m *monitoredCluster) stallWrites(slow *slowDisk) {
 			}
 		}
 	})
-	eventually(m.t, "a write stall", func() bool { return m.nodes["fra"].WriteStalls() > before })
+	m.Await("a write stall", func() bool { return m.Node("fra").WriteStalls() > before })
 }
 
 // overflowAudit makes more audited requests than the log can queue. They skip HTTP to save time.
-func (m *monitoredCluster) overflowAudit(service *api.Service) {
-	ctx := within(m.t)
+func (m *monitor) overflowAudit(service *api.Service) {
+	ctx := m.Ctx()
 	for service.AuditFigures().Lost == 0 {
 		r := api.Request{Operation: operation.Find("backUp"), Envelope: &api.Envelope{Authorization: "apikey " + key}, Call: &api.Call{}}
 		if err := service.Do(ctx, &r, func(ctx context.Context, _ *api.Request) error { return ctx.Err() }); err != nil {
-			m.t.Fatal(err)
+			m.Fatal(err)
 		}
 	}
 	m.expect("an audit log that cannot be written", allPositive(`selvedge_audit_entries_total{instance="fra",event="lost"`), "SelvedgeAuditLost")

@@ -43,12 +43,13 @@ func TestBackupHasNoGapAfterLeaderHandover(t *testing.T) {
 				links.Add(1)
 			}
 		}))
-		g := newMachineGroup(t, func(c *node.Config) {
+		p := testplanet.New(t)
+		p.Configure = func(c *node.Config) {
 			c.Backup.To, c.Backup.ObjectStore = shipping.Backup.To, shipping.Backup.ObjectStore
-		})
-		g.start(0, 1, 2)
-		eventually(t, "a handover without a gap", func() bool { // a busy machine may miss the last upload
-			g.makeOwner((g.awaitOwner(0, 1, 2) + 1) % 3)
+		}
+		p.Add("fra/a1", "fra/a2", "fra/a3")
+		p.Await("a handover without a gap", func() bool { // a busy machine may miss the last upload
+			p.MakeOwner(p.Peers(p.Owner("fra"))[0])
 			return links.Load() > 0
 		})
 	})
@@ -84,11 +85,12 @@ func BenchmarkShipping(b *testing.B) {
 
 const insertWriters, requestsPerWriter = 32, 200
 
-// insertCost returns the processor time, in nanoseconds, of filling a new location and stopping it.
+// insertCost returns the processor time, in nanoseconds, of filling a new location and stopping it. It runs in real time, on real sockets and
+// a disk that syncs, which are part of the cost.
 func insertCost(b *testing.B, objectStore http.Handler, perRequest int) float64 {
 	cfg := node.DefaultConfig()
-	cfg.Location.Name, cfg.Data, cfg.RootKey, cfg.Fixture, cfg.HTTP.Listen = "fra", b.TempDir(), key, testplanet.Fixture(b), address(0)
-	cfg.Mesh = node.MeshConfig{Listen: address(0), Key: "a-key-for-all-of-them", Create: true}
+	cfg.Location.Name, cfg.Data, cfg.RootKey, cfg.Fixture, cfg.HTTP.Listen = "fra", b.TempDir(), key, testplanet.Fixture(b), "127.0.0.1:0"
+	cfg.Mesh = node.MeshConfig{Listen: "127.0.0.1:0", Key: "a-key-for-all-of-them", Create: true}
 	if objectStore != nil {
 		useObjectStore(b, &cfg, objectStore)
 	}

@@ -47,32 +47,24 @@ func writeCertificate(t *testing.T, dir string, serial int64, notAfter time.Time
 // TestCertificatesAreRenewed replaces the certificate files of a running location.
 func TestCertificatesAreRenewed(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		dir, port := t.TempDir(), testnet.Ports(t, 2)
+		dir := t.TempDir()
 		writeCertificate(t, dir, 1, time.Now().Add(100*time.Hour))
-		c := node.DefaultConfig()
-		c.Fixture = testplanet.Fixture(t)
-		c.Location.Name, c.Data, c.RootKey, c.Mesh.Create = "fra", filepath.Join(dir, "data"), key, true
-		c.HTTP.Listen, c.Mesh.Listen = address(port), address(port+1)
+		p := testplanet.New(t)
+		c := &p.Define("fra").Config
+		c.Mesh.Key = ""
 		c.HTTP.TLS = node.TLSFiles{Cert: filepath.Join(dir, "cert.pem"), Key: filepath.Join(dir, "key.pem")}
 		c.Mesh.TLS = c.HTTP.TLS
 		c.Mesh.TLS.CA = c.Mesh.TLS.Cert
-		n, err := node.Start(within(t), c)
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer func() {
-			if err := n.Close(within(t)); err != nil {
-				t.Error(err)
-			}
-		}()
+		p.Start("fra")
+		n := p.Node("fra")
 		servedSerial := func() int64 {
-			raw, err := testnet.Dial(within(t), "tcp", c.HTTP.Listen)
+			raw, err := testnet.Dial(p.Ctx(), "tcp", c.HTTP.Listen)
 			if err != nil {
 				t.Fatal(err)
 			}
 			conn := tls.Client(raw, &tls.Config{InsecureSkipVerify: true})
 			defer func() { _ = conn.Close() }()
-			if err := conn.HandshakeContext(within(t)); err != nil {
+			if err := conn.HandshakeContext(p.Ctx()); err != nil {
 				t.Fatal(err)
 			}
 			return conn.ConnectionState().PeerCertificates[0].SerialNumber.Int64()

@@ -15,6 +15,7 @@ import (
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 	"github.com/selvedge-db/selvedge/node"
 	"github.com/selvedge-db/selvedge/store/kv"
 	"github.com/selvedge-db/selvedge/store/kv/pebble"
@@ -40,15 +41,15 @@ func corruptNewestFile(t *testing.T, pattern string) {
 }
 
 // fillShop writes documents with incompressible texts, and returns the texts.
-func fillShop(s *served, documents int) (texts []string) {
-	shop := s.at("fra", "shop")
-	makeCollection(s.t, shop, "c")
+func fillShop(p *testplanet.Planet, documents int) (texts []string) {
+	shop := p.Fabric("fra", "shop")
+	makeCollection(p.T, shop, "c")
 	var writes []fabric.Write
 	for i := range documents {
 		texts = append(texts, rand.Text())
 		writes = append(writes, insert("c", fmt.Sprintf("k%04d", i), fmt.Sprintf(`{"text": %q}`, texts[i])))
 	}
-	write(s.t, shop, writes...)
+	write(p.T, shop, writes...)
 	return texts
 }
 
@@ -75,67 +76,66 @@ func damageText(t *testing.T, folder string, texts []string) string {
 
 func TestDamagedLogStopsTheStart(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		s := newShop(t, "fra")
-		fillShop(s, 200)
-		s.stop("fra")
-		corruptNewestFile(t, filepath.Join(s.config("fra").Data, "*.log"))
-		n, err := node.Start(within(t), s.config("fra"))
-		if err == nil {
-			s.nodes["fra"] = n
-		}
+		p := newShop(t, "fra")
+		fillShop(p, 200)
+		p.Stop("fra")
+		corruptNewestFile(t, filepath.Join(p.Machine("fra").Config.Data, "*.log"))
+		err := p.TryStart("fra")
 		if !errors.Is(err, kv.ErrCorrupt) || !strings.Contains(err.Error(), "--discard-damaged-log") {
 			t.Fatalf("starting with a damaged log: %v", err)
 		}
-		if err := os.MkdirAll(filepath.Join(s.config("fra").Data, "SELVEDGE-ENGINE"), 0o700); err != nil { // as after the first call of a function
+		if err := os.MkdirAll(filepath.Join(p.Machine("fra").Config.Data, "SELVEDGE-ENGINE"), 0o700); err != nil { // as after the first call of a function
 			t.Fatal(err)
 		}
-		r := node.Restorer{Backup: s.config("fra").Data, Data: filepath.Join(t.TempDir(), "data")}
-		if _, err := r.Run(within(t)); !errors.Is(err, kv.ErrCorrupt) {
+		r := node.Restorer{Backup: p.Machine("fra").Config.Data, Data: filepath.Join(t.TempDir(), "data")}
+		if _, err := r.Run(p.Ctx()); !errors.Is(err, kv.ErrCorrupt) {
 			t.Errorf("restore with a damaged log: %v", err)
 		}
 		r.DiscardDamagedLog = true
-		if discarded, err := r.Run(within(t)); err != nil || len(discarded) != 1 {
+		if discarded, err := r.Run(p.Ctx()); err != nil || len(discarded) != 1 {
 			t.Fatalf("restore discarded %v: %v", discarded, err)
 		}
-		copyTree(t, r.Data, s.config("fra").Data)
-		s.start("fra")
-		makeCollection(t, s.at("fra", "_system"), "after")
+		copyTree(t, r.Data, p.Machine("fra").Config.Data)
+		p.Start("fra")
+		makeCollection(t, p.Fabric("fra", "_system"), "after")
 	})
 }
 
 func TestDamagedTableIsReportedAndNotBackedUp(t *testing.T) {
-	t.Parallel()
-	s := newShop(t, "fra")
-	texts := fillShop(s, 1000)
-	s.stop("fra")
-	s.start("fra") // recovery flushes the log to a table
-	s.stop("fra")
-	table := damageText(t, s.config("fra").Data, texts[500:510])
-	data := filepath.Join(t.TempDir(), "data")
-	if err := node.Restore(within(t), s.config("fra").Data, data, true, node.EncryptionConfig{}); !errors.Is(err, kv.ErrCorrupt) {
-		t.Errorf("restore of a damaged folder: %v", err)
-	}
-	if left, _ := os.ReadDir(data); len(left) > 0 {
-		t.Errorf("the refused restore left %v", left)
-	}
+	testnet.Run(t, func(t *testing.T) {
+		p := newShop(t, "fra")
+		texts := fillShop(p, 1000)
+		p.Restart("fra") // recovery flushes the log to a table
+		p.Stop("fra")
+		table := damageText(t, p.Machine("fra").Config.Data, texts[500:510])
+		data := filepath.Join(t.TempDir(), "data")
+		if err := node.Restore(p.Ctx(), p.Machine("fra").Config.Data, data, true, node.EncryptionConfig{}); !errors.Is(err, kv.ErrCorrupt) {
+			t.Errorf("restore of a damaged folder: %v", err)
+		}
+		if left, _ := os.ReadDir(data); len(left) > 0 {
+			t.Errorf("the refused restore left %v", left)
+		}
 
-	n := s.start("fra")
-	eventually(t, "an event, though no request reads the document", func() bool { return told(n, "corruption", table) })
-	folder := filepath.Join(t.TempDir(), "backup")
-	if err := n.Backup(within(t), folder); err == nil || !strings.Contains(err.Error(), table) {
-		t.Fatalf("backup of a damaged store: %v", err)
-	} else if reply := string(api.AsError(err).AppendJSON(nil)); !strings.Contains(reply, "selvedge verify") {
-		t.Errorf("the reply is %s", reply)
-	}
-	if _, err := os.Stat(folder); err == nil {
-		t.Error("the damaged backup was left behind")
-	}
-	if reasons := n.Health().Reasons; len(reasons) != 1 || !strings.Contains(reasons[0], "damaged") {
-		t.Errorf("health says %q", reasons)
-	}
-	if _, text := sendRequest(t, n, rootAuth, "GET", "/metrics", ""); !strings.Contains(text, "\nselvedge_store_damaged_files 1\n") {
-		t.Error("the metrics do not count the damaged file")
-	}
+		p.Start("fra")
+
+		n := p.Node("fra")
+		p.Await("an event, though no request reads the document", func() bool { return told(n, "corruption", table) })
+		folder := filepath.Join(t.TempDir(), "backup")
+		if err := n.Backup(p.Ctx(), folder); err == nil || !strings.Contains(err.Error(), table) {
+			t.Fatalf("backup of a damaged store: %v", err)
+		} else if reply := string(api.AsError(err).AppendJSON(nil)); !strings.Contains(reply, "selvedge verify") {
+			t.Errorf("the reply is %s", reply)
+		}
+		if _, err := os.Stat(folder); err == nil {
+			t.Error("the damaged backup was left behind")
+		}
+		if reasons := n.Health().Reasons; len(reasons) != 1 || !strings.Contains(reasons[0], "damaged") {
+			t.Errorf("health says %q", reasons)
+		}
+		if _, text := sendRequest(t, n, rootAuth, "GET", "/metrics", ""); !strings.Contains(text, "\nselvedge_store_damaged_files 1\n") {
+			t.Error("the metrics do not count the damaged file")
+		}
+	})
 }
 
 // tearLog makes a data folder look as if the process had crashed during its last write.
@@ -155,29 +155,30 @@ func tearLog(t *testing.T, folder string) {
 }
 
 func TestDiscardedTailIsReported(t *testing.T) {
-	t.Parallel()
-	s := newShop(t, "fra")
-	fillShop(s, 5)
-	s.stop("fra")
-	tearLog(t, s.config("fra").Data)
-	n := s.start("fra")
-	if !told(n, "disk", "has discarded the last") {
-		t.Errorf("no event reports the discarded record: %v", n.Notable(nil, 100))
-	}
-	if _, text := sendRequest(t, n, rootAuth, "GET", "/metrics", ""); !strings.Contains(text, "\nselvedge_store_discarded_bytes ") || strings.Contains(text, "\nselvedge_store_discarded_bytes 0\n") {
-		t.Error("the metrics do not count the discarded bytes")
-	}
+	testnet.Run(t, func(t *testing.T) {
+		p := newShop(t, "fra")
+		fillShop(p, 5)
+		p.Stop("fra")
+		tearLog(t, p.Machine("fra").Config.Data)
+		p.Start("fra")
+		n := p.Node("fra")
+		if !told(n, "disk", "has discarded the last") {
+			t.Errorf("no event reports the discarded record: %v", n.Notable(nil, 100))
+		}
+		if _, text := sendRequest(t, n, rootAuth, "GET", "/metrics", ""); !strings.Contains(text, "\nselvedge_store_discarded_bytes ") || strings.Contains(text, "\nselvedge_store_discarded_bytes 0\n") {
+			t.Error("the metrics do not count the discarded bytes")
+		}
+	})
 }
 
 func TestMetricsWithSeveralTenants(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		d := startDev(t, "fra", t.TempDir())
-		defer closeDev(t, d)
-		n := d.Node("fra")
-		if code, got := requestJSON(t, d, "fra", "POST", "/_api/tenant", `{"email":"kim@acme.example","passwd":"hay"}`, rootAuth); code != http.StatusCreated {
+		p := testplanet.New(t, "fra")
+		n := p.Node("fra")
+		if code, got := requestJSON(t, p, "fra", "POST", "/_api/tenant", `{"email":"kim@acme.example","passwd":"hay"}`, rootAuth); code != http.StatusCreated {
 			t.Fatalf("%d %v", code, got)
 		}
-		kim := "bearer " + login(t, d, "fra", "kim_acme.example", "hay")
+		kim := "bearer " + login(t, p, "fra", "kim_acme.example", "hay")
 		for _, creation := range [][2]string{{rootAuth, "shop"}, {rootAuth, "secret"}, {kim, "shop"}} {
 			if code, text := sendRequest(t, n, creation[0], "POST", "/_api/database", `{"name":"`+creation[1]+`"}`); code >= http.StatusMultipleChoices {
 				t.Fatalf("%d %s", code, text)

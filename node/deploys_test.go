@@ -12,18 +12,18 @@ import (
 	"github.com/selvedge-db/selvedge/client"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 )
 
 // Two locations write a plain, a sharded and a placed collection through a failed deploy at one and a good one at the other. Each schema
 // accepts only the rows of its own version, and the migrations are not idempotent.
 func TestDeployWhileLocationsWrite(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		d := startDev(t, "fra,lon", t.TempDir())
-		defer closeDev(t, d)
-		if err := d.Node("fra").CreateFabric(within(t), "demo", api.FabricSpec{Name: "shop"}); err != nil {
+		p := testplanet.NewConnected(t, "fra", "lon")
+		if err := p.Node("fra").CreateFabric(p.Ctx(), "demo", api.FabricSpec{Name: "shop"}); err != nil {
 			t.Fatal(err)
 		}
-		same(t, at(t, d, "fra", "shop"), at(t, d, "lon", "shop"))
+		same(t, p.Fabric("fra", "shop"), p.Fabric("lon", "shop"))
 		collections := []string{"plain", "sharded", "placed"}
 		apply := func(location string, version int, last string) error {
 			var migrations []string
@@ -33,7 +33,7 @@ func TestDeployWhileLocationsWrite(t *testing.T) {
 			if last != "" {
 				migrations = append(migrations, `{"name":"z","language":"js","code":"export default () => { `+last+` }"}`)
 			}
-			c, err := client.New(client.Config{URL: d.Node(location).URL(), APIKey: key, Fabric: "shop"})
+			c, err := client.New(client.Config{URL: p.Node(location).URL(), APIKey: key, Fabric: "shop"})
 			if err == nil {
 				_, err = client.Application{Client: c}.Apply(t.Context(), client.ApplyRequest{Definition: fmt.Appendf(nil, `{"regions":{"eu":{"locations":["fra"],"outside":"forward"}},
 				"collections":{"plain":{%[1]s},"sharded":{%[1]s,"placement":{"shardBy":"_key","shards":2}},"placed":{%[1]s,"placement":{"by":"region"}}},
@@ -42,12 +42,12 @@ func TestDeployWhileLocationsWrite(t *testing.T) {
 			}
 			return err
 		}
-		eventually(t, "the first version", func() bool { return apply("fra", 1, "") == nil })
+		p.Await("the first version", func() bool { return apply("fra", 1, "") == nil })
 		count := func(location, name string) string {
-			return caller{t, d.Node(location)}.exchange("POST", "cursor", `{"query":"FOR d IN `+name+` COLLECT v = d.v WITH COUNT INTO n RETURN [v, n]"}`)
+			return caller{t, p.Node(location)}.exchange("POST", "cursor", `{"query":"FOR d IN `+name+` COLLECT v = d.v WITH COUNT INTO n RETURN [v, n]"}`)
 		}
-		same(t, at(t, d, "fra", "shop"), at(t, d, "lon", "shop"))
-		eventually(t, "the regions", func() bool {
+		same(t, p.Fabric("fra", "shop"), p.Fabric("lon", "shop"))
+		p.Await("the regions", func() bool {
 			return strings.HasPrefix(count("lon", "sharded"), "201") && strings.HasPrefix(count("lon", "placed"), "201")
 		})
 		var stop atomic.Bool
@@ -58,7 +58,7 @@ func TestDeployWhileLocationsWrite(t *testing.T) {
 				for !stop.Load() {
 					n := rounds.Add(1)
 					for _, name := range collections {
-						caller{t, d.Node(location)}.expect(200, "", "POST", "functions/add/call", fmt.Sprintf(`{"into":%q,"key":"k%d"}`, name, n))
+						caller{t, p.Node(location)}.expect(200, "", "POST", "functions/add/call", fmt.Sprintf(`{"into":%q,"key":"k%d"}`, name, n))
 					}
 					_ = env.Sleep(t.Context(), env.Real().Clock, 10*time.Millisecond)
 				}
@@ -72,7 +72,7 @@ func TestDeployWhileLocationsWrite(t *testing.T) {
 		for _, name := range collections {
 			got := ""
 			defer func() { t.Log(got) }()
-			eventually(t, "all rows of "+name, func() bool {
+			p.Await("all rows of "+name, func() bool {
 				got = count("lon", name)
 				return strings.Contains(got, fmt.Sprintf("[[2,%d]]", rounds.Load()))
 			})

@@ -5,12 +5,18 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
+	"github.com/selvedge-db/selvedge/node"
 )
+
+// roundTrip puts the locations of a dev planet that far apart.
+func roundTrip(d time.Duration) func(*node.DevConfig) {
+	return func(c *node.DevConfig) { c.WAN.RoundTrip = d }
+}
 
 func TestDevStartsWithAllLocationsUp(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		d := startFar(t, "fra,syd,tok", t.TempDir(), 200*time.Millisecond)
-		defer closeDev(t, d)
+		d := testplanet.NewDev(t, "fra,syd,tok", t.TempDir(), roundTrip(200*time.Millisecond))
 		for _, n := range d.Nodes() {
 			var up []string
 			for _, l := range n.AllLocations() {

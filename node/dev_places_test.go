@@ -49,18 +49,12 @@ func (w *watched) String() string {
 }
 
 // startGiven starts a planet on a folder and returns what it logs.
-func startGiven(t *testing.T, given, dir string) (*node.Dev, string) {
+func startGiven(t *testing.T, given, dir string) (*testplanet.Dev, string) {
 	t.Helper()
-	places, err := node.DevPlaces(given, dir)
-	if err != nil {
-		t.Fatal(err)
-	}
 	var log watched
-	d, err := node.StartDev(within(t), node.DevConfig{Places: places, Port: testnet.Ports(t, len(places)), APIKey: key, Data: dir, Fixture: testplanet.Fixture(t),
-		Limits: node.DefaultConfig().Limits, Logger: slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn}))})
-	if err != nil {
-		t.Fatal(err)
-	}
+	d := testplanet.NewDev(t, given, dir, func(c *node.DevConfig) {
+		c.Logger = slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn}))
+	})
 	first, _, _ := strings.Cut(log.String(), "\n")
 	return d, first
 }
@@ -72,7 +66,7 @@ func TestDevRemembersItsLocations(t *testing.T) {
 			t.Errorf("a new planet has %s", got)
 		}
 		d, log := startGiven(t, "syd,tok,fra", dir)
-		closeDev(t, d)
+		d.Stop()
 		if log != "" {
 			t.Errorf("the first start: %s", log)
 		}
@@ -80,23 +74,23 @@ func TestDevRemembersItsLocations(t *testing.T) {
 			if d, log = startGiven(t, given, dir); log != "" || len(d.Nodes()) != 3 {
 				t.Errorf("started with %q: %d locations, %s", given, len(d.Nodes()), log)
 			}
-			closeDev(t, d)
+			d.Stop()
 		}
 		d, log = startGiven(t, "syd,tok", dir)
 		if !strings.Contains(log, "down=fra") {
 			t.Errorf("started without fra: %s", log)
 		}
-		closeDev(t, d)
+		d.Stop()
 		d, log = startGiven(t, "syd,tok,fra,sao", dir)
 		if !strings.Contains(log, "new=sao") {
 			t.Errorf("started with sao: %s", log)
 		}
-		at(t, d, "sao", "_system")
+		d.Fabric("sao", "_system")
 		if err := leavePlanet(t, d.Node("sao")); err != nil {
 			t.Fatal(err)
 		}
-		eventually(t, "sao is forgotten", func() bool { return d.Node("sao") == nil && names(t, "", dir) == "syd,tok,fra" })
-		closeDev(t, d)
+		testplanet.Await(t, "sao is forgotten", func() bool { return d.Node("sao") == nil && names(t, "", dir) == "syd,tok,fra" })
+		d.Stop()
 		// A folder without the list.
 		if err := os.Remove(filepath.Join(dir, "dev-locations")); err != nil {
 			t.Fatal(err)
@@ -113,25 +107,20 @@ func TestDevRemembersItsLocations(t *testing.T) {
 // TestPortInUseLeavesNothing starts on a port that is taken.
 func TestPortInUseLeavesNothing(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		port := testnet.Ports(t, 3)
+		port := testnet.Ports(t, 2)
 		l, err := testnet.Env(t, "other").Net.Listen(t.Context(), "tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(port+1)))
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer func() { _ = l.Close() }()
 		dir := filepath.Join(t.TempDir(), "planet")
-		places, err := node.ParsePlaces("fra,syd")
-		if err != nil {
-			t.Fatal(err)
-		}
-		if _, err := node.StartDev(within(t), node.DevConfig{Places: places, Port: port, APIKey: key, Data: dir, Fixture: testplanet.Fixture(t), Limits: node.DefaultConfig().Limits}); err == nil {
+		if _, err := testplanet.TryDev(t, "fra,syd", dir, func(c *node.DevConfig) { c.Port = port }); err == nil {
 			t.Error("a planet started on a port that is taken")
 		}
-		c := node.DefaultConfig()
-		c.Fixture = testplanet.Fixture(t)
-		c.Location.Name, c.Data, c.RootKey, c.Mesh.Create, c.Mesh.Key = "fra", dir, key, true, "a-key-for-all-of-them"
-		c.HTTP.Listen, c.Mesh.Listen = address(port+1), address(port+2)
-		if _, err := node.Start(within(t), c); err == nil || !strings.Contains(err.Error(), "address already in use") {
+		p := testplanet.New(t)
+		c := &p.Define("fra").Config
+		c.Data, c.HTTP.Listen = dir, l.Addr().String()
+		if err := p.TryStart("fra"); err == nil || !strings.Contains(err.Error(), "address already in use") {
 			t.Errorf("a location started on a port that is taken: %v", err)
 		}
 		if _, err := os.Stat(dir); !os.IsNotExist(err) {

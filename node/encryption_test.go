@@ -21,18 +21,17 @@ import (
 
 const marker = "the-marker-that-nobody-may-read"
 
-func startWithEncryption(t *testing.T, dir string, e node.EncryptionConfig) (*node.Dev, error) {
+func newEncrypted(t *testing.T, e node.EncryptionConfig) *testplanet.Planet {
 	t.Helper()
-	places, err := node.ParsePlaces("fra,syd")
-	if err != nil {
-		t.Fatal(err)
-	}
-	return node.StartDev(within(t), node.DevConfig{Places: places, Port: testnet.Ports(t, len(places)), APIKey: key, Data: dir, Fixture: testplanet.Fixture(t),
-		Limits: node.DefaultConfig().Limits, Encryption: e})
+	p := testplanet.New(t)
+	p.Configure = func(c *node.Config) { c.Encryption = e }
+	p.Add("fra", "syd")
+	p.AwaitContact()
+	return p
 }
 
 // writeMarkers writes the marker in every kind of data that a user can write.
-func writeMarkers(t *testing.T, d *node.Dev) {
+func writeMarkers(t *testing.T, p *testplanet.Planet) {
 	t.Helper()
 	for _, c := range [][3]string{
 		{"POST", "collection", `{"name": "people"}`},
@@ -45,7 +44,7 @@ func writeMarkers(t *testing.T, d *node.Dev) {
 		{"POST", "document/climate", `[{"machine": "MARK", "at": "2030-01-31T12:00:00Z", "celsius": 20.5}]`},
 	} {
 		body := strings.NewReader(strings.ReplaceAll(c[2], "MARK", marker))
-		r, err := http.NewRequestWithContext(t.Context(), c[0], d.Node("fra").URL()+"/_api/"+c[1], body)
+		r, err := http.NewRequestWithContext(t.Context(), c[0], p.Node("fra").URL()+"/_api/"+c[1], body)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -59,7 +58,7 @@ func writeMarkers(t *testing.T, d *node.Dev) {
 			t.Fatalf("%s %s: %d %s", c[0], c[1], res.StatusCode, text)
 		}
 	}
-	eventually(t, "the marks at syd", func() bool { return has(t, at(t, d, "syd", "_system"), "people", marker) })
+	p.Await("the marks at syd", func() bool { return has(t, p.Fabric("syd", "_system"), "people", marker) })
 }
 
 // filesWithMarker lists the files below a folder that hold the marker, or a long part of it.
@@ -87,18 +86,14 @@ func TestEncryptionLeavesNoPlaintext(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
 		secret := node.EncryptionConfig{Key: node.NewEncryptionKey()}
 		for _, e := range []node.EncryptionConfig{{}, secret} {
-			dir := t.TempDir()
-			d, err := startWithEncryption(t, filepath.Join(dir, "a"), e)
-			if err != nil {
+			p := newEncrypted(t, e)
+			writeMarkers(t, p)
+			backup := filepath.Join(p.Folder, "backup")
+			if err := p.Node("fra").Backup(p.Ctx(), backup); err != nil {
 				t.Fatal(err)
 			}
-			writeMarkers(t, d)
-			backup := filepath.Join(dir, "backup")
-			if err := d.Node("fra").Backup(within(t), backup); err != nil {
-				t.Fatal(err)
-			}
-			closeDev(t, d)
-			found := filesWithMarker(t, dir)
+			p.Stop("")
+			found := filesWithMarker(t, p.Folder)
 			if e == (node.EncryptionConfig{}) {
 				if len(found) == 0 {
 					t.Error("no plain file has the marker: the test sees nothing")
@@ -108,16 +103,17 @@ func TestEncryptionLeavesNoPlaintext(t *testing.T) {
 			if len(found) > 0 {
 				t.Errorf("the marker is in %v", found)
 			}
-			restored := filepath.Join(dir, "b", "fra")
+			restored := filepath.Join(p.Folder, "b", "fra")
 			for _, wrong := range []node.EncryptionConfig{{}, {Key: node.NewEncryptionKey()}} {
-				if _, err := startWithEncryption(t, filepath.Join(dir, "a"), wrong); !errors.Is(err, node.ErrConfiguration) {
+				p.Machine("fra").Config.Encryption = wrong
+				if err := p.TryStart("fra"); !errors.Is(err, node.ErrConfiguration) {
 					t.Errorf("start with a wrong key: %v", err)
 				}
-				if err := node.Restore(within(t), backup, restored, true, wrong); !errors.Is(err, node.ErrConfiguration) {
+				if err := node.Restore(p.Ctx(), backup, restored, true, wrong); !errors.Is(err, node.ErrConfiguration) {
 					t.Errorf("restore with a wrong key: %v", err)
 				}
 			}
-			if err := node.Restore(within(t), backup, restored, true, e); err != nil {
+			if err := node.Restore(p.Ctx(), backup, restored, true, e); err != nil {
 				t.Error(err)
 			}
 			if s, err := node.SurveyEncryption(restored); err != nil || s.Key == "" || s.Files.Files == 0 || s.Plain.Files > 0 {
@@ -130,54 +126,38 @@ func TestEncryptionLeavesNoPlaintext(t *testing.T) {
 // TestDropDestroysTheKey checks that dropping a fabric destroys its data key, and keeps those of other fabrics.
 func TestDropDestroysTheKey(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		dir, e := t.TempDir(), node.EncryptionConfig{Key: node.NewEncryptionKey()}
+		p := newEncrypted(t, node.EncryptionConfig{Key: node.NewEncryptionKey()})
 		countFabricKeys := func() int {
-			text, err := os.ReadFile(filepath.Join(dir, "fra", "SELVEDGE-KEYS"))
+			text, err := os.ReadFile(filepath.Join(p.Folder, "fra", "SELVEDGE-KEYS"))
 			if err != nil {
 				t.Fatal(err)
 			}
 			return bytes.Count(text, []byte("fabric "))
 		}
-		d, err := startWithEncryption(t, dir, e)
-		if err != nil {
+		if err := p.Node("fra").CreateFabric(p.Ctx(), "demo", api.FabricSpec{Name: "shop"}); err != nil {
 			t.Fatal(err)
 		}
-		if err := d.Node("fra").CreateFabric(within(t), "demo", api.FabricSpec{Name: "shop"}); err != nil {
-			t.Fatal(err)
-		}
-		makeCollection(t, at(t, d, "fra", "shop"), "c")
-		closeDev(t, d)
-		if d, err = startWithEncryption(t, dir, e); err != nil { // recovery flushes the logs to tables
-			t.Fatal(err)
-		}
-		defer closeDev(t, d)
+		makeCollection(t, p.Fabric("fra", "shop"), "c")
+		p.Restart("") // recovery flushes the logs to tables
 		before := countFabricKeys()
-		if err := d.Node("fra").DropFabric(within(t), "demo", "shop"); err != nil {
+		if err := p.Node("fra").DropFabric(p.Ctx(), "demo", "shop"); err != nil {
 			t.Fatal(err)
 		}
-		eventually(t, "one key less", func() bool { return countFabricKeys() == before-1 })
-		makeCollection(t, at(t, d, "fra", "_system"), "after")
+		p.Await("one key less", func() bool { return countFabricKeys() == before-1 })
+		makeCollection(t, p.Fabric("fra", "_system"), "after")
 	})
 }
 
 // A location that stopped in the middle of dropping a fabric destroys the leftover data key at its next start.
 func TestLeftoverDataKeyIsDestroyedAtStart(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		dir, e := t.TempDir(), node.EncryptionConfig{Key: node.NewEncryptionKey()}
-		d, err := startWithEncryption(t, dir, e)
-		if err != nil {
+		p := newEncrypted(t, node.EncryptionConfig{Key: node.NewEncryptionKey()})
+		if err := p.Node("fra").Strand(77777); err != nil { // writes data of a fabric that is not registered
 			t.Fatal(err)
 		}
-		if err := d.Node("fra").Strand(77777); err != nil { // writes data of a fabric that is not registered
-			t.Fatal(err)
-		}
-		closeDev(t, d)
-		if d, err = startWithEncryption(t, dir, e); err != nil { // recovery flushes the logs to tables, with a data key for each fabric
-			t.Fatal(err)
-		}
-		defer closeDev(t, d)
-		eventually(t, "the key is gone", func() bool {
-			text, err := os.ReadFile(filepath.Join(dir, "fra", "SELVEDGE-KEYS"))
+		p.Restart("") // recovery flushes the logs to tables, with a data key for each fabric
+		p.Await("the key is gone", func() bool {
+			text, err := os.ReadFile(filepath.Join(p.Folder, "fra", "SELVEDGE-KEYS"))
 			return err == nil && bytes.Contains(text, []byte("fabric ")) && !bytes.Contains(text, []byte("fabric 77777"))
 		})
 	})

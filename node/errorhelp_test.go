@@ -8,17 +8,15 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/internal/testnet"
-	"github.com/selvedge-db/selvedge/node"
 	"github.com/selvedge-db/selvedge/store/kv"
 )
 
 func TestDamagedTableStopsTheStartWithAdvice(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		s := newShop(t, "fra")
-		s.stop("fra")
-		s.start("fra") // recovery flushes the log to a table
-		s.stop("fra")
-		tables, _ := filepath.Glob(filepath.Join(s.config("fra").Data, "*.sst"))
+		p := newShop(t, "fra")
+		p.Restart("fra") // recovery flushes the log to a table
+		p.Stop("fra")
+		tables, _ := filepath.Glob(filepath.Join(p.Machine("fra").Config.Data, "*.sst"))
 		for _, table := range tables {
 			data, err := os.ReadFile(table)
 			if err == nil {
@@ -29,10 +27,7 @@ func TestDamagedTableStopsTheStartWithAdvice(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		n, err := node.Start(within(t), s.config("fra"))
-		if err == nil {
-			s.nodes["fra"] = n
-		}
+		err := p.TryStart("fra")
 		if !errors.Is(err, kv.ErrCorrupt) || !strings.Contains(err.Error(), ".sst") || !strings.HasSuffix(err.Error(), "copies the data from the others") {
 			t.Errorf("starting with a damaged table: %v", err)
 		}
@@ -44,7 +39,7 @@ func TestDamagedTableStopsTheStartWithAdvice(t *testing.T) {
 // that cannot be reached.
 func TestErrorsDuringPartition(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		d, fra, syd := startStrongShop(t, "fra,syd", `{"name":"shows","crdt":{"left":{"type":"counter","min":0}}}`, `{"name":"c"}`)
+		p, fra, syd := startStrongShop(t, "fra,syd", `{"name":"shows","crdt":{"left":{"type":"counter","min":0}}}`, `{"name":"c"}`)
 		fra.expect(202, "", "POST", "document/shows", `{"_key":"gala","left":0}`)
 		fra.expect(200, "", "PUT", "functions/book", `{"code":"export default (event, db) => { db.update('shows', 'gala', {left: -1}) }"}`)
 		fra.expect(200, "", "PUT", "role/runner", `{"workers":{"book":["run"]}}`)
@@ -52,10 +47,10 @@ func TestErrorsDuringPartition(t *testing.T) {
 		runner := []string{"Authorization", "bearer " + field(t, ticket, "ticket"), "Selvedge-Deadline", ""}
 		fra.expect(200, "", "PUT", "role/clerk", `{"fabric":["read","write"],"fields":{"shows":{"hide":["cost"]}}}`)
 		clerk, _ := fra.expect(201, "", "POST", "ticket", `{"roles":["clerk"]}`)
-		same(t, at(t, d, "fra", "_system"), at(t, d, "syd", "_system"))
-		same(t, at(t, d, "fra", "shop"), at(t, d, "syd", "shop"))
+		same(t, p.Fabric("fra", "_system"), p.Fabric("syd", "_system"))
+		same(t, p.Fabric("fra", "shop"), p.Fabric("syd", "shop"))
 		syd.expect(409, "out-of-bounds", "POST", "functions/book/call", "{}")
-		syncAndPartition(t, d)
+		syncAndPartition(t, p)
 
 		text, _ := syd.expect(503, "left is 0", "POST", "functions/book/call", "{}", "Selvedge-Deadline", "")
 		if strings.Count(text, "shows/gala") != 1 {

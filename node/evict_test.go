@@ -6,6 +6,8 @@ import (
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 )
 
 func wantFailure(t *testing.T, err error, code api.Code, parts ...string) {
@@ -23,68 +25,70 @@ func wantFailure(t *testing.T, err error, code api.Code, parts ...string) {
 // A refused eviction or departure names every fabric or collection that blocks it, and leaves the membership unchanged. An
 // eviction removes a location by force. It needs the fabric's membership coordinator, called the anchor, which is fra here.
 func TestRefusedEvictionNamesAllObstaclesAndChangesNothing(t *testing.T) {
-	t.Parallel()
-	s := newServed(t, 2, "fra", "syd")
-	fra, syd := s.nodes["fra"], s.nodes["syd"]
-	for _, spec := range []api.FabricSpec{{Name: "solo", Locations: []string{"fra"}}, {Name: "shop"}} {
-		if err := fra.CreateFabric(within(t), "demo", spec); err != nil {
-			t.Fatal(err)
+	testnet.Run(t, func(t *testing.T) {
+		p := testplanet.NewConnected(t, "fra", "syd")
+		fra, syd := p.Node("fra"), p.Node("syd")
+		for _, spec := range []api.FabricSpec{{Name: "solo", Locations: []string{"fra"}}, {Name: "shop"}} {
+			if err := fra.CreateFabric(p.Ctx(), "demo", spec); err != nil {
+				t.Fatal(err)
+			}
 		}
-	}
-	for _, name := range []string{"shop", "_system"} {
-		f := s.at("syd", name)
-		if _, err := f.CreateCollection(within(t), fabric.CollectionSpec{Name: "in-" + name, Type: fabric.DocumentCollection, Local: true}, nil); err != nil {
-			t.Fatal(err)
+		for _, name := range []string{"shop", "_system"} {
+			f := p.Fabric("syd", name)
+			if _, err := f.CreateCollection(p.Ctx(), fabric.CollectionSpec{Name: "in-" + name, Type: fabric.DocumentCollection, Local: true}, nil); err != nil {
+				t.Fatal(err)
+			}
+			put(t, f, "in-"+name, "k", 1)
 		}
-		put(t, f, "in-"+name, "k", 1)
-	}
-	wantFailure(t, syd.Leave(within(t), "demo", "", false), api.Refused, "in-shop", "in-_system")
+		wantFailure(t, syd.Leave(p.Ctx(), "demo", "", false), api.Refused, "in-shop", "in-_system")
 
-	s.stop("fra")
-	wantFailure(t, syd.Evict(within(t), "demo", "", "fra"), api.Refused, `anchor of fabric "shop", fabric "_system"`, `"solo" lives only at fra`)
-	for _, name := range []string{"shop", "_system"} {
-		wantFailure(t, syd.Evict(within(t), "demo", name, "syd"), api.Refused, "cannot be reached", "shop", name)
-		if !syd.IsListed("demo", "shop", "syd") { // the catalogue of fabrics must still assign shop to syd
-			t.Fatalf("the refused eviction from %s took syd off the list", name)
+		p.Stop("fra")
+		wantFailure(t, syd.Evict(p.Ctx(), "demo", "", "fra"), api.Refused, `anchor of fabric "shop", fabric "_system"`, `"solo" lives only at fra`)
+		for _, name := range []string{"shop", "_system"} {
+			wantFailure(t, syd.Evict(p.Ctx(), "demo", name, "syd"), api.Refused, "cannot be reached", "shop", name)
+			if !syd.IsListed("demo", "shop", "syd") { // the catalogue of fabrics must still assign shop to syd
+				t.Fatalf("the refused eviction from %s took syd off the list", name)
+			}
 		}
-	}
 
-	err := syd.EvictUnchecked(within(t), "demo", "shop", "syd") // skips the check that the anchor is reachable
-	wantFailure(t, err, api.DeadlineExceeded, "has begun")
-	if !api.AsError(err).InDoubt {
-		t.Errorf("not in doubt: %v", err)
-	}
+		err := syd.EvictUnchecked(p.Ctx(), "demo", "shop", "syd") // skips the check that the anchor is reachable
+		wantFailure(t, err, api.DeadlineExceeded, "has begun")
+		if !api.AsError(err).InDoubt {
+			t.Errorf("not in doubt: %v", err)
+		}
+	})
 }
 
 // A location can rejoin a tenant's system fabric in the middle of its eviction from the cluster. It must still end up evicted from that fabric.
 func TestEvictedLocationDoesNotStayInATenant(t *testing.T) {
-	t.Parallel()
-	s := newServed(t, 2, "fra", "syd")
-	fra := s.nodes["fra"]
-	if err := fra.CreateFabric(within(t), "other", api.FabricSpec{Name: "_system"}); err != nil {
-		t.Fatal(err)
-	}
-	for _, name := range s.names {
-		s.awaitMembers(name, "other", "_system", s.names...)
-	}
-	tenant, err := fra.Fabric("other", "_system")
-	if err != nil {
-		t.Fatal(err)
-	}
-	err = fra.EvictWithPause(within(t), "syd", func() {
-		eventually(t, "syd joins the tenant again", func() bool {
-			members := tenant.Status().Members
-			_, joined := members.ByName("syd")
-			return joined && members.Evicted() > 0
+	testnet.Run(t, func(t *testing.T) {
+		p := testplanet.NewConnected(t, "fra", "syd")
+		fra := p.Node("fra")
+		if err := fra.CreateFabric(p.Ctx(), "other", api.FabricSpec{Name: "_system"}); err != nil {
+			t.Fatal(err)
+		}
+		for _, name := range p.Locations() {
+			awaitMembers(p, name, "other", "_system", p.Locations()...)
+		}
+		tenant, err := fra.Fabric("other", "_system")
+		if err != nil {
+			t.Fatal(err)
+		}
+		err = fra.EvictWithPause(p.Ctx(), "syd", func() {
+			p.Await("syd joins the tenant again", func() bool {
+				members := tenant.Status().Members
+				_, joined := members.ByName("syd")
+				return joined && members.Evicted() > 0
+			})
 		})
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	// Counted lists the members that must have a write before it is stable (fully replicated).
-	eventually(t, "only fra counts for stability", func() bool { return len(tenant.Status().Members.Counted()) == 1 })
+		if err != nil {
+			t.Fatal(err)
+		}
+		// Counted lists the members that must have a write before it is stable (fully replicated).
+		p.Await("only fra counts for stability", func() bool { return len(tenant.Status().Members.Counted()) == 1 })
 
-	s.stop("syd")
-	s.startEmpty("syd", "fra")
-	s.awaitMembers("syd", "other", "_system", s.names...)
+		p.Stop("syd")
+		startEmpty(p, "syd", "fra")
+		awaitMembers(p, "syd", "other", "_system", p.Locations()...)
+	})
 }

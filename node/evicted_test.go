@@ -11,6 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -18,23 +19,20 @@ import (
 // that it acknowledged must be either replicated or saved in a salvage file.
 func TestEvictedLocationSalvagesAllItAcknowledged(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		dir := t.TempDir()
-		d := startFar(t, "fra,syd", dir, 2*time.Millisecond)
-		defer closeDev(t, d)
-		fra := d.Node("fra")
-		if err := fra.CreateFabric(within(t), "demo", api.FabricSpec{Name: "shop"}); err != nil {
+		p := testplanet.NewConnected(t, "fra", "syd")
+		p.Delay("fra", "syd", time.Millisecond)
+		fra := p.Node("fra")
+		if err := fra.CreateFabric(p.Ctx(), "demo", api.FabricSpec{Name: "shop"}); err != nil {
 			t.Fatal(err)
 		}
-		fraShop := at(t, d, "fra", "shop")
+		fraShop := p.Fabric("fra", "shop")
 		makeCollection(t, fraShop, "c")
-		syd := at(t, d, "syd", "shop")
-		eventually(t, "the collection at syd", func() bool { _, ok := syd.Collection("c"); return ok })
-		if err := d.Links().Cut("fra", "syd", false); err != nil {
-			t.Fatal(err)
-		}
+		syd := p.Fabric("syd", "shop")
+		p.Await("the collection at syd", func() bool { _, ok := syd.Collection("c"); return ok })
+		p.Cut("fra", "syd")
 		big := value.Object(value.Member{Name: "text", Value: value.String(strings.Repeat("long to salvage ", 1<<16))})
 		for i := range 8 {
-			if _, err := syd.Commit(within(t), fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.Insert, "c", fmt.Sprint("big-", i), big)}}); err != nil {
+			if _, err := syd.Commit(p.Ctx(), fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.Insert, "c", fmt.Sprint("big-", i), big)}}); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -45,7 +43,7 @@ func TestEvictedLocationSalvagesAllItAcknowledged(t *testing.T) {
 				<-time.After(time.Millisecond) // lets time pass
 				key := fmt.Sprintf("syd-%d.", i)
 				write := fabric.NewWrite(fabric.Insert, "c", key, value.Object())
-				if _, err := syd.Commit(within(t), fabric.Transaction{Writes: []fabric.Write{write}}); err != nil {
+				if _, err := syd.Commit(p.Ctx(), fabric.Transaction{Writes: []fabric.Write{write}}); err != nil {
 					written <- acknowledged
 					return
 				}
@@ -55,13 +53,13 @@ func TestEvictedLocationSalvagesAllItAcknowledged(t *testing.T) {
 			}
 		}()
 		<-begun
-		if err := fra.SetFabricLocations(within(t), "demo", "shop", []string{"fra"}, true); err != nil {
+		if err := fra.SetFabricLocations(p.Ctx(), "demo", "shop", []string{"fra"}, true); err != nil {
 			t.Fatal(err)
 		}
-		d.Links().HealAll()
+		p.Network.HealAll()
 		acknowledged := <-written
-		eventually(t, "the fabric gone from syd", func() bool { _, err := d.Node("syd").Fabric("demo", "shop"); return err != nil })
-		files, err := filepath.Glob(filepath.Join(dir, "syd", "salvage-*"))
+		p.Await("the fabric gone from syd", func() bool { _, err := p.Node("syd").Fabric("demo", "shop"); return err != nil })
+		files, err := filepath.Glob(filepath.Join(p.Folder, "syd", "salvage-*"))
 		if err != nil || len(files) != 1 {
 			t.Errorf("salvaged: %v, %v; want one file", files, err)
 		}

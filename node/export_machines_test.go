@@ -5,12 +5,6 @@ import (
 	"time"
 )
 
-// StartMachineOn starts a machine with a given clock, network and disk.
-var StartMachineOn = startMachineOn
-
-// FakeFeatureLevel makes a machine report the feature level of an earlier version; 0 restores the real one.
-func (m *MachineConfig) FakeFeatureLevel(level uint32) { m.level = level }
-
 // FakeLoad makes a machine report that it uses the given share of its cores, and rebalance more often.
 func (m *MachineConfig) FakeLoad(share float64) {
 	began := time.Now()

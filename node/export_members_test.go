@@ -9,9 +9,6 @@ import (
 	"github.com/selvedge-db/selvedge/cluster/eviction"
 )
 
-// CreationDelay is how long a first start waits to hear from an existing cluster before it creates one.
-const CreationDelay = localCreationDelay
-
 // ProbeInterval returns how often the location currently probes the founder, the location that created the cluster.
 func (n *Node) ProbeInterval() time.Duration {
 	_, interval := n.founder.probeTarget()

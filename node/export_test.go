@@ -14,35 +14,13 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/layout"
 	"github.com/selvedge-db/selvedge/internal/env"
-	"github.com/selvedge-db/selvedge/internal/env/disk"
 	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/replication"
 	"github.com/selvedge-db/selvedge/store/kv"
 )
 
-// StartOn starts a location on a given machine.
-func StartOn(ctx context.Context, cfg Config, e env.Env) (*Node, error) {
-	_, fs := cfg.Fixture.hardware(cfg)
-	return startOn(ctx, cfg, e, fs)
-}
-
-// StartOnDisk starts a location on a given disk.
-func StartOnDisk(ctx context.Context, cfg Config, fs disk.FS) (*Node, error) {
-	e, _ := cfg.Fixture.hardware(cfg)
-	return startOn(ctx, cfg, e, fs)
-}
-
 // Links are the emulated links, to be bent without waiting for the effect.
 func (d *Dev) Links() *mesh.Links { return d.shared.links }
-
-// Restart stops a location of one machine, and starts it from its data.
-func (d *Dev) Restart(ctx context.Context, location string) error {
-	if err := d.Node(location).Close(ctx); err != nil {
-		return err
-	}
-	delete(d.taken, location) // the listener is closed
-	return d.start(ctx, slices.IndexFunc(d.cfg.Places, func(p mesh.Place) bool { return p.ID == location }), nil)
-}
 
 // Streams counts the streams of a location.
 func (n *Node) Streams() (up int) {

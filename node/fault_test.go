@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -12,15 +13,15 @@ import (
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 	"github.com/selvedge-db/selvedge/mesh"
-	"github.com/selvedge-db/selvedge/node"
 	"github.com/selvedge-db/selvedge/value"
 )
 
 // storm is a dev planet whose links are bent while all its locations write.
 type storm struct {
 	t       *testing.T
-	dev     *node.Dev
+	dev     *testplanet.Dev
 	links   *mesh.Links
 	names   []string
 	fabrics []*fabric.Fabric
@@ -29,22 +30,14 @@ type storm struct {
 }
 
 func newStorm(t *testing.T, names ...string) *storm {
-	locations := ""
-	for i, name := range names {
-		if i > 0 {
-			locations += ","
-		}
-		locations += name
-	}
-	s := &storm{t: t, dev: startFar(t, locations, t.TempDir(), 10*time.Millisecond), names: names}
-	t.Cleanup(func() { closeDev(t, s.dev) })
+	s := &storm{t: t, dev: testplanet.NewDev(t, strings.Join(names, ","), t.TempDir(), roundTrip(10*time.Millisecond)), names: names}
 	s.links = s.dev.Links()
 	for i, name := range names {
-		f := at(t, s.dev, name, "_system")
+		f := s.dev.Fabric(name, "_system")
 		if i == 0 {
 			makeCollection(t, f, "c")
 		}
-		eventually(t, "the collection at "+name, func() bool { _, ok := f.Collection("c"); return ok })
+		testplanet.Await(t, "the collection at "+name, func() bool { _, ok := f.Collection("c"); return ok })
 		s.fabrics = append(s.fabrics, f)
 	}
 	return s
@@ -70,7 +63,7 @@ func (s *storm) write(ctx context.Context, name, label string, n int) {
 			return value.Object(value.Member{Name: field, Value: value.Int(int64(i))}, value.Member{Name: "last", Value: value.String(own)})
 		}
 		writes := []fabric.Write{fabric.NewWrite(fabric.Upsert, "c", own, doc("n")), fabric.NewWrite(fabric.Upsert, "c", fmt.Sprintf("shared-%d", i%7), doc(name))}
-		if _, err := f.Commit(within(s.t), fabric.Transaction{Writes: writes}); err != nil {
+		if _, err := f.Commit(testplanet.Ctx(s.t), fabric.Transaction{Writes: writes}); err != nil {
 			s.t.Errorf("%s does not take %s: %v", name, own, err)
 			return
 		}
@@ -116,18 +109,18 @@ func TestLinksCutAndHealed(t *testing.T) {
 		// Cut one way: what cannot go straight goes by way of tok, in both directions.
 		s.cut("fra", "syd", true)
 		s.writeAll("one-way", 20)
-		eventually(t, "what fra wrote at syd", func() bool { return has(t, s.at("syd"), "c", "fra-one-way-19") })
-		eventually(t, "what syd wrote at fra", func() bool { return has(t, s.at("fra"), "c", "syd-one-way-19") })
+		testplanet.Await(t, "what fra wrote at syd", func() bool { return has(t, s.at("syd"), "c", "fra-one-way-19") })
+		testplanet.Await(t, "what syd wrote at fra", func() bool { return has(t, s.at("fra"), "c", "syd-one-way-19") })
 
 		s.cut("fra", "syd", false)
 		s.cut("fra", "tok", false)
 		for _, other := range []string{"syd", "tok"} {
-			if err := s.dev.Node("fra").SetLink(within(t), "fra", other, api.LinkChange{}); err != nil { // waits until it is so
+			if err := s.dev.Node("fra").SetLink(testplanet.Ctx(t), "fra", other, api.LinkChange{}); err != nil { // waits until it is so
 				t.Fatal(err)
 			}
 		}
 		s.writeAll("apart", 50)
-		eventually(t, "what syd wrote at tok", func() bool { return has(t, s.at("tok"), "c", "syd-apart-49") })
+		testplanet.Await(t, "what syd wrote at tok", func() bool { return has(t, s.at("tok"), "c", "syd-apart-49") })
 		if has(t, s.at("fra"), "c", "syd-apart-0") || has(t, s.at("tok"), "c", "fra-apart-0") {
 			t.Fatal("something passed a link that is cut")
 		}
@@ -194,73 +187,78 @@ func TestLinksThatAreSlowAndLose(t *testing.T) {
 }
 
 func TestLocationThatIsDownComesBack(t *testing.T) {
-	t.Parallel()
-	s := newServed(t, 3, "fra", "syd", "tok")
-	fra, tok := s.at("fra", "_system"), s.at("tok", "_system")
-	makeCollection(t, fra, "c")
-	for _, f := range []*fabric.Fabric{s.at("syd", "_system"), tok} {
-		eventually(t, "the collection", func() bool { _, ok := f.Collection("c"); return ok })
-	}
-	put(t, s.at("syd", "_system"), "c", "before", 0)
-	s.stop("syd")
-	for i := range int64(100) {
-		put(t, fra, "c", fmt.Sprintf("fra-%d", i), i)
-		put(t, tok, "c", fmt.Sprintf("tok-%d", i), i)
-		put(t, tok, "c", "shared", i)
-		put(t, fra, "c", "shared", -i)
-	}
-	s.start("syd")
-	syd := s.at("syd", "_system")
-	put(t, syd, "c", "after", 1)
-	same(t, fra, syd, tok)
-	for _, key := range []string{"before", "fra-99", "tok-99", "shared", "after"} {
-		if !has(t, syd, "c", key) || !has(t, fra, "c", key) {
-			t.Fatalf("%s is lost", key)
+	testnet.Run(t, func(t *testing.T) {
+		p := testplanet.NewConnected(t, "fra", "syd", "tok")
+		fra, tok := p.Fabric("fra", "_system"), p.Fabric("tok", "_system")
+		makeCollection(t, fra, "c")
+		for _, f := range []*fabric.Fabric{p.Fabric("syd", "_system"), tok} {
+			p.Await("the collection", func() bool { _, ok := f.Collection("c"); return ok })
 		}
-	}
+		put(t, p.Fabric("syd", "_system"), "c", "before", 0)
+		p.Stop("syd")
+		for i := range int64(100) {
+			put(t, fra, "c", fmt.Sprintf("fra-%d", i), i)
+			put(t, tok, "c", fmt.Sprintf("tok-%d", i), i)
+			put(t, tok, "c", "shared", i)
+			put(t, fra, "c", "shared", -i)
+		}
+		p.Start("syd")
+		syd := p.Fabric("syd", "_system")
+		put(t, syd, "c", "after", 1)
+		same(t, fra, syd, tok)
+		for _, key := range []string{"before", "fra-99", "tok-99", "shared", "after"} {
+			if !has(t, syd, "c", key) || !has(t, fra, "c", key) {
+				t.Fatalf("%s is lost", key)
+			}
+		}
+	})
 }
 
 // What a member that is away still needs is kept, however short the history is.
 func TestHistoryIsKeptForThoseWhoAreAway(t *testing.T) {
-	t.Parallel()
-	s := newServed(t, 0, "fra", "syd", "tok")
-	s.limit.HistoryAge, s.limit.HistorySize = time.Millisecond, 1
-	for _, name := range s.names {
-		s.start(name)
-	}
-	fra, tok := s.at("fra", "_system"), s.at("tok", "_system")
-	makeCollection(t, fra, "c")
-	eventually(t, "the collection at syd", func() bool { _, ok := s.at("syd", "_system").Collection("c"); return ok })
-	// A fabric that only fra has shows that history was looked at, twice in all of them. It begins to forget when all know
-	// of it.
-	if err := s.nodes["fra"].CreateFabric(within(t), "demo", api.FabricSpec{Name: "alone", Locations: []string{"fra"}}); err != nil {
-		t.Fatal(err)
-	}
-	alone := s.at("fra", "alone")
-	makeCollection(t, alone, "c")
-	n := int64(0)
-	trimmed := func() uint64 { return alone.Status().Counters.Trimmed }
-	eventually(t, "history of a new fabric is trimmed", func() bool { n++; put(t, alone, "c", "k", n); return trimmed() > 0 })
-	s.stop("syd")
-	for i := range int64(100) {
-		put(t, fra, "c", fmt.Sprintf("fra-%d", i), i)
-	}
-	eventually(t, "the last of it at tok", func() bool { return has(t, tok, "c", "fra-99") })
+	testnet.Run(t, func(t *testing.T) {
+		p := testplanet.New(t)
+		p.Define("fra")
+		p.Define("syd")
+		p.Define("tok")
+		for _, m := range p.Find("") {
+			m.Config.Limits.HistoryAge, m.Config.Limits.HistorySize = time.Millisecond, 1
+			p.Start(m.Name)
+		}
+		fra, tok := p.Fabric("fra", "_system"), p.Fabric("tok", "_system")
+		makeCollection(t, fra, "c")
+		p.Await("the collection at syd", func() bool { _, ok := p.Fabric("syd", "_system").Collection("c"); return ok })
+		// A fabric that only fra has shows that history was looked at, twice in all of them. It begins to forget when all know
+		// of it.
+		if err := p.Node("fra").CreateFabric(p.Ctx(), "demo", api.FabricSpec{Name: "alone", Locations: []string{"fra"}}); err != nil {
+			t.Fatal(err)
+		}
+		alone := p.Fabric("fra", "alone")
+		makeCollection(t, alone, "c")
+		n := int64(0)
+		trimmed := func() uint64 { return alone.Status().Counters.Trimmed }
+		p.Await("history of a new fabric is trimmed", func() bool { n++; put(t, alone, "c", "k", n); return trimmed() > 0 })
+		p.Stop("syd")
+		for i := range int64(100) {
+			put(t, fra, "c", fmt.Sprintf("fra-%d", i), i)
+		}
+		p.Await("the last of it at tok", func() bool { return has(t, tok, "c", "fra-99") })
 
-	for range 2 {
-		before := trimmed()
-		eventually(t, "history is trimmed", func() bool { n++; put(t, alone, "c", "k", n); return trimmed() > before })
-	}
+		for range 2 {
+			before := trimmed()
+			p.Await("history is trimmed", func() bool { n++; put(t, alone, "c", "k", n); return trimmed() > before })
+		}
 
-	s.start("syd")
-	syd := s.at("syd", "_system")
-	eventually(t, "what was missed at syd", func() bool { return has(t, syd, "c", "fra-0") && has(t, syd, "c", "fra-99") })
-	same(t, fra, syd, tok)
-	if taken := s.nodes["syd"].Replication("demo", "_system").Counters.SnapshotsTaken; taken != 0 {
-		t.Fatalf("syd took %d snapshots: the log that it needed was gone", taken)
-	}
-	eventually(t, "the log goes when nobody needs it", func() bool {
-		_, _, err := fra.ReadLog(fra.Status().Self, 0, 1)
-		return errors.Is(err, fabric.ErrTrimmed)
+		p.Start("syd")
+		syd := p.Fabric("syd", "_system")
+		p.Await("what was missed at syd", func() bool { return has(t, syd, "c", "fra-0") && has(t, syd, "c", "fra-99") })
+		same(t, fra, syd, tok)
+		if taken := p.Node("syd").Replication("demo", "_system").Counters.SnapshotsTaken; taken != 0 {
+			t.Fatalf("syd took %d snapshots: the log that it needed was gone", taken)
+		}
+		p.Await("the log goes when nobody needs it", func() bool {
+			_, _, err := fra.ReadLog(fra.Status().Self, 0, 1)
+			return errors.Is(err, fabric.ErrTrimmed)
+		})
 	})
 }

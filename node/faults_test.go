@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 	"github.com/selvedge-db/selvedge/node"
 )
 
@@ -13,13 +14,12 @@ import (
 // one whose retry cursor is stale. Each fault must take effect once.
 func TestFaultsAreRetriedOnceAtTwoLocations(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		dev := startDev(t, "fra,syd", t.TempDir())
-		t.Cleanup(func() { closeDev(t, dev) })
-		fra, syd := dev.Node("fra"), dev.Node("syd")
+		p := testplanet.NewConnected(t, "fra", "syd")
+		fra, syd := p.Node("fra"), p.Node("syd")
 		// await repeats a request until the response contains text exactly n times.
 		await := func(at *node.Node, method, path, body, text string, n int) {
 			t.Helper()
-			eventually(t, path+" has "+text, func() bool {
+			p.Await(path+" has "+text, func() bool {
 				status, got := sendRequest(t, at, "apikey "+key, method, "/_api"+path, body)
 				return status < 300 && strings.Count(got, text) == n
 			})
@@ -48,12 +48,12 @@ func TestFaultsAreRetriedOnceAtTwoLocations(t *testing.T) {
 		send(fra, "POST", "/streams/in/messages", `[{"value":"handled"}]`)
 		await(fra, "GET", faults, "", `"function":"copy"`, 5)
 		await(syd, "GET", faults, "", `"function":"copy"`, 5)
-		send(fra, "PUT", "/mesh/links/fra/syd", `{"state":"cut"}`)
+		heal := p.Cut("fra", "syd")
 		send(fra, "POST", retry, "")
 		if status, got := sendRequest(t, syd, "apikey "+key, "POST", "/_api"+retry, ""); status < 500 {
 			t.Errorf("the location without the cursor answers %d %s", status, got)
 		}
-		send(fra, "DELETE", "/mesh/links", "")
+		heal()
 		await(syd, "POST", retry, "", `"retried":0`, 1)
 		send(syd, "POST", "/streams/out/messages", `[{"value":"last"}]`)
 		await(fra, "GET", out, "", `"last"`, 1)

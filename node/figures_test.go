@@ -6,6 +6,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 	"github.com/selvedge-db/selvedge/node"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -13,9 +14,8 @@ import (
 // TestLagIsTheAgeOfWhatWaits cuts a link after a quiet time: what is written then waits since then, not since before.
 func TestLagIsTheAgeOfWhatWaits(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		d := startDev(t, "fra,syd", t.TempDir())
-		defer closeDev(t, d)
-		fra := at(t, d, "fra", "_system")
+		d := testplanet.NewDev(t, "fra,syd", t.TempDir())
+		fra := d.Fabric("fra", "_system")
 		makeCollection(t, fra, "c")
 		lag := func(n *node.Node) (out api.Link) {
 			m, err := n.MeshState("demo", "_system")
@@ -31,8 +31,8 @@ func TestLagIsTheAgeOfWhatWaits(t *testing.T) {
 		}
 		put(t, fra, "c", "a", 1)
 		cut := "cut"
-		eventually(t, "a cut link over which all has been reported", func() bool { return lag(d.Node("fra")).LagEntries == 0 })
-		if err := d.Node("fra").SetLink(within(t), "fra", "syd", api.LinkChange{State: &cut}); err != nil {
+		testplanet.Await(t, "a cut link over which all has been reported", func() bool { return lag(d.Node("fra")).LagEntries == 0 })
+		if err := d.Node("fra").SetLink(testplanet.Ctx(t), "fra", "syd", api.LinkChange{State: &cut}); err != nil {
 			t.Fatal(err)
 		}
 		<-time.After(100 * time.Millisecond)
@@ -52,9 +52,8 @@ func TestLagIsTheAgeOfWhatWaits(t *testing.T) {
 
 func TestSystemFabricHasMetadata(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		d := startDev(t, "fra,syd", t.TempDir())
-		defer closeDev(t, d)
-		fra, syd := d.Node("fra"), d.Node("syd")
+		p := testplanet.NewConnected(t, "fra", "syd")
+		fra, syd := p.Node("fra"), p.Node("syd")
 		metadata := func(n *node.Node) string {
 			for _, f := range n.ListFabrics("demo") {
 				if f.Name == "_system" {
@@ -68,13 +67,13 @@ func TestSystemFabricHasMetadata(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if err := fra.SetFabricMetadata(within(t), "demo", "_system", v); err != nil {
+			if err := fra.SetFabricMetadata(p.Ctx(), "demo", "_system", v); err != nil {
 				t.Fatal(err)
 			}
 			if got := metadata(fra); got != want {
 				t.Errorf("metadata %s, want %s", got, want)
 			}
-			eventually(t, "metadata at syd", func() bool { return metadata(syd) == want })
+			p.Await("metadata at syd", func() bool { return metadata(syd) == want })
 		}
 		// The listing for the metadata makes nobody join, leave or evict.
 		fra.Reconcile()
@@ -84,7 +83,7 @@ func TestSystemFabricHasMetadata(t *testing.T) {
 		}
 		for _, fabric := range []string{"", "_system"} {
 			for _, n := range []*node.Node{fra, syd} {
-				if _, err := askAnchor(t, func() error { return n.Evict(within(t), "demo", fabric, "nope") }); api.AsError(err).Code != api.LocationNotFound {
+				if _, err := askAnchor(t, func() error { return n.Evict(p.Ctx(), "demo", fabric, "nope") }); api.AsError(err).Code != api.LocationNotFound {
 					t.Errorf("evicting a location that is not there: %v", err)
 				}
 			}

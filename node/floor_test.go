@@ -1,7 +1,6 @@
 package node_test
 
 import (
-	"context"
 	"fmt"
 	"strings"
 	"testing"
@@ -11,6 +10,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 	"github.com/selvedge-db/selvedge/node"
 )
 
@@ -20,86 +20,81 @@ const storedFloor = `"location":"fra (needs feature level 37: start the release 
 // awaitLevel waits until replication has reported the feature level of the members.
 func awaitLevel(t *testing.T, f *fabric.Fabric) {
 	t.Helper()
-	eventually(t, "the feature level", func() bool { return f.FeatureLevel() == feature.Current })
+	testplanet.Await(t, "the feature level", func() bool { return f.FeatureLevel() == feature.Current })
 }
 
 func awaitAdvice(t *testing.T, n *node.Node, advice string) {
 	t.Helper()
-	eventually(t, "the advice "+advice, func() bool { return strings.Contains(fmt.Sprint(n.Health().Reasons), advice) })
+	testplanet.Await(t, "the advice "+advice, func() bool { return strings.Contains(fmt.Sprint(n.Health().Reasons), advice) })
 }
 
-func (s *served) restartAtLevel(name string, level uint32) {
-	s.t.Helper()
-	s.stop(name)
-	s.levels[name] = level
-	s.start(name)
+func restartAtLevel(p *testplanet.Planet, name string, level uint32) {
+	p.Helper()
+	p.Stop(name)
+	p.SetLevel(name, level)
+	p.Start(name)
 }
 
 func TestFloorRisesWithTheLastUpgrade(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		s := newServed(t, 0, "fra", "syd", "tok")
-		s.levels = map[string]uint32{"fra": feature.Oldest, "syd": feature.Oldest, "tok": feature.Oldest}
-		s.start("fra")
-		s.start("syd")
-		s.restartAtLevel("fra", feature.Current)
+		p := testplanet.New(t)
+		p.Define("fra")
+		p.Define("syd")
+		p.Define("tok")
+		p.SetLevel("", feature.Oldest)
+		p.Start("fra")
+		p.Start("syd")
+		restartAtLevel(p, "fra", feature.Current)
 
 		// A fabric of upgraded members does not use their level yet, so older locations can still join it, and the planet.
-		s.retry("the new fabric", func() error {
-			return s.nodes["fra"].CreateFabric(within(t), "demo", api.FabricSpec{Name: "shop", Locations: []string{"fra"}})
+		p.Eventually(func() error {
+			return p.Node("fra").CreateFabric(p.Ctx(), "demo", api.FabricSpec{Name: "shop", Locations: []string{"fra"}})
 		})
-		eventually(t, "the level of the floor", func() bool { return s.at("fra", "shop").FeatureLevel() == feature.Oldest })
-		s.start("tok")
-		s.retry("the new list", func() error {
-			return s.nodes["fra"].SetFabricLocations(within(t), "demo", "shop", []string{"fra", "tok"}, false)
+		p.Await("the level of the floor", func() bool { return p.Fabric("fra", "shop").FeatureLevel() == feature.Oldest })
+		p.Start("tok")
+		p.Eventually(func() error {
+			return p.Node("fra").SetFabricLocations(p.Ctx(), "demo", "shop", []string{"fra", "tok"}, false)
 		})
-		s.converge("shop", "fra", "tok")
-		s.restartAtLevel("syd", feature.Current)
-		s.restartAtLevel("syd", feature.Oldest) // the way back is open
+		converge(p, "shop", "fra", "tok")
+		restartAtLevel(p, "syd", feature.Current)
+		restartAtLevel(p, "syd", feature.Oldest) // the way back is open
 
-		s.restartAtLevel("syd", feature.Current)
-		s.restartAtLevel("tok", feature.Current)
-		awaitLevel(t, s.at("fra", "shop"))
-		awaitLevel(t, s.at("tok", "shop"))
-		expectContains(t, node.StoredIdentity(s.nodes["fra"]), storedFloor)
+		restartAtLevel(p, "syd", feature.Current)
+		restartAtLevel(p, "tok", feature.Current)
+		awaitLevel(t, p.Fabric("fra", "shop"))
+		awaitLevel(t, p.Fabric("tok", "shop"))
+		expectContains(t, node.StoredIdentity(p.Node("fra")), storedFloor)
 
-		s.stop("tok")
-		s.levels["tok"] = feature.Oldest
-		_, err := node.Start(within(t), s.config("tok"))
+		p.Stop("tok")
+		p.SetLevel("tok", feature.Oldest)
+		err := p.TryStart("tok")
 		expectContains(t, fmt.Sprint(err), "start the release that last ran here")
 
 		// The floor holds after a restart, although tok is not heard.
-		s.restartAtLevel("fra", feature.Current)
-		_, err = s.nodes["fra"].LetIn("demo", "shop")(within(t), cluster.JoinRequest{Name: "old", Nonce: "one", Replaces: 9, Origin: 10, Feature: feature.Oldest})
+		restartAtLevel(p, "fra", feature.Current)
+		_, err = p.Node("fra").LetIn("demo", "shop")(p.Ctx(), cluster.JoinRequest{Name: "old", Nonce: "one", Replaces: 9, Origin: 10, Feature: feature.Oldest})
 		expectContains(t, fmt.Sprint(err), "upgrade it to 0.5.0")
 	})
 }
 
 func TestLocationBelowTheFloorGetsAdvice(t *testing.T) {
-	t.Parallel()
-	for floor, advice := range map[uint32]string{feature.Oldest: "upgrade it to 0.4.0 first, or stop all locations", feature.Current: "upgrade it to 0.5.0"} {
-		s := newServed(t, 0, "fra", "syd")
-		s.levels = map[string]uint32{"fra": floor, "syd": floor - 1}
-		fra := s.start("fra")
-		defer s.startInVain("syd")()
-		awaitAdvice(t, fra, advice)
-		if locations := fra.AllLocations(); len(locations) != 1 {
-			t.Errorf("the planet has %+v", locations)
+	testnet.Run(t, func(t *testing.T) {
+		for floor, advice := range map[uint32]string{feature.Oldest: "upgrade it to 0.4.0 first, or stop all locations", feature.Current: "upgrade it to 0.5.0"} {
+			p := testplanet.New(t)
+			p.Define("fra")
+			p.Define("syd")
+			p.SetLevel("fra", floor)
+			p.SetLevel("syd", floor-1)
+			p.Start("fra")
+			fra := p.Node("fra")
+			_, giveUp := p.StartInBackground("syd")
+			awaitAdvice(t, fra, advice)
+			if locations := fra.AllLocations(); len(locations) != 1 {
+				t.Errorf("the planet has %+v", locations)
+			}
+			if giveUp() == nil {
+				t.Error("syd has started")
+			}
 		}
-	}
-}
-
-// startInVain starts a location that must not come to serve before the returned function is called.
-func (s *served) startInVain(name string) (giveUp func()) {
-	ctx, cancel := context.WithCancel(s.t.Context())
-	ended := make(chan struct{})
-	go func() {
-		defer close(ended)
-		if n, err := node.Start(ctx, s.config(name)); err == nil {
-			s.t.Errorf("%s has started; its stop gives %v", name, n.Close(context.WithoutCancel(ctx)))
-		}
-	}()
-	return func() {
-		cancel()
-		<-ended
-	}
+	})
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/selvedge-db/selvedge/client"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 	"github.com/selvedge-db/selvedge/node"
 )
 
@@ -44,37 +45,39 @@ func keepQuerying(t *testing.T, clients ...*client.Client) (stop func()) {
 
 func TestFollowerAnswersShortQueriesItself(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		g := newMachineGroup(t, func(c *node.Config) { c.Machine.SetQueryBudget(900 * time.Millisecond) })
-		g.start(0, 1, 2)
-		g.createFabric("shop")
-		owner := g.awaitOwner(0, 1, 2)
-		delegate, other := (owner+1)%3, (owner+2)%3
-		g.createCollection(owner)
-		send := func(at int, method, path, body string) string {
+		p := testplanet.New(t)
+		p.Configure = func(c *node.Config) { c.Machine.SetQueryBudget(900 * time.Millisecond) }
+		tapped := newTap(p)
+		p.Add("fra/a1", "fra/a2", "fra/a3")
+		createFabric(p, "shop")
+		owner := p.Owner("fra")
+		delegate, other := p.Peers(owner)[0], p.Peers(owner)[1]
+		createLocalCollection(p, owner)
+		send := func(at, method, path, body string) string {
 			t.Helper()
-			status, text := g.send(at, rootAuth, method, "/_fabric/"+path, body)
+			status, text := sendTo(p, at, rootAuth, method, "/_fabric/"+path, body)
 			if status >= http.StatusMultipleChoices {
 				t.Fatalf("%s %s: %d %s", method, path, status, text)
 			}
 			return text
 		}
 		attempts := 0 // makes each query text unique, so that one slow run does not get later ones forwarded
-		awaitLocalAnswer := func(at int, fabric string) {
+		awaitLocalAnswer := func(at, fabric string) {
 			t.Helper()
-			eventually(t, "the result does not come from another machine", func() bool {
+			p.Await("the result does not come from another machine", func() bool {
 				attempts++
-				before := g.replyBytes.Load()
+				before := tapped.received.Load()
 				text := send(at, "POST", fabric+"/_api/cursor", fmt.Sprintf(`{"query":"FOR i IN 1..50 RETURN [%d, LENGTH(c), '%s']"}`, attempts, strings.Repeat("x", 2000)))
-				return g.replyBytes.Load()-before < int64(len(text))
+				return tapped.received.Load()-before < int64(len(text))
 			})
 		}
 		awaitLocalAnswer(other, "_system")
-		g.moveFabric("shop", delegate)
+		moveFabric(p, "shop", delegate)
 		awaitLocalAnswer(owner, "shop")
 
 		send(other, "PUT", "shop/_api/query/properties", `{"slowQueryThreshold":0}`)
-		for at := range 3 {
-			send(at, "POST", "shop/_api/cursor", `{"query":"RETURN 1"}`)
+		for _, m := range p.Find("") {
+			send(m.Name, "POST", "shop/_api/cursor", `{"query":"RETURN 1"}`)
 		}
 		if slow := send(other, "GET", "shop/_api/query/slow", ""); strings.Count(slow, "RETURN 1") != 3 {
 			t.Errorf("slow queries: %s", slow)
@@ -82,11 +85,11 @@ func TestFollowerAnswersShortQueriesItself(t *testing.T) {
 		send(other, "PUT", "shop/_api/query/properties", `{"slowQueryThreshold":10}`)
 		awaitLocalAnswer(other, "shop")
 
-		defer keepQuerying(t, g.client(other), g.client(other).InFabric("shop"), g.client(delegate).InFabric("shop"))()
-		for _, to := range []int{other, owner, delegate} {
-			g.moveFabric("shop", to)
+		defer keepQuerying(t, p.Client(other, ""), p.Client(other, "shop"), p.Client(delegate, "shop"))()
+		for _, to := range []string{other, owner, delegate} {
+			moveFabric(p, "shop", to)
 		}
-		g.stop(owner)
-		keepQuerying(t, g.client(other).InFabric("shop"))()
+		p.Stop(owner)
+		keepQuerying(t, p.Client(other, "shop"))()
 	})
 }

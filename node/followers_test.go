@@ -16,38 +16,44 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 	"github.com/selvedge-db/selvedge/node"
 )
 
 // createFabric makes a fabric with the collection c.
-func (g *machineGroup) createFabric(name string, locations ...string) {
-	g.t.Helper()
-	g.must(g.client(0).CreateFabric(within(g.t), name, locations...))
-	_, err := g.client(0).InFabric(name).CreateCollection(within(g.t), client.CollectionSpec{Name: "c"})
-	g.must(err)
+func createFabric(p *testplanet.Planet, name string, locations ...string) {
+	p.Helper()
+	p.Must(p.Client("fra", "").CreateFabric(p.Ctx(), name, locations...))
+	_, err := p.Client("fra", name).CreateCollection(p.Ctx(), client.CollectionSpec{Name: "c"})
+	p.Must(err)
 }
 
-func (g *machineGroup) tryMove(move client.FabricMove, to int) error {
-	return client.Machines{Client: g.client(to)}.Move(within(g.t), move, g.configs[to].Machine.Name)
+func tryMove(p *testplanet.Planet, move client.FabricMove, to string) error {
+	return client.Machines{Client: p.Client(to, "")}.Move(p.Ctx(), move, p.Machine(to).Config.Machine.Name)
 }
 
-func (g *machineGroup) moveFabric(name string, to int) {
-	g.t.Helper()
-	eventually(g.t, "the fabric moves", func() bool {
-		err := g.tryMove(client.FabricMove{Fabric: name}, to)
+func moveFabric(p *testplanet.Planet, name, to string) {
+	p.Helper()
+	p.Await("the fabric moves", func() bool {
+		err := tryMove(p, client.FabricMove{Fabric: name}, to)
 		if err != nil {
-			g.t.Log(err)
+			p.Log(err)
 		}
 		return err == nil
 	})
 }
 
-// machineOf returns the index of the machine that runs a fabric, or -1. It asks the machine with the index through.
-func (g *machineGroup) machineOf(name string, through int) int {
-	c := g.client(through)
+// machineOf returns the machine of fra that runs a fabric, or "". It asks the machine through.
+func machineOf(p *testplanet.Planet, name, through string) string {
+	c := p.Client(through, "")
 	defer c.CloseIdle()
-	list, _ := client.Machines{Client: c}.Placements(within(g.t))
-	return slices.IndexFunc(list, func(p client.MachinePlacement) bool { return slices.Contains(p.Fabrics, "demo/"+name) })
+	list, _ := client.Machines{Client: c}.Placements(p.Ctx())
+	for _, placement := range list {
+		if slices.Contains(placement.Fabrics, "demo/"+name) {
+			return "fra/" + placement.Machine.Name
+		}
+	}
+	return ""
 }
 
 // keepWriting inserts into c through each client, and reads each document through the next one. No request may fail. stop returns the number of inserts.
@@ -80,8 +86,8 @@ func keepWriting(t *testing.T, clients ...*client.Client) (stop func() int64) {
 
 func awaitDocuments(t *testing.T, c *client.Client, want int64) {
 	t.Helper()
-	eventually(t, fmt.Sprint(want, " documents at ", c.URL()), func() bool {
-		n, err := c.Count(within(t), "c")
+	testplanet.Await(t, fmt.Sprint(want, " documents at ", c.URL()), func() bool {
+		n, err := c.Count(testplanet.Ctx(t), "c")
 		return err == nil && n == want
 	})
 }
@@ -89,43 +95,44 @@ func awaitDocuments(t *testing.T, c *client.Client, want int64) {
 // In a location with several machines, the leader is called the owner. A follower serves up-to-date reads from its own copy.
 func TestFollowerAnswersReadsItself(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		g := newMachineGroup(t, nil)
-		g.start(0, 1)
-		g.createFabric("shop")
-		at := g.awaitOwner(0, 1)
-		owner := g.client(at).InFabric("shop")
-		readerKey, err := g.client(at).CreateKey(within(t), "reader")
-		g.must(err)
-		follower, err := client.New(client.Config{URL: g.client(1 - at).URL(), APIKey: readerKey.Key, Fabric: "shop", Retries: -1, Sessionless: true})
-		g.must(err)
+		p := testplanet.New(t)
+		tapped := newTap(p)
+		p.Add("fra/a1", "fra/a2")
+		createFabric(p, "shop")
+		at := p.Owner("fra")
+		owner := p.Client(at, "shop")
+		readerKey, err := p.Client(at, "").CreateKey(p.Ctx(), "reader")
+		p.Must(err)
+		follower, err := client.New(client.Config{URL: p.URL(p.Peers(at)[0]), APIKey: readerKey.Key, Fabric: "shop", Retries: -1, Sessionless: true})
+		p.Must(err)
 		defer follower.CloseIdle()
 		const size = 100_000
 		var doc struct{ N int }
 		read := func() (err error) {
-			_, err = follower.Get(within(t), "c", "k", &doc)
+			_, err = follower.Get(p.Ctx(), "c", "k", &doc)
 			return err
 		}
 		for range 2 { // the recreated fabric has a different number in the store
-			_, err = owner.Insert(within(t), "c", map[string]any{"_key": "k", "text": strings.Repeat("x", size)}, client.WriteOptions{})
-			g.must(err)
-			eventually(t, "the document does not come from the owner", func() bool {
-				before := g.replyBytes.Load()
-				g.must(read())
-				return g.replyBytes.Load()-before < size
+			_, err = owner.Insert(p.Ctx(), "c", map[string]any{"_key": "k", "text": strings.Repeat("x", size)}, client.WriteOptions{})
+			p.Must(err)
+			p.Await("the document does not come from the owner", func() bool {
+				before := tapped.received.Load()
+				p.Must(read())
+				return tapped.received.Load()-before < size
 			})
 			for n := range 10 {
-				_, err = owner.Update(within(t), "c", "k", map[string]int{"n": n}, client.WriteOptions{})
-				if g.must(errors.Join(err, read())); doc.N != n {
+				_, err = owner.Update(p.Ctx(), "c", "k", map[string]int{"n": n}, client.WriteOptions{})
+				if p.Must(errors.Join(err, read())); doc.N != n {
 					t.Fatalf("read %d after %d was acknowledged", doc.N, n)
 				}
 			}
-			g.must(g.client(at).DropFabric(within(t), "shop"))
+			p.Must(p.Client(at, "").DropFabric(p.Ctx(), "shop"))
 			if err := read(); !strings.Contains(fmt.Sprint(err), "fabric-not-found") {
 				t.Fatalf("a dropped fabric: %v", err)
 			}
-			g.createFabric("shop")
+			createFabric(p, "shop")
 		}
-		g.must(g.client(at).RemoveKey(within(t), "reader"))
+		p.Must(p.Client(at, "").RemoveKey(p.Ctx(), "reader"))
 		if err := read(); client.StatusOf(err) != http.StatusUnauthorized {
 			t.Errorf("a removed key: %v", err)
 		}
@@ -133,43 +140,40 @@ func TestFollowerAnswersReadsItself(t *testing.T) {
 }
 
 // withOtherLocation starts the location syd, and machines of fra that share the fabric shop with it.
-func withOtherLocation(t *testing.T, machines ...int) (*machineGroup, *client.Client) {
-	s := newServed(t, 1, "syd")
-	g := newMachineGroup(t, func(c *node.Config) { c.Mesh.Create, c.Mesh.Join = false, []string{s.config("syd").Mesh.Listen} })
-	g.start(machines...)
-	g.createFabric("shop")
-	other, err := g.client(0).InFabric("shop").At("http://" + s.config("syd").HTTP.Listen)
-	g.must(err)
+func withOtherLocation(t *testing.T, machines ...string) (*testplanet.Planet, *client.Client) {
+	p := testplanet.New(t, append([]string{"syd"}, machines...)...)
+	createFabric(p, "shop")
+	other := p.Client("syd", "shop")
 	awaitDocuments(t, other, 0)
-	return g, other
+	return p, other
 }
 
 func TestFabricMovesWithoutAFailedRequest(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		g, other := withOtherLocation(t, 0, 1, 2)
-		shop := func(i int) *client.Client { return g.client(i).InFabric("shop") }
-		owner := g.awaitOwner(0, 1, 2)
-		first, second := (owner+1)%3, (owner+2)%3
+		p, other := withOtherLocation(t, "fra/a1", "fra/a2", "fra/a3")
+		shop := func(at string) *client.Client { return p.Client(at, "shop") }
+		owner := p.Owner("fra")
+		first, second := p.Peers(owner)[0], p.Peers(owner)[1]
 		stopOther := keepWriting(t, other)
-		stop := keepWriting(t, shop(0), shop(1), shop(2))
+		stop := keepWriting(t, shop("fra/a1"), shop("fra/a2"), shop("fra/a3"))
 		var written int64
-		for _, to := range []int{first, second, owner, first} {
-			g.moveFabric("shop", to)
+		for _, to := range []string{first, second, owner, first} {
+			moveFabric(p, "shop", to)
 			written += keepWriting(t, shop(to).With(client.Levels{Durability: 2, Consistency: "stable", Deadline: time.Minute}))()
-			if at := g.machineOf("shop", owner); at != to {
-				t.Fatalf("the fabric runs on machine %d, want %d", at, to)
+			if at := machineOf(p, "shop", owner); at != to {
+				t.Fatalf("the fabric runs on machine %s, want %s", at, to)
 			}
 		}
 		written += stop()
 
 		stop = keepWriting(t, shop(owner), shop(second))
-		g.stop(first)
-		g.start(first)
-		g.moveFabric("shop", second)
+		p.Stop(first)
+		p.Start(first)
+		moveFabric(p, "shop", second)
 		written += stop()
 
 		stop = keepWriting(t, shop(first), shop(second))
-		g.stop(owner)
+		p.Stop(owner)
 		written += stop() + stopOther()
 		awaitDocuments(t, shop(first), written)
 		awaitDocuments(t, other, written)
@@ -180,45 +184,45 @@ func TestFabricMovesWithoutAFailedRequest(t *testing.T) {
 // (membership coordinator) changes.
 func TestDelegatedFabricIsRecalledForMembershipChanges(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		g, other := withOtherLocation(t, 0, 1)
-		owner := g.awaitOwner(0, 1)
-		root, shop := g.client(owner), g.client(owner).InFabric("shop")
+		p, other := withOtherLocation(t, "fra/a1", "fra/a2")
+		owner := p.Owner("fra")
+		root, shop := p.Client(owner, ""), p.Client(owner, "shop")
 		wantRefusal := func(err error, text string) {
 			t.Helper()
 			if !strings.Contains(fmt.Sprint(err), text) {
 				t.Fatalf("want a refusal about %q: %v", text, err)
 			}
 		}
-		g.applyToDelegated("shop", 1-owner)
-		wantRefusal(g.tryMove(client.FabricMove{Fabric: "_system"}, 1-owner), "the owner runs")
-		wantRefusal(shop.SetAnchor(within(t), "mars", false), "not a member")
-		if g.machineOf("shop", owner) != 1-owner {
+		applyToDelegated(p, "shop", p.Peers(owner)[0])
+		wantRefusal(tryMove(p, client.FabricMove{Fabric: "_system"}, p.Peers(owner)[0]), "the owner runs")
+		wantRefusal(shop.SetAnchor(p.Ctx(), "mars", false), "not a member")
+		if machineOf(p, "shop", owner) != p.Peers(owner)[0] {
 			t.Fatal("a refused change of the anchor has recalled the fabric")
 		}
-		tx, err := shop.Begin(within(t), client.TransactionOptions{Write: []string{"c"}})
-		g.must(err)
-		_, err = tx.Insert(within(t), "c", struct{}{}, client.WriteOptions{})
-		g.must(err)
-		wantRefusal(g.tryMove(client.FabricMove{Fabric: "shop"}, owner), "open transactions")
-		g.must(tx.Commit(within(t)))
+		tx, err := shop.Begin(p.Ctx(), client.TransactionOptions{Write: []string{"c"}})
+		p.Must(err)
+		_, err = tx.Insert(p.Ctx(), "c", struct{}{}, client.WriteOptions{})
+		p.Must(err)
+		wantRefusal(tryMove(p, client.FabricMove{Fabric: "shop"}, owner), "open transactions")
+		p.Must(tx.Commit(p.Ctx()))
 		written := int64(1)
 		for _, change := range []func() error{
-			func() error { return shop.SetAnchor(within(t), "syd", false) },
-			func() error { return other.InFabric("").SetFabricLocations(within(t), "shop", []string{"syd"}) },
-			func() error { return other.Evict(within(t), "fra") },
+			func() error { return shop.SetAnchor(p.Ctx(), "syd", false) },
+			func() error { return other.InFabric("").SetFabricLocations(p.Ctx(), "shop", []string{"syd"}) },
+			func() error { return other.Evict(p.Ctx(), "fra") },
 		} {
-			g.moveFabric("shop", 1-owner)
+			moveFabric(p, "shop", p.Peers(owner)[0])
 			written += keepWriting(t, shop)()
 			awaitDocuments(t, other, written)
-			g.must(change())
-			eventually(t, "the delegate gives the fabric up", func() bool { return g.machineOf("shop", owner) != 1-owner })
-			g.must(other.InFabric("").SetFabricLocations(within(t), "shop", []string{"syd", "fra"}))
+			p.Must(change())
+			p.Await("the delegate gives the fabric up", func() bool { return machineOf(p, "shop", owner) != p.Peers(owner)[0] })
+			p.Must(other.InFabric("").SetFabricLocations(p.Ctx(), "shop", []string{"syd", "fra"}))
 		}
-		g.moveFabric("shop", 1-owner)
+		moveFabric(p, "shop", p.Peers(owner)[0])
 		awaitDocuments(t, shop, written)
-		g.must(other.InFabric("").DropFabric(within(t), "shop"))
-		eventually(t, "the fabric is gone", func() bool {
-			names, err := root.Fabrics(within(t))
+		p.Must(other.InFabric("").DropFabric(p.Ctx(), "shop"))
+		p.Await("the fabric is gone", func() bool {
+			names, err := root.Fabrics(p.Ctx())
 			return err == nil && !slices.Contains(names, "shop")
 		})
 	})
@@ -226,68 +230,61 @@ func TestDelegatedFabricIsRecalledForMembershipChanges(t *testing.T) {
 
 func TestDelegateThatIsCutOffLosesItsFabric(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		g := newMachineGroup(t, nil)
-		g.start(0, 1, 2)
-		g.createFabric("shop")
-		owner := g.awaitOwner(0, 1, 2)
-		isolated := (owner + 1) % 3
-		atOwner, atIsolated := g.client(owner).InFabric("shop"), g.client(isolated).InFabric("shop")
-		g.moveFabric("shop", isolated)
+		p := testplanet.New(t, "fra/a1", "fra/a2", "fra/a3")
+		createFabric(p, "shop")
+		owner := p.Owner("fra")
+		isolated := p.Peers(owner)[0]
+		atOwner, atIsolated := p.Client(owner, "shop"), p.Client(isolated, "shop")
+		moveFabric(p, "shop", isolated)
 		written := keepWriting(t, atOwner, atIsolated)()
-		g.isolated.Store(&g.configs[isolated].Machine.Listen)
-		g.wantNoAnswer(atIsolated)
-		eventually(t, "the owner takes the fabric back", func() bool { return g.machineOf("shop", owner) == owner })
+		heal := p.Network.Drop(isolated, "")
+		wantNoAnswer(p, atIsolated)
+		p.Await("the owner takes the fabric back", func() bool { return machineOf(p, "shop", owner) == owner })
 		written += keepWriting(t, atOwner)()
-		g.wantNoAnswer(atIsolated)
-		g.isolated.Store(nil)
-		g.moveFabric("shop", isolated)
+		wantNoAnswer(p, atIsolated)
+		heal()
+		moveFabric(p, "shop", isolated)
 		awaitDocuments(t, atIsolated, written)
 	})
 }
 
 func TestBusyMachineGivesAFabricAway(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		g := newMachineGroup(t, nil)
-		g.configs[0].Machine.FakeLoad(0.9)
-		g.configs[1].Machine.FakeLoad(0.1)
-		g.start(0, 1)
+		p := testplanet.New(t)
+		p.Define("fra/a1").Config.Machine.FakeLoad(0.9)
+		p.Start("fra/a1")
+		p.Define("fra/a2").Config.Machine.FakeLoad(0.1)
+		p.Start("fra/a2")
 		for _, name := range []string{"one", "two"} {
-			g.createFabric(name)
+			createFabric(p, name)
 		}
-		defer keepWriting(t, g.client(0).InFabric("one"))()
-		defer keepWriting(t, g.client(1).InFabric("two"))()
-		eventually(t, "a fabric in use moves", func() bool { return g.machineOf("one", 0) == 1 || g.machineOf("two", 0) == 1 })
+		defer keepWriting(t, p.Client("fra/a1", "one"))()
+		defer keepWriting(t, p.Client("fra/a2", "two"))()
+		p.Await("a fabric in use moves", func() bool {
+			return machineOf(p, "one", "fra/a1") == "fra/a2" || machineOf(p, "two", "fra/a1") == "fra/a2"
+		})
 	})
 }
 
 func TestLocationHasLowestFeatureLevelOfItsMachines(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		s := newServed(t, 0, "syd")
-		s.levels = map[string]uint32{"syd": feature.Oldest}
-		s.start("syd")
-		g := newMachineGroup(t, func(c *node.Config) {
-			c.Mesh.Create, c.Mesh.Join = false, []string{s.config("syd").Mesh.Listen}
-			c.Machine.FakeFeatureLevel(feature.Oldest)
-		})
-		g.start(0, 1, 2)
-		s.restartAtLevel("syd", feature.Current)
-		upgrade := func(i int) {
-			g.stop(i)
-			g.configs[i].Machine.FakeFeatureLevel(0)
-			g.start(i)
-		}
-		upgrade(2)
-		g.makeOwner(2)
-		upgrade(1)
-		g.createFabric("shop") // its level comes from the new owner
+		p := testplanet.New(t)
+		p.Configure = func(c *node.Config) { p.Fixture.SetFeatureLevel(c, feature.Oldest) }
+		p.Add("syd", "fra/a1", "fra/a2", "fra/a3")
+		upgrade := func(name string) { restartAtLevel(p, name, feature.Current) }
+		upgrade("syd")
+		upgrade("fra/a3")
+		p.MakeOwner("fra/a3")
+		upgrade("fra/a2")
+		createFabric(p, "shop") // its level comes from the new owner
 		awaitLevel := func(want uint32) {
-			eventually(t, fmt.Sprint("the other location sees level ", want), func() bool {
-				f, err := s.nodes["syd"].Fabric("demo", "shop")
+			p.Await(fmt.Sprint("the other location sees level ", want), func() bool {
+				f, err := p.Node("syd").Fabric("demo", "shop")
 				return err == nil && f.Here() && f.FeatureLevel() == want // Here: syd has finished copying the fabric
 			})
 		}
 		awaitLevel(feature.Current - 1)
-		upgrade(0)
+		upgrade("fra/a1")
 		awaitLevel(feature.Current)
 	})
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 )
 
 // TestWaitingMessageHoldsUpOnlyItsKey partitions away the location that owns a document which a function writes for some
@@ -37,14 +38,14 @@ func TestWaitingMessageHoldsUpOnlyItsKey(t *testing.T) {
 		}
 		awaitHandled := func(want string) {
 			t.Helper()
-			eventually(t, "the function has handled "+want, func() bool {
+			testplanet.Await(t, "the function has handled "+want, func() bool {
 				doc, found, err := s.at("fra").Get(t.Context(), "log", "all")
 				return err == nil && found && strings.Contains(string(doc.Text), `"`+want+` "`)
 			})
 		}
 		publish("b0")
 		awaitHandled("b0")
-		eventually(t, "the constraint is active at fra", func() bool {
+		testplanet.Await(t, "the constraint is active at fra", func() bool {
 			in, ok := s.at("fra").Collection("lamps")
 			return ok && in.States()[0].Active
 		})
@@ -56,7 +57,7 @@ func TestWaitingMessageHoldsUpOnlyItsKey(t *testing.T) {
 		publish("a3", "b3")
 		awaitHandled("b0 b1 b2 b3")
 		s.links.HealAll()
-		eventually(t, "all messages are handled", func() bool {
+		testplanet.Await(t, "all messages are handled", func() bool {
 			doc, _, err := s.at("fra").Get(t.Context(), "log", "all")
 			text := string(doc.Text)
 			return err == nil && strings.Contains(text, "c1!") && strings.Contains(strings.Replace(text, "c1! ", "", 1), `"b0 b1 b2 b3 a1! a2 a3 "`)

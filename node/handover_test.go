@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 	"github.com/selvedge-db/selvedge/stream"
 	"github.com/selvedge-db/selvedge/stream/partition"
 )
@@ -31,21 +32,21 @@ func TestShutdownSendsTheLastPositions(t *testing.T) {
 		check(err)
 		coordinator, err := fra.to.Delivery("demo", "_system")
 		check(err)
-		pulled, err := coordinator.PullAsWorker(within(t), s.at("fra"), "in", "all", stream.PullRequest{Max: 1, MaxBytes: 1, Lease: time.Hour, Wait: time.Minute})
+		pulled, err := coordinator.PullAsWorker(testplanet.Ctx(t), s.at("fra"), "in", "all", stream.PullRequest{Max: 1, MaxBytes: 1, Lease: time.Hour, Wait: time.Minute})
 		if check(err); len(pulled.Messages) != 1 {
 			t.Fatalf("pulled %d messages, want 1", len(pulled.Messages))
 		}
 		same(t, s.fabrics...) // waits until both locations have converged
-		eventually(t, "fra is connected", func() bool { return fra.to.HasConnectedPeer("demo", "_system") })
+		testplanet.Await(t, "fra is connected", func() bool { return fra.to.HasConnectedPeer("demo", "_system") })
 		receipt := pulled.Messages[0].Receipt
 		check(receipt.Consumer().Done(receipt.ID))
-		check(fra.to.Close(within(t)))
+		check(fra.to.Close(testplanet.Ctx(t)))
 
 		log, err := stream.OpenLog(s.at("ams"), "in")
 		check(err)
 		subscription, err := partition.Lookup(log, "all")
 		check(err)
-		eventually(t, "ams has the acknowledgement", func() bool {
+		testplanet.Await(t, "ams has the acknowledgement", func() bool {
 			v, in, err := log.Open()
 			check(err)
 			defer func() { _ = v.Close() }()

@@ -13,7 +13,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/internal/env"
-	"github.com/selvedge-db/selvedge/node"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 )
 
 var (
@@ -38,8 +38,7 @@ func BenchmarkIdleFabrics(b *testing.B) {
 const idleDelay = 12 * time.Second // longer than it takes a fabric to count as idle
 
 func benchmarkIdle(b *testing.B, locations string, fabrics int) {
-	d := startDev(b, locations, b.TempDir())
-	defer closeDev(b, d)
+	d := testplanet.NewDev(b, locations, b.TempDir())
 	before := measureIdleUsage()
 	var wg sync.WaitGroup
 	for worker := range 8 {
@@ -71,8 +70,8 @@ func benchmarkIdle(b *testing.B, locations string, fabrics int) {
 }
 
 // awaitFabrics waits until the fabrics can be written at all locations.
-func awaitFabrics(b *testing.B, d *node.Dev, fabrics int) {
-	deadline := time.Now().Add(patience)
+func awaitFabrics(b *testing.B, d *testplanet.Dev, fabrics int) {
+	deadline := time.Now().Add(testplanet.Patience)
 	for _, n := range d.Nodes() {
 		for i := range fabrics {
 			name := fmt.Sprintf("idle%d", i)

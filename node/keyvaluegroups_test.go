@@ -12,7 +12,7 @@ func TestFunctionsAndRequestsReplaceTheGroupOfAKey(t *testing.T) {
 		p := cutAfter(t, "POST /kv/c", `PUT /kv/c/value [{"_key":"a","value":1,"groupID":"g"},{"_key":"b","value":1,"groupID":"g"}]`,
 			`PUT /kv/c/value [{"_key":"a","value":2}]`,
 			`PUT /functions/f {"code":"export default (e, db, {kv}) => { kv.set('c', 'b', 2); kv.set('c', 'new', 1, {groupID: 'g'}) }"}`)
-		expectContains(t, p.send("fra", "POST /functions/f/call {}", "GET /kv/c/keys?groupID=g"), `["new"]`)
+		expectContains(t, sendAll(p, "fra", "POST /functions/f/call {}", "GET /kv/c/keys?groupID=g"), `["new"]`)
 	})
 }
 
@@ -21,19 +21,19 @@ func TestLaterRenameOfAGroupWinsOverItsRemoval(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
 		p := cutAfter(t, "POST /kv/c", `PUT /kv/c/value [{"_key":"a","value":1,"groupID":"g"},{"_key":"b","value":1,"groupID":"h"}]`)
 		inOrder := func(location string, requests ...string) {
-			p.send(location, requests...)
-			f := at(t, p.Dev, location, "_system")
+			sendAll(p, location, requests...)
+			f := p.Fabric(location, "_system")
 			written := f.Seen().At(f.Status().Self).Millis()
-			eventually(t, "a later millisecond", func() bool { return time.Now().UnixMilli() > written })
+			p.Await("a later millisecond", func() bool { return time.Now().UnixMilli() > written })
 		}
 		inOrder("fra", "DELETE /kv/c/groups?groupID=g")
 		inOrder("tok", `PUT /kv/c/groupID {"oldGroupID":"g","newGroupID":"i"}`, `PUT /kv/c/groupID {"oldGroupID":"h","newGroupID":"i"}`)
 		inOrder("fra", "DELETE /kv/c/groups?groupID=h")
-		p.Links().HealAll()
-		p.awaitWrites("fra", "tok")
-		p.awaitWrites("tok", "fra")
+		p.Network.HealAll()
+		awaitWrites(p, "fra", "tok")
+		awaitWrites(p, "tok", "fra")
 		for _, location := range []string{"fra", "tok"} {
-			expectContains(t, p.send(location, "GET /kv/c/keys?groupID=i"), `["a"]`)
+			expectContains(t, sendAll(p, location, "GET /kv/c/keys?groupID=i"), `["a"]`)
 		}
 	})
 }

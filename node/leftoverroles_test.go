@@ -7,6 +7,7 @@ import (
 	"github.com/selvedge-db/selvedge/access"
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 	"github.com/selvedge-db/selvedge/node"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -14,14 +15,13 @@ import (
 // Node.DropFabric leaves the roles and grants to its caller, so alone it stands for a location that fails before it removes them.
 func TestRecreatedFabricInheritsNoRights(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		d := startDev(t, "fra", t.TempDir())
-		defer closeDev(t, d)
+		p := testplanet.New(t, "fra")
 		must := func(err error) {
 			if t.Helper(); err != nil {
 				t.Fatal(err)
 			}
 		}
-		fra, ctx, shop := d.Node("fra"), within(t), api.FabricSpec{Name: "shop"}
+		fra, ctx, shop := p.Node("fra"), p.Ctx(), api.FabricSpec{Name: "shop"}
 		a, ann := fra.Access(), access.Holder{Tenant: "demo", Name: "ann"}
 		expectLevel := func(when string, want access.Level) {
 			if got, err := a.Level(ann, access.Subject{Fabric: "shop"}); got != want {
@@ -47,23 +47,17 @@ func TestRecreatedFabricInheritsNoRights(t *testing.T) {
 
 func TestLateRoleDoesNotOpenARecreatedFabric(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		d := startDev(t, "fra,syd", t.TempDir())
-		defer closeDev(t, d)
-		fra, syd, ctx := d.Node("fra"), d.Node("syd"), within(t)
+		p := testplanet.NewConnected(t, "fra", "syd")
+		fra, syd, ctx := p.Node("fra"), p.Node("syd"), p.Ctx()
 		must := func(err error) {
 			if t.Helper(); err != nil {
 				t.Fatal(err)
 			}
 		}
-		send := func(method, path, body string) {
-			if status, text := sendRequest(t, fra, "apikey "+key, method, path, body); status >= 300 {
-				t.Fatal(status, text)
-			}
-		}
 		ann := access.Holder{Tenant: "demo", Name: "ann"}
 		awaitLevel := func(n *node.Node, fabric string, want access.Level) {
 			t.Helper()
-			eventually(t, "ann has "+string(want)+" in "+fabric, func() bool {
+			p.Await("ann has "+string(want)+" in "+fabric, func() bool {
 				got, _ := n.Access().Level(ann, access.Subject{Fabric: fabric})
 				return got == want
 			})
@@ -73,12 +67,12 @@ func TestLateRoleDoesNotOpenARecreatedFabric(t *testing.T) {
 		must(fra.Access().SetRoles(ctx, ann, "shop", []string{access.RoleRead}))
 		awaitLevel(syd, "shop", access.ReadOnly)
 
-		send("PUT", "/_api/mesh/links/fra/syd", `{"state":"cut"}`)
+		heal := p.Cut("fra", "syd")
 		must(fra.DropFabric(ctx, "demo", "shop"))
 		must(fra.CreateFabric(ctx, "demo", api.FabricSpec{Name: "shop", Locations: []string{"fra"}}))
 		must(syd.Access().SetRoles(ctx, ann, "shop", []string{access.RoleAdmin}))
 		must(syd.Access().SetRoles(ctx, ann, "_system", []string{access.RoleRead}))
-		send("DELETE", "/_api/mesh/links", "")
+		heal()
 		awaitLevel(fra, "_system", access.ReadOnly) // so the earlier write of syd has arrived too
 		awaitLevel(fra, "shop", access.NoAccess)
 		awaitLevel(syd, "shop", access.NoAccess)

@@ -9,6 +9,7 @@ import (
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 	"github.com/selvedge-db/selvedge/internal/testrace"
 	"github.com/selvedge-db/selvedge/node"
 	"github.com/selvedge-db/selvedge/value"
@@ -50,22 +51,22 @@ func told(n *node.Node, kind, text string) bool {
 
 func TestLiveStateOfDev(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		d := startDev(t, "fra,syd,tok", t.TempDir())
+		d := testplanet.NewDev(t, "fra,syd,tok", t.TempDir())
 		fra := d.Node("fra")
-		if err := fra.CreateFabric(within(t), "demo", api.FabricSpec{Name: "shop", Locations: []string{"fra", "syd"}}); err != nil {
+		if err := fra.CreateFabric(testplanet.Ctx(t), "demo", api.FabricSpec{Name: "shop", Locations: []string{"fra", "syd"}}); err != nil {
 			t.Fatal(err)
 		}
-		home, far := at(t, d, "fra", "shop"), at(t, d, "syd", "shop")
+		home, far := d.Fabric("fra", "shop"), d.Fabric("syd", "shop")
 		makeCollection(t, home, "c")
-		eventually(t, "the collection at syd", func() bool { _, ok := far.Collection("c"); return ok })
-		if err := far.Await(within(t), home.Seen()); err != nil { // the collection is seen before what made it is durable and counted
+		testplanet.Await(t, "the collection at syd", func() bool { _, ok := far.Collection("c"); return ok })
+		if err := far.Await(testplanet.Ctx(t), home.Seen()); err != nil { // the collection is seen before what made it is durable and counted
 			t.Fatal(err)
 		}
 		before, _ := moved(t, fra, "shop", "fra", "syd")
 		for i := range 5 {
 			put(t, home, "c", string(rune('a'+i)), 1)
 		}
-		eventually(t, "five entries come to syd", func() bool { n, _ := moved(t, fra, "shop", "fra", "syd"); return n == before+5 })
+		testplanet.Await(t, "five entries come to syd", func() bool { n, _ := moved(t, fra, "shop", "fra", "syd"); return n == before+5 })
 		if n, _ := moved(t, d.Node("syd"), "shop", "fra", "syd"); n != before+5 {
 			t.Errorf("syd tells %d entries, want %d", n, before+5)
 		}
@@ -88,17 +89,17 @@ func TestLiveStateOfDev(t *testing.T) {
 			}
 		}
 		cut, ms := "cut", 7.0
-		if err := fra.SetLink(within(t), "fra", "tok", api.LinkChange{State: &cut, JitterMs: &ms}); err != nil {
+		if err := fra.SetLink(testplanet.Ctx(t), "fra", "tok", api.LinkChange{State: &cut, JitterMs: &ms}); err != nil {
 			t.Fatal(err)
 		}
-		if err := fra.HealAll(within(t)); err != nil {
+		if err := fra.HealAll(testplanet.Ctx(t)); err != nil {
 			t.Fatal(err)
 		}
 		for range 2 { // what happens again is told again
-			if err := fra.SetLink(within(t), "fra", "syd", api.LinkChange{State: &cut}); err != nil {
+			if err := fra.SetLink(testplanet.Ctx(t), "fra", "syd", api.LinkChange{State: &cut}); err != nil {
 				t.Fatal(err)
 			}
-			if err := fra.HealAll(within(t)); err != nil {
+			if err := fra.HealAll(testplanet.Ctx(t)); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -112,7 +113,7 @@ func TestLiveStateOfDev(t *testing.T) {
 			t.Errorf("%d of 2 cuts are told", cuts)
 		}
 		for kind, text := range map[string]string{"start": "serves at", "cut": "from fra to tok was cut", "heal": "from fra to tok was healed", "delay": "jitter 7 ms", "fabric": `"shop" came`} {
-			eventually(t, "an event "+kind, func() bool { return told(d.Node("tok"), kind, text) })
+			testplanet.Await(t, "an event "+kind, func() bool { return told(d.Node("tok"), kind, text) })
 		}
 		self, err := d.Node("syd").SelfState("demo", "shop")
 		if err != nil || self.Location != "syd" || !self.Health.Ready || !self.ClockTrusted || self.UptimeMs < 0 || self.MemoryBytes < 1<<20 || self.Storage.FreeBytes <= 0 || len(self.Peers) != 1 {
@@ -122,7 +123,7 @@ func TestLiveStateOfDev(t *testing.T) {
 		if len(limits) < 20 || limits[0].Name != "limits.document" || limits[0].Value != 4<<20 || limits[0].Unit != "bytes" {
 			t.Errorf("limits: %v", limits)
 		}
-		closeDev(t, d)
+		d.Stop()
 		if !told(fra, "stop", "stops") {
 			t.Error("nobody tells that a location stops")
 		}
@@ -131,50 +132,50 @@ func TestLiveStateOfDev(t *testing.T) {
 
 // A location of its own process knows what came to it, and of what it sent as much as the others have reported.
 func TestLiveStateOfServe(t *testing.T) {
-	t.Parallel()
-	s := newServed(t, 2, "fra", "syd")
-	fra, syd := s.nodes["fra"], s.nodes["syd"]
-	system := func(n *node.Node) uint64 {
-		for _, l := range stateOf(t, n, "_system").Locations {
-			if l.Local {
-				return *l.Live.Commits
+	testnet.Run(t, func(t *testing.T) {
+		p := testplanet.NewConnected(t, "fra", "syd")
+		fra, syd := p.Node("fra"), p.Node("syd")
+		system := func(n *node.Node) uint64 {
+			for _, l := range stateOf(t, n, "_system").Locations {
+				if l.Local {
+					return *l.Live.Commits
+				}
+			}
+			return 0
+		}
+		f, err := fra.Fabric("demo", "_system")
+		if err != nil {
+			t.Fatal(err)
+		}
+		makeCollection(t, f, "c")
+		for i := range 20 {
+			put(t, f, "c", string(rune('a'+i)), 1)
+		}
+		p.Await("both know what went from fra to syd", func() bool {
+			sent, known := moved(t, fra, "_system", "fra", "syd")
+			got, _ := moved(t, syd, "_system", "fra", "syd")
+			return known && sent == system(fra) && got > 20
+		})
+		for _, l := range stateOf(t, syd, "_system").Locations {
+			if l.Local != (l.Live.Commits != nil) || l.Local != (l.Live.Ready != nil) {
+				t.Errorf("%s at syd: %+v", l.Name, l.Live)
 			}
 		}
-		return 0
-	}
-	f, err := fra.Fabric("demo", "_system")
-	if err != nil {
-		t.Fatal(err)
-	}
-	makeCollection(t, f, "c")
-	for i := range 20 {
-		put(t, f, "c", string(rune('a'+i)), 1)
-	}
-	eventually(t, "both know what went from fra to syd", func() bool {
-		sent, known := moved(t, fra, "_system", "fra", "syd")
-		got, _ := moved(t, syd, "_system", "fra", "syd")
-		return known && sent == system(fra) && got > 20
-	})
-	for _, l := range stateOf(t, syd, "_system").Locations {
-		if l.Local != (l.Live.Commits != nil) || l.Local != (l.Live.Ready != nil) {
-			t.Errorf("%s at syd: %+v", l.Name, l.Live)
+		if !told(fra, "heal", "syd is up") || told(syd, "heal", "syd") {
+			t.Errorf("events of fra %v, of syd %v", fra.Notable(nil, 100), syd.Notable(nil, 100))
 		}
-	}
-	if !told(fra, "heal", "syd is up") || told(syd, "heal", "syd") {
-		t.Errorf("events of fra %v, of syd %v", fra.Notable(nil, 100), syd.Notable(nil, 100))
-	}
-	s.stop("syd")
-	eventually(t, "fra tells that syd is gone", func() bool { return told(fra, "cut", "syd is gone") })
+		p.Stop("syd")
+		p.Await("fra tells that syd is gone", func() bool { return told(fra, "cut", "syd is gone") })
+	})
 }
 
 // What browsers open is there, without credentials, and only under the names of the location.
 func TestPagesForBrowsers(t *testing.T) {
 	testrace.Exclude(t, "esbuild writes one value from two goroutines when it bundles the console")
 	testnet.Run(t, func(t *testing.T) {
-		d := startDev(t, "fra", t.TempDir())
-		defer closeDev(t, d)
+		p := testplanet.New(t, "fra")
 		get := func(path, host string) (int, string, string) {
-			hr, err := http.NewRequestWithContext(within(t), http.MethodGet, d.Node("fra").URL()+path, nil)
+			hr, err := http.NewRequestWithContext(p.Ctx(), http.MethodGet, p.Node("fra").URL()+path, nil)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -209,34 +210,33 @@ func TestPagesForBrowsers(t *testing.T) {
 // Where fields came from is known at every location, also when all have them and the document itself has forgotten.
 func TestProvenanceOfSettledFields(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		d := startDev(t, "fra,syd", t.TempDir())
-		defer closeDev(t, d)
-		fra, syd := at(t, d, "fra", "_system"), at(t, d, "syd", "_system")
+		p := testplanet.NewConnected(t, "fra", "syd")
+		fra, syd := p.Fabric("fra", "_system"), p.Fabric("syd", "_system")
 		makeCollection(t, fra, "c")
 		put(t, fra, "c", "k", 1)
-		eventually(t, "the document at syd", func() bool { return has(t, syd, "c", "k") })
+		p.Await("the document at syd", func() bool { return has(t, syd, "c", "k") })
 		w := fabric.NewWrite(fabric.Update, "c", "k", value.Object(value.Member{Name: "more", Value: value.Int(2)}))
-		if _, err := syd.Commit(within(t), fabric.Transaction{Writes: []fabric.Write{w}}); err != nil {
+		if _, err := syd.Commit(p.Ctx(), fabric.Transaction{Writes: []fabric.Write{w}}); err != nil {
 			t.Fatal(err)
 		}
 		for _, name := range []string{"fra", "syd"} {
-			eventually(t, "all is settled at "+name, func() bool {
-				v := at(t, d, name, "_system").View()
+			p.Await("all is settled at "+name, func() bool {
+				v := p.Fabric(name, "_system").View()
 				defer func() { _ = v.Close() }()
 				doc, settled, found, err := v.Provenance("c", "k")
 				return err == nil && found && settled && doc.Touched().Origin == syd.Status().Self
 			})
-			service := d.Node(name).Service()
+			service := p.Node(name).Service()
 			var call api.Call
-			if err := service.Begin(within(t), &call, &api.Envelope{Authorization: "apikey " + key}); err != nil {
+			if err := service.Begin(p.Ctx(), &call, &api.Envelope{Authorization: "apikey " + key}); err != nil {
 				t.Fatal(err)
 			}
-			p, err := service.Provenance(within(t), &call, "c", "k")
+			origins, err := service.Provenance(p.Ctx(), &call, "c", "k")
 			if err != nil {
 				t.Fatal(err)
 			}
 			var got []string
-			for _, f := range p.Fields {
+			for _, f := range origins.Fields {
 				got = append(got, strings.Join(f.Path, ".")+"@"+f.Location)
 			}
 			if text := strings.Join(got, " "); text != "@syd more@syd n@fra" {

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -16,6 +17,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/client"
 	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 	"github.com/selvedge-db/selvedge/node"
 	"github.com/selvedge-db/selvedge/node/machine"
 )
@@ -31,80 +33,83 @@ func TestMachinesGrowAndShrinkALocation(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
 		const secret = "a text that no file may show"
 		encryption := node.EncryptionConfig{Key: node.NewEncryptionKey()}
-		g := newMachineGroup(t, func(c *node.Config) { c.Encryption, c.RootPassword = encryption, "configured" })
-		singleConfig := g.configs[0]
-		singleConfig.Machine = node.MachineConfig{}
-		single, err := node.Start(within(t), singleConfig)
-		g.must(err)
-		g.createCollection(0)
-		g.insert(0, secret)
-		g.must(single.Close(within(t)))
+		p := testplanet.New(t)
+		p.Configure = func(c *node.Config) { c.Encryption, c.RootPassword = encryption, "configured" }
+		first := &p.Define("fra/a1").Config
+		membership := first.Machine
+		first.Machine = node.MachineConfig{} // a location of one machine
+		p.Start("fra/a1")
+		createLocalCollection(p, "fra/a1")
+		insertText(p, "fra/a1", secret)
+		p.Stop("fra/a1")
+		first.Machine = membership
+		p.Define("fra/a2")
+		p.Define("fra/a3")
+		fourth := &p.Define("fra/a4").Config
+		fourth.Data = first.Data
+		wantMisconfigured(t, p.TryStart("fra/a4"), "has data of its own")
+		p.Start("fra/a1")
+		p.Start("fra/a2")
+		p.Start("fra/a3")
+		insertText(p, "fra/a2", secret+strings.Repeat(".", 1<<20))
+		p.Must(p.Client("fra/a2", "").SetPassword(p.Ctx(), "root", "changed"))
+		p.MakeOwner("fra/a3")
+		wantCount(p, "fra/a1", 2)
+		_, err := p.Client("fra/a1", "").Login(p.Ctx(), "demo", "root", "changed")
+		p.Must(err)
 
-		g.configs[3].Data = singleConfig.Data
-		wantMisconfigured(t, g.tryStart(3), "has data of its own")
-		g.start(0, 1, 2)
-		g.insert(1, secret+strings.Repeat(".", 1<<20))
-		g.must(g.client(1).SetPassword(within(t), "root", "changed"))
-		g.makeOwner(2)
-		g.wantCount(0, 2)
-		_, err = g.client(0).Login(within(t), "demo", "root", "changed")
-		g.must(err)
-
-		g.configs[3].Data, g.configs[3].Machine.Name = t.TempDir(), "b"
-		wantMisconfigured(t, g.tryStart(3), "machine b is running at")
-		members := g.machines[2].Members()
-		g.must(members.Remove(within(t), "b"))
-		eventually(t, "the removed machine is not ready", func() bool { return !g.ready(1) })
-		g.insert(1, "passed on")
-		g.must(members.Add(within(t), g.configs[1].Machine.Listen))
-		eventually(t, "it is back", func() bool { return g.ready(1) && members.List()[1].Voter })
-		g.stop(0)
-		for name, want := range map[string]string{"b": "no majority", "c": "drain it first", "x": "no such machine"} {
-			if err := members.Remove(within(t), name); err == nil || !strings.Contains(err.Error(), want) {
+		fourth.Data, fourth.Machine.Name = t.TempDir(), "a2"
+		wantMisconfigured(t, p.TryStart("fra/a4"), "machine a2 is running at")
+		members := p.Machine("fra/a3").Running.Members()
+		p.Must(members.Remove(p.Ctx(), "a2"))
+		p.Await("the removed machine is not ready", func() bool { return !p.Ready("fra/a2") })
+		insertText(p, "fra/a2", "passed on")
+		p.Must(members.Add(p.Ctx(), p.Machine("fra/a2").Config.Machine.Listen))
+		p.Await("it is back", func() bool { return p.Ready("fra/a2") && members.List()[1].Voter })
+		p.Stop("fra/a1")
+		for name, want := range map[string]string{"a2": "no majority", "a3": "drain it first", "x": "no such machine"} {
+			if err := members.Remove(p.Ctx(), name); err == nil || !strings.Contains(err.Error(), want) {
 				t.Errorf("removing %s: %v", name, err)
 			}
 		}
-		g.must(errors.Join(members.Remove(within(t), "a"), members.Remove(within(t), "b")))
-		g.stop(1)
-		g.insert(2, "alone")
-		g.stop(2)
-		g.must(filepath.WalkDir(filepath.Dir(singleConfig.Data), func(file string, _ fs.DirEntry, err error) error {
+		p.Must(errors.Join(members.Remove(p.Ctx(), "a1"), members.Remove(p.Ctx(), "a2")))
+		p.Stop("fra/a2")
+		insertText(p, "fra/a3", "alone")
+		p.Stop("fra/a3")
+		p.Must(filepath.WalkDir(p.Folder, func(file string, _ fs.DirEntry, err error) error {
 			if data, _ := os.ReadFile(file); bytes.Contains(data, []byte(secret)) {
 				t.Errorf("%s is not encrypted", file)
 			}
 			return err
 		}))
 
-		_, err = node.Start(within(t), singleConfig)
-		wantMisconfigured(t, err, "belongs to a location of several machines")
-		singleConfig.Data = t.TempDir()
-		g.must(os.MkdirAll(filepath.Join(g.configs[2].Data, "spool"), 0o700))
-		g.must(node.Restore(within(t), g.configs[2].Data, singleConfig.Data, true, encryption))
-		single, err = node.Start(within(t), singleConfig)
-		g.must(err)
-		defer single.Close(within(t))
-		g.wantCount(0, 4)
+		first.Machine = node.MachineConfig{}
+		wantMisconfigured(t, p.TryStart("fra/a1"), "belongs to a location of several machines")
+		first.Data = t.TempDir()
+		p.Must(os.MkdirAll(filepath.Join(p.Machine("fra/a3").Config.Data, "spool"), 0o700))
+		p.Must(node.Restore(p.Ctx(), p.Machine("fra/a3").Config.Data, first.Data, true, encryption))
+		p.Start("fra/a1")
+		wantCount(p, "fra/a1", 4)
 	})
 }
 
 func TestMachinesRestartWithoutAFailedRequest(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		g := newMachineGroup(t, nil)
-		g.start(0, 1, 2)
-		g.createCollection(1)
+		p := testplanet.New(t, "fra/a1", "fra/a2", "fra/a3")
+		createLocalCollection(p, "fra/a2")
 		var written atomic.Int64
 		// writeDuring keeps writing through the given machines while change runs.
-		writeDuring := func(change func(), through ...int) {
+		writeDuring := func(change func(), through ...string) {
 			changing, changed := context.WithCancel(t.Context())
 			var writers sync.WaitGroup
 			defer writers.Wait()
 			defer changed()
-			for _, i := range through {
-				c := g.client(i)
+			for _, name := range through {
+				c := p.Client(name, "")
 				writers.Go(func() {
 					for ; changing.Err() == nil; <-time.After(10 * time.Millisecond) {
 						if _, err := c.Insert(t.Context(), "c", struct{}{}, client.WriteOptions{}); err != nil {
-							t.Errorf("through machine %d: %v", i, err)
+							t.Errorf("through machine %s: %v", name, err)
 							return
 						}
 						written.Add(1)
@@ -113,106 +118,106 @@ func TestMachinesRestartWithoutAFailedRequest(t *testing.T) {
 			}
 			change()
 		}
-		for i := range 3 {
-			writeDuring(func() { g.makeOwner(i) }, 0, 1, 2)
-			writeDuring(func() { g.stop(i); g.start(i) }, (i+1)%3, (i+2)%3)
+		for _, m := range p.Find("") {
+			writeDuring(func() { p.MakeOwner(m.Name) }, "fra/a1", "fra/a2", "fra/a3")
+			writeDuring(func() { p.Restart(m.Name) }, p.Peers(m.Name)...)
 		}
-		g.wantCount(0, max(written.Load(), 1))
+		wantCount(p, "fra/a1", max(written.Load(), 1))
 	})
 }
 
 func TestStoppingMachineWaitsForAWriteOnItsWay(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		g := newMachineGroup(t, nil)
-		g.start(0, 1, 2)
-		owner := g.awaitOwner(0, 1, 2)
-		sender := (owner + 1) % 3
-		g.must(g.machines[owner].Members().Drain(within(t), g.configs[sender].Machine.Name)) // it forwards everything, and does not take over
-		g.createCollection(sender)                                                           // leaves an idle connection to the owner
+		p := testplanet.New(t)
+		tapped := newTap(p)
+		p.Add("fra/a1", "fra/a2", "fra/a3")
+		owner := p.Owner("fra")
+		sender := p.Peers(owner)[0]
+		p.Must(p.Machine(owner).Running.Members().Drain(p.Ctx(), p.Machine(sender).Config.Machine.Name)) // it forwards everything, and does not take over
+		createLocalCollection(p, sender)                                                                 // leaves an idle connection to the owner
 
 		const padding = 1000          // makes the request's header larger than a poll
 		const tlsApplicationData = 23 // the first byte of a record that is no handshake
 		var stopping sync.WaitGroup
 		defer stopping.Wait()
-		stopOwner := g.machines[owner].Close
-		g.beforeWrite.Store(new(func(from string, data []byte) {
-			if from == g.configs[sender].Machine.Listen && data[0] == tlsApplicationData && len(data) > padding && g.beforeWrite.Swap(nil) != nil {
+		stopOwner := p.Machine(owner).Running.Close
+		tapped.beforeWrite.Store(new(func(from string, data []byte) {
+			if from == sender && data[0] == tlsApplicationData && len(data) > padding && tapped.beforeWrite.Swap(nil) != nil {
 				stopping.Go(func() { _ = stopOwner(context.Background()) })
 				<-time.After(time.Second) // a machine that does not wait has stopped by then
 			}
 		}))
-		if status, text := g.send(sender, rootAuth, "POST", "/_api/document/c?padding="+strings.Repeat("x", padding), "{}"); status >= http.StatusMultipleChoices {
+		if status, text := sendTo(p, sender, rootAuth, "POST", "/_api/document/c?padding="+strings.Repeat("x", padding), "{}"); status >= http.StatusMultipleChoices {
 			t.Fatalf("%d %s", status, text)
 		}
-		if g.beforeWrite.Load() != nil {
+		if tapped.beforeWrite.Load() != nil {
 			t.Fatal("the write was not delayed")
 		}
-		g.wantCount(sender, 1)
+		wantCount(p, sender, 1)
 	})
 }
 
 func TestRemovedMachineGivesItsFabricsBackFirst(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		g := newMachineGroup(t, nil)
-		g.start(0, 1, 2)
-		g.createFabric("shop")
-		owner := g.awaitOwner(0, 1, 2)
-		delegate, other := (owner+1)%3, (owner+2)%3
-		g.moveFabric("shop", delegate)
-		defer keepWriting(t, g.client(owner).InFabric("shop"), g.client(other).InFabric("shop"))()
-		g.must(client.Machines{Client: g.client(delegate)}.Remove(within(t), g.configs[delegate].Machine.Name))
-		if at := g.machineOf("shop", owner); at < 0 {
+		p := testplanet.New(t, "fra/a1", "fra/a2", "fra/a3")
+		createFabric(p, "shop")
+		owner := p.Owner("fra")
+		delegate, other := p.Peers(owner)[0], p.Peers(owner)[1]
+		moveFabric(p, "shop", delegate)
+		defer keepWriting(t, p.Client(owner, "shop"), p.Client(other, "shop"))()
+		p.Must(client.Machines{Client: p.Client(delegate, "")}.Remove(p.Ctx(), p.Machine(delegate).Config.Machine.Name))
+		if machineOf(p, "shop", owner) == "" {
 			t.Error("no remaining machine runs the fabric")
 		}
-		g.stop(delegate)
+		p.Stop(delegate)
 	})
 }
 
 func TestPartitionedLeaderServesNoStaleData(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		g := newMachineGroup(t, nil)
-		g.start(0, 1, 2)
-		g.createCollection(0)
-		old := g.awaitOwner(0, 1, 2)
-		others := []int{(old + 1) % 3, (old + 2) % 3}
-		g.isolated.Store(&g.configs[old].Machine.Listen)
+		p := testplanet.New(t, "fra/a1", "fra/a2", "fra/a3")
+		createLocalCollection(p, "fra/a1")
+		old := p.Owner("fra")
+		heal := p.Network.Drop(old, "")
 		<-time.After(300 * time.Millisecond) // the leader's lease has expired, long before Raft notices the partition
 		short, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
 		defer cancel()
-		if g.client(old).Ready(short) == nil { // not a read, which could also block on a commit that the partition has stalled
+		if p.Client(old, "").Ready(short) == nil { // not a read, which could also block on a commit that the partition has stalled
 			t.Error("an owner answers without a lease")
 		}
-		if _, err := g.client(old).Insert(within(t), "c", struct{}{}, client.WriteOptions{}); err == nil {
+		if _, err := p.Client(old, "").Insert(p.Ctx(), "c", struct{}{}, client.WriteOptions{}); err == nil {
 			t.Fatal("a minority has acknowledged a write")
 		}
-		g.insert(g.awaitOwner(others...), "by the majority")
-		if g.wantNoAnswer(g.client(old)); g.ready(old) {
+		insertText(p, p.Owner(p.Peers(old)...), "by the majority")
+		wantNoAnswer(p, p.Client(old, ""))
+		if p.Ready(old) {
 			t.Error("the machine that is cut off is ready")
 		}
-		g.isolated.Store(nil)
-		g.makeOwner(old)
-		g.wantCount(old, 1)
+		heal()
+		p.MakeOwner(old)
+		wantCount(p, old, 1)
 	})
 }
 
 // Leadership moves to the machine whose clock is right. When the location leaves the cluster, all of its machines stop.
 func TestMachinesAvoidWrongClocksAndLeaveTogether(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		s := newServed(t, 1, "syd")
-		g := newMachineGroup(t, func(c *node.Config) { c.Mesh.Create, c.Mesh.Join = false, []string{s.config("syd").Mesh.Listen} })
-		g.start(0, 1, 2)
-		old := g.awaitOwner(0, 1, 2)
-		wrong, right := (old+1)%3, (old+2)%3
-		g.clockSkewMs[wrong].Store(time.Hour.Milliseconds())
-		eventually(t, "the follower notices its clock", func() bool { return g.machines[old].Members().List()[wrong].Detail == "its clock is wrong" })
-		g.clockSkewMs[old].Store(time.Hour.Milliseconds())
-		g.createCollection(g.awaitOwner(right))
+		p := testplanet.New(t, "syd", "fra/a1", "fra/a2", "fra/a3")
+		old := p.Owner("fra")
+		wrong, right := p.Peers(old)[0], p.Peers(old)[1]
+		p.SetClock(wrong, time.Hour)
+		p.Await("the follower notices its clock", func() bool {
+			return slices.ContainsFunc(p.Machine(old).Running.Members().List(), func(s machine.Status) bool { return "fra/"+s.Name == wrong && s.Detail == "its clock is wrong" })
+		})
+		p.SetClock(old, time.Hour)
+		createLocalCollection(p, p.Owner(right))
 
-		eventually(t, "the location leaves", func() bool { return g.client(wrong).Leave(within(t)) == nil || len(g.machines[right].Failed()) > 0 })
-		for i, m := range g.machines[:3] {
-			eventually(t, "a machine ends", func() bool { return len(m.Failed()) > 0 })
-			if err := <-m.Failed(); !errors.Is(err, node.ErrLeft) {
-				t.Errorf("machine %d: %v", i, err)
+		p.Await("the location leaves", func() bool {
+			return p.Client(wrong, "").Leave(p.Ctx()) == nil || len(p.Machine(right).Running.Failed()) > 0
+		})
+		for _, m := range p.Find("fra") {
+			if err := ends(t, m.Name, m.Running.Failed()); !errors.Is(err, node.ErrLeft) {
+				t.Errorf("%s: %v", m.Name, err)
 			}
 		}
 	})
@@ -238,49 +243,48 @@ func flipBits(t *testing.T, pattern string) {
 
 func TestMachineRecoversFromItsDisk(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		g := newMachineGroup(t, nil)
-		g.start(0, 1, 2)
-		g.createCollection(0)
-		data := g.configs[0].Data
+		p := testplanet.New(t, "fra/a1", "fra/a2", "fra/a3")
+		createLocalCollection(p, "fra/a1")
+		data := p.Machine("fra/a1").Config.Data
 		awaitQuarantined := func(want int) {
-			eventually(t, "the damaged files are set aside", func() bool {
+			p.Await("the damaged files are set aside", func() bool {
 				folders, _ := os.ReadDir(filepath.Join(data, machine.DamagedFolder))
 				return len(folders) == want
 			})
 		}
 		for i, fault := range []func(){
 			func() { // the first machine, which lists no others, loses its disk
-				g.must(os.RemoveAll(data))
-				g.start(0)
+				p.Must(os.RemoveAll(data))
+				p.Start("fra/a1")
 			},
 			func() {
-				g.start(0)
-				g.makeOwner(0)
-				g.must(os.WriteFile(g.diskFullMarker(0), nil, 0o600))
-				g.wantCount(g.awaitOwner(1, 2), 2)
-				g.must(os.Remove(g.diskFullMarker(0)))
+				p.Start("fra/a1")
+				p.MakeOwner("fra/a1")
+				p.Must(os.WriteFile(data+".full", nil, 0o600))
+				wantCount(p, p.Owner("fra/a2", "fra/a3"), 2)
+				p.Must(os.Remove(data + ".full"))
 			},
 			func() {
 				flipBits(t, filepath.Join(data, "*.sst"))
-				g.start(0)
+				p.Start("fra/a1")
 				awaitQuarantined(1)
 			},
 			func() {
 				flipBits(t, filepath.Join(data, machine.LogFolder, "MANIFEST-*"))
-				g.start(0)
+				p.Start("fra/a1")
 				awaitQuarantined(2)
 			},
 			func() {
-				g.configs[0].Machine.Listen = g.configs[3].Machine.Listen
-				g.start(0)
+				p.Machine("fra/a1").Config.Machine.Listen = p.Network.Address()
+				p.Start("fra/a1")
 			},
 		} {
 			t.Log("fault", i)
-			g.stop(0)
-			g.insert(g.awaitOwner(1, 2), "while it is away")
+			p.Stop("fra/a1")
+			insertText(p, p.Owner("fra/a2", "fra/a3"), "while it is away")
 			fault()
-			g.makeOwner(0)
-			g.wantCount(0, int64(i+1))
+			p.MakeOwner("fra/a1")
+			wantCount(p, "fra/a1", int64(i+1))
 		}
 	})
 }

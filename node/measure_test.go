@@ -7,6 +7,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 	"github.com/selvedge-db/selvedge/node"
 )
 
@@ -31,21 +32,19 @@ func peakMetrics(t *testing.T, n *node.Node, span string) map[string]float64 {
 // Every span of the history must still have the metrics that were recorded before the restart.
 func TestMetricHistorySurvivesRestart(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		folder := t.TempDir()
-		d := startDev(t, "fra", folder)
-		d.Node("fra").Measure(func() {
-			makeCollection(t, at(t, d, "fra", "_system"), "c")
-			reply, err := http.Get(d.Node("fra").URL() + "/_api/version") // without credentials: 401
+		p := testplanet.New(t, "fra")
+		p.Node("fra").Measure(func() {
+			makeCollection(t, p.Fabric("fra", "_system"), "c")
+			reply, err := http.Get(p.Node("fra").URL() + "/_api/version") // without credentials: 401
 			if err != nil {
 				t.Fatal(err)
 			}
 			_ = reply.Body.Close()
 		})
-		closeDev(t, d)
-		d = startDev(t, "fra", folder)
-		defer closeDev(t, d)
+		p.Restart("")
+		p.AwaitContact()
 		for _, span := range []string{"minutes", "hour", "day", "month"} {
-			got := peakMetrics(t, d.Node("fra"), span)
+			got := peakMetrics(t, p.Node("fra"), span)
 			for _, name := range []string{"commits", "refused", "p99Ms", "memoryBytes", "cores"} {
 				if got[name] <= 0 {
 					t.Errorf("%s: %s is %v", span, name, got[name])
@@ -55,7 +54,7 @@ func TestMetricHistorySurvivesRestart(t *testing.T) {
 				t.Errorf("%s: %v", span, got)
 			}
 		}
-		if _, err := d.Node("fra").History("", "century"); api.AsError(err).Code != api.BadParameter {
+		if _, err := p.Node("fra").History("", "century"); api.AsError(err).Code != api.BadParameter {
 			t.Error(err)
 		}
 	})

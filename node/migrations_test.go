@@ -12,6 +12,7 @@ import (
 	"github.com/selvedge-db/selvedge/api/applylock"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 	"github.com/selvedge-db/selvedge/node"
 )
 
@@ -22,7 +23,7 @@ func applyIncrementMigration(t *testing.T, n *node.Node, failAt string) string {
 	query := "FOR d IN c FILTER d._key > @after AND @limit > 0 SORT d._key LIMIT 1 UPDATE d WITH {n: d._key == '" + failAt + "' ? FAIL(d._key) : d.n + 1} IN c RETURN d._key"
 	for token := ""; ; {
 		body := fmt.Sprintf(`{"token":%q,"definition":{"migrations":[{"name":"001","language":"c8ql","code":%q}]}}`, token, query)
-		r, err := http.NewRequestWithContext(within(t), "POST", n.URL()+"/_fabric/shop/_api/application/apply", strings.NewReader(body))
+		r, err := http.NewRequestWithContext(testplanet.Ctx(t), "POST", n.URL()+"/_fabric/shop/_api/application/apply", strings.NewReader(body))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -49,18 +50,17 @@ func applyIncrementMigration(t *testing.T, n *node.Node, failAt string) string {
 // holds at a time. Its counters merge by addition, so a batch that took effect twice would show as a 2.
 func TestMigrationRunsOnceDespitePartitionsAndEviction(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		d := startDev(t, "fra,syd", t.TempDir())
-		defer closeDev(t, d)
+		p := testplanet.NewConnected(t, "fra", "syd")
 		check := func(err error) {
 			if t.Helper(); err != nil {
 				t.Fatal(err)
 			}
 		}
-		fra, syd := d.Node("fra"), d.Node("syd")
+		fra, syd := p.Node("fra"), p.Node("syd")
 		// A location needs a moment to notice that a link is back, so an apply is repeated until it has the expected result.
 		apply := func(n *node.Node, failAt, want string) {
 			t.Helper()
-			eventually(t, want, func() bool {
+			p.Await(want, func() bool {
 				got := applyIncrementMigration(t, n, failAt)
 				t.Log(got)
 				return strings.Contains(got, want)
@@ -70,42 +70,42 @@ func TestMigrationRunsOnceDespitePartitionsAndEviction(t *testing.T) {
 			t.Helper()
 			caller{t, n}.expect(201, want, "POST", "cursor", `{"query":"FOR d IN c SORT d._key RETURN d.n"}`)
 		}
-		check(fra.CreateFabric(within(t), "demo", api.FabricSpec{Name: "shop"}))
-		fraShop, sydShop := at(t, d, "fra", "shop"), at(t, d, "syd", "shop")
+		check(fra.CreateFabric(p.Ctx(), "demo", api.FabricSpec{Name: "shop"}))
+		fraShop, sydShop := p.Fabric("fra", "shop"), p.Fabric("syd", "shop")
 		caller{t, fra}.expect(200, "", "POST", "collection", `{"name":"c","crdt":{"n":{"type":"counter"}}}`)
-		check(sydShop.Await(within(t), fraShop.Seen())) // waits until syd has caught up with fra
+		check(sydShop.Await(p.Ctx(), fraShop.Seen())) // waits until syd has caught up with fra
 
 		awaitLevel(t, fraShop)
 		machine := env.Real()
-		lock, _, err := applylock.Acquire(within(t), applylock.Request{Fabric: fraShop, Clock: machine.Clock, Rand: machine.Rand, User: "ada", Location: "fra"})
+		lock, _, err := applylock.Acquire(p.Ctx(), applylock.Request{Fabric: fraShop, Clock: machine.Clock, Rand: machine.Rand, User: "ada", Location: "fra"})
 		check(err)
 		apply(syd, "", "ada is applying at fra")
 		lock.Close()
-		check(sydShop.Await(within(t), fraShop.Seen()))
+		check(sydShop.Await(p.Ctx(), fraShop.Seen()))
 
 		// The migration must not begin without the documents that only syd has.
-		check(d.Links().Cut("fra", "syd", false))
+		p.Cut("fra", "syd")
 		caller{t, syd}.expect(201, "", "POST", "cursor", `{"query":"FOR k IN ['a', 'b', 'c', 'd'] INSERT {_key: k, n: 0} INTO c"}`)
 		apply(fra, "", "there is no answer from syd")
-		d.Links().HealAll()
+		p.Network.HealAll()
 		apply(fra, "b", "001, batch 2")
 		apply(syd, "c", "001, batch 3")
-		check(fraShop.Await(within(t), sydShop.Seen()))
+		check(fraShop.Await(p.Ctx(), sydShop.Seen()))
 
 		// Only the location that owns the apply lock can continue.
-		check(d.Links().Cut("fra", "syd", false))
+		p.Cut("fra", "syd")
 		apply(fra, "", "503 home-unreachable")
 		apply(syd, "", "200 ")
 		wantCounters(syd, "[1,1,1,1]")
 		wantCounters(fra, "[1,1,0,0]")
 
 		// After the eviction, fra repeats the lost batches. Those that syd commits again when it rejoins (salvage) are refused.
-		check(fra.Evict(within(t), "demo", "shop", "syd"))
+		check(fra.Evict(p.Ctx(), "demo", "shop", "syd"))
 		apply(fra, "", "200 ")
-		d.Links().HealAll()
-		eventually(t, "the fabric gone from syd", func() bool { _, err := syd.Fabric("demo", "shop"); return err != nil })
-		check(fra.SetFabricLocations(within(t), "demo", "shop", []string{"fra", "syd"}, false))
-		eventually(t, "the salvage", func() bool { return told(syd, "salvage", "refused") })
+		p.Network.HealAll()
+		p.Await("the fabric gone from syd", func() bool { _, err := syd.Fabric("demo", "shop"); return err != nil })
+		check(fra.SetFabricLocations(p.Ctx(), "demo", "shop", []string{"fra", "syd"}, false))
+		p.Await("the salvage", func() bool { return told(syd, "salvage", "refused") })
 		apply(syd, "", "200 ")
 		wantCounters(syd, "[1,1,1,1]")
 	})

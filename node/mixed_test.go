@@ -12,6 +12,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 	"github.com/selvedge-db/selvedge/node"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -23,19 +24,18 @@ func TestFabricThatLostItsNameIsSalvaged(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
 		dir := t.TempDir()
 		unpackSample(t, dir)
-		d := startDev(t, "fra,syd", filepath.Join(dir, "data"))
-		defer closeDev(t, d)
-		at(t, d, "fra", "shop")
+		d := testplanet.NewDev(t, "fra,syd", filepath.Join(dir, "data"))
+		d.Fabric("fra", "shop")
 		rival, err := value.Parse([]byte(`{"tenant":"demo","name":"shop","id":"demo:shop:g1","anchor":"tok","locations":{"tok":true},"founders":{"9":"tok"}}`), value.DefaultLimits)
 		if err != nil {
 			t.Fatal(err)
 		}
 		write := fabric.NewWrite(fabric.Insert, "_fabrics", "demo:shop:g1", rival)
-		if _, err := at(t, d, "fra", "_system").Commit(within(t), fabric.Transaction{Writes: []fabric.Write{write}}); err != nil {
+		if _, err := d.Fabric("fra", "_system").Commit(testplanet.Ctx(t), fabric.Transaction{Writes: []fabric.Write{write}}); err != nil {
 			t.Fatal(err)
 		}
 		for _, n := range []*node.Node{d.Node("fra"), d.Node("syd")} {
-			eventually(t, "the older fabric gone", func() bool { _, err := n.Fabric("demo", "shop"); return err != nil })
+			testplanet.Await(t, "the older fabric gone", func() bool { _, err := n.Fabric("demo", "shop"); return err != nil })
 		}
 		files, err := filepath.Glob(filepath.Join(dir, "data", "*", "salvage-*"))
 		if err != nil || len(files) == 0 {

@@ -2,8 +2,6 @@ package node_test
 
 import (
 	"fmt"
-	"log/slog"
-	"os"
 	"slices"
 	"testing"
 
@@ -16,18 +14,11 @@ import (
 )
 
 // startSparse starts a cluster in which each location links to only a few others, as in a cluster that is too large for a full mesh.
-func startSparse(t *testing.T, locations int, dir string) *node.Dev {
+func startSparse(t *testing.T, locations int, dir string) *testplanet.Dev {
 	t.Helper()
-	places, err := node.ParsePlaces(fmt.Sprint(locations))
-	if err != nil {
-		t.Fatal(err)
-	}
-	d, err := node.StartDev(within(t), node.DevConfig{Places: places, Port: testnet.Ports(t, len(places)), APIKey: key, Data: dir, Fixture: testplanet.Fixture(t), WAN: node.WAN{Measured: true},
-		Links: plan.Shape{Mesh: 3, Near: 1, Directions: 2, Children: 2}, Limits: node.DefaultConfig().Limits, Logger: slog.New(slog.NewTextHandler(os.Stderr, nil))})
-	if err != nil {
-		t.Fatal(err)
-	}
-	return d
+	return testplanet.NewDev(t, fmt.Sprint(locations), dir, func(c *node.DevConfig) {
+		c.WAN.Measured, c.Links = true, plan.Shape{Mesh: 3, Near: 1, Directions: 2, Children: 2}
+	})
 }
 
 // TestSparseMeshReplicatesEverywhere checks that every write reaches every location although many pairs have no direct link, both before and after a restart.
@@ -36,7 +27,6 @@ func TestSparseMeshReplicatesEverywhere(t *testing.T) {
 		const locations = 8
 		dir := t.TempDir()
 		d := startSparse(t, locations, dir)
-		defer func() { closeDev(t, d) }()
 		names := make([]string, 0, locations)
 		for _, n := range d.Nodes() {
 			names = append(names, n.Local().Name)
@@ -45,27 +35,30 @@ func TestSparseMeshReplicatesEverywhere(t *testing.T) {
 			t.Helper()
 			for _, name := range names {
 				doc := value.Object(value.Member{Name: "at", Value: value.String(name)})
-				if _, err := at(t, d, name, "_system").Commit(within(t), fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.Insert, "things", round+name, doc)}}); err != nil {
+				if _, err := d.Fabric(name, "_system").Commit(testplanet.Ctx(t), fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.Insert, "things", round+name, doc)}}); err != nil {
 					t.Fatal(err)
 				}
 			}
 			for _, here := range names {
 				for _, from := range names {
-					f := at(t, d, here, "_system")
-					eventually(t, round+from+" at "+here, func() bool { _, found, err := f.Get(within(t), "things", round+from); return err == nil && found })
+					f := d.Fabric(here, "_system")
+					testplanet.Await(t, round+from+" at "+here, func() bool {
+						_, found, err := f.Get(testplanet.Ctx(t), "things", round+from)
+						return err == nil && found
+					})
 				}
 			}
 		}
-		first := at(t, d, names[0], "_system")
-		if _, err := first.CreateCollection(within(t), fabric.CollectionSpec{Name: "things", Type: fabric.DocumentCollection}, nil); err != nil {
+		first := d.Fabric(names[0], "_system")
+		if _, err := first.CreateCollection(testplanet.Ctx(t), fabric.CollectionSpec{Name: "things", Type: fabric.DocumentCollection}, nil); err != nil {
 			t.Fatal(err)
 		}
 		for _, name := range names {
-			f := at(t, d, name, "_system")
-			eventually(t, "the collection at "+name, func() bool { _, _, err := f.Get(within(t), "things", "none"); return err == nil })
+			f := d.Fabric(name, "_system")
+			testplanet.Await(t, "the collection at "+name, func() bool { _, _, err := f.Get(testplanet.Ctx(t), "things", "none"); return err == nil })
 		}
 		checkReplication("1")
-		eventually(t, "few links", func() bool {
+		testplanet.Await(t, "few links", func() bool {
 			links := 0
 			for _, n := range d.Nodes() {
 				links += n.Streams()
@@ -73,7 +66,7 @@ func TestSparseMeshReplicatesEverywhere(t *testing.T) {
 			return links > 0 && links < locations*(locations-1)*2/3
 		})
 		for _, n := range d.Nodes() {
-			eventually(t, "all up as "+n.Local().Name+" sees it", func() bool {
+			testplanet.Await(t, "all up as "+n.Local().Name+" sees it", func() bool {
 				for _, l := range n.AllLocations() {
 					if l.State != "up" {
 						return false
@@ -82,7 +75,7 @@ func TestSparseMeshReplicatesEverywhere(t *testing.T) {
 				return len(n.AllLocations()) == locations
 			})
 		}
-		closeDev(t, d)
+		d.Stop()
 		d = startSparse(t, locations, dir)
 		checkReplication("2")
 	})
@@ -92,15 +85,14 @@ func TestSparseMeshReplicatesEverywhere(t *testing.T) {
 func TestRoomSpansSparseMesh(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
 		d := startSparse(t, 6, t.TempDir())
-		defer closeDev(t, d)
 		for _, n := range d.Nodes() {
-			at(t, d, n.Local().Name, "_system")
+			d.Fabric(n.Local().Name, "_system")
 			if _, err := n.Rooms("demo", "_system").Enter("hall", nil, false); err != nil {
 				t.Fatal(err)
 			}
 		}
 		for _, n := range d.Nodes() {
-			eventually(t, "all guests at "+n.Local().Name, func() bool { return len(n.Rooms("demo", "_system").Guests("hall")) == 6 })
+			testplanet.Await(t, "all guests at "+n.Local().Name, func() bool { return len(n.Rooms("demo", "_system").Guests("hall")) == 6 })
 		}
 	})
 }
@@ -109,9 +101,8 @@ func TestRoomSpansSparseMesh(t *testing.T) {
 func TestReplanKeepsLinkThatPeerNeeds(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
 		d := startSparse(t, 6, t.TempDir())
-		defer closeDev(t, d)
 		host, other := d.Nodes()[0], (*node.Node)(nil)
-		eventually(t, "a location without a link to "+host.Local().Name, func() bool {
+		testplanet.Await(t, "a location without a link to "+host.Local().Name, func() bool {
 			i := slices.IndexFunc(d.Nodes()[1:], func(n *node.Node) bool { return !n.Replan(host.Local().Name) })
 			if i >= 0 {
 				other = d.Nodes()[i+1]
@@ -121,7 +112,7 @@ func TestReplanKeepsLinkThatPeerNeeds(t *testing.T) {
 		if _, err := host.Rooms("demo", "_system").Enter("hall", nil, false); err != nil {
 			t.Fatal(err)
 		}
-		eventually(t, "a stream for the guest", func() bool { return other.Reaches(host.Local().Name) })
+		testplanet.Await(t, "a stream for the guest", func() bool { return other.Reaches(host.Local().Name) })
 		if !other.Replan(host.Local().Name) && !other.Reaches(host.Local().Name) {
 			t.Errorf("%s ended the stream that %s wants", other.Local().Name, host.Local().Name)
 		}
@@ -137,9 +128,9 @@ func TestLocationJoinsDuringClusterRestart(t *testing.T) {
 		if err := moveAnchorVia(t, d.Nodes()[2], "_system", anchor); err != nil {
 			t.Fatal(err)
 		}
-		eventually(t, "the new anchor", func() bool { return anchorAt(t, first, "_system") == anchor })
-		closeDev(t, d)
+		testplanet.Await(t, "the new anchor", func() bool { return anchorAt(t, first, "_system") == anchor })
+		d.Stop()
 		d = startSparse(t, 5, dir)
-		closeDev(t, d)
+		d.Stop()
 	})
 }

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 	"github.com/selvedge-db/selvedge/node"
 )
 
@@ -17,7 +18,7 @@ func expectWithoutDeadline(t *testing.T, to *node.Node, status int, wantText, me
 	// Retry if the default deadline expires, as it can on a busy machine. A refusal due to an outage has a different message, and is not retried.
 	var code int
 	var text string
-	eventually(t, "an answer in time to "+method+" "+path, func() bool {
+	testplanet.Await(t, "an answer in time to "+method+" "+path, func() bool {
 		code, text = sendWithoutDeadline(t, to, method, path, body)
 		return status >= 300 || !strings.Contains(text, "did not answer in time") && !strings.Contains(text, "the deadline passed")
 	})
@@ -28,7 +29,7 @@ func expectWithoutDeadline(t *testing.T, to *node.Node, status int, wantText, me
 
 func sendWithoutDeadline(t *testing.T, to *node.Node, method, path, body string) (status int, text string) {
 	t.Helper()
-	r, err := http.NewRequestWithContext(within(t), method, to.URL()+"/_api/"+path, strings.NewReader(body))
+	r, err := http.NewRequestWithContext(testplanet.Ctx(t), method, to.URL()+"/_api/"+path, strings.NewReader(body))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -55,7 +56,7 @@ func TestKnownOutageFailsRequestsFast(t *testing.T) {
 		atSyd.expect(200, "", "POST", "/_api/collection", `{"name":"lamps","strong":true}`)
 		atSyd.expect(200, "", "POST", "/_api/collection", `{"name":"users","invariants":{"unique":[["email"]]}}`)
 		atSyd.expect(202, "", "POST", "/_api/document/lamps", `[{"_key":"a"},{"_key":"b"}]`)
-		eventually(t, "active constraints at fra", func() bool {
+		testplanet.Await(t, "active constraints at fra", func() bool {
 			return !slices.ContainsFunc([]string{"lamps", "users"}, func(name string) bool {
 				in, ok := s.at("fra").Collection(name)
 				return !ok || !in.States()[0].Active
@@ -66,7 +67,7 @@ func TestKnownOutageFailsRequestsFast(t *testing.T) {
 		// has all its writes; every unreachable one is also silent.
 		awaitOutage := func(unreachable, silent int) {
 			t.Helper()
-			eventually(t, "the outage is known", func() bool {
+			testplanet.Await(t, "the outage is known", func() bool {
 				o := fra.Replication("demo", "_system").Outage
 				return len(o.Unreachable) == unreachable && len(o.Silent) == silent
 			})

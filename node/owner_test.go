@@ -13,6 +13,7 @@ import (
 	"github.com/selvedge-db/selvedge/codec"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 	"github.com/selvedge-db/selvedge/stream"
 	"github.com/selvedge-db/selvedge/stream/delivery"
 	"github.com/selvedge-db/selvedge/value"
@@ -95,7 +96,7 @@ func TestDemoteAndPromoteUnderLoad(t *testing.T) {
 				requests <- struct{}{}
 			}
 			for _, name := range outputs { // the runners have begun this round's messages
-				eventually(t, fmt.Sprint(name, " grows in round ", round), func() bool { return len(numbersIn(t, f, name)) > round*messagesPerRound })
+				testplanet.Await(t, fmt.Sprint(name, " grows in round ", round), func() bool { return len(numbersIn(t, f, name)) > round*messagesPerRound })
 			}
 			owner.Demote()
 			pprof.Do(t.Context(), pprof.Labels("test", t.Name()), func(context.Context) { owner.Promote() }) // goroutines inherit labels
@@ -104,7 +105,7 @@ func TestDemoteAndPromoteUnderLoad(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, name := range outputs {
-			eventually(t, name+" has all messages", func() bool { return len(numbersIn(t, f, name)) >= published })
+			testplanet.Await(t, name+" has all messages", func() bool { return len(numbersIn(t, f, name)) >= published })
 		}
 		same(t, s.fabrics...)
 		if len(labelledStacks(t)) == 0 {
@@ -117,7 +118,7 @@ func TestDemoteAndPromoteUnderLoad(t *testing.T) {
 				t.Log(stack)
 			}
 		}()
-		eventually(t, "the goroutines of all owners have ended", func() bool {
+		testplanet.Await(t, "the goroutines of all owners have ended", func() bool {
 			leaked = labelledStacks(t)
 			return len(leaked) == 0
 		})

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 	"github.com/selvedge-db/selvedge/node"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -14,9 +15,8 @@ import (
 // change at fra. No row is checked against the stale copy: each waits, and is written or refused once the link is back.
 func TestPipelineRowsWaitForTheirDecidingLocation(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		dev := startDev(t, "fra,syd", t.TempDir())
-		t.Cleanup(func() { closeDev(t, dev) })
-		fra, syd := dev.Node("fra"), dev.Node("syd")
+		p := testplanet.NewConnected(t, "fra", "syd")
+		fra, syd := p.Node("fra"), p.Node("syd")
 		send := func(n *node.Node, method, path, body string) string {
 			t.Helper()
 			status, text := sendRequest(t, n, "apikey "+key, method, "/_api"+path, body)
@@ -27,7 +27,7 @@ func TestPipelineRowsWaitForTheirDecidingLocation(t *testing.T) {
 		}
 		await := func(path, part string) {
 			t.Helper()
-			eventually(t, path+" has "+part, func() bool {
+			p.Await(path+" has "+part, func() bool {
 				_, text := sendRequest(t, syd, "apikey "+key, "GET", "/_api"+path, "")
 				return strings.Contains(text, part)
 			})
@@ -46,7 +46,7 @@ func TestPipelineRowsWaitForTheirDecidingLocation(t *testing.T) {
 			send(fra, "POST", "/collection", `{"name":"`+name+`",`+c.constraint+`}`)
 		}
 		for name, c := range cases {
-			eventually(t, name+" takes writes", func() bool {
+			p.Await(name+" takes writes", func() bool {
 				status, _ := sendRequest(t, fra, "apikey "+key, "POST", "/_api/document/"+name, `{"_key":"a","v":0}`)
 				return status < 300
 			})
@@ -56,20 +56,20 @@ func TestPipelineRowsWaitForTheirDecidingLocation(t *testing.T) {
 			send(syd, "POST", "/streams/to-"+name+"/messages", `[{"value":"a fault, which shows that syd has the slice"}]`)
 			await("/pipelines/"+name, `"events":1`) // the malformed message was counted, so syd owns the input partition
 		}
-		send(fra, "PUT", "/mesh/links/fra/syd", `{"state":"cut"}`)
+		heal := p.Cut("fra", "syd")
 		for name, c := range cases {
 			send(fra, "PATCH", "/document/"+name+"/a", `{"v":10}`)
 			send(syd, "POST", "/streams/to-"+name+"/messages", c.rows)
 		}
 		for name := range cases {
-			eventually(t, name+" waits for fra or goes on", func() bool {
+			p.Await(name+" waits for fra or goes on", func() bool {
 				state, _ := value.Lazy(send(syd, "GET", "/pipelines/"+name, "")).Get("result")
 				events, _ := state.Get("events")
 				waits, _ := state.Get("waits")
 				return events.String() == "3" || strings.Contains(waits.Str(), "fra")
 			})
 		}
-		send(fra, "DELETE", "/mesh/links", "")
+		heal()
 		for name, c := range cases {
 			await("/pipelines/"+name, `"events":3`)
 			got := send(syd, "POST", "/cursor", `{"query":"FOR d IN `+name+` SORT d._key RETURN CONCAT(d._key, d.v)"}`)
@@ -82,11 +82,10 @@ func TestPipelineRowsWaitForTheirDecidingLocation(t *testing.T) {
 
 func TestPipelineResumeKeepsConcurrentDeployment(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		dev := startDev(t, "fra,syd", t.TempDir())
-		t.Cleanup(func() { closeDev(t, dev) })
+		p := testplanet.NewConnected(t, "fra", "syd")
 		send := func(at, method, path, body string) value.Value {
 			t.Helper()
-			status, text := sendRequest(t, dev.Node(at), "apikey "+key, method, "/_api"+path, body)
+			status, text := sendRequest(t, p.Node(at), "apikey "+key, method, "/_api"+path, body)
 			if status >= 300 && method != "GET" {
 				t.Fatalf("%s %s: %d %s", method, path, status, text)
 			}
@@ -95,15 +94,15 @@ func TestPipelineResumeKeepsConcurrentDeployment(t *testing.T) {
 		}
 		await := func(part string) {
 			t.Helper()
-			eventually(t, "syd has "+part, func() bool { return strings.Contains(send("syd", "GET", "/pipelines/p", "").String(), part) })
+			p.Await("syd has "+part, func() bool { return strings.Contains(send("syd", "GET", "/pipelines/p", "").String(), part) })
 		}
 		const program = "CREATE STREAM s (x LONG); INSERT INTO out SELECT x FROM s;"
 		send("fra", "PUT", "/pipelines/p", `{"active":false,"text":"`+program+`"}`)
 		await(program)
-		send("fra", "PUT", "/mesh/links/fra/syd", `{"state":"cut"}`)
+		heal := p.Cut("fra", "syd")
 		deployed := send("fra", "PUT", "/pipelines/p", `{"text":"`+program+` -- newer"}`)
 		send("syd", "PATCH", "/streamapps/p/active", "")
-		send("fra", "DELETE", "/mesh/links", "")
+		heal()
 		await("newer")
 		merged := send("syd", "GET", "/pipelines/p", "")
 		for _, name := range []string{"text", "user", "deployed", "active"} {

@@ -7,22 +7,22 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 )
 
 func TestPipelineMetricsRespectPermissions(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		d := startDev(t, "fra", t.TempDir())
-		defer closeDev(t, d)
+		p := testplanet.New(t, "fra")
 		send := func(credential, method, path, body string) string {
 			t.Helper()
-			code, text := sendRequest(t, d.Node("fra"), credential, method, path, body)
+			code, text := sendRequest(t, p.Node("fra"), credential, method, path, body)
 			if code >= http.StatusMultipleChoices {
 				t.Fatalf("%s %s: %d %s", method, path, code, text)
 			}
 			return text
 		}
 		send(rootAuth, "POST", "/_api/tenant", `{"email":"kim@acme.example","passwd":"hay"}`)
-		kim := "bearer " + login(t, d, "fra", "kim_acme.example", "hay")
+		kim := "bearer " + login(t, p, "fra", "kim_acme.example", "hay")
 		for name, credential := range map[string]string{"open": rootAuth, "secret": rootAuth, "own": kim} {
 			send(credential, "PUT", "/_api/pipelines/"+name, `{"active": false, "text": "CREATE STREAM a (n LONG); INSERT INTO b SELECT n FROM a;"}`)
 		}

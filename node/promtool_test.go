@@ -73,9 +73,11 @@ func extrapolate(metric string, before, after float64) string {
 		step = max(after-before, 0)
 	case metric == "selvedge_replication_lag_seconds" && after > 0, metric == "selvedge_backup_lag_seconds" && after > 0:
 		step = 60
-	case metric == "selvedge_last_backup_timestamp_seconds", metric == "selvedge_certificate_ends_seconds", metric == "process_start_time_seconds":
+	case metric == "selvedge_last_backup_timestamp_seconds", metric == "selvedge_certificate_ends_seconds":
 		after -= float64(time.Now().Unix()) // the clock of promtool starts at 0
 		before = after
+	case metric == "process_start_time_seconds": // it is that of the test's process, in real time
+		before, after = 0, 0
 	}
 	return fmt.Sprintf("%f %f+%fx%d", before, after, step, ruleMinutes)
 }

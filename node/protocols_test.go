@@ -19,6 +19,7 @@ import (
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/gateway/listen"
 	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 	"github.com/selvedge-db/selvedge/node"
 )
 
@@ -80,12 +81,12 @@ type probeClient struct {
 	in   *bufio.Reader
 }
 
-func (g *machineGroup) dialProbe(i int) probeClient {
-	conn, err := testnet.Dial(g.t.Context(), "tcp", g.configs[i].HTTP.Listen)
-	g.must(err)
-	g.t.Cleanup(func() { _ = conn.Close() })
-	g.must(conn.SetDeadline(time.Now().Add(3 * time.Minute)))
-	return probeClient{g.t, conn, bufio.NewReader(conn)}
+func dialProbe(p *testplanet.Planet, at string) probeClient {
+	conn, err := testnet.Dial(p.Context(), "tcp", p.Machine(at).Config.HTTP.Listen)
+	p.Must(err)
+	p.Cleanup(func() { _ = conn.Close() })
+	p.Must(conn.SetDeadline(time.Now().Add(3 * time.Minute)))
+	return probeClient{p.T, conn, bufio.NewReader(conn)}
 }
 
 func (c probeClient) ask(verb, credential string) string {
@@ -111,53 +112,53 @@ func (c probeClient) expectEnd() {
 	}
 }
 
-func (g *machineGroup) createProbedDocument() {
-	g.createFabric("shop")
-	_, err := g.client(0).InFabric("shop").Insert(within(g.t), "c", map[string]string{"_key": "k"}, client.WriteOptions{})
-	g.must(err)
+func createProbedDocument(p *testplanet.Planet) {
+	createFabric(p, "shop")
+	_, err := p.Client("fra", "shop").Insert(p.Ctx(), "c", map[string]string{"_key": "k"}, client.WriteOptions{})
+	p.Must(err)
 }
 
 func TestProtocolOnSeveralMachines(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		g := newMachineGroup(t, func(c *node.Config) { addProbeGateway(c, "probe") })
-		g.start(0, 1, 2)
-		g.makeOwner(0)
-		g.createProbedDocument()
+		p := testplanet.New(t)
+		p.Configure = func(c *node.Config) { addProbeGateway(c, "probe") }
+		p.Add("fra/a1", "fra/a2", "fra/a3")
+		p.MakeOwner("fra/a1")
+		createProbedDocument(p)
 		var unattached, attached [3]probeClient
-		for i := range 3 {
-			unattached[i], attached[i] = g.dialProbe(i), g.dialProbe(i)
-			unattached[i].expect("get", g.configs[i].Machine.Name)
-			attached[i].expect("attach", "a")
+		for i, m := range p.Find("") {
+			unattached[i], attached[i] = dialProbe(p, m.Name), dialProbe(p, m.Name)
+			unattached[i].expect("get", m.Config.Machine.Name)
+			attached[i].expect("attach", "a1")
 		}
-		g.moveFabric("shop", 1)
-		for i := range 3 {
+		moveFabric(p, "shop", "fra/a2")
+		for i, m := range p.Find("") {
 			attached[i].expectEnd()
-			attached[i] = g.dialProbe(i)
-			attached[i].expect("attach", "b")
-			attached[i].expect("get", "b")
+			attached[i] = dialProbe(p, m.Name)
+			attached[i].expect("attach", "a2")
+			attached[i].expect("get", "a2")
 		}
 
 		wrong := "Basic " + base64.StdEncoding.EncodeToString([]byte("root:wrong"))
-		eventually(t, "wrong passwords are throttled", func() bool {
-			return g.dialProbe(1).ask("attach", wrong) == "429"
+		p.Await("wrong passwords are throttled", func() bool {
+			return dialProbe(p, "fra/a2").ask("attach", wrong) == "429"
 		})
 
-		g.makeOwner(2)
-		for i := range 3 {
+		p.MakeOwner("fra/a3")
+		for i, m := range p.Find("") {
 			attached[i].expectEnd()
-			unattached[i].expect("get", g.configs[i].Machine.Name)
+			unattached[i].expect("get", m.Config.Machine.Name)
 		}
-		g.stop(0)
+		p.Stop("fra/a1")
 		unattached[0].expectEnd()
 	})
 }
 
 func TestProtocolOnOneMachine(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		g := newMachineGroup(t, nil)
-		cfg := g.configs[0]
-		cfg.Machine = node.MachineConfig{}
-		addProbeGateway(&cfg, "probe")
+		p := testplanet.New(t)
+		cfg := &p.Define("fra").Config
+		addProbeGateway(cfg, "probe")
 		newProbe := cfg.Protocols[0]
 		cfg.Protocols[0] = func(d *dispatch.Dispatcher) listen.Protocol { // the store is not open yet
 			s := d.NewSession("127.0.0.1")
@@ -171,28 +172,25 @@ func TestProtocolOnOneMachine(t *testing.T) {
 			}
 			return newProbe(d)
 		}
-		single, err := node.Start(within(t), cfg)
-		g.must(err)
-		g.createProbedDocument()
-		c := g.dialProbe(0)
+		p.Start("fra")
+		createProbedDocument(p)
+		c := dialProbe(p, "fra")
 		c.expect("attach", "")
 		c.expect("get", "")
-		g.must(single.Close(within(t)))
+		p.Stop("fra")
 		c.expectEnd()
 	})
 }
 
 func TestProtocolNamesAreChecked(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		g := newMachineGroup(t, nil)
-		for _, name := range []string{"", "raft", "mqtt", "delegate-mqtt"} { // each start needs the ports that the last one has freed
-			cfg := g.configs[0]
-			addProbeGateway(&cfg, name)
-			_, err := node.StartMachine(within(t), cfg)
-			wantMisconfigured(t, err, fmt.Sprintf("protocol %q", name))
-			cfg.Machine = node.MachineConfig{}
-			_, err = node.Start(within(t), cfg)
-			wantMisconfigured(t, err, fmt.Sprintf("protocol %q", name))
+		p := testplanet.New(t)
+		for _, m := range []*testplanet.Machine{p.Define("fra/a1"), p.Define("syd")} {
+			for _, name := range []string{"", "raft", "mqtt", "delegate-mqtt"} { // each start needs the ports that the last one has freed
+				m.Config.Protocols = nil
+				addProbeGateway(&m.Config, name)
+				wantMisconfigured(t, p.TryStart(m.Name), fmt.Sprintf("protocol %q", name))
+			}
 		}
 	})
 }

@@ -2,7 +2,6 @@ package node_test
 
 import (
 	"fmt"
-	"path/filepath"
 	"regexp"
 	"strings"
 	"sync"
@@ -11,7 +10,7 @@ import (
 	"github.com/selvedge-db/selvedge/client"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
-	"github.com/selvedge-db/selvedge/node"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -79,8 +78,8 @@ func queuedChange(op, key, base, document string) string {
 
 const countsCollection = `{"name":"counts","crdt":{"n":{"type":"counter"}}}`
 
-func queueOnce(t *testing.T, p *regionPlanet) {
-	s := &spreadSession{regionFabric: p.createFabric(t, "queueonce")}
+func queueOnce(t *testing.T, p *testplanet.Planet) {
+	s := &spreadSession{regionFabric: createRegionFabric(p, "queueonce")}
 	s.expect(`fra POST /collection `+countsCollection, 200, "")
 	s.expect(`fra POST /collection {"name":"here","isLocal":true}`, 200, "")
 	s.expect(`fra POST /collection {"name":"notes","keyOptions":{"allowUserKeys":false}}`, 200, "")
@@ -119,7 +118,7 @@ func queueOnce(t *testing.T, p *regionPlanet) {
 
 	newDevice(s, "once", "nyc").run("nyc", 14, "[]")
 	s.expect(d.request("fra", 1, entries...), 400, "not run again")
-	v := at(t, p.Dev, "fra", s.name).View()
+	v := p.Fabric("fra", s.name).View()
 	s.must(v.Each(reserved.Devices, "", false, func(doc fabric.Document) bool {
 		if !strings.Contains(doc.Key, ".floor.") {
 			t.Errorf("after the acknowledgement there is %s", doc.Key)
@@ -131,8 +130,8 @@ func queueOnce(t *testing.T, p *regionPlanet) {
 	s.expect(`fra POST /queue/short {}`, 400, "device")
 }
 
-func queueMerges(t *testing.T, p *regionPlanet) {
-	s := &spreadSession{regionFabric: p.createFabric(t, "queuemerges")}
+func queueMerges(t *testing.T, p *testplanet.Planet) {
+	s := &spreadSession{regionFabric: createRegionFabric(p, "queuemerges")}
 	s.expect(`fra POST /collection {"name":"orders","crdt":{"stock":{"type":"counter","min":0},"tags":{"type":"set"}}}`, 200, "")
 	s.expect(`fra POST /collection {"name":"bids","crdt":{"top":{"type":"max"}}}`, 200, "")
 	s.expect(`fra POST /document/orders {"_key":"a","stock":7,"tags":["old","office"],"state":"held","note":"office"}`, 202, "")
@@ -162,8 +161,8 @@ func queueMerges(t *testing.T, p *regionPlanet) {
 	}
 }
 
-func queueRights(t *testing.T, p *regionPlanet) {
-	s := &spreadSession{regionFabric: p.createFabric(t, "queuerights")}
+func queueRights(t *testing.T, p *testplanet.Planet) {
+	s := &spreadSession{regionFabric: createRegionFabric(p, "queuerights")}
 	s.expect(`fra POST /collection {"name":"orders"}`, 200, "")
 	s.expect(`fra POST /collection {"name":"hidden"}`, 200, "")
 	s.expect(`fra PUT /role/courier {"collections":{"orders":["read","write"]},"fields":{"orders":{"hide":["price"]}},"rows":{"orders":"d.by == @user"},"operations":{"deny":["removeDocument"]}}`, 200, "")
@@ -197,8 +196,8 @@ func queueRights(t *testing.T, p *regionPlanet) {
 	}
 }
 
-func queueShards(t *testing.T, p *regionPlanet) {
-	s := &spreadSession{regionFabric: p.createFabric(t, "queueshards")}
+func queueShards(t *testing.T, p *testplanet.Planet) {
+	s := &spreadSession{regionFabric: createRegionFabric(p, "queueshards")}
 	beforeShards := newDevice(s, "before", "fra")
 	s.expect(`fra POST /collection {"name":"orders","placement":`+twoShardsByTeam+`}`, 200, "")
 	s.expect(`fra POST /collection {"name":"counts","crdt":{"n":{"type":"counter"}},"placement":{"shardBy":"_key","shards":2}}`, 200, "")
@@ -225,11 +224,11 @@ func queueShards(t *testing.T, p *regionPlanet) {
 }
 
 // queueSubjects repeats entries through an outsider after their subjects have moved or were erased.
-func queueSubjects(t *testing.T, p *regionPlanet) {
+func queueSubjects(t *testing.T, p *testplanet.Planet) {
 	const canary = "queued-canary"
 	regions := euAndUS("forward")
 	regions[1].Outside = "refuse"
-	s := &spreadSession{regionFabric: p.createFabric(t, "queuesubjects", regions...)}
+	s := &spreadSession{regionFabric: createRegionFabric(p, "queuesubjects", regions...)}
 	s.expect(`fra POST /collection {"name":"counts","crdt":{"n":{"type":"counter"}},"placement":{"by":"_key"}}`, 200, "")
 	s.expect(`fra PUT /functions/get `+bodyWithText("code", `export default (key, db) => db.get('counts', key)`, ""), 200, "")
 	s.awaitReplication()
@@ -240,12 +239,12 @@ func queueSubjects(t *testing.T, p *regionPlanet) {
 	d.run("lon", 2, d.run("nyc", 2, "eu:ana*held*"+canary, entries...), entries...)
 
 	s.expect(`lon GET /conflicts`, 200, "held-"+canary+"*offline", "Selvedge-Region", "eu")
-	folders := filepath.Dir(node.DataFolder(p.Node("lon")))
+	folders := p.Folder
 	if len(s.filesWith(folders, canary)) == 0 {
 		t.Error("the search misses the canary before the erasure")
 	}
 	subjects := client.Subjects{Client: s.client("fra")}
-	_, err := subjects.AwaitErasure(within(t), "eu:"+canary, true)
+	_, err := subjects.AwaitErasure(p.Ctx(), "eu:"+canary, true)
 	s.must(err)
 	entries = append(entries, queuedIncrement("eu:"+canary, 1))
 	d.run("nyc", 2, "resultDropped*resultDropped*resultDropped*subject-erased", entries...)
@@ -253,7 +252,7 @@ func queueSubjects(t *testing.T, p *regionPlanet) {
 		t.Errorf("after the receipt, the data folders have %v", found)
 	}
 
-	moved, err := subjects.Move(within(t), "eu:ana", "us")
+	moved, err := subjects.Move(p.Ctx(), "eu:ana", "us")
 	s.must(err)
 	d.run("nyc", 2, `resultDropped*subject-erased*"movedTo":"`+moved, append(entries, entries[0])...)
 	d = newDevice(s, "subjects", "fra")
@@ -263,9 +262,9 @@ func queueSubjects(t *testing.T, p *regionPlanet) {
 
 	d = newDevice(s, "outsider", "nyc")
 	first := d.run("nyc", 1, "counts/eu:bob", queuedIncrement("eu:bob", 1))
-	_, err = s.regions("fra").Update(within(t), "eu", client.RegionChange{Locations: []string{"lon"}})
+	_, err = s.regions("fra").Update(p.Ctx(), "eu", client.RegionChange{Locations: []string{"lon"}})
 	s.must(err)
-	eventually(t, "the pinned member has left", func() bool { return len(s.open("lon", "eu").Status().Members.Counted()) == 1 })
+	p.Await("the pinned member has left", func() bool { return len(s.open("lon", "eu").Status().Members.Counted()) == 1 })
 	s.awaitReplication()
 	d.run("nyc", 1, first, queuedIncrement("eu:bob", 1))
 	d.run("nyc", 2, "counts/eu:bob", queuedIncrement("eu:bob", 2))

@@ -1,7 +1,6 @@
 package node_test
 
 import (
-	"context"
 	"io"
 	"net/http"
 	"strings"
@@ -11,7 +10,6 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/internal/testplanet"
-	"github.com/selvedge-db/selvedge/node"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -41,21 +39,20 @@ func page(t *testing.T, url, credentials string) (int, http.Header, string) {
 func TestReadyMeansWrites(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
 		dir := t.TempDir()
-		d := startDev(t, "fra,syd,tok", dir)
-		makeCollection(t, at(t, d, "fra", "_system"), "c")
+		d := testplanet.NewDev(t, "fra,syd,tok", dir)
+		makeCollection(t, d.Fabric("fra", "_system"), "c")
 		for _, l := range d.Locations() {
-			eventually(t, "the collection at "+l.Name, func() bool { _, ok := at(t, d, l.Name, "_system").Collection("c"); return ok })
+			testplanet.Await(t, "the collection at "+l.Name, func() bool { _, ok := d.Fabric(l.Name, "_system").Collection("c"); return ok })
 		}
-		closeDev(t, d)
-		d = startDev(t, "fra,syd,tok", dir)
-		defer closeDev(t, d)
+		d.Stop()
+		d = testplanet.NewDev(t, "fra,syd,tok", dir)
 		for _, l := range d.Locations() {
 			f, err := d.Node(l.Name).Fabric("demo", "_system")
 			if err != nil {
 				t.Fatal(err)
 			}
 			w := fabric.NewWrite(fabric.Upsert, "c", l.Name, value.Object())
-			if _, err := f.Commit(within(t), fabric.Transaction{Writes: []fabric.Write{w}}); err != nil {
+			if _, err := f.Commit(testplanet.Ctx(t), fabric.Transaction{Writes: []fabric.Write{w}}); err != nil {
 				t.Errorf("the first write at %s: %v", l.Name, err)
 			}
 			if h := d.Node(l.Name).Health(); !h.Ready || h.ReadOnly != "" {
@@ -73,42 +70,36 @@ func TestReadyMeansWrites(t *testing.T) {
 
 // TestHoldIsNotReady has a location that hears nobody: it waits before it trusts its own clock, and says so.
 func TestHoldIsNotReady(t *testing.T) {
-	t.Parallel()
-	s := newServed(t, 2, "fra", "syd")
-	s.stop("syd")
-	fra := s.nodes["fra"]
-	if h := fra.Health(); !h.Ready {
-		t.Fatalf("health: %+v", h)
-	}
-	end := fra.Hold()
-	if h := fra.Health(); h.Ready || !strings.Contains(h.ReadOnly, "clock") {
-		t.Errorf("health while writes are held: %+v", h)
-	}
-	if code, _, text := page(t, fra.URL()+"/health/ready", ""); code != 503 {
-		t.Errorf("%d %s", code, text)
-	}
-	end(t.Context())
-	if h := fra.Health(); !h.Ready || h.ReadOnly != "" {
-		t.Errorf("health after it: %+v", h)
-	}
+	testnet.Run(t, func(t *testing.T) {
+		p := testplanet.NewConnected(t, "fra", "syd")
+		p.Stop("syd")
+		fra := p.Node("fra")
+		if h := fra.Health(); !h.Ready {
+			t.Fatalf("health: %+v", h)
+		}
+		end := fra.Hold()
+		if h := fra.Health(); h.Ready || !strings.Contains(h.ReadOnly, "clock") {
+			t.Errorf("health while writes are held: %+v", h)
+		}
+		if code, _, text := page(t, fra.URL()+"/health/ready", ""); code != 503 {
+			t.Errorf("%d %s", code, text)
+		}
+		end(t.Context())
+		if h := fra.Health(); !h.Ready || h.ReadOnly != "" {
+			t.Errorf("health after it: %+v", h)
+		}
+	})
 }
 
 // TestJoiningLocationAnswers looks at a location that nobody lets in.
 func TestJoiningLocationAnswers(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		port := testnet.Ports(t, 3)
-		c := node.DefaultConfig()
-		c.Fixture = testplanet.Fixture(t)
-		c.Location.Name, c.Data, c.Mesh.Join, c.Mesh.Key = "syd", t.TempDir(), []string{address(port + 2)}, "a-key-for-all-of-them"
-		c.HTTP.Listen, c.Mesh.Listen = address(port), address(port+1)
-		ctx, cancel := context.WithCancel(within(t))
-		ended := make(chan error, 1)
-		go func() {
-			_, err := node.Start(ctx, c)
-			ended <- err
-		}()
-		url := "http://" + c.HTTP.Listen
-		eventually(t, "the health page", func() bool { code, _, _ := page(t, url+"/health/live", ""); return code == 200 })
+		p := testplanet.New(t)
+		p.Define("fra") // it never starts
+		p.Define("syd")
+		_, giveUp := p.StartInBackground("syd")
+		url := p.URL("syd")
+		p.Await("the health page", func() bool { code, _, _ := page(t, url+"/health/live", ""); return code == 200 })
 		if code, _, text := page(t, url+"/health/ready", ""); code != 503 || !strings.Contains(text, "has not joined") {
 			t.Errorf("ready: %d %s", code, text)
 		}
@@ -118,8 +109,7 @@ func TestJoiningLocationAnswers(t *testing.T) {
 				t.Errorf("%s: %d %v %s", path, code, header, text)
 			}
 		}
-		cancel()
-		if err := <-ended; err == nil {
+		if giveUp() == nil {
 			t.Error("it started")
 		}
 	})
@@ -128,14 +118,13 @@ func TestJoiningLocationAnswers(t *testing.T) {
 // TestNothingIsReadWhileAFabricIsCopied asks a location for what a fabric holds whose data is not here.
 func TestNothingIsReadWhileAFabricIsCopied(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		d := startDev(t, "fra", t.TempDir())
-		defer closeDev(t, d)
-		if err := d.Node("fra").CreateFabric(within(t), "demo", api.FabricSpec{Name: "shop"}); err != nil {
+		p := testplanet.New(t, "fra")
+		if err := p.Node("fra").CreateFabric(p.Ctx(), "demo", api.FabricSpec{Name: "shop"}); err != nil {
 			t.Fatal(err)
 		}
-		shop := at(t, d, "fra", "shop")
+		shop := p.Fabric("fra", "shop")
 		makeCollection(t, shop, "c")
-		url := d.Node("fra").URL() + "/_fabric/shop/_api/"
+		url := p.Node("fra").URL() + "/_fabric/shop/_api/"
 		ask := func(want map[string]int) {
 			t.Helper()
 			for path, status := range want {

@@ -11,7 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/internal/testnet"
-	"github.com/selvedge-db/selvedge/node"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -20,7 +20,7 @@ import (
 // list of conflicts.
 func TestEvictedLocationRecommitsUnsentWrites(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		checkRecommitAfterEviction(t, func(d *node.Dev) { d.Links().HealAll() })
+		checkRecommitAfterEviction(t, func(p *testplanet.Planet) { p.Network.HealAll() })
 	})
 }
 
@@ -28,15 +28,15 @@ func TestEvictedLocationRecommitsUnsentWrites(t *testing.T) {
 // list of locations. It must refuse writes meanwhile.
 func TestRejoinWithStaleDirectoryRefusesWrites(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		checkRecommitAfterEviction(t, func(d *node.Dev) {
-			syd := d.Node("syd")
+		checkRecommitAfterEviction(t, func(p *testplanet.Planet) {
+			syd := p.Node("syd")
 			f, err := syd.Fabric("demo", "shop")
 			if err != nil {
 				t.Fatal(err)
 			}
 			syd.Deafen("demo", "_system", true) // drops updates of the directory
-			d.Links().HealAll()
-			eventually(t, "syd has the fabric again and refuses writes", func() bool {
+			p.Network.HealAll()
+			testplanet.Await(t, "syd has the fabric again and refuses writes", func() bool {
 				err := f.WritesRefused()
 				return err != nil && strings.Contains(err.Error(), "off the list") && has(t, f, "users", "frankfurt")
 			})
@@ -46,14 +46,13 @@ func TestRejoinWithStaleDirectoryRefusesWrites(t *testing.T) {
 }
 
 // checkRecommitAfterEviction evicts syd after it has written during a partition, calls heal, adds syd to the fabric again, and checks its writes.
-func checkRecommitAfterEviction(t *testing.T, heal func(*node.Dev)) {
-	d := startDev(t, "fra,syd", t.TempDir())
-	defer closeDev(t, d)
-	fra := d.Node("fra")
-	if err := fra.CreateFabric(within(t), "demo", api.FabricSpec{Name: "shop"}); err != nil {
+func checkRecommitAfterEviction(t *testing.T, heal func(*testplanet.Planet)) {
+	p := testplanet.NewConnected(t, "fra", "syd")
+	fra := p.Node("fra")
+	if err := fra.CreateFabric(p.Ctx(), "demo", api.FabricSpec{Name: "shop"}); err != nil {
 		t.Fatal(err)
 	}
-	fraShop, syd := at(t, d, "fra", "shop"), at(t, d, "syd", "shop")
+	fraShop, syd := p.Fabric("fra", "shop"), p.Fabric("syd", "shop")
 	makeCollection(t, syd, "c")
 	promises, err := schema.ParseInvariants(mustParse(`{"unique":[["email"]]}`))
 	if err != nil {
@@ -61,38 +60,36 @@ func checkRecommitAfterEviction(t *testing.T, heal func(*node.Dev)) {
 	}
 	promises.Owner = syd.Status().Self
 	users := fabric.CollectionSpec{Name: "users", Type: fabric.DocumentCollection, Extra: map[string]string{schema.ExtraPromises: promises.Text()}}
-	if _, err := syd.CreateCollection(within(t), users, nil); err != nil {
+	if _, err := syd.CreateCollection(p.Ctx(), users, nil); err != nil {
 		t.Fatal(err)
 	}
 	write(t, syd, insert("c", "both", `{"a":1,"b":1}`))
-	eventually(t, "all of it at fra", func() bool { return has(t, fraShop, "c", "both") })
+	p.Await("all of it at fra", func() bool { return has(t, fraShop, "c", "both") })
 
-	if err := d.Links().Cut("fra", "syd", false); err != nil {
-		t.Fatal(err)
-	}
+	p.Cut("fra", "syd")
 	write(t, syd, insert("c", "one", `{}`), insert("c", "two", `{}`))
 	write(t, syd, fabric.NewWrite(fabric.Update, "c", "both", mustParse(`{"a":2}`)))
 	write(t, syd, insert("users", "sydney", `{"email":"x@example.org"}`), insert("c", "with-it", `{}`))
-	if err := fra.Evict(within(t), "demo", "shop", "syd"); err != nil {
+	if err := fra.Evict(p.Ctx(), "demo", "shop", "syd"); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "syd is out", func() bool { return len(fraShop.Status().Members.Counted()) == 1 })
+	p.Await("syd is out", func() bool { return len(fraShop.Status().Members.Counted()) == 1 })
 	write(t, fraShop, fabric.NewWrite(fabric.Update, "c", "both", mustParse(`{"b":2}`)))
 	write(t, fraShop, insert("users", "frankfurt", `{"email":"x@example.org"}`))
-	heal(d)
-	eventually(t, "the fabric gone from syd", func() bool { _, err := d.Node("syd").Fabric("demo", "shop"); return err != nil })
-	if err := fra.SetFabricLocations(within(t), "demo", "shop", []string{"fra", "syd"}, false); err != nil {
+	heal(p)
+	p.Await("the fabric gone from syd", func() bool { _, err := p.Node("syd").Fabric("demo", "shop"); return err != nil })
+	if err := fra.SetFabricLocations(p.Ctx(), "demo", "shop", []string{"fra", "syd"}, false); err != nil {
 		t.Fatal(err)
 	}
 
-	syd = at(t, d, "syd", "shop")
+	syd = p.Fabric("syd", "shop")
 	for _, f := range []*fabric.Fabric{fraShop, syd} {
-		eventually(t, "what syd had written", func() bool { return has(t, f, "c", "one") && has(t, f, "c", "two") })
-		eventually(t, "both changes of one document", func() bool { return documentText(t, f, "c", "both") == `{"a":2,"b":2}` })
+		p.Await("what syd had written", func() bool { return has(t, f, "c", "one") && has(t, f, "c", "two") })
+		p.Await("both changes of one document", func() bool { return documentText(t, f, "c", "both") == `{"a":2,"b":2}` })
 	}
 	var lost []string
-	eventually(t, "the refused transaction among the conflicts", func() bool {
-		records, _, err := syd.Conflicts(within(t), "", "", 100)
+	p.Await("the refused transaction among the conflicts", func() bool {
+		records, _, err := syd.Conflicts(p.Ctx(), "", "", 100)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -110,8 +107,8 @@ func checkRecommitAfterEviction(t *testing.T, heal func(*node.Dev)) {
 	if has(t, fraShop, "c", "with-it") || has(t, syd, "users", "sydney") {
 		t.Error("a part of the refused transaction was committed")
 	}
-	restoreLostWrite(t, d.Node("syd").URL()+"/_fabric/shop/_api/why/c/with-it")
-	eventually(t, "the restored document at fra", func() bool { return has(t, fraShop, "c", "with-it") })
+	restoreLostWrite(t, p.Node("syd").URL()+"/_fabric/shop/_api/why/c/with-it")
+	p.Await("the restored document at fra", func() bool { return has(t, fraShop, "c", "with-it") })
 }
 
 // restoreLostWrite restores the first lost write that a document's /why route reports.
@@ -123,7 +120,7 @@ func restoreLostWrite(t *testing.T, whyURL string) {
 		t.Fatalf("no lost write in %s", answer)
 	}
 	token, _ := lost.Items()[0].Get("restore")
-	r, err := http.NewRequestWithContext(within(t), http.MethodPost, whyURL, strings.NewReader(fmt.Sprintf(`{"restore":%q}`, token.Str())))
+	r, err := http.NewRequestWithContext(testplanet.Ctx(t), http.MethodPost, whyURL, strings.NewReader(fmt.Sprintf(`{"restore":%q}`, token.Str())))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -141,31 +138,26 @@ func restoreLostWrite(t *testing.T, whyURL string) {
 // TestLocationEvictedFromThePlanetCommitsAgain evicts a location from the whole cluster, and restarts the process before it rejoins.
 func TestLocationEvictedFromThePlanetCommitsAgain(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		dir := t.TempDir()
-		d := startDev(t, "fra,syd,tok", dir)
-		fra, syd := at(t, d, "fra", "_system"), at(t, d, "syd", "_system")
+		p := testplanet.NewConnected(t, "fra", "syd", "tok")
+		fra, syd := p.Fabric("fra", "_system"), p.Fabric("syd", "_system")
 		makeCollection(t, fra, "c")
-		eventually(t, "the collection at syd", func() bool { _, ok := syd.Collection("c"); return ok })
+		p.Await("the collection at syd", func() bool { _, ok := syd.Collection("c"); return ok })
 		for _, other := range []string{"fra", "tok"} {
-			if err := d.Links().Cut("syd", other, false); err != nil {
-				t.Fatal(err)
-			}
+			p.Cut("syd", other)
 		}
 		makeCollection(t, syd, "new")
 		write(t, syd, insert("c", "a", `{}`), insert("new", "b", `{}`))
-		if err := evictVia(t, d.Node("tok"), "", "syd"); err != nil {
+		if err := evictVia(t, p.Node("tok"), "", "syd"); err != nil {
 			t.Fatal(err)
 		}
-		eventually(t, "syd is out", func() bool { return len(fra.Status().Members.Counted()) == 2 })
-		d.Links().HealAll()
-		eventually(t, "syd stops in order to rejoin", func() bool { return d.Node("syd") == nil })
-		closeDev(t, d)
-
-		d = startDev(t, "fra,syd,tok", dir)
-		defer closeDev(t, d)
+		p.Await("syd is out", func() bool { return len(fra.Status().Members.Counted()) == 2 })
+		p.Network.HealAll()
+		stopEvicted(p, "syd")
+		p.Restart("")
+		p.AwaitContact()
 		for _, name := range []string{"fra", "syd", "tok"} {
-			f := at(t, d, name, "_system")
-			eventually(t, "what syd had written at "+name, func() bool { return has(t, f, "c", "a") && has(t, f, "new", "b") })
+			f := p.Fabric(name, "_system")
+			p.Await("what syd had written at "+name, func() bool { return has(t, f, "c", "a") && has(t, f, "new", "b") })
 		}
 	})
 }
@@ -184,7 +176,7 @@ func insert(collection, key, text string) fabric.Write {
 
 func write(t *testing.T, f *fabric.Fabric, writes ...fabric.Write) {
 	t.Helper()
-	if _, err := f.Commit(within(t), fabric.Transaction{Writes: writes}); err != nil {
+	if _, err := f.Commit(testplanet.Ctx(t), fabric.Transaction{Writes: writes}); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 	"github.com/selvedge-db/selvedge/node"
 	"github.com/selvedge-db/selvedge/store/kv"
 	"github.com/selvedge-db/selvedge/store/kv/memory"
@@ -17,15 +18,13 @@ import (
 // created or joined between reading the directory and acting on it must not be removed.
 func TestStaleReconciliationKeepsNewFabric(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		dir := t.TempDir()
-		d := startDev(t, "fra,syd", dir)
-		defer closeDev(t, d)
-		fra, syd := d.Node("fra"), d.Node("syd")
+		p := testplanet.NewConnected(t, "fra", "syd")
+		fra, syd := p.Node("fra"), p.Node("syd")
 		finishRound := fra.Compare() // reads the directory now; finishRound acts on what was read
-		if err := fra.CreateFabric(within(t), "demo", api.FabricSpec{Name: "shop", Locations: []string{"fra"}}); err != nil {
+		if err := fra.CreateFabric(p.Ctx(), "demo", api.FabricSpec{Name: "shop", Locations: []string{"fra"}}); err != nil {
 			t.Fatal(err)
 		}
-		shop := at(t, d, "fra", "shop")
+		shop := p.Fabric("fra", "shop")
 		makeCollection(t, shop, "c")
 		put(t, shop, "c", "first", 1)
 		finishRound()
@@ -34,14 +33,14 @@ func TestStaleReconciliationKeepsNewFabric(t *testing.T) {
 		}
 
 		finishRound = syd.Compare()
-		if err := fra.SetFabricLocations(within(t), "demo", "shop", []string{"fra", "syd"}, false); err != nil {
+		if err := fra.SetFabricLocations(p.Ctx(), "demo", "shop", []string{"fra", "syd"}, false); err != nil {
 			t.Fatal(err)
 		}
-		sydShop := at(t, d, "syd", "shop")
+		sydShop := p.Fabric("syd", "shop")
 		before := sydShop.Status().Self
 		finishRound()
 		put(t, sydShop, "c", "second", 2)
-		if f := at(t, d, "syd", "shop"); f != sydShop || f.Status().Self != before {
+		if f := p.Fabric("syd", "shop"); f != sydShop || f.Status().Self != before {
 			t.Error("syd has left the fabric that it had just joined")
 		}
 	})
@@ -51,66 +50,64 @@ func TestStaleReconciliationKeepsNewFabric(t *testing.T) {
 // with a new replica id (incarnation), and stay.
 func TestListedLocationRejoinsAfterLeaving(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		d := startDev(t, "fra,syd", t.TempDir())
-		defer closeDev(t, d)
-		if err := d.Node("fra").CreateFabric(within(t), "demo", api.FabricSpec{Name: "shop"}); err != nil {
+		p := testplanet.NewConnected(t, "fra", "syd")
+		if err := p.Node("fra").CreateFabric(p.Ctx(), "demo", api.FabricSpec{Name: "shop"}); err != nil {
 			t.Fatal(err)
 		}
-		makeCollection(t, at(t, d, "fra", "shop"), "c")
-		before := at(t, d, "syd", "shop").Status().Self
-		if err := d.Node("syd").AskOut(within(t), "demo", "shop"); err != nil { // asks to leave, without changing the directory
+		makeCollection(t, p.Fabric("fra", "shop"), "c")
+		before := p.Fabric("syd", "shop").Status().Self
+		if err := p.Node("syd").AskOut(p.Ctx(), "demo", "shop"); err != nil { // asks to leave, without changing the directory
 			t.Fatal(err)
 		}
-		eventually(t, "syd is back", func() bool {
-			f, err := d.Node("syd").Fabric("demo", "shop")
+		p.Await("syd is back", func() bool {
+			f, err := p.Node("syd").Fabric("demo", "shop")
 			return err == nil && f.WritesRefused() == nil && f.Status().Self != before
 		})
-		syd := at(t, d, "syd", "shop")
+		syd := p.Fabric("syd", "shop")
 		back := syd.Status().Self
 		for range 3 {
-			d.Node("syd").Reconcile()
+			p.Node("syd").Reconcile()
 		}
 		put(t, syd, "c", "after", 1)
-		if now := at(t, d, "syd", "shop").Status().Self; now != back {
+		if now := p.Fabric("syd", "shop").Status().Self; now != back {
 			t.Errorf("syd is %s, and was %s when it had come back", now, back)
 		}
-		same(t, at(t, d, "fra", "shop"), at(t, d, "syd", "shop")) // waits for replication, and compares the data
+		same(t, p.Fabric("fra", "shop"), p.Fabric("syd", "shop")) // waits for replication, and compares the data
 	})
 }
 
 // TestDelistingEndsUnconfirmedJoin delists a location whose join was committed, but which lost the reply. It must not remain a member.
 func TestDelistingEndsUnconfirmedJoin(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		d := startDev(t, "fra,syd", t.TempDir())
-		defer closeDev(t, d)
-		fra, syd := d.Node("fra"), d.Node("syd")
+		p := testplanet.NewConnected(t, "fra", "syd")
+		fra, syd := p.Node("fra"), p.Node("syd")
 		sendJoin, release := syd.HoldJoin("demo", "shop") // suspends the automatic join; sendJoin discards the reply
-		if err := fra.CreateFabric(within(t), "demo", api.FabricSpec{Name: "shop"}); err != nil {
+		if err := fra.CreateFabric(p.Ctx(), "demo", api.FabricSpec{Name: "shop"}); err != nil {
 			t.Fatal(err)
 		}
-		if err := sendJoin(within(t)); err != nil {
+		if err := sendJoin(p.Ctx()); err != nil {
 			t.Fatal(err)
 		}
-		members := func() int { return len(at(t, d, "fra", "shop").Status().Members.Counted()) }
+		members := func() int { return len(p.Fabric("fra", "shop").Status().Members.Counted()) }
 		if n := members(); n != 2 {
 			t.Fatalf("the fabric has %d members", n)
 		}
-		if err := fra.Delist(within(t), "demo", "shop", "syd"); err != nil {
+		if err := fra.Delist(p.Ctx(), "demo", "shop", "syd"); err != nil {
 			t.Fatal(err)
 		}
-		if err := at(t, d, "syd", "_system").Await(within(t), at(t, d, "fra", "_system").Seen()); err != nil {
+		if err := p.Fabric("syd", "_system").Await(p.Ctx(), p.Fabric("fra", "_system").Seen()); err != nil {
 			t.Fatal(err)
 		}
 		release()
-		eventually(t, "fra is the only member", func() bool { return members() == 1 })
+		p.Await("fra is the only member", func() bool { return members() == 1 })
 		if _, err := syd.Fabric("demo", "shop"); err == nil {
 			t.Error("syd has the fabric")
 		}
-		if err := fra.SetFabricLocations(within(t), "demo", "shop", []string{"fra", "syd"}, false); err != nil {
+		if err := fra.SetFabricLocations(p.Ctx(), "demo", "shop", []string{"fra", "syd"}, false); err != nil {
 			t.Fatal(err)
 		}
-		makeCollection(t, at(t, d, "syd", "shop"), "c")
-		same(t, at(t, d, "fra", "shop"), at(t, d, "syd", "shop"))
+		makeCollection(t, p.Fabric("syd", "shop"), "c")
+		same(t, p.Fabric("fra", "shop"), p.Fabric("syd", "shop"))
 	})
 }
 
@@ -118,52 +115,50 @@ func TestDelistingEndsUnconfirmedJoin(t *testing.T) {
 // still reaches that location.
 func TestFabricDroppedDuringRejoin(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		d := startDev(t, "fra,syd", t.TempDir())
-		defer closeDev(t, d)
-		fra, syd := d.Node("fra"), d.Node("syd")
-		if err := fra.CreateFabric(within(t), "demo", api.FabricSpec{Name: "shop"}); err != nil {
+		p := testplanet.NewConnected(t, "fra", "syd")
+		fra, syd := p.Node("fra"), p.Node("syd")
+		if err := fra.CreateFabric(p.Ctx(), "demo", api.FabricSpec{Name: "shop"}); err != nil {
 			t.Fatal(err)
 		}
-		sydShop := at(t, d, "syd", "shop")
+		sydShop := p.Fabric("syd", "shop")
 		syd.Deafen("demo", "_system", true) // drops updates of the directory
-		if err := fra.DropFabric(within(t), "demo", "shop"); err != nil {
+		if err := fra.DropFabric(p.Ctx(), "demo", "shop"); err != nil {
 			t.Fatal(err)
 		}
-		rejoinDone := syd.Replace("demo", "shop")                                       // starts a rejoin, but fra no longer has the fabric
-		eventually(t, "syd asks to join again", func() bool { return !sydShop.Here() }) // Here is false while the data is being copied
+		rejoinDone := syd.Replace("demo", "shop")                                 // starts a rejoin, but fra no longer has the fabric
+		p.Await("syd asks to join again", func() bool { return !sydShop.Here() }) // Here is false while the data is being copied
 		syd.Deafen("demo", "_system", false)
 		if err := ends(t, "joining what was dropped", rejoinDone); err == nil {
 			t.Error("syd has joined a fabric that was dropped")
 		}
-		if err := fra.CreateFabric(within(t), "demo", api.FabricSpec{Name: "shop"}); err != nil {
+		if err := fra.CreateFabric(p.Ctx(), "demo", api.FabricSpec{Name: "shop"}); err != nil {
 			t.Fatal(err)
 		}
-		makeCollection(t, at(t, d, "syd", "shop"), "c")
-		same(t, at(t, d, "fra", "shop"), at(t, d, "syd", "shop"))
+		makeCollection(t, p.Fabric("syd", "shop"), "c")
+		same(t, p.Fabric("fra", "shop"), p.Fabric("syd", "shop"))
 	})
 }
 
 // TestRecreatedFabricReachesLaggingLocation drops and recreates a fabric before another location has learned of either change.
 func TestRecreatedFabricReachesLaggingLocation(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		d := startDev(t, "fra,syd", t.TempDir())
-		defer closeDev(t, d)
-		fra, syd := d.Node("fra"), d.Node("syd")
-		if err := fra.CreateFabric(within(t), "demo", api.FabricSpec{Name: "shop"}); err != nil {
+		p := testplanet.NewConnected(t, "fra", "syd")
+		fra, syd := p.Node("fra"), p.Node("syd")
+		if err := fra.CreateFabric(p.Ctx(), "demo", api.FabricSpec{Name: "shop"}); err != nil {
 			t.Fatal(err)
 		}
-		makeCollection(t, at(t, d, "syd", "shop"), "old")
-		eventually(t, "syd has ruled out concurrent creations of the fabric", func() bool { return !syd.Founding("demo", "shop") })
+		makeCollection(t, p.Fabric("syd", "shop"), "old")
+		p.Await("syd has ruled out concurrent creations of the fabric", func() bool { return !syd.Founding("demo", "shop") })
 		syd.Deafen("demo", "_system", true)
-		if err := fra.DropFabric(within(t), "demo", "shop"); err != nil {
+		if err := fra.DropFabric(p.Ctx(), "demo", "shop"); err != nil {
 			t.Fatal(err)
 		}
-		if err := fra.CreateFabric(within(t), "demo", api.FabricSpec{Name: "shop"}); err != nil {
+		if err := fra.CreateFabric(p.Ctx(), "demo", api.FabricSpec{Name: "shop"}); err != nil {
 			t.Fatal(err)
 		}
-		makeCollection(t, at(t, d, "fra", "shop"), "new")
+		makeCollection(t, p.Fabric("fra", "shop"), "new")
 		syd.Deafen("demo", "_system", false)
-		eventually(t, "the new fabric at syd", func() bool {
+		p.Await("the new fabric at syd", func() bool {
 			f, err := syd.Fabric("demo", "shop")
 			if err != nil {
 				return false
@@ -171,7 +166,7 @@ func TestRecreatedFabricReachesLaggingLocation(t *testing.T) {
 			_, exists := f.Collection("new")
 			return exists
 		})
-		same(t, at(t, d, "fra", "shop"), at(t, d, "syd", "shop"))
+		same(t, p.Fabric("fra", "shop"), p.Fabric("syd", "shop"))
 	})
 }
 
@@ -179,26 +174,25 @@ func TestRecreatedFabricReachesLaggingLocation(t *testing.T) {
 // new fabric must be at both locations.
 func TestFabricRecreatedAfterUnseenLeave(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		d := startDev(t, "fra,syd", t.TempDir())
-		defer closeDev(t, d)
-		fra, syd := d.Node("fra"), d.Node("syd")
-		if err := fra.CreateFabric(within(t), "demo", api.FabricSpec{Name: "shop"}); err != nil {
+		p := testplanet.NewConnected(t, "fra", "syd")
+		fra, syd := p.Node("fra"), p.Node("syd")
+		if err := fra.CreateFabric(p.Ctx(), "demo", api.FabricSpec{Name: "shop"}); err != nil {
 			t.Fatal(err)
 		}
-		at(t, d, "syd", "shop")
+		p.Fabric("syd", "shop")
 		fra.Deafen("demo", "_system", true)
-		if err := syd.Leave(within(t), "demo", "shop", false); err != nil {
+		if err := syd.Leave(p.Ctx(), "demo", "shop", false); err != nil {
 			t.Fatal(err)
 		}
-		if err := fra.DropFabric(within(t), "demo", "shop"); err != nil {
+		if err := fra.DropFabric(p.Ctx(), "demo", "shop"); err != nil {
 			t.Fatal(err)
 		}
-		if err := fra.CreateFabric(within(t), "demo", api.FabricSpec{Name: "shop"}); err != nil {
+		if err := fra.CreateFabric(p.Ctx(), "demo", api.FabricSpec{Name: "shop"}); err != nil {
 			t.Fatal(err)
 		}
 		fra.Deafen("demo", "_system", false)
-		makeCollection(t, at(t, d, "fra", "shop"), "new")
-		eventually(t, "the new fabric at syd", func() bool {
+		makeCollection(t, p.Fabric("fra", "shop"), "new")
+		p.Await("the new fabric at syd", func() bool {
 			f, err := syd.Fabric("demo", "shop")
 			if err != nil {
 				return false
@@ -206,8 +200,8 @@ func TestFabricRecreatedAfterUnseenLeave(t *testing.T) {
 			_, exists := f.Collection("new")
 			return exists
 		})
-		same(t, at(t, d, "fra", "_system"), at(t, d, "syd", "_system"))
-		same(t, at(t, d, "fra", "shop"), at(t, d, "syd", "shop"))
+		same(t, p.Fabric("fra", "_system"), p.Fabric("syd", "_system"))
+		same(t, p.Fabric("fra", "shop"), p.Fabric("syd", "shop"))
 	})
 }
 
@@ -215,20 +209,19 @@ func TestFabricRecreatedAfterUnseenLeave(t *testing.T) {
 // (membership coordinator) that admitted syd is not the fabric's creator.
 func TestFabricRecreatedDuringCopy(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		d := startDev(t, "fra,syd,tok", t.TempDir())
-		defer closeDev(t, d)
-		fra, syd := d.Node("fra"), d.Node("syd")
-		if err := fra.CreateFabric(within(t), "demo", api.FabricSpec{Name: "shop"}); err != nil {
+		p := testplanet.NewConnected(t, "fra", "syd", "tok")
+		fra, syd := p.Node("fra"), p.Node("syd")
+		if err := fra.CreateFabric(p.Ctx(), "demo", api.FabricSpec{Name: "shop"}); err != nil {
 			t.Fatal(err)
 		}
-		at(t, d, "tok", "shop")
-		sydShop := at(t, d, "syd", "shop")
+		p.Fabric("tok", "shop")
+		sydShop := p.Fabric("syd", "shop")
 		if err := moveAnchorVia(t, fra, "shop", "tok"); err != nil {
 			t.Fatal(err)
 		}
-		eventually(t, "the anchor at syd", func() bool { return anchorAt(t, syd, "shop") == "tok" })
-		eventually(t, "the anchor in the directory at fra", func() bool {
-			entry, _, _ := at(t, d, "fra", "_system").Get(within(t), "_fabrics", "demo:shop:g1")
+		p.Await("the anchor at syd", func() bool { return anchorAt(t, syd, "shop") == "tok" })
+		p.Await("the anchor in the directory at fra", func() bool {
+			entry, _, _ := p.Fabric("fra", "_system").Get(p.Ctx(), "_fabrics", "demo:shop:g1")
 			return strings.Contains(string(entry.Text), `"anchor":"tok"`)
 		})
 		syd.Deafen("demo", "shop", true)
@@ -236,28 +229,27 @@ func TestFabricRecreatedDuringCopy(t *testing.T) {
 			t.Fatalf("syd does not wait for a copy: %v", err)
 		}
 		syd.Deafen("demo", "_system", true)
-		if err := fra.DropFabric(within(t), "demo", "shop"); err != nil {
+		if err := fra.DropFabric(p.Ctx(), "demo", "shop"); err != nil {
 			t.Fatal(err)
 		}
-		if err := fra.CreateFabric(within(t), "demo", api.FabricSpec{Name: "shop"}); err != nil {
+		if err := fra.CreateFabric(p.Ctx(), "demo", api.FabricSpec{Name: "shop"}); err != nil {
 			t.Fatal(err)
 		}
 		syd.Deafen("demo", "_system", false)
-		makeCollection(t, at(t, d, "syd", "shop"), "c")
-		same(t, at(t, d, "fra", "shop"), at(t, d, "syd", "shop"), at(t, d, "tok", "shop"))
+		makeCollection(t, p.Fabric("syd", "shop"), "c")
+		same(t, p.Fabric("fra", "shop"), p.Fabric("syd", "shop"), p.Fabric("tok", "shop"))
 	})
 }
 
 // TestStaleJoinDoesNotOpenFabricTwice checks that a stale decision to join has no effect if the fabric has arrived meanwhile. Opening it twice would give it two writers.
 func TestStaleJoinDoesNotOpenFabricTwice(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		d := startDev(t, "fra,syd", t.TempDir())
-		defer closeDev(t, d)
-		if err := d.Node("fra").CreateFabric(within(t), "demo", api.FabricSpec{Name: "shop"}); err != nil {
+		p := testplanet.NewConnected(t, "fra", "syd")
+		if err := p.Node("fra").CreateFabric(p.Ctx(), "demo", api.FabricSpec{Name: "shop"}); err != nil {
 			t.Fatal(err)
 		}
-		at(t, d, "syd", "shop")
-		if twice, err := d.Node("syd").AdoptLate(within(t), "demo", "shop"); twice || err != nil {
+		p.Fabric("syd", "shop")
+		if twice, err := p.Node("syd").AdoptLate(p.Ctx(), "demo", "shop"); twice || err != nil {
 			t.Errorf("syd has opened the fabric twice: %t, %v", twice, err)
 		}
 	})
@@ -266,17 +258,16 @@ func TestStaleJoinDoesNotOpenFabricTwice(t *testing.T) {
 // A fabric whose copy was complete is ready after a restart, even if the location crashed before it recorded the completion.
 func TestCrashBeforeCopyIsRecordedAsComplete(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		d := startDev(t, "fra,syd", t.TempDir())
-		defer closeDev(t, d)
-		if err := d.Node("fra").CreateFabric(within(t), "demo", api.FabricSpec{Name: "shop"}); err != nil {
+		p := testplanet.NewConnected(t, "fra", "syd")
+		if err := p.Node("fra").CreateFabric(p.Ctx(), "demo", api.FabricSpec{Name: "shop"}); err != nil {
 			t.Fatal(err)
 		}
-		makeCollection(t, at(t, d, "syd", "shop"), "c")
-		if err := d.Node("syd").Crash("demo", "shop"); err != nil {
+		makeCollection(t, p.Fabric("syd", "shop"), "c")
+		if err := p.Node("syd").Crash("demo", "shop"); err != nil {
 			t.Fatal(err)
 		}
-		put(t, at(t, d, "syd", "shop"), "c", "after", 1)
-		same(t, at(t, d, "fra", "shop"), at(t, d, "syd", "shop"))
+		put(t, p.Fabric("syd", "shop"), "c", "after", 1)
+		same(t, p.Fabric("fra", "shop"), p.Fabric("syd", "shop"))
 	})
 }
 
@@ -311,30 +302,29 @@ func TestConcurrentFabricNumbersAreUnique(t *testing.T) {
 // TestFabricsWithSameNumberRecover restarts a location in whose store two fabrics have the same number. Both must recover, each with its own data.
 func TestFabricsWithSameNumberRecover(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		dir, names := t.TempDir(), []string{"books", "shop"}
-		d := startDev(t, "fra,syd", dir)
+		names := []string{"books", "shop"}
+		p := testplanet.NewConnected(t, "fra", "syd")
 		for _, name := range names {
-			if err := d.Node("fra").CreateFabric(within(t), "demo", api.FabricSpec{Name: name}); err != nil {
+			if err := p.Node("fra").CreateFabric(p.Ctx(), "demo", api.FabricSpec{Name: name}); err != nil {
 				t.Fatal(err)
 			}
-			f := at(t, d, "syd", name)
+			f := p.Fabric("syd", name)
 			makeCollection(t, f, name)
 			put(t, f, name, name, 1)
-			same(t, at(t, d, "fra", name), f)
+			same(t, p.Fabric("fra", name), f)
 		}
-		if err := d.Node("syd").Mix("demo", "books", "shop"); err != nil { // gives books the number of shop
+		if err := p.Node("syd").Mix("demo", "books", "shop"); err != nil { // gives books the number of shop
 			t.Fatal(err)
 		}
-		closeDev(t, d)
-		d = startDev(t, "fra,syd", dir)
-		defer closeDev(t, d)
+		p.Restart("")
+		p.AwaitContact()
 		for _, name := range names {
-			f := at(t, d, "syd", name)
+			f := p.Fabric("syd", name)
 			put(t, f, name, "after", 1)
 			if !has(t, f, name, name) {
 				t.Errorf("%s has lost its document", name)
 			}
-			same(t, at(t, d, "fra", name), f)
+			same(t, p.Fabric("fra", name), f)
 		}
 	})
 }
@@ -342,13 +332,12 @@ func TestFabricsWithSameNumberRecover(t *testing.T) {
 // A fabric whose entry in the directory cannot be read must not pass for one that was dropped.
 func TestUnreadableDirectoryDiscardsNoFabric(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		d := startDev(t, "fra", t.TempDir())
-		defer closeDev(t, d)
-		fra, spec := d.Node("fra"), api.FabricSpec{Name: "shop"}
-		if err := fra.CreateFabric(within(t), "demo", spec); err != nil {
+		p := testplanet.New(t, "fra")
+		fra, spec := p.Node("fra"), api.FabricSpec{Name: "shop"}
+		if err := fra.CreateFabric(p.Ctx(), "demo", spec); err != nil {
 			t.Fatal(err)
 		}
-		shop := at(t, d, "fra", "shop")
+		shop := p.Fabric("fra", "shop")
 		makeCollection(t, shop, "c")
 		put(t, shop, "c", "kept", 1)
 		repair, err := fra.DamageListing("demo:shop:g1")
@@ -362,9 +351,9 @@ func TestUnreadableDirectoryDiscardsNoFabric(t *testing.T) {
 			t.Fatalf("reconciliation has discarded the fabric: %v", err)
 		}
 		for request, err := range map[string]error{
-			"create":        fra.CreateFabric(within(t), "demo", spec),
-			"drop":          fra.DropFabric(within(t), "demo", "shop"),
-			"set locations": fra.SetFabricLocations(within(t), "demo", "shop", []string{"fra"}, false),
+			"create":        fra.CreateFabric(p.Ctx(), "demo", spec),
+			"drop":          fra.DropFabric(p.Ctx(), "demo", "shop"),
+			"set locations": fra.SetFabricLocations(p.Ctx(), "demo", "shop", []string{"fra"}, false),
 		} {
 			if err == nil || !strings.Contains(err.Error(), "reading the directory") {
 				t.Errorf("%s: %v", request, err)
@@ -373,8 +362,8 @@ func TestUnreadableDirectoryDiscardsNoFabric(t *testing.T) {
 		if err := repair(); err != nil {
 			t.Fatal(err)
 		}
-		eventually(t, "reconciliation succeeds again", fra.Reconcile)
-		if !has(t, at(t, d, "fra", "shop"), "c", "kept") {
+		p.Await("reconciliation succeeds again", fra.Reconcile)
+		if !has(t, p.Fabric("fra", "shop"), "c", "kept") {
 			t.Error("the document is gone")
 		}
 	})

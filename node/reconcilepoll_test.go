@@ -9,6 +9,7 @@ import (
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 	"github.com/selvedge-db/selvedge/node"
 )
 
@@ -61,36 +62,34 @@ func TestReconciliationIsRareWhileIdle(t *testing.T) {
 // change triggers another round at a location that learns of it.
 func TestReconciliationBecomesIdle(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		dir := t.TempDir()
-		d := startDev(t, "fra,nyc,syd", dir)
-		defer func() { closeDev(t, d) }()
-		fra := d.Node("fra")
+		p := testplanet.NewConnected(t, "fra", "nyc", "syd")
+		fra := p.Node("fra")
 		for name, locations := range map[string][]string{"all": nil, "one": {"fra"}, "two": {"fra", "syd"}, "gone": nil} {
-			if err := fra.CreateFabric(within(t), "demo", api.FabricSpec{Name: name, Locations: locations}); err != nil {
+			if err := fra.CreateFabric(p.Ctx(), "demo", api.FabricSpec{Name: name, Locations: locations}); err != nil {
 				t.Fatal(err)
 			}
 		}
-		at(t, d, "syd", "two")
-		if err := fra.DropFabric(within(t), "demo", "gone"); err != nil {
+		p.Fabric("syd", "two")
+		if err := fra.DropFabric(p.Ctx(), "demo", "gone"); err != nil {
 			t.Fatal(err)
 		}
 		awaitReconciled := func() {
 			t.Helper()
-			for _, n := range d.Nodes() {
-				eventually(t, "nothing left to do at "+n.Local().Name, n.Reconcile)
+			for _, n := range p.Nodes() {
+				p.Await("nothing left to do at "+n.Local().Name, n.Reconcile)
 			}
 		}
 		awaitReconciled()
-		syd := d.Node("syd")
+		syd := p.Node("syd")
 		before := syd.Changed()
-		if err := fra.SetFabricLocations(within(t), "demo", "two", []string{"fra", "nyc", "syd"}, false); err != nil {
+		if err := fra.SetFabricLocations(p.Ctx(), "demo", "two", []string{"fra", "nyc", "syd"}, false); err != nil {
 			t.Fatal(err)
 		}
-		eventually(t, "syd has learned that nyc is a member", func() bool { return syd.Changed() > before })
-		at(t, d, "nyc", "two")
+		p.Await("syd has learned that nyc is a member", func() bool { return syd.Changed() > before })
+		p.Fabric("nyc", "two")
 		awaitReconciled()
-		closeDev(t, d)
-		d = startDev(t, "fra,nyc,syd", dir)
+		p.Restart("")
+		p.AwaitContact()
 		awaitReconciled()
 	})
 }

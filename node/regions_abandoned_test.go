@@ -5,16 +5,15 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/internal/testnet"
-	"github.com/selvedge-db/selvedge/node"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 )
 
 // An open transaction would keep its region from moving.
 func TestTimedOutActionLeavesNoTransactionInARegion(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		limits := node.DefaultConfig().Limits
-		limits.Transaction.Idle = time.Hour
-		p := &regionPlanet{startConfigured(t, "fra", node.DevConfig{Data: t.TempDir(), Limits: limits})}
-		t.Cleanup(func() { closeDev(t, p.Dev) })
+		p := testplanet.New(t)
+		p.Define("fra").Config.Limits.Transaction.Idle = time.Hour
+		p.Start("fra")
 		s := &spreadSession{regionFabric: regionFabric{t, p, "_system"}}
 		sendAtFra(s.regionFabric, "POST", "/regions", `{"name":"eu","locations":["fra"]}`)
 		s.expect(`fra POST /collection {"name":"people","placement":{"by":"_key"}}`, 200, "")
@@ -24,7 +23,7 @@ func TestTimedOutActionLeavesNoTransactionInARegion(t *testing.T) {
 		if r := s.send("fra", "POST", "/functions/action/call", bodyWithText("code", endless, ""), "Selvedge-Deadline", "300ms"); r.status < 400 {
 			t.Fatalf("the endless action has returned %d %s", r.status, r.body)
 		}
-		eventually(t, "the rollback", func() bool { return s.planet.Node("fra").Service().Figures().Transactions == 0 })
+		p.Await("the rollback", func() bool { return s.planet.Node("fra").Service().Figures().Transactions == 0 })
 		s.expect("fra GET /document/people/eu:ana", 200, "")
 	})
 }

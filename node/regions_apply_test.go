@@ -7,20 +7,21 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/client"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 )
 
 // regionsApply creates, moves and drops a region (geo-partition) by applying definitions at an outsider, a location that does not store the region.
-func regionsApply(t *testing.T, p *regionPlanet) {
-	f := p.createFabric(t, "declared")
+func regionsApply(t *testing.T, p *testplanet.Planet) {
+	f := createRegionFabric(p, "declared")
 	outsider := client.Application{Client: f.client("nyc")}
 	definition := func(location string) client.ApplyRequest {
 		return client.ApplyRequest{Definition: fmt.Appendf(nil, `{"regions":{"eu":{"locations":[%q]}},"collections":{"people":{"placement":{"by":"region"}}}}`, location)}
 	}
 	apply := func(r client.ApplyRequest) error {
-		_, err := outsider.Apply(within(t), r)
+		_, err := outsider.Apply(p.Ctx(), r)
 		return err
 	}
-	if diff, err := outsider.Diff(within(t), definition("fra")); err != nil || len(diff.Problems)+len(f.listed("nyc")) > 0 {
+	if diff, err := outsider.Diff(p.Ctx(), definition("fra")); err != nil || len(diff.Problems)+len(f.listed("nyc")) > 0 {
 		t.Fatalf("the dry run failed or created a region: %+v, %v", diff, err)
 	}
 	f.must(apply(definition("fra")))
@@ -41,8 +42,8 @@ func checkRowsAgainstNewSchema(t *testing.T, f regionFabric) {
 	const definition = `{"regions":{"eu":{"locations":["fra"]},"us":{"locations":["nyc"],"outside":"forward"}},"collections":{"totals":{},
 		"people":{"placement":{"by":"region"},"schema":{"required":["x"]}},"pages":{"placement":{"shardBy":"_key","shards":2},"schema":{"required":["x"]}}}}`
 	for location, wants := range map[string][]string{"fra": {"5 of 5", "3 of 3", "eu:ana"}, "nyc": {"5 of 5", "1 of 1", "us:bob", "some rows were not checked"}} {
-		eventually(t, "the warnings at "+location, func() bool { // a scan gives up on a stalled machine
-			diff, err := client.Application{Client: f.client(location)}.Diff(within(t), client.ApplyRequest{Definition: []byte(definition)})
+		testplanet.Await(t, "the warnings at "+location, func() bool { // a scan gives up on a stalled machine
+			diff, err := client.Application{Client: f.client(location)}.Diff(testplanet.Ctx(t), client.ApplyRequest{Definition: []byte(definition)})
 			text := fmt.Sprint(diff, err)
 			if t.Log(text); location == "nyc" && strings.Contains(text, "eu:ana") {
 				t.Error("a key has left its region")
@@ -53,15 +54,15 @@ func checkRowsAgainstNewSchema(t *testing.T, f regionFabric) {
 }
 
 // regionsMigrations applies seeds and migrations at nyc, which eu refuses.
-func regionsMigrations(t *testing.T, p *regionPlanet) {
-	s := &spreadSession{regionFabric: p.createFabric(t, "migrated")}
+func regionsMigrations(t *testing.T, p *testplanet.Planet) {
+	s := &spreadSession{regionFabric: createRegionFabric(p, "migrated")}
 	var done []string
 	apply := func(location, language, code string) error {
 		list := done
 		if code != "" {
 			list = append(list, fmt.Sprintf(`{"name":"m%d","language":%q,"code":%q}`, len(done), language, code))
 		}
-		_, err := client.Application{Client: s.client(location)}.Apply(within(t), client.ApplyRequest{Definition: []byte(`{
+		_, err := client.Application{Client: s.client(location)}.Apply(p.Ctx(), client.ApplyRequest{Definition: []byte(`{
 			"regions":{"eu":{"locations":["fra"]},"us":{"locations":["nyc"],"outside":"forward"}},
 			"collections":{"people":{"placement":{"by":"region"}},"pages":{"placement":{"shardBy":"_key","shards":2}},"totals":{}},
 			"seed":{"people":[{"_key":"ana","region":"eu","n":1},{"_key":"eva","region":"eu","n":1},{"_key":"bob","region":"us","n":1}],

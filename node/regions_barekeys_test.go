@@ -9,6 +9,7 @@ import (
 	"github.com/selvedge-db/selvedge/client"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/schema"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -24,8 +25,8 @@ func rowInShard(shard int, key string) string {
 	}
 }
 
-func regionsUniqueBareKeys(t *testing.T, p *regionPlanet) {
-	s := &spreadSession{regionFabric: p.createFabric(t, "barekeys")}
+func regionsUniqueBareKeys(t *testing.T, p *testplanet.Planet) {
+	s := &spreadSession{regionFabric: createRegionFabric(p, "barekeys")}
 	s.expect(`fra POST /collection {"name":"rows","placement":`+twoShardsByTeam+`}`, 200, "")
 	s.awaitReplication()
 	s.expect("fra POST /document/rows "+rowInShard(1, "a"), 202, "s1of2:a")
@@ -55,11 +56,11 @@ func regionsUniqueBareKeys(t *testing.T, p *regionPlanet) {
 }
 
 // A collection of an older version keeps the meaning of its keys.
-func regionsOlderKeys(t *testing.T, p *regionPlanet) {
-	s := &spreadSession{regionFabric: p.createFabric(t, "olderkeys")}
+func regionsOlderKeys(t *testing.T, p *testplanet.Planet) {
+	s := &spreadSession{regionFabric: createRegionFabric(p, "olderkeys")}
 	s.expect(`fra POST /collection {"name":"first","placement":`+twoShardsByTeam+`}`, 200, "")
 	for name, placement := range map[string]string{"rows": twoShardsByTeam, "users": `{"shardBy":"_key","shards":2}`} {
-		_, err := at(t, p.Dev, "fra", s.name).CreateCollection(within(t), fabric.CollectionSpec{Name: name, Type: fabric.DocumentCollection, Extra: map[string]string{schema.ExtraPlacement: placement}}, nil)
+		_, err := p.Fabric("fra", s.name).CreateCollection(p.Ctx(), fabric.CollectionSpec{Name: name, Type: fabric.DocumentCollection, Extra: map[string]string{schema.ExtraPlacement: placement}}, nil)
 		s.must(err)
 	}
 	s.awaitReplication()
@@ -76,8 +77,8 @@ func regionsOlderKeys(t *testing.T, p *regionPlanet) {
 }
 
 // The shards are at fra and nyc, so that lon forwards every query.
-func regionsConcurrentUpserts(t *testing.T, p *regionPlanet) {
-	s := &spreadSession{regionFabric: p.createFabric(t, "upserts",
+func regionsConcurrentUpserts(t *testing.T, p *testplanet.Planet) {
+	s := &spreadSession{regionFabric: createRegionFabric(p, "upserts",
 		client.Region{Name: "s1of2", Locations: []string{"fra"}, Outside: "forward"}, client.Region{Name: "s2of2", Locations: []string{"fra", "nyc"}, Outside: "forward"})}
 	s.expect(`fra POST /collection {"name":"users",`+twoShards+`,`+uniqueEmail+`}`, 200, "")
 	s.expect(`fra POST /collection {"name":"rows","placement":`+twoShardsByTeam+`}`, 200, "")
@@ -93,7 +94,7 @@ func regionsConcurrentUpserts(t *testing.T, p *regionPlanet) {
 			}
 			c := s.client(location)
 			upserts.Go(func() {
-				if err := c.QueryAll(within(t), client.Query{Text: text}, new([]any)); err != nil {
+				if err := c.QueryAll(p.Ctx(), client.Query{Text: text}, new([]any)); err != nil {
 					t.Errorf("%s at %s: %v", text, location, err)
 				}
 			})
@@ -104,8 +105,8 @@ func regionsConcurrentUpserts(t *testing.T, p *regionPlanet) {
 	s.ask("fra", "RETURN [LENGTH(users), LENGTH(rows)]", "[[4,2]]")
 }
 
-func regionsVertexEdges(t *testing.T, p *regionPlanet) {
-	s := &spreadSession{regionFabric: p.createFabric(t, "vertexedges", euAndUS("forward")...)}
+func regionsVertexEdges(t *testing.T, p *testplanet.Planet) {
+	s := &spreadSession{regionFabric: createRegionFabric(p, "vertexedges", euAndUS("forward")...)}
 	s.expect(`fra POST /collection {"name":"people","placement":{"by":"_key"}}`, 200, "")
 	s.expect(`fra POST /collection {"name":"knows","type":3,"placement":{"by":"_from"}}`, 200, "")
 	s.expect(`fra POST /graph {"name":"g","edgeDefinitions":[{"collection":"knows","from":["people"],"to":["people"]}]}`, 202, "")
@@ -126,8 +127,8 @@ func regionsVertexEdges(t *testing.T, p *regionPlanet) {
 	s.expect("fra GET /collection/knows/count", 200, `"count":0`, region.Header, "eu")
 }
 
-func regionsGlobalViewInShard(t *testing.T, p *regionPlanet) {
-	s := &spreadSession{regionFabric: p.createFabric(t, "viewinshard")}
+func regionsGlobalViewInShard(t *testing.T, p *testplanet.Planet) {
+	s := &spreadSession{regionFabric: createRegionFabric(p, "viewinshard")}
 	s.expect(`fra POST /collection {"name":"rows",`+twoShards+`}`, 200, "")
 	s.expect(`fra POST /collection {"name":"totals","materialized":"FOR r IN rows COLLECT c = r.city WITH COUNT INTO n RETURN {c, n}"}`, 200, "")
 	s.awaitReplication()

@@ -9,6 +9,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -41,16 +42,16 @@ func awaitRead(f regionFabric, location, read, want string, header ...string) {
 	if read[0] != '/' {
 		method, read, body = "POST", "/cursor", bodyWithText("query", read, "")
 	}
-	eventually(f.t, read+" "+body+" gives "+want, func() bool { return strings.Contains(f.send(location, method, read, body, header...).body, want) })
+	testplanet.Await(f.t, read+" "+body+" gives "+want, func() bool { return strings.Contains(f.send(location, method, read, body, header...).body, want) })
 }
 
 // regionsTotals runs the guide's pipeline, which aggregates rows inside each region (geo-partition) and writes global totals if
 // the region's policy allows it. The locations fra and lon store the region eu, and nyc stores us. The policy, the setting
 // "outside", says what may leave a region: nothing with "refuse", totals grouped by public fields with "aggregates", and rows
 // too with "forward". The placement "here" stores a message in a region of the location that receives it.
-func regionsTotals(t *testing.T, p *regionPlanet) {
+func regionsTotals(t *testing.T, p *testplanet.Planet) {
 	regions := euAndUS("aggregates", "readings.kind")
-	f := p.createFabric(t, "totals", regions...)
+	f := createRegionFabric(p, "totals", regions...)
 	page, err := os.ReadFile("../docs/guides/regional-compute.md")
 	f.must(err)
 	program := strings.TrimPrefix(strings.Split(string(page), "```")[1], "sql")
@@ -73,8 +74,8 @@ func regionsTotals(t *testing.T, p *regionPlanet) {
 
 // newComputeShop creates a fabric with the region eu, the collections orders and copies, whose rows are stored in regions, and
 // the global collection products.
-func newComputeShop(t *testing.T, p *regionPlanet, name string) regionFabric {
-	f := p.createFabric(t, name, euAndUS("forward")[0])
+func newComputeShop(t *testing.T, p *testplanet.Planet, name string) regionFabric {
+	f := createRegionFabric(p, name, euAndUS("forward")[0])
 	sendAtFra(f, "POST", "/collection", `{"name":"orders","events":true,"placement":{"by":"_key"}}`)
 	sendAtFra(f, "POST", "/collection", `{"name":"copies","placement":{"by":"_key"}}`)
 	sendAtFra(f, "POST", "/collection", `{"name":"products"}`)
@@ -82,7 +83,7 @@ func newComputeShop(t *testing.T, p *regionPlanet, name string) regionFabric {
 	return f
 }
 
-func regionsDerivedRows(t *testing.T, p *regionPlanet) {
+func regionsDerivedRows(t *testing.T, p *testplanet.Planet) {
 	f := newComputeShop(t, p, "derivedrows")
 	const tables = `@App:language('2') CREATE TABLE products (_key STRING, price LONG); CREATE TABLE copies (_key STRING, price LONG); `
 	sendAtFra(f, "PUT", "/pipelines/priced", bodyWithText("text", tables+`CREATE SOURCE orders WITH (type = 'database') (_key STRING, item STRING);
@@ -102,7 +103,7 @@ func regionsDerivedRows(t *testing.T, p *regionPlanet) {
 	awaitRead(f, "fra", "FOR c IN counts COLLECT AGGREGATE n = SUM(c.n) RETURN n", `[3]`)
 	awaitRead(f, "fra", "/collection/counts/count", `"count":3`)
 	sendAtFra(f, "DELETE", "/collection/counts", "")
-	eventually(t, "the region drops its rows", func() bool {
+	p.Await("the region drops its rows", func() bool {
 		_, exists := f.open("nyc", "us").Collection("counts")
 		return !exists
 	})
@@ -110,7 +111,7 @@ func regionsDerivedRows(t *testing.T, p *regionPlanet) {
 
 // regionsFunctions runs functions in the region eu. They can read global data. A write to a global collection, or a read of
 // another region's row, fails with the error wrong-scope.
-func regionsFunctions(t *testing.T, p *regionPlanet) {
+func regionsFunctions(t *testing.T, p *testplanet.Planet) {
 	f, eu := newComputeShop(t, p, "functions"), []string{region.Header, "eu"}
 	sendAtFra(f, "POST", "/streams/sales?global=true", "")
 	sendAtFra(f, "POST", "/kv/settings", "")
@@ -151,7 +152,7 @@ func regionsFunctions(t *testing.T, p *regionPlanet) {
 
 // regionsRunnersAndSubjects runs a function and a pipeline that write rows of a data subject (a person), first while the
 // subject is moving to another region and then after its erasure.
-func regionsRunnersAndSubjects(t *testing.T, p *regionPlanet) {
+func regionsRunnersAndSubjects(t *testing.T, p *testplanet.Planet) {
 	f, eu := newComputeShop(t, p, "runners"), []string{region.Header, "eu"}
 	receiver := testnet.NewServer(t, http.NotFoundHandler())
 	defer receiver.Close()
@@ -161,10 +162,10 @@ func regionsRunnersAndSubjects(t *testing.T, p *regionPlanet) {
 		`,"stream":"notes","attempts":1,"hosts":["`+receiver.Listener.Addr().String()+`"]`))
 	sendAtFra(f, "PUT", "/functions/tick", bodyWithText("code", `export default () => {}`, `,"schedule":"0 0 1 1 *"`))
 	euFabric := f.open("fra", "eu")
-	f.must(reserved.Ensure(within(t), euFabric, reserved.Subjects))
+	f.must(reserved.Ensure(p.Ctx(), euFabric, reserved.Subjects))
 	setState := func(state string) {
 		record := value.Object(value.Member{Name: "state", Value: value.String(state)})
-		_, err := euFabric.Commit(within(t), fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.Upsert, reserved.Subjects, region.RecordKey("eu:ana"), record)}})
+		_, err := euFabric.Commit(p.Ctx(), fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.Upsert, reserved.Subjects, region.RecordKey("eu:ana"), record)}})
 		f.must(err)
 	}
 	setState(region.Moving)

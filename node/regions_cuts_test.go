@@ -11,7 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/regionschema"
 	"github.com/selvedge-db/selvedge/internal/testnet"
-	"github.com/selvedge-db/selvedge/node"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 	"github.com/selvedge-db/selvedge/region"
 )
 
@@ -32,7 +32,7 @@ func TestRegionsDuringCuts(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			testnet.Run(t, func(t *testing.T) {
-				f := cutFabric{routedFabric{startRegionPlanet(t).createFabric(t, name, euAndUS("forward")...)}}
+				f := cutFabric{routedFabric{createRegionFabric(startRegionPlanet(t), name, euAndUS("forward")...)}}
 				f.expect(200, "", `fra POST /collection {"name":"people","placement":{"by":"_key"}}`)
 				f.awaitReplication()
 				defer f.heal()
@@ -47,15 +47,15 @@ type cutFabric struct{ routedFabric }
 func (f cutFabric) isolate(location string) {
 	for _, other := range []string{"fra", "lon", "nyc"} {
 		if other != location {
-			f.must(f.planet.Links().Cut(location, other, false))
+			f.planet.Cut(location, other)
 		}
 	}
 }
 
 func (f cutFabric) heal() {
-	f.planet.Links().HealAll()
+	f.planet.Network.HealAll()
 	f.awaitReplication()
-	eventually(f.t, "all locations hear each other", func() bool {
+	testplanet.Await(f.t, "all locations hear each other", func() bool {
 		return !slices.ContainsFunc([]string{"fra", "lon", "nyc"}, func(name string) bool {
 			return slices.ContainsFunc(f.planet.Node(name).AllLocations(), func(l api.Location) bool { return l.State != "up" })
 		})
@@ -87,7 +87,7 @@ func (f cutFabric) sessionWaitsForANewRegion() {
 func (f cutFabric) erasureExtendsTheSession() {
 	f.expect(202, "", `fra POST /document/people [{"_key":"eu:ana"},{"_key":"us:bob"}]`)
 	var moved string
-	eventually(f.t, "bob moves", func() bool {
+	testplanet.Await(f.t, "bob moves", func() bool {
 		moved = f.send("nyc", "POST", "/regions/us/moves", `{"subject":"us:bob","to":"eu"}`).field("result.movedTo").Str()
 		return moved != ""
 	})
@@ -153,7 +153,7 @@ func (f cutFabric) evictionEndsInANewRegion() {
 	f.open("lon", "de")
 	f.isolate("lon")
 	f.expect(200, "", `fra PATCH /regions/de {"locations":["fra"],"force":true}`)
-	eventually(f.t, "the eviction ends", func() bool { return len(f.open("fra", "de").Status().Members.Counted()) == 1 })
+	testplanet.Await(f.t, "the eviction ends", func() bool { return len(f.open("fra", "de").Status().Members.Counted()) == 1 })
 }
 
 func (f cutFabric) collectionIsPlacedOrPlain() {
@@ -167,12 +167,12 @@ func (f cutFabric) collectionIsPlacedOrPlain() {
 	f.heal()
 	f.expect(409, "", fmt.Sprintf(placed, "orders"))
 	f.expect(200, "", "fra GET /document/orders/eu:ana")
-	if regionschema.HasUnplaced(at(f.t, f.planet.Dev, "fra", f.name)) {
+	if regionschema.HasUnplaced(f.planet.Fabric("fra", f.name)) {
 		f.t.Error("rows of a placed collection are outside its regions")
 	}
 
 	leftByCrash := fabric.Properties{Extra: map[string]string{"v1 visits 00000001 ffffffffffffffff": `{"here":["us"]}`}}
-	f.must(at(f.t, f.planet.Dev, "fra", f.name).SchemaUpdate(within(f.t), fabric.SetProperties(fabric.ReservationsCollection, leftByCrash)))
+	f.must(f.planet.Fabric("fra", f.name).SchemaUpdate(testplanet.Ctx(f.t), fabric.SetProperties(fabric.ReservationsCollection, leftByCrash)))
 	f.expect(409, "with a placement", `fra POST /collection {"name":"visits"}`)
 	f.expect(409, "with a placement", `fra POST /collection {"name":"visits","placement":{"shardBy":"_key","shards":2}}`)
 	f.expect(200, "", fmt.Sprintf(placed, "visits"))
@@ -191,7 +191,7 @@ func (f cutFabric) shardIsCreatedOnce() {
 }
 
 func (f cutFabric) creationInDoubtHoldsItsName() {
-	f.must(f.planet.Node("fra").LeaveCreationInDoubt(within(f.t), f.ref("de"), "nyc"))
+	f.must(f.planet.Node("fra").LeaveCreationInDoubt(testplanet.Ctx(f.t), f.ref("de"), "nyc"))
 	f.isolate("nyc")
 	const create = `lon POST /regions {"name":"de","locations":["lon"]}`
 	f.expect(503, "nyc", create)
@@ -201,7 +201,7 @@ func (f cutFabric) creationInDoubtHoldsItsName() {
 
 func (f cutFabric) twoAnchorsCreateOneRegion() {
 	f.isolate("nyc")
-	f.must(f.planet.Node("nyc").SetAnchor(within(f.t), "demo", f.name, "nyc", true))
+	f.must(f.planet.Node("nyc").SetAnchor(testplanet.Ctx(f.t), "demo", f.name, "nyc", true))
 	f.expect(201, "", `fra POST /regions {"name":"de","locations":["fra"]}`)
 	f.expect(503, "anchor", `nyc POST /regions {"name":"de","locations":["nyc"]}`, "Selvedge-Deadline", "4s")
 	f.heal()
@@ -211,27 +211,25 @@ func (f cutFabric) twoAnchorsCreateOneRegion() {
 
 func TestStrongWritesOutliveAFollowerWhileAlone(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		s := newServed(t, 1, "syd")
-		g := newMachineGroup(t, func(c *node.Config) { c.Mesh.Create, c.Mesh.Join = false, []string{s.config("syd").Mesh.Listen} })
-		g.start(0, 1, 2)
-		g.createFabric("shop")
-		s.at("syd", "shop")
-		owner := g.awaitOwner(0, 1, 2)
-		shop, follower := g.client(owner).InFabric("shop"), (owner+1)%3
-		_, err := shop.CreateCollection(within(t), client.CollectionSpec{Name: "lamps", Strong: client.HomeDocument})
-		g.must(err)
+		p := testplanet.New(t, "syd", "fra/a1", "fra/a2", "fra/a3")
+		createFabric(p, "shop")
+		p.Fabric("syd", "shop")
+		owner := p.Owner("fra")
+		shop, follower := p.Client(owner, "shop"), p.Peers(owner)[0]
+		_, err := shop.CreateCollection(p.Ctx(), client.CollectionSpec{Name: "lamps", Strong: client.HomeDocument})
+		p.Must(err)
 		write := func() bool {
-			_, err := shop.Insert(within(t), "lamps", struct{}{}, client.WriteOptions{})
+			_, err := shop.Insert(p.Ctx(), "lamps", struct{}{}, client.WriteOptions{})
 			return err == nil
 		}
-		g.moveFabric("shop", follower)
-		eventually(t, "a strong write succeeds", write)
-		s.stop("syd")
-		g.stop(follower)
-		eventually(t, "the owner takes strong writes", write)
-		g.start(follower)
-		g.moveFabric("shop", follower)
-		eventually(t, "the restarted follower takes strong writes", write)
+		moveFabric(p, "shop", follower)
+		p.Await("a strong write succeeds", write)
+		p.Stop("syd")
+		p.Stop(follower)
+		p.Await("the owner takes strong writes", write)
+		p.Start(follower)
+		moveFabric(p, "shop", follower)
+		p.Await("the restarted follower takes strong writes", write)
 	})
 }
 

@@ -7,18 +7,19 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/regionschema"
 	"github.com/selvedge-db/selvedge/fabric/schema"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 	"github.com/selvedge-db/selvedge/value"
 )
 
 // regionsDefinitions declares constraints at nyc, which does not store the region (geo-partition) eu. They must be checked
 // against the documents of eu, without revealing those.
-func regionsDefinitions(t *testing.T, p *regionPlanet) {
-	f := p.createFabric(t, "definitions", euAndUS("refuse")...)
+func regionsDefinitions(t *testing.T, p *testplanet.Planet) {
+	f := createRegionFabric(p, "definitions", euAndUS("refuse")...)
 	f.expectStatus(200, "nyc", "POST", "/collection", `{"name":"people","placement":{"by":"_key"}}`)
 	f.awaitReplication()
 	write := func(op fabric.WriteOp, key string) error {
 		doc := value.Object().With("email", value.String("canary")).With("credit", value.Int(1))
-		_, err := f.open("fra", "eu").Commit(within(t), fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(op, "people", key, doc)}})
+		_, err := f.open("fra", "eu").Commit(p.Ctx(), fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(op, "people", key, doc)}})
 		f.awaitReplication()
 		return err
 	}
@@ -32,16 +33,16 @@ func regionsDefinitions(t *testing.T, p *regionPlanet) {
 	}
 
 	// Simulate a declaration that was concurrent with the writes, and so was never checked against them.
-	parent := at(t, p.Dev, "nyc", f.name)
+	parent := p.Fabric("nyc", f.name)
 	d, err := parent.Promises().Declare(nil, new(value.Lazy([]byte(`{"unique":[["email"]]}`))))
 	f.must(err)
-	f.must(parent.SchemaUpdate(within(t), fabric.SetProperties("people", fabric.Properties{Declaration: &d})))
+	f.must(parent.SchemaUpdate(p.Ctx(), fabric.SetProperties("people", fabric.Properties{Declaration: &d})))
 	propertiesContain := func(text string) func() bool {
 		return func() bool { return strings.Contains(f.expectStatus(200, "nyc", "GET", properties, "").body, text) }
 	}
-	eventually(t, "eu alone keeps the constraint pending", propertiesContain(`"regions":{"broken":["eu"],"pending":["eu"]},"state":"pending"`))
+	p.Await("eu alone keeps the constraint pending", propertiesContain(`"regions":{"broken":["eu"],"pending":["eu"]},"state":"pending"`))
 	f.must(write(fabric.Remove, "eu:canary2"))
-	eventually(t, "the constraint is active", propertiesContain(`"state":"active"`))
+	p.Await("the constraint is active", propertiesContain(`"state":"active"`))
 	if err := write(fabric.Insert, "eu:canary3"); fabric.CodeOf(err) != fabric.UniqueViolated {
 		t.Error(err)
 	}
@@ -55,8 +56,8 @@ func regionsDefinitions(t *testing.T, p *regionPlanet) {
 
 // regionsUnplaced lists and removes unplaced rows, which are left outside all regions when a collection is created concurrently
 // with and without a placement.
-func regionsUnplaced(t *testing.T, p *regionPlanet) {
-	f := p.createFabric(t, "unplaced")
+func regionsUnplaced(t *testing.T, p *testplanet.Planet) {
+	f := createRegionFabric(p, "unplaced")
 	f.expectStatus(200, "fra", "POST", "/collection", `{"name":"people"}`)
 	f.send("fra", "POST", "/document/people", `{"_key":"ana"}`)
 	const path = "/collection/people/unplaced"
@@ -64,9 +65,9 @@ func regionsUnplaced(t *testing.T, p *regionPlanet) {
 
 	// The definition arrives as it would from a location that has created the collection concurrently.
 	spec := fabric.CollectionSpec{Name: "people", Type: fabric.DocumentCollection, Events: true, Extra: map[string]string{schema.ExtraPlacement: `{"by":"_key"}`}}
-	parent := at(t, p.Dev, "fra", f.name)
+	parent := p.Fabric("fra", f.name)
 	placed := schema.ReadDefinition(new(schema.Definition).VersionedPatch(schema.DocumentOf(spec, 1, nil), parent.Status().Members.Created()))
-	f.must(parent.SchemaUpdate(within(t), fabric.CopyDefinitions([]*schema.Definition{placed})))
+	f.must(parent.SchemaUpdate(p.Ctx(), fabric.CopyDefinitions([]*schema.Definition{placed})))
 	if r := f.expectStatus(200, "fra", "GET", path, ""); !strings.Contains(r.body, `[{"_key":"ana"}]`) || !strings.Contains(strings.Join(p.Node("fra").Health().Reasons, ""), "unplaced") {
 		t.Errorf("%s; health %v", r.body, p.Node("fra").Health())
 	}

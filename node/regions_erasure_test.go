@@ -2,21 +2,20 @@ package node_test
 
 import (
 	"fmt"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/selvedge-db/selvedge/client"
 	"github.com/selvedge-db/selvedge/internal/testnet"
-	"github.com/selvedge-db/selvedge/node"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 	"github.com/selvedge-db/selvedge/region"
 )
 
 // eraseAna waits for the receipt of eu:ana, after which no file in a folder may have the text.
 func eraseAna(f regionFabric, folder, text string) {
 	f.t.Helper()
-	if receipt, err := (client.Subjects{Client: f.client("fra")}).AwaitErasure(within(f.t), "eu:ana", true); err != nil {
+	if receipt, err := (client.Subjects{Client: f.client("fra")}).AwaitErasure(testplanet.Ctx(f.t), "eu:ana", true); err != nil {
 		f.t.Fatalf("%v: %+v", err, receipt)
 	}
 	if found := f.filesWith(folder, text); len(found) > 0 {
@@ -25,9 +24,9 @@ func eraseAna(f regionFabric, folder, text string) {
 }
 
 // regionsErasureAfterDeparture erases from idle partitions whose owner was evicted, or has left and returned.
-func regionsErasureAfterDeparture(t *testing.T, p *regionPlanet) {
+func regionsErasureAfterDeparture(t *testing.T, p *testplanet.Planet) {
 	const address = "departed-canary"
-	f, eu := p.createFabric(t, "departed", client.Region{Name: "eu", Locations: []string{"fra", "lon", "nyc"}, Outside: "forward"}), []string{region.Header, "eu"}
+	f, eu := createRegionFabric(p, "departed", client.Region{Name: "eu", Locations: []string{"fra", "lon", "nyc"}, Outside: "forward"}), []string{region.Header, "eu"}
 	sendAtFra(f, "POST", "/streams/visits?global=true", `{"placement":{"by":"_key"}}`)
 	pipelines := map[string]string{"running": "", "stopped": "", "unshared": "@App:state('local')"}
 	for name, annotation := range pipelines {
@@ -43,18 +42,18 @@ func regionsErasureAfterDeparture(t *testing.T, p *regionPlanet) {
 	}
 	sendAtFra(f, "PATCH", "/streamapps/stopped/active?active=false", "")
 	f.awaitReplication()
-	f.must(p.Node("fra").Evict(within(t), "demo", f.ref("eu").FabricName(), "nyc"))
+	f.must(p.Node("fra").Evict(p.Ctx(), "demo", f.ref("eu").FabricName(), "nyc"))
 	for _, locations := range [][]string{{"fra"}, {"fra", "lon"}} {
-		_, err := f.regions("fra").Update(within(t), "eu", client.RegionChange{Locations: locations})
+		_, err := f.regions("fra").Update(p.Ctx(), "eu", client.RegionChange{Locations: locations})
 		f.must(err)
 	}
-	eraseAna(f, node.DataFolder(p.Node("fra")), address)
+	eraseAna(f, p.Machine("fra").Config.Data, address)
 }
 
 // regionsWaitingCopies erases the stored result of a keyed query, and a delayed message that waits in a pipeline.
-func regionsWaitingCopies(t *testing.T, p *regionPlanet) {
+func regionsWaitingCopies(t *testing.T, p *testplanet.Planet) {
 	const address = "waiting-canary"
-	f, eu := p.createFabric(t, "waiting", euAndUS("forward")[0]), []string{region.Header, "eu"}
+	f, eu := createRegionFabric(p, "waiting", euAndUS("forward")[0]), []string{region.Header, "eu"}
 	sendAtFra(f, "POST", "/collection", placedByKey)
 	sendAtFra(f, "POST", "/streams/visits?global=true", `{"placement":{"by":"_key"}}`)
 	sendAtFra(f, "PUT", "/pipelines/copier", bodyWithText("text", `CREATE STREAM visits (email STRING); INSERT INTO copies SELECT email FROM visits;`, ""))
@@ -66,13 +65,13 @@ func regionsWaitingCopies(t *testing.T, p *regionPlanet) {
 	sendAtFra(f, "POST", "/streams/visits/messages", fmt.Sprintf(`[{"key":"eu:ana","value":{"email":%q},"due":%d},{"key":"eu:bob","value":{}}]`,
 		address, time.Now().Add(time.Hour).UnixMilli()))
 	awaitRead(f, "fra", "/pipelines/copier", `"events":2`, eu...)
-	eraseAna(f, filepath.Dir(node.DataFolder(p.Node("fra"))), address)
+	eraseAna(f, p.Folder, address)
 	expectContains(t, f.send("nyc", "POST", "/cursor", insert, "Idempotency-Key", "k").body, "its result was not kept")
 }
 
 // regionsGatheredCopies erases a subject from the state, log and faults of a pipeline that runs in another region or shard.
-func regionsGatheredCopies(t *testing.T, p *regionPlanet) {
-	f := p.createFabric(t, "gathered", euAndUS("forward")...)
+func regionsGatheredCopies(t *testing.T, p *testplanet.Planet) {
+	f := createRegionFabric(p, "gathered", euAndUS("forward")...)
 	ana := "ana"
 	shards := region.Placement{ShardBy: region.KeyField, Shards: 2}
 	for !strings.HasPrefix(shards.WholeKeys(ana)[0], "s2of2:") {
@@ -105,13 +104,13 @@ func regionsGatheredCopies(t *testing.T, p *regionPlanet) {
 	}
 	subjects := client.Subjects{Client: f.client("fra")}
 	for _, c := range cases { // together, so that they share the waits of their purges
-		_, err := subjects.Erase(within(t), c.subject, true)
+		_, err := subjects.Erase(p.Ctx(), c.subject, true)
 		f.must(err)
 	}
 	for _, c := range cases {
 		address := c.name + "-gathered-canary"
-		receipt, err := subjects.AwaitErasure(within(t), c.subject, true)
-		if found := f.filesWith(filepath.Dir(node.DataFolder(p.Node("fra"))), address); err != nil || len(receipt.Regions) != c.parts || len(found) > 0 {
+		receipt, err := subjects.AwaitErasure(p.Ctx(), c.subject, true)
+		if found := f.filesWith(p.Folder, address); err != nil || len(receipt.Regions) != c.parts || len(found) > 0 {
 			t.Fatalf("%s: %v: %+v; the files have %v", c.name, err, receipt, found)
 		}
 		sendAtFra(f, "POST", "/streams/"+c.name+"/messages", fmt.Sprintf(`[{"key":%q,"value":{"email":"b"}},{"key":%[1]q,"value":{"email":"c"}}]`, c.other))
@@ -123,24 +122,24 @@ func TestReceiptWaitsForMembersOfADroppedRegion(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
 		const address = "dropped-canary"
 		p := startRegionPlanet(t)
-		f := p.createFabric(t, "dropped", client.Region{Name: "eu", Locations: []string{"fra", "nyc"}})
+		f := createRegionFabric(p, "dropped", client.Region{Name: "eu", Locations: []string{"fra", "nyc"}})
 		sendAtFra(f, "POST", "/collection", placedByKey)
 		sendAtFra(f, "POST", "/document/people", `{"_key":"eu:ana","email":"`+address+`"}`)
 		f.awaitReplication()
 		for _, other := range []string{"fra", "lon"} {
-			f.must(p.Links().Cut("nyc", other, false))
+			p.Cut("nyc", other)
 		}
 		sendAtFra(f, "DELETE", "/regions/eu", "")
-		_, err := f.regions("fra").Create(within(t), client.Region{Name: "eu", Locations: []string{"fra"}})
+		_, err := f.regions("fra").Create(p.Ctx(), client.Region{Name: "eu", Locations: []string{"fra"}})
 		f.must(err)
-		eventually(t, "the receipt names the location that still has the subject", func() bool {
-			receipt, err := client.Subjects{Client: f.client("fra")}.Erase(within(t), "eu:ana", true)
+		p.Await("the receipt names the location that still has the subject", func() bool {
+			receipt, err := client.Subjects{Client: f.client("fra")}.Erase(p.Ctx(), "eu:ana", true)
 			if receipt.Complete {
-				t.Fatalf("%+v, although nyc has %v", receipt, f.filesWith(node.DataFolder(p.Node("nyc")), address))
+				t.Fatalf("%+v, although nyc has %v", receipt, f.filesWith(p.Machine("nyc").Config.Data, address))
 			}
 			return err == nil && strings.Contains(receipt.Regions[0].Problem, "waiting for nyc to confirm")
 		})
-		p.Links().HealAll()
-		eraseAna(f, filepath.Dir(node.DataFolder(p.Node("fra"))), address)
+		p.Network.HealAll()
+		eraseAna(f, p.Folder, address)
 	})
 }

@@ -15,17 +15,17 @@ import (
 	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/client"
 	"github.com/selvedge-db/selvedge/internal/testnet"
-	"github.com/selvedge-db/selvedge/mesh"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 	"github.com/selvedge-db/selvedge/region"
 )
 
 // startOutsider starts a planet in which nyc is outside the region eu. fra is nearer to it than lon.
 func startOutsider(t *testing.T, members ...string) routedFabric {
-	f := routedFabric{startRegionPlanet(t).createFabric(t, "shop", client.Region{Name: "eu", Locations: members, Outside: "forward"})}
+	f := routedFabric{createRegionFabric(startRegionPlanet(t), "shop", client.Region{Name: "eu", Locations: members, Outside: "forward"})}
 	f.expect(200, "", `lon POST /collection {"name":"people","placement":{"by":"region"}}`)
 	f.expect(202, "", `lon POST /streams/clicks {"placement":{"by":"_key"}}`)
 	f.awaitReplication()
-	eventually(t, "nyc hears the others", func() bool {
+	testplanet.Await(t, "nyc hears the others", func() bool {
 		return !slices.ContainsFunc(f.planet.Node("nyc").AllLocations(), func(l api.Location) bool { return l.State != "up" })
 	})
 	if by := f.expect(404, "", "nyc GET /document/people/eu:none").header.Get("X-Gdn-Region"); by != "fra" {
@@ -37,15 +37,15 @@ func startOutsider(t *testing.T, members ...string) routedFabric {
 // awaitReach waits until the calls of nyc reach fra, or fail without being sent.
 func (f routedFabric) awaitReach(reachable bool) {
 	f.t.Helper()
-	eventually(f.t, "nyc notices the state of its link to fra", func() bool {
-		_, err := f.directory("nyc").CallAt(within(f.t), "fra", f.ref("eu"), "none", nil)
+	testplanet.Await(f.t, "nyc notices the state of its link to fra", func() bool {
+		_, err := f.directory("nyc").CallAt(testplanet.Ctx(f.t), "fra", f.ref("eu"), "none", nil)
 		return strings.Contains(err.Error(), map[bool]string{true: "does not know the method", false: "cannot be reached"}[reachable])
 	})
 }
 
 func (f routedFabric) cutFrankfurtFrom(others ...string) {
 	for _, other := range others {
-		f.must(f.planet.Links().Cut("fra", other, false))
+		f.planet.Cut("fra", other)
 	}
 }
 
@@ -95,7 +95,7 @@ func TestRepeatsFollowARegion(t *testing.T) {
 						expectContains(t, result, `"inDoubt":true`)
 					}
 				}
-				_, err := f.regions("nyc").Update(within(t), "eu", client.RegionChange{Locations: []string{c.to}, Force: c.evict})
+				_, err := f.regions("nyc").Update(testplanet.Ctx(t), "eu", client.RegionChange{Locations: []string{c.to}, Force: c.evict})
 				f.must(err)
 				for _, location := range []string{"nyc", c.to} {
 					if repeated := f.sendKeyedWrites(location); !slices.Equal(repeated, first) {
@@ -123,12 +123,12 @@ func (f routedFabric) clicksAt(location string) (keys []string) {
 // dialProducer opens a WebSocket at nyc. publish returns the answer, or why the connection has ended.
 func (f routedFabric) dialProducer() (publish func(key string) string) {
 	address := f.planet.Node("nyc").URL() + "/_ws/ws/v2/producer/persistent/demo/shop/clicks"
-	conn, _, err := websocket.Dial(within(f.t), address, &websocket.DialOptions{HTTPHeader: http.Header{"Authorization": {"apikey " + key}}})
+	conn, _, err := websocket.Dial(testplanet.Ctx(f.t), address, &websocket.DialOptions{HTTPHeader: http.Header{"Authorization": {"apikey " + key}}})
 	f.must(err)
 	f.t.Cleanup(func() { _ = conn.CloseNow() })
 	return func(key string) string {
-		f.must(conn.Write(within(f.t), websocket.MessageText, []byte(`{"payload":"MQ==","key":"`+key+`"}`)))
-		_, answer, err := conn.Read(within(f.t))
+		f.must(conn.Write(testplanet.Ctx(f.t), websocket.MessageText, []byte(`{"payload":"MQ==","key":"`+key+`"}`)))
+		_, answer, err := conn.Read(testplanet.Ctx(f.t))
 		return fmt.Sprint(string(answer), err)
 	}
 }
@@ -159,18 +159,18 @@ func TestProducersAtAnOutsiderKeepTheirOrder(t *testing.T) {
 				produce(want[len(want)-1])
 			}
 		}
-		f.must(f.planet.Links().Set("fra", "lon", mesh.LinkSettings{OneWay: time.Second}))
+		undoDelay := f.planet.Delay("fra", "lon", time.Second)
 		publish()
-		f.cutFrankfurtFrom("nyc")
+		heal := f.planet.Cut("fra", "nyc")
 		f.awaitReach(false)
 		publish() // lon must first get the messages of fra
 		f.cutFrankfurtFrom("lon")
 		publish()
-		f.must(f.planet.Links().Heal("fra", "nyc", false))
+		heal()
 		f.awaitReach(true)
 		publish() // fra is nearer, but cannot get the messages of lon
-		f.must(f.planet.Links().Set("fra", "lon", mesh.LinkSettings{}))
-		f.planet.Links().HealAll()
+		undoDelay()
+		f.planet.Network.HealAll()
 		f.awaitReplication()
 		for _, member := range []string{"lon", "fra"} {
 			if got := f.clicksAt(member); !slices.Equal(got, want) {
@@ -201,13 +201,13 @@ func TestRegionOutlivesAMemberWithUnreplicatedWrites(t *testing.T) {
 		}
 		f.expect(202, "", publish, "Selvedge-Consistency", "eventual")
 		f.expect(200, "", `nyc PATCH /regions/eu {"locations":["lon"],"force":true}`)
-		eventually(t, "messages go on", func() bool {
+		testplanet.Await(t, "messages go on", func() bool {
 			return f.send("nyc", "POST", "/streams/clicks/messages", `[{"key":"eu:a","value":1}]`).status == 202
 		})
 		f.expect(202, "", insert, "Idempotency-Key", "repeated")
-		f.planet.Links().HealAll()
+		f.planet.Network.HealAll()
 		f.expect(200, "", `nyc PATCH /regions/eu {"locations":["lon","fra"]}`)
-		eventually(t, "fra commits its writes again", func() bool { return f.send("lon", "GET", "/document/people/eu:last", "").status == 200 })
+		testplanet.Await(t, "fra commits its writes again", func() bool { return f.send("lon", "GET", "/document/people/eu:last", "").status == 200 })
 		f.expect(200, `"count":3`, "lon GET /collection/people/count")
 	})
 }
@@ -243,15 +243,15 @@ func TestFormerMemberForwardsOnlyBehindItsOwnWrites(t *testing.T) {
 		if message := publish(); first.status != 202 || message.status != 202 {
 			t.Fatal(first.body, message.body)
 		}
-		f.must(f.planet.Node("fra").Delist(within(t), "demo", "shop.eu", "fra"))
-		eventually(t, "fra is an outsider", func() bool { return !f.listed("fra")[0].Member })
+		f.must(f.planet.Node("fra").Delist(testplanet.Ctx(t), "demo", "shop.eu", "fra"))
+		testplanet.Await(t, "fra is an outsider", func() bool { return !f.listed("fra")[0].Member })
 		for _, send := range []func(...string) regionReply{insert, publish} {
 			if reply := send("Selvedge-Deadline", "500ms"); reply.status < 500 {
 				t.Fatalf("lon has answered without the writes of fra: %s", reply.body)
 			}
 		}
 		lon.Deafen("demo", "shop.eu", false)
-		eventually(t, "the repeat gets the first reply", func() bool { return insert().body == first.body })
+		testplanet.Await(t, "the repeat gets the first reply", func() bool { return insert().body == first.body })
 		f.expect(200, `"count":1`, "lon GET /collection/people/count")
 	})
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/client"
 	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -32,7 +33,7 @@ type feedFrame struct {
 
 func dialFeed(t *testing.T, address string) feedSocket {
 	t.Helper()
-	conn, response, err := websocket.Dial(within(t), address, &websocket.DialOptions{HTTPHeader: http.Header{"Authorization": {"apikey " + key}}})
+	conn, response, err := websocket.Dial(testplanet.Ctx(t), address, &websocket.DialOptions{HTTPHeader: http.Header{"Authorization": {"apikey " + key}}})
 	if err != nil {
 		t.Fatal(address, err)
 	}
@@ -55,7 +56,7 @@ func (s feedSocket) expect(want string) (last feedFrame) {
 	var keys []string
 	for len(keys) < len(strings.Fields(want)) {
 		last = feedFrame{}
-		_, text, err := s.Read(within(s.t))
+		_, text, err := s.Read(testplanet.Ctx(s.t))
 		if err != nil || json.Unmarshal(text, &last) != nil {
 			s.t.Fatalf("after %v, want %s: %v", keys, want, err)
 		}
@@ -71,8 +72,8 @@ func (s feedSocket) expect(want string) (last feedFrame) {
 	return last
 }
 
-func regionsFeeds(t *testing.T, p *regionPlanet) {
-	s := &spreadSession{regionFabric: p.createFabric(t, "feeds", euAndUS("forward")...)}
+func regionsFeeds(t *testing.T, p *testplanet.Planet) {
+	s := &spreadSession{regionFabric: createRegionFabric(p, "feeds", euAndUS("forward")...)}
 	s.expect(`fra POST /collection {"name":"people","placement":{"by":"_key"},"events":true}`, 200, "")
 	s.expect(`fra POST /collection {"name":"products"}`, 200, "")
 	s.expect(`fra POST /document/people {"_key":"us:old"}`, 202, "")
@@ -103,7 +104,7 @@ func regionsFeeds(t *testing.T, p *regionPlanet) {
 	rest := s.changes("fra", "collection=people")
 	expectContains(t, rest.header.Get("Selvedge-Hidden-Regions"), "us")
 	s.expect(`lon POST /document/people {"_key":"us:secret"}`, 202, "")
-	if _, text, err := one.Read(within(t)); websocket.CloseStatus(err) < 0 {
+	if _, text, err := one.Read(p.Ctx()); websocket.CloseStatus(err) < 0 {
 		t.Errorf("a feed has outlived the policy that allowed it: %s, %v", text, err)
 	}
 	s.expect(`fra POST /document/people {"_key":"eu:d"}`, 202, "")
@@ -134,10 +135,10 @@ func (s *spreadSession) drain(location, subscription, want string) {
 	s.expect(path+"/pull", 200, `"result":[]`)
 }
 
-func regionsSubscriptions(t *testing.T, p *regionPlanet) {
-	s := &spreadSession{regionFabric: p.createFabric(t, "subscribed", euAndUS("forward")...)}
+func regionsSubscriptions(t *testing.T, p *testplanet.Planet) {
+	s := &spreadSession{regionFabric: createRegionFabric(p, "subscribed", euAndUS("forward")...)}
 	definition := []byte(`{"streams":{"jobs":{"placement":{"by":"_key"},"subscriptions":{"all":{"scope":"global"}}}}}`)
-	_, err := client.Application{Client: s.client("fra")}.Apply(within(t), client.ApplyRequest{Definition: definition})
+	_, err := client.Application{Client: s.client("fra")}.Apply(p.Ctx(), client.ApplyRequest{Definition: definition})
 	s.must(err)
 	s.awaitReplication()
 	s.expect(`fra PUT /streams/jobs/subscriptions/own {"attempts":1}`, 200, "jobs-own-DLQ")
@@ -158,9 +159,9 @@ func regionsSubscriptions(t *testing.T, p *regionPlanet) {
 
 	s.expect(`fra DELETE /streams/jobs/subscriptions/socket`, 412, "consumers")
 	last := socket.expect("eu:a us:a us:b").MessageID
-	s.must(socket.Write(within(t), websocket.MessageText, []byte(`{"type":"cumulative","messageId":"`+last+`"}`)))
+	s.must(socket.Write(p.Ctx(), websocket.MessageText, []byte(`{"type":"cumulative","messageId":"`+last+`"}`)))
 	s.must(socket.Close(websocket.StatusNormalClosure, ""))
-	eventually(t, "the consumer has left", func() bool { return s.send("fra", "POST", "/streams/jobs/subscriptions/socket/pull", "").status == 200 })
+	p.Await("the consumer has left", func() bool { return s.send("fra", "POST", "/streams/jobs/subscriptions/socket/pull", "").status == 200 })
 	s.drain("fra", "socket", "")
 	s.expect(`fra DELETE /streams/jobs/subscriptions/socket`, 200, `"result":true`)
 	s.expect(`fra POST /streams/jobs/subscriptions/socket/pull`, 404, "")
@@ -210,8 +211,8 @@ func (s *spreadSession) checkLeases() {
 	s.expect(fmt.Sprintf(`fra POST /batch/atomic {"operations":[{"op":"ack","stream":"jobs","subscription":"own","lease":%s,"ids":[%s]}]}`, lease, id), 202, "")
 }
 
-func regionsStatus(t *testing.T, p *regionPlanet) {
-	s := &spreadSession{regionFabric: p.createFabric(t, "status", euAndUS("forward")...)}
+func regionsStatus(t *testing.T, p *testplanet.Planet) {
+	s := &spreadSession{regionFabric: createRegionFabric(p, "status", euAndUS("forward")...)}
 	s.expect(`fra POST /streams/notes {"placement":{"by":"_key"}}`, 202, "")
 	s.expect(`fra PUT /pipelines/copy `+bodyWithText("text", `CREATE STREAM notes (n LONG); INSERT INTO copies SELECT n FROM notes;`, ""), 200, "")
 	sendAtFra(s.regionFabric, "PUT", "/functions/note", bodyWithText("code", `export default () => { throw new Error('no ink') }`, `,"stream":"notes","attempts":1`))
@@ -236,33 +237,33 @@ func regionsStatus(t *testing.T, p *regionPlanet) {
 
 func TestFeedsFollowShardsBetweenMachines(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		g, _ := withOtherLocation(t, 0, 1)
-		owner := g.awaitOwner(0, 1)
-		shop := g.client(owner).InFabric("shop")
-		_, err := shop.CreateCollection(within(t), client.CollectionSpec{Name: "pages", Events: true, Placement: &client.Placement{ShardBy: "_key", Shards: 2}})
-		g.must(err)
+		p, _ := withOtherLocation(t, "fra/a1", "fra/a2")
+		owner := p.Owner("fra")
+		shop := p.Client(owner, "shop")
+		_, err := shop.CreateCollection(p.Ctx(), client.CollectionSpec{Name: "pages", Events: true, Placement: &client.Placement{ShardBy: "_key", Shards: 2}})
+		p.Must(err)
 		events := shop.Stream("pages:events")
-		g.must(events.Subscribe(within(t), client.SubscriptionInfo{Name: "index"}, ""))
+		p.Must(events.Subscribe(p.Ctx(), client.SubscriptionInfo{Name: "index"}, ""))
 		feed := dialFeed(t, shop.URL()+"/_fabric/shop/_api/_ws/changes?collection=pages")
-		for round, to := range []int{1 - owner, owner} {
-			g.moveFabric("shop.s1of2", to)
+		for round, to := range []string{p.Peers(owner)[0], owner} {
+			moveFabric(p, "shop.s1of2", to)
 			for i := range 4 {
-				meta, err := shop.Insert(within(t), "pages", map[string]string{"_key": fmt.Sprint("p", round, "-", i)}, client.WriteOptions{})
-				g.must(err)
+				meta, err := shop.Insert(p.Ctx(), "pages", map[string]string{"_key": fmt.Sprint("p", round, "-", i)}, client.WriteOptions{})
+				p.Must(err)
 				feed.expect(meta.Key)
-				pulled, err := events.Pull(within(t), "index", 10, time.Minute, time.Minute)
+				pulled, err := events.Pull(p.Ctx(), "index", 10, time.Minute, time.Minute)
 				if err != nil || len(pulled.Messages) != 1 || pulled.Messages[0].Key != meta.Key {
 					t.Fatalf("pulled %+v, %v, want %s", pulled, err, meta.Key)
 				}
-				g.must(events.Acknowledge(within(t), "index", pulled.Lease, []string{pulled.Messages[0].ID}, nil))
+				p.Must(events.Acknowledge(p.Ctx(), "index", pulled.Lease, []string{pulled.Messages[0].ID}, nil))
 			}
 		}
 	})
 }
 
 // regionsReplacedMembers moves a region to another location under a feed and an MQTT session at an outsider.
-func regionsReplacedMembers(t *testing.T, p *regionPlanet) {
-	s := &spreadSession{regionFabric: p.createFabric(t, "replaced", euAndUS("forward")...)}
+func regionsReplacedMembers(t *testing.T, p *testplanet.Planet) {
+	s := &spreadSession{regionFabric: createRegionFabric(p, "replaced", euAndUS("forward")...)}
 	s.expect(`fra POST /collection {"name":"people","placement":{"by":"_key"}}`, 200, "")
 	s.expect(`fra POST /streams/clicks {"placement":{"by":"_key"}}`, 202, "")
 	s.awaitReplication()

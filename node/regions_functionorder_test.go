@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 )
 
 func TestFunctionsAtAnOutsiderKeepTheOrderOfMessages(t *testing.T) {
@@ -32,7 +33,7 @@ func TestFunctionsAtAnOutsiderKeepTheOrderOfMessages(t *testing.T) {
 		f.expect(503, "would overtake", `nyc POST /streams/clicks/messages [{"key":"eu:a","value":1}]`)
 		f.expect(200, "", `nyc POST /functions/enrol/call {}`) // it publishes nothing
 		f.planet.Node("lon").Deafen("demo", "shop.eu", false)
-		f.must(f.open("lon", "eu").Await(within(t), f.open("fra", "eu").Seen()))
+		f.must(f.open("lon", "eu").Await(testplanet.Ctx(t), f.open("fra", "eu").Seen()))
 		f.expect(200, "", `nyc POST /functions/enrol/call {}`) // its reply shows nyc that lon has the messages
 		for _, request := range later {
 			f.expect(200, "", request)

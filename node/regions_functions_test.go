@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 )
 
 // evalFunction runs the code in its event, its request or its message.
@@ -44,9 +46,9 @@ const tickFunction = `export default (e, db) => { db.query("FOR o IN orders UPDA
 
 const ticksAreUnique = `RETURN UNIQUE(FOR o IN orders RETURN LENGTH(o.ticks) >= 2 AND LENGTH(UNIQUE(o.ticks)) == LENGTH(o.ticks))`
 
-func regionsFunctionsInShards(t *testing.T, p *regionPlanet) {
+func regionsFunctionsInShards(t *testing.T, p *testplanet.Planet) {
 	const byKey = `{"shardBy":"_key","shards":2}`
-	s := newFunctionShop(p.createFabric(t, "shardcalls"), byKey, byKey)
+	s := newFunctionShop(createRegionFabric(p, "shardcalls"), byKey, byKey)
 	keys := map[string]string{} // a bare key of each shard
 	for i := range 6 {
 		key := fmt.Sprint("k", i)
@@ -127,10 +129,10 @@ func (s *spreadSession) checkActionCopiesNothing() {
 	}
 }
 
-func regionsFunctionsUnderPolicies(t *testing.T, p *regionPlanet) {
+func regionsFunctionsUnderPolicies(t *testing.T, p *testplanet.Planet) {
 	regions := euAndUS("forward")
 	regions[0].Outside = "refuse"
-	s := newFunctionShop(p.createFabric(t, "policycalls", regions...), `{"by":"region"}`, `{"by":"_key"}`)
+	s := newFunctionShop(createRegionFabric(p, "policycalls", regions...), `{"by":"region"}`, `{"by":"_key"}`)
 	const insert = `db.insert("orders", {_key: "ana", region: "eu", n: 1, secret: "hidden"})`
 	s.eval("nyc f", insert, 421, p.Node("fra").URL())
 	s.eval("nyc action", `try { `+insert+` } catch {}`, 421, "outside-region")
@@ -140,7 +142,7 @@ func regionsFunctionsUnderPolicies(t *testing.T, p *regionPlanet) {
 		t.Errorf("the webhook is redirected to %s", to)
 	}
 	var inserted map[string]string
-	s.must(s.client("nyc").CallFunction(within(t), "f", map[string]string{"code": insert}, &inserted))
+	s.must(s.client("nyc").CallFunction(p.Ctx(), "f", map[string]string{"code": insert}, &inserted))
 	s.expect("fra POST /web/f "+bodyWithText("code", `db.insert("orders", {_key: "bob", region: "us", n: 1})`, ""), 200, "us:bob")
 	s.awaitReplication()
 	for _, name := range []string{"f", "action", "f", "action"} {
@@ -229,8 +231,8 @@ func (s *spreadSession) checkRowRules() {
 }
 
 // regionsOutputPassesALocalStream publishes from a region whose only member has a local stream with the name of the global one.
-func regionsOutputPassesALocalStream(t *testing.T, p *regionPlanet) {
-	s := &spreadSession{regionFabric: p.createFabric(t, "shadowed")}
+func regionsOutputPassesALocalStream(t *testing.T, p *testplanet.Planet) {
+	s := &spreadSession{regionFabric: createRegionFabric(p, "shadowed")}
 	s.expect(`fra POST /regions {"name":"us","locations":["nyc"],"outside":"forward"}`, 201, "")
 	s.expect("nyc POST /streams/c8locals.sales", 202, "")
 	s.expect("fra POST /streams/c8globals.sales", 202, "")

@@ -8,15 +8,16 @@ import (
 
 	"github.com/selvedge-db/selvedge/client"
 	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 )
 
 // regionsGatheredTotals counts the changes of a placed collection by city, while regions come, change their policy and members, and go.
-func regionsGatheredTotals(t *testing.T, p *regionPlanet) {
+func regionsGatheredTotals(t *testing.T, p *testplanet.Planet) {
 	const program = `@App:placement('one') @App:acrossRegions('true')
 		CREATE SOURCE added WITH (type = 'database', collection = 'people') (city STRING);
 		CREATE TABLE cities (_key STRING, n LONG);
 		INSERT INTO cities SELECT city AS _key, count() AS n FROM added GROUP BY city;`
-	f := p.createFabric(t, "cities", euAndUS("forward")...)
+	f := createRegionFabric(p, "cities", euAndUS("forward")...)
 	deploy := func(status int, name, text, want string) {
 		t.Helper()
 		expectContains(t, f.expectStatus(status, "fra", "PUT", "/pipelines/"+name, bodyWithText("text", text, "")).body, want)
@@ -27,7 +28,7 @@ func regionsGatheredTotals(t *testing.T, p *regionPlanet) {
 	}
 	change := func(name string, c client.RegionChange) {
 		t.Helper()
-		_, err := f.regions("fra").Update(within(t), name, c)
+		_, err := f.regions("fra").Update(p.Ctx(), name, c)
 		f.must(err)
 	}
 	awaitCount := func(want string) {
@@ -46,7 +47,7 @@ func regionsGatheredTotals(t *testing.T, p *regionPlanet) {
 	add("nyc", "us:a")
 	awaitCount("2")
 
-	_, err := f.regions("fra").Create(within(t), client.Region{Name: "za", Locations: []string{"lon"}, Outside: "forward"})
+	_, err := f.regions("fra").Create(p.Ctx(), client.Region{Name: "za", Locations: []string{"lon"}, Outside: "forward"})
 	f.must(err)
 	f.awaitReplication()
 	add("lon", "za:a")
@@ -57,7 +58,7 @@ func regionsGatheredTotals(t *testing.T, p *regionPlanet) {
 	f.awaitReplication()
 	deploy(400, "other", program, "policy aggregates")
 	add("nyc", "us:c")
-	eventually(t, "the member that runs the pipeline reports the policy", func() bool {
+	p.Await("the member that runs the pipeline reports the policy", func() bool {
 		return strings.Contains(f.send("fra", "GET", "/pipelines/count", "").body+f.send("lon", "GET", "/pipelines/count", "").body, "only under forward")
 	})
 	change("us", client.RegionChange{Outside: "forward"})
@@ -66,13 +67,13 @@ func regionsGatheredTotals(t *testing.T, p *regionPlanet) {
 	change("eu", client.RegionChange{Locations: []string{"nyc"}})
 	add("nyc", "us:d")
 	awaitCount("6")
-	f.must(f.regions("fra").Drop(within(t), "eu", true))
+	f.must(f.regions("fra").Drop(p.Ctx(), "eu", true))
 	awaitRead(f, "fra", "/pipelines/count", "had its state, was dropped")
 }
 
 func TestFaultOfADelayedMessageNamesItsShard(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		f := startRegionPlanet(t).createFabric(t, "delayedfault")
+		f := createRegionFabric(startRegionPlanet(t), "delayedfault")
 		sendAtFra(f, "POST", "/streams/notes", `{`+twoShards+`}`)
 		const program = `@App:placement('one') CREATE STREAM notes (n LONG); INSERT INTO sums SELECT sum(n) AS n FROM notes;`
 		sendAtFra(f, "PUT", "/pipelines/sum", bodyWithText("text", program, ""))

@@ -5,6 +5,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 )
 
 func (s *spreadSession) ask(location, query, result string, header ...string) {
@@ -43,8 +45,8 @@ var keyQueries = [][2]string{
 	{`REMOVE 'x' IN pages OPTIONS {ignoreErrors: true}`, `[]`},
 }
 
-func regionsKeyForms(t *testing.T, p *regionPlanet) {
-	s := &spreadSession{regionFabric: p.createFabric(t, "keyforms")}
+func regionsKeyForms(t *testing.T, p *testplanet.Planet) {
+	s := &spreadSession{regionFabric: createRegionFabric(p, "keyforms")}
 	const sharded = `,"placement":{"shardBy":"%s","shards":2}`
 	for i, layout := range [][2]string{{}, {fmt.Sprintf(sharded, "_key"), fmt.Sprintf(sharded, "_from")}, {fmt.Sprintf(sharded, "n"), ""}} {
 		named := strings.NewReplacer("pages", fmt.Sprint("pages", i), "links", fmt.Sprint("links", i), "site", fmt.Sprint("site", i)).Replace
@@ -118,8 +120,8 @@ func regionsKeyForms(t *testing.T, p *regionPlanet) {
 }
 
 // regionsWritesFindScope runs at nyc, so that eu is at another location.
-func regionsWritesFindScope(t *testing.T, p *regionPlanet) {
-	s := &spreadSession{regionFabric: p.createFabric(t, "findscope", euAndUS("forward")...)}
+func regionsWritesFindScope(t *testing.T, p *testplanet.Planet) {
+	s := &spreadSession{regionFabric: createRegionFabric(p, "findscope", euAndUS("forward")...)}
 	s.expect(`fra POST /collection {"name":"people","placement":{"by":"region"}}`, 200, "")
 	s.expect(`fra POST /collection {"name":"products"}`, 200, "")
 	s.awaitReplication()

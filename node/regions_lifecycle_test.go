@@ -12,6 +12,7 @@ import (
 	"github.com/selvedge-db/selvedge/client"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 	"github.com/selvedge-db/selvedge/node"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -31,7 +32,7 @@ func (f regionFabric) awaitHolders(region string, holders ...string) {
 	name := f.ref(region).FabricName()
 	for _, location := range []string{"fra", "lon", "nyc"} {
 		n, wanted := f.planet.Node(location), slices.Contains(holders, location)
-		eventually(f.t, fmt.Sprintf("%s has %s: %t", location, name, wanted), func() bool {
+		testplanet.Await(f.t, fmt.Sprintf("%s has %s: %t", location, name, wanted), func() bool {
 			_, err := n.Fabric("demo", name)
 			return (err == nil) == wanted && (!wanted || n.IsListed("demo", name, location))
 		})
@@ -41,8 +42,8 @@ func (f regionFabric) awaitHolders(region string, holders ...string) {
 // regionsSettings creates, changes and drops a region, a geo-partition that only its member locations store. Its setting
 // "outside" is the policy for requests at other locations, and "public" lists the fields by which aggregates that leave the
 // region may be grouped.
-func regionsSettings(t *testing.T, p *regionPlanet) {
-	f := p.createFabric(t, "settings")
+func regionsSettings(t *testing.T, p *testplanet.Planet) {
+	f := createRegionFabric(p, "settings")
 	created := f.expectStatus(201, "nyc", "POST", "/regions", `{"name":"eu","locations":["fra"]}`).field("result")
 	if got, want := created.String(), `{"locations":["fra"],"member":false,"name":"eu","outside":"refuse","public":[],"urls":["`+p.Node("fra").URL()+`"]}`; got != want {
 		t.Errorf("got %s, want %s", got, want)
@@ -53,7 +54,7 @@ func regionsSettings(t *testing.T, p *regionPlanet) {
 		f.expectStatus(status, "nyc", "POST", "/regions", body)
 	}
 	f.expectStatus(200, "nyc", "PATCH", "/regions/eu", `{"public":["people.plan"]}`)
-	if got, err := f.regions("nyc").Update(within(t), "eu", client.RegionChange{Outside: "forward"}); err != nil || got.Outside != "forward" || len(got.Public) != 1 {
+	if got, err := f.regions("nyc").Update(p.Ctx(), "eu", client.RegionChange{Outside: "forward"}); err != nil || got.Outside != "forward" || len(got.Public) != 1 {
 		t.Errorf("after two changes: %+v, %v", got, err)
 	}
 	system := regionFabric{t, p, "_system"}
@@ -68,8 +69,8 @@ func regionsSettings(t *testing.T, p *regionPlanet) {
 	if got := f.expectStatus(200, "fra", "GET", "/regions", "").field("placements").String(); got != `{"people":{"here":["eu"]}}` {
 		t.Errorf("placements: %s", got)
 	}
-	f.wantError(f.regions("fra").Drop(within(t), "eu", false), `collection "people"`)
-	f.must(f.regions("nyc").Drop(within(t), "eu", true))
+	f.wantError(f.regions("fra").Drop(p.Ctx(), "eu", false), `collection "people"`)
+	f.must(f.regions("nyc").Drop(p.Ctx(), "eu", true))
 	f.expectStatus(404, "nyc", "GET", "/regions/eu", "")
 	again := f.expectStatus(201, "nyc", "POST", "/regions", `{"name":"eu","locations":["fra"]}`)
 	if again.field("result.outside").Str() != "refuse" || has(t, f.open("fra", "eu"), "people", "eu:ana") {
@@ -92,50 +93,50 @@ func registerWhoMethod(n *node.Node, name string) {
 }
 
 // regionsCalls checks RPCs to the region eu, which fra and lon store. nyc stores only the region us.
-func regionsCalls(t *testing.T, p *regionPlanet) {
-	f := p.createFabric(t, "calls", euAndUS("")...)
+func regionsCalls(t *testing.T, p *testplanet.Planet) {
+	f := createRegionFabric(p, "calls", euAndUS("")...)
 	for _, name := range []string{"fra", "lon", "nyc"} {
 		registerWhoMethod(p.Node(name), name)
 	}
 	f.expectStatus(200, "nyc", "POST", "/collection", placedByKey) // the calls below wait for this collection
 	for i, c := range []struct{ from, at, want string }{{"nyc", "lon", "lon calls nyc true"}, {"lon", "fra", "fra calls lon false"}, {"fra", "", "fra calls fra false"}} {
-		if got, err := f.directory(c.from).CallAt(within(t), c.at, f.ref("eu"), "who", fmt.Appendf(nil, "eu:%d", i)); err != nil || string(got) != c.want {
+		if got, err := f.directory(c.from).CallAt(p.Ctx(), c.at, f.ref("eu"), "who", fmt.Appendf(nil, "eu:%d", i)); err != nil || string(got) != c.want {
 			t.Errorf("%+v: %s, %v", c, got, err)
 		}
 	}
-	_, err := f.directory("nyc").Call(within(t), f.ref("eu"), "who", []byte("us:bob"))
+	_, err := f.directory("nyc").Call(p.Ctx(), f.ref("eu"), "who", []byte("us:bob"))
 	f.wantError(err, string(api.WrongScope))
-	_, err = f.directory("nyc").Call(within(t), f.ref("asia"), "who", nil)
+	_, err = f.directory("nyc").Call(p.Ctx(), f.ref("asia"), "who", nil)
 	f.wantError(err, string(api.RegionNotFound))
-	_, err = f.directory("nyc").Open(within(t), f.ref("eu"))
+	_, err = f.directory("nyc").Open(p.Ctx(), f.ref("eu"))
 	f.wantError(err, string(api.OutsideRegion))
 	if got := f.directory("lon").URLs(f.ref("eu")); !slices.Equal(got, []string{p.Node("lon").URL(), p.Node("fra").URL()}) {
 		t.Errorf("URLs: %v", got)
 	}
 }
 
-func regionsMembers(t *testing.T, p *regionPlanet) {
-	f, fra := p.createFabric(t, "members", client.Region{Name: "us", Locations: []string{"nyc"}}), p.Node("fra")
+func regionsMembers(t *testing.T, p *testplanet.Planet) {
+	f, fra := createRegionFabric(p, "members", client.Region{Name: "us", Locations: []string{"nyc"}}), p.Node("fra")
 	f.expectStatus(200, "nyc", "POST", "/collection", placedByKey)
 	put(t, f.open("nyc", "us"), "people", "us:bob", 1)
-	f.wantError(fra.SetFabricLocations(within(t), "demo", f.name, []string{"fra", "lon"}, true), "last copy")
-	f.wantError(fra.Evict(within(t), "demo", f.name, "nyc"), "last copy")
-	f.wantError(p.Node("nyc").Leave(within(t), "demo", f.name, true), "last copy")
+	f.wantError(fra.SetFabricLocations(p.Ctx(), "demo", f.name, []string{"fra", "lon"}, true), "last copy")
+	f.wantError(fra.Evict(p.Ctx(), "demo", f.name, "nyc"), "last copy")
+	f.wantError(p.Node("nyc").Leave(p.Ctx(), "demo", f.name, true), "last copy")
 
 	update := func(locations ...string) error {
-		_, err := f.regions("fra").Update(within(t), "us", client.RegionChange{Locations: locations})
+		_, err := f.regions("fra").Update(p.Ctx(), "us", client.RegionChange{Locations: locations})
 		return err
 	}
 	f.must(update("lon"))
 	f.awaitHolders("us", "lon")
 	f.must(update("fra", "lon", "nyc"))
 	f.awaitReplication()
-	f.wantError(fra.Evict(within(t), "demo", f.name, "lon"), "selvedge region update") // lon is the region's anchor (membership coordinator)
-	f.must(fra.Evict(within(t), "demo", f.name, "nyc"))
+	f.wantError(fra.Evict(p.Ctx(), "demo", f.name, "lon"), "selvedge region update") // lon is the region's anchor (membership coordinator)
+	f.must(fra.Evict(p.Ctx(), "demo", f.name, "nyc"))
 	f.awaitHolders("us", "fra", "lon")
 	f.wantError(update("fra", "nyc"), "does not hold")
 	put(t, f.open("lon", "us"), "people", "us:eve", 1)
-	f.must(fra.SetFabricLocations(within(t), "demo", f.name, []string{"fra"}, false))
+	f.must(fra.SetFabricLocations(p.Ctx(), "demo", f.name, []string{"fra"}, false))
 	f.awaitHolders("us", "fra")
 	if us := f.open("fra", "us"); !has(t, us, "people", "us:bob") || !has(t, us, "people", "us:eve") {
 		t.Error("a row was lost on the way")
@@ -146,26 +147,26 @@ func regionsMembers(t *testing.T, p *regionPlanet) {
 func TestLocationIsListedAgainWhileItDropsAFabric(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
 		p := startRegionPlanet(t) // not the shared one, because a paused drop blocks the creation of other fabrics
-		f, fra, nyc := p.createFabric(t, "shop"), p.Node("fra"), p.Node("nyc")
-		former := at(t, p.Dev, "nyc", f.name).Status().Self
+		f, fra, nyc := createRegionFabric(p, "shop"), p.Node("fra"), p.Node("nyc")
+		former := p.Fabric("nyc", f.name).Status().Self
 		isClosed := func() bool {
 			_, err := nyc.Fabric("demo", f.name)
 			return err != nil
 		}
 		resume := nyc.PauseDrop("demo", f.name)
 		defer resume()
-		f.must(fra.SetFabricLocations(within(t), "demo", f.name, []string{"fra", "lon"}, false))
-		eventually(t, "nyc closes the fabric", isClosed)
-		f.must(at(t, p.Dev, "fra", "_system").Await(within(t), at(t, p.Dev, "nyc", "_system").Seen()))
-		f.must(fra.SetFabricLocations(within(t), "demo", f.name, []string{"fra", "lon", "nyc"}, false))
-		eventually(t, "nyc is listed again", func() bool { return nyc.IsListed("demo", f.name, "nyc") })
-		f.must(nyc.TryAdopt(within(t), "demo", f.name))
+		f.must(fra.SetFabricLocations(p.Ctx(), "demo", f.name, []string{"fra", "lon"}, false))
+		p.Await("nyc closes the fabric", isClosed)
+		f.must(p.Fabric("fra", "_system").Await(p.Ctx(), p.Fabric("nyc", "_system").Seen()))
+		f.must(fra.SetFabricLocations(p.Ctx(), "demo", f.name, []string{"fra", "lon", "nyc"}, false))
+		p.Await("nyc is listed again", func() bool { return nyc.IsListed("demo", f.name, "nyc") })
+		f.must(nyc.TryAdopt(p.Ctx(), "demo", f.name))
 		if !isClosed() {
 			t.Fatal("nyc has reopened the copy that it is deleting")
 		}
 		resume()
 		f.awaitReplication()
-		if at(t, p.Dev, "nyc", f.name).Status().Self == former {
+		if p.Fabric("nyc", f.name).Status().Self == former {
 			t.Error("nyc still has its old replica id")
 		}
 	})

@@ -10,6 +10,7 @@ import (
 	"github.com/selvedge-db/selvedge/client"
 	"github.com/selvedge-db/selvedge/compute/matview"
 	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -25,7 +26,7 @@ func followLive(t *testing.T, c *client.Client, text string) (await func(want st
 	t.Cleanup(func() { _ = q.Close() })
 	return func(want string) {
 		t.Helper()
-		for ctx, got := within(t), []byte(nil); string(got) != want; {
+		for ctx, got := testplanet.Ctx(t), []byte(nil); string(got) != want; {
 			rows, err := q.Next(ctx)
 			if err != nil {
 				t.Fatalf("%s: %s, then %v; want %s", text, got, err, want)
@@ -44,8 +45,8 @@ func (s *spreadSession) materialize(name, text, more string, status int, pattern
 }
 
 // regionsLiveShards follows two shards from nyc, which stores only one of them.
-func regionsLiveShards(t *testing.T, p *regionPlanet) {
-	s := &spreadSession{regionFabric: p.createFabric(t, "liveshards", client.Region{Name: "s1of2", Locations: []string{"fra"}, Outside: "forward"})}
+func regionsLiveShards(t *testing.T, p *testplanet.Planet) {
+	s := &spreadSession{regionFabric: createRegionFabric(p, "liveshards", client.Region{Name: "s1of2", Locations: []string{"fra"}, Outside: "forward"})}
 	s.expect(`fra POST /collection {"name":"orders","placement":{"shardBy":"_key","shards":2}}`, 200, "")
 	s.expect(`fra POST /collection {"name":"products"}`, 200, "")
 	s.expect(`fra POST /document/products {"_key":"tea","price":3}`, 202, "")
@@ -56,7 +57,7 @@ func regionsLiveShards(t *testing.T, p *regionPlanet) {
 	s.expect(`fra POST /document/orders?silent=true [`+strings.Join(orders, ",")+`]`, 202, "")
 	s.awaitReplication()
 	released := matview.Definition{Query: ordersByCity, Placement: &region.Placement{Here: []string{"s1of2", "s2of2"}}}
-	s.must(matview.Define(within(t), at(t, p.Dev, "fra", s.name), "cities", released))
+	s.must(matview.Define(p.Ctx(), p.Fabric("fra", s.name), "cities", released))
 	s.materialize("revenue", revenue, "", 200, `"incremental":true`)
 	s.materialize("last", `FOR o IN orders FILTER o.n > 1100 SORT o.n DESC LIMIT 1 RETURN {n: o.n}`, "", 200, "")
 	s.materialize("median", `FOR o IN orders FILTER o.n < 9 COLLECT AGGREGATE m = MEDIAN(o.n) RETURN {m}`, "", 200, `"incremental":false`)
@@ -103,8 +104,8 @@ func regionsLiveShards(t *testing.T, p *regionPlanet) {
 	awaitRead(s.regionFabric, "nyc", "/collection/cities/count", `"count":0`)
 }
 
-func regionsLivePolicies(t *testing.T, p *regionPlanet) {
-	s := &spreadSession{regionFabric: p.createFabric(t, "livepolicies", euAndUS("aggregates", "orders.city")[0])}
+func regionsLivePolicies(t *testing.T, p *testplanet.Planet) {
+	s := &spreadSession{regionFabric: createRegionFabric(p, "livepolicies", euAndUS("aggregates", "orders.city")[0])}
 	s.expect(`fra POST /collection {"name":"orders","placement":{"by":"region"}}`, 200, "")
 	s.expect(`fra POST /collection {"name":"products"}`, 200, "")
 	s.expect(`fra POST /document/products {"_key":"tea","price":3}`, 202, "")
@@ -152,31 +153,31 @@ func regionsLivePolicies(t *testing.T, p *regionPlanet) {
 
 func TestStandingQueriesFollowShardsBetweenMachines(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		g, _ := withOtherLocation(t, 0, 1)
-		owner := g.awaitOwner(0, 1)
-		shop := g.client(owner).InFabric("shop")
+		p, _ := withOtherLocation(t, "fra/a1", "fra/a2")
+		owner := p.Owner("fra")
+		shop := p.Client(owner, "shop")
 		for _, spec := range []client.CollectionSpec{{Name: "visits", Placement: &client.Placement{ShardBy: "n", Shards: 2}},
 			{Name: "reports", Placement: &client.Placement{ShardBy: "_key", Shards: 2}},
 			{Name: "total", Materialized: "FOR v IN visits COLLECT WITH COUNT INTO n RETURN {n}"}} {
-			_, err := shop.CreateCollection(within(t), spec)
-			g.must(err)
+			_, err := shop.CreateCollection(p.Ctx(), spec)
+			p.Must(err)
 		}
 		count, inserted := followLive(t, shop, "FOR v IN visits COLLECT WITH COUNT INTO n RETURN n"), 0
 		count("[0]")
 		for _, move := range []struct {
 			fabric string
-			to     int
-		}{{"shop.s1of2", 1 - owner}, {"shop", 1 - owner}, {"shop.s1of2", owner}} {
-			g.moveFabric(move.fabric, move.to)
+			to     string
+		}{{"shop.s1of2", p.Peers(owner)[0]}, {"shop", p.Peers(owner)[0]}, {"shop.s1of2", owner}} {
+			moveFabric(p, move.fabric, move.to)
 			for range 4 {
 				inserted++
 				var total []int
-				g.must(shop.QueryAll(within(t), client.Query{Text: fmt.Sprintf("INSERT {n: %d} INTO visits", inserted)}, &total))
+				p.Must(shop.QueryAll(p.Ctx(), client.Query{Text: fmt.Sprintf("INSERT {n: %d} INTO visits", inserted)}, &total))
 				read := "FOR t IN total RETURN t.n"
 				if inserted%4 != 0 { // this one runs in the first shard
 					read = fmt.Sprintf("FOR t IN total INSERT {_key: %q} INTO reports RETURN t.n", keyInShard(1, fmt.Sprint("r", inserted, "-")))
 				}
-				g.must(shop.QueryAll(within(t), client.Query{Text: read}, &total))
+				p.Must(shop.QueryAll(p.Ctx(), client.Query{Text: read}, &total))
 				if fmt.Sprint(total) != fmt.Sprint([]int{inserted}) {
 					t.Fatalf("after moving %s: %v, want %d", move.fabric, total, inserted)
 				}
@@ -188,8 +189,7 @@ func TestStandingQueriesFollowShardsBetweenMachines(t *testing.T) {
 
 func TestLiveJoinsOverScopesStopRerunning(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		p := &regionPlanet{startDev(t, "fra", t.TempDir())}
-		t.Cleanup(func() { closeDev(t, p.Dev) })
+		p := startPlaced(t, "fra")
 		f := regionFabric{t, p, "_system"}
 		sendAtFra(f, "POST", "/regions", `{"name":"eu","locations":["fra"]}`)
 		sendAtFra(f, "POST", "/collection", `{"name":"products"}`)
@@ -207,7 +207,7 @@ func TestLiveJoinsOverScopesStopRerunning(t *testing.T) {
 			}
 			insert(1100)
 			total := followLive(t, f.client("fra"), strings.Replace(revenue, "orders", name+` FILTER o.region == "eu"`, 1))
-			eventually(t, "the result over "+name+" changes without a run", func() bool {
+			p.Await("the result over "+name+" changes without a run", func() bool {
 				runs := p.Node("fra").Service().Figures().Started
 				price++
 				insert(4)
@@ -222,9 +222,7 @@ func TestLiveJoinsOverScopesStopRerunning(t *testing.T) {
 func TestErasurePurgesGlobalViewsAtOutsiders(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
 		const mail = "canary-in-a-view"
-		folder := t.TempDir()
-		p := &regionPlanet{startDev(t, "fra,nyc", folder)}
-		t.Cleanup(func() { closeDev(t, p.Dev) })
+		p := startPlaced(t, "fra", "nyc")
 		f := regionFabric{t, p, "_system"}
 		sendAtFra(f, "POST", "/regions", `{"name":"eu","locations":["fra"],"outside":"forward"}`)
 		sendAtFra(f, "POST", "/collection", `{"name":"people","placement":{"by":"region"}}`)
@@ -233,17 +231,17 @@ func TestErasurePurgesGlobalViewsAtOutsiders(t *testing.T) {
 		for _, location := range []string{"fra", "nyc"} {
 			awaitRead(f, location, "/collection/mails/count", `"count":1`)
 		}
-		if len(f.filesWith(folder, mail)) == 0 {
+		if len(f.filesWith(p.Folder, mail)) == 0 {
 			t.Fatal("the search does not find the value before its erasure")
 		}
-		_, err := client.Subjects{Client: f.client("fra")}.AwaitErasure(within(t), "eu:ana", true)
+		_, err := client.Subjects{Client: f.client("fra")}.AwaitErasure(p.Ctx(), "eu:ana", true)
 		f.must(err)
-		if found := f.filesWith(folder, mail); len(found) > 0 {
+		if found := f.filesWith(p.Folder, mail); len(found) > 0 {
 			t.Errorf("after the receipt, the data folders have %v", found)
 		}
 		sample := `{"region":"eu","marks":["eu/fra/1"],"now":true,"files":false}`
-		eventually(t, "a call of version 1 finishes its mark", func() bool {
-			reply, _ := p.Node("fra").Service().Regions.CallAt(within(t), "nyc", regional.Ref{Tenant: "demo", Fabric: f.name}, "purge-global-views.1", []byte(sample))
+		p.Await("a call of version 1 finishes its mark", func() bool {
+			reply, _ := p.Node("fra").Service().Regions.CallAt(p.Ctx(), "nyc", regional.Ref{Tenant: "demo", Fabric: f.name}, "purge-global-views.1", []byte(sample))
 			return string(reply) == `["eu/fra/1"]`
 		})
 	})

@@ -7,12 +7,13 @@ import (
 
 	"github.com/selvedge-db/selvedge/client"
 	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 	"github.com/selvedge-db/selvedge/region"
 )
 
 func TestMovesTakeMoreThanDocuments(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		s := &spreadSession{regionFabric: startRegionPlanet(t).createFabric(t, "wholemoves", euAndUS("forward")...)}
+		s := &spreadSession{regionFabric: createRegionFabric(startRegionPlanet(t), "wholemoves", euAndUS("forward")...)}
 		s.expect(`fra POST /collection {"name":"people","placement":{"by":"_key"},"invariants":{"reference":{"boss":"people"}}}`, 200, "")
 		s.expect(`fra POST /collection {"name":"meters","timeseries":{"series":["of"],"time":"at","values":["v"],"rollups":["1h"]},"placement":{"by":"of"}}`, 200, "")
 		s.expect(`fra POST /streams/notes?global=true&compact=true {"placement":{"by":"_key"}}`, 202, "")
@@ -32,7 +33,7 @@ func (s *spreadSession) checkMovedMessagesAndTimers() {
 	s.publishCode("fra", "notes", "eu:ana", fmt.Sprintf(raise, 1))
 	awaitRead(s.regionFabric, "fra", "/document/people/eu:ana", `"n":1`)
 	s.awaitReplication()
-	name, err := client.Subjects{Client: s.client("fra")}.Move(within(s.t), "eu:ana", "us")
+	name, err := client.Subjects{Client: s.client("fra")}.Move(testplanet.Ctx(s.t), "eu:ana", "us")
 	s.must(err)
 
 	s.expect("nyc GET /streams/notes/messages", 200, name+"*+ 1", region.Header, "us")
@@ -46,7 +47,7 @@ func (s *spreadSession) checkMovedMessagesAndTimers() {
 
 func (s *spreadSession) checkMoveWaitsForConsumers() {
 	s.expect(`fra POST /streams/notes/messages [{"key":"eu:bo","due":4000000000000,"value":{"code":"1"}}]`, 202, "")
-	_, err := client.Subjects{Client: s.client("fra")}.Move(within(s.t), "eu:bo", "us")
+	_, err := client.Subjects{Client: s.client("fra")}.Move(testplanet.Ctx(s.t), "eu:bo", "us")
 	s.wantError(err, "was not moved: function f has not finished with its messages, so it cannot move from region eu to us")
 }
 
@@ -65,9 +66,9 @@ func (s *spreadSession) checkMoveBesidePipelines() {
 	awaitRead(s.regionFabric, "fra", "RETURN [LENGTH(copies), LENGTH(totals)]", "[2,1]")
 	s.awaitReplication()
 	subjects := client.Subjects{Client: s.client("fra")}
-	_, err := subjects.Move(within(s.t), "eu:h2", "us")
+	_, err := subjects.Move(testplanet.Ctx(s.t), "eu:h2", "us")
 	s.wantError(err, "pipeline totals has not finished")
-	name, err := subjects.Move(within(s.t), "eu:h", "us")
+	name, err := subjects.Move(testplanet.Ctx(s.t), "eu:h", "us")
 	s.must(err)
 	s.expect(`nyc POST /streams/usage/messages [{"key":"`+name+`","value":{"n":2}}]`, 202, "")
 	deploy("later", "origin", "SELECT n FROM usage")
@@ -83,7 +84,7 @@ func (s *spreadSession) checkPartialCopyIsHidden() {
 	s.expect(`nyc POST /timeseries/meters [{"of":"us:cy","at":[1896091200000,1896091201000],"v":[1,2]}]`, 202, "")
 	s.awaitReplication()
 	for _, other := range []string{"fra", "nyc"} {
-		s.must(s.planet.Links().Cut("lon", other, false))
+		s.planet.Cut("lon", other)
 	}
 	s.expect(`nyc POST /regions/us/moves {"subject":"us:cy","to":"eu"}`, 202, "")
 	awaitRead(s.regionFabric, "fra", "/collection/meters/count", `"count":2`, region.Header, "eu")
@@ -98,10 +99,8 @@ func (s *spreadSession) checkPartialCopyIsHidden() {
 	expectOnce()
 	s.expect("fra GET /export/meters?after=eu:x", 400, "use offset")
 	s.expect(`nyc POST /regions/us/moves {"subject":"us:cy","to":"eu","cancel":true}`, 202, "")
-	for _, other := range []string{"fra", "nyc"} {
-		s.must(s.planet.Links().Heal("lon", other, false))
-	}
-	if name, err := (client.Subjects{Client: s.client("nyc")}).CancelMove(within(s.t), "us:cy", "eu"); name != "" || err != nil {
+	s.planet.Network.HealAll()
+	if name, err := (client.Subjects{Client: s.client("nyc")}).CancelMove(testplanet.Ctx(s.t), "us:cy", "eu"); name != "" || err != nil {
 		s.t.Fatal(name, err)
 	}
 	expectOnce()

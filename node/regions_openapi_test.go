@@ -5,11 +5,12 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/gateway/openapi/conform"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 )
 
 // regionsOpenAPI checks the routes that need real locations against the OpenAPI document.
-func regionsOpenAPI(t *testing.T, p *regionPlanet) {
-	f := p.createFabric(t, "described", euAndUS("forward")...)
+func regionsOpenAPI(t *testing.T, p *testplanet.Planet) {
+	f := createRegionFabric(p, "described", euAndUS("forward")...)
 	checker, err := conform.New()
 	f.must(err)
 	send := func(method, path, body string) {

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/client"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 	"github.com/selvedge-db/selvedge/region"
 )
 
@@ -15,8 +16,8 @@ import (
 type queryShop struct{ regionFabric }
 
 // newQueryShop creates and fills the fabric. outside is the regions' policy for requests at locations that do not store them.
-func newQueryShop(t *testing.T, p *regionPlanet, name, outside string) queryShop {
-	f := queryShop{p.createFabric(t, name, euAndUS(outside, "orders.product")...)}
+func newQueryShop(t *testing.T, p *testplanet.Planet, name, outside string) queryShop {
+	f := queryShop{createRegionFabric(p, name, euAndUS(outside, "orders.product")...)}
 	f.expectStatus(200, "fra", "POST", "/collection", `{"name":"products"}`)
 	f.expectStatus(200, "fra", "POST", "/collection", `{"name":"orders","placement":{"by":"customer"}}`)
 	f.expectRows("fra", `INSERT {_key: 'tea', price: 3, last: 'orders/eu:ana:1'} INTO products`, `[]`)
@@ -47,7 +48,7 @@ const revenueQuery = `FOR o IN orders FOR p IN products FILTER p._key == o.produ
 // regionsQueries checks queries across regions. region.Header runs a query in one region, where a write to the catalogue fails
 // with "wrong-scope". The consistency level "stable" delays the reply until what it shows is on disk at every location that
 // stores it.
-func regionsQueries(t *testing.T, p *regionPlanet) {
+func regionsQueries(t *testing.T, p *testplanet.Planet) {
 	f := newQueryShop(t, p, "queries", "forward")
 	f.expectRows("lon", revenueQuery, `[21]`, "Selvedge-Consistency", "stable")
 	f.expectRows("fra", revenueQuery, `[12]`, region.Header, "us")
@@ -69,14 +70,14 @@ func regionsQueries(t *testing.T, p *regionPlanet) {
 	if reply := f.expectStatus(200, "fra", "POST", "/export", `{"query":"FOR o IN orders RETURN o"}`); strings.Count(reply.body, "tea") != 3 {
 		t.Errorf("export: %s", reply.body)
 	}
-	plan, err := f.client("fra").Explain(within(t), client.Query{Text: revenueQuery})
+	plan, err := f.client("fra").Explain(p.Ctx(), client.Query{Text: revenueQuery})
 	if f.must(err); fmt.Sprint(plan.Regions) != "[eu us]" || !strings.Contains(plan.Text, "partial aggregates from eu, us") {
 		t.Errorf("regions %v in\n%s", plan.Regions, plan.Text)
 	}
 
 	// Each region needs several pages for these rows.
 	var numbers []int
-	f.must(f.client("fra").QueryAll(within(t), client.Query{Stream: true, BatchSize: 20, Bind: map[string]any{"pad": strings.Repeat("x", 40_000)},
+	f.must(f.client("fra").QueryAll(p.Ctx(), client.Query{Stream: true, BatchSize: 20, Bind: map[string]any{"pad": strings.Repeat("x", 40_000)},
 		Text: `FOR o IN orders FOR i IN 1..40 LET text = CONCAT(@pad, i) SORT i LIMIT 1000 RETURN IS_STRING(text) ? i : 0`}, &numbers))
 	if len(numbers) != 120 || !slices.IsSorted(numbers) {
 		t.Errorf("paged rows: %v", numbers)
@@ -89,7 +90,7 @@ func regionsQueries(t *testing.T, p *regionPlanet) {
 }
 
 // regionsQueryPolicies checks queries on regions that let only aggregates leave their locations.
-func regionsQueryPolicies(t *testing.T, p *regionPlanet) {
+func regionsQueryPolicies(t *testing.T, p *testplanet.Planet) {
 	f := newQueryShop(t, p, "aggregates", "aggregates")
 	f.expectRows("fra", revenueQuery, `[21]`)
 	f.expectRows("fra", revenueQuery, `[12]`, region.Header, "us")
@@ -107,22 +108,22 @@ func regionsQueryPolicies(t *testing.T, p *regionPlanet) {
 
 // queryTenantAtFollower runs a query in a location of two machines, of which owner is the leader. The query goes to the
 // follower, which has not yet opened the new tenant's default fabric, _system. That fabric has a region.
-func queryTenantAtFollower(t *testing.T, g *machineGroup, owner int) {
-	_, err := g.client(owner).CreateTenant(within(t), client.Tenant{Name: "acme", Email: "kim@acme.example"}, "hay stack")
-	g.must(err)
-	token, err := g.client(owner).Login(within(t), "acme", "root", "hay stack")
-	g.must(err)
-	acme := func(i int) *client.Client {
-		c, err := client.New(client.Config{URL: "http://" + g.configs[i].HTTP.Listen, Token: token})
-		g.must(err)
+func queryTenantAtFollower(t *testing.T, p *testplanet.Planet, owner string) {
+	_, err := p.Client(owner, "").CreateTenant(p.Ctx(), client.Tenant{Name: "acme", Email: "kim@acme.example"}, "hay stack")
+	p.Must(err)
+	token, err := p.Client(owner, "").Login(p.Ctx(), "acme", "root", "hay stack")
+	p.Must(err)
+	acme := func(at string) *client.Client {
+		c, err := client.New(client.Config{URL: p.URL(at), Token: token})
+		p.Must(err)
 		t.Cleanup(c.CloseIdle)
 		return c
 	}
 	regions := acme(owner).Regions()
-	eventually(t, "the new fabric knows the versions of its members, and allows a region to be created", func() bool {
-		_, _ = regions.Create(within(t), client.Region{Name: "eu", Locations: []string{"fra"}})
-		_, err := regions.Get(within(t), "eu")
+	p.Await("the new fabric knows the versions of its members, and allows a region to be created", func() bool {
+		_, _ = regions.Create(p.Ctx(), client.Region{Name: "eu", Locations: []string{"fra"}})
+		_, err := regions.Get(p.Ctx(), "eu")
 		return err == nil
 	})
-	g.must(acme(1-owner).QueryAll(within(t), client.Query{Text: "RETURN 1"}, new([]int)))
+	p.Must(acme(p.Peers(owner)[0]).QueryAll(p.Ctx(), client.Query{Text: "RETURN 1"}, new([]int)))
 }

@@ -14,19 +14,18 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 	"github.com/selvedge-db/selvedge/region"
 )
 
 // startSystemFabric starts a cluster, and returns its default fabric.
-func startSystemFabric(t *testing.T, locations, folder string) *spreadSession {
-	p := &regionPlanet{startDev(t, locations, folder)}
-	t.Cleanup(func() { closeDev(t, p.Dev) })
-	return &spreadSession{regionFabric: regionFabric{t, p, "_system"}}
+func startSystemFabric(t *testing.T, locations ...string) *spreadSession {
+	return &spreadSession{regionFabric: regionFabric{t, startPlaced(t, locations...), "_system"}}
 }
 
 func TestActionsCannotCopyRowsReachedByReference(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		s := startSystemFabric(t, "fra", t.TempDir())
+		s := startSystemFabric(t, "fra")
 		for _, name := range []string{"eu", "ch"} {
 			sendAtFra(s.regionFabric, "POST", "/regions", `{"name":"`+name+`","locations":["fra"]}`)
 		}
@@ -68,8 +67,7 @@ func TestActionsCannotCopyRowsReachedByReference(t *testing.T) {
 func TestRepeatsShowNoErasedRowOfAShard(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
 		const mail = "repeated-canary"
-		folder := t.TempDir()
-		s := startSystemFabric(t, "fra,nyc", folder)
+		s := startSystemFabric(t, "fra", "nyc")
 		for _, name := range []string{"s1of2", "s2of2"} {
 			sendAtFra(s.regionFabric, "POST", "/regions", `{"name":"`+name+`","locations":["fra"],"outside":"forward"}`)
 		}
@@ -104,13 +102,13 @@ func TestRepeatsShowNoErasedRowOfAShard(t *testing.T) {
 		sendAll(mail)
 		shard, _ := region.OfKey(subject)
 		secret := awaitSharedSecret(s, shard, mail)
-		_, err := client.Subjects{Client: s.client("fra")}.AwaitErasure(within(t), subject, true)
+		_, err := client.Subjects{Client: s.client("fra")}.AwaitErasure(testplanet.Ctx(t), subject, true)
 		s.must(err)
 		sendAll(`"committed":true`)
 		s.expect("nyc GET /collection/visits/count", 200, fmt.Sprintf(`"count":%d`, len(requests)+1))
 
 		for _, text := range []string{mail, secret} {
-			if found := s.filesWith(folder, text); len(found) > 0 {
+			if found := s.filesWith(s.planet.Folder, text); len(found) > 0 {
 				t.Errorf("after the receipt, the data folders have %v", found)
 			}
 		}
@@ -124,11 +122,11 @@ func TestRepeatsShowNoErasedRowOfAShard(t *testing.T) {
 // the first ones have a volatile secret.
 func awaitSharedSecret(s *spreadSession, shard, mail string) string {
 	call, attempt := bodyWithText("code", `db.insert("probes", {}); db.get("people", "ana")`, ""), 0
-	eventually(s.t, "another location repeats a result", func() bool {
+	testplanet.Await(s.t, "another location repeats a result", func() bool {
 		attempt++
 		key := fmt.Sprint("probe", attempt)
 		first := s.send("nyc", "POST", "/functions/f/call", call, "Idempotency-Key", key)
-		s.must(at(s.t, s.planet.Dev, "fra", s.name).Await(within(s.t), at(s.t, s.planet.Dev, "nyc", s.name).Seen()))
+		s.must(s.planet.Fabric("fra", s.name).Await(testplanet.Ctx(s.t), s.planet.Fabric("nyc", s.name).Seen()))
 		return first.status == 200 && strings.Contains(s.send("fra", "POST", "/functions/f/call", call, "Idempotency-Key", key).body, mail)
 	})
 	secrets := storedReplies(s, "fra", s.ref(shard).FabricName())
@@ -155,7 +153,7 @@ func decryptReplies(stored, secret string) (results string) {
 }
 
 func storedReplies(s *spreadSession, location, fabricName string) (stored string) {
-	v := at(s.t, s.planet.Dev, location, fabricName).View()
+	v := s.planet.Fabric(location, fabricName).View()
 	defer func() { s.must(v.Close()) }()
 	if _, exists := v.Collection(reserved.FunctionReplies); exists {
 		s.must(v.Each(reserved.FunctionReplies, "", false, func(d fabric.Document) bool { stored += d.Key + " " + string(d.Text); return true }))
@@ -165,7 +163,7 @@ func storedReplies(s *spreadSession, location, fabricName string) (stored string
 
 func TestRepeatsRefuseHiddenAndDroppedSources(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		s := startSystemFabric(t, "fra,nyc", t.TempDir())
+		s := startSystemFabric(t, "fra", "nyc")
 		for _, name := range []string{"s1of2", "s2of2"} {
 			sendAtFra(s.regionFabric, "POST", "/regions", `{"name":"`+name+`","locations":["fra"],"outside":"forward"}`)
 		}
@@ -173,7 +171,7 @@ func TestRepeatsRefuseHiddenAndDroppedSources(t *testing.T) {
 		s.expect(`fra POST /collection {"name":"visits"}`, 200, "")
 		s.expect(`fra POST /document/people {"mail":"ana@"}`, 202, "")
 		awaitRead(s.regionFabric, "nyc", "RETURN LENGTH(people) + LENGTH(visits)", "[1]")
-		_, err := client.Subjects{Client: s.client("fra")}.Erase(within(t), "s2of2:bob", false) // so the shard has no safe secret
+		_, err := client.Subjects{Client: s.client("fra")}.Erase(testplanet.Ctx(t), "s2of2:bob", false) // so the shard has no safe secret
 		s.must(err)
 		repeat := func(want string) {
 			t.Helper()
@@ -181,12 +179,12 @@ func TestRepeatsRefuseHiddenAndDroppedSources(t *testing.T) {
 		}
 		repeat("ana@")
 		repeat("ana@")
-		_, err = s.regions("nyc").Update(within(t), "s1of2", client.RegionChange{Outside: "aggregates"})
+		_, err = s.regions("nyc").Update(testplanet.Ctx(t), "s1of2", client.RegionChange{Outside: "aggregates"})
 		s.must(err)
 		repeat("the policy of region s1of2")
-		s.must(s.regions("nyc").Drop(within(t), "s1of2", true))
+		s.must(s.regions("nyc").Drop(testplanet.Ctx(t), "s1of2", true))
 		repeat("was dropped")
-		s.must(at(t, s.planet.Dev, "fra", s.name).Await(within(t), at(t, s.planet.Dev, "nyc", s.name).Seen()))
+		s.must(s.planet.Fabric("fra", s.name).Await(testplanet.Ctx(t), s.planet.Fabric("nyc", s.name).Seen()))
 		sendAtFra(s.regionFabric, "POST", "/regions", `{"name":"s1of2","locations":["fra"],"outside":"forward"}`)
 		awaitRead(s.regionFabric, "nyc", "/collection/people/count", `"count":0`, region.Header, "s1of2")
 		repeat("was dropped")
@@ -196,8 +194,7 @@ func TestRepeatsRefuseHiddenAndDroppedSources(t *testing.T) {
 
 func TestErasurePurgesFormerAndFailedGlobalViews(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		folder := t.TempDir()
-		s := startSystemFabric(t, "fra,nyc", folder)
+		s := startSystemFabric(t, "fra", "nyc")
 		for _, name := range []string{"s1of2", "s2of2"} {
 			sendAtFra(s.regionFabric, "POST", "/regions", `{"name":"`+name+`","locations":["fra"],"outside":"forward"}`)
 		}
@@ -212,14 +209,14 @@ func TestErasurePurgesFormerAndFailedGlobalViews(t *testing.T) {
 			s.expect(`fra POST /collection {"name":"`+name+`","materialized":"`+query+`"}`, 200, "")
 			awaitBoth("FOR row IN "+name+" RETURN row", mail)
 			change()
-			_, err := client.Subjects{Client: s.client("fra")}.AwaitErasure(within(t), subject, true)
+			_, err := client.Subjects{Client: s.client("fra")}.AwaitErasure(testplanet.Ctx(t), subject, true)
 			s.must(err)
-			if found := s.filesWith(folder, mail); len(found) > 0 {
+			if found := s.filesWith(s.planet.Folder, mail); len(found) > 0 {
 				t.Errorf("after the receipt, the data folders have %v", found)
 			}
 		}
 		eraseAfter("dropped", "FOR p IN people COLLECT m = p.mail RETURN {m}", func() { s.expect("fra DELETE /collection/dropped", 200, "") })
-		if catalogue, _ := at(t, s.planet.Dev, "nyc", s.name).Collection(reserved.Materialized); catalogue.Extra["read/s1of2"] != "1" {
+		if catalogue, _ := s.planet.Fabric("nyc", s.name).Collection(reserved.Materialized); catalogue.Extra["read/s1of2"] != "1" {
 			t.Errorf("the stored format has changed: %v", catalogue.Extra)
 		}
 		eraseAfter("failed", "FOR p IN people FOR t IN p.times || [0] FILTER t < DATE_NOW() RETURN DISTINCT p.mail", func() {
@@ -230,7 +227,7 @@ func TestErasurePurgesFormerAndFailedGlobalViews(t *testing.T) {
 		awaitBoth("FOR row IN failed RETURN row", "repaired")
 		s.expect("fra DELETE /collection/failed", 200, "")
 		eraseAfter("orphaned", "FOR p IN people FILTER DATE_NOW() > 0 RETURN DISTINCT p.mail", func() {
-			s.must(at(t, s.planet.Dev, "fra", s.name).SchemaUpdate(within(t), fabric.DropCollection("people"))) // as if concurrent with the definition
+			s.must(s.planet.Fabric("fra", s.name).SchemaUpdate(testplanet.Ctx(t), fabric.DropCollection("people"))) // as if concurrent with the definition
 		})
 	})
 }
@@ -238,8 +235,7 @@ func TestErasurePurgesFormerAndFailedGlobalViews(t *testing.T) {
 func TestErasureSparesUnrelatedFailedViews(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
 		const mail = "replaced-canary"
-		folder := t.TempDir()
-		s := startSystemFabric(t, "fra", folder)
+		s := startSystemFabric(t, "fra")
 		s.expect(`fra POST /collection {"name":"people","placement":{"shardBy":"_key","shards":2}}`, 200, "")
 		s.expect(`fra POST /collection {"name":"goods"}`, 200, "")
 		s.expect(`fra POST /document/goods {"name":"soap"}`, 202, "")
@@ -250,17 +246,17 @@ func TestErasureSparesUnrelatedFailedViews(t *testing.T) {
 		awaitRead(s.regionFabric, "fra", "FOR row IN mails RETURN row", mail)
 		awaitRead(s.regionFabric, "fra", "FOR row IN refreshed RETURN row", mail)
 		awaitRead(s.regionFabric, "fra", "FOR row IN names RETURN row", "soap")
-		parent := at(t, s.planet.Dev, "fra", s.name)
+		parent := s.planet.Fabric("fra", s.name)
 		if rows, _ := parent.Collection("mails"); rows.Extra["read/s1of2"] != "1" {
 			t.Errorf("the stored format has changed: %v", rows.Extra)
 		}
-		s.must(parent.SchemaUpdate(within(t), fabric.DropCollection("goods")))
+		s.must(parent.SchemaUpdate(testplanet.Ctx(t), fabric.DropCollection("goods")))
 		awaitRead(s.regionFabric, "fra", "/collection/names", `"error":"`)
-		s.must(parent.SchemaUpdate(within(t), fabric.DropCollection("people")))
+		s.must(parent.SchemaUpdate(testplanet.Ctx(t), fabric.DropCollection("people")))
 		s.expect(`fra POST /collection {"name":"people"}`, 200, "")
-		_, err := client.Subjects{Client: s.client("fra")}.AwaitErasure(within(t), subject, true)
+		_, err := client.Subjects{Client: s.client("fra")}.AwaitErasure(testplanet.Ctx(t), subject, true)
 		s.must(err)
-		if found := s.filesWith(folder, mail); len(found) > 0 {
+		if found := s.filesWith(s.planet.Folder, mail); len(found) > 0 {
 			t.Errorf("after the receipt, the data folder has %v", found)
 		}
 		v := parent.View()

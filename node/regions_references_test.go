@@ -11,13 +11,14 @@ import (
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/client"
 	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 	"github.com/selvedge-db/selvedge/region"
 )
 
 func TestReferencesAcrossScopes(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
 		p := startRegionPlanet(t)
-		f := p.createFabric(t, "crossing", euAndUS("forward")...)
+		f := createRegionFabric(p, "crossing", euAndUS("forward")...)
 		for _, definition := range []string{
 			`"products"`,
 			`"people","placement":{"by":"_key"},"invariants":{"reference":{"boss":"people","likes":"products"}},"schema":{"rule":{"anyOf":[{"properties":{"boss":{"type":"string"}}},{"properties":{"junior":{"const":false}}}]}}`,
@@ -129,9 +130,9 @@ func checkReferredSubjects(f regionFabric) {
 	subjects := client.Subjects{Client: f.client("fra")}
 	expectNoFailedItem(f, "POST", "/document/people", []string{`{"_key":"eu:ana"}`, `{"_key":"us:cy","boss":"eu:ana","junior":true}`, `{"_key":"eu:dan","boss":"us:bob","likes":"tea"}`,
 		`{"_key":"eu:eve"}`, `{"_key":"us:flo","boss":"eu:eve"}`})
-	_, err := subjects.Move(within(f.t), "eu:ana", "us")
+	_, err := subjects.Move(testplanet.Ctx(f.t), "eu:ana", "us")
 	expectContains(f.t, fmt.Sprint(err), "people.boss in us refers to it")
-	_, err = subjects.Move(within(f.t), "eu:dan", "us")
+	_, err = subjects.Move(testplanet.Ctx(f.t), "eu:dan", "us")
 	f.must(err)
 	expectRefusal(f, "people.boss in us", "fra", "DELETE", "/regions/eu", "")
 
@@ -139,15 +140,15 @@ func checkReferredSubjects(f regionFabric) {
 	f.awaitReplication()
 	expectRefusal(f, "policy forbids", "nyc", "POST", "/document/people", `{"_key":"us:gus","boss":"eu:ana"}`)
 	expectRefusal(f, "people.boss in us", "fra", "DELETE", "/document/people/eu:ana", "")
-	eventually(f.t, "the receipt names the collection whose schema keeps a reference", func() bool {
-		receipt, err := subjects.Erase(within(f.t), "eu:ana", true)
+	testplanet.Await(f.t, "the receipt names the collection whose schema keeps a reference", func() bool {
+		receipt, err := subjects.Erase(testplanet.Ctx(f.t), "eu:ana", true)
 		if err != nil || receipt.Complete {
 			f.t.Fatalf("while us:cy refers to the subject: %+v, %v", receipt, err)
 		}
 		return len(receipt.Regions[0].Waiting) == 0 && strings.Contains(receipt.Regions[0].Problem, "collection people")
 	})
 	f.expectStatus(202, "nyc", "PATCH", "/document/people/us:cy", `{"junior":false}`)
-	_, err = subjects.AwaitErasure(within(f.t), "eu:ana", true)
+	_, err = subjects.AwaitErasure(testplanet.Ctx(f.t), "eu:ana", true)
 	f.must(err)
 	awaitRead(f, "nyc", "/document/people/us:cy", `"boss":null`)
 	expectContains(f.t, f.expectStatus(200, "nyc", "GET", "/document/people/us:flo", "").body, "eu:eve")
@@ -157,7 +158,7 @@ func checkReferencesInACut(f regionFabric) {
 	sendAtFra(f, "POST", "/document/products", `[{"_key":"oil"},{"_key":"nut"}]`)
 	f.awaitReplication()
 	for _, other := range []string{"fra", "lon"} {
-		f.must(f.planet.Links().Cut("nyc", other, false))
+		f.planet.Cut("nyc", other)
 	}
 	f.expectStatus(202, "nyc", "PATCH", "/document/people/us:bob", `{"likes":"oil"}`)
 	f.expectStatus(503, "fra", "DELETE", "/document/products/oil", "")
@@ -171,7 +172,7 @@ func checkReferencesInACut(f regionFabric) {
 func TestEvictionReportsChildrenWithoutParents(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
 		p := startRegionPlanet(t)
-		f := p.createFabric(t, "orphaned", client.Region{Name: "eu", Locations: []string{"fra", "lon"}, Outside: "forward"},
+		f := createRegionFabric(p, "orphaned", client.Region{Name: "eu", Locations: []string{"fra", "lon"}, Outside: "forward"},
 			client.Region{Name: "uk", Locations: []string{"lon"}, Outside: "forward"}, client.Region{Name: "ch", Locations: []string{"fra"}, Outside: "forward"})
 		sendAtFra(f, "POST", "/collection", `{"name":"people","placement":{"by":"_key"},"invariants":{"reference":{"boss":"people"}}}`)
 		sendAtFra(f, "POST", "/document/people", `[{"_key":"eu:ana"},{"_key":"ch:urs"}]`)
@@ -183,11 +184,11 @@ func TestEvictionReportsChildrenWithoutParents(t *testing.T) {
 		p.Node("fra").Deafen("demo", f.ref("eu").FabricName(), true)
 		f.expectStatus(202, "lon", "POST", "/document/people", `{"_key":"eu:bob"}`)
 		f.expectStatus(202, "lon", "POST", "/document/people", `{"_key":"uk:tom","boss":"eu:bob"}`)
-		f.must(p.Node("fra").Evict(within(t), "demo", f.ref("eu").FabricName(), "lon"))
+		f.must(p.Node("fra").Evict(p.Ctx(), "demo", f.ref("eu").FabricName(), "lon"))
 		p.Node("fra").Deafen("demo", f.ref("eu").FabricName(), false)
 		awaitRead(f, "lon", "/collection/people/properties", `"broken":["uk"]`)
 		for _, warning := range []string{"people.boss has no parent for 1 document", "people.boss could not be checked for 1 document whose parents in people belong to ch:"} {
-			eventually(t, warning, func() bool {
+			p.Await(warning, func() bool {
 				return slices.ContainsFunc(p.Node("lon").Notable(nil, 1000), func(e api.Event) bool { return strings.Contains(e.Text, warning) })
 			})
 		}
@@ -199,7 +200,7 @@ func TestEvictionReportsChildrenWithoutParents(t *testing.T) {
 func TestEvictedMemberVouchesForNoLostParent(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
 		p := startRegionPlanet(t)
-		f := p.createFabric(t, "orphaned", client.Region{Name: "eu", Locations: []string{"fra", "lon"}, Outside: "forward"},
+		f := createRegionFabric(p, "orphaned", client.Region{Name: "eu", Locations: []string{"fra", "lon"}, Outside: "forward"},
 			client.Region{Name: "uk", Locations: []string{"lon"}, Outside: "forward"})
 		sendAtFra(f, "POST", "/collection", `{"name":"people","placement":{"by":"_key"},"invariants":{"reference":{"boss":"people"}}}`)
 		sendAtFra(f, "POST", "/document/people", `{"_key":"eu:ana"}`)
@@ -212,9 +213,9 @@ func TestEvictedMemberVouchesForNoLostParent(t *testing.T) {
 		f.expectStatus(202, "lon", "POST", "/document/people", `{"_key":"eu:bob"}`)
 		f.expectStatus(202, "lon", "POST", "/document/people", `{"_key":"uk:tom","boss":"eu:bob"}`)
 		<-time.After(time.Second)
-		f.must(p.Node("fra").Evict(within(t), "demo", f.ref("eu").FabricName(), "lon"))
+		f.must(p.Node("fra").Evict(p.Ctx(), "demo", f.ref("eu").FabricName(), "lon"))
 		<-time.After(20 * time.Second)
-		if people, _ := at(t, p.Dev, "lon", f.ref("uk").FabricName()).Collection("people"); people.Active(people.Crossing[0].PromiseName()) {
+		if people, _ := p.Fabric("lon", f.ref("uk").FabricName()).Collection("people"); people.Active(people.Crossing[0].PromiseName()) {
 			t.Error("the reference is active again, although a child has lost its parent")
 		}
 	})
@@ -222,27 +223,28 @@ func TestEvictedMemberVouchesForNoLostParent(t *testing.T) {
 
 // Neither restore has a list of erasures.
 func TestRestoreChecksReferencesAcrossScopes(t *testing.T) {
-	t.Parallel()
-	s := newShop(t, "fra", "lon")
-	s.shopRequest("fra", "POST", "/regions", `{"name":"eu","locations":["fra"],"outside":"forward"}`)
-	s.shopRequest("lon", "POST", "/regions", `{"name":"uk","locations":["lon"],"outside":"forward"}`)
-	s.shopRequest("fra", "POST", "/collection", `{"name":"people","placement":{"by":"_key"},"invariants":{"reference":{"boss":"people"}}}`)
-	s.shopRequest("fra", "POST", "/document/people", `{"_key":"eu:ana"}`)
-	s.awaitStatus(202, "lon", "POST", "/document/people", `{"_key":"uk:cy","boss":"eu:ana"}`)
-	backup := s.backUp("lon")
-	s.shopRequest("lon", "POST", "/document/people", `{"_key":"uk:eve"}`)
-	s.shopRequest("fra", "POST", "/document/people", `{"_key":"eu:bob","boss":"uk:eve"}`)
-	s.shopRequest("fra", "POST", "/regions/eu/erasures", `{"subject":"eu:ana"}`)
-	s.awaitBody("lon", "/document/people/uk:cy", `"boss":null`)
-	s.awaitBody("fra", "/collection/people/properties", activeState)
-	s.restoreFrom(backup, "lon", false)
-	s.awaitBody("lon", "/document/people/uk:cy", `"boss":null`)
-	s.awaitBody("fra", "/collection/people/properties", `"broken":["eu"]`)
+	testnet.Run(t, func(t *testing.T) {
+		p := newShop(t, "fra", "lon")
+		shopRequest(p, "fra", "POST", "/regions", `{"name":"eu","locations":["fra"],"outside":"forward"}`)
+		shopRequest(p, "lon", "POST", "/regions", `{"name":"uk","locations":["lon"],"outside":"forward"}`)
+		shopRequest(p, "fra", "POST", "/collection", `{"name":"people","placement":{"by":"_key"},"invariants":{"reference":{"boss":"people"}}}`)
+		shopRequest(p, "fra", "POST", "/document/people", `{"_key":"eu:ana"}`)
+		awaitStatus(p, 202, "lon", "POST", "/document/people", `{"_key":"uk:cy","boss":"eu:ana"}`)
+		backup := backUp(p, "lon")
+		shopRequest(p, "lon", "POST", "/document/people", `{"_key":"uk:eve"}`)
+		shopRequest(p, "fra", "POST", "/document/people", `{"_key":"eu:bob","boss":"uk:eve"}`)
+		shopRequest(p, "fra", "POST", "/regions/eu/erasures", `{"subject":"eu:ana"}`)
+		awaitBody(p, "lon", "/document/people/uk:cy", `"boss":null`)
+		awaitBody(p, "fra", "/collection/people/properties", activeState)
+		restoreFrom(p, backup, "lon", false)
+		awaitBody(p, "lon", "/document/people/uk:cy", `"boss":null`)
+		awaitBody(p, "fra", "/collection/people/properties", `"broken":["eu"]`)
+	})
 }
 
 func TestTruncationOfShardsSaysWhatItDid(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		f := startRegionPlanet(t).createFabric(t, "truncations", euAndUS("forward")...)
+		f := createRegionFabric(startRegionPlanet(t), "truncations", euAndUS("forward")...)
 		const truncate = "/collection/nodes/truncate"
 		sendAtFra(f, "POST", "/collection", `{"name":"nodes",`+twoShards+`,"invariants":{"reference":{"up":"nodes"}}}`)
 		sendAtFra(f, "POST", "/collection", `{"name":"people","placement":{"here":["us"]}}`)
@@ -294,7 +296,7 @@ func awaitConflicts(f regionFabric, location, scope, reason string) string {
 
 func TestCopyInAnotherShardNamesItsOriginal(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		f := startRegionPlanet(t).createFabric(t, "copies", euAndUS("forward")...)
+		f := createRegionFabric(startRegionPlanet(t), "copies", euAndUS("forward")...)
 		sendAtFra(f, "POST", "/collection", `{"name":"parcels",`+twoShards+`}`)
 		f.awaitReplication()
 		original, copied := keyInShard(1, "a"), keyInShard(2, "b")

@@ -14,14 +14,14 @@ func TestKeysStayWithTheirMemberAcrossARestart(t *testing.T) {
 		f.awaitReplication()
 		f.planet.Node("lon").Deafen("demo", "shop.eu", true)
 		first := f.sendKeyedWrites("nyc")
-		f.must(f.planet.Restart(within(t), "nyc"))
+		f.planet.Restart("nyc")
 		f.cutFrankfurtFrom("nyc")
 		f.awaitReach(false)
 		for _, result := range f.sendKeyedWrites("nyc") {
 			expectContains(t, result, `"inDoubt":true`)
 		}
 		f.expect(202, "", `nyc POST /document/people {"region":"eu"}`, "Idempotency-Key", "new")
-		f.planet.Links().HealAll()
+		f.planet.Network.HealAll()
 		f.awaitReach(true)
 		if repeated := f.sendKeyedWrites("nyc"); !slices.Equal(repeated, first) {
 			t.Errorf("the repeats got\n%q\nwant\n%q", repeated, first)

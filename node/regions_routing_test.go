@@ -13,6 +13,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -34,10 +35,10 @@ func (f routedFabric) expect(status int, text, request string, header ...string)
 
 // regionsRouting checks that each request reaches the region of its rows. The placement "by" takes a row's region from a field,
 // and "here" from the receiving location. Collections without a placement are global: all locations store them.
-func regionsRouting(t *testing.T, p *regionPlanet) {
+func regionsRouting(t *testing.T, p *testplanet.Planet) {
 	regions := euAndUS("forward")
 	regions[1].Outside = "aggregates"
-	f := routedFabric{p.createFabric(t, "routing", regions...)}
+	f := routedFabric{createRegionFabric(p, "routing", regions...)}
 	for _, spec := range []string{`"people","placement":{"by":"region"}`, `"visits","placement":{"here":["us"]}`, `"products"`,
 		`"likes","type":3,"placement":{"by":"_from"}`} {
 		f.expectStatus(200, "fra", "POST", "/collection", `{"name":`+spec+`}`)
@@ -81,7 +82,7 @@ func (f routedFabric) checkRowRequests() {
 		f.expect(200, fmt.Sprintf("[%d]", i+2), location+" PUT /cursor/"+cursor)
 	}
 	job := f.expect(202, "", `nyc GET /document/people/eu:ana`, "X-C8-Async", "store").header.Get("X-C8-Async-Id")
-	eventually(f.t, "the job ends", func() bool { return f.send("nyc", "GET", "/job/"+job, "").status == 200 })
+	testplanet.Await(f.t, "the job ends", func() bool { return f.send("nyc", "GET", "/job/"+job, "").status == 200 })
 	f.expect(200, "eu:ana", "nyc PUT /job/"+job)
 	f.expect(200, `"count":2`, "nyc POST /batch --x\r\n\r\nGET /collection/people/count\r\n--x--", region.Header, "eu")
 
@@ -109,7 +110,7 @@ func (f routedFabric) checkRefusals() {
 	regionFabric{f.t, f.planet, "routing.eu"}.expectStatus(404, "fra", "GET", "/document/people/eu:ana", "")
 
 	// A location that still knows an older policy sends the request, and the member refuses it.
-	reply, err := locationroute.NewRegions(f.directory("fra")).Send(within(f.t), locationroute.Destination{Ref: f.ref("us")},
+	reply, err := locationroute.NewRegions(f.directory("fra")).Send(testplanet.Ctx(f.t), locationroute.Destination{Ref: f.ref("us")},
 		&locationroute.Request{Method: "GET", Target: "/_fabric/routing/_api/document/people/us:bob", Header: http.Header{"Authorization": {"apikey " + key}}})
 	if f.must(err); reply.Status != 421 {
 		f.t.Errorf("the region served a request from a location outside it: %s", reply.Body)
@@ -208,7 +209,7 @@ func (f routedFabric) checkIssuerTokens() {
 // checkNewMember adds nyc to the region eu. Reads at nyc must succeed from then on, even before it has copied the rows.
 func (f routedFabric) checkNewMember() {
 	f.expect(200, "", `nyc PATCH /regions/eu {"locations":["fra","lon","nyc"]}`)
-	eventually(f.t, "the new member answers", func() bool {
+	testplanet.Await(f.t, "the new member answers", func() bool {
 		reply := f.expect(200, "red", `nyc GET /document/people/eu:ana`, "Selvedge-Deadline", "30s")
 		return f.t.Failed() || reply.header.Get("X-Gdn-Region") == "nyc"
 	})
@@ -218,10 +219,10 @@ func (f routedFabric) checkNewMember() {
 // their state records directly and without pending work, so that no background move or erasure changes them.
 func (f routedFabric) checkSubjectStates() {
 	us := f.open("nyc", "us")
-	f.must(reserved.Ensure(within(f.t), us, reserved.Subjects))
+	f.must(reserved.Ensure(testplanet.Ctx(f.t), us, reserved.Subjects))
 	for subject, record := range map[string]string{"us:moving": `{"state":"moving"}`, "us:moved": `{"state":"closed","to":"eu:new"}`, "us:erased": `{"state":"closed"}`} {
 		write := fabric.NewWrite(fabric.Upsert, reserved.Subjects, region.RecordKey(subject), value.Lazy([]byte(record)))
-		_, err := us.Commit(within(f.t), fabric.Transaction{Writes: []fabric.Write{write}})
+		_, err := us.Commit(testplanet.Ctx(f.t), fabric.Transaction{Writes: []fabric.Write{write}})
 		f.must(err)
 	}
 	for _, request := range []string{"GET /document/people/%s", "GET /why/people/%s", "DELETE /kv/carts/value/%s:x", "GET /edges/likes?direction=out&vertex=people/%s",
@@ -233,7 +234,7 @@ func (f routedFabric) checkSubjectStates() {
 		f.t.Errorf("Location: %s", to)
 	}
 	f.expect(200, "subject-erased", `nyc PUT /document/people?onlyget=true&region=us ["us:bob","us:erased"]`)
-	eventually(f.t, "a read gives up on a moving subject", func() bool {
+	testplanet.Await(f.t, "a read gives up on a moving subject", func() bool {
 		return f.send("nyc", "GET", "/document/people/us:moving", "", "Selvedge-Deadline", "300ms").field("errorCode").Str() == "subject-moving"
 	})
 	f.checkHiddenSubjectStates()
@@ -320,33 +321,33 @@ func (f routedFabric) checkHiddenSubjectStates() {
 // only after the receiving machine has read the body.
 func TestRegionalRequestsFindTheirMachine(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		g, outsider := withOtherLocation(t, 0, 1) // g has the machines of fra; outsider is a client of syd
-		owner := g.awaitOwner(0, 1)
-		shop := g.client(owner).InFabric("shop")
-		eventually(t, "the region is created", func() bool {
-			_, err := client.Regions{Client: shop}.Create(within(t), client.Region{Name: "eu", Locations: []string{"fra"}, Outside: "forward"})
+		p, outsider := withOtherLocation(t, "fra/a1", "fra/a2") // outsider is a client of syd
+		owner := p.Owner("fra")
+		shop := p.Client(owner, "shop")
+		p.Await("the region is created", func() bool {
+			_, err := client.Regions{Client: shop}.Create(p.Ctx(), client.Region{Name: "eu", Locations: []string{"fra"}, Outside: "forward"})
 			return err == nil
 		})
-		_, err := shop.CreateCollection(within(t), client.CollectionSpec{Name: "people", Placement: &client.Placement{By: "region"}})
-		g.must(err)
+		_, err := shop.CreateCollection(p.Ctx(), client.CollectionSpec{Name: "people", Placement: &client.Placement{By: "region"}})
+		p.Must(err)
 		doc := map[string]string{"region": "eu", "text": strings.Repeat("x", 10_000)}
-		eventually(t, "the outsider knows the collection", func() bool {
-			_, err := outsider.Insert(within(t), "people", doc, client.WriteOptions{})
+		p.Await("the outsider knows the collection", func() bool {
+			_, err := outsider.Insert(p.Ctx(), "people", doc, client.WriteOptions{})
 			return err == nil
 		})
-		for _, regionAt := range []int{1 - owner, owner} {
-			g.moveFabric("shop.eu", regionAt)
-			g.moveFabric("shop", 1-regionAt)
-			for _, c := range []*client.Client{shop, g.client(1 - owner).InFabric("shop"), outsider} {
-				inserted, err := c.Insert(within(t), "people", doc, client.WriteOptions{})
-				g.must(err)
-				_, err = c.Get(within(t), "people", inserted.Key, new(map[string]any))
-				g.must(err)
-				tx, err := c.InRegion("eu").Begin(within(t), client.TransactionOptions{Write: []string{"people"}})
-				g.must(err)
-				_, err = tx.Insert(within(t), "people", doc, client.WriteOptions{})
-				g.must(err)
-				g.must(tx.Commit(within(t)))
+		for _, regionAt := range []string{p.Peers(owner)[0], owner} {
+			moveFabric(p, "shop.eu", regionAt)
+			moveFabric(p, "shop", p.Peers(regionAt)[0])
+			for _, c := range []*client.Client{shop, p.Client(p.Peers(owner)[0], "shop"), outsider} {
+				inserted, err := c.Insert(p.Ctx(), "people", doc, client.WriteOptions{})
+				p.Must(err)
+				_, err = c.Get(p.Ctx(), "people", inserted.Key, new(map[string]any))
+				p.Must(err)
+				tx, err := c.InRegion("eu").Begin(p.Ctx(), client.TransactionOptions{Write: []string{"people"}})
+				p.Must(err)
+				_, err = tx.Insert(p.Ctx(), "people", doc, client.WriteOptions{})
+				p.Must(err)
+				p.Must(tx.Commit(p.Ctx()))
 			}
 		}
 	})

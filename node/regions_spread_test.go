@@ -15,6 +15,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/client"
 	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 	"github.com/selvedge-db/selvedge/region"
 )
 
@@ -39,8 +40,8 @@ func (s *spreadSession) expect(request string, status int, pattern string, heade
 // regionsSpread checks requests that the gateway spreads over several regions (scatter-gather), such as bulk writes, counts,
 // imports and exports. A region is a geo-partition: fra and lon store eu, and nyc stores us. A placement "by" takes a row's
 // region from a field, and "here" from the location that receives the write. Document keys begin with their region.
-func regionsSpread(t *testing.T, p *regionPlanet) {
-	s := &spreadSession{regionFabric: p.createFabric(t, "spread", euAndUS("forward")...)}
+func regionsSpread(t *testing.T, p *testplanet.Planet) {
+	s := &spreadSession{regionFabric: createRegionFabric(p, "spread", euAndUS("forward")...)}
 	s.expect(`fra POST /collection {"name":"people","placement":{"by":"region"},"events":true}`, 200, "")
 	s.expect(`fra POST /collection {"name":"points","placement":{"by":"site"},"timeseries":{"series":["site"],"time":"at","values":["v"]}}`, 200, "")
 	s.expect(`fra POST /kv/carts {"placement":{"by":"_key"}}`, 200, "")
@@ -133,14 +134,14 @@ func (s *spreadSession) checkStreams() {
 
 func (s *spreadSession) checkProducerSocket() {
 	address := s.planet.Node("fra").URL() + "/_ws/ws/v2/producer/persistent/demo/" + s.name + "/clicks"
-	conn, _, err := websocket.Dial(within(s.t), address, &websocket.DialOptions{HTTPHeader: http.Header{"Authorization": {"apikey " + key}}})
+	conn, _, err := websocket.Dial(testplanet.Ctx(s.t), address, &websocket.DialOptions{HTTPHeader: http.Header{"Authorization": {"apikey " + key}}})
 	s.must(err)
 	defer func() { _ = conn.CloseNow() }()
 	for _, name := range []string{"us", "mars", "eu"} {
-		s.must(conn.Write(within(s.t), websocket.MessageText, []byte(`{"payload":"MQ==","eventTime":1700000000001,"due":1700000000002,"key":"`+name+`:socket"}`)))
+		s.must(conn.Write(testplanet.Ctx(s.t), websocket.MessageText, []byte(`{"payload":"MQ==","eventTime":1700000000001,"due":1700000000002,"key":"`+name+`:socket"}`)))
 	}
 	for _, want := range []string{"messageId", "region-not-found", "messageId"} {
-		if _, answer, err := conn.Read(within(s.t)); !strings.Contains(string(answer), want) {
+		if _, answer, err := conn.Read(testplanet.Ctx(s.t)); !strings.Contains(string(answer), want) {
 			s.t.Errorf("the producer gets %s, %v; want %s", answer, err, want)
 		}
 	}
@@ -172,7 +173,7 @@ func (f regionFabric) connectSession(location, scope string, accepted bool, flag
 
 func (f regionFabric) connectTo(url, scope string, accepted bool, flags string) regionDevice {
 	f.t.Helper()
-	conn, err := testnet.Dial(within(f.t), "tcp", strings.TrimPrefix(url, "http://"))
+	conn, err := testnet.Dial(testplanet.Ctx(f.t), "tcp", strings.TrimPrefix(url, "http://"))
 	f.must(err)
 	f.t.Cleanup(func() { _ = conn.Close() })
 	d := regionDevice{f, conn, bufio.NewReader(conn)}
@@ -199,7 +200,7 @@ func (d regionDevice) read() string {
 
 func (d regionDevice) readPacket() (kind byte, _ string) {
 	d.t.Helper()
-	deadline, _ := within(d.t).Deadline()
+	deadline, _ := testplanet.Ctx(d.t).Deadline()
 	d.must(d.conn.SetReadDeadline(deadline))
 	kind, err := d.in.ReadByte()
 	d.must(err)
@@ -245,8 +246,8 @@ func (s *spreadSession) checkMQTT() {
 
 // regionsSpreadRefused checks requests that span regions whose policy forbids forwarding from other locations. The policy
 // "aggregates" still lets counts leave the region, and "refuse" does not.
-func regionsSpreadRefused(t *testing.T, p *regionPlanet) {
-	s := &spreadSession{regionFabric: p.createFabric(t, "spread-refused",
+func regionsSpreadRefused(t *testing.T, p *testplanet.Planet) {
+	s := &spreadSession{regionFabric: createRegionFabric(p, "spread-refused",
 		client.Region{Name: "eu", Locations: []string{"fra"}, Outside: "refuse"}, client.Region{Name: "us", Locations: []string{"nyc"}, Outside: "aggregates"})}
 	s.expect(`fra POST /collection {"name":"people","placement":{"by":"region"}}`, 200, "")
 	s.expect(`fra POST /streams/clicks {"placement":{"by":"_key"}}`, 202, "")

@@ -6,13 +6,14 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/client"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 )
 
 // regionsSubjects moves a data subject (a person with all rows filed under them) from the region eu to us, and then erases it.
 // The locations fra and lon store eu, and nyc stores us. Each refuses requests for the other region. The receipt lists the
 // confirmations of the erasure by region.
-func regionsSubjects(t *testing.T, p *regionPlanet) {
-	f := p.createFabric(t, "subjects", euAndUS("refuse")...)
+func regionsSubjects(t *testing.T, p *testplanet.Planet) {
+	f := createRegionFabric(p, "subjects", euAndUS("refuse")...)
 	f.expectStatus(200, "fra", "POST", "/collection", `{"name":"people","placement":{"by":"region"}}`)
 	f.awaitReplication()
 	f.expectStatus(201, "fra", "POST", "/document/people?waitForSync=true", `{"_key":"ana","region":"eu"}`)
@@ -25,22 +26,22 @@ func regionsSubjects(t *testing.T, p *regionPlanet) {
 	checkSubjectRights(f)
 
 	subjects := client.Subjects{Client: f.client("lon")}
-	name, err := subjects.Move(within(t), "eu:ana", "us")
+	name, err := subjects.Move(p.Ctx(), "eu:ana", "us")
 	f.must(err)
 	f.expectStatus(308, "fra", "GET", "/document/people/eu:ana", "")
 	if reply := f.expectStatus(200, "nyc", "GET", "/document/people/"+name, ""); reply.field("region").Str() != "us" {
 		t.Fatal(reply.body)
 	}
-	receipt, err := subjects.AwaitErasure(within(t), "eu:ana", true)
+	receipt, err := subjects.AwaitErasure(p.Ctx(), "eu:ana", true)
 	if err != nil || len(receipt.Regions) != 2 || len(receipt.Regions[1].Confirmations) != 2 {
 		t.Fatalf("%+v, %v", receipt, err)
 	}
 	f.expectStatus(410, "fra", "GET", "/document/people/eu:ana", "")
 	f.expectStatus(410, "nyc", "GET", "/document/people/"+name, "")
-	if list, err := subjects.Erasures(within(t), "us"); err != nil || len(list.Records) != 1 || !list.Records[0].Purged || list.Fabric != f.name {
+	if list, err := subjects.Erasures(p.Ctx(), "us"); err != nil || len(list.Records) != 1 || !list.Records[0].Purged || list.Fabric != f.name {
 		t.Fatalf("%+v, %v", list, err)
 	}
-	eventually(t, "the erasure is audited without the name", func() bool {
+	p.Await("the erasure is audited without the name", func() bool {
 		audit := regionFabric{t, p, "_system"}.send("lon", "GET", "/audit?operation=eraseSubject", "").body
 		return strings.Contains(audit, "eraseSubject") && !strings.Contains(audit, "eu:ana")
 	})

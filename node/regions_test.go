@@ -11,6 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/client"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 	"github.com/selvedge-db/selvedge/node"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -18,7 +19,7 @@ import (
 // TestRegions tests regions: child fabrics whose rows only some locations of the parent fabric store. No subtest partitions the network.
 func TestRegions(t *testing.T) {
 	t.Parallel()
-	run := func(name string, test func(*testing.T, *regionPlanet)) {
+	run := func(name string, test func(*testing.T, *testplanet.Planet)) {
 		t.Run(name, func(t *testing.T) {
 			testnet.Run(t, func(t *testing.T) { test(t, startRegionPlanet(t)) })
 		})
@@ -82,19 +83,27 @@ func TestRegions(t *testing.T) {
 	run("departing subscription", regionsDepartingSubscription)
 }
 
-// regionPlanet is an in-process cluster with the locations fra, lon and nyc.
-type regionPlanet struct{ *node.Dev }
-
-func startRegionPlanet(t *testing.T) *regionPlanet {
-	p := &regionPlanet{startDev(t, "fra,lon,nyc", t.TempDir())}
-	t.Cleanup(func() { closeDev(t, p.Dev) })
+// startPlaced starts locations at the coordinates of their cities, so that requests find the nearest member of a region.
+func startPlaced(t *testing.T, locations ...string) *testplanet.Planet {
+	p := testplanet.New(t)
+	p.Configure = func(c *node.Config) {
+		testplanet.AtItsPlace(c)
+		if c.Location.Name == "nyc" { // tests write at fra and read through nyc without a session, so it must be nearer to fra than to lon
+			c.Location.Latitude, c.Location.Longitude = -33.87, 151.21
+		}
+		c.Functions.Networks = []string{"127.0.0.0/8"}
+	}
+	p.Add(locations...)
+	p.AwaitContact()
 	return p
 }
 
-// regionFabric is a fabric at all locations of a regionPlanet.
+func startRegionPlanet(t *testing.T) *testplanet.Planet { return startPlaced(t, "fra", "lon", "nyc") }
+
+// regionFabric is a fabric at all locations of a planet.
 type regionFabric struct {
 	t      *testing.T
-	planet *regionPlanet
+	planet *testplanet.Planet
 	name   string
 }
 
@@ -104,18 +113,18 @@ func euAndUS(outside string, public ...string) []client.Region {
 	return []client.Region{{Name: "eu", Locations: []string{"fra", "lon"}, Outside: outside, Public: public}, {Name: "us", Locations: []string{"nyc"}, Outside: outside, Public: public}}
 }
 
-// createFabric creates a fabric with regions, and waits until the fabric and each region have reached their locations.
-func (p *regionPlanet) createFabric(t *testing.T, name string, regions ...client.Region) regionFabric {
-	t.Helper()
-	f := regionFabric{t, p, name}
-	f.must(p.Node("fra").CreateFabric(within(t), "demo", api.FabricSpec{Name: name, Metadata: value.Object()}))
-	eventually(t, "all locations join "+name, func() bool {
-		parent := at(t, p.Dev, "fra", name)
+// createRegionFabric creates a fabric with regions, and waits until the fabric and each region have reached their locations.
+func createRegionFabric(p *testplanet.Planet, name string, regions ...client.Region) regionFabric {
+	p.Helper()
+	f := regionFabric{p.T, p, name}
+	f.must(p.Node("fra").CreateFabric(p.Ctx(), "demo", api.FabricSpec{Name: name, Metadata: value.Object()}))
+	p.Await("all locations join "+name, func() bool {
+		parent := p.Fabric("fra", name)
 		return len(parent.Status().Members.Remaining()) == 3 && parent.FeatureLevel() > 0
 	})
 	f.awaitReplication()
 	for _, r := range regions {
-		_, err := f.regions("fra").Create(within(t), r)
+		_, err := f.regions("fra").Create(p.Ctx(), r)
 		f.must(err)
 	}
 	f.awaitReplication()
@@ -135,7 +144,7 @@ func (f regionFabric) awaitReplication() {
 	awaitAllPairs := func(name string, locations ...string) {
 		for _, from := range locations {
 			for _, to := range locations {
-				f.must(at(f.t, f.planet.Dev, to, name).Await(within(f.t), at(f.t, f.planet.Dev, from, name).Seen()))
+				f.must(f.planet.Fabric(to, name).Await(testplanet.Ctx(f.t), f.planet.Fabric(from, name).Seen()))
 			}
 		}
 	}
@@ -164,8 +173,8 @@ func (f regionFabric) directory(location string) regional.Directory {
 // open returns a member's copy of a region.
 func (f regionFabric) open(location, region string) *fabric.Fabric {
 	f.t.Helper()
-	at(f.t, f.planet.Dev, location, f.ref(region).FabricName())
-	opened, err := f.directory(location).Open(within(f.t), f.ref(region))
+	f.planet.Fabric(location, f.ref(region).FabricName())
+	opened, err := f.directory(location).Open(testplanet.Ctx(f.t), f.ref(region))
 	f.must(err)
 	return opened
 }
@@ -173,7 +182,7 @@ func (f regionFabric) open(location, region string) *fabric.Fabric {
 // client returns a client of the parent fabric at one location, authenticated as root.
 func (f regionFabric) client(location string) *client.Client {
 	f.t.Helper()
-	c, err := client.New(client.Config{URL: f.planet.Node(location).URL(), APIKey: key, Fabric: f.name, Deadline: patience})
+	c, err := client.New(client.Config{URL: f.planet.Node(location).URL(), APIKey: key, Fabric: f.name, Deadline: testplanet.Patience})
 	f.must(err)
 	f.t.Cleanup(c.CloseIdle)
 	return c
@@ -202,11 +211,11 @@ func (r regionReply) field(path string) value.Value {
 // send makes a request as root, and follows no redirect. path is relative to the parent fabric's _api; header alternates names and values.
 func (f regionFabric) send(location, method, path, body string, header ...string) regionReply {
 	f.t.Helper()
-	request, err := http.NewRequestWithContext(within(f.t), method, f.planet.Node(location).URL()+"/_fabric/"+f.name+"/_api"+path, strings.NewReader(body))
+	request, err := http.NewRequestWithContext(testplanet.Ctx(f.t), method, f.planet.Node(location).URL()+"/_fabric/"+f.name+"/_api"+path, strings.NewReader(body))
 	f.must(err)
 	request.Close = true
 	request.Header.Set("Authorization", "apikey "+key)
-	request.Header.Set("Selvedge-Deadline", patience.String())
+	request.Header.Set("Selvedge-Deadline", testplanet.Patience.String())
 	for i := 0; i < len(header); i += 2 {
 		request.Header.Set(header[i], header[i+1])
 	}

@@ -7,11 +7,12 @@ import (
 
 	"github.com/selvedge-db/selvedge/client"
 	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 	"github.com/selvedge-db/selvedge/region"
 )
 
 // regionsJoins runs queries that no region can answer alone, at members of different regions.
-func regionsJoins(t *testing.T, p *regionPlanet) {
+func regionsJoins(t *testing.T, p *testplanet.Planet) {
 	f := newQueryShop(t, p, "joins", "forward")
 	f.expectStatus(200, "fra", "POST", "/collection", `{"name":"next","type":3,"placement":{"by":"_from"}}`)
 	f.expectStatus(201, "fra", "POST", "/index?collection=orders", `{"type":"persistent","fields":["n"]}`)
@@ -29,7 +30,7 @@ func regionsJoins(t *testing.T, p *regionPlanet) {
 		f.expectRows(at, `FOR v IN OUTBOUND SHORTEST_PATH 'orders/eu:ana:1' TO 'products/tea' next RETURN v._key`, `["eu:ana:1","us:bob:1","tea"]`)
 		f.expectRows(at, `RETURN 0`+strings.Repeat(" + LENGTH(orders)", 33), `[132]`)
 		var numbers []int
-		f.must(f.client(at).QueryAll(within(t), client.Query{Stream: true, BatchSize: 500,
+		f.must(f.client(at).QueryAll(p.Ctx(), client.Query{Stream: true, BatchSize: 500,
 			Text: `FOR i IN 1..2001 RETURN DOCUMENT(i > 2000 ? 'orders/us:bob:1' : 'orders/eu:ana:1').n`}, &numbers))
 		if len(numbers) != 2001 || numbers[0] != 8 || numbers[2000] != 4 {
 			t.Errorf("a stream at %s that reaches a region in its last batch has %d rows", at, len(numbers))
@@ -41,8 +42,8 @@ func regionsJoins(t *testing.T, p *regionPlanet) {
 }
 
 // regionsShardJoins reads shards that the receiving machine runs.
-func regionsShardJoins(t *testing.T, p *regionPlanet) {
-	f := queryShop{p.createFabric(t, "shard-joins")}
+func regionsShardJoins(t *testing.T, p *testplanet.Planet) {
+	f := queryShop{createRegionFabric(p, "shard-joins")}
 	f.expectStatus(200, "fra", "POST", "/collection", `{"name":"items","placement":{"shardBy":"_key","shards":2}}`)
 	var items []string
 	for i := range 200 {
@@ -65,7 +66,7 @@ func (f queryShop) ticket(request string) []string {
 }
 
 // regionsRulesChooseRegions checks that an end user's query leaves out the regions that their row rules exclude.
-func regionsRulesChooseRegions(t *testing.T, p *regionPlanet) {
+func regionsRulesChooseRegions(t *testing.T, p *testplanet.Planet) {
 	f := newQueryShop(t, p, "rules", "refuse")
 	f.expectStatus(200, "fra", "PUT", "/role/own", `{"collections":{"orders":["read"]},"rows":{"orders":"d.customer == @customer"}}`)
 	ana, bob := f.ticket(`{"roles":["own"],"attributes":{"customer":"eu:ana"}}`), f.ticket(`{"roles":["own"],"attributes":{"customer":"us:bob"}}`)
@@ -101,7 +102,7 @@ func TestReadsSeeAMovingSubjectOnce(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
 		p := startRegionPlanet(t)
 		f := newQueryShop(t, p, "moving", "forward")
-		subjects, ctx, done := client.Subjects{Client: f.client("fra")}, within(t), make(chan error, 1)
+		subjects, ctx, done := client.Subjects{Client: f.client("fra")}, p.Ctx(), make(chan error, 1)
 		go func() {
 			name, err := subjects.Move(ctx, "eu:ana", "us")
 			if err == nil {
@@ -117,10 +118,10 @@ func TestReadsSeeAMovingSubjectOnce(t *testing.T) {
 		// Without lon the import cannot become stable, so both regions keep the subject.
 		f.awaitReplication()
 		for _, other := range []string{"fra", "nyc"} {
-			f.must(p.Links().Cut("lon", other, false))
+			p.Cut("lon", other)
 		}
 		f.expectStatus(202, "nyc", "POST", "/regions/us/moves", `{"subject":"us:bob","to":"eu"}`)
-		eventually(t, "eu imports the subject", func() bool {
+		p.Await("eu imports the subject", func() bool {
 			return f.send("fra", "GET", "/collection/orders/count", "", region.Header, "eu").field("count").String() == "3"
 		})
 		f.expectOnce("fra")

@@ -12,6 +12,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/fabric/spanning"
 	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -36,8 +37,8 @@ func userInShard(shard int, name, email string) string {
 	return fmt.Sprintf(`{"_key":%q,"email":%q}`, keyInShard(shard, name), email)
 }
 
-func regionsShardPromises(t *testing.T, p *regionPlanet) {
-	f := p.createFabric(t, "shardpromises")
+func regionsShardPromises(t *testing.T, p *testplanet.Planet) {
+	f := createRegionFabric(p, "shardpromises")
 	sendAtFra(f, "POST", "/collection", `{"name":"users",`+twoShards+`,`+uniqueEmail+`}`)
 	awaitRead(f, "fra", "/collection/users/properties", activeState)
 	f.awaitReplication()
@@ -58,7 +59,7 @@ func insertOneAddress(t *testing.T, collection string, clients ...*client.Client
 	for i := range 8 {
 		inserts.Go(func() {
 			row := map[string]string{"_key": fmt.Sprint("racer", i), "email": "wanted", "region": []string{"eu", "us"}[i%2]}
-			if _, err := clients[i%len(clients)].Insert(within(t), collection, row, client.WriteOptions{}); err == nil {
+			if _, err := clients[i%len(clients)].Insert(testplanet.Ctx(t), collection, row, client.WriteOptions{}); err == nil {
 				stored.Add(1)
 			} else if !strings.Contains(err.Error(), "has the same value") {
 				t.Error(err)
@@ -97,7 +98,7 @@ func checkFreedValues(f regionFabric) {
 		for _, shard := range []string{"s1of2", "s2of2"} {
 			for _, location := range []string{"fra", "lon", "nyc"} {
 				f.awaitReplication()
-				f.must(fabric.Reservations{Fabric: f.open(location, shard)}.Sweep(within(f.t)))
+				f.must(fabric.Reservations{Fabric: f.open(location, shard)}.Sweep(testplanet.Ctx(f.t)))
 			}
 			keys += reservationRecords(f, f.open("nyc", shard))
 		}
@@ -134,11 +135,11 @@ func checkStoredDuplicates(f regionFabric) {
 	f.expectStatus(409, "fra", "PUT", properties, "{"+uniqueEmail+"}")
 
 	// This is the definition of a version that knew no reservations.
-	parent := at(f.t, f.planet.Dev, "fra", f.name)
+	parent := f.planet.Fabric("fra", f.name)
 	old, _ := parent.Collection("old")
 	const promises = `{"owner":1,"invariants":{"unique":[["email"]]},"numbers":{"unique(email)":7}}`
 	declared, _ := old.Definition.Apply(old.Definition.VersionedPatch(schema.WithOption(value.Object(), schema.ExtraPromises, promises), parent.Status().Members.Created()))
-	f.must(parent.SchemaUpdate(within(f.t), fabric.CopyDefinitions([]*schema.Definition{declared})))
+	f.must(parent.SchemaUpdate(testplanet.Ctx(f.t), fabric.CopyDefinitions([]*schema.Definition{declared})))
 	awaitRead(f, "fra", properties, `"brokenBy":{"count":1,"keys":["`+keyInShard(2, "twin")+`"]}`)
 	expectContains(f.t, sendAtFra(f, "GET", properties, "", region.Header, "s1of2"), `"state":"pending"`)
 	sendAtFra(f, "DELETE", "/document/old/"+keyInShard(2, "twin"), "")
@@ -163,8 +164,8 @@ func checkShardReferences(f regionFabric) {
 	expectRefusal(f, "orders.seller in s1of2", "fra", "DELETE", "/document/users/"+twin, "")
 }
 
-func regionsUniqueAcross(t *testing.T, p *regionPlanet) {
-	f := p.createFabric(t, "across", euAndUS("refuse")...)
+func regionsUniqueAcross(t *testing.T, p *testplanet.Planet) {
+	f := createRegionFabric(p, "across", euAndUS("refuse")...)
 	const properties, across = "/collection/people/properties", `{"invariants":{"acrossRegions":true}}`
 	insert := func(status int, location, key string) string {
 		t.Helper()
@@ -182,14 +183,14 @@ func regionsUniqueAcross(t *testing.T, p *regionPlanet) {
 		t.Error(body)
 	}
 	awaitRead(f, "fra", properties, activeState)
-	if outside := insert(409, "nyc", "us:bob") + reservationRecords(f, at(t, p.Dev, "nyc", f.name)); strings.Contains(outside, "canary") {
+	if outside := insert(409, "nyc", "us:bob") + reservationRecords(f, p.Fabric("nyc", f.name)); strings.Contains(outside, "canary") {
 		t.Error(outside)
 	}
 	subjects := client.Subjects{Client: f.client("fra")}
-	_, err := subjects.Move(within(t), "eu:canary", "us")
+	_, err := subjects.Move(p.Ctx(), "eu:canary", "us")
 	f.must(err)
 	insert(409, "lon", "eu:cy")
-	_, err = subjects.AwaitErasure(within(t), "eu:canary", true)
+	_, err = subjects.AwaitErasure(p.Ctx(), "eu:canary", true)
 	f.must(err)
 	insert(201, "lon", "eu:cy")
 }
@@ -197,44 +198,44 @@ func regionsUniqueAcross(t *testing.T, p *regionPlanet) {
 // The writers, the registrars and the rows are on different machines and locations.
 func TestSpanningPromisesOnMachines(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		g, other := withOtherLocation(t, 0, 1, 2)
-		owner := g.awaitOwner(0, 1, 2)
-		shop := func(i int) *client.Client { return g.client(i).InFabric("shop") }
+		p, other := withOtherLocation(t, "fra/a1", "fra/a2", "fra/a3")
+		owner := p.Owner("fra")
+		shop := func(at string) *client.Client { return p.Client(at, "shop") }
 		for _, name := range []string{"eu", "us"} {
-			_, err := other.Regions().Create(within(t), client.Region{Name: name, Locations: []string{"fra"}, Outside: "forward"})
-			g.must(err)
+			_, err := other.Regions().Create(p.Ctx(), client.Region{Name: name, Locations: []string{"fra"}, Outside: "forward"})
+			p.Must(err)
 		}
 		placements := map[string]*client.Placement{"users": {ShardBy: "_key", Shards: 2}, "people": {By: "region"}}
 		for name, placement := range placements {
-			_, err := other.CreateCollection(within(t), client.CollectionSpec{Name: name, Placement: placement, Invariants: &client.Invariants{Unique: [][]string{{"email"}}, AcrossRegions: true}})
-			g.must(err)
+			_, err := other.CreateCollection(p.Ctx(), client.CollectionSpec{Name: name, Placement: placement, Invariants: &client.Invariants{Unique: [][]string{{"email"}}, AcrossRegions: true}})
+			p.Must(err)
 		}
 		for name := range placements {
-			eventually(t, "the key is active", func() bool {
-				c, err := shop((owner+1)%3).Properties(within(t), name)
+			p.Await("the key is active", func() bool {
+				c, err := shop(p.Peers(owner)[0]).Properties(p.Ctx(), name)
 				return err == nil && c.Promises[0].State == "active"
 			})
 		}
-		_, err := other.CreateCollection(within(t), client.CollectionSpec{Name: "notes", Invariants: &client.Invariants{Reference: map[string]client.Reference{"by": {Collection: "users"}}}})
-		g.must(err)
+		_, err := other.CreateCollection(p.Ctx(), client.CollectionSpec{Name: "notes", Invariants: &client.Invariants{Reference: map[string]client.Reference{"by": {Collection: "users"}}}})
+		p.Must(err)
 		for i, name := range []string{"shop.s1of2", "shop.s2of2", "shop.eu", "shop"} {
-			g.moveFabric(name, (owner+1+i%2)%3)
+			moveFabric(p, name, p.Peers(owner)[i%2])
 		}
 		for name := range placements {
-			insertOneAddress(t, name, shop(0), shop(1), shop(2), other)
+			insertOneAddress(t, name, shop("fra/a1"), shop("fra/a2"), shop("fra/a3"), other)
 		}
-		for i, c := range []*client.Client{shop(0), shop(1)} {
+		for i, c := range []*client.Client{shop("fra/a1"), shop("fra/a2")} {
 			user := keyInShard(i+1, "author")
-			_, err := c.Insert(within(t), "users", map[string]string{"_key": user}, client.WriteOptions{})
-			g.must(err)
-			_, err = c.Insert(within(t), "notes", map[string]string{"_key": "note", "by": user}, client.WriteOptions{})
-			g.must(err)
-			_, err = c.Remove(within(t), "users", user, client.WriteOptions{})
+			_, err := c.Insert(p.Ctx(), "users", map[string]string{"_key": user}, client.WriteOptions{})
+			p.Must(err)
+			_, err = c.Insert(p.Ctx(), "notes", map[string]string{"_key": "note", "by": user}, client.WriteOptions{})
+			p.Must(err)
+			_, err = c.Remove(p.Ctx(), "users", user, client.WriteOptions{})
 			expectContains(t, fmt.Sprint(err), "notes.by")
-			_, err = c.Remove(within(t), "notes", "note", client.WriteOptions{})
-			g.must(err)
-			_, err = c.Remove(within(t), "users", user, client.WriteOptions{})
-			g.must(err)
+			_, err = c.Remove(p.Ctx(), "notes", "note", client.WriteOptions{})
+			p.Must(err)
+			_, err = c.Remove(p.Ctx(), "users", user, client.WriteOptions{})
+			p.Must(err)
 		}
 	})
 }

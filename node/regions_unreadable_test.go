@@ -6,13 +6,14 @@ import (
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 )
 
 const peopleQuery = `{"query":"FOR p IN people SORT p._key RETURN p._key"}`
 
 func TestUnreadableListOfRegions(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		f := startRegionPlanet(t).createFabric(t, "shop", euAndUS("forward")...)
+		f := createRegionFabric(startRegionPlanet(t), "shop", euAndUS("forward")...)
 		f.send("fra", "POST", "/collection", placedByKey)
 		f.send("fra", "POST", "/collection", `{"name":"products"}`)
 		f.awaitReplication()
@@ -20,7 +21,7 @@ func TestUnreadableListOfRegions(t *testing.T) {
 		f.send("nyc", "POST", "/document/people", `{"_key":"us:bob"}`)
 		// The last step leaves nyc unusable.
 		for _, step := range []func(regionFabric){damageHidesNoRows, damagedMemberDeclines, emptyDirectoryDropsNoRegion} {
-			eventually(t, "the query finds all rows", f.findsAllPeople)
+			testplanet.Await(t, "the query finds all rows", f.findsAllPeople)
 			step(f)
 		}
 	})
@@ -33,7 +34,7 @@ func (f regionFabric) findsAllPeople() bool {
 // damage makes the directory entry of a region unreadable at one location, until mend.
 func (f regionFabric) damage(location, region string) (mend func()) {
 	for _, name := range []string{"fra", "lon", "nyc"} {
-		eventually(f.t, "reconciliation has nothing to write", f.planet.Node(name).Reconcile)
+		testplanet.Await(f.t, "reconciliation has nothing to write", f.planet.Node(name).Reconcile)
 	}
 	f.awaitReplication()
 	repair, err := f.planet.Node(location).DamageListing("demo:" + f.ref(region).FabricName() + ":g1")
@@ -59,7 +60,7 @@ func damageHidesNoRows(f regionFabric) {
 		f.t.Errorf("a write to a global collection: %d %s", r.status, r.body)
 	}
 	for _, name := range []string{"shop", "_system"} {
-		if err := f.planet.Node("nyc").Leave(within(f.t), "demo", name, false); err == nil || !strings.Contains(err.Error(), "demo:shop.us:g1") {
+		if err := f.planet.Node("nyc").Leave(testplanet.Ctx(f.t), "demo", name, false); err == nil || !strings.Contains(err.Error(), "demo:shop.us:g1") {
 			f.t.Errorf("leaving %s with the last copy of a region: %v", name, err)
 		}
 	}
@@ -69,7 +70,7 @@ func damageHidesNoRows(f regionFabric) {
 func damagedMemberDeclines(f regionFabric) {
 	for _, member := range []string{"fra", "lon"} {
 		mend := f.damage(member, "eu")
-		eventually(f.t, "the other member answers the query", f.findsAllPeople)
+		testplanet.Await(f.t, "the other member answers the query", f.findsAllPeople)
 		if r := f.send("nyc", "GET", "/document/people/eu:ann", ""); r.status != 200 {
 			f.t.Errorf("a forwarded read with %s damaged: %d %s", member, r.status, r.body)
 		}
@@ -81,7 +82,7 @@ func damagedMemberDeclines(f regionFabric) {
 func emptyDirectoryDropsNoRegion(f regionFabric) {
 	nyc := f.planet.Node("nyc")
 	f.must(nyc.EmptySystemFabric())
-	if _, err := f.directory("nyc").Open(within(f.t), f.ref("us")); err == nil || api.AsError(err).Code != api.RegionUnreachable {
+	if _, err := f.directory("nyc").Open(testplanet.Ctx(f.t), f.ref("us")); err == nil || api.AsError(err).Code != api.RegionUnreachable {
 		f.t.Errorf("opening a region: %v", err)
 	}
 	if r, err := nyc.Service().Exports.Region("demo", "shop.us"); err == nil || api.AsError(err).RetryAfter == 0 {

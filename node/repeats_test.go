@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 )
 
 const withdrawTen = `{"query":"FOR a IN accounts UPDATE a WITH {balance: a.balance - 10} IN accounts RETURN NEW"}`
@@ -13,17 +14,17 @@ const withdrawTen = `{"query":"FOR a IN accounts UPDATE a WITH {balance: a.balan
 // A query that has missed its durability is repeated as the error advises: during the cut, after it, and at another location.
 func TestRepeatedQueryWritesOnce(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		d, fra, syd := startStrongShop(t, "fra,syd", `{"name":"accounts"}`)
+		p, fra, syd := startStrongShop(t, "fra,syd", `{"name":"accounts"}`)
 		fra.expect(202, "", "POST", "document/accounts", `{"_key":"ann","balance":100}`)
-		syncAndPartition(t, d)
+		syncAndPartition(t, p)
 		headers := []string{"Idempotency-Key", "withdrawal", "Selvedge-Durability", "2"}
 		for range 2 {
 			fra.expectTimeout(504, "committed and on disk here", "POST", "cursor", withdrawTen, headers...)
 		}
 		const other = `{"query":"FOR i IN [] INSERT {} INTO accounts"}` // both sides create the collection of results
 		syd.expect(201, "", "POST", "cursor", other, "Idempotency-Key", "other")
-		d.Links().HealAll()
-		same(t, at(t, d, "fra", "shop"), at(t, d, "syd", "shop"))
+		p.Network.HealAll()
+		same(t, p.Fabric("fra", "shop"), p.Fabric("syd", "shop"))
 		fra.expect(201, "", "POST", "cursor", other, "Idempotency-Key", "other")
 		for _, location := range []caller{fra, syd} {
 			stored, _ := fra.expect(200, "", "GET", "document/accounts/ann", "")
@@ -35,8 +36,8 @@ func TestRepeatedQueryWritesOnce(t *testing.T) {
 
 func TestTimeoutAdvisesARepeatOnlyIfThatIsSafe(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		d, fra, _ := startStrongShop(t, "fra,syd", `{"name":"accounts"}`)
-		syncAndPartition(t, d)
+		p, fra, _ := startStrongShop(t, "fra,syd", `{"name":"accounts"}`)
+		syncAndPartition(t, p)
 		const insert = `{"query":"INSERT {} INTO accounts RETURN 1..60000"}`
 		fra.expectTimeout(504, `"repeatable":false`, "POST", "cursor", insert, "Selvedge-Durability", "2")
 		fra.expectTimeout(504, `"repeatable":false`, "POST", "document/accounts", `{}`, "Selvedge-Durability", "2")
@@ -51,20 +52,20 @@ func TestTimeoutAdvisesARepeatOnlyIfThatIsSafe(t *testing.T) {
 }
 
 func TestRepeatsAfterARestart(t *testing.T) {
-	t.Parallel()
-	s := newShop(t, "fra")
-	fra := caller{t, s.nodes["fra"]}
-	fra.expect(200, "", "POST", "collection", `{"name":"accounts"}`)
-	committed, open := fra.begin(`{}`), fra.begin(`{}`)
-	fra.expect(202, "", "POST", "document/accounts", `{"_key":"ann","balance":100}`, inTransaction, committed)
-	fra.expect(200, "committed", "PUT", "transaction/"+committed, "")
-	fra.expect(201, `"balance":90`, "POST", "cursor", withdrawTen, "Idempotency-Key", "k")
-	s.stop("fra")
-	s.start("fra")
-	fra = caller{t, s.nodes["fra"]}
-	fra.expect(201, `"balance":90`, "POST", "cursor", withdrawTen, "Idempotency-Key", "k")
-	fra.expect(200, "committed", "PUT", "transaction/"+committed, "")
-	fra.expect(404, "", "PUT", "transaction/"+open, "")
+	testnet.Run(t, func(t *testing.T) {
+		p := newShop(t, "fra")
+		fra := caller{t, p.Node("fra")}
+		fra.expect(200, "", "POST", "collection", `{"name":"accounts"}`)
+		committed, open := fra.begin(`{}`), fra.begin(`{}`)
+		fra.expect(202, "", "POST", "document/accounts", `{"_key":"ann","balance":100}`, inTransaction, committed)
+		fra.expect(200, "committed", "PUT", "transaction/"+committed, "")
+		fra.expect(201, `"balance":90`, "POST", "cursor", withdrawTen, "Idempotency-Key", "k")
+		p.Restart("fra")
+		fra = caller{t, p.Node("fra")}
+		fra.expect(201, `"balance":90`, "POST", "cursor", withdrawTen, "Idempotency-Key", "k")
+		fra.expect(200, "committed", "PUT", "transaction/"+committed, "")
+		fra.expect(404, "", "PUT", "transaction/"+open, "")
+	})
 }
 
 // Each item refers to the one before, and may need its unique value from another location.
@@ -82,8 +83,8 @@ func TestBulkKeepsReferencesInOrderAcrossLocations(t *testing.T) {
 }
 
 // regionsRepeats repeats writes for the region eu at an outsider and at both members.
-func regionsRepeats(t *testing.T, p *regionPlanet) {
-	f := routedFabric{p.createFabric(t, "repeats", euAndUS("forward")...)}
+func regionsRepeats(t *testing.T, p *testplanet.Planet) {
+	f := routedFabric{createRegionFabric(p, "repeats", euAndUS("forward")...)}
 	f.expect(200, "", `fra POST /collection {"name":"people","placement":{"by":"region"}}`)
 	f.expect(200, "", `fra POST /collection {"name":"likes","type":3,"placement":{"by":"_from"}}`)
 	f.expect(202, "", `fra POST /graph {"name":"g","edgeDefinitions":[{"collection":"likes","from":["people"],"to":["people"]}]}`)

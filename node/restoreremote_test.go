@@ -59,25 +59,25 @@ func (m *memoryObjectStore) reads() int {
 
 func TestInterruptedDownloadIsResumed(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		s, store := newShop(t, "fra"), &memoryObjectStore{objects: map[string][]byte{}}
-		fillShop(s, 3)
-		s.stop("fra")
-		m, cfg := newMonitored(s, nil), s.config("fra")
-		useObjectStore(t, &cfg, store)
-		m.startWith(cfg)
-		m.await("a snapshot", allPositive("selvedge_last_backup_timestamp_seconds"))
-		s.stop("fra")
-		repository, release, err := cfg.Backup.ObjectStore.OpenRepository(within(t), cfg.Backup.To, "", node.EncryptionConfig{})
+		p, store := newShop(t, "fra"), &memoryObjectStore{objects: map[string][]byte{}}
+		fillShop(p, 3)
+		p.Stop("fra")
+		cfg := &p.Machine("fra").Config
+		useObjectStore(t, cfg, store)
+		p.Start("fra")
+		newMonitor(p, nil).await("a snapshot", allPositive("selvedge_last_backup_timestamp_seconds"))
+		p.Stop("fra")
+		repository, release, err := cfg.Backup.ObjectStore.OpenRepository(p.Ctx(), cfg.Backup.To, "", node.EncryptionConfig{})
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer release()
-		plan, err := repository.Plan(within(t), backup.Point{})
+		plan, err := repository.Plan(p.Ctx(), backup.Point{})
 		if err != nil {
 			t.Fatal(err)
 		}
 		for _, addedKey := range []string{"", node.NewEncryptionKey()} { // with a key, the download in plain text is discarded
-			ctx, cancel := context.WithCancel(within(t))
+			ctx, cancel := context.WithCancel(p.Ctx())
 			r := node.Restorer{Plan: plan, Data: t.TempDir(), Alone: true, Progress: func(done, total int64) {
 				if done == total {
 					cancel()
@@ -89,17 +89,17 @@ func TestInterruptedDownloadIsResumed(t *testing.T) {
 			}
 			r.Encryption.Key = addedKey
 			cfg.Data, cfg.Encryption, cfg.Backup.To = r.Data, r.Encryption, ""
-			if _, err := node.Start(within(t), cfg); err == nil || !strings.Contains(err.Error(), "unfinished restore") {
+			if err := p.TryStart("fra"); err == nil || !strings.Contains(err.Error(), "unfinished restore") {
 				t.Fatalf("a start on the unfinished restore: %v", err)
 			}
 			before := store.reads()
-			if _, err := r.Run(within(t)); err != nil || (store.reads() > before) != (addedKey != "") {
+			if _, err := r.Run(p.Ctx()); err != nil || (store.reads() > before) != (addedKey != "") {
 				t.Fatalf("the second attempt read %d chunks: %v", store.reads()-before, err)
 			}
-			m.startWith(cfg)
-			s.at("fra", "shop")
-			s.shopRequest("fra", "GET", "/document/c/k0002", "")
-			s.stop("fra")
+			p.Start("fra")
+			p.Fabric("fra", "shop")
+			shopRequest(p, "fra", "GET", "/document/c/k0002", "")
+			p.Stop("fra")
 		}
 	})
 }

@@ -6,13 +6,14 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 	"github.com/selvedge-db/selvedge/node"
 )
 
 // askAnchor repeats a request while the anchor (the location that coordinates a fabric's membership) is reported as
 // unreachable. On a busy machine, even a call to a running anchor can time out.
 func askAnchor(t testing.TB, request func() error) (repeated bool, err error) {
-	for ctx := within(t); ; repeated = true {
+	for ctx := testplanet.Ctx(t); ; repeated = true {
 		if err = request(); err == nil || ctx.Err() != nil || !strings.Contains(err.Error(), "decides on its members, cannot be reached") {
 			return repeated, err
 		}
@@ -23,7 +24,7 @@ func askAnchor(t testing.TB, request func() error) (repeated bool, err error) {
 
 // evictVia evicts a location through a node that may have to call the anchor.
 func evictVia(t testing.TB, n *node.Node, fabric, location string) error {
-	repeated, err := askAnchor(t, func() error { return n.Evict(within(t), "demo", fabric, location) })
+	repeated, err := askAnchor(t, func() error { return n.Evict(testplanet.Ctx(t), "demo", fabric, location) })
 	if repeated && err != nil && api.AsError(err).Code == api.LocationNotFound {
 		return nil // the call that timed out was carried out
 	}
@@ -32,7 +33,7 @@ func evictVia(t testing.TB, n *node.Node, fabric, location string) error {
 
 // leavePlanet removes a location from the cluster, which requires calls to the anchors of its fabrics.
 func leavePlanet(t testing.TB, n *node.Node) error {
-	repeated, err := askAnchor(t, func() error { return n.Leave(within(t), "demo", "", false) })
+	repeated, err := askAnchor(t, func() error { return n.Leave(testplanet.Ctx(t), "demo", "", false) })
 	if repeated && err != nil && api.AsError(err).Code == api.LocationNotFound {
 		return nil // the call that timed out was carried out
 	}
@@ -41,7 +42,7 @@ func leavePlanet(t testing.TB, n *node.Node) error {
 
 // moveAnchorVia moves a running anchor through a node that may have to call it.
 func moveAnchorVia(t testing.TB, n *node.Node, fabric, to string) error {
-	_, err := askAnchor(t, func() error { return n.SetAnchor(within(t), "demo", fabric, to, false) })
+	_, err := askAnchor(t, func() error { return n.SetAnchor(testplanet.Ctx(t), "demo", fabric, to, false) })
 	return err
 }
 
@@ -50,7 +51,7 @@ func moveAnchorVia(t testing.TB, n *node.Node, fabric, to string) error {
 // aborted and retried.
 func (c caller) beginStrong(body string) string {
 	c.t.Helper()
-	for ctx := within(c.t); ; {
+	for ctx := testplanet.Ctx(c.t); ; {
 		began := time.Now()
 		id := c.begin(body, consistencyHeader, "strong")
 		if time.Since(began) < time.Second {

@@ -10,13 +10,14 @@ import (
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 	"github.com/selvedge-db/selvedge/node"
 )
 
 // sendRequest sends an HTTP request with a credential, and returns the status and body of the reply.
 func sendRequest(t *testing.T, n *node.Node, credential, method, path, body string) (int, string) {
 	t.Helper()
-	r, err := http.NewRequestWithContext(within(t), method, n.URL()+path, strings.NewReader(body))
+	r, err := http.NewRequestWithContext(testplanet.Ctx(t), method, n.URL()+path, strings.NewReader(body))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -37,15 +38,14 @@ func sendRequest(t *testing.T, n *node.Node, credential, method, path, body stri
 // shows any data that was written after the assignment.
 func TestRevocationAppliesBeforeLaterWrites(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		dev := startDev(t, "fra,syd", t.TempDir())
-		t.Cleanup(func() { closeDev(t, dev) })
-		fra, syd := dev.Node("fra"), dev.Node("syd")
-		if err := fra.CreateFabric(within(t), "demo", api.FabricSpec{Name: "shop"}); err != nil {
+		p := testplanet.NewConnected(t, "fra", "syd")
+		fra, syd := p.Node("fra"), p.Node("syd")
+		if err := fra.CreateFabric(p.Ctx(), "demo", api.FabricSpec{Name: "shop"}); err != nil {
 			t.Fatal(err)
 		}
-		makeCollection(t, at(t, dev, "fra", "shop"), "c")
-		put(t, at(t, dev, "fra", "shop"), "c", "early", 1)
-		shop := at(t, dev, "syd", "shop")
+		makeCollection(t, p.Fabric("fra", "shop"), "c")
+		put(t, p.Fabric("fra", "shop"), "c", "early", 1)
+		shop := p.Fabric("syd", "shop")
 		mustSend := func(method, path, body string) {
 			t.Helper()
 			if status, text := sendRequest(t, fra, "apikey "+key, method, path, body); status >= 300 {
@@ -56,14 +56,14 @@ func TestRevocationAppliesBeforeLaterWrites(t *testing.T) {
 			name := fmt.Sprintf("kim%d", i)
 			mustSend("POST", "/_api/user", `{"user":"`+name+`","passwd":"hay stack"}`)
 			credential := "Basic " + base64.StdEncoding.EncodeToString([]byte("demo/"+name+":hay stack"))
-			eventually(t, name+" reads at syd", func() bool {
+			p.Await(name+" reads at syd", func() bool {
 				status, _ := sendRequest(t, syd, credential, "GET", "/_fabric/shop/_api/document/c/early", "")
 				return status == 200
 			})
 			mustSend("PUT", "/_api/user/"+name+"/roles", `[]`)
 			later := "later" + name
-			put(t, at(t, dev, "fra", "shop"), "c", later, 1)
-			eventually(t, later, func() bool { return has(t, shop, "c", later) })
+			put(t, p.Fabric("fra", "shop"), "c", later, 1)
+			p.Await(later, func() bool { return has(t, shop, "c", later) })
 			if status, text := sendRequest(t, syd, credential, "GET", "/_fabric/shop/_api/document/c/"+later, ""); status != 404 {
 				t.Errorf("%s can read a document that was written after the revocation: %d %s", name, status, text)
 			}

@@ -17,14 +17,8 @@ import (
 )
 
 // devOn starts a dev planet of one location with what the operator says.
-func devOn(t *testing.T, dir, apiKey string, password *string) (*node.Dev, error) {
-	t.Helper()
-	places, err := node.ParsePlaces("fra")
-	if err != nil {
-		t.Fatal(err)
-	}
-	return node.StartDev(within(t), node.DevConfig{Places: places, Port: testnet.Ports(t, 1), APIKey: apiKey, RootPassword: password, Data: dir, Fixture: testplanet.Fixture(t),
-		Limits: node.DefaultConfig().Limits})
+func devOn(t *testing.T, dir, apiKey string, password *string) (*testplanet.Dev, error) {
+	return testplanet.TryDev(t, "fra", dir, func(c *node.DevConfig) { c.APIKey, c.RootPassword = apiKey, password })
 }
 
 // status asks a location for its fabrics with a key, or without credentials.
@@ -80,7 +74,7 @@ func TestDevGoesOnWithItsKey(t *testing.T) {
 				if code, _ := status(t, url, ""); (code == 200) != (start.password != nil) {
 					t.Errorf("start %d: %d without credentials", i, code)
 				}
-				closeDev(t, d)
+				d.Stop()
 			}
 		}
 	})
@@ -93,7 +87,7 @@ func TestDevRefusesAKeyOfAnotherTenant(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		closeDev(t, d)
+		d.Stop()
 		if _, err := devOn(t, dir, "other.root.zz", nil); !errors.Is(err, node.ErrConfiguration) || !strings.Contains(err.Error(), `"demo"`) {
 			t.Errorf("got %v", err)
 		}
@@ -106,7 +100,7 @@ func TestDevRefusesAKeyOfAnotherTenant(t *testing.T) {
 			if code, text := status(t, d.Nodes()[0].URL(), d.APIKey()); code != 200 || apiKey != "" && d.APIKey() != apiKey {
 				t.Errorf("with %q: key %s, %d %s", apiKey, d.APIKey(), code, text)
 			}
-			closeDev(t, d)
+			d.Stop()
 		}
 	})
 }
@@ -127,11 +121,11 @@ func TestDataIsPrivate(t *testing.T) {
 			t.Fatal(err)
 		}
 		backup := filepath.Join(dir, "backup")
-		if err := d.Nodes()[0].Backup(within(t), backup); err != nil {
+		if err := d.Nodes()[0].Backup(testplanet.Ctx(t), backup); err != nil {
 			t.Fatal(err)
 		}
 		apiKey := d.APIKey()
-		closeDev(t, d)
+		d.Stop()
 		secret := apiKey[strings.LastIndexByte(apiKey, '.')+1:]
 		err = filepath.WalkDir(dir, func(name string, e fs.DirEntry, err error) error {
 			if err != nil {
@@ -156,7 +150,7 @@ func TestDataIsPrivate(t *testing.T) {
 			t.Fatal(err)
 		}
 		restored := filepath.Join(t.TempDir(), "restored")
-		if err := node.Restore(within(t), backup, restored, true, node.EncryptionConfig{}); err != nil {
+		if err := node.Restore(testplanet.Ctx(t), backup, restored, true, node.EncryptionConfig{}); err != nil {
 			t.Fatal(err)
 		}
 		if info, err := os.Stat(restored); err != nil || info.Mode().Perm() != 0o700 {
@@ -167,29 +161,22 @@ func TestDataIsPrivate(t *testing.T) {
 
 func TestRootKeyOfALaterStart(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		port := testnet.Ports(t, 2)
-		c := node.DefaultConfig()
-		c.Fixture = testplanet.Fixture(t)
-		c.Location.Name, c.Data, c.Mesh.Create, c.Mesh.Key = "fra", t.TempDir(), true, "a-key-for-all-of-them"
-		c.HTTP.Listen, c.Mesh.Listen = address(port), address(port+1)
-		if _, err := node.Start(within(t), c); !errors.Is(err, node.ErrConfiguration) || !strings.Contains(err.Error(), "root-key") {
+		p := testplanet.New(t)
+		c := &p.Define("fra").Config
+		c.RootKey = ""
+		if err := p.TryStart("fra"); !errors.Is(err, node.ErrConfiguration) || !strings.Contains(err.Error(), "root-key") {
 			t.Errorf("a planet without a root: %v", err)
 		}
 		for _, given := range []struct{ key, works string }{{key, key}, {"", key}, {"demo.root.other", "demo.root.other"}, {"", "demo.root.other"}} {
 			c.RootKey = given.key
-			n, err := node.Start(within(t), c)
-			if err != nil {
-				t.Fatal(err)
-			}
-			if code, text := status(t, n.URL(), given.works); code != 200 {
+			p.Start("fra")
+			if code, text := status(t, p.URL("fra"), given.works); code != 200 {
 				t.Errorf("started with %q: %d %s", given.key, code, text)
 			}
-			if err := n.Close(within(t)); err != nil {
-				t.Error(err)
-			}
+			p.Stop("fra")
 		}
 		c.RootKey = "other.root.secret"
-		if _, err := node.Start(within(t), c); !errors.Is(err, node.ErrConfiguration) {
+		if err := p.TryStart("fra"); !errors.Is(err, node.ErrConfiguration) {
 			t.Errorf("a key of another tenant: %v", err)
 		}
 	})
@@ -197,21 +184,15 @@ func TestRootKeyOfALaterStart(t *testing.T) {
 
 func TestRootSignsInOnlyWithAConfiguredPassword(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		port := testnet.Ports(t, 2)
-		c := node.DefaultConfig()
-		c.Fixture, c.RootKey = testplanet.Fixture(t), key
-		c.Location.Name, c.Data, c.Mesh.Create, c.Mesh.Key = "fra", t.TempDir(), true, "a-key-for-all-of-them"
-		c.HTTP.Listen, c.Mesh.Listen = address(port), address(port+1)
+		p := testplanet.New(t)
+		c := &p.Define("fra").Config
 		for _, start := range []struct {
 			configured, tried string
 			want              int
 		}{{"", "", 401}, {"long enough", "long enough", 200}, {"", "long enough", 200}} {
 			c.RootPassword = start.configured
-			n, err := node.Start(within(t), c)
-			if err != nil {
-				t.Fatal(err)
-			}
-			r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, n.URL()+"/_fabric/_system/_api/user", nil)
+			p.Start("fra")
+			r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, p.URL("fra")+"/_fabric/_system/_api/user", nil)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -220,7 +201,7 @@ func TestRootSignsInOnlyWithAConfiguredPassword(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if err := errors.Join(reply.Body.Close(), n.Close(within(t))); err != nil || reply.StatusCode != start.want {
+			if err := errors.Join(reply.Body.Close(), p.TryStop("fra")); err != nil || reply.StatusCode != start.want {
 				t.Errorf("%+v: %s, %v", start, reply.Status, err)
 			}
 		}

@@ -10,24 +10,24 @@ import (
 
 	"github.com/selvedge-db/selvedge/client"
 	"github.com/selvedge-db/selvedge/internal/testnet"
-	"github.com/selvedge-db/selvedge/node"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 )
 
 func TestSearchDefinitionsAcrossACut(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		d, fra, syd := startStrongShop(t, "fra,syd")
+		p, fra, syd := startStrongShop(t, "fra,syd")
 		for _, location := range []string{"fra", "syd"} {
-			awaitLevel(t, at(t, d, location, "shop"))
+			awaitLevel(t, p.Fabric(location, "shop"))
 		}
-		checkIndexSwaps(t, d, fra, syd)
-		checkDropsAgainstNewUses(t, d, fra, syd)
+		checkIndexSwaps(t, p, fra, syd)
+		checkDropsAgainstNewUses(t, p, fra, syd)
 	})
 }
 
 // awaitCount repeats a search until it finds count documents. Each earlier reply must contain a tolerated text.
 func (c caller) awaitCount(count int, search string, tolerated ...string) {
 	c.t.Helper()
-	eventually(c.t, search, func() bool {
+	testplanet.Await(c.t, search, func() bool {
 		got := c.exchange("POST", "cursor", countOfSearch(search))
 		done := strings.Contains(got, fmt.Sprintf(`"result":[%d]`, count))
 		ok := done
@@ -65,7 +65,7 @@ func countOfSearch(search string) string {
 	return `{"query":"RETURN LENGTH(FOR d IN ` + search + ` RETURN 1)"}`
 }
 
-func checkIndexSwaps(t *testing.T, d *node.Dev, fra, syd caller) {
+func checkIndexSwaps(t *testing.T, p *testplanet.Planet, fra, syd caller) {
 	apply := func(field string) {
 		t.Helper()
 		shop, err := client.New(client.Config{URL: fra.to.URL(), APIKey: key, Fabric: "shop"})
@@ -74,8 +74,8 @@ func checkIndexSwaps(t *testing.T, d *node.Dev, fra, syd caller) {
 		}
 		defer shop.CloseIdle()
 		definition := fmt.Appendf(nil, `{"collections":{"notes":{"search":["a",%q]}},"views":{"shelf":{"links":{"notes":{"fields":{%[1]q:{}}}}}}}`, field)
-		eventually(t, "the apply", func() bool { // a stalled location counts as unreachable for a moment
-			_, err = client.Application{Client: shop}.Apply(within(t), client.ApplyRequest{Definition: definition})
+		p.Await("the apply", func() bool { // a stalled location counts as unreachable for a moment
+			_, err = client.Application{Client: shop}.Apply(p.Ctx(), client.ApplyRequest{Definition: definition})
 			return client.StatusOf(err) != http.StatusServiceUnavailable
 		})
 		if err != nil {
@@ -85,29 +85,29 @@ func checkIndexSwaps(t *testing.T, d *node.Dev, fra, syd caller) {
 	const documents, oldIndex = 2000, `"result":[0]`
 	apply("b")
 	fra.expect(200, "", "PUT", "functions/count", `{"code":"export default (event, db) => db.query('RETURN LENGTH(FOR d IN notes SEARCH d.c == \"x\" RETURN 1)')"}`)
-	syncAndPartition(t, d)
+	syncAndPartition(t, p)
 	// syd gets the successor and the swap together, before it has indexed these documents.
 	syd.expect(201, "", "POST", "cursor", fmt.Sprintf(`{"query":"FOR i IN 1..%d INSERT {a: 'x', c: 'x', e: 'x', f: 'x'} INTO notes"}`, documents))
 	syd.awaitCount(documents, "notes SEARCH d.a == 'x'")
 	apply("c")
-	d.Links().HealAll()
+	p.Network.HealAll()
 	syd.searchThroughSwap(documents)
 	syd.awaitCount(documents, "shelf SEARCH d.c == 'x'", oldIndex)
 
-	syncAndPartition(t, d)
+	syncAndPartition(t, p)
 	apply("e")
 	syd.expect(200, "", "DELETE", "index/notes/search", "") // only one side of a cut can apply
 	syd.expect(201, "", "POST", "index?collection=notes", `{"type":"inverted","name":"search","fields":["f"]}`)
 	syd.expect(200, "", "PUT", "view/shelf/properties", `{"links":{"notes":{"fields":{"f":{}}}}}`)
-	d.Links().HealAll()
-	same(t, at(t, d, "fra", "shop"), at(t, d, "syd", "shop"))
+	p.Network.HealAll()
+	same(t, p.Fabric("fra", "shop"), p.Fabric("syd", "shop"))
 	for _, c := range []caller{fra, syd} {
 		c.awaitCount(documents, "notes SEARCH d.f == 'x'")
 		c.awaitCount(documents, "shelf SEARCH d.f == 'x'")
 	}
 }
 
-func checkDropsAgainstNewUses(t *testing.T, d *node.Dev, fra, syd caller) {
+func checkDropsAgainstNewUses(t *testing.T, p *testplanet.Planet, fra, syd caller) {
 	const index = `{"type":"inverted","name":"own","fields":["tags"]}`
 	createAnalyzer := func(name, delimiter string) {
 		fra.expect(201, "", "POST", "analyzer", fmt.Sprintf(`{"name":%q,"type":"delimiter","properties":{"delimiter":%q}}`, name, delimiter))
@@ -126,7 +126,7 @@ func checkDropsAgainstNewUses(t *testing.T, d *node.Dev, fra, syd caller) {
 	fra.expect(200, "", "POST", "collection", `{"name":"checked","invariants":{"check":["LENGTH(TOKENS(tags, analyzer)) < 2"]}}`)
 	fra.expect(409, "only built-in analyzers", "POST", "document/checked", `{"tags":"a,b","analyzer":"dropped"}`)
 	createView(fra, "first", "identity")
-	syncAndPartition(t, d)
+	syncAndPartition(t, p)
 	for _, path := range []string{"view/first", "index/songs/own", "analyzer/dropped", "analyzer/redefined"} {
 		fra.expect(200, "", "DELETE", path, "")
 	}
@@ -140,8 +140,8 @@ func checkDropsAgainstNewUses(t *testing.T, d *node.Dev, fra, syd caller) {
 	for search := range advice {
 		syd.awaitCount(1, search) // which also caches the plan
 	}
-	d.Links().HealAll()
-	same(t, at(t, d, "fra", "shop"), at(t, d, "syd", "shop"))
+	p.Network.HealAll()
+	same(t, p.Fabric("fra", "shop"), p.Fabric("syd", "shop"))
 	for _, c := range []caller{fra, syd} {
 		c.awaitCount(1, "second SEARCH d.tags == 'a,b'", "has lost its index")
 		c.awaitCount(1, "dropped SEARCH PHRASE(d.tags, 'a,b', 'dropped')")

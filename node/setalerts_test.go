@@ -1,43 +1,25 @@
 package node_test
 
 import (
-	"context"
 	"maps"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/selvedge-db/selvedge/client"
 	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/internal/testplanet"
-	"github.com/selvedge-db/selvedge/node"
 )
 
 // scrapeTwoSets returns the metrics of a location, with the names of its sets as instances.
 func scrapeTwoSets(t *testing.T) scrape {
-	const apiKey = "demo.root.0123456789abcdef0123456789abcdef"
-	check := func(err error) {
-		if t.Helper(); err != nil {
-			t.Fatal(err)
-		}
-	}
-	places, err := node.ParsePlaces("fra")
-	check(err)
-	d, err := node.StartDev(t.Context(), node.DevConfig{Places: places, Sets: 2, Port: testnet.Ports(t, 2), APIKey: apiKey, Data: t.TempDir(),
-		Limits: node.DefaultConfig().Limits, Fixture: testplanet.Fixture(t)})
-	check(err)
-	defer func() { check(d.Close(context.Background())) }()
-	s := scrape{}
-	for i, m := range d.Machines() {
-		c, err := client.New(client.Config{URL: m.URL, APIKey: apiKey})
-		check(err)
-		text, err := c.Metrics(t.Context())
-		check(err)
-		c.CloseIdle()
+	p, s := testplanet.New(t, "fra/a1", "fra/b1"), scrape{}
+	for i, m := range p.Find("") {
+		text, err := p.Client(m.Name, "").Metrics(t.Context())
+		p.Must(err)
 		if hasFabric := strings.Contains(string(text), `fabric="_system"`); hasFabric != (i == 0) {
 			t.Errorf("machine %s reports the system fabric: %t", m.Name, hasFabric)
 		}
-		s.add(t, m.Name[:1], string(text))
+		s.add(t, m.Config.Machine.Set, string(text))
 	}
 	return s
 }

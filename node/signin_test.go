@@ -49,22 +49,13 @@ func TestSignInConfigFromDocs(t *testing.T) {
 // A location starts while the identity provider is down, and redirects users to it once it is up.
 func TestLocationStartsWithoutProvider(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		provider, port := providertest.New(t), testnet.Ports(t, 2)
+		provider := providertest.New(t)
 		provider.SetDown(true)
-		c := node.DefaultConfig()
-		c.Fixture = testplanet.Fixture(t)
-		c.Location.Name, c.Data, c.RootKey, c.Mesh.Create, c.Mesh.Key = "fra", t.TempDir(), key, true, "a-key-for-all-of-them"
-		c.HTTP.Listen, c.Mesh.Listen, c.HTTP.URL = address(port), address(port+1), "http://"+address(port)
+		p := testplanet.New(t)
+		c := &p.Define("fra").Config
+		c.HTTP.URL = p.URL("fra")
 		c.SignIn.Issuer, c.SignIn.ClientID, c.SignIn.ClientSecret = provider.URL, providertest.ClientID, providertest.ClientSecret
-		n, err := node.Start(within(t), c)
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer func() {
-			if err := n.Close(within(t)); err != nil {
-				t.Error(err)
-			}
-		}()
+		p.Start("fra")
 		startURL := c.HTTP.URL + "/_open/oidc/start"
 		if code, _, text := page(t, c.HTTP.URL+"/_open/sign-in", ""); code != 200 || !strings.Contains(text, startURL) {
 			t.Errorf("listing the sign-in methods: %d %s", code, text)
@@ -73,7 +64,7 @@ func TestLocationStartsWithoutProvider(t *testing.T) {
 			t.Errorf("without the provider: %d %s", code, text)
 		}
 		provider.SetDown(false)
-		eventually(t, "users are redirected to the provider", func() bool {
+		p.Await("users are redirected to the provider", func() bool {
 			r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, startURL, nil)
 			if err != nil {
 				t.Fatal(err)

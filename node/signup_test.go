@@ -5,7 +5,6 @@ import (
 	"log/slog"
 	"net/http"
 	"os"
-	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -46,17 +45,11 @@ func TestSignUpConfigFromDocs(t *testing.T) {
 func TestSignUp(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
 		server, mails := signuptest.StartServer(t)
-		port := testnet.Ports(t, 2)
-		c := node.DefaultConfig()
-		c.Location.Name, c.Data, c.RootKey, c.Mesh.Create, c.Mesh.Key = "fra", filepath.Join(t.TempDir(), "data"), key, true, "one secret for all locations of this test"
-		c.HTTP.Listen, c.Mesh.Listen, c.HTTP.URL = address(port), address(port+1), "http://"+address(port)
+		p := testplanet.New(t)
+		c := &p.Define("fra").Config
+		c.HTTP.URL = p.URL("fra")
 		c.SignUp.SMTP, c.SignUp.From = server, "accounts@planet.example"
-		c.Fixture = testplanet.Fixture(t) // on a busy machine a real password hash takes longer than a request may
-		n, err := node.Start(within(t), c)
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer func() { _ = n.Close(within(t)) }()
+		p.Start("fra")
 		post := func(path, body string) (int, map[string]any) {
 			t.Helper()
 			res, err := http.Post(c.HTTP.URL+path, "application/json", strings.NewReader(body))
@@ -101,22 +94,15 @@ func TestSignUp(t *testing.T) {
 // A location still starts if sign-up.plan names an unknown plan. It logs the setting and the available plans.
 func TestSignUpPlanIsChecked(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		port := testnet.Ports(t, 2)
-		c := node.DefaultConfig()
-		c.Fixture = testplanet.Fixture(t)
-		c.Location.Name, c.Data, c.RootKey, c.Mesh.Create, c.Mesh.Key = "fra", filepath.Join(t.TempDir(), "data"), key, true, "one secret for all locations of this test"
-		c.HTTP.Listen, c.Mesh.Listen, c.HTTP.URL = address(port), address(port+1), "http://"+address(port)
+		p := testplanet.New(t)
+		c := &p.Define("fra").Config
+		c.HTTP.URL = p.URL("fra")
 		c.SignUp.SMTP, c.SignUp.From = "127.0.0.1:1", "accounts@planet.example" // never contacted: the test sends no email
 		for plan, warned := range map[string]bool{"gold": true, "free": false, "FREE": false} {
 			var log strings.Builder
 			c.SignUp.Plan, c.Logger = plan, slog.New(slog.NewTextHandler(&log, nil))
-			n, err := node.Start(within(t), c)
-			if err != nil {
-				t.Fatal(err)
-			}
-			if err := n.Close(within(t)); err != nil {
-				t.Fatal(err)
-			}
+			p.Start("fra")
+			p.Stop("fra")
 			if got := strings.Contains(log.String(), "sign-up.plan"); got != warned {
 				t.Errorf("plan %s: warned is %t: %s", plan, got, log.String())
 			}

@@ -13,11 +13,11 @@ import (
 // partition would stall syd.
 func TestIdleSliceReturnsToItsOrigin(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		d, fra, syd := startStrongShop(t, "fra,syd")
+		p, fra, syd := startStrongShop(t, "fra,syd")
 		const subscription = "streams/in/subscriptions/work"
 		fra.expect(202, "", "POST", "streams/in", "")
 		fra.expect(200, "", "PUT", subscription, `{"type":"shared","scope":"global"}`)
-		same(t, at(t, d, "fra", "shop"), at(t, d, "syd", "shop"))
+		same(t, p.Fabric("fra", "shop"), p.Fabric("syd", "shop"))
 		pull := func(c caller) (got struct {
 			Lease    string
 			Messages []struct{ ID string } `json:"result"`
@@ -31,7 +31,7 @@ func TestIdleSliceReturnsToItsOrigin(t *testing.T) {
 		handleOne := func(c caller) {
 			t.Helper()
 			syd.expect(202, "", "POST", "streams/in/messages", `[{"value":1}]`)
-			eventually(t, "the message is delivered", func() bool {
+			p.Await("the message is delivered", func() bool {
 				got := pull(c)
 				for _, m := range got.Messages {
 					c.expect(200, "", "POST", subscription+"/ack", `{"lease":"`+got.Lease+`","ids":["`+m.ID+`"]}`)
@@ -41,16 +41,16 @@ func TestIdleSliceReturnsToItsOrigin(t *testing.T) {
 		}
 		handleOne(syd)
 		handleOne(fra) // with its first pull, fra also claims its own slice
-		same(t, at(t, d, "fra", "shop"), at(t, d, "syd", "shop"))
-		eventually(t, "the slice is back at syd", func() bool {
+		same(t, p.Fabric("fra", "shop"), p.Fabric("syd", "shop"))
+		p.Await("the slice is back at syd", func() bool {
 			if got := pull(syd); len(got.Messages) > 0 {
 				t.Fatalf("an acknowledged message is delivered again: %+v", got)
 			}
 			return strings.Contains(syd.exchange("GET", "streams/in/backlog", ""), `"home":"syd"`)
 		})
-		syncAndPartition(t, d)
+		syncAndPartition(t, p)
 		handleOne(syd)
-		eventually(t, "syd reports that the home of fra's slice is unreachable", func() bool {
+		p.Await("syd reports that the home of fra's slice is unreachable", func() bool {
 			return strings.Contains(syd.exchange("GET", "streams/in/backlog", ""), "fra is unreachable")
 		})
 	})

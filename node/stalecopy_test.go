@@ -14,37 +14,36 @@ import (
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/internal/testnet"
-	"github.com/selvedge-db/selvedge/node"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 )
 
 // startStrongShop starts a cluster with the fabric shop, and creates collections at fra from the given request bodies. That
 // makes fra their home: the one location that may write their strong (linearizable) documents.
-func startStrongShop(t *testing.T, locations string, collections ...string) (d *node.Dev, fra, syd caller) {
+func startStrongShop(t *testing.T, locations string, collections ...string) (p *testplanet.Planet, fra, syd caller) {
 	t.Helper()
-	d = startDev(t, locations, t.TempDir())
-	t.Cleanup(func() { closeDev(t, d) })
-	if err := d.Node("fra").CreateFabric(within(t), "demo", api.FabricSpec{Name: "shop"}); err != nil {
+	p = testplanet.NewConnected(t, strings.Split(locations, ",")...)
+	if err := p.Node("fra").CreateFabric(p.Ctx(), "demo", api.FabricSpec{Name: "shop"}); err != nil {
 		t.Fatal(err)
 	}
 	for name := range strings.SplitSeq(locations, ",") {
-		at(t, d, name, "shop")
+		p.Fabric(name, "shop")
 	}
-	fra, syd = caller{t, d.Node("fra")}, caller{t, d.Node("syd")}
+	fra, syd = caller{t, p.Node("fra")}, caller{t, p.Node("syd")}
 	for _, body := range collections {
 		fra.expect(200, "", "POST", "collection", body)
 		for name := range strings.SplitSeq(locations, ",") {
-			eventually(t, body+" at "+name, func() bool {
-				in, ok := at(t, d, name, "shop").Collection(field(t, body, "name"))
+			p.Await(body+" at "+name, func() bool {
+				in, ok := p.Fabric(name, "shop").Collection(field(t, body, "name"))
 				return ok && (!in.Promises.Strong() || in.Active(schema.StrongName))
 			})
 		}
 	}
-	return d, fra, syd
+	return p, fra, syd
 }
 
 // exchange sends a request, and returns the status followed by the body. It never fails the test, so any goroutine may call it.
 func (c caller) exchange(method, path, body string, headers ...string) string {
-	r, err := http.NewRequestWithContext(within(c.t), method, c.to.URL()+"/_fabric/shop/_api/"+path, strings.NewReader(body))
+	r, err := http.NewRequestWithContext(testplanet.Ctx(c.t), method, c.to.URL()+"/_fabric/shop/_api/"+path, strings.NewReader(body))
 	if err != nil {
 		return err.Error()
 	}
@@ -74,7 +73,7 @@ func (c caller) expectTimeout(status int, wantText, method, path, body string, h
 		if strings.HasPrefix(got, fmt.Sprint(status)) && strings.Contains(got, wantText) {
 			return got
 		}
-		if early := strings.Contains(got, `"errorNum":30004`) || strings.Contains(got, "transaction-busy"); !early || deadline > patience/4 {
+		if early := strings.Contains(got, `"errorNum":30004`) || strings.Contains(got, "transaction-busy"); !early || deadline > testplanet.Patience/4 {
 			c.t.Errorf("%s %s within %s: %s; want %d with %s", method, path, deadline, got, status, wantText)
 			return got
 		}
@@ -82,12 +81,10 @@ func (c caller) expectTimeout(status int, wantText, method, path, body string, h
 }
 
 // syncAndPartition waits until fra and syd have the same state, and then cuts the link between them.
-func syncAndPartition(t *testing.T, d *node.Dev) {
+func syncAndPartition(t *testing.T, p *testplanet.Planet) {
 	t.Helper()
-	same(t, at(t, d, "fra", "shop"), at(t, d, "syd", "shop"))
-	if err := d.Links().Cut("fra", "syd", false); err != nil {
-		t.Fatal(err)
-	}
+	same(t, p.Fabric("fra", "shop"), p.Fabric("syd", "shop"))
+	p.Cut("fra", "syd")
 }
 
 // staleWrite is a request at a location whose copy of lamp/KEY is stale. "" stands for an absent document.
@@ -142,17 +139,17 @@ func (c caller) setLamp(key, doc string) {
 // TestStrongWritesUseCurrentDocumentNotStaleCopy starts each request during a network partition, so that it runs on a stale copy.
 func TestStrongWritesUseCurrentDocumentNotStaleCopy(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		d, fra, syd := startStrongShop(t, "fra,syd", `{"name":"lamp","strong":true,"invariants":{"increasing":["n"]}}`, `{"name":"log"}`)
+		p, fra, syd := startStrongShop(t, "fra,syd", `{"name":"lamp","strong":true,"invariants":{"increasing":["n"]}}`, `{"name":"log"}`)
 		fra.expect(202, "", "POST", "graph", `{"name":"g","edgeDefinitions":[{"collection":"wire","from":["lamp"],"to":["lamp"]}]}`)
 		fra.expect(200, "", "PUT", "role/partial", `{"collections":{"lamp":["read","write"]},"fields":{"lamp":{"hide":["secret"]}}}`)
 		restricted := "apikey " + field(t, fra.expectFrom("fra", 201, "key", "POST", "/_api/key", `{"keyid":"partial"}`), "key")
 		fra.expect(200, "", "PUT", "apikey/partial/roles", `["partial"]`)
-		same(t, at(t, d, "fra", "_system"), at(t, d, "syd", "_system"))
+		same(t, p.Fabric("fra", "_system"), p.Fabric("syd", "_system"))
 		writes := staleWrites(restricted)
 		for _, w := range writes {
 			fra.setLamp(w.key, w.stale)
 		}
-		syncAndPartition(t, d)
+		syncAndPartition(t, p)
 		for _, w := range writes {
 			fra.setLamp(w.key, w.current)
 		}
@@ -166,15 +163,15 @@ func TestStrongWritesUseCurrentDocumentNotStaleCopy(t *testing.T) {
 				answered <- struct{}{}
 			})
 		}
-		shop := at(t, d, "syd", "shop")
-		eventually(t, "each request is answered or waits for a home", func() bool {
+		shop := p.Fabric("syd", "shop")
+		p.Await("each request is answered or waits for a home", func() bool {
 			lamp, _ := shop.Collection("lamp")
 			homes, err := shop.Promises().CountHomes(lamp)
 			return err == nil && homes.Waiting[shop.Status().Self]+len(answered) >= len(writes)
 		})
-		d.Links().HealAll()
+		p.Network.HealAll()
 		requests.Wait()
-		same(t, at(t, d, "fra", "shop"), shop)
+		same(t, p.Fabric("fra", "shop"), shop)
 		for _, w := range writes {
 			if got := documentText(t, shop, "lamp", w.key); got != w.result {
 				t.Errorf("%s is %q, want %q", w.key, got, w.result)
@@ -195,10 +192,10 @@ const inTransaction = "X-Gdn-Trxid"
 
 func TestInteractiveTransactionsOnAStaleCopyConflict(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		d, fra, syd := startStrongShop(t, "fra,syd", `{"name":"lamp","strong":true}`, `{"name":"empty","strong":true}`)
+		p, fra, syd := startStrongShop(t, "fra,syd", `{"name":"lamp","strong":true}`, `{"name":"empty","strong":true}`)
 		fra.setLamp("same", `{"on":false}`)
 		fra.setLamp("gone", `{"on":false}`)
-		syncAndPartition(t, d)
+		syncAndPartition(t, p)
 		fra.setLamp("same", `{"on":true}`)
 		fra.setLamp("gone", "")
 		fra.setLamp("new", `{"on":true}`)
@@ -210,7 +207,7 @@ func TestInteractiveTransactionsOnAStaleCopyConflict(t *testing.T) {
 		syd.expect(202, "", "PATCH", "document/lamp/same", `{"on":false}`, inTransaction, ids[0])
 		syd.expect(503, "home-unreachable", "PATCH", "document/lamp/new", `{}`, inTransaction, ids[1], "Selvedge-Deadline", "")
 		syd.expectTimeout(503, "fra", "PUT", "collection/empty/truncate", "")
-		d.Links().HealAll()
+		p.Network.HealAll()
 
 		const conflict = `"errorNum":1200`
 		syd.expect(409, conflict, "PUT", "transaction/"+ids[0], "")
@@ -231,15 +228,15 @@ func TestInteractiveTransactionsOnAStaleCopyConflict(t *testing.T) {
 // until the link is restored.
 func TestRepeatedWritesMeetTheirDurability(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		d, fra, syd := startStrongShop(t, "fra,syd", `{"name":"c"}`)
+		p, fra, syd := startStrongShop(t, "fra,syd", `{"name":"c"}`)
 		syd.expect(200, "", "POST", "collection", `{"name":"cache","isLocal":true}`)
 		syd.expect(400, "is local", "POST", "document/cache", `{}`, "Selvedge-Durability", "2")
 		fra.expect(202, "", "POST", "streams/s", "")
 		fra.expect(200, "", "PUT", "functions/f", `{"code":"export default (e, db) => db.insert('c', {})"}`)
-		same(t, at(t, d, "fra", "shop"), at(t, d, "syd", "shop"))
+		same(t, p.Fabric("fra", "shop"), p.Fabric("syd", "shop"))
 		const durability, collections = "Selvedge-Durability", `{"collections":{"write":["c"]}}`
 		atCommit, atBegin, atWrite := syd.begin(collections), syd.begin(collections, durability, "2"), syd.begin(collections)
-		syncAndPartition(t, d)
+		syncAndPartition(t, p)
 		syd.expect(202, "", "POST", "document/c", `{}`, inTransaction, atCommit)
 		syd.expect(202, "", "POST", "document/c", `{}`, inTransaction, atBegin)
 		syd.expect(202, "", "POST", "document/c", `{}`, inTransaction, atWrite, durability, "2")
@@ -265,7 +262,7 @@ func TestRepeatedWritesMeetTheirDurability(t *testing.T) {
 		}
 		all.Wait()
 		syd.expectTimeout(504, "fra", "GET", "transaction/"+atCommit, "", durability, "2")
-		d.Links().HealAll()
+		p.Network.HealAll()
 		for _, r := range requests {
 			if got := syd.exchange(r[0], r[1], r[2], r[3:]...); !strings.HasPrefix(got, "20") {
 				t.Errorf("%s %s after the partition healed: %.300s", r[0], r[1], got)
@@ -277,17 +274,15 @@ func TestRepeatedWritesMeetTheirDurability(t *testing.T) {
 // A no-op write at syd that requires three copies must wait until the original write, made at fra, has three copies.
 func TestNoOpWriteAwaitsDurabilityOfOriginal(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		d, fra, syd := startStrongShop(t, "fra,syd,tok", `{"name":"c"}`)
-		same(t, at(t, d, "fra", "shop"), at(t, d, "syd", "shop"), at(t, d, "tok", "shop"))
+		p, fra, syd := startStrongShop(t, "fra,syd,tok", `{"name":"c"}`)
+		same(t, p.Fabric("fra", "shop"), p.Fabric("syd", "shop"), p.Fabric("tok", "shop"))
 		for _, other := range []string{"fra", "syd"} {
-			if err := d.Links().Cut("tok", other, false); err != nil {
-				t.Fatal(err)
-			}
+			p.Cut("tok", other)
 		}
 		fra.expect(202, "", "POST", "document/c", `{"_key":"k"}`)
-		eventually(t, "the document at syd", func() bool { return has(t, at(t, d, "syd", "shop"), "c", "k") })
+		p.Await("the document at syd", func() bool { return has(t, p.Fabric("syd", "shop"), "c", "k") })
 		syd.expectTimeout(504, "tok", "PUT", "document/c/k", `{}`, "Selvedge-Durability", "3")
-		d.Links().HealAll()
+		p.Network.HealAll()
 		syd.expect(202, "", "PUT", "document/c/k", `{}`, "Selvedge-Durability", "3")
 	})
 }
@@ -295,25 +290,25 @@ func TestNoOpWriteAwaitsDurabilityOfOriginal(t *testing.T) {
 // A WebSocket producer that requires two copies is acknowledged only after the second location has the message.
 func TestProducerSocketMeetsItsDurability(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		d, fra, syd := startStrongShop(t, "fra,syd")
+		p, fra, syd := startStrongShop(t, "fra,syd")
 		fra.expect(202, "", "POST", "streams/s", "")
-		syncAndPartition(t, d)
+		syncAndPartition(t, p)
 		url := "ws" + strings.TrimPrefix(syd.to.URL(), "http") + "/_ws/ws/v2/producer/persistent/demo/c8global.shop/s"
-		socket, _, err := websocket.Dial(within(t), url, &websocket.DialOptions{HTTPHeader: http.Header{"Authorization": {"apikey " + key}, "Selvedge-Durability": {"2"}}})
+		socket, _, err := websocket.Dial(p.Ctx(), url, &websocket.DialOptions{HTTPHeader: http.Header{"Authorization": {"apikey " + key}, "Selvedge-Durability": {"2"}}})
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer func() { _ = socket.CloseNow() }()
-		shop := at(t, d, "syd", "shop")
+		shop := p.Fabric("syd", "shop")
 		self := shop.Status().Self
 		before := shop.Seen().At(self)
-		if err := socket.Write(within(t), websocket.MessageText, []byte(`{"payload":"YQ=="}`)); err != nil {
+		if err := socket.Write(p.Ctx(), websocket.MessageText, []byte(`{"payload":"YQ=="}`)); err != nil {
 			t.Fatal(err)
 		}
-		eventually(t, "the message at syd", func() bool { return shop.Seen().At(self) > before })
-		d.Links().HealAll()
-		_, reply, err := socket.Read(within(t))
-		if copied := at(t, d, "fra", "shop").Seen().At(self) > before; err != nil || !copied || field(t, string(reply), "result") != "ok" {
+		p.Await("the message at syd", func() bool { return shop.Seen().At(self) > before })
+		p.Network.HealAll()
+		_, reply, err := socket.Read(p.Ctx())
+		if copied := p.Fabric("fra", "shop").Seen().At(self) > before; err != nil || !copied || field(t, string(reply), "result") != "ok" {
 			t.Errorf("the reply is %s, %v; fra has the message: %v", reply, err, copied)
 		}
 	})

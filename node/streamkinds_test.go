@@ -173,7 +173,7 @@ func TestPlainNameReachesOneKindOfStreamEverywhere(t *testing.T) {
 // A topic has no prefix, so lon cannot tell whether a device means its local stream or the global one.
 func TestTopicsOfAnAmbiguousStreamAreRefused(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		s := startSystemFabric(t, "fra,lon,nyc", t.TempDir())
+		s := startSystemFabric(t, "fra", "lon", "nyc")
 		s.expect("lon POST /streams/c8locals.x", 202, "")
 		s.expect("lon POST /streams/c8locals.own", 202, "")
 		s.expect("fra POST /streams/c8globals.x", 202, "")
@@ -197,7 +197,7 @@ func TestTopicsOfAnAmbiguousStreamAreRefused(t *testing.T) {
 
 func TestSubscriptionEndsWhenItsStreamBecomesAmbiguous(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		s := startSystemFabric(t, "fra,lon", t.TempDir())
+		s := startSystemFabric(t, "fra", "lon")
 		s.expect("lon POST /streams/c8locals.x", 202, "")
 		expectEnd := func(d regionDevice) {
 			t.Helper()

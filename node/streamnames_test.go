@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 )
 
 func TestStreamsShareANameWithCollectionsAndEachOther(t *testing.T) {
@@ -69,15 +70,13 @@ func (s workerSite) deployWorker(method, name, program string) {
 
 // restartableSites starts fra and lon. restart starts them again on the same data.
 func restartableSites(t *testing.T) (fra, lon *workerSite, restart func()) {
-	dir := t.TempDir()
-	dev := startDev(t, "fra,lon", dir)
-	t.Cleanup(func() { closeDev(t, dev) })
-	fra, lon = &workerSite{t, dev.Node("fra"), "/_api"}, &workerSite{t, dev.Node("lon"), "/_api"}
+	p := testplanet.NewConnected(t, "fra", "lon")
+	fra, lon = &workerSite{t, p, p.Node("fra"), "/_api"}, &workerSite{t, p, p.Node("lon"), "/_api"}
 	restarts := 0
 	return fra, lon, func() {
-		closeDev(t, dev)
-		dev = startDev(t, "fra,lon", dir)
-		fra.node, lon.node = dev.Node("fra"), dev.Node("lon")
+		p.Restart("")
+		p.AwaitContact()
+		fra.node, lon.node = p.Node("fra"), p.Node("lon")
 		restarts++
 		for i, site := range []*workerSite{fra, lon} { // a location takes writes once it has heard the other's clock
 			name := fmt.Sprintf("restart%d-%d", restarts, i)

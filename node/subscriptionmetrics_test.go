@@ -8,25 +8,25 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 )
 
 // /metrics lists only the functions and subscription backlogs that the caller has permission to read.
 func TestBacklogAndFunctionMetricsRespectPermissions(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		d := startDev(t, "fra", t.TempDir())
-		defer closeDev(t, d)
+		p := testplanet.New(t, "fra")
 		mustSend := func(credential, method, path, body string) string {
 			t.Helper()
-			code, text := sendRequest(t, d.Node("fra"), credential, method, path, body)
+			code, text := sendRequest(t, p.Node("fra"), credential, method, path, body)
 			if code >= http.StatusMultipleChoices {
 				t.Fatalf("%s %s: %d %s", method, path, code, text)
 			}
 			return text
 		}
 		const function = `{"code": "export default () => 1"}`
-		caller{t, d.Node("fra")}.expect(200, "", "PUT", "/_api/functions/open", function) // this helper's longer deadline leaves time to compile the JavaScript engine
+		caller{t, p.Node("fra")}.expect(200, "", "PUT", "/_api/functions/open", function) // this helper's longer deadline leaves time to compile the JavaScript engine
 		mustSend(rootAuth, "POST", "/_api/tenant", `{"email":"kim@acme.example","passwd":"hay"}`)
-		kim := "bearer " + login(t, d, "fra", "kim_acme.example", "hay")
+		kim := "bearer " + login(t, p, "fra", "kim_acme.example", "hay")
 		for name, credential := range map[string]string{"open": rootAuth, "secret": rootAuth, "own": kim} {
 			mustSend(credential, "PUT", "/_api/functions/"+name, function)
 			mustSend(credential, "POST", "/_api/streams/"+name, "")

@@ -9,13 +9,13 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/internal/testnet"
-	"github.com/selvedge-db/selvedge/node"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 )
 
 // requestJSON sends a request to a location, and returns the status and the decoded JSON body.
-func requestJSON(t *testing.T, d *node.Dev, location, method, path, body, authorization string) (int, map[string]any) {
+func requestJSON(t *testing.T, p *testplanet.Planet, location, method, path, body, authorization string) (int, map[string]any) {
 	t.Helper()
-	r, err := http.NewRequestWithContext(within(t), method, d.Node(location).URL()+path, strings.NewReader(body))
+	r, err := http.NewRequestWithContext(p.Ctx(), method, p.Node(location).URL()+path, strings.NewReader(body))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -39,9 +39,9 @@ func requestJSON(t *testing.T, d *node.Dev, location, method, path, body, author
 const rootAuth = "apikey " + key
 
 // login returns a token for the root user of a tenant, or "" if the location rejects the password.
-func login(t *testing.T, d *node.Dev, location, tenant, password string) string {
+func login(t *testing.T, p *testplanet.Planet, location, tenant, password string) string {
 	t.Helper()
-	_, got := requestJSON(t, d, location, "POST", "/_open/auth", `{"tenant":"`+tenant+`","username":"root","password":"`+password+`"}`, "")
+	_, got := requestJSON(t, p, location, "POST", "/_open/auth", `{"tenant":"`+tenant+`","username":"root","password":"`+password+`"}`, "")
 	token, _ := got["jwt"].(string)
 	return token
 }
@@ -49,46 +49,45 @@ func login(t *testing.T, d *node.Dev, location, tenant, password string) string 
 // A tenant is usable at each location once it has replicated there, and at none after it is deactivated or deleted.
 func TestTenantIsEverywhere(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		d := startDev(t, "fra,syd,tok", t.TempDir())
-		defer closeDev(t, d)
-		if code, got := requestJSON(t, d, "fra", "POST", "/_api/tenant", `{"email":"kim@acme.example","passwd":"hay"}`, rootAuth); code != 201 || got["tenant"] != "kim_acme.example" {
+		p := testplanet.NewConnected(t, "fra", "syd", "tok")
+		if code, got := requestJSON(t, p, "fra", "POST", "/_api/tenant", `{"email":"kim@acme.example","passwd":"hay"}`, rootAuth); code != 201 || got["tenant"] != "kim_acme.example" {
 			t.Fatalf("%d %v", code, got)
 		}
 		const tenant = "kim_acme.example"
 		for _, location := range []string{"syd", "tok", "fra"} {
 			token := ""
-			eventually(t, "the tenant at "+location, func() bool { token = login(t, d, location, tenant, "hay"); return token != "" })
-			if code, got := requestJSON(t, d, location, "POST", "/_fabric/_system/_api/collection", `{"name":"of`+location+`"}`, "bearer "+token); code != 200 {
+			p.Await("the tenant at "+location, func() bool { token = login(t, p, location, tenant, "hay"); return token != "" })
+			if code, got := requestJSON(t, p, location, "POST", "/_fabric/_system/_api/collection", `{"name":"of`+location+`"}`, "bearer "+token); code != 200 {
 				t.Errorf("%s: %d %v", location, code, got)
 			}
-			if code, _ := requestJSON(t, d, location, "DELETE", "/_fabric/_system/_api/mesh/locations/tok", "", "bearer "+token); code != 403 {
+			if code, _ := requestJSON(t, p, location, "DELETE", "/_fabric/_system/_api/mesh/locations/tok", "", "bearer "+token); code != 403 {
 				t.Errorf("%s: a tenant was not forbidden to remove a location from _system: %d", location, code)
 			}
 		}
-		if code, got := requestJSON(t, d, "syd", "POST", "/_api/database", `{"name":"shop","options":{"dcList":"syd"}}`, "bearer "+login(t, d, "syd", tenant, "hay")); code != 201 {
+		if code, got := requestJSON(t, p, "syd", "POST", "/_api/database", `{"name":"shop","options":{"dcList":"syd"}}`, "bearer "+login(t, p, "syd", tenant, "hay")); code != 201 {
 			t.Fatalf("%d %v", code, got)
 		}
 		// fra can drop only the fabrics that it knows about, so wait for replication.
-		same(t, at(t, d, "fra", "_system"), at(t, d, "syd", "_system"))
-		token := login(t, d, "tok", tenant, "hay")
+		same(t, p.Fabric("fra", "_system"), p.Fabric("syd", "_system"))
+		token := login(t, p, "tok", tenant, "hay")
 		acceptsToken := func(location string) bool {
-			code, _ := requestJSON(t, d, location, "GET", "/_fabric/_system/_api/collection", "", "bearer "+token)
+			code, _ := requestJSON(t, p, location, "GET", "/_fabric/_system/_api/collection", "", "bearer "+token)
 			return code == 200
 		}
 		for _, active := range []string{"false", "true"} {
-			if code, got := requestJSON(t, d, "syd", "PATCH", "/_api/tenant/"+tenant, `{"active":`+active+`}`, rootAuth); code != 200 {
+			if code, got := requestJSON(t, p, "syd", "PATCH", "/_api/tenant/"+tenant, `{"active":`+active+`}`, rootAuth); code != 200 {
 				t.Fatalf("%d %v", code, got)
 			}
-			eventually(t, "active="+active+" at tok", func() bool { return acceptsToken("tok") == (active == "true") })
+			p.Await("active="+active+" at tok", func() bool { return acceptsToken("tok") == (active == "true") })
 		}
-		eventually(t, "fra deletes the tenant", func() bool {
-			code, got := requestJSON(t, d, "fra", "DELETE", "/_api/tenant/"+tenant, "", rootAuth)
+		p.Await("fra deletes the tenant", func() bool {
+			code, got := requestJSON(t, p, "fra", "DELETE", "/_api/tenant/"+tenant, "", rootAuth)
 			return code == 200 && got["result"] == true
 		})
 		for _, location := range []string{"fra", "syd", "tok"} {
-			eventually(t, "the tenant leaves "+location, func() bool { return !acceptsToken(location) && len(d.Node(location).ListFabrics(tenant)) == 0 })
+			p.Await("the tenant leaves "+location, func() bool { return !acceptsToken(location) && len(p.Node(location).ListFabrics(tenant)) == 0 })
 		}
-		if code, _ := requestJSON(t, d, "fra", "DELETE", "/_api/tenant/demo", "", rootAuth); code != 403 {
+		if code, _ := requestJSON(t, p, "fra", "DELETE", "/_api/tenant/demo", "", rootAuth); code != 403 {
 			t.Errorf("deleting the operator's tenant: %d", code)
 		}
 	})
@@ -98,32 +97,24 @@ func TestTenantIsEverywhere(t *testing.T) {
 // membership coordinator) can create a tenant.
 func TestOnlyAnchorSideCreatesTenantDuringPartition(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		d := startDev(t, "fra,syd", t.TempDir())
-		defer closeDev(t, d)
-		setLinkState := func(state string) {
-			for _, link := range []string{"fra/syd", "syd/fra"} {
-				if code, got := requestJSON(t, d, "fra", "PUT", "/_fabric/_system/_api/mesh/links/"+link, `{"state":"`+state+`"}`, rootAuth); code != 200 {
-					t.Fatalf("%d %v", code, got)
-				}
-			}
-		}
+		p := testplanet.NewConnected(t, "fra", "syd")
 		create := func(location, name string) int {
-			code, _ := requestJSON(t, d, location, "POST", "/_api/tenant", `{"name":"`+name+`","passwd":"`+location+`"}`, rootAuth)
+			code, _ := requestJSON(t, p, location, "POST", "/_api/tenant", `{"name":"`+name+`","passwd":"`+location+`"}`, rootAuth)
 			return code
 		}
 		// Creating the first tenant requires knowing the versions of all locations. syd must also have the collection of tenant names before the partition.
-		eventually(t, "a first tenant", func() bool { return create("fra", "first") == 201 })
-		eventually(t, "the first tenant at syd", func() bool { return login(t, d, "syd", "first", "fra") != "" })
-		setLinkState("cut")
+		p.Await("a first tenant", func() bool { return create("fra", "first") == 201 })
+		p.Await("the first tenant at syd", func() bool { return login(t, p, "syd", "first", "fra") != "" })
+		heal := p.Cut("fra", "syd")
 		if anchor, other := create("fra", "acme"), create("syd", "acme"); anchor != 201 || other != 503 {
 			t.Fatalf("during the partition the anchor answers %d, the other location %d", anchor, other)
 		}
-		setLinkState("up")
+		heal()
 		code := 0
-		eventually(t, "syd reaches the anchor", func() bool { code = create("syd", "acme"); return code != 503 })
-		if code != 409 || login(t, d, "syd", "acme", "fra") == "" {
+		p.Await("syd reaches the anchor", func() bool { code = create("syd", "acme"); return code != 503 })
+		if code != 409 || login(t, p, "syd", "acme", "fra") == "" {
 			t.Errorf("after the partition syd answers %d, or refuses the first password", code)
 		}
-		eventually(t, "another tenant at syd", func() bool { return create("syd", "other") == 201 })
+		p.Await("another tenant at syd", func() bool { return create("syd", "other") == 201 })
 	})
 }

@@ -16,6 +16,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 	"github.com/selvedge-db/selvedge/node"
 )
 
@@ -82,7 +83,7 @@ func (c *spanCollector) chain(id string) (labels []string) {
 // await waits for a span whose chain of labels, joined by ", ", equals chain, and returns its id.
 func (c *spanCollector) await(chain string) (id string) {
 	c.t.Helper()
-	eventually(c.t, chain, func() bool {
+	testplanet.Await(c.t, chain, func() bool {
 		for candidate := range c.spans.Range {
 			if id = candidate.(string); strings.Join(c.chain(id), ", ") == chain {
 				return true
@@ -95,33 +96,30 @@ func (c *spanCollector) await(chain string) (id string) {
 
 // startTracedPair starts fra and tok with tracing, and creates the fabric shop at fra. tok is joining the fabric, but its
 // snapshot transfer is held back, so it forwards requests to fra.
-func startTracedPair(t *testing.T, collectorURL string) (s *served, fra, tok caller) {
+func startTracedPair(t *testing.T, collectorURL string) (p *testplanet.Planet, fra, tok caller) {
 	check := func(err error) {
 		t.Helper()
 		if err != nil {
 			t.Fatal(err)
 		}
 	}
-	s = newServed(t, 0, "fra", "tok")
-	for _, name := range s.names {
-		c := s.config(name)
+	p = testplanet.New(t)
+	p.Configure = func(c *node.Config) {
 		c.Tracing = node.TracingConfig{Endpoint: collectorURL, Headers: []string{"X-Key=" + confidential}, MaxPerSecond: 100}
 		c.Functions.Networks = []string{"127.0.0.0/8"}
-		n, err := node.Start(within(t), c)
-		check(err)
-		s.nodes[name] = n
 	}
-	s.awaitContact()
-	fra, tok = caller{t, s.nodes["fra"]}, caller{t, s.nodes["tok"]}
-	check(fra.to.CreateFabric(within(t), "demo", api.FabricSpec{Name: "shop", Locations: []string{"fra"}}))
-	makeCollection(t, s.at("fra", "shop"), "gates")
+	p.Add("fra", "tok")
+	p.AwaitContact()
+	fra, tok = caller{t, p.Node("fra")}, caller{t, p.Node("tok")}
+	check(fra.to.CreateFabric(p.Ctx(), "demo", api.FabricSpec{Name: "shop", Locations: []string{"fra"}}))
+	makeCollection(t, p.Fabric("fra", "shop"), "gates")
 	fra.expect(200, "", "POST", "collection", `{"name":"orders","events":true}`)
 	join := node.HoldCopy(tok.to, "demo", "shop")
-	check(fra.to.SetFabricLocations(within(t), "demo", "shop", s.names, false))
-	same(t, s.at("fra", "_system"), s.at("tok", "_system"))
-	check(join(within(t)))
-	eventually(t, "the joining location is ready", func() bool { return tok.to.Health().Ready })
-	return s, fra, tok
+	check(fra.to.SetFabricLocations(p.Ctx(), "demo", "shop", p.Locations(), false))
+	same(t, p.Fabric("fra", "_system"), p.Fabric("tok", "_system"))
+	check(join(p.Ctx()))
+	p.Await("the joining location is ready", func() bool { return tok.to.Health().Ready })
+	return p, fra, tok
 }
 
 // The function keeps failing until fra, which committed the order, has left the fabric. It then runs at tok, which can have the
@@ -134,7 +132,7 @@ func TestOneTraceFromRequestToWebhook(t *testing.T) {
 		var received sync.Map
 		webhook := testnet.NewServer(t, http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { received.Store(r.Header.Get("Traceparent"), true) }))
 		t.Cleanup(webhook.Close)
-		s, fra, tok := startTracedPair(t, collector.URL)
+		p, fra, tok := startTracedPair(t, collector.URL)
 		code := fmt.Sprintf(`export default (event, db) => {
   if (!db.get('gates', 'open')) throw new Error(event.key)
   db.request('%s/' + event.key, {body: event.value, headers: {Authorization: event.key}})
@@ -145,9 +143,9 @@ func TestOneTraceFromRequestToWebhook(t *testing.T) {
 		tok.to.Deafen("demo", "shop", false) // lets tok's snapshot transfer proceed
 		const committed = "tok insertDocuments, tok forward, fra insertDocuments, fra commit, "
 		spans.await(committed + "fra process orders:events failed, fra function notify failed")
-		same(t, s.at("fra", "shop"), s.at("tok", "shop"))
-		eventually(t, "fra leaves the fabric", func() bool { return fra.to.Leave(within(t), "demo", "shop", true) == nil })
-		put(t, s.at("tok", "shop"), "gates", "open", 1)
+		same(t, p.Fabric("fra", "shop"), p.Fabric("tok", "shop"))
+		p.Await("fra leaves the fabric", func() bool { return fra.to.Leave(p.Ctx(), "demo", "shop", true) == nil })
+		put(t, p.Fabric("tok", "shop"), "gates", "open", 1)
 
 		spans.await(committed + "tok process orders:events, tok function notify")
 		post := spans.await(committed + "tok process orders:events, tok commit, tok process notify-requests, tok POST")

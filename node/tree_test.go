@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 )
 
 // In a sparse fabric (one without a full mesh), a location's writes spread along a tree, in which a member's parent is its
@@ -16,12 +17,11 @@ func TestReplicationTreeReachesEachMemberOnce(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
 		const locations, path = 6, "/_fabric/_system/_api/mesh/tree"
 		d := startSparse(t, locations, t.TempDir())
-		defer func() { closeDev(t, d) }()
 		get := func(at, query string) (int, string) {
 			return sendRequest(t, d.Node(at), "apikey "+key, http.MethodGet, path+query, "")
 		}
 		var body string
-		eventually(t, "the same tree of all members at two locations", func() bool {
+		testplanet.Await(t, "the same tree of all members at two locations", func() bool {
 			_, own := get("syd", "")
 			_, body = get("fra", "?location=syd")
 			return own == body && strings.Count(body, `"feeder"`) == locations-1
@@ -45,7 +45,7 @@ func TestReplicationTreeReachesEachMemberOnce(t *testing.T) {
 			if _, twice := reached[m.Name]; twice || !feederReached || m.Hops != feeder.Hops+1 || m.OneWayMs <= feeder.OneWayMs {
 				t.Fatalf("%s in %s", m.Name, body)
 			}
-			eventually(t, "a link from "+m.Feeder+" to "+m.Name, func() bool { return d.Links().Link(m.Feeder, m.Name).Up })
+			testplanet.Await(t, "a link from "+m.Feeder+" to "+m.Name, func() bool { return d.Links().Link(m.Feeder, m.Name).Up })
 			reached[m.Name], deepest = m, max(deepest, m.Hops)
 		}
 		if deepest < 2 {

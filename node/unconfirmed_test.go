@@ -13,12 +13,12 @@ import (
 // twice.
 func TestFailedRequestInATransactionIsNotCommitted(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		d, fra, syd := startStrongShop(t, "fra,syd", `{"name":"lamp","strong":true}`)
+		p, fra, syd := startStrongShop(t, "fra,syd", `{"name":"lamp","strong":true}`)
 		fra.setLamp("taken", `{"on":true}`)
-		syncAndPartition(t, d)
+		syncAndPartition(t, p)
 		id := syd.begin(`{"collections":{"write":["lamp"]}}`)
 		syd.expect(503, "home-unreachable", "POST", "document/lamp", `[{"_key":"taken"},{"on":false}]`, inTransaction, id, "Selvedge-Deadline", "")
-		d.Links().HealAll()
+		p.Network.HealAll()
 		if got := syd.exchange("PUT", "transaction/"+id, ""); !strings.Contains(got, "transaction-aborted") {
 			t.Errorf("the commit answers %s", got)
 		}
@@ -30,10 +30,10 @@ func TestFailedRequestInATransactionIsNotCommitted(t *testing.T) {
 // and on writes that go to the system fabric regardless of the fabric in the path.
 func TestDurabilityOutsideOfDataRoutes(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		d, fra, syd := startStrongShop(t, "fra,syd", `{"name":"c"}`)
+		p, fra, syd := startStrongShop(t, "fra,syd", `{"name":"c"}`)
 		fra.expect(200, "", "PUT", "functions/hook", `{"public":true,"code":"export default (event, db) => { db.insert('c', {}) }"}`)
 		callPublicFunction := func(deadline string) int {
-			r, err := http.NewRequestWithContext(within(t), "GET", fra.to.URL()+"/_fabric/shop/_api/web/hook", nil)
+			r, err := http.NewRequestWithContext(p.Ctx(), "GET", fra.to.URL()+"/_fabric/shop/_api/web/hook", nil)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -51,8 +51,8 @@ func TestDurabilityOutsideOfDataRoutes(t *testing.T) {
 		}
 		fra.expect(201, "", "POST", "key", `{"keyid":"old"}`, "Selvedge-Durability", "2")
 		fra.expect(400, "lives at 2 locations", "POST", "key", `{"keyid":"new"}`, "Selvedge-Durability", "3")
-		same(t, at(t, d, "fra", "_system"), at(t, d, "syd", "_system"))
-		syncAndPartition(t, d)
+		same(t, p.Fabric("fra", "_system"), p.Fabric("syd", "_system"))
+		syncAndPartition(t, p)
 		if status := callPublicFunction("300ms"); status != 504 {
 			t.Errorf("during the partition the public function answers %d, want 504", status)
 		}

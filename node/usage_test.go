@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 	"github.com/selvedge-db/selvedge/node"
 )
 
@@ -44,20 +45,19 @@ func usageTotals(t *testing.T, n *node.Node, tenant string) map[string]float64 {
 // A new tenant does not inherit the usage of a deleted tenant with the same name, and so is not billed for it.
 func TestUsageIsDeletedWithTenant(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		d := startDev(t, "fra", t.TempDir())
-		defer closeDev(t, d)
-		n := d.Node("fra")
+		p := testplanet.New(t, "fra")
+		n := p.Node("fra")
 		for _, want := range []float64{1, 1} {
 			n.Measure(func() {
-				if code, got := requestJSON(t, d, "fra", "POST", "/_api/tenant", `{"name":"acme","passwd":"hay"}`, rootAuth); code != 201 {
+				if code, got := requestJSON(t, p, "fra", "POST", "/_api/tenant", `{"name":"acme","passwd":"hay"}`, rootAuth); code != 201 {
 					t.Fatalf("%d %v", code, got)
 				}
-				requestJSON(t, d, "fra", "GET", "/_fabric/_system/_api/collection", "", "bearer "+login(t, d, "fra", "acme", "hay"))
+				requestJSON(t, p, "fra", "GET", "/_fabric/_system/_api/collection", "", "bearer "+login(t, p, "fra", "acme", "hay"))
 			})
 			if got := usageTotals(t, n, "acme"); got["calls"]+got["reads"] != want {
 				t.Errorf("used: %v, want %v requests", got, want)
 			}
-			if code, got := requestJSON(t, d, "fra", "DELETE", "/_api/tenant/acme", "", rootAuth); code != 200 {
+			if code, got := requestJSON(t, p, "fra", "DELETE", "/_api/tenant/acme", "", rootAuth); code != 200 {
 				t.Fatalf("%d %v", code, got)
 			}
 			if got := usageTotals(t, n, "acme"); got["calls"]+got["reads"] != 0 {
@@ -69,11 +69,11 @@ func TestUsageIsDeletedWithTenant(t *testing.T) {
 
 func TestUsageOutlivesARestart(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		folder := t.TempDir()
+		p := testplanet.New(t, "fra")
 		for start := range 2 {
-			d := startDev(t, "fra", folder)
-			n := d.Node("fra")
-			at(t, d, "fra", "_system")
+			p.Start("fra")
+			n := p.Node("fra")
+			p.Fabric("fra", "_system")
 			n.Measure(func() {
 				for range 3 {
 					if status := sendAsRoot(t, n, http.MethodGet, "/collection", ""); status != http.StatusOK {
@@ -85,7 +85,7 @@ func TestUsageOutlivesARestart(t *testing.T) {
 			if got, want := usageTotals(t, n, "demo"), float64(3*(start+1)); got["calls"]+got["reads"] != want || got["bytesOut"] < 10*want || got["writes"] != 0 {
 				t.Errorf("after start %d: %v, want %v requests", start, got, want)
 			}
-			closeDev(t, d)
+			p.Stop("")
 		}
 	})
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -17,7 +18,7 @@ import (
 // connectWithWill connects an MQTT 5 client to the parent fabric, with the will "off".
 func (f regionFabric) connectWithWill(location, client, topic string) regionDevice {
 	f.t.Helper()
-	conn, err := testnet.Dial(within(f.t), "tcp", strings.TrimPrefix(f.planet.Node(location).URL(), "http://"))
+	conn, err := testnet.Dial(testplanet.Ctx(f.t), "tcp", strings.TrimPrefix(f.planet.Node(location).URL(), "http://"))
 	f.must(err)
 	f.t.Cleanup(func() { _ = conn.Close() })
 	d := regionDevice{f, conn, bufio.NewReader(conn)}
@@ -48,24 +49,23 @@ func (f regionFabric) storedWills() storedWills {
 
 func (f regionFabric) awaitNoWills() {
 	f.t.Helper()
-	eventually(f.t, "all records of wills are deleted", func() bool { return len(f.storedWills()) == 0 })
+	testplanet.Await(f.t, "all records of wills are deleted", func() bool { return len(f.storedWills()) == 0 })
 }
 
 // crashWith restarts nyc with records that a crash would have left.
 func (f regionFabric) crashWith(wills storedWills) {
 	f.t.Helper()
 	for place, records := range wills {
-		_, err := at(f.t, f.planet.Dev, place[0], place[1]).Commit(within(f.t), fabric.Transaction{Records: records})
+		_, err := f.planet.Fabric(place[0], place[1]).Commit(testplanet.Ctx(f.t), fabric.Transaction{Records: records})
 		f.must(err)
 	}
-	f.must(f.planet.Restart(within(f.t), "nyc"))
+	f.planet.Restart("nyc")
 	f.awaitReplication()
 }
 
 func TestWillToARegionIsPublishedOnceAfterACrash(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		folder := t.TempDir()
-		s := startSystemFabric(t, "fra,lon,nyc", folder)
+		s := startSystemFabric(t, "fra", "lon", "nyc")
 		sendAtFra(s.regionFabric, "POST", "/regions", `{"name":"eu","locations":["fra","lon"],"outside":"forward"}`)
 		s.expect(`fra POST /streams/placed {"placement":{"by":"_key"}}`, 202, "")
 		s.expect(`fra POST /streams/state {"placement":{"shardBy":"_key","shards":2}}`, 202, "")
@@ -79,7 +79,7 @@ func TestWillToARegionIsPublishedOnceAfterACrash(t *testing.T) {
 		}
 		wills, parent := s.storedWills(), [2]string{"nyc", s.name}
 		const sample = `{"stream":"placed","key":"eu:bob/will-canary","payload":"b2Zm","properties":null,"tag":`
-		if found := s.filesWith(folder, sample); len(found) == 0 || len(wills[parent]) != len(regions) {
+		if found := s.filesWith(s.planet.Folder, sample); len(found) == 0 || len(wills[parent]) != len(regions) {
 			t.Fatalf("the stored wills are %q", wills)
 		}
 		for _, d := range devices {
@@ -101,25 +101,25 @@ func TestWillToARegionIsPublishedOnceAfterACrash(t *testing.T) {
 				}
 			}
 		}
-		if found := s.filesWith(filepath.Join(folder, "nyc"), "will-canary"); len(found) > 0 {
+		if found := s.filesWith(filepath.Join(s.planet.Folder, "nyc"), "will-canary"); len(found) > 0 {
 			t.Errorf("the outsider has stored the topic: %v", found)
 		}
 		s.connectWithWill("nyc", "erased", "placed/eu:ana/erased-canary")
-		eraseAna(s.regionFabric, folder, "erased-canary")
+		eraseAna(s.regionFabric, s.planet.Folder, "erased-canary")
 	})
 }
 
 func TestWillWaitsForItsRegion(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		s := startSystemFabric(t, "fra,lon,nyc", t.TempDir())
+		s := startSystemFabric(t, "fra", "lon", "nyc")
 		sendAtFra(s.regionFabric, "POST", "/regions", `{"name":"eu","locations":["fra"],"outside":"forward"}`)
 		s.expect(`fra POST /streams/placed {"placement":{"by":"_key"}}`, 202, "")
 		s.awaitReplication()
 		s.cutOff("nyc")
 		s.connectWithWill("nyc", "a", "placed/eu:ana")
-		s.planet.Links().HealAll()
-		eventually(t, "the region has the will", func() bool { return len(s.storedWills()) == 2 })
-		s.must(s.planet.Restart(within(t), "nyc")) // a stop publishes the will
+		s.planet.Network.HealAll()
+		testplanet.Await(t, "the region has the will", func() bool { return len(s.storedWills()) == 2 })
+		s.planet.Restart("nyc") // a stop publishes the will
 		s.expect(`fra GET /streams/placed/messages?after=earliest&wait=20`, 200, `"key":"eu:ana"`, region.Header, "eu")
 	})
 }

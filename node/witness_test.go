@@ -7,67 +7,56 @@ import (
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
+	"github.com/selvedge-db/selvedge/node"
 )
 
-// witnessPlanet is a dev planet with a collection c in the system fabric and in a fabric shop, at every location.
-func witnessPlanet(t *testing.T, locations ...string) (d map[string]planetAt) {
+// startWitnesses starts locations that have a collection c in the system fabric and in a fabric shop.
+func startWitnesses(t *testing.T, locations ...string) map[string]witness {
 	t.Helper()
-	names := ""
+	planet := testplanet.NewConnected(t, locations...)
+	planet.Must(planet.Node(locations[0]).CreateFabric(planet.Ctx(), "demo", api.FabricSpec{Name: "shop"}))
+	d := map[string]witness{}
 	for i, name := range locations {
-		if i > 0 {
-			names += ","
-		}
-		names += name
-	}
-	dev := startDev(t, names, t.TempDir())
-	t.Cleanup(func() { closeDev(t, dev) })
-	if err := dev.Node(locations[0]).CreateFabric(within(t), "demo", api.FabricSpec{Name: "shop"}); err != nil {
-		t.Fatal(err)
-	}
-	d = map[string]planetAt{}
-	for i, name := range locations {
-		p := planetAt{system: at(t, dev, name, "_system"), shop: at(t, dev, name, "shop"),
-			deafen: func(deaf bool) { dev.Node(name).Deafen("demo", "_system", deaf) },
-			health: dev.Node(name).Health,
-			waits:  func() map[string]string { return dev.Node(name).Waits("demo", "shop") }}
+		p := witness{planet.Node(name), planet.Fabric(name, "_system"), planet.Fabric(name, "shop")}
 		for _, f := range []*fabric.Fabric{p.system, p.shop} {
 			if i == 0 {
 				makeCollection(t, f, "c")
 			}
-			eventually(t, "the collection at "+name, func() bool { _, ok := f.Collection("c"); return ok })
+			testplanet.Await(t, "the collection at "+name, func() bool { _, ok := f.Collection("c"); return ok })
 		}
 		d[name] = p
 	}
 	// What locations write into the directory when they start is over.
 	for _, p := range d {
 		for _, name := range locations {
-			eventually(t, name+" is listed", func() bool { return has(t, p.system, "_locations", name) })
+			testplanet.Await(t, name+" is listed", func() bool { return has(t, p.system, "_locations", name) })
 		}
 	}
 	return d
 }
 
-// planetAt is what one location has.
-type planetAt struct {
+// witness is a location with its copies of the two fabrics.
+type witness struct {
+	*node.Node
 	system, shop *fabric.Fabric
-	deafen       func(bool)
-	health       func() api.Health
-	waits        func() map[string]string
 }
 
+func (p witness) deafen(deaf bool) { p.Deafen("demo", "_system", deaf) }
+
 // holds waits until what from wrote last waits for the system fabric, and checks that a document does not show.
-func (p planetAt) holds(t *testing.T, from, key string) {
+func (p witness) holds(t *testing.T, from, key string) {
 	t.Helper()
-	eventually(t, key+" waits for the system fabric", func() bool { return p.waits()[from] == "system" })
+	testplanet.Await(t, key+" waits for the system fabric", func() bool { return p.Waits("demo", "shop")[from] == "system" })
 	if has(t, p.shop, "c", key) {
 		t.Fatalf("%s shows before what its author had seen of the system fabric", key)
 	}
 }
 
 // follows waits for a document and checks that what it follows is there.
-func (p planetAt) follows(t *testing.T, key, cause string) {
+func (p witness) follows(t *testing.T, key, cause string) {
 	t.Helper()
-	eventually(t, "document "+key, func() bool { return has(t, p.shop, "c", key) })
+	testplanet.Await(t, "document "+key, func() bool { return has(t, p.shop, "c", key) })
 	if !has(t, p.system, "c", cause) {
 		t.Fatalf("%s shows, and %s, which its author had seen, does not", key, cause)
 	}
@@ -75,7 +64,7 @@ func (p planetAt) follows(t *testing.T, key, cause string) {
 
 func TestDataFollowsTheSystemFabric(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		d := witnessPlanet(t, "fra", "syd", "tok")
+		d := startWitnesses(t, "fra", "syd", "tok")
 		fra, syd, tok := d["fra"], d["syd"], d["tok"]
 
 		// What fra itself changed before.
@@ -96,7 +85,7 @@ func TestDataFollowsTheSystemFabric(t *testing.T) {
 		// What fra had only heard of: a change made at syd, which tok does not hear of.
 		tok.deafen(true)
 		put(t, syd.system, "c", "heard", 1)
-		eventually(t, "the change at fra", func() bool { return has(t, fra.system, "c", "heard") })
+		testplanet.Await(t, "the change at fra", func() bool { return has(t, fra.system, "c", "heard") })
 		put(t, fra.shop, "c", "after-heard", 1)
 		syd.follows(t, "after-heard", "heard")
 		tok.holds(t, "fra", "after-heard")
@@ -109,7 +98,7 @@ func TestDataFollowsTheSystemFabric(t *testing.T) {
 
 func TestMarksAreMadeOnlyForChanges(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		d := witnessPlanet(t, "fra", "syd", "tok")
+		d := startWitnesses(t, "fra", "syd", "tok")
 		for name, p := range d { // everybody has marked what there is
 			put(t, p.shop, "c", "first-"+name, 1)
 		}
@@ -130,7 +119,7 @@ func TestMarksAreMadeOnlyForChanges(t *testing.T) {
 		put(t, d["syd"].system, "c", "change", 1)
 		changed := d["syd"].system.Seen()
 		for _, p := range d {
-			eventually(t, "the change", func() bool { return p.system.Seen().Dominates(changed) })
+			testplanet.Await(t, "the change", func() bool { return p.system.Seen().Dominates(changed) })
 		}
 		logs := func() (n uint64) {
 			for _, p := range d {
@@ -153,20 +142,20 @@ func TestMarksAreMadeOnlyForChanges(t *testing.T) {
 // A system fabric that takes no writes stops nobody else's.
 func TestCommitsGoOnWithoutTheirMark(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		d := witnessPlanet(t, "fra", "syd")
+		d := startWitnesses(t, "fra", "syd")
 		fra, syd := d["fra"], d["syd"]
 		put(t, syd.system, "c", "change", 1)
-		eventually(t, "the change at fra", func() bool { return has(t, fra.system, "c", "change") })
+		testplanet.Await(t, "the change at fra", func() bool { return has(t, fra.system, "c", "change") })
 		fra.system.RefuseWrites("test", "for a test")
 		put(t, fra.shop, "c", "unmarked", 1)
 		if n := fra.shop.Status().Counters.Unmarked; n == 0 {
 			t.Fatal("a commit without its mark is not counted")
 		}
-		says := func() bool { return strings.Contains(strings.Join(fra.health().Reasons, " "), "users and permissions") }
+		says := func() bool { return strings.Contains(strings.Join(fra.Health().Reasons, " "), "users and permissions") }
 		if !says() {
-			t.Fatalf("health does not tell of it: %q", fra.health().Reasons)
+			t.Fatalf("health does not tell of it: %q", fra.Health().Reasons)
 		}
-		eventually(t, "the document at syd", func() bool { return has(t, syd.shop, "c", "unmarked") })
+		testplanet.Await(t, "the document at syd", func() bool { return has(t, syd.shop, "c", "unmarked") })
 		fra.system.AllowWrites("test")
 		if says() {
 			t.Fatal("health still tells of it")

@@ -6,21 +6,22 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 	"github.com/selvedge-db/selvedge/node"
 	"github.com/selvedge-db/selvedge/value"
 )
 
 // workerSite sends requests about pipelines, functions and saved queries to one fabric at one location.
 type workerSite struct {
-	t    *testing.T
-	node *node.Node
-	base string
+	t      *testing.T
+	planet *testplanet.Planet
+	node   *node.Node
+	base   string
 }
 
 func startWorkerSites(t *testing.T) (fra, lon workerSite) {
-	dev := startDev(t, "fra,lon", t.TempDir())
-	t.Cleanup(func() { closeDev(t, dev) })
-	return workerSite{t, dev.Node("fra"), "/_api"}, workerSite{t, dev.Node("lon"), "/_api"}
+	p := testplanet.NewConnected(t, "fra", "lon")
+	return workerSite{t, p, p.Node("fra"), "/_api"}, workerSite{t, p, p.Node("lon"), "/_api"}
 }
 
 // expect checks the status class (2 for success) and parts of a reply.
@@ -44,7 +45,7 @@ func (s workerSite) await(method, path, body, part string) {
 			s.t.Logf("the last reply is %s", text)
 		}
 	}()
-	eventually(s.t, path+" has "+part, func() bool {
+	testplanet.Await(s.t, path+" has "+part, func() bool {
 		_, text = sendRequest(s.t, s.node, "apikey "+key, method, s.base+path, body)
 		return strings.Contains(text, part)
 	})
@@ -69,9 +70,9 @@ func duringCut(fra, lon workerSite, changes func()) {
 		lon.await("GET", "/collection", "", "fra"+name)
 	}
 	exchange("Before")
-	fra.expect(2, "PUT", "/mesh/links/fra/lon", `{"state":"cut"}`)
+	heal := fra.planet.Cut("fra", "lon")
 	changes()
-	fra.expect(2, "DELETE", "/mesh/links", "")
+	heal()
 	exchange("After")
 }
 
