@@ -64,3 +64,6 @@ func UntilChange(a *Access) context.Context {
 	defer a.alarm.mu.Unlock()
 	return a.alarm.next
 }
+
+// NotifyChange ends the contexts of UntilChange, for a reason outside this package.
+func NotifyChange(a *Access) { a.alarm.set() }

@@ -452,7 +452,10 @@ func appendWarnings(dst []byte, list []query.Warning) []byte {
 }
 
 // ExportRows are all rows of a query that only reads. They belong to one goroutine and must be closed.
-type ExportRows struct{ run *query.Execution }
+type ExportRows struct {
+	run       *query.Execution
+	checkCopy func() error
+}
 
 // ExportQuery runs a query that only reads.
 func (s *Service) ExportQuery(ctx context.Context, c *Call, r *QueryRequest) (*ExportRows, error) {
@@ -469,7 +472,7 @@ func (s *Service) ExportQuery(ctx context.Context, c *Call, r *QueryRequest) (*E
 		return nil, err
 	}
 	c.saw(c.Fabric.Seen())
-	return &ExportRows{run: run}, nil
+	return &ExportRows{run, s.oldCopies.checker(c.Fabric)}, nil
 }
 
 // Each visits the rows until an error, which it gives as it is.
@@ -481,6 +484,9 @@ func (x *ExportRows) Each(ctx context.Context, visit func(value.Value) error) er
 			return AsError(err)
 		}
 		for _, v := range rows {
+			if err := x.checkCopy(); err != nil {
+				return err
+			}
 			if err := visit(v); err != nil {
 				return err
 			}

@@ -132,8 +132,12 @@ func (c *Call) seesFieldNames(collection string) bool {
 }
 
 // CheckRightsUnchanged fails if the caller's rights have changed since the call began. A change of data that roles look up, such as the caller's
-// teams, counts only if it affects MQTT topics, because reads of documents reload that data themselves.
+// teams, counts only if it affects MQTT topics, because reads of documents reload that data themselves. It also fails once the call's fabric
+// is among the OldCopies.
 func (s *Service) CheckRightsUnchanged(c *Call) error {
+	if err := s.oldCopies.check(c.Fabric); err != nil {
+		return err
+	}
 	if err := (EndUsers{s, c}).checkRevocation(); err != nil {
 		return err
 	}

@@ -92,7 +92,7 @@ func (p *PlacedRows) ListAll(ctx context.Context, regions []string, page Page) (
 		if p.definition.Series != nil {
 			all.points = points.NewText(p.definition.Series)
 		}
-		l := &Listing{regions: all, collection: p.Name, page: page}
+		l := &Listing{regions: all, collection: p.Name, page: page, checkCopy: s.oldCopies.checker(c.Fabric)}
 		if err = cmp.Or(all.open(ctx, l), all.Settle(ctx)); err == nil {
 			return l, nil
 		}

@@ -231,7 +231,7 @@ func (s *Scopes) openFeed(ctx context.Context, c *Call, f *Feed, collection, sin
 		if err := f.open(c, "", cmp.Or(from[""], since)); err != nil {
 			return err
 		}
-		span.Parent, span.Position[""] = &changeSource{feed: f}, f.Token()
+		span.Parent, span.Position[""] = regionfeed.NewLocal(&changeSource{feed: f}, s.service.realClock, purgesOf(c.Fabric)), f.Token()
 	}
 	if f.span = span; from != nil {
 		since = sinceStart

@@ -75,6 +75,11 @@ type joinedRegion struct {
 // Close leaves the source open for the last acknowledgements. spanningConsumer.Leave closes it.
 func (*joinedRegion) Close() {}
 
+// Confirm ends the consumer if a message has waited through an erasure. Giving that one back would change the order.
+func (r *joinedRegion) Confirm(ctx context.Context) (time.Duration, error) {
+	return r.Source.(regionfeed.Holder).Confirm(ctx)
+}
+
 func (r *joinedRegion) acknowledge(a Acknowledgement) {
 	message, _ := json.Marshal(a) // its fields always encode
 	r.Source.(regionfeed.Receiver).Receive(message)

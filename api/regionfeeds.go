@@ -3,8 +3,6 @@ package api
 import (
 	"cmp"
 	"context"
-	"encoding/gob"
-	"io"
 	"slices"
 	"strings"
 	"sync"
@@ -12,6 +10,7 @@ import (
 	"github.com/selvedge-db/selvedge/api/machineroute"
 	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/api/regionfeed"
+	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/region"
 )
 
@@ -298,7 +297,7 @@ func (f RegionFeed[R, T]) Open(ctx context.Context, rc *RegionCaller, name strin
 	return source, withRegion(err, name)
 }
 
-func (f RegionFeed[R, T]) start(ctx context.Context, v *regionVisit, request R) (*guardedSource[T], error) {
+func (f RegionFeed[R, T]) start(ctx context.Context, v *regionVisit, request R) (*regionfeed.Local[T], error) {
 	open, _ := v.scopes.handlers.local.Load(f)
 	source, err := open.(func(context.Context, *Call, R) (regionfeed.Source[T], error))(ctx, v.call, request)
 	if err != nil {
@@ -307,15 +306,40 @@ func (f RegionFeed[R, T]) start(ctx context.Context, v *regionVisit, request R) 
 	}
 	g := &guardedSource[T]{source: source, visit: v}
 	g.ctx, g.cancel = context.WithCancel(v.MarkLongLived())
-	return g, nil
+	checkCopy := v.scopes.service.oldCopies.checker(v.call.Fabric)
+	g.unwatch = v.scopes.service.oldCopies.watch(func() {
+		if checkCopy() != nil {
+			g.cancel() // an idle reader moves to another member too
+		}
+	})
+	purges := purgesOf(v.call.Fabric)
+	return regionfeed.NewLocal(g, v.scopes.service.realClock, func() (uint64, error) {
+		count, err := purges()
+		if g.ctx.Err() != nil || checkCopy() != nil {
+			err = regionfeed.Interruption(v.region)
+		}
+		return count, err
+	}), nil
 }
 
-// guardedSource ends a source when its region moves, or when the policy or the caller's rights no longer allow it.
+// purgesOf returns regionfeed.Producer.Purges for the present copy of a fabric.
+func purgesOf(f *fabric.Fabric) func() (uint64, error) {
+	core := f.Core()
+	return func() (uint64, error) {
+		if f.Core() != core || fabric.CodeOf(f.WritesRefused()) == fabric.Closed { // no later erasure would be counted
+			return 0, Fail(ShuttingDown, "the fabric was opened again: repeat the request")
+		}
+		return core.Streams().Purges(), nil
+	}
+}
+
+// guardedSource ends a source when its region moves or is an old copy, or when the policy or the caller's rights no longer allow it.
 type guardedSource[T any] struct {
-	source regionfeed.Source[T]
-	visit  *regionVisit
-	ctx    context.Context
-	cancel context.CancelFunc
+	source  regionfeed.Source[T]
+	visit   *regionVisit
+	ctx     context.Context
+	cancel  context.CancelFunc
+	unwatch func()
 }
 
 func (g *guardedSource[T]) Next(ctx context.Context) (none T, _ error) {
@@ -336,6 +360,7 @@ func (g *guardedSource[T]) Next(ctx context.Context) (none T, _ error) {
 }
 
 func (g *guardedSource[T]) Close() {
+	g.unwatch()
 	g.cancel()
 	g.source.Close()
 	g.visit.Leave()
@@ -344,18 +369,5 @@ func (g *guardedSource[T]) Close() {
 func (g *guardedSource[T]) Receive(message []byte) {
 	if r, ok := g.source.(regionfeed.Receiver); ok {
 		r.Receive(message)
-	}
-}
-
-func (g *guardedSource[T]) Produce(ctx context.Context, w io.Writer) error {
-	defer g.Close()
-	for encoder := gob.NewEncoder(w); ; {
-		item, err := g.Next(ctx)
-		if err == nil {
-			err = encoder.Encode(&item)
-		}
-		if err != nil {
-			return err
-		}
 	}
 }

@@ -256,7 +256,7 @@ func (r *spanningReader) next(ctx context.Context) (StreamMessage, error) {
 	return m.message(), err
 }
 
-func (r *spanningReader) follow(ctx context.Context) (err error) {
+func (r *spanningReader) follow(ctx context.Context) error {
 	f := &regionfeed.Follower[wireMessage]{Clock: r.service.realClock, Position: r.position, Oldest: FromEarliest}
 	var caller atomic.Pointer[RegionCaller] // a copy, because Open runs while refresh finds members
 	f.Regions = func(ctx context.Context) ([]string, error) {
@@ -271,9 +271,11 @@ func (r *spanningReader) follow(ctx context.Context) (err error) {
 	}
 	if c := r.call; r.withParent {
 		own := &Call{Identity: c.Identity, Rights: c.Rights, Tenant: c.Tenant, FabricName: c.FabricName, Fabric: c.Fabric} // for another goroutine
-		if f.Parent, err = StreamsOf(r.service).serveMessages(ctx, own, readRequest{Stream: r.stream, After: r.position[""]}); err != nil {
+		parent, err := StreamsOf(r.service).serveMessages(ctx, own, readRequest{Stream: r.stream, After: r.position[""]})
+		if err != nil {
 			return err
 		}
+		f.Parent = regionfeed.NewLocal(parent, f.Clock, purgesOf(c.Fabric))
 	}
 	r.follower = f
 	return nil

@@ -148,6 +148,7 @@ type Config struct {
 	// CheckSystemData returns why the contents of a tenant's system fabric are not served here. Planet.Fabric cannot refuse that fabric,
 	// which all requests need. The field may be nil.
 	CheckSystemData func(tenant string) error
+	OldCopies       *OldCopies // may be nil
 	Access          *access.Access
 	Queries         *query.Engine
 	Env             env.Env
@@ -224,6 +225,7 @@ type Service struct {
 	holders      func(tenant, fabric string) ([]Near, error)
 	forwarders   func(tenant, fabric string) *locationroute.Forwarder
 	checkSystem  func(tenant string) error
+	oldCopies    *OldCopies
 	plans        *replication.Plans
 	live         livequery.Registry
 	maintained   func(tenant, fabric string) (*matview.Views, error)
@@ -252,6 +254,8 @@ const maxConnectionLeases = 10_000
 // New makes a service. Close ends what it keeps between requests.
 func New(cfg Config) *Service {
 	s := &Service{planet: cfg.Planet, access: cfg.Access, clock: cfg.Env.Clock, realClock: env.RealClock(), version: cfg.Version, limits: cfg.Limits.orDefaults(), queries: cfg.Queries, accounts: cfg.Accounts, rooms: cfg.Rooms, holders: cfg.Holders, plans: cfg.Plans, maintained: cfg.Views, forwarders: cfg.Forwarders, checkSystem: cfg.CheckSystemData}
+	s.oldCopies = cmp.Or(cfg.OldCopies, new(OldCopies))
+	s.oldCopies.watch(func() { access.NotifyChange(s.access) }) // idle connections authenticate again
 	s.Sessions.listed = listedSessions(s.limits.Streams.Subscriptions)
 	s.cursorMemory.Limit, s.jobMemory.Limit = s.limits.Cursors.Memory, s.limits.Jobs.Memory
 	s.cursors = lease.New(cfg.Env, s.limits.Cursors.Open, s.endCursor)
@@ -282,7 +286,7 @@ func New(cfg Config) *Service {
 	s.SubjectLimits = SubjectLimits{ratelimit.New(s.clock.Monotonic), s.planet, &s.Sets}
 	s.audit = s.openAudit(&cfg)
 	if s.Regions != nil {
-		s.Scopes.handlers.hub = regionfeed.NewHub(cfg.Env, s.Regions, here, s.Scopes.handlers.openProducer)
+		s.Scopes.handlers.hub = regionfeed.NewHub(cfg.Env, s.realClock, s.Regions, here, s.Scopes.handlers.openProducer)
 		handleSpans(s)
 		s.Regions.Handle(edgeProbeMethod, s.Scopes.serveEdgeProbe)
 		s.Regions.Handle(successorMethod, successors{s}.serve)

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strconv"
@@ -16,6 +17,7 @@ import (
 // by bit: however much it is, it takes no more memory than one document. It
 // belongs to one goroutine and must be closed.
 type Listing struct {
+	checkCopy  func() error
 	view       *fabric.View   // nil in a transaction
 	rights     *policy.Rights // for view
 	joined     *joined
@@ -51,7 +53,7 @@ func (s *Service) List(ctx context.Context, c *Call, collection string, p Page) 
 	}
 	if c.joined != nil {
 		_, err := c.joined.find(collection, false)
-		return &Listing{joined: c.joined, collection: collection, page: p}, err
+		return &Listing{joined: c.joined, collection: collection, page: p, checkCopy: s.oldCopies.checker(c.Fabric)}, err
 	}
 	v, rights, err := openView(c.Fabric, c.Rights)
 	if err != nil {
@@ -65,7 +67,7 @@ func (s *Service) List(ctx context.Context, c *Call, collection string, p Page) 
 		shut(v)
 		return nil, err
 	}
-	return &Listing{rights: rights, view: v, collection: collection, page: p}, nil
+	return &Listing{rights: rights, view: v, collection: collection, page: p, checkCopy: s.oldCopies.checker(c.Fabric)}, nil
 }
 
 // Close lets go of the moment that the listing shows.
@@ -101,7 +103,7 @@ func (l *Listing) Each(ctx context.Context, visit func(*Document) error) error {
 	skip, left := l.page.Offset, l.page.Limit
 	var failed error
 	err := l.walk(func(d Document) bool {
-		if failed = ctx.Err(); failed != nil {
+		if failed = cmp.Or(ctx.Err(), l.checkCopy()); failed != nil {
 			return false
 		}
 		if l.page.Group != "" && KVGroupOf(&d) != l.page.Group {

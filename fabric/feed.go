@@ -291,6 +291,9 @@ func recordAfter(c *Core, order uint64) (changelog.Record, bool, error) {
 func (f *Feed) next() (Message, bool, error) {
 	for int(f.index) < len(f.record.Transactions) {
 		t := &f.record.Transactions[f.index]
+		if f.order <= f.core.purgedTo.Load() && !f.rereads && f.wantsAny(t) { // the record is from memory
+			return Message{}, false, historyGone()
+		}
 		removals, err := f.takeRemovals(t)
 		if err != nil {
 			return Message{}, false, err

@@ -35,6 +35,7 @@ type OrderedReader struct {
 	position   clock.Stamp  // everything up to this stamp is delivered
 	startToken string
 	ready      []orderedEntry // entries that are read and not yet delivered
+	purgedTo   uint64         // Core.purgedTo before they were read
 	states     *tailIndex     // finds documents before and after a change; nil without IncludeStates
 }
 
@@ -147,6 +148,9 @@ func (f *OrderedReader) Token() string { return orderedTokenPrefix + f.position.
 
 // Poll returns the next transaction that changed one of the feed's collections, if one can be delivered now.
 func (f *OrderedReader) Poll() (m Message, found bool, err error) {
+	if purgedTo := f.core().purgedTo.Load(); purgedTo != f.purgedTo {
+		f.purgedTo, f.ready = purgedTo, nil
+	}
 	for {
 		for len(f.ready) > 0 {
 			e := f.ready[0]

@@ -70,6 +70,20 @@ func (p *Purge) Run(ctx context.Context, f *Fabric) error {
 	return nil
 }
 
+// MaxHold is how long a reader may keep data of a fabric in memory, and then pass it on without checking for an erasure. The
+// confirmation of a purge waits that long.
+const MaxHold = time.Second
+
+// EndFeeds follows a full pass that is done with a subject. Change feeds that are behind its cut then fail, instead of delivering what
+// is left of the history in memory. Streams.Purges rises, because the pass has raised it before the cut was visible.
+func (p *Purge) EndFeeds() {
+	c, order := p.sweep.core, p.sweep.truncateAt.order
+	for old := c.purgedTo.Load(); old < order && !c.purgedTo.CompareAndSwap(old, order); {
+		old = c.purgedTo.Load()
+	}
+	c.streams.purges.Add(1)
+}
+
 // Step does one round, a bounded amount of work, in the current group commit, which must hold nothing else. The first round selects
 // the subjects, the following ones scan for their data and delete it, and the last one fills in Done.
 func (p *Purge) Step(c *Core, wallMs int64) (more bool, err error) {

@@ -132,6 +132,7 @@ type Node struct {
 	directory   listingCache
 	regions     *regionDirectory
 	memories    streamMemories
+	oldCopies   api.OldCopies
 	catalog     atomic.Uint64 // grows when a name may stand for another fabric, or for one that is being copied
 	guard       *guard
 	founder     *founderCheck

@@ -119,10 +119,15 @@ func (p regionPurger) purge(ctx context.Context, e fabric.Erasure) (done []strin
 	} else if len(pass.Done) == 0 {
 		return nil, held[first], nil
 	}
-	if behind = p.parent.purgeLive(ctx); behind != nil {
+	return p.finish(ctx, pass)
+}
+
+// finish removes the subjects that a pass is done with from live queries, filters, files and the memory of readers.
+func (p regionPurger) finish(ctx context.Context, pass *fabric.Purge) (done []string, waitsFor string, _ error) {
+	if behind := p.parent.purgeLive(ctx); behind != nil {
 		return nil, "the state of live queries: " + behind.Error(), nil
 	}
-	if behind = p.parent.purgeFilters(ctx, pass.Done); behind != nil {
+	if behind := p.parent.purgeFilters(ctx, pass.Done); behind != nil {
 		return nil, "the filters of MQTT sessions: " + behind.Error(), nil
 	}
 	if err := purgeScope(ctx, p.parent.region, scopePurge{Subjects: pass.Done}, p.parent.liveRanges()...); err != nil {
@@ -130,6 +135,9 @@ func (p regionPurger) purge(ctx context.Context, e fabric.Erasure) (done []strin
 			p.files.log.Warn("erased data is still in the files of the location; the purge will be repeated", "fabric", p.id, "error", err)
 		}
 		return nil, "the purge of its files: " + err.Error(), ctx.Err()
+	}
+	if err := awaitReaders(ctx, pass); err != nil {
+		return nil, "", err
 	}
 	return pass.Done, pass.WaitsFor, nil
 }

@@ -264,7 +264,7 @@ func (d *regionDirectory) serveViewPurge(ctx context.Context, in regional.Inboun
 	}
 	pass := fabric.PurgeViews(r.Marks, r.Now)
 	if err = pass.Run(ctx, h.fabric); err == nil && r.Files && len(pass.Done) > 0 {
-		err = purgeScope(ctx, h, scopePurge{NoSalvage: r.Logged})
+		err = cmp.Or(purgeScope(ctx, h, scopePurge{NoSalvage: r.Logged}), endFeeds(ctx, pass))
 	}
 	if err != nil {
 		return nil, err

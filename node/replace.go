@@ -52,12 +52,13 @@ func systemDataCheck(n *Node) func(tenant string) error {
 	}
 }
 
-// markOldCopy makes the fabric refuse reads here until it has another incarnation, also after a restart.
+// markOldCopy ends the reads of the fabric here, and refuses new ones until it has another incarnation, also after a restart.
 func (h *hosted) markOldCopy() {
 	n, reg := h.node, *h.registered.Load()
 	reg.OldCopy = h.fabric.Status().Self
 	h.registered.Store(&reg)
 	n.catalog.Add(1) // the other machines look the fabric up again
+	n.oldCopies.Add(h.fabric, oldCopyError(reg.Name))
 	n.log.Error("a fabric refuses reads: "+oldCopyText, "fabric", reg.ID)
 	if err := n.registry.set(reg); err != nil {
 		n.log.Error("after a restart the old copy will serve until it reaches another member", "fabric", reg.ID, "error", err)

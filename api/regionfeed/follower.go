@@ -28,7 +28,7 @@ type Follower[T any] struct {
 	Clock    env.Clock
 	Position Position // after the last item of Next
 	Oldest   string   // where a region begins that Position lacks
-	// Regions lists the regions to read. Open may be called concurrently.
+	// Regions lists the regions to read. Open may be called concurrently. Its sources and Parent are Holders.
 	Regions func(context.Context) ([]string, error)
 	Open    func(ctx context.Context, region, after string) (Source[Entry[T]], error)
 	Parent  Source[Entry[T]] // nil unless the parent fabric is read too
@@ -98,6 +98,7 @@ func (f *Follower[T]) Close() {
 type resumingSource[T any] struct {
 	follower      *Follower[T]
 	region, after string
+	before        string // the position before the last item
 	source        Source[Entry[T]]
 }
 
@@ -105,7 +106,7 @@ func (s *resumingSource[T]) Next(ctx context.Context) (Entry[T], error) {
 	for delay := firstReopenDelay; ; delay = min(2*delay, RefreshInterval) {
 		entry, err := s.try(ctx)
 		if err == nil {
-			s.after = entry.Position
+			s.before, s.after = s.after, entry.Position
 			return entry, nil
 		}
 		if s.Close(); !Interrupted(err) {
@@ -116,6 +117,16 @@ func (s *resumingSource[T]) Next(ctx context.Context) (Entry[T], error) {
 			return entry, err
 		}
 	}
+}
+
+// Confirm opens the region again before an item that it does not confirm.
+func (s *resumingSource[T]) Confirm(ctx context.Context) (time.Duration, error) {
+	left, err := s.source.(Holder).Confirm(ctx)
+	if err != nil {
+		s.Close()
+		s.after, err = s.before, errReadAgain
+	}
+	return left, err
 }
 
 func (s *resumingSource[T]) try(ctx context.Context) (none Entry[T], _ error) {

@@ -41,6 +41,7 @@ const (
 	stepFetch
 	stepSend
 	stepClose
+	stepPurges
 )
 
 type request struct {
@@ -48,6 +49,7 @@ type request struct {
 	Session   string
 	Pipe      uint64
 	Body      []byte   // of stepOpen
+	Dated     bool     // of stepOpen: the reader wants a date before each item
 	Messages  [][]byte // of stepSend
 	Abandoned []uint64 // of stepPoll: pipes whose stepClose may not have arrived
 }
@@ -55,13 +57,17 @@ type request struct {
 type reply struct {
 	Session, Location string            // of stepConnect
 	Data              map[uint64][]byte // by pipe; in a poll, an empty entry says that the pipe has ended
+	Now               time.Duration     // the member's monotonic clock; zero if it runs 0.4.0, which dates no items
+	Purges            uint64            // of stepPurges
 }
 
 // Producer is the end of a pipe in the region.
 type Producer interface {
 	Receiver
 	// Produce writes until it fails or ctx ends, and then frees the producer. The reader gets its error.
-	Produce(ctx context.Context, w io.Writer) error
+	Produce(ctx context.Context, w io.Writer, dated bool) error
+	// Purges returns fabric.Streams.Purges of the region, or fails if that may miss an erasure. It may be called at any time.
+	Purges() (uint64, error)
 }
 
 // Receiver takes messages from a reader, such as acknowledgements. Receive may be called while the reader waits for an item.
@@ -76,6 +82,7 @@ type Caller interface {
 // Hub has both ends of the pipes of one machine. It is safe for concurrent use.
 type Hub struct {
 	directory Caller
+	clock     env.Clock
 	location  string
 	open      func(context.Context, regional.Inbound) (Producer, error)
 	sessions  *lease.Book[*session]
@@ -87,9 +94,9 @@ type Hub struct {
 	links map[destination]*link
 }
 
-// NewHub registers a hub with a directory. open gets the body of each Dial.
-func NewHub(machine env.Env, directory Caller, location string, open func(context.Context, regional.Inbound) (Producer, error)) *Hub {
-	h := &Hub{directory: directory, location: location, open: open, links: map[destination]*link{}}
+// NewHub registers a hub with a directory. clock dates the items, and open gets the body of each Dial.
+func NewHub(machine env.Env, clock env.Clock, directory Caller, location string, open func(context.Context, regional.Inbound) (Producer, error)) *Hub {
+	h := &Hub{directory: directory, clock: clock, location: location, open: open, links: map[destination]*link{}}
 	h.sessions = lease.New(machine, 0, func(s *session) { s.cancel() })
 	h.ctx, h.cancel = context.WithCancel(context.Background())
 	directory.Handle(method, h.serve)

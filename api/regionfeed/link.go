@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/gob"
 	"sync"
+	"sync/atomic"
 
 	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/errcode"
@@ -22,6 +23,7 @@ type link struct {
 	session, member string
 	ctx             context.Context
 	cancel          context.CancelFunc
+	offset          atomic.Int64 // the monotonic clock of this machine minus that of the member, at the last reply
 
 	// The fields below are guarded by Hub.mu.
 	pipes     map[uint64]*pipe
@@ -33,6 +35,7 @@ type link struct {
 type pipe struct {
 	link    *link
 	id      uint64
+	dated   bool
 	polled  chan []byte
 	unread  []byte
 	reading context.Context // of the current Next
@@ -56,7 +59,9 @@ func (l *link) call(ctx context.Context, r request) (out reply, err error) {
 	if err != nil {
 		return out, err
 	}
-	err = Decode(body, &out)
+	if err = Decode(body, &out); err == nil {
+		l.offset.Store(int64(l.hub.clock.Monotonic() - out.Now))
+	}
 	return out, err
 }
 
@@ -121,7 +126,7 @@ func (l *link) run() {
 	}
 }
 
-// Dial opens a source whose Producer writes its items with one gob.Encoder. member may be empty. The source is a Receiver.
+// Dial opens a source whose Producer is a Local. member may be empty. The source is a Receiver and a Holder.
 func Dial[T any](ctx context.Context, h *Hub, ref regional.Ref, member string, body []byte) (_ Source[T], err error) {
 	to := destination{ref, member}
 	var stale *link
@@ -137,12 +142,12 @@ func Dial[T any](ctx context.Context, h *Hub, ref regional.Ref, member string, b
 	if err != nil {
 		return nil, err
 	}
-	return remoteSource[T]{p, gob.NewDecoder(p)}, nil
+	return &remoteSource[T]{pipe: p, decoder: gob.NewDecoder(p)}, nil
 }
 
 func (p *pipe) open(ctx context.Context, body []byte) error {
-	_, err := p.link.call(ctx, request{Step: stepOpen, Pipe: p.id, Body: body})
-	if err != nil {
+	out, err := p.link.call(ctx, request{Step: stepOpen, Pipe: p.id, Body: body, Dated: true})
+	if p.dated = out.Now != 0; err != nil {
 		p.abandon()
 	}
 	return err
@@ -222,15 +227,4 @@ func (p *pipe) Close() {
 	close(p.closing)
 	p.sender.Wait()
 	p.abandon()
-}
-
-type remoteSource[T any] struct {
-	*pipe
-	decoder *gob.Decoder
-}
-
-func (s remoteSource[T]) Next(ctx context.Context) (item T, err error) {
-	s.reading = ctx
-	err = s.decoder.Decode(&item)
-	return item, err
 }

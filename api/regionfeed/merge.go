@@ -2,10 +2,12 @@ package regionfeed
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"time"
 
 	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/internal/env"
 )
 
 // Source is a stream of items. Every error of Next is final, also that of its context. Close is called once, and not during Next.
@@ -37,19 +39,45 @@ func NewMerge[T any]() *Merge[T] {
 	return m
 }
 
-// Add reads a source until it fails or the merge is closed, and then closes it.
+// Add reads a source until it fails or the merge is closed, and then closes it. The source must be a Holder.
 func (m *Merge[T]) Add(region string, source Source[T]) {
 	m.readers.Go(func() {
 		defer source.Close()
-		for r := (result[T]{region: region}); r.err == nil; {
-			r.item, r.err = source.Next(m.ctx)
-			select {
-			case m.results <- r:
-			case <-m.ctx.Done():
-				return
+		expiry := env.RealClock().Timer(MaxHold)
+		defer expiry.Stop()
+		var err error
+		for err == nil || errors.Is(err, errReadAgain) {
+			var item T
+			if item, err = source.Next(m.ctx); err == nil {
+				err = m.offer(result[T]{region: region, item: item}, source.(Holder), expiry)
 			}
 		}
+		if m.ctx.Err() != nil {
+			return
+		}
+		select {
+		case m.results <- result[T]{region: region, err: err}:
+		case <-m.ctx.Done():
+		}
 	})
+}
+
+// offer waits until NextWithin takes an item, for as long as its source confirms it.
+func (m *Merge[T]) offer(r result[T], source Holder, expiry env.Timer) error {
+	for {
+		left, err := source.Confirm(m.ctx)
+		if err != nil {
+			return err
+		}
+		expiry.Reset(left)
+		select {
+		case m.results <- r:
+			return nil
+		case <-expiry.C():
+		case <-m.ctx.Done():
+			return m.ctx.Err()
+		}
+	}
 }
 
 // NextWithin waits for an item or the error of a source, or until the time limit is due. It loses nothing when ctx ends: an error

@@ -46,6 +46,7 @@ func (h *Hub) serve(ctx context.Context, in regional.Inbound) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+	out.Now = max(h.clock.Monotonic(), 1)
 	return Encode(out)
 }
 
@@ -75,7 +76,7 @@ func (h *Hub) answer(ctx context.Context, in regional.Inbound, r *request) (repl
 		return reply{}, Interruption(in.Region)
 	case r.Step == stepOpen:
 		in.Body = r.Body
-		return reply{}, h.start(ctx, s, r.Pipe, in)
+		return reply{}, h.start(ctx, s, r.Pipe, in, r.Dated)
 	case r.Step == stepClose:
 		s.close(r.Pipe)
 		return reply{}, nil
@@ -89,13 +90,17 @@ func (h *Hub) answer(ctx context.Context, in regional.Inbound, r *request) (repl
 	if r.Step == stepFetch {
 		return b.fetch()
 	}
+	if r.Step == stepPurges {
+		purges, err := b.producer.Purges()
+		return reply{Purges: purges}, err
+	}
 	for _, message := range r.Messages {
 		b.producer.Receive(message)
 	}
 	return reply{}, nil
 }
 
-func (h *Hub) start(ctx context.Context, s *session, id uint64, in regional.Inbound) error {
+func (h *Hub) start(ctx context.Context, s *session, id uint64, in regional.Inbound, dated bool) error {
 	producer, err := h.open(ctx, in)
 	if err != nil {
 		return err
@@ -107,7 +112,7 @@ func (h *Hub) start(ctx context.Context, s *session, id uint64, in regional.Inbo
 	s.mu.Unlock()
 	h.spawn(func() {
 		defer close(b.ended)
-		err := producer.Produce(b.ctx, b)
+		err := producer.Produce(b.ctx, b, dated)
 		if b.ctx.Err() != nil {
 			err = Interruption(s.region)
 		}

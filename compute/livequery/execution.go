@@ -62,7 +62,8 @@ func newExecution(key executionKey, watch *Watch) *execution {
 
 // result is the outcome of a run.
 type result struct {
-	number   uint64 // of the run
+	number   uint64        // of the run
+	endedAt  time.Duration // monotonic
 	rows     []string
 	previous uint64        // the number of the result before it
 	changes  []live.Splice // since that result
@@ -142,7 +143,7 @@ func (e *execution) runAsLeader(ctx context.Context, q *Query) error {
 	e.watchOtherScopes(q, read)
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.result = result{number: number, rows: rows, previous: e.result.number, changes: live.Diff(e.result.rows, rows)}
+	e.result = result{number: number, endedAt: ended, rows: rows, previous: e.result.number, changes: live.Diff(e.result.rows, rows)}
 	close(e.changed)
 	e.changed = make(chan struct{})
 	return nil

@@ -138,6 +138,10 @@ func (q *Query) next(ctx context.Context) (Message, error) {
 			continue
 		case leadErr != nil:
 			return Message{}, leadErr
+		case newest.number > q.lastSeenRun && q.clock.Monotonic() > newest.endedAt+fabric.MaxHold: // its rows may have been erased since
+			q.lastSeenRun = newest.number
+			q.execution.requestRun()
+			continue
 		case newest.number > q.lastSeenRun:
 			isFirst := !q.sentFirstResult
 			if m := q.deliver(&newest); isFirst || len(m.Changes) > 0 {

@@ -2,6 +2,7 @@ package mqtt
 
 import (
 	"slices"
+	"time"
 
 	"github.com/mochi-mqtt/server/v2/packets"
 
@@ -18,6 +19,8 @@ type flight struct {
 	done     bool
 	part     *part // that has the message and stores the delivery; nil in the session's own scope
 	received bool  // its part has been sent PUBREC
+
+	arrivedAt time.Duration // monotonic; when its part passed the message on
 }
 
 // leaveGroupOnceSent acknowledges a shared message that no other member may get once it is sent, even if this session ends.
@@ -135,19 +138,27 @@ func (o *flights) isFree(id uint16) bool {
 	return id != 0 && (o.maxID == 0 || id <= o.maxID) && o.byID[id] == nil && o.parts[slotOf(id)] == nil
 }
 
-// pop returns the next flight to send, or nil if there is none or the window is full.
-func (o *flights) pop() *flight {
+// pop returns the next flight to send, or nil if there is none or the window is full. If the next one is overdue, it returns only its part.
+func (o *flights) pop(now time.Duration) (_ *flight, overdue *part) {
 	for len(o.unsent) > 0 {
 		f := o.unsent[0]
 		wanted := !f.done && !f.Released && !f.received
 		if wanted && f.QoS > 0 && o.freeSlots() == 0 {
-			return nil
+			return nil, nil
+		}
+		if wanted && f.isOverdue(now) {
+			return nil, f.part
 		}
 		if o.unsent[0], o.unsent = nil, o.unsent[1:]; f.message != nil {
 			o.unsentBytes -= f.message.size
 		}
 		if f.part != nil {
 			f.part.input.Written++
+			f.part.popped++
+			if _, isGone := slices.BinarySearch(f.part.gone, f.part.popped); isGone && wanted {
+				o.discard(f)
+				continue
+			}
 		}
 		if !wanted {
 			continue
@@ -155,10 +166,10 @@ func (o *flights) pop() *flight {
 		if f.inWindow = f.QoS > 0; f.inWindow {
 			o.used++
 		}
-		return f
+		return f, nil
 	}
 	o.unsent = nil
-	return nil
+	return nil, nil
 }
 
 // acknowledge applies PUBACK, PUBREC or PUBCOMP. It ignores a packet that no flight waits for, except that it answers an unknown PUBREC with PUBREL.

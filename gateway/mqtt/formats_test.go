@@ -7,6 +7,18 @@ import (
 	"github.com/selvedge-db/selvedge/api/regionfeed"
 )
 
+func TestRecheckOfVersion1(t *testing.T) {
+	t.Parallel()
+	if data, err := json.Marshal(partInput{Call: 4, Recheck: true}); err != nil || string(data) != `{"call":4,"recheck":true}` {
+		t.Errorf("wrote %s, %v", data, err)
+	}
+	data, err := regionfeed.Encode(struct{ Gone []uint64 }{[]uint64{9}})
+	var out partOutput
+	if err != nil || regionfeed.Decode(data, &out) != nil || len(out.Gone) != 1 || out.Gone[0] != 9 {
+		t.Errorf("%+v, %v", out, err)
+	}
+}
+
 func TestPartMessagesOfVersion1(t *testing.T) {
 	t.Parallel()
 	const sample = `{"acks":[{"kind":5,"id":7,"refused":true}],"written":2,"call":3,` +

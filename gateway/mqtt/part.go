@@ -30,6 +30,9 @@ type part struct {
 	stale       bool      // its subscriptions may differ from those of the session
 	input       partInput // not sent yet
 	calls       uint64
+	popped      uint64        // counts the messages that have left the connection's queue
+	gone        []uint64      // the numbers of those that the last recheck has found deleted
+	recheckedAt time.Duration // monotonic
 
 	mu sync.Mutex
 	partState
@@ -44,7 +47,8 @@ type partState struct {
 	attempts int   // that have failed
 	failure  error // of the last attempt, or of the source
 	answered uint64
-	refusal  byte // of the call that was answered last
+	refusal  byte     // of the call that was answered last
+	lastGone []uint64 // of the same
 }
 
 const (
@@ -135,10 +139,13 @@ func (p *part) read(ctx context.Context, source regionfeed.Source[partOutput], w
 		if err != nil {
 			return err
 		}
+		for i := range out.Messages {
+			out.Messages[i].arrivedAt = p.session.server.clock.Monotonic()
+		}
 		p.update(func() {
 			p.messages, p.released = append(p.messages, out.Messages...), append(p.released, out.Released...)
 			if out.Answered != 0 {
-				p.answered, p.refusal = out.Answered, out.Refusal
+				p.answered, p.refusal, p.lastGone = out.Answered, out.Refusal, out.Gone
 			}
 		})
 	}
@@ -171,7 +178,7 @@ func (p *part) await(ctx context.Context, reached func(partState) bool) (partSta
 
 // flush sends the acknowledgements, with the call that p.input may have. The part must be open.
 func (p *part) flush() {
-	if in := &p.input; in.Sync != nil || in.Subscribe != nil {
+	if in := &p.input; in.Sync != nil || in.Subscribe != nil || in.Recheck {
 		p.calls++
 		in.Call = p.calls
 	} else if len(in.Acks) == 0 && in.Written == 0 && in.Close == nil {

@@ -277,7 +277,8 @@ func (o *flights) takeMessages() {
 		p.mu.Unlock()
 		for i := range list {
 			m := &list[i]
-			f := &flight{Flight: mqttstore.Flight{QoS: m.QoS, Retain: m.Retain, Sent: m.Duplicate, Identifiers: m.Identifiers}, message: m.message(), part: p}
+			f := &flight{Flight: mqttstore.Flight{QoS: m.QoS, Retain: m.Retain, Sent: m.Duplicate, Identifiers: m.Identifiers}, message: m.message(), part: p,
+				arrivedAt: m.arrivedAt}
 			if f.QoS > 0 {
 				f.PacketID = uint16(slot)*slotSize + uint16(m.ID)
 				o.track(f)

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"slices"
 	"sync/atomic"
+	"time"
 
 	"github.com/mochi-mqtt/server/v2/packets"
 
@@ -30,15 +31,16 @@ type partRequest struct {
 	Expiry       uint32
 }
 
-// partInput is a message to a part, as JSON. It has at most one of Sync, Subscribe and Close.
+// partInput is a message to a part, as JSON. It has at most one of Sync, Subscribe, Recheck and Close.
 type partInput struct {
 	Acks    []partAck `json:"acks,omitempty"`
 	Written int64     `json:"written,omitempty"` // counts further messages that have left the connection's queue
-	Call    uint64    `json:"call,omitempty"`    // numbers a Sync or Subscribe for its answer
+	Call    uint64    `json:"call,omitempty"`    // numbers a Sync, Subscribe or Recheck for its answer
 
 	Sync           *partSync               `json:"sync,omitempty"`
 	Subscribe      *mqttstore.Subscription `json:"subscribe,omitempty"`
 	RetainHandling byte                    `json:"retainHandling,omitempty"`
+	Recheck        bool                    `json:"recheck,omitempty"`
 	Close          *uint32                 `json:"close,omitempty"` // the expiry of the session
 }
 
@@ -59,9 +61,10 @@ type partSync struct {
 // partOutput is what a part sends.
 type partOutput struct {
 	Messages []relayedMessage
-	Released []byte // the packet ids of PUBREL packets
-	Answered uint64 // partInput.Call
-	Refusal  byte   // its reason code
+	Released []byte   // the packet ids of PUBREL packets
+	Answered uint64   // partInput.Call
+	Refusal  byte     // its reason code
+	Gone     []uint64 // the answer to a Recheck; see findGone
 }
 
 type relayedMessage struct {
@@ -71,6 +74,8 @@ type relayedMessage struct {
 	Payload, Properties []byte
 	Expires             int64
 	Identifiers         []int
+
+	arrivedAt time.Duration // monotonic, at the connection
 }
 
 // maxRelayedBytes limits the messages of a part that the connection has yet to write. So the connection can always read on, and no
@@ -88,11 +93,13 @@ type relay struct {
 	// The fields below are guarded by sender.lock.
 	unwritten      []unwrittenFlight
 	unwrittenBytes int
+	forgotten      uint64 // counts the messages before those
 }
 
 type unwrittenFlight struct {
 	*flight
-	size int
+	size    int
+	relayed *message // nil once an erasure has deleted it
 }
 
 // servePart opens the session of a part. The location of the connection has audited the subscriptions, and counts the usage.
@@ -143,8 +150,14 @@ func (r *relay) handle(in *partInput) error {
 		n.expirySeconds = *in.Close
 		return errDisconnected
 	}
-	return n.sender.withLock(func(ctx context.Context) error {
+	return n.sender.withLock(func(ctx context.Context) (err error) {
 		s, answer := &n.sender.sources, partOutput{Answered: in.Call}
+		if in.Recheck {
+			if answer.Gone, err = r.findGone(); err != nil {
+				return err
+			}
+			return r.emit(answer)
+		}
 		if in.Sync != nil {
 			if err := r.sync(ctx, in.Sync); err != nil {
 				n.stop(err) // before the sender can take a step
@@ -237,7 +250,7 @@ func (r *relay) send(s *sender) (err error) {
 		}
 		for _, f := range batch {
 			out.Messages = append(out.Messages, toRelayed(f, now))
-			r.unwritten, r.unwrittenBytes = append(r.unwritten, unwrittenFlight{f, f.message.size}), r.unwrittenBytes+f.message.size
+			r.unwritten, r.unwrittenBytes = append(r.unwritten, unwrittenFlight{f, f.message.size, f.message}), r.unwrittenBytes+f.message.size
 			f.message, f.Sent = nil, true
 		}
 		s.flights.pubrels, err = nil, r.emit(out)
@@ -252,7 +265,7 @@ func (r *relay) forgetWritten() {
 		r.unwrittenBytes -= f.size
 		f.leaveGroupOnceSent()
 	}
-	r.unwritten = slices.Delete(r.unwritten, 0, count)
+	r.unwritten, r.forgotten = slices.Delete(r.unwritten, 0, count), r.forgotten+uint64(count)
 }
 
 func toRelayed(f *flight, now int64) relayedMessage {

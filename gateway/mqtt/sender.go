@@ -300,8 +300,15 @@ func (s *sender) send() error {
 
 // nextBatch returns the flights of the next write, with their messages.
 func (s *sender) nextBatch(loader *mqttstore.Loader, now int64) (batch []*flight, err error) {
-	for size := 0; size < maxWriteBytes; {
-		f := s.flights.pop()
+	for size, at := 0, s.session.server.clock.Monotonic(); size < maxWriteBytes; {
+		f, overdue := s.flights.pop(at)
+		if overdue != nil && len(batch)+len(s.flights.pubrels) == 0 {
+			if err := s.recheck(overdue); err != nil {
+				return nil, err
+			}
+			at = s.session.server.clock.Monotonic()
+			continue
+		}
 		if f == nil {
 			break
 		}

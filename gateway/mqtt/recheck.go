@@ -1,0 +1,47 @@
+package mqtt
+
+import (
+	"time"
+
+	"github.com/selvedge-db/selvedge/api/mqttstore"
+	"github.com/selvedge-db/selvedge/api/regionfeed"
+)
+
+// The messages of a part can wait at the connection while their region erases them. So before the connection writes one that it has
+// held for regionfeed.MaxHold, it asks the part which are gone. Both ends number the messages of a part from 1.
+
+// isOverdue reports whether the part must confirm the message of a flight before it is written.
+func (f *flight) isOverdue(now time.Duration) bool {
+	return f.part != nil && now > max(f.arrivedAt, f.part.recheckedAt)+regionfeed.MaxHold
+}
+
+// recheck asks a part which of its unwritten messages are gone.
+func (s *sender) recheck(p *part) error {
+	ctx, cancel := s.session.server.detachedContext()
+	defer cancel()
+	p.input.Recheck = true
+	p.flush()
+	if _, err := p.awaitAnswer(ctx); err != nil {
+		return err
+	}
+	p.gone, p.recheckedAt = p.state().lastGone, s.session.server.clock.Monotonic()
+	return nil
+}
+
+// findGone returns the numbers of the unwritten messages that an erasure has deleted, in ascending order.
+func (r *relay) findGone() (numbers []uint64, err error) {
+	r.forgetWritten()
+	loader := mqttstore.Loader{Store: r.session.hub.store}
+	for i := range r.unwritten {
+		u := &r.unwritten[i]
+		if u.relayed != nil && loader.Store.MayBePurged(&u.relayed.Message) {
+			if u.relayed, err = r.session.sender.sources.load(&loader, &u.Ref); err != nil {
+				return nil, err
+			}
+		}
+		if u.relayed == nil {
+			numbers = append(numbers, r.forgotten+uint64(i)+1)
+		}
+	}
+	return numbers, nil
+}
