@@ -12,6 +12,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/selvedge-db/selvedge/internal/testnet"
 )
 
 // fakeLocation answers as much of the REST surface as the commands need.
@@ -40,6 +42,9 @@ func newFakeLocation(t *testing.T) *fakeLocation {
 	mux := http.NewServeMux()
 	const prefix = "/_fabric/_system/_api"
 	mux.HandleFunc("GET "+prefix+"/collection/{c}", f.locked(f.getCollection))
+	mux.HandleFunc("GET "+prefix+"/collection/{c}/properties", f.locked(func(*http.Request) (int, any) {
+		return 200, map[string]any{"invariants": map[string]any{"unique": [][]string{{"email"}}}}
+	}))
 	mux.HandleFunc("GET "+prefix+"/collection", f.locked(f.listCollections))
 	mux.HandleFunc("DELETE "+prefix+"/collection/{c}", f.locked(f.dropCollection))
 	mux.HandleFunc("POST "+prefix+"/live", f.locked(func(r *http.Request) (int, any) {
@@ -65,7 +70,7 @@ func newFakeLocation(t *testing.T) *fakeLocation {
 		clear(f.cut)
 		return 200, map[string]any{"error": false, "code": 200, "result": true}
 	}))
-	f.Server = httptest.NewServer(mux)
+	f.Server = testnet.NewServer(t, mux)
 	t.Cleanup(f.Close)
 	return f
 }
