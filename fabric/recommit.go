@@ -12,6 +12,7 @@ import (
 	"github.com/selvedge-db/selvedge/crdt"
 	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/fabric/schema"
+	"github.com/selvedge-db/selvedge/value"
 )
 
 // Recommit rescues transactions that were committed but never replicated. Say that a location is cut off and keeps accepting writes,
@@ -35,6 +36,8 @@ type Recommit struct {
 	IsSystemCollection func(collection string) bool
 	// EnsureCollection creates a system collection unless it exists.
 	EnsureCollection func(ctx context.Context, f *Fabric, name string) error
+	// OnRecreated, if set, follows the repeated creation of a collection, also if that has existed. options are those of the old creation.
+	OnRecreated func(ctx context.Context, f *Fabric, name string, options value.Value) error
 	// Dropped counts the documents, messages and points that were left out because they belong to a person whose data has since been erased,
 	// or moved to another geo-partition.
 	Dropped int

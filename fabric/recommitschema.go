@@ -2,6 +2,7 @@ package fabric
 
 import (
 	"context"
+	"slices"
 	"strings"
 
 	"github.com/selvedge-db/selvedge/codec"
@@ -26,7 +27,7 @@ const notRepeatedMessage = "a change to the options of a collection, or its remo
 func redeclare(ctx context.Context, f *Fabric, d *unsentDocument) (refusal string, err error) {
 	for i := range d.ops {
 		op := &d.ops[i]
-		createsCollection := len(op.Path) == 0 && op.Kind == crdt.OpInsert
+		createsCollection := isCreation(*op)
 		var change SchemaChange
 		switch {
 		case createsCollection && schema.IsCopy(op.Value): // the collection is geo-partitioned
@@ -129,9 +130,17 @@ func (r *Recommit) redeclareAll(ctx context.Context, old *unsentTransaction) (Re
 		if refusal != "" {
 			return RecommitRefused, r.storeAsConflicts(ctx, old, refusal)
 		}
+		if i := slices.IndexFunc(d.ops, isCreation); i >= 0 && r.OnRecreated != nil {
+			options, _ := d.ops[i].Value.Get("extra")
+			if err := r.OnRecreated(ctx, r.Fabric, currentName(r.Fabric.Schema(), d.key), options); err != nil {
+				return RecommitSkipped, err
+			}
+		}
 	}
 	return RecommitDone, nil
 }
+
+func isCreation(op crdt.Op) bool { return len(op.Path) == 0 && op.Kind == crdt.OpInsert }
 
 // schemaConflicts returns a conflict record for each operation of the transaction on the schema.
 func (t *unsentTransaction) schemaConflicts() (out []ConflictRecord) {

@@ -65,6 +65,7 @@ type Fabric struct {
 	marks    markStatus
 	merger   searchMerger
 	keys     Keys
+	catchUp  upgradeCatchUp
 }
 
 const defaultQueueLimit = 16_384

@@ -31,6 +31,8 @@ func (d *Definition) markJoins(ctx context.Context, parent *fabric.Fabric, previ
 	var sinceMs int64
 	if previous != nil {
 		sinceMs = previous.joinsKnownSince()
+	} else if arrived, err := Find(parent, d.Name); arrived != nil || err != nil { // scope.EnsureDefinitions waits for the logs of others
+		return
 	}
 	if sinceMs == 0 {
 		sinceMs = parent.UpgradedSince(ctx, Collection, d.Name)

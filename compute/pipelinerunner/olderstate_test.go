@@ -2,6 +2,7 @@ package pipelinerunner
 
 import (
 	"cmp"
+	"context"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -11,6 +12,7 @@ import (
 	"github.com/selvedge-db/selvedge/compute/scope"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/member"
+	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/feature"
@@ -126,6 +128,56 @@ func TestUnheardMemberCountsAsOlder(t *testing.T) {
 			d.RecordTracing(t.Context(), parent, nil)
 			if want := planetLevel != feature.Repairs; HadOlder(parent) != want || d.hasUntracedState(parent) != want || d.mayHaveLostJoin(parent) != want {
 				t.Errorf("with a planet at level %d: had older %t, %+v", planetLevel, HadOlder(parent), d)
+			}
+		})
+	}
+}
+
+// openBesideLon opens a fabric whose other member is upgraded. catchUp stands for the wait for that member's log.
+func openBesideLon(t *testing.T, catchUp func(context.Context, *fabric.Fabric) error) (parent *fabric.Fabric) {
+	parent = openWith(t, fabric.Config{Fresh: func(ctx context.Context) ([]string, error) { return nil, catchUp(ctx, parent) }})
+	succeeds(t)(parent, parent.AppendMember(t.Context(), member.Change{Kind: member.Join, Origin: 2, Name: "lon"}))
+	return parent
+}
+
+func TestDeploymentIsTracedOnlyWithTheLogsOfAllMembers(t *testing.T) {
+	t.Parallel()
+	older := Definition{Name: "p", Text: "?", DeployedAt: 3, createdAt: "3"}
+	for _, c := range []struct {
+		name               string
+		lags, hasOlder     bool // the log of lon
+		knowsCollection    bool
+		hadOlder, lostJoin bool
+	}{
+		{name: "an empty log"},
+		{name: "a lagging log", lags: true, hadOlder: true, lostJoin: true},
+		{name: "the first pipeline arrives", hasOlder: true, hadOlder: true, lostJoin: true},
+		{name: "a later deployment", knowsCollection: true, hadOlder: true},
+		{name: "a later deployment beside a lagging log", knowsCollection: true, lags: true, hadOlder: true, lostJoin: true},
+		{name: "a pipeline of that name arrives", knowsCollection: true, hasOlder: true, hadOlder: true, lostJoin: true},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			check, waits := succeeds(t), 0
+			parent := openBesideLon(t, func(ctx context.Context, f *fabric.Fabric) error {
+				if waits++; c.lags {
+					<-ctx.Done()
+					return ctx.Err()
+				}
+				if c.hasOlder {
+					check(f, reserved.Ensure(ctx, f, Collection))
+					check(f.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.Insert, Collection, "p", older.Document())}}))
+					f.SetStable(f.Seen())
+				}
+				return nil
+			})
+			if c.knowsCollection {
+				check(parent, reserved.Ensure(t.Context(), parent, Collection))
+			}
+			check(parent, scope.EnsureDefinitions(t.Context(), parent, Collection))
+			d := Definition{Name: "p", Text: "?", createdAt: "5"}
+			d.RecordTracing(t.Context(), parent, nil)
+			if HadOlder(parent) != c.hadOlder || d.mayHaveLostJoin(parent) != c.lostJoin || waits != 1 {
+				t.Errorf("%s: had older %t, after %d waits, %+v", c.name, HadOlder(parent), waits, d)
 			}
 		})
 	}

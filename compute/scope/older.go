@@ -8,12 +8,14 @@ import (
 
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
+	"github.com/selvedge-db/selvedge/value"
 )
 
 // Before feature.Repairs, pipelines and functions did not record all data subjects of what they stored, and that can outlast their
 // definitions. The collection of the definitions is never dropped, so it can say whether a fabric may have such leftovers.
 
-// extraTraced is the option of a collection of definitions that was created when all members were known to be upgraded.
+// extraTraced is the option of a collection of definitions that was created when all members were known to be upgraded, and none had
+// created it before its upgrade. A concurrent creation would keep the option, so a location that lacks part of a log must not set it.
 const extraTraced = "traced"
 
 // EnsureDefinitions is reserved.Ensure for reserved.Pipelines and reserved.Functions.
@@ -28,13 +30,25 @@ func EnsureDefinitions(ctx context.Context, f *fabric.Fabric, name string) error
 	return nil
 }
 
+// extraUntraced overrides extraTraced. It is an option of its own, so that it survives a merge with a concurrent creation.
+const extraUntraced = "untraced"
+
+// NoteRecreated is fabric.Recommit.OnRecreated. An evicted location can bring back definitions of which no member knew, with their
+// timers and messages.
+func NoteRecreated(ctx context.Context, f *fabric.Fabric, name string, options value.Value) error {
+	if _, traced := options.Get(extraTraced); traced || name != reserved.Pipelines && name != reserved.Functions {
+		return nil
+	}
+	return f.SchemaUpdate(ctx, fabric.SetProperties(name, fabric.Properties{Extra: map[string]string{extraUntraced: "true"}}))
+}
+
 // IsTraced reports whether EnsureDefinitions has created a collection when no older version ran.
 func IsTraced(c *fabric.Collection) bool { return c.Extra[extraTraced] != "" }
 
 // HadOlder reports whether an older version may have run the pipelines or functions of a fabric. name is as for EnsureDefinitions.
 func HadOlder(f *fabric.Fabric, name string) bool {
 	c, exists := f.Collection(name)
-	return exists && !IsTraced(c)
+	return exists && (!IsTraced(c) || c.Extra[extraUntraced] != "")
 }
 
 // OnceUpgraded ends a receipt's advice to deploy again. Any other deployment gets no TraceMark.
