@@ -49,7 +49,7 @@ type ErasurePart struct {
 	Documents     int                   `json:"documents"` // the number of documents that the name had when it was erased
 	Confirmations []ErasureConfirmation `json:"confirmations,omitempty"`
 	Waiting       []string              `json:"waiting,omitempty"` // members that have not confirmed
-	Evicted       []string              `json:"evicted,omitempty"` // members that were removed by force, and so cannot confirm
+	Evicted       []string              `json:"evicted,omitempty"` // former members and locations of the fabric, which cannot confirm
 	Problem       string                `json:"problem,omitempty"`
 	// RemovedMachines lists former machines of the confirming locations, as LOCATION/MACHINE. The purge has not reached their disks.
 	RemovedMachines []string `json:"removedMachines,omitempty"`

@@ -18,8 +18,8 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 )
 
-// absentOutsiders returns the former locations of a parent that may have data of a region in their copy of it, or in its salvage files.
-// No purge reaches them, so receipts name them.
+// absentOutsiders returns the former locations of a parent. Each may have data of a region: in its copy of the parent, in salvage files,
+// or in the memory of a query, of which nothing keeps a record. No purge reaches them, so receipts name them.
 func absentOutsiders(parent *fabric.Fabric, regionName string) ([]string, error) {
 	holders, err := absentFilterHolders(parent, regionName)
 	if err != nil {
@@ -28,12 +28,6 @@ func absentOutsiders(parent *fabric.Fabric, regionName string) ([]string, error)
 	members := parent.Status().Members
 	present := namesOfMembers(members.Remaining())
 	former := slices.DeleteFunc(namesOfMembers(members.Members()), func(name string) bool { return slices.Contains(present, name) })
-	if len(former) == 0 {
-		return holders, nil
-	}
-	if reached, err := hasReachedParent(parent, regionName); err != nil || !reached {
-		return holders, err
-	}
 	return slices.Compact(slices.Sorted(slices.Values(append(holders, former...)))), nil
 }
 

@@ -172,7 +172,7 @@ func (s *subjectCommands) printReceipt(w io.Writer, r client.ErasureReceipt) {
 			t.add(p.Region, p.Record, location, p.State)
 		}
 		for _, location := range p.Evicted {
-			t.add(p.Region, p.Record, location, "a former member: check its disks yourself")
+			t.add(p.Region, p.Record, location, "a former member: stop it, and check its disks yourself")
 		}
 		for _, name := range p.RemovedMachines {
 			t.add(p.Region, p.Record, name, "a removed machine: check its disks yourself")

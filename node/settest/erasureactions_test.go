@@ -225,26 +225,28 @@ func TestReceiptWaitsForTheUpgradeOfAFabricWithActions(t *testing.T) {
 	})
 }
 
-func TestReceiptNamesAnEvictedOutsiderOnceTheParentHasHadData(t *testing.T) {
+// Nothing records which outsiders have read a scope, or still have its rows in a live query.
+func TestReceiptNamesAnEvictedOutsider(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		p := testplanet.New(t)
-		p.Configure = func(c *node.Config) { c.Functions.Networks = []string{"127.0.0.0/8"} }
-		p.Add("fra/a1")
-		p.Add("syd/a1")
-		s := newErasureShop(p, "eu")
-		s.Eventually(func() error { return replyHas(s.Planet, "syd/a1", "shop", "GET /collection", "people") })
+		s := newErasureShop(testplanet.New(t, "fra/a1"), "eu")
+		s.await(`POST /collection {"name": "users", "placement": {"shardBy": "_key", "shards": 2}}`)
+		ana := field(s.await(`POST /document/users {"_key": "ana"}`), "_key").Str()
+		s.insert("read-at-syd")
+		s.Add("syd/a1") // after the shards, so that it gets none
+		s.Eventually(func() error {
+			return s.Fixture.Owner("fra").SetFabricLocations(s.Ctx(), tenant, "shop", []string{"fra", "syd"}, false)
+		})
+		s.Eventually(func() error { return replyHas(s.Planet, "syd/a1", "shop", "GET /document/users/"+ana, "ana") })
+		s.Must(replyHas(s.Planet, "syd/a1", "shop", "GET /document/people/eu:read-at-syd", "example.org"))
+		if receipt := s.await(erasureOf("eu:first"), `"complete":true`).String(); strings.Contains(receipt, "syd") {
+			t.Errorf("no location has left, but the receipt is %s", receipt)
+		}
 		s.Stop("syd")
 		s.Eventually(func() error {
 			_, err := s.Client("fra/a1", "_system").EvictFromPlanet(s.Context(), client.Eviction{Locations: []string{"syd"}})
 			return err
 		})
-		if receipt := s.await(erasureOf("eu:first"), `"complete":true`).String(); strings.Contains(receipt, "syd") {
-			t.Errorf("the parent has had no data of the region, but the receipt is %s", receipt)
-		}
-		receiver := testnet.NewServer(t, http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
-		defer receiver.Close()
-		s.await(`PUT /functions/notify {"hosts": ["` + receiver.Listener.Addr().String() + `"], "code": "export default (a, db) => { db.request('` + receiver.URL + `') }"}`)
-		s.await(`POST /functions/notify/call {}`)
-		s.await(erasureOf("eu:second"), `"complete":true`, `"evicted":["syd"]`)
+		s.await(erasureInShard(ana), `"complete":true`, `"evicted":["syd"]`)
+		s.await(erasureOf("eu:read-at-syd"), `"complete":true`, `"evicted":["syd"]`)
 	})
 }
