@@ -46,7 +46,8 @@ type scopeChoice struct {
 	global   bool   // the request is about one global collection
 	passedOn bool   // another member runs it and checks its caller, because this location cannot open the region
 
-	publishes bool // it is an atomic batch with a message
+	publishes    bool // it is an atomic batch with a message
+	mixedErasure bool // it is an erasure during an upgrade
 }
 
 // Splits reports whether the handler must split the request over the regions of Target.Collection.
@@ -90,6 +91,7 @@ func (s scopeRouter) choose() error {
 	resolver, err := s.openParent(r.context())
 	if err == nil {
 		e.Region, err = s.resolve(resolver)
+		r.scope.mixedErasure = r.Operation.ID == "eraseSubject" && mayHaveOlderMembers(r.Call)
 	}
 	r.Call.Fabric = nil // the caller opens the chosen scope
 	if err != nil || e.Region == "" {
@@ -247,6 +249,9 @@ func (s scopeRouter) applyPolicy() error {
 		return nil
 	case !e.Routing.RegionForwardable || alreadyForwarded:
 		return s.OutsideError(c, info)
+	case r.scope.mixedErasure: // the member may run 0.4.0, which lacks Subjects.checkVersions; the verb calls the region from here
+		e.Region = ""
+		return nil
 	}
 	// The owner makes all calls to other locations, and its handover waits only for those of its own requests.
 	if err := r.deferToOwner(nil); err != nil && e.Routing.Redirect == "" {

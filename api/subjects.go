@@ -11,6 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/api/session"
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
+	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -63,6 +64,9 @@ func (s Subjects) Erase(ctx context.Context, subject string, now bool) (value.Va
 	if err == nil && now {
 		err = s.requireAdmin("the option `now` truncates the change history of the whole region")
 	}
+	if err == nil {
+		err = s.checkVersions(ctx, subject)
+	}
 	if err != nil {
 		return value.Null(), err
 	}
@@ -71,6 +75,28 @@ func (s Subjects) Erase(ctx context.Context, subject string, now bool) (value.Va
 		return receipt, err
 	}
 	return s.extendSession(receipt), nil
+}
+
+// MethodCheckErasure is the call to the parent at this location that fails if a member of an older version would get an erasure wrong.
+// Its body is the name of the subject.
+const MethodCheckErasure = "check-erasure.1"
+
+func mayHaveOlderMembers(c *Call) bool {
+	parent := parentOf(c.Fabric)
+	return parent != nil && feature.Lacks(parent.FeatureLevel(), feature.Repairs)
+}
+
+// checkVersions runs where the request has arrived, because the member that starts the erasure may be the older one.
+func (s Subjects) checkVersions(ctx context.Context, subject string) error {
+	if !mayHaveOlderMembers(s.Regions.Call) {
+		return nil
+	}
+	if _, err := s.Regions.Get(s.Region); err != nil {
+		return err
+	}
+	service := s.Regions.Service
+	_, err := service.Regions.CallAt(ctx, service.planet.Local().Name, s.Regions.ref(""), MethodCheckErasure, []byte(subject))
+	return orNil(err)
 }
 
 // Erasures returns the region's records of subjects that were erased or moved away.

@@ -264,7 +264,10 @@ func (d *regionDirectory) serveViewPurge(ctx context.Context, in regional.Inboun
 	}
 	pass := fabric.PurgeViews(r.Marks, r.Now)
 	if err = pass.Run(ctx, h.fabric); err == nil && r.Files && len(pass.Done) > 0 {
-		err = cmp.Or(purgeScope(ctx, h, scopePurge{NoSalvage: r.Logged}), endFeeds(ctx, pass))
+		if err = purgeScope(ctx, h, scopePurge{NoSalvage: r.Logged}); err != nil { // without a code, another location would not get the text
+			err = api.Fail(api.Overloaded, "%v", err)
+		}
+		err = cmp.Or(err, endFeeds(ctx, pass))
 	}
 	if err != nil {
 		return nil, err

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"slices"
 
+	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/cluster/subject"
 	"github.com/selvedge-db/selvedge/compute"
@@ -88,6 +89,8 @@ func (s subjectService) register() {
 	s.directory.Handle(parentVectorMethod, serveParentVector)
 	s.directory.Handle(silentSetMethod, setPurger{s.directory.node}.serveSilentSet)
 	s.directory.Handle(removedMachinesMethod, setPurger{s.directory.node}.serveRemovedMachines)
+	s.directory.Handle(api.MethodCheckErasure, s.serveErasureCheck)
+	s.directory.Handle(membersLevelMethod, s.serveMembersLevel)
 	s.directory.Handle(bareKeysMethod, serveBareKeys)
 	s.directory.Handle(originsMethod, s.directory.serveOrigins)
 	for method, handle := range subject.Handlers() {

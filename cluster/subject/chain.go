@@ -104,6 +104,25 @@ func (m *Member) searchRegions(ctx context.Context, lost Link) (all neighbours, 
 	return all, err
 }
 
+// RegionsToErase returns the regions in which the erasure of a subject would close a name, or nil if it has begun. It changes nothing,
+// and needs only Member.Call. It does not search beyond a region that fails.
+func (m *Member) RegionsToErase(ctx context.Context, name string) (regions []string, _ error) {
+	for l := LinkTo(name); l != (Link{}); {
+		p, err := call[Part](ctx, m, l.Region, partMethod, l)
+		switch {
+		case err != nil && len(regions) == 0:
+			return nil, err
+		case err == nil && p.State != Pending && p.Next == (Link{}):
+			return nil, nil
+		}
+		for _, other := range slices.Concat([]Link{l}, p.Links, p.Earlier) {
+			regions = append(regions, other.Region)
+		}
+		l = p.Next
+	}
+	return slices.Compact(slices.Sorted(slices.Values(regions))), nil
+}
+
 // chainErasure is one request to erase a subject under all its names.
 type chainErasure struct {
 	*Member

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/selvedge-db/selvedge/compute/pipeline"
+	"github.com/selvedge-db/selvedge/compute/scope"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/value"
@@ -52,6 +53,24 @@ func storesEvents(program *pipeline.Program) bool {
 // storesWindowResults reports whether the result of a window or total may reach the state of a program.
 func storesWindowResults(program *pipeline.Program) bool {
 	return storesDerived(program, func(*pipeline.Query) bool { return false }, func(q *pipeline.Query) bool { return q.Window != nil })
+}
+
+// CombinesIn returns the regions in which a pipeline can make one row from the events of several subjects of a region. An erasure at
+// 0.4.0 deletes such a row even if it is undelivered.
+func (d *Definition) CombinesIn(parent *fabric.Fabric, name string) []string {
+	if p := scope.Placement(parent, d.Scope.input); p == nil || !p.Includes(name) {
+		return nil
+	}
+	if !slices.ContainsFunc(append(d.earlierPrograms(), d.Text), func(text string) bool {
+		program, err := pipeline.Read(text)
+		return err != nil || storesEvents(program) || slices.ContainsFunc(program.Queries, func(q *pipeline.Query) bool { return q.Join != nil })
+	}) {
+		return nil
+	}
+	if d.Scope.gatherer != "" {
+		return []string{name, d.Scope.gatherer}
+	}
+	return []string{name}
 }
 
 // ownStreamMembers has, for the suffix of each stream of a pipeline, a member that all its messages have. The faults of a function, and
