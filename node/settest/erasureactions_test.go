@@ -238,8 +238,8 @@ func TestReceiptNamesAnEvictedOutsider(t *testing.T) {
 		})
 		s.Eventually(func() error { return replyHas(s.Planet, "syd/a1", "shop", "GET /document/users/"+ana, "ana") })
 		s.Must(replyHas(s.Planet, "syd/a1", "shop", "GET /document/people/eu:read-at-syd", "example.org"))
-		if receipt := s.await(erasureOf("eu:first"), `"complete":true`).String(); strings.Contains(receipt, "syd") {
-			t.Errorf("no location has left, but the receipt is %s", receipt)
+		if receipt := s.await(erasureInShard(keyInShard(ana[:5], "first")), `"complete":true`).String(); strings.Contains(receipt, "syd") {
+			t.Errorf("syd is an outsider and has not left, but the receipt is %s", receipt)
 		}
 		s.Stop("syd")
 		s.Eventually(func() error {

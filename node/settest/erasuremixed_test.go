@@ -9,21 +9,22 @@ import (
 	"github.com/selvedge-db/selvedge/compute/pipelinerunner"
 	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 	"github.com/selvedge-db/selvedge/node"
 )
 
 // newOlderPlanet returns an empty planet whose machines will report the level of 0.4.0.
-func newOlderPlanet(t *testing.T) *planet {
-	p := newPlanet(t)
+func newOlderPlanet(t *testing.T) *testplanet.Planet {
+	p := testplanet.New(t)
 	p.Configure = func(c *node.Config) { p.Fixture.SetFeatureLevel(c, feature.Oldest) }
 	return p
 }
 
-func (p *planet) upgradeLocation(name string) {
-	p.Stop(name)
-	p.Fixture.SetFeatureLevel(&p.Find(name)[0].Config, feature.Current)
-	p.Start(name)
-	p.Pass(5 * time.Second) // it reopens when it has found all its machines upgraded
+func (s erasureShop) upgradeLocation(name string) {
+	s.Stop(name)
+	s.Fixture.SetFeatureLevel(&s.Find(name)[0].Config, feature.Current)
+	s.Start(name)
+	s.Pass(5 * time.Second) // it reopens when it has found all its machines upgraded
 }
 
 // newMixedShop returns a shop at fra, which is upgraded, and lon, which reports the level of 0.4.0. The region eu is at fra, uk at lon,
@@ -32,7 +33,7 @@ func newMixedShop(t *testing.T) erasureShop {
 	p := newOlderPlanet(t)
 	p.Add("fra/a1", "lon/a1")
 	s := newErasureShop(p, "eu")
-	s.Eventually(func() error { return s.replyHas("lon/a1", "shop", "GET /collection", "people") })
+	s.Eventually(func() error { return replyHas(s.Planet, "lon/a1", "shop", "GET /collection", "people") })
 	s.await(`POST /regions {"name": "uk", "locations": ["lon"], "outside": "forward"}`)
 	s.await(`POST /regions {"name": "ch", "locations": ["fra", "lon"], "outside": "forward"}`)
 	s.await(`POST /streams/visits?global=true {"placement": {"by": "_key"}}`)
@@ -55,7 +56,7 @@ func TestErasureThatAnOlderMemberWouldGetWrongIsRefused(t *testing.T) {
 				s := newMixedShop(t)
 				s.await(`POST /document/people {"_key": "bea", "region": "eu"}`)
 				s.await(`POST /regions/eu/moves {"subject": "eu:bea", "to": "uk"}`)
-				s.Eventually(func() error { return s.replyHas("lon/a1", "shop", "GET /regions/eu/erasures", `"moved":true`) })
+				s.Eventually(func() error { return replyHas(s.Planet, "lon/a1", "shop", "GET /regions/eu/erasures", `"moved":true`) })
 				s.await(erasureOf("ch:begun"))
 				s.await(deployment)
 				for _, subject := range []string{"uk:ana", "ch:ana", "eu:bea"} {
@@ -86,7 +87,7 @@ func TestErasureBesideAnOlderMemberBeginsIfNoPipelineCombinesEvents(t *testing.T
 		s.await(`PUT /pipelines/global {"text": "CREATE STREAM mails (mail STRING); INSERT INTO totals SELECT count() AS n FROM mails WINDOW TUMBLING_LENGTH(2);"}`)
 		for _, subject := range []string{"uk:ana", "ch:ana"} {
 			s.Call("fra/a1", "shop", erasureOf(subject))
-			s.failsWith("fra/a1", "shop", "GET /document/people/"+subject, " 410 ")
+			failsWith(s.Planet, "fra/a1", "shop", "GET /document/people/"+subject, " 410 ")
 		}
 	})
 }
@@ -108,12 +109,12 @@ func TestReceiptWaitsForThePipelineThatAnEvictedOlderLocationBringsBack(t *testi
 		}
 		deploy := func(machine, name, version string) {
 			s.Eventually(func() error {
-				return s.replyHas(machine, "shop", `PUT /pipelines/`+name+` {"text": "@App:placement('everywhere') CREATE STREAM visits (mail STRING); `+
+				return replyHas(s.Planet, machine, "shop", `PUT /pipelines/`+name+` {"text": "@App:placement('everywhere') CREATE STREAM visits (mail STRING); `+
 					`CREATE SINK lines WITH (type = 'log') (mail STRING); INSERT INTO lines SELECT mail FROM visits WHERE mail != '`+version+`';"}`)
 			})
 		}
 		placeAt(false, "fra", "lon")
-		s.Eventually(func() error { return s.replyHas("lon/a1", "shop", "GET /collection", "users") })
+		s.Eventually(func() error { return replyHas(s.Planet, "lon/a1", "shop", "GET /collection", "users") })
 		heal := s.Cut("fra", "lon")
 		deploy("lon/a1", "older", "1")
 		deploy("lon/a1", "older", "2")
