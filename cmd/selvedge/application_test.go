@@ -23,7 +23,7 @@ import (
 	"github.com/selvedge-db/selvedge/internal/testsize"
 )
 
-// workspace is a folder with a project in notes/, and the dev command that runs it.
+// workspace is a folder with a project in notes/, and the dev command that runs it. That command opens real sockets, so it runs in real time.
 type workspace struct {
 	t           testing.TB
 	dir         string

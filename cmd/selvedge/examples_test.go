@@ -305,7 +305,7 @@ func newExampleWorld(t *testing.T, shape string) *exampleWorld {
 	}
 	w.environment = []string{asProgram + "=1", "PATH=" + bin + ":" + os.Getenv("PATH"), "HOME=" + w.folder, "TMPDIR=" + w.folder,
 		fmt.Sprintf("SELVEDGE_URL=http://127.0.0.1:%d", w.port), "SELVEDGE_API_KEY=demo.root.secret", "GOCOVERDIR=" + w.folder}
-	for _, name := range []string{"GOGC", "SELVEDGE_TEST_ENGINE"} { // the Makefile sets them to save processor time
+	for _, name := range []string{"GOGC", "GORACE", "SELVEDGE_TEST_ENGINE"} { // the Makefile sets them to save time
 		w.environment = append(w.environment, name+"="+os.Getenv(name))
 	}
 	line := fmt.Sprintf("selvedge dev %s --wan none --port %d --api-key demo.root.secret --root-password docs", shape, w.port)
