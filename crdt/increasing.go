@@ -98,6 +98,23 @@ func (m *merge) clearSeals(list []Seal) []Seal {
 	return slices.DeleteFunc(list, func(s Seal) bool { return m.seen(s.Stamp) })
 }
 
+// ExcludedBy returns the raises of a field that have stopped counting with the merge of one transaction, and the seal that excludes
+// them. The transaction has brought either the raise or that seal.
+func (d *Document) ExcludedBy(stamp clock.Stamp, path value.Path) (raises []Candidate, by Seal) {
+	s := d.slotsAt(path)
+	if s == nil || len(s.Seals) == 0 {
+		return nil, Seal{}
+	}
+	by = s.Seals[0]
+	for _, c := range s.Raises {
+		wasExcluded := by.Stamp != stamp || len(s.Seals) > 1 && s.Seals[1].excludes(c.Stamp)
+		if by.excludes(c.Stamp) && (c.Stamp == stamp || !wasExcluded) {
+			raises = append(raises, c)
+		}
+	}
+	return raises, by
+}
+
 // eligible returns the candidates that no seal excludes, including those written while the field was declared a plain maximum.
 func (s *Slots) eligible() []Candidate {
 	return slices.DeleteFunc(slices.Concat(s.Raises, s.Max), func(c Candidate) bool {
@@ -175,16 +192,21 @@ func (n *Node) foldIncreasing(decl *declared) bool {
 // Sealed returns the earliest seal of an increasing field. Its stamp is zero once it is folded, which happens only when every
 // location has it.
 func (d *Document) Sealed(path value.Path) (Seal, bool) {
+	s := d.slotsAt(path)
+	if s == nil || len(s.Seals) == 0 {
+		return Seal{}, false
+	}
+	return s.Seals[0], true
+}
+
+func (d *Document) slotsAt(path value.Path) *Slots {
 	n := &d.root
 	for _, name := range path {
 		i, found := n.find(name)
 		if !found {
-			return Seal{}, false
+			return nil
 		}
 		n = n.Children[i].Node
 	}
-	if n.Slots == nil || len(n.Slots.Seals) == 0 {
-		return Seal{}, false
-	}
-	return n.Slots.Seals[0], true
+	return n.Slots
 }

@@ -122,6 +122,22 @@ func (d *writing) appendSeals(ops []crdt.Op) []crdt.Op {
 	return ops
 }
 
+// reportExcluded records the raises that a location has acknowledged, and that a concurrent seal excludes. Timestamps decide that, so
+// after a wrong clock the application needs the record to correct the result.
+func (m *merging) reportExcluded(d *writing, doc *crdt.Document, ops []crdt.Op) {
+	for i := range ops {
+		if ops[i].Kind != crdt.OpRaise && ops[i].Kind != crdt.OpSeal {
+			continue
+		}
+		raises, seal := doc.ExcludedBy(m.entry.Stamp, ops[i].Path)
+		for _, raise := range raises {
+			kept, present := doc.HiddenView(d.collection.CRDT).At(ops[i].Path)
+			m.conflictAt(raise.Stamp, ConflictRecord{Collection: d.collection.Name, Key: d.key, Path: ops[i].Path.String(), Reason: "sealed", At: m.wallMs,
+				Kept: ConflictSide{Value: kept, Present: present, Stamp: seal.Stamp}, Lost: ConflictSide{Value: raise.Value, Present: true, Stamp: raise.Stamp}})
+		}
+	}
+}
+
 // inexpressible returns the client's error for a change that the CRDT types of the document's fields do not allow.
 func (d *writing) inexpressible(err error) *Error {
 	var notRaised *crdt.NotRaisedError

@@ -154,6 +154,7 @@ const REASONS = {
   mixed: 'Two locations retained a message at once, and queries may show members of both. Retain the message again.',
   referenced: 'One location removed this document while a document at another one referred to it; it stays until nothing does.',
   revived: 'A removal freed this unique value, and a concurrent write kept the document without it.',
+  sealed: 'Another location sealed this field, and this write has a later timestamp than the seal.',
   truncated: 'A truncation set this reference to null, and has not removed the document.',
   'not-copied': 'This document is a copy that lacks the bytes of this file.',
 }
