@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"time"
 
 	"github.com/selvedge-db/selvedge/api/operation"
 	"github.com/selvedge-db/selvedge/api/regional"
@@ -12,6 +13,9 @@ import (
 
 // StartedMs returns the wall time at which the service has started. Its machine's disk cannot have been replaced since.
 func (s *Service) StartedMs() int64 { return s.startedMs }
+
+// Uptime is how long the service has existed.
+func (s *Service) Uptime() time.Duration { return s.Monotonic() - s.startedAt }
 
 // AuthorizePart checks the caller's right to an operation within the request. It writes no audit entry.
 func (r *Request) AuthorizePart(op *operation.Spec, resource string) error {

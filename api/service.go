@@ -196,7 +196,8 @@ type Service struct {
 	access       *access.Access
 	clock        env.Clock
 	startedMs    int64
-	realClock    env.Clock // for the deadlines of contexts
+	startedAt    time.Duration // on the monotonic clock
+	realClock    env.Clock     // for the deadlines of contexts
 	version      string
 	limits       Limits
 	queries      *query.Engine
@@ -265,7 +266,7 @@ func New(cfg Config) *Service {
 		j.permit.Release()
 		s.jobMemory.Release(j.tenant, j.bytes)
 	})
-	s.Regions, s.startedMs = cfg.Regions, s.Now()
+	s.Regions, s.startedMs, s.startedAt = cfg.Regions, s.Now(), s.Monotonic()
 	here := cfg.Planet.Local().Name
 	s.Scopes = Scopes{s, here, locationroute.NewRegions(cfg.Regions), new(regionHandlers)}
 	s.cursors.Location, s.transactions.Location = here, here

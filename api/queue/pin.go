@@ -131,7 +131,7 @@ func (p pin) predatesStart(s *api.Service) bool { return p.StartedMs != s.Starte
 // since the start, because one that has more of this location's log rejects it instead.
 func (p pin) checkDiskIsCurrent(ctx context.Context, s *api.Service, c *api.Call) error {
 	_, members := c.Fabric.Membership()
-	startedMs := min(s.StartedMs(), s.Now())                              // a clock that was ahead at the start must not stop the queue until that time comes
+	startedMs := s.Now() - s.Uptime().Milliseconds()                      // StartedMs is from before the clocks were compared
 	heardAfterMs := max(startedMs, c.Fabric.Core().LoadedUpTo().Millis()) // the disk alone must not satisfy the wait
 	if !p.predatesStart(s) || len(members.Counted()) == 1 || awaitAllLogs(ctx, c, heardAfterMs) == nil {
 		return nil
