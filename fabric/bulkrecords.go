@@ -146,7 +146,7 @@ func (s *sharedCommit) nextRecord() (receipt Receipt, found bool, err error) {
 	if err := r.Err(); err != nil {
 		return receipt, false, corrupt(recordKey, err)
 	}
-	return receipt, until > s.base.wallMs, nil
+	return receipt, until > s.core.deletionTime(s.base.wallMs, unknownLifetime), nil
 }
 
 // retryCommittedFirst reports whether a concurrent repeat of the request committed while the writes were prepared. The caller then

@@ -425,6 +425,9 @@ type Status struct {
 	Counters  Counters
 }
 
+// LastTime returns the hybrid clock as of the last group. No later commit gets an earlier stamp, whatever the wall clock shows.
+func (f *Fabric) LastTime() clock.Time { return f.Core().state.Load().now }
+
 // Status tells where the fabric stands.
 func (f *Fabric) Status() (s Status) {
 	f.pipeline.betweenGroups(func(c *Core) {

@@ -257,6 +257,7 @@ type pointsWork struct {
 	collection *schema.Collection
 	table      *points.Table
 	watermark  clock.Time
+	purgeMs    int64 // the time by which retention deletes points
 	limits     SeriesLimits
 	turn       uint64
 	merge      bool
@@ -303,6 +304,7 @@ func (c *Core) planSeries(collection *schema.Collection, wallMs int64) (*pointsW
 	if collection.Local {
 		w.watermark = c.seq.Clock().Now()
 	}
+	w.purgeMs = c.deletionTime(w.watermark.Millis(), unknownLifetime)
 	waiting, first, err := w.table.Waiting(c.db, w.limits.Batches)
 	if err != nil {
 		return nil, err
@@ -330,7 +332,7 @@ func (w *pointsWork) do(reader kv.Reader) (err error) {
 		func() (*points.Round, error) { return w.table.Settle(reader, w.watermark, settledPerRound) },
 		func() (*points.Round, error) { return w.table.Sum(reader, w.limits.Points) },
 		func() (r *points.Round, err error) {
-			r, w.next, err = w.table.Purge(reader, w.watermark.Millis(), w.from, purgedPerRound)
+			r, w.next, err = w.table.Purge(reader, w.purgeMs, w.from, purgedPerRound)
 			return r, err
 		},
 	}

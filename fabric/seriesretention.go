@@ -22,7 +22,7 @@ type retentionPass struct {
 }
 
 func (p retentionPass) isDue(w *pointsWork, wallMs int64) bool {
-	return wallMs >= p.notBefore && (p.turn != w.turn || w.watermark.Millis() >= p.nextExpiry)
+	return wallMs >= p.notBefore && (p.turn != w.turn || w.purgeMs >= p.nextExpiry)
 }
 
 // after returns the state after a round of upkeep.

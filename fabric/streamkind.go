@@ -315,8 +315,9 @@ type retentionRound struct {
 }
 
 func newRetentionRound(c *Core, coll *schema.Collection, wallMs int64) *retentionRound {
-	k := &retentionRound{core: c, coll: coll, log: logOf(c, coll), wallMs: wallMs, truncated: c.truncated[coll.Number],
-		retentionMs: coll.Stream.EffectiveRetention().Milliseconds(), work: sequencer.Prepared{Quiet: true, Snapshot: c.seq.Number()}}
+	retentionMs := coll.Stream.EffectiveRetention().Milliseconds()
+	k := &retentionRound{core: c, coll: coll, log: logOf(c, coll), wallMs: c.deletionTime(wallMs, 2*retentionMs), truncated: c.truncated[coll.Number],
+		retentionMs: retentionMs, work: sequencer.Prepared{Quiet: true, Snapshot: c.seq.Number()}}
 	k.edits = messages.Compaction{Log: k.log, Reader: c.db, Since: coll.Stream.Compact, OnDelete: k.countDeleted, Spares: k.spares}
 	return k
 }

@@ -2,6 +2,7 @@ package fabric
 
 import (
 	"encoding/binary"
+	"math"
 
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/codec"
@@ -127,6 +128,17 @@ func (c *Core) Upkeep(wallMs int64) (more bool, err error) {
 	return more, nil
 }
 
+// unknownLifetime is the lifetime of data whose end a writer has chosen.
+const unknownLifetime = math.MaxInt64
+
+// deletionTime limits a time by which data is about to be deleted. A wrong clock only hides data until it is corrected, but a deletion stays.
+func (c *Core) deletionTime(ms, lifetimeMs int64) int64 {
+	if c.deleteUpTo == nil {
+		return ms
+	}
+	return min(ms, c.deleteUpTo(lifetimeMs))
+}
+
 // quietly sequences upkeep that changes nothing that can be seen.
 func (c *Core) quietly(work *sequencer.Prepared) error {
 	work.Unseen = true
@@ -214,7 +226,7 @@ func (c *Core) purge(collection *schema.Collection) (bool, error) {
 	if cursor := c.upkeep.purgeCursor[collection.Number]; cursor != nil {
 		lower = append(cursor, 0)
 	}
-	keys, err := c.take(lower, layout.Long(append([]byte(nil), space...), uint64(watermark.Millis())), upkeepChunk)
+	keys, err := c.take(lower, layout.Long(append([]byte(nil), space...), uint64(c.deletionTime(watermark.Millis(), unknownLifetime))), upkeepChunk)
 	if err != nil {
 		return false, err
 	}
@@ -324,7 +336,7 @@ func (c *Core) purgeOne(collection *schema.Collection, xkey []byte) error {
 // forget deletes idempotency records whose time is over.
 func (c *Core) forget(wallMs int64) (bool, error) {
 	space := c.keys.Space(nil, layout.Forgetting)
-	keys, err := c.take(space, layout.Long(append([]byte(nil), space...), uint64(wallMs)), upkeepChunk)
+	keys, err := c.take(space, layout.Long(append([]byte(nil), space...), uint64(c.deletionTime(wallMs, unknownLifetime))), upkeepChunk)
 	if err != nil || len(keys) == 0 {
 		return false, err
 	}

@@ -2,48 +2,94 @@ package node
 
 import (
 	"maps"
+	"math"
 	"slices"
 	"sync/atomic"
+	"time"
 
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
-// agreedClock is the best known time of the planet: that of most locations, or else the trusted clock. Lifetimes that other locations
-// judge too, such as those of tickets and timers, begin and end by it. The guard's refusal of writes does not protect them: a ticket
-// needs no write, and a location that is behind takes writes.
+// agreedClock is the best known time of the planet, which requests and fabrics go by: that of most locations, or else the trusted
+// clock. The guard's refusal of writes is not enough: a ticket needs no write, and a location that is behind takes writes.
+//
+// A clock is unconfirmed from the start of its location until two clocks agree. A location that is cut off must serve all the same. It
+// warns, does not go back behind the time that it can prove, and deletes data only by that time.
 type agreedClock struct {
 	*trusted
-	majority atomic.Int64 // the time of most locations less the monotonic clock; 0 unless they outvote the trusted clock
+	started time.Duration // on the monotonic clock
+	state   atomic.Pointer[clockState]
 }
 
-func (c *agreedClock) WallMs() int64 {
-	if offset := c.majority.Load(); offset != 0 {
-		return c.Monotonic().Milliseconds() + offset
+// clockState has its times relative to the monotonic clock, so that they stay right when the wall clock jumps.
+type clockState struct {
+	Confirmed bool
+	Corrected bool  // Proven replaces the trusted clock
+	Proven    int64 // the time on which locations last agreed, plus the time that this one has run since; 0 if there is none
+	DiskFull  bool
+	Warning   string // for clients; empty unless the time is in doubt
+}
+
+const (
+	unconfirmedWarning = "the clock of this location is not confirmed by another location since its start: if it is wrong, so are expiries, timers and seals here"
+	jumpedWarning      = "the clock of this location has jumped: expiries here go by its time from before the jump"
+)
+
+func (c *agreedClock) WallMs() int64 { return c.wallBy(c.state.Load()) }
+
+func (c *agreedClock) wallBy(s *clockState) int64 {
+	if s.Corrected {
+		return c.Monotonic().Milliseconds() + s.Proven
 	}
 	return c.trusted.WallMs()
 }
 
-// vote follows the other locations if more than half of all known clocks agree with each other, but not with the trusted one. The
-// times of the peers are relative to the monotonic clock, so they stay right when the wall clock jumps during a cut.
-func (c *agreedClock) vote(peers map[string]int64, limitMs int64) {
-	own := c.trusted.offset.Load()
+func (c *agreedClock) warning() string { return c.state.Load().Warning }
+
+// provenMs returns a time that has passed for certain, or 0.
+func (c *agreedClock) provenMs() int64 {
+	if s := c.state.Load(); s.Proven != 0 {
+		return c.Monotonic().Milliseconds() + s.Proven
+	}
+	return 0
+}
+
+// deleteUpTo is fabric.Options.DeleteUpTo. Once the location has run for a lifetime, even a wrong clock deletes nothing early: older
+// data has had its time, and newer data has arrived by the same clock. A full disk ends the caution, because it stops all writes.
+func (c *agreedClock) deleteUpTo(lifetimeMs int64) int64 {
+	if s := c.state.Load(); s.Confirmed || s.DiskFull || (c.Monotonic()-c.started).Milliseconds() >= lifetimeMs {
+		return c.WallMs()
+	}
+	return c.provenMs()
+}
+
+// afterVote returns the state that follows from the clocks of this location and of its peers. Without a majority, a correction stays
+// until the own clock agrees with it.
+func (s clockState) afterVote(own int64, peers map[string]int64, limitMs int64) clockState {
+	agree := func(a, b int64) bool { return math.Abs(float64(a)-float64(b)) <= float64(limitMs) }
 	all := append(slices.Collect(maps.Values(peers)), own)
 	slices.Sort(all)
 	median, votes := all[len(all)/2], 0
-	agrees := func(offset int64) bool { return max(offset-median, median-offset) <= limitMs }
 	for _, offset := range all {
-		if agrees(offset) {
+		if agree(offset, median) {
 			votes++
 		}
 	}
-	if agrees(own) || 2*votes <= len(all) {
-		median = 0
+	switch hasMajority := votes > 1 && 2*votes > len(all); {
+	case hasMajority && agree(own, median):
+		s.Confirmed, s.Corrected, s.Proven = true, false, own
+	case hasMajority:
+		s.Confirmed, s.Corrected, s.Proven = true, true, median
+	case !s.Confirmed:
+		s.Corrected = s.Proven != 0 && own < s.Proven && !agree(own, s.Proven)
+	case len(peers) == 0 || agree(own, s.Proven):
+		s.Corrected = false
 	}
-	c.majority.Store(median)
+	return s
 }
 
-// requestEnv is the machine as requests see it: with the agreed clock.
-func (n *Node) requestEnv() env.Env {
+// agreedEnv is the machine as requests and fabrics see it.
+func (n *Node) agreedEnv() env.Env {
 	e := n.env
 	e.Clock = &n.guard.agreed
 	return e

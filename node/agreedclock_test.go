@@ -3,6 +3,10 @@ package node
 import (
 	"testing"
 	"time"
+
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/store/kv/memory"
 )
 
 func TestAgreedClockFollowsOnlyAMajority(t *testing.T) {
@@ -29,5 +33,40 @@ func TestAgreedClockFollowsOnlyAMajority(t *testing.T) {
 		if got := g.agreed.WallMs() - wall.WallMs(); got != c.want {
 			t.Errorf("%s: the agreed clock is %d ms ahead, want %d", name, got, c.want)
 		}
+	}
+}
+
+func TestCorrectionOutlastsItsMajority(t *testing.T) {
+	t.Parallel()
+	const own, right, limit = 1_000_000, 5_000_000, 2000
+	s := clockState{}.afterVote(own, map[string]int64{"fra": right, "tok": right}, limit)
+	if s = s.afterVote(own, map[string]int64{"fra": right}, limit); !s.Corrected || s.Proven != right {
+		t.Errorf("after the eviction of a peer: %+v", s)
+	}
+	if s = s.afterVote(right, map[string]int64{"fra": 2 * right}, limit); s.Corrected {
+		t.Errorf("after the clock is set: %+v", s)
+	}
+}
+
+func TestStoredProvenTimeBoundsDeletionsUntilTheDiskIsFull(t *testing.T) {
+	t.Parallel()
+	const provenMs, dayMs = 1_700_000_000_000, 86_400_000
+	r := newRegistry(memory.New(memory.Options{}))
+	defer r.db.Close()
+	batch := r.db.NewBatch()
+	batch.Set([]byte("nt"), []byte("1700000000000"))
+	if err := r.apply(batch); err != nil {
+		t.Fatal(err)
+	}
+	wall := &halves{us: 1_000_000}
+	g := newGuard(env.Offset(wall, provenMs+dayMs-wall.WallMs()), 2*time.Second, func() []*hosted { return nil })
+	g.resume(r.timeAt(provenKey))
+	if got := g.agreed.deleteUpTo(dayMs); got != provenMs {
+		t.Errorf("data is deleted up to %d, want %d", got, provenMs)
+	}
+	g.refuse(fabric.DiskGate, "the disk is full")
+	g.check()
+	if got := g.agreed.deleteUpTo(dayMs); got != provenMs+dayMs {
+		t.Errorf("on a full disk, data is deleted up to %d, want %d", got, provenMs+dayMs)
 	}
 }

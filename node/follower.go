@@ -67,6 +67,9 @@ func (f *follower) start(ctx context.Context) error {
 	if err == nil {
 		err = f.readIndex.Do(ctx)
 	}
+	if err == nil {
+		err = f.copyClock(ctx)
+	}
 	if err != nil {
 		return err
 	}
@@ -84,6 +87,7 @@ func (f *follower) start(ctx context.Context) error {
 	}
 	n.go_(n.renewal.Run) // reloads TLS certificates
 	n.go_(n.guard.watch) // the machine watches its disk itself
+	n.go_(f.followClock)
 	n.warnOfTestDisk()
 	f.delivery.Go(f.deliverEvents)
 	n.web.service.Attach(n.access)

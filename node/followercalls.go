@@ -19,6 +19,7 @@ import (
 const (
 	callAttach    = "attach"     // attachRequest; attachReply
 	callReadIndex = "read-index" // nothing; the version of the fabric catalog (8 bytes) and the replicated.Commit that a read must wait for
+	callClock     = "clock"      // nothing; clockState, see agreedClock.forFollower
 	callLookUp    = "look-up"    // machineroute.Fabric; its catalog entry (registration), or null if only the owner can answer for it
 	callApply     = "apply"      // a batch and the fabric's number (4 bytes); its replicated.Commit
 	callMark      = "mark"       // nothing; runs fabric.Mark, which orders later commits after the applied changes of users and roles

@@ -99,7 +99,7 @@ func (r *remoteRunner) follow(n *Node, reg registration, cfg fabric.Config) (_ *
 	h := newHosted(reg, nil)
 	h.node, h.remote, r.fabric = n, r, reg.ID
 	h.beginTenure()
-	cfg.Name, cfg.DB, cfg.Env, cfg.OnFailure = reg.Name, n.db, n.fabricEnv(), n.storeFailed
+	cfg.Name, cfg.DB, cfg.Env, cfg.OnFailure = reg.Name, n.db, n.agreedEnv(), n.storeFailed
 	// A fabric can be a geo-partition (region) of a parent fabric. n.regions keeps track of those relations.
 	cfg.Scope, cfg.Peers = n.regions.scope(h), scopePeers{n.regions, h.reg.ref()}
 	cfg.Options = fabric.Options{Number: reg.Number, Limits: n.cfg.Limits.ofFabric(), Compile: compileCheck, SearchCache: n.shared.searchCache}

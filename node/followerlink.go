@@ -47,6 +47,7 @@ func (l *followerLink) acceptsFabrics() bool {
 func (l *followerLink) registerHandlers() {
 	n := l.node
 	rpc.HandleJSON(l.conn, callAttach, l.attach)
+	rpc.HandleJSON(l.conn, callClock, n.guard.agreed.forFollower)
 	rpc.HandleJSON(l.conn, callLookUp, l.readableFabric)
 	rpc.HandleJSON(l.conn, callMeshState, func(_ context.Context, f machineroute.Fabric) (api.MeshState, error) {
 		return n.MeshState(f.Tenant, f.Name)

@@ -17,38 +17,44 @@ import (
 // guard watches what makes it unsafe to take writes: the clock and the disk. It closes and opens the gates of all
 // fabrics here.
 type guard struct {
-	mu      waitlock.Mutex
-	clock   *clock.Guard
-	env     env.Clock
-	trusted trusted           // what the fabrics here go by
-	agreed  agreedClock       // what requests go by
-	settled bool              // the wall clock was trusted at least once
-	seen    int64             // the wall clock less the monotonic one, when last looked at
-	moved   int64             // monotonic milliseconds when that, or the trusted clock, last moved
-	reasons map[string]string // name of the refusal -> text
-	alarm   string            // the clock is behind: writes go on, health tells
-	fabrics func() []*hosted
-	heardOf bool             // some other clock is known
-	peers   map[string]int64 // the locations whose clocks count now, with their time less the monotonic clock
-	holding chan struct{}    // closed when the hold ends
-	tell    func(level, kind, text string)
-	disk    diskWatch
+	mu       waitlock.Mutex
+	clock    *clock.Guard
+	env      env.Clock
+	trusted  trusted           // what replication compares with the clocks of the peers
+	agreed   agreedClock       // what requests and fabrics go by
+	follows  bool              // the agreed clock is that of another machine, the owner
+	settled  bool              // the wall clock was trusted at least once
+	seen     int64             // the wall clock less the monotonic one, when last looked at
+	moved    int64             // monotonic milliseconds when that, or the trusted clock, last moved
+	reasons  map[string]string // name of the refusal -> text
+	alarm    string            // the clock is behind: writes go on, health tells
+	fabrics  func() []*hosted
+	heardOf  bool             // some other clock is known
+	peers    map[string]int64 // the locations whose clocks count now, with their time less the monotonic clock
+	holding  chan struct{}    // closed when the hold ends
+	tell     func(level, kind, text string)
+	report   func(text string) // tells that the location has served by a wrong time
+	stampMs  func() int64      // the hybrid clock of the system fabric, or 0
+	futureMs int64             // where a wrong clock has left that one
+	disk     diskWatch
 }
 
-// newGuard makes a guard that trusts no clock yet: until another location's is heard (untilHeard), or until it is known
+// newGuard makes a guard that trusts no clock yet: until other locations confirm a time (untilHeard), or until it is known
 // that there is nobody to hear (release).
 func newGuard(c env.Clock, maxOffset time.Duration, fabrics func() []*hosted) *guard {
 	g := &guard{clock: clock.NewGuard(maxOffset.Milliseconds()), env: c, reasons: map[string]string{}, peers: map[string]int64{}, fabrics: fabrics}
 	g.disk.wake = make(chan struct{}, 1)
 	g.trusted.Clock, g.tell = c, func(string, string, string) {}
-	g.agreed.trusted = &g.trusted
+	g.agreed.trusted, g.agreed.started, g.report = &g.trusted, c.Monotonic(), func(string) {}
+	g.stampMs = func() int64 { return 0 }
+	g.agreed.state.Store(&clockState{Warning: unconfirmedWarning})
 	_, g.seen = g.read()
 	g.trusted.offset.Store(g.seen)
 	g.hold()
 	return g
 }
 
-// trusted is the clock that fabrics go by: the wall clock as it was when it was trusted last, and the monotonic clock
+// trusted is the wall clock as it was when it was trusted last, and the monotonic clock
 // since. Before the wall clock is trusted for the first time it is all that there is.
 type trusted struct {
 	env.Clock
@@ -133,15 +139,10 @@ func (g *guard) heard(peer string, offsetMs, agoMs int64) {
 	g.clock.Heard(peer, offsetMs+g.trusted.offset.Load()-g.seen)
 	_, known := g.peers[peer]
 	g.peers[peer] = offsetMs + g.trusted.offset.Load()
-	if !known { // writes begin now, before the next check
-		g.agreed.vote(g.peers, g.clock.Limit())
-	}
-	first := !g.heardOf
 	g.heardOf = true
 	g.mu.Unlock()
-	if first {
+	if !known { // so that a start need not wait for the next check
 		g.check()
-		g.release()
 	}
 }
 
@@ -152,22 +153,19 @@ const unheard = "clock-unknown"
 // be able to start while it is cut off.
 const unheardFor = 3 * time.Second
 
-// hold refuses writes until another location's clock was heard, so that a location whose clock is wrong stamps nothing
+// hold refuses writes until the time is confirmed, so that a location whose clock is wrong stamps nothing
 // before it can know. It returns untilHeard.
 func (g *guard) hold() (wait func(context.Context)) {
 	g.mu.Lock()
 	g.holding = make(chan struct{})
 	g.mu.Unlock()
-	g.refuse(unheard, "no other location's clock was heard yet: writes begin in a moment")
+	g.refuse(unheard, "no other location has confirmed the clock yet: writes begin in a moment")
 	return g.untilHeard
 }
 
-// untilHeard ends the hold when another location's clock is heard, but does not wait for that for ever.
+// untilHeard ends the hold after unheardFor, unless check has ended it because the time is confirmed.
 func (g *guard) untilHeard(ctx context.Context) {
-	g.mu.Lock()
-	known := g.heardOf
-	g.mu.Unlock()
-	if !known {
+	if !g.agreed.state.Load().Confirmed {
 		_ = env.Sleep(ctx, g.env, unheardFor)
 	}
 	g.release()
@@ -237,9 +235,12 @@ func (g *guard) standing() (aheadMs float64, trusted bool) {
 
 // check looks at the clock.
 func (g *guard) check() {
+	stampMs := g.stampMs()
 	g.mu.Lock()
 	verdict := g.look()
-	g.agreed.vote(g.peers, g.clock.Limit())
+	wasConfirmed := g.agreed.state.Load().Confirmed
+	report := g.vote(verdict, stampMs)
+	confirms := !wasConfirmed && g.agreed.state.Load().Confirmed
 	refusal := ""
 	if verdict.RefusesWrites() {
 		refusal = g.wrong(verdict)
@@ -257,11 +258,17 @@ func (g *guard) check() {
 	case was != "" && now == "":
 		g.tell(api.EventInfo, "clock", "the clock of this location is behind the others no more")
 	}
+	if report != "" {
+		g.report(report)
+	}
 	if refusal != "" {
 		g.refuse("clock", refusal)
-		return
+	} else {
+		g.allow("clock")
 	}
-	g.allow("clock")
+	if confirms {
+		g.release()
+	}
 }
 
 // forget drops what was heard of clocks whose locations take part in nothing here any more.

@@ -86,6 +86,9 @@ func (n *Node) warnings() (reasons []string) {
 		reasons = append(reasons, n.guard.alarm)
 	}
 	n.guard.mu.Unlock()
+	if warning := n.guard.agreed.warning(); warning != "" && n.started.Load() {
+		reasons = append(reasons, warning)
+	}
 	if n.guard.disk.pausesReplication.Load() {
 		reasons = append(reasons, "the disk has no room for the writes of other locations, so reads here are stale: free room")
 	}

@@ -16,7 +16,6 @@ import (
 	"github.com/selvedge-db/selvedge/compute/presence"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/member"
-	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/waitlock"
 	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/replication"
@@ -105,9 +104,9 @@ func (n *Node) host(reg registration, joining bool, known []string, first ...fun
 	h.node = n
 	h.beginTenure()
 	var err error
-	h.fabric, err = fabric.Open(fabric.Config{Name: reg.Name, Scope: n.regions.scope(h), Peers: scopePeers{n.regions, h.reg.ref()}, DB: n.db.of(reg.Number), ApplyWaits: n.shared.followed != nil, Env: n.fabricEnv(), Trust: n.guard.trust, System: n.systemFor(reg.ID), Feature: h.feature, Fresh: h.fresh, QueueLimit: int(n.cfg.Limits.Queue),
+	h.fabric, err = fabric.Open(fabric.Config{Name: reg.Name, Scope: n.regions.scope(h), Peers: scopePeers{n.regions, h.reg.ref()}, DB: n.db.of(reg.Number), ApplyWaits: n.shared.followed != nil, Env: n.agreedEnv(), Trust: n.guard.trust, System: n.systemFor(reg.ID), Feature: h.feature, Fresh: h.fresh, QueueLimit: int(n.cfg.Limits.Queue),
 		Options: fabric.Options{Number: reg.Number, Limits: n.cfg.Limits.ofFabric(), ReadOnly: n.db.ReadOnly() != nil, Compile: compileCheck, TailBytes: n.shared.tailBytes,
-			RecentKeys: n.shared.recentKeys, StateCache: n.shared.stateCache, SearchCache: n.shared.searchCache, Disk: n.db,
+			RecentKeys: n.shared.recentKeys, StateCache: n.shared.stateCache, SearchCache: n.shared.searchCache, Disk: n.db, DeleteUpTo: n.guard.agreed.deleteUpTo,
 			OnUpkeepError: func(err error) { n.log.Warn("upkeep failed", "fabric", reg.Name, "error", err) }},
 		Confirmed: n.memories.isConfirmed(reg.ID), CheckGrowth: n.web.growthCheck(reg.Tenant), OnDurable: h.durable, OnDivergenceRisk: h.warnOfDivergence, OnFailure: n.storeFailed})
 	if err != nil {
@@ -172,13 +171,6 @@ func (h *hosted) lacksData(joining bool) (bool, error) {
 		return false, nil
 	}
 	return false, h.node.registry.set(reg)
-}
-
-// fabricEnv is the machine as fabrics see it: with the clock as far as it is trusted.
-func (n *Node) fabricEnv() env.Env {
-	e := n.env
-	e.Clock = &n.guard.trusted
-	return e
 }
 
 // drive starts to replicate the fabric under the identity that is registered.

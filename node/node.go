@@ -61,31 +61,32 @@ func (f fabricName) region(name string) fabricName {
 
 // shared is what the locations of one process share. In a process with one location it holds only that one's.
 type shared struct {
-	env         env.Env
-	fs          disk.FS
-	cache       *pebble.Shared
-	stateCache  *state.Cache
-	searchCache *blockcache.Cache
-	records     *recordcache.Cache
-	links       *mesh.Links    // emulated, nil in serve
-	exchange    *mesh.Exchange // of very many locations, else nil
-	plans       *replication.Plans
-	ping        time.Duration            // between two pings of a stream, 0 for the usual time
-	decoded     *replication.DecodeCache // nil unless very many locations share the process
-	load        *replication.ProcessLoad // likewise
-	tailBytes   int                      // of the changelog in memory, for each fabric; zero for the default
-	recentKeys  int                      // that the sequencer of each fabric remembers; zero for the default
-	memtables   int                      // that a store holds at most; zero for the default
-	compares    time.Duration            // least mean time between comparisons with a directory that changes
-	pages       func() (map[string]http.Handler, error)
-	authority   *mesh.KeyAuthority
-	addresses   func(location string) string // of the mesh, when the process knows them; nil in serve
-	tls         *certificates                // of the development certificate authority, nil in serve
-	open        bool                         // requests without credentials are root's
-	node        func(name string) *Node      // finds a location of this process, nil in serve
-	nodes       func() []*Node
-	listener    net.Listener // for clients, when it was taken before the start
-	starting    func(*Node)  // called when the location's mesh address is known; may be nil
+	env          env.Env
+	fs           disk.FS
+	cache        *pebble.Shared
+	stateCache   *state.Cache
+	searchCache  *blockcache.Cache
+	records      *recordcache.Cache
+	links        *mesh.Links    // emulated, nil in serve
+	exchange     *mesh.Exchange // of very many locations, else nil
+	plans        *replication.Plans
+	awaitsClocks bool                     // the location serves only after its hold; those of a dev planet start in turn, and share a clock
+	ping         time.Duration            // between two pings of a stream, 0 for the usual time
+	decoded      *replication.DecodeCache // nil unless very many locations share the process
+	load         *replication.ProcessLoad // likewise
+	tailBytes    int                      // of the changelog in memory, for each fabric; zero for the default
+	recentKeys   int                      // that the sequencer of each fabric remembers; zero for the default
+	memtables    int                      // that a store holds at most; zero for the default
+	compares     time.Duration            // least mean time between comparisons with a directory that changes
+	pages        func() (map[string]http.Handler, error)
+	authority    *mesh.KeyAuthority
+	addresses    func(location string) string // of the mesh, when the process knows them; nil in serve
+	tls          *certificates                // of the development certificate authority, nil in serve
+	open         bool                         // requests without credentials are root's
+	node         func(name string) *Node      // finds a location of this process, nil in serve
+	nodes        func() []*Node
+	listener     net.Listener // for clients, when it was taken before the start
+	starting     func(*Node)  // called when the location's mesh address is known; may be nil
 	// auditBacklog outlasts the roles of a machine. It is nil in a location of one machine.
 	auditBacklog *audit.Backlog
 	// generatePassword gives a new root user a random password. Only a dev planet sets it, because nothing else shows that password.
@@ -209,15 +210,13 @@ func startOn(ctx context.Context, cfg Config, e env.Env, fs disk.FS) (*Node, err
 
 // startServing returns when the location takes writes. It calls last when the location has stopped, or has failed to start.
 func startServing(ctx context.Context, cfg Config, s shared, last func()) (*Node, error) {
+	s.awaitsClocks = true
 	n, err := start(ctx, cfg, s)
 	if err != nil {
 		last()
 		return nil, err
 	}
 	n.last = last
-	if err := n.guard.held(ctx); err != nil {
-		return nil, errors.Join(err, n.Close(context.WithoutCancel(ctx)))
-	}
 	return n, nil
 }
 
@@ -248,6 +247,7 @@ func newNode(cfg Config, s shared) *Node {
 	n.since = n.env.Clock.Monotonic()
 	n.guard = newGuard(n.env.Clock, cfg.Limits.ClockOffset, n.all)
 	n.guard.tell = func(level, kind, text string) { n.note(level, kind, "", "%s", text) }
+	n.guard.report, n.guard.stampMs, n.guard.follows = n.reportClock, n.systemStampMs, s.follower != nil
 	n.renewal = renewal.New(renewal.Config{Clock: n.env.Clock, Log: n.log, Read: readPEM,
 		Note: func(text string) { n.note(api.EventWarn, "certificate", "", "%s", text) }})
 	n.upkeep, n.whole = upkeepEngine(n), make(chan struct{}, matview.MaxRefreshes)
@@ -281,6 +281,7 @@ func start(ctx context.Context, cfg Config, s shared) (_ *Node, err error) {
 	if err := n.openStore(); err != nil {
 		return nil, err
 	}
+	n.guard.resume(n.registry.timeAt(provenKey))
 	if err := n.openTransport(); err != nil {
 		return nil, err
 	}
@@ -291,15 +292,12 @@ func start(ctx context.Context, cfg Config, s shared) (_ *Node, err error) {
 	if err := n.openPlanet(ctx); err != nil {
 		return nil, err
 	}
-	if len(n.fabricByID(systemID).fabric.Status().Members.Counted()) > 1 && (s.owned == nil || !s.owned.ClockChecked) {
-		n.go_(n.guard.untilHeard)
-	} else {
-		n.guard.release()
-	}
+	n.limitHold()
 	n.updateFloor(ctx)
 	if err := n.openAccess(ctx); err != nil {
 		return nil, err
 	}
+	n.confirmIfAlone() // a new replica set knows the members only now
 	checkSignUp(n)
 	if n.meter, err = newMeter(n); err != nil {
 		return nil, err
@@ -307,6 +305,11 @@ func start(ctx context.Context, cfg Config, s shared) (_ *Node, err error) {
 	n.startUpkeep()
 	n.placement().awaitFabrics(ctx)
 	n.sets.awaitPassives(ctx)
+	if s.awaitsClocks { // reads depend on the time too
+		if err := n.guard.held(ctx); err != nil {
+			return nil, err
+		}
+	}
 	n.serveWeb()
 	close(n.serving)
 	if n.sets != nil {
@@ -335,6 +338,7 @@ func (n *Node) startUpkeep() {
 		n.go_(func(context.Context) { forgetDropped(n.db.DB, n.log) })
 	}
 	n.go_(n.guard.watch)
+	n.go_(n.storeProvenTime)
 }
 
 // ErrInUse marks errors of Start and StartDev about a data folder that is served from already.
@@ -370,7 +374,7 @@ func (n *Node) openStore() error {
 		return err
 	}
 	n.floor.Store(id.Floor)
-	if n.backups, err = openBackups(&n.cfg, n.db, n.fabricEnv(), n.log); err != nil {
+	if n.backups, err = openBackups(&n.cfg, n.db, n.agreedEnv(), n.log); err != nil {
 		return err
 	}
 	if err := openReplicaSet(n); err != nil {

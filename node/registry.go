@@ -99,6 +99,7 @@ var (
 	backupGapKey = []byte("nc") // see backups.go
 	handoffKey   = []byte("nk") // see backuphandoff.go
 	levelKey     = []byte("nv") // see machinelevel.go
+	provenKey    = []byte("nt") // see agreedtime.go
 	numberKey    = []byte("nn")
 	droppedKeys  = []byte("nd")
 	joinedSpace  = []byte("nj")

@@ -110,7 +110,7 @@ func (n *Node) openWeb() error {
 	if f := n.shared.follower; f != nil {
 		planet = followerPlanet{n, f.Owner}
 	}
-	service := api.New(api.Config{Planet: planet, Routes: n.routes, Regions: n.regions, Rooms: roomsOf(n), Views: viewsOf(n), Delivery: n.deliveryOf, Holders: holdersOf(n), Forwarders: forwardersOf(n), CheckSystemData: systemDataCheck(n), OldCopies: &n.oldCopies, Plans: n.shared.plans, Env: n.requestEnv(), Queries: n.engine(), Version: Version, Limits: apiLimits(&l), Accounts: n.accounts(), SignUp: n.cfg.signUp(n), Log: n.log,
+	service := api.New(api.Config{Planet: planet, Routes: n.routes, Regions: n.regions, Rooms: roomsOf(n), Views: viewsOf(n), Delivery: n.deliveryOf, Holders: holdersOf(n), Forwarders: forwardersOf(n), CheckSystemData: systemDataCheck(n), OldCopies: &n.oldCopies, Plans: n.shared.plans, Env: n.agreedEnv(), Queries: n.engine(), Version: Version, Limits: apiLimits(&l), Accounts: n.accounts(), SignUp: n.cfg.signUp(n), Log: n.log,
 		TenantLimits: func(string) *api.TenantLimits { return &l.Tenant }, Functions: functions, ScriptCommand: scriptCommand(n.shared.functions), Networks: networks, Proxy: proxy, Tracer: n.traces.tracer, Dev: n.shared.devIssuer != nil})
 	n.web.service, n.web.backend = service, dispatch.NewBackend(service, n.shared.dispatcher(), n.log)
 	n.web.backend.Starting.Store(true)
@@ -137,8 +137,8 @@ func (n *Node) openWeb() error {
 	pages["mqtt"], n.web.mqtt = devices, devices
 	return n.startServer(web_.Config{Service: service, Backend: n.web.backend, Log: n.log, Registry: registry, TLS: config, AskCertificates: len(authorities) > 0, Spools: spoolFolder(&n.cfg),
 		FabricMetrics: func(c *api.Call, all bool) prometheus.Collector { return fabricCollector{n, c.Identity, all} },
-		Multiplex:     n.cfg.HTTP.Multiplex,
-		PlainRefused:  !n.cfg.HTTP.TLS.Empty(), Hosts: n.cfg.HTTP.servedHosts(), SiteDomain: n.cfg.HTTP.SiteDomain, Connections: int(l.Connections), Pages: pages, Machines: n.shared.owned.admin(), Fabrics: n.delegator.admin(),
+		Multiplex:     n.cfg.HTTP.Multiplex, Warning: n.guard.agreed.warning,
+		PlainRefused: !n.cfg.HTTP.TLS.Empty(), Hosts: n.cfg.HTTP.servedHosts(), SiteDomain: n.cfg.HTTP.SiteDomain, Connections: int(l.Connections), Pages: pages, Machines: n.shared.owned.admin(), Fabrics: n.delegator.admin(),
 		Sets: newSetAdmin(n)})
 }
 

@@ -250,7 +250,7 @@ func (q *request) items(status int, done []api.Item, silent bool) error {
 // warnOfCopy uses a header, because a silent write and the call of a function have no place for a warning in their bodies.
 func (q *request) warnOfCopy(lacksFiles bool) {
 	if lacksFiles {
-		q.w.Header().Set(warningHeader, api.LacksFilesWarning)
+		q.w.Header().Add(warningHeader, api.LacksFilesWarning)
 	}
 }
 

@@ -139,7 +139,7 @@ func (e *fileExport) warnOfFiles() {
 	if e.flow.begun() {
 		name = http.TrailerPrefix + name
 	}
-	e.q.w.Header().Set(name, lacksFilesWarning)
+	e.q.w.Header().Add(name, lacksFilesWarning)
 	e.warned = true
 }
 

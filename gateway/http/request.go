@@ -73,6 +73,11 @@ func (s *Server) begin(w http.ResponseWriter, hr *http.Request) *request {
 	q.api.Envelope, q.api.Call, q.api.Codec = &q.envelope, &q.call, q
 	q.relay, _ = w.(*relay)
 	_, q.recorded = w.(*recorder)
+	if s.warning != nil {
+		if text := s.warning(); text != "" {
+			w.Header().Set(warningHeader, text)
+		}
+	}
 	return q
 }
 

@@ -35,6 +35,8 @@ type Config struct {
 	// Backend is that of the Service. It may be nil in a location of one machine. While it is Starting, only the health pages answer.
 	Backend *dispatch.Backend
 	Log     *slog.Logger
+	// Warning, unless nil, returns a text for the header Selvedge-Warning of every reply, or nothing. It must be quick.
+	Warning func() string
 	// Registry is what /metrics shows; the server adds its own to it.
 	Registry *prometheus.Registry
 	// FabricMetrics, unless nil, gives the metrics of the fabrics of the caller's tenant, or of all.
@@ -79,6 +81,7 @@ type Server struct {
 	bodyBytes int64     // the limit of the service
 	clock     env.Clock // of the machine, for deadlines of connections
 	log       *slog.Logger
+	warning   func() string // see Config
 	hosts     map[string]bool
 	port      *listen.Port
 	http      *http.Server
@@ -121,7 +124,7 @@ const (
 
 // New makes a server. Serve starts it.
 func New(cfg Config) (*Server, error) {
-	s := &Server{service: cfg.Service, clock: env.RealClock(), log: cfg.Log, pages: pages{handlers: cfg.Pages}, machines: cfg.Machines, fabrics: cfg.Fabrics, sets: cfg.Sets, devIssuer: cfg.DevIssuer}
+	s := &Server{service: cfg.Service, warning: cfg.Warning, clock: env.RealClock(), log: cfg.Log, pages: pages{handlers: cfg.Pages}, machines: cfg.Machines, fabrics: cfg.Fabrics, sets: cfg.Sets, devIssuer: cfg.DevIssuer}
 	s.sites, s.subjects = siteHandler{&cfg.Service.Sites, plainHost(cfg.SiteDomain)}, subjectLimitsHandler{cfg.Service.SubjectLimits}
 	s.spools = cmp.Or(cfg.Spools, &spool.Folder{})
 	if s.log == nil {

@@ -1,7 +1,6 @@
 package clocktest
 
 import (
-	"slices"
 	"testing"
 	"time"
 
@@ -20,16 +19,16 @@ type phase struct {
 	offset time.Duration // of its clock from the true time
 	cut    bool          // from the other locations
 	crash  bool          // it is killed, and starts with this clock
-	told   string        // what the operator reads; empty if the location cannot know that its clock is wrong
+	told   string        // what the operator reads in the health page and the events
+	served string        // what the events say about the phase before
 }
 
 // fault is a sequence of phases. Before and after them, all locations are connected and have the true time.
 type fault struct {
-	name    string
-	phases  []phase
-	set     bool     // syd is a replica set, and only its first machine has the wrong clock
-	stalls  bool     // the writes of syd take hours to arrive, so only the other locations are checked
-	without []string // workloads that meet a bug of docs/known-issues.md
+	name   string
+	phases []phase
+	set    bool // syd is a replica set, and only its first machine has the wrong clock
+	stalls bool // the writes of syd take hours to arrive, so the test does not wait for them
 }
 
 var faults = []fault{
@@ -39,30 +38,21 @@ var faults = []fault{
 	{name: "jumps while cut off", phases: []phase{{offset: ahead, cut: true, told: "jumped"}, {offset: behind, cut: true, told: "jumped"}}},
 	{name: "jumps in a set", set: true, phases: []phase{{offset: ahead, told: "clock is wrong"}, {offset: behind, crash: true, told: "clock is wrong"}}},
 
-	// A location that starts while it is cut off trusts its clock. docs/known-issues.md lists what these faults leave out.
-	{name: "starts behind while cut off", phases: startAlone(behind, "behind the others"), without: []string{"timers", "tickets", "seals"}},
-	{name: "starts ahead while cut off", phases: startAlone(ahead, "ahead of the others"), stalls: true,
-		without: []string{"timers", "schedules", "tickets", "seals"}},
-	{name: "starts seconds ahead while cut off", phases: startAlone(30*time.Second, "ahead of the others"), without: []string{"tickets", "seals"}},
+	// A location that starts while it is cut off cannot know the time. It must warn, and nothing may be lost or doubled.
+	{name: "starts behind while cut off", phases: startAlone(behind, "behind the others")},
+	{name: "starts ahead while cut off", phases: startAlone(ahead, "3h0m0s ahead of the others"), stalls: true},
+	{name: "starts seconds ahead while cut off", phases: startAlone(30*time.Second, "30s ahead of the others")},
 }
 
-func startAlone(offset time.Duration, told string) []phase {
-	return []phase{{offset: offset, cut: true, crash: true}, {offset: offset, told: told}}
+func startAlone(offset time.Duration, served string) []phase {
+	told := "ahead of the others"
+	if offset < 0 {
+		told = "behind the others"
+	}
+	return []phase{{offset: offset, cut: true, crash: true}, {offset: offset, told: told, served: served}}
 }
 
-var workloads = []struct {
-	name  string
-	start func(*trial) workload
-}{
-	{"expiry", newExpiry},
-	{"retention", newRetention},
-	{"sessions", newSessions},
-	{"timers", newTimers},
-	{"schedules", newSchedules},
-	{"tickets", newTickets},
-	{"seals", newSeals},
-	{"queues", newQueues},
-}
+var workloads = []func(*trial) workload{newExpiry, newRetention, newSessions, newTimers, newSchedules, newTickets, newSeals, newQueues}
 
 // The workloads of a fault share one planet, because its heartbeats cost more than they do.
 func TestWrongClock(t *testing.T) {
@@ -71,10 +61,9 @@ func TestWrongClock(t *testing.T) {
 		t.Run(f.name, func(t *testing.T) {
 			testnet.Run(t, func(t *testing.T) {
 				r := newTrial(t, f.set)
-				for _, w := range workloads {
-					if !slices.Contains(f.without, w.name) {
-						r.workloads = append(r.workloads, w.start(r))
-					}
+				r.stalls = f.stalls
+				for _, start := range workloads {
+					r.workloads = append(r.workloads, start(r))
 				}
 				r.Settle(fabric)
 				r.runRound()
@@ -84,9 +73,7 @@ func TestWrongClock(t *testing.T) {
 				}
 				r.enter(phase{})
 				r.runRound()
-				if !f.stalls {
-					r.finish()
-				}
+				r.finish()
 			})
 		})
 	}

@@ -22,6 +22,13 @@ const (
 	noticeTime = 5 * time.Second
 	// brief is the deadline of a request that may have to wait for a location that is cut off.
 	brief = "Selvedge-Deadline: 300ms"
+	// storeTime is enough for a location to store the time that it can prove.
+	storeTime = 11 * time.Second
+	// downtime is what a location that starts cut off cannot prove to have passed.
+	downtime = 10 * time.Second
+	// The warnings of a location that doubts its time.
+	unconfirmed = "not confirmed by another location"
+	stampsAhead = "has left the timestamps"
 )
 
 // workload uses one feature at all locations, and remembers what they have acknowledged.
@@ -42,6 +49,7 @@ type trial struct {
 	phase     phase
 	heal      func()
 	heldBack  bool // syd has stamped writes in the future, which the others apply when that time has come
+	stalls    bool // that takes hours
 	finished  bool // the fault is over, so every location must have everything
 }
 
@@ -60,6 +68,9 @@ func newTrial(t *testing.T, set bool) *trial {
 func (r *trial) enter(p phase) {
 	r.phase, r.heldBack = p, r.heldBack || p.cut && p.crash && p.offset > 0
 	r.heal()
+	if p.crash && p.cut {
+		r.Pass(storeTime)
+	}
 	if p.cut {
 		fra, tok := r.Cut("syd", "fra"), r.Cut("syd", "tok")
 		r.heal = func() { fra(); tok() }
@@ -67,13 +78,24 @@ func (r *trial) enter(p phase) {
 	if p.crash {
 		r.Crash(r.wrong)
 	}
+	if p.crash && p.cut {
+		r.Pass(downtime)
+	}
 	r.SetClock(r.wrong, p.offset)
 	r.Start(r.wrong)
 	r.Pass(noticeTime)
 	if p.told != "" {
 		r.await(func() error { return r.checkTold(p.told) })
 	}
-	if p.offset == 0 {
+	if p.served != "" {
+		r.report(checkServed(r.Call(r.wrong, fabric, "GET /mesh/events"), p.served))
+	}
+	switch {
+	case r.startedAlone(r.wrong):
+		r.report(wantText(r.health(r.wrong), unconfirmed))
+	case p.offset == 0 && r.stalls:
+		r.await(func() error { return wantText(r.health(r.wrong), stampsAhead) })
+	case p.offset == 0:
 		r.await(r.checkHealthy)
 	}
 	if r.heldBack && !p.cut {
@@ -88,6 +110,28 @@ func (r *trial) checkTold(text string) error {
 		return wantText(r.Call(r.wrong, fabric, "GET /machines").String(), text)
 	}
 	return errors.Join(wantText(r.health(r.wrong), text), wantText(r.Call(r.wrong, fabric, "GET /mesh/events").String(), text))
+}
+
+// checkServed looks for the event that tells how wrong the time of a location was.
+func checkServed(events value.Value, text string) error {
+	_, event, _ := strings.Cut(events.String(), "this location went by a time")
+	event, _, _ = strings.Cut(event, `"`)
+	return wantText(event, text)
+}
+
+// startedAlone reports whether a machine has heard no other clock since its start.
+func (r *trial) startedAlone(at string) bool { return at == r.wrong && r.phase.cut && r.phase.crash }
+
+// request is Try. It reports whether the reply has one of the two warnings that excuse a wrong judgement of time, and checks that exactly
+// the right machines give them.
+func (r *trial) request(at, request string, headers ...string) (reply value.Value, warned bool, err error) {
+	r.Helper()
+	reply, header, err := r.Exchange(at, fabric, request, headers...)
+	warning := header.Get("Selvedge-Warning")
+	if strings.Contains(warning, unconfirmed) != r.startedAlone(at) || strings.Contains(warning, stampsAhead) && !(r.heldBack && at == r.wrong) {
+		r.report(fmt.Errorf("%s at %s has the warning %q", request, at, warning))
+	}
+	return reply, r.startedAlone(at) || strings.Contains(warning, stampsAhead), err
 }
 
 func wantText(page, text string) error {
@@ -129,6 +173,15 @@ func (r *trial) runRound() {
 
 // finish checks all locations after the fault.
 func (r *trial) finish() {
+	if r.stalls { // syd must have kept all that it has accepted or received
+		for _, w := range r.workloads {
+			switch w.(type) {
+			case *expiry, *retention:
+				r.report(w.check(r.wrong))
+			}
+		}
+		return
+	}
 	r.finished = true
 	r.await(func() (err error) {
 		for _, w := range r.workloads {
@@ -170,7 +223,7 @@ func (r *trial) define(at string, requests ...string) {
 // write reports whether a request was acknowledged. Only the machine with the wrong clock may refuse it, and must name the clock as the cause.
 func (r *trial) write(at, format string, arguments ...any) (acknowledged bool) {
 	r.Helper()
-	_, err := r.Try(at, fabric, fmt.Sprintf(format, arguments...))
+	_, _, err := r.request(at, fmt.Sprintf(format, arguments...))
 	return r.isAcknowledged(at, err)
 }
 

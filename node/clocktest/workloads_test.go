@@ -113,11 +113,12 @@ func (w *sessions) check(at string) (err error) {
 type tickets struct {
 	*trial
 	valid, expired map[string]string // by name
+	warned         map[string]bool   // the tickets that came with a warning
 }
 
 func newTickets(r *trial) workload {
 	r.define("fra", `POST /collection {"name": "menu"}`, `POST /document/menu {"_key": "soup"}`, `PUT /role/guest {"collections": {"menu": ["read"]}}`)
-	return &tickets{trial: r, valid: map[string]string{}, expired: map[string]string{}}
+	return &tickets{trial: r, valid: map[string]string{}, expired: map[string]string{}, warned: map[string]bool{}}
 }
 
 func (w *tickets) act() {
@@ -128,9 +129,10 @@ func (w *tickets) act() {
 }
 
 func (w *tickets) issue(at string, lifetime time.Duration, into map[string]string) {
-	reply, err := w.Try(at, fabric, fmt.Sprintf(`POST /ticket {"roles": ["guest"], "seconds": %.0f}`, lifetime.Seconds()))
+	reply, warned, err := w.request(at, fmt.Sprintf(`POST /ticket {"roles": ["guest"], "seconds": %.0f}`, lifetime.Seconds()))
 	if w.isAcknowledged(at, err) {
-		into[w.name(at)] = member(reply, "ticket").Str()
+		ticket := member(reply, "ticket").Str()
+		into[w.name(at)], w.warned[ticket] = ticket, warned
 	}
 }
 
@@ -141,24 +143,37 @@ func (w *tickets) check(at string) error {
 	return w.show(at)
 }
 
+// show accepts a wrong answer only if it has a warning, or the ticket had one, and only in the direction of the clock's error.
 func (w *tickets) show(at string) (failures error) {
-	for name, ticket := range w.valid {
-		if _, err := w.Try(at, fabric, "GET /document/menu/soup", "Authorization: bearer "+ticket); err != nil {
+	try := func(ticket string) error {
+		_, _, err := w.request(at, "GET /document/menu/soup", "Authorization: bearer "+ticket)
+		return err
+	}
+	for name, ticket := range w.valid { // an hour exceeds the error that remains of a clock that is behind
+		if err := try(ticket); err != nil && !(w.startedAlone(at) && w.phase.offset > long) {
 			failures = errors.Join(failures, fmt.Errorf("tickets: %s is valid: %w", name, err))
 		}
 	}
 	for name, ticket := range w.expired {
-		if _, err := w.Try(at, fabric, "GET /document/menu/soup", "Authorization: bearer "+ticket); !hasStatus(err, http.StatusUnauthorized) {
+		excused := w.startedAlone(at) && w.phase.offset < 0 || w.warned[ticket] && w.heldBack
+		if err := try(ticket); !hasStatus(err, http.StatusUnauthorized) && (err != nil || !excused) {
 			failures = errors.Join(failures, fmt.Errorf("tickets: %s has expired, but %s answers %v", name, at, err))
 		}
 	}
 	return failures
 }
 
-// seals holds an auction for each location, which seals it between two rounds of bids. The highest bid before the seal must win.
+// seals holds an auction for each location, which seals it between two rounds of bids. The highest bid before the seal must win, unless
+// a reply had a warning. In any case, each acknowledged bid above the result must have a conflict record.
 type seals struct {
 	*trial
-	winners map[string]int64 // by the key of a sealed lot
+	lots map[string]*auction // by key, once sealed
+}
+
+type auction struct {
+	bids   []int64 // all that were acknowledged
+	winner int64
+	warned bool
 }
 
 // lastRound is the number of rounds under the longest fault.
@@ -167,38 +182,58 @@ const lastRound = 4
 func newSeals(r *trial) workload {
 	r.define("fra", `POST /collection {"name": "lots", "invariants": {"increasing": ["bid"]}}`,
 		fmt.Sprintf(`POST /cursor {"query": "FOR at IN ['fra', 'syd', 'tok'] FOR n IN 1..%d INSERT {_key: CONCAT(at, '-', n), bid: 0} INTO lots"}`, lastRound))
-	return &seals{trial: r, winners: map[string]int64{}}
+	return &seals{trial: r, lots: map[string]*auction{}}
 }
 
 func (w *seals) act() {
 	const gap = 20 * time.Millisecond // orders the bids and the seal in true time
 	for _, sealer := range w.machines {
-		lot, highest := w.name(sealer), int64(0)
+		lot, a := w.name(sealer), &auction{}
 		for i, at := range w.machines {
-			if w.write(at, `PATCH /document/lots/%s {"bid": %d}`, lot, i+1) {
-				highest = int64(i + 1)
+			if w.bid(a, at, lot, int64(i+1), false) {
+				a.winner = int64(i + 1)
 			}
 		}
 		w.Pass(gap)
-		if !w.write(sealer, `PUT /document/lots/%s/seal {"field": "bid"}`, lot) {
+		_, warned, err := w.request(sealer, `PUT /document/lots/`+lot+`/seal {"field": "bid"}`)
+		if !w.isAcknowledged(sealer, err) {
 			continue
 		}
-		w.winners[lot] = highest
+		w.lots[lot], a.warned = a, a.warned || warned
 		w.Pass(gap)
 		for i, at := range w.machines { // a location that has not heard of the seal takes the bid, but it must not count
-			if _, err := w.Try(at, fabric, fmt.Sprintf(`PATCH /document/lots/%s {"bid": %d}`, lot, i+100)); !hasStatus(err, http.StatusConflict) {
-				w.isAcknowledged(at, err)
-			}
+			w.bid(a, at, lot, int64(i+100), true)
 		}
 	}
 }
 
+func (w *seals) bid(a *auction, at, lot string, amount int64, sealed bool) (acknowledged bool) {
+	_, warned, err := w.request(at, fmt.Sprintf(`PATCH /document/lots/%s {"bid": %d}`, lot, amount))
+	if sealed && hasStatus(err, http.StatusConflict) || !w.isAcknowledged(at, err) {
+		return false
+	}
+	a.bids, a.warned = append(a.bids, amount), a.warned || warned
+	return true
+}
+
 func (w *seals) check(at string) (failures error) {
-	for lot, want := range w.winners {
+	excluded := map[string]int{}
+	for _, c := range member(w.Call(at, fabric, "GET /conflicts?collection=lots&limit=1000"), "result").Items() {
+		if member(c, "reason").Str() == "sealed" {
+			excluded[member(c, "key").Str()+" "+member(member(c, "lost"), "value").String()]++
+		}
+	}
+	for lot, a := range w.lots {
 		result, err := w.Try(at, fabric, "GET /document/lots/"+lot+"/seal?field=bid")
 		final := member(result, "final").String() == "true"
-		if got, _ := member(result, "value").Int64(); final && got != want || !final && w.finished {
-			failures = errors.Join(failures, fmt.Errorf("seals: %s has %s for %s, want the final bid %d (%v)", at, result, lot, want, err))
+		got, _ := member(result, "value").Int64()
+		if final && got != a.winner && !a.warned || !final && w.finished {
+			failures = errors.Join(failures, fmt.Errorf("seals: %s has %s for %s, want the final bid %d (%v)", at, result, lot, a.winner, err))
+		}
+		for _, bid := range a.bids {
+			if n := excluded[fmt.Sprint(lot, " ", bid)]; w.finished && (bid > got && n != 1 || bid == got && n != 0) {
+				failures = errors.Join(failures, fmt.Errorf("seals: %s has the result %d for %s, and %d conflict records of the bid %d", at, got, lot, n, bid))
+			}
 		}
 	}
 	return failures
