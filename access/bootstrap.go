@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/edition"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -182,3 +183,6 @@ func (a *Access) makeRootKey(ctx context.Context, tenant, id, secret string) (st
 
 // Home is the planet's own tenant, which credentials mean that name none.
 func (a *Access) Home() string { return a.planet() }
+
+// HomeEdition returns the edition of that tenant's fabric _system.
+func (a *Access) HomeEdition() edition.Edition { return a.system.Edition() }

@@ -10,6 +10,7 @@ import (
 	"github.com/selvedge-db/selvedge/api/enduser"
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/edition"
 	"github.com/selvedge-db/selvedge/stream"
 )
 
@@ -56,6 +57,9 @@ func (u EndUsers) SetIssuer(ctx context.Context, name string, d Issuer) (stored 
 	}
 	if d, err = d.Check(name); err != nil {
 		return d, "", Fail(BadParameter, "%v", err)
+	}
+	if err := c.Refuse(edition.IssuerProvider, d.MissingProvider()...); err != nil {
+		return d, "", err
 	}
 	for _, role := range d.RoleNames() {
 		if _, err := s.access.Role(c.Tenant, c.FabricName, role); err != nil {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/access/policy"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -13,6 +14,7 @@ import (
 func (s *Service) CurrentFabric(_ context.Context, c *Call) (FabricInfo, error) {
 	for _, f := range s.planet.ListFabrics(c.Tenant) {
 		if f.Name == c.FabricName {
+			f.Edition = c.Fabric.Edition()
 			return f.seen(c.Rights), nil
 		}
 	}
@@ -80,6 +82,11 @@ func (s *Service) CreateFabric(ctx context.Context, c *Call, spec FabricSpec, us
 	}
 	if err := checkPlacement(s.planet, spec.Locations); err != nil {
 		return err
+	}
+	if spec.Edition > c.Fabric.Edition() { // _system is at every location that the fabric can have
+		if err := c.Fabric.Require(ctx, feature.Editions); err != nil {
+			return AsError(err)
+		}
 	}
 	taken := func(f FabricInfo) bool { return f.Name == spec.Name }
 	if len(users) > 0 && slices.ContainsFunc(s.planet.ListFabrics(c.Tenant), taken) {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
+	"github.com/selvedge-db/selvedge/internal/edition"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -128,6 +129,9 @@ func (s *Service) KVSet(ctx context.Context, c *Call, collection string, pairs [
 			err = Fail(BadKey, "_key is missing").
 				WithHelp("Give each item a `_key`.")
 		}
+		if err == nil {
+			err = CheckExpiry(c, collection, doc)
+		}
 		if err != nil {
 			bad[i] = AsError(err)
 			continue
@@ -150,6 +154,17 @@ func (s *Service) KVSet(ctx context.Context, c *Call, collection string, pairs [
 		out, done = append(out, done[0]), done[1:]
 	}
 	return out, nil
+}
+
+// CheckExpiry refuses an entry whose expireAt would not remove it, unless the edition only warns of that.
+func CheckExpiry(c *Call, collection string, doc value.Value) error {
+	if at, ok := doc.Get("expireAt"); !ok || at.Float64() <= 0 {
+		return nil
+	}
+	if coll, found := parentOf(c.Fabric).Collection(collection); !found || coll.Expires {
+		return nil
+	}
+	return c.Refuse(edition.KeyValueExpiry, "expireAt has no effect: entries expire in a collection that was created with expiration=true")
 }
 
 // WarnOfExpiry marks the first written entry whose expireAt will not remove it.

@@ -152,7 +152,7 @@ func (s *Service) writeGroup(ctx context.Context, c *Call, group string, w fabri
 		keys, size = append(keys, d.Key), size+len(d.Text)
 		if atomic && len(keys) > maxWrites {
 			return Fail(TransactionTooLarge, "nothing was removed: the group has more than the %d entries of one transaction", maxWrites).
-				WithHelp("Truncate the group without atomic.")
+				WithHelp("Truncate the group with `atomic=false`.")
 		}
 		if atomic || c.joined != nil || len(keys) < groupBatchEntries && size < groupBatchBytes {
 			return nil

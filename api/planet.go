@@ -5,6 +5,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/edition"
 	"github.com/selvedge-db/selvedge/replication"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -45,6 +46,7 @@ type FabricSpec struct {
 	Name      string
 	Locations []string
 	Metadata  value.Value
+	Edition   edition.Edition // 0 stands for the first
 }
 
 // FabricInfo describes a fabric: its locations by name and its metadata.
@@ -54,6 +56,7 @@ type FabricInfo struct {
 	Everywhere   bool     // future locations get it too
 	Regions      []string // the names of its regions' fabrics, which need not be at this location
 	Metadata     value.Value
+	Edition      edition.Edition // 0 if another replica set has the fabric
 }
 
 // Locations tells where this location is and which others the planet has.

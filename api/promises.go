@@ -9,6 +9,7 @@ import (
 	"github.com/selvedge-db/selvedge/api/regionschema"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/schema"
+	"github.com/selvedge-db/selvedge/internal/edition"
 	"github.com/selvedge-db/selvedge/query/check"
 	"github.com/selvedge-db/selvedge/query/parse"
 	"github.com/selvedge-db/selvedge/value"
@@ -120,6 +121,11 @@ func promisesOf(c *fabric.Collection) PromisesInfo {
 // accident is easy: a request that lists one unique key replaces all unique keys.
 func SetPropertiesAndWarn(ctx context.Context, s *Service, c *Call, name string, p PropertiesChange) (info CollectionInfo, warnings []string, err error) {
 	before, found := c.Fabric.Collection(name)
+	if found && p.Promises.Invariants != nil && p.Promises.Base == nil && c.may(name, policy.Admin) == nil {
+		if err := c.Refuse(edition.PromiseWithdrawal, p.Promises.omissions(c, before)...); err != nil {
+			return info, nil, err
+		}
+	}
 	if info, err = s.SetProperties(ctx, c, name, p); err != nil || !found || p.Promises == (PromisesRequest{}) {
 		return info, nil, err
 	}
@@ -133,6 +139,30 @@ func SetPropertiesAndWarn(ctx context.Context, s *Service, c *Call, name string,
 		}
 	}
 	return info, warnings, nil
+}
+
+// omissions describes the lists of the request that lack a constraint of the collection. An empty list withdraws on purpose.
+func (r *PromisesRequest) omissions(c *Call, coll *fabric.Collection) (found []string) {
+	d, err := r.declare(c, coll.Name)
+	if err != nil { // the change reports it
+		return nil
+	}
+	next := coll.Promises.WithDeclaration(*d)
+	for _, kind := range coll.Promises.Invariants().Members() {
+		listed, _ := next.Invariants().Get(kind.Name)
+		lacksItem := func(item value.Value) bool {
+			return !slices.ContainsFunc(listed.Items(), func(other value.Value) bool { return value.Equal(item, other) })
+		}
+		lacksField := func(m value.Member) bool {
+			_, kept := listed.Get(m.Name)
+			return !kept
+		}
+		if listed.Len() > 0 && (slices.ContainsFunc(kind.Value.Items(), lacksItem) || slices.ContainsFunc(kind.Value.Members(), lacksField)) {
+			found = append(found, "invariants."+kind.Name+" replaces the whole list, and omits a constraint that the collection has: "+
+				"list that too, or send the present invariants as baseInvariants to withdraw it")
+		}
+	}
+	return found
 }
 
 // addPromises adds the requested constraints to the spec of a new collection.

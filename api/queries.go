@@ -76,7 +76,7 @@ func (c *Call) area() string { return c.Tenant + "/" + c.FabricName }
 // asked makes the engine's request of a caller's; access says what it may read and write.
 func (s *Service) asked(c *Call, r *QueryRequest, access func(collection string, write bool) error) query.Request {
 	state := s.states.of(c)
-	out := query.Request{Text: r.Text, Bind: r.Bind, Fabric: state.area, Options: r.Options, Unknown: r.Unknown, Store: state.store, Access: access, User: c.Identity.Name(), Bearer: c.Identity.Bearer(),
+	out := query.Request{Text: r.Text, Bind: r.Bind, Fabric: state.area, Options: r.Options, Unknown: r.Unknown, Defaults: c.Fabric, Store: state.store, Access: access, User: c.Identity.Name(), Bearer: c.Identity.Bearer(),
 		Tenant: c.Tenant, Worker: r.worker, TiesByKey: r.tiesByKey, Region: c.Fabric.Scope.Region, Forwarded: c.forwarded, ExactKeys: c.Fabric.Scope.Region == "" && !c.Fabric.Schema().HasPlaced()}
 	if c.level.strong {
 		out.Store = strongStore{state.store}

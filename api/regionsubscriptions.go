@@ -9,6 +9,7 @@ import (
 	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/api/regionfeed"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/edition"
 	"github.com/selvedge-db/selvedge/stream"
 )
 
@@ -354,7 +355,7 @@ func (s *spannedSubscription) declare(ctx context.Context, from string, change S
 	if len(s.regions) == 0 {
 		return info, Fail(RegionNotFound, "the stream %s has no region yet to store a subscription", quote(s.stream))
 	}
-	spec := SubscriptionSpec{Private: s.call.RestrictsReading(s.stream)}
+	spec := SubscriptionSpec{Private: s.call.RestrictsReading(s.stream) || s.call.Has(edition.PrivateSubscriptions)}
 	if s.stored != nil {
 		spec, from = s.stored.SubscriptionSpec, FromEarliest
 	}

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/selvedge-db/selvedge/access/policy"
+	"github.com/selvedge-db/selvedge/internal/edition"
 	"github.com/selvedge-db/selvedge/stream"
 )
 
@@ -30,6 +31,8 @@ func applySpecChange(c *Call, cursor *stream.Cursor, stored *SubscriptionSpec, c
 		before = *stored
 	} else if c.RestrictsReading(cursor.Name) {
 		before.Private, before.RestrictedTo = true, credentialOf(c)
+	} else {
+		before.Private = c.Has(edition.PrivateSubscriptions)
 	}
 	spec := before
 	change(&spec)

@@ -4,10 +4,10 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"maps"
 	"net/http"
 	"net/url"
 	"strconv"
-	"strings"
 )
 
 // Kinds of collections.
@@ -201,7 +201,8 @@ func (c *Client) Truncate(ctx context.Context, name string) error {
 
 // TruncateOptions are the options of TruncateWith, KVTruncateWith and KVGroup.TruncateWith.
 type TruncateOptions struct {
-	Atomic bool // fail, and remove nothing, if readers could see only a part of the rows
+	Atomic  bool // fail, and remove nothing, if readers could see only a part of the rows
+	InSteps bool // allow that, also in a fabric whose edition makes Atomic the default
 }
 
 // TruncateWith is Truncate with options. It returns a warning if readers could see only a part of the rows.
@@ -213,6 +214,10 @@ func (c *Client) TruncateWith(ctx context.Context, name string, o TruncateOption
 func (o TruncateOptions) send(ctx context.Context, do func(context.Context, *call, any) error, path string, request call) (warnings []string, err error) {
 	if o.Atomic {
 		request.method, request.path = http.MethodPut, path+"/truncate-atomically"
+	} else if o.InSteps {
+		query := url.Values{"atomic": {"false"}}
+		maps.Copy(query, request.query)
+		request.query = query
 	}
 	var reply struct{ Warnings []string }
 	err = do(ctx, &request, &reply)
@@ -299,13 +304,7 @@ func (c *Client) DropIndex(ctx context.Context, collection, name string) error {
 // CreateFabric makes a database that lives in the given locations, in all
 // when none is given.
 func (c *Client) CreateFabric(ctx context.Context, name string, locations ...string) error {
-	options := map[string]any{}
-	if len(locations) > 0 {
-		options["dcList"] = strings.Join(locations, ",")
-	}
-	system := c.InFabric(SystemFabric)
-	return system.do(ctx, &call{method: http.MethodPost, path: "/database",
-		body: map[string]any{"name": name, "options": options}}, nil)
+	return c.CreateFabricWith(ctx, name, FabricOptions{Locations: locations})
 }
 
 // DropFabric removes a database.

@@ -19,6 +19,8 @@ type FabricInfo struct {
 	Metadata  json.RawMessage `json:"metadata,omitempty"`
 	// Everywhere is true if future locations get the fabric too.
 	Everywhere bool `json:"everywhere,omitempty"`
+	// Edition chooses the defaults. It is 0 in a list if another replica set has the fabric, and from a version without editions.
+	Edition int `json:"edition,omitempty"`
 }
 
 // UnmarshalJSON reads the server's form, in which most is below options.
@@ -26,6 +28,7 @@ func (f *FabricInfo) UnmarshalJSON(text []byte) error {
 	var raw struct {
 		Name    string `json:"name"`
 		System  bool   `json:"isSystem"`
+		Edition int    `json:"edition"`
 		Options struct {
 			Places     string          `json:"dcList"`
 			Everywhere bool            `json:"everywhere"`
@@ -35,7 +38,7 @@ func (f *FabricInfo) UnmarshalJSON(text []byte) error {
 	if err := json.Unmarshal(text, &raw); err != nil {
 		return err
 	}
-	*f = FabricInfo{Name: raw.Name, System: raw.System, Locations: []string{}, Metadata: raw.Options.Metadata, Everywhere: raw.Options.Everywhere}
+	*f = FabricInfo{Name: raw.Name, System: raw.System, Locations: []string{}, Metadata: raw.Options.Metadata, Everywhere: raw.Options.Everywhere, Edition: raw.Edition}
 	for name := range strings.SplitSeq(raw.Options.Places, ",") {
 		if name = strings.TrimSpace(name); name != "" {
 			f.Locations = append(f.Locations, name)

@@ -24,7 +24,7 @@ func (f *Deployment) addOptions(ctx context.Context, c *Client, body map[string]
 			options[name] = v
 		}
 	}
-	add("strict", f.Strict, true)
+	add("strict", f.Strict || f.NotStrict, f.Strict)
 	add("action", f.Action, true)
 	add("runAs", f.RunAs != "", f.RunAs)
 	add("scheduleIn", f.ScheduleIn != "", f.ScheduleIn)

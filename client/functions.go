@@ -32,6 +32,10 @@ type Deployment struct {
 
 	ScheduleIn string `json:"scheduleIn,omitempty"` // "once", or "regions" for a run in each region and shard; empty for once if possible
 
+	// These only apply to a deployment.
+	NotStrict   bool `json:"-"` // it is not Strict, although that is the default of the edition
+	DropBacklog bool `json:"-"` // another trigger may drop the messages that the function has not handled
+
 	// Only Client.Deployment sets SourceMap, Code, Sources and Versions.
 	SourceMap string       `json:"sourceMap,omitempty"` // of bundled Code, in version 3 of that format
 	Code      string       `json:"code,omitempty"`
@@ -97,6 +101,9 @@ func (c *Client) DeployFunction(ctx context.Context, f Deployment) (Deployment, 
 	if f.Attempts != 0 {
 		body["attempts"] = f.Attempts
 	}
+	if f.DropBacklog {
+		body["dropBacklog"] = true
+	}
 	if err := f.addOptions(ctx, c, body); err != nil {
 		return Deployment{}, err
 	}
@@ -106,7 +113,20 @@ func (c *Client) DeployFunction(ctx context.Context, f Deployment) (Deployment, 
 // RollBackFunction activates an earlier version of a function, or the previous one if
 // version is empty.
 func (c *Client) RollBackFunction(ctx context.Context, name, version string) (Deployment, error) {
+	return c.RollBackFunctionWith(ctx, name, version, RollBackOptions{})
+}
+
+// RollBackOptions are the options of RollBackFunctionWith.
+type RollBackOptions struct {
+	DropBacklog bool // see Deployment.DropBacklog
+}
+
+// RollBackFunctionWith is RollBackFunction with options.
+func (c *Client) RollBackFunctionWith(ctx context.Context, name, version string, o RollBackOptions) (Deployment, error) {
 	body := map[string]any{}
+	if o.DropBacklog {
+		body["dropBacklog"] = true
+	}
 	if version != "" {
 		body["version"] = version
 	}

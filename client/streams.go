@@ -185,6 +185,7 @@ type SubscriptionInfo struct {
 	Attempts   int                 `json:"attempts,omitempty"`   // deliveries before a message goes to DeadLetter; 0 for any number
 	DeadLetter string              `json:"deadLetter,omitempty"` // name of a stream; empty for STREAM-SUBSCRIPTION-DLQ
 	Private    bool                `json:"private,omitempty"`    // only the creator and administrators of the stream may consume
+	NotPrivate bool                `json:"-"`                    // for Subscribe: every reader may consume, although Private is the default of the edition
 	Consumers  int                 `json:"consumers,omitempty"`
 	Backlog    int64               `json:"backlog,omitempty"` // messages that are not acknowledged
 	Skipped    int64               `json:"skipped,omitempty"` // messages that were deleted before they were acknowledged
@@ -227,8 +228,8 @@ func (s Stream) Subscribe(ctx context.Context, d SubscriptionInfo, after string)
 	if d.Scope != "" { // older servers do not support scope
 		body["scope"] = d.Scope
 	}
-	if d.Private { // older servers do not support private
-		body["private"] = true
+	if d.Private || d.NotPrivate { // older servers do not support private
+		body["private"] = d.Private
 	}
 	return s.client.first().do(ctx, &call{method: http.MethodPut, path: s.path("subscriptions", d.Name), body: body, repeat: repeatSafe}, nil)
 }

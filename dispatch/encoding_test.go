@@ -33,7 +33,8 @@ var notSent = map[string]string{
 }
 
 // addedLater has the fields that the released samples lack. Each has a test of its own.
-var addedLater = map[string]bool{"Stats.SpilledBytes": true, "Envelope.CopyRun": true, "Error.Reason": true, "WriteReply.LacksFiles": true}
+var addedLater = map[string]bool{"Stats.SpilledBytes": true, "Envelope.CopyRun": true, "Error.Reason": true, "WriteReply.LacksFiles": true,
+	"Truncate.InSteps": true, "TruncateAtomically.InSteps": true}
 
 // filler gives every field a value of its own. Only the flag with the number onlyFlag is set, or all for 0.
 type filler struct {
@@ -161,6 +162,15 @@ func TestLacksFilesTravelsInAnUnusedBit(t *testing.T) {
 	command.Write{}.CodeResult(c, &command.WriteReply{LacksFiles: true})
 	command.Write{}.CodeResult(command.NewDecoder(c.Message()), &got)
 	if string(c.Message()) != "\x01\x00\x00\x00\x00\x00\x00\x00\x20" || !got.LacksFiles {
+		t.Errorf("encoded as %q, decoded as %+v", c.Message(), got)
+	}
+}
+
+func TestInStepsTravelsInAnUnusedBit(t *testing.T) {
+	t.Parallel()
+	c := command.NewEncoder(nil)
+	command.Truncate{InSteps: true}.Code(c)
+	if got := (command.Truncate{}).Code(command.NewDecoder(c.Message())); string(c.Message()) != "\x01\x00\x00\x04" || !got.InSteps {
 		t.Errorf("encoded as %q, decoded as %+v", c.Message(), got)
 	}
 }

@@ -51,7 +51,7 @@ func (im *splitImport) write(ctx context.Context, r *api.ImportRequest, document
 		return nil, err
 	}
 	if r.Overwrite {
-		truncate := command.Truncate{Collection: r.Collection}
+		truncate := command.Truncate{Collection: r.Collection, InSteps: true} // the rows follow in later commits anyway
 		result, err := truncate.Coordinate(ctx, im.rows, runnerOf[command.Truncate](im.backend, im.step(truncate.Address(), 0)))
 		if err != nil {
 			return nil, err

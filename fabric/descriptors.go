@@ -8,6 +8,7 @@ import (
 	"github.com/selvedge-db/selvedge/codec"
 	"github.com/selvedge-db/selvedge/crdt"
 	"github.com/selvedge-db/selvedge/fabric/blob"
+	"github.com/selvedge-db/selvedge/internal/edition"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -180,8 +181,8 @@ func (t *Tx) LacksFiles() bool { return slices.ContainsFunc(t.state.docs, (*writ
 const ReasonNotCopied = "not-copied"
 
 // recordUncopied lists the files that a copy lacks in the conflicts of this location. That report outlasts the reply, and also reaches
-// the owner of a trigger.
-func (c fileCheck) recordUncopied() {
+// the owner of a trigger. A later edition refuses the copy instead.
+func (c fileCheck) recordUncopied() *Error {
 	d := c.d
 	for _, m := range d.missingFiles() {
 		path := value.Path{blob.Member, m.Name}
@@ -189,9 +190,14 @@ func (c fileCheck) recordUncopied() {
 		if was, _ := d.oldValue.At(path); !d.changed || blob.IsNotCopied(was) && value.Identical(was, entry) {
 			continue
 		}
+		if !c.p.subjects.ignored && !c.p.computed && c.core.promises.fabric.Edition().Has(edition.FileCopies) {
+			return failure(BadDocument, "the copy lacks the bytes of the file %q, which go when the original is removed: "+
+				"upload the file to the copy, or copy the document without _files", m.Name).in(d.collection.Name, d.key)
+		}
 		c.p.putConflict(c.core, &ConflictRecord{Collection: d.collection.Name, Key: d.key, Path: path.String(), Reason: ReasonNotCopied, At: c.p.wallMs,
 			Kept: ConflictSide{Value: entry, Present: true}, Lost: ConflictSide{Value: m.Value, Present: true}})
 	}
+	return nil
 }
 
 func hasBytesOf(entry value.Value, hash string) bool {

@@ -99,7 +99,7 @@ func (t *batchedTruncation) removeAtOnce(ctx context.Context, coll *Collection) 
 	writes, more, err := t.nextRemovals(ctx, "", t.pipeline.core.Load().limits.Writes)
 	if err == nil && more && t.atomic {
 		return false, tooLarge(TruncateLimit, "nothing was removed: %s must be emptied document by document, and exceeds one transaction: "+
-			"drop it and create it anew, or truncate it without atomic", coll.Name).in(coll.Name, "")
+			"drop it and create it anew, or truncate it with atomic=false", coll.Name).in(coll.Name, "")
 	}
 	if err != nil || more || len(writes) == 0 || len(writes) <= truncateBatchSize && !t.atomic {
 		return false, err

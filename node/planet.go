@@ -13,9 +13,10 @@ import (
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/cluster"
 	"github.com/selvedge-db/selvedge/cluster/listing"
-	"github.com/selvedge-db/selvedge/cluster/subject"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/member"
+	"github.com/selvedge-db/selvedge/fabric/reserved"
+	"github.com/selvedge-db/selvedge/internal/edition"
 	"github.com/selvedge-db/selvedge/internal/env/disk"
 	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/node/backup/s3"
@@ -88,7 +89,7 @@ func (n *Node) ListFabrics(tenant string) []api.FabricInfo {
 }
 
 func (h *hosted) info(l listing.Listing) api.FabricInfo {
-	info := api.FabricInfo{Tenant: h.reg.Tenant, Name: h.reg.Name, Metadata: l.Metadata, Everywhere: l.Everywhere || h.reg.Name == systemID}
+	info := api.FabricInfo{Tenant: h.reg.Tenant, Name: h.reg.Name, Metadata: l.Metadata, Everywhere: l.Everywhere || h.reg.Name == systemID, Edition: h.fabric.Edition()}
 	for _, m := range h.fabric.Status().Members.Remaining() {
 		info.Locations = append(info.Locations, m.Name)
 	}
@@ -120,20 +121,25 @@ func (n *Node) CreateFabric(ctx context.Context, tenant string, spec api.FabricS
 	if !l.Locations[here] {
 		return api.Fail(api.BadParameter, "fabric %q is created at %s, which must be one of its locations", spec.Name, here)
 	}
-	return n.placement().create(ctx, l, nil, nil)
+	return n.placement().create(ctx, l, func(f *fabric.Fabric) error {
+		if spec.Edition <= edition.First {
+			return nil
+		}
+		return reserved.Ensure(ctx, f, spec.Edition.Marker())
+	}, nil)
 }
 
-// create opens and lists a new fabric, in which the erased names are closed.
+// create opens a new fabric, lets prepare write to it, and lists it.
 // amend, unless nil, returns a patch that is committed together with the listing.
-func (p placement) create(ctx context.Context, l listing.Listing, erased subject.ErasedNames, amend func(self clock.Origin, old listing.Listing) value.Value) error {
-	err := p.createHere(ctx, l, erased, amend)
+func (p placement) create(ctx context.Context, l listing.Listing, prepare func(*fabric.Fabric) error, amend func(self clock.Origin, old listing.Listing) value.Value) error {
+	err := p.createHere(ctx, l, prepare, amend)
 	if err == nil {
 		p.node.sets.placeNew(ctx, fabricName{l.Tenant, l.Name})
 	}
 	return err
 }
 
-func (p placement) createHere(ctx context.Context, l listing.Listing, erased subject.ErasedNames, amend func(clock.Origin, listing.Listing) value.Value) error {
+func (p placement) createHere(ctx context.Context, l listing.Listing, prepare func(*fabric.Fabric) error, amend func(clock.Origin, listing.Listing) value.Value) error {
 	n, tenant, name := p.node, l.Tenant, l.Name
 	key, directory := fabricName{tenant, name}, n.regions.reader()
 	if old, err := directory.byName(key); err == nil && n.delegator != nil && old.Lives() {
@@ -179,7 +185,7 @@ func (p placement) createHere(ctx context.Context, l listing.Listing, erased sub
 		return err
 	}
 	h := n.fabricByID(l.ID)
-	if err := erased.CloseIn(ctx, h.fabric, subject.Confirmation{Location: n.cfg.Location.Name, AtMs: n.env.Clock.WallMs()}); err != nil {
+	if err := prepare(h.fabric); err != nil {
 		h.dropNow()
 		return err
 	}

@@ -246,7 +246,10 @@ func (c regionChange) createAsFounder(ctx context.Context) error {
 	// The commit that writes the listing also stores what locations outside the region may read. BindTo makes a drop of the parent
 	// drop the region too.
 	l := listing.Listing{Tenant: c.ref.Tenant, Name: c.ref.FabricName(), Anchor: n.cfg.Location.Name, Locations: locationSet(c.Locations), Metadata: value.Object()}
-	err = n.placement().create(ctx, l, erased, func(self clock.Origin, old listing.Listing) value.Value {
+	closeErased := func(f *fabric.Fabric) error {
+		return erased.CloseIn(ctx, f, subject.Confirmation{Location: n.cfg.Location.Name, AtMs: n.env.Clock.WallMs()})
+	}
+	err = n.placement().create(ctx, l, closeErased, func(self clock.Origin, old listing.Listing) value.Value {
 		defaultAccess := listing.Listing{}.Exposure()
 		accessPatch := old.ExposurePatch(c.applyTo(defaultAccess), n.env.Rand.Uint64())
 		if c.Token != "" {

@@ -7,8 +7,10 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/selvedge-db/selvedge/internal/edition"
 	"github.com/selvedge-db/selvedge/internal/waitlock"
 	"github.com/selvedge-db/selvedge/query/exec"
+	"github.com/selvedge-db/selvedge/query/plan"
 	"github.com/selvedge-db/selvedge/rows"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -128,6 +130,11 @@ func (x *Execution) ready(ctx context.Context, in rows.Snapshot) error {
 	}
 	x.plan, x.cached = p, cached
 	x.about.writes.Store(p.program.Plan().Writes)
+	for _, w := range p.program.Plan().Warnings {
+		if w.Number == plan.InvalidOption && x.r.Defaults != nil && x.r.Defaults.Edition().Has(edition.QueryOptions) {
+			return &Error{Number: w.Number, Message: w.Text}
+		}
+	}
 	if err := x.allowed(p); err != nil || x.r.Reads == nil {
 		return err
 	}

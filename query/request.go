@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/selvedge-db/selvedge/internal/edition"
 	"github.com/selvedge-db/selvedge/rows"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -16,6 +17,8 @@ type Request struct {
 	Fabric  string
 	Options Options
 	Unknown []string // options of the caller that nothing reads: Explain warns of them
+	// Defaults has the edition of the fabric; nil for the first. It is asked only about a query with a mistake.
+	Defaults interface{ Edition() edition.Edition }
 
 	// Store opens the state that is read and written. With Transaction the query reads and writes that one instead, does
 	// not commit it, and revisions in its result are placeholders (see rows.Written).

@@ -108,6 +108,20 @@ func skippedTable(above [][]string) (first, last int, ok bool) {
 // warnOfSkippedTable takes the numbers of the first and the last line of a skippedTable, and the value of --skip-lines that reads it.
 func (r *Reader) warnOfSkippedTable(first, last, skip int) {
 	r.warnf("lines %d to %d are not imported as rows; if they are a part of the table, import again with --skip-lines %d", first, last, skip)
+	r.skipped = &skippedLines{first, last, skip}
+}
+
+// skippedLines has the arguments of warnOfSkippedTable.
+type skippedLines struct{ first, last, skip int }
+
+// CheckHeader returns an error if the header was guessed, and lines above it could be rows.
+func (r *Reader) CheckHeader() error {
+	s := r.skipped
+	if s == nil || r.headerChosen {
+		return nil
+	}
+	return fmt.Errorf("lines %d to %d could be rows, or notes above the header; want --skip-lines %d to import them, and --skip-lines %d to leave them out",
+		s.first, s.last, s.skip, r.detected.LinesAboveHeader)
 }
 
 var leadingDate = regexp.MustCompile(`^ *\d+[-./]\d+[-./]\d+`)

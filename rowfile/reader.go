@@ -66,6 +66,9 @@ type Reader struct {
 	// containers are the compressions and archives around the rows, outermost
 	// first.
 	containers []string
+
+	skipped      *skippedLines // nil unless lines above the header could be rows
+	headerChosen bool          // Options.SkipLines is set
 }
 
 // Open detects the settings that the options leave unset, and starts reading.
@@ -74,7 +77,7 @@ func Open(in Input, o Options) (*Reader, error) {
 	if in.Stream == nil {
 		in.Stream = io.NewSectionReader(in.At, 0, in.Size)
 	}
-	r := &Reader{}
+	r := &Reader{headerChosen: o.SkipLines != nil}
 	if err := r.open(in, o); err != nil {
 		return nil, errors.Join(err, r.Close())
 	}

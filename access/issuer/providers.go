@@ -66,12 +66,20 @@ func (d Definition) checkProvider() error {
 	return nil
 }
 
-// Warnings describes the settings that are probably mistakes.
-func (d Definition) Warnings() []string {
+// MissingProvider returns a warning if the address is that of a known provider, which the definition does not name.
+func (d Definition) MissingProvider() []string {
 	for _, name := range providerNames() {
 		if p := presets[name]; d.Provider == "" && p.address.MatchString(strings.ToLower(d.Issuer)) {
 			return []string{fmt.Sprintf("set `provider: %s`, which requires the claims %s; by default %s", name, p.require, p.risk)}
 		}
+	}
+	return nil
+}
+
+// Warnings describes the settings that are probably mistakes.
+func (d Definition) Warnings() []string {
+	if missing := d.MissingProvider(); missing != nil {
+		return missing
 	}
 	if d.Provider == clerk && d.RoleClaims[clerkShared] != nil {
 		return []string{"the claim o.per has only the permissions that a user has for every feature: map org_permissions, whose values look like org:FEATURE:PERMISSION"}

@@ -24,6 +24,7 @@ import (
 	"github.com/selvedge-db/selvedge/api/definition"
 	"github.com/selvedge-db/selvedge/api/operation"
 	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/internal/edition"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -129,6 +130,11 @@ func (a *Application) compare(ctx context.Context, r Request) (*plan, error) {
 	declared, problems := definition.Decode(source.definition)
 	if len(problems) > 0 {
 		return &plan{problems: problems}, nil
+	}
+	if given, _ := source.definition.Get(kindEdition); source.rollback == nil && !given.IsNull() {
+		if err := a.live.call.Fabric.Edition().CheckRaise(edition.Edition(declared.Edition)); err != nil {
+			return &plan{problems: []definition.Problem{{Path: []string{kindEdition}, Message: err.Error()}}}, nil
+		}
 	}
 	want, problems := normalize(a.live.call, declared, a.live.searchCatalog().Resolver(ctx))
 	if len(problems) > 0 {

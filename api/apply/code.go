@@ -28,7 +28,7 @@ const runAsCaller = "caller"
 func functionOf(fn *functions.Deployment, code, sourceMap string) definition.Function {
 	const defaultAttempts = 5
 	out := definition.Function{Code: code, SourceMap: sourceMap, Modules: fn.Modules, Language: fn.Language, Stream: fn.Stream, Schedule: fn.Schedule, Attempts: omitDefault(fn.Attempts, defaultAttempts),
-		ScheduleIn: fn.ScheduleIn, Roles: fn.Roles, Tickets: fn.Tickets, Hosts: fn.Hosts, Secrets: fn.Secrets, Public: fn.Public, Limits: definition.Limits(fn.Limits), Action: fn.Action, Strict: fn.Strict}
+		ScheduleIn: fn.ScheduleIn, Roles: fn.Roles, Tickets: fn.Tickets, Hosts: fn.Hosts, Secrets: fn.Secrets, Public: fn.Public, Limits: definition.Limits(fn.Limits), Action: fn.Action, Strict: nilIfFalse(fn.Strict)}
 	if fn.Schedule != "" {
 		out.Stream = ""
 	}
@@ -41,7 +41,7 @@ func functionOf(fn *functions.Deployment, code, sourceMap string) definition.Fun
 func deployRequest(name string, f definition.Function, modules sharedModules) functions.DeployRequest {
 	return functions.DeployRequest{Name: name, Source: f.Code, SourceMap: f.SourceMap, Modules: modules.of(f), Language: f.Language, Stream: f.Stream, Schedule: f.Schedule, Attempts: f.Attempts,
 		Roles: f.Roles, RunAsCaller: f.RunAs == runAsCaller, Tickets: f.Tickets, Hosts: f.Hosts, Secrets: f.Secrets, Public: f.Public,
-		Limits: function.Limits(f.Limits), ScheduleIn: f.ScheduleIn, Action: f.Action, Strict: f.Strict}
+		Limits: function.Limits(f.Limits), ScheduleIn: f.ScheduleIn, Action: f.Action, Strict: isTrue(f.Strict)}
 }
 
 // planFunctions plans the server-side functions. Removing one, or changing the stream that triggers it, discards its unhandled
@@ -180,6 +180,9 @@ func (p *plan) completedPipelines() map[string]definition.Pipeline {
 		if have, exists := p.have.Pipelines[name]; exists && have.Program != want.Program {
 			want.Program = pipelines.Of(p.target.service).CompletedText(p.target.call, name, want.Program)
 		}
+		if have := p.have.Pipelines[name]; have.Program != want.Program && pipelines.WithFirstDefaults(have.Program) == want.Program {
+			want.Program = have.Program // Pull has spelt out what the stored program leaves open
+		}
 		completed[name] = want
 	}
 	return completed
@@ -213,7 +216,7 @@ func (p *plan) planPipelines() {
 		}
 		s.setRun(phasePipelines, "deployPipeline", func(ctx context.Context, t *target) error {
 			// While the dry run copies existing pipelines, Stored skips the checks that apply only to new programs.
-			r := pipelines.DeployRequest{Name: s.Name, Text: want.Program, Active: trueIfNil(want.Active), Restart: new(s.Destructive != ""), Stored: t.copying}
+			r := pipelines.DeployRequest{Name: s.Name, Text: want.Program, Active: trueIfNil(want.Active), Restart: new(s.Destructive != ""), Stored: t.copying, HasDefaults: true}
 			if !t.isDryRun { // the dry run's copy has only one location
 				r.Locations = orEmpty(want.Locations)
 			}

@@ -21,6 +21,7 @@ import (
 
 // The kinds of objects. They are stored, and appear in replies.
 const (
+	kindEdition      = "edition"
 	kindRegion       = "region"
 	kindCollection   = "collection"
 	kindIndex        = "index"
@@ -224,4 +225,14 @@ func nilIfTrue(on bool) *bool {
 		return nil
 	}
 	return new(false)
+}
+
+// isTrue reads an option that is false in the first edition, and nilIfFalse gives it its normal form.
+func isTrue(flag *bool) bool { return flag != nil && *flag }
+
+func nilIfFalse(on bool) *bool {
+	if on {
+		return new(true)
+	}
+	return nil
 }

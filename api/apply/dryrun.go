@@ -10,6 +10,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/definition"
+	"github.com/selvedge-db/selvedge/api/editions"
 	"github.com/selvedge-db/selvedge/compute/function"
 	"github.com/selvedge-db/selvedge/compute/program"
 	"github.com/selvedge-db/selvedge/compute/quickjs"
@@ -55,6 +56,9 @@ func (p *plan) checkByDryRun(ctx context.Context) error {
 	// restricted, so the objects are copied under permissive stand-ins, and the real settings are installed afterwards.
 	copied.regions.installPermissive(p.have)
 	r.copyObjects(ctx)
+	if err := editions.Raise(ctx, t.call, live.call.Fabric.Edition()); err != nil { // only now, because it can refuse what exists
+		return err
+	}
 	regions, err := live.regions().List()
 	if err != nil {
 		return err

@@ -13,6 +13,7 @@ import (
 	"github.com/selvedge-db/selvedge/api/roles"
 	"github.com/selvedge-db/selvedge/api/site"
 	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/internal/edition"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -123,6 +124,7 @@ func (p *plan) planIssuers() {
 		d, err := convert[api.Issuer](p.want.Issuers[s.Name])
 		stored[s.Name], s.liveOnly = d, true
 		p.problems.add(cmp.Or(err, issuer.CheckAll(stored)), s.path...)
+		p.problems.add(api.RefuseIn(max(p.target.call.Fabric.Edition(), editionOf(&p.want.Definition)), edition.IssuerProvider, d.MissingProvider()...), s.path...)
 		s.check = func(context.Context) error { return checkIssuer(p.target, d) }
 		s.setRun(phaseEndUsers, "setIssuer", func(ctx context.Context, t *target) error {
 			_, warning, err := t.endUsers().SetIssuer(ctx, s.Name, d)

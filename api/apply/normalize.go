@@ -62,6 +62,7 @@ func withPath(err error, path ...string) error {
 // target.read returns for the fabric. It changes the maps of d.
 func normalize(c *api.Call, d *definition.Definition, existing search.Analyzers) (*contents, []definition.Problem) {
 	var found problems
+	resolveDefaults(d)
 	normalizeAll(&found, "regions", d.Regions, normalizeRegion)
 	analyzers := normalizeAnalyzers(&found, d, existing)
 	normalizeAll(&found, "collections", d.Collections, func(_ string, coll definition.Collection) (definition.Collection, error) {

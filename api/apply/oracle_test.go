@@ -123,7 +123,7 @@ func (o *oracle) streams() {
 			o.addDeclared("stream", name, cmp.Or(retentions[s.Retention], 72*time.Hour), s.Compact)
 		}
 		for reader, x := range s.Subscriptions {
-			o.addDeclared("subscription", name, reader, x.Type, x.Scope, x.Attempts, x.AckTimeout, x.Private)
+			o.addDeclared("subscription", name, reader, x.Type, x.Scope, x.Attempts, x.AckTimeout, x.Private != nil && *x.Private)
 		}
 		c, exists := o.fabric.Collection(name)
 		if !exists {
@@ -188,7 +188,7 @@ func (o *oracle) queries() {
 func (o *oracle) functions() {
 	for name, f := range o.d.Functions {
 		o.addDeclared("function", name, f.Code, cmp.Or(f.Language, "js"), cmp.Or(f.Schedule, f.Stream), cmp.Or(f.Attempts, 5),
-			f.Roles == nil, f.Roles, sortedSet(f.Secrets), f.Public, f.Limits, f.Strict, f.Action)
+			f.Roles == nil, f.Roles, sortedSet(f.Secrets), f.Public, f.Limits, f.Strict != nil && *f.Strict, f.Action)
 	}
 	deployed, err := functions.Of(o.service).List(o.t.Context(), o.rootCall())
 	o.must(err)

@@ -20,10 +20,11 @@ import (
 type phase int
 
 const (
-	// Regions are named sets of locations to which a collection can restrict its rows, so they come first.
-	phaseRegions         phase = iota
-	phaseRemoveConflicts       // removes what could conflict with new objects or with migrations
-	phaseLoosen                // relaxes constraints before the migrations
+	phaseEdition phase = iota
+	// Regions are named sets of locations to which a collection can restrict its rows, so they come before those.
+	phaseRegions
+	phaseRemoveConflicts // removes what could conflict with new objects or with migrations
+	phaseLoosen          // relaxes constraints before the migrations
 	phaseCollections
 	phaseStreams
 	phaseStructure // indexes, graphs, views, subscriptions and secrets
@@ -107,6 +108,7 @@ func newPlan(t *target, have, want *contents, managed []definition.Object) *plan
 
 // planObjects plans everything but migrations and seed data.
 func (p *plan) planObjects(ctx context.Context) {
+	p.planEdition(ctx)
 	regionPlanner{plan: p}.addSteps(ctx)
 	p.planCollections()
 	p.planStreams()

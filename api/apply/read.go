@@ -150,7 +150,7 @@ func (t *target) readStream(ctx context.Context, coll *fabric.Collection) (defin
 		// Leave out the subscriptions of functions, pipelines and MQTT sessions, and those that a topic filter or a role restricts.
 		if !s.Worker && s.Filter == "" && s.RestrictedTo == "" && !api.IsSessionSubscription(s.Name) {
 			out.Subscriptions[s.Name] = normalizeSubscription(api.LastingName(t.call.Fabric, coll.Name), s.Name, definition.Subscription{Type: s.Type, Scope: s.Scope,
-				AckTimeout: s.AckTimeout, RetryDelay: s.RetryDelay, Attempts: s.Attempts, DeadLetter: s.DeadLetter, Private: s.Private})
+				AckTimeout: s.AckTimeout, RetryDelay: s.RetryDelay, Attempts: s.Attempts, DeadLetter: s.DeadLetter, Private: &s.Private})
 		}
 	}
 	return out, err

@@ -188,7 +188,7 @@ func (r *dryRun) checkPipelines(ctx context.Context, declared map[string]definit
 		return
 	}
 	for _, name := range sortedKeys(declared) {
-		request := pipelines.DeployRequest{Name: name, Text: declared[name].Program, Active: trueIfNil(declared[name].Active)}
+		request := pipelines.DeployRequest{Name: name, Text: declared[name].Program, Active: trueIfNil(declared[name].Active), HasDefaults: true}
 		r.plan.problems.add(errorOf(pipelines.Of(r.copy.service).Deploy(ctx, r.copy.call, request)), "pipelines", name)
 	}
 }

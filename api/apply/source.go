@@ -36,6 +36,8 @@ func (t *target) resolve(r Request) (s source, err error) {
 		if r.Definition, err = s.history.LoadManifest(s.rollback.to.Manifest); err != nil {
 			return s, err
 		}
+	} else {
+		r.Definition = t.withEdition(r.Definition)
 	}
 	s.definition, err = s.history.Expand(r.Definition, expansionFactor*t.service.Limits().BodyBytes)
 	return s, err
@@ -48,7 +50,7 @@ func (t *target) catchUpIfUnchanged(ctx context.Context, r Request) bool {
 		return false
 	}
 	h, err := t.history()
-	return err == nil && h.IsCurrent(r.Definition) && t.catchUp(ctx)
+	return err == nil && h.IsCurrent(t.withEdition(r.Definition)) && t.catchUp(ctx)
 }
 
 // reviewAgainstHistory completes a plan whose steps are known. It refuses a request that a later deploy has superseded.

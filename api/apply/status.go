@@ -92,6 +92,7 @@ func (a *Application) Pull(ctx context.Context) (*definition.Definition, error) 
 	for _, m := range have.Materialized {
 		omitDerivedNames(m.Indexes)
 	}
+	omitDefaults(&have.Definition, a.live.call.Fabric.Edition())
 	have.Modules = have.modules.declarations()
 	have.Files, err = a.live.service.Sites.ReadAll(ctx, a.live.call) // the static website
 	return &have.Definition, err

@@ -11,6 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/definition"
 	"github.com/selvedge-db/selvedge/fabric/schema"
+	"github.com/selvedge-db/selvedge/internal/edition"
 	"github.com/selvedge-db/selvedge/internal/streamname"
 	"github.com/selvedge-db/selvedge/rows"
 )
@@ -45,6 +46,7 @@ func normalizeStream(name string, s definition.Stream) (definition.Stream, error
 
 func normalizeSubscription(parent, name string, s definition.Subscription) definition.Subscription {
 	s.Type, s.Scope = omitDefault(s.Type, "exclusive"), omitDefault(s.Scope, "local")
+	s.Private = nilIfFalse(isTrue(s.Private))
 	if s.Attempts > 0 {
 		s.DeadLetter = omitDefault(s.DeadLetter, api.DefaultDeadLetter(parent, name))
 	}
@@ -114,7 +116,7 @@ func (p *plan) planSubscriptions(parent string, have, want map[string]definition
 		old.After = next.After // the start position matters only at creation
 		declare := func(ctx context.Context, t *target) error {
 			return t.subscribe(ctx, parent, name, next.After, api.SubscriptionSpec{Type: next.Type, Scope: next.Scope,
-				AckTimeout: next.AckTimeout, RetryDelay: next.RetryDelay, Attempts: next.Attempts, DeadLetter: next.DeadLetter, Private: next.Private})
+				AckTimeout: next.AckTimeout, RetryDelay: next.RetryDelay, Attempts: next.Attempts, DeadLetter: next.DeadLetter, Private: isTrue(next.Private)})
 		}
 		checkIdle := func(ctx context.Context) error {
 			list, err := p.target.subscriptions(ctx, parent)
@@ -129,10 +131,10 @@ func (p *plan) planSubscriptions(parent string, have, want map[string]definition
 		case !hasKey(have, name):
 			s := p.add(definition.Create, o, path, nil)
 			s.setRun(phaseStructure, "setSubscription", declare)
-			if !next.Private {
+			if !isTrue(next.Private) && !editionOf(&p.want.Definition).Has(edition.PrivateSubscriptions) {
 				s.warnf("it is not private, so every caller who reads the whole stream can take its messages")
 			}
-		case hasKey(want, name) && old != next:
+		case hasKey(want, name) && !equalJSON(old, next):
 			checkUnaltered(p, path, old, next, "scope")
 			s := p.add(definition.Update, o, path, differences(old, next))
 			if s.setRun(phaseStructure, "setSubscription", declare); old.Scope != api.ScopeGlobal {

@@ -40,7 +40,7 @@ func (p *plan) noteWiderAccess() {
 			p.noteWiderIssuer(s)
 		case kindSubscription:
 			parent, name, _ := strings.Cut(o.Name, "/")
-			if p.have.Streams[parent].Subscriptions[name].Private && !p.want.Streams[parent].Subscriptions[name].Private {
+			if isTrue(p.have.Streams[parent].Subscriptions[name].Private) && !isTrue(p.want.Streams[parent].Subscriptions[name].Private) {
 				s.widensf("every caller who reads the whole stream can take its messages")
 			}
 		}

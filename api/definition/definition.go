@@ -10,6 +10,7 @@ import "github.com/selvedge-db/selvedge/value"
 
 // Definition declares an application.
 type Definition struct {
+	Edition       int                      `json:"edition,omitempty" doc:"The edition, which chooses the defaults. An apply raises the fabric to it. Without it the fabric keeps its own."`
 	Regions       map[string]Region        `json:"regions,omitempty" doc:"Sets of locations that store the rows of placed collections and streams, by name."`
 	Collections   map[string]Collection    `json:"collections,omitempty" doc:"Collections by name."`
 	Graphs        map[string]Graph         `json:"graphs,omitempty" doc:"Named graphs."`
@@ -176,7 +177,7 @@ type Subscription struct {
 	RetryDelay int64  `json:"retryDelay,omitempty" doc:"Milliseconds before the second delivery."`
 	Attempts   int    `json:"attempts,omitempty" doc:"Deliveries before a message is dead."`
 	DeadLetter string `json:"deadLetter,omitempty" doc:"The stream for dead messages."`
-	Private    bool   `json:"private,omitempty" doc:"Only its creator and administrators may consume."`
+	Private    *bool  `json:"private,omitempty" doc:"Only its creator and administrators may consume. That is the default of edition 2."`
 	After      string `json:"after,omitempty" enum:"earliest latest" doc:"Where it begins when it is created; latest by default."`
 }
 
@@ -223,7 +224,7 @@ type Function struct {
 	Public    bool     `json:"public,omitempty" doc:"Answer requests without credentials."`
 	Limits    Limits   `json:"limits,omitzero" doc:"The limits of a public function at each location."`
 	Action    bool     `json:"action,omitempty" doc:"It is not one transaction, and may await fetch."`
-	Strict    bool     `json:"strict,omitempty" doc:"Fail on unhandled rejections and unsupported locale options."`
+	Strict    *bool    `json:"strict,omitempty" doc:"Fail on unhandled rejections and unsupported locale options. That is the default of edition 2."`
 
 	ScheduleIn string `json:"scheduleIn,omitempty" enum:"once regions" doc:"Whether the schedule runs once, or in each region and shard. By default it runs once if it can."`
 }

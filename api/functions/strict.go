@@ -4,12 +4,18 @@ import (
 	"regexp"
 
 	"github.com/selvedge-db/selvedge/compute/function"
+	"github.com/selvedge-db/selvedge/internal/edition"
 )
 
 var (
 	usesPromises = regexp.MustCompile(`\b(async|await|Promise)\b|\.then\(`)
 	passesLocale = regexp.MustCompile(`\bIntl\.[A-Z]|\.toLocale\w+\(\s*[^\s)]|\.localeCompare\(([^(),]|\([^()]*\))*,`)
 )
+
+// StrictByDefault reports whether a deployment that leaves it open is Strict.
+func StrictByDefault(e edition.Edition, language string) bool {
+	return e.Has(edition.StrictFunctions) && language != function.WebAssembly
+}
 
 // Warnings names the mistakes that this code could make unnoticed because it is not Strict.
 func (d DeployRequest) Warnings() (warnings []string) {

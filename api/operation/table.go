@@ -120,6 +120,10 @@ var groups = []group{
 		{ID: "updateFabricMetadata", Retry: Safe, Right: Admin, Scope: OfFabric, WritesSystem: true, Audit: AuditAlways, Regional: InParent},
 		{ID: "dropFabric", Retry: Safe, Right: Admin, Scope: OfFabric, WritesSystem: true, Audit: AuditAlways, Machine: OnOwnerRecalling, Regional: InParent},
 	}},
+	// The edition, which the fabric stores itself
+	{fabricData, []Spec{
+		{ID: "raiseEdition", Retry: Safe, Right: Admin, Scope: OfFabric, Class: Queries, Audit: AuditAlways, Regional: InParent},
+	}},
 	// Personal data: moving the rows of one person (data subject) to another region, or erasing them
 	{fabricData, []Spec{
 		{ID: "moveSubject", Retry: Safe, Right: Write, Scope: OfFabric, Class: Writes, Audit: AuditAlways, Regional: ByPath},

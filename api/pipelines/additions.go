@@ -12,9 +12,9 @@ import (
 // WrittenText returns a stored program without the annotations that deployments have added.
 func WrittenText(text string) string { return pipeline.Written(text) }
 
-// CompletedText returns a program as a deployment would store it now, or as it is if that fails.
+// CompletedText returns a program that has its defaults as a deployment would store it now, or as it is if that fails.
 func (p Verbs) CompletedText(c *api.Call, name, text string) string {
-	r := DeployRequest{Name: name, Text: text}
+	r := DeployRequest{Name: name, Text: text, HasDefaults: true}
 	if p.completeText(c, &r) != nil {
 		return text
 	}
@@ -60,7 +60,9 @@ func (p Verbs) completeText(c *api.Call, r *DeployRequest) error {
 			added.Separate = append(added.Separate, streamname.Prefixed(s.Target, s.Local))
 		}
 	}
-	r.Text = added.AddTo(r.Text)
+	if r.Text = added.AddTo(r.Text); !r.HasDefaults {
+		r.Text = WithDefaults(r.Text, c.Fabric.Edition())
+	}
 	return nil
 }
 

@@ -17,6 +17,8 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/changeset"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
+	"github.com/selvedge-db/selvedge/internal/edition"
+	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/stream"
 	"github.com/selvedge-db/selvedge/stream/partition"
 	"github.com/selvedge-db/selvedge/value"
@@ -43,9 +45,10 @@ type DeployRequest struct {
 	Name, Text string
 	Active     bool     // it runs; otherwise messages wait for it
 	Locations  []string // the locations that may run it: empty for all, nil to keep the current ones
-	Restart    *bool    // whether changed queries may lose their windows and aggregates; nil allows it with a warning
+	Restart    *bool    // whether changed queries may lose their windows and aggregates; nil leaves that to the edition
 	Stored     bool     // Text is copied from a stored pipeline, so the checks of new programs do not apply
 
+	HasDefaults bool // Text has the defaults of its edition, which need not be that of the fabric
 	Worker      bool // it is sent in the form of the reference system, whose rules a new program with @App:qlVersion('2') then has
 	KeepStopped bool // a stopped pipeline stays stopped, even if Active is set
 }
@@ -155,7 +158,7 @@ func (p Verbs) prepare(ctx context.Context, c *api.Call, r *DeployRequest, plan 
 		return nil, err
 	}
 	d.RecordStreamKinds(c.Fabric, previous, plan)
-	warnings, err := checkStateLoss(r, previous, plan, abandonedStream != "")
+	warnings, err := checkStateLoss(*cmp.Or(r.Restart, new(!c.Has(edition.PipelineRestart))), previous, plan, abandonedStream != "")
 	if err != nil {
 		return nil, err
 	}
@@ -214,6 +217,9 @@ func (p Verbs) setField(ctx context.Context, c *api.Call, name string, field val
 // checkDeployment runs checkPipeline. For an active program it also checks the secrets, saved queries and scripts.
 func (p Verbs) checkDeployment(ctx context.Context, c *api.Call, r *DeployRequest) (*flow.Plan, error) {
 	plan, err := checkPipeline(c, r)
+	if err == nil && plan.Program.OnLate != "" {
+		err = errcode.OrNil(c.Fabric.Require(ctx, feature.Editions))
+	}
 	if err == nil && r.Active {
 		err = cmp.Or(p.checkSinkQueries(ctx, c, r.Text), pipelinerunner.CheckScripts(ctx, functions.CallEnv(p.service, c), plan.Program))
 	}
@@ -300,7 +306,7 @@ func skipWarnings(c *api.Call, stored *pipelinerunner.Definition, startsPatch va
 
 // checkStateLoss refuses a program that drops windows or aggregates if the caller
 // has forbidden that, and returns a warning otherwise.
-func checkStateLoss(r *DeployRequest, previous *pipelinerunner.Definition, next *flow.Plan, dropsSubscription bool) ([]string, error) {
+func checkStateLoss(mayRestart bool, previous *pipelinerunner.Definition, next *flow.Plan, dropsSubscription bool) ([]string, error) {
 	if previous == nil {
 		return nil, nil
 	}
@@ -316,7 +322,7 @@ func checkStateLoss(r *DeployRequest, previous *pipelinerunner.Definition, next 
 		return nil, nil
 	}
 	warning := fmt.Sprintf("the windows and totals of %s begin again, and what they hold is dropped: the new deployment cannot continue their state", strings.Join(lost, ", "))
-	if r.Restart != nil && !*r.Restart {
+	if !mayRestart {
 		return nil, api.Fail(api.PipelineRestarts, "%s", warning)
 	}
 	return []string{warning}, nil

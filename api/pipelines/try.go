@@ -41,7 +41,7 @@ func (p Verbs) Try(ctx context.Context, c *api.Call, text string, messages []api
 	if len(messages) > maxTrialMessages {
 		return Trial{}, api.Fail(api.BadParameter, "%d messages are too many for a dry run: give at most %d", len(messages), maxTrialMessages)
 	}
-	plan, err := pipelinerunner.Compile(text)
+	plan, err := pipelinerunner.Compile(WithDefaults(text, c.Fabric.Edition()))
 	if err == nil {
 		err = plan.Program.CheckDeploy()
 	}

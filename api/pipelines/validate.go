@@ -16,6 +16,7 @@ func (p Verbs) Validate(ctx context.Context, c *api.Call, r DeployRequest) error
 		if r.Worker && pipeline.ReadOutline(r.Text).Ported {
 			r.Text = pipeline.Additions{ReferenceRules: true}.AddTo(r.Text)
 		}
+		r.Text = WithDefaults(r.Text, c.Fabric.Edition())
 		plan, err := checkProgram(&r)
 		if err != nil {
 			return err

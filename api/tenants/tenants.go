@@ -15,6 +15,7 @@ import (
 	"github.com/selvedge-db/selvedge/api/signup"
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/edition"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -85,6 +86,9 @@ func (v Verbs) Create(ctx context.Context, c *api.Call, t Tenant, password strin
 	if err := v.service.CheckLocations(locations); err != nil {
 		return t, err
 	}
+	if err := api.RefuseIn(v.service.Access().HomeEdition(), edition.TenantLocations, v.LocationWarnings(locations)...); err != nil {
+		return t, err
+	}
 	return v.create(ctx, t, password)
 }
 
@@ -107,7 +111,7 @@ func (v Verbs) create(ctx context.Context, t Tenant, password string) (Tenant, e
 		if err := v.service.Planet().DropFabric(ctx, t.Name, ""); err != nil {
 			return err
 		}
-		err := v.service.Planet().CreateFabric(ctx, t.Name, api.FabricSpec{Name: api.SystemFabric, Metadata: value.Object()})
+		err := v.service.Planet().CreateFabric(ctx, t.Name, api.FabricSpec{Name: api.SystemFabric, Metadata: value.Object(), Edition: v.service.Access().HomeEdition().OfNewFabrics()})
 		if err != nil && api.AsError(err).Code == api.FabricExists { // another location is creating the same tenant
 			return nil
 		}

@@ -30,6 +30,7 @@ type projectCommands struct {
 	template                        string
 	dryRun, allowDestructive, force bool
 	envFiles                        []string
+	sure                            confirmation
 }
 
 func (p *projectCommands) commands() []*cobra.Command {
@@ -146,6 +147,7 @@ func (p *projectCommands) applyCommand() *cobra.Command {
 	c.Flags().BoolVar(&p.dryRun, "dry-run", false, "only print the differences; exit with 0 only if there are none")
 	c.Flags().BoolVar(&p.allowDestructive, "allow-destructive", false, allowDestructiveHelp)
 	c.Flags().StringArrayVar(&p.envFiles, "env-file", nil, envFileHelp)
+	c.Flags().BoolVar(&p.sure.yes, "yes", false, "raise the edition of the fabric without asking")
 	return c
 }
 
@@ -219,6 +221,9 @@ func (p *projectCommands) apply(ctx context.Context, dir string) error {
 	if p.app.flags.output == outputTable {
 		report.writeDiff(p.app.data())
 	}
+	if err := p.confirmEdition(ctx, report); err != nil {
+		return err
+	}
 	// In a location of several machines, an apply moves the fabric to the Raft leader, which ends its connections at a follower. To avoid
 	// a needless move, the server sets UpToDate to the applied version if the fabric runs on a follower and already matches.
 	result := client.ApplyResult{Version: report.UpToDate, Changes: report.Changes}
@@ -247,6 +252,18 @@ func (p *projectCommands) apply(ctx context.Context, dir string) error {
 			fmt.Fprintln(w, "site", deploy.FormatSite(report.Origin, report.Site))
 		}
 	})
+}
+
+// confirmEdition asks before an apply raises the edition. The change has no details if the fabric is empty.
+func (p *projectCommands) confirmEdition(ctx context.Context, report *applyReport) error {
+	i := slices.IndexFunc(report.Changes, func(c client.ApplicationChange) bool { return c.Kind == "edition" && len(c.Details) > 0 })
+	if i < 0 {
+		return nil
+	}
+	if p.app.flags.output != outputTable {
+		fmt.Fprint(p.app.err, deploy.FormatChanges(report.Changes[i:i+1]))
+	}
+	return p.sure.askToRaise(ctx, p.app, report.Fabric, report.Changes[i].Name)
 }
 
 func (p *projectCommands) reportDryRun(report *applyReport) error {

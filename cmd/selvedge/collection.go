@@ -347,6 +347,7 @@ func (a *app) collectionTruncateCommand() *cobra.Command {
 			if err := sure.ask(cmd.Context(), a, "Remove all documents of the collection "+args[0]+" of the fabric "+c.FabricName()+where+"?"); err != nil {
 				return fmt.Errorf("collection %s: %w", args[0], err)
 			}
+			options.InSteps = !options.Atomic && cmd.Flags().Changed("atomic")
 			warnings, err := a.truncate(cmd.Context(), c, args[0], options)
 			if err != nil {
 				return fmt.Errorf("collection %s: %w", args[0], err)
@@ -357,7 +358,7 @@ func (a *app) collectionTruncateCommand() *cobra.Command {
 			return a.done(map[string]any{"truncated": args[0]}, "%s is empty%s", args[0], where)
 		},
 	}))
-	command.Flags().BoolVar(&options.Atomic, "atomic", false, "fail, and remove nothing, if readers could see the collection half empty")
+	command.Flags().BoolVar(&options.Atomic, "atomic", false, "fail, and remove nothing, if readers could see the collection half empty; the default of edition 2, unless --atomic=false is given")
 	return command
 }
 

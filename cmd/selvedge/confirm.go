@@ -13,6 +13,8 @@ import (
 	"golang.org/x/term"
 )
 
+var errNotConfirmed = errors.New("not confirmed, nothing is removed")
+
 // confirmation asks before a command drops something, unless --yes is given.
 type confirmation struct{ yes bool }
 
@@ -41,7 +43,7 @@ func (f *confirmation) ask(ctx context.Context, a *app, question string) error {
 		case "y", "yes":
 			return nil
 		}
-		return errors.New("not confirmed, nothing is removed")
+		return errNotConfirmed
 	}
 }
 

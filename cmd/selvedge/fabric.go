@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"strings"
@@ -13,7 +14,7 @@ import (
 func (a *app) fabricCommand() *cobra.Command {
 	return holding("fabric", "List, create and drop fabrics (databases), and choose where they live",
 		"  selvedge fabric list\n  selvedge fabric create shop --locations fra,syd\n  selvedge fabric locations shop fra syd tok",
-		a.fabricListCommand(), a.fabricCreateCommand(), a.fabricDropCommand(), a.fabricLocationsCommand())
+		a.fabricListCommand(), a.fabricCreateCommand(), a.fabricDropCommand(), a.fabricLocationsCommand(), a.fabricEditionCommand())
 }
 
 func (a *app) fabricListCommand() *cobra.Command {
@@ -56,22 +57,23 @@ func whereText(f client.FabricInfo) string {
 func (a *app) fabricCreateCommand() *cobra.Command {
 	var places []string
 	var everywhere bool
+	var edition int
 	c := a.withClientFlags(&cobra.Command{
 		Use:     "create FABRIC",
 		Short:   "Create a fabric",
 		Long:    "Create a fabric, which is a separate database. It is stored at the named locations and nowhere else; without --locations\nin all current ones, and with --everywhere also in those that join later.",
-		Example: "  selvedge fabric create shop\n  selvedge fabric create europe --locations fra,syd",
+		Example: "  selvedge fabric create shop\n  selvedge fabric create europe --locations fra,syd --edition 2",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			places, err := chosenLocations(places, everywhere)
-			if err != nil {
+			if err = cmp.Or(err, checkEditionFlag(cmd, edition)); err != nil {
 				return err
 			}
 			c, err := a.connect(true)
 			if err != nil {
 				return err
 			}
-			if err := c.CreateFabric(cmd.Context(), args[0], places...); err != nil {
+			if err := c.CreateFabricWith(cmd.Context(), args[0], client.FabricOptions{Locations: places, Edition: edition}); err != nil {
 				return fmt.Errorf("fabric %s: %w", args[0], err)
 			}
 			return a.print(map[string]any{"name": args[0], "locations": notNil(places)}, func(w io.Writer) {
@@ -83,6 +85,7 @@ func (a *app) fabricCreateCommand() *cobra.Command {
 		},
 	})
 	c.Flags().StringSliceVar(&places, "locations", nil, "locations that store it (default: all)")
+	c.Flags().IntVar(&edition, "edition", 0, "the edition, which chooses its defaults (default: that of _system)")
 	c.Flags().BoolVar(&everywhere, "everywhere", false, everywhereHelp)
 	return c
 }

@@ -22,7 +22,7 @@ import (
 // functionCommand builds the command group `selvedge fn`, which manages server-side functions.
 func (a *app) functionCommand() *cobra.Command {
 	c := holding("fn", "Deploy functions in JavaScript or TypeScript that run beside the data, and call them",
-		"  selvedge fn init greet\n  selvedge fn deploy greet.js --strict\n  selvedge fn call greet '{\"name\":\"Ada\"}'\n  selvedge fn logs greet",
+		"  selvedge fn init greet\n  selvedge fn deploy greet.js\n  selvedge fn call greet '{\"name\":\"Ada\"}'\n  selvedge fn logs greet",
 		a.functionListCommand(), a.functionInitCommand(), a.functionDevCommand(), a.functionDeployCommand(), a.functionWebhookCommand(), a.functionShowCommand(), a.functionCallCommand(), a.functionLogsCommand(),
 		faultCommands{a, false}.command(), a.functionRollbackCommand(), a.functionDropCommand(), a.secretCommand())
 	c.Long = "Deploy functions in JavaScript or TypeScript, and call them. A function runs at the location that receives the call, on the data of that\nlocation, in one transaction."
@@ -90,6 +90,7 @@ type functionFlags struct {
 	roles, hosts, secrets  []string
 	attempts               int
 	public, dropBacklog    bool
+	isGiven                func(flag string) bool
 	strict, action         bool // an action is a function that may wait for HTTP calls and run several transactions
 	runAs, scheduleIn      string
 	ticketRoles            []string              // the roles for which the function may issue tickets (short-lived tokens)
@@ -98,6 +99,7 @@ type functionFlags struct {
 
 func (o *functionFlags) bind(c *cobra.Command) *cobra.Command {
 	f := c.Flags()
+	o.isGiven = f.Changed
 	f.StringVar(&o.name, "name", "", "name of the function (default: the file's name)")
 	f.StringVar(&o.stream, "stream", "", "call the function for each message of this stream")
 	f.StringVar(&o.schedule, "schedule", "", "call the function on a schedule: 'every 10m', '@daily', or five fields as in cron; in UTC unless 'CRON_TZ=ZONE' comes first")
@@ -107,7 +109,7 @@ func (o *functionFlags) bind(c *cobra.Command) *cobra.Command {
 	f.BoolVar(&o.public, "public", false, "let the function answer requests without credentials, as browsers and webhooks send them")
 	f.StringArrayVar(&o.secrets, "secret", nil, "let the function read this secret (see selvedge fn secret set); can be repeated")
 	f.StringArrayVar(&o.roles, "role", nil, "run the function with this role; can be repeated")
-	f.BoolVar(&o.strict, "strict", false, "fail a call on an unhandled promise rejection or an unsupported locale option, instead of logging it")
+	f.BoolVar(&o.strict, "strict", false, "fail a call on an unhandled promise rejection or an unsupported locale option, instead of logging it; the default of edition 2, unless --strict=false is given")
 	f.BoolVar(&o.action, "action", false, "deploy an action, which may await fetch and run several transactions")
 	f.StringVar(&o.runAs, "run-as", "", "'caller' runs the function with the rights of its caller")
 	f.StringArrayVar(&o.ticketRoles, "ticket-role", nil, "let the function issue tickets with this role; can be repeated")
@@ -128,7 +130,7 @@ func (o *functionFlags) buildDeployment(file string) (f client.Deployment, input
 	}
 	name := cmp.Or(o.name, strings.TrimSuffix(filepath.Base(file), filepath.Ext(file)))
 	return client.Deployment{Name: name, Code: code.Code, Language: code.Language, SourceMap: code.SourceMap, Stream: o.stream, Schedule: o.schedule, Hosts: o.hosts, Secrets: o.secrets,
-		Roles: o.roles, Public: o.public, Attempts: o.attempts, Strict: o.strict, Action: o.action, RunAs: o.runAs, ScheduleIn: o.scheduleIn, Tickets: o.ticketRoles, Limits: o.limits}, code.Inputs, nil
+		Roles: o.roles, Public: o.public, Attempts: o.attempts, Strict: o.strict, NotStrict: !o.strict && o.isGiven != nil && o.isGiven("strict"), Action: o.action, RunAs: o.runAs, ScheduleIn: o.scheduleIn, Tickets: o.ticketRoles, Limits: o.limits}, code.Inputs, nil
 }
 
 func (a *app) functionDeployCommand() *cobra.Command {
@@ -144,7 +146,7 @@ func (a *app) functionDeployCommand() *cobra.Command {
 			"before, and never handles the events that it misses meanwhile. The command lists what is removed; fn rollback brings it back.\n" +
 			"It refuses to remove a trigger that has unhandled messages, unless --drop-backlog is given.\n" +
 			"With --try nothing is deployed or written: the function runs for an event, and the command prints what it does.",
-		Example: "  selvedge fn deploy greet.js --strict\n  selvedge fn deploy greet.js --strict --name arrived --stream arrivals --role write\n  selvedge fn deploy greet.js --strict --name nightly --schedule '30 3 * * *'\n  selvedge fn deploy greet.js --strict --try '{\"name\":\"Ada\"}'",
+		Example: "  selvedge fn deploy greet.js\n  selvedge fn deploy greet.js --name arrived --stream arrivals --role write\n  selvedge fn deploy greet.js --name nightly --schedule '30 3 * * *'\n  selvedge fn deploy greet.js --try '{\"name\":\"Ada\"}'",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			f, _, err := o.buildDeployment(args[0])
@@ -289,7 +291,7 @@ func (a *app) functionRollbackCommand() *cobra.Command {
 					return functionError(args[0], err)
 				}
 			}
-			restored, err := c.RollBackFunction(cmd.Context(), args[0], version)
+			restored, err := c.RollBackFunctionWith(cmd.Context(), args[0], version, client.RollBackOptions{DropBacklog: dropBacklog})
 			if err != nil {
 				return functionError(args[0], err)
 			}
@@ -329,7 +331,7 @@ func (a *app) functionDevCommand() *cobra.Command {
 		Short: "Deploy a function whenever its file changes, and show its log",
 		Long: "Deploy a function, and again whenever its file or an import is saved, until it is interrupted. What the function logs is printed. A version\n" +
 			"that cannot be loaded is reported and not used. As with fn deploy, the function has only the trigger and settings that this command names.",
-		Example: "  selvedge fn dev greet.js --strict",
+		Example: "  selvedge fn dev greet.js",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			c, err := a.connect(true)

@@ -25,6 +25,7 @@ func (a *app) deployFunction(ctx context.Context, c *client.Client, f client.Dep
 			return client.Deployment{}, err
 		}
 	}
+	f.DropBacklog = dropBacklog
 	deployed, err := c.DeployFunction(ctx, f)
 	for _, warning := range plain(deployed.Warnings) {
 		fmt.Fprintf(a.err, "warning: %s\n", warning)
@@ -32,6 +33,7 @@ func (a *app) deployFunction(ctx context.Context, c *client.Client, f client.Dep
 	if err != nil || lookupErr != nil { // a new function has no earlier settings
 		return deployed, err
 	}
+	f.Strict = deployed.Strict // the edition may have chosen it
 	removed := removedSettings(&current, &f)
 	for _, setting := range plain(removed) { // plain replaces control characters
 		fmt.Fprintf(a.err, "warning: %s %s\n", deployed.Name, setting)

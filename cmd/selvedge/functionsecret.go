@@ -13,7 +13,7 @@ import (
 // secretCommand builds the command group `selvedge fn secret`.
 func (a *app) secretCommand() *cobra.Command {
 	c := holding("secret", "Manage secrets, which only functions can read",
-		"  selvedge fn secret set mail-key < key.txt\n  selvedge fn deploy greet.js --strict --secret mail-key",
+		"  selvedge fn secret set mail-key < key.txt\n  selvedge fn deploy greet.js --secret mail-key",
 		a.secretListCommand(), a.secretSetCommand(), a.secretRemoveCommand())
 	c.Long = "Set secrets of a fabric, such as keys of other services. Functions that were deployed with --secret NAME read them. Nothing shows their values."
 	return c

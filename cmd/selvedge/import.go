@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/client"
 	"github.com/selvedge-db/selvedge/cmd/selvedge/progress"
+	"github.com/selvedge-db/selvedge/internal/edition"
 	"github.com/selvedge-db/selvedge/node"
 	"github.com/selvedge-db/selvedge/rowfile"
 )
@@ -244,6 +246,9 @@ func (a *app) importFile(ctx context.Context, file string, o importFlags) error 
 		return err
 	}
 	defer func() { _ = source.Close() }() // it was only read
+	if err := checkHeader(ctx, c, source); err != nil && !state.resumed {
+		return err
+	}
 	report := a.beginReport(in, source, "imported", o.quiet)
 	r := &importRun{client: c, flags: o, in: in, source: source, state: state, report: report, collectionMissing: missing, restore: restore,
 		timeSeries:      !missing && coll.Timeseries != nil,
@@ -269,4 +274,16 @@ func (a *app) beginReport(in *input, source *rowfile.Reader, verb string, quiet 
 	report.printWarnings(source)
 	report.progress = progress.OfInput(a.err, verb, in.size(), &in.reader, quiet)
 	return report
+}
+
+// checkHeader refuses a guessed header that leaves out possible rows, unless the edition only warns of that.
+func checkHeader(ctx context.Context, c *client.Client, source *rowfile.Reader) error {
+	doubt := source.CheckHeader()
+	if doubt == nil {
+		return nil
+	}
+	if refuses, err := hasDefault(ctx, c, edition.CSVHeader); refuses || err != nil {
+		return cmp.Or(err, fmt.Errorf("nothing was imported: %w", doubt))
+	}
+	return nil
 }

@@ -46,6 +46,11 @@ func (a *app) devOnce(ctx context.Context, cfg node.DevConfig, o *devFlags, firs
 		}
 		defer forget()
 	}
+	if o.edition != 0 {
+		if err := a.raiseDevEdition(ctx, d, o.edition); err != nil {
+			return errors.Join(startError(ctx, "dev: --edition", cfg.Data, err), d.Close(ctx))
+		}
+	}
 	if first {
 		a.tellOf(d, o.application.fabric())
 	}

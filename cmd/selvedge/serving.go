@@ -18,6 +18,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/selvedge-db/selvedge/cmd/selvedge/progress"
+	"github.com/selvedge-db/selvedge/internal/edition"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/node"
 	"github.com/selvedge-db/selvedge/node/backup/s3"
@@ -49,7 +50,7 @@ type devFlags struct {
 	locations, apiKey, rootPassword, data, wan string
 	demo                                       string
 	log                                        node.LogConfig
-	port, redisPort, machines, sets            int
+	port, redisPort, machines, sets, edition   int
 	encryption                                 node.EncryptionConfig
 	application                                devApplication
 }
@@ -66,7 +67,7 @@ func (a *app) devCommand() *cobra.Command {
 			"follow those of the machines a. A later start may have more machines but not fewer, and takes removed ones back.\n" +
 			"With --sets each location has the replica sets a, b and so on. The machines of set b are b1, b2 and so on.\n\n" +
 			"With --app it applies a project folder (see selvedge init) at the start and on every save, and prints the logs of its functions.",
-		Example: "  selvedge dev\n  selvedge dev --locations fra,syd,tok --port 8400 --api-key demo.root.secret\n" +
+		Example: "  selvedge dev --edition 2\n  selvedge dev --locations fra,syd,tok --port 8400 --api-key demo.root.secret\n" +
 			"  selvedge dev --locations 3 --data ./planet --wan none\n  selvedge dev --locations 5 --demo flights\n  selvedge dev --locations 1 --machines 3",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -75,6 +76,12 @@ func (a *app) devCommand() *cobra.Command {
 			}
 			if cmd.Flags().Changed("machines") && o.machines == 0 {
 				return usagef("machines 0: want at least 1")
+			}
+			if err := checkEditionFlag(cmd, o.edition); err != nil {
+				return err
+			}
+			if o.edition == 0 && o.demo != "" && o.data == "" { // a data folder is raised only on request
+				o.edition = int(edition.Latest)
 			}
 			cfg, err := o.config(cmd.Flags().Changed("root-password"))
 			if err != nil {
@@ -103,6 +110,7 @@ func (a *app) devCommand() *cobra.Command {
 	f.StringVar(&o.data, "data", "", "data folder (default: a temporary one)")
 	keyFileFlag(c, &o.encryption)
 	f.StringVar(&o.wan, "wan", "real", "delay between locations: real, none, or a round trip in milliseconds")
+	f.IntVar(&o.edition, "edition", 0, "raise _system to this edition, which chooses its defaults and those of new fabrics")
 	f.StringVar(&o.demo, "demo", "", "run a demo workload: "+strings.Join(demoNames(), ", ")+"; links are cut and heal now and then")
 	f.StringVar(&o.application.dir, "app", "", "project folder to apply on every save")
 	f.BoolVar(&o.application.allowDestructive, "allow-destructive", false, "with --app, "+allowDestructiveHelp)

@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/selvedge-db/selvedge/client"
+	"github.com/selvedge-db/selvedge/internal/edition"
 	"github.com/selvedge-db/selvedge/internal/textinput"
 )
 
@@ -292,8 +293,8 @@ func (a *app) streamSubscribeCommand() *cobra.Command {
 		Long: "Create a subscription of a stream at this location, or change one that has no consumers. It delivers the messages that come\n" +
 			"after it was created, or those after a position. An existing one keeps its position; `selvedge stream seek` moves it. With --global\n" +
 			"all locations share the subscription, and each message is handled once.",
-		Example: "  selvedge stream subscribe arrivals mail --private --type shared --attempts 5\n  selvedge stream subscribe arrivals audit --private --after earliest\n" +
-			"  selvedge stream subscribe arrivals billing --private --type shared --global",
+		Example: "  selvedge stream subscribe arrivals mail --type shared --attempts 5\n  selvedge stream subscribe arrivals audit --after earliest\n" +
+			"  selvedge stream subscribe arrivals billing --type shared --global",
 		Args: cobra.ExactArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			c, err := a.connect(true)
@@ -308,13 +309,13 @@ func (a *app) streamSubscribeCommand() *cobra.Command {
 			if wasPrivate && !d.Private && cmd.Flags().Changed("private") {
 				err = errors.New(`it is private, and this command cannot open it: send {"private": false} with PUT /streams/STREAM/subscriptions/NAME`)
 			}
-			if err == nil {
+			if d.NotPrivate = !d.Private && cmd.Flags().Changed("private"); err == nil {
 				err = c.Stream(args[0]).Subscribe(cmd.Context(), mergeUnsetFlags(d, all, cmd.Flags().Changed), after)
 			}
 			if err != nil {
 				return fmt.Errorf("subscription %s of %s: %w", args[1], args[0], err)
 			}
-			if !wasPrivate && !cmd.Flags().Changed("private") {
+			if byDefault, _ := hasDefault(cmd.Context(), c, edition.PrivateSubscriptions); !byDefault && !wasPrivate && !cmd.Flags().Changed("private") {
 				fmt.Fprintln(a.err, "warning: other readers of the stream can take the messages of a subscription that is not private: add --private, or --private=false to confirm that")
 			}
 			return a.done(map[string]any{"subscribed": args[1]}, "%s is subscribed to %s", args[1], args[0])
@@ -322,7 +323,7 @@ func (a *app) streamSubscribeCommand() *cobra.Command {
 	})
 	c.Flags().StringVar(&d.Type, "type", "exclusive", "how consumers share the messages: exclusive, failover, shared or key-shared")
 	c.Flags().IntVar(&d.Attempts, "attempts", 0, "deliveries before a message goes to the dead-letter stream; 0 for any number")
-	c.Flags().BoolVar(&d.Private, "private", false, "let only its creator and administrators of the stream consume")
+	c.Flags().BoolVar(&d.Private, "private", false, "let only its creator and administrators of the stream consume; the default of edition 2, unless --private=false is given")
 	c.Flags().BoolVar(&global, "global", false, "share the subscription between all locations")
 	c.Flags().StringVar(&after, "after", "", positionUsage("begin a new one"))
 	return c

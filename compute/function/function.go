@@ -476,6 +476,23 @@ func History(fab *fabric.Fabric, name string) ([]Function, error) {
 
 // RollBack rolls back to a version, or to the previous one if version is empty.
 func RollBack(ctx context.Context, fab *fabric.Fabric, name, version string, now int64) (Function, clock.Vector, error) {
+	previous, next, err := RollBackTarget(ctx, fab, name, version)
+	if err != nil {
+		return previous, nil, err
+	}
+	modules, err := keepModules(ctx, fab, next, now)
+	if err != nil {
+		return previous, nil, err
+	}
+	receipt, err := fab.Commit(ctx, fabric.Transaction{Writes: append(slices.Concat(modules, keepVersion(next, now)), fabric.NewWrite(fabric.Replace, Collection, name, activate(ctx, fab, now, next, &previous)))})
+	if fabric.CodeOf(err) == fabric.NotFound {
+		err = ErrNotFound // another caller has just dropped it
+	}
+	return *next, receipt.Vector, err
+}
+
+// RollBackTarget returns the version in use, and the one that RollBack would activate.
+func RollBackTarget(ctx context.Context, fab *fabric.Fabric, name, version string) (Function, *Function, error) {
 	previous, err := Find(ctx, fab, name)
 	// The head can name a missing version, if an older release rolled back to it while another pruned it.
 	if err != nil && !errors.Is(err, ErrVersionNotFound) {
@@ -495,16 +512,7 @@ func RollBack(ctx context.Context, fab *fabric.Fabric, name, version string, now
 	if at < 0 || at >= len(all) {
 		return previous, nil, ErrVersionNotFound
 	}
-	next := &all[at]
-	modules, err := keepModules(ctx, fab, next, now)
-	if err != nil {
-		return previous, nil, err
-	}
-	receipt, err := fab.Commit(ctx, fabric.Transaction{Writes: append(slices.Concat(modules, keepVersion(next, now)), fabric.NewWrite(fabric.Replace, Collection, name, activate(ctx, fab, now, next, &previous)))})
-	if fabric.CodeOf(err) == fabric.NotFound {
-		err = ErrNotFound // another caller has just dropped it
-	}
-	return *next, receipt.Vector, err
+	return previous, &all[at], nil
 }
 
 // Drop removes a function with its versions.

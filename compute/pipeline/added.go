@@ -17,6 +17,14 @@ type Additions struct {
 	ReferenceRules bool     // see Program.ReferenceRules
 	Separate       []string // the streams that the program means by their prefixed names
 	Local          []string // the streams that are local although the program leaves that open
+	Settings
+}
+
+// Settings has the arguments of the annotations that an edition gives to a program without them. An empty one is not added.
+type Settings struct{ Language, Idle, OnLate string }
+
+func (s *Settings) byAnnotation() map[string]*string {
+	return map[string]*string{"language": &s.Language, "idle": &s.Idle, "onLate": &s.OnLate}
 }
 
 // Written returns a stored program without what deployments have added.
@@ -34,7 +42,9 @@ func cutAdded(text string) (written, added string) {
 	return text[:at], text[at+len(addedSeparator):]
 }
 
-var addedLines = regexp.MustCompile(`^(@App:(rules|separate|local)\('[^']*'\)\s*)*$`)
+const addedLine = `@App:(rules|separate|local|language|idle|onLate)\('([^']*)'\)\s*`
+
+var addedLines, oneAddedLine = regexp.MustCompile(`^(` + addedLine + `)*$`), regexp.MustCompile(addedLine)
 
 // AddTo returns a program with the additions in place of its earlier ones.
 func (a Additions) AddTo(text string) string {
@@ -48,6 +58,11 @@ func (a Additions) AddTo(text string) string {
 	for _, name := range a.Local {
 		lines = append(lines, "@App:local('"+name+"')\n")
 	}
+	for annotation, argument := range a.byAnnotation() {
+		if *argument != "" {
+			lines = append(lines, "@App:"+annotation+"('"+*argument+"')\n")
+		}
+	}
 	if text = Written(text); len(lines) == 0 {
 		return text
 	}
@@ -59,7 +74,13 @@ func (a Additions) AddTo(text string) string {
 func ReadAdditions(text string) Additions {
 	_, added := cutAdded(text)
 	c := read(added, 1, "")
-	return Additions{c.ReferenceRules, c.separate, c.local}
+	a := Additions{ReferenceRules: c.ReferenceRules, Separate: c.separate, Local: c.local}
+	for _, line := range oneAddedLine.FindAllStringSubmatch(added, -1) {
+		if argument := a.byAnnotation()[line[1]]; argument != nil {
+			*argument = line[2]
+		}
+	}
+	return a
 }
 
 // Outline is what a deployment needs to know of a program to choose its Additions. The program may be invalid without them.
@@ -68,6 +89,7 @@ type Outline struct {
 	Name           string
 	ReferenceRules bool
 	NamedLanguage  int       // 0 if it names none
+	OpenLanguage   bool      // it has language 1 only because nothing in it says otherwise
 	Ported         bool      // it names no language, and has @App:qlVersion('2') or is a classic program that needs the reference rules
 	Streams        []*Stream // the streams and tables that it uses in the fabric
 }
@@ -90,6 +112,7 @@ func ReadOutline(text string) Outline {
 	if c.explicitLanguage {
 		o.NamedLanguage = c.Language
 	}
+	o.OpenLanguage = c.Language == 1 && !c.explicitLanguage
 	return o
 }
 

@@ -10,6 +10,15 @@ import (
 // A pipeline is a stream-processing program in an SQL-like language. Annotations configure the whole program, as in @App:name('x'), or the
 // next declaration, as in @sink(type = 'log').
 
+// OnLate says what becomes of late events if no stream gets them.
+type OnLate string
+
+// The arguments of @App:onLate.
+const (
+	DropLate  OnLate = "drop"
+	FaultLate OnLate = "fault"
+)
+
 // annotationCall is a parsed annotation.
 type annotationCall struct {
 	name
@@ -150,6 +159,10 @@ func (c *checker) annotate(annotation, option, text string) (hint string) {
 	case "late": // the stream that receives late events
 		if c.LateStream = text; text == "" {
 			return "write the name of a stream"
+		}
+	case "onlate":
+		if c.OnLate = OnLate(text); c.OnLate != DropLate && c.OnLate != FaultLate {
+			return "write 'fault' or 'drop'"
 		}
 	default:
 		return c.annotateAddition(option, text)

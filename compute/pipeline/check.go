@@ -30,6 +30,9 @@ func Read(src string) (*Program, error) {
 		}
 		c.warn("the program names no placement and runs with '" + string(placement) + "': write @App:placement above it to choose one")
 	}
+	if c.OnLate != "" && c.LateStream != "" {
+		c.fail(max(strings.LastIndex(strings.ToLower(src), "@app:onlate"), 0), "late events go to the stream of @App:late", "remove @App:onLate or @App:late")
+	}
 	c.checkComments()
 	if c.err != nil {
 		return nil, c.err

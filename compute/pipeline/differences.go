@@ -35,6 +35,16 @@ func (p *Program) warn(text string) {
 
 // LanguageWarnings says how language 2 would change the results of a program that names no language.
 func (p *Program) LanguageWarnings() []string {
+	differences := p.LanguageDifferences()
+	if len(differences) == 0 {
+		return nil
+	}
+	return []string{"the program runs as language 1; in language 2, " + strings.Join(differences, "; ") +
+		": write @App:language('2') above it, or @App:language('1') to keep its meaning without this warning"}
+}
+
+// LanguageDifferences lists what LanguageWarnings warns of.
+func (p *Program) LanguageDifferences() []string {
 	if p.Language != 1 || p.explicitLanguage {
 		return nil
 	}
@@ -48,11 +58,7 @@ func (p *Program) LanguageWarnings() []string {
 	if c.err != nil {
 		c.recordDifference("the program is refused, as " + c.err.Message)
 	}
-	if len(c.differences) == 0 {
-		return nil
-	}
-	return []string{"the program runs as language 1; in language 2, " + strings.Join(slices.Sorted(maps.Keys(c.differences)), "; ") +
-		": write @App:language('2') above it, or @App:language('1') to keep its meaning without this warning"}
+	return slices.Sorted(maps.Keys(c.differences))
 }
 
 // findDifferences calls record for each difference between the languages that affects a checked query.

@@ -20,12 +20,13 @@ type Program struct {
 	Streams           []*Stream
 	Queries           []*Query // in dataflow order: the writers of a stream precede its readers
 
-	Language         int   // the version of the pipeline language: 1 or 2
-	IdleTimeout      int64 // the milliseconds after which a drained input stops holding back the watermark, or NeverIdle
-	ExplicitIdle     bool  // the program declares its IdleTimeout
-	ProvisionalDelay int64 // the milliseconds after which a window that waits only for unreachable locations emits early results; 0 for never
-	LocalState       bool  // with the placement ByOrigin, operator state is not replicated
-	AcrossRegions    bool  // windows and totals cover the events of all regions of a placed input
+	Language         int    // the version of the pipeline language: 1 or 2
+	IdleTimeout      int64  // the milliseconds after which a drained input stops holding back the watermark, or NeverIdle
+	ExplicitIdle     bool   // the program declares its IdleTimeout
+	OnLate           OnLate // empty if the program does not say
+	ProvisionalDelay int64  // the milliseconds after which a window that waits only for unreachable locations emits early results; 0 for never
+	LocalState       bool   // with the placement ByOrigin, operator state is not replicated
+	AcrossRegions    bool   // windows and totals cover the events of all regions of a placed input
 	Scripts          []Script
 	NeedsWorkers     bool // it has a construct that came with 0.4.0, so rules that would break earlier programs apply
 	ReferenceRules   bool // UNIQUE:DEDUPLICATE and the geo: functions have the meaning of the reference system

@@ -103,15 +103,28 @@ func (p *Processor) buildOutput(v *fabric.View, r *flow.Result, messages []*deli
 		out.addSubjectOfKey(messages[f.Event])
 		out.addFault(f.Depth, f.Err.Error(), eventMember(messages[f.Event], p.messageID(messages, shards, f.Event)))
 	}
-	if lateStream := p.program.plan.Program.LateStream; lateStream != "" {
-		for _, i := range r.Late {
-			out.setSubject(v, messages[i].Key, nil)
-			if out.addSubjectOfKey(messages[i]); !out.subjectErasedOrMoved {
-				out.publishLate(lateStream, messages[i], p.messageID(messages, shards, i))
+	p.addLate(v, out, r.Late, messages, shards)
+	return out
+}
+
+// addLate publishes the late events of a step as the program asks.
+func (p *Processor) addLate(v *fabric.View, out *Output, late []int, messages []*delivery.Message, shards []string) {
+	program := p.program.plan.Program
+	for _, i := range late {
+		switch m := messages[i]; {
+		case program.LateStream != "":
+			out.setSubject(v, m.Key, nil)
+			if out.addSubjectOfKey(m); !out.subjectErasedOrMoved {
+				out.publishLate(program.LateStream, m, p.messageID(messages, shards, i))
 			}
+		case program.OnLate == pipeline.FaultLate:
+			p.run.Faults++
+			out.setSubject(v, m.Key, m.Payload)
+			out.addSubjectOfKey(m)
+			out.addFault(depthOf(m), "the event is late, so a query has left it out: raise @App:idle if producers pause, or @App:lateness if events are out of order",
+				eventMember(m, p.messageID(messages, shards, i)))
 		}
 	}
-	return out
 }
 
 // messageID returns the id by which clients know one of a step's messages.

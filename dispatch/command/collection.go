@@ -6,6 +6,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/internal/edition"
 	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -131,6 +132,7 @@ type Truncate struct {
 	Collection string
 	KeyValue   bool   // the collection must hold key-values
 	Group      string // removes only the key-values of this group
+	InSteps    bool   // it may take several transactions in any edition; versions without editions ignore that
 }
 
 // Name implements Command.
@@ -146,7 +148,7 @@ func (t Truncate) Address() Address {
 
 // Run implements Command.
 func (t Truncate) Run(ctx context.Context, s *api.Service, c *api.Call) (Properties, error) {
-	return t.run(ctx, s, c, false)
+	return t.run(ctx, s, c, !t.InSteps && c.Has(edition.AtomicTruncation))
 }
 
 func (t Truncate) run(ctx context.Context, s *api.Service, c *api.Call, atomic bool) (Properties, error) {
@@ -190,6 +192,9 @@ func (Truncate) Warnings(result Properties) (warnings []string) {
 
 // Coordinate implements Coordinator.
 func (t Truncate) Coordinate(ctx context.Context, rows *api.PlacedRows, run Runner[Truncate, Properties]) (Properties, error) {
+	if !t.InSteps && rows.Has(edition.AtomicTruncation) {
+		return t.atOnce(ctx, rows, func() error { return writeEverywhere(ctx, rows, run, t) })
+	}
 	if err := admitAll(rows); err != nil {
 		return nil, err
 	}
@@ -219,7 +224,7 @@ func (t Truncate) Coordinate(ctx context.Context, rows *api.PlacedRows, run Runn
 // Code implements Command.
 func (t Truncate) Code(c *Coder) Truncate {
 	c.Strings(&t.Collection, &t.Group)
-	c.Bools(&t.KeyValue)
+	c.Bools(&t.KeyValue, &t.InSteps)
 	return t
 }
 
@@ -246,11 +251,16 @@ func (t TruncateAtomically) Run(ctx context.Context, s *api.Service, c *api.Call
 
 // Coordinate implements Coordinator.
 func (t TruncateAtomically) Coordinate(ctx context.Context, rows *api.PlacedRows, run Runner[TruncateAtomically, Properties]) (Properties, error) {
+	return Truncate(t).atOnce(ctx, rows, func() error { return writeEverywhere(ctx, rows, run, t) })
+}
+
+// atOnce coordinates an atomic truncation, which write sends to the only region.
+func (t Truncate) atOnce(ctx context.Context, rows *api.PlacedRows, write func() error) (Properties, error) {
 	if regions, err := rows.Regions(); err == nil && len(regions) > 1 {
-		return nil, errcode.Fail(errcode.WrongScope, "nothing was removed: the shards or regions of %s cannot be emptied at once", errcode.Quote(t.Collection)).
-			WithHelp("Drop the collection and create it again, or truncate it without atomic.")
+		return nil, errcode.Fail(errcode.WrongScope, "nothing was removed: the shards or regions of %s cannot be emptied at once; atomic=false empties them one by one", errcode.Quote(t.Collection)).
+			WithHelp("Drop the collection and create it again, or truncate it with `atomic=false`.")
 	}
-	if err := writeEverywhere(ctx, rows, run, t); err != nil || Truncate(t).ofKeyValues() {
+	if err := write(); err != nil || t.ofKeyValues() {
 		return nil, err
 	}
 	info, err := rows.Describe(ctx)

@@ -16,7 +16,7 @@ const apiKey = 'demo.root.secret'
 
 // The command is that of the repository, or one in the PATH.
 const built = existsSync(`${here}../../go.mod`) ? [`${here}../../bin`] : []
-const selvedge = spawn('selvedge', ['dev', '--locations', 'fra,syd', '--port', String(port + 1), '--api-key', apiKey], {
+const selvedge = spawn('selvedge', ['dev', '--edition', '2', '--locations', 'fra,syd', '--port', String(port + 1), '--api-key', apiKey], {
   env: { ...process.env, PATH: [...built, process.env.PATH].join(delimiter) }, stdio: ['ignore', 'pipe', 'inherit'],
 })
 selvedge.on('error', () => { console.error('There is no command selvedge: build it with make, or put it into your PATH.'); process.exit(1) })

@@ -60,6 +60,8 @@ const (
 
 	Redis = "_system.redis" // empty; the fabric has had Redis keys
 
+	Edition2 = "_system.edition2" // empty; the fabric was raised to edition 2
+
 	LocalFiles      = "_system.localfiles" // like Files, for local collections
 	LocalFileChunks = "_system.localfilechunks"
 
@@ -154,6 +156,7 @@ var table = []collection{
 	{name: LocalFiles, local: true},
 	{name: LocalFileChunks, local: true},
 	{name: Redis},
+	{name: Edition2},
 	{name: Devices},
 	{name: Takeovers, strong: true},
 	{name: QueryWorkers, visible: true},

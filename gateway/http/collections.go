@@ -88,7 +88,10 @@ func (q *request) truncate(t command.Truncate) (command.Properties, error) {
 		return run(q, command.TruncateAtomically(t))
 	}
 	if atomic, _ := q.query.flag("atomic", false); atomic {
-		return nil, api.Fail(api.BadParameter, "atomic is no parameter: send PUT to the path that ends in /%s", atomicTruncation)
+		return nil, api.Fail(api.BadParameter, "the parameter atomic can only be false: send PUT to the path that ends in /%s", atomicTruncation)
+	}
+	if atomic, err := q.query.flag("atomic", true); err == nil {
+		t.InSteps = !atomic
 	}
 	return run(q, t)
 }
@@ -175,8 +178,12 @@ func (q *request) createCollection() error {
 	if err != nil {
 		return err
 	}
+	warnings, err := q.reviewProperties(body, creationWarnings(body))
+	if err != nil {
+		return err
+	}
 	c, err := q.server.service.CreateCollection(q.ctx, &q.call, r)
-	return q.collection(c, err, warningsMember(creationWarnings(body))...)
+	return q.collection(c, err, warningsMember(warnings)...)
 }
 
 // decodeProperties reads the body of PUT /collection/C/properties.
@@ -231,6 +238,10 @@ func (q *request) setCollectionProperties() error {
 			return err
 		}
 	}
+	ignored, err := q.reviewProperties(body, misspeltProperties(body))
+	if err != nil {
+		return err
+	}
 	c, warnings, err := api.SetPropertiesAndWarn(q.ctx, q.server.service, &q.call, q.path.at(1), p)
-	return q.collection(c, err, warningsMember(append(warnings, propertyWarnings(body)...))...)
+	return q.collection(c, err, warningsMember(append(warnings, ignored...))...)
 }

@@ -1,11 +1,13 @@
 package http
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/dispatch/command"
+	"github.com/selvedge-db/selvedge/internal/edition"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -32,14 +34,15 @@ func misspeltProperties(body value.Value) (warnings []string) {
 	return warnings
 }
 
-// propertyWarnings names the members of a collection's body that have no effect.
-func propertyWarnings(body value.Value) []string {
-	return append(misspeltProperties(body), clusterWarnings(body)...)
+// reviewProperties returns the warnings about the members of a collection's body that have no effect, or refuses those members.
+func (q *request) reviewProperties(body value.Value, misspelt []string) ([]string, error) {
+	foreign, err := reviewClusterOptions(q.call.Fabric.Edition(), body)
+	return append(misspelt, foreign...), cmp.Or(q.call.Refuse(edition.CollectionProperties, misspelt...), err)
 }
 
-// creationWarnings is propertyWarnings for a new collection.
+// creationWarnings is misspeltProperties for a new collection.
 func creationWarnings(body value.Value) []string {
-	warnings := propertyWarnings(body)
+	warnings := misspeltProperties(body)
 	if readOnly, _ := body.Get("readOnly"); readOnly.Bool() {
 		warnings = append(warnings, `"readOnly" has no effect on a new collection; fill it, then set the property`)
 	}

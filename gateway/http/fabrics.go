@@ -1,11 +1,13 @@
 package http
 
 import (
+	"cmp"
 	"net/http"
 	"slices"
 	"strings"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/internal/edition"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -54,13 +56,17 @@ func fabricValue(f *api.FabricInfo) value.Value {
 		list[i] = value.String(name)
 	}
 	name, copies := f.Tenant+"."+f.Name, value.Int(int64(len(f.Locations)))
-	return value.Object(str("name", f.Name), str("id", name), str("path", ""), member("isSystem", value.Bool(f.Name == api.SystemFabric)),
+	out := value.Object(str("name", f.Name), str("id", name), str("path", ""), member("isSystem", value.Bool(f.Name == api.SystemFabric)),
 		// Each location has all documents, and a write is acknowledged once one location has it.
 		str("sharding", "single"), member("replicationFactor", copies), member("writeConcern", value.Int(1)),
 		member("options", value.Object(str("dcList", strings.Join(f.Locations, ",")), member("associated_regions", value.Array(list...)),
 			member("clusters", value.Array(list...)), member("dynamo_local_tables", value.Bool(false)), member("metadata", meta),
 			member("realTime", value.Bool(true)), str("spotDc", ""), member("status", value.Int(0)), str("tenant", f.Tenant), str("name", name),
 			member("everywhere", value.Bool(f.Everywhere)))))
+	if f.Edition == 0 {
+		return out
+	}
+	return out.With("edition", value.Int(int64(f.Edition)))
 }
 
 // decodeFabric reads the body of POST /database; dcList is a list with commas
@@ -114,12 +120,22 @@ func (q *request) createFabric() error {
 	if err != nil {
 		return err
 	}
-	if err := q.server.service.CreateFabric(q.ctx, &q.call, spec, users...); err != nil {
+	f := object(body)
+	if _, misplaced := body.At(value.Path{"options", "edition"}); misplaced {
+		f.fail("edition is no option: put it beside name")
+	}
+	spec.Edition = f.edition(q.call.Fabric.Edition().OfNewFabrics())
+	warnings, err := reviewClusterOptions(spec.Edition, body)
+	if slices.ContainsFunc(users, func(u api.NewUser) bool { return u.Password != "" }) {
+		const risk = "users sets no rights, so a new user can use all fabrics of the tenant: "
+		warnings = append(warnings, risk+"limit it with PUT /user/NAME/roles")
+		err = cmp.Or(err, api.RefuseIn(spec.Edition, edition.FabricUsers, risk+"create it with POST /user and roles"))
+	}
+	if err = cmp.Or(f.err, err); err != nil {
 		return err
 	}
-	warnings := clusterWarnings(body)
-	if slices.ContainsFunc(users, func(u api.NewUser) bool { return u.Password != "" }) {
-		warnings = append(warnings, "users sets no rights, so a new user can use all fabrics of the tenant: limit it with PUT /user/NAME/roles")
+	if err := q.server.service.CreateFabric(q.ctx, &q.call, spec, users...); err != nil {
+		return err
 	}
 	return q.ok(http.StatusCreated, append(warningsMember(warnings), member("result", value.Bool(true)))...)
 }

@@ -1,29 +1,34 @@
 package http
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/internal/edition"
 	"github.com/selvedge-db/selvedge/value"
 )
 
 // This file handles the options of other databases that ask for a guarantee which the request does not get.
 
-// clusterWarnings checks the body that creates or changes a fabric, collection or graph. Drivers put these members at the top
-// or under "options". A refusal would stop released programs when they start.
-func clusterWarnings(body value.Value) (warnings []string) {
+// reviewClusterOptions checks the body that creates or changes a fabric, collection or graph. Drivers put these members at the top
+// or under "options". The first edition only warns, because a refusal would stop released programs when they start.
+func reviewClusterOptions(e edition.Edition, body value.Value) (warnings []string, err error) {
+	report := func(d edition.Default, warning string) {
+		warnings, err = append(warnings, warning), cmp.Or(err, api.RefuseIn(e, d, warning))
+	}
 	options, _ := body.Get("options")
 	for _, in := range []value.Value{body, options} {
 		for _, name := range []string{"writeConcern", "minReplicationFactor"} {
 			if v, _ := in.Get(name); v.Kind() == value.KindNumber && v.Float64() > 1 {
-				warnings = append(warnings, name+" has no effect: one location acknowledges a write, unless it has the header "+durabilityHeader)
+				report(edition.WriteConcern, name+" has no effect: one location acknowledges a write, unless it has the header "+durabilityHeader)
 			}
 		}
 		if v, _ := in.Get("isDisjoint"); v.Kind() == value.KindBool && v.Bool() {
-			warnings = append(warnings, "isDisjoint is not enforced: declare a check on the edge collection")
+			report(edition.DisjointGraphs, "isDisjoint is not enforced: declare a check on the edge collection")
 		}
 	}
-	return warnings
+	return warnings, err
 }
 
 // undeclaredWriteWarning sets warnings once a script writes to a collection that its request does not list.

@@ -15,8 +15,9 @@ func functionOptions() []string {
 // readFunctionOptions decodes the JSON fields that functionOptions lists into d. It records errors in f.
 // "tickets" names the roles for which the function may issue short-lived access tokens. "limits" applies to calls without credentials, and
 // its "streams" bounds how many of them are in flight.
-func readFunctionOptions(f *fields, d *functions.DeployRequest) {
-	d.Strict, d.Action, d.Tickets, d.SourceMap = f.flag("strict", false), f.flag("action", false), readNames(f, "tickets"), f.text("sourceMap")
+func (q *request) readFunctionOptions(f *fields, d *functions.DeployRequest) {
+	strict := functions.StrictByDefault(q.call.Fabric.Edition(), d.Language)
+	d.Strict, d.Action, d.Tickets, d.SourceMap = f.flag("strict", strict), f.flag("action", false), readNames(f, "tickets"), f.text("sourceMap")
 	runAs := f.text("runAs")
 	if d.RunAsCaller = runAs == "caller"; runAs != "" && !d.RunAsCaller {
 		f.fail(`runAs is %s: want "caller", or omit it to run the function with its own roles`, quote(runAs))

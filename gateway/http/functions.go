@@ -8,6 +8,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/functions"
+	"github.com/selvedge-db/selvedge/internal/edition"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -100,11 +101,17 @@ func (q *request) deployFunction() error {
 	f := object(body)
 	d := functions.DeployRequest{Name: q.path.at(1), Source: f.want("code"), Language: f.text("language"), Stream: f.text("stream"), Schedule: f.text("schedule"), ScheduleIn: f.text("scheduleIn"), Attempts: int(f.integer("attempts", 0, 0, 1000)),
 		Roles: readNames(f, "roles"), Hosts: readNames(f, "hosts"), Secrets: readNames(f, "secrets"), Public: f.flag("public", false)}
-	readFunctionOptions(f, &d)
+	q.readFunctionOptions(f, &d)
+	dropBacklog := f.flag("dropBacklog", !q.call.Has(edition.TriggerBacklog))
 	if f.err != nil {
 		return f.err
 	}
 	backlog := q.functions().Backlog(q.ctx, &q.call, d.Name)
+	if !dropBacklog {
+		if err := backlog.CheckDeploy(&q.call, d); err != nil {
+			return err
+		}
+	}
 	deployed, err := q.functions().Deploy(q.ctx, &q.call, d)
 	if err != nil {
 		return err
@@ -183,11 +190,16 @@ func (q *request) rollBackFunction() error {
 		return err
 	}
 	f := object(body)
-	version := f.text("version")
+	version, dropBacklog := f.text("version"), f.flag("dropBacklog", !q.call.Has(edition.TriggerBacklog))
 	if f.err != nil {
 		return f.err
 	}
 	backlog := q.functions().Backlog(q.ctx, &q.call, q.path.at(1))
+	if !dropBacklog {
+		if err := backlog.CheckRollBack(q.ctx, &q.call, q.path.at(1), version); err != nil {
+			return err
+		}
+	}
 	active, err := q.functions().RollBack(q.ctx, &q.call, q.path.at(1), version)
 	if err != nil {
 		return err

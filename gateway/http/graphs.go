@@ -4,6 +4,7 @@ import (
 	"net/http"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/internal/edition"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -100,7 +101,11 @@ func (q *request) createGraph() error {
 	if err != nil {
 		return err
 	}
-	return q.graphChanged(&g, q.server.service.CreateGraph(q.ctx, &q.call, &g), clusterWarnings(body)...)
+	warnings, err := reviewClusterOptions(q.call.Fabric.Edition(), body)
+	if err != nil {
+		return err
+	}
+	return q.graphChanged(&g, q.server.service.CreateGraph(q.ctx, &q.call, &g), warnings...)
 }
 
 func (q *request) listVertexCollections() error { return q.graphCollections((*api.Graph).Vertices) }
@@ -171,9 +176,15 @@ func (q *request) removeEdgeDefinition() error {
 	if err := q.query.flags(flagPlace{"dropCollection", &passed}, flagPlace{"dropCollections", &drop}); err != nil {
 		return err
 	}
+	const advice = "dropCollection is for vertex collections; send dropCollections=true"
+	if passed && !drop {
+		if err := q.call.Refuse(edition.DropCollection, advice); err != nil {
+			return err
+		}
+	}
 	g, err := q.server.service.RemoveEdgeDefinition(q.ctx, &q.call, q.path.at(1), q.path.at(3), drop)
 	if passed && !drop {
-		return q.graphChanged(&g, err, "the edge collection was kept: dropCollection is for vertex collections; send dropCollections=true")
+		return q.graphChanged(&g, err, "the edge collection was kept: "+advice)
 	}
 	return q.graphChanged(&g, err)
 }

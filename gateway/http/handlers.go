@@ -108,6 +108,7 @@ var handlers = map[string]func(*request) error{
 	"getFabricMetadata":     (*request).getFabric,
 	"replaceFabricMetadata": (*request).setFabricMetadata,
 	"updateFabricMetadata":  (*request).setFabricMetadata,
+	"raiseEdition":          (*request).raiseEdition,
 	"dropFabric":            (*request).dropFabric,
 
 	// Collections.

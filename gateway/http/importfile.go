@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/internal/edition"
 	"github.com/selvedge-db/selvedge/rowfile"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -53,14 +54,18 @@ func (s query) checkOptionSpelling() error {
 // maxIgnoredParameters bounds the warnings about a query string.
 const maxIgnoredParameters = 10
 
-// ignoredParameterWarnings warns of unknown query parameters, and of a repeated "null" parameter. Refusing them would break programs that send them.
+// ignoredParameterWarnings warns of unknown query parameters, and of a repeated "null" parameter. Released programs send them.
 func (r *importRun) ignoredParameterWarnings() (warnings []string) {
+	consequence := ", so it was ignored"
+	if r.q.call.Has(edition.ImportParameters) {
+		consequence = ": leave it out"
+	}
 	known, _ := r.q.operation.Parameters() // the error is ignored because tests parse the parameters of every operation
 	for pair := range strings.SplitSeq(string(r.q.query), "&") {
 		name, text, _ := strings.Cut(pair, "=")
 		if name != "" && !known[name] && text != "undefined" && len(warnings) < maxIgnoredParameters {
 			known[name] = true
-			warnings = append(warnings, "there is no parameter "+quote(name)+", so it was ignored")
+			warnings = append(warnings, "there is no parameter "+quote(name)+consequence)
 		}
 	}
 	if strings.Count("&"+string(r.q.query), "&null=") > 1 {
@@ -134,6 +139,10 @@ func (q *request) openFile(o fileOptions) (*fileRows, error) {
 		return nil, file.replyError(err)
 	}
 	rows := &fileRows{file: file, reader: reader, limits: value.Limits{Bytes: int(limits.BodyBytes)}, emptyValues: o.emptyValues}
+	if err := reader.CheckHeader(); err != nil && q.call.Has(edition.CSVHeader) {
+		rows.close()
+		return nil, api.Fail(api.BadParameter, "%s", rowfile.Respell(err.Error(), queryParameterName))
+	}
 	rows.primaryKey = q.query.get("primaryKey")
 	for _, end := range []string{"from", "to"} {
 		if q.query.get(end+"Prefix") != "" {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/dispatch"
+	"github.com/selvedge-db/selvedge/internal/edition"
 	"github.com/selvedge-db/selvedge/rowfile"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -73,7 +74,7 @@ func (q *request) importLines() error {
 	case kind != "" && kind != "auto" && options.anyParameter != "":
 		return api.Fail(api.BadParameter, "type=%s takes JSON as it is written, and %s is for files; leave one of them out", kind, options.anyParameter)
 	}
-	if err := api.CheckImport(q.server.service, &q.call, &run.request, run.dryRun); err != nil {
+	if err := cmp.Or(api.CheckImport(q.server.service, &q.call, &run.request, run.dryRun), q.call.Refuse(edition.ImportParameters, run.ignoredParameterWarnings()...)); err != nil {
 		return err
 	}
 	if kind == "" && run.request.PrimaryKey == "_id" { // the caller chooses the keys, so a MongoDB export is not converted

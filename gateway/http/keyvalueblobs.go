@@ -85,6 +85,9 @@ func (q fileRequest) setBlob() error {
 		return err
 	}
 	form, err := parseBlobForm(q.header("Content-Type"), q.body)
+	if err == nil {
+		err = api.CheckExpiry(&q.call, q.ref.Collection, form.meta)
+	}
 	if err != nil {
 		return err
 	}

@@ -46,6 +46,7 @@ var samples = map[string]sample{
 	"getFabricMetadata":        {},
 	"replaceFabricMetadata":    {body: `{"metadata":{}}`},
 	"updateFabricMetadata":     {body: `{"metadata":{}}`},
+	"raiseEdition":             {body: `{"edition":1}`},
 	"dropFabric":               {id: fabricCanary, otherFabric: true},
 	"listCollections":          {},
 	"createCollection":         {body: `{"name":"fresh"}`},

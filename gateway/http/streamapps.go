@@ -51,7 +51,7 @@ func (q *request) readStreamApp(name string) (r pipelines.DeployRequest, err err
 		return r, err
 	}
 	f := object(body)
-	r = pipelines.DeployRequest{Name: name, Text: f.want("definition"), Active: f.flag("isActive", true), Locations: f.names("regions"), Worker: true}
+	r = pipelines.DeployRequest{Name: name, Text: f.want("definition"), Active: f.flag("isActive", true), Locations: f.names("regions"), Restart: f.flagOr("restart"), Worker: true}
 	r.KeepStopped = name != "" && f.flagOr("isActive") == nil
 	slices.Sort(r.Locations)
 	r.Locations = slices.Compact(r.Locations)

@@ -11,6 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/dispatch"
 	"github.com/selvedge-db/selvedge/dispatch/command"
+	"github.com/selvedge-db/selvedge/internal/edition"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -71,9 +72,14 @@ func (q *request) publishBySocket() error {
 	// r.close waits for the reader, which a full queue may block.
 	defer close(returned)
 	maxBytes := int64(q.server.service.Limits().Streams.MessageBytes)*2 + 64<<10 // leaves room for base64 and the other members
+	served := q.call.Fabric                                                      // the reader must not share the call with this goroutine
 	f.ctx, _ = r.readFrames(f.ctx, maxBytes, func(text []byte) error {
+		frame := parseProducerFrame(text)
+		if frame.err == nil && frame.warnings != nil && served.Edition().Has(edition.EventTime) {
+			frame.warnings, frame.err = nil, api.Fail(api.BadParameter, "eventTime is not a time: want Unix milliseconds or RFC 3339")
+		}
 		select {
-		case frames <- parseProducerFrame(text):
+		case frames <- frame:
 			return nil
 		case <-returned:
 			return context.Canceled

@@ -15,6 +15,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/dispatch/command"
+	"github.com/selvedge-db/selvedge/internal/edition"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -144,6 +145,9 @@ func (q *request) keepStream() error {
 			return api.Fail(api.BadParameter, "the body of the request cannot change a stream: %s", advice)
 		}
 		warnings = []string{"the body is not used: " + advice} // honouring "compact": false would delete messages that existing callers keep
+	}
+	if err := q.call.Refuse(edition.StreamBody, warnings...); err != nil {
+		return err
 	}
 	var change api.StreamChange
 	if text != "" || q.hr.URL.Query().Has("retention") {
@@ -433,7 +437,7 @@ func (q *request) setSubscription() error {
 		return err
 	}
 	var warnings []string
-	if _, chosen := body.Get("private"); !chosen && !created.Private {
+	if _, chosen := body.Get("private"); !chosen && !created.Private && !q.call.Has(edition.PrivateSubscriptions) {
 		warnings = []string{`every caller who reads the whole stream can take the messages of this subscription: set "private" to true, or to false to confirm that`}
 	}
 	return q.ok(http.StatusOK, append(warningsMember(warnings), member("result", subscriptionValue(&created)))...)

@@ -8,6 +8,7 @@ import (
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/functions"
 	"github.com/selvedge-db/selvedge/dispatch/command"
+	"github.com/selvedge-db/selvedge/internal/edition"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -30,7 +31,8 @@ func (q *request) runScript() error {
 	var warnings []string
 	begin, err := decodeTransaction(body)
 	declared := api.TransactionRequest(begin)
-	if !f.flag("allowImplicit", true) {
+	declares := len(declared.Read)+len(declared.Write)+len(declared.Exclusive) > 0 || err != nil
+	if !f.flag("allowImplicit", true) || declares && f.flagOr("allowImplicit") == nil && q.call.Has(edition.ScriptCollections) {
 		s.Declared, f.err = &declared, cmp.Or(f.err, err)
 	} else if len(declared.Read)+len(declared.Write)+len(declared.Exclusive) > 0 {
 		s.OnWrite = undeclaredWriteWarning(&declared, &warnings)

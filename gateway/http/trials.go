@@ -17,7 +17,7 @@ func (q *request) tryFunction() error {
 	}
 	f := object(body)
 	d := functions.DeployRequest{Name: f.text("name"), Source: f.want("code"), Language: f.text("language"), Roles: readNames(f, "roles"), Hosts: readNames(f, "hosts"), Secrets: readNames(f, "secrets")}
-	readFunctionOptions(f, &d)
+	q.readFunctionOptions(f, &d)
 	d.Public = d.Limits != (functions.DeployRequest{}).Limits // limits are checked as those of a public function
 	if f.err != nil {
 		return f.err

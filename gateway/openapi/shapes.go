@@ -152,7 +152,7 @@ var shapes = map[string]string{
 	"KeyValue":   `{_id?: string, _key: string, _rev?: string, value: any, expireAt?: integer, groupID?: any, _files?: any}`,
 	"Datacenter": `{_key: string, name: string, host: string, local: boolean, status: integer, spot_region: boolean, locationInfo: Place, tags: {...Place, api: string}}`,
 	"Place":      `{city: string, countrycode: string, countryname: string, latitude: number, longitude: number, url: string}`,
-	"Fabric": `{name: string, id: string, path: string, isSystem: boolean, sharding: string, replicationFactor: integer, writeConcern: integer,
+	"Fabric": `{name: string, id: string, edition?: integer, path: string, isSystem: boolean, sharding: string, replicationFactor: integer, writeConcern: integer,
 		options: {name: string, tenant: string, dcList: string, everywhere: boolean, spotDc: string, associated_regions: [string], clusters: [string], metadata: {...},
 		realTime: boolean, dynamo_local_tables: boolean, status: integer}}`,
 	"Location": `{name: string, incarnation: string, url: string, latitude: number, longitude: number, state: string, copying: boolean, clockOffsetMs: number, ...}`,

@@ -27,6 +27,8 @@ const (
 	Oldest = 36
 	// Repairs adds the stored forms and messages that the corrections of 0.4.0 need.
 	Repairs = 37
+	// Editions lets a fabric have an edition, whose defaults 0.4.0 would ignore.
+	Editions = Repairs
 	// Current is the level of this program.
 	Current = Repairs
 )

@@ -139,7 +139,7 @@ func (g *generator) streams() {
 		s := definition.Stream{Retention: pick(g, "", "3d", "48h", "90m"), Compact: name == "mails" && g.flip()}
 		for _, scope := range g.subset("local", "global") {
 			put(&s.Subscriptions, scope+"Reader", definition.Subscription{Scope: scope, Type: "shared", Attempts: pick(g, 0, 3),
-				AckTimeout: pick[int64](g, 0, 5000), Private: g.flip(), After: pick(g, "", "earliest")})
+				AckTimeout: pick[int64](g, 0, 5000), Private: new(g.flip()), After: pick(g, "", "earliest")})
 		}
 		put(&g.d.Streams, name, s)
 	}
@@ -185,7 +185,7 @@ func (g *generator) functions() {
 	g.d.Secrets = g.subset("signing", "payments")
 	triggers := append(slices.Sorted(maps.Keys(g.d.Streams)), "", "")
 	for _, name := range g.subset("greet", "notify") {
-		f := definition.Function{Code: fmt.Sprintf("export default () => %d\n", g.rng.IntN(2)), Language: pick(g, "", "js", "ts"), Strict: g.flip(), Action: g.flip(),
+		f := definition.Function{Code: fmt.Sprintf("export default () => %d\n", g.rng.IntN(2)), Language: pick(g, "", "js", "ts"), Strict: new(g.flip()), Action: g.flip(),
 			Roles: pick(g, nil, []string{}, slices.Sorted(maps.Keys(g.d.Roles))), Secrets: g.subset(g.d.Secrets...), Stream: pick(g, triggers...)}
 		switch {
 		case f.Stream != "":

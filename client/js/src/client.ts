@@ -102,6 +102,13 @@ export async function connectNearest(urls: string | string[], options: ConnectOp
   return connect(order, options)
 }
 
+/** What raising an edition changes. `kind` and `name` are those of a stored program, and absent for a change of all requests. */
+export interface EditionRaise {
+  from: number
+  edition: number
+  changes: { row: string, when: 'now' | 'deploy', text: string, kind?: string, name?: string }[]
+}
+
 /** Selvedge is a client with one identity, one fabric and one session. */
 export class Selvedge {
   /** @internal */
@@ -155,6 +162,16 @@ export class Selvedge {
   /** regions lists the regions of the database. */
   async regions(): Promise<Region[]> {
     return (await this.core.with({ region: undefined }).call<RegionList>({ method: 'GET', path: '/regions' })).result
+  }
+
+  /** edition returns the edition of the database, which chooses its defaults. */
+  async edition(): Promise<number> {
+    return (await this.core.call<{ result: { edition?: number } }>({ method: 'GET', path: '/database/current' })).result.edition ?? 1
+  }
+
+  /** raiseEdition gives the database a later edition, which cannot be undone, and lists what that changes. With `dryRun` it only lists. */
+  async raiseEdition(edition: number, { dryRun = false }: { dryRun?: boolean } = {}): Promise<EditionRaise> {
+    return (await this.core.call<{ result: EditionRaise }>({ method: 'PUT', path: '/database/edition', body: { edition, dryRun } })).result
   }
 
   /** with returns a client whose calls use other levels: `db.with({ consistency: 'bounded=500ms' })`. */

@@ -1,4 +1,4 @@
-export { connect, connectNearest, type ConnectOptions, type NearLocation, type Position, Selvedge, signIn, type TransactionOptions } from './client.js'
+export { connect, connectNearest, type ConnectOptions, type EditionRaise, type NearLocation, type Position, Selvedge, signIn, type TransactionOptions } from './client.js'
 export type { Collection, CollectionOptions, Draft, FieldType, Item, ManyOptions, Meta, SearchOptions, Stored, WriteOptions, WriteResult } from './collection.js'
 export type { ConsumeOptions, Extend, SubscriptionOptions } from './consume.js'
 export type { Levels, Offline } from './core.js'

@@ -62,7 +62,7 @@ func (t Target) Prepare(ctx context.Context, p *project.Project, create bool) (*
 		if !create {
 			return nil, err
 		}
-		if err := t.createFabric(ctx); err != nil {
+		if err := t.createFabric(ctx, p.Edition); err != nil {
 			return nil, err
 		}
 		tenant, err = application.Tenant(ctx)

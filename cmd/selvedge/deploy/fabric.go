@@ -3,6 +3,7 @@ package deploy
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/selvedge-db/selvedge/client"
 	"github.com/selvedge-db/selvedge/cmd/selvedge/project"
@@ -19,11 +20,11 @@ func (t Target) inSystemFabric() Target {
 	return t
 }
 
-func (t Target) createFabric(ctx context.Context) error {
+func (t Target) createFabric(ctx context.Context, edition int) error {
 	if _, err := (client.Application{Client: t.inSystemFabric().Client}).Status(ctx); IsUnsupported(err) {
 		return err
 	}
-	switch err := t.Client.CreateFabric(ctx, t.Client.FabricName()); {
+	switch err := t.Client.CreateFabricWith(ctx, t.Client.FabricName(), client.FabricOptions{Edition: edition}); {
 	case err == nil:
 		fmt.Fprintf(t.Messages, "created the fabric %s\n", t.Client.FabricName())
 	case client.NumOf(err) != client.NumDuplicateName: // another apply may have been faster
@@ -42,7 +43,8 @@ func (t Target) PreviewCreation(ctx context.Context, p *project.Project) ([]clie
 		return nil, err
 	}
 	// A fabric is empty if no project was applied to it and it has no objects that were created by other means (Unmanaged).
-	if err != nil || status.State != "none" || len(status.Unmanaged) > 0 {
+	isEmpty := err == nil && status.State == "none" && len(status.Unmanaged) == 0
+	if e, err := system.Client.Edition(ctx); !isEmpty || err != nil || p.Edition != 0 && p.Edition < e {
 		changes[0].Details = []string{"with everything that the project declares", "only the form of the files was checked; for all checks, run selvedge fabric create first"}
 		return changes, nil
 	}
@@ -51,5 +53,6 @@ func (t Target) PreviewCreation(ctx context.Context, p *project.Project) ([]clie
 		return nil, err
 	}
 	diff, err := deployment.Diff(ctx)
-	return append(changes, diff.Changes...), err
+	isEdition := func(c client.ApplicationChange) bool { return c.Kind == "edition" } // the fabric is created with it
+	return append(changes, slices.DeleteFunc(diff.Changes, isEdition)...), err
 }

@@ -21,6 +21,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/selvedge-db/selvedge/cmd/selvedge/bundle"
@@ -89,6 +90,7 @@ func (list Problems) Err() error {
 type Project struct {
 	Dir      string
 	Fabric   string   // the fabric that the manifest names, or ""
+	Edition  int      // the edition that the manifest names, or 0
 	Inputs   []string // the files that were read: absolute, or relative to Dir
 	Warnings Problems // files that are left out, and assumptions made in parsing others
 
@@ -211,6 +213,7 @@ func loadFolder(dir string, builder *bundle.Builder, outline bool) (*Project, er
 		return nil, l.problems.Err()
 	}
 	l.Fabric, _ = popMember(l.definition, "fabric").(string)
+	l.Edition, _ = strconv.Atoi(fmt.Sprint(l.definition["edition"])) // the schema admits only whole numbers
 	l.loadEnvFileName()
 	l.collectExplicitFiles()
 	l.loadSecrets()

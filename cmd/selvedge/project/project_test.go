@@ -15,6 +15,8 @@ import (
 
 	"github.com/santhosh-tekuri/jsonschema/v6"
 	"go.yaml.in/yaml/v3"
+
+	"github.com/selvedge-db/selvedge/internal/edition"
 )
 
 type texts = map[string]string
@@ -217,9 +219,12 @@ func TestTemplatesLoadAndMatchTheSchema(t *testing.T) {
 		}
 		p, err := load(dir)
 		must(t, err)
+		if p.Edition != int(edition.Latest) {
+			t.Errorf("%s has edition %d", template, p.Edition)
+		}
 		for name, options := range asObject(p.definition["functions"]) {
-			if asObject(options)["strict"] != true {
-				t.Errorf("%s: the function %s is not strict", template, name)
+			if asObject(options)["strict"] != nil {
+				t.Errorf("%s: the function %s does not leave strict to the edition", template, name)
 			}
 		}
 		before := Scan(dir, p.Inputs)

@@ -22,7 +22,7 @@ export const sourceMapOf = ({ bundle, code, language }) => (bundle && bundle.cod
 // optionsOf returns the deployment options of a draft.
 function optionsOf(draft) {
   const { options } = draft
-  return { ...options, limits: draft.public ? options?.limits : undefined,
+  return { ...options, strict: options?.strict ?? false, limits: draft.public ? options?.limits : undefined,
     scheduleIn: draft.trigger.on === 'schedule' ? options?.scheduleIn : undefined, sourceMap: sourceMapOf(draft) }
 }
 
@@ -73,7 +73,7 @@ export async function deploy(api, draft, signal, agreed = async () => true) {
   const loss = await backlogLoss(api, draft, signal)
   if (loss && !await agreed(loss)) return null
   await provide(api, await missing(api, draft, signal), signal)
-  const { result, warnings = [] } = await api.call('PUT', `/functions/${segment(draft.name)}`, { body: settingsOf(draft), signal })
+  const { result, warnings = [] } = await api.call('PUT', `/functions/${segment(draft.name)}`, { body: { ...settingsOf(draft), ...(loss && { dropBacklog: true }) }, signal })
   return { ...result, warnings }
 }
 
@@ -113,5 +113,5 @@ function settingsOf(draft) {
 // check lets the location read a draft. It throws what is wrong with it; of a pipeline it gives what that reads and writes.
 export async function check(api, draft, signal) {
   if (draft.kind === 'pipeline') return (await api.call('POST', '/pipelines/try', { body: { text: draft.code }, signal })).result
-  return (await api.call('POST', '/functions/try', { body: { code: draft.code, language: draft.language, strict: draft.options?.strict, action: draft.options?.action, sourceMap: sourceMapOf(draft) }, signal })).result
+  return (await api.call('POST', '/functions/try', { body: { code: draft.code, language: draft.language, strict: draft.options?.strict ?? false, action: draft.options?.action, sourceMap: sourceMapOf(draft) }, signal })).result
 }

@@ -7,7 +7,7 @@ const maxUnbundledBytes = 1 << 20
 
 // tryFunction runs a function for an event, a JSON text.
 export async function tryFunction(api, draft, event, signal) {
-  const { strict, action, runAs, tickets } = draft.options ?? {}
+  const { strict = false, action, runAs, tickets } = draft.options ?? {}
   // Without the source map, errors name the lines of the bundle.
   const sourceMap = draft.showsSources || new Blob([draft.code]).size > maxUnbundledBytes ? sourceMapOf(draft) : undefined
   const settings = JSON.stringify({ name: draft.name || undefined, code: draft.code, hosts: hostsOf(draft), secrets: draft.secrets ?? [], roles: draft.roles ?? undefined, language: draft.language, strict, action, runAs, tickets, sourceMap })

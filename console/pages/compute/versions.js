@@ -45,7 +45,7 @@ export function versionsView(panel, context, name, returned) {
     try {
       const loss = await backlogLoss(context.api, draftOf(one), signal)
       if (loss && !await context.confirm({ title: 'Drop the waiting messages?', body: visible(loss), action: 'Use', danger: true })) return
-      await context.api.call('POST', `${path}/rollback`, { body: { version: one.version }, signal })
+      await context.api.call('POST', `${path}/rollback`, { body: { version: one.version, ...(loss && { dropBacklog: true }) }, signal })
       context.toast('good', `The version of ${time(one.deployed)} is in use again`)
       await returned()
       await load()

@@ -179,7 +179,7 @@ function truncate({ store, api, name, info, kind, signal, lost, kept }) {
     async run(own) {
       let reply
       try {
-        reply = await api.call('PUT', `/collection/${encodeURIComponent(name)}/${atomic.box.checked ? 'truncate-atomically' : 'truncate'}`, { timeout: 0, signal: own })
+        reply = await api.call('PUT', `/collection/${encodeURIComponent(name)}/${atomic.box.checked ? 'truncate-atomically' : 'truncate?atomic=false'}`, { timeout: 0, signal: own })
       } catch (error) {
         if (!lost(error)) throw error
         return

@@ -2,6 +2,7 @@
 # Every location describes this file at /docs/reference/project.
 
 fabric: app
+edition: 2
 envFile: .env
 
 collections:
@@ -34,13 +35,11 @@ roles:
 # The code of a function is in functions/NAME.ts.
 functions:
   signIn:
-    strict: true
     public: true
     roles: [guest]
     tickets: [guest]
     limits: {requestsPerSecond: 20}
   addNote:
-    strict: true
     roles: [backend]
 
 # For each guest at each location.

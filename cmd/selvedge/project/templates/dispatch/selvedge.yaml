@@ -2,6 +2,7 @@
 # Every location explains this application at /docs/apps/delivery.
 
 fabric: app
+edition: 2
 envFile: .env
 
 # selvedge dev is the issuer unless SELVEDGE_ISSUER names a real one; see .env.example.
@@ -93,38 +94,32 @@ roles:
 
 functions:
   api:
-    strict: true
     public: true
     action: true
     roles: [reporter]
     limits: {requestsPerSecond: 20}
-  joinTeam: {strict: true, roles: [registrar]}
+  joinTeam: {roles: [registrar]}
   teamTicket:
-    strict: true
     roles: [registrar, member]
     tickets: [member]
   placeOrder:
-    strict: true
     roles: [dispatcher]
     hosts: ["${SELVEDGE_HOST}"]
     secrets: [payment-url, payment-key]
-  deliver: {strict: true, roles: [dispatcher]}
-  withdrawOrder: {strict: true, roles: [dispatcher]}
-  reportPosition: {strict: true, roles: [dispatcher]}
+  deliver: {roles: [dispatcher]}
+  withdrawOrder: {roles: [dispatcher]}
+  reportPosition: {roles: [dispatcher]}
   paymentWebhook:
-    strict: true
     public: true
     roles: [dispatcher]
     secrets: [webhook-key]
     limits: {requestsPerSecond: 100}
   forgetAddresses:
-    strict: true
     roles: [dispatcher]
     schedule: "0 3 * * *"
     scheduleIn: regions
   # It stands in for a payment service, and charges nobody.
   testPayments:
-    strict: true
     public: true
     roles: []
     hosts: ["${SELVEDGE_HOST}"]

@@ -2,6 +2,7 @@
 # Every location explains this application at /docs/apps/react.
 
 fabric: app
+edition: 2
 envFile: .env
 
 # selvedge dev is the issuer unless SELVEDGE_ISSUER names a real one; see .env.example.
@@ -46,7 +47,7 @@ roles:
     workers: {addTask: [run]}
 
 functions:
-  addTask: {strict: true, runAs: caller}
+  addTask: {runAs: caller}
 
 # For each user at each location.
 subjectLimits: {requestsPerSecond: 50, queryMillisPerSecond: 500, streams: 10}

@@ -2,6 +2,7 @@
 # Every location explains this shop at /docs/apps/ticket-shop.
 
 fabric: app
+edition: 2
 envFile: .env
 
 collections:
@@ -61,27 +62,23 @@ roles:
 
 functions:
   signIn:
-    strict: true
     public: true
     roles: [accounts, customer]
     tickets: [customer]
     # All visitors of a location share these. Limit single addresses in a proxy.
     limits: {requestsPerSecond: 10, streams: 4}
   checkout:
-    strict: true
     action: true
     roles: [cashier]
     hosts: ["${SELVEDGE_HOST}"]
     secrets: [payment-url, payment-key]
   paymentWebhook:
-    strict: true
     public: true
     roles: [cashier]
     secrets: [webhook-key]
     limits: {requestsPerSecond: 100}
   # It stands in for a payment service, and charges nobody.
   testPayments:
-    strict: true
     public: true
     roles: []
     hosts: ["${SELVEDGE_HOST}"]

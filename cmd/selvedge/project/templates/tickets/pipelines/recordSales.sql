@@ -1,4 +1,3 @@
-@App:language('2')
 CREATE STREAM payments (orderKey STRING, showKey STRING, cents LONG, paidAt LONG);
 CREATE TABLE shows (_key STRING, title STRING);
 CREATE TABLE sales (_key STRING, title STRING, cents LONG, paidAt LONG);

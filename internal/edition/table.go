@@ -1,0 +1,133 @@
+package edition
+
+// The rows of the table. Their numbers are neither stored nor sent.
+const (
+	StrictFunctions Default = iota
+	PipelineLanguage
+	PipelineIdle
+	PipelineLate
+	PrivateSubscriptions
+	PipelineRestart
+	TriggerBacklog
+	AtomicTruncation
+	FileCopies
+	CSVHeader
+	ImportParameters
+	QueryOptions
+	CollectionProperties
+	PromiseWithdrawal
+	WriteConcern
+	DisjointGraphs
+	DropCollection
+	ScriptCollections
+	KeyValueExpiry
+	StreamBody
+	EventTime
+	IssuerProvider
+	FabricUsers
+	TenantLocations
+	NewFabrics
+)
+
+var table = [...]Row{
+	StrictFunctions: {Name: "strict-functions", Since: 2, Stored: true,
+		Before:  "a function logs an unhandled rejection or an unsupported locale option, and commits",
+		After:   "an unhandled rejection or an unsupported locale option fails the call of a function",
+		Instead: "`strict: false`, `--strict=false`"},
+	PipelineLanguage: {Name: "pipeline-language", Since: 2, Stored: true,
+		Before:  "a pipeline that names no language has language 1",
+		After:   "a pipeline that names no language has language 2",
+		Instead: "`@App:language('1')`"},
+	PipelineIdle: {Name: "pipeline-idle", Since: 2, Stored: true,
+		Before:  "time goes on as soon as the input of a pipeline pauses, so the next events can be late",
+		After:   "a pipeline waits 10 seconds for an input that pauses, if its events can have times of their own",
+		Instead: "`@App:idle('0 sec')`"},
+	PipelineLate: {Name: "pipeline-late", Since: 2, Stored: true,
+		Before:  "a pipeline without `@App:late` drops late events",
+		After:   "a pipeline without `@App:late` keeps late events as faults",
+		Instead: "`@App:onLate('drop')`"},
+	PrivateSubscriptions: {Name: "private-subscriptions", Since: 2, Stored: true,
+		Before:  "every reader of a stream can take the messages of a new subscription",
+		After:   "only its creator and administrators of the stream can take the messages of a new subscription",
+		Instead: "`private: false`, `--private=false`"},
+	PipelineRestart: {Name: "pipeline-restart", Since: 2,
+		Before:  "a deployment that drops the windows or totals of a pipeline warns",
+		After:   "a deployment that would drop the windows or totals of a pipeline is refused",
+		Instead: "`restart: true`"},
+	TriggerBacklog: {Name: "trigger-backlog", Since: 2,
+		Before:  "a deployment or rollback that drops the unhandled messages of a function warns",
+		After:   "a deployment or rollback that would drop the unhandled messages of a function is refused",
+		Instead: "`dropBacklog: true`, `--drop-backlog`"},
+	AtomicTruncation: {Name: "atomic-truncation", Since: 2,
+		Before:  "a truncation that takes several transactions, shards or regions warns",
+		After:   "a truncation that needs several transactions, shards or regions is refused",
+		Instead: "`?atomic=false`, `--atomic=false`"},
+	FileCopies: {Name: "file-copies", Since: 2,
+		Before:  "a copy of a document is stored without the bytes of its files, with a warning",
+		After:   "a copy of a document that lacks the bytes of its files is refused",
+		Instead: "leave out `_files`, or store the files in the same transaction"},
+	CSVHeader: {Name: "csv-header", Since: 2,
+		Before:  "an import skips lines above the guessed header that could be rows, with a warning",
+		After:   "an import is refused if lines above the guessed header could be rows",
+		Instead: "`skipLines=N`, `--skip-lines N`"},
+	ImportParameters: {Name: "import-parameters", Since: 2,
+		Before:  "an import ignores unknown parameters and a second `null`, with a warning",
+		After:   "an import with an unknown parameter or a second `null` is refused",
+		Instead: "leave it out"},
+	QueryOptions: {Name: "query-options", Since: 2,
+		Before:  "a query ignores a member of `OPTIONS` that it cannot follow, with a warning",
+		After:   "a query with a member of `OPTIONS` that it cannot follow fails",
+		Instead: "correct or remove it"},
+	CollectionProperties: {Name: "collection-properties", Since: 2,
+		Before:  "a misspelt or misplaced property of a collection is ignored, with a warning",
+		After:   "a misspelt or misplaced property of a collection is refused",
+		Instead: "correct or remove it"},
+	PromiseWithdrawal: {Name: "promise-withdrawal", Since: 2,
+		Before:  "a list in `invariants` withdraws the constraints that it omits, with a warning",
+		After:   "a list in `invariants` that omits a constraint is refused, unless it is empty",
+		Instead: "`baseInvariants`"},
+	WriteConcern: {Name: "write-concern", Since: 2,
+		Before:  "`writeConcern` and `minReplicationFactor` above 1 are ignored, with a warning",
+		After:   "`writeConcern` and `minReplicationFactor` above 1 are refused",
+		Instead: "the header `Selvedge-Durability`"},
+	DisjointGraphs: {Name: "disjoint-graphs", Since: 2,
+		Before:  "`isDisjoint` is ignored, with a warning",
+		After:   "`isDisjoint` is refused",
+		Instead: "a check on the edge collection"},
+	DropCollection: {Name: "drop-collection", Since: 2,
+		Before:  "the removal of an edge definition ignores `dropCollection`, with a warning",
+		After:   "the removal of an edge definition with `dropCollection` is refused",
+		Instead: "`dropCollections`"},
+	ScriptCollections: {Name: "script-collections", Since: 2,
+		Before:  "a script may write to a collection that its `collections` omits, with a warning",
+		After:   "a script fails if it writes to a collection that its `collections` omits",
+		Instead: "`allowImplicit: true`"},
+	KeyValueExpiry: {Name: "key-value-expiry", Since: 2,
+		Before:  "`expireAt` in a collection without expiration is only stored, with a warning",
+		After:   "`expireAt` in a collection without expiration is refused",
+		Instead: "create the collection with `expiration=true`"},
+	StreamBody: {Name: "stream-body", Since: 2,
+		Before:  "the change of a stream ignores a body, with a warning",
+		After:   "the change of a stream with a body is refused",
+		Instead: "leave it out"},
+	EventTime: {Name: "event-time", Since: 2,
+		Before:  "a producer's message with an unreadable `eventTime` is published without it, with a warning",
+		After:   "a producer's message with an unreadable `eventTime` is refused",
+		Instead: "Unix milliseconds, or RFC 3339"},
+	IssuerProvider: {Name: "issuer-provider", Since: 2,
+		Before:  "an issuer at the address of a known provider may lack `provider`, with a warning",
+		After:   "an issuer at the address of a known provider is refused without `provider`",
+		Instead: "`provider`, and `require` for other claims"},
+	FabricUsers: {Name: "fabric-users", Since: 2,
+		Before:  "the `users` of a new fabric are created with all rights, with a warning",
+		After:   "a new fabric with `users` that have passwords is refused",
+		Instead: "`POST /user` with `roles`"},
+	TenantLocations: {Name: "tenant-locations", Since: 2,
+		Before:  "a new tenant's `dcList` that omits a location is ignored, with a warning",
+		After:   "a new tenant with a `dcList` that omits a location is refused",
+		Instead: "the `dcList` of each fabric"},
+	NewFabrics: {Name: "new-fabrics", Since: 2,
+		Before:  "new fabrics and tenants have edition 1",
+		After:   "new fabrics and tenants have the edition of the `_system` that creates them",
+		Instead: "`edition: 1`, `--edition 1`"},
+}
