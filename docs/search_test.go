@@ -36,7 +36,7 @@ func (r *reader) runProject(t *testing.T, page, fabric string, applied func(*tes
 	for _, b := range blocks(t, page) {
 		switch kind, file, _ := strings.Cut(b.kind, " "); {
 		case b.kind == "sh server":
-			if want := "selvedge dev --locations fra,syd,tok --api-key " + apiKey + "\n"; b.text != want {
+			if want := "selvedge dev --edition 2 --locations fra,syd,tok --api-key " + apiKey + "\n"; b.text != want {
 				t.Errorf("%s starts %q, but the test runs %q", page, b.text, want)
 			}
 		case kind == "sh":

@@ -31,7 +31,7 @@ test('searches by keyboard', async ({ page, url, axe }) => {
   await page.keyboard.press('ArrowDown')
   assert.equal(await results.first().getAttribute('aria-selected'), 'true')
   await page.keyboard.press('Enter')
-  await page.waitForURL(/\/docs\/concepts\/merging#counter$/)
+  await page.waitForURL(/\/docs\/consistency\/merging#counter$/)
   await page.keyboard.press('/')
   await page.keyboard.type('zzqqxx')
   await page.getByText('Nothing found').first().waitFor()
