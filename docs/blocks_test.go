@@ -42,12 +42,10 @@ var tested = map[string]string{
 	"pipelines/kafka.md":         "sql",            // compute/pipelinerunner
 	"pipelines/connectors.md":    "sql",            // likewise
 	"pipelines/formats.md":       "sql",            // likewise
-	"pipelines/event-time.md":    "sql",            // likewise
 	"pipelines/calls.md":         "sql",            // likewise
 	"functions/bundling.md":      "js",             // cmd/selvedge/bundle
 	"apps/migrations.md":         "c8ql js",        // gateway/http
 	"clients/console.md":         "",
-	"pipelines/pipelines.md":     "http sql",
 	"operate/mesh.md":            "yaml", // apptest
 	"operate/machines.md":        "yaml", // apptest
 	"operate/sets.md":            "yaml", // apptest
@@ -103,6 +101,9 @@ func TestEveryBlockIsTested(t *testing.T) {
 		kinds, found := tested[file]
 		if folder, _, _ := strings.Cut(file, "/"); !found && (slices.Contains(sections, folder) || folder == "testdata") {
 			kinds = "http c8ql explain sh" // TestExamples
+			if folder == "pipelines" {
+				kinds += " sql" // also TestProgramsOfPipelines
+			}
 		}
 		for _, b := range blocks(t, file) {
 			kind, _, _ := strings.Cut(b.kind, " ")

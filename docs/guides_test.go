@@ -48,7 +48,6 @@ var storied = []string{
 	"live/offline.md",
 	"pipelines/calls.md",
 	"pipelines/connectors.md",
-	"pipelines/event-time.md",
 	"pipelines/fleet.md",
 	"pipelines/formats.md",
 	"pipelines/kafka.md",
@@ -98,6 +97,11 @@ func TestExamples(t *testing.T) {
 				case "c8ql":
 					count++
 					r.query(t, b, location)
+				case "sql":
+					if name, named := strings.CutSuffix(location, ".sql"); named {
+						count++
+						r.deployPipeline(t, b, name)
+					}
 				case "explain":
 					count++
 					r.explain(t, b)

@@ -19,7 +19,9 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"github.com/selvedge-db/selvedge/api/functions"
+	"github.com/selvedge-db/selvedge/api/pipelines"
 	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/internal/edition"
 )
 
 var (
@@ -28,13 +30,19 @@ var (
 	exampleHost  = regexp.MustCompile(`[^']*\.example\.org(:\d+)?`)
 )
 
-// TestProgramsOfGuides deploys each program of three guides as the pipeline p, with local test servers in place of the example hosts.
+// asDeployed returns a program of a guide as the pipeline p, with the defaults of the edition that the guides teach.
+func asDeployed(program string) string {
+	return pipelines.WithDefaults(programName.ReplaceAllString(program, "@App:name('p')"), edition.Latest)
+}
+
+// TestProgramsOfGuides deploys each program without a file name in some guides as the pipeline p, with local test servers in place of the example hosts.
 func TestProgramsOfGuides(t *testing.T) {
 	t.Parallel()
 	for page, tests := range map[string][]func(t *testing.T, program string){
-		"kafka.md":      {runLargeOrders, runReadings},
-		"calls.md":      {runTowns, runInitials},
-		"event-time.md": {runOuterJoin, runProvisionalRevenue},
+		"kafka.md":     {runLargeOrders, runReadings},
+		"calls.md":     {runTowns, runInitials},
+		"joins.md":     {runOuterJoin},
+		"locations.md": {runProvisionalRevenue},
 	} {
 		text, err := os.ReadFile("../../docs/pipelines/" + page)
 		programs := programBlock.FindAllStringSubmatch(string(text), -1)
@@ -44,7 +52,7 @@ func TestProgramsOfGuides(t *testing.T) {
 		for i, test := range tests {
 			t.Run(page, func(t *testing.T) {
 				t.Parallel()
-				test(t, programName.ReplaceAllString(programs[i][1], "@App:name('p')"))
+				test(t, asDeployed(programs[i][1]))
 			})
 		}
 	}

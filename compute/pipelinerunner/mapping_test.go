@@ -21,7 +21,7 @@ func guideProgram(t *testing.T, page string, index int, address string) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	program := programName.ReplaceAllString(programBlock.FindAllStringSubmatch(string(text), -1)[index][1], "@App:name('p')")
+	program := asDeployed(programBlock.FindAllStringSubmatch(string(text), -1)[index][1])
 	return exampleHost.ReplaceAllString(program, address)
 }
 

@@ -32,10 +32,10 @@ func declaredTests(t *testing.T) (names []string) {
 	return names
 }
 
-// differencesInGuide returns the ids of the specification's statements in one column of the MQTT guide's table of differences.
-func differencesInGuide(t *testing.T, column int) (ids []string) {
+// differencesInReference returns the ids of the specification's statements in one column of the MQTT reference's table of differences.
+func differencesInReference(t *testing.T, column int) (ids []string) {
 	t.Helper()
-	_, section, _ := strings.Cut(readText(t, "../../docs/streams/mqtt.md"), "\n## Differences from the specifications\n")
+	_, section, _ := strings.Cut(readText(t, "../../docs/reference/mqtt.md"), "\n## Differences from the specifications\n")
 	id := regexp.MustCompile(`\d+(\.\d+){2}-\d+`)
 	for line := range strings.Lines(section) {
 		if cells := strings.Split(line, "|"); len(cells) > column {
@@ -46,7 +46,7 @@ func differencesInGuide(t *testing.T, column int) (ids []string) {
 }
 
 // TestStatementsHaveTests checks the tables of normative statements. A line is "ID | SUBJECT | TESTS" or "ID | SUBJECT | not applicable: REASON".
-// "differs:" before the tests marks a statement that the server does not always follow, and the guide must list exactly those.
+// "differs:" before the tests marks a statement that the server does not always follow, and the reference must list exactly those.
 func TestStatementsHaveTests(t *testing.T) {
 	t.Parallel()
 	tests := declaredTests(t)
@@ -80,8 +80,8 @@ func TestStatementsHaveTests(t *testing.T) {
 		if len(seen) != table.statements {
 			t.Errorf("%s has %d statements, want %d", table.file, len(seen), table.statements)
 		}
-		if slices.Sort(differences); !slices.Equal(differences, differencesInGuide(t, table.column)) {
-			t.Errorf("%s differs in %v, but the guide lists %v", table.file, differences, differencesInGuide(t, table.column))
+		if slices.Sort(differences); !slices.Equal(differences, differencesInReference(t, table.column)) {
+			t.Errorf("%s differs in %v, but the reference lists %v", table.file, differences, differencesInReference(t, table.column))
 		}
 	}
 }
