@@ -84,7 +84,7 @@ func (k *Connector) applyKafkaOption(isSource bool, option, setting string) (hin
 		for _, item := range commaList(setting) {
 			name, text, _ := strings.Cut(item, ":")
 			if hint, known = k.applyKafkaOption(isSource, strings.TrimSpace(name), strings.TrimSpace(text)); !known {
-				hint = "docs/pipelines/kafka.md lists the settings"
+				hint = "docs/reference/pipeline-connectors.md lists the settings"
 			}
 			if hint != "" {
 				return abbreviate(name) + ": " + hint, true

@@ -142,7 +142,7 @@ func (m *mapping) applyLayoutOption(option, setting string) (hint string) {
 			return "leave it out: a template has only {{field}}, and escapes no HTML"
 		}
 	default:
-		return "docs/pipelines/formats.md lists the options of mappings"
+		return "docs/reference/pipeline-connectors.md lists the options of mappings"
 	}
 	return hint
 }
@@ -174,7 +174,7 @@ func (s *Stream) resolveMapping() (hint string) {
 		case word == "enclosing":
 			return "leave out map.enclosing.element: only JSON has members"
 		default:
-			return "leave out the option that begins with map." + word + ": docs/pipelines/formats.md lists the options of each format"
+			return "leave out the option that begins with map." + word + ": docs/reference/pipeline-connectors.md lists the options of each format"
 		}
 	}
 	r, size := utf8.DecodeRuneInString(m.delimiter)

@@ -140,7 +140,7 @@ func (s *Stream) applyRemoteOption(option, setting string) (hint string, known b
 		hint, known = r.applyS3Option(isSource, option, setting)
 	}
 	if !known {
-		hint = "leave it out: docs/pipelines/connectors.md lists the options of the type " + string(r.Protocol)
+		hint = "leave it out: docs/reference/pipeline-connectors.md lists the options of the type " + string(r.Protocol)
 	}
 	return hint, true
 }

@@ -28,7 +28,7 @@ var windows = []WindowForm{
 	{Tumbling, []string{"TUMBLING_TIME", "timeBatch"}, false, "TUMBLING_TIME(3 sec)", "Consecutive periods of 3 seconds. Emits a row for each group when the period ends.", "3, 4"},
 	{Batch, []string{"TUMBLING_LENGTH", "lengthBatch"}, true, "TUMBLING_LENGTH(2)", "Consecutive batches of 2 rows. Emits a row for each group when the batch is full.", "3"},
 	{Sliding, []string{"SLIDING_TIME", "time"}, false, "SLIDING_TIME(4 sec)", "The group's rows of the last 4 seconds. Emits a row for each input row.", "1, 3, 6"},
-	{LastRows, []string{"SLIDING_LENGTH", "length"}, true, "SLIDING_LENGTH(2)", "The group's last 2 rows. Emits a row for each input row.", "1, 3, 6"},
+	{LastRows, []string{"SLIDING_LENGTH", "length"}, true, "SLIDING_LENGTH(2)", "The last 2 rows, of all groups together. Emits a row for each input row.", "1, 3, 6"},
 	{Session, []string{"SESSION"}, false, "SESSION(2 sec)", "The group's rows until a gap of 2 seconds. Emits a row after the gap. `SESSION(2 sec, key, 1 sec)` groups by a key, and waits 1 second longer for late rows.", "3, 4"},
 	{Hopping, []string{"HOPPING_TIME", "hopping"}, false, "HOPPING_TIME(4 sec, 2 sec)", "Periods of 4 seconds, one of which begins every 2 seconds. Emits a row for each group when a period ends.", "3, 3, 4, 4"},
 	{Tumbling, []string{"CRON"}, false, "CRON('*/3 * * * * ?')", "The periods between the times of a schedule. Emits a row for each group when the period ends.", "3, 4"},
