@@ -54,13 +54,15 @@ var tested = map[string]string{
 	"operate/encryption.md":      "sh yaml",
 	"operate/install.md":         "sh env", // apptest
 	"operate/links.md":           "sh http",
-	"operate/limits.md":          "http sh",
+	"operate/limits.md":          "http",
 	"operate/placement.md":       "sh csv",
-	"operate/tenants.md":         "http yaml",          // node
+	"operate/tenants.md":         "http sh yaml",       // node
 	"operate/sign-in.md":         "yaml",               // node
 	"operate/tracing.md":         "yaml",               // node
 	"operate/proxies.md":         "yaml nginx haproxy", // apptest
 	"operate/monitoring.md":      "yaml",
+	"reference/alert-rules.md":   "yaml", // node
+	"reference/quotas.md":        "http",
 	"operate/security.md":        "sh",
 	"operate/troubleshooting.md": "sh",
 	"reference/c8ql.md":          "http c8ql explain",

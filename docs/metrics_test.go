@@ -148,7 +148,7 @@ func TestMetricsAreCurrent(t *testing.T) {
 	if err != nil || len(files) < 5 {
 		t.Fatalf("%d pages: %v", len(files), err)
 	}
-	for _, file := range files {
+	for _, file := range append(files, "reference/alert-rules.md", "reference/machines.md", "reference/quotas.md") {
 		for _, name := range regexp.MustCompile(`selvedge_[a-z_]+`).FindAllString(read(t, file), -1) {
 			if list[name] == nil {
 				t.Errorf("%s names %s, which no location gives", file, name)

@@ -80,7 +80,7 @@ func TestCommandLine(t *testing.T) {
 	s.enough(t, 25, 18)
 }
 
-// TestTroubleshooting runs the commands of that page and of the ones about security and limits.
+// TestTroubleshooting runs the commands of that page and of the ones about security and limits, and those about plans.
 func TestTroubleshooting(t *testing.T) {
 	testsize.Long(t)
 	t.Parallel()
@@ -92,11 +92,11 @@ func TestTroubleshooting(t *testing.T) {
 	}
 	s.enough(t, 2, 2)
 	r := startReader(t)
-	for _, b := range blocks(t, "operate/limits.md") {
-		switch b.kind {
-		case "http":
-			r.example(t, b, "")
-		case "sh":
+	for _, b := range append(blocks(t, "operate/limits.md"), blocks(t, "reference/quotas.md")...) {
+		r.example(t, b, "")
+	}
+	for _, b := range blocks(t, "operate/tenants.md") {
+		if b.kind == "sh" {
 			s.script(t, b)
 		}
 	}
@@ -146,11 +146,11 @@ func TestPlacementPage(t *testing.T) {
 	}
 }
 
-// TestMonitoringFiles reads the files of that page.
+// TestMonitoringFiles reads the files of that page, and the alert rules.
 func TestMonitoringFiles(t *testing.T) {
 	testsize.Long(t)
 	t.Parallel()
-	files := blocks(t, "operate/monitoring.md")
+	files := append(blocks(t, "operate/monitoring.md"), blocks(t, "reference/alert-rules.md")...)
 	if len(files) < 2 {
 		t.Errorf("the page has %d files", len(files))
 	}

@@ -55,7 +55,7 @@ const ruleMinutes = 63
 
 func newRuleTest(t *testing.T) *ruleTest {
 	t.Helper()
-	manual, err := os.ReadFile("../docs/operate/monitoring.md")
+	manual, err := os.ReadFile("../docs/reference/alert-rules.md")
 	if err != nil {
 		t.Fatal(err)
 	}

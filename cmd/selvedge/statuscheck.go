@@ -9,7 +9,7 @@ import (
 	"github.com/selvedge-db/selvedge/client"
 )
 
-// maxHealthyLagMs is the threshold of the Prometheus alert SelvedgeLag in docs/operate/monitoring.md.
+// maxHealthyLagMs is the threshold of the Prometheus alert SelvedgeLag in docs/reference/alert-rules.md.
 const maxHealthyLagMs = 60_000
 
 // showStatus prints the status once. With check, it then fails if anything is unhealthy.
