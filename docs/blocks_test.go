@@ -46,9 +46,9 @@ var tested = map[string]string{
 	"functions/bundling.md":      "js",             // cmd/selvedge/bundle
 	"apps/migrations.md":         "c8ql js",        // gateway/http
 	"clients/console.md":         "",
-	"operate/mesh.md":            "yaml", // apptest
-	"operate/machines.md":        "yaml", // apptest
-	"operate/sets.md":            "yaml", // apptest
+	"operate/mesh.md":            "yaml sh", // apptest
+	"operate/machines.md":        "yaml",    // apptest
+	"operate/sets.md":            "yaml",    // apptest
 	"operate/backup.md":          "sh yaml",
 	"operate/s3-backup.md":       "sh yaml", // cmd/selvedge
 	"operate/encryption.md":      "sh yaml",

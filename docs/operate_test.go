@@ -22,6 +22,11 @@ func TestBackupPage(t *testing.T) {
 	s.env = append(s.env, "SELVEDGE_API_KEY="+apiKey)
 	s.config(t, blocks(t, "operate/mesh.md")[0])
 	s.serve(t, strings.Fields("selvedge serve --config fra.yaml"))
+	for _, b := range blocks(t, "operate/mesh.md") {
+		if b.kind == "sh" { // it sets the edition
+			s.script(t, b)
+		}
+	}
 	s.script(t, block{kind: "sh", text: "selvedge collection create articles\nselvedge put articles/lamp '{\"name\": \"Lamp\"}'\n" +
 		"selvedge collection create copies\n"})
 	for _, b := range blocks(t, "operate/backup.md") {
@@ -86,7 +91,7 @@ func TestTroubleshooting(t *testing.T) {
 	t.Parallel()
 	s := newStory(t, 3)
 	s.env = append(s.env, "SELVEDGE_API_KEY="+apiKey)
-	s.serve(t, strings.Fields("selvedge dev --locations 2 --api-key "+apiKey))
+	s.serve(t, strings.Fields("selvedge dev --edition 2 --locations 2 --api-key "+apiKey))
 	for _, b := range append(blocks(t, "operate/troubleshooting.md"), blocks(t, "operate/security.md")...) {
 		s.script(t, b)
 	}
@@ -108,7 +113,7 @@ func TestLinksPage(t *testing.T) {
 	t.Parallel()
 	s := newStory(t, 3)
 	s.env = append(s.env, "SELVEDGE_API_KEY="+apiKey)
-	s.serve(t, strings.Fields("selvedge dev --locations fra,syd,tok --api-key "+apiKey))
+	s.serve(t, strings.Fields("selvedge dev --edition 2 --locations fra,syd,tok --api-key "+apiKey))
 	r := &reader{urls: map[string]string{"fra": fmt.Sprintf("http://127.0.0.1:%d", s.port)}, kept: map[string]string{}}
 	defer r.http.CloseIdleConnections()
 	requests := 0
