@@ -213,6 +213,9 @@ func (c *Call) step(p *Operation) (fabric.Write, error) {
 			return prepare(c.Fabric, fabric.Remove, p.Collection, p.Key, p.Document, &o)
 		}
 		doc, err := PairDocument(p.Document)
+		if err == nil {
+			err = CheckExpiry(c, p.Collection, doc)
+		}
 		if err != nil {
 			return fabric.Write{}, err
 		}

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"slices"
@@ -17,6 +18,7 @@ import (
 	"github.com/selvedge-db/selvedge/examples/flights"
 	living "github.com/selvedge-db/selvedge/examples/planet"
 	"github.com/selvedge-db/selvedge/examples/sensors"
+	"github.com/selvedge-db/selvedge/internal/edition"
 	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/internal/testplanet"
 	"github.com/selvedge-db/selvedge/internal/testport"
@@ -93,6 +95,9 @@ func TestDemos(t *testing.T) {
 			d := testplanet.NewDev(t, "fra,syd,tok", dir, func(c *node.DevConfig) { c.WAN.RoundTrip = 20 * time.Millisecond })
 			c, err := client.New(client.Config{URL: d.Locations()[1].URL, APIKey: testplanet.Key})
 			if err != nil {
+				t.Fatal(err)
+			}
+			if err := (&app{err: io.Discard}).raiseDevEdition(t.Context(), d.Dev, int(edition.Latest)); err != nil { // as --demo does
 				t.Fatal(err)
 			}
 			lively(t, c, "flights", func(ctx context.Context, c *client.Client) bool {

@@ -504,3 +504,13 @@ test('a live query retries at a limit of its end user, but not forever', async (
   await assert.rejects(results.next(), { code: 'caller-limit' })
   assert.equal(requests, 4)
 })
+
+test('editions', async () => {
+  await db.request('POST', '/database', { body: { name: 'older' } })
+  const older = db.inFabric('older')
+  const preview = await until(() => older.raiseEdition(2, { dryRun: true }).catch(() => undefined), 'both locations have the fabric')
+  assert.ok(preview.changes.some(({ row }) => row === 'strict-functions'))
+  assert.equal(await older.edition(), 1)
+  assert.deepEqual(await older.raiseEdition(2), preview)
+  assert.equal(await older.edition(), 2)
+})

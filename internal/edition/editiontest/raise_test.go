@@ -131,6 +131,35 @@ func TestEditionReplicatesToLocationsAndShards(t *testing.T) {
 	}, "fra", "syd"))
 }
 
+func TestShardInAnotherSetHasTheEdition(t *testing.T) {
+	testnet.Run(t, func(t *testing.T) {
+		p := testplanet.New(t, "fra/a1", "fra/b1")
+		p.Call("fra/a1", "_system", `POST /database {"name": "shop"}`)
+		p.Move("shop", "fra/b")
+		p.Call("fra/a1", "shop", `POST /collection {"name": "c", "placement": {"shardBy": "_key", "shards": 2}}`)
+		p.Move("shop.s1of2", "fra/a")
+		p.Move("shop.s2of2", "fra/a")
+		p.Call("fra/a1", "shop", `POST /document/c {"_key": "a"}`)
+		p.Call("fra/a1", "shop", `PUT /files/c/a/note some text`)
+		p.Call("fra/a1", "shop", raise)
+		location{Planet: p}.wantEdition("fra/a1", "shop", 2)
+		p.Pass(time.Second)
+		_, err := p.Try("fra/a1", "shop", `POST /cursor {"query": "INSERT {_files: DOCUMENT('c/a')._files} INTO c"}`)
+		p.WantError(err, "lacks the bytes")
+	})
+}
+
+func TestDefaultsOfRequestsApplyToFunctions(t *testing.T) {
+	testnet.Run(t, inShop(func(l location) {
+		const copying = `export default (store, db, {files}) => { db.insert('c', db.get('old', 'a')); if (store) files.put('c', 'a', 'note', 'some text') }`
+		l.call(`POST /collection {"name": "c"}`, `POST /collection {"name": "old"}`, `POST /document/old {"_key": "a"}`, `PUT /files/old/a/note some text`, `POST /kv/k`,
+			fmt.Sprintf(`PUT /functions/copy {"code": %q}`, copying), raise)
+		l.want(l.outcome(`POST /functions/copy/call false`), "refused*lacks the bytes")
+		l.call(`POST /functions/copy/call true`, `GET /files/c/a/note`)
+		l.want(l.outcome(`POST /batch/atomic {"operations": [{"op": "kvset", "collection": "k", "key": "a", "document": {"value": 1, "expireAt": 4000000000}}]}`), "refused*expireAt")
+	}, "fra"))
+}
+
 func TestEditionSurvivesRestore(t *testing.T) {
 	testnet.Run(t, inShop(func(l location) {
 		l.call(raise)
