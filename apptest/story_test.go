@@ -73,7 +73,7 @@ func TestPromises(t *testing.T) {
 func TestPermissions(t *testing.T) {
 	testsize.Long(t)
 	t.Parallel()
-	runGuide(t, "auth/shop", 20, 8)
+	runGuide(t, "auth/row-level-security", 20, 8)
 }
 
 // runGuide runs a guide line by line, each command once. What it shows as output must be found in what the command above it

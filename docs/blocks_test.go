@@ -17,7 +17,6 @@ var tested = map[string]string{
 	"start/quickstart.md":        "sh",
 	"start/ten-locations.md":     "sh",      // apptest
 	"consistency/ticket-sale.md": "sh",      // apptest
-	"auth/shop.md":               "sh",      // apptest
 	"streams/mqtt.md":            "sh ini",  // apptest
 	"clients/redis-scripts.md":   "sh",      // apptest
 	"live/change-feeds.md":       "http js", // the script: apptest/console
@@ -81,6 +80,11 @@ var tested = map[string]string{
 	"start/tutorial.md":             "sh diff ts c8ql yaml text", // cmd/selvedge
 	"reference/project.md":          "yaml",                      // likewise
 	"reference/definition.md":       "json",                      // api/apply
+
+	"auth/row-level-security.md":       "sh", // apptest
+	"reference/incremental-queries.md": "http",
+	"reference/offline.md":             "js text", // client/js
+	"reference/permissions.md":         "http",
 
 	"functions/README.md":        "http js yaml",
 	"functions/actions.md":       "http js yaml",

@@ -24,7 +24,7 @@ var storied = []string{
 	"apps/react.md",
 	"apps/ticket-shop.md",
 	"auth/end-users.md",
-	"auth/shop.md",
+	"auth/row-level-security.md",
 	"auth/test-users.md",
 	"clients/clients.md",
 	"clients/command-line.md",
@@ -70,6 +70,7 @@ func TestExamples(t *testing.T) {
 	testsize.Long(t)
 	t.Parallel()
 	files := []string{"reference/c8ql.md", "reference/search.md", "reference/redis.md"}
+	files = append(files, "reference/incremental-queries.md", "reference/permissions.md")
 	for _, section := range sections {
 		pages, err := filepath.Glob(section + "/*.md")
 		if err != nil || len(pages) == 0 {

@@ -1,4 +1,4 @@
-// Runs the programs of docs/clients/javascript.md and offline.md, each in its own process. Each must print the output that follows it
+// Runs the programs of docs/clients/javascript.md and of the offline pages, each in its own process. Each must print the output that follows it
 // on the page.
 
 import assert from 'node:assert/strict'
@@ -9,17 +9,17 @@ import { after, test } from 'node:test'
 import { launch } from '../../../apptest/console/harness.mjs'
 import { guide, install } from './surroundings.mjs'
 
-const planet = await launch({ locations: 'fra,syd' })
+const planet = await launch({ locations: 'fra,syd', args: ['--edition', '2'] })
 after(() => planet.close())
 const { folder } = install()
 const blocks = guide()
-assert.equal(blocks.shift().text, `selvedge dev --locations fra,syd --api-key ${planet.key}\n`)
+assert.equal(blocks.shift().text, `selvedge dev --edition 2 --locations fra,syd --api-key ${planet.key}\n`)
 
 const [first] = blocks
 const sockets = 'WebSocket' in globalThis ? [] : ['--experimental-websocket'] // Node.js 20 has them behind a flag
 const again = first.text.split('\n').slice(0, 3).join('\n') // the import and the connection
 
-blocks.push(...guide('live/offline.md'))
+blocks.push(...guide('live/offline.md'), ...guide('reference/offline.md'))
 blocks.forEach(({ kind, text, line }, i) => {
   if (kind !== 'js') return
   test(`the program at line ${line}`, async () => {
