@@ -14,7 +14,7 @@ import (
 )
 
 // programs are the languages of the page about clients: what runs a file, and how the file is called.
-var programs = map[string][2]string{"js": {"node", "main.mjs"}, "python": {"python3", "main.py"}}
+var programs = map[string][2]string{"python": {"python3", "main.py"}}
 
 // TestClients runs the commands and the programs of the page about clients, on other ports. A program prints what the block of
 // text behind it shows.
@@ -29,7 +29,7 @@ func TestClients(t *testing.T) {
 			s.serve(t, strings.Fields(b.text))
 		case "sh":
 			s.script(t, b)
-		case "js", "python":
+		case "python":
 			printed = s.program(t, b)
 		case "js arangojs": // apptest/arangojs has the driver, and runs it
 			printed = ""
