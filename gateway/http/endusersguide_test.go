@@ -19,6 +19,7 @@ func TestEndUsersGuide(t *testing.T) {
 		}
 		w, p := newWorld(t), mockIssuer(t)
 		page := strings.NewReplacer("https://example.eu.auth0.com/", p.URL, "https://mail.example.org", p.URL, "mail.example.org", strings.TrimPrefix(p.URL, "http://"), "210000", "1000").Replace(string(text))
+		w.good(200, "PUT", base+"/database/edition", `{"edition":2}`)
 		w.good(200, "POST", base+"/collection", `{"name":"notes"}`)
 		w.good(200, "POST", base+"/collection", `{"name":"accounts","strong":true}`)
 		w.good(200, "POST", base+"/kv/links?expiration=true", "")
