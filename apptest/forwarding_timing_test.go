@@ -31,7 +31,7 @@ var (
 // cachedDocuments is how many documents the cached lookups ask for.
 const cachedDocuments = 1000
 
-// BenchmarkForwarding measures the processor time of servers for requests that they serve or pass on. docs/benchmarks.md defines the figures.
+// BenchmarkForwarding measures the processor time of servers for requests that they serve or pass on. docs/internals/measurements.md defines the figures.
 func BenchmarkForwarding(b *testing.B) {
 	b.Run("local", func(b *testing.B) { alternateVersions(b, localRound) })
 	b.Run("machines", func(b *testing.B) { alternateVersions(b, machinesForwardingRound) })

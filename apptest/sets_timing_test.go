@@ -33,7 +33,7 @@ type capacityLayout struct {
 	routed         bool
 }
 
-// BenchmarkCapacity gives the same inserts to locations of different shapes. docs/benchmarks.md defines the figures.
+// BenchmarkCapacity gives the same inserts to locations of different shapes. docs/internals/measurements.md defines the figures.
 func BenchmarkCapacity(b *testing.B) {
 	for range *capacityRounds {
 		for _, layouts := range [][]capacityLayout{

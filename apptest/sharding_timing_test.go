@@ -24,7 +24,7 @@ const (
 	orderCities       = 100
 )
 
-// BenchmarkSharding alternates between a server with plain collections and one with 16 shards. docs/benchmarks.md defines the figures.
+// BenchmarkSharding alternates between a server with plain collections and one with 16 shards. docs/internals/measurements.md defines the figures.
 func BenchmarkSharding(b *testing.B) {
 	servers := []*orderServer{startOrders(b, "plain", nil), startOrders(b, "sharded", object{"shardBy": "_key", "shards": 16})}
 	alternate := func(name string, work func(s *orderServer, duration time.Duration) int64) {

@@ -83,13 +83,14 @@ func TestReportFillsTheTables(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, want := range []string{"before\n", "\nafter\n", "Run: commit abc1234; 2026-01-31; two cores.\n", "### Replication\n",
-		"| Durable inserts, in process | 55,000 /s | 10,000 |  |",
-		"| Query by primary key, in process, against PostgreSQL | 2.44 x | 0.55 | 3, missed |",
-		"| 1.50 ms |  | 1, missed |", "| 3 x |  | 1.30, **below the floor of 2.60** |", "| not measured |  | 400,000 |"} {
+		"| Durable inserts, in process | 55,000 /s | 10,000 |\n",
+		"| Query by primary key, in process, against PostgreSQL | 2.44 x | 0.55 |\n",
+		"| 1.50 ms |  |\n", "| 3 x |  |\n", "| not measured |  |\n"} {
 		if !strings.Contains(string(out), want) {
 			t.Errorf("no %q in\n%s", want, out)
 		}
 	}
+	wantVerdicts(t, results, "", "against PostgreSQL: 2.44 x; target 3, missed\n", "1.50 ms; target 1, missed\n", "3 x; target 1.30, below the floor of 2.60\n")
 	if strings.Contains(string(out), "old") || strings.Contains(string(out), "unpublished") {
 		t.Errorf("the earlier tables or a figure without a row are in\n%s", out)
 	}

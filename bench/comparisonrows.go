@@ -5,7 +5,7 @@ import "slices"
 // comparisonTables returns the report tables of the main speed targets, and of the measurements behind their ratios. In a row,
 // limit means that lower is better, floor is the worst acceptable value, and one(workload, metric) reads a single metric.
 func comparisonTables() []table {
-	return []table{{"Targets", targetRows()}, {"Both sides", bothSidesRows()}}
+	return []table{{"Ratios", targetRows()}, {"Both sides", bothSidesRows()}}
 }
 
 func targetRows() []row {

@@ -15,10 +15,8 @@ func coreTables() []table {
 func writeRows() []row {
 	return []row{
 		untargeted("Durable inserts, in process", "/s", "insert", "per_second"),
-		untargeted("Durable inserts over HTTP", "/s", "insert-http", "per_second"),
 		untargeted("Durable inserts over HTTP: latency, p50", "ms", "insert-http", "p50_ms"),
 		untargeted("Durable inserts over HTTP: latency, p99", "ms", "insert-http", "p99_ms"),
-		untargeted("Durable key-value sets, in process", "/s", "kv-set", "per_second"),
 		{what: "Point reads of hot documents, in process", unit: "/s", target: 400_000, value: one("read", "per_second")},
 		{what: "Point reads over HTTP at 2,000/s, open loop, p99", unit: "ms", target: 1, limit: true, value: one("read-http", "p99_ms")},
 		{what: "Sequencing step of a commit", unit: "µs", target: 2, limit: true, value: one("sequencer", "us_per_commit")},
@@ -38,7 +36,6 @@ func replicationRows() []row {
 func queryRows() []row {
 	return []row{
 		untargeted("Query by primary key, in process", "/s", "query-point", "per_second"),
-		untargeted("Query by primary key over HTTP", "/s", "query-point-http", "per_second"),
 		{what: "Query by primary key, in process, against PostgreSQL", unit: "x", target: 3, value: ratio("query-point", "per_second", "postgres-point", "per_second")},
 		{what: "Query by indexed field, in process, against PostgreSQL", unit: "x", target: 3, value: ratio("query-indexed", "per_second", "postgres-indexed", "per_second")},
 		{what: "Scan that selects a tenth of the documents and returns two fields", unit: "documents/s", target: 1_000_000, value: one("query-scan", "per_second")},

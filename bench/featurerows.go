@@ -58,13 +58,13 @@ func promiseTables() []table {
 	bulk := func(what, collection string) row { return untargeted(what, "µs", "bulk-"+collection, "server_cpu_us") }
 	return []table{
 		{"Single commits", []row{
-			commit("Replace a document, no promise", "Promises/none"),
+			commit("Replace a document, no constraint", "Promises/none"),
 			// A strongly consistent document is written by one location at a time, its home.
 			commit("the same, strong, at its home", "Promises/strong"),
 			commit("the same, with a new unique value, at the location that manages the key", "Promises/unique"),
 			commit("Decrement a counter", "Decrement/plain"),
 			// The counter's distance to 0 is split among the locations (escrow). Each spends its share, its rights, without coordination.
-			commit("the same with `min: 0`, within the rights of the location", "Decrement/bounded"),
+			commit("the same with `min: 0`, within the escrow of the location", "Decrement/bounded"),
 		}},
 		{"Bulk requests", []row{
 			bulk("Array of key-values", "pairs"),

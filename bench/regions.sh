@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Takes the figures of regions and writes their table in docs/benchmarks.md. It needs a machine that does nothing else and has 16 GiB.
+# Takes the figures of regions and writes their table in docs/internals/measurements.md. It needs a machine that does nothing else and has 16 GiB.
 # usage: bench/regions.sh [RESULTS]
 #
 # BENCH_DIR: a folder on a disk. BENCH_PORT: the first of 400 free ports.
@@ -29,5 +29,5 @@ if [ -n "${BASELINE:-}" ]; then
 fi
 bench region-scale --locations 200 --wan real --writers 1000 --warmup 15s --duration 15s
 bench region-receipt --locations 2 --documents 1650000
-"$program" bench report "$results" docs/benchmarks.md --part regions
+"$program" bench report "$results" docs/internals/measurements.md --part regions
 exit "$status"

@@ -148,14 +148,14 @@ func (r *row) verdict(v float64) string {
 	case reaches(floor):
 		return "missed"
 	}
-	return "**below the floor of " + number(floor) + "**"
+	return "below the floor of " + number(floor)
 }
 
 // line returns the row as a line of a Markdown table.
 func (r *row) line(all figures) string {
-	measured, spreadText, target := "not measured", "", ""
+	measured, spreadText := "not measured", ""
 	v, spread, ok := r.value(all)
-	if ok && v < 0 { // only a difference of two measurements can be negative, and it proves nothing about the target
+	if ok && v < 0 { // only a difference of two measurements can be negative
 		measured, ok = "within noise", false
 	}
 	if ok {
@@ -167,13 +167,35 @@ func (r *row) line(all figures) string {
 	if spread > 0 {
 		spreadText = number(spread)
 	}
-	if r.hasTarget() {
-		target = number(r.target)
+	return fmt.Sprintf("| %s | %s | %s |\n", r.what, measured, spreadText)
+}
+
+// verdictLine compares the row with its target. It is empty without a target or a figure. A figure within noise proves nothing.
+func (r *row) verdictLine(all figures) string {
+	v, _, ok := r.value(all)
+	if !ok || v < 0 || !r.hasTarget() {
+		return ""
 	}
-	if r.hasTarget() && ok {
-		target += ", " + r.verdict(v)
+	return fmt.Sprintf("%s: %s; target %s, %s\n", r.what, strings.TrimSpace(number(v)+" "+r.unit), number(r.target), r.verdict(v))
+}
+
+// Verdicts returns a line for each measured figure of a part that has a target. The manual shows no targets.
+func Verdicts(results []byte, name string) (string, error) {
+	in, err := partOf(name)
+	if err != nil {
+		return "", err
 	}
-	return fmt.Sprintf("| %s | %s | %s | %s |\n", r.what, measured, spreadText, target)
+	all, _, err := collect(results)
+	if err != nil {
+		return "", err
+	}
+	var b strings.Builder
+	for _, t := range in.tables {
+		for _, r := range t.rows {
+			b.WriteString(r.verdictLine(all))
+		}
+	}
+	return b.String(), nil
 }
 
 // Report puts the figures of many runs, a line of JSON each, between the marks of a part of a document.
@@ -197,7 +219,7 @@ func Report(results, document []byte, name string) ([]byte, error) {
 		if t.title != "" {
 			b.WriteString("### " + t.title + "\n\n")
 		}
-		b.WriteString("| figure | measured | spread | target |\n|---|---|---|---|\n")
+		b.WriteString("| figure | measured | spread |\n|---|---|---|\n")
 		for _, r := range t.rows {
 			b.WriteString(r.line(all))
 		}

@@ -24,9 +24,23 @@ func TestReportNamesEveryCommitAndLength(t *testing.T) {
 	}
 	for _, want := range []string{"Run: commit abc and def; load average before the run 0.1.\nLengths: 3 × 5 s (`insert`, `ycsb`).\n",
 		"unreliable:** 27 % (`ycsb`).\n",
-		"| 0.90 x |  | 1.50, **below the floor of 1** |", "| 0.60 x |  | 0.40, missed |", "| YCSB A | 900 /s; server 30 µs; client 20 µs |"} {
+		"| 0.90 x |  |\n", "| 0.60 x |  |\n", "| YCSB A | 900 /s; server 30 µs; client 20 µs |"} {
 		if !strings.Contains(string(out), want) {
 			t.Errorf("no %q in\n%s", want, out)
+		}
+	}
+	wantVerdicts(t, results, "comparisons", "0.90 x; target 1.50, below the floor of 1\n", "0.60 x; target 0.40, missed\n")
+}
+
+func wantVerdicts(t *testing.T, results, part string, wanted ...string) {
+	t.Helper()
+	got, err := Verdicts([]byte(results), part)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range wanted {
+		if !strings.Contains(got, want) {
+			t.Errorf("no %q in\n%s", want, got)
 		}
 	}
 }
@@ -37,6 +51,11 @@ func TestScriptWritesEverySectionOfTheManual(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	further, err := os.ReadFile("../docs/internals/measurements.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	document = append(document, further...)
 	script, err := os.ReadFile("parts.sh")
 	if err != nil {
 		t.Fatal(err)
@@ -57,8 +76,9 @@ func TestScriptWritesEverySectionOfTheManual(t *testing.T) {
 func TestNegativeCostIsWithinNoise(t *testing.T) {
 	t.Parallel()
 	r := atMost("Cost", "%", 10, "shipping", "more")
-	for cost, want := range map[float64]string{-3: "| Cost | within noise |  | 10 |\n", 0: "| Cost | 0 % |  | 10, met |\n"} {
-		if got := r.line(figures{"shipping": {"more": {cost}}}); got != want {
+	for cost, want := range map[float64]string{-3: "| Cost | within noise |  |\n", 0: "| Cost | 0 % |  |\nCost: 0 %; target 10, met\n"} {
+		all := figures{"shipping": {"more": {cost}}}
+		if got := r.line(all) + r.verdictLine(all); got != want {
 			t.Errorf("%v: got %q, want %q", cost, got, want)
 		}
 	}

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Takes the figures of docs/benchmarks.md and writes its tables. That page lists the variables.
+# Takes the figures of docs/benchmarks.md and docs/internals/measurements.md, and writes their tables. docs/internals/benchmarking.md lists the variables.
 # usage: bench/run.sh [--list | --build | --report] [SECTION | PART]...
 #
 # Without names it runs all parts. The results of a part replace its earlier ones, and a section is written once all its parts have results.
@@ -80,7 +80,8 @@ run_part() {
 
 # report SECTION
 report() {
-	local part files=() missing='' wanted=''
+	local part files=() missing='' wanted='' page=docs/benchmarks.md
+	grep -qF "written by bench/run.sh $1 -->" "$page" || page=docs/internals/measurements.md
 	for part in ${parts_of[$1]}; do
 		if contains "$selected" "$part"; then wanted=yes; fi
 		if [ -f "$kept/$part.jsonl" ]; then files+=("$kept/$part.jsonl"); else missing+=" $part"; fi
@@ -88,7 +89,7 @@ report() {
 	[ -n "$wanted" ] || return 0
 	if [[ ${#files[@]} = 0 || (-n $missing && $mode != --report) ]]; then
 		echo "== section $1 is unchanged; it lacks:$missing"
-	elif cat "${files[@]}" | flock docs/benchmarks.md "$PROGRAM" bench report /dev/stdin docs/benchmarks.md --part "${1#core}"; then
+	elif cat "${files[@]}" | flock "$page" "$PROGRAM" bench report /dev/stdin "$page" --part "${1#core}"; then
 		echo "== section $1 is written"
 	else
 		failed+=" $1"

@@ -10,7 +10,7 @@ func streamingRows() []row {
 	}
 	rows := []row{
 		keyed("1,000 keys", "origin-1000", 300_000),
-		keyed("the same with the placement `key`", "key-1000", 250_000),
+		keyed("the same with `@App:placement('key')`", "key-1000", 250_000),
 		keyed("100,000 keys", "origin-100000", 150_000),
 		keyed("1,000,000 keys", "origin-1000000", 50_000),
 		{what: "the same against Flink", unit: "x", target: 1, value: ratio("keyed-origin-1000000", rate, "flink-keyed", rate)},

@@ -141,6 +141,11 @@ func (a *app) benchReportCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
+			verdicts, err := bench.Verdicts(results, part)
+			if err != nil {
+				return err
+			}
+			fmt.Fprint(a.out, verdicts)
 			return os.WriteFile(args[1], out, 0o644)
 		},
 	}
