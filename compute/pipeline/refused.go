@@ -6,7 +6,7 @@ import (
 )
 
 // These tables hold hints for unsupported parts of the streaming SQL of the reference system, the third-party service whose API
-// Selvedge also serves. A test checks that docs/compat.md contains each hint.
+// Selvedge also serves. A test checks that docs/reference/compatible-api.md contains each hint.
 
 const (
 	formatHint       = "the formats are 'json', 'csv' and 'text', and in S3 also 'parquet'"

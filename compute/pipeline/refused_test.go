@@ -13,7 +13,7 @@ import (
 // that the table has the hints for all unsupported types, windows, functions and annotations of the compatible API.
 func TestRefusalsAreDocumented(t *testing.T) {
 	t.Parallel()
-	page, err := os.ReadFile("../../docs/compat.md")
+	page, err := os.ReadFile("../../docs/reference/compatible-api.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -35,7 +35,7 @@ func TestRefusalsAreDocumented(t *testing.T) {
 	for _, refused := range []map[string]string{refusedAnnotations, refusedTypes, refusedWindows, refusedFunctions} {
 		for name, hint := range refused {
 			if !strings.Contains(documented[hint], name) {
-				t.Errorf("docs/compat.md lacks %s with the hint %q", name, hint)
+				t.Errorf("docs/reference/compatible-api.md lacks %s with the hint %q", name, hint)
 			}
 		}
 	}
