@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"runtime"
 	"strings"
 	"sync"
 	"syscall"
@@ -78,6 +79,7 @@ func (m *monitor) stallWrites(slow *slowDisk) {
 	ctx, stop := context.WithCancel(m.Context())
 	defer stop()
 	writer.Go(func() {
+		defer stop()
 		doc := value.Object(value.Member{Name: "text", Value: value.String(strings.Repeat("x", 32<<10))})
 		for i := 0; ; i++ {
 			if _, err := f.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.Upsert, "c", fmt.Sprint(i), doc)}}); err != nil {
@@ -85,7 +87,10 @@ func (m *monitor) stallWrites(slow *slowDisk) {
 			}
 		}
 	})
-	m.Await("a write stall", func() bool { return m.Node("fra").WriteStalls() > before })
+	// This must not wait for time, which stands still once a second writer waits for the mutex of the stalled one.
+	for ctx.Err() == nil && m.Node("fra").WriteStalls() == before {
+		runtime.Gosched()
+	}
 }
 
 // overflowAudit makes more audited requests than the log can queue. They skip HTTP to save time.

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/selvedge-db/selvedge/client"
 	"github.com/selvedge-db/selvedge/fabric"
@@ -88,6 +89,7 @@ func TestRemovalsFreeADiskThatOwnDataHasFilled(t *testing.T) {
 		}
 		var err error
 		for err == nil {
+			p.Pass(time.Millisecond) // lets the store compact; in a write stall, a second writer would stop the clock
 			err = insert()
 		}
 		if fabric.CodeOf(err) != fabric.ReadOnly || !c.to.Health().Ready {
