@@ -2,7 +2,6 @@ package fabric
 
 import (
 	"encoding/binary"
-	"runtime"
 	"sync/atomic"
 
 	"github.com/selvedge-db/selvedge/clock"
@@ -51,8 +50,9 @@ func (c *Core) NewView(wallMs int64) *View {
 		if turn%2 == 0 && turn == c.turn.Load() {
 			return &View{core: c, reader: s, state: state, number: number, wallMs: wallMs, own: s}
 		}
-		_ = s.Close() // the schema is changing this very moment
-		runtime.Gosched()
+		_ = s.Close() // the schema is changing, which with several machines takes a round trip
+		c.turning.Lock()
+		c.turning.Unlock() // it only waits for the change to end
 	}
 }
 
