@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/compute/quickjs"
 	"github.com/selvedge-db/selvedge/compute/sandbox"
 	"github.com/selvedge-db/selvedge/internal/env"
@@ -34,6 +35,12 @@ type Fixture struct {
 	OnMoveStep func(endpoint, step string) (crash bool)
 	// ImbalanceDelay, unless zero, is how long replica sets must differ before a scope moves.
 	ImbalanceDelay time.Duration
+	// OnPart, unless nil, sees the parts of each location or machine as they are built. It may change an *api.Config, *access.Config,
+	// *fabric.Config, *matview.Config, a follower's *machineroute.Config or the HTTP gateway's *Config before its use, and then gets
+	// that gateway's *Server. The runners of triggers and pipelines each show their *compute.Env on their own goroutine, and wait for OnPart.
+	OnPart func(c *Config, part any)
+	// WrapRegionCalls, unless nil, wraps the handlers with which locations answer the calls to their regions.
+	WrapRegionCalls func(method string, handler regional.Handler) regional.Handler
 
 	pages   func() (map[string]http.Handler, error)
 	pool    *sandbox.Pool

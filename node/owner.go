@@ -150,7 +150,8 @@ func startFileReclaimer(h *hosted) (stop func()) {
 
 // startTriggers starts running the user-defined functions that have triggers.
 func startTriggers(h *hosted) (stop func()) {
-	return h.startRunner(functions.Of(h.node.web.service).RunTriggers)
+	service := h.node.web.service
+	return h.startRunner(func(ctx context.Context, e compute.Env) { functions.Of(service).RunTriggers(ctx, *showPart(h.node, &e)) })
 }
 
 // startPipelines starts the stream processing jobs. In a region it also starts the outbox, through which jobs
@@ -163,7 +164,7 @@ func startPipelines(h *hosted) (stop func()) {
 		if e.Fabric.Scope.Region != "" {
 			outbox.Go(func() { service.Exports.Run(ctx, e, h.reg.ID) })
 		}
-		pipelines.Of(service).Run(ctx, e)
+		pipelines.Of(service).Run(ctx, *showPart(h.node, &e))
 	})
 }
 

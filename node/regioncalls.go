@@ -42,7 +42,9 @@ type regionCall struct {
 }
 
 // Handle implements regional.Directory: it registers the handler of a method.
-func (d *regionDirectory) Handle(method string, h regional.Handler) { d.handlers.Store(method, h) }
+func (d *regionDirectory) Handle(method string, h regional.Handler) {
+	d.handlers.Store(method, d.node.cfg.Fixture.regionHandler(method, h))
+}
 
 // Call runs a method at any member of the region.
 func (d *regionDirectory) Call(ctx context.Context, ref regional.Ref, method string, body []byte) ([]byte, error) {

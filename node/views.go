@@ -23,12 +23,12 @@ func upkeepEngine(n *Node) *query.Engine {
 // to the tenant.
 func matviewConfig(h *hosted) matview.Config {
 	n := h.node
-	return matview.Config{Fabric: h.fabric, Area: h.reg.ID, Queries: n.upkeep, Hidden: reserved.Hidden, RefreshSlots: n.whole, Clock: n.env.Clock, Log: n.log,
+	return *showPart(n, &matview.Config{Fabric: h.fabric, Area: h.reg.ID, Queries: n.upkeep, Hidden: reserved.Hidden, RefreshSlots: n.whole, Clock: n.env.Clock, Log: n.log,
 		Scopes:      func() matview.Scopes { return api.ViewScopes(n.web.service, h.reg.Tenant, h.reg.Name, h.fabric) },
 		CheckGrowth: n.web.growthCheck(h.reg.Tenant),
 		Turn: func(ctx context.Context) (rows.Turn, func(time.Duration)) {
 			return api.BeginBackgroundWork(ctx, n.web.service, h.reg.Tenant)
-		}}
+		}})
 }
 
 // growthCheck returns the check of a tenant's storage limit. It reads w.service only when the check runs, so that may still be nil now.

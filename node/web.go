@@ -110,8 +110,8 @@ func (n *Node) openWeb() error {
 	if f := n.shared.follower; f != nil {
 		planet = followerPlanet{n, f.Owner}
 	}
-	service := api.New(api.Config{Planet: planet, Routes: n.routes, Regions: n.regions, Rooms: roomsOf(n), Views: viewsOf(n), Delivery: n.deliveryOf, Holders: holdersOf(n), Forwarders: forwardersOf(n), CheckSystemData: systemDataCheck(n), OldCopies: &n.oldCopies, Plans: n.shared.plans, Env: n.agreedEnv(), Queries: n.engine(), Version: Version, Limits: apiLimits(&l), Accounts: n.accounts(), SignUp: n.cfg.signUp(n), Log: n.log,
-		TenantLimits: func(string) *api.TenantLimits { return &l.Tenant }, Functions: functions, ScriptCommand: scriptCommand(n.shared.functions), Networks: networks, Proxy: proxy, Tracer: n.traces.tracer, Dev: n.shared.devIssuer != nil})
+	service := api.New(*showPart(n, &api.Config{Planet: planet, Routes: n.routes, Regions: n.regions, Rooms: roomsOf(n), Views: viewsOf(n), Delivery: n.deliveryOf, Holders: holdersOf(n), Forwarders: forwardersOf(n), CheckSystemData: systemDataCheck(n), OldCopies: &n.oldCopies, Plans: n.shared.plans, Env: n.agreedEnv(), Queries: n.engine(), Version: Version, Limits: apiLimits(&l), Accounts: n.accounts(), SignUp: n.cfg.signUp(n), Log: n.log,
+		TenantLimits: func(string) *api.TenantLimits { return &l.Tenant }, Functions: functions, ScriptCommand: scriptCommand(n.shared.functions), Networks: networks, Proxy: proxy, Tracer: n.traces.tracer, Dev: n.shared.devIssuer != nil}))
 	n.web.service, n.web.backend = service, dispatch.NewBackend(service, n.shared.dispatcher(), n.log)
 	n.web.backend.Starting.Store(true)
 	n.regions.Handle(runningActionsMethod, actionReporter{n, &service.Compute.RunningActions}.serve)
@@ -150,10 +150,11 @@ func (n *Node) startServer(cfg web_.Config) (err error) {
 		}
 	}
 	cfg.DevIssuer = n.shared.devIssuer
-	n.web.server, err = web_.New(cfg)
+	n.web.server, err = web_.New(*showPart(n, &cfg))
 	if err != nil {
 		return err
 	}
+	showPart(n, n.web.server)
 	for _, l := range append([]net.Listener{n.web.listener}, n.web.others...) {
 		if l == nil {
 			continue
