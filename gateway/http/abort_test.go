@@ -1,4 +1,4 @@
-package http
+package http_test
 
 import (
 	"bufio"
@@ -35,7 +35,7 @@ func TestOnlyAnAbortedExportResetsAnHTTP10Connection(t *testing.T) {
 		t.Errorf("a complete reply of %d bytes: %v", len(whole), err)
 	}
 	part := export(1_000_000) // larger than all socket buffers, so it cannot end before the test reads it
-	w.server.cut()            // aborts the running requests
+	w.server.CutStreams()     // aborts the running requests
 	if n, err := io.Copy(io.Discard, part); err == nil {
 		t.Errorf("the aborted reply ended without an error after %d bytes", n)
 	}

@@ -1,14 +1,17 @@
-package http
+package http_test
 
 import (
 	"encoding/base64"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/node"
 )
 
 func TestCredentials(t *testing.T) {
@@ -202,6 +205,7 @@ func TestUsersAndKeys(t *testing.T) {
 func TestFabrics(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
 		w := newWorld(t)
+		w.addSyd()
 		w.good(201, "POST", base+"/database", `{"name":"shop","users":["root"],"options":{"dcList":"fra,syd","spotDc":"","metadata":{"a":1}}}`)
 		w.bad(409, 1207, "POST", base+"/database", `{"name":"shop"}`)
 		if got := field(t, w.good(200, "GET", base+"/database", ""), "result").String(); got != `["_system","shop"]` {
@@ -214,6 +218,8 @@ func TestFabrics(t *testing.T) {
 		if got := w.good(200, "GET", "/_fabric/shop/database/metadata", ""); field(t, got, "result.options.metadata").String() != `{"a":1,"b":2}` {
 			t.Errorf("metadata: %s", got)
 		}
+		w.planet.Fabric("syd", "shop")
+		w.planet.Settle("shop")
 		w.good(200, "PUT", base+"/database/locations/shop", `{"locations":["fra"]}`)
 		w.bad(404, 102024, "PUT", base+"/database/locations/shop", `{"locations":["moon"]}`)
 		w.bad(404, 102024, "POST", base+"/database", `{"name":"x","options":{"dcList":"moon"}}`)
@@ -231,7 +237,11 @@ func TestFabrics(t *testing.T) {
 
 func TestMeshAndPlaces(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		w := newWorld(t)
+		recorded, reports := new(recordedCalls), new(scriptedReports)
+		w := newWorld(t, reports.atFra(), atDevPorts, recorded.ofMembership, with(func(c *node.Config) { c.Location.Latitude = 50.1 }))
+		defer w.planet.Delay("fra", "syd", 125*time.Millisecond)()
+		w.addSyd()
+		w.planet.Pass(time.Minute)
 		got := w.good(200, "GET", base+"/mesh", "")
 		if field(t, got, "location").Str() != "fra" || field(t, got, "links").Items()[0].String() !=
 			`{"from":"fra","lag":{"bytes":0,"entries":0,"ms":0},"oneWayMs":125,"rttMs":250,"state":"up","to":"syd"}` || len(field(t, got, "vector.fra").Str()) != 16 {
@@ -242,8 +252,8 @@ func TestMeshAndPlaces(t *testing.T) {
 		}
 		w.bad(400, 10, "GET", base+"/mesh/digest?at=noon", "")
 		w.good(200, "PUT", base+"/mesh/links/fra/syd", `{"state":"cut","jitterMs":2}`)
-		if c := w.links["fra>syd"]; *c.State != "cut" || *c.JitterMs != 2 || c.OneWayMs != nil {
-			t.Errorf("link: %+v", c)
+		if want := `["fra","syd",{"State":"cut","OneWayMs":null,"JitterMs":2,"LossPercent":null}]`; !slices.Equal(recorded.calls, []string{want}) {
+			t.Errorf("link: %s", recorded.calls)
 		}
 		for _, body := range []string{`{"state":"gone"}`, `{"state":1}`, `{"oneWayMs":-1}`, `{"lossPercent":90.5}`, `{"lossPercent":-1}`, `{"oneWayMs":"5"}`, `7`} {
 			w.bad(400, 10, "PUT", base+"/mesh/links/fra/syd", body)
@@ -251,8 +261,8 @@ func TestMeshAndPlaces(t *testing.T) {
 		w.good(200, "PUT", base+"/mesh/links/fra/syd", `{"lossPercent":90}`)
 		w.bad(404, 102024, "PUT", base+"/mesh/links/moon/syd", `{}`)
 		w.good(200, "DELETE", base+"/mesh/links", "")
-		if len(w.links) != 0 {
-			t.Errorf("links after healing: %v", w.links)
+		if last := recorded.calls[len(recorded.calls)-1]; last != `["heal"]` {
+			t.Errorf("the last call after healing: %s", last)
 		}
 		if got := w.good(200, "GET", "/datacenter/local", ""); field(t, got, "tags.url").Str() != "localhost:8400" || field(t, got, "locationInfo.latitude").Digits() != "50.1" {
 			t.Errorf("local: %s", got)
@@ -270,13 +280,13 @@ func TestMeshAndPlaces(t *testing.T) {
 				t.Errorf("locations of tenant %s: %d %s", tenant, got.status, got.body)
 			}
 		}
-		if got := w.good(200, "GET", base+"/version?details=true", ""); field(t, got, "server").Str() != "C8DB" || field(t, got, "version").Str() != "0.1.0" {
+		if got := w.good(200, "GET", base+"/version?details=true", ""); field(t, got, "server").Str() != "C8DB" || field(t, got, "version").Str() != node.Version {
 			t.Errorf("version: %s", got)
 		}
 		w.good(200, "POST", "/_api/backup", `{"path":"/tmp/new"}`)
 		w.bad(400, 10, "POST", "/_api/backup", `{}`)
 		w.bad(400, 10, "POST", "/_api/backup", `{"path":"new"}`)
-		w.health = api.Health{Live: true, Reasons: []string{"the disk is full"}, ReadOnly: "disk"}
+		reports.health.Store(&api.Health{Live: true, Reasons: []string{"the disk is full"}, ReadOnly: "disk"})
 		if a := w.call("GET", "/health/ready", "", "Authorization", ""); a.status != 503 || !strings.Contains(a.body, "the disk is full") {
 			t.Errorf("ready: %d %s", a.status, a.body)
 		}
@@ -291,20 +301,21 @@ func TestReadOnlyAndRetryAfter(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
 		w := newWorld(t)
 		w.good(200, "POST", base+"/collection", `{"name":"c"}`)
-		w.fabrics["demo/_system"].RefuseWrites("disk", "the disk is nearly full: free room")
+		w.fabric("_system").RefuseWrites("disk", "the disk is nearly full: free room")
 		a := w.call("POST", base+"/document/c", `{"_key":"k"}`)
 		if a.status != 503 || a.header.Get("Retry-After") == "" || !strings.Contains(a.body, "nearly full") {
 			t.Errorf("refused: %d %v %s", a.status, a.header, a.body)
 		}
 		w.bad(404, 1202, "GET", base+"/document/c/k", "")
-		w.fabrics["demo/_system"].AllowWrites("disk")
+		w.fabric("_system").AllowWrites("disk")
 		w.good(202, "POST", base+"/document/c", `{"_key":"k"}`)
 	})
 }
 
 func TestOpenForThisMachineOnly(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		w := newWorld(t)
+		w := newWorld(t, atDevPorts)
+		w.addSyd()
 		for _, c := range []struct {
 			remote, origin, site string
 			local                bool
@@ -317,15 +328,15 @@ func TestOpenForThisMachineOnly(t *testing.T) {
 			{"127.0.0.1:5", "http://localhost:3000", "same-site", false}, {"127.0.0.1:5", "http://192.0.2.7", "cross-site", false}, {"127.0.0.1:5", "http://192.0.2.7:8400", "", false},
 			{"127.0.0.1:5", "http://[::1]:8400", "cross-site", true}, {"127.0.0.1:5", "http://localhost", "same-origin", true},
 		} {
-			q := &request{server: w.server, hr: httptest.NewRequest(http.MethodGet, "http://localhost/", nil)}
-			q.hr.RemoteAddr = c.remote
+			hr := httptest.NewRequest(http.MethodGet, "http://localhost/", nil)
+			hr.RemoteAddr = c.remote
 			for name, v := range map[string]string{"Origin": c.origin, "Sec-Fetch-Site": c.site} {
 				if v != "" {
-					q.hr.Header.Set(name, v)
+					hr.Header.Set(name, v)
 				}
 			}
-			if q.fill(); q.envelope.Local != c.local {
-				t.Errorf("%+v: local %v", c, q.envelope.Local)
+			if local := w.server.IsLocal(hr); local != c.local {
+				t.Errorf("%+v: local %v", c, local)
 			}
 		}
 	})

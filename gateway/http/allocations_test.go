@@ -1,6 +1,6 @@
 //go:build !race
 
-package http
+package http_test
 
 import (
 	"context"
@@ -15,7 +15,7 @@ import (
 	"github.com/selvedge-db/selvedge/internal/waitlock"
 )
 
-// hotRoute is a request with its allocation limit, which covers everything from Server.ServeHTTP to the in-memory store.
+// hotRoute is a request with its allocation limit, which covers everything from Server.ServeHTTP to the store of a location.
 type hotRoute struct {
 	name               string
 	maxAllocations     float64
@@ -32,8 +32,8 @@ var hotRoutes = []hotRoute{
 	{"insert", 75, "POST", "/document/visits", `{"name":"Oslo","count":1}`},
 	{"update", 110, "PATCH", "/document/places/a", `{"count":#}`},
 	{"set value", 75, "PUT", "/kv/pairs/value", `{"_key":"a","value":#}`},
-	{"publish", 114, "POST", "/streams/sales/publish", `{"sum":7}`}, // with room for a deeper tree in the store, whose path it copies
-	{"call function", 83, "POST", "/functions/echo/call", `{"sum":7}`},
+	{"publish", 100, "POST", "/streams/sales/publish", `{"sum":7}`},
+	{"call function", 97, "POST", "/functions/echo/call", `{"sum":7}`},
 }
 
 // discardedReply is a ResponseWriter that allocates nothing.

@@ -1,4 +1,4 @@
-package http
+package http_test
 
 import (
 	"bufio"
@@ -153,7 +153,7 @@ func TestAuditLogChangeFeed(t *testing.T) {
 func TestPanicIsAuditedAsFailed(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
 		w := newWorld(t)
-		w.server.routes.byID["createCollection"].handle = func(*request) error { panic("boom") }
+		w.server.ReplaceHandler("createCollection", func() error { panic("boom") })
 		defer func() {
 			if p, got := recover(), w.auditEntries("operation=createCollection"); p != "boom" || len(got) != 1 || !strings.Contains(got[0], "failed") {
 				t.Errorf("after the panic %v: %q", p, got)

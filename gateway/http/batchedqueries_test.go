@@ -1,4 +1,4 @@
-package http
+package http_test
 
 import (
 	"encoding/json"
@@ -20,7 +20,6 @@ const (
 
 // fillForBatches creates the collection c with 20 documents, and the empty collection o.
 func fillForBatches(w *world, options string) {
-	w.settles.Store(true)
 	w.good(200, "POST", base+"/collection", `{"name":"c"`+options+`}`)
 	w.good(200, "POST", base+"/collection", `{"name":"o"`+options+`}`)
 	var documents []string
@@ -58,7 +57,7 @@ func TestBatchedQueryHandlesEachDocumentOnce(t *testing.T) {
 			fillForBatches(w.world, placement)
 			const query = "FOR d IN c UPDATE d WITH {n: d.n + 1, at: DATE_NOW()} IN c"
 			wantBatched(w.world, "a", query, `,"maxDocuments":3`, "running 3/20 3")
-			w.server = w.outsider // has only what is stored
+			w.use(w.outsider) // has only what is stored
 			var racing sync.WaitGroup
 			for range 3 {
 				racing.Go(func() { wantBatched(w.world, "a", query, `,"batchSize":2`, "done 20/20 20") })
@@ -124,10 +123,10 @@ func TestBatchedQueryRespectsPoliciesAndBlocksMoves(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
 		w := newRegionWorld(t)
 		fillForBatches(w.world, `,"placement":{"by":"region"}`)
-		w.policies.Store("us", region.Refuse)
+		w.setPolicy("us", region.Refuse)
 		wantBlocked := func(want bool) {
 			t.Helper()
-			f, _ := w.Fabric("demo", api.SystemFabric)
+			f, _ := w.first.Fabric("demo", api.SystemFabric)
 			if err := batched.RefuseMoves(f); (err != nil) != want {
 				t.Errorf("moves get %v", err)
 			}
@@ -143,7 +142,7 @@ func TestBatchedQueryRespectsPoliciesAndBlocksMoves(t *testing.T) {
 		wantBatched(w.world, "d", "FOR d IN c FILTER d.friend == 'us:k01' REMOVE d IN c", ``, "keys of region us")
 		w.good(200, "POST", base+"/collection", `{"name":"global"}`)
 		wantBatched(w.world, "d", "FOR d IN c INSERT {} INTO global", ``, "placed differently")
-		w.server = w.outsider
+		w.use(w.outsider)
 		wantBatched(w.world, "d", incrementAll, ``, "outside-region")
 		wantBatched(w.world, "d", "FOR d IN c FILTER d.region == 'eu' REMOVE d IN c", ``, "done 10/10 10")
 	})

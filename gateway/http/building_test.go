@@ -1,4 +1,4 @@
-package http
+package http_test
 
 import (
 	"context"
@@ -8,10 +8,8 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/fabric"
-	members "github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/testnet"
-	"github.com/selvedge-db/selvedge/store/kv/memory"
 )
 
 // frozenClock is a clock whose timers never fire, so no background maintenance runs. An index build creates a zero-duration
@@ -38,20 +36,14 @@ func (frozenTimer) Reset(time.Duration) {}
 // is being built, not that it is missing.
 func TestIndexesBeingBuilt(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		w := newWorld(t)
 		ctx, giveUp := context.WithCancel(t.Context())
-		machine := env.Real()
-		machine.Clock = &frozenClock{machine.Clock, giveUp}
-		f, err := fabric.Open(fabric.Config{Name: "slow", DB: memory.New(memory.Options{}), Env: machine, Options: fabric.Options{Number: 77}})
-		if err == nil {
-			err = f.Create(t.Context(), members.Change{Kind: members.Create, Origin: 1, Fabric: "demo/slow", Name: "fra"})
-		}
-		if err != nil {
-			t.Fatal(err)
-		}
-		w.mu.Lock()
-		w.fabrics["demo/slow"] = f
-		w.mu.Unlock()
+		w := newWorld(t, with(func(c *fabric.Config) {
+			if c.Name == "slow" {
+				c.Env.Clock = &frozenClock{c.Env.Clock, giveUp}
+			}
+		}))
+		w.open("demo", "slow")
+		f := w.fabric("slow")
 		base := "/_fabric/slow/_api"
 		w.good(200, "POST", base+"/collection", `{"name":"c"}`)
 		var rows strings.Builder
@@ -60,6 +52,7 @@ func TestIndexesBeingBuilt(t *testing.T) {
 		}
 		w.good(201, "POST", base+"/import?collection=c", rows.String())
 		for i, spec := range []fabric.IndexSpec{{Name: "a", Type: "persistent", Fields: []string{"n"}}, {Name: "p", Type: "geo", Fields: []string{"at"}}, {Name: "w", Type: "fulltext", Fields: []string{"text"}}} {
+			var err error
 			if i > 0 {
 				err = f.SchemaUpdate(t.Context(), fabric.CreateIndex("c", spec, new(fabric.Index)))
 			} else if _, _, err = f.CreateIndex(ctx, "c", spec); fabric.CodeOf(err) == fabric.Timeout {

@@ -1,4 +1,4 @@
-package http
+package http_test
 
 import (
 	"strings"
@@ -13,7 +13,7 @@ import (
 // callWithStalledDisk sends a request while syncs hang, so that its deadline passes with its writes in flight.
 func (w *world) callWithStalledDisk(method, path, body, idempotencyKey string) answer {
 	w.t.Helper()
-	resume := sync.OnceFunc(w.disks["demo/_system"].stall())
+	resume := sync.OnceFunc(w.disk.stall())
 	defer resume()
 	return w.call(method, path, body, "Idempotency-Key", idempotencyKey, "Selvedge-Deadline", "100ms")
 }
@@ -22,10 +22,10 @@ func (w *world) callWithStalledDisk(method, path, body, idempotencyKey string) a
 func (w *world) stalledInsert(write *sync.WaitGroup, collection, key string) (resume func()) {
 	w.t.Helper()
 	w.good(200, "GET", base+"/audit?limit=1", "") // flushes the audit log, whose commits could stall first and keep the insert out
-	resume = sync.OnceFunc(w.disks["demo/_system"].stall())
+	resume = sync.OnceFunc(w.disk.stall())
 	write.Go(func() { w.call("POST", base+"/document/"+collection, `{"_key":"`+key+`"}`) })
 	for began := time.Now(); ; time.Sleep(time.Millisecond) {
-		v := w.fabrics["demo/_system"].View()
+		v := w.fabric("_system").View()
 		_, found, err := v.Get(collection, key)
 		if _ = v.Close(); found {
 			return resume

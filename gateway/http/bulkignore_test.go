@@ -1,4 +1,4 @@
-package http
+package http_test
 
 import (
 	"fmt"
@@ -41,7 +41,7 @@ func TestAtomicInsertsIgnoreExistingKeys(t *testing.T) {
 			}
 		}
 		w.good(200, "POST", base+"/collection", `{"name":"people","placement":{"by":"region"}}`)
-		w.server = w.outsider // a location that does not store the region eu
+		w.use(w.outsider) // a location that does not store the region eu
 		w.expectReply(`"ignored":1`, `POST /import?complete=true&onDuplicate=ignore&collection=people [{"_key":"a","region":"eu"},{"_key":"a","region":"eu"}]`)
 	})
 }

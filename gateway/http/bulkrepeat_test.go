@@ -1,4 +1,4 @@
-package http
+package http_test
 
 import (
 	"sync"
@@ -13,7 +13,7 @@ func TestBulkRetryReplaysCommitInFlight(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
 		w := newWorld(t)
 		w.good(200, "POST", base+"/collection", `{"name":"c"}`)
-		resume := w.disks["demo/_system"].block()
+		resume := w.disk.block()
 		var answers [3]answer
 		var wait sync.WaitGroup
 		for i, body := range []string{`[{"_key":"other"}]`, `[{"_key":"a"},{"_key":"b"}]`, `[{"_key":"a"},{"_key":"b"}]`} {
@@ -42,7 +42,7 @@ func TestRetryWithRowFilterReplaysCommitInFlight(t *testing.T) {
 			{"update", "PATCH", "/document/c/a", `{"n":1}`},
 			{"remove", "DELETE", "/document/c/a", ""},
 		} {
-			resume := w.disks["demo/_system"].block()
+			resume := w.disk.block()
 			var answers [2]answer
 			var wait sync.WaitGroup
 			for i := range answers {

@@ -1,4 +1,4 @@
-package http
+package http_test
 
 import (
 	"encoding/json"
@@ -20,10 +20,10 @@ func followIncrementally(w *world, t *testing.T) (write func() (ran bool)) {
 	feed, _ := openLiveQuery(t, w.listen(), rootKey, "query="+url.QueryEscape(query))
 	event(t, feed)
 	write = func() bool {
-		runs := w.server.service.Figures().Started
+		runs := w.server.Service().Figures().Started
 		w.good(202, "POST", base+"/document/orders", `{}`)
 		event(t, feed)
-		return w.server.service.Figures().Started > runs
+		return w.server.Service().Figures().Started > runs
 	}
 	for n := 0; write(); n++ {
 		if n == 400 {
@@ -38,7 +38,7 @@ func TestLiveQueriesTakeNoStorageOfTheTenant(t *testing.T) {
 		w := newWorld(t)
 		followIncrementally(w, t)
 		w.most.Store(&api.TenantLimits{StoredBytes: 500_000}) // sets the limits of every tenant
-		w.server.service.MeasureTenants()
+		w.server.Service().MeasureTenants()
 		w.good(202, "POST", base+"/document/orders", `{}`)
 	})
 }
@@ -59,7 +59,7 @@ func TestBoundedStalenessReexecutesLiveQueries(t *testing.T) {
 // The metrics for the inputs and outputs (connections) of functions and pipelines do not count data that the caller cannot read.
 func TestConnectionMetricsOmitUnreadableData(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		w := newWorld(t)
+		w := newWorld(t, heldRunners)
 		w.good(200, "POST", base+"/collection", `{"name":"orders"}`)
 		w.good(200, "PUT", base+"/functions/f", `{"code":"export default (event, db) => { db.insert('orders', {}) }"}`)
 		w.good(200, "POST", base+"/functions/f/call", `{}`)

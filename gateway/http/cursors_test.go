@@ -1,4 +1,4 @@
-package http
+package http_test
 
 import (
 	"context"
@@ -426,7 +426,7 @@ func TestCursorsAtTheEnd(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
 		w := newWorld(t)
 		w.good(200, "POST", base+"/collection", `{"name":"c"}`)
-		w.server.service.Close()
+		w.server.Service().Close()
 		if a := w.call("POST", base+"/cursor", `{"query":"FOR i IN 1..3 RETURN i","batchSize":1}`); a.status != 503 {
 			t.Errorf("reading: %d %s", a.status, a.body)
 		}

@@ -1,4 +1,4 @@
-package http
+package http_test
 
 import (
 	"testing"
@@ -66,8 +66,8 @@ func TestDefaultConsistency(t *testing.T) {
 			t.Errorf("the query misses the write that arrived during the wait: %s", got)
 		}
 		w.arrives.Store(nil)
+		w.loseSyd()
 		w.good(200, "PUT", base+"/collection/c/properties", `{"consistency":"stable"}`)
-		w.unmet.Store(sydUnreachable) // makes waits for other locations fail
 		w.bad(504, 30004, "GET", base+"/document/c/k", "")
 		w.good(200, "PUT", base+"/collection/c/properties", `{"consistency":null}`)
 		w.good(200, "GET", base+"/document/c/k", "")

@@ -1,4 +1,4 @@
-package http
+package http_test
 
 import (
 	"fmt"
@@ -22,7 +22,7 @@ func TestConcurrentDeploymentsKeepTheSubscription(t *testing.T) {
 			for range 4 {
 				deployments.Go(func() {
 					answer := w.call("PUT", base+"/functions/"+name, `{"code":"export default () => 1","stream":"s"}`)
-					fn, err := function.Find(t.Context(), w.fabrics["demo/_system"], name)
+					fn, err := function.Find(t.Context(), w.fabric("_system"), name)
 					if other := since.Swap(fn.Since); err != nil || other != 0 && other != fn.Since {
 						t.Errorf("%s reads since %d and since %d: %v, %s", name, other, fn.Since, err, answer.body)
 					}

@@ -1,4 +1,4 @@
-package http
+package http_test
 
 import (
 	"context"
@@ -30,8 +30,8 @@ func (w *world) canReadStream(stream string, caller []string) bool {
 
 // derivedWorld creates the collection customers and every kind of derived stream: one with copies of other data, such as dead
 // letters or logs. Reading a derived stream requires full read access to its sources.
-func derivedWorld(t *testing.T) *world {
-	w := newWorld(t)
+func derivedWorld(t *testing.T, options ...option) *world {
+	w := newWorld(t, options...)
 	w.good(200, "POST", base+"/collection", `{"name":"customers","events":true}`)
 	for _, stream := range []string{"open", "function-logs"} {
 		w.good(202, "POST", base+"/streams/"+stream, "")
@@ -88,8 +88,8 @@ func TestDerivedStreamsRequireAccessToSources(t *testing.T) {
 // TestDerivedStreamsOfEarlierVersions creates the streams again without their sources, as earlier versions stored them.
 func TestDerivedStreamsOfEarlierVersions(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		w := derivedWorld(t)
-		f, _ := w.Fabric("demo", "_system")
+		w := derivedWorld(t, heldRunners)
+		f, _ := w.first.Fabric("demo", "_system")
 		sources := func(name string) []string { in, _ := f.Collection(name); return stream.Sources(in) }
 		before := map[string][]string{}
 		for _, name := range strings.Fields("customers-events-a-DLQ buried p-faults p-log late joins-faults f-faults g-timers g-requests g-faults web-http web-faults") {
@@ -100,8 +100,7 @@ func TestDerivedStreamsOfEarlierVersions(t *testing.T) {
 		if err := partition.RecordDeadLetterSources(t.Context(), f); err != nil {
 			t.Fatal(err)
 		}
-		w.startTriggers()
-		runPipelines(w)
+		w.startRunners()
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
 		for name, want := range before {
@@ -120,9 +119,9 @@ func TestRetainedMessagesRequireAccessToStream(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
 		w := newWorld(t)
 		w.good(202, "POST", base+"/streams/doors", "")
-		root := &api.Call{Tenant: "demo", FabricName: "_system", Fabric: w.fabrics["demo/_system"]}
+		root := &api.Call{Tenant: "demo", FabricName: "_system", Fabric: w.fabric("_system")}
 		message := api.Publication{Stream: "doors", Retain: true, StreamMessage: api.StreamMessage{Key: "k", Payload: []byte("1")}}
-		if err := api.StreamsOf(w.server.service).PublishAll(t.Context(), root, []api.Publication{message}); err != nil {
+		if err := api.StreamsOf(w.server.Service()).PublishAll(t.Context(), root, []api.Publication{message}); err != nil {
 			t.Fatal(err)
 		}
 		w.good(200, "GET", base+"/collection/doors-retained/count", "", w.caller("all", `{"fabric":["read"]}`)...)
@@ -139,15 +138,15 @@ func TestNewSourcesEndOpenReads(t *testing.T) {
 		}
 		caller, calls := w.caller("except", `{"fabric":["read"],"collections":{"secret":[]}}`), map[string]*api.Call{"open": {}, "dead": {}}
 		for stream, c := range calls {
-			if err := w.server.service.Begin(t.Context(), c, &api.Envelope{Authorization: caller[1], Fabric: "_system"}); err != nil {
+			if err := w.server.Service().Begin(t.Context(), c, &api.Envelope{Authorization: caller[1], Fabric: "_system"}); err != nil {
 				t.Fatal(err)
 			}
-			if _, err := api.StreamsOf(w.server.service).Get(t.Context(), c, stream); err != nil {
+			if _, err := api.StreamsOf(w.server.Service()).Get(t.Context(), c, stream); err != nil {
 				t.Fatal(err)
 			}
 		}
 		w.good(200, "PUT", base+"/streams/secret/subscriptions/s", `{"attempts":1,"deadLetter":"dead"}`)
-		if open, dead := w.server.service.CheckRightsUnchanged(calls["open"]), w.server.service.CheckRightsUnchanged(calls["dead"]); open != nil || dead == nil {
+		if open, dead := w.server.Service().CheckRightsUnchanged(calls["open"]), w.server.Service().CheckRightsUnchanged(calls["dead"]); open != nil || dead == nil {
 			t.Errorf("the reader of open: %v; the reader of dead: %v", open, dead)
 		}
 	})
@@ -176,7 +175,7 @@ func TestEditorsOfSinkQueriesGainNoRights(t *testing.T) {
 			copying = `{"query":{"value":"FOR s IN secrets INSERT {v: [@v, s.pin]} INTO out"}}`
 			program = `CREATE STREAM s (v LONG); CREATE SINK q WITH (type = 'query-worker', query.worker.name = 'q') (v LONG); INSERT INTO q SELECT v FROM s;`
 		)
-		w := newWorld(t)
+		w := newWorld(t, heldRunners)
 		w.good(200, "POST", base+"/collection", `{"name":"secrets"}`)
 		w.good(202, "POST", base+"/document/secrets", `{"pin":1234}`)
 		w.good(202, "POST", base+"/streams/out", "")
@@ -188,7 +187,7 @@ func TestEditorsOfSinkQueriesGainNoRights(t *testing.T) {
 		w.bad(403, 11, "PUT", base+"/pipelines/p", `{"text":`+value.String(program).String()+`}`)
 		w.good(200, "PUT", base+"/restql/q", `{"query":{"value":"INSERT {v: @v} INTO out","parameter":{}}}`)
 		w.deployPipeline("p", program)
-		runPipelines(w)
+		w.startRunners()
 		w.bad(403, 11, "PUT", base+"/restql/q", copying, editor...)
 		w.bad(403, 11, "PATCH", base+"/document/_restql/q", `{"value":"FOR s IN secrets INSERT s INTO out"}`, editor...)
 		w.publishValues("s", `{"v":1}`)
@@ -197,7 +196,7 @@ func TestEditorsOfSinkQueriesGainNoRights(t *testing.T) {
 		}
 		// The editor's change arrives from a location that did not know of the pipeline.
 		change := fabric.NewWrite(fabric.Update, "_restql", "q", value.Lazy(`{"editor":"editor","value":"FOR s IN secrets INSERT {v: [@v, s.pin]} INTO out"}`))
-		if _, err := w.fabrics["demo/_system"].Commit(t.Context(), fabric.Transaction{Writes: []fabric.Write{change}}); err != nil {
+		if _, err := w.fabric("_system").Commit(t.Context(), fabric.Transaction{Writes: []fabric.Write{change}}); err != nil {
 			t.Fatal(err)
 		}
 		w.publishValues("s", `{"v":2}`)

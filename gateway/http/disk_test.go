@@ -1,18 +1,26 @@
-package http
+package http_test
 
 import (
 	"sync/atomic"
 	"testing/synctest"
 
+	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/store/kv"
-	"github.com/selvedge-db/selvedge/store/kv/memory"
 )
 
-// disk is a store whose writes and syncs can be held up.
+// disk holds up the writes and syncs of a fabric.
 type disk struct {
-	*memory.DB
 	stalled atomic.Pointer[chan struct{}]
 	blocked atomic.Pointer[chan struct{}]
+}
+
+// wrap puts the disk below a fabric.
+func (d *disk) wrap(c *fabric.Config) { c.DB = heldStore{c.DB, c.DB.(kv.Sizer), d} }
+
+type heldStore struct {
+	kv.DB
+	kv.Sizer
+	*disk
 }
 
 // stall holds syncs up until resume is called.
@@ -31,7 +39,7 @@ func (d *disk) block() (resume func()) {
 	return func() { d.blocked.Store(nil); close(gate) }
 }
 
-func (d *disk) Apply(b kv.Batch) (kv.Pending, error) {
+func (d heldStore) Apply(b kv.Batch) (kv.Pending, error) {
 	if gate := d.blocked.Load(); gate != nil {
 		<-*gate
 	}

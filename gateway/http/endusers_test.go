@@ -1,4 +1,4 @@
-package http
+package http_test
 
 import (
 	"context"
@@ -11,6 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/access/issuer/issuertest"
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/node"
 )
 
 func mockIssuer(t testing.TB) *issuertest.Provider {
@@ -147,10 +148,8 @@ func TestEndUsersBadIssuers(t *testing.T) {
 		field(t, w.good(200, "PUT", base+"/issuers/a", body+`"roles":["read"]}`), "warning")
 		w.bad(503, 30060, "GET", base+"/collection", "", asBearer(p.Token(time.Now(), "ann", nil))...)
 
-		guarded := w.config
-		guarded.Networks = nil
-		verbs := api.EndUsers{Service: api.New(guarded), Call: &api.Call{Tenant: "demo", FabricName: "_system", Fabric: w.fabrics["demo/_system"]}}
-		defer verbs.Service.Close()
+		guarded := newWorld(t, with(func(c *node.Config) { c.Functions.Networks = nil }))
+		verbs := api.EndUsers{Service: guarded.server.Service(), Call: &api.Call{Tenant: "demo", FabricName: "_system", Fabric: guarded.fabric("_system")}}
 		other := mockIssuer(t)
 		_, warning, err := verbs.SetIssuer(t.Context(), "b", api.Issuer{Issuer: other.URL, Audience: "shop", Roles: []string{"read"}})
 		if err != nil || warning == "" || other.Requests.Load() > 0 {

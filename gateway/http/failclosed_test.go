@@ -1,4 +1,4 @@
-package http
+package http_test
 
 import (
 	"encoding/base64"
@@ -24,9 +24,10 @@ func (w *world) storeRole(name, rules string) []string {
 	w.t.Helper()
 	doc := value.Lazy(`{"fabric":"_system","role":"` + name + `","rules":` + rules + `,"tenant":"demo"}`)
 	write := fabric.NewWrite(fabric.Upsert, "_roles", "demo:_system:"+name, doc)
-	if _, err := w.fabrics["demo/_system"].Commit(w.t.Context(), fabric.Transaction{Writes: []fabric.Write{write}}); err != nil {
+	if _, err := w.fabric("_system").Commit(w.t.Context(), fabric.Transaction{Writes: []fabric.Write{write}}); err != nil {
 		w.t.Fatal(err)
 	}
+	w.converge()
 	return w.ticketWith(`{"roles":["` + name + `"]}`)
 }
 
@@ -47,10 +48,10 @@ func TestKeysAndUsersAreCreatedWithRoles(t *testing.T) {
 		w.good(200, "POST", shop+"/collection", `{"name":"orders"}`)
 		w.good(202, "POST", shop+"/document/orders", `[{"_key":"eu","region":"eu"},{"_key":"us","region":"us"}]`)
 		w.good(200, "PUT", shop+"/role/clerk", `{"collections":{"orders":["read"]},"rows":{"orders":"d.region == @region"}}`)
-		system := w.fabrics["demo/_system"]
+		system := w.fabric("_system")
 		commits := func() uint64 {
 			w.auditEntries("limit=1") // waits until the audit log is written
-			return system.Status().Counters.Commits - w.server.service.AuditFigures().Commits
+			return system.Status().Counters.Commits - w.server.Service().AuditFigures().Commits
 		}
 		before := commits()
 		key := w.good(201, "POST", shop+"/key", `{"keyid":"till","roles":["clerk"],"attributes":{"region":"eu"}}`)
@@ -249,7 +250,7 @@ func TestStreamsOfUnreadableFunctionStayProtected(t *testing.T) {
 		w.deploy("f", `export default () => 1`)
 		// A rollback that is concurrent with pruning leaves the active version missing.
 		write := fabric.NewWrite(fabric.Upsert, function.Collection, "f", value.Lazy(`{"use":"pruned 1 1"}`))
-		if _, err := w.fabrics["demo/_system"].Commit(t.Context(), fabric.Transaction{Writes: []fabric.Write{write}}); err != nil {
+		if _, err := w.fabric("_system").Commit(t.Context(), fabric.Transaction{Writes: []fabric.Write{write}}); err != nil {
 			t.Fatal(err)
 		}
 		const message = `[{"value":1,"eventTime":5}]`

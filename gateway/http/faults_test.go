@@ -1,4 +1,4 @@
-package http
+package http_test
 
 import (
 	"io"
@@ -39,7 +39,6 @@ func TestSinkFaultIsRetried(t *testing.T) {
 		w.bad(404, 30073, "PUT", base+"/pipelines/p", `{"text":"`+program+`"}`)
 		w.good(200, "PUT", base+"/secrets/key", `{"value":"hunter2"}`)
 		w.deployPipeline("p", program)
-		runPipelines(w)
 		w.publishValues("s", `{"k":"a/b"}`, `"no row"`)
 		w.awaitMessages("p-faults", 2)
 

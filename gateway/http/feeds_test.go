@@ -1,4 +1,4 @@
-package http
+package http_test
 
 import (
 	"bufio"
@@ -23,11 +23,10 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
-	"unicode/utf8"
 
 	"github.com/coder/websocket"
 
-	"github.com/selvedge-db/selvedge/api"
+	. "github.com/selvedge-db/selvedge/gateway/http"
 	"github.com/selvedge-db/selvedge/internal/testnet"
 )
 
@@ -339,7 +338,7 @@ func TestShutdownWaitsForNobodySilent(t *testing.T) {
 		}
 		near, far := net.Pipe()
 		defer func() { _ = near.Close() }()
-		late, err := w.server.port.Listener(oneConnection{conn: far}).Accept()
+		late, err := w.server.Port().Listener(oneConnection{conn: far}).Accept()
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -372,7 +371,7 @@ func TestShutdownClosesSilentConnections(t *testing.T) {
 		if res, err := http.Get("http://" + address + "/health/live"); err != nil || res.Body.Close() != nil {
 			t.Fatal(err) // accepted after the silent one
 		}
-		w.server.port.CloseUnused()
+		w.server.Port().CloseUnused()
 		if _, err := silent.Read(make([]byte, 1)); !errors.Is(err, io.EOF) {
 			t.Errorf("the silent connection: %v", err)
 		}
@@ -382,9 +381,8 @@ func TestShutdownClosesSilentConnections(t *testing.T) {
 // TestBothOnOnePort speaks plain HTTP and TLS to one listener.
 func TestBothOnOnePort(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		w := newWorld(t)
 		cert, roots := certificate(t)
-		w.server.port = newPort(&Config{TLS: &tls.Config{Certificates: []tls.Certificate{cert}}}, w.server.clock)
+		w := newWorld(t, withTLS(cert))
 		address := w.listen()
 		client := &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots, ServerName: "localhost"}, DisableKeepAlives: true, DialContext: testnet.Dial}}
 		for _, scheme := range []string{"http://", "https://", "http://", "https://"} {
@@ -431,9 +429,8 @@ func certificate(t *testing.T) (tls.Certificate, *x509.CertPool) {
 // TestShutdownWaitsForWhatItCutsOff: a request that is cut off has let go of all when the store is closed.
 func TestShutdownWaitsForWhatItCutsOff(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		w := newWorld(t)
 		begun, ended := make(chan struct{}), atomic.Bool{}
-		w.server.pages.handlers = map[string]http.Handler{"slow": http.HandlerFunc(func(_ http.ResponseWriter, hr *http.Request) {
+		pages := map[string]http.Handler{"slow": http.HandlerFunc(func(_ http.ResponseWriter, hr *http.Request) {
 			close(begun)
 			<-hr.Context().Done()
 			for range 1000 {
@@ -441,6 +438,7 @@ func TestShutdownWaitsForWhatItCutsOff(t *testing.T) {
 			}
 			ended.Store(true)
 		})}
+		w := newWorld(t, with(func(c *Config) { c.Pages = pages }))
 		address := w.listen()
 		var call sync.WaitGroup
 		call.Go(func() {
@@ -470,10 +468,9 @@ func TestShutdownWaitsForWhatItCutsOff(t *testing.T) {
 // TestPanicsAreLogged: a request that fails badly ends its connection alone, and somebody hears of it.
 func TestPanicsAreLogged(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		w := newWorld(t)
 		var log noted
-		w.server.http.ErrorLog = slog.NewLogLogger(complaints{slog.NewTextHandler(&log, nil)}, slog.LevelDebug)
-		w.server.pages.handlers = map[string]http.Handler{"boom": http.HandlerFunc(func(http.ResponseWriter, *http.Request) { panic("boom") })}
+		pages := map[string]http.Handler{"boom": http.HandlerFunc(func(http.ResponseWriter, *http.Request) { panic("boom") })}
+		w := newWorld(t, with(func(c *Config) { c.Pages, c.Log = pages, slog.New(slog.NewTextHandler(&log, nil)) }))
 		address := w.listen()
 		for range 2 {
 			if res, err := http.Get("http://" + address + "/boom"); err == nil {
@@ -481,7 +478,7 @@ func TestPanicsAreLogged(t *testing.T) {
 				t.Errorf("answered with %d", res.StatusCode)
 			}
 		}
-		w.server.http.ErrorLog.Print("http: TLS handshake error")
+		w.server.Complain("http: TLS handshake error")
 		if text := log.text(); strings.Contains(text, "handshake") || strings.Count(text, "panic serving") != 2 || !strings.Contains(text, "level=ERROR") || !strings.Contains(text, "feeds_test.go") {
 			t.Errorf("the log has %q", text)
 		}
@@ -505,28 +502,4 @@ func (n *noted) text() string {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return string(n.all)
-}
-
-// A browser discards the status and the reason of a close frame that is not valid UTF-8.
-func TestCloseReasonIsValidUTF8(t *testing.T) {
-	t.Parallel()
-	server := testnet.NewServer(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		q := request{server: &Server{}}
-		q.server.streams = t.Context()
-		if socket, err := websocket.Accept(w, r, nil); err == nil {
-			_ = q.endSocket(socket, api.Fail(api.BadParameter, "%s", r.URL.Path+strings.Repeat("é", 100)))
-		}
-	}))
-	defer server.Close()
-	for _, path := range []string{"/", "/a"} { // one of them puts the cut inside a character
-		socket, _, err := websocket.Dial(t.Context(), server.URL+path, nil)
-		if err != nil {
-			t.Fatal(err)
-		}
-		var closed websocket.CloseError
-		if _, _, err := socket.Read(t.Context()); !errors.As(err, &closed) || !utf8.ValidString(closed.Reason) {
-			t.Errorf("closed with %v", err)
-		}
-		_ = socket.CloseNow()
-	}
 }

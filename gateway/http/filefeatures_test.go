@@ -1,10 +1,11 @@
-package http
+package http_test
 
 import (
 	"strings"
 	"testing"
 
 	"github.com/selvedge-db/selvedge/api"
+	. "github.com/selvedge-db/selvedge/gateway/http"
 	"github.com/selvedge-db/selvedge/internal/testnet"
 )
 
@@ -27,10 +28,10 @@ func TestClosedSchemaNeedsTheFilesProperty(t *testing.T) {
 func TestExportsWarnOfFiles(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
 		w := newFileWorld(t, api.Limits{})
-		w.good(202, "PATCH", base+"/document/c/a", `{"_files":{"own":"`+strings.Repeat("x", chunk)+`"}}`)
+		w.good(202, "PATCH", base+"/document/c/a", `{"_files":{"own":"`+strings.Repeat("x", ChunkBytes)+`"}}`)
 		for _, want := range []bool{false, true} {
 			for _, reply := range []string{w.good(200, "GET", base+"/export/c", "").String(), w.good(200, "POST", base+"/export", `{"query":"FOR d IN c RETURN d"}`).String()} {
-				if strings.Contains(reply, lacksFilesWarning) != want {
+				if strings.Contains(reply, LacksFilesWarning) != want {
 					t.Errorf("%.100s: want a warning: %t", reply, want)
 				}
 			}
@@ -92,11 +93,11 @@ func TestFilesAndTheStorageLimit(t *testing.T) {
 		w.putStream(429, photo+"3", -1, strings.NewReader(content))
 
 		w.most.Store(&api.TenantLimits{StoredBytes: 50_000})
-		w.server.service.MeasureTenants()
+		w.server.Service().MeasureTenants()
 		w.bad(429, 30046, "POST", base+"/document/c", `{}`)
 		w.good(200, "DELETE", photo, "")
 		w.good(202, "DELETE", base+"/document/c/a", "")
-		w.server.service.MeasureTenants()
+		w.server.Service().MeasureTenants()
 		w.good(201, "PUT", base+"/files/c/b/photo", content)
 	})
 }

@@ -1,4 +1,4 @@
-package http
+package http_test
 
 import (
 	"crypto/sha256"
@@ -15,6 +15,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/files"
+	. "github.com/selvedge-db/selvedge/gateway/http"
 	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -48,7 +49,7 @@ func (w *world) wantFile(status int, path, content string, header ...string) htt
 // putStream uploads with a declared length, which may be -1.
 func (w *world) putStream(status int, path string, length int64, body io.Reader, header ...string) {
 	w.t.Helper()
-	hr, got := httptest.NewRequest("PUT", "http://localhost"+path, body), httptest.NewRecorder()
+	hr, got := httptest.NewRequest("PUT", "http://localhost"+w.inFabric(path), body), httptest.NewRecorder()
 	hr.ContentLength = length
 	hr.Header.Set("Authorization", "apikey "+rootKey)
 	for i := 0; i < len(header); i += 2 {
@@ -66,12 +67,12 @@ func (f onFileRead) Read([]byte) (int, error) { f(); return 0, io.EOF }
 
 func (w *world) refusesUnread(status int, path string, header ...string) {
 	w.t.Helper()
-	w.putStream(status, path, pieceBytes+1, onFileRead(func() { w.t.Errorf("PUT %s %q has read the body", path, header) }), header...)
+	w.putStream(status, path, PieceBytes+1, onFileRead(func() { w.t.Errorf("PUT %s %q has read the body", path, header) }), header...)
 }
 
 func checkFileTransfers(w *world, path string) {
-	content := seededBytes(pieceBytes + files.ChunkBytes + 7)
-	for _, data := range []string{"", "\xff\xfea", content[:pieceBytes]} {
+	content := seededBytes(PieceBytes + files.ChunkBytes + 7)
+	for _, data := range []string{"", "\xff\xfea", content[:PieceBytes]} {
 		w.putStream(201, path, -1, strings.NewReader(data))
 		w.wantFile(200, path, data)
 	}
@@ -103,7 +104,7 @@ func TestFileTransfers(t *testing.T) {
 func TestFilesAtAFollower(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
 		w := newMachinesWorld(t)
-		w.moveFabric("b", false)
+		w.moveFabric(followerB, false)
 		w.good(200, "POST", base+"/collection", `{"name":"c"}`)
 		w.good(202, "POST", base+"/document/c", `{"_key":"a"}`)
 		checkFileTransfers(w.world, photo)
@@ -118,7 +119,7 @@ func TestFilesAtAnOutsider(t *testing.T) {
 		w.good(200, "POST", base+"/collection", `{"name":"c","placement":{"shardBy":"owner","shards":2},"files":{"maxSize":1}}`)
 		w.good(202, "POST", base+"/document/placed", `{"_key":"eu:a"}`)
 		w.good(202, "POST", base+"/document/c", `{"_key":"a","owner":"ann"}`)
-		w.server = w.outsider
+		w.use(w.outsider)
 		checkFileTransfers(w.world, base+"/files/placed/eu:a/photo")
 		w.refusesUnread(404, base+"/files/placed/eu:none/photo")
 		w.refusesUnread(415, base+"/files/placed/eu:a/photo", "Content-Type", "text/plain")
@@ -245,7 +246,7 @@ func TestFileLinks(t *testing.T) {
 		w.bad(404, 1202, "GET", link, "")
 
 		ticket := "bearer " + field(t, w.good(201, "POST", base+"/ticket", `{"seconds":600}`), "ticket").Str()
-		if end, _ := field(t, w.good(201, "POST", photo+"/link", "", "Authorization", ticket), "expiresAt").Int64(); end > w.server.service.Now()/1000+601 {
+		if end, _ := field(t, w.good(201, "POST", photo+"/link", "", "Authorization", ticket), "expiresAt").Int64(); end > w.server.Service().Now()/1000+601 {
 			t.Error("the link outlives the ticket of its maker")
 		}
 	})
@@ -273,16 +274,11 @@ func TestFilesNeverRunAndNamesStayText(t *testing.T) {
 	})
 }
 
-func blobFormOf(meta, content string) string {
-	return crlf("--X", `Content-Disposition: form-data; name="value"; filename="a"`, "Content-Type: image/png", "", content,
-		"--X", `Content-Disposition: form-data; name="meta"`, "", meta, "--X--")
-}
-
 func checkBlobs(w *world) {
 	const blobs = base + "/kv/blobs"
 	set := func(status int, meta, content string, header ...string) string {
 		w.t.Helper()
-		got := w.sendUnchecked("PUT", blobs+"/value", blobFormOf(meta, content), append(header, "Content-Type", formType+"; boundary=X")...)
+		got := w.sendUnchecked("PUT", blobs+"/value", BlobFormOf(meta, content), append(header, "Content-Type", FormType+"; boundary=X")...)
 		if got.Code != status {
 			w.t.Fatalf("%s: %d %s, want %d", meta, got.Code, got.Body, status)
 		}
@@ -293,9 +289,9 @@ func checkBlobs(w *world) {
 	set(202, `{"_key":"a"}`, "")
 	set(202, `{"_key":"a","expireAt":-1}`, content)
 	for _, r := range [][3]string{{"GET", "/value/a"}, {"POST", "/values"}, {"POST", "/values", `["a","none"]`}} {
-		got := w.sendUnchecked(r[0], blobs+r[1], r[2], "Accept", formType)
-		form, err := parseBlobForm(got.Header().Get("Content-Type"), got.Body.Bytes())
-		if err != nil || string(form.content) != content || form.mediaType != "image/png" || !strings.Contains(form.meta.String(), `"expireAt":-1`) {
+		got := w.sendUnchecked(r[0], blobs+r[1], r[2], "Accept", FormType)
+		meta, mediaType, stored, err := ParseBlobForm(got.Header().Get("Content-Type"), got.Body.Bytes())
+		if err != nil || stored != content || mediaType != "image/png" || !strings.Contains(meta, `"expireAt":-1`) {
 			w.t.Errorf("%s: %d %.300q, %v", r, got.Code, got.Body, err)
 		}
 	}
@@ -307,33 +303,14 @@ func checkBlobs(w *world) {
 	ann := w.caller("ann", `{"collections":{"blobs":["read","write"]},"rows":{"blobs":"d._key == @user"}}`)
 	set(202, `{"_key":"ann"}`, "x", ann...)
 	set(403, `{"_key":"bob"}`, "x", ann...)
-	w.bad(404, 101000, "GET", blobs+"/value/a", "", append(ann, "Accept", formType)...)
+	w.bad(404, 101000, "GET", blobs+"/value/a", "", append(ann, "Accept", FormType)...)
 	set(400, `[]`, "x")
-	set(413, `{}`, strings.Repeat("x", maxBlobBytes+1))
+	set(413, `{}`, strings.Repeat("x", MaxBlobBytes+1))
 	w.bad(400, 10, "PUT", blobs+"/value", `{"_key":"a","value":1}`)
 }
 
 func TestKeyValueBlobs(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
 		checkBlobs(newWorld(t))
-	})
-}
-
-func FuzzFileHeaders(f *testing.F) {
-	for _, seed := range []string{"bytes 0-1/2", "bytes */*", "bytes=-0", "bytes=1-", blobFormOf("{}", "x")} {
-		f.Add(seed, uint32(5))
-	}
-	f.Fuzz(func(t *testing.T, text string, size uint32) {
-		if p, ok := parseContentRange(text); ok {
-			if again, _ := parseContentRange(contentRange(p)); again != p {
-				t.Error(p, again)
-			}
-		}
-		var info files.Info
-		info.Size = int64(size)
-		if _, p, _ := selectRange(&http.Request{Method: "GET", Header: http.Header{"Range": {text}}}, info); p.From < 0 || p.Length < 0 || p.From+p.Length > info.Size {
-			t.Error(p)
-		}
-		_, _ = parseBlobForm(formType+"; boundary=X", []byte(text))
 	})
 }

@@ -1,11 +1,10 @@
-package http
+package http_test
 
 import (
 	"bytes"
 	"context"
 	"crypto/x509"
 	"encoding/pem"
-	"net"
 	"strings"
 	"testing"
 	"time"
@@ -13,11 +12,9 @@ import (
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/credential"
 	"github.com/selvedge-db/selvedge/api/locationroute"
-	"github.com/selvedge-db/selvedge/api/machineroute"
 	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/dispatch"
 	"github.com/selvedge-db/selvedge/dispatch/command"
-	"github.com/selvedge-db/selvedge/gateway/http/peer"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/mesh"
@@ -34,12 +31,11 @@ func TestMemberRefusesAReadLabelledAsACount(t *testing.T) {
 			c.Strings(&operation)
 			return c.Message()[start:]
 		}
-		serve := w.handlers["command"]
-		w.handlers["command"] = func(ctx context.Context, in regional.Inbound) ([]byte, error) {
-			w.policies.Store("eu", region.Aggregates)
+		w.intercept("command", func(ctx context.Context, in regional.Inbound, serve regional.Handler) ([]byte, error) {
+			w.setPolicy("eu", region.Aggregates)
 			in.Body = bytes.Replace(in.Body, encoded("getDocument"), encoded("countDocuments"), 1)
 			return serve(ctx, in)
-		}
+		})
 		w.expectReply("command is malformed", "GET /document/c/eu:a")
 	})
 }
@@ -47,11 +43,9 @@ func TestMemberRefusesAReadLabelledAsACount(t *testing.T) {
 func TestFailedForwardingIsAudited(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
 		w := newRowsWorld(t)
-		for method := range w.handlers {
-			w.handlers[method] = func(context.Context, regional.Inbound) ([]byte, error) {
-				return nil, api.Fail(api.RegionUnreachable, "no member answers")
-			}
-		}
+		w.interceptAll(func(ctx context.Context, method string, in regional.Inbound, serve regional.Handler) ([]byte, error) {
+			return nil, api.Fail(api.RegionUnreachable, "no member answers")
+		})
 		w.expectReply("no member answers", "PUT /collection/c/truncate", region.Header, "eu")
 		if got := w.auditEntries("operation=truncateCollection"); len(got) != 1 {
 			t.Errorf("want one entry: %q", got)
@@ -61,10 +55,8 @@ func TestFailedForwardingIsAudited(t *testing.T) {
 
 func TestAuditOfFailedForwardingHasTheNameFromTheBody(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		w := newRegionWorld(t)
-		copying := locationroute.New(locationroute.Config{Clock: &fastClock{Clock: env.RealClock()}, Holders: func() []mesh.Peer { return nil }})
-		w.config.Forwarders = func(_, _ string) *locationroute.Forwarder { return copying }
-		w.server = w.startServer("tok")
+		w := newRegionWorld(t, copyingOutsider(locationroute.Config{Clock: &fastClock{Clock: env.RealClock()}, Holders: func() []mesh.Peer { return nil }}))
+		w.use(w.outsider)
 		w.expectReply("no other location", `POST /collection {"name":"orders"}`)
 		if got := w.auditEntries("operation=createCollection"); len(got) != 1 || !strings.HasSuffix(got[0], " orders") {
 			t.Errorf("want one entry with the name: %q", got)
@@ -75,11 +67,11 @@ func TestAuditOfFailedForwardingHasTheNameFromTheBody(t *testing.T) {
 func TestFollowerLeavesAFabricThatItLacksToTheOwner(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
 		w := newMachinesWorld(t)
-		s := w.server.backend.Dispatcher.NewSession("")
+		s := w.server.Backend().Dispatcher.NewSession("")
 		defer s.Close()
 		s.Authorization, s.Fabric, s.Region = "apikey "+rootKey, "unopened", "eu"
 		_, err := dispatch.Run(api.ViaOwner(t.Context()), s, command.Get{Collection: "c", Key: "eu:a"})
-		if err == nil || api.AsError(err).Code != api.FabricNotFound || w.lastHop.Load() != w.machines[machineroute.Owner] {
+		if err == nil || api.AsError(err).Code != api.FabricNotFound || w.lastHop.Load() == nil || *w.lastHop.Load() != owner {
 			t.Errorf("want the answer of the owner: %v", err)
 		}
 	})
@@ -90,11 +82,10 @@ func TestPartsRunWhileTheirBackendDrains(t *testing.T) {
 		w := newRowsWorld(t)
 		expired, cancel := context.WithCancel(t.Context())
 		cancel()
-		serve := w.handlers["command"]
-		w.handlers["command"] = func(ctx context.Context, in regional.Inbound) ([]byte, error) {
-			w.outsider.backend.Drain(expired) // between the truncation and the inserts
+		w.intercept("command", func(ctx context.Context, in regional.Inbound, serve regional.Handler) ([]byte, error) {
+			w.outsider.Backend().Drain(expired) // between the truncation and the inserts
 			return serve(ctx, in)
-		}
+		})
 		w.expectReply(`"created":2`, `POST /import?collection=c&type=list&overwrite=true [{"r":"eu"},{"r":"us"}]`)
 	})
 }
@@ -102,17 +93,13 @@ func TestPartsRunWhileTheirBackendDrains(t *testing.T) {
 func TestOpaqueRequestToAFrozenOwnerMeetsItsDeadline(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
 		w := newMachinesWorld(t)
-		frozen, thaw := context.WithTimeout(t.Context(), 30*time.Second)
-		defer thaw()
-		w.machines[machineroute.Owner].proxy = peer.NewProxy(func(context.Context) (net.Conn, error) {
-			near, far := net.Pipe()
-			context.AfterFunc(frozen, func() { _ = far.Close() })
-			return near, nil
-		})
+		const frozen = 30 * time.Second
+		defer w.planet.Delay(followerC, owner, frozen)()
+		began := time.Now()
 		for _, request := range []string{`POST /collection {"name":"c"}`, `POST /import?collection=c&type=list [{}]`, `POST /batch -`, `GET /changes `} {
 			words := strings.SplitN(request, " ", 3)
 			got := w.sendUnchecked(words[0], base+words[1], words[2], deadlineHeader, "100ms")
-			if frozen.Err() != nil {
+			if time.Since(began) >= frozen {
 				t.Fatalf("%s has waited for the end of the connection", request)
 			}
 			if unsent := strings.Contains(got.Body.String(), "Nothing was written"); !unsent && !strings.Contains(got.Body.String(), `"inDoubt":true`) {
@@ -126,7 +113,7 @@ func TestUntrustedCertificateIsNotVouchedFor(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
 		w := newPublishWorld(t)
 		chain := []*x509.Certificate{w.certify("lamp")}
-		device := credential.Certificate(w.authorities, chain, time.UnixMilli(w.server.service.Now()))
+		device := credential.Certificate(w.authorities, chain, time.UnixMilli(w.server.Service().Now()))
 		if device.Proof().Holder.Scope == "" {
 			t.Fatal("a trusted certificate has no proof")
 		}

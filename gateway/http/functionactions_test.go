@@ -1,4 +1,4 @@
-package http
+package http_test
 
 import (
 	"strings"
@@ -102,7 +102,6 @@ func TestActionKeepsItsIDForAMessage(t *testing.T) {
 		w.good(202, "POST", base+"/streams/jobs", "")
 		w.deploy("act", failsTwice, asAction, `,"stream":"jobs","attempts":1`)
 		w.good(202, "POST", base+"/streams/jobs/messages", `[{"value":1}]`)
-		w.startTriggers()
 		w.awaitMessages("act-faults", 1)
 		for _, want := range []string{`"failed":1,"retried":0`, `"failed":0,"retried":1`, `"failed":0,"retried":0`} {
 			expectParts(t, w.good(200, "POST", base+"/functions/act/faults/retry", "").String(), want)
@@ -113,13 +112,13 @@ func TestActionKeepsItsIDForAMessage(t *testing.T) {
 
 func TestActionHandlesMessagesAndTimers(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		w := newWorld(t)
+		w := newWorld(t, heldRunners)
 		w.good(202, "POST", base+"/streams/jobs", "")
 		w.good(202, "POST", base+"/streams/done", "")
 		w.deploy("act", `export default (event, db, { trigger, timers }) => trigger.type === 'timer' ? db.publish('done', event.value) : timers.after(0, event.value)`,
 			asAction, `,"stream":"jobs"`)
 		w.good(202, "POST", base+"/streams/jobs/messages", `[{"value":"one"},{"value":"two"},{"value":"three"}]`)
-		w.startTriggers()
+		w.startRunners()
 		expectParts(t, strings.Join(w.awaitMessages("done", 3), ""), `"one"`, `"two"`, `"three"`)
 	})
 }

@@ -1,4 +1,4 @@
-package http
+package http_test
 
 import (
 	"strings"
@@ -9,7 +9,7 @@ import (
 
 func TestDroppingABacklogWarns(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		w := newWorld(t)
+		w := newWorld(t, heldRunners)
 		for _, name := range []string{"first", "second"} {
 			w.good(202, "POST", base+"/streams/"+name, "")
 		}

@@ -1,4 +1,4 @@
-package http
+package http_test
 
 import (
 	"encoding/base64"
@@ -156,7 +156,7 @@ func TestLostFunctionVersion(t *testing.T) {
 		w.deploy("greet", `export default () => 1`)
 		version := field(t, w.deploy("greet", `export default () => 2`), "version").Str()
 		lost := fabric.NewWrite(fabric.Remove, "_functions", "greet:"+version, value.Null())
-		if _, err := w.fabrics["demo/_system"].Commit(t.Context(), fabric.Transaction{Writes: []fabric.Write{lost}}); err != nil {
+		if _, err := w.fabric("_system").Commit(t.Context(), fabric.Transaction{Writes: []fabric.Write{lost}}); err != nil {
 			t.Fatal(err)
 		}
 		w.bad(404, 30070, "POST", base+"/functions/greet/call", "")

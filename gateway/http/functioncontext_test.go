@@ -1,4 +1,4 @@
-package http
+package http_test
 
 import (
 	"encoding/base64"
@@ -67,7 +67,6 @@ func TestFunctionKnowsItsTrigger(t *testing.T) {
 		w.good(202, "POST", base+"/streams/in", "")
 		w.deploy("hold", reportTrigger, `,"stream":"in"`)
 		w.deploy("tidy", reportTrigger, `,"schedule":"0 0 1 1 *"`)
-		w.startTriggers()
 		writer := w.caller("writer", `{"fabric":["read","write"]}`)
 		id := strings.Trim(w.callFunction("hold", `{"at":1000,"value":"far past"}`), `"`)
 		const timer = `"key":"00000000002000-0123456789abcdef","eventTime":2000`
@@ -128,14 +127,14 @@ func TestCallerCannotPoseAsTimer(t *testing.T) {
 
 func TestTimerFarInThePastFires(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		w := newWorld(t)
+		w := newWorld(t, heldRunners)
 		w.good(202, "POST", base+"/streams/done", "")
 		w.deploy("late", `export default (event, db, { timers }) => {
   if (event.stream) db.publish('done', event.value)
   else for (const at of [0, new Date('2001-01-01')]) timers.at(at, +at)
 }`)
 		w.callFunction("late", "")
-		w.startTriggers()
+		w.startRunners()
 		if got := fmt.Sprint(w.awaitMessages("done", 2)); got != "[0 978307200000]" {
 			t.Errorf("the timers gave %s", got)
 		}

@@ -1,4 +1,4 @@
-package http
+package http_test
 
 import (
 	"net/http"
@@ -20,7 +20,6 @@ func TestRefusedRequestIsAFault(t *testing.T) {
 		}))
 		defer server.Close()
 		w.good(202, "POST", base+"/streams/orders", "")
-		w.startTriggers()
 		w.deploy("hook", `export default (event, db) => { db.request('`+server.URL+`', {body: event.value}) }`,
 			`,"stream":"orders","hosts":["`+strings.TrimPrefix(server.URL, "http://")+`"]`)
 		w.good(202, "POST", base+"/streams/orders/messages", `[{"value":17}]`)

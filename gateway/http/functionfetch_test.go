@@ -1,4 +1,4 @@
-package http
+package http_test
 
 import (
 	"context"
@@ -149,7 +149,7 @@ func TestActionOutlivesItsCallerButNotTheServer(t *testing.T) {
 			w.server.ServeHTTP(httptest.NewRecorder(), hr)
 		}
 		w.expectCount("paid", "2")
-		interruptions <- func(r *http.Request) { w.server.under.end(); <-r.Context().Done() } // as a shutdown does
+		interruptions <- func(r *http.Request) { w.server.EndRequests(); <-r.Context().Done() } // as a shutdown does
 		w.bad(504, 30004, "POST", base+"/functions/pay/call", "")
 	})
 }

@@ -1,4 +1,4 @@
-package http
+package http_test
 
 import (
 	"encoding/base64"
@@ -46,7 +46,7 @@ func TestFunctionMethods(t *testing.T) {
 // value at the time of sending.
 func TestSecrets(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		w := newWorld(t)
+		w := newWorld(t, heldRunners)
 		seen := make(chan string, 10)
 		server := testnet.NewServer(t, http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 			body, _ := io.ReadAll(r.Body)
@@ -92,7 +92,7 @@ func TestSecrets(t *testing.T) {
 		if !strings.Contains(failed, "the key is ***") || !strings.Contains(tried, "Bearer ***") {
 			t.Errorf("the mask of the secret is missing: %s\n%s", failed, tried)
 		}
-		w.startTriggers()
+		w.startRunners()
 		for range 2 { // the first request was queued before the secret changed
 			if got, want := <-seen, "Bearer second\\one key=second%5Cone {\"key\":\"second\\\\one\",\"odd\":\"\ufdd0\"}"; got != want {
 				t.Errorf("sent %s, want %s", got, want)
@@ -137,7 +137,7 @@ func TestPublishingRequestsWithSecretsNeedsDeployRight(t *testing.T) {
 // TestSecretsInBase64 sends a secret as basic authentication does, at each of the three alignments of base64.
 func TestSecretsInBase64(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		w := newWorld(t)
+		w := newWorld(t, heldRunners)
 		seen := make(chan string, 10)
 		server := testnet.NewServer(t, http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 			user, password, _ := r.BasicAuth()
@@ -165,7 +165,7 @@ export default (event, db, { secrets }) => {
 			}
 		}
 		w.good(200, "PUT", base+"/secrets/key", `{"value":"second"}`)
-		w.startTriggers()
+		w.startRunners()
 		for range users {
 			got := <-seen
 			if !want[got] {
@@ -193,7 +193,6 @@ func TestFunctionTimers(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
 		w := newWorld(t)
 		w.good(202, "POST", base+"/streams/done", "")
-		w.startTriggers()
 		w.deploy("remind", `export default (event, db, { timers }) => {
   if (event.stream === 'remind-timers') {
     db.publish('done', event.value)

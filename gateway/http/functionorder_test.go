@@ -1,4 +1,4 @@
-package http
+package http_test
 
 import (
 	"fmt"
@@ -66,7 +66,7 @@ func TestQueryFunctionLimitAllowsReplacement(t *testing.T) {
 			name := fmt.Sprintf("other::f%d", n)
 			others.Writes = append(others.Writes, fabric.NewWrite(fabric.Upsert, "_queryfunctions", name, value.Object(value.Member{Name: "name", Value: value.String(name)})))
 		}
-		if _, err := w.fabrics["demo/_system"].Commit(t.Context(), others); err != nil {
+		if _, err := w.fabric("_system").Commit(t.Context(), others); err != nil {
 			t.Fatal(err)
 		}
 		w.good(200, "POST", base+"/aqlfunction", `{"name":"shop::Price","code":"x => 2 * x"}`)

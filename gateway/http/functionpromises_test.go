@@ -1,4 +1,4 @@
-package http
+package http_test
 
 import (
 	"fmt"
@@ -10,10 +10,9 @@ import (
 )
 
 // newPromiseWorld creates a collection for each kind of constraint (promise).
-func newPromiseWorld(t *testing.T) *world {
+func newPromiseWorld(t *testing.T, options ...option) *world {
 	t.Helper()
-	w := newWorld(t)
-	w.settles.Store(true) // durable writes count as replicated everywhere
+	w := newWorld(t, options...)
 	for _, one := range [][2]string{
 		{`"users","invariants":{"unique":[["email"]]}`, `[{"_key":"ann","email":"a"},{"_key":"bob","email":"b"}]`},
 		{`"shows","crdt":{"seats":{"type":"counter","min":0}}`, `[{"_key":"a","seats":2},{"_key":"b","seats":0}]`},
@@ -50,7 +49,7 @@ var brokenPromises = [][2]string{
 
 func TestFunctionCatchesBrokenPromise(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		w := newPromiseWorld(t)
+		w := newPromiseWorld(t, heldRunners)
 		before := w.constrainedValues()
 		var cases, want []string
 		for i, b := range brokenPromises {
@@ -88,7 +87,7 @@ func TestFunctionCatchesBrokenPromise(t *testing.T) {
 		if t.Failed() {
 			return
 		}
-		w.startTriggers()
+		w.startRunners()
 		if got := w.awaitMessages("seen", len(want)); fmt.Sprint(got) != fmt.Sprint(want) {
 			t.Errorf("for messages the function caught %s, want %s", got, want)
 		}

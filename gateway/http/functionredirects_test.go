@@ -1,4 +1,4 @@
-package http
+package http_test
 
 import (
 	"net/http"
@@ -39,7 +39,6 @@ func TestRedirectedRequestIsFault(t *testing.T) {
   db.request(url + '/302?key=' + secrets.get('key'), {reply: 'answers'})
 }`, `,"secrets":["key"],"hosts":["`+strings.TrimPrefix(address, "http://")+`"]`)
 		w.callFunction("hook", `"`+address+`"`)
-		w.startTriggers()
 		for _, fault := range w.awaitMessages("hook-faults", 5) {
 			if !strings.Contains(fault, "/moved?key=***") || strings.Contains(fault, "hunter2") {
 				t.Errorf("the fault is %s", fault)
@@ -60,7 +59,6 @@ func TestRedirectedSinkIsFault(t *testing.T) {
 		address, followed := startRedirectServer(t)
 		w.good(200, "PUT", base+"/pipelines/p", `{"text":"CREATE STREAM s (status LONG); `+
 			`CREATE SINK web WITH (type = 'http', publisher.url = '`+address+`/{{status}}') (status LONG); INSERT INTO web SELECT status FROM s;"}`)
-		runPipelines(w)
 		w.good(202, "POST", base+"/streams/s/messages", `[{"value":{"status":301}},{"value":{"status":302}},{"value":{"status":307}},{"value":{"status":308}}]`)
 		for _, fault := range w.awaitMessages("p-faults", 4) {
 			if !strings.Contains(fault, `"error":"the request of the sink was answered with 30`) || !strings.Contains(fault, "again; redirects are not followed") || !strings.Contains(fault, "/moved") {

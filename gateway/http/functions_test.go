@@ -1,7 +1,6 @@
-package http
+package http_test
 
 import (
-	"context"
 	"fmt"
 	"io"
 	"net/http"
@@ -10,7 +9,6 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/selvedge-db/selvedge/api/functions"
 	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -198,18 +196,6 @@ func TestFunctionRights(t *testing.T) {
 	})
 }
 
-// startTriggers runs the triggers of functions until the test ends.
-func (w *world) startTriggers() {
-	streams, _ := w.deliveryOf("demo", "_system")
-	f, _ := w.Fabric("demo", "_system")
-	ctx, cancel := context.WithCancel(context.Background())
-	var done sync.WaitGroup
-	done.Go(func() {
-		functions.Of(w.server.service).RunTriggers(ctx, functions.RunnerEnv(w.server.service, "demo", "_system", f, streams))
-	})
-	w.t.Cleanup(func() { cancel(); done.Wait() })
-}
-
 // A function handles each message of its stream once. A message on which it fails goes to its dead-letter stream, NAME-faults.
 func TestFunctionOnStream(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
@@ -218,7 +204,6 @@ func TestFunctionOnStream(t *testing.T) {
 		w.good(202, "POST", base+"/streams/sales", "")
 		w.good(202, "POST", base+"/streams/done", "")
 		w.good(202, "POST", base+"/streams/sales/messages", `[{"value":{"sum":1000}}]`) // published before the deployment, so not handled
-		w.startTriggers()
 		w.deploy("add", `export default function (event, db) {
   if (event.value.sum < 0) throw new Error('a sum below zero')
   const had = db.get('totals', event.key) ?? {sum: 0, count: 0}
@@ -337,7 +322,6 @@ func TestSelfTriggeringFunctionIsStopped(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
 		w := newWorld(t)
 		w.good(200, "POST", base+"/collection", `{"name":"counts","events":true}`)
-		w.startTriggers()
 		w.deploy("more", `export default (event, db) => { db.query('FOR c IN counts UPDATE c WITH {n: c.n + 1} IN counts') }`, `,"stream":"counts:events","attempts":1`)
 		w.good(202, "POST", base+"/document/counts", `{"_key":"a","n":0}`)
 		if faults := w.awaitMessages("more-faults", 1); !strings.Contains(faults[0], "end the loop") || !strings.Contains(faults[0], `"n":16`) {
@@ -388,7 +372,6 @@ func TestFunctionRequests(t *testing.T) {
 		defer server.Close()
 		host := strings.TrimPrefix(server.URL, "http://")
 		w.good(202, "POST", base+"/streams/answers", "")
-		w.startTriggers()
 		w.deploy("notify", `export default (event, db) => {
   db.request(event.url, {body: {n: event.n}, reply: 'answers'})
   if (event.n < 0) throw new Error('below zero')
@@ -422,7 +405,6 @@ func TestFunctionOnChanges(t *testing.T) {
 			t.Errorf("a collection without events: %s", got)
 		}
 		w.good(200, "PUT", base+"/collection/orders/properties", `{"events":true}`)
-		w.startTriggers()
 		w.deploy("watch", code, `,"stream":"orders:events"`)
 		w.good(202, "POST", base+"/document/orders", `{"_key":"a","sum":1}`)
 		w.good(202, "PATCH", base+"/document/orders/a", `{"sum":2}`)

@@ -1,4 +1,4 @@
-package http
+package http_test
 
 import (
 	"fmt"
@@ -36,7 +36,7 @@ func atomicAck(t *testing.T, pulled value.Value) string {
 // startNewTerm gives all partitions a new term (ownership epoch), as if their ownership had moved away and back.
 func (w *world) startNewTerm(t *testing.T) {
 	t.Helper()
-	f := w.fabrics["demo/_system"]
+	f := w.fabric("_system")
 	var terms fabric.Transaction
 	v := f.View()
 	err := v.Each(fabric.PartitionsCollection, "s:", false, func(d fabric.Document) bool {
@@ -59,11 +59,11 @@ func TestFirstConsumersShareOneClaim(t *testing.T) {
 		w.good(202, "POST", base+"/streams/orders/messages", `[{"value":1},{"value":2}]`)
 		commits := func() uint64 {
 			synctest.Wait()
-			v := w.fabrics["demo/_system"].View()
+			v := w.fabric("_system").View()
 			defer func() { _ = v.Close() }()
 			return v.Number()
 		}
-		before, resume := commits(), w.disks["demo/_system"].block()
+		before, resume := commits(), w.disk.block()
 		first, second := w.startCrewPull(), w.startCrewPull()
 		resume()
 		pulls := []value.Value{<-first, <-second}

@@ -1,4 +1,4 @@
-package http
+package http_test
 
 import (
 	"strconv"
@@ -355,7 +355,7 @@ func TestEdgesTakeTheOptionsOfDocuments(t *testing.T) {
 			t.Errorf("a strong write: %d %s", a.status, a.body)
 		}
 		w.good(200, "GET", base+"/audit?limit=1", "") // flushes the audit log, whose commits could stall first
-		defer w.disks["demo/_system"].stall()()
+		defer w.disk.stall()()
 		w.good(202, "PATCH", edges+"/e?waitForSync=false", `{"n":1}`)
 	})
 }

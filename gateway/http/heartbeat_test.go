@@ -1,4 +1,4 @@
-package http
+package http_test
 
 import (
 	"context"
@@ -10,6 +10,7 @@ import (
 
 	"github.com/coder/websocket"
 
+	. "github.com/selvedge-db/selvedge/gateway/http"
 	"github.com/selvedge-db/selvedge/internal/testnet"
 )
 
@@ -38,7 +39,7 @@ func TestWebSocketsSendHeartbeats(t *testing.T) {
 					t.Errorf("%s: %s, %v; want %s", path, text, err, want)
 				}
 			}
-			if took := time.Since(began); took < heartbeat || took > 3*heartbeat {
+			if took := time.Since(began); took < Heartbeat || took > 3*Heartbeat {
 				t.Errorf("%s: two heartbeats took %v", path, took)
 			}
 			_ = socket.CloseNow()

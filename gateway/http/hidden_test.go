@@ -1,4 +1,4 @@
-package http
+package http_test
 
 import (
 	"context"
@@ -17,11 +17,11 @@ var hiddenNames = [...]string{"_fabrics", "_locations", "_users", "_apikeys", "_
 // collections refuse that too.
 func (w *world) keep(collection, key string) {
 	w.t.Helper()
-	f, ctx := w.fabrics["demo/_system"], context.Background()
+	f, ctx := w.fabric("_system"), context.Background()
 	if _, err := f.CreateCollection(ctx, fabric.CollectionSpec{Name: collection, Type: fabric.DocumentCollection, Model: "DOC", System: true}, nil); err != nil && fabric.CodeOf(err) != fabric.CollectionExists {
 		w.t.Fatal(err)
 	}
-	doc := value.Object(member("secretword", value.String("xyzzy")))
+	doc := value.Object(str("secretword", "xyzzy"))
 	if _, err := f.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.Upsert, collection, key, doc)}}); err != nil {
 		w.t.Fatal(err)
 	}
@@ -33,6 +33,19 @@ func TestHiddenCollectionsAreOutOfReach(t *testing.T) {
 		for _, name := range hiddenNames[:2] {
 			w.keep(name, "demo:shop")
 		}
+		stored := func() (all string) {
+			v := w.fabric("_system").View()
+			defer func() { _ = v.Close() }()
+			for _, name := range hiddenNames[:2] {
+				docs, err := v.Scan(name, "", 10, false)
+				w.must(err)
+				for _, d := range docs {
+					all += name + "/" + d.Key + " " + string(d.Text) + "\n"
+				}
+			}
+			return all
+		}
+		before := stored()
 		const none = 404
 		w.good(202, "POST", base+"/graph", `{"name":"spy","edgeDefinitions":[{"collection":"e","from":["a"],"to":["a"]}]}`)
 		w.good(202, "PATCH", base+"/document/_graphs/spy", `{"edgeDefinitions":[{"collection":"e","from":["_fabrics"],"to":["_fabrics"]}],"orphanCollections":["_users"]}`)
@@ -90,12 +103,8 @@ func TestHiddenCollectionsAreOutOfReach(t *testing.T) {
 				}
 			}
 		}
-		v := w.fabrics["demo/_system"].View()
-		defer func() { _ = v.Close() }()
-		for _, name := range hiddenNames[:2] {
-			if docs, err := v.Scan(name, "", 10, false); err != nil || len(docs) != 1 || string(docs[0].Text) != `{"secretword":"xyzzy"}` {
-				t.Errorf("%s: %v %v", name, docs, err)
-			}
+		if after := stored(); after != before || strings.Count(after, `demo:shop {"secretword":"xyzzy"}`) != 2 {
+			t.Errorf("before:\n%safter:\n%s", before, after)
 		}
 	})
 }

@@ -1,4 +1,4 @@
-package http
+package http_test
 
 import (
 	"bufio"
@@ -16,14 +16,19 @@ import (
 
 	"github.com/coder/websocket"
 
+	. "github.com/selvedge-db/selvedge/gateway/http"
 	"github.com/selvedge-db/selvedge/internal/testnet"
 )
 
-// serveTLS starts the server with TLS, and returns a client that counts its connections.
-func (w *world) serveTLS(t *testing.T) (address string, client *http.Client, dialed *atomic.Int64) {
+func withTLS(cert tls.Certificate) option {
+	return with(func(c *Config) { c.TLS = &tls.Config{Certificates: []tls.Certificate{cert}} })
+}
+
+// newTLSWorld offers TLS, and returns a client that counts its connections.
+func newTLSWorld(t *testing.T) (w *world, address string, client *http.Client, dialed *atomic.Int64) {
 	t.Helper()
 	cert, roots := certificate(t)
-	w.server.port = newPort(&Config{TLS: &tls.Config{Certificates: []tls.Certificate{cert}}}, w.server.clock)
+	w = newWorld(t, withTLS(cert))
 	dialed = new(atomic.Int64)
 	transport := &http.Transport{ForceAttemptHTTP2: true, TLSClientConfig: &tls.Config{RootCAs: roots, ServerName: "localhost"},
 		DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {
@@ -32,7 +37,7 @@ func (w *world) serveTLS(t *testing.T) (address string, client *http.Client, dia
 		}}
 	address = w.listen()
 	t.Cleanup(transport.CloseIdleConnections)
-	return address, &http.Client{Transport: transport}, dialed
+	return w, address, &http.Client{Transport: transport}, dialed
 }
 
 // getAsRoot sends a GET request with root's API key.
@@ -54,9 +59,8 @@ func getAsRoot(t *testing.T, client *http.Client, address string) *http.Response
 // Over TLS, many feeds and ordinary requests share one HTTP/2 connection. WebSockets use separate connections.
 func TestManyFeedsOverOneConnection(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		w := newWorld(t)
+		w, address, client, dialed := newTLSWorld(t)
 		w.good(200, "POST", base+"/collection", `{"name":"c"}`)
-		address, client, dialed := w.serveTLS(t)
 		if res := getAsRoot(t, client, "https://"+address+base+"/version"); res.ProtoMajor != 2 {
 			t.Fatalf("over TLS the server speaks %s", res.Proto)
 		}
@@ -106,8 +110,8 @@ func TestHTTP2WriteTimeoutIsPerStream(t *testing.T) {
 		idle := getAsRoot(t, client, "http://localhost"+base+"/export/c?limit=0")
 		feed := getAsRoot(t, client, "http://localhost"+base+"/changes?since=now")
 		slow := getAsRoot(t, client, "http://localhost"+base+"/export/d?limit=0")
-		if n := w.server.port.SlotsInUse(); n != 2 || slow.ProtoMajor != 2 {
-			t.Fatalf("%d connections, %s", n-1, slow.Proto)
+		if n := w.server.Port().SlotsInUse(); n != 3 || slow.ProtoMajor != 2 {
+			t.Fatalf("%d connections, %s", n-2, slow.Proto) // both listeners hold a slot for their next Accept
 		}
 		if text, err := io.ReadAll(&slowReader{slow.Body, 4 << 10, time.Second}); err != nil || len(text) < bigDocuments*bigBytes {
 			t.Errorf("the slow reader has %d bytes, %v", len(text), err)
@@ -125,10 +129,10 @@ func TestHTTP2WriteTimeoutIsPerStream(t *testing.T) {
 // An unauthenticated HTTP/2 client that does not read its response times out, for both a short reply and a console page.
 func TestStalledUnauthenticatedClientTimesOut(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		w := newWorld(t)
-		w.server.pages.handlers = map[string]http.Handler{"console": http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		pages := map[string]http.Handler{"console": http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			_, _ = w.Write(make([]byte, 64<<10)) // more than net/http buffers until the handler returns
 		})}
+		w := newWorld(t, with(func(c *Config) { c.Pages = pages }))
 		p := w.serveOverPipes()
 		transport := &http.Transport{Protocols: new(http.Protocols), HTTP2: &http.HTTP2Config{MaxReceiveBufferPerStream: 1},
 			DialContext: func(context.Context, string, string) (net.Conn, error) { return p.dial(), nil }}
@@ -143,9 +147,9 @@ func TestStalledUnauthenticatedClientTimesOut(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			time.Sleep(2 * stallTimeout)
+			time.Sleep(2 * StallTimeout)
 			if text, err := io.ReadAll(res.Body); err == nil || res.StatusCode != status {
-				t.Errorf("%s: after %v there were still %d bytes, status %d", path, 2*stallTimeout, len(text), res.StatusCode)
+				t.Errorf("%s: after %v there were still %d bytes, status %d", path, 2*StallTimeout, len(text), res.StatusCode)
 			}
 			_ = res.Body.Close()
 		}

@@ -1,4 +1,4 @@
-package http
+package http_test
 
 import (
 	"bytes"
@@ -55,7 +55,7 @@ func BenchmarkPostWithoutHTTP(b *testing.B) {
 	b.RunParallel(func(pb *testing.PB) {
 		for pb.Next() {
 			var c api.Call
-			if err := w.server.service.Begin(ctx, &c, &api.Envelope{Authorization: "apikey " + rootKey}); err != nil {
+			if err := w.server.Service().Begin(ctx, &c, &api.Envelope{Authorization: "apikey " + rootKey}); err != nil {
 				b.Error(err)
 				return
 			}
@@ -65,7 +65,7 @@ func BenchmarkPostWithoutHTTP(b *testing.B) {
 				return
 			}
 			o := api.DefaultWriteOptions()
-			if _, err := w.server.service.Write(ctx, &c, api.OpInsert, "c", "", v, &o); err != nil {
+			if _, err := w.server.Service().Write(ctx, &c, api.OpInsert, "c", "", v, &o); err != nil {
 				b.Error(err)
 				return
 			}
@@ -129,7 +129,7 @@ func BenchmarkPermission(b *testing.B) {
 	for name, header := range map[string][]string{"free": {"Authorization", "apikey " + rootKey}, "role": w.caller("ann", `{"collections":{"c":["read"]},"rows":{"c":"d.owner == @user"}}`)} {
 		op := operation.Find("getDocument")
 		r := api.Request{Operation: op, Resource: "c", Envelope: &api.Envelope{Authorization: header[1]}, Call: new(api.Call)}
-		if err := w.server.service.Open(b.Context(), &r); err != nil {
+		if err := w.server.Service().Open(b.Context(), &r); err != nil {
 			b.Fatal(err)
 		}
 		b.Run(name, func(b *testing.B) {

@@ -1,4 +1,4 @@
-package http
+package http_test
 
 import (
 	"bytes"
@@ -13,7 +13,7 @@ import (
 	"testing/iotest"
 
 	"github.com/selvedge-db/selvedge/api"
-	"github.com/selvedge-db/selvedge/internal/env/spool"
+	. "github.com/selvedge-db/selvedge/gateway/http"
 	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -80,7 +80,7 @@ func TestImportDetectsFormatAndEncoding(t *testing.T) {
 			"windowsLines":   {"{\"town\":\"Z\xfcrich\"}\n", `[{"town":"Zürich"}]`},
 			"windowsArray":   {"[{\"town\":\"Z\xfcrich\"}]", `[{"town":"Zürich"}]`},
 			"utf16Array":     {strings.ReplaceAll(two, "", "\x00")[1:], two},
-			"longWithReturn": {"{\"n\":1,\"town\":\"Ulm\"}\r{\"n\":2," + strings.Repeat(" ", sniffBytes) + "\"town\":\"Hof\"}\r", two},
+			"longWithReturn": {"{\"n\":1,\"town\":\"Ulm\"}\r{\"n\":2," + strings.Repeat(" ", SniffBytes) + "\"town\":\"Hof\"}\r", two},
 			"mongo":          {"{\"_id\":\"p1\",\"n\":1}\n{\"_id\":\"p2\",\"n\":2}\n", `[{"_key":"p1","n":1},{"_key":"p2","n":2}]`},
 			"mongoArray":     {`[{"_id":{"$oid":"65a1b2c3d4e5f60718293a4b"},"n":1}]`, `[{"_key":"65a1b2c3d4e5f60718293a4b","n":1}]`},
 			"carriageReturn": {"n,town\r1,Ulm\r2,Hof\r", two},
@@ -257,7 +257,7 @@ func TestImportWritesBatchesWhileReadingBody(t *testing.T) {
 
 		exceedQuota := onRead(func() {
 			w.most.Store(&api.TenantLimits{StoredBytes: 1})
-			w.server.service.MeasureTenants()
+			w.server.Service().MeasureTenants()
 		})
 		_, limited := w.upload("collection=c&overwrite=true", io.MultiReader(strings.NewReader(half), exceedQuota, strings.NewReader(rest)))
 		wantMembers(t, limited, map[string]string{"created": "40", "errorMessage": "stored-bytes"})
@@ -266,11 +266,10 @@ func TestImportWritesBatchesWhileReadingBody(t *testing.T) {
 
 func TestImportSpoolsLargeFiles(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		w := limitedWorld(t, api.Limits{BodyBytes: 1 << 20, ImportBytes: maxInMemoryUploadBytes + 1<<20})
-		folder := t.TempDir()
-		w.server.spools = &spool.Folder{Path: folder}
+		w := limitedWorld(t, api.Limits{BodyBytes: 1 << 20, ImportBytes: MaxInMemoryUploadBytes + 1<<20})
+		folder := w.server.Spools().Path
 		w.good(200, "POST", base+"/collection", `{"name":"c"}`)
-		body := "_key,zip,fill\n" + strings.Repeat("a,10115,"+strings.Repeat("x", maxInMemoryUploadBytes/8)+"\n", 8) + "b,01067,x\n"
+		body := "_key,zip,fill\n" + strings.Repeat("a,10115,"+strings.Repeat("x", MaxInMemoryUploadBytes/8)+"\n", 8) + "b,01067,x\n"
 		concurrent := onRead(func() {
 			_, second := w.upload("collection=c", strings.NewReader(body))
 			wantMembers(t, second, map[string]string{"errorMessage": "limits.import"})
@@ -281,7 +280,7 @@ func TestImportSpoolsLargeFiles(t *testing.T) {
 		if left, err := os.ReadDir(folder); len(left) > 0 || err != nil {
 			t.Errorf("left in the folder: %v, %v", left, err)
 		}
-		w.server.spools.Reserve = math.MaxInt64 / 2
+		w.server.Spools().Reserve = math.MaxInt64 / 2
 		wantMembers(t, w.bad(413, 413, "POST", base+"/import?collection=c", body), map[string]string{"errorMessage": "disk space"})
 		if reply := w.call("POST", base+"/import?collection=c", gzipped("a\n"+strings.Repeat("x", 6<<20))); reply.status != 400 || !strings.Contains(reply.body, "expand") {
 			t.Errorf("a file that expands too much: %d %.300s", reply.status, reply.body)

@@ -1,4 +1,4 @@
-package http
+package http_test
 
 import (
 	"archive/zip"
@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/api"
-	"github.com/selvedge-db/selvedge/internal/env/spool"
 	"github.com/selvedge-db/selvedge/internal/testnet"
 )
 
@@ -61,10 +60,9 @@ func TestImportTreatsExportedDocumentsAsPlainJSON(t *testing.T) {
 func TestImportCountsWhatItUnpacksToDisk(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
 		w := limitedWorld(t, api.Limits{ImportBytes: 10_000})
-		w.server.spools = &spool.Folder{Path: t.TempDir()}
 		w.good(200, "POST", base+"/collection", `{"name":"c"}`)
 		body := gzipped(zipOf("a.csv", "a\n"+strings.Repeat("x", 6000), zip.Store))
-		other, err := w.server.spools.Lease("demo", 10_000)
+		other, err := w.server.Spools().Lease("demo", 10_000)
 		if err != nil || other.Grow(5000) != nil {
 			t.Fatal("no lease:", err)
 		}
@@ -72,7 +70,7 @@ func TestImportCountsWhatItUnpacksToDisk(t *testing.T) {
 		other.Release()
 		w.good(201, "POST", base+"/import?collection=c", body)
 		w.good(201, "POST", base+"/import?collection=c", body)
-		w.server.spools.Reserve = math.MaxInt64 / 2
+		w.server.Spools().Reserve = math.MaxInt64 / 2
 		wantMembers(t, w.bad(413, 413, "POST", base+"/import?collection=c", body), map[string]string{"errorMessage": "disk space"})
 	})
 }
@@ -99,9 +97,9 @@ func TestMemoryIntensiveImportsWaitForDecoderSlots(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
 		w := newWorld(t)
 		w.good(200, "POST", base+"/collection", `{"name":"c"}`)
-		slots, body := &w.server.decoders, zipOf("a.csv", "n\n1\n", zip.Deflate)
+		body := zipOf("a.csv", "n\n1\n", zip.Deflate)
 		acquire := func(tenant string) {
-			if err := slots.acquire(t.Context(), tenant); err != nil {
+			if err := w.server.AcquireDecoder(t.Context(), tenant); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -115,12 +113,12 @@ func TestMemoryIntensiveImportsWaitForDecoderSlots(t *testing.T) {
 		acquire("demo")
 		expectRefusal() // the tenant's limit of decoder slots
 		acquire("other")
-		slots.release("demo", false)
+		w.server.ReleaseDecoder("demo", false)
 		acquire("other")
 		expectRefusal() // the location's limit
 		_, plain := w.upload("collection=c", strings.NewReader(gzipped("n\n1\n")))
 		wantMembers(t, plain, map[string]string{"created": "1"})
-		time.AfterFunc(time.Second, func() { slots.release("other", false) })
+		time.AfterFunc(time.Second, func() { w.server.ReleaseDecoder("other", false) })
 		for _, parameters := range []string{"", "&member=none", ""} { // a failure frees its slot, too
 			if status, reply := w.upload("collection=c"+parameters, strings.NewReader(body)); status == 503 {
 				t.Errorf("with a free slot: %s", reply)

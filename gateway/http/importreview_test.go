@@ -1,4 +1,4 @@
-package http
+package http_test
 
 import (
 	"bytes"
@@ -8,6 +8,7 @@ import (
 
 	"github.com/parquet-go/parquet-go"
 
+	. "github.com/selvedge-db/selvedge/gateway/http"
 	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -56,16 +57,15 @@ func TestLargeParquetImportsRunOneAtATime(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
 		w := newWorld(t)
 		w.good(200, "POST", base+"/collection", `{"name":"c"}`)
-		slots := &w.server.decoders
-		if slots.acquire(t.Context(), "other") != nil || slots.acquireLarge(t.Context()) != nil {
+		if w.server.AcquireDecoder(t.Context(), "other") != nil || w.server.AcquireLargeDecoder(t.Context()) != nil {
 			t.Fatal("no slot")
 		}
-		const large = smallDecoderBytes / 100
+		const large = SmallDecoderBytes / 100
 		_, small := w.upload("collection=c", file(1))
 		wantMembers(t, small, map[string]string{"created": "1"})
 		_, refused := w.upload("collection=c", file(large))
 		wantMembers(t, refused, map[string]string{"errorMessage": "one Parquet file at a time"})
-		time.AfterFunc(time.Second, func() { slots.release("other", true) })
+		time.AfterFunc(time.Second, func() { w.server.ReleaseDecoder("other", true) })
 		for range 2 { // the first waits, and frees the slot for the second
 			_, reply := w.upload("collection=c", file(large))
 			wantMembers(t, reply, map[string]string{"created": "1"})

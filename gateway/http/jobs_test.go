@@ -1,4 +1,4 @@
-package http
+package http_test
 
 import (
 	"mime/multipart"
@@ -10,6 +10,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/access"
 	"github.com/selvedge-db/selvedge/api"
+	. "github.com/selvedge-db/selvedge/gateway/http"
 	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -71,7 +72,7 @@ func TestMultipartBatch(t *testing.T) {
 // settle waits until a job has its answer.
 func (w *world) settle(id string) {
 	w.t.Helper()
-	w.server.jobs.Wait()
+	w.awaitJobs()
 	if a := w.call("GET", "/_api/job/"+id, ""); a.status != 200 {
 		w.t.Fatalf("job: %d %s", a.status, a.body)
 	}
@@ -145,7 +146,7 @@ func TestJobsAreBounded(t *testing.T) {
 			}
 		}
 		w.good(200, "DELETE", "/_api/job/all", "")
-		w.server.jobs.Wait() // what runs still counts
+		w.awaitJobs() // what runs still counts
 		if a := w.call("GET", base+"/document/c/k", "", "x-c8-async", "store"); a.status != 202 {
 			t.Errorf("after deleting all: %d %s", a.status, a.body)
 		}
@@ -249,8 +250,8 @@ func TestSessionOfABatch(t *testing.T) {
 // TestPanicsInTheBackground: what goes wrong in one request ends that one alone.
 func TestPanicsInTheBackground(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		w := newWorld(t)
-		w.server.pages.handlers = map[string]http.Handler{"boom": http.HandlerFunc(func(http.ResponseWriter, *http.Request) { panic("boom") })}
+		pages := map[string]http.Handler{"boom": http.HandlerFunc(func(http.ResponseWriter, *http.Request) { panic("boom") })}
+		w := newWorld(t, with(func(c *Config) { c.Pages = pages }))
 		id := w.call("GET", "/boom", "", "x-c8-async", "store").header.Get("X-C8-Async-Id")
 		w.settle(id)
 		w.bad(500, 4, "PUT", "/_api/job/"+id, "")
@@ -271,7 +272,7 @@ func TestLongRequestsInTheBackground(t *testing.T) {
 		}
 		id = start()
 		w.good(200, "DELETE", "/_api/job/"+id, "")
-		w.server.jobs.Wait() // forgetting it has ended it
+		w.awaitJobs() // forgetting it has ended it
 		w.bad(404, 404, "PUT", "/_api/job/"+id, "")
 		id = start()
 		time.Sleep(31 * time.Minute)
@@ -290,7 +291,7 @@ func TestMemoryOfJobsIsBounded(t *testing.T) {
 		for range 2 { // requests are small, answers are not
 			ids = append(ids, start("RETURN REPEAT('x', 6000)").header.Get("X-C8-Async-Id"))
 		}
-		w.server.jobs.Wait()
+		w.awaitJobs()
 		if a := start("RETURN 1"); a.status != 429 || !strings.Contains(a.body, "30013") {
 			t.Errorf("beyond the limit: %d %s", a.status, a.body)
 		}
@@ -303,11 +304,11 @@ func TestMemoryOfJobsIsBounded(t *testing.T) {
 		if a := w.call("POST", base+"/cursor", big, "x-c8-async", "true"); a.status != 202 {
 			t.Errorf("one alone: %d %s", a.status, a.body)
 		}
-		w.server.jobs.Wait()
+		w.awaitJobs()
 		if a := start("RETURN 1"); a.status != 202 {
 			t.Errorf("when all was fetched: %d %s", a.status, a.body)
 		}
-		w.server.jobs.Wait()
+		w.awaitJobs()
 	})
 }
 
@@ -353,7 +354,7 @@ func TestWhatIsKeptIsItsUsers(t *testing.T) {
 		cursor := base + "/cursor/" + field(t, w.good(201, "POST", base+"/cursor", `{"query":"FOR x IN 1..5 RETURN x","batchSize":2}`), "id").Str()
 		id, in := w.begin(`{}`)
 		job := "/_api/job/" + w.call("GET", base+"/document/c/a", "", "x-c8-async", "store").header.Get("X-C8-Async-Id")
-		w.server.jobs.Wait()
+		w.awaitJobs()
 		for _, method := range []string{"PUT", "DELETE"} {
 			w.bad(404, 1600, method, cursor, "", ann...)
 			w.bad(404, 1655, method, base+"/transaction/"+id, "", ann...)

@@ -1,6 +1,7 @@
-package http
+package http_test
 
 import (
+	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
@@ -38,19 +39,19 @@ func TestKeyValueGroups(t *testing.T) {
 					}
 					keys := pluck(t, w.good(202, "PUT", base+"/kv/c/value", pairs), "_key")
 					if outside {
-						w.server = w.outsider
+						w.use(w.outsider)
 					}
 					w.good(200, "PUT", base+"/kv/c/truncate?groupID=x;y", "")
 					w.expectKV("count", "count", "5")
 					h := slices.Sorted(slices.Values(keys[1:3]))
 					w.expectKV("count?groupID=h", "count", "2")
 					w.expectKV("count?groupID=7", "count", "1")
-					w.expectKV("keys?groupID=h", "result", textArray(h).String())
-					w.expectKV("keys?groupID=h&offset=1&order=desc", "result", textArray(h[:1]).String())
+					w.expectKV("keys?groupID=h", "result", textsOf(h))
+					w.expectKV("keys?groupID=h&offset=1&order=desc", "result", textsOf(h[:1]))
 					w.expectKV("groups", "result", `["7","g","h"]`)
 					w.expectKV("groups?order=desc&offset=1&limit=1", "result", `["g"]`)
 					w.expectKV("groups?after=7&limit=1", "result", `["g"]`)
-					for _, asked := range []string{"", textArray(keys).String()} {
+					for _, asked := range []string{"", textsOf(keys)} {
 						got := field(t, w.good(200, "POST", base+"/kv/c/values?groupID=g", asked), "result")
 						if !slices.Equal(pluck(t, got, "_key"), keys[:1]) {
 							t.Errorf("values of g among %q: %s", asked, got)
@@ -116,8 +117,8 @@ func TestKeyValueGroupsStayInTheirRegion(t *testing.T) {
 		w := newRegionWorld(t)
 		w.good(200, "POST", base+"/kv/c", `{"placement":{"by":"_key"}}`)
 		w.good(202, "PUT", base+"/kv/c/value", regionalPairs)
-		w.policies.Store("eu", region.Aggregates)
-		w.server = w.outsider
+		w.setPolicy("eu", region.Aggregates)
+		w.use(w.outsider)
 		w.expectKV("count", "count", "6")
 		for _, path := range []string{"count?groupID=g", "count?groupID=g&region=eu", "groups"} {
 			w.good(421, "GET", base+"/kv/c/"+path, "")
@@ -140,4 +141,9 @@ func TestKeyValueGroupOfSeveralBatches(t *testing.T) {
 		w.good(200, "PUT", base+"/kv/c/truncate?groupID=h", "")
 		w.expectKV("count", "count", "1100")
 	})
+}
+
+func textsOf(list []string) string {
+	text, _ := json.Marshal(append([]string{}, list...))
+	return string(text)
 }

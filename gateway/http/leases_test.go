@@ -1,8 +1,7 @@
-package http
+package http_test
 
 import (
 	"context"
-	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -12,6 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/dispatch"
 	"github.com/selvedge-db/selvedge/dispatch/command"
 	"github.com/selvedge-db/selvedge/errcode"
+	. "github.com/selvedge-db/selvedge/gateway/http"
 	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -19,39 +19,22 @@ import (
 // newLeasesWorld returns a location whose fabric runs on b, so that all cursors and transactions are remote.
 func newLeasesWorld(t *testing.T) *machinesWorld {
 	w := newMachinesWorld(t)
-	w.moveFabric("b", false)
+	w.moveFabric(followerB, false)
 	w.good(200, "POST", base+"/collection", `{"name":"c"}`)
 	return w
 }
 
 func (w *machinesWorld) expectLeases(cursors, transactions int) {
 	w.t.Helper()
-	if f := w.runner.Load().server.service.Figures(); f.Cursors != cursors || f.Transactions != transactions {
+	if f := w.gateway(w.runner).Service().Figures(); f.Cursors != cursors || f.Transactions != transactions {
 		w.t.Fatalf("%d cursors and %d transactions are open, want %d and %d", f.Cursors, f.Transactions, cursors, transactions)
 	}
 }
 
-// lossyMachine is a transport that can lose the replies of its peer.
-type lossyMachine struct {
-	*testMachine
-	loses bool
-}
-
-func (m *lossyMachine) Peer(string) dispatch.Peer { return m }
-
-func (m *lossyMachine) Call(ctx context.Context, message []byte) ([]byte, error) {
-	reply, err := m.location.runner.Load().Call(ctx, message)
-	if m.loses {
-		return nil, dispatch.ErrInDoubt
-	}
-	return reply, err
-}
-
-func (w *machinesWorld) connectSession() (*dispatch.Session, *lossyMachine) {
-	m := &lossyMachine{testMachine: w.machines["c"]}
-	s := dispatch.New(m, slog.New(slog.DiscardHandler)).NewSession("127.0.0.1")
-	s.Authorization = "apikey " + rootKey
-	return s, m
+func (w *machinesWorld) connectSession() *dispatch.Session {
+	s := w.server.Backend().Dispatcher.NewSession("127.0.0.1")
+	s.Authorization, s.Fabric = "apikey "+rootKey, w.shop
+	return s
 }
 
 func commandResult[C command.Command[C, R], R any](t *testing.T, s *dispatch.Session, cmd C) R {
@@ -75,7 +58,7 @@ func commandError[C command.Command[C, R], R any](t *testing.T, s *dispatch.Sess
 func TestSessionCloseFreesItsLeases(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
 		w := newLeasesWorld(t)
-		s, _ := w.connectSession()
+		s := w.connectSession()
 		two := command.Query{Text: "FOR i IN 1..2 RETURN i", BatchSize: 1}
 		commandResult(t, s, two)
 		commandResult(t, s, command.Close{Cursor: commandResult(t, s, two).ID})
@@ -98,7 +81,7 @@ func TestSessionCloseFreesItsLeases(t *testing.T) {
 func TestSessionRepeatsWhatWasLost(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
 		w := newLeasesWorld(t)
-		s, link := w.connectSession()
+		s := w.connectSession()
 		commandResult(t, s, command.Begin{Write: []string{"c"}})
 		insert := func() string {
 			s.Idempotency = "once"
@@ -107,16 +90,16 @@ func TestSessionRepeatsWhatWasLost(t *testing.T) {
 		if first, repeat := insert(), insert(); first != repeat {
 			t.Errorf("the repeat got %s, want %s", repeat, first)
 		}
-		link.loses = true
+		w.loses.Store(true)
 		if help, repeatable := commandError(t, s, command.Commit{Transaction: s.Transaction}, errcode.ShuttingDown).Advice(); !repeatable.Bool() {
 			t.Errorf("after a lost commit: %s", help)
 		}
-		link.loses = false
+		w.loses.Store(false)
 		commandResult(t, s, command.Commit{Transaction: s.Transaction})
 		if got := w.rowsOf("RETURN LENGTH(c)"); got != "[1]" || s.Transaction != "" {
 			t.Errorf("%s documents, and the session is in transaction %q", got, s.Transaction)
 		}
-		link.loses = true
+		w.loses.Store(true)
 		for text, want := range map[string]bool{"FOR i IN 1..2 RETURN {updatedAt: i}": true, "FOR d IN c remove d IN c": false} {
 			if help, repeatable := commandError(t, s, command.Query{Text: text, BatchSize: 1}, errcode.ShuttingDown).Advice(); repeatable.Bool() != want {
 				t.Errorf("%s: %s", text, help)
@@ -128,7 +111,7 @@ func TestSessionRepeatsWhatWasLost(t *testing.T) {
 func TestSessionLeavesATransactionThatCannotCommit(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
 		w := newLeasesWorld(t)
-		s, _ := w.connectSession()
+		s := w.connectSession()
 		id := commandResult(t, s, command.Begin{})
 		halfway := []command.Operation{{Kind: "insert", Collection: "c", Document: value.Object()}, {Kind: "remove", Collection: "c", Key: "missing"}}
 		commandError(t, s, command.Atomic{Operations: halfway}, errcode.DocumentNotFound)
@@ -159,18 +142,18 @@ func TestCursorOfADepartedClientIsFreed(t *testing.T) {
 			ctx, cancel := context.WithCancel(t.Context())
 			defer cancel()
 			body := strings.NewReader(`{"query":"FOR i IN 1..2 RETURN i","batchSize":1` + options + `}`)
-			hr, reply := httptest.NewRequestWithContext(ctx, "POST", "http://localhost"+base+"/cursor", body), httptest.NewRecorder()
+			hr, reply := httptest.NewRequestWithContext(ctx, "POST", "http://localhost"+w.inFabric(base)+"/cursor", body), httptest.NewRecorder()
 			hr.Header.Set("Authorization", "apikey "+rootKey)
-			w.machines[machine].server.ServeHTTP(departingClient{reply, cancel}, hr)
+			w.gateway(machine).ServeHTTP(departingClient{reply, cancel}, hr)
 			if reply.Code != http.StatusCreated {
 				t.Fatal(reply.Body)
 			}
 		}
-		depart("c", "")
-		depart("b", "")
-		depart("b", strings.Repeat(" ", maxShortBodyBytes))
+		depart(followerC, "")
+		depart(followerB, "")
+		depart(followerB, strings.Repeat(" ", MaxShortBodyBytes))
 		w.expectLeases(0, 0)
-		depart("c", `,"allowRetry":true`)
+		depart(followerC, `,"allowRetry":true`)
 		w.expectLeases(1, 0)
 	})
 }

@@ -1,17 +1,14 @@
-package http
+package http_test
 
 import (
 	"encoding/base64"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/internal/testnet"
-	"github.com/selvedge-db/selvedge/replication"
 )
-
-// sydUnreachable is the result of a wait for a location that does not answer. Storing it in world.unmet makes such waits fail.
-var sydUnreachable = &replication.Unmet{Locations: []string{"syd"}, AgeMs: -1}
 
 // A write at the consistency level stable waits until all locations have it. If that times out, the error says that the write
 // is committed nonetheless.
@@ -19,7 +16,7 @@ func TestStableWriteIsCommitted(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
 		w := newWorld(t)
 		w.good(200, "POST", base+"/collection", `{"name":"c"}`)
-		w.unmet.Store(sydUnreachable)
+		w.loseSyd()
 		for _, c := range []struct {
 			method, path string
 			committed    bool
@@ -36,12 +33,11 @@ func TestStableWriteIsCommitted(t *testing.T) {
 func TestFeedRecheckDoesNotWaitForOtherLocations(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
 		w := newWorld(t)
-		q := &request{server: w.server, envelope: api.Envelope{Authorization: "apikey " + rootKey, Consistency: "bounded=500ms"}}
-		if err := w.server.service.Begin(t.Context(), &q.call, &q.envelope); err != nil {
-			t.Fatal(err)
-		}
-		w.unmet.Store(sydUnreachable)
-		if err := q.again(t.Context()); err != nil {
+		q, err := w.server.BeginFeed(t.Context(), api.Envelope{Authorization: "apikey " + rootKey, Consistency: "bounded=500ms"})
+		w.must(err)
+		w.loseSyd()
+		w.planet.Pass(time.Minute)
+		if err := q.Recheck(t.Context()); err != nil {
 			t.Error(err)
 		}
 	})
@@ -54,18 +50,16 @@ func TestFeedSurvivesPasswordThrottling(t *testing.T) {
 		withPassword := func(password string) api.Envelope {
 			return api.Envelope{Address: "192.0.2.1", Authorization: "Basic " + base64.StdEncoding.EncodeToString([]byte("other/root:"+password))}
 		}
-		q := &request{server: w.server, envelope: withPassword("other's")}
-		if err := w.server.service.Begin(t.Context(), &q.call, &q.envelope); err != nil {
-			t.Fatal(err)
-		}
+		q, err := w.server.BeginFeed(t.Context(), withPassword("other's"))
+		w.must(err)
 		for i := range 11 {
 			var call api.Call
 			guess := withPassword("wrong")
-			if err := w.server.service.Begin(t.Context(), &call, &guess); (api.AsError(err).Code == api.PasswordLimit) != (i == 10) {
+			if err := w.server.Service().Begin(t.Context(), &call, &guess); (api.AsError(err).Code == api.PasswordLimit) != (i == 10) {
 				t.Errorf("guess %d: %v", i, err)
 			}
 		}
-		if err := q.again(t.Context()); err != nil {
+		if err := q.Recheck(t.Context()); err != nil {
 			t.Error(err)
 		}
 	})

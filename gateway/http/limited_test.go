@@ -1,10 +1,12 @@
-package http
+package http_test
 
 import (
+	"cmp"
 	"strings"
 	"testing"
 
 	"github.com/selvedge-db/selvedge/access"
+	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -12,7 +14,7 @@ import (
 // caller creates a user with one role, given as JSON, and returns an authorization header with that user's API key.
 func (w *world) caller(name, role string) (header []string) {
 	w.t.Helper()
-	ctx := w.t.Context()
+	ctx, fabricName := w.t.Context(), cmp.Or(w.shop, api.SystemFabric)
 	rules, err := value.Parse([]byte(role), value.DefaultLimits)
 	if err != nil {
 		w.t.Fatal(err)
@@ -20,22 +22,23 @@ func (w *world) caller(name, role string) (header []string) {
 	if err := w.access.CreateUser(ctx, access.User{Tenant: "demo", Name: name, Active: true, Extra: value.Object()}, "secret"); err != nil {
 		w.t.Fatal(err)
 	}
-	if err := w.access.SetRole(ctx, "demo", "_system", access.Role{Name: name, Rules: rules}); err != nil {
+	if err := w.access.SetRole(ctx, "demo", fabricName, access.Role{Name: name, Rules: rules}); err != nil {
 		w.t.Fatal(err)
 	}
-	if err := w.access.SetRoles(ctx, access.Holder{Tenant: "demo", Name: name}, "_system", []string{name}); err != nil {
+	if err := w.access.SetRoles(ctx, access.Holder{Tenant: "demo", Name: name}, fabricName, []string{name}); err != nil {
 		w.t.Fatal(err)
 	}
 	key, err := w.access.CreateKey(ctx, "demo", name, name, "")
 	if err != nil {
 		w.t.Fatal(err)
 	}
+	w.converge()
 	return []string{"Authorization", "apikey " + key}
 }
 
 // newShopWorld returns a test server with two customers, their orders, products and secrets.
-func newShopWorld(t *testing.T) *world {
-	w := newWorld(t)
+func newShopWorld(t *testing.T, options ...option) *world {
+	w := newWorld(t, options...)
 	for _, name := range []string{"orders", "products", "customers", "secrets"} {
 		w.good(200, "POST", base+"/collection", `{"name":"`+name+`"}`)
 	}

@@ -1,4 +1,4 @@
-package http
+package http_test
 
 import (
 	"bytes"
@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/api"
+	. "github.com/selvedge-db/selvedge/gateway/http"
 	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -89,7 +90,7 @@ func TestExportsAreStreamed(t *testing.T) {
 			}
 			return nil
 		})
-		if got.status != 200 || got.writes < 50 || got.most > chunk+2*bigBytes {
+		if got.status != 200 || got.writes < 50 || got.most > ChunkBytes+2*bigBytes {
 			t.Errorf("status %d, %d writes of at most %d bytes", got.status, got.writes, got.most)
 		}
 		if len(got.deadlines) < got.writes || got.deadlines[0].Before(time.UnixMilli(2)) {

@@ -1,4 +1,4 @@
-package http
+package http_test
 
 import (
 	"bufio"
@@ -198,7 +198,7 @@ func TestLiveQueriesShareAndSkipExecutions(t *testing.T) {
 				feeds[n] = append(feeds[n], feed)
 			}
 		}
-		before := w.server.service.Figures().Started
+		before := w.server.Service().Figures().Started
 		for n := range feeds {
 			w.good(202, "POST", base+"/document/c", fmt.Sprintf(`{"n":%d,"v":"for %d"}`, n, n))
 			for _, feed := range feeds[n] {
@@ -207,7 +207,7 @@ func TestLiveQueriesShareAndSkipExecutions(t *testing.T) {
 				}
 			}
 		}
-		if ran := w.server.service.Figures().Started - before; ran != 2 {
+		if ran := w.server.Service().Figures().Started - before; ran != 2 {
 			t.Errorf("%d live queries ran %d times for two writes", 2*feedsPerQuery, ran)
 		}
 	})
@@ -223,7 +223,7 @@ func TestLiveQueryOutlastsAStalledDisk(t *testing.T) {
 		resume := w.stalledInsert(&write, "a", "one")
 		defer resume()
 		write.Go(func() {
-			for w.server.service.Figures().Failed == 0 && t.Context().Err() == nil {
+			for w.server.Service().Figures().Failed == 0 && t.Context().Err() == nil {
 				<-time.After(50 * time.Millisecond)
 			}
 			resume()
@@ -259,9 +259,9 @@ func TestIncrementalLiveQueryKeepsToItsRole(t *testing.T) {
 		}
 		expect(1100)
 		for n := 1101; n < 1500; n++ { // until a change is applied without re-executing the query
-			runs := w.server.service.Figures().Started
+			runs := w.server.Service().Figures().Started
 			w.good(202, "POST", base+"/document/orders", `[{"open":false,"secret":1},{"open":true,"secret":2}]`)
-			if expect(n); w.server.service.Figures().Started == runs {
+			if expect(n); w.server.Service().Figures().Started == runs {
 				return
 			}
 		}
@@ -313,7 +313,7 @@ func TestWriteUnderARowRuleRunsOneLiveQuery(t *testing.T) {
 			event(t, feed)
 			feeds = append(feeds, feed)
 		}
-		before := w.server.service.Figures().Started
+		before := w.server.Service().Figures().Started
 		const writesPerQuery = 2
 		for i, feed := range feeds {
 			for range writesPerQuery {
@@ -324,7 +324,7 @@ func TestWriteUnderARowRuleRunsOneLiveQuery(t *testing.T) {
 			}
 		}
 		// A watch matches everything until its first run has ended, so the setup can cause one more run of each query.
-		if ran := w.server.service.Figures().Started - before; int(ran) > (writesPerQuery+1)*len(feeds) {
+		if ran := w.server.Service().Figures().Started - before; int(ran) > (writesPerQuery+1)*len(feeds) {
 			t.Errorf("%d writes have run %d queries", writesPerQuery*len(feeds), ran)
 		}
 	})

@@ -1,4 +1,4 @@
-package http
+package http_test
 
 import (
 	"fmt"
@@ -13,7 +13,6 @@ import (
 func withUsers(t *testing.T, invariants string) *world {
 	t.Helper()
 	w := newWorld(t)
-	w.settles.Store(true) // durable writes count as replicated everywhere
 	w.good(200, "POST", base+"/collection", `{"name":"users","invariants":`+invariants+`}`)
 	w.good(201, "POST", base+"/cursor", queryOf("FOR i IN 1000..2199 INSERT {_key: TO_STRING(i), email: i, badge: i, of: {boss: TO_STRING(3199 - i)}} INTO users"))
 	return w
@@ -35,7 +34,7 @@ func TestLongWorkOutlastsTheDefaultDeadline(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			testnet.Run(t, func(t *testing.T) {
 				w := withUsers(t, `{"unique":[["email"]]}`)
-				time.AfterFunc(time.Minute, w.disks["demo/_system"].stall())
+				time.AfterFunc(time.Minute, w.disk.stall())
 				a := w.call(c.method, base+c.path, c.body)
 				time.Sleep(time.Minute)
 				if left := w.usersLeft(); a.status >= 300 || left != c.left {
@@ -49,7 +48,7 @@ func TestLongWorkOutlastsTheDefaultDeadline(t *testing.T) {
 func TestDeadlineOfTheCallerEndsATruncation(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
 		w := withUsers(t, `{"unique":[["email"]]}`)
-		resume := w.disks["demo/_system"].stall()
+		resume := w.disk.stall()
 		w.bad(504, 30004, "PUT", base+"/collection/users/truncate", "", "Selvedge-Deadline", "1s")
 		resume()
 	})
@@ -91,7 +90,6 @@ func TestActiveUniqueKeyTakesInserts(t *testing.T) {
 func TestRemovingConstraintsReturnsWarnings(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
 		w := newWorld(t)
-		w.settles.Store(true)
 		w.good(200, "POST", base+"/collection", `{"name":"users","strong":true,"invariants":{"unique":[["email"]],"check":["age > 0"]}}`)
 		for _, c := range [][2]string{
 			{`{"invariants":{"unique":[["email"],["badge"]]}}`, "[]"},

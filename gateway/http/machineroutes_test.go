@@ -1,4 +1,4 @@
-package http
+package http_test
 
 import (
 	"context"
@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	. "github.com/selvedge-db/selvedge/gateway/http"
 	"github.com/selvedge-db/selvedge/internal/testnet"
 )
 
@@ -36,11 +37,11 @@ func (m *recordedMachines) Remove(_ context.Context, name string) error {
 
 func TestMachineRoutes(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		w, machines := newWorld(t), &recordedMachines{}
-		if self := w.good(200, "GET", base+"/mesh/self", "").String(); strings.Contains(self, "machines") {
+		if self := newWorld(t).good(200, "GET", base+"/mesh/self", "").String(); strings.Contains(self, "machines") {
 			t.Errorf("a single machine reports %s", self)
 		}
-		w.server.machines = machines
+		machines := &recordedMachines{}
+		w := newWorld(t, with(func(c *Config) { c.Machines = machines }))
 		w.good(202, "POST", "/_api/machines/b/drain", "")
 		w.good(200, "DELETE", "/_api/machines/b", "")
 		w.good(200, "PUT", "/_api/machines/%5B::1%5D:8600", "")
@@ -65,8 +66,8 @@ func (*recordedMachines) Placement(string) ([]string, float64) {
 
 func TestMachineFabricRoutes(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		w, machines := newWorld(t), &recordedMachines{}
-		w.server.machines, w.server.fabrics = machines, machines
+		machines := &recordedMachines{}
+		w := newWorld(t, with(func(c *Config) { c.Machines, c.Fabrics = machines, machines }))
 		const move = "/_api/machines/b/fabrics"
 		user := w.createUser("ana")
 		w.good(200, "POST", move, `{"fabric":"shop"}`)

@@ -1,16 +1,20 @@
-package http
+package http_test
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/selvedge-db/selvedge/compute/matview"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/internal/testnet"
+	rowstore "github.com/selvedge-db/selvedge/rows"
 )
 
 // rowsOf runs a query and returns its result as JSON.
@@ -69,11 +73,20 @@ func TestMaterializedQueriesReflectWrites(t *testing.T) {
 // must still see the preceding write.
 func TestMaterializedQueriesCatchUpDuringAQuery(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		w := newShopWorld(t)
+		var upkeep atomic.Pointer[chan struct{}]
+		w := newShopWorld(t, with(func(c *matview.Config) {
+			turn := c.Turn
+			c.Turn = func(ctx context.Context) (rowstore.Turn, func(time.Duration)) {
+				if gate := upkeep.Load(); gate != nil {
+					<-*gate
+				}
+				return turn(ctx)
+			}
+		}))
 		w.materialize("sums", `FOR o IN orders COLLECT owner = o.owner AGGREGATE sum = SUM(o.sum) RETURN {owner, sum}`)
 		synctest.Wait()
 		gate := make(chan struct{})
-		w.upkeep.Store(&gate) // blocks the maintenance of materialized queries until gate is closed
+		upkeep.Store(&gate) // blocks the maintenance of materialized queries until gate is closed
 		w.good(202, "POST", base+"/document/orders", `{"owner":"ann","sum":1}`)
 		time.AfterFunc(time.Second, func() { close(gate) })
 		if got := w.rowsOf(`LET pause = SLEEP(2) RETURN DOCUMENT(CONCAT(pause, "sums"), "ann").sum`); got != "[31]" {
@@ -168,7 +181,7 @@ func TestMaterializedQueriesCannotReadSystemCollections(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
 		w := newShopWorld(t)
 		w.caller("ann", `{}`)
-		state := w.fabrics["demo/_system"].View()
+		state := w.fabric("_system").View()
 		ids := []string{"orders/a1"}
 		for _, in := range state.Collections() {
 			if reserved.Hidden(in.Name) {

@@ -1,17 +1,16 @@
-package http
+package http_test
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"fmt"
-	"maps"
 	"net/http"
 	"net/http/httptest"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 	"unicode"
 
@@ -21,6 +20,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/gateway/openapi"
 	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/node"
 )
 
 // Canary words. Each appears in the names, keys, fields or values of data that some callers must not see, so finding it in a reply proves a leak.
@@ -180,13 +180,19 @@ type matrix struct {
 	lastFingerprint string // an earlier result of commitFingerprint
 }
 
+// matrixOptions keep the planet from changing by itself, and from the samples that would take it apart.
+func matrixOptions() []option {
+	// The shop is reset many times, and scans pass all versions of a document that are still in the memtable.
+	smallMemtable := with(func(c *node.Config) { c.Limits.Memtable = 512 << 10 })
+	return []option{heldRunners, new(recordedCalls).ofMembership, smallMemtable}
+}
+
 func newMatrix(t *testing.T) *matrix {
-	return newMatrixIn(limitedWorld(t, api.Limits{BodyBytes: 8 << 20, Transactions: api.TransactionLimits{Open: 10_000}, Jobs: api.JobLimits{Kept: 10_000}}), matrixCallers())
+	return newMatrixIn(limitedWorld(t, api.Limits{BodyBytes: 8 << 20, Transactions: api.TransactionLimits{Open: 10_000}, Jobs: api.JobLimits{Kept: 10_000}}, matrixOptions()...), matrixCallers())
 }
 
 func newMatrixIn(w *world, callers []*matrixCaller) *matrix {
 	m := &matrix{world: w, allCallers: callers}
-	m.settles.Store(true) // durable writes count as replicated everywhere
 	m.resetShop()
 	for _, p := range m.allCallers {
 		switch {
@@ -211,17 +217,26 @@ func (m *matrix) commitFingerprint() string {
 	if m.keys != nil { // the test data is stored in a region
 		return m.regionalRows()
 	}
+	synctest.Wait()                                   // for the background work that earlier requests have caused
 	m.sendUnchecked("GET", base+"/audit?limit=1", "") // waits until the log is written
-	m.mu.Lock()
-	fabrics := slices.Collect(maps.Values(m.fabrics))
-	m.mu.Unlock()
-	var all uint64
+	var fabrics []*fabric.Fabric
+	for _, tenant := range []string{"demo", "other", tenantCanary, "fresh"} {
+		for _, name := range []string{api.SystemFabric, fabricCanary, "fresh"} { // the creation of any other is a commit in demo/_system
+			if f, err := m.first.Fabric(tenant, name); err == nil {
+				fabrics = append(fabrics, f)
+			}
+		}
+	}
 	for _, f := range fabrics {
 		f.Promises().AwaitActive(m.t.Context(), fabric.PartitionsCollection) // its constraints are activated in the background after the first global subscription
 		f.Promises().AwaitActive(m.t.Context(), reserved.Application)        // and after the first apply
+	}
+	synctest.Wait()
+	var all uint64
+	for _, f := range fabrics {
 		all += f.Status().Counters.Commits
 	}
-	return fmt.Sprint(len(fabrics), " ", all-cmp.Or(m.owner, m.server).service.AuditFigures().Commits)
+	return fmt.Sprint(len(fabrics), " ", all-m.first.Service().AuditFigures().Commits)
 }
 
 // restore resets the test data if anything was committed.
@@ -230,18 +245,6 @@ func (m *matrix) restore() {
 		m.resetShop()
 		m.lastFingerprint = m.commitFingerprint()
 	}
-}
-
-// sendUnchecked sends a request, as root by default. It checks neither the status nor conformance to the OpenAPI document.
-func (w *world) sendUnchecked(method, path, body string, header ...string) *httptest.ResponseRecorder {
-	hr := httptest.NewRequest(method, "http://localhost"+w.wholeKeys(path), strings.NewReader(w.wholeKeys(body)))
-	hr.Header.Set("Authorization", "apikey "+rootKey)
-	for i := 0; i+1 < len(header); i += 2 {
-		hr.Header.Set(header[i], header[i+1])
-	}
-	rec := httptest.NewRecorder()
-	w.server.ServeHTTP(rec, hr)
-	return rec
 }
 
 // httpExchange is a request and its answer.

@@ -1,7 +1,6 @@
-package http
+package http_test
 
 import (
-	"cmp"
 	"context"
 	"net/http"
 	"net/http/httptest"
@@ -13,6 +12,7 @@ import (
 
 	"github.com/coder/websocket"
 
+	"github.com/selvedge-db/selvedge/gateway/openapi"
 	"github.com/selvedge-db/selvedge/internal/testnet"
 )
 
@@ -71,7 +71,7 @@ func TestChangeFeedsApplyReadRestrictions(t *testing.T) {
 		m := newMatrix(t)
 		address := m.listen()
 		m.good(202, "POST", base+"/document/orders", `{"_key":"last","owner":"rows"}`)
-		f := m.fabrics["demo/_system"]
+		f := m.fabric("_system")
 		f.SetWatermark(f.Seen().Newest())
 		for _, level := range []string{"session", "stable"} {
 			m.checkFeeds(address, "?since=start&consistency="+level)
@@ -133,7 +133,8 @@ func TestBatchesAndJobsAreLimited(t *testing.T) {
 		m := newMatrix(t)
 		for _, id := range []string{"getDocument", "insertDocuments", "updateDocument", "removeDocument", "exportCollection", "runQuery", "countDocuments", "getCollection",
 			"listCollections", "truncateCollection", "importLines", "writeAtomically", "runWorker", "getWorker", "getGraph", "getWhy", "listUsers", "listSlowQueries"} {
-			o, s := &m.server.routes.byID[id].Operation, samples[id]
+			all := openapi.All()
+			o, s := &all[slices.IndexFunc(all, func(o openapi.Operation) bool { return o.ID == id })], samples[id]
 			for _, p := range m.allCallers {
 				if p.otherTenant {
 					continue
@@ -168,6 +169,6 @@ func (m *matrix) sendInBatch(method, path, body string, p *matrixCaller) *httpte
 // sendAsJob runs a request as an asynchronous job and fetches its reply.
 func (m *matrix) sendAsJob(method, path, body string, p *matrixCaller) *httptest.ResponseRecorder {
 	begun := m.sendUnchecked(method, path, body, append(slices.Clone(p.header), asyncHeader, "store")...)
-	cmp.Or(m.owner, m.server).jobs.Wait()
+	m.awaitJobs()
 	return m.sendUnchecked("PUT", base+"/job/"+begun.Header().Get(asyncIDHeader), "", p.header...)
 }

@@ -1,4 +1,4 @@
-package http
+package http_test
 
 import (
 	"fmt"
@@ -113,7 +113,6 @@ const (
 
 func newReadMatrix(t *testing.T, w *world, service *api.Service, regionHeader ...string) *readMatrix {
 	m := &readMatrix{regionHeader: regionHeader, streams: derivedStreams(), service: service, matrix: &matrix{world: w, allCallers: []*matrixCaller{{name: "root", root: true, header: []string{"Authorization", "apikey " + rootKey}}}}}
-	m.settles.Store(true) // durable writes count as replicated everywhere
 	m.resetShop()
 	m.address = m.listen()
 	m.good(200, "PUT", base+"/collection/orders/properties", `{"events":true}`)
@@ -134,14 +133,14 @@ func newReadMatrix(t *testing.T, w *world, service *api.Service, regionHeader ..
 	m.good(202, "POST", base+"/streams/function-metrics", "")
 	retained := api.Publication{Stream: "news", Retain: true, StreamMessage: api.StreamMessage{Key: "a/rowsecret", Payload: []byte(foreignMessage), JSON: true}}
 	own := api.Publication{Stream: "news", Retain: true, StreamMessage: api.StreamMessage{Key: "b", Payload: []byte(ownMessage), JSON: true}}
-	root := &api.Call{Tenant: "demo", FabricName: "_system", Fabric: m.fabrics["demo/_system"]}
+	root := &api.Call{Tenant: "demo", FabricName: "_system", Fabric: m.fabric("_system")}
 	if regionHeader == nil {
 		m.deployPipeline("ask", connectorPipeline)
 		m.good(200, "POST", base+"/collection", `{"name":"sentinel"}`)
 		m.good(200, "POST", base+"/collection", `{"name":"cache"}`)
 		m.good(200, "POST", base+"/redis/cache", `["SET","k","rowsecret"]`)
 	} else {
-		root.FabricName, root.Fabric = "_system.eu", m.fabrics["demo/_system.eu"]
+		root.FabricName, root.Fabric = "_system.eu", m.fabric("_system.eu")
 		m.provision(root.Fabric)
 	}
 	if err := api.StreamsOf(service).PublishAll(t.Context(), root, []api.Publication{retained, own}); err != nil {
@@ -224,22 +223,20 @@ func (m *readMatrix) readCases(paths []readPath) []readCase {
 
 func TestReadMatrix(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		w := newWorld(t)
-		checkReadMatrix(t, newReadMatrix(t, w, w.server.service))
+		w := newWorld(t, heldRunners)
+		checkReadMatrix(t, newReadMatrix(t, w, w.server.Service()))
 	})
 }
 
 func TestReadMatrixAtAFollower(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		w := newMachinesWorld(t)
-		if *matrixDelegated {
-			w.moveFabric("b", false)
-		}
-		m := newReadMatrix(t, w.world, w.runner.Load().server.service)
+		w := startMachines(t, allMachines, heldRunners)
+		w.server = w.gateway(followerC)
+		m := newReadMatrix(t, w.world, w.first.Service())
 		w.good(200, "PUT", base+"/query/properties", `{"slowQueryThreshold":3600}`) // the fixture sets the threshold to 0
-		before := w.server.service.Figures().Started
+		before := w.server.Service().Figures().Started
 		checkReadMatrix(t, m)
-		answered := int(w.server.service.Figures().Started - before)
+		answered := int(w.server.Service().Figures().Started - before)
 		if t.Logf("the follower has answered %d queries", answered); answered < len(restrictions()) {
 			t.Error("too few queries have run on the followed fabric")
 		}

@@ -1,4 +1,4 @@
-package http
+package http_test
 
 import (
 	"errors"
@@ -14,6 +14,7 @@ import (
 	"github.com/selvedge-db/selvedge/compute/trigger"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/gateway/openapi"
+	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/stream"
@@ -49,7 +50,7 @@ func (m *readMatrix) provision(f *fabric.Fabric) {
 		err = errors.Join(err, d.AddSources(ctx, f, program))
 	}
 	remind, missing := function.Find(ctx, f, "remind")
-	if err := errors.Join(err, missing, trigger.Provision(ctx, m.config.Env.Clock, f, &remind),
+	if err := errors.Join(err, missing, trigger.Provision(ctx, env.RealClock(), f, &remind),
 		stream.Ensure(ctx, f, "watch-faults", false), stream.AddSources(ctx, f, "watch-faults", "orders:events")); err != nil {
 		m.t.Fatal(err)
 	}
@@ -65,9 +66,9 @@ const (
 
 func TestReadMatrixInRegions(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		w := newRegionWorld(t)
+		w := newRegionWorld(t, heldRunners)
 		w.placeShop() // stores the rows of the test collections in the region eu
-		m := newReadMatrix(t, w.world, w.member.service, euRegionHeader...)
+		m := newReadMatrix(t, w.world, w.member.Service(), euRegionHeader...)
 		paths := slices.DeleteFunc(readPaths(), func(p readPath) bool {
 			// No region has keys of Redis.
 			return regexp.MustCompile(readsDefinitions).MatchString(p.operation+" "+p.variant) || strings.HasPrefix(p.operation, "runRedis")
@@ -98,13 +99,14 @@ func TestReadMatrixInRegions(t *testing.T) {
 		check("at a member, with the header", takesNoHeader, euRegionHeader...)
 		m.streams = m.streams[:1] // without the header, the others are the parent's streams of the same names
 		check("at a member, without the header", needsHeader)
-		w.server, m.service = w.outsider, w.outsider.service
+		w.use(w.outsider)
+		m.service = w.outsider.Service()
 		m.address = m.listen()
 		check("at an outsider, with the header", needsMember+`|^askStreamApp|`+takesNoHeader, euRegionHeader...)
 		check("at an outsider, without the header", needsHeader)
-		w.policies.Store("eu", region.Refuse) // the region now refuses requests through outsiders
+		w.setPolicy("eu", region.Refuse) // the region now refuses requests through outsiders
 		check("at a refused outsider, with the header", `.`, euRegionHeader...)
-		w.policies.Store("us", region.Refuse) // otherwise readers of streams would wait for messages of us
+		w.setPolicy("us", region.Refuse) // otherwise readers of streams would wait for messages of us
 		check("at a refused outsider, without the header", `.`)
 	})
 }
@@ -113,8 +115,7 @@ func TestReadMatrixInRegions(t *testing.T) {
 // the server splits bulk requests by region.
 func TestMatrixOfWritesInRegions(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		w := newRegionWorld(t)
-		w.settles.Store(true) // durable writes count as replicated everywhere
+		w := newRegionWorld(t, heldRunners)
 		w.placeShop()
 		m := newMatrixIn(w.world, slices.DeleteFunc(matrixCallers(), func(p *matrixCaller) bool {
 			return !slices.Contains([]string{"root", "reader", "rows", "insert", "other"}, p.name)
@@ -125,7 +126,7 @@ func TestMatrixOfWritesInRegions(t *testing.T) {
 				t.Fatal("promises are still pending:", m.sendUnchecked("GET", base+"/collection", "").Body)
 			}
 			for _, name := range []string{"_system", "_system.eu", "_system.us"} {
-				f, err := w.Fabric("demo", name)
+				f, err := w.first.Fabric("demo", name)
 				if err != nil {
 					t.Fatal(err)
 				}

@@ -1,4 +1,4 @@
-package http
+package http_test
 
 import (
 	"fmt"
@@ -45,7 +45,7 @@ func TestMembershipsDecideReadsAndWrites(t *testing.T) {
 		w.bad(404, 1202, "DELETE", base+"/document/orders/b1", "", kim...)
 
 		open := func(caller []string) (cursor, transaction, job string) {
-			defer w.server.jobs.Wait()
+			defer w.awaitJobs()
 			return field(t, w.good(201, "POST", base+"/cursor", `{"query":"FOR o IN orders RETURN o","batchSize":1}`, caller...), "id").Str(),
 				field(t, w.good(201, "POST", base+"/transaction/begin", `{"collections":{"write":["orders","members"]}}`, caller...), "result.id").Str(),
 				w.call("GET", base+"/document/orders/a1", "", append(caller, asyncHeader, "store")...).header.Get(asyncIDHeader)
@@ -151,13 +151,12 @@ func TestMembershipRecheckFailsAfterFabricIsReplaced(t *testing.T) {
 		w, kim, _ := memberShop(t)
 		var call api.Call
 		envelope := api.Envelope{Authorization: kim[1]}
-		if err := w.server.service.Begin(t.Context(), &call, &envelope); err != nil {
+		if err := w.server.Service().Begin(t.Context(), &call, &envelope); err != nil {
 			t.Fatal(err)
 		}
-		w.mu.Lock()
-		w.fabrics["demo/_system"], w.fabrics["other/_system"] = w.fabrics["other/_system"], w.fabrics["demo/_system"]
-		w.mu.Unlock()
-		if err := api.Reauthenticate(t.Context(), w.server.service, &call, envelope); err == nil || api.AsError(err).Status != 503 {
+		w.open("demo", "successor")
+		call.Fabric = w.fabric("successor")
+		if err := api.Reauthenticate(t.Context(), w.server.Service(), &call, envelope); err == nil || api.AsError(err).Status != 503 {
 			t.Errorf("a call whose fabric was replaced: %v", err)
 		}
 	})

@@ -1,4 +1,4 @@
-package http
+package http_test
 
 import (
 	"encoding/base64"
@@ -126,9 +126,9 @@ func TestEditingRetainedMessagesNeedsTheRightToPublish(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
 		w := newWorld(t)
 		w.good(202, "POST", ordersStream, "")
-		root := &api.Call{Tenant: "demo", FabricName: "_system", Fabric: w.fabrics["demo/_system"]}
+		root := &api.Call{Tenant: "demo", FabricName: "_system", Fabric: w.fabric("_system")}
 		retained := api.Publication{Stream: "orders", Retain: true, StreamMessage: api.StreamMessage{Key: "k", Payload: []byte("1")}}
-		if err := api.StreamsOf(w.server.service).PublishAll(t.Context(), root, []api.Publication{retained}); err != nil {
+		if err := api.StreamsOf(w.server.Service()).PublishAll(t.Context(), root, []api.Publication{retained}); err != nil {
 			t.Fatal(err)
 		}
 		edits := [][3]string{{"PATCH", base + "/document/orders-retained/k", `{"value":2}`}, {"POST", base + "/document/orders-retained", `{"key":"x"}`}}

@@ -1,17 +1,24 @@
-package http
+package http_test
 
 import (
 	"net/http"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/node"
 )
 
 // Locations are sorted by round-trip time, and one that is down is omitted.
 func TestNearest(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		w := newWorld(t)
+		w := newWorld(t, only("fra", with(func(c *node.Config) { c.Location.Latitude, c.Location.Longitude = 50.1, 8.7 })))
+		defer w.planet.Delay("fra", "syd", 125*time.Millisecond)()
+		w.planet.AddInMemory("syd", "tok")
+		w.converge()
+		w.planet.Stop("tok")
+		w.planet.Pass(time.Minute)
 		for query, first := range map[string]string{"": "fra", "?latitude=50&longitude=9": "fra", "?latitude=1&longitude=1": "syd"} {
 			a := w.call("GET", "/_fabric/_system/_api/nearest"+query, "")
 			_, names, _ := strings.Cut(a.body, `"name":`)

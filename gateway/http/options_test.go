@@ -1,4 +1,4 @@
-package http
+package http_test
 
 import (
 	"fmt"
@@ -14,6 +14,7 @@ import (
 
 	"github.com/coder/websocket"
 
+	. "github.com/selvedge-db/selvedge/gateway/http"
 	"github.com/selvedge-db/selvedge/gateway/openapi"
 	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/value"
@@ -150,7 +151,22 @@ var textWarnings = regexp.MustCompile(`,"warnings":\[("([^"\\]|\\.)*",?)+\]`)
 
 // observe sends the request to a new server. It returns the status, and the replies to the request and the probes.
 func (c *optionCase) observe(t *testing.T, inputs []string) (status int, seen string) {
-	w := newRecordingWorld(t, strings.HasPrefix(c.place, "regions"))
+	recorded := new(recordedCalls)
+	options, hasRegions := []option{recorded.ofMembership, heldRunners}, strings.HasPrefix(c.place, "regions")
+	if hasRegions {
+		options[1] = recorded.ofRegions // a drop waits for the runners of its region
+	}
+	w := newWorld(t, options...)
+	if slices.Contains([]string{"createStreamApp", "updateStreamApp", "createRegion"}, c.operation) { // they choose among the locations of the fabric
+		w.addSyd()
+	}
+	if hasRegions {
+		w.createRegions("eu", "us")
+	}
+	if w.planet != nil {
+		defer w.planet.Stop("") // it would idle through the next runs
+		defer w.startRunners()
+	}
 	var replies string
 	if strings.Contains(c.body, "$provider") {
 		replies = `"provider":"` + mockIssuer(t).URL + `"`
@@ -180,7 +196,7 @@ func (c *optionCase) observe(t *testing.T, inputs []string) (status int, seen st
 	for _, request := range c.probes {
 		seen += "\n" + send(splitRequest(request)).body
 	}
-	return got.status, fmt.Sprint(got.status, " ", volatile.ReplaceAllString(seen, "$1"), w.calls)
+	return got.status, fmt.Sprint(got.status, " ", volatile.ReplaceAllString(seen, "$1"), recorded.calls)
 }
 
 var replyReference = regexp.MustCompile(`\$\w+`)
@@ -268,7 +284,7 @@ func TestEveryOptionHasACase(t *testing.T) {
 	for _, name := range sourceMatches(t, `\{"(\w+)", (?:nil\}|order\}|\w+Option\()`, "query/plan") {
 		want["*"] = append(want["*"], "%"+name)
 	}
-	for _, name := range queryOptions {
+	for _, name := range QueryOptions {
 		if !covered["* ."+name] {
 			want["*"] = append(want["*"], ".options."+name)
 		}
@@ -342,7 +358,7 @@ func TestOptionsOfJobs(t *testing.T) {
 		for range 2 {
 			w.good(202, "GET", base+"/collection", "", asyncHeader, "store")
 		}
-		w.server.jobs.Wait()
+		w.awaitJobs()
 		if got := w.sendAsRoot("GET", base+"/job/done?count=1", "").body; strings.Count(got, `"`) != 2 {
 			t.Errorf("count=1: %s", got)
 		}

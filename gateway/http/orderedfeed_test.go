@@ -1,8 +1,9 @@
-package http
+package http_test
 
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/internal/testnet"
@@ -15,19 +16,12 @@ func TestOrderedFeed(t *testing.T) {
 		w := newWorld(t)
 		address := w.listen()
 		w.good(200, "POST", base+"/collection", `{"name":"c","crdt":{"n":{"type":"counter","scale":1}}}`)
-		f := w.fabrics["demo/_system"]
-		markStable := func() { // as replication does once every location has all writes
-			f.SetStable(f.Seen())
-			f.SetWatermark(f.Seen().Newest())
-		}
-		markStable()
 		lines, status := events(t, t.Context(), address, "?collection=c&consistency=stable", "")
 		if status != 200 {
 			t.Fatal(status)
 		}
 		w.good(202, "POST", base+"/document/c", `{"_key":"k","n":1.5}`)
 		w.good(202, "PATCH", base+"/document/c/k", `{"n":3}`)
-		markStable()
 		first, data := event(t, lines)
 		if !strings.Contains(data, `"type":"write","collection":"c","key":"k"`) || strings.Contains(data, `"document"`) {
 			t.Errorf("the first write is reported as %s", data)
@@ -47,17 +41,12 @@ func TestOrderedFeed(t *testing.T) {
 			t.Errorf("a token of an ordered feed in an unordered feed: %d", status)
 		}
 
-		q := &request{server: w.server, envelope: api.Envelope{Authorization: "apikey " + rootKey, Consistency: "stable"}}
-		if err := w.server.service.Begin(t.Context(), &q.call, &q.envelope); err != nil {
-			t.Fatal(err)
-		}
-		feed, err := w.server.service.Changes(t.Context(), &q.call, "", first)
-		if err != nil {
-			t.Fatal(err)
-		}
-		w.unmet.Store(sydUnreachable) // simulates that syd is unreachable
-		if got := string(q.appendBeat(t.Context(), nil, feed)); !strings.HasPrefix(got, "id: "+first+"\n") || !strings.Contains(got, ": waiting for syd\n") {
-			t.Errorf("the heartbeat of an idle feed is %q", got)
+		q, err := w.server.BeginFeed(t.Context(), api.Envelope{Authorization: "apikey " + rootKey, Consistency: "stable"})
+		w.must(err)
+		w.loseSyd()
+		w.planet.Pass(time.Minute)
+		if got, err := q.FirstBeat(t.Context(), first); err != nil || !strings.HasPrefix(got, "id: "+first+"\n") || !strings.Contains(got, ": waiting for syd\n") {
+			t.Errorf("the heartbeat of an idle feed is %q, %v", got, err)
 		}
 		if m := (api.Message{Token: "x", WaitingFor: []string{"fra", "syd"}}); string(m.AppendJSON(nil)) != `{"transaction":"","token":"x","changes":[],"waitingFor":["fra","syd"]}` {
 			t.Errorf("%s", m.AppendJSON(nil))

@@ -1,4 +1,4 @@
-package http
+package http_test
 
 import (
 	"runtime"
@@ -7,11 +7,9 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/fabric"
-	members "github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/internal/waitlock"
-	"github.com/selvedge-db/selvedge/store/kv/memory"
 )
 
 // noUpkeepClock postpones all timers, so that no background maintenance runs. Otherwise a read could wait for a maintenance
@@ -24,25 +22,19 @@ func (c noUpkeepClock) Timer(time.Duration) env.Timer { return c.Clock.Timer(tim
 // stall it, the test blocks Config.Trust, the clock check that runs before commits get their timestamps.
 func TestOverloadRefusesOnlyNewWrites(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		w := newWorld(t)
 		var stall waitlock.Mutex
 		trust := func() string {
 			stall.Lock()
 			defer stall.Unlock()
 			return ""
 		}
-		e := env.Real()
-		e.Clock = noUpkeepClock{e.Clock}
-		f, err := fabric.Open(fabric.Config{Name: "busy", DB: memory.New(memory.Options{}), Env: e, Options: fabric.Options{Number: 77}, QueueLimit: 1, Trust: trust})
-		if err == nil {
-			err = f.Create(t.Context(), members.Change{Kind: members.Create, Origin: 1, Fabric: "demo/busy", Name: "fra"})
-		}
-		if err != nil {
-			t.Fatal(err)
-		}
-		w.mu.Lock()
-		w.fabrics["demo/busy"] = f
-		w.mu.Unlock()
+		w := newWorld(t, with(func(c *fabric.Config) {
+			if c.Name == "busy" {
+				c.Env.Clock, c.QueueLimit, c.Trust = noUpkeepClock{c.Env.Clock}, 1, trust
+			}
+		}))
+		w.open("demo", "busy")
+		f := w.fabric("busy")
 		const busy = "/_fabric/busy/_api"
 		w.good(200, "POST", busy+"/collection", `{"name":"c"}`)
 

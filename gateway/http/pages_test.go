@@ -1,4 +1,4 @@
-package http
+package http_test
 
 import (
 	"bufio"
@@ -15,15 +15,14 @@ import (
 
 	"github.com/selvedge-db/selvedge/access"
 	"github.com/selvedge-db/selvedge/api"
-	"github.com/selvedge-db/selvedge/internal/env"
+	. "github.com/selvedge-db/selvedge/gateway/http"
 	"github.com/selvedge-db/selvedge/internal/testnet"
-	engine "github.com/selvedge-db/selvedge/query"
+	"github.com/selvedge-db/selvedge/node"
 	"github.com/selvedge-db/selvedge/value"
 )
 
 // paged gives a world pages that say which they are.
-func paged(t testing.TB) *world {
-	w := newWorld(t)
+func paged(t testing.TB, options ...option) *world {
 	say := func(text string) http.Handler {
 		return http.HandlerFunc(func(out http.ResponseWriter, hr *http.Request) {
 			if strings.HasSuffix(hr.URL.Path, "/none") {
@@ -33,14 +32,15 @@ func paged(t testing.TB) *world {
 			fmt.Fprint(out, text+" "+hr.URL.Path)
 		})
 	}
-	w.server.pages.handlers = map[string]http.Handler{"": http.RedirectHandler("/console/planet", http.StatusFound), "console": say("console"), "docs": say("docs"),
+	pages := map[string]http.Handler{"": http.RedirectHandler("/console/planet", http.StatusFound), "console": say("console"), "docs": say("docs"),
 		"openapi.json": say("openapi"), "absent": nil}
-	return w
+	return newWorld(t, append(options, with(func(c *Config) { c.Pages = pages }))...)
 }
 
 func TestPages(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		w := paged(t)
+		w := paged(t, atDevPorts)
+		w.addSyd()
 		for path, want := range map[string]string{"/console/": "console /console/", "/console": "console /console", "/console/data/a/b/c/d/e/f/g/h": "console /console/data/a/b/c/d/e/f/g/h",
 			"/docs/guides/x.html": "docs /docs/guides/x.html", "/openapi.json": "openapi /openapi.json"} {
 			a := w.call("GET", path, "", "Authorization", "")
@@ -76,26 +76,14 @@ func TestPages(t *testing.T) {
 	})
 }
 
-// lettingIn is a world whose planet lets this machine in without credentials.
-func lettingIn(t testing.TB) *world {
-	t.Helper()
-	w := paged(t)
-	machine := env.Real()
-	a, err := access.Open(access.Config{System: w.fabrics["demo/_system"], Clock: machine.Clock, Rand: machine.Rand, Open: true, OpenTenant: "demo"})
-	if err != nil {
-		t.Fatal(err)
-	}
-	service := api.New(api.Config{Planet: w, Access: a, Env: machine, Queries: engine.New(engine.Config{Clock: machine.Clock, Random: machine.Rand}), Version: "0.1.0", Limits: api.Limits{BodyBytes: 8 << 20}})
-	was := w.server.service
-	w.server.service = service
-	t.Cleanup(func() { w.server.service = was; service.Close(); a.Close() })
-	return w
-}
+// openToThisMachine lets programs on this machine in without credentials, as selvedge dev does.
+var openToThisMachine = with(func(c *access.Config) { c.Open = true })
 
 // A page of another site, in a browser on the machine of a planet that is open there, can do nothing.
 func TestOtherSitesCannotAct(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		w := lettingIn(t)
+		w := paged(t, openToThisMachine, atDevPorts)
+		w.addSyd()
 		basic := "Basic " + base64.StdEncoding.EncodeToString([]byte("demo/root:"))
 		send := func(method, path, body string, header ...string) int {
 			hr := httptest.NewRequest(method, "http://127.0.0.1:8400"+path, strings.NewReader(body))
@@ -196,33 +184,28 @@ func (r *liveReader) next(name string) value.Value {
 
 func TestLive(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		w := newWorld(t)
-		w.mu.Lock()
-		w.moved = []api.Delivery{{From: "fra", To: "syd", Entries: 100, LagMs: 1}}
-		w.mu.Unlock()
-		w.happen(api.Event{Text: "of before"})
+		w, reports := newReportingWorld(t)
+		reports.setDelivered(api.Delivery{From: "fra", To: "syd", Entries: 100, LagMs: 1})
+		reports.happen(api.Event{Text: "of before"})
 		at := w.listen()
 		r, status := w.watchLive(t, at, "?interval=100", "other.root.secret")
 		if status != 200 {
 			t.Fatalf("status %d", status)
 		}
 		state := r.next("state")
-		if got := keysOf(field(t, state, "locations").Items()[0]); got != "city clockOffsetMs commits copying country incarnation latitude longitude member name ready state url" {
+		if got := keysOf(field(t, state, "locations").Items()[0]); got != "applied city clockOffsetMs commits copying country incarnation latitude longitude member name ready state url" {
 			t.Errorf("a location has %s", got)
 		}
 		if got := keysOf(field(t, state, "links").Items()[0]); got != "delivered dev from jitterMs lag lossPercent oneWayMs rttMs state to" {
 			t.Errorf("a link has %s", got)
 		}
-		w.mu.Lock()
-		w.moved[0].Entries = 107
-		w.moved = append(w.moved, api.Delivery{From: "syd", To: "fra", Entries: 2, LagMs: -1})
-		w.mu.Unlock()
+		reports.setDelivered(api.Delivery{From: "fra", To: "syd", Entries: 107, LagMs: 1}, api.Delivery{From: "syd", To: "fra", Entries: 2, LagMs: -1})
 		travel := r.next("travel")
 		if got := field(t, travel, "moves").String(); got != `[{"entries":7,"from":"fra","lagMs":1,"to":"syd"},{"entries":2,"from":"syd","to":"fra"}]` {
 			t.Errorf("moves: %s", got)
 		}
-		w.happen(api.Event{Text: "another's", Tenant: "demo"})
-		w.happen(api.Event{Level: "warn", Kind: "cut", Location: "fra", Text: "the link was cut"})
+		reports.happen(api.Event{Text: "another's", Tenant: "demo"})
+		reports.happen(api.Event{Level: "warn", Kind: "cut", Location: "fra", Text: "the link was cut"})
 		if got := r.next("notable"); field(t, got, "text").Str() != "the link was cut" || field(t, got, "number").Digits() != "3" {
 			t.Errorf("notable: %s", got)
 		}
@@ -250,7 +233,7 @@ func TestLiveEndsWithTheCredential(t *testing.T) {
 		if _, status := w.watchLive(t, at, "", key); status != 401 {
 			t.Errorf("a new stream: %d", status)
 		}
-		if n := w.server.live.Load(); n != 0 {
+		if n := w.server.LiveStreams().Load(); n != 0 {
 			t.Errorf("%d streams are still counted", n)
 		}
 	})
@@ -260,14 +243,14 @@ func TestLiveStreamsAreBounded(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
 		w := newWorld(t)
 		at := w.listen()
-		w.server.live.Store(api.LiveStreams - 1)
+		w.server.LiveStreams().Store(api.LiveStreams - 1)
 		r, status := w.watchLive(t, at, "", rootKey)
 		if status != 200 {
 			t.Fatalf("the last: %d", status)
 		}
 		r.next("state")
 		w.bad(503, 30001, "GET", base+"/mesh/live", "")
-		if n := w.server.live.Load(); n != api.LiveStreams {
+		if n := w.server.LiveStreams().Load(); n != api.LiveStreams {
 			t.Errorf("%d are counted", n)
 		}
 	})
@@ -275,11 +258,11 @@ func TestLiveStreamsAreBounded(t *testing.T) {
 
 func TestEventsAndSelf(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		w := newWorld(t)
+		w, reports := newReportingWorld(t)
 		for i := range 5 {
-			w.happen(api.Event{At: 1000, Level: "info", Kind: "start", Location: "fra", Text: fmt.Sprint(i)})
+			reports.happen(api.Event{At: 1000, Level: "info", Kind: "start", Location: "fra", Text: fmt.Sprint(i)})
 		}
-		w.happen(api.Event{Tenant: "demo", Text: "secret"})
+		reports.happen(api.Event{Tenant: "demo", Text: "secret"})
 		got := w.good(200, "GET", base+"/mesh/events?since=1&limit=2", "")
 		if field(t, got, "result").String() != `[{"at":"1970-01-01T00:00:01.000Z","kind":"start","level":"info","location":"fra","number":2,"text":"1"},`+
 			`{"at":"1970-01-01T00:00:01.000Z","kind":"start","level":"info","location":"fra","number":3,"text":"2"}]` || field(t, got, "next").Digits() != "3" {
@@ -311,7 +294,7 @@ func TestEventsAndSelf(t *testing.T) {
 		}
 		w.bad(405, 405, "POST", base+"/mesh/self", "{}")
 		limits := field(t, w.good(200, "GET", base+"/limits", ""), "result")
-		if got := limits.Items()[0].String(); got != `{"name":"limits.body","text":"Largest request body.","unit":"bytes","value":8388608}` || limits.Len() < 5 {
+		if got := limits.Items()[1].String(); got != `{"name":"limits.body","text":"Largest request body, at least 64MiB.","unit":"bytes","value":67108864}` || limits.Len() < 5 {
 			t.Errorf("limits: %s", limits)
 		}
 		w.bad(405, 405, "POST", base+"/limits", "{}")
@@ -354,7 +337,7 @@ func (s *stuck) Write(b []byte) (int, error) {
 // A reader that is slow is told what it missed at once, and nothing piles up for it.
 func TestLiveJoinsTurns(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		w := newWorld(t)
+		w, reports := newReportingWorld(t)
 		out := &stuck{http.Header{}, make(chan []byte)}
 		ctx, cancel := context.WithCancel(context.Background())
 		hr := httptest.NewRequestWithContext(ctx, http.MethodGet, "http://localhost"+base+"/mesh/live", nil)
@@ -363,13 +346,8 @@ func TestLiveJoinsTurns(t *testing.T) {
 		go func() { w.server.ServeHTTP(out, hr); close(ended) }()
 		<-out.take // the first state
 		time.Sleep(500 * time.Millisecond)
-		for range 100 { // while it waits with what it has
-			w.mu.Lock()
-			if w.moved == nil {
-				w.moved = []api.Delivery{{From: "fra", To: "syd", LagMs: 1}}
-			}
-			w.moved[0].Entries++
-			w.mu.Unlock()
+		for i := range uint64(100) { // while it waits with what it has
+			reports.setDelivered(api.Delivery{From: "fra", To: "syd", Entries: i + 1, LagMs: 1})
 			time.Sleep(200 * time.Millisecond)
 		}
 		told := 0
@@ -401,3 +379,8 @@ func TestLiveJoinsTurns(t *testing.T) {
 		}
 	})
 }
+
+// atDevPorts lets fra and syd announce the addresses that they would have in selvedge dev.
+var atDevPorts = with(func(c *node.Config) {
+	c.HTTP.URL = map[string]string{"fra": "http://localhost:8400", "syd": "http://localhost:8401"}[c.Location.Name]
+})

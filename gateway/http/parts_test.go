@@ -1,4 +1,4 @@
-package http
+package http_test
 
 import (
 	"strings"
@@ -8,6 +8,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/access"
 	"github.com/selvedge-db/selvedge/api"
+	. "github.com/selvedge-db/selvedge/gateway/http"
 	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/replication"
 	"github.com/selvedge-db/selvedge/value"
@@ -181,19 +182,13 @@ func TestRunOnlyCallerCannotSeeSavedQueryText(t *testing.T) {
 // Metrics and events cover only the location itself and the fabrics in which the caller has a permission.
 func TestMetricsAndEventsOmitInaccessibleFabrics(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		w := newShopWorld(t)
 		counter := prometheus.NewCounterVec(prometheus.CounterOpts{Name: "events_total"}, []string{"fabric"})
 		counter.WithLabelValues("_system").Inc()
 		counter.WithLabelValues("payroll").Inc()
-		registry := prometheus.NewRegistry()
-		registry.MustRegister(counter)
-		server, err := New(Config{Service: w.server.service, Registry: registry})
-		if err != nil {
-			t.Fatal(err)
-		}
-		w.server = server
-		w.happen(api.Event{Kind: "fabric", Tenant: "demo", Text: "fabric payroll came"})
-		w.happen(api.Event{Kind: "start", Text: "the location serves"})
+		reports := new(scriptedReports)
+		w := newShopWorld(t, reports.atFra(), with(func(c *Config) { c.Registry.MustRegister(counter) }))
+		reports.happen(api.Event{Kind: "fabric", Tenant: "demo", Text: "fabric payroll came"})
+		reports.happen(api.Event{Kind: "start", Text: "the location serves"})
 		ann := w.caller("ann", `{"collections":{"orders":["read"]}}`)
 		for _, path := range []string{"/metrics", base + "/mesh/events"} {
 			if text := w.call("GET", path, "", ann...).body; strings.Contains(text, "payroll") || !strings.Contains(text, "_system") && !strings.Contains(text, "serves") {

@@ -1,13 +1,9 @@
-package http
+package http_test
 
 import (
-	"context"
 	"strings"
-	"sync"
 	"testing"
 
-	"github.com/selvedge-db/selvedge/api/functions"
-	"github.com/selvedge-db/selvedge/api/pipelines"
 	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -102,18 +98,6 @@ func TestPipelineWarnsOfMisspelledInput(t *testing.T) {
 			t.Errorf("again: %s", got)
 		}
 	})
-}
-
-// runPipelines runs the pipelines until the test ends.
-func runPipelines(w *world) {
-	streams, _ := w.deliveryOf("demo", "_system")
-	f, _ := w.Fabric("demo", "_system")
-	ctx, cancel := context.WithCancel(context.Background())
-	var done sync.WaitGroup
-	done.Go(func() {
-		pipelines.Of(w.server.service).Run(ctx, functions.RunnerEnv(w.server.service, "demo", "_system", f, streams))
-	})
-	w.t.Cleanup(func() { cancel(); done.Wait() })
 }
 
 // deployPipeline deploys a program.

@@ -1,4 +1,4 @@
-package http
+package http_test
 
 import (
 	"strings"
@@ -149,7 +149,7 @@ func TestResumeStartsInARecreatedInput(t *testing.T) {
 		w := newWorld(t)
 		w.good(200, "PUT", base+"/pipelines/p", `{"active":false,"text":"CREATE STREAM a (n LONG); CREATE STREAM b (n LONG); INSERT INTO c SELECT n FROM a; INSERT INTO c SELECT n FROM b;"}`)
 		starts := func() string {
-			d, err := pipelinerunner.Find(w.fabrics["demo/_system"], "p")
+			d, err := pipelinerunner.Find(w.fabric("_system"), "p")
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -1,4 +1,4 @@
-package http
+package http_test
 
 import (
 	"strings"
@@ -29,7 +29,6 @@ func TestPipelineScriptsRunInTheSandbox(t *testing.T) {
 			t.Errorf("want three faults and %s in %s", want, trial)
 		}
 	}
-	runPipelines(w)
 	w.good(200, "PUT", base+"/pipelines/p", `{"text":`+text+`}`)
 	w.publishValues("s", `{"v":"throw"}`, `{"v":"b"}`)
 	for stream, want := range map[string]string{"out": `{"v":"bb"}`, "p-faults": "no } here"} {

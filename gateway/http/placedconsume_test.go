@@ -1,4 +1,4 @@
-package http
+package http_test
 
 import (
 	"context"
@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/api/regional"
+	. "github.com/selvedge-db/selvedge/gateway/http"
 	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/value"
@@ -37,7 +38,7 @@ func TestMessageIDsDifferBetweenShards(t *testing.T) {
 			pulled := w.good(200, "POST", clicksStream+"/subscriptions/all/pull?limit=9", "")
 			w.good(200, "POST", clicksStream+"/subscriptions/all/ack", fmt.Sprintf(`{"lease":%s,"ids":%s}`, field(t, pulled, "lease"), value.Array(check(pulled)...)))
 		}
-		w.server = w.member
+		w.use(w.member)
 		for _, shard := range []string{"s1of2", "s2of2"} {
 			ids := check(w.good(200, "GET", clicksStream+"/messages", "", region.Header, shard))
 			wantMessageValues(t, w.good(200, "GET", clicksStream+"/messages?after="+ids[len(ids)-1].Str(), "", region.Header, shard), "")
@@ -56,7 +57,7 @@ func TestLocationsKeepTheirOwnDeadLetters(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
 		w := newSubscribeWorld(t)
 		for i, s := range []*Server{w.member, w.outsider} {
-			w.server = s
+			w.use(s)
 			w.good(200, "PUT", clicksStream+"/subscriptions/work", `{"attempts":1}`)
 			w.good(202, "POST", clicksStream+"/messages", fmt.Sprintf(`[{"key":"a","value":%d}]`, i))
 			pulled := w.good(200, "POST", clicksStream+"/subscriptions/work/pull", "")
@@ -65,7 +66,7 @@ func TestLocationsKeepTheirOwnDeadLetters(t *testing.T) {
 			w.good(200, "GET", clicksStream+"-work-DLQ/messages?wait=60", "")
 		}
 		for i, s := range []*Server{w.member, w.outsider} {
-			w.server = s
+			w.use(s)
 			dead := w.good(200, "GET", clicksStream+"-work-DLQ/messages?wait=60", "")
 			if wantMessageValues(t, dead, fmt.Sprint(i)); !strings.Contains(dead.String(), `"REAL_SUBSCRIPTION":"work"`) {
 				t.Errorf("the dead letters are %s", dead)
@@ -91,11 +92,10 @@ func TestLocationsKeepTheirOwnDeadLetters(t *testing.T) {
 func TestPullGoesOnWithoutASilentShard(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
 		w := newSubscribeWorld(t)
-		w.server = w.outsider
+		w.use(w.outsider)
 		w.good(200, "PUT", ordersStream+"/subscriptions/all", `{"type":"shared"}`)
 		var calls atomic.Int32
-		serve := w.handlers["subscription/1"]
-		w.handlers["subscription/1"] = func(ctx context.Context, in regional.Inbound) ([]byte, error) {
+		w.intercept("subscription/1", func(ctx context.Context, in regional.Inbound, serve regional.Handler) ([]byte, error) {
 			if in.Region != "us" {
 				return serve(ctx, in)
 			}
@@ -104,7 +104,7 @@ func TestPullGoesOnWithoutASilentShard(t *testing.T) {
 			}
 			<-ctx.Done()
 			return nil, ctx.Err()
-		}
+		})
 		wantMessageValues(t, w.good(200, "POST", ordersStream+"/subscriptions/all/pull?wait=30", "", "Selvedge-Deadline", "30s"), "1")
 	})
 }

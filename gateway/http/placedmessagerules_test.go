@@ -1,4 +1,4 @@
-package http
+package http_test
 
 import (
 	"bufio"
@@ -13,6 +13,7 @@ import (
 	"github.com/mochi-mqtt/server/v2/packets"
 	"github.com/prometheus/client_golang/prometheus"
 
+	. "github.com/selvedge-db/selvedge/gateway/http"
 	"github.com/selvedge-db/selvedge/gateway/mqtt"
 	"github.com/selvedge-db/selvedge/internal/testnet"
 )
@@ -24,6 +25,7 @@ func TestRulesApplyToPublishingInRegions(t *testing.T) {
 		ann := w.caller("ann", ownMessages)
 		const own = `{"owner":"ann"}`
 		for _, w.server = range []*Server{w.outsider, w.member} {
+			w.converge()
 			address := w.listen()
 			for _, message := range []string{`{"owner":"bob"}`, `{"owner":"ann","pin":1}`, own} {
 				socket, _ := w.dialStream(address, "producer", "", ann)
@@ -42,7 +44,7 @@ func TestRulesApplyToPublishingInRegions(t *testing.T) {
 
 // refusesMQTT publishes a message with QoS 1, and reports whether the answer is "not authorized".
 func (w *world) refusesMQTT(caller []string, topic, payload string) bool {
-	server, err := mqtt.New(mqtt.Config{Service: w.server.service, Log: slog.New(slog.DiscardHandler), Registry: prometheus.NewRegistry()})
+	server, err := mqtt.New(mqtt.Config{Service: w.server.Service(), Log: slog.New(slog.DiscardHandler), Registry: prometheus.NewRegistry()})
 	if err != nil {
 		w.t.Fatal(err)
 	}

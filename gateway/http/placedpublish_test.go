@@ -1,4 +1,4 @@
-package http
+package http_test
 
 import (
 	"bufio"
@@ -27,9 +27,11 @@ import (
 	"github.com/selvedge-db/selvedge/api/credential"
 	"github.com/selvedge-db/selvedge/api/operation"
 	"github.com/selvedge-db/selvedge/api/regional"
+	. "github.com/selvedge-db/selvedge/gateway/http"
 	"github.com/selvedge-db/selvedge/gateway/mqtt"
 	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/node"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -42,24 +44,24 @@ type publishWorld struct {
 	authorities []*credential.Authority
 }
 
+// lastRelease makes the locations send no copies of wills, so that a member gets nothing but commands.
+var lastRelease = with(func(c *node.Config) { c.Fixture.SetFeatureLevel(c, feature.Oldest) })
+
 func newPublishWorld(t *testing.T) *publishWorld {
-	w := &publishWorld{regionWorld: newRegionWorld(t), onCall: func(string) error { return nil }}
+	w := &publishWorld{regionWorld: newRegionWorld(t, lastRelease), onCall: func(string) error { return nil }}
 	w.good(202, "POST", ordersStream, `{"placement":{"by":"_key"}}`)
 	w.good(202, "POST", base+"/streams/news", "")
 	w.writer = w.caller("writer", `{"collections":{"orders":["read","write"],"news":["read","write"]}}`)
-	for method, serve := range w.handlers {
-		w.handlers[method] = func(ctx context.Context, in regional.Inbound) ([]byte, error) {
-			if method != "command" {
-				t.Errorf("a member gets the call %s", method)
-			}
-			if err := w.onCall(in.Region); err != nil {
-				return nil, err
-			}
-			return serve(ctx, in)
+	w.interceptAll(func(ctx context.Context, method string, in regional.Inbound, serve regional.Handler) ([]byte, error) {
+		if method != "command" {
+			t.Errorf("a member gets the call %s", method)
 		}
-	}
-	w.level.Store(feature.Oldest) // so no copies of wills are sent, which this member would not answer
-	w.server = w.outsider
+		if err := w.onCall(in.Region); err != nil {
+			return nil, err
+		}
+		return serve(ctx, in)
+	})
+	w.use(w.outsider)
 	return w
 }
 
@@ -147,7 +149,7 @@ func (w *publishWorld) writerLogin() packets.ConnectParams {
 
 func (w *publishWorld) connect(version byte, login packets.ConnectParams, chain ...*x509.Certificate) *pipedDevice {
 	w.t.Helper()
-	server, err := mqtt.New(mqtt.Config{Service: w.server.service, Backend: w.server.backend, Authorities: w.authorities,
+	server, err := mqtt.New(mqtt.Config{Service: w.server.Service(), Backend: w.server.Backend(), Authorities: w.authorities,
 		Log: slog.New(slog.DiscardHandler), Registry: prometheus.NewRegistry()})
 	if err != nil {
 		w.t.Fatal(err)
@@ -220,7 +222,7 @@ func (d *pipedDevice) expect(acks string) {
 
 func (w *publishWorld) writesCounted() (writes uint64) {
 	for _, s := range []*Server{w.member, w.outsider} {
-		s.service.EachTenant(func(_ string, used api.UsageCounters) { writes += used.Requests[operation.Writes] })
+		s.Service().EachTenant(func(_ string, used api.UsageCounters) { writes += used.Requests[operation.Writes] })
 	}
 	return writes
 }
@@ -280,18 +282,21 @@ func TestNoMessageOvertakesARefusalInMQTT3(t *testing.T) {
 func TestWillsReachTheirRegionAfterDrain(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
 		w := newPublishWorld(t)
+		w.converge()
 		for _, w.server = range []*Server{w.outsider, w.member} {
 			login := w.writerLogin()
 			login.WillFlag, login.WillRetain, login.WillTopic, login.WillPayload = true, true, "orders/eu:a", []byte("1")
 			d := w.connect(5, login)
 			expired, cancel := context.WithCancel(t.Context())
 			cancel()
-			w.server.backend.Drain(expired)
-			w.server.backend.Abort()
+			w.server.Backend().Drain(expired)
+			w.server.Backend().Abort()
 			d.close()
 		}
-		w.member = w.startServer("fra")
-		w.server = w.member
+		w.planet.Stop("fra")
+		w.planet.Start("fra")
+		w.member = w.gateway("fra")
+		w.use(w.member)
 		wantMessageValues(t, w.stored("eu"), "1 1")
 		if count := field(t, w.good(200, "GET", base+"/collection/orders-retained/count", "", euRegionHeader...), "count"); count.String() != "1" {
 			t.Errorf("%s retained messages", count)
@@ -307,7 +312,7 @@ func (w *publishWorld) certify(role string) *x509.Certificate {
 		}
 	}
 	key := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
-	template := &x509.Certificate{Subject: pkix.Name{CommonName: "a"}, NotAfter: time.UnixMilli(w.server.service.Now()).Add(time.Hour)}
+	template := &x509.Certificate{Subject: pkix.Name{CommonName: "a"}, NotAfter: time.UnixMilli(w.server.Service().Now()).Add(time.Hour)}
 	der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
 	check(err)
 	certificate, err := x509.ParseCertificate(der)
@@ -327,7 +332,7 @@ func TestRegionChecksDevicesAgain(t *testing.T) {
 			return w.connect(5, packets.ConnectParams{Password: []byte(ticket.Str())})
 		},
 		"token": func(w *publishWorld) *pipedDevice {
-			token := w.trustIssuer("a", "lamp").Token(time.UnixMilli(w.server.service.Now()), "ann", nil)
+			token := w.trustIssuer("a", "lamp").Token(time.UnixMilli(w.server.Service().Now()), "ann", nil)
 			return w.connect(5, packets.ConnectParams{Username: []byte("bearer"), Password: []byte(token)})
 		},
 		"certificate": func(w *publishWorld) *pipedDevice { return w.connect(5, packets.ConnectParams{}, w.certify("lamp")) },
@@ -342,16 +347,17 @@ func TestRegionChecksDevicesAgain(t *testing.T) {
 				d.expect("1 2:87")
 
 				w.onCall = func(name string) error {
-					w.policies.Store(name, region.Refuse)
+					w.setPolicy(name, region.Refuse)
 					return nil
 				}
 				d.publish(3, 1, "orders/eu:a")
 				d.expect("3:83")
-				w.policies.Clear()
+				w.setPolicy("eu", region.Forward)
 
 				status := make(chan int, 1)
 				w.onCall = func(string) error {
 					status <- w.call("PUT", base+"/role/lamp", `{"topics":{"orders/eu:b":["publish"]}}`).status
+					w.converge()
 					return nil
 				}
 				d.publish(4, 1, "orders/eu:a")
@@ -377,8 +383,8 @@ func TestMemberServesThePublishCall(t *testing.T) {
 			JSON                bool
 		}{{"orders", "eu:a", []byte("{}"), []byte("1"), true}})
 		if err == nil {
-			ref := regional.Ref{Tenant: "demo", Fabric: api.SystemFabric, Region: "eu"}
-			_, err = worldDirectory{world: w, location: "nyc"}.Call(t.Context(), ref, "publish", body.Bytes())
+			w.converge()
+			_, err = w.outsider.Service().Regions.Call(t.Context(), regionRef("eu"), "publish", body.Bytes())
 		}
 		if err != nil {
 			t.Fatal(err)

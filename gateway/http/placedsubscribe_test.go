@@ -1,4 +1,4 @@
-package http
+package http_test
 
 import (
 	"bufio"
@@ -15,8 +15,8 @@ import (
 	"github.com/mochi-mqtt/server/v2/packets"
 	"github.com/prometheus/client_golang/prometheus"
 
+	. "github.com/selvedge-db/selvedge/gateway/http"
 	"github.com/selvedge-db/selvedge/gateway/mqtt"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/region"
 )
@@ -30,14 +30,13 @@ type subscribeWorld struct {
 }
 
 func newSubscribeWorld(t *testing.T) *subscribeWorld {
-	w := &subscribeWorld{&publishWorld{regionWorld: newRegionWorld(t)}, map[*Server]*mqtt.Server{}}
-	w.level.Store(feature.Oldest)
+	w := &subscribeWorld{&publishWorld{regionWorld: newRegionWorld(t, lastRelease)}, map[*Server]*mqtt.Server{}}
 	w.good(202, "POST", ordersStream, `{"placement":{"by":"_key"}}`)
 	w.good(202, "POST", clicksStream, `{"placement":{"shardBy":"_key","shards":2}}`)
 	w.good(202, "POST", base+"/streams/mqtt", "")
 	w.writer = w.caller("writer", `{"collections":{"orders":["read","write"],"clicks":["read","write"],"mqtt":["read","write"]}}`)
 	for _, s := range []*Server{w.member, w.outsider} {
-		gateway, err := mqtt.New(mqtt.Config{Service: s.service, Backend: s.backend, Log: slog.New(slog.DiscardHandler), Registry: prometheus.NewRegistry()})
+		gateway, err := mqtt.New(mqtt.Config{Service: s.Service(), Backend: s.Backend(), Log: slog.New(slog.DiscardHandler), Registry: prometheus.NewRegistry()})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -53,7 +52,7 @@ func atMemberAndOutsider(t *testing.T, test func(*testing.T, *subscribeWorld)) {
 			testnet.Run(t, func(t *testing.T) {
 				w := newSubscribeWorld(t)
 				if place == "outsider" {
-					w.server = w.outsider
+					w.use(w.outsider)
 				}
 				test(t, w)
 			})
@@ -312,8 +311,8 @@ func TestMQTTGroupSharesAllShardsWithPulls(t *testing.T) {
 func TestMQTTRefusesWhatItCannotServe(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
 		w := newSubscribeWorld(t)
-		w.policies.Store("us", region.Refuse)
-		w.server = w.outsider
+		w.setPolicy("us", region.Refuse)
+		w.use(w.outsider)
 		d := w.subscriber("d", false, 50)
 		for _, filter := range []string{"orders/#", "orders/us:ana/#", "$share/g/orders/#"} {
 			d.subscribe(filter, 1, packets.ErrNotAuthorized.Code)
@@ -324,7 +323,7 @@ func TestMQTTRefusesWhatItCannotServe(t *testing.T) {
 		w.good(202, "POST", ordersStream+"/messages", `[{"key":"eu:bob/cart","value":1},{"key":"eu:ana/cart","value":2}]`)
 		w.subscriber("d", false, 50).want("orders/eu:ana/cart=2")
 
-		parent, err := w.Fabric("demo", "_system")
+		parent, err := w.planet.Node("syd").Fabric("demo", "_system")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -347,9 +346,9 @@ func TestMQTTRefusesWhatItCannotServe(t *testing.T) {
 func TestMQTTLeadingWildcardGoesOnWithoutAHiddenRegion(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
 		w := newSubscribeWorld(t)
-		w.policies.Store("us", region.Refuse)
+		w.setPolicy("us", region.Refuse)
 		producer := w.subscriber("p", true, 10)
-		w.server = w.outsider
+		w.use(w.outsider)
 		d := w.subscriber("d", false, 50)
 		d.subscribe("#", 1, 1)
 		for i, topic := range []string{"orders/us:a", "orders/eu:a", "plain"} {

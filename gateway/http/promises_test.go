@@ -1,4 +1,4 @@
-package http
+package http_test
 
 import (
 	"strings"
@@ -11,7 +11,6 @@ import (
 func TestPromisesAreDeclared(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
 		w := newWorld(t)
-		w.settles.Store(true) // durable writes count as fully replicated
 		collection, properties := base+"/collection", base+"/collection/c/properties"
 		w.good(200, "POST", collection, `{"name":"customers"}`)
 		created := w.good(200, "POST", collection, `{"name":"c","strong":{"home":"collection"},"invariants":{"unique":[["email"],["country","passport"]],
@@ -54,7 +53,6 @@ func TestPromisesAreDeclared(t *testing.T) {
 func TestUnenforceableConstraintsAreRefused(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
 		w := newWorld(t)
-		w.settles.Store(true)
 		collection := base + "/collection"
 		w.good(200, "POST", collection, `{"name":"here","isLocal":true}`)
 		w.good(200, "POST", collection, `{"name":"parents"}`)
@@ -91,7 +89,6 @@ func TestUnenforceableConstraintsAreRefused(t *testing.T) {
 func TestCheckConstraintsAreEnforced(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
 		w := newWorld(t)
-		w.settles.Store(true)
 		document, properties := base+"/document/c", base+"/collection/c/properties"
 		w.good(200, "POST", base+"/collection", `{"name":"c"}`)
 		w.good(202, "POST", document, `{"_key":"bad","start":5,"end":3}`)
@@ -124,7 +121,6 @@ func TestCheckConstraintsAreEnforced(t *testing.T) {
 func TestQueriesObeyUniqueConstraints(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
 		w := newWorld(t)
-		w.settles.Store(true)
 		w.good(200, "POST", base+"/collection", `{"name":"c","invariants":{"unique":[["n"]]}}`)
 		query := func(text string) string { return `{"query":"` + text + `"}` }
 		w.good(201, "POST", base+"/cursor", query(`INSERT {_key: 'a', n: 1} INTO c`))

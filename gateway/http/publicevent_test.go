@@ -1,11 +1,7 @@
-package http
+package http_test
 
 import (
-	"maps"
-	"net/url"
-	"slices"
 	"testing"
-	"unicode/utf8"
 
 	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/value"
@@ -41,20 +37,6 @@ func TestPublicFunctionGetsTheWholeRequest(t *testing.T) {
 					t.Errorf("%q with the body %q: %s is %s, want %s", c.target, c.body, m.Name, got, m.Value)
 				}
 			}
-		}
-	})
-}
-
-// FuzzParseQuery compares with the standard library, for the query strings that it accepts.
-func FuzzParseQuery(f *testing.F) {
-	for _, raw := range []string{"a=1&a=2&b", "x=a+b%20c%2B", "=&&=%41", "z=100%", "%4"} {
-		f.Add(raw)
-	}
-	f.Fuzz(func(t *testing.T, raw string) {
-		got := parseQuery(raw)
-		want, err := url.ParseQuery(raw)
-		if plain, _ := url.QueryUnescape(raw); err == nil && utf8.ValidString(plain) && !maps.EqualFunc(got, want, slices.Equal) {
-			t.Errorf("%q: %q, want %q", raw, got, want)
 		}
 	})
 }

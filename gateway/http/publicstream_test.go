@@ -1,4 +1,4 @@
-package http
+package http_test
 
 import (
 	"bufio"
@@ -10,15 +10,16 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/api"
+	. "github.com/selvedge-db/selvedge/gateway/http"
 	"github.com/selvedge-db/selvedge/internal/testnet"
 )
 
 // openStream requests a public function over a connection.
-func openStream(t *testing.T, s *Server, tail string) *http.Response {
+func openStream(t *testing.T, w *world, tail string) *http.Response {
 	t.Helper()
-	server := testnet.NewServer(t, s)
+	server := testnet.NewServer(t, w.server)
 	t.Cleanup(server.Close)
-	reply, err := http.Get(server.URL + base + "/web/" + tail)
+	reply, err := http.Get(server.URL + w.inFabric(base) + "/web/" + tail)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -55,15 +56,15 @@ func TestFetchedBodyStreamsAcrossMachinesAndADeploy(t *testing.T) {
 		}))
 		t.Cleanup(upstream.Close)
 		w.deploy("proxy", `export default { fetch: () => fetch('`+upstream.URL+`') }`, asAction, `,"public":true,"hosts":["`+upstream.Listener.Addr().String()+`"]`)
-		w.moveFabric("b", true)
-		reply := openStream(t, w.server, "proxy")
+		w.moveFabric(followerB, true)
+		reply := openStream(t, w.world, "proxy")
 		if reply.Header.Get("Via") == "" || reply.Header.Get("Set-Cookie") != "" {
 			t.Error(reply.Header)
 		}
 		chunks <- "one"
 		expectChunk(t, reply, "one")
 		w.deploy("proxy", `export default () => 2`, asAction, `,"public":true`)
-		expectChunk(t, openStream(t, w.server, "proxy"), "2")
+		expectChunk(t, openStream(t, w.world, "proxy"), "2")
 		chunks <- "two"
 		expectChunk(t, reply, "two")
 		_ = reply.Body.Close()
@@ -90,7 +91,7 @@ func TestEndsOfAStreamedReply(t *testing.T) {
   }), {headers: mode === '/cookie' ? {'set-cookie': 'a=b'} : {}})
 } }`, asAction, `,"public":true,"hosts":["`+witness.Listener.Addr().String()+`"]`)
 		for mode, complete := range map[string]bool{"close": true, "fail": false} {
-			if body, err := io.ReadAll(openStream(t, w.server, "feed/"+mode).Body); string(body) != "one" || (err == nil) != complete {
+			if body, err := io.ReadAll(openStream(t, w, "feed/"+mode).Body); string(body) != "one" || (err == nil) != complete {
 				t.Errorf("%s: %s, %v", mode, body, err)
 			}
 		}
@@ -98,16 +99,16 @@ func TestEndsOfAStreamedReply(t *testing.T) {
 		for range 2 {
 			expectParts(t, w.call("POST", base+"/web/feed/close", "", "Idempotency-Key", "k").body, "one")
 		}
-		_ = openStream(t, w.server, "feed/watch").Body.Close()
+		_ = openStream(t, w, "feed/watch").Body.Close()
 		<-aborted
 
-		open := openStream(t, w.server, "feed/idle")
+		open := openStream(t, w, "feed/idle")
 		expectChunk(t, open, "one")
 		w.most.Store(&api.TenantLimits{EgressPerDay: 300_000})
-		if n, err := io.Copy(io.Discard, openStream(t, w.server, "feed/flood").Body); err == nil || n < 100_000 || n > 600_000 {
+		if n, err := io.Copy(io.Discard, openStream(t, w, "feed/flood").Body); err == nil || n < 100_000 || n > 600_000 {
 			t.Errorf("beyond the limit of egress: %d bytes, %v", n, err)
 		}
-		w.server.cut() // as a shutdown does
+		w.server.CutStreams() // as a shutdown does
 		if _, err := io.ReadAll(open.Body); err == nil {
 			t.Error("a stream looks complete after a shutdown")
 		}
@@ -135,7 +136,7 @@ func eventsWorld(t *testing.T) (w *world, server *httptest.Server, release func(
     c.close()
   },
 }), {headers: {'content-type': 'text/event-stream', run: crypto.randomUUID()}}) }`, asAction, `,"public":true,"hosts":["`+gate.Listener.Addr().String()+`"]`)
-	server = testnet.NewUnstartedServer(t, withConnDeadlines(w.server.ServeHTTP))
+	server = testnet.NewUnstartedServer(t, WithConnDeadlines(w.server.ServeHTTP))
 	t.Cleanup(server.Close)
 	return w, server, func() { close(released) }
 }
@@ -229,7 +230,7 @@ func TestStreamedRepliesInHTTP2(t *testing.T) {
 		if reply := open("/"); reply.ContentLength != int64(len("onetwo")) {
 			t.Error("a reply streams beyond the tenant's limit")
 		}
-		w.server.cut()
+		w.server.CutStreams()
 		if _, err := io.ReadAll(stalled.Body); err == nil {
 			t.Error("a stalled stream looks complete after a shutdown")
 		}

@@ -1,4 +1,4 @@
-package http
+package http_test
 
 import (
 	"net/http/httptest"
@@ -8,6 +8,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
+	. "github.com/selvedge-db/selvedge/gateway/http"
 	"github.com/selvedge-db/selvedge/internal/testnet"
 )
 
@@ -98,7 +99,7 @@ func TestResultOverLocalRowsIsNotReplicated(t *testing.T) {
 			}
 		}
 		w.expectCount("c", "1")
-		v := w.fabrics["demo/_system"].View()
+		v := w.fabric("_system").View()
 		defer func() { _ = v.Close() }()
 		if n, err := v.Count(reserved.FunctionReplies); n != 0 || err != nil {
 			t.Errorf("%d replicated results, %v", n, err)
@@ -158,9 +159,7 @@ func TestAdviceForALostReply(t *testing.T) {
 			hr := httptest.NewRequest(test.method, base+test.path, nil)
 			hr.Header.Set(keyHeader, test.key)
 			hr.Header.Set(transactionHeader, test.transaction)
-			o := opaque{hr: hr}
-			o.describe()
-			if got, advice := o.trip.Operation.RetryAdvice(o.trip.Keyed, o.trip.InTransaction); got != test.repeatable {
+			if got, advice := AdviceForALostReply(hr); got != test.repeatable {
 				t.Errorf("%+v: %s", test, advice)
 			}
 		}
@@ -177,21 +176,14 @@ func TestRepeatsOfInterruptedRequests(t *testing.T) {
 		w.good(200, "POST", base+"/collection", `{"name":"c"}`)
 		w.good(200, "PUT", base+"/collection/c/truncate", "", keyHeader, "k")
 
-		interrupt := func(method, path string) {
-			var q request
-			if err := q.path.cut(httptest.NewRequest(method, path, nil).URL); err != nil {
-				t.Fatal(err)
-			}
-			route, _, _ := w.server.routes.find(&q.path, method, "")
-			handle := route.handle
-			route.handle = func(*request) error { return api.Fail(api.DeadlineExceeded, "interrupted") }
+		interrupt := func(id, method, path string) {
+			defer w.server.ReplaceHandler(id, func() error { return api.Fail(api.DeadlineExceeded, "interrupted") })()
 			w.bad(504, 30004, method, path, "", keyHeader, "interrupted")
-			route.handle = handle
 		}
-		interrupt("POST", base+"/functions/f/rollback")
+		interrupt("rollBackFunction", "POST", base+"/functions/f/rollback")
 		w.bad(422, 30012, "POST", base+"/functions/f/rollback", "", keyHeader, "interrupted")
 
-		interrupt("PUT", base+"/collection/c/truncate")
+		interrupt("truncateCollection", "PUT", base+"/collection/c/truncate")
 		for range 2 { // the first repeat finishes the truncation, and the second does nothing
 			w.good(202, "POST", base+"/document/c", `{}`)
 			w.good(200, "PUT", base+"/collection/c/truncate", "", keyHeader, "interrupted")

@@ -1,4 +1,4 @@
-package http
+package http_test
 
 import (
 	"crypto/sha256"
@@ -45,7 +45,7 @@ func TestQueueAtTheStorageLimit(t *testing.T) {
 		w.good(200, "POST", base+"/collection", `{"name":"c"}`)
 		send := newQueueSender(w)
 		send("old", 1, queuedInsert)
-		w.server.service.MeasureTenants()
+		w.server.Service().MeasureTenants()
 		w.most.Store(&api.TenantLimits{StoredBytes: 10})
 		wantQueueReply(t, send("old", 1, queuedInsert), `"c/a"`)
 		wantQueueReply(t, send("new", 1, queuedRemove), "stored-bytes")
@@ -103,7 +103,7 @@ func TestQueueAtAReadOnlyLocation(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
 		w := newWorld(t)
 		w.good(200, "POST", base+"/collection", `{"name":"c"}`)
-		f, _ := w.Fabric("demo", "_system")
+		f, _ := w.first.Fabric("demo", "_system")
 		f.RefuseWrites("disk", "the disk is full")
 		wantQueueReply(t, w.call("POST", base+"/queue/device-1", `{}`).body, `"readOnly":true`) // before the first queue of the fabric
 		send := newQueueSender(w)

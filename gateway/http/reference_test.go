@@ -1,4 +1,4 @@
-package http
+package http_test
 
 import (
 	"context"
@@ -84,7 +84,7 @@ func TestReference(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		w := newWorld(t)
+		w := newWorld(t, new(recordedCalls).ofMembership)
 		if _, err := w.access.Bootstrap(context.Background(), access.Root{Tenant: "demo", Password: "docs", APIKey: rootKey}); err != nil {
 			t.Fatal(err)
 		}

@@ -1,4 +1,4 @@
-package http
+package http_test
 
 import (
 	"encoding/base64"
@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/api"
-	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/internal/testnet"
 )
 
@@ -14,9 +13,9 @@ import (
 func TestFormatsOfTransactionsAndSeedsForRegions(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
 		w := newListWorld(t)
-		w.settles.Store(true)
-		caller := base64.StdEncoding.EncodeToString(w.outsider.service.Scopes.EncodeCaller(&api.Call{InFunction: true}))
-		from, eu := worldDirectory{world: w, location: "syd"}, regional.Ref{Tenant: "demo", Fabric: api.SystemFabric, Region: "eu"}
+		caller := base64.StdEncoding.EncodeToString(w.outsider.Service().Scopes.EncodeCaller(&api.Call{InFunction: true}))
+		w.converge()
+		from, eu := w.outsider.Service().Regions, regionRef("eu")
 		for _, c := range []struct{ method, request, reply string }{
 			{"transaction.1", `{"Caller":"@","ID":"7","Declared":{"Write":["d"]},"Reads":[{"Kind":"count","Collection":"d","Digest":2}],"TimeLeft":60000000000}`, ".eu.fra"},
 			{"transaction.1", `{"Caller":"@","ID":"7"}`, "7.eu.fra"},

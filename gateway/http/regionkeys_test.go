@@ -1,4 +1,4 @@
-package http
+package http_test
 
 import (
 	"fmt"
@@ -52,7 +52,7 @@ func TestOverwriteWithoutRegionPrefixFindsStoredDocument(t *testing.T) {
 func TestKeysWorkWithoutShardPrefix(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
 		w := newRegionWorld(t)
-		w.server = w.outsider // a location that stores none of the regions
+		w.use(w.outsider) // a location that stores none of the regions
 		w.good(200, "POST", base+"/kv/carts", `{"placement":{"shardBy":"_key","shards":2}}`)
 		w.good(202, "PUT", base+"/kv/carts/value", `[{"_key":"a","value":1},{"_key":"user:b","value":2},{"_key":"c","value":3}]`)
 		w.expectReply(`"value":1`, `GET /kv/carts/value/a`)
@@ -82,9 +82,9 @@ func TestPublicFunctionInARegion(t *testing.T) {
 		}
 		call(`"eu:`, euRegionHeader...)
 		call(`"eu:`)
-		w.server = w.outsider
+		w.use(w.outsider)
 		call(`"eu:`, euRegionHeader...)
-		w.policies.Store("eu", region.Aggregates)
+		w.setPolicy("eu", region.Aggregates)
 		call("outside-region", euRegionHeader...)
 		w.expectReply(`"count":3`, "GET /collection/visits/count")
 	})
@@ -101,11 +101,9 @@ func (c *fastClock) Monotonic() time.Duration { return time.Duration(c.hours.Add
 // A location that is still copying a fabric does not forward a request for a region whose policy forbids that.
 func TestCopyingLocationRelaysNoRegionalRequest(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		w := newRegionWorld(t)
-		copying := locationroute.New(locationroute.Config{Clock: &fastClock{Clock: env.RealClock()}})
-		w.config.Forwarders = func(_, _ string) *locationroute.Forwarder { return copying }
-		w.server = w.startServer("tok")
-		w.policies.Store("eu", region.Refuse)
+		w := newRegionWorld(t, copyingOutsider(locationroute.Config{Clock: &fastClock{Clock: env.RealClock()}}))
+		w.use(w.outsider)
+		w.setPolicy("eu", region.Refuse)
 		w.expectReply("allows no forwarding", `POST /document/people {"region":"eu"}`)
 	})
 }

@@ -1,4 +1,4 @@
-package http
+package http_test
 
 import (
 	"context"
@@ -14,6 +14,7 @@ import (
 	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/dispatch"
 	"github.com/selvedge-db/selvedge/dispatch/command"
+	. "github.com/selvedge-db/selvedge/gateway/http"
 	"github.com/selvedge-db/selvedge/internal/testnet"
 )
 
@@ -63,7 +64,7 @@ func compareMemberAndOutsider(t *testing.T) {
 		}
 	}
 	readAll("at a member")
-	w.server = w.outsider
+	w.use(w.outsider)
 	readAll("at an outsider")
 	synctest.Wait() // the listings close their snapshots in the background, through the handlers
 
@@ -83,13 +84,11 @@ func TestReadsNameASilentRegion(t *testing.T) {
 
 func readFromSilentRegions(t *testing.T) {
 	w := newListWorld(t)
-	w.server = w.outsider
-	for method := range w.handlers {
-		w.handlers[method] = func(ctx context.Context, _ regional.Inbound) ([]byte, error) {
-			<-ctx.Done()
-			return nil, ctx.Err()
-		}
-	}
+	w.use(w.outsider)
+	w.interceptAll(func(ctx context.Context, method string, in regional.Inbound, serve regional.Handler) ([]byte, error) {
+		<-t.Context().Done()
+		return nil, ctx.Err()
+	})
 	var requests sync.WaitGroup
 	for _, request := range append(slices.Collect(maps.Keys(collectionReads)), "GET /kv/c/groups", "GET /kv/c/count?groupID=g") {
 		method, path, _ := strings.Cut(request, " ")
@@ -100,7 +99,9 @@ func readFromSilentRegions(t *testing.T) {
 		for _, deadline := range []string{"", "700ms"} {
 			requests.Go(func() {
 				a := w.sendAsRoot(method, base+path, "", deadlineHeader, deadline)
-				if a.status != 504 || !strings.Contains(a.body, `region \"`+want) || !strings.Contains(a.body, `"region":"`+want) {
+				// The request and its call to the member reach their deadline at the same instant, and either may report it.
+				timedOut := a.status == 504 || a.status == 503 && strings.Contains(a.body, "which has not answered")
+				if !timedOut || !strings.Contains(a.body, `region \"`+want) || !strings.Contains(a.body, `"region":"`+want) {
 					t.Errorf("%s with the deadline %q: %s", request, deadline, a.body)
 				}
 			})
@@ -119,8 +120,9 @@ func TestListPagesAreBoundedOnEveryLayout(t *testing.T) {
 			for _, key := range keys {
 				w.good(202, "PUT", base+"/kv/"+name+"/value", fmt.Sprintf(`{"_key":"%s","value":"%s"}`, key, large))
 			}
+			w.converge()
 			for _, server := range []*Server{w.member, w.outsider} {
-				session := server.backend.Dispatcher.NewSession("127.0.0.1")
+				session := server.Backend().Dispatcher.NewSession("127.0.0.1")
 				session.Authorization = "apikey " + rootKey
 				list := command.List{Collection: name, KeyValue: true, Range: command.Range{Offset: 1, Limit: 6}}
 				for i, want := range [][]string{keys[1:6], keys[6:7]} {

@@ -1,4 +1,4 @@
-package http
+package http_test
 
 import (
 	"context"
@@ -12,33 +12,32 @@ import (
 	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/dispatch"
 	"github.com/selvedge-db/selvedge/dispatch/command"
+	. "github.com/selvedge-db/selvedge/gateway/http"
 	"github.com/selvedge-db/selvedge/internal/testnet"
 )
 
 // delayMembers makes the clients use the outsider, whose calls take some time.
 func (w *regionWorld) delayMembers(delay time.Duration) {
-	w.server = w.outsider
-	for method, serve := range w.handlers {
-		w.handlers[method] = func(ctx context.Context, in regional.Inbound) ([]byte, error) {
-			select {
-			case <-time.After(delay):
-				return serve(ctx, in)
-			case <-ctx.Done():
-				return nil, api.Fail(api.RegionUnreachable, "no member of region %s answers", in.Region)
-			}
+	w.use(w.outsider)
+	w.interceptAll(func(ctx context.Context, method string, in regional.Inbound, serve regional.Handler) ([]byte, error) {
+		select {
+		case <-time.After(delay):
+			return serve(ctx, in)
+		case <-ctx.Done():
+			return nil, api.Fail(api.RegionUnreachable, "no member of region %s answers", in.Region)
 		}
-	}
+	})
 }
 
 func TestSplitScansOutlastTheDefaultDeadline(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
 		w := newListWorld(t)
-		usual, _ := w.server.service.Timeout("")
+		usual, _ := w.server.Service().Timeout("")
 		w.delayMembers(usual + 5*time.Second)
 		w.expectReply(`"code":200`, "GET /kv/c/groups")
 		w.expectReply("region-unreachable", "PUT /collection/d/truncate", deadlineHeader, "1s")
 		w.expectReply(`"code":200`, "PUT /collection/d/truncate")
-		w.delayMembers(w.server.service.Limits().DeadlineMax)
+		w.delayMembers(w.server.Service().Limits().DeadlineMax + 10*time.Second)
 		w.expectReply("region-unreachable", "PUT /collection/d/truncate")
 	})
 }
@@ -62,7 +61,7 @@ func TestPointsAreListedInOnePage(t *testing.T) {
 			times[i] = fmt.Sprint(i + 10)
 		}
 		w.good(202, "POST", base+"/timeseries/p", fmt.Sprintf(`{"site":"eu","at":[%s],"v":[%[1]s]}`, strings.Join(times, ",")))
-		session := w.server.backend.Dispatcher.NewSession("127.0.0.1")
+		session := w.server.Backend().Dispatcher.NewSession("127.0.0.1")
 		defer session.Close()
 		session.Authorization = "apikey " + rootKey
 		list := command.List{Collection: "p", Range: command.Range{Limit: -1}}
@@ -80,13 +79,12 @@ func TestRefusalOfAWholeRegionIsNotBisected(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
 		w := newPublishWorld(t)
 		var calls atomic.Int32
-		serve := w.handlers["command"]
-		w.handlers["command"] = func(ctx context.Context, in regional.Inbound) ([]byte, error) {
+		w.intercept("command", func(ctx context.Context, in regional.Inbound, serve regional.Handler) ([]byte, error) {
 			if calls.Add(1) == 1 {
 				return serve(ctx, in)
 			}
 			return nil, api.Fail(api.CollectionNotFound, "orders")
-		}
+		})
 		d := w.connect(5, w.writerLogin())
 		d.inOneBatch(func() {
 			for id := range uint16(4) {
@@ -105,7 +103,7 @@ func TestKeylessMessagesShareAShard(t *testing.T) {
 		w := newRegionWorld(t)
 		w.good(202, "POST", ordersStream, `{"placement":{"shardBy":"_key","shards":2}}`)
 		w.good(202, "POST", ordersStream+"/publish", "1")
-		for _, padding := range []string{"", strings.Repeat(" ", maxShortBodyBytes)} { // as a command, and opaque
+		for _, padding := range []string{"", strings.Repeat(" ", MaxShortBodyBytes)} { // as a command, and opaque
 			w.good(202, "POST", base+"/batch/atomic", `{"operations":[{"op":"publish","stream":"orders","value":1}]}`+padding)
 		}
 		w.expectReply(`"count":3`, "GET /collection/orders/count", "Selvedge-Region", "s1of2")

@@ -1,4 +1,4 @@
-package http
+package http_test
 
 import (
 	"fmt"
@@ -7,17 +7,18 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/region"
 )
 
 // newRowsWorld has placed collections of each kind. Its clients use the outsider.
-func newRowsWorld(t *testing.T) *regionWorld {
-	w := newRegionWorld(t)
+func newRowsWorld(t *testing.T, options ...option) *regionWorld {
+	w := newRegionWorld(t, options...)
 	w.good(200, "POST", base+"/collection", `{"name":"c","placement":{"by":"r"}}`)
 	w.good(200, "POST", base+"/kv/k", `{"placement":{"shardBy":"_key","shards":2}}`)
 	w.good(200, "POST", base+"/collection", `{"name":"p","placement":{"by":"r"},"timeseries":{"series":["r"],"time":"t","values":["v"]}}`)
-	w.server = w.outsider
+	w.use(w.outsider)
 	return w
 }
 
@@ -54,7 +55,7 @@ var rowSteps = [][2]string{
 func TestPartsGiveTheSameRepliesByEveryWay(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
 		local, commands := newRowsWorld(t), newRowsWorld(t)
-		local.server = local.member
+		local.use(local.member)
 		revisions := regexp.MustCompile(`(ev":"|revision )[^" ]+`)
 		for _, step := range rowSteps {
 			words := strings.SplitN(step[0], " ", 3)
@@ -83,9 +84,8 @@ func TestRepeatedPartsWriteOnce(t *testing.T) {
 
 func TestPartsShareTheLimitOnBytes(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		w := newRowsWorld(t)
-		w.config.Limits.BodyBytes = 1000
-		w.server = w.startServer("fra")
+		w := newRowsWorld(t, withLimits(api.Limits{BodyBytes: 1000}))
+		w.use(w.member)
 		for _, name := range []string{"eu", "us"} {
 			w.good(202, "POST", base+"/document/c", fmt.Sprintf(`{"_key":"a","r":%q,"text":%q}`, name, strings.Repeat("x", 800)))
 		}
@@ -97,7 +97,7 @@ func TestPartsShareTheLimitOnBytes(t *testing.T) {
 func TestRefusedKeyValuesAreAudited(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
 		w := newRowsWorld(t)
-		w.server = w.member
+		w.use(w.member)
 		w.good(200, "POST", base+"/kv/global", "")
 		bob := w.caller("bob", `{"fabric":["read","write"],"rows":{"k":"d.value == 1","global":"d.value == 1"}}`)
 		for _, name := range []string{"global", "k"} {
@@ -116,7 +116,7 @@ func TestImportEmptiesNoRegionWithoutTheRight(t *testing.T) {
 		w.good(202, "POST", base+"/document/c", `{"r":"us"}`)
 		const overwrite = `POST /import?collection=c&type=list&overwrite=true [{"r":"eu"},{"r":"eu"}]`
 		w.expectReply(`"code":403`, overwrite, w.caller("bob", `{"fabric":["read","write"]}`)...)
-		w.policies.Store("eu", region.Aggregates)
+		w.setPolicy("eu", region.Aggregates)
 		w.expectReply("outside-region", overwrite)
 		w.expectReply(`"count":1`, "GET /collection/c/count")
 	})

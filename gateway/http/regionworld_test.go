@@ -1,65 +1,91 @@
-package http
+package http_test
 
 import (
 	"context"
-	"log/slog"
 	"strings"
-	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/locationroute"
 	"github.com/selvedge-db/selvedge/api/regional"
-	"github.com/selvedge-db/selvedge/api/regionquery"
-	"github.com/selvedge-db/selvedge/fabric"
-	"github.com/selvedge-db/selvedge/fabric/regionschema"
-	"github.com/selvedge-db/selvedge/internal/waitlock"
+	. "github.com/selvedge-db/selvedge/gateway/http"
 	"github.com/selvedge-db/selvedge/region"
 )
 
-// regionWorld is a test fixture whose first fabric has regions (geo-partitions) that are stored at fra. A second server, syd,
-// is an outsider: it shares the parent fabric but stores no region.
+// regionWorld is a world whose first fabric has regions (geo-partitions) that are stored at fra. A second location, syd, is an
+// outsider: it has the parent fabric but stores no region.
 type regionWorld struct {
 	*world
 	member, outsider *Server
-	handlers         map[string]regional.Handler // the member's handlers, by method
-	copiers          map[string]*regionschema.Copier
-	policies         sync.Map // region name to region.Policy; the default is Forward
-
-	// Readers close remote snapshots in the background, which must not reach a closed store.
-	rowCalls waitlock.RWMutex
-	stopped  bool
+	interceptor      atomic.Pointer[callInterceptor]
 }
 
-var worldRegions = []string{"eu", "s1of2", "s2of2", "us"}
+// A callInterceptor gets a call to a region in place of the handler serve.
+type callInterceptor func(ctx context.Context, method string, in regional.Inbound, serve regional.Handler) ([]byte, error)
 
-func newRegionWorld(t *testing.T) *regionWorld {
-	w := &regionWorld{world: newWorld(t), handlers: map[string]regional.Handler{}, copiers: map[string]*regionschema.Copier{}}
-	for _, name := range worldRegions {
-		w.copiers[name] = regionschema.New(w.open("demo", "_system."+name), w.config.Env.Clock)
+func newRegionWorld(t *testing.T, options ...option) *regionWorld {
+	t.Helper()
+	w := &regionWorld{world: emptyWorld(t, append([]option{withLimits(api.Limits{BodyBytes: 8 << 20})}, options...)...)}
+	w.planet.Fixture.WrapRegionCalls = func(method string, serve regional.Handler) regional.Handler {
+		return func(ctx context.Context, in regional.Inbound) ([]byte, error) {
+			if intercept := w.interceptor.Load(); intercept != nil {
+				return (*intercept)(ctx, method, in, serve)
+			}
+			return serve(ctx, in)
+		}
 	}
-	w.member, w.outsider = w.startServer("fra"), w.startServer("syd")
-	w.server = w.member
+	w.start("fra", "syd")
+	w.member, w.outsider = w.gateway("fra"), w.gateway("syd")
+	w.createRegions("eu", "s1of2", "s2of2", "us")
 	return w
 }
 
-func (w *regionWorld) startServer(location string) *Server {
-	cfg := w.config
-	cfg.Planet, cfg.Regions = namedLocation{w.world, location}, worldDirectory{world: w, location: location}
-	service := api.New(cfg)
-	server, err := New(Config{Service: service, Log: slog.New(slog.NewTextHandler(testLog{w.t}, nil))})
-	if err != nil {
-		w.t.Fatal(err)
+// createRegions stores regions at fra. It also takes the names of shards, which would otherwise spread over all locations.
+func (w *world) createRegions(names ...string) {
+	w.t.Helper()
+	admin, policy := w.first.Service().Regions.(regional.Admin), region.Forward
+	for _, name := range names {
+		w.must(admin.Create(w.t.Context(), regionRef(name), regional.Change{Locations: []string{"fra"}, Outside: &policy}))
 	}
-	w.t.Cleanup(func() {
-		w.rowCalls.Lock()
-		w.stopped = true
-		w.rowCalls.Unlock()
-		server.cut()
-		server.backend.Abort()
-		w.stopDelivery()
-		service.Close()
+	w.converge()
+}
+
+func regionRef(name string) regional.Ref {
+	return regional.Ref{Tenant: "demo", Fabric: api.SystemFabric, Region: name}
+}
+
+// setPolicy says what outsiders may do with a region, and returns when both locations know it.
+func (w *regionWorld) setPolicy(name string, policy region.Policy) {
+	w.t.Helper()
+	w.must(w.first.Service().Regions.(regional.Admin).Update(w.t.Context(), regionRef(name), regional.Change{Outside: &policy}))
+	w.converge()
+}
+
+// interceptAll replaces the former interceptor.
+func (w *regionWorld) interceptAll(intercept callInterceptor) { w.interceptor.Store(&intercept) }
+
+// intercept adds an interceptor for one method in front of the former one.
+func (w *regionWorld) intercept(method string, intercept func(context.Context, regional.Inbound, regional.Handler) ([]byte, error)) {
+	former := w.interceptor.Load()
+	w.interceptAll(func(ctx context.Context, called string, in regional.Inbound, serve regional.Handler) ([]byte, error) {
+		next := serve
+		if former != nil {
+			next = func(ctx context.Context, in regional.Inbound) ([]byte, error) {
+				return (*former)(ctx, called, in, serve)
+			}
+		}
+		if called != method {
+			return next(ctx, in)
+		}
+		return intercept(ctx, in, next)
 	})
-	return server
+}
+
+// copyingOutsider makes syd act as if it were still copying its fabrics.
+func copyingOutsider(c locationroute.Config) option {
+	copying := locationroute.New(c)
+	return only("syd", with(func(c *api.Config) { c.Forwarders = func(_, _ string) *locationroute.Forwarder { return copying } }))
 }
 
 // placeShop creates the collections and streams of the authorization matrix (the shop) with a placement that puts their rows into eu.
@@ -89,74 +115,4 @@ func (w *world) wholeKeys(text string) string {
 		return text
 	}
 	return w.keys.Replace(text)
-}
-
-// namedLocation overrides the name of a world's location.
-type namedLocation struct {
-	*world
-	name string
-}
-
-func (l namedLocation) Local() api.Location {
-	here := l.world.Local()
-	here.Name = l.name
-	return here
-}
-
-// worldDirectory implements regional.Directory for one server of a regionWorld.
-type worldDirectory struct {
-	regional.Admin // nil, because all regions exist
-	world          *regionWorld
-	location       string
-}
-
-func (d worldDirectory) List(tenant, name string) (list []regional.Info, _ error) {
-	if tenant != "demo" && tenant != "" || name != api.SystemFabric {
-		return nil, nil
-	}
-	for _, name := range worldRegions {
-		policy, _ := d.world.policies.LoadOrStore(name, region.Forward)
-		list = append(list, regional.Info{Region: region.Region{Name: name, Locations: []string{"fra"}, Outside: policy.(region.Policy)}, Member: d.location == "fra"})
-	}
-	return list, nil
-}
-
-func (worldDirectory) URLs(regional.Ref) []string { return []string{"http://localhost:8400"} }
-
-func (d worldDirectory) Open(ctx context.Context, ref regional.Ref) (*fabric.Fabric, error) {
-	if d.location != "fra" {
-		return nil, api.Fail(api.OutsideRegion, "%s", ref.Region)
-	}
-	if err := d.world.copiers[ref.Region].Sync(ctx); err != nil {
-		return nil, err
-	}
-	return d.world.Fabric(ref.Tenant, ref.FabricName())
-}
-
-func (d worldDirectory) Call(ctx context.Context, ref regional.Ref, method string, body []byte) ([]byte, error) {
-	return d.CallAt(ctx, "fra", ref, method, body)
-}
-
-func (d worldDirectory) CallAt(ctx context.Context, location string, ref regional.Ref, method string, body []byte) ([]byte, error) {
-	if method == regionquery.RowsMethod {
-		d.world.rowCalls.RLock()
-		defer d.world.rowCalls.RUnlock()
-		if d.world.stopped {
-			return nil, api.Fail(api.ShuttingDown, "")
-		}
-	}
-	if location == "" {
-		location = "fra"
-	}
-	f, err := worldDirectory{world: d.world, location: location}.Open(ctx, ref)
-	if err != nil {
-		return nil, err
-	}
-	return d.world.handlers[method](ctx, regional.Inbound{Ref: ref, Fabric: f, From: d.location, Outsider: d.location != location, Body: body})
-}
-
-func (d worldDirectory) Handle(method string, h regional.Handler) {
-	if d.location == "fra" {
-		d.world.handlers[method] = h
-	}
 }

@@ -1,4 +1,4 @@
-package http
+package http_test
 
 import (
 	"regexp"
@@ -46,8 +46,7 @@ var writingRequests = map[string]func(m *matrix) (path, body string){
 
 // loseAWrite lets a local write lose to one of another location, and returns the request that restores it.
 func loseAWrite(m *matrix) (path, body string) {
-	m.settles.Store(false)
-	f := m.fabrics["demo/_system"]
+	f := m.fabric("_system")
 	if err := f.AppendMember(m.t.Context(), members.Change{Kind: members.Join, Origin: 2, Name: "syd"}); err != nil {
 		m.t.Fatal(err)
 	}
@@ -110,7 +109,7 @@ func (m *matrix) repeatWithKey(o *openapi.Operation, s sample, p *matrixCaller) 
 	attempt := func() (reply answer, committed bool) {
 		before := m.commitFingerprint()
 		reply = m.send(p, o, &s, method, path, body).answer
-		m.server.jobs.Wait()
+		m.awaitJobs()
 		reply.body = perAttempt.ReplaceAllString(reply.body, "")
 		return reply, m.commitFingerprint() != before
 	}

@@ -1,4 +1,4 @@
-package http
+package http_test
 
 import (
 	"fmt"
@@ -9,18 +9,18 @@ import (
 	"testing"
 	"time"
 
-	"github.com/selvedge-db/selvedge/api/machineroute"
 	"github.com/selvedge-db/selvedge/api/metering"
+	. "github.com/selvedge-db/selvedge/gateway/http"
 	"github.com/selvedge-db/selvedge/internal/testnet"
 )
 
 // queryCounts holds the query metrics of one machine.
 type queryCounts struct{ requests, received, started, failed uint64 }
 
-func (m *testMachine) queryCounts() queryCounts {
-	stats := m.server.service.Figures()
+func queryCountsOf(s *Server) queryCounts {
+	stats := s.Service().Figures()
 	counts := queryCounts{started: stats.Started, failed: stats.Failed}
-	meter, _ := m.server.service.Accounting()
+	meter, _ := s.Service().Accounting()
 	meter.Each(func(t *metering.Tenant) {
 		counts.requests += t.Used().Requests[metering.Queries]
 		counts.received += t.Used().In
@@ -29,38 +29,43 @@ func (m *testMachine) queryCounts() queryCounts {
 }
 
 // expectQueryAt sends a query to the follower c, which either answers from its read-only copy or forwards it to the machine
-// that runs the fabric. It checks the reply, and that only the given machine has counted the query.
+// that runs the fabric. It checks the reply, and that only the given machine has run the query. The owner also meters what its followers report.
 func (w *machinesWorld) expectQueryAt(machine, want, text, options string, header ...string) {
 	w.t.Helper()
+	flush := w.first.Service().FlushFollowers
+	flush()
 	before := map[string]queryCounts{}
-	for name, m := range w.machines {
-		before[name] = m.queryCounts()
+	for _, name := range allMachines {
+		before[name] = queryCountsOf(w.gateway(name))
 	}
 	body := fmt.Sprintf(`{"query":%q%s}`, text, options)
 	got := w.sendUnchecked("POST", base+"/cursor", body, header...)
 	if !strings.Contains(got.Body.String(), want) {
 		w.t.Errorf("%.200s: want %s in %s", body, want, got.Body)
 	}
-	for name, m := range w.machines {
+	flush()
+	for _, name := range allMachines {
 		counts := before[name]
+		if name == machine || name == owner {
+			counts.requests, counts.received = counts.requests+1, counts.received+uint64(len(body))
+		}
 		if name == machine {
-			counts.requests, counts.started, counts.received = counts.requests+1, counts.started+1, counts.received+uint64(len(body))
+			counts.started++
 			if got.Code != http.StatusCreated {
 				counts.failed++
 			}
 		}
-		if now := m.queryCounts(); now != counts {
+		if now := queryCountsOf(w.gateway(name)); now != counts {
 			w.t.Errorf("%.200s %q: machine %q has counted %+v, want %+v", body, header, name, now, counts)
 		}
 	}
 }
 
-// The fabric runs on the leader (machineroute.Owner) or on machine b. The follower c answers simple reads itself, and forwards other queries.
+// The fabric runs on the leader or on a follower. The follower c answers simple reads itself, and forwards other queries.
 func TestWhichMachineAnswersAQuery(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		for _, runner := range []string{machineroute.Owner, "b"} {
+		for _, runner := range []string{owner, followerB} {
 			w := newMachinesWorld(t)
-			w.settles.Store(true) // durable writes count as replicated everywhere
 			w.moveFabric(runner, false)
 			w.good(200, "POST", base+"/collection", `{"name":"e","type":3}`)
 			for name, spec := range map[string]string{"c": "", "bank": `,"strong":true`, "fast": `,"allowAsync":true`, "agreed": `,"consistency":"stable"`} {
@@ -70,7 +75,7 @@ func TestWhichMachineAnswersAQuery(t *testing.T) {
 				w.good(202, "POST", base+"/document/e", `{"_from":"`+name+`/a","_to":"`+name+`/a"}`)
 				at := runner
 				if name == "c" { // only the collection with default consistency and durability is read at the follower
-					at = "c"
+					at = followerC
 				}
 				for _, text := range []string{"FOR d IN %s RETURN d.n", "FOR i IN ['%s'] RETURN DOCUMENT(CONCAT(i, '/a')).n",
 					"FOR v IN OUTBOUND '%s/a' e RETURN v.n", "RETURN 7 * LENGTH(%s)", "FOR d IN NEAR('%s', 1, 1, 1) RETURN d.n"} {
@@ -85,15 +90,15 @@ func TestWhichMachineAnswersAQuery(t *testing.T) {
 			w.expectQueryAt(runner, `"bank"`, "FOR d IN _collections RETURN d.name", "")
 			w.expectQueryAt(runner, `"error":true`, "RETURN", "")
 			w.expectQueryAt(runner, `"error":true`, "FOR i IN 1..2 RETURN ASSERT(i < 2, 'no')", `,"stream":true`)
-			w.expectQueryAt("c", `"count":2`, "FOR i IN 1..2 RETURN i", `,"batchSize":2,"count":true`)
+			w.expectQueryAt(followerC, `"count":2`, "FOR i IN 1..2 RETURN i", `,"batchSize":2,"count":true`)
 			w.expectQueryAt(runner, `"hasMore":true`, "FOR i IN 1..2 RETURN i", `,"batchSize":1`)
-			w.expectQueryAt(runner, `[1]`, "RETURN 1"+strings.Repeat(" ", maxShortBodyBytes), "")
+			w.expectQueryAt(runner, `[1]`, "RETURN 1"+strings.Repeat(" ", MaxShortBodyBytes), "")
 			w.expectQueryAt(runner, `[1]`, "RETURN 1", "", "Selvedge-Consistency", "stable")
 			w.expectQueryAt(runner, `[1]`, "RETURN 1", "", transactionHeader, w.openTransaction())
 			for name, text := range map[string]string{"read": "FOR d IN c RETURN d", "write": "INSERT {} INTO c"} {
 				w.good(200, "POST", base+"/restql", fmt.Sprintf(`{"query":{"name":%q,"value":%q}}`, name, text))
 			}
-			w.expectAnsweredBy("c", 201, "POST", "/restql/execute/read", "")
+			w.expectAnsweredBy(followerC, 201, "POST", "/restql/execute/read", "")
 			w.expectAnsweredBy(runner, 201, "POST", "/restql/execute/write", "")
 			w.expectAnsweredBy(runner, 404, "POST", "/restql/execute/missing", "{}")
 		}
@@ -104,42 +109,42 @@ func TestFollowerQueryPlansTrackSchemaChanges(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
 		w := newMachinesWorld(t)
 		const text = "FOR d IN c FILTER d.n == 7 RETURN d.n"
-		for _, runner := range []string{"b", "c", machineroute.Owner} {
+		for _, runner := range []string{followerB, followerC, owner} {
 			w.good(200, "POST", base+"/collection", `{"name":"c"}`)
-			w.expectQueryAt("c", `"result":[]`, text, "")
+			w.expectQueryAt(followerC, `"result":[]`, text, "")
 			w.good(202, "POST", base+"/document/c", `[{"n":7},{"n":8},{"n":9}]`)
-			w.expectQueryAt("c", `"scannedFull":3`, text, "")
+			w.expectQueryAt(followerC, `"scannedFull":3`, text, "")
 			index := field(t, w.good(201, "POST", base+"/index?collection=c", `{"type":"persistent","fields":["n"]}`), "id").Str()
-			w.expectQueryAt("c", `"scannedIndex":1`, text, "")
+			w.expectQueryAt(followerC, `"scannedIndex":1`, text, "")
 			w.moveFabric(runner, false)
-			w.expectQueryAt("c", `"scannedIndex":1`, text, "")
+			w.expectQueryAt(followerC, `"scannedIndex":1`, text, "")
 			w.good(200, "DELETE", base+"/index/"+index, "")
-			w.expectQueryAt("c", `"scannedFull":3`, text, "")
+			w.expectQueryAt(followerC, `"scannedFull":3`, text, "")
 			w.good(200, "DELETE", base+"/collection/c", "")
 		}
 		w.good(200, "POST", base+"/collection", `{"name":"c"}`)
-		w.expectQueryAt("c", `"result":[]`, text, "")
+		w.expectQueryAt(followerC, `"result":[]`, text, "")
 		w.good(200, "PUT", base+"/collection/c/properties", `{"allowAsync":true}`)
-		w.expectQueryAt(machineroute.Owner, `"result":[]`, text, "")
+		w.expectQueryAt(owner, `"result":[]`, text, "")
 	})
 }
 
 func TestQueriesOfAFollowerAreListedAndKilled(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
 		w := newMachinesWorld(t)
-		w.moveFabric("b", false)
+		w.moveFabric(followerB, false)
 		w.good(200, "PUT", base+"/query/properties", `{"slowQueryThreshold":0}`)
-		w.expectQueryAt("b", `[1]`, "RETURN 1", "")
+		w.expectQueryAt(followerB, `[1]`, "RETURN 1", "")
 		if slow := w.call("GET", base+"/query/slow", ""); strings.Count(slow.body, "RETURN 1") != 1 {
 			t.Errorf("slow queries: %s", slow.body)
 		}
 		w.good(200, "PUT", base+"/query/properties", `{"trackSlowQueries":false}`)
-		w.expectQueryAt("c", `[1]`, "RETURN 1", "")
+		w.expectQueryAt(followerC, `[1]`, "RETURN 1", "")
 
-		w.server.service.Offload.Budget = time.Millisecond
+		w.server.Service().Offload.Budget = time.Millisecond
 		var sleeper sync.WaitGroup
 		defer sleeper.Wait()
-		sleeper.Go(func() { w.expectQueryAt("b", "killed", "RETURN SLEEP(90)", "") })
+		sleeper.Go(func() { w.expectQueryAt(followerB, "killed", "RETURN SLEEP(90)", "") })
 		for ; !t.Failed(); time.Sleep(time.Millisecond) {
 			if running := w.good(200, "GET", base+"/query/current", "").Items(); len(running) > 0 {
 				w.good(200, "DELETE", base+"/query/"+field(t, running[0], "id").Str(), "")
@@ -150,31 +155,33 @@ func TestQueriesOfAFollowerAreListedAndKilled(t *testing.T) {
 }
 
 func TestMovesFailNoQuery(t *testing.T) {
-	t.Parallel() // in real time, because clients race with the moves without a pause
-	w := newMachinesWorld(t)
-	w.good(200, "POST", base+"/collection", `{"name":"c"}`)
-	var clients sync.WaitGroup
-	var done atomic.Bool
-	var keys atomic.Int64
-	writeAndRead := func() {
-		key := keys.Add(1)
-		for _, body := range []string{`{"query":"INSERT {_key: 'k%d', n: 7} INTO c RETURN NEW.n"}`, `{"query":"RETURN DOCUMENT('c/k%d').n"}`} {
-			if got := w.sendUnchecked("POST", base+"/cursor", fmt.Sprintf(body, key)); !strings.Contains(got.Body.String(), `"result":[7]`) {
-				t.Errorf("%s: %s", body, got.Body)
+	testnet.Run(t, func(t *testing.T) {
+		w := newMachinesWorld(t)
+		w.good(200, "POST", base+"/collection", `{"name":"c"}`)
+		var clients sync.WaitGroup
+		var done atomic.Bool
+		var keys atomic.Int64
+		writeAndRead := func() {
+			key := keys.Add(1)
+			for _, body := range []string{`{"query":"INSERT {_key: 'k%d', n: 7} INTO c RETURN NEW.n"}`, `{"query":"RETURN DOCUMENT('c/k%d').n"}`} {
+				if got := w.sendUnchecked("POST", base+"/cursor", fmt.Sprintf(body, key)); !strings.Contains(got.Body.String(), `"result":[7]`) {
+					t.Errorf("%s: %s", body, got.Body)
+				}
 			}
 		}
-	}
-	for range 3 {
-		clients.Go(func() {
-			for !done.Load() {
-				writeAndRead()
-			}
-		})
-	}
-	for i := range 12 {
-		writeAndRead()
-		w.moveFabric([]string{"b", "c", machineroute.Owner}[i%3], false)
-	}
-	done.Store(true)
-	clients.Wait()
+		for range 3 {
+			clients.Go(func() {
+				for !done.Load() {
+					writeAndRead()
+					time.Sleep(time.Millisecond)
+				}
+			})
+		}
+		for i := range 12 {
+			writeAndRead()
+			w.moveFabric([]string{followerB, followerC, owner}[i%3], false)
+		}
+		done.Store(true)
+		clients.Wait()
+	})
 }

@@ -1,4 +1,4 @@
-package http
+package http_test
 
 import (
 	"context"
@@ -23,7 +23,7 @@ func TestRevocationEndsFeedsCursorsAndTransactions(t *testing.T) {
 		txID := field(t, w.good(201, "POST", base+"/transaction/begin", `{"collections":{"write":["orders"]}}`, ann...), "result.id").Str()
 		w.good(202, "POST", base+"/document/orders", `{"_key":"written"}`, append(ann, "x-gdn-trxid", txID)...)
 		job := w.call("GET", base+"/document/orders/a1", "", append(ann, asyncHeader, "store")...).header.Get(asyncIDHeader)
-		w.server.jobs.Wait()
+		w.awaitJobs()
 		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 		defer cancel()
 		hr := httptest.NewRequestWithContext(ctx, http.MethodGet, "http://localhost"+base+"/changes?since=start", nil)

@@ -1,4 +1,4 @@
-package http
+package http_test
 
 import (
 	"fmt"
@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/node"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -178,12 +179,7 @@ func TestPathForms(t *testing.T) {
 
 func TestHostNames(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		w := newWorld(t)
-		named, err := New(Config{Service: w.server.service, Hosts: []string{"Fra.example.ORG."}})
-		if err != nil {
-			t.Fatal(err)
-		}
-		w.server.hosts = named.hosts
+		w := newWorld(t, with(func(c *node.Config) { c.HTTP.Hosts = []string{"Fra.example.ORG."} }))
 		for _, host := range []string{"localhost", "localhost:8400", "api-localhost:8400", "127.0.0.1:1", "api-127.0.0.1", "[::1]:8400", "[::1]",
 			"LOCALHOST:18400", "localhost.", "localhost.:18400", "Api-LocalHost", "FRA.Example.org", "fra.example.org.:8400", "api-fra.example.org"} {
 			if a := w.call("GET", "/health/live", "", "Host", host); a.status != 200 {
@@ -435,7 +431,7 @@ func TestEdges(t *testing.T) {
 
 func TestWhatIsSeldomAsked(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		w := newWorld(t)
+		w := newWorld(t, new(recordedCalls).ofMembership)
 		if got := field(t, w.good(200, "GET", "/_api/database/user", ""), "result").Items(); len(got) != 1 || field(t, got[0], "options.tenant").Str() != "demo" {
 			t.Errorf("fabrics: %v", got)
 		}

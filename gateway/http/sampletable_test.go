@@ -1,4 +1,4 @@
-package http
+package http_test
 
 // Data table: a sample request for each operation of gateway/openapi, by its id. The authorization tests send them as different
 // callers to a fixture called the shop. needs is the permission that the request's content requires, fails marks a request that

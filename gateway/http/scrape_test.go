@@ -1,4 +1,4 @@
-package http
+package http_test
 
 import (
 	"strings"
@@ -6,6 +6,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	. "github.com/selvedge-db/selvedge/gateway/http"
 	"github.com/selvedge-db/selvedge/internal/testnet"
 )
 
@@ -23,14 +24,7 @@ func (faultyCollector) Collect(to chan<- prometheus.Metric) {
 
 func TestFaultySeriesLeavesOtherMetrics(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		w := newShopWorld(t)
-		registry := prometheus.NewRegistry()
-		registry.MustRegister(faultyCollector{})
-		server, err := New(Config{Service: w.server.service, Registry: registry})
-		if err != nil {
-			t.Fatal(err)
-		}
-		w.server = server
+		w := newShopWorld(t, with(func(c *Config) { c.Registry.MustRegister(faultyCollector{}) }))
 		for name, headers := range map[string][]string{"root": nil, "ann": w.caller("ann", `{"collections":{"orders":["read"]}}`)} {
 			if got := w.call("GET", "/metrics", "", headers...); !strings.Contains(got.body, "\nselvedge_cursor_bytes ") {
 				t.Errorf("%s gets %.300s", name, got.body)

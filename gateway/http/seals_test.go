@@ -1,10 +1,8 @@
-package http
+package http_test
 
 import (
 	"testing"
 
-	"github.com/selvedge-db/selvedge/clock"
-	members "github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/internal/testnet"
 )
 
@@ -13,13 +11,9 @@ import (
 func TestSeal(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
 		w := newWorld(t)
-		f := w.fabrics["demo/_system"]
-		if err := f.AppendMember(t.Context(), members.Change{Kind: members.Join, Origin: 2, Name: "syd"}); err != nil {
-			t.Fatal(err)
-		}
-		w.settles.Store(true) // durable writes count as fully replicated, so the constraint becomes active
+		w.addSyd()
 		w.good(200, "POST", base+"/collection", `{"name":"lots","invariants":{"increasing":["highest.amount"]}}`)
-		w.settles.Store(false)
+		heal := w.loseSyd()
 		w.good(202, "POST", base+"/document/lots", `{"_key":"vase"}`)
 		const lot = base + "/document/lots/vase"
 		if got := w.good(202, "PATCH", lot, `{"highest":{"amount":7,"by":"ada"}}`); !field(t, got, "provisional").Bool() {
@@ -41,7 +35,8 @@ func TestSeal(t *testing.T) {
 		w.bad(409, 30042, "PATCH", lot, `{"highest":{"amount":8}}`)
 		w.bad(504, 30004, "GET", lot+"/seal?wait=true", "", "Selvedge-Deadline", "5ms")
 		w.bad(504, 30004, "GET", lot+"/seal", "", "Selvedge-Deadline", "5ms", "Selvedge-Consistency", "stable")
-		f.SetWatermark(f.Seen().At(clock.Origin(1))) // as if all of syd's writes up to the seal had arrived
+		heal()
+		w.converge()
 		again := w.good(200, "PUT", lot+"/seal?wait=true", "")
 		if field(t, again, "sealed").Str() != field(t, first, "sealed").Str() || !field(t, again, "final").Bool() {
 			t.Errorf("sealed again: %s, first %s", again, first)

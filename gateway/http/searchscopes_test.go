@@ -1,4 +1,4 @@
-package http
+package http_test
 
 import (
 	"context"
@@ -11,7 +11,6 @@ import (
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/searchcatalog"
-	"github.com/selvedge-db/selvedge/compute/matview"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/testnet"
@@ -45,17 +44,17 @@ func TestFollowerAnswersSearches(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
 		w := newMachinesWorld(t)
 		w.createMenu("")
-		w.expectQueryAt("c", `"result":[[0,`, bestDishes, "")
-		w.expectQueryAt("c", `"result":[0,1]`, nearDishes, "")
-		w.expectQueryAt("c", `"result":[{"n":0},{"n":1},{"n":5}]`, onMenu, "")
+		w.expectQueryAt(followerC, `"result":[[0,`, bestDishes, "")
+		w.expectQueryAt(followerC, `"result":[0,1]`, nearDishes, "")
+		w.expectQueryAt(followerC, `"result":[{"n":0},{"n":1},{"n":5}]`, onMenu, "")
 		w.good(202, "DELETE", base+"/document/dishes/k0", "")
-		if err := w.fabrics["demo/_system"].MergeSearch(t.Context()); err != nil {
+		if err := w.fabric(w.shop).MergeSearch(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		w.expectQueryAt("c", `"result":[1,2]`, nearDishes, "")
-		w.expectQueryAt("c", `"result":[{"n":1},{"n":5}]`, onMenu, "")
+		w.expectQueryAt(followerC, `"result":[1,2]`, nearDishes, "")
+		w.expectQueryAt(followerC, `"result":[{"n":1},{"n":5}]`, onMenu, "")
 		w.good(200, "PUT", base+"/view/menu/properties", `{"links":{"drinks":`+dishLink+`}}`)
-		w.expectQueryAt("c", `"result":[]`, onMenu, "")
+		w.expectQueryAt(followerC, `"result":[]`, onMenu, "")
 	})
 }
 
@@ -69,7 +68,7 @@ func TestSearchesOfRemoteShardsEqualThoseOfOneCollection(t *testing.T) {
 			w.good(200, "PUT", base+"/role/few", `{"rows":{"dishes":"d.n > 0"}}`)
 			w.deploy("find", fmt.Sprintf(`export default (_, db) => [db.query(%q), db.query(%q)]`, bestDishes, nearDishes), `,"roles":["few"]`)
 			if w != plain {
-				w.server = sharded.outsider
+				w.use(sharded.outsider)
 			}
 			for _, header := range [][]string{nil, restricted, {transactionHeader, w.openTransaction()}} {
 				answers[i] = append(answers[i], w.rowsOf(bestDishes, header...), w.rowsOf(nearDishes, header...), w.rowsOf(onMenu, header...))
@@ -87,7 +86,7 @@ func TestScoresAcrossRegionsNeedForward(t *testing.T) {
 		w := newRegionWorld(t)
 		w.createMenu(`,"placement":{"by":"in"}`)
 		all := w.rowsOf(bestDishes)
-		w.policies.Store("us", region.Refuse)
+		w.setPolicy("us", region.Refuse)
 		for _, header := range [][]string{nil, {transactionHeader, w.openTransaction()}} {
 			if got := w.call("POST", base+"/cursor", fmt.Sprintf(`{"query":%q}`, bestDishes), header...); !strings.Contains(got.body, "may not leave it: name one region") {
 				t.Errorf("%q: %s", header, got.body)
@@ -105,8 +104,6 @@ func TestLiveAndMaterializedSearchesFollowTheirView(t *testing.T) {
 			w.createMenu(placement)
 			w.good(202, "POST", base+"/document/drinks", `{"n":9,"text":"pizza water"}`)
 			const scores = `FOR d IN menu SEARCH PHRASE(d.text, "pizza", "text_en") FILTER d._key == "k1" RETURN {score: BM25(d)}`
-			f := w.fabrics["demo/_system"]
-			w.viewScopes = map[*fabric.Fabric]func() matview.Scopes{f: func() matview.Scopes { return api.ViewScopes(w.server.service, "demo", "_system", f) }}
 			w.materialize("scores", scores)
 			if because := field(t, w.good(200, "GET", base+"/collection/scores/properties", ""), "upkeep.because").Str(); !strings.Contains(because, "searches") {
 				t.Errorf("because %q", because)
@@ -205,7 +202,7 @@ func TestEachRegionExpandsTyposOnEveryRoute(t *testing.T) {
 		w.good(202, "POST", base+"/document/drinks", `{"n":9,"text":"pizzo","in":"eu"}`)
 		const nearest = `FOR d IN menu SEARCH ANALYZER(LEVENSHTEIN_MATCH(d.text, "pizzo", 1, true, 1), "text_en") SORT d.n RETURN d.n`
 		for policy, want := range map[region.Policy]string{region.Forward: "[9]", region.Refuse: "[1,5,9]"} {
-			w.policies.Store("us", policy)
+			w.setPolicy("us", policy)
 			for _, header := range [][]string{nil, {transactionHeader, w.openTransaction()}} {
 				for _, text := range []string{nearest, `FOR d IN menu SEARCH MATCHES_TEXT(d, "pizzo") SORT d.n RETURN d.n`} {
 					if got := w.rowsOf(text, header...); got != want {
@@ -224,9 +221,9 @@ func TestLiveSearchAwaitsLateIndexesOfRemoteShards(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
 		w := newRegionWorld(t)
 		w.createMenu(inShards)
-		w.server = w.outsider
-		f := w.fabrics["demo/_system"]
-		catalog := api.SearchCatalog(w.server.service, &api.Call{Tenant: "demo", FabricName: "_system", Fabric: f})
+		w.use(w.outsider)
+		f := w.fabric("_system")
+		catalog := api.SearchCatalog(w.server.Service(), &api.Call{Tenant: "demo", FabricName: "_system", Fabric: f})
 		feed, _ := openLiveQuery(t, w.listen(), rootKey, "query="+url.QueryEscape(`FOR d IN dishes SEARCH d.text == "pizza" COLLECT WITH COUNT INTO n RETURN {n}`))
 		rows := liveRows{}
 		await := func(want string, err error) {
@@ -254,8 +251,8 @@ func TestLostLinkOfShardsIsRebuilt(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
 		w := newRegionWorld(t)
 		w.createMenu(inShards)
-		f := w.fabrics["demo/_system"]
-		catalog := api.SearchCatalog(w.server.service, &api.Call{Tenant: "demo", FabricName: "_system", Fabric: f})
+		f := w.fabric("_system")
+		catalog := api.SearchCatalog(w.server.Service(), &api.Call{Tenant: "demo", FabricName: "_system", Fabric: f})
 		menu, err := catalog.View(t.Context(), "menu")
 		if err == nil {
 			_, err = f.DropIndex(t.Context(), "dishes", menu.Links[0].Index)

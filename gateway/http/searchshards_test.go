@@ -1,4 +1,4 @@
-package http
+package http_test
 
 import (
 	"context"
@@ -11,6 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/api/regionquery"
 	"github.com/selvedge-db/selvedge/fabric/rowset"
+	. "github.com/selvedge-db/selvedge/gateway/http"
 	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/internal/testsize"
 	"github.com/selvedge-db/selvedge/query/querytest"
@@ -34,7 +35,8 @@ func newShardedLibrary(t *testing.T) (*regionWorld, rows.Store) {
 		key := field(t, sharded.good(202, "POST", path, doc.With("_key", value.String(fmt.Sprint("k", i))).String()), "_key")
 		plain.good(202, "POST", path, doc.With("_key", key).String())
 	}
-	return sharded, rowset.New(plain.fabrics["demo/_system"], rowset.Options{})
+	sharded.converge()
+	return sharded, rowset.New(plain.fabric("_system"), rowset.Options{})
 }
 
 // compareSearch returns how the result of a search differs from the naive one over a plain store, or "".
@@ -79,16 +81,13 @@ func TestRandomSearchesOverShards(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
 		w, plain := newShardedLibrary(t)
 		var ownStatistics atomic.Bool // the mutant
-		serve := w.handlers[regionquery.RowsMethod]
-		w.rowCalls.Lock()
-		w.handlers[regionquery.RowsMethod] = func(ctx context.Context, in regional.Inbound) ([]byte, error) {
+		w.intercept(regionquery.RowsMethod, func(ctx context.Context, in regional.Inbound, serve regional.Handler) ([]byte, error) {
 			if r, err := regionquery.DecodeRowsRequest(in.Body); err == nil && r.Search != nil && ownStatistics.Load() {
 				r.Search.Statistics = nil
 				in.Body, _ = json.Marshal(r)
 			}
 			return serve(ctx, in)
-		}
-		w.rowCalls.Unlock()
+		})
 		g := querytest.NewSearches(2)
 		for i := range testsize.Of(300, 10_000) {
 			q := []querytest.SearchCase{g.Text("both"), g.Text("both"), g.Text("a"), g.Vector("b")}[i%4]
@@ -97,7 +96,7 @@ func TestRandomSearchesOverShards(t *testing.T) {
 				t.Fatal(difference)
 			}
 		}
-		w.server = w.outsider
+		w.use(w.outsider)
 		for _, text := range []string{
 			`FOR d IN both SEARCH d.flag == true FILTER d.n == 3 SORT d._id RETURN [d._id, BM25(d)]`,
 			`FOR d IN both SEARCH d.flag == true OPTIONS {collections: ["b"]} SORT d._id RETURN d._id`,
@@ -128,7 +127,7 @@ func TestRandomSearchesAtAFollower(t *testing.T) {
 		w.good(201, "POST", base+"/index?collection=a", querytest.SearchIndex)
 		w.good(201, "POST", base+"/index?collection=a", querytest.SearchVectorIndex)
 		w.good(201, "POST", base+"/view", `{"name":"linked","type":"arangosearch","links":{"a":`+querytest.SearchLink+`}}`)
-		f, searches := w.fabrics["demo/_system"], testsize.Of(200, 10_000)
+		f, searches := w.fabric(w.shop), testsize.Of(200, 10_000)
 		for i := range searches {
 			if key := fmt.Sprint("k", i%31); i%7 == 6 {
 				w.call("DELETE", base+"/document/a/"+key, "")
@@ -145,7 +144,7 @@ func TestRandomSearchesAtAFollower(t *testing.T) {
 				t.Fatal(difference)
 			}
 		}
-		if answered := int(w.machines["c"].queryCounts().started); answered < searches/2 {
+		if answered := int(queryCountsOf(w.server).started); answered < searches/2 {
 			t.Errorf("the follower has answered only %d of %d searches itself", answered, searches)
 		}
 	})
@@ -157,6 +156,7 @@ func TestSearchAcceptsBareKeys(t *testing.T) {
 		w.createMenu(inShards)
 		w.good(201, "POST", base+"/view", `{"name":"keyed","type":"arangosearch","links":{"dishes":{"fields":{"_key":{},"_id":{},"with":{}}}}}`)
 		w.good(202, "PATCH", base+"/document/dishes/k3", `{"with":"k1"}`)
+		w.converge()
 		for _, w.server = range []*Server{w.member, w.outsider} {
 			for _, condition := range []string{`d._key == "k1"`, `"dishes/k2" != d._id`, `d._key NOT IN ["k1", "k4"]`, `["k1"] ANY == d._key`, `d["_key"] == "k1"`, "d.`with` == x._key"} {
 				const text = `FOR x IN dishes FILTER x.n == 1 FOR d IN %s %s SORT d.n RETURN d.n`
@@ -213,7 +213,7 @@ func TestShardsCannotComputeTermsWithADroppedAnalyzer(t *testing.T) {
 				}
 			}
 		}
-		w.server = w.outsider
+		w.use(w.outsider)
 		check(`"result":[1]`)
 		w.good(200, "DELETE", base+"/analyzer/csv?force=true", "")
 		check("if it was dropped, create it again")
@@ -224,18 +224,14 @@ func TestHighlightFetchesNoWholeHitFromShards(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
 		w, _ := newShardedLibrary(t)
 		w.good(202, "POST", base+"/document/a", `{"n":1,"title":"cart","unsearched":"canary"}`)
-		w.server = w.outsider
-		w.rowCalls.Lock()
-		for method, serve := range w.handlers {
-			w.handlers[method] = func(ctx context.Context, in regional.Inbound) ([]byte, error) {
-				reply, err := serve(ctx, in)
-				if strings.Contains(string(reply), "canary") {
-					t.Errorf("%s sends the whole hit", method)
-				}
-				return reply, err
+		w.use(w.outsider)
+		w.interceptAll(func(ctx context.Context, method string, in regional.Inbound, serve regional.Handler) ([]byte, error) {
+			reply, err := serve(ctx, in)
+			if strings.Contains(string(reply), "canary") {
+				t.Errorf("%s sends the whole hit", method)
 			}
-		}
-		w.rowCalls.Unlock()
+			return reply, err
+		})
 		reply := w.good(201, "POST", base+"/cursor", `{"query":"FOR d IN a SEARCH d.title == 'cart' SORT d.n LIMIT 50 RETURN HIGHLIGHT(d.title, 'cart')"}`)
 		if got := field(t, reply, "result").Items(); len(got) == 0 || !strings.Contains(got[0].Str(), "<mark>") {
 			t.Errorf("got %s", got)

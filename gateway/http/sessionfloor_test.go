@@ -1,4 +1,4 @@
-package http
+package http_test
 
 import (
 	"strconv"
@@ -17,7 +17,7 @@ func TestSessionFloorAppliesToEveryFabric(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
 		w := newWorld(t)
 		w.good(200, "POST", base+"/collection", `{"name":"c"}`)
-		w.unmet.Store(sydUnreachable) // makes every wait for replication fail
+		w.loseSyd()
 		seen := clock.VectorOf(clock.Row{Origin: clock.OriginOf(1, 1), Time: clock.TimeOf(time.Now().Add(time.Hour).UnixMilli())})
 		var tokens []string
 		for i := range 8 {

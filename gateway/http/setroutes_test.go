@@ -1,4 +1,4 @@
-package http
+package http_test
 
 import (
 	"context"
@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	. "github.com/selvedge-db/selvedge/gateway/http"
 	"github.com/selvedge-db/selvedge/internal/testnet"
 )
 
@@ -42,8 +43,8 @@ func (*recordedSets) List(context.Context) []Set {
 
 func TestSetRoutes(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		w, sets := newWorld(t), new(recordedSets)
-		w.server.sets = sets
+		sets := new(recordedSets)
+		w := newWorld(t, with(func(c *Config) { c.Sets = sets }))
 		for _, c := range []struct {
 			status                   int
 			method, path, body, want string

@@ -1,4 +1,4 @@
-package http
+package http_test
 
 import (
 	"io"
@@ -17,19 +17,12 @@ import (
 // newOIDCWorld returns a fixture whose users sign in through a mock OpenID Connect provider.
 func newOIDCWorld(t *testing.T, address string) (*world, *providertest.Provider) {
 	t.Helper()
-	w, idp := newWorld(t), providertest.New(t)
-	oidcBase := address + "/_open/oidc/"
-	service := api.New(api.Config{Planet: w, Access: w.access, Env: w.config.Env, Version: "0.1.0", Accounts: &api.Accounts{
-		Name: "Company account", SignInURL: oidcBase + "start", ByEmail: true, CreateUsers: true, Roles: map[string]map[string][]string{"makers": {"_system": {"read"}}},
-		Provider: provider.New(provider.Config{Issuer: idp.URL, ClientID: providertest.ClientID, ClientSecret: providertest.ClientSecret, UserClaim: "email", GroupsClaim: "groups",
-			Redirect: oidcBase + "callback", Env: w.config.Env})}})
-	t.Cleanup(service.Close)
-	server, err := New(Config{Service: service})
-	if err != nil {
-		t.Fatal(err)
-	}
-	w.server = server
-	return w, idp
+	idp, oidcBase := providertest.New(t), address+"/_open/oidc/"
+	return newWorld(t, with(func(c *api.Config) {
+		c.Accounts = &api.Accounts{Name: "Company account", SignInURL: oidcBase + "start", ByEmail: true, CreateUsers: true, Roles: map[string]map[string][]string{"makers": {"_system": {"read"}}},
+			Provider: provider.New(provider.Config{Issuer: idp.URL, ClientID: providertest.ClientID, ClientSecret: providertest.ClientSecret, UserClaim: "email", GroupsClaim: "groups",
+				Redirect: oidcBase + "callback", Env: c.Env})}
+	})), idp
 }
 
 // authorizeAtProvider requests the provider's authorization URL, and returns the callback path that it redirects to.
@@ -139,22 +132,6 @@ func TestSignInRefusals(t *testing.T) {
 			t.Errorf("a sign-in must start even if the discovered provider is down: %d %s", a.status, a.body)
 		}
 	})
-}
-
-// The redirect after a sign-in can lead only to a page of the console.
-func TestSignInRedirectsOnlyToTheConsole(t *testing.T) {
-	t.Parallel()
-	for text, want := range map[string]string{"": "/console/planet", "/console/": "/console/", "/console/data/c/a%2Fb?x=1": "/console/data/c/a%2Fb?x=1"} {
-		if got, err := consolePath(text); got != want || err != nil {
-			t.Errorf("%q: %q %v, want %q", text, got, err, want)
-		}
-	}
-	for _, text := range []string{"https://evil.example/console/", "//evil.example/console/", "/console/../_api", "/console/%2e%2e/_api", "/docs/", "/consoles/", "console/",
-		"/console/#token=x", "/\\evil.example", "/console/\\..\\x", "/console/\r\nx", "javascript:alert(1)"} {
-		if got, err := consolePath(text); err == nil {
-			t.Errorf("%q was accepted as %q", text, got)
-		}
-	}
 }
 
 func TestSignInWithoutAProvider(t *testing.T) {

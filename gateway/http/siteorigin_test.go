@@ -1,4 +1,4 @@
-package http
+package http_test
 
 import (
 	"net/url"
@@ -17,33 +17,38 @@ const mountedHandler = `export default { fetch(request) {
 
 func TestMountedHandlerOnEveryMachine(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		w := newMachinesWorld(t)
-		for _, m := range w.machines {
-			m.server.sites.domain = "localhost"
-		}
+		w := newMachinesWorld(t, siteDomain("localhost"))
 		w.deploy("app", mountedHandler, `,"public":true`)
 		w.good(200, "PUT", base+"/site", `{"files":{},"handlers":{"/":"app"}}`)
-		w.moveFabric("b", true)
+		w.moveFabric(followerB, true)
 		credentials := []string{"Cookie", "a=b", "Authorization", "Basic YTpi", peer.HandlerHeader, "other"}
-		for name, m := range w.machines {
+		for _, name := range allMachines {
 			for _, method := range []string{"GET", "POST", "OPTIONS"} {
-				got := browse(m.server, method, "_system.localhost/console/a%2Fb?set-cookie=a&set-cookie=b&cache-control=public", "", credentials...)
+				got := browse(w.gateway(name), method, "shop.localhost/console/a%2Fb?set-cookie=a&set-cookie=b&cache-control=public", "", credentials...)
 				if h := got.Header(); got.Body.String() != method+"|/console/a%2Fb|a=b|Basic YTpi" || len(h["Set-Cookie"]) != 2 || h.Get("Cache-Control") != "private, no-cache" ||
 					h.Get("Content-Security-Policy")+h.Get("Access-Control-Allow-Origin") != "" {
 					t.Errorf("machine %q: %v %s", name, h, got.Body)
 				}
 			}
-			for _, address := range []string{"localhost" + siteRoot + "x", "_system.localhost/_fabric/_system/_api/web/app/x"} {
-				if got := browse(m.server, "GET", address, "", credentials...); got.Body.String() != "GET|/x||" || !strings.HasPrefix(got.Header().Get("Content-Security-Policy"), "sandbox") {
+			for _, address := range []string{"localhost" + shopSiteRoot + "x", "shop.localhost/_fabric/shop/_api/web/app/x"} {
+				if got := browse(w.gateway(name), "GET", address, "", credentials...); got.Body.String() != "GET|/x||" || !strings.HasPrefix(got.Header().Get("Content-Security-Policy"), "sandbox") {
 					t.Errorf("machine %q, %s: %v %s", name, address, got.Header(), got.Body)
 				}
 			}
 		}
-		if got := browse(w.server, "POST", "_system.localhost/", "", "Cookie", "a=b", "Sec-Fetch-Site", "same-site"); got.Body.String() != "POST|/||" {
+		if got := browse(w.server, "POST", "shop.localhost/", "", "Cookie", "a=b", "Sec-Fetch-Site", "same-site"); got.Body.String() != "POST|/||" {
 			t.Errorf("from another tenant's site: %s", got.Body)
 		}
-		w.machines["b"].server.sites.domain = ""
-		if got := browse(w.server, "GET", "_system.localhost/_api/collection", ""); got.Code != 421 {
+	})
+}
+
+func TestDelegateThatLacksTheSiteDomainRefusesIt(t *testing.T) {
+	testnet.Run(t, func(t *testing.T) {
+		w := newMachinesWorld(t, siteDomain("localhost"), only(followerB, siteDomain("")))
+		w.deploy("app", mountedHandler, `,"public":true`)
+		w.good(200, "PUT", base+"/site", `{"files":{},"handlers":{"/":"app"}}`)
+		w.moveFabric(followerB, true)
+		if got := browse(w.server, "GET", "shop.localhost/_api/collection", ""); got.Code != 421 {
 			t.Errorf("a machine that does not know the site's host: %d %s", got.Code, got.Body)
 		}
 	})

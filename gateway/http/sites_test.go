@@ -1,22 +1,23 @@
-package http
+package http_test
 
 import (
 	"net/http/httptest"
 	"strings"
 	"testing"
 
-	"github.com/selvedge-db/selvedge/access"
 	"github.com/selvedge-db/selvedge/api"
-	"github.com/selvedge-db/selvedge/api/machineroute"
 	"github.com/selvedge-db/selvedge/api/metering"
+	. "github.com/selvedge-db/selvedge/gateway/http"
 	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/node"
 	"github.com/selvedge-db/selvedge/value"
 )
 
 // A site is the set of static files that a fabric serves.
 const (
-	siteRoot = "/_site/demo/_system/"
-	siteBody = `{"files":{"index.html":"aGk=","app.js":""}}`
+	siteRoot     = "/_site/demo/_system/"
+	shopSiteRoot = "/_site/demo/shop/"
+	siteBody     = `{"files":{"index.html":"aGk=","app.js":""}}`
 )
 
 // browse sends a request without credentials from this machine.
@@ -56,7 +57,7 @@ func TestSiteRepliesAreSandboxed(t *testing.T) {
 		for _, path := range []string{"/_site/", "/_site/other/_system/", "/_site/demo/other/", siteRoot + "../../../_api/version"} {
 			expect(404, "GET", path)
 		}
-		w.server.service.MeasureTenants()
+		w.server.Service().MeasureTenants()
 		w.most.Store(&api.TenantLimits{StoredBytes: 1}) // sets the limits of every tenant
 		w.bad(429, 30046, "PUT", base+"/site", siteBody)
 		w.good(200, "DELETE", base+"/site", "")
@@ -66,8 +67,7 @@ func TestSiteRepliesAreSandboxed(t *testing.T) {
 
 func TestSiteHostServesOnlyItsFiles(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		w := newWorld(t)
-		w.server.sites.domain = "sites.example"
+		w := newWorld(t, siteDomain("sites.example"))
 		w.good(200, "PUT", base+"/site", siteBody)
 		for address, status := range map[string]int{"_system.sites.example/": 200, "_system--demo.SITES.example:8400/app.js": 200, "_system--other.sites.example/": 404,
 			"_system.sites.example/_api/version": 404, "other.sites.example" + siteRoot: 404, "a._system.sites.example/": 421, "sites.example/": 421} {
@@ -80,23 +80,20 @@ func TestSiteHostServesOnlyItsFiles(t *testing.T) {
 
 func TestSiteIsMeteredOnEveryMachine(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		w := newMachinesWorld(t)
-		meter, _ := w.machines[machineroute.Owner].server.service.Accounting()
+		w := newMachinesWorld(t, siteDomain("sites.example"))
+		meter, _ := w.gateway(owner).Service().Accounting()
 		sent := func() (bytes uint64) {
 			meter.Each(func(t *metering.Tenant) { bytes += t.Used().Out })
 			return bytes
 		}
-		w.moveFabric("b", true)
+		w.moveFabric(followerB, true)
 		w.good(200, "PUT", base+"/site", siteBody)
-		for _, m := range w.machines {
-			m.server.sites.domain = "sites.example"
-		}
-		for name, m := range w.machines {
-			if got := browse(m.server, "GET", "_system.sites.example/", ""); got.Body.String() != "hi" {
+		for _, name := range allMachines {
+			if got := browse(w.gateway(name), "GET", "shop.sites.example/", ""); got.Body.String() != "hi" {
 				t.Errorf("machine %q, at the site's host: %d %s", name, got.Code, got.Body)
 			}
 			before := sent()
-			if got := browse(m.server, "GET", "localhost"+siteRoot, ""); got.Body.String() != "hi" || got.Header().Get("Content-Security-Policy") == "" || sent() != before+2 {
+			if got := browse(w.gateway(name), "GET", "localhost"+shopSiteRoot, ""); got.Body.String() != "hi" || got.Header().Get("Content-Security-Policy") == "" || sent() != before+2 {
 				t.Errorf("machine %q: %d %v %s, %d bytes counted", name, got.Code, got.Header(), got.Body, sent()-before)
 			}
 		}
@@ -106,19 +103,7 @@ func TestSiteIsMeteredOnEveryMachine(t *testing.T) {
 // In development mode, local programs without credentials act as root, but a sandboxed page never does.
 func TestSitePageNeedsATicket(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		w := newWorld(t)
-		cfg := w.config
-		var err error
-		if cfg.Access, err = access.Open(access.Config{System: w.fabrics["demo/_system"], Clock: cfg.Env.Clock, Rand: cfg.Env.Rand, Open: true, OpenTenant: "demo"}); err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(cfg.Access.Close)
-		service := api.New(cfg)
-		t.Cleanup(service.Close)
-		s, err := New(Config{Service: service, SiteDomain: "localhost"})
-		if err != nil {
-			t.Fatal(err)
-		}
+		s := newWorld(t, openToThisMachine, siteDomain("localhost")).server
 		const at, emptyPassword = "localhost" + base, "Basic cm9vdDo="
 		issued, _ := value.Parse(browse(s, "POST", at+"/ticket", `{"roles":["read"]}`).Body.Bytes(), value.DefaultLimits)
 		page := []string{"Origin", "null", "User-Agent", "Mozilla/5.0", "Authorization", "bearer " + field(t, issued, "ticket").Str()}
@@ -162,4 +147,8 @@ func TestSiteDownloadsLeaveEgressQuotaForAPI(t *testing.T) {
 		w.exhaust("egress-per-day", "GET", siteRoot+"film", "", "Range", "bytes=0-9999")
 		w.good(200, "GET", base+"/collection", "")
 	})
+}
+
+func siteDomain(domain string) option {
+	return with(func(c *node.Config) { c.HTTP.SiteDomain = domain })
 }

@@ -1,4 +1,4 @@
-package http
+package http_test
 
 import (
 	"slices"
@@ -14,7 +14,7 @@ func TestStableRowFilteredFeedReportsRemovals(t *testing.T) {
 		w := newShopWorld(t)
 		ann := w.caller("ann", `{"collections":{"orders":["read"]},"rows":{"orders":"d.owner == @user"}}`)
 		stabilise := func() { // marks all writes as replicated to every location
-			f := w.fabrics["demo/_system"]
+			f := w.fabric("_system")
 			f.SetStable(f.Seen())
 			f.SetWatermark(f.Seen().Newest())
 		}

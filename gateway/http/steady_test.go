@@ -1,4 +1,4 @@
-package http
+package http_test
 
 import (
 	"bufio"
@@ -15,7 +15,9 @@ import (
 
 	"github.com/coder/websocket"
 
+	. "github.com/selvedge-db/selvedge/gateway/http"
 	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/node"
 )
 
 // pipeListener is a listener whose connections are pipes: they have no buffers, and their deadlines run in virtual time.
@@ -96,7 +98,7 @@ func TestSlowReadersGetCompleteResponses(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			testnet.Run(t, func(t *testing.T) {
-				w := newWorld(t)
+				w := newWorld(t, with(func(c *node.Config) { c.Limits.Query.TimeMost = 2 * time.Hour }))
 				w.big("c")
 				c := w.serveOverPipes().dial()
 				defer func() { _ = c.Close() }()
@@ -113,7 +115,7 @@ func TestSlowReadersGetCompleteResponses(t *testing.T) {
 				if err != nil || len(text) < bigDocuments*bigBytes || !strings.HasSuffix(string(text), "}") {
 					t.Fatalf("%d bytes, %v", len(text), err)
 				}
-				time.Sleep(idleTimeout - time.Second)
+				time.Sleep(IdleTimeout - time.Second)
 				writeRequestHead(t, c, "GET", "/collection/c/count", "")
 				if res, err = http.ReadResponse(from, nil); err != nil || res.StatusCode != 200 {
 					t.Errorf("the next request on this connection: %v, %v", res, err)
@@ -134,10 +136,10 @@ func TestStalledReadersAreDisconnected(t *testing.T) {
 				c := w.serveOverPipes().dial()
 				defer func() { _ = c.Close() }()
 				writeRequestHead(t, c, "GET", path, "")
-				time.Sleep(2 * stallTimeout)
+				time.Sleep(2 * StallTimeout)
 				synctest.Wait()
-				if n := w.server.port.SlotsInUse(); n != 1 { // the listener holds one slot for its next Accept
-					t.Errorf("%d connections are open", n-1)
+				if n := w.server.Port().SlotsInUse(); n != 2 { // both listeners hold a slot for their next Accept
+					t.Errorf("%d connections are open", n-2)
 				}
 			})
 		})
@@ -174,11 +176,11 @@ func TestSlowUploadsArrive(t *testing.T) {
 		if _, err := io.WriteString(silent, row); err != nil {
 			t.Fatal(err)
 		}
-		began := w.server.service.Monotonic()
+		began := w.server.Service().Monotonic()
 		if res, err = http.ReadResponse(bufio.NewReader(silent), nil); err != nil || res.StatusCode != 400 {
 			t.Errorf("an upload that stops is answered with %v, %v", res, err)
 		}
-		if took := w.server.service.Monotonic() - began; took > stallTimeout+time.Second {
+		if took := w.server.Service().Monotonic() - began; took > StallTimeout+time.Second {
 			t.Errorf("an upload that stops is given %v", took)
 		}
 	})
@@ -206,7 +208,7 @@ func TestSlowWebSocketsStayOpen(t *testing.T) {
 		for _, size := range []int{1 << 20, 10} { // the first takes 17 minutes; the second follows an idle period
 			pinging.Go(func() { _ = socket.Ping(t.Context()) })
 			pinging.Go(func() {
-				time.Sleep(10 * heartbeat)
+				time.Sleep(10 * Heartbeat)
 				w.good(202, "POST", base+"/document/c", fmt.Sprintf(`{"fill":"%s"}`, strings.Repeat("x", size)))
 			})
 			if _, text, err := socket.Read(t.Context()); err != nil || len(text) < size {

@@ -1,4 +1,4 @@
-package http
+package http_test
 
 import (
 	"strconv"
@@ -23,7 +23,7 @@ func TestStableConsumerGetsInsertsThatHaveLeftMemory(t *testing.T) {
 		for i := range 10 { // more than the 8 MiB of changes that stay in memory
 			w.good(202, "POST", base+"/document/filler", `{"_key":"k`+strconv.Itoa(i)+`","text":"`+strings.Repeat("x", 900<<10)+`"}`)
 		}
-		f := w.fabrics["demo/_system"]
+		f := w.fabric("_system")
 		f.SetStable(f.Seen()) // as if every location had all writes
 		f.SetWatermark(f.Seen().Newest())
 		consumer := w.openSocket(address, "reader/persistent/demo/c8local._system/people?messageId=earliest&consistency=stable&")

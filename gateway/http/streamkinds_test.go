@@ -1,4 +1,4 @@
-package http
+package http_test
 
 import (
 	"strings"
@@ -201,7 +201,7 @@ func TestPlainNameDoesNotPassToTheOtherKind(t *testing.T) {
 		w.good(200, "GET", base+"/streams/y-s-DLQ", "")
 		w.good(200, "GET", base+"/streams/y-global-s-DLQ", "")
 		w.good(202, "DELETE", base+"/streams/c8locals.y", "")
-		f, _ := w.server.service.Planet().Fabric("demo", "_system")
+		f, _ := w.server.Service().Planet().Fabric("demo", "_system")
 		if coll, found := f.FindStream("y"); found {
 			t.Errorf("a pipeline or function would get %s", coll.Name)
 		}

@@ -1,32 +1,29 @@
-package http
+package http_test
 
 import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/clock"
-	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/internal/testnet"
 )
 
-// createRemoteStrongCollection creates a strong collection whose home, the only location that may write it, is remote. The
+// createRemoteStrongCollection creates a strong collection whose home, the only location that may write it, is syd. The
 // argument home selects ownership per document or per collection.
 func (w *world) createRemoteStrongCollection(name, home string) {
 	w.t.Helper()
-	// Write the schema directly: "strong" is stored as a numbered constraint (promise), and is marked as active.
-	numbers := map[string]uint64{schema.StrongName: 1}
-	promises, active := schema.Promises{Owner: remoteOrigin, Home: home, Numbers: numbers}, schema.Activation{Active: numbers}
-	spec := fabric.CollectionSpec{Name: name, Type: fabric.DocumentCollection,
-		Extra: map[string]string{schema.ExtraPromises: promises.Text(), schema.ExtraActive: active.Text()}}
-	if _, err := w.fabrics["demo/_system"].CreateCollection(w.t.Context(), spec, nil); err != nil {
-		w.t.Fatal(err)
+	if len(w.planet.Find("syd")) == 0 {
+		w.addSyd()
 	}
+	defer w.use(w.server)
+	w.use(w.gateway("syd"))
+	w.good(200, "POST", base+"/collection", `{"name":"`+name+`","strong":{"home":"`+home+`"}}`)
+	w.planet.Pass(time.Second) // until the promise is active
 }
-
-// remoteOrigin is the replica id of the owning location.
-const remoteOrigin = 2
 
 // queryOf returns the request body for a query.
 func queryOf(text string) string { return `{"query":"` + text + `"}` }
@@ -39,6 +36,7 @@ func TestStrongReads(t *testing.T) {
 		w.createRemoteStrongCollection("one", schema.HomeCollection)
 		w.good(200, "POST", base+"/collection", `{"name":"plain"}`)
 		w.good(202, "POST", base+"/document/plain", `{"_key":"k"}`)
+		sydOrigin := w.planet.Fabric("syd", api.SystemFabric).Status().Self
 		for _, c := range []struct{ method, path, body, refusal string }{
 			{"GET", "/document/each/k", "", ""},
 			{"GET", "/document/one/k", "", ""},
@@ -70,17 +68,17 @@ func TestStrongReads(t *testing.T) {
 			// awaited holds the last wait for replication. An accepted request must wait until this location has all writes that the owning
 			// location made before the wait began.
 			want := w.awaited.Load()
-			if waits := c.refusal == ""; waits != (want != nil) || waits && (!want.Fresh || !want.Now || !slices.Equal(want.Of, []clock.Origin{remoteOrigin})) {
+			if waits := c.refusal == ""; waits != (want != nil) || waits && (!want.Fresh || !want.Now || !slices.Equal(want.Of, []clock.Origin{sydOrigin})) {
 				t.Errorf("%s %s %s waits for %+v", c.method, c.path, c.body, want)
 			}
 		}
 		if w.call("GET", base+"/document/one/k", ""); w.awaited.Load() == nil {
 			t.Error("a read of a strong document without the header did not wait for the owning location")
 		}
-		w.unmet.Store(sydUnreachable) // simulates that syd is unreachable
+		w.loseSyd()
 		for _, c := range []struct{ method, path, body string }{{"GET", "/document/each/k", ""}, {"POST", "/cursor", queryOf("FOR d IN one RETURN d")}} {
 			a := w.call(c.method, base+c.path, c.body, "Selvedge-Consistency", "strong")
-			if a.status != 504 || !strings.Contains(string(a.body), "waited for syd") {
+			if a.status != 504 || !strings.Contains(string(a.body), "syd may have written to it and is unreachable") {
 				t.Errorf("%s while the owning location is unreachable: %d %s", c.path, a.status, a.body)
 			}
 		}

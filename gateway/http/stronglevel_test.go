@@ -1,8 +1,9 @@
-package http
+package http_test
 
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/internal/testnet"
@@ -17,6 +18,11 @@ func TestStrongCommitFailsIfHomeOfReadIsUnreachable(t *testing.T) {
 		w.createRemoteStrongCollection("each", schema.HomeDocument)
 		w.good(200, "POST", base+"/collection", `{"name":"plain"}`)
 		w.good(200, "POST", base+"/collection", `{"name":"mine","strong":true}`)
+		w.converge()
+		heal := func(endCut func()) {
+			endCut()
+			w.planet.Pass(10 * time.Second) // until the locations have connected again
+		}
 		for _, level := range []string{"session", "strong"} {
 			header := []string{"Selvedge-Consistency", level}
 			check := func(what string, a answer, text string) {
@@ -25,7 +31,10 @@ func TestStrongCommitFailsIfHomeOfReadIsUnreachable(t *testing.T) {
 					t.Errorf("%s at the level %s: %d %s", what, level, a.status, a.body)
 				}
 			}
-			check("a query", w.call("POST", base+"/cursor", queryOf("LET n = LENGTH(FOR d IN one RETURN 1) INSERT {n} INTO mine"), header...), "home-unreachable")
+			cut := make(chan func(), 1)
+			time.AfterFunc(time.Second, func() { cut <- w.planet.Cut("fra", "syd") }) // between the read and the commit
+			check("a query", w.call("POST", base+"/cursor", queryOf("LET n = LENGTH(FOR d IN one RETURN 1) INSERT {n, pause: SLEEP(2)} INTO mine"), header...), "home-unreachable")
+			heal(<-cut)
 
 			begun := w.good(201, "POST", base+"/transaction/begin", `{"collections":{"read":["one"],"write":["plain"]}}`, header...)
 			id := field(t, begun, "result.id").Str()
@@ -33,7 +42,9 @@ func TestStrongCommitFailsIfHomeOfReadIsUnreachable(t *testing.T) {
 			w.bad(404, 1202, "GET", base+"/document/one/k", "", inTx...)
 			w.good(202, "POST", base+"/document/plain", `{}`, inTx...)
 			check("a read of what was not declared", w.call("GET", base+"/collection/each/count", "", inTx...), "not declared")
+			endCut := w.loseSyd()
 			check("a transaction", w.call("PUT", base+"/transaction/"+id, ""), "home-unreachable")
+			heal(endCut)
 		}
 	})
 }

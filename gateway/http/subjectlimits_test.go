@@ -1,4 +1,4 @@
-package http
+package http_test
 
 import (
 	"net/http"
@@ -21,7 +21,7 @@ func (w *world) subjectTicket(subject string) []string {
 func (w *world) exhaust(limit, method, path, body string, header ...string) {
 	w.t.Helper()
 	usage := func() (used api.UsageCounters) {
-		w.server.service.EachTenant(func(_ string, u api.UsageCounters) {
+		w.server.Service().EachTenant(func(_ string, u api.UsageCounters) {
 			for class, n := range u.Requests {
 				used.Requests[class] += n
 			}
@@ -98,12 +98,12 @@ func TestLimitedEndUserIsServedByOneMachine(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
 		w := newMachinesWorld(t)
 		w.good(200, "POST", base+"/collection", `{"name":"c"}`)
-		w.moveFabric("b", true)
+		w.moveFabric(followerB, true)
 		ann := w.subjectTicket("ann")
-		w.expectAnsweredBy("c", 404, "GET", "/document/c/a", "", ann...)
+		w.expectAnsweredBy(followerC, 404, "GET", "/document/c/a", "", ann...)
 		w.good(200, "PUT", base+"/subject-limits", `{"streams":1}`)
-		w.expectAnsweredBy("b", 404, "GET", "/document/c/a", "", ann...)
-		w.expectAnsweredBy("b", 201, "POST", "/cursor", `{"query":"RETURN 1"}`, ann...)
+		w.expectAnsweredBy(followerB, 404, "GET", "/document/c/a", "", ann...)
+		w.expectAnsweredBy(followerB, 201, "POST", "/cursor", `{"query":"RETURN 1"}`, ann...)
 	})
 }
 

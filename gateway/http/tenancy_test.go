@@ -1,4 +1,4 @@
-package http
+package http_test
 
 import (
 	"context"
@@ -32,11 +32,11 @@ func TestRemovedTenantLeavesNothing(t *testing.T) {
 		}
 		checkSuspensionsAreReported(t, w, acmeRoot)
 		w.good(200, "DELETE", "/_api/tenant/acme", "")
-		if err := w.CreateFabric(context.Background(), "acme", api.FabricSpec{Name: "late", Metadata: value.Object()}); err != nil {
+		if err := w.first.CreateFabric(context.Background(), "acme", api.FabricSpec{Name: "late", Metadata: value.Object()}); err != nil {
 			t.Fatal(err)
 		}
-		if a := w.call("DELETE", "/_api/tenant/acme", ""); a.status != 404 || len(w.ListFabrics("acme")) != 0 {
-			t.Errorf("%d, and these fabrics are left: %v", a.status, w.ListFabrics("acme"))
+		if a := w.call("DELETE", "/_api/tenant/acme", ""); a.status != 404 || len(w.first.ListFabrics("acme")) != 0 {
+			t.Errorf("%d, and these fabrics are left: %v", a.status, w.first.ListFabrics("acme"))
 		}
 	})
 }
@@ -57,7 +57,7 @@ func checkSuspensionsAreReported(t *testing.T, w *world, acmeRoot []string) {
 	w.good(201, "POST", users, `{"user":"ann","passwd":"hay"}`)
 	for _, key := range []string{"acme:ann", "acme:root"} {
 		late := fabric.NewWrite(fabric.Update, reserved.Users, key, value.Object(str("changed:removed:2", "late")))
-		if _, err := w.fabrics["demo/_system"].Commit(t.Context(), fabric.Transaction{Writes: []fabric.Write{late}}); err != nil {
+		if _, err := w.fabric("_system").Commit(t.Context(), fabric.Transaction{Writes: []fabric.Write{late}}); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -1,4 +1,4 @@
-package http
+package http_test
 
 import (
 	"bufio"
@@ -13,6 +13,7 @@ import (
 
 	"github.com/coder/websocket"
 
+	. "github.com/selvedge-db/selvedge/gateway/http"
 	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -42,9 +43,10 @@ func (w *world) feedTicketQuery(header ...string) string {
 // A ticket opens feeds without headers, and nothing is missed between the ticket and the feed.
 func TestTicketsOpenFeeds(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		w := newWorld(t)
 		var log noted
-		w.server.log = slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug}))
+		w := newWorld(t, with(func(c *Config) {
+			c.Log = slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug}))
+		}))
 		address := w.listen()
 		w.good(200, "POST", base+"/collection", `{"name":"c"}`)
 		w.good(200, "POST", base+"/collection", `{"name":"d"}`)

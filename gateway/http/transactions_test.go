@@ -1,4 +1,4 @@
-package http
+package http_test
 
 import (
 	"strings"
@@ -225,7 +225,7 @@ func TestCommitThatOutlastsItsDeadline(t *testing.T) {
 		w.good(200, "POST", base+"/collection", `{"name":"c"}`)
 		id, in := w.begin(`{}`)
 		w.good(202, "POST", base+"/document/c", `{"_key":"a"}`, in...)
-		resume := sync.OnceFunc(w.disks["demo/_system"].stall())
+		resume := sync.OnceFunc(w.disk.stall())
 		defer resume()
 		trx := base + "/transaction/" + id
 		w.bad(504, 30004, "PUT", trx, "", "Selvedge-Deadline", "20ms")

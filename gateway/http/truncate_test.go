@@ -1,4 +1,4 @@
-package http
+package http_test
 
 import (
 	"fmt"
@@ -13,8 +13,11 @@ const smallBase = "/_fabric/small/_api"
 
 // newSmallWorld has a collection of key-values with events, c, in a fabric whose transactions hold maxWrites documents.
 func newSmallWorld(t *testing.T, maxWrites int) *world {
-	w := newWorld(t)
-	w.fabricLimits = fabric.Limits{Writes: maxWrites}
+	w := newWorld(t, with(func(c *fabric.Config) {
+		if c.Name == "small" {
+			c.Options.Limits.Writes = maxWrites
+		}
+	}))
 	w.good(201, "POST", base+"/database", `{"name":"small"}`)
 	w.good(200, "POST", smallBase+"/kv/c?group=true", "{}")
 	w.good(200, "PUT", smallBase+"/collection/c/properties", `{"events":true}`)

@@ -1,4 +1,4 @@
-package http
+package http_test
 
 import (
 	"context"
@@ -19,7 +19,7 @@ import (
 
 func TestUsage(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		w := newWorld(t)
+		w := newWorld(t, new(scriptedReports).atFra())
 		got := w.good(200, "GET", "/_fabric/_system/_api/usage?span=day", "")
 		if limits := field(t, got, "limits").String(); !strings.Contains(limits, `{"most":0,"name":"collections","unit":"collections","used":0}`) {
 			t.Errorf("limits: %s", limits)
@@ -66,7 +66,7 @@ func TestLimitsOfTenants(t *testing.T) {
 		w := newWorld(t)
 		w.good(200, "POST", base+"/collection", `{"name":"things"}`)
 		w.good(202, "POST", base+"/document/things", `{"_key":"a","text":"some text"}`)
-		w.server.service.MeasureTenants()
+		w.server.Service().MeasureTenants()
 		w.most.Store(&api.TenantLimits{StoredBytes: 10})
 		w.bad(429, 30046, "POST", base+"/document/things", `{}`)
 		w.bad(429, 30046, "POST", base+"/cursor", `{"query":"INSERT {} INTO things"}`)
@@ -84,12 +84,12 @@ func TestStateTablesCountAsStoredBytes(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
 		w := newWorld(t)
 		w.good(200, "POST", base+"/collection", `{"name":"things"}`)
-		f, _ := w.Fabric("demo", "_system")
+		f, _ := w.first.Fabric("demo", "_system")
 		changes := state.Changes{Cells: []state.Cell{{Key: []byte("k"), Value: make([]byte, 9999)}}, Bytes: 10_000}
 		if _, err := f.Commit(t.Context(), fabric.Transaction{Cells: []fabric.CellsWrite{{Table: fabric.LocalTable("t"), Changes: changes}}}); err != nil {
 			t.Fatal(err)
 		}
-		w.server.service.MeasureTenants()
+		w.server.Service().MeasureTenants()
 		w.most.Store(&api.TenantLimits{StoredBytes: 10_000})
 		w.bad(429, 30046, "POST", base+"/document/things", `{}`)
 	})
@@ -102,7 +102,7 @@ func TestAcknowledgeAtTheStorageLimit(t *testing.T) {
 		w.good(202, "POST", base+"/streams/s", "")
 		w.good(200, "PUT", mail, `{}`)
 		w.good(202, "POST", base+"/streams/s/publish", "1")
-		w.server.service.MeasureTenants()
+		w.server.Service().MeasureTenants()
 		w.most.Store(&api.TenantLimits{StoredBytes: 10})
 		w.bad(429, 30046, "POST", base+"/streams/s/publish", "2")
 		got := w.good(200, "POST", mail+"/pull?wait=20", "")

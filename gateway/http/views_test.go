@@ -1,4 +1,4 @@
-package http
+package http_test
 
 import (
 	"strconv"
@@ -37,7 +37,7 @@ const searchForRed = `POST /cursor {"query":"FOR d IN v SEARCH d.x == 'red' SORT
 func TestSearchIndexRoutes(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
 		w := newViewWorld(t)
-		f, _ := w.Fabric("demo", "_system")
+		f, _ := w.first.Fabric("demo", "_system")
 		coll, _ := f.Collection("a")
 		runViewScript(w, `
 		200 GET /index?collection=a => !inverted

@@ -1,4 +1,4 @@
-package http
+package http_test
 
 import (
 	"strings"
@@ -16,7 +16,7 @@ import (
 func TestWhy(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
 		w := newWorld(t)
-		f := w.fabrics["demo/_system"]
+		f := w.fabric("_system")
 		if err := f.AppendMember(t.Context(), members.Change{Kind: members.Join, Origin: 2, Name: "syd"}); err != nil {
 			t.Fatal(err)
 		}
