@@ -151,7 +151,9 @@ func startFileReclaimer(h *hosted) (stop func()) {
 // startTriggers starts running the user-defined functions that have triggers.
 func startTriggers(h *hosted) (stop func()) {
 	service := h.node.web.service
-	return h.startRunner(func(ctx context.Context, e compute.Env) { functions.Of(service).RunTriggers(ctx, *showPart(h.node, &e)) })
+	return h.startRunner(func(ctx context.Context, e compute.Env) {
+		functions.Of(service).RunTriggers(ctx, *showPart(h.node, &e))
+	})
 }
 
 // startPipelines starts the stream processing jobs. In a region it also starts the outbox, through which jobs
