@@ -23,6 +23,8 @@ const (
 	ReasonModuleLimit Reason = "module-limit"
 	// ReasonImportOption is a BadFile that other options of the import may correct.
 	ReasonImportOption Reason = "import-option"
+	// ReasonErasure is a CursorNotFound, JobNotFound or RegionUnreachable for a result that an erasure has ended.
+	ReasonErasure Reason = "erasure"
 )
 
 // WithReason sets the reason. It changes and returns e.

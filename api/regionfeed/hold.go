@@ -44,16 +44,22 @@ func (d *date) confirm(clock env.Clock, purges func() (uint64, error)) (time.Dur
 	if left := d.At + MaxHold - clock.Monotonic(); left > 0 {
 		return left, nil
 	}
+	asked := clock.Monotonic()
 	now, err := purges()
 	if err == nil && now != d.Purges {
-		err = errcode.Fail(errcode.RegionUnreachable, "an erasure has run while the client was not reading: connect again")
+		err = errcode.Fail(errcode.RegionUnreachable, "an erasure has run while the client was not reading: connect again").WithReason(errcode.ReasonErasure)
 	}
 	if err != nil {
 		return 0, err
 	}
-	d.At = clock.Monotonic()
-	return MaxHold, nil
+	received := clock.Monotonic()
+	d.At = AnsweredAt(asked, received)
+	return d.At + MaxHold - received, nil
 }
+
+// AnsweredAt returns the time from which the answer of a region is good for MaxHold. An erasure may have run while the answer travelled,
+// so that is the time of the question. Half of MaxHold always remains, or a reader on a slow link would do nothing but ask.
+func AnsweredAt(asked, received time.Duration) time.Duration { return max(asked, received-MaxHold/2) }
 
 // Local dates the items of a source on this machine. It is a Holder and a Producer.
 type Local[T any] struct {

@@ -19,12 +19,14 @@ func (f *flight) isOverdue(now time.Duration) bool {
 func (s *sender) recheck(p *part) error {
 	ctx, cancel := s.session.server.detachedContext()
 	defer cancel()
+	clock := s.session.server.clock
+	asked := clock.Monotonic()
 	p.input.Recheck = true
 	p.flush()
 	if _, err := p.awaitAnswer(ctx); err != nil {
 		return err
 	}
-	p.gone, p.recheckedAt = p.state().lastGone, s.session.server.clock.Monotonic()
+	p.gone, p.recheckedAt = p.state().lastGone, regionfeed.AnsweredAt(asked, clock.Monotonic())
 	return nil
 }
 
