@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"strconv"
@@ -34,10 +35,20 @@ type cursor struct {
 	in          rows.Transaction // nil: one of its own
 	last        Batch            // the last batch, kept for Retry
 	number      int              // of it, from 1
+	held        HeldResult
+	unguard     func() // nil unless putCursor guards it
+	wrote       bool
+	erased      bool // an erasure has ended it, and it holds nothing
 }
 
 // endCursor frees what a cursor holds.
 func (s *Service) endCursor(cu *cursor) {
+	if cu.erased {
+		return
+	}
+	if cu.unguard != nil {
+		cu.unguard()
+	}
 	if cu.scope != nil {
 		_ = cu.scope.Close() // it was only read
 		return
@@ -121,11 +132,13 @@ func (s *Service) Query(ctx context.Context, call *Call, r *QueryRequest) (Batch
 	}
 	asked.Paged = true
 	views := watchIncompleteViews(s, c, &asked)
+	held, untrack := holdQuery(s, c)
 	run, err := s.startOnce(ctx, c, r, asked)
-	if err != nil {
+	tellJob(ctx, c, err)
+	if untrack(); err != nil {
 		return Batch{}, err
 	}
-	cu := cursor{run: run, views: views, tenant: c.Tenant, batch: r.BatchSize, count: r.Options.Count, retry: r.Retry, worker: r.worker, in: asked.Transaction}
+	cu := cursor{run: run, held: held, views: views, tenant: c.Tenant, batch: r.BatchSize, count: r.Options.Count, retry: r.Retry, worker: r.worker, in: asked.Transaction}
 	if r.member != nil {
 		cu.pageBytes = r.member.PageBytes
 	}
@@ -177,7 +190,7 @@ func (cu *cursor) weight() int64 { return cu.run.Stats().PeakMemoryUsage + int64
 // taken back.
 func (s *Service) keepCursor(ctx context.Context, c *Call, cu *cursor, ttl time.Duration) (_ string, err error) {
 	must := cu.run.Stats().WritesExecuted > 0
-	cu.memory = cu.weight()
+	cu.memory, cu.wrote = cu.weight(), must
 	if !s.cursorMemory.Take(cu.tenant, cu.memory, must) {
 		_ = cu.run.Close()
 		return "", Fail(TooManyOpen, "the cursors of tenant %s hold %d bytes at most", quote(cu.tenant), s.limits.Cursors.Memory)
@@ -190,7 +203,7 @@ func (s *Service) keepCursor(ctx context.Context, c *Call, cu *cursor, ttl time.
 		s.endCursor(cu)
 		return "", err
 	}
-	id, err := s.cursors.Put(c.owner(), cu, min(ttl, s.limits.Cursors.TTLMost), must)
+	id, err := putCursor(s, c.owner(), cu, min(ttl, s.limits.Cursors.TTLMost))
 	if err != nil {
 		s.endCursor(cu)
 		if must { // 503 would say that nothing was done
@@ -290,6 +303,10 @@ func (s *Service) NextBatch(ctx context.Context, c *Call, id, number string) (Ba
 		return Batch{}, leaseError(err, CursorNotFound, CursorBusy, "cursors", 0)
 	}
 	cu := h.Item
+	if err := cu.checkErasures(ctx); err != nil {
+		h.Return()
+		return Batch{}, err
+	}
 	if c.joined != nil && c.joined.id != cu.transaction {
 		h.Return()
 		return Batch{}, Fail(CursorNotFound, "it is not of this transaction").
@@ -455,6 +472,7 @@ func appendWarnings(dst []byte, list []query.Warning) []byte {
 type ExportRows struct {
 	run       *query.Execution
 	checkCopy func() error
+	held      HeldResult
 }
 
 // ExportQuery runs a query that only reads.
@@ -467,16 +485,18 @@ func (s *Service) ExportQuery(ctx context.Context, c *Call, r *QueryRequest) (*E
 		return c.reach(collection, false)
 	})
 	asked.Paged = true
+	held, untrack := holdQuery(s, c)
 	run, err := regionQueries{s, c}.start(ctx, r, asked)
-	if err != nil {
+	if untrack(); err != nil {
 		return nil, err
 	}
 	c.saw(c.Fabric.Seen())
-	return &ExportRows{run, s.oldCopies.checker(c.Fabric)}, nil
+	return &ExportRows{run, s.oldCopies.checker(c.Fabric), held}, nil
 }
 
 // Each visits the rows until an error, which it gives as it is.
 func (x *ExportRows) Each(ctx context.Context, visit func(value.Value) error) error {
+	defer x.held.Guard(ctx)()
 	for more := true; more; {
 		var rows []value.Value
 		var err error
@@ -484,7 +504,7 @@ func (x *ExportRows) Each(ctx context.Context, visit func(value.Value) error) er
 			return AsError(err)
 		}
 		for _, v := range rows {
-			if err := x.checkCopy(); err != nil {
+			if err := cmp.Or(x.checkCopy(), x.held.Check(ctx)); err != nil {
 				return err
 			}
 			if err := visit(v); err != nil {

@@ -25,7 +25,7 @@ func (c *Call) Owner() lease.Owner {
 
 // KeepJob keeps a job that begins, whose request has so many bytes, and gives its number. With done, which tells how
 // many bytes the answer has, its time to live begins; before it is done it does not expire. When it is forgotten it is
-// cancelled.
+// cancelled, and what is closed if it has a method Close.
 func (s *Service) KeepJob(ctx context.Context, c *Call, what any, bytes int64, cancel func()) (id string, done func(answer int64), err error) {
 	j := &Job{what: what, cancel: cancel, tenant: c.Tenant, bytes: bytes}
 	if j.permit, err = s.SubjectLimits.admit(ctx, c, ratelimit.Stream); err != nil {
@@ -48,6 +48,14 @@ func (s *Service) KeepJob(ctx context.Context, c *Call, what any, bytes int64, c
 		s.jobMemory.Take(j.tenant, j.bytes, true)
 		h.Return()
 	}, nil
+}
+
+func (s *Service) endJob(j *Job) {
+	if held, ok := j.what.(interface{ Close() }); ok {
+		held.Close()
+	}
+	j.permit.Release()
+	s.jobMemory.Release(j.tenant, j.bytes)
 }
 
 // Entitled names what the caller may do in a fabric: equal names are equal rights.

@@ -32,9 +32,13 @@ type exportChunk struct {
 // Deprecated: Every member supports Stream.
 func (p *PlacedRows) CanStream() bool { return true }
 
+// Hold is HoldResult for rows of a region.
+func (p *PlacedRows) Hold(name string) HeldResult { return HoldResult(p.scopes.service, p.call, name) }
+
 // Stream visits a range of a region's rows from one snapshot, wherever the region runs.
 func (p *PlacedRows) Stream(ctx context.Context, name string, page Page, visit func(*Document) error) (err error) {
 	var source regionfeed.Source[exportChunk]
+	held := p.Hold(name)
 	p.call.work.Wait(ctx, func() { source, err = exportFeed.Open(ctx, p.scopes.Caller(p.call), name, exportRequest{p.Name, page}) })
 	if err != nil {
 		return err
@@ -43,7 +47,9 @@ func (p *PlacedRows) Stream(ctx context.Context, name string, page Page, visit f
 	for chunk := (exportChunk{}); err == nil && !chunk.Last; {
 		p.call.work.Wait(ctx, func() { chunk, err = source.Next(ctx) })
 		for i := 0; err == nil && i < len(chunk.Rows); i++ {
-			err = visit(&chunk.Rows[i])
+			if err = held.Check(ctx); err == nil {
+				err = visit(&chunk.Rows[i])
+			}
 		}
 	}
 	return err

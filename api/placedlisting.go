@@ -83,7 +83,9 @@ func (p *PlacedRows) ListAll(ctx context.Context, regions []string, page Page) (
 		return nil, keylessAfterError()
 	}
 	for attempt := 1; ; attempt++ {
+		held, untrack := holdQuery(s, c)
 		reader := regionQueries{s, c}.union()
+		untrack()
 		snapshot, err := reader.Extend(ctx, func() (rows.Snapshot, error) { return guard.Store(s.states.of(c).store, c.Rights).Snapshot(ctx) })
 		if err != nil {
 			return nil, AsError(err)
@@ -92,7 +94,7 @@ func (p *PlacedRows) ListAll(ctx context.Context, regions []string, page Page) (
 		if p.definition.Series != nil {
 			all.points = points.NewText(p.definition.Series)
 		}
-		l := &Listing{regions: all, collection: p.Name, page: page, checkCopy: s.oldCopies.checker(c.Fabric)}
+		l := &Listing{held: held, regions: all, collection: p.Name, page: page, checkCopy: s.oldCopies.checker(c.Fabric)}
 		if err = cmp.Or(all.open(ctx, l), all.Settle(ctx)); err == nil {
 			return l, nil
 		}

@@ -32,6 +32,7 @@ type recentResult struct {
 	text     string
 	expiryMs int64
 	sources  resultSources
+	held     HeldResult
 }
 
 // Put keeps the result of a call that has committed.
@@ -40,7 +41,7 @@ func (r *RecentResults) Put(s *Service, c *Call, key ReplyKey, result []byte, re
 		return
 	}
 	nowMs := s.Now()
-	entry := &recentResult{recentResultKey{c.Tenant, c.FabricName, key}, string(result), nowMs + fabric.IdempotencyWindowMs, newResultSources(s, c, read)}
+	entry := &recentResult{recentResultKey{c.Tenant, c.FabricName, key}, string(result), nowMs + fabric.IdempotencyWindowMs, newResultSources(s, c, read), holdSince(s, c, read)}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.byKey == nil {
@@ -58,7 +59,7 @@ func (r *RecentResults) Put(s *Service, c *Call, key ReplyKey, result []byte, re
 }
 
 // Recover replaces the error of a repeat whose result was not stored by that result, if it is still here. An erasure with the
-// option now drops the results that its region has stored, so it drops these too.
+// option now drops the results that its region has stored, so it drops these too. So does every purge.
 func (r *RecentResults) Recover(ctx context.Context, s *Service, c *Call, key ReplyKey, err error) ([]byte, error) {
 	r.mu.Lock()
 	entry := r.byKey[recentResultKey{c.Tenant, c.FabricName, key}]
@@ -71,7 +72,7 @@ func (r *RecentResults) Recover(ctx context.Context, s *Service, c *Call, key Re
 	sources := entry.sources
 	readable, _, listErr := s.Scopes.Caller(c).Regions(nil) // includes the call's own scope
 	sources.names = slices.Compact(slices.Sorted(slices.Values(slices.Concat(readable, sources.names))))
-	if _, refusal := sources.check(ctx, s, c, nil); refusal != nil || listErr != nil {
+	if _, refusal := sources.check(ctx, s, c, nil); refusal != nil || listErr != nil || entry.held.Check(ctx) != nil {
 		return nil, err
 	}
 	return []byte(entry.text), nil

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/selvedge-db/selvedge/api/internal/purgewatch"
 	"github.com/selvedge-db/selvedge/api/machineroute"
 	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/api/regionfeed"
@@ -20,10 +21,16 @@ import (
 // regionHandlers has the handlers of a service.
 type regionHandlers struct {
 	hub       *regionfeed.Hub
+	purges    *purgewatch.Watch
 	local     sync.Map // the typed handlers, by name
 	producers sync.Map // a producerFunc for each RegionFeed
 
 	silentUntil sync.Map // a monotonic time by regional.Ref; see silenceMemory
+}
+
+func (h *regionHandlers) close() {
+	h.purges.Close()
+	h.hub.Close()
 }
 
 type producerFunc = func(context.Context, regional.Inbound) (regionfeed.Producer, error)

@@ -232,15 +232,16 @@ func (q regionQueries) startFinal(ctx context.Context, route *regionquery.Route,
 	if err != nil {
 		return nil, err
 	}
-	for _, part := range route.Plan.Parts {
-		for _, to := range part.Requests {
-			q.call.regionReads.add(to.Region)
-		}
+	if reads := q.call.regionReads; reads != nil {
+		coordinator.OnRead = reads.add
 	}
 	work := &q.call.work
 	began := work.Now()
 	gather, err := coordinator.Open(ctx, route.Plan, &request)
 	if work.Exclude(work.Now() - began); err != nil { // each region charges the tenant for its own time
+		for _, name := range route.Plan.Regions() {
+			q.call.regionReads.add(name) // an error can quote a value
+		}
 		return nil, err
 	}
 	run, err := q.service.startQuery(ctx, q.call, request)

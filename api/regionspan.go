@@ -198,7 +198,7 @@ func (p *streamSpan) refresh(ctx context.Context) (_ []string, err error) {
 }
 
 // handleSpans registers the regions' side of the requests that span them.
-func handleSpans(s *Service) {
+func handleSpans(s *Service, purges *PurgeNotes) {
 	streams := StreamsOf(s)
 	hasStreamCall.Handle(s, func(_ context.Context, c *Call, name string) (bool, error) { return streams.Exists(c, name), nil })
 	hasReplyCall.Handle(s, serveHasReply)
@@ -209,7 +209,7 @@ func handleSpans(s *Service) {
 	exportFeed.Handle(s, s.Scopes.serveExport)
 	changesFeed.Handle(s, s.Scopes.serveChanges)
 	changesStartCall.Handle(s, s.Scopes.serveChangesStart)
-	sourceCall.Handle(s, sourceMember{s}.serve)
+	sourceCall.Handle(s, watchPurges(s, purges).serve)
 	handleLiveErasure(s)
 	s.Regions.Handle(EraseFiltersMethod, StreamsOf(s).serveFilterErasure)
 	s.Regions.Handle(FilterSubjectsMethod, StreamsOf(s).serveFilterSubjects)

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/selvedge-db/selvedge/api/internal/purgewatch"
 	"github.com/selvedge-db/selvedge/api/regionfeed"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/member"
@@ -27,9 +28,10 @@ const erasureMarginMs = 60_000
 const sourceCall RegionCall[sourceRequest, sourceReply] = "result-source/1"
 
 type sourceRequest struct {
-	Issue    bool   // asks for the member's current secret
-	SecretID string // asks for an earlier one
-	SinceMs  int64  // the reply need not be exact about erasures before this time
+	Issue     bool   // asks for the member's current secret
+	SecretID  string // asks for an earlier one
+	SinceMs   int64  // the reply need not be exact about erasures before this time
+	LastPurge bool   // asks for nothing else
 }
 
 type sourceReply struct {
@@ -37,6 +39,7 @@ type sourceReply struct {
 	// The last steps of any erasure, and of one with the option now, in Unix milliseconds.
 	ErasedMs, ErasedNowMs int64
 	Creations             []string // see regional.Info
+	LastPurge             purgewatch.Answer
 }
 
 // sourceCaller returns the caller for sourceCall, which needs neither the rights nor the consistency level of c.
@@ -124,12 +127,19 @@ func sourceUnreachable(cause error) error {
 
 // sourceMember serves sourceCall. It keeps each secret as the result of a document in reserved.FunctionReplies, with the key
 // secret-ORIGIN-PERIOD. A purge thus treats it like the results that the region has stored itself.
-type sourceMember struct{ service *Service }
+type sourceMember struct {
+	service *Service
+	purges  *purgewatch.Notes
+}
 
 func (m sourceMember) serve(ctx context.Context, c *Call, r sourceRequest) (reply sourceReply, err error) {
 	info, err := m.service.Scopes.Find(c, c.Fabric.Scope.Region)
 	if err != nil {
 		return reply, err
+	}
+	if r.LastPurge {
+		reply.LastPurge, err = m.lastPurge(c, info)
+		return reply, orNil(err)
 	}
 	reply.Creations = info.Creations
 	if reply.SecretID = r.SecretID; r.Issue {

@@ -148,7 +148,8 @@ type Config struct {
 	// CheckSystemData returns why the contents of a tenant's system fabric are not served here. Planet.Fabric cannot refuse that fabric,
 	// which all requests need. The field may be nil.
 	CheckSystemData func(tenant string) error
-	OldCopies       *OldCopies // may be nil
+	OldCopies       *OldCopies  // may be nil
+	Purges          *PurgeNotes // may be nil
 	Access          *access.Access
 	Queries         *query.Engine
 	Env             env.Env
@@ -262,10 +263,7 @@ func New(cfg Config) *Service {
 	s.cursors = lease.New(cfg.Env, s.limits.Cursors.Open, s.endCursor)
 	s.transactions = lease.New(cfg.Env, s.limits.Transactions.Open, s.endTransaction)
 	s.Connections = lease.New(cfg.Env, maxConnectionLeases, func(item interface{ Close() }) { item.Close() })
-	s.jobs = lease.New(cfg.Env, s.limits.Jobs.Kept, func(j *Job) {
-		j.permit.Release()
-		s.jobMemory.Release(j.tenant, j.bytes)
-	})
+	s.jobs = lease.New(cfg.Env, s.limits.Jobs.Kept, s.endJob)
 	s.Regions, s.startedMs, s.startedAt = cfg.Regions, s.Now(), s.Monotonic()
 	here := cfg.Planet.Local().Name
 	s.Scopes = Scopes{s, here, locationroute.NewRegions(cfg.Regions), new(regionHandlers)}
@@ -288,7 +286,7 @@ func New(cfg Config) *Service {
 	s.audit = s.openAudit(&cfg)
 	if s.Regions != nil {
 		s.Scopes.handlers.hub = regionfeed.NewHub(cfg.Env, s.realClock, s.Regions, here, s.Scopes.handlers.openProducer)
-		handleSpans(s)
+		handleSpans(s, cfg.Purges)
 		s.Regions.Handle(edgeProbeMethod, s.Scopes.serveEdgeProbe)
 		s.Regions.Handle(successorMethod, successors{s}.serve)
 		s.Regions.Handle(regionquery.Method, regionQueries{service: s}.answer)
@@ -307,7 +305,7 @@ func (s *Service) Close() {
 		s.signUp.Close()
 	}
 	s.commits.Wait()
-	s.Scopes.handlers.hub.Close()
+	s.Scopes.handlers.close()
 	s.endUsers.Close()
 	s.Compute.close()
 	s.Compute.Scripts.Close()

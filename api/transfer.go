@@ -18,6 +18,7 @@ import (
 // belongs to one goroutine and must be closed.
 type Listing struct {
 	checkCopy  func() error
+	held       HeldResult
 	view       *fabric.View   // nil in a transaction
 	rights     *policy.Rights // for view
 	joined     *joined
@@ -51,9 +52,10 @@ func (s *Service) List(ctx context.Context, c *Call, collection string, p Page) 
 	if err := s.awaitReadable(ctx, c, collection); err != nil {
 		return nil, err
 	}
+	held := HoldResult(s, c)
 	if c.joined != nil {
 		_, err := c.joined.find(collection, false)
-		return &Listing{joined: c.joined, collection: collection, page: p, checkCopy: s.oldCopies.checker(c.Fabric)}, err
+		return &Listing{held: held, joined: c.joined, collection: collection, page: p, checkCopy: s.oldCopies.checker(c.Fabric)}, err
 	}
 	v, rights, err := openView(c.Fabric, c.Rights)
 	if err != nil {
@@ -67,7 +69,7 @@ func (s *Service) List(ctx context.Context, c *Call, collection string, p Page) 
 		shut(v)
 		return nil, err
 	}
-	return &Listing{rights: rights, view: v, collection: collection, page: p, checkCopy: s.oldCopies.checker(c.Fabric)}, nil
+	return &Listing{held: held, rights: rights, view: v, collection: collection, page: p, checkCopy: s.oldCopies.checker(c.Fabric)}, nil
 }
 
 // Close lets go of the moment that the listing shows.
@@ -100,10 +102,11 @@ func (l *Listing) Each(ctx context.Context, visit func(*Document) error) error {
 	if l.regions != nil {
 		l.regions.reader.Use(ctx)
 	}
+	defer l.held.Guard(ctx)()
 	skip, left := l.page.Offset, l.page.Limit
 	var failed error
 	err := l.walk(func(d Document) bool {
-		if failed = cmp.Or(ctx.Err(), l.checkCopy()); failed != nil {
+		if failed = cmp.Or(ctx.Err(), l.checkCopy(), l.held.Check(ctx)); failed != nil {
 			return false
 		}
 		if l.page.Group != "" && KVGroupOf(&d) != l.page.Group {

@@ -134,6 +134,7 @@ type Node struct {
 	regions     *regionDirectory
 	memories    streamMemories
 	oldCopies   api.OldCopies
+	purges      api.PurgeNotes
 	catalog     atomic.Uint64 // grows when a name may stand for another fabric, or for one that is being copied
 	guard       *guard
 	founder     *founderCheck

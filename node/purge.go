@@ -105,6 +105,7 @@ func (p regionPurger) purge(ctx context.Context, e fabric.Erasure) (done []strin
 	if maps.Copy(held, pass.Held); err != nil || len(pass.Done) == 0 {
 		return nil, pass.WaitsFor, err
 	}
+	endResults(p.parent.region, pass.Done) // the purge of the files would wait for their snapshots
 	ready = slices.Sorted(slices.Values(ready))
 	first := pass.Done[0]
 	e.Subjects = slices.DeleteFunc(pass.Done, func(s string) bool { _, found := slices.BinarySearch(ready, s); return !found })
@@ -136,6 +137,7 @@ func (p regionPurger) finish(ctx context.Context, pass *fabric.Purge) (done []st
 		}
 		return nil, "the purge of its files: " + err.Error(), ctx.Err()
 	}
+	endResults(p.parent.region, nil)
 	if err := awaitReaders(ctx, pass); err != nil {
 		return nil, "", err
 	}

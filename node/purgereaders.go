@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"strings"
 	"time"
 
 	"github.com/selvedge-db/selvedge/fabric"
@@ -18,6 +19,11 @@ func endFeeds(ctx context.Context, pass *fabric.Purge) error {
 		pass.EndFeeds()
 	}
 	return err
+}
+
+// endResults ends the cursors, jobs and exports that have read a scope. It does so once for the same subjects, and always without any.
+func endResults(h *hosted, subjects []string) {
+	h.node.purges.Add(h.reg.ref(), h.fabric, strings.Join(subjects, " "))
 }
 
 // awaitReaders returns when no reader passes on what it has read before a pass. Readers elsewhere are not told, because one that is cut

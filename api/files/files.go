@@ -97,6 +97,7 @@ func notFound(r Ref) error {
 
 // Open returns the bytes of a file that Stat or Find has described. The context must last as long as the reader.
 func (f Files) Open(ctx context.Context, collection string, info Info) (io.ReadSeekCloser, error) {
+	held := api.HoldResult(f.service, f.call)
 	content, err := blobs.Open(ctx, f.call.Fabric, blobs.Owner{Collection: collection, Key: info.Key}, info.Descriptor)
 	if fabric.CodeOf(err) == fabric.NotFound {
 		return nil, notFound(Ref{collection, info.Key, info.Name})
@@ -104,7 +105,7 @@ func (f Files) Open(ctx context.Context, collection string, info Info) (io.ReadS
 	if err != nil {
 		return nil, api.AsError(err)
 	}
-	return content, nil
+	return heldContent{content, ctx, held, held.Guard(ctx)}, nil
 }
 
 // Condition has the preconditions of a request, as lists of SHA-256 hashes. "*" matches any file that exists.

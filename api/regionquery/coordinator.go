@@ -51,6 +51,7 @@ type Coordinator struct {
 	Caller             func() []byte                       // encodes the caller's identity for the members
 	OutsideRegionError func(regional.Info) error           // builds the error that redirects the client to the region's members
 	IsFieldHidden      func(collection, field string) bool // reports whether the caller reads the field as null; may be nil
+	OnRead             func(region string)                 // runs on any goroutine before rows of a region are used; may be nil
 	Clock              env.Clock
 	TTL                time.Duration // of the client's cursor
 }

@@ -136,6 +136,9 @@ func (g *Gather) open(ctx context.Context, turn rows.Turn) error {
 			g.release(s)
 			s.page = Page{}
 		} else {
+			if g.OnRead != nil {
+				g.OnRead(s.ref.Region)
+			}
 			g.sessions = append(g.sessions, s.page.Session)
 			g.merges[s.part].drained = append(g.merges[s.part].drained, s)
 		}

@@ -39,8 +39,7 @@ type Union struct {
 	Pruned      map[string][]string // the same for a query without a Route; Scanned overrides it
 	LocalShards bool                // read only shards that this machine runs
 	Turn        rows.Turn
-	OnConfirm   func()              // runs on the reader's goroutine before a result is shown or committed; may be nil
-	OnRead      func(region string) // runs on any goroutine before rows of a region are read; may be nil
+	OnConfirm   func() // runs on the reader's goroutine before a result is shown or committed; may be nil
 
 	Writes  bool     // set by a query that has tried to write Own, and cleared when it begins again
 	OwnOnly []string // collections of which the reader sees only the rows of Own

@@ -20,6 +20,7 @@ type RegionListing struct {
 	regions   []string                // in the order of the range
 	snapshots map[string]*api.Listing // of the regions that this machine runs; the others are fetched in pages
 	run       Runner[List, Page]
+	hold      func(region string) api.HeldResult
 	streamed  *api.PlacedRows // set if the other regions stream their rows instead
 	whole     *api.Listing    // in place of the regions, if rows can move between them
 }
@@ -36,7 +37,7 @@ func (l List) OpenRegions(ctx context.Context, rows *api.PlacedRows, run Runner[
 	if err != nil {
 		return nil, err
 	}
-	r := &RegionListing{list: l, keyless: rows.Keyless, regions: inKeyOrder(names, l.Descending), snapshots: map[string]*api.Listing{}, run: run}
+	r := &RegionListing{list: l, keyless: rows.Keyless, regions: inKeyOrder(names, l.Descending), snapshots: map[string]*api.Listing{}, run: run, hold: rows.Hold}
 	if r.whole, err = rows.ListAll(ctx, r.regions, l.Range); err != nil {
 		return nil, err
 	} else if r.whole != nil {
@@ -165,7 +166,7 @@ func (r *RegionListing) Each(ctx context.Context, visit func(*api.Document) erro
 func (r *RegionListing) fetch(ctx context.Context, region string, pageRows int, visit func(*api.Document) error) error {
 	list := r.list.firstRows(pageRows)
 	for {
-		parts := []Part[List, Page]{{Region: region, Command: list}}
+		parts, held := []Part[List, Page]{{Region: region, Command: list}}, r.hold(region)
 		r.run(ctx, parts)
 		page, failure := parts[0].Result, parts[0].Failure()
 		switch {
@@ -176,6 +177,9 @@ func (r *RegionListing) fetch(ctx context.Context, region string, pageRows int, 
 			return failure
 		}
 		for i := range page.Rows {
+			if err := held.Check(ctx); err != nil {
+				return err
+			}
 			if err := visit(&page.Rows[i]); err != nil {
 				return err
 			}

@@ -16,7 +16,7 @@ func fetchedListing(r Range, answer func(*Part[List, Page])) *RegionListing {
 			answer(&parts[i])
 		}
 	}
-	return &RegionListing{list: List{Range: r}, regions: inKeyOrder([]string{"eu", "eu-west", "us"}, r.Descending), run: run}
+	return &RegionListing{hold: func(string) api.HeldResult { return api.HeldResult{} }, list: List{Range: r}, regions: inKeyOrder([]string{"eu", "eu-west", "us"}, r.Descending), run: run}
 }
 
 func TestListingPagesInKeyOrder(t *testing.T) {

@@ -154,6 +154,8 @@ func (q fileRequest) get() error {
 	}
 	ctx, end := q.transfer(length)
 	defer end()
+	ctx, cancel := api.CancelOnErasure(ctx)
+	defer cancel()
 	content, err := q.verbs.Open(ctx, q.ref.Collection, info)
 	if err != nil {
 		return err

@@ -90,13 +90,18 @@ func (s *Server) alone(p *path, method string) bool {
 
 // job is a request in the background. The answer may be read once done is closed.
 type job struct {
-	answer  *recorder
+	answer  atomic.Pointer[recorder] // nil after an erasure
+	held    *api.HeldJob
+	unguard func() // set before done is closed
 	done    chan struct{}
 	cancel  context.CancelFunc
 	fabric  string // that was asked, and what the caller might do there
 	rights  string
 	created int64 // Unix milliseconds
 }
+
+// Close is called when a finished job is forgotten.
+func (j *job) Close() { j.unguard() }
 
 func (j *job) finished() bool {
 	select {
@@ -146,7 +151,9 @@ func (q *request) startJob() error {
 		return err
 	}
 	run, cancel := context.WithCancel(s.streams)
-	j := &job{answer: &recorder{header: http.Header{}, limit: s.service.Limits().Jobs.Size}, done: make(chan struct{}), cancel: cancel, fabric: q.path.fabric, rights: rights, created: s.service.Now()}
+	held, run := api.HoldJob(run, s.service, q.call.Tenant, cmp.Or(q.path.fabric, api.SystemFabric))
+	named := strings.Clone(q.header(region.Header))
+	j := &job{held: held, done: make(chan struct{}), cancel: cancel, fabric: q.path.fabric, rights: rights, created: s.service.Now()}
 	again := q.hr.Clone(run)
 	again.Header.Del(asyncHeader)
 	again.Header.Del(otherAsyncHeader)
@@ -158,8 +165,12 @@ func (q *request) startJob() error {
 	}
 	owner := q.call.Owner()
 	s.jobs.Go(func() {
-		s.work(j, again)
-		ended(int64(len(j.answer.body)))
+		answer := s.work(again)
+		cancel()
+		j.answer.Store(answer)
+		j.unguard = j.held.Finish(named, func() { j.answer.Store(nil) })
+		close(j.done)
+		ended(int64(len(answer.body)))
 		if kind == "true" {
 			s.service.ForgetJob(owner, id)
 		}
@@ -169,18 +180,18 @@ func (q *request) startJob() error {
 }
 
 // work answers a request in the background. What goes wrong badly ends that request alone.
-func (s *Server) work(j *job, hr *http.Request) {
-	defer close(j.done)
-	defer j.cancel()
+func (s *Server) work(hr *http.Request) (answer *recorder) {
 	defer func() {
 		if p := recover(); p != nil {
 			s.log.Error("a request in the background failed", "method", hr.Method, "path", s.regions.loggedPath(hr), "panic", p, "stack", string(debug.Stack()))
 			e := api.Fail(api.Internal, "the request was ended")
-			j.answer = &recorder{header: http.Header{"Content-Type": s.metrics.fixed.json}, status: e.Status, body: e.AppendJSON(nil)}
+			answer = &recorder{header: http.Header{"Content-Type": s.metrics.fixed.json}, status: e.Status, body: e.AppendJSON(nil)}
 		}
 	}()
-	s.ServeHTTP(j.answer, hr)
-	j.answer.finish()
+	answer = &recorder{header: http.Header{}, limit: s.service.Limits().Jobs.Size}
+	s.ServeHTTP(answer, hr)
+	answer.finish()
+	return answer
 }
 
 func (q *request) listDoneJobs() error    { return q.listJobs(true) }
@@ -292,12 +303,19 @@ func (q *request) takeJob() error {
 	if now, err := q.server.service.Entitled(&q.call, j.fabric); err != nil || now != j.rights {
 		return api.Fail(api.Forbidden, "the rights of the caller have changed since the request, so its answer is not shown")
 	}
-	maps.Copy(q.headers(), j.answer.header)
+	if err := j.held.Check(q.ctx); err != nil {
+		return err
+	}
+	answer := j.answer.Load()
+	if answer == nil {
+		return api.JobErased()
+	}
+	maps.Copy(q.headers(), answer.header)
 	q.numbered(id)
 	q.server.service.ForgetJob(q.call.Owner(), id)
-	q.status = j.answer.status
+	q.status = answer.status
 	q.w.WriteHeader(q.status)
-	_, _ = q.w.Write(j.answer.body) // a caller that is gone cannot be told
+	_, _ = q.w.Write(answer.body) // a caller that is gone cannot be told
 	return nil
 }
 

@@ -48,7 +48,7 @@ func (q *request) exportRows(deadline context.Context, rows *api.ExportRows) err
 
 // chunks answers a list whose elements come one by one. An export ends with a warning if they have files.
 func (q *request) chunks(deadline context.Context, isExport bool, each func(ctx context.Context, emit func(func([]byte) []byte) error) error) error {
-	ctx, cancel := context.WithCancel(q.hr.Context())
+	ctx, cancel := api.CancelOnErasure(q.hr.Context())
 	defer cancel()
 	defer context.AfterFunc(q.server.streams, cancel)()
 	f := flow{q: q, ctx: ctx, media: q.server.metrics.fixed.json, control: http.NewResponseController(q.w), inTime: context.AfterFunc(deadline, cancel)}
