@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/selvedge-db/selvedge/client"
 	"github.com/selvedge-db/selvedge/gateway/openapi/conform"
 	"github.com/selvedge-db/selvedge/internal/doctest"
 	"github.com/selvedge-db/selvedge/internal/testport"
@@ -69,7 +70,7 @@ type reader struct {
 // fixture spares the planets of the pages the costly steps of a start.
 var fixture = node.NewFixture()
 
-// startReader starts three locations without delays between them.
+// startReader starts three locations of edition 2, without delays between them.
 func startReader(t *testing.T) *reader {
 	t.Helper()
 	return startReaderOn(t, "fra,syd,tok", 1)
@@ -99,6 +100,16 @@ func startReaderOn(t *testing.T, locations string, machines int) *reader {
 			t.Error(err)
 		}
 	})
+	for _, l := range planet.Locations() { // at each, so that no example has to wait for it
+		c, err := client.New(client.Config{URL: l.URL, APIKey: apiKey})
+		if err == nil {
+			_, err = c.RaiseEdition(ctx, 2)
+			c.CloseIdle()
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
 	return r
 }
 

@@ -115,7 +115,7 @@ INSERT INTO failed SELECT size, _error IS NOT NULL AS explained FROM !jobs;`,
 		[]string{`0 jobs {"size": 2}`, `1 jobs {"size": 100000}`},
 		[]string{`bars {"bar":"####"}`, `failed {"explained":true,"size":100000}`}},
 	{"CREATE TRIGGER", "CREATE TRIGGER name EVERY 5 sec",
-		"A stream that emits rows on a schedule, with the field `triggered_time`. `WITH (expression = '0 * * * *')` is a [schedule](../functions/functions.md#schedules) in UTC, or in the time zone that it begins with, as in `'CRON_TZ=Asia/Tokyo @daily'`. `WITH (expression = 'start')` comes once, when the pipeline is deployed. A program that reads triggers has the placement `one` or `everywhere`.",
+		"A stream that emits rows on a schedule, with the field `triggered_time`. `WITH (expression = '0 * * * *')` is a [schedule](../functions/timers.md#schedules) in UTC, or in the time zone that it begins with, as in `'CRON_TZ=Asia/Tokyo @daily'`. `WITH (expression = 'start')` comes once, when the pipeline is deployed. A program that reads triggers has the placement `one` or `everywhere`.",
 		`CREATE TRIGGER begin WITH (expression = 'start');
 INSERT INTO starts SELECT triggered_time > 0 AS started FROM begin;`,
 		nil, []string{`starts {"started":true}`}},

@@ -27,7 +27,7 @@ var declarations = []Declaration{
 	{formWindow, "CREATE WINDOW recent (temperature DOUBLE) SLIDING_TIME(5 min)", "A [stream with a window](#create-window)."},
 	{formTrigger, "CREATE TRIGGER tick EVERY 5 sec", "A stream whose [rows come on a schedule](#create-trigger)."},
 	{formFunction, "CREATE FUNCTION twice[javascript] RETURN DOUBLE { return 2 * data[0]; }", "A [function in JavaScript](../pipelines/calls.md)."},
-	{formAggregation, "CREATE AGGREGATION peaks SELECT max(a) AS peak FROM s AGGREGATE EVERY hour ... year", "[Totals for several units of time](../pipelines/pipelines.md#named-aggregations), kept in collections."},
+	{formAggregation, "CREATE AGGREGATION peaks SELECT max(a) AS peak FROM s AGGREGATE EVERY hour ... year", "[Totals for several units of time](../pipelines/windows.md#named-aggregations), kept in collections."},
 }
 
 // formNames lists the words that can follow CREATE.
@@ -49,9 +49,9 @@ var annotations = []Annotation{
 	{"name", "@App:name('averages')", "The name of the pipeline."},
 	{"description", "@App:description('of machines')", "What it is for."},
 	{"language", "@App:language('2')", "The [version of the language](../pipelines/language.md). The default is 2."},
-	{"rules", "@App:rules('reference')", "Language 2, with the [rules of the reference system](../pipelines/language.md#workers-of-the-reference-system)."},
-	{"separate", "@App:separate('c8globals.orders')", "The program's global stream `orders` is the one [with this name](../streams/streams.md#local-and-global-names). Deployments add it where it is needed."},
-	{"local", "@App:local('orders')", "The program's stream `orders` is local, unless it is declared as `GLOBAL`. Deployments of [workers](../pipelines/language.md#workers-of-the-reference-system) add it."},
+	{"rules", "@App:rules('reference')", "Language 2, with the [rules of the reference system](../compat.md#workers-of-the-reference-system)."},
+	{"separate", "@App:separate('c8globals.orders')", "The program's global stream `orders` is the one [with this name](streams.md#local-and-global-names). Deployments add it where it is needed."},
+	{"local", "@App:local('orders')", "The program's stream `orders` is local, unless it is declared as `GLOBAL`. Deployments of [workers](../compat.md#workers-of-the-reference-system) add it."},
 	// origin groups events by the location that published them, and key by their message key. With one, a single location processes
 	// all events; with everywhere, each location does.
 	{"placement", "@App:placement('one')", "Which events are processed together: `origin`, `key`, `one` or `everywhere`."},

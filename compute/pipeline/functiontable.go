@@ -21,7 +21,7 @@ var functions = []Function{
 	{"", "between", "value, low, high", "Whether a value is between `low` and `high`, inclusive. `value BETWEEN low AND high` means the same.", `IN_RANGE(@value, @low, @high, true, true)`, `between(2, 1, 3) AND 3 BETWEEN 1 AND 3`, `true`},
 	{"", "cast", "value, type", "The same as convert.", convertDefinition, `cast(1, 'string')`, `"1"`},
 	{"", "coalesce", "value...", "The first value that is not null.", `NOT_NULL`, `coalesce(null, 2, 3)`, `2`},
-	{"", "convert", "value, type", "The value as a 'string', 'int', 'long', 'double', 'float' or 'bool', or null if it [cannot be converted](../pipelines/pipelines.md#missing-values). The SQL names 'text', 'varchar', 'integer', 'bigint', 'decimal' and 'boolean' work too.", convertDefinition, `convert('12', 'int')`, `12`},
+	{"", "convert", "value, type", "The value as a 'string', 'int', 'long', 'double', 'float' or 'bool', or null if it [cannot be converted](../pipelines/language.md#missing-values). The SQL names 'text', 'varchar', 'integer', 'bigint', 'decimal' and 'boolean' work too.", convertDefinition, `convert('12', 'int')`, `12`},
 	{"", "createSet", "value...", "A list of the distinct values.", `UNIQUE(@value)`, `createSet(1, 2, 1)`, `[1,2]`},
 	{"", "currentTimeMillis", "", "The time of the step, in Unix milliseconds.", `DATE_NOW()`, `currentTimeMillis() > 0`, `true`},
 	{"", "default", "value, otherwise", "The value, or `otherwise` if it is null.", `@value == null ? @otherwise : @value`, `default(null, 1)`, `1`},

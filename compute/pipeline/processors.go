@@ -59,7 +59,7 @@ var processors = []Processor{
 	{"geo:closestPoints", "longitude, latitude, fence", "The place itself (1From2), and the point of the fence that is nearest to it (2From1).",
 		[]string{"closestPointOf1From2Latitude", "closestPointOf1From2Longitude", "closestPointOf2From1Latitude", "closestPointOf2From1Longitude"}, "",
 		[]string{`@latitude`, `@longitude`, `SHAPE_CLOSEST(` + givenPoint + `, @fence)[1]`, `SHAPE_CLOSEST(` + givenPoint + `, @fence)[0]`}, nil},
-	{"reorder:kslack", "timestamp, [timeout], [maxSlack], [dropLate]", "[Sorts rows](../pipelines/state.md#stream-processors) by a number. `dropLate` can also come second or third.", nil, KSlack, nil, nil},
+	{"reorder:kslack", "timestamp, [timeout], [maxSlack], [dropLate]", "[Sorts rows](pipeline-rules.md#stream-processors) by a number. `dropLate` can also come second or third.", nil, KSlack, nil, nil},
 	{"reorder:akslack", "timestamp, field, [batchSize], [timeout], [maxSlack], [dropLate], [error], [confidence]",
 		"The same. It always waits for the whole slack, so the other arguments are hints.", nil, KSlack, nil, nil},
 }

@@ -52,7 +52,7 @@ func Page() []byte {
 This page is generated from the declarations of the language (` + "`compute/pipeline`" + `), and a test runs the examples. [Pipelines](../pipelines/pipelines.md) says how
 programs use them.
 
-Names other than those of units may be written in any case. Arguments in square brackets are optional, and ` + "`...`" + ` marks one that may repeat. [Missing values](../pipelines/pipelines.md#missing-values) says what null gives.
+Names other than those of units may be written in any case. Arguments in square brackets are optional, and ` + "`...`" + ` marks one that may repeat. [Missing values](../pipelines/language.md#missing-values) says what null gives.
 
 `)
 	writeDeclarations(&b)

@@ -23,7 +23,7 @@ export function whereView(panel, context, now, kind) {
   const titles = ['Location', 'Rate', 'Waiting', 'Errors', ...(isPipeline ? ['Size of state'] : []), 'State']
   const words = isPipeline ? placements[now.placement] ?? '' : now.stream ? 'Each location handles the messages that were published there.' : 'The location that receives a call runs it, on its own data.'
   const move = isPipeline ? mover(context, now.name, stopping.signal) : null
-  panel.append(h('div', { class: 'col' }, h('p', { data: { testid: 'compute-placement' } }, words, isPipeline ? [' ', h('a', { href: '/docs/pipelines/pipelines#where-events-meet', target: '_blank' }, 'Other placements')] : null), picture,
+  panel.append(h('div', { class: 'col' }, h('p', { data: { testid: 'compute-placement' } }, words, isPipeline ? [' ', h('a', { href: '/docs/pipelines/locations#where-events-meet', target: '_blank' }, 'Other placements')] : null), picture,
     h('div', { class: 'data-scroll', tabindex: 0, role: 'group', aria: { label: 'Locations' } }, h('table', { class: 'compute-table', data: { testid: 'compute-places' } },
       h('thead', {}, h('tr', {}, isPipeline ? h('th', { scope: 'col' }, 'Runs here') : null, titles.map((one, i) => h('th', { scope: 'col', class: i > 0 && i < titles.length - 1 ? 'right' : '' }, one)))), rows)), move?.node))
   const map = workMap(picture, stopping.signal)
