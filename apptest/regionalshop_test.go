@@ -133,6 +133,7 @@ type regionalShop struct {
 }
 
 func (s *regionalShop) runGuide() {
+	s.expect(200, "fra", `PUT /database/edition {"edition":2}`)
 	s.commands = &story{t: s.t, folder: s.folder, port: s.port,
 		env: []string{"PATH=" + filepath.Dir(built) + ":" + os.Getenv("PATH"), "SELVEDGE_URL=" + url(s.port)}}
 	for _, b := range blocks(s.t, "../docs/regions/shop.md", "") {

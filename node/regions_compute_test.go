@@ -52,6 +52,8 @@ func awaitRead(f regionFabric, location, read, want string, header ...string) {
 func regionsTotals(t *testing.T, p *testplanet.Planet) {
 	regions := euAndUS("aggregates", "readings.kind")
 	f := createRegionFabric(p, "totals", regions...)
+	sendAtFra(f, "PUT", "/database/edition", `{"edition":2}`)
+	f.awaitReplication()
 	page, err := os.ReadFile("../docs/regions/compute.md")
 	f.must(err)
 	program := strings.TrimPrefix(strings.Split(string(page), "```")[1], "sql")
