@@ -10,6 +10,7 @@ test('reads without a credential, and leads from page to page', async ({ page, u
   await page.goto(`${url}/docs/`)
   await page.getByRole('heading', { level: 1, name: 'Documentation' }).waitFor()
   await axe(page)
+  await page.getByRole('navigation', { name: 'All pages' }).getByText('Consistency', { exact: true }).click()
   await page.getByRole('navigation', { name: 'All pages' }).getByRole('link', { name: 'How changes merge' }).click()
   await page.getByRole('heading', { level: 1, name: 'How changes merge' }).waitFor()
   assert.equal(await page.locator('nav.pages [aria-current=page]').textContent(), 'How changes merge')
@@ -86,6 +87,7 @@ test('fits a narrow screen', async ({ page, url, axe, narrow }) => {
     await axe(page)
   }
   await page.getByRole('link', { name: 'All pages' }).click()
+  await page.getByRole('navigation', { name: 'All pages' }).getByText('Start', { exact: true }).click()
   await page.getByRole('navigation', { name: 'All pages' }).getByRole('link', { name: 'Quickstart' }).click()
   await page.getByRole('heading', { level: 1, name: 'Quickstart' }).waitFor()
 })

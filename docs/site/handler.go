@@ -77,12 +77,13 @@ type view struct {
 
 type viewGroup struct {
 	Title string
+	Open  bool
 	Links []viewLink
 }
 
 type viewLink struct {
-	Address, Label string
-	Here           bool
+	Address, Label, Topic string
+	Here                  bool
 }
 
 // build makes all answers.
@@ -210,9 +211,10 @@ func (b *book) navigation(here string) []viewGroup {
 		if len(g.pages) == 0 {
 			continue
 		}
-		shown := viewGroup{Title: g.title}
+		shown := viewGroup{Title: g.title, Open: here == root && len(out) == 0} // the map shows where to begin
 		for _, p := range g.pages {
-			shown.Links = append(shown.Links, viewLink{Address: p.address, Label: p.label, Here: p.address == here})
+			shown.Links = append(shown.Links, viewLink{Address: p.address, Label: p.label, Topic: p.topic, Here: p.address == here})
+			shown.Open = shown.Open || p.address == here
 		}
 		out = append(out, shown)
 	}

@@ -14,8 +14,12 @@ const (
 	inText      = 1
 	mostInText  = 3   // a word that a section repeats counts no more than this
 	longSection = 500 // words; a longer section, usually a table, repeats a word without being about it
-	excerpt     = 90
+	excerpt     = 80  // bytes of a section's text that a result shows
+	listExcerpt = 45  // the same in listing groups, which have most of the sections
 )
+
+// listing names the groups whose pages list rather than explain. search.js ranks the same ones lower.
+var listing = []string{"Reference", "Internals", "Releases", "About"}
 
 // searchIndex is what search.js reads. Places are numbers: of Pages in Sections, of Sections in Places.
 type searchIndex struct {
@@ -48,11 +52,15 @@ func indexOf(b *book) searchIndex {
 	counts := map[string]map[int]int{} // word, section: how much it counts
 	for number, p := range b.pages {
 		out.Pages = append(out.Pages, searchPage{Address: p.address, Title: p.title, Group: p.group})
+		length := excerpt
+		if slices.Contains(listing, p.group) {
+			length = listExcerpt
+		}
 		for i := range p.sections {
 			s := &p.sections[i]
 			at := len(out.Sections)
 			body := strings.TrimSpace(strings.TrimPrefix(s.text.String(), s.title))
-			out.Sections = append(out.Sections, searchSection{Page: number, Anchor: s.anchor, Title: s.title, Text: shorten(body, excerpt)})
+			out.Sections = append(out.Sections, searchSection{Page: number, Anchor: s.anchor, Title: s.title, Text: shorten(body, length)})
 			add := func(text string, weight, most int, common bool) {
 				for _, w := range wordsOf(text) {
 					if !common && isCommon(w) {

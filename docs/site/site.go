@@ -26,6 +26,7 @@ type page struct {
 	title    string
 	label    string // in the navigation
 	group    string // the section of the map that names it first
+	topic    string // the subheading of the map, if this is the first page below it
 	summary  string
 	body     string // HTML
 	contents []heading
@@ -49,6 +50,7 @@ type section struct {
 type group struct {
 	title, anchor string
 	pages         []*page
+	topic         string // a subheading of the map that no page has followed yet
 }
 
 // book is all pages, in the order of the map.
@@ -144,6 +146,8 @@ func (b *book) order() error {
 			if n.Level == 2 {
 				title := plain(n, text)
 				b.groups = append(b.groups, group{title: title, anchor: slug(title)})
+			} else if n.Level == 3 && len(b.groups) > 0 {
+				b.groups[len(b.groups)-1].topic = plain(n, text)
 			}
 		case *ast.Link:
 			b.place(n, text)
@@ -171,6 +175,7 @@ func (b *book) place(n *ast.Link, text []byte) {
 	}
 	last := &b.groups[len(b.groups)-1]
 	p.label, p.group = plain(n, text), last.title
+	p.topic, last.topic = last.topic, ""
 	last.pages = append(last.pages, p)
 	b.pages = append(b.pages, p)
 }
