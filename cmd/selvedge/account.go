@@ -155,7 +155,7 @@ func (a *app) userCreateCommand() *cobra.Command {
 	})
 	c.Flags().StringVar(&u.Email, "email", "", "address, by which the user can sign in too")
 	c.Flags().StringVar(&u.DisplayName, "name", "", "display name")
-	flags.bind(c, "all rights")
+	flags.bind(c, "all permissions")
 	return c
 }
 
@@ -270,7 +270,7 @@ func (a *app) keyCreateCommand() *cobra.Command {
 		Use:   "create KEYID",
 		Short: "Create an API key, and show it this once",
 		Long: "Create an API key for the current user. Only the key is printed, so you can redirect it to a file. It cannot\n" +
-			"be shown again. Without --role it has all rights of that user.",
+			"be shown again. Without --role it has all permissions of that user.",
 		Example: "  selvedge key create deploy > key.txt\n  selvedge key create ci --role read --output json",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -295,7 +295,7 @@ func (a *app) keyCreateCommand() *cobra.Command {
 			})
 		},
 	})
-	flags.bind(c, "all rights of the user")
+	flags.bind(c, "all permissions of the user")
 	return c
 }
 

@@ -18,7 +18,7 @@ import (
 )
 
 // allowDestructiveHelp describes --allow-destructive. A promise is a constraint of a collection, such as a unique key.
-const allowDestructiveHelp = "also make changes that lose data or withdraw a promise"
+const allowDestructiveHelp = "also make changes that lose data or withdraw a constraint"
 
 const envFileHelp = "read the manifest's variables from this `file` instead of its envFile; repeat it for several, of which the last wins"
 

@@ -20,7 +20,7 @@ func (a *app) auditCommand() *cobra.Command {
 	var follow bool
 	c := a.withClientFlags(&cobra.Command{
 		Use:   "audit",
-		Short: "Show who changed rights and structure, and who was refused",
+		Short: "Show who changed permissions and structure, and who was refused",
 		Long: "Show the newest entries of the tenant's audit log, the newest last: changes of users, keys, roles, fabrics, collections,\n" +
 			"members and links, sign-ins, and refused requests. It needs root, or an administrator of the fabric _system. With\n" +
 			"--follow it prints new entries until it is interrupted. With --output json each entry is one object in a line.",

@@ -22,7 +22,7 @@ import (
 func (a *app) collectionPromiseCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "promise",
-		Short: "List, add and drop the promises of a collection",
+		Short: "List, add and drop the constraints of a collection",
 		Example: "  selvedge collection promise add articles --unique slug\n  selvedge collection promise list articles\n" +
 			"  selvedge collection promise drop articles 'unique(slug)'",
 		Args: cobra.NoArgs,
@@ -35,7 +35,7 @@ func (a *app) collectionPromiseCommand() *cobra.Command {
 func (a *app) promiseListCommand() *cobra.Command {
 	return a.withClientFlags(&cobra.Command{
 		Use:     "list COLLECTION",
-		Short:   "List the promises of a collection and their states",
+		Short:   "List the constraints of a collection and their states",
 		Example: "  selvedge collection promise list articles\n  selvedge collection promise list articles --output json",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -67,9 +67,9 @@ func (a *app) promiseAddCommand() *cobra.Command {
 	var wait time.Duration
 	c := a.withClientFlags(&cobra.Command{
 		Use:   "add COLLECTION",
-		Short: "Add promises to a collection",
-		Long: "Add promises, and keep those that the collection has. The command checks the documents first. It then waits until the promises\n" +
-			"are active, which needs every location. If one is still pending after --wait, the command fails and the promise stays declared." + promisesHelp,
+		Short: "Add constraints to a collection",
+		Long: "Add constraints, and keep those that the collection has. The command checks the documents first. It then waits until the constraints\n" +
+			"are active, which needs every location. If one is still pending after --wait, the command fails and the constraint stays declared." + promisesHelp,
 		Example: "  selvedge collection promise add articles --unique slug --check 'LENGTH(slug) > 0'",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -98,7 +98,7 @@ func (a *app) promiseAddCommand() *cobra.Command {
 		},
 	})
 	flags.bindPromises(c)
-	c.Flags().DurationVar(&wait, "wait", 5*time.Minute, "how long to wait until the promises are active; 0 does not wait")
+	c.Flags().DurationVar(&wait, "wait", 5*time.Minute, "how long to wait until the constraints are active; 0 does not wait")
 	return c
 }
 
@@ -191,8 +191,8 @@ func (a *app) awaitActive(ctx context.Context, c *client.Client, coll client.Col
 func (a *app) promiseDropCommand() *cobra.Command {
 	return a.withClientFlags(&cobra.Command{
 		Use:     "drop COLLECTION PROMISE...",
-		Short:   "Withdraw promises of a collection, and keep the others",
-		Long:    "Withdraw promises by the names that `selvedge collection promise list` shows. The documents stay as they are.",
+		Short:   "Withdraw constraints of a collection, and keep the others",
+		Long:    "Withdraw constraints by the names that `selvedge collection promise list` shows. The documents stay as they are.",
 		Example: "  selvedge collection promise drop articles 'unique(slug)'",
 		Args:    cobra.MinimumNArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -14,8 +14,8 @@ func (a *app) costCommand() *cobra.Command {
 	return a.withClientFlags(&cobra.Command{
 		Use:   "cost COLLECTION/KEY",
 		Short: "Show what a write of a document costs now",
-		Long: "Show what each promise of the collection costs when the document is written at the location at --url now: nothing but\n" +
-			"local work, a round trip to the location that decides, or local work until this location's escrow rights run out.",
+		Long: "Show what each constraint of the collection costs when the document is written at the location at --url now: nothing but\n" +
+			"local work, a round trip to the location that decides, or local work until this location's escrow runs out.",
 		Example: "  selvedge cost places/p1",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {

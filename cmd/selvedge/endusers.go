@@ -49,9 +49,9 @@ func (e endUserCommand) issuerCommand() *cobra.Command {
 
 // revokeCommand returns the command that invalidates a user's current tokens of both kinds.
 func (e endUserCommand) revokeCommand() *cobra.Command {
-	return withEndUsers(&cobra.Command{Use: "revoke SUBJECT", Short: "Revoke the tickets and provider tokens of a subject", Example: "  selvedge revoke guest:17", Args: cobra.ExactArgs(1),
-		Long: "Revoke the tickets and provider tokens that a subject has now, and close their feeds and connections, at all locations.\n" +
-			"The subject of a ticket is its attribute user. Later tickets and tokens work."}, e.app, endUserCommand.revoke)
+	return withEndUsers(&cobra.Command{Use: "revoke SUBJECT", Short: "Revoke the tickets and provider tokens of an end user", Example: "  selvedge revoke guest:17", Args: cobra.ExactArgs(1),
+		Long: "Revoke the tickets and provider tokens that an end user has now, and close their feeds and connections, at all locations.\n" +
+			"SUBJECT is the subject claim; for a ticket, that is its attribute user. Later tickets and tokens work."}, e.app, endUserCommand.revoke)
 }
 
 func (e endUserCommand) list([]string) error {

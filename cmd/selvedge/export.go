@@ -45,7 +45,7 @@ func (a *app) exportCommand() *cobra.Command {
 		Short: "Write all documents of a collection to a file",
 		Long: "Write all documents of a collection as of one moment, in the order of their keys, without _id and _rev. The name of the file\n" +
 			"chooses the format: .jsonl, .json, .csv, .tsv or .parquet, with .gz appended for compression. The file has a temporary name until it is complete.\n\n" +
-			"--with-definition also writes FILE.definition.json: the type of the collection, its indexes, CRDT types, schema and promises.\n" +
+			"--with-definition also writes FILE.definition.json: the type of the collection, its indexes, CRDT types, schema and constraints.\n" +
 			"selvedge import finds it there and restores the collection with all of them.\n\n" +
 			"The files of the documents go to the folder FILE.files, where an import finds them.\n\n" +
 			"CSV has a column for each field in any document, or only those in --columns. Text that looks like a number, a boolean or null has\n" +

@@ -111,7 +111,7 @@ func (o *functionFlags) bind(c *cobra.Command) *cobra.Command {
 	f.StringArrayVar(&o.roles, "role", nil, "run the function with this role; can be repeated")
 	f.BoolVar(&o.strict, "strict", false, "fail a call on an unhandled promise rejection or an unsupported locale option, instead of logging it; the default of edition 2, unless --strict=false is given")
 	f.BoolVar(&o.action, "action", false, "deploy an action, which may await fetch and run several transactions")
-	f.StringVar(&o.runAs, "run-as", "", "'caller' runs the function with the rights of its caller")
+	f.StringVar(&o.runAs, "run-as", "", "'caller' runs the function with the permissions of its caller")
 	f.StringArrayVar(&o.ticketRoles, "ticket-role", nil, "let the function issue tickets with this role; can be repeated")
 	f.IntVar(&o.limits.RequestsPerSecond, "requests-per-second", 0, "with --public, the requests that each location accepts per second; 0 for no limit")
 	f.IntVar(&o.limits.QueryMillisPerSecond, "query-millis-per-second", 0, "with --public, the milliseconds of compute time that its calls may use per second at each location; 0 for no limit")

@@ -51,7 +51,7 @@ func topics() []*cobra.Command {
 const exitCodesTopic = `Exit codes:
 
   0  success, or an interrupt of a command that runs until stopped (dev, serve, status --watch, changes, top)
-  1  failure: the location refused, a file could not be read, or a promise was broken
+  1  failure: the location refused, a file could not be read, or a guarantee was broken
   2  usage error: an unknown command or flag, or an invalid value
   3  the location could not be reached
 

@@ -15,7 +15,7 @@ import (
 const importDefinitionHelp = `
 
 If FILE.definition.json lies beside the file, as selvedge export --with-definition writes it, the import takes the column types from it and
-restores the collection with its indexes, CRDT types, schema and promises. It writes nothing if a collection with documents differs from it.`
+restores the collection with its indexes, CRDT types, schema and constraints. It writes nothing if a collection with documents differs from it.`
 
 // definitionFlags are the import flags for FILE.definition.json, in which an export describes the collection that its rows came from.
 type definitionFlags struct {

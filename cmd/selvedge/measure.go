@@ -161,7 +161,7 @@ func (a *app) simCommand() *cobra.Command {
 		Use:   "sim",
 		Short: "Run simulated locations with faults and check the guarantees",
 		Long: "Run a planet in virtual time in one goroutine: the real code, with a simulated network, disks, clocks and faults. The same\n" +
-			"seed gives the same run. Ends with 1 when a promise was broken, or when a fault that was asked for never happened.\n" +
+			"seed gives the same run. Ends with 1 when a guarantee was broken, or when a fault that was asked for never happened.\n" +
 			"The last two lines are event counts and a hash of all events. --seeds runs that many seeds, beginning at --seed,\n" +
 			"in parallel as far as cores and memory allow, and prints one summary.",
 		Example: "  selvedge sim\n  selvedge sim --seed 7 --locations 25 --duration 60s\n  selvedge sim --seeds 200 --locations 25\n" +

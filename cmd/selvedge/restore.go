@@ -43,7 +43,7 @@ The backup is a folder or s3://BUCKET/PATH. From the latter, --at restores the s
 Repeat the command to resume an interrupted download into --data.
 ` + bucketHelp + `
 
-With --collection in place of --data, one collection goes back into the running planet at --url, with its indexes, schema and promises.
+With --collection in place of --data, one collection goes back into the running planet at --url, with its indexes, schema and constraints.
 A placed collection goes back one --data-region at a time, without the data subjects that were erased or have moved.`
 
 func (a *app) restoreCommand() *cobra.Command {

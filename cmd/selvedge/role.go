@@ -25,10 +25,10 @@ import (
 
 // roleCommand builds the command group `selvedge role`.
 func (a *app) roleCommand() *cobra.Command {
-	c := holding("role", "List, create and remove roles, which are sets of rights in a fabric",
+	c := holding("role", "List, create and remove roles, which are sets of permissions in a fabric",
 		"  selvedge role set clerk --read customers --write orders\n  selvedge user roles ana clerk\n  selvedge role list",
 		a.roleSetCommand(), a.roleGetCommand(), a.roleListCommand(), a.roleRemoveCommand())
-	c.Long = "List, create and remove roles, which are sets of rights in a fabric. Every fabric has the roles read, write and admin.\n" +
+	c.Long = "List, create and remove roles, which are sets of permissions in a fabric. Every fabric has the roles read, write and admin.\n" +
 		"selvedge user roles and selvedge key roles give them to users and API keys."
 	return c
 }
@@ -275,7 +275,7 @@ func (a *app) rolesCommand(parent, argument, holder, example string, calls roleC
 	c := a.withClientFlags(&cobra.Command{
 		Use:   "roles " + argument + " [ROLE...]",
 		Short: "Show or set the roles of " + holder + " in the fabric",
-		Long: "Show the roles of " + holder + " in the fabric, or set exactly those that are named. Once any role is assigned, only roles grant rights, in\n" +
+		Long: "Show the roles of " + holder + " in the fabric, or set exactly those that are named. Once any role is assigned, only roles grant permissions, in\n" +
 			"all fabrics; --unlimited takes all roles away. --attribute sets a value for the conditions of roles:\n" +
 			"with region=eu, @region is 'eu'. It sets a text, which no number equals or exceeds; --attribute-json sets other values.",
 		Example: fmt.Sprintf("  selvedge %[1]s roles %[2]s read\n  selvedge %[1]s roles %[2]s read --attribute region=eu\n  selvedge %[1]s roles %[2]s\n  selvedge %[1]s roles %[2]s --unlimited", parent, example),
@@ -318,7 +318,7 @@ func (a *app) rolesCommand(parent, argument, holder, example string, calls roleC
 	})
 	attributes.bind(c, "region=eu; others stay") // adds the attribute flags, with this example in their help
 	c.Flags().BoolVar(&none, "none", false, "remove the roles in this fabric")
-	c.Flags().BoolVar(&unlimited, "unlimited", false, "remove the roles in all fabrics: a user then has all rights, and a key those of its user")
+	c.Flags().BoolVar(&unlimited, "unlimited", false, "remove the roles in all fabrics: a user then has all permissions, and a key those of its user")
 	return c
 }
 
@@ -347,7 +347,7 @@ func (a *app) ticketCommand() *cobra.Command {
 	c := a.withClientFlags(&cobra.Command{
 		Use:   "ticket",
 		Short: "Issue a short-lived, restricted token for browsers and devices",
-		Long: "Create an expiring bearer token with a subset of your rights in the fabric. It goes into the header\n" +
+		Long: "Create an expiring bearer token with a subset of your permissions in the fabric. It goes into the header\n" +
 			"Authorization: bearer TOKEN, or as ?ticket=TOKEN into the address of a change feed. For MQTT it is the password.",
 		Example: "  selvedge ticket --role read\n  selvedge ticket --role write --attribute user=u17 --life 1h > ticket.txt",
 		Args:    cobra.NoArgs,

@@ -163,7 +163,7 @@ func (h *hostingCommands) limitsCommand() *cobra.Command {
 	c := h.withAction(&cobra.Command{
 		Use:     "subject-limits",
 		Short:   "Show or change what each end user may use",
-		Long:    "Show or change what each subject of a ticket or token may use at each location. 0 means no limit. Omitted limits are unchanged.",
+		Long:    "Show or change what each end user of a ticket or token may use at each location. 0 means no limit. Omitted limits are unchanged.",
 		Example: "  selvedge subject-limits --requests-per-second 20 --streams 10",
 		Args:    cobra.NoArgs,
 	}, h.changeLimits)

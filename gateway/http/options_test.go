@@ -305,7 +305,7 @@ func TestEveryOptionHasACase(t *testing.T) {
 func TestOptionsWithoutEffectAreInTheManual(t *testing.T) {
 	t.Parallel()
 	_, section, _ := strings.Cut(readText(t, "../../docs/reference/hints.md"), "\n## Requests and queries\n")
-	section, warned, _ := strings.Cut(section, "\n## Accepted with a warning\n")
+	section, warned, _ := strings.Cut(section, "\n## Options that are no hints\n")
 	warned, _, _ = strings.Cut(warned, "\n## ")
 	var listed []string
 	for _, row := range regexp.MustCompile(`(?m)^\|[^|]*\|([^|]*)\|`).FindAllStringSubmatch(section, -1) {

@@ -15,5 +15,5 @@ var endUsers = []Operation{
 	{Method: "PUT", Path: "/issuers/{name}", ID: "setIssuer", Summary: "Creates or replaces a token issuer, and fetches its keys. If the fetch fails, a warning says why.",
 		Body: `{name?: string, ` + issuerMembers + `}`, Replies: `200 {...Ok, result: ` + issuerResult + `, warning?: string}`},
 	{Method: "DELETE", Path: "/issuers/{name}", ID: "dropIssuer", Summary: "Removes a token issuer, which ends its tokens and the tickets that derive from them.", Replies: `200 Done`},
-	{Method: "POST", Path: "/ticket/revoke", ID: "revokeTickets", Summary: "Ends the tickets and provider tokens that a subject has now, at all locations.", Body: `{subject: string}`, Replies: `200 Done`},
+	{Method: "POST", Path: "/ticket/revoke", ID: "revokeTickets", Summary: "Ends the tickets and provider tokens that an end user has now, at all locations.", Body: `{subject: string}`, Replies: `200 Done`},
 }

@@ -95,14 +95,14 @@ func TestOperationsPage(t *testing.T) {
 	var b strings.Builder
 	b.WriteString("# Operations\n\nEvery operation of the REST surface, as the OpenAPI document at `/openapi.json` of each location has them; that has the shapes\n" +
 		"of bodies and replies too. [REST and WebSocket](rest.md) says what they mean. Paths are below `/_fabric/NAME/_api`.\n" +
-		"The right is what a caller needs: `root` is the first user of a tenant, and whoever has no roles has all rights but that one.\n" +
+		"The permission is what a caller needs: `root` is the first user of a tenant, and whoever has no roles has all permissions but that one.\n" +
 		"The column \"repeat\" says what happens if a request is [sent again](../consistency/levels.md#repeating-a-write).\n\n" +
 		"This page is written by `go test ./gateway/openapi -update`.\n")
 	for _, g := range groups {
 		if !g.shown() {
 			continue
 		}
-		fmt.Fprintf(&b, "\n## %s%s\n\n%s\n\n| operation | what it does | right | repeat | parameters |\n|---|---|---|---|---|\n", strings.ToUpper(g.tag[:1]), g.tag[1:], g.text)
+		fmt.Fprintf(&b, "\n## %s%s\n\n%s\n\n| operation | what it does | permission | repeat | parameters |\n|---|---|---|---|---|\n", strings.ToUpper(g.tag[:1]), g.tag[1:], g.text)
 		for _, o := range Operations() {
 			if o.Tag != g.tag {
 				continue

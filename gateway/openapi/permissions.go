@@ -26,7 +26,7 @@ func roles() []Operation {
 		{Method: "GET", Path: "/role/{role}", ID: "showRole", Summary: "Shows a role.", Replies: `200 {...Ok, ...Role, ` + review + `}`},
 		{Method: "PUT", Path: "/role/{role}", ID: "setRole", Summary: "Creates or replaces a role. It refuses restrictions that cannot work, and warns about names that match no data.", Body: `{name?: string, ...RoleRules, ...}`, Replies: `200 {...Ok, ...Role, ` + review + `}`},
 		{Method: "DELETE", Path: "/role/{role}", ID: "removeRole", Summary: "Removes a role that is not assigned.", Replies: `200 {...Ok, name: string, warning?: string}`},
-		{Method: "POST", Path: "/ticket", ID: "createTicket", Summary: "Creates a token with a subset of the caller's rights in the fabric. It is valid for 15 minutes by default.",
+		{Method: "POST", Path: "/ticket", ID: "createTicket", Summary: "Creates a token with a subset of the caller's permissions in the fabric. It is valid for 15 minutes by default.",
 			Body: `{roles?: [string], attributes?: {...}, seconds?: integer}`, Replies: `201 {...Ok, ticket: string, token: string, expires: integer}`},
 	}, forUsersAndKeys([]Operation{
 		{Method: "GET", Path: "/roles", ID: "getHolderRoles", Summary: "Lists the roles of WHO in the fabric.", Replies: rolesReply},
