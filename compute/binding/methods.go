@@ -101,8 +101,8 @@ var methods = []Method{
 	// A ticket is a short-lived signed token for an end user (its subject). Provider tokens come from an external identity provider.
 	{Object: "tickets", Name: "issue", Params: []Parameter{{Name: "options", Kind: value.KindObject, Type: "{ subject: string; roles?: string[]; attributes?: Record<string, unknown>; seconds?: number }"}},
 		Returns: "{ ticket: string; expires: number }", ReadOnly: true,
-		Doc:     "Signs a ticket for a subject, which rules see as `@user`. It lasts 900 `seconds` by default, and `expires` is in Unix seconds. `roles` is optional if the function may issue only one.",
+		Doc:     "Signs a ticket with a subject claim, which rules see as `@user`. It lasts 900 `seconds` by default, and `expires` is in Unix seconds. `roles` is optional if the function may issue only one.",
 		Example: "typeof tickets.issue({subject: 'guest:17', roles: ['read']}).ticket", Result: `"string"`},
 	{Object: "tickets", Name: "revoke", Params: []Parameter{stringParam("subject")}, Returns: "void",
-		Doc: "Ends the earlier tickets and provider tokens of a subject at all locations, when the transaction is committed.", Example: "tickets.revoke('guest:17')", Result: `null`},
+		Doc: "Ends the earlier tickets and provider tokens of an end user at all locations, when the transaction is committed.", Example: "tickets.revoke('guest:17')", Result: `null`},
 }

@@ -47,13 +47,13 @@ func Language2Functions() []Function { return slices.Clone(language2Functions) }
 var language2Functions = []Function{
 	{"str", "split", "text, separator, part", "A part of the text, from 0. The separator is a regular expression.", `REGEX_SPLIT(@text, @separator)[@part]`, `str:split('a.b', '\.', 1)`, `"b"`},
 	{"time", "currentTimestamp", "", "The time of the step in UTC, as yyyy-MM-dd HH:mm:ss.", `TIME_FORMAT(DATE_NOW(), 'yyyy-MM-dd HH:mm:ss')`, `str:length(time:currentTimestamp())`, `19`},
-	{"time", "date", "time", "As in language 1. Here and below, a time can also be a text with Unix milliseconds.", `TIME_FORMAT(@time, 'yyyy-MM-dd')`, `time:date('86400000')`, `"1970-01-02"`},
-	{"time", "dateAdd", "time, count, unit", "A later time as a text: yyyy-MM-dd HH:mm:ss.SSS for a text, and Unix milliseconds for a number.", `TIME_ADD`, `time:dateAdd('2026-01-31 08:00:00', 1, 'DAY')`, `"2026-02-01 08:00:00.000"`},
+	{"time", "date", "time", "The day of a time, as YYYY-MM-DD. Times are Unix milliseconds, also as a text, or ISO 8601 strings.", `TIME_FORMAT(@time, 'yyyy-MM-dd')`, `time:date('86400000')`, `"1970-01-02"`},
+	{"time", "dateAdd", "time, count, unit", "A later time as a text: yyyy-MM-dd HH:mm:ss.SSS for a text, and Unix milliseconds for a number. Units are 'year', 'month', 'week', 'day', 'hour', 'minute' and 'second'.", `TIME_ADD`, `time:dateAdd('2026-01-31 08:00:00', 1, 'DAY')`, `"2026-02-01 08:00:00.000"`},
 	{"time", "dateDiff", "time, earlier", "How many whole days lie between two times.", `QUOTIENT(TIME_PARSE(@time) - TIME_PARSE(@earlier), 86400000)`, `time:dateDiff('2026-01-03 23:00:00', '2026-01-01')`, `2`},
 	{"time", "dateFormat", "time, pattern", "The time in UTC with a [pattern](../pipelines/language.md#patterns-of-times).", `TIME_FORMAT`, `time:dateFormat(0, 'EEE, d MMMM yy')`, `"Thu, 1 January 70"`},
-	{"time", "dateSub", "time, count, unit", "An earlier time, in the same forms.", `TIME_ADD(@time, -@count, @unit)`, `time:dateSub(90000, 1, 'MINUTE')`, `"30000"`},
+	{"time", "dateSub", "time, count, unit", "An earlier time, in the forms of dateAdd.", `TIME_ADD(@time, -@count, @unit)`, `time:dateSub(90000, 1, 'MINUTE')`, `"30000"`},
 	{"time", "dayOfWeek", "time", "The English name of the day.", `TIME_FORMAT(@time, 'EEEE')`, `time:dayOfWeek('2026-01-04')`, `"Sunday"`},
-	{"time", "extract", "unit, time", "As in language 1, and also the 'quarter' or the 'week' of ISO 8601. Unix milliseconds can come first.", `TIME_EXTRACT`, `time:extract(7200000, 'HOUR')`, `2`},
+	{"time", "extract", "unit, time", "The 'year', 'quarter', 'month', 'week' of ISO 8601, 'day', 'hour', 'minute' or 'second' of a time. Unix milliseconds can come first.", `TIME_EXTRACT`, `time:extract(7200000, 'HOUR')`, `2`},
 	{"time", "timestampInMilliseconds", "time", "The time in Unix milliseconds.", `TIME_PARSE`, `time:timestampInMilliseconds('1970-01-01 02:00:00 +01:00')`, `3600000`},
 	{"time", "utcTimestamp", "", "The same as currentTimestamp.", `TIME_FORMAT(DATE_NOW(), 'yyyy-MM-dd HH:mm:ss')`, `str:length(time:utcTimestamp())`, `19`},
 }

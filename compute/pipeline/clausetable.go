@@ -18,7 +18,7 @@ FROM readings[machine IN ('saw', 'press') AND NOT (temperature BETWEEN 20 AND 30
 		[]string{`0 readings {"machine": "saw", "temperature": 25}`, `1000 readings {"machine": "press", "temperature": 95}`, `2000 readings {"machine": "oven"}`, `3000 readings {"machine": "owl"}`},
 		[]string{`some {"machine":"press","state":"hot"}`, `some {"machine":"oven","state":"unknown"}`}},
 	{"Joins of streams", "a WINDOW SLIDING_TIME(5 sec) JOIN b WINDOW SLIDING_TIME(1 min) ON a.k == b.k",
-		"Each arriving row is joined with the rows in the window of the other stream; rows that are exactly one window apart do not match. `SLIDING_LENGTH(1)` keeps the last row of a stream. A row of a stream without `WINDOW` meets only rows that are not later than itself. If the other window is one of time, it also meets those that arrive after it; in language 1 they must then be earlier. `LEFT`, `RIGHT` and `FULL JOIN` emit a row with nulls for a row without a match: in language 2 once no partner can come, in language 1 when the row arrives.",
+		"Each arriving row is joined with the rows in the window of the other stream; rows that are exactly one window apart do not match. `SLIDING_LENGTH(1)` keeps the last row of a stream. A row of a stream without `WINDOW` meets only rows that are not later than itself. If the other window is one of time, it also meets those that arrive after it. `LEFT`, `RIGHT` and `FULL JOIN` emit a row with nulls for a row without a match, once no partner can come.",
 		`INSERT INTO cold SELECT d.machine AS machine, r.temperature AS temperature
 FROM doors[open == true] AS d JOIN readings WINDOW SLIDING_TIME(5 sec) AS r ON d.machine == r.machine;`,
 		[]string{`1000 readings {"machine": "oven", "temperature": 200}`, `4000 doors {"machine": "oven", "open": true}`, `7000 doors {"machine": "oven", "open": true}`},
@@ -115,7 +115,7 @@ INSERT INTO failed SELECT size, _error IS NOT NULL AS explained FROM !jobs;`,
 		[]string{`0 jobs {"size": 2}`, `1 jobs {"size": 100000}`},
 		[]string{`bars {"bar":"####"}`, `failed {"explained":true,"size":100000}`}},
 	{"CREATE TRIGGER", "CREATE TRIGGER name EVERY 5 sec",
-		"A stream that emits rows on a schedule, with the field `triggered_time`. `WITH (expression = '0 * * * *')` is a [schedule](../functions/timers.md#schedules) in UTC, or in the time zone that it begins with, as in `'CRON_TZ=Asia/Tokyo @daily'`. `WITH (expression = 'start')` comes once, when the pipeline is deployed. A program that reads triggers has the placement `one` or `everywhere`.",
+		"A stream that emits rows on a schedule, with the field `triggered_time`. `WITH (expression = '0 * * * *')` is a [schedule](../functions/timers.md#schedules) in UTC, or in the time zone that it begins with, as in `'CRON_TZ=Asia/Tokyo @daily'`. `WITH (expression = 'start')` comes once, when the pipeline is deployed. A program that reads triggers runs at `one` location or `everywhere`.",
 		`CREATE TRIGGER begin WITH (expression = 'start');
 INSERT INTO starts SELECT triggered_time > 0 AS started FROM begin;`,
 		nil, []string{`starts {"started":true}`}},

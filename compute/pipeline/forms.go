@@ -48,8 +48,8 @@ func Annotations() []Annotation { return slices.Clone(annotations) }
 var annotations = []Annotation{
 	{"name", "@App:name('averages')", "The name of the pipeline."},
 	{"description", "@App:description('of machines')", "What it is for."},
-	{"language", "@App:language('2')", "The [version of the language](../pipelines/language.md). The default is 2."},
-	{"rules", "@App:rules('reference')", "Language 2, with the [rules of the reference system](../compat.md#workers-of-the-reference-system)."},
+	{"language", "@App:language('2')", "The [version of the language](edition-1.md#the-two-languages-of-pipelines)."},
+	{"rules", "@App:rules('reference')", "The program follows the [rules of the reference system](../compat.md#workers-of-the-reference-system)."},
 	{"separate", "@App:separate('c8globals.orders')", "The program's global stream `orders` is the one [with this name](streams.md#local-and-global-names). Deployments add it where it is needed."},
 	{"local", "@App:local('orders')", "The program's stream `orders` is local, unless it is declared as `GLOBAL`. Deployments of [workers](../compat.md#workers-of-the-reference-system) add it."},
 	// origin groups events by the location that published them, and key by their message key. With one, a single location processes
@@ -60,7 +60,7 @@ var annotations = []Annotation{
 	{"onLate", "@App:onLate('drop')", "Without `@App:late`, whether a late event becomes a `fault`, or the pipeline may `drop` it. The default is `fault`."},
 	{"idle", "@App:idle('30 sec')", "How long an input without messages holds back the watermark, or `never`. The default is 10 seconds if its events can have times of their own, and otherwise 0."},
 	{"provisional", "@App:provisional('10 sec')", "After how long a window that waits only for unreachable locations emits provisional rows."},
-	{"state", "@App:state('local')", "The state of the placement `origin` is not replicated, and is lost with its location. The default is `replicated`."},
+	{"state", "@App:state('local')", "The state of a pipeline that runs at the `origin` is not replicated, and is lost with its location. The default is `replicated`."},
 	{"acrossRegions", "@App:acrossRegions('true')", "Windows and totals cover [all regions](../regions/compute.md#windows-and-totals) of a placed input, and updates reach [all shards](../regions/compute.md#updating-a-sharded-table) of a table."},
 }
 

@@ -119,7 +119,7 @@ var table = [...]Row{
 		After:   "an issuer at the address of a known provider is refused without `provider`",
 		Instead: "`provider`, and `require` for other claims"},
 	FabricUsers: {Name: "fabric-users", Since: 2,
-		Before:  "the `users` of a new fabric are created with all rights, with a warning",
+		Before:  "the `users` of a new fabric are created with all permissions, with a warning",
 		After:   "a new fabric with `users` that have passwords is refused",
 		Instead: "`POST /user` with `roles`"},
 	TenantLocations: {Name: "tenant-locations", Since: 2,

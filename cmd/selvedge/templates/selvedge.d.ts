@@ -94,9 +94,9 @@ export interface Timers {
 
 /** Credentials for end users. A deployment names the roles that the function may issue. */
 export interface Tickets {
-  /** Signs a ticket for a subject, which rules see as `@user`. It lasts 900 `seconds` by default, and `expires` is in Unix seconds. `roles` is optional if the function may issue only one. */
+  /** Signs a ticket with a subject claim, which rules see as `@user`. It lasts 900 `seconds` by default, and `expires` is in Unix seconds. `roles` is optional if the function may issue only one. */
   issue(options: { subject: string; roles?: string[]; attributes?: Record<string, unknown>; seconds?: number }): { ticket: string; expires: number }
-  /** Ends the earlier tickets and provider tokens of a subject at all locations, when the transaction is committed. */
+  /** Ends the earlier tickets and provider tokens of an end user at all locations, when the transaction is committed. */
   revoke(subject: string): void
 }
 
@@ -111,7 +111,7 @@ export interface Context {
   readonly trigger: Trigger
   /** The `user`, `roles` and `attributes` of the credential that made the call. It is null unless the trigger is `call`. */
   readonly caller: Caller | null
-  /** Like `caller`, but also set if a public request has a valid token or API key. A visitor may lack the right to run the function. */
+  /** Like `caller`, but also set if a public request has a valid token or API key. A visitor may lack the permission to run the function. */
   readonly visitor: Caller | null
   /** A UUID that is the same in all repeats of the call: for the same message, or the same `Idempotency-Key` and caller. Otherwise it is random. */
   readonly id: string

@@ -29,7 +29,7 @@ func writeDeclarations(b *strings.Builder) {
 	for _, o := range pipeline.Options() {
 		fmt.Fprintf(b, "| `%s` | %s | %s |\n", o.Form, o.AppliesTo, o.Doc)
 	}
-	fmt.Fprintf(b, "\n## Queries\n\nThe examples have these declarations before them:\n\n```sql\n%s```\n", pipeline.ExamplePrelude)
+	fmt.Fprintf(b, "\n## Queries\n\nThe examples have these declarations before them:\n\n```sql\n%s```\n", strings.TrimPrefix(pipeline.ExamplePrelude, "@App:language('2')\n"))
 	for _, c := range pipeline.Clauses() {
 		fmt.Fprintf(b, "\n### %s\n\n`%s`\n\n%s\n\n```sql\n%s\n```\n", c.Name, c.Form, c.Doc, c.Example)
 		if len(c.Events) > 0 {
@@ -44,12 +44,23 @@ func writeDeclarations(b *strings.Builder) {
 	b.WriteString("\n")
 }
 
+// inLanguage2 returns the function that replaces f in language 2, or else f. The page describes only that language.
+func inLanguage2(f pipeline.Function) pipeline.Function {
+	count := func(f pipeline.Function) int { return len(strings.Fields(f.Params)) }
+	for _, other := range pipeline.Language2Functions() {
+		if other.Family == f.Family && other.Name == f.Name && count(other) == count(f) {
+			return other
+		}
+	}
+	return f
+}
+
 // Page returns the reference page in Markdown.
 func Page() []byte {
 	var b strings.Builder
 	b.WriteString(`# Windows and functions of pipelines
 
-This page is generated from the declarations of the language (` + "`compute/pipeline`" + `), and a test runs the examples. [Pipelines](../pipelines/pipelines.md) says how
+This page is generated from the declarations of the language (` + "`compute/pipeline`" + `), and a test runs the examples. [Pipelines](../pipelines/README.md) says how
 programs use them.
 
 Names other than those of units may be written in any case. Arguments in square brackets are optional, and ` + "`...`" + ` marks one that may repeat. [Missing values](../pipelines/language.md#missing-values) says what null gives.
@@ -92,13 +103,10 @@ Totals are the aggregate functions over the rows of a window. They ignore nulls.
 		}
 		for _, fn := range pipeline.Functions() {
 			if fn.Family == f.name {
+				fn = inLanguage2(fn)
 				fmt.Fprintf(&b, "| `%s` | %s | `%s` → `%s` |\n", fn.Signature(), fn.Doc, fn.Example, fn.Result)
 			}
 		}
-	}
-	b.WriteString("\n## Functions in language 2\n\nThese replace the functions above that have the same name and number of arguments.\n\n| function | what it gives | example |\n| --- | --- | --- |\n")
-	for _, f := range pipeline.Language2Functions() {
-		fmt.Fprintf(&b, "| `%s` | %s | `%s` → `%s` |\n", f.Signature(), f.Doc, f.Example, f.Result)
 	}
 	b.WriteString("\n## Functions with the reference rules\n\nThese replace the functions above in a program with `@App:rules('reference')`.\n\n| function | what it gives | example |\n| --- | --- | --- |\n")
 	for _, f := range pipeline.ReferenceFunctions() {

@@ -3,7 +3,9 @@ package reference_test
 import (
 	"bytes"
 	"flag"
+	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 
@@ -27,9 +29,15 @@ func TestPageIsCurrent(t *testing.T) {
 	if err != nil || !bytes.Equal(got, want) {
 		t.Errorf("docs/reference/pipelines.md is not what the functions declare (%v): run go test ./compute/pipeline/reference -update", err)
 	}
-	common, _, _ := strings.Cut(string(want), "## Functions in language 2")
-	for _, f := range pipeline.Functions() {
-		if n := strings.Count(common, "| `"+f.Signature()+"` |"); n != 1 {
+	common, _, _ := strings.Cut(string(want), "## Functions with the reference rules")
+	earlier, err := os.ReadFile("../../../docs/reference/edition-1.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	// A function that language 2 replaces stands on the page of edition 1.
+	for _, f := range slices.Concat(pipeline.Functions(), pipeline.Language2Functions()) {
+		row := fmt.Sprintf("| `%s` | %s | `%s` → `%s` |", f.Signature(), f.Doc, f.Example, f.Result)
+		if n := strings.Count(common+string(earlier), row); n != 1 {
 			t.Errorf("%s is there %d times", f.Signature(), n)
 		}
 	}
