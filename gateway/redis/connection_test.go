@@ -76,6 +76,22 @@ func TestLongPipeline(t *testing.T) {
 	})
 }
 
+// The pauses make each command arrive alone, as if its client waited for the reply.
+func TestLongPipelineOfSingleCommands(t *testing.T) {
+	testnet.Run(t, func(t *testing.T) {
+		const count = 500 // more than the buffers of both directions hold
+		p := withRedis(t, "fra")
+		c, text := logIn(p, "fra", rootKey), strings.Repeat("v", 10_000)
+		for i := range count {
+			c.Send(fmt.Sprint("ECHO ", i, text))
+			p.Pass(5 * time.Millisecond)
+		}
+		for i := range count {
+			receive(t, c, fmt.Sprint(i, text))
+		}
+	})
+}
+
 func TestOpenLocation(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
 		port := testnet.Ports(t, 1)
