@@ -1,6 +1,7 @@
 package node
 
 import (
+	"encoding/json"
 	"testing"
 	"time"
 
@@ -68,5 +69,25 @@ func TestStoredProvenTimeBoundsDeletionsUntilTheDiskIsFull(t *testing.T) {
 	g.check()
 	if got := g.agreed.deleteUpTo(dayMs); got != provenMs+dayMs {
 		t.Errorf("on a full disk, data is deleted up to %d, want %d", got, provenMs+dayMs)
+	}
+}
+
+// The sample is the owner's reply to the follower call clock.
+func TestClockReplyKeepsItsFormat(t *testing.T) {
+	t.Parallel()
+	const sample = `{"Confirmed":true,"Corrected":true,"Proven":1700000000000,"DiskFull":true,"Warning":"in doubt"}`
+	wall := &halves{us: 1_000_000}
+	g := newGuard(wall, 2*time.Second, func() []*hosted { return nil })
+	g.agreed.state.Store(&clockState{Confirmed: true, Corrected: true, Proven: 1_700_000_000_000 - wall.Monotonic().Milliseconds(), DiskFull: true, Warning: "in doubt"})
+	reply, err := g.agreed.forFollower(t.Context(), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got, err := json.Marshal(reply); err != nil || string(got) != sample || callClock != "clock" {
+		t.Errorf("the call %s replies %s, %v, want %s", callClock, got, err, sample)
+	}
+	var read clockState
+	if err := json.Unmarshal([]byte(sample), &read); err != nil || read != reply {
+		t.Errorf("the sample is read as %+v, %v, want %+v", read, err, reply)
 	}
 }
