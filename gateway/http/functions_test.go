@@ -113,31 +113,32 @@ func TestFunctionVersions(t *testing.T) {
 }
 
 func TestBadFunctions(t *testing.T) {
-	t.Parallel() // in real time, because a time limit must end an endless script
-	w := newWorld(t)
-	const validCode = `"code":"export default () => 1"`
-	for body, num := range map[string]int{
-		`{}`: 10, `{"code":1}`: 10, `{` + validCode + `,"roles":[1]}`: 10, `{` + validCode + `,"roles":["nobody"]}`: 30044, `{` + validCode + `,"stream":"none"}`: 1203,
-		`{` + validCode + `,"attempts":1000}`: 10, `{"code":"export const a = 1"}`: 30071, `{"code":"while (true) {}"}`: 30071,
-	} {
-		if got := w.call("PUT", base+"/functions/f", body); !strings.Contains(got.body, `"errorNum":`+strconv.Itoa(num)+",") {
-			t.Errorf("%s: %s", body, got.body)
+	testnet.RunWithEndlessScripts(t, func(t *testing.T) {
+		w := newWorld(t)
+		const validCode = `"code":"export default () => 1"`
+		for body, num := range map[string]int{
+			`{}`: 10, `{"code":1}`: 10, `{` + validCode + `,"roles":[1]}`: 10, `{` + validCode + `,"roles":["nobody"]}`: 30044, `{` + validCode + `,"stream":"none"}`: 1203,
+			`{` + validCode + `,"attempts":1000}`: 10, `{"code":"export const a = 1"}`: 30071, `{"code":"while (true) {}"}`: 30071,
+		} {
+			if got := w.call("PUT", base+"/functions/f", body); !strings.Contains(got.body, `"errorNum":`+strconv.Itoa(num)+",") {
+				t.Errorf("%s: %s", body, got.body)
+			}
 		}
-	}
-	w.bad(400, 1208, "PUT", base+"/functions/1f", `{`+validCode+`}`)
-	w.deploy("f", `export default () => 1`)
-	w.bad(400, 600, "POST", base+"/functions/f/call", `{`)
-	w.bad(400, 10, "POST", base+"/functions/f/call", `{}`, "Selvedge-Consistency", "strong")
-	for call, want := range map[string]string{
-		`db.get('none', 'a')`: "collection or view not found", `db.get(1, 'a')`: "collection is number, want string", `db.insert('f')`: "document is null, want object",
-		`db.publish('none', 1)`: "collection or view not found", `db.query('RETRUN 1')`: "syntax error", `db.get('_users', 'root')`: "collection or view not found",
-		`db.query('FOR i IN 1..200000 RETURN i')`: "at most 100000 rows",
-	} {
-		w.deploy("f", `export default (event, db) => `+call)
-		if got := w.bad(422, 30072, "POST", base+"/functions/f/call", `{}`); !strings.Contains(got.String(), want) {
-			t.Errorf("%s: %s, want %s", call, got, want)
+		w.bad(400, 1208, "PUT", base+"/functions/1f", `{`+validCode+`}`)
+		w.deploy("f", `export default () => 1`)
+		w.bad(400, 600, "POST", base+"/functions/f/call", `{`)
+		w.bad(400, 10, "POST", base+"/functions/f/call", `{}`, "Selvedge-Consistency", "strong")
+		for call, want := range map[string]string{
+			`db.get('none', 'a')`: "collection or view not found", `db.get(1, 'a')`: "collection is number, want string", `db.insert('f')`: "document is null, want object",
+			`db.publish('none', 1)`: "collection or view not found", `db.query('RETRUN 1')`: "syntax error", `db.get('_users', 'root')`: "collection or view not found",
+			`db.query('FOR i IN 1..200000 RETURN i')`: "at most 100000 rows",
+		} {
+			w.deploy("f", `export default (event, db) => `+call)
+			if got := w.bad(422, 30072, "POST", base+"/functions/f/call", `{}`); !strings.Contains(got.String(), want) {
+				t.Errorf("%s: %s, want %s", call, got, want)
+			}
 		}
-	}
+	})
 }
 
 // Concurrent function calls that increment one document lose no update.

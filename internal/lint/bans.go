@@ -312,7 +312,7 @@ func parallel(fn *ast.FuncDecl) bool {
 			switch s.Sel.Name {
 			case "Parallel", "Setenv", "Chdir", "AllocsPerRun":
 				found = true
-			case "Run":
+			case "Run", "RunWithEndlessScripts":
 				id, _ := s.X.(*ast.Ident)
 				found = id != nil && id.Name == "testnet" || found
 			}

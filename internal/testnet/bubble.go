@@ -86,6 +86,17 @@ func Run(t *testing.T, test func(*testing.T)) {
 	})
 }
 
+// RunWithEndlessScripts is Run for a test in which the time limit must end a function. That limit counts processor time, which a busy
+// machine grants too slowly for real deadlines. A system that cannot measure it needs real time, and the test runs in that.
+func RunWithEndlessScripts(t *testing.T, test func(*testing.T)) {
+	if env.ThreadTime() > 0 {
+		Run(t, test)
+		return
+	}
+	t.Parallel()
+	test(t)
+}
+
 // Of returns the network of a test, or nil if it runs in real time.
 func Of(t testing.TB) *Network {
 	entry, _ := networks.Load(t.Name())
