@@ -71,3 +71,24 @@ test('the pages cover all shards, and name a region that its policy hides', asyn
   await open('data/greet-faults')
   await page.getByTestId('data-messages').getByText(':first').first().waitFor()
 })
+
+test('a truncation in a region leaves the others alone', async ({ page, open }) => {
+  const places = { au: 0, de: 1 }
+  for (const [name, at] of Object.entries(places)) {
+    await until(async () => !(await api('POST', '/regions', { name, locations: [['syd', 'fra'][at]] }, { fail: false })).error, `${name} is created`)
+  }
+  await until(async () => !(await api('POST', '/collection', { name: 'parcels', placement: { by: 'region' } }, { fail: false })).error, 'the collection is created')
+  for (const [region, at] of Object.entries(places)) {
+    await until(async () => !(await api('POST', '/document/parcels?overwrite=true', { _key: 'a', region }, { at, fail: false })).error, `${region} takes rows`)
+  }
+  const counted = async (region) => (await api('GET', '/collection/parcels/count', undefined, { at: places[region], headers: { 'Selvedge-Region': region } })).count
+  await open('data/parcels')
+  await page.getByTestId('region-choice').selectOption('au')
+  await page.getByText('au:a').first().waitFor()
+  await page.getByTestId('data-truncate').click()
+  await page.getByTestId('data-truncate-dialog').getByText('in region au').waitFor()
+  await page.getByTestId('data-truncate-dialog-typed').fill('parcels')
+  await page.getByTestId('data-truncate-dialog-do').click()
+  await page.getByTestId('toast').getByText('parcels is empty').waitFor()
+  assert.deepEqual([await counted('au'), await counted('de')], [0, 1])
+})

@@ -9,9 +9,10 @@ const aboutRows = [
 
 /**
  * Reports whether a request takes the header Selvedge-Region.
- * @param {string} method @param {string} path @param {string} region
+ * @param {string} method @param {string} target the path, with or without a query @param {string} region
  */
-export function runsInRegion(method, path, region) {
+export function runsInRegion(method, target, region) {
+  const [path] = target.split('?')
   const [, route, , key] = path.split('/')
   // A regional edge may lead to a global document.
   if (route === 'document' || route === 'files') return key === undefined || key.startsWith(encodeURIComponent(`${region}:`))
