@@ -43,7 +43,7 @@ type GroupRequest struct {
 	Window        int   // the most messages that the member holds unacknowledged
 	Create        bool  // the subscription of the group is created if it does not exist
 	Since         int64 // where a new subscription begins, in Unix milliseconds; 0 for the end of the stream
-	// A wildcard filter can span several streams. A new subscription is global if the group's subscription in TemplateStream is.
+	// A wildcard filter can span several streams. A new subscription is global, or open to other callers, if the group's one in TemplateStream is.
 	TemplateStream string
 	Suffix         string // of the name of a local subscription that a region keeps for another location
 }
@@ -102,8 +102,14 @@ func (s *Store) Join(ctx context.Context, c *api.Call, r GroupRequest) (*Group, 
 	g := &Group{store: s, call: c, stream: r.Stream, name: name, window: min(r.Window, limits.Window, limits.Messages), freed: make(chan struct{}, 1),
 		leases: map[stream.Holder]int{}}
 	request := api.ConsumerRequest{Stream: r.Stream.Name, Subscription: name, Window: g.window}
+	global := spec != nil && spec.Scope == api.ScopeGlobal
 	if spec == nil {
+		like, err := s.findTemplate(c, &r)
+		if err != nil {
+			return nil, fmt.Errorf("%w: %w", ErrNotDeclared, err)
+		}
 		request.CreateIfMissing, request.Change = true, func(p *api.SubscriptionSpec) {
+			p.Private = p.Private && (like == nil || like.Private)
 			if p.Type = "shared"; !coversStream(r.Filter, r.Stream.Name) {
 				p.Filter = r.Filter
 			}
@@ -111,11 +117,10 @@ func (s *Store) Join(ctx context.Context, c *api.Call, r GroupRequest) (*Group, 
 		if r.Since != 0 {
 			request.From = time.UnixMilli(r.Since).UTC().Format(time.RFC3339Nano)
 		}
-	}
-	global := spec != nil && spec.Scope == api.ScopeGlobal
-	if spec == nil {
-		if global, err = s.declareIfGlobal(ctx, c, &r, &request); err != nil {
-			return nil, fmt.Errorf("%w: %w", ErrNotDeclared, err)
+		if global = like != nil && like.Scope == api.ScopeGlobal && !r.Stream.local; global {
+			if err := s.declareGlobal(ctx, c, &r, &request); err != nil {
+				return nil, fmt.Errorf("%w: %w", ErrNotDeclared, err)
+			}
 		}
 	}
 	if global {
@@ -162,27 +167,28 @@ func (s *Store) findSubscription(c *api.Call, streamName, name, suffix string) (
 	return name + suffix, spec, err
 }
 
-// declareIfGlobal declares a new subscription as global if the group is global in GroupRequest.TemplateStream, and reports
-// whether it is. After a failure the caller must not fall back to a local subscription: it would persist, and the group would
-// get each message at every location.
-func (s *Store) declareIfGlobal(ctx context.Context, c *api.Call, r *GroupRequest, request *api.ConsumerRequest) (bool, error) {
-	if r.TemplateStream == r.Stream.Name || r.Stream.local {
-		return false, nil
+// findTemplate returns the group's subscription in GroupRequest.TemplateStream, or nil if the caller cannot use one there.
+func (s *Store) findTemplate(c *api.Call, r *GroupRequest) (*api.SubscriptionSpec, error) {
+	if r.TemplateStream == r.Stream.Name {
+		return nil, nil
 	}
 	_, like, err := s.findGroup(c, r.TemplateStream, r)
-	if err != nil && api.AsError(err).Status >= http.StatusInternalServerError {
-		return false, err
+	if err != nil && api.AsError(err).Status < http.StatusInternalServerError {
+		return nil, nil
 	}
-	if err != nil || like == nil || like.Scope != api.ScopeGlobal {
-		return false, nil
-	}
+	return like, err
+}
+
+// declareGlobal declares a new subscription as global. After a failure the caller must not fall back to a local subscription: it
+// would persist, and the group would get each message at every location.
+func (s *Store) declareGlobal(ctx context.Context, c *api.Call, r *GroupRequest, request *api.ConsumerRequest) error {
 	ctx, cancel := context.WithTimeout(ctx, declareTimeout)
 	defer cancel()
-	_, err = api.StreamsOf(s.service).Declare(ctx, c, request.Stream, strings.TrimSuffix(request.Subscription, r.Suffix), request.From, func(p *api.SubscriptionSpec) {
+	_, err := api.StreamsOf(s.service).Declare(ctx, c, request.Stream, strings.TrimSuffix(request.Subscription, r.Suffix), request.From, func(p *api.SubscriptionSpec) {
 		request.Change(p)
 		p.Scope = api.ScopeGlobal
 	})
-	return true, err
+	return err
 }
 
 // GroupMessage is a message that a member holds until it calls Done, passes it to Session.TransferFromGroups, or leaves.

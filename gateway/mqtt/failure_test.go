@@ -10,6 +10,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/stream"
 )
 
@@ -70,6 +71,26 @@ func TestGlobalGroupsStayGlobalAfterAFailure(t *testing.T) {
 		p.expectAndAck("alarms/a=2")
 		if info, err := streams.Subscription(t.Context(), b.callAs(rootKey), "alarms", "g:#"); err != nil || info.Scope != api.ScopeGlobal {
 			t.Errorf("the group is %+v (%v)", info, err)
+		}
+	})
+}
+
+// A new subscription is private in this edition, which would lock the other members out of each further stream.
+func TestOpenGroupsStayOpenInFurtherStreams(t *testing.T) {
+	t.Parallel()
+	withBroker(t, func(t *testing.T, b *broker) {
+		streams := api.StreamsOf(b.service)
+		must(t, reserved.Ensure(t.Context(), b.fabric, reserved.Edition2))
+		b.createStream(DefaultStream)
+		b.createStream("alarms")
+		for name, spec := range map[string]api.SubscriptionSpec{"open": {}, "global": {Scope: api.ScopeGlobal}, "closed": {Private: true}} {
+			spec.Type = "shared"
+			_, err := streams.Subscribe(t.Context(), b.callAs(rootKey), DefaultStream, name, "", spec)
+			must(t, err)
+			b.newPeer(5, name).subscribe("$share/"+name+"/#", 1)
+			if info, err := streams.Subscription(t.Context(), b.callAs(rootKey), "alarms", name+":#"); err != nil || info.Private != spec.Private {
+				t.Errorf("the group %s is %+v (%v)", name, info, err)
+			}
 		}
 	})
 }
