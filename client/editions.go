@@ -39,7 +39,7 @@ func (c *Client) Edition(ctx context.Context) (int, error) {
 // describedEdition returns 0 if the location runs a version without editions.
 func (c *Client) describedEdition(ctx context.Context) (int, error) {
 	var answer struct{ Result FabricInfo }
-	err := c.do(ctx, &call{method: http.MethodGet, path: "/database/current", repeat: repeatSafe}, &answer)
+	err := c.InRegion("").do(ctx, &call{method: http.MethodGet, path: "/database/current", repeat: repeatSafe}, &answer)
 	return answer.Result.Edition, err
 }
 
@@ -54,7 +54,7 @@ type EditionRaise struct {
 type EditionChange struct {
 	Row  string `json:"row"`            // the name of the default
 	When string `json:"when"`           // now, or deploy for the next deployment
-	Kind string `json:"kind,omitempty"` // function, pipeline or query; empty unless it concerns a stored program
+	Kind string `json:"kind,omitempty"` // function, pipeline, query or materialized; empty unless it concerns a stored program
 	Name string `json:"name,omitempty"`
 	Text string `json:"text"`
 }
@@ -71,6 +71,6 @@ func (c *Client) PreviewEdition(ctx context.Context, edition int) (EditionRaise,
 
 func (c *Client) putEdition(ctx context.Context, body map[string]any) (EditionRaise, error) {
 	var answer struct{ Result EditionRaise }
-	err := c.do(ctx, &call{method: http.MethodPut, path: "/database/edition", body: body, repeat: repeatSafe}, &answer)
+	err := c.InRegion("").do(ctx, &call{method: http.MethodPut, path: "/database/edition", body: body, repeat: repeatSafe}, &answer)
 	return answer.Result, err
 }

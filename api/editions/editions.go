@@ -5,6 +5,7 @@ package editions
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"strings"
 
@@ -12,6 +13,7 @@ import (
 	"github.com/selvedge-db/selvedge/api/functions"
 	"github.com/selvedge-db/selvedge/api/pipelines"
 	"github.com/selvedge-db/selvedge/compute/function"
+	"github.com/selvedge-db/selvedge/compute/matview"
 	"github.com/selvedge-db/selvedge/compute/pipelinerunner"
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
@@ -50,7 +52,7 @@ func Preview(ctx context.Context, s *api.Service, c *api.Call, to edition.Editio
 // Changes is Preview without its checks.
 func Changes(ctx context.Context, s *api.Service, c *api.Call, to edition.Edition) ([]Change, error) {
 	var all []Change
-	for _, list := range []func(context.Context, *api.Service, *api.Call) ([]Change, error){ofFunctions, ofPipelines, ofSavedQueries} {
+	for _, list := range []func(context.Context, *api.Service, *api.Call) ([]Change, error){ofFunctions, ofPipelines, ofSavedQueries, ofMaterializedQueries} {
 		found, err := list(ctx, s, c)
 		if err != nil {
 			return nil, err
@@ -114,19 +116,37 @@ func ofPipelines(_ context.Context, _ *api.Service, c *api.Call) (changes []Chan
 func ofSavedQueries(ctx context.Context, s *api.Service, c *api.Call) (changes []Change, err error) {
 	list, err := s.SavedQueries(ctx, c)
 	for _, q := range list {
-		if !strings.Contains(strings.ToUpper(q.Text), "OPTIONS") {
-			continue
-		}
-		explained, _, err := s.Explain(ctx, c, &api.QueryRequest{Text: q.Text, Bind: q.Parameter}, false)
-		if err != nil {
-			changes = append(changes, Change{edition.QueryOptions, "query", q.Name, "it fails if its `OPTIONS` have a mistake; they were not checked: " + api.AsError(err).Message})
-			continue
-		}
-		for _, w := range explained.Warnings {
-			if w.Number == plan.InvalidOption {
-				changes = append(changes, Change{edition.QueryOptions, "query", q.Name, "it fails: " + w.Message})
-			}
+		for _, text := range optionMistakes(ctx, s, c, &api.QueryRequest{Text: q.Text, Bind: q.Parameter}, "it fails") {
+			changes = append(changes, Change{edition.QueryOptions, "query", q.Name, text})
 		}
 	}
 	return changes, err
+}
+
+// ofMaterializedQueries lists what can stop a refresh: one that reads other shards or regions runs as a request does.
+func ofMaterializedQueries(ctx context.Context, s *api.Service, c *api.Call) (changes []Change, _ error) {
+	all := matview.Definitions(c.Fabric)
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		for _, text := range optionMistakes(ctx, s, c, &api.QueryRequest{Text: all[name].Query}, "its rows can stop following changes") {
+			changes = append(changes, Change{edition.QueryOptions, "materialized", name, text})
+		}
+	}
+	return changes, nil
+}
+
+// optionMistakes describes the mistakes in the OPTIONS of a query, each after their effect.
+func optionMistakes(ctx context.Context, s *api.Service, c *api.Call, r *api.QueryRequest, effect string) (found []string) {
+	if !strings.Contains(strings.ToUpper(r.Text), "OPTIONS") {
+		return nil
+	}
+	explained, _, err := s.Explain(ctx, c, r, false)
+	if err != nil {
+		return []string{effect + " if its `OPTIONS` have a mistake; they were not checked: " + api.AsError(err).Message}
+	}
+	for _, w := range explained.Warnings {
+		if w.Number == plan.InvalidOption {
+			found = append(found, effect+": "+w.Message)
+		}
+	}
+	return found
 }

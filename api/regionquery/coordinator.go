@@ -32,6 +32,7 @@ import (
 	"github.com/selvedge-db/selvedge/query"
 	"github.com/selvedge-db/selvedge/query/check"
 	"github.com/selvedge-db/selvedge/query/distribute"
+	"github.com/selvedge-db/selvedge/query/plan"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/rows"
 	"github.com/selvedge-db/selvedge/value"
@@ -259,17 +260,26 @@ func (route *Route) Explain(ctx context.Context, engine *query.Engine, r query.R
 	regions := route.Plan.Regions()
 	var text strings.Builder
 	fmt.Fprintf(&text, "regions: %s\n", cmp.Or(strings.Join(regions, ", "), "none"))
+	var ofParts []query.Warning
 	for i, part := range route.Plan.Parts {
-		if err := explainPart(ctx, &text, engine, r, i, part); err != nil {
+		warnings, err := explainPart(ctx, &text, engine, r, i, part)
+		if err != nil {
 			return nil, nil, err
 		}
+		ofParts = append(ofParts, warnings...)
 	}
 	r.Part = &query.Part{Checked: route.Plan.Final}
 	e, err := engine.Explain(ctx, r, all)
-	if err == nil {
-		addRegions(e, text.String()+"\nfinal part:\n", regions...)
+	if err != nil {
+		return nil, regions, err
 	}
-	return e, regions, err
+	addRegions(e, text.String()+"\nfinal part:\n", regions...)
+	for _, w := range ofParts {
+		if w.Number == plan.InvalidOption && !slices.Contains(e.Warnings, w) { // the final part lacks the loops that have the OPTIONS
+			e.Warnings = append(e.Warnings, w)
+		}
+	}
+	return e, regions, nil
 }
 
 func addRegions(e *query.Explanation, heading string, names ...string) {
@@ -280,8 +290,8 @@ func addRegions(e *query.Explanation, heading string, names ...string) {
 	e.Text, e.Plans[0] = heading+e.Text, e.Plans[0].With("regions", value.OwnItems(list))
 }
 
-// explainPart writes one plan for all regions that get the same text.
-func explainPart(ctx context.Context, text *strings.Builder, engine *query.Engine, r query.Request, number int, part *distribute.Part) error {
+// explainPart writes one plan for all regions that get the same text, and returns the warnings of the plans.
+func explainPart(ctx context.Context, text *strings.Builder, engine *query.Engine, r query.Request, number int, part *distribute.Part) (warnings []query.Warning, _ error) {
 	receivers := map[string][]string{}
 	for _, request := range part.Requests {
 		receivers[request.Text] = append(receivers[request.Text], request.Region)
@@ -298,9 +308,10 @@ func explainPart(ctx context.Context, text *strings.Builder, engine *query.Engin
 		r.Text, r.Bind, r.Options.NoCache, r.Options.FullCount = request.Text, request.Bind, true, part.FullCount
 		e, err := engine.Explain(ctx, r, false)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		fmt.Fprintf(text, "\npart %d, which sends %s from %s:\n%s", number, sends, strings.Join(names, ", "), e.Text)
+		warnings = append(warnings, e.Warnings...)
 	}
-	return nil
+	return warnings, nil
 }

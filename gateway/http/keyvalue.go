@@ -72,7 +72,14 @@ func (q *request) createKeyValueCollection() error {
 	if f.err != nil {
 		return f.err
 	}
-	return q.named(q.path.at(1), q.server.service.KVCreate(q.ctx, &q.call, q.path.at(1), expires, spec))
+	warnings, err := q.reviewProperties(body, creationWarnings(body))
+	if err != nil {
+		return err
+	}
+	if err := q.server.service.KVCreate(q.ctx, &q.call, q.path.at(1), expires, spec); err != nil {
+		return err
+	}
+	return q.ok(http.StatusOK, append(warningsMember(warnings), str("name", q.path.at(1)))...)
 }
 
 func (q *request) getValue() error {

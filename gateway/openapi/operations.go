@@ -96,7 +96,7 @@ var groups = []group{
 	{"files", "The files of documents.", fileOperations},
 	{"key-values", "Values under keys, which may expire.", []Operation{
 		{Method: "GET", Path: "/kv", ID: "listKeyValueCollections", Summary: "Lists key-value collections.", Replies: `200 {...Ok, result: [{name: string, expiration: boolean}]}`},
-		{Method: "POST", Path: "/kv/{collection}", ID: "createKeyValueCollection", Summary: "Makes a key-value collection. A body may give it a placement, or ask for blobs.", Query: `expiration?: boolean, group?: boolean`, Replies: `200 {...Ok, name: string}`},
+		{Method: "POST", Path: "/kv/{collection}", ID: "createKeyValueCollection", Summary: "Makes a key-value collection. A body may give it a placement, or ask for blobs.", Query: `expiration?: boolean, group?: boolean`, Replies: `200 {...Ok, name: string, warnings?: [string]}`},
 		{Method: "DELETE", Path: "/kv/{collection}", ID: "dropKeyValueCollection", Summary: "Drops a key-value collection.", Replies: `200 {...Ok, name: string}`},
 		{Method: "GET", Path: "/kv/{collection}/count", ID: "countKeyValues", Summary: "Counts the entries, or those of a group.", Query: `groupID?: string`, Replies: `200 {...Ok, name: string, count: integer}`},
 		{Method: "GET", Path: "/kv/{collection}/count", When: "groupID", ID: "countKeyValueGroup", Hidden: true, Summary: "Counts a group. Unlike the total, that does not leave a region as an aggregate."},

@@ -235,3 +235,38 @@ func TestApplyRaisesAndRollsBack(t *testing.T) {
 		l.want(pull(), `"strict":false*@App:language('1')*"private":false`)
 	}, "fra"))
 }
+
+func TestRaisingListsQueriesOverShards(t *testing.T) {
+	testnet.Run(t, inShop(func(l location) {
+		const median = `POST /collection {"name": %q, "acrossRegions": true, "materialized": "FOR d IN c OPTIONS {%s: 'x'} COLLECT AGGREGATE n = MEDIAN(d.n) RETURN {n}"}`
+		l.call(`POST /collection {"name": "c", "placement": {"shardBy": "_key", "shards": 2}}`, fmt.Sprintf(median, "good", "indexHint"), fmt.Sprintf(median, "bad", "indexHnt"))
+		l.call(`POST /restql {"query": {"name": "saved", "value": "FOR d IN c OPTIONS {indexHnt: 'x'} RETURN d"}}`)
+		listed := l.outcome(raise)
+		if l.want(listed, `"name":"saved"*indexHnt*"name":"bad"*indexHnt`); strings.Contains(listed, `"good"`) {
+			l.Fatal(listed)
+		}
+		l.want(l.outcome(fmt.Sprintf(median, "new", "indexHnt")), "refused*unknown option")
+	}, "fra"))
+}
+
+func TestClientOfOneShardReadsAndRaisesTheEdition(t *testing.T) {
+	testnet.Run(t, inShop(func(l location) {
+		l.call(`POST /collection {"name": "c", "placement": {"shardBy": "_key", "shards": 2}}`)
+		c := l.Client("fra", "shop").InRegion("s1of2")
+		_, err := c.RaiseEdition(l.Ctx(), 2)
+		l.Must(err)
+		if e, err := c.Edition(l.Ctx()); e != 2 || err != nil {
+			l.Fatal(e, err)
+		}
+	}, "fra"))
+}
+
+func TestPropertiesOfKeyValueCollectionsAreReviewed(t *testing.T) {
+	testnet.Run(t, inShop(func(l location) {
+		l.want(l.outcome(`POST /kv/old {"strng": true}`), "did you mean")
+		l.call(raise, `POST /kv/plain {"stream": false, "enableShards": false, "waitForSync": false, "shardKeys": ["_key"], "blobs": false, "group": false, "expiration": false}`)
+		l.want(l.outcome(`POST /kv/k {"strng": true}`), "refused*did you mean")
+		l.want(l.outcome(`POST /kv/k {"writeConcern": 2}`), "refused*writeConcern")
+		l.want(l.outcome(`GET /collection/k`), "refused")
+	}, "fra"))
+}
