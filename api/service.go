@@ -257,7 +257,6 @@ const maxConnectionLeases = 10_000
 func New(cfg Config) *Service {
 	s := &Service{planet: cfg.Planet, access: cfg.Access, clock: cfg.Env.Clock, realClock: env.RealClock(), version: cfg.Version, limits: cfg.Limits.orDefaults(), queries: cfg.Queries, accounts: cfg.Accounts, rooms: cfg.Rooms, holders: cfg.Holders, plans: cfg.Plans, maintained: cfg.Views, forwarders: cfg.Forwarders, checkSystem: cfg.CheckSystemData}
 	s.oldCopies = cmp.Or(cfg.OldCopies, new(OldCopies))
-	s.oldCopies.watch(func() { access.NotifyChange(s.access) }) // idle connections authenticate again
 	s.Sessions.listed = listedSessions(s.limits.Streams.Subscriptions)
 	s.cursorMemory.Limit, s.jobMemory.Limit = s.limits.Cursors.Memory, s.limits.Jobs.Memory
 	s.cursors = lease.New(cfg.Env, s.limits.Cursors.Open, s.endCursor)
@@ -319,7 +318,10 @@ func (s *Service) Close() {
 
 // Attach gives a service its access, when that was not there yet as it was made. Before it only Health, Local and the
 // clocks may be asked.
-func (s *Service) Attach(a *access.Access) { s.access = a }
+func (s *Service) Attach(a *access.Access) {
+	s.access = a
+	s.oldCopies.watch(func() { access.NotifyChange(a) }) // idle connections authenticate again
+}
 
 // Limits gives the limits in force.
 func (s *Service) Limits() Limits { return s.limits }
