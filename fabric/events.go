@@ -3,6 +3,7 @@ package fabric
 import (
 	"bytes"
 	"context"
+	"math"
 	"strconv"
 
 	"github.com/selvedge-db/selvedge/clock"
@@ -228,11 +229,12 @@ func (ss *Streams) ExpiryRemovals(wallMs int64) (writes []Write, more bool, err 
 func (ss *Streams) expiredAfter(coll *schema.Collection, after []byte, limit int) ([][]byte, error) {
 	c := ss.core
 	space := layout.Number(c.keys.Space(nil, layout.Expired), coll.Number)
-	lower, upper := space, layout.End(space)
+	beforeMs := int64(math.MaxInt64)
 	if !coll.Local {
 		// Stop at the time up to which the writes of all locations are applied here.
-		upper = layout.Long(bytes.Clone(space), uint64(c.watermark.Millis()))
+		beforeMs = c.watermark.Millis()
 	}
+	lower, upper := space, layout.Long(bytes.Clone(space), uint64(c.deletionTime(beforeMs, unknownLifetime)))
 	if after != nil {
 		lower = append(after, 0)
 	}

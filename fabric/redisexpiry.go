@@ -100,10 +100,11 @@ func (e *keyExpiry) examine(c *Core, number uint32, wallMs int64) (*ExpiredKeys,
 		e.next[number], e.paused[number] = from, wallMs+unwritableRetryMs
 		return nil, nil
 	}
-	batch := ExpiredKeys{Collection: coll.Name, beforeMs: min(wallMs, c.watermark.Millis()) - keyExpiryGraceMs}
-	if coll.Local {
-		batch.beforeMs = wallMs - keyExpiryGraceMs
+	upToMs := c.deletionTime(wallMs, unknownLifetime)
+	if !coll.Local {
+		upToMs = min(upToMs, c.watermark.Millis())
 	}
+	batch := ExpiredKeys{Collection: coll.Name, beforeMs: upToMs - keyExpiryGraceMs}
 	var failed error
 	index, examined := keyindex.Index{Reader: c.db, Keys: c.keys, Collection: number}, 0
 	err := index.EachExpiry(from, func(atMs int64, digest rediskey.Digest) bool {

@@ -93,9 +93,13 @@ func (v *View) ReadKeys(collection string, run func(*KeyTx) error) error {
 }
 
 func (v *View) keyTx(coll *schema.Collection) *KeyTx {
-	// The hybrid clock never goes back, so a key that a commit has found expired stays so.
-	return &KeyTx{core: v.core, coll: coll, nowMs: max(v.wallMs, v.state.now.Millis()),
+	t := &KeyTx{core: v.core, coll: coll, nowMs: v.wallMs, byWall: v.core.stampsAhead != nil && v.core.stampsAhead(),
 		index: keyindex.Index{Reader: v.reader, Keys: v.core.keys, Collection: coll.Number}}
+	if !t.byWall {
+		// The hybrid clock never goes back, so a key that a commit has found expired stays so.
+		t.nowMs = max(t.nowMs, v.state.now.Millis())
+	}
+	return t
 }
 
 // PrepareKeys is like Prepare for a function that reads and writes the Redis keys of a collection.
@@ -148,7 +152,7 @@ func (t *KeyTx) finish() error {
 			t.fail(t.removeByPrefix(keyHome(k.own.id.Key), k))
 		}
 		p.Reads = append(p.Reads, keyindex.Guard(t.coll.Number, k.own.id.Key))
-		if at := k.own.stored.ExpiresMs; at > t.nowMs && at < rediskey.Never-keyExpiryGraceMs && (p.AliveUntil == 0 || at+keyExpiryGraceMs < p.AliveUntil) {
+		if at := k.own.stored.ExpiresMs; !t.byWall && at > t.nowMs && at < rediskey.Never-keyExpiryGraceMs && (p.AliveUntil == 0 || at+keyExpiryGraceMs < p.AliveUntil) {
 			p.AliveUntil = at + keyExpiryGraceMs
 		}
 	}

@@ -20,6 +20,7 @@ type KeyTx struct {
 	index    keyindex.Index
 	prepared *Prepared // nil if it only reads
 	nowMs    int64
+	byWall   bool // nowMs ignores the hybrid clock, so the stamp says nothing about expiries
 	err      error
 
 	keys      []*redisKey
@@ -432,8 +433,22 @@ func (t *KeyTx) Insert(key string, index int64, value string) {
 // SetExpiry implements redis.Keyspace.
 func (t *KeyTx) SetExpiry(key string, atMs int64) {
 	if k := t.writable(key); k != nil && t.typeOf(k) != rediskey.None {
-		t.setExpiry(k, min(atMs, rediskey.Never-1))
+		if t.fail(t.checkExtension(k, atMs)); t.err == nil {
+			t.setExpiry(k, min(atMs, rediskey.Never-1))
+		}
 	}
+}
+
+// checkExtension refuses a later expiry whose stamp would lie after the current one, because the anchor may remove the key before
+// the write arrives. A new value survives that removal.
+func (t *KeyTx) checkExtension(k *redisKey, atMs int64) error {
+	if !t.byWall || t.coll.Local || t.coll.Promises.Strong() || k.own.change.HasValue {
+		return nil
+	}
+	if old := k.own.now.ExpiresMs; old == 0 || old > t.prepared.judgedMs || atMs != 0 && atMs <= old {
+		return nil
+	}
+	return failure(ReadOnly, "a wrong clock has left the timestamps of this location after the expiry of the key: extend it at another location")
 }
 
 func (t *KeyTx) setExpiry(k *redisKey, atMs int64) {

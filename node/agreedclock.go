@@ -23,11 +23,12 @@ type agreedClock struct {
 
 // clockState has its times relative to the monotonic clock, so that they stay right when the wall clock jumps.
 type clockState struct {
-	Confirmed bool
-	Corrected bool  // Proven replaces the trusted clock
-	Proven    int64 // the time on which locations last agreed, plus the time that this one has run since; 0 if there is none
-	DiskFull  bool
-	Warning   string // for clients; empty unless the time is in doubt
+	Confirmed   bool
+	Corrected   bool  // Proven replaces the trusted clock
+	Proven      int64 // the time on which locations last agreed, plus the time that this one has run since; 0 if there is none
+	DiskFull    bool
+	Warning     string // for clients; empty unless the time is in doubt
+	StampsAhead bool   // the time is confirmed, but an earlier, wrong one has left the hybrid clocks ahead of it
 }
 
 const (
@@ -45,6 +46,8 @@ func (c *agreedClock) wallBy(s *clockState) int64 {
 }
 
 func (c *agreedClock) warning() string { return c.state.Load().Warning }
+
+func (c *agreedClock) stampsAhead() bool { return c.state.Load().StampsAhead }
 
 // provenMs returns a time that has passed for certain, or 0.
 func (c *agreedClock) provenMs() int64 {

@@ -75,10 +75,10 @@ func TestStoredProvenTimeBoundsDeletionsUntilTheDiskIsFull(t *testing.T) {
 // The sample is the owner's reply to the follower call clock.
 func TestClockReplyKeepsItsFormat(t *testing.T) {
 	t.Parallel()
-	const sample = `{"Confirmed":true,"Corrected":true,"Proven":1700000000000,"DiskFull":true,"Warning":"in doubt"}`
+	const sample = `{"Confirmed":true,"Corrected":true,"Proven":1700000000000,"DiskFull":true,"Warning":"in doubt","StampsAhead":true}`
 	wall := &halves{us: 1_000_000}
 	g := newGuard(wall, 2*time.Second, func() []*hosted { return nil })
-	g.agreed.state.Store(&clockState{Confirmed: true, Corrected: true, Proven: 1_700_000_000_000 - wall.Monotonic().Milliseconds(), DiskFull: true, Warning: "in doubt"})
+	g.agreed.state.Store(&clockState{Confirmed: true, Corrected: true, Proven: 1_700_000_000_000 - wall.Monotonic().Milliseconds(), DiskFull: true, Warning: "in doubt", StampsAhead: true})
 	reply, err := g.agreed.forFollower(t.Context(), nil)
 	if err != nil {
 		t.Fatal(err)

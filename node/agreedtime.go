@@ -26,12 +26,13 @@ func (g *guard) vote(verdict clock.Verdict, stampMs int64) (report string) {
 	if len(g.peers) > 0 && stampMs-nowMs > 2*max(g.clock.Limit(), clock.DefaultMaxOffset) { // a peer's lead and a restart explain less
 		g.futureMs = stampMs
 	}
+	s.StampsAhead = s.Confirmed && nowMs < g.futureMs
 	switch {
 	case !s.Confirmed:
 		s.Warning = unconfirmedWarning
 	case verdict == clock.Jumped && !s.Corrected:
 		s.Warning = jumpedWarning
-	case nowMs < g.futureMs:
+	case s.StampsAhead:
 		s.Warning = fmt.Sprintf("a wrong clock has left the timestamps of this location at %s: until then its writes reach no other location, and seals misjudge them",
 			time.UnixMilli(g.futureMs).UTC().Format(time.RFC3339))
 	}

@@ -107,7 +107,7 @@ func (n *Node) host(reg registration, joining bool, known []string, first ...fun
 	h.fabric, err = fabric.Open(*showPart(n, &fabric.Config{Name: reg.Name, Scope: n.regions.scope(h), Peers: scopePeers{n.regions, h.reg.ref()}, DB: n.db.of(reg.Number), ApplyWaits: n.shared.followed != nil, Env: n.agreedEnv(), Trust: n.guard.trust, System: n.systemFor(reg.ID), Feature: h.feature, Fresh: h.fresh, QueueLimit: int(n.cfg.Limits.Queue),
 		Options: fabric.Options{Number: reg.Number, Limits: n.cfg.Limits.ofFabric(), ReadOnly: n.db.ReadOnly() != nil, Compile: compileCheck, TailBytes: n.shared.tailBytes,
 			RecentKeys: n.shared.recentKeys, StateCache: n.shared.stateCache, SearchCache: n.shared.searchCache, Disk: n.db, DeleteUpTo: n.guard.agreed.deleteUpTo,
-			OnUpkeepError: func(err error) { n.log.Warn("upkeep failed", "fabric", reg.Name, "error", err) }},
+			StampsAhead: n.guard.agreed.stampsAhead, OnUpkeepError: func(err error) { n.log.Warn("upkeep failed", "fabric", reg.Name, "error", err) }},
 		Confirmed: n.memories.isConfirmed(reg.ID), CheckGrowth: n.web.growthCheck(reg.Tenant), OnDurable: h.durable, OnDivergenceRisk: h.warnOfDivergence, OnFailure: n.storeFailed}))
 	if err != nil {
 		return nil, fmt.Errorf("fabric %s: %w", reg.ID, err)
