@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"strings"
 	"time"
 
 	"github.com/selvedge-db/selvedge/fabric"
@@ -23,7 +22,7 @@ func endFeeds(ctx context.Context, pass *fabric.Purge) error {
 
 // endResults ends the cursors, jobs and exports that have read a scope. It does so once for the same subjects, and always without any.
 func endResults(h *hosted, subjects []string) {
-	h.node.purges.Add(h.reg.ref(), h.fabric, strings.Join(subjects, " "))
+	h.node.purges.Add(h.reg.ref(), h.fabric, subjects)
 }
 
 // awaitReaders returns when no reader passes on what it has read before a pass. Readers elsewhere are not told, because one that is cut

@@ -98,6 +98,45 @@ func TestErasureEndsTheCursorsAndJobsOfItsRegion(t *testing.T) {
 	})
 }
 
+func TestEachErasureEndsOnlyEarlierCursors(t *testing.T) {
+	testnet.Run(t, func(t *testing.T) {
+		s := newResultShop(t)
+		s.insert("bea")
+		s.insert("cem")
+		s.await(erasureOf("eu:ana"), `"complete":true`)
+		for _, subject := range []string{"eu:bea", "eu:cem"} {
+			cursors := []func() error{s.openCursor("fra/a1", "FOR p IN people RETURN p", ""), s.openCursor("syd/a1", "FOR p IN people RETURN p", "")}
+			s.Pass(5 * time.Second)
+			for _, next := range cursors {
+				s.Must(next())
+			}
+			s.await(erasureOf(subject), `"complete":true`)
+			for _, next := range cursors {
+				s.WantError(next(), endedByErasure)
+			}
+		}
+	})
+}
+
+func TestErasureEndsTheCursorsOfAGlobalMaterializedQuery(t *testing.T) {
+	testnet.Run(t, func(t *testing.T) {
+		const query = "FOR m IN mails RETURN m"
+		s := newResultShop(t)
+		s.await(globalMails)
+		var cursors []func() error
+		for _, m := range []string{"fra/a1", "syd/a1"} {
+			s.Eventually(func() error {
+				return replyHas(s.Planet, m, "shop", `POST /cursor {"query": "`+query+`"}`, "abe@", "ana@")
+			})
+			cursors = append(cursors, s.openCursor(m, query, ""))
+		}
+		s.await(erasureOf("eu:ana"), `"complete":true`)
+		for _, next := range cursors {
+			s.WantError(next(), endedByErasure)
+		}
+	})
+}
+
 func TestCursorThatIsCutOffWaitsForItsRegion(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
 		s := newResultShop(t)

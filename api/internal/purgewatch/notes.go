@@ -2,6 +2,7 @@ package purgewatch
 
 import (
 	"math"
+	"slices"
 	"sync"
 	"time"
 	"weak"
@@ -18,23 +19,43 @@ const never = time.Duration(math.MinInt64)
 type Notes struct {
 	mu    sync.Mutex
 	byRef map[regional.Ref]note
+
+	once   sync.Once
+	shared env.Clock
 }
+
+// clock is that of the notes and their Watch. Each real clock counts from its own creation, so they must use the same.
+func (n *Notes) clock() env.Clock {
+	n.once.Do(func() { n.shared = env.RealClock() })
+	return n.shared
+}
+
+// maxNames limits the names that a note remembers. Beyond it, a repeated pass may end results once more.
+const maxNames = 10_000
 
 type note struct {
 	core    weak.Pointer[fabric.Core] // the copy whose purges are all noted
-	pass    string
-	at      time.Duration // monotonic
-	assumed time.Duration // the latest time at which a purge can have preceded that copy
+	names   map[string]bool           // of the passes that may be repeated; needs Notes.mu
+	at      time.Duration             // monotonic
+	assumed time.Duration             // the latest time at which a purge can have preceded that copy
 }
 
-// Add ends the results that have read a scope so far. A purge repeats its pass while it waits, so a call with the previous pass name does
-// nothing, unless that is empty.
-func (n *Notes) Add(ref regional.Ref, f *fabric.Fabric, pass string) {
+// Add ends the results that have read a scope so far. Purges that wait repeat their passes in turn, so a call does nothing if it has only
+// names of earlier calls. A call without names always counts, and forgets them.
+func (n *Notes) Add(ref regional.Ref, f *fabric.Fabric, names []string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if pass == "" || n.byRef[ref].pass != pass {
-		n.put(ref, note{weak.Make(f.Core()), pass, env.RealClock().Monotonic(), never})
+	known := n.byRef[ref].names
+	if len(names) > 0 && !slices.ContainsFunc(names, func(name string) bool { return !known[name] }) {
+		return
 	}
+	if known == nil || len(names) == 0 || len(known) > maxNames {
+		known = map[string]bool{}
+	}
+	for _, name := range names {
+		known[name] = true
+	}
+	n.put(ref, note{weak.Make(f.Core()), known, n.clock().Monotonic(), never})
 }
 
 func (n *Notes) put(ref regional.Ref, v note) {
@@ -56,7 +77,7 @@ func (n *Notes) get(ref regional.Ref) note {
 // Answer tells a reader elsewhere of the last purge of a region. A restart or a move loses the notes, so earlier is called once for
 // each copy. It returns how long ago a purge can have run at the latest, or a negative time if none has.
 func (n *Notes) Answer(ref regional.Ref, f *fabric.Fabric, member string, earlier func() (time.Duration, error)) (Answer, error) {
-	clock, core := env.RealClock(), weak.Make(f.Core())
+	clock, core := n.clock(), weak.Make(f.Core())
 	v := n.get(ref)
 	if v.core != core {
 		ago, err := earlier()

@@ -60,7 +60,7 @@ type question struct {
 
 // New returns a watch, which must be closed.
 func New(notes *Notes, ask func(context.Context, regional.Ref) (Answer, error)) *Watch {
-	w := &Watch{notes: notes, ask: ask, clock: env.RealClock(), regions: map[regional.Ref]*regionState{}}
+	w := &Watch{notes: notes, ask: ask, clock: notes.clock(), regions: map[regional.Ref]*regionState{}}
 	w.ctx, w.cancel = context.WithCancel(context.Background())
 	return w
 }
