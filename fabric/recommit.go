@@ -38,6 +38,8 @@ type Recommit struct {
 	EnsureCollection func(ctx context.Context, f *Fabric, name string) error
 	// OnRecreated, if set, follows the repeated creation of a collection, also if that has existed. options are those of the old creation.
 	OnRecreated func(ctx context.Context, f *Fabric, name string, options value.Value) error
+	// BeforeMessages, if set, precedes each transaction that publishes to an existing stream again.
+	BeforeMessages func(ctx context.Context, f *Fabric, stream *Collection) error
 	// Dropped counts the documents, messages and points that were left out because they belong to a person whose data has since been erased,
 	// or moved to another geo-partition.
 	Dropped int
@@ -94,7 +96,7 @@ func (r *Recommit) ReplayEntry(ctx context.Context, stamp clock.Stamp, record []
 // commitOrRefuse commits an old transaction again, or stores it as conflict records if it is refused.
 // A non-empty refusal is the caller's reason to refuse it without an attempt.
 func (r *Recommit) commitOrRefuse(ctx context.Context, old *unsentTransaction, refusal string) (RecommitOutcome, error) {
-	if err := r.ensureQueueCollections(ctx, old); err != nil {
+	if err := cmp.Or(r.ensureQueueCollections(ctx, old), r.announceMessages(ctx, old)); err != nil {
 		return RecommitSkipped, err
 	}
 	refusal = cmp.Or(refusal, old.refusal)
@@ -123,6 +125,21 @@ func (r *Recommit) commitOrRefuse(ctx context.Context, old *unsentTransaction, r
 		}
 	}
 	return RecommitRefused, r.storeAsConflicts(ctx, old, refusal)
+}
+
+func (r *Recommit) announceMessages(ctx context.Context, old *unsentTransaction) error {
+	for i := range old.other {
+		ch := &old.other[i]
+		if ch.Kind != codec.Messages || r.BeforeMessages == nil {
+			continue
+		}
+		if coll, exists := r.Fabric.Schema().Identified(schema.Identity{Name: ch.Collection, Generation: ch.Generation}); exists {
+			if err := r.BeforeMessages(ctx, r.Fabric, coll); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }
 
 // isTransient reports whether an error is caused by the state of a location and not by the transaction.

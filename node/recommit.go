@@ -10,6 +10,7 @@ import (
 	"github.com/selvedge-db/selvedge/access"
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/compute/pipelinerunner"
 	"github.com/selvedge-db/selvedge/compute/scope"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
@@ -75,7 +76,10 @@ func (h *hosted) commitAgain() {
 	h.again.Lock()
 	defer h.again.Unlock()
 	n, ctx := h.node, h.lasts // ctx ends when the fabric is closed
-	recommit := fabric.Recommit{Fabric: h.fabric, IsSystemCollection: skipsRecommit, EnsureCollection: reserved.Ensure, OnRecreated: scope.NoteRecreated}
+	recommit := fabric.Recommit{Fabric: h.fabric, IsSystemCollection: skipsRecommit, EnsureCollection: reserved.Ensure, OnRecreated: scope.NoteRecreated,
+		BeforeMessages: func(ctx context.Context, f *fabric.Fabric, stream *fabric.Collection) error {
+			return pipelinerunner.NoteRecommit(ctx, f, stream, n.agreedEnv().Clock.WallMs()+recommitTimeout.Milliseconds())
+		}}
 	count := map[fabric.RecommitOutcome]int{}
 	lastError := ""
 	for ctx.Err() == nil {

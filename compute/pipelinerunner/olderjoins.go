@@ -97,7 +97,7 @@ func olderStreamHoldup(parent *fabric.Fabric) (reason string, err error) {
 			if !isOwn || coll.Stream == nil || coll.Placement != nil {
 				continue
 			}
-			found, scanErr := hasMessageBefore(v, coll, cmp.Or(knownSince[name], math.MaxInt64), member)
+			found, scanErr := hasMessageBefore(v, coll, max(cmp.Or(knownSince[name], math.MaxInt64), recommittedUntil(coll)), member)
 			if err = cmp.Or(err, scanErr); found {
 				return "the stream " + coll.Name + " has messages of an older version or an earlier pipeline, which may have joined values of the data subject: " +
 					"let them expire, or drop the stream and deploy its pipeline again" + scope.OnceUpgraded, err

@@ -204,10 +204,13 @@ func (joins ShardJoins) StreamHoldup(parent *fabric.Fabric, joinedMs int64) (str
 			return reason, err
 		}
 	}
-	if joins.hasUnrecorded() {
-		return olderStreamHoldup(parent)
+	if !joins.InParent() {
+		return "", nil
 	}
-	return "", nil
+	if reason, err := refusedHoldup(parent); reason != "" || err != nil || !joins.hasUnrecorded() {
+		return reason, err
+	}
+	return olderStreamHoldup(parent)
 }
 
 func (joins ShardJoins) hasUnrecorded() bool {
