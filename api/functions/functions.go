@@ -11,6 +11,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/enduser"
@@ -23,6 +24,7 @@ import (
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric/changeset"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
+	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/stream"
 )
 
@@ -263,6 +265,7 @@ func (f Verbs) Drop(ctx context.Context, c *api.Call, name string) error {
 		return reply.Translate(err, name)
 	}
 	c.Observe(seen)
+	_ = env.Sleep(ctx, env.RealClock(), time.Millisecond) // a subscription is named after its time, so the next one must be later
 	return nil
 }
 

@@ -35,6 +35,23 @@ func TestDroppingABacklogWarns(t *testing.T) {
 	})
 }
 
+func TestFunctionThatFollowsItsDropAtOnceHasNoBacklog(t *testing.T) {
+	testnet.Run(t, func(t *testing.T) {
+		w := newWorld(t, heldRunners)
+		for _, name := range []string{"first", "second"} {
+			w.good(202, "POST", base+"/streams/"+name, "")
+		}
+		const deployment = `{"code":"export default () => 1","stream":"first"}`
+		w.good(200, "PUT", base+"/functions/f", deployment)
+		w.publishValues("first", "1")
+		w.good(200, "DELETE", base+"/functions/f", "")
+		w.good(200, "PUT", base+"/functions/f", deployment)
+		if reply := w.good(200, "PUT", base+"/functions/f", strings.Replace(deployment, "first", "second", 1)); strings.Contains(reply.String(), "had not handled") {
+			t.Errorf("it has had the backlog of the dropped function: %s", reply)
+		}
+	})
+}
+
 func TestAReplacedStreamBlocksNoDeployment(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
 		w := newWorld(t)
