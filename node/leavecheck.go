@@ -54,10 +54,15 @@ func (h *hosted) checkLeave(ctx context.Context) error {
 	return nil
 }
 
-// addressAmong returns the address of a location, from the directory if it is not among the members.
+// addressAmong returns the address of a location, from the planet if it is not among the members.
 func (n *Node) addressAmong(members member.Table, location string) string {
 	if m, ok := members.ByName(location); ok {
 		return n.addressOf(m)
+	}
+	if system := n.fabricByID(systemID); system != nil { // its entry in the directory may not have arrived
+		if m, ok := system.fabric.Status().Members.ByName(location); ok {
+			return n.addressOf(m)
+		}
 	}
 	return n.address(location, n.places()[location].Address)
 }
