@@ -91,6 +91,7 @@ func (s subjectService) register() {
 	s.directory.Handle(removedMachinesMethod, setPurger{s.directory.node}.serveRemovedMachines)
 	s.directory.Handle(api.MethodCheckErasure, s.serveErasureCheck)
 	s.directory.Handle(membersLevelMethod, s.serveMembersLevel)
+	s.directory.Handle(endResultsMethod, s.directory.serveEndResults)
 	s.directory.Handle(bareKeysMethod, serveBareKeys)
 	s.directory.Handle(originsMethod, s.directory.serveOrigins)
 	for method, handle := range subject.Handlers() {

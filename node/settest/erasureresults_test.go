@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/internal/testplanet"
 	"github.com/selvedge-db/selvedge/node"
@@ -134,6 +135,30 @@ func TestErasureEndsTheCursorsOfAGlobalMaterializedQuery(t *testing.T) {
 		for _, next := range cursors {
 			s.WantError(next(), endedByErasure)
 		}
+	})
+}
+
+func TestErasureEndsTheCursorsOfARegionInAnotherSetThatReadGlobalRows(t *testing.T) {
+	testnet.Run(t, func(t *testing.T) {
+		const query, inCH = "FOR p IN people FOR m IN mails RETURN m", "Selvedge-Region: ch"
+		s := newErasureShop(testplanet.New(t, "fra/a1", "fra/b1"), "eu", "ch")
+		s.await(globalMails)
+		s.insert("abe")
+		s.insert("ana")
+		s.await(`POST /document/people {"_key": "bea", "region": "ch"}`)
+		s.Move("shop.ch", "fra/b")
+		s.await(`POST /cursor {"query": "FOR m IN mails RETURN m"}`, "abe@", "ana@")
+		s.Pass(10 * time.Second)
+		next := s.openCursor("fra/b1", query, "", inCH)
+		s.await(erasureOf("eu:ana"), `"complete":true`)
+		s.WantError(next(), endedByErasure)
+
+		next = s.openCursor("fra/b1", query, "", inCH)
+		ref := regional.Ref{Tenant: tenant, Fabric: "shop", Region: "ch"}
+		_, err := s.Node("fra").Service().Regions.CallAt(s.Ctx(), "fra", ref, "end-results.1", []byte(`["eu/fra/1"]`))
+		s.Must(err)
+		s.Pass(time.Second)
+		s.WantError(next(), endedByErasure)
 	})
 }
 
