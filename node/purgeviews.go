@@ -264,7 +264,7 @@ func (d *regionDirectory) serveViewPurge(ctx context.Context, in regional.Inboun
 	}
 	pass := fabric.PurgeViews(r.Marks, r.Now)
 	if err = pass.Run(ctx, h.fabric); err == nil && r.Files && len(pass.Done) > 0 {
-		untold := endParentResults(ctx, h, pass.Done) // the error of purgeScope says more about a set that is down
+		untold := endParentResults(ctx, h, pass.Done)                              // the error of purgeScope says more about a set that is down
 		if err = purgeScope(ctx, h, scopePurge{NoSalvage: r.Logged}); err != nil { // without a code, another location would not get the text
 			err = api.Fail(api.Overloaded, "%v", err)
 		}
