@@ -58,9 +58,9 @@ func (documentKind) prepare(c *Core, p *Prepared, collection *schema.Collection,
 			return nil
 		}
 	}
-	d, failed := c.document(p, collection, key, generated)
-	if failed != nil {
-		return failure(Failed, "reading %s/%s failed", w.Collection, key).from(failed)
+	d, err := c.documentToWrite(p, collection, &w, key, generated)
+	if err != nil {
+		return err
 	}
 	r := pendingResult{doc: d, op: w.Op, old: w.ReturnOld, new: w.ReturnNew, created: !d.exists}
 	if w.Op == Insert && w.IgnoreExisting && d.exists && !generated {
@@ -103,6 +103,15 @@ func (documentKind) prepare(c *Core, p *Prepared, collection *schema.Collection,
 	}
 	p.results = append(p.results, r)
 	return nil
+}
+
+// documentToWrite reads the document that w writes, and checks that its expiry can be judged.
+func (c *Core) documentToWrite(p *Prepared, collection *schema.Collection, w *Write, key string, generated bool) (*writing, *Error) {
+	d, err := c.document(p, collection, key, generated)
+	if err != nil {
+		return nil, failure(Failed, "reading %s/%s failed", w.Collection, key).from(err)
+	}
+	return d, c.refuseEarlyWrite(p, d, w.Op)
 }
 
 // resolveWriteKey returns the full key of the document that w writes, and generates one if key is empty. In a geo-partitioned

@@ -207,6 +207,9 @@ func (c *Core) expelHolder(p *Prepared, taker *writing, key string) (gone bool, 
 	if err != nil || d.exists || d.dirty {
 		return !d.exists, err
 	}
+	if err := c.refuseEarlyWrite(p, d, Remove); err != nil {
+		return false, err
+	}
 	d.last, d.existed, d.dirty = taker.last, d.stored, d.stored
 	return true, c.finish(p, d)
 }

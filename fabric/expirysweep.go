@@ -38,7 +38,11 @@ func (c *Core) expelled(p *Prepared, collection *schema.Collection) ([]Write, er
 		if err := d.before(record); err != nil {
 			return err
 		}
-		switch at := d.storedExpiry(); {
+		at := d.storedExpiry()
+		if err := c.refuseEarlyExpiry(p, at, collection.Name, d.key); err != nil {
+			return err
+		}
+		switch {
 		case at <= p.judgedMs && d.stored:
 			out = append(out, NewWrite(op, collection.Name, d.key, value.Null()))
 		case at <= p.judgedMs:
@@ -146,6 +150,9 @@ func prepareExpiries(c *Core, p *Prepared, collection uint32, entries [][]byte) 
 		}
 		d, err := c.document(p, coll, string(key), false)
 		if err != nil {
+			return 0, err
+		}
+		if err := c.refuseEarlyWrite(p, d, Remove); err != nil {
 			return 0, err
 		}
 		if size += len(d.old); d.expired(p.judgedMs) {

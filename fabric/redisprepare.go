@@ -93,7 +93,7 @@ func (v *View) ReadKeys(collection string, run func(*KeyTx) error) error {
 }
 
 func (v *View) keyTx(coll *schema.Collection) *KeyTx {
-	t := &KeyTx{core: v.core, coll: coll, nowMs: v.wallMs, byWall: v.core.stampsAhead != nil && v.core.stampsAhead(),
+	t := &KeyTx{core: v.core, coll: coll, nowMs: v.wallMs, byWall: v.core.hasStampsAhead(),
 		index: keyindex.Index{Reader: v.reader, Keys: v.core.keys, Collection: coll.Number}}
 	if !t.byWall {
 		// The hybrid clock never goes back, so a key that a commit has found expired stays so.

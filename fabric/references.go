@@ -166,6 +166,7 @@ func (v *visibility) checkUnreferenced(p *Prepared, n *visibilityNode) error {
 			return referenceBuildingError(fk).in(n.collection.Name, n.key)
 		}
 		first, count := "", 0
+		var early *Error
 		if err := v.eachReferrer(fk, n.key, layout.Indexes, func(child *visibilityNode) bool {
 			if removedToo := child.written && !child.exists; removedToo {
 				return true
@@ -174,7 +175,8 @@ func (v *visibility) checkUnreferenced(p *Prepared, n *visibilityNode) error {
 			if fk.HideChild && fk.From.Expiring() {
 				if at := index.ExpiresAt(fk.From, child.value); at <= p.judgedMs {
 					p.ExpiredSince = max(p.ExpiredSince, at) // the commit's timestamp must not precede that expiry
-					return true
+					early = v.core.refuseEarlyExpiry(p, at, fk.From.Name, child.key)
+					return early == nil
 				}
 			}
 			if count++; first == "" {
@@ -183,6 +185,9 @@ func (v *visibility) checkUnreferenced(p *Prepared, n *visibilityNode) error {
 			return count < maxCountedReferences
 		}); err != nil {
 			return err
+		}
+		if early != nil {
+			return early
 		}
 		if count > 0 {
 			return stillReferencedError(fk, first, count).in(n.collection.Name, n.key)

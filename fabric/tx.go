@@ -157,11 +157,14 @@ func (c *Core) BeginTx(wallMs int64, o TxOptions) *Tx {
 	v := c.NewView(wallMs)
 	// As in begin: what has expired by the time of the stamp has expired.
 	now := max(v.state.now, clock.Time(c.vouched.Load()))
-	v.wallMs = max(v.wallMs, now.Next().Millis())
+	judgedMs := max(v.wallMs, now.Next().Millis())
+	if !c.hasStampsAhead() { // else it reads what others read, and its commit is refused if the stamp disagrees
+		v.wallMs = judgedMs
+	}
 	t := &Tx{core: c, view: v, reader: overlay.New(v.reader, c.random()), written: map[*writing]*inTx{}, added: map[uint32]int64{},
 		counted: map[uint32]bool{}, limit: o.MaxBytes, options: o}
 	v.reader, v.tx = t.reader, t
-	t.state = Prepared{schema: v.state.schema, seen: v.state, wallMs: wallMs, judgedMs: v.wallMs, reader: t.reader, subjects: subjectChecks{ignored: o.IgnoreSubjects}}
+	t.state = Prepared{schema: v.state.schema, seen: v.state, wallMs: wallMs, judgedMs: judgedMs, reader: t.reader, subjects: subjectChecks{ignored: o.IgnoreSubjects}}
 	// No hybrid time is that late, so that nothing else bears this stamp.
 	t.pending = clock.Stamp{Time: clock.Time(uint64(math.MaxUint32)<<32 | c.random()>>32), Origin: clock.Origin(c.random())}
 	t.marker = rows.FormatRev(t.pending, 0)[:rows.StampLen]
@@ -262,6 +265,9 @@ func (t *Tx) find(w *Write) (*writing, error) {
 	d, err := t.documentFor(w, collection, key, generated)
 	if err != nil {
 		return nil, failure(Failed, "reading %s/%s failed", w.Collection, key).from(err)
+	}
+	if err := t.core.refuseEarlyWrite(&t.state, d, w.Op); err != nil {
+		return nil, err
 	}
 	t.savepoint.save(d)
 	return d, nil
@@ -476,6 +482,9 @@ func (t *Tx) apply(d *writing, was, now *inTx, record []byte) error {
 func (t *Tx) expelHolder(in *schema.Collection, key string) (gone bool, err error) {
 	d, err := t.core.document(&t.state, in, key, false)
 	if err != nil || d.exists {
+		return false, err
+	}
+	if err := t.core.refuseEarlyWrite(&t.state, d, Remove); err != nil {
 		return false, err
 	}
 	t.savepoint.save(d)

@@ -215,6 +215,9 @@ func (e *txEnding) prepare(core *Core, wall int64, inOrder, known bool) (*Prepar
 	}
 	for _, until := range []int64{e.tx.until, e.tx.state.AliveUntil} {
 		if until != 0 && p.judgedMs >= until {
+			if err := core.refuseEarlyExpiry(p, until, "", ""); err != nil {
+				return nil, err
+			}
 			return nil, failure(Conflict, "a document that the transaction read has expired meanwhile: try again")
 		}
 		if until != 0 && (p.AliveUntil == 0 || until < p.AliveUntil) {

@@ -3,6 +3,7 @@ package clocktest
 import (
 	"fmt"
 	"net/http"
+	"strings"
 	"testing"
 	"time"
 
@@ -70,4 +71,45 @@ func TestPublishedExpiryWaitsAfterAStartAhead(t *testing.T) {
 		p.Pass(lifetime)
 		p.Await("the event of the expiry", func() bool { return countMessages(p, "syd", "carts:events") == 2 })
 	})
+}
+
+func TestWritesRefuseAnEarlyExpiryAfterAStartAhead(t *testing.T) {
+	for name, isLocal := range map[string]bool{"replicated": false, "local": true} {
+		t.Run(name, func(t *testing.T) {
+			testnet.Run(t, func(t *testing.T) {
+				p := testplanet.New(t, "fra", "syd", "tok")
+				until := time.Now().Add(time.Hour)
+				p.Call("syd", fabric, `POST /collection {"name": "orders"}`)
+				p.Call("syd", fabric, fmt.Sprintf(`POST /collection {"name": "carts", "isLocal": %t}`, isLocal))
+				p.Call("syd", fabric, `POST /index?collection=carts {"type": "ttl", "name": "ending", "fields": ["until"], "expireAfter": 0}`)
+				for key, at := range map[string]time.Time{"ana": until, "old": time.Now().Add(time.Second), "far": until.Add(100 * time.Hour)} {
+					p.Call("syd", fabric, fmt.Sprintf(`POST /document/carts {"_key": %q, "items": 1, "until": %d}`, key, at.Unix()))
+				}
+				serveAhead(p)
+				for _, request := range []string{
+					`PATCH /document/carts/ana {"items": 2}`,
+					`POST /document/carts {"_key": "ana"}`,
+					`DELETE /document/carts/ana`,
+					`POST /cursor {"query": "INSERT {_key: 'ana'} INTO carts"}`,
+					`POST /cursor {"query": "FOR c IN carts UPDATE c WITH {items: 2} IN carts"}`,
+					`POST /cursor {"query": "FOR c IN carts INSERT {items: c.items} INTO orders"}`,
+					`DELETE /index/carts/ending`,
+				} {
+					_, err := p.Try("syd", fabric, request)
+					if !hasStatus(err, http.StatusServiceUnavailable) || !strings.Contains(err.Error(), "lasts until "+until.UTC().Format(time.RFC3339)) {
+						t.Errorf("%s gets %v", request, err)
+					}
+				}
+				if got := member(p.Call("syd", fabric, "GET /document/carts/ana"), "items").String(); got != "1" {
+					t.Errorf("the cart has %s items, want 1", got)
+				}
+				// Both clocks agree on these.
+				p.Call("syd", fabric, `PATCH /document/carts/far {"items": 2}`)
+				p.Call("syd", fabric, `POST /document/carts {"_key": "old"}`)
+				if !isLocal {
+					p.Call("fra", fabric, `PATCH /document/carts/ana {"items": 2}`)
+				}
+			})
+		})
+	}
 }
