@@ -172,7 +172,7 @@ type lifetime struct {
 	ctx     context.Context
 	stop    context.CancelFunc
 	giveUp  context.CancelCauseFunc // ends the start, if that still runs
-	work    sync.WaitGroup
+	work    workGroup
 	failed  chan error
 	made    access.Root // what Bootstrap generated
 	last    func()      // done when everything is closed
@@ -347,11 +347,7 @@ var ErrInUse = kv.ErrLocked
 
 // go_ runs work on a goroutine that Close waits for.
 func (n *Node) go_(work func(context.Context)) {
-	n.work.Add(1)
-	go func() {
-		defer n.work.Done()
-		work(n.ctx)
-	}()
+	n.work.Go(func() { work(n.ctx) })
 }
 
 func (n *Node) openStore() error {
