@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"github.com/selvedge-db/selvedge/fabric/layout"
+	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/env/disk"
 	"github.com/selvedge-db/selvedge/internal/env/disk/encrypted"
 	"github.com/selvedge-db/selvedge/internal/textinput"
@@ -102,8 +103,13 @@ func keyGroupOf(key []byte) (group string, end []byte) {
 
 // forget deletes the SSTables of a dropped fabric and then destroys its data key, in the background.
 func (n *Node) forget(id string, number uint32) {
-	n.go_(func(context.Context) {
-		n.backups.betweenSnapshots(func() { destroyDataKey(n.db.DB, n.log, id, number) })
+	n.go_(func(ctx context.Context) {
+		destroy := func() { destroyDataKey(n.db.DB, n.log, id, number) }
+		n.backups.betweenSnapshots(destroy)
+		// A compaction that was running meanwhile can have made a new key for its output. The number is never used again.
+		if inUse, _ := n.db.Encryption(); inUse && env.Sleep(ctx, n.env.Clock, dropCheckInterval) == nil {
+			n.backups.betweenSnapshots(destroy)
+		}
 	})
 }
 
