@@ -70,11 +70,12 @@ func TestSessionOfALongPollCoversItsMessages(t *testing.T) {
 		t.Run(poll[0], func(t *testing.T) {
 			testnet.Run(t, func(t *testing.T) {
 				w := newWorld(t)
+				w.loseSyd() // a token leaves out the writes that all locations have
 				w.good(202, "POST", ordersStream, "")
 				w.good(200, "PUT", ordersStream+"/subscriptions/s", `{"scope":"local"}`)
 				answers := make(chan answer, 1)
 				go func() { answers <- w.call(poll[0], ordersStream+poll[1], "") }()
-				time.Sleep(time.Second) // virtual time
+				time.Sleep(time.Second + 3*time.Millisecond) // in virtual time, and between the ticks of background work
 				want := w.call("POST", ordersStream+"/publish", `"late"`).header.Get("Selvedge-Session")
 				a := <-answers
 				if got := a.header.Get("Selvedge-Session"); got == "" || got != want || !strings.Contains(a.body, "late") {
