@@ -8,9 +8,9 @@ import (
 
 	"github.com/selvedge-db/selvedge/api/batched"
 	"github.com/selvedge-db/selvedge/api/migration"
-	"github.com/selvedge-db/selvedge/api/regionquery"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
+	scopequery "github.com/selvedge-db/selvedge/internal/scope/query"
 	"github.com/selvedge-db/selvedge/query"
 	"github.com/selvedge-db/selvedge/stream"
 	"github.com/selvedge-db/selvedge/value"
@@ -90,7 +90,7 @@ func (b BatchedQueries) settleRegion(ctx context.Context) error {
 	if err := b.synchronize(ctx); err != nil {
 		return err
 	}
-	mark, hidden, err := currentMark(b.Call.Fabric, regionquery.Hint{})
+	mark, hidden, err := currentMark(b.Call.Fabric, scopequery.Hint{})
 	if err == nil && len(mark.Leaving)+len(hidden) > 0 {
 		return Fail(SubjectMoving, "the batched query waits for a move in region %s", b.Call.Fabric.Scope.Region)
 	}

@@ -10,8 +10,8 @@ import (
 	"github.com/selvedge-db/selvedge/api/lease"
 	"github.com/selvedge-db/selvedge/api/metering"
 	"github.com/selvedge-db/selvedge/api/ratelimit"
-	"github.com/selvedge-db/selvedge/api/regionquery"
 	"github.com/selvedge-db/selvedge/api/replicaquery"
+	scopequery "github.com/selvedge-db/selvedge/internal/scope/query"
 	"github.com/selvedge-db/selvedge/query"
 	"github.com/selvedge-db/selvedge/rows"
 	"github.com/selvedge-db/selvedge/value"
@@ -20,8 +20,8 @@ import (
 // cursor is a query whose rows are not all fetched yet.
 type cursor struct {
 	run         *query.Execution
-	scope       *regionquery.Scope // set alone, for a snapshot that a query on another machine reads
-	opener      *Call              // of a streamed query whose first batch did not wait for the level stable; nil otherwise
+	scope       *scopequery.Scope // set alone, for a snapshot that a query on another machine reads
+	opener      *Call             // of a streamed query whose first batch did not wait for the level stable; nil otherwise
 	views       *incompleteViews
 	tenant      string
 	batch       int
@@ -289,7 +289,7 @@ func (s *Service) fetch(ctx context.Context, c *Call, cu *cursor) (Batch, error)
 // markRead records in the call what a batch shows. Once a later batch has read a collection at the level stable, every
 // reply waits, because the wait of the previous one may have failed.
 func (cu *cursor) markRead(c *Call) {
-	if u, ok := cu.run.Scopes().(*regionquery.Union); ok {
+	if u, ok := cu.run.Scopes().(*scopequery.Union); ok {
 		c.addSessions(u.TakeSessions())
 	}
 	c.saw(c.Fabric.Seen())

@@ -7,12 +7,12 @@ import (
 	"strings"
 
 	"github.com/selvedge-db/selvedge/api/regional"
-	"github.com/selvedge-db/selvedge/api/regionquery"
 	"github.com/selvedge-db/selvedge/compute/circuitrunner"
 	"github.com/selvedge-db/selvedge/compute/live"
 	"github.com/selvedge-db/selvedge/compute/scope"
 	"github.com/selvedge-db/selvedge/compute/scopelog"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
+	scopequery "github.com/selvedge-db/selvedge/internal/scope/query"
 	"github.com/selvedge-db/selvedge/query"
 	"github.com/selvedge-db/selvedge/region"
 )
@@ -30,8 +30,8 @@ type liveRegions struct {
 	listed []regional.Info // the list of which layout is the fingerprint
 	layout string
 
-	route    *regionquery.Route // nil if the query names no placed collection
-	routeFor [3]string          // the layout, the rights and the collections that route is valid for
+	route    *scopequery.Route // nil if the query names no placed collection
+	routeFor [3]string         // the layout, the rights and the collections that route is valid for
 
 	registered map[string]bool // by shard; see registerIn
 }
@@ -184,7 +184,7 @@ func regionalRerunReason(s *Service, c *Call, asked []string) string {
 }
 
 // routeAsks reports whether a query may read some collections in a region.
-func routeAsks(route *regionquery.Route, name string, placed []string) bool {
+func routeAsks(route *scopequery.Route, name string, placed []string) bool {
 	switch {
 	case route.Home != "":
 		return route.Home == name

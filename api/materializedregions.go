@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/api/regional"
-	"github.com/selvedge-db/selvedge/api/regionquery"
 	"github.com/selvedge-db/selvedge/api/session"
 	"github.com/selvedge-db/selvedge/compute/live"
 	"github.com/selvedge-db/selvedge/compute/materialized"
@@ -17,6 +16,7 @@ import (
 	"github.com/selvedge-db/selvedge/compute/scope"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/env"
+	scopequery "github.com/selvedge-db/selvedge/internal/scope/query"
 	"github.com/selvedge-db/selvedge/query"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/value"
@@ -89,8 +89,8 @@ func checkViewPolicies(ctx context.Context, s *Service, c *Call, text string) er
 }
 
 // checkOutsiderParts makes the checks of a member that gets its parts of a query from an outsider.
-func checkOutsiderParts(ctx context.Context, route *regionquery.Route, info regional.Info, request query.Request) error {
-	member := regionquery.Member{Request: &regionquery.Request{}, Region: info.Region, Outsider: true}
+func checkOutsiderParts(ctx context.Context, route *scopequery.Route, info regional.Info, request query.Request) error {
+	member := scopequery.Member{Request: &scopequery.Request{}, Region: info.Region, Outsider: true}
 	if route.Plan == nil {
 		return member.Admit()
 	}

@@ -9,8 +9,8 @@ import (
 	"strconv"
 
 	"github.com/selvedge-db/selvedge/access/guard"
-	"github.com/selvedge-db/selvedge/api/regionquery"
 	"github.com/selvedge-db/selvedge/fabric/points"
+	scopequery "github.com/selvedge-db/selvedge/internal/scope/query"
 	"github.com/selvedge-db/selvedge/query/union"
 	"github.com/selvedge-db/selvedge/rows"
 	"github.com/selvedge-db/selvedge/value"
@@ -63,7 +63,7 @@ const (
 // unionListing is the source of a Listing over several regions.
 type unionListing struct {
 	*union.Snapshot
-	reader     *regionquery.Union
+	reader     *scopequery.Union
 	collection *rows.Collection
 	points     *points.Text // nil unless it is a time series
 	regions    []string     // in the order of the page

@@ -12,12 +12,12 @@ import (
 	"github.com/selvedge-db/selvedge/access/policy"
 	"github.com/selvedge-db/selvedge/api/membership"
 	"github.com/selvedge-db/selvedge/api/ratelimit"
-	"github.com/selvedge-db/selvedge/api/regionquery"
 	"github.com/selvedge-db/selvedge/api/replicaquery"
 	"github.com/selvedge-db/selvedge/compute/livequery"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/fabric/rowset"
+	scopequery "github.com/selvedge-db/selvedge/internal/scope/query"
 	"github.com/selvedge-db/selvedge/query"
 	"github.com/selvedge-db/selvedge/rows"
 	"github.com/selvedge-db/selvedge/value"
@@ -33,12 +33,12 @@ type QueryRequest struct {
 	Retry    bool
 	ReadOnly bool // a query that writes is refused
 	Options  QueryOptions
-	Unknown  []string            // options that nothing reads: Explain warns of them
-	worker   string              // the query worker whose text this is
-	ownBind  value.Value         // of a query worker: Bind without its defaults
-	member   *regionquery.Member // set for a regional part
+	Unknown  []string           // options that nothing reads: Explain warns of them
+	worker   string             // the query worker whose text this is
+	ownBind  value.Value        // of a query worker: Bind without its defaults
+	member   *scopequery.Member // set for a regional part
 	export   bool
-	scanned  map[string][]string // in a transaction: see regionquery.Route
+	scanned  map[string][]string // in a transaction: see scopequery.Route
 	part     *query.Part         // set for a batch of a batched query
 
 	skipsBuildWait bool // a search fails at once if its index is being built
@@ -296,8 +296,8 @@ type opened struct {
 	fabric      *fabric.Fabric
 	store       *rowset.Store
 	memberships *membership.Resolver
-	memo        func() *regionquery.Memo // made on first use
-	area        string                   // kept, as making it for each query costs
+	memo        func() *scopequery.Memo // made on first use
+	area        string                  // kept, as making it for each query costs
 }
 
 // of gives the states of the call's fabric. Those of a fabric that was dropped go when one of its name is made anew.
@@ -318,7 +318,7 @@ func (s *states) of(c *Call) opened {
 		s.byName = map[fabricName]opened{}
 	}
 	have = opened{fabric: c.Fabric, store: rowset.New(c.Fabric, rowset.Options{Hidden: reserved.Hidden}), memberships: s.memberships.Resolver(c.Fabric), area: c.area()}
-	have.memo = sync.OnceValue(func() *regionquery.Memo { return &regionquery.Memo{} })
+	have.memo = sync.OnceValue(func() *scopequery.Memo { return &scopequery.Memo{} })
 	s.byName[name] = have
 	return have
 }

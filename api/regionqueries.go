@@ -10,8 +10,8 @@ import (
 
 	"github.com/selvedge-db/selvedge/api/operation"
 	"github.com/selvedge-db/selvedge/api/regional"
-	"github.com/selvedge-db/selvedge/api/regionquery"
 	"github.com/selvedge-db/selvedge/fabric/rowset"
+	scopequery "github.com/selvedge-db/selvedge/internal/scope/query"
 	"github.com/selvedge-db/selvedge/query"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/rows"
@@ -27,7 +27,7 @@ type regionQueries struct {
 }
 
 // route decides which regions a query must run in. It returns nil if the query stays in the call's own fabric or region.
-func (q regionQueries) route(ctx context.Context, r query.Request, preferSplit bool) (*regionquery.Route, error) {
+func (q regionQueries) route(ctx context.Context, r query.Request, preferSplit bool) (*scopequery.Route, error) {
 	if c := q.call; q.service.Regions == nil || c.Fabric.Scope.Region != "" || c.joined != nil { // a transaction (joined) never fans out
 		return nil, nil
 	}
@@ -38,7 +38,7 @@ func (q regionQueries) route(ctx context.Context, r query.Request, preferSplit b
 	return coordinator.Route(ctx, &r, preferSplit)
 }
 
-func (q regionQueries) coordinator(ttl time.Duration) (*regionquery.Coordinator, error) {
+func (q regionQueries) coordinator(ttl time.Duration) (*scopequery.Coordinator, error) {
 	s, c := q.service, q.call
 	regions, err := s.Scopes.list(c.Tenant, c.FabricName)
 	if c.via != "" {
@@ -49,7 +49,7 @@ func (q regionQueries) coordinator(ttl time.Duration) (*regionquery.Coordinator,
 		}
 	}
 	parent := parentName(c.FabricName)
-	return &regionquery.Coordinator{
+	return &scopequery.Coordinator{
 		Directory: s.Regions, Tenant: c.Tenant, Fabric: parent, Regions: regions, ListErr: err, SelectedRegion: c.onlyRegion, Clock: s.clock, TTL: ttl,
 		Moves:              &s.states.of(c).memo().Moves,
 		IsLocal:            func(name string) bool { return s.Routes.Runs(c.Tenant, region.FabricName(parent, name)) },
@@ -70,7 +70,7 @@ func (q regionQueries) attempt(ctx context.Context, r *QueryRequest, request que
 		return q.service.startQuery(ctx, q.call, request)
 	}
 	run, err := q.tryUnrouted(ctx, request)
-	if errors.Is(err, regionquery.ErrNeedsRouting) {
+	if errors.Is(err, scopequery.ErrNeedsRouting) {
 		return q.startRouted(ctx, r, request)
 	}
 	return run, err
@@ -98,38 +98,38 @@ func (c *Call) readsAllScopes() bool {
 }
 
 // tryUnrouted runs a query that reads only global rows and shards on this machine. That needs no analysis, and its plan is
-// cached. Other queries fail with regionquery.ErrNeedsRouting.
+// cached. Other queries fail with scopequery.ErrNeedsRouting.
 func (q regionQueries) tryUnrouted(ctx context.Context, request query.Request) (*query.Execution, error) {
 	c, access := q.call, request.Access
 	if q.service.Regions == nil || c.Fabric.Scope.Region != "" || c.onlyRegion != "" || c.joined != nil || c.level.strong ||
 		request.Options.Stream || request.Options.Partial {
-		return nil, regionquery.ErrNeedsRouting
+		return nil, scopequery.ErrNeedsRouting
 	}
 	memo := q.service.states.of(c).memo()
 	if !memo.MaySkipRouting(request.Text) {
-		return nil, regionquery.ErrNeedsRouting
+		return nil, scopequery.ErrNeedsRouting
 	}
 	u := q.union()
 	if u.LocalShards = true; !u.StoresAll() {
-		return nil, regionquery.ErrNeedsRouting
+		return nil, scopequery.ErrNeedsRouting
 	}
 	request.Access = func(collection string, write bool) error {
 		if write {
-			return regionquery.ErrNeedsRouting
+			return scopequery.ErrNeedsRouting
 		}
 		return access(collection, false)
 	}
 	run, err := q.startOver(ctx, u, request)
 	if e, ok := errors.AsType[*query.Error](err); ok && e.Number == query.NumberResource { // each part of a split query has its own limits
-		err = regionquery.ErrNeedsRouting
+		err = scopequery.ErrNeedsRouting
 	}
-	if errors.Is(err, regionquery.ErrNeedsRouting) {
+	if errors.Is(err, scopequery.ErrNeedsRouting) {
 		memo.NoteRouted(request.Text)
 	}
 	return run, err
 }
 
-func (q regionQueries) startOver(ctx context.Context, u *regionquery.Union, request query.Request) (*query.Execution, error) {
+func (q regionQueries) startOver(ctx context.Context, u *scopequery.Union, request query.Request) (*query.Execution, error) {
 	run, err := u.Start(ctx, request, func(r query.Request) (*query.Execution, error) { return q.service.startQuery(ctx, q.call, r) })
 	u.OnConfirm()
 	return run, err
@@ -215,7 +215,7 @@ func (q regionQueries) prune(ctx context.Context, r *QueryRequest) map[string][]
 	return coordinator.Prune(ctx, &request)
 }
 
-func (q regionQueries) startPart(ctx context.Context, m *regionquery.Member, request query.Request) (*query.Execution, error) {
+func (q regionQueries) startPart(ctx context.Context, m *scopequery.Member, request query.Request) (*query.Execution, error) {
 	if err := m.Prepare(ctx, &request); err != nil {
 		return nil, err
 	}
@@ -227,7 +227,7 @@ func (q regionQueries) startPart(ctx context.Context, m *regionquery.Member, req
 	return q.service.startQuery(ctx, q.call, request)
 }
 
-func (q regionQueries) startFinal(ctx context.Context, route *regionquery.Route, ttl time.Duration, request query.Request) (*query.Execution, error) {
+func (q regionQueries) startFinal(ctx context.Context, route *scopequery.Route, ttl time.Duration, request query.Request) (*query.Execution, error) {
 	coordinator, err := q.coordinator(ttl)
 	if err != nil {
 		return nil, err
@@ -264,9 +264,9 @@ func (q regionQueries) maySpeculate(ctx context.Context, request query.Request) 
 
 // explain returns the plan of a query and the regions that it reads, which are nil if it involves none.
 func (q regionQueries) explain(ctx context.Context, request query.Request, all bool) (_ *query.Explanation, _ []string, err error) {
-	var route *regionquery.Route
+	var route *scopequery.Route
 	if name := q.call.Fabric.Scope.Region; name != "" {
-		route, request.Access = &regionquery.Route{Home: name}, q.withinScope(request.Access)
+		route, request.Access = &scopequery.Route{Home: name}, q.withinScope(request.Access)
 	} else if q.involvesRegions() {
 		if route, err = q.route(ctx, request, false); err != nil {
 			return nil, nil, err
@@ -282,9 +282,9 @@ func (q regionQueries) explain(ctx context.Context, request query.Request, all b
 	return e, nil, err
 }
 
-// answer serves one page of a subquery (the RPC regionquery.Method). It builds q.call from the original caller, named in the request.
+// answer serves one page of a subquery (the RPC scopequery.Method). It builds q.call from the original caller, named in the request.
 func (q regionQueries) answer(ctx context.Context, in regional.Inbound) ([]byte, error) {
-	request, bind, err := regionquery.DecodeRequest(in.Body)
+	request, bind, err := scopequery.DecodeRequest(in.Body)
 	if err != nil {
 		return nil, err
 	}
@@ -298,12 +298,12 @@ func (q regionQueries) answer(ctx context.Context, in regional.Inbound) ([]byte,
 	if err != nil {
 		return nil, err
 	}
-	subquery := &regionquery.Member{Request: request, Region: info.Region, Outsider: q.call.outsider}
+	subquery := &scopequery.Member{Request: request, Region: info.Region, Outsider: q.call.outsider}
 	if err := subquery.Admit(); err != nil { // enforces the region's policy if the reply will leave the region (Outsider)
 		return nil, err
 	}
 	b, err := q.nextPage(ctx, subquery, bind)
-	page := &regionquery.Page{Rows: b.Rows, Location: q.service.Scopes.location, Stats: b.Stats, Warnings: b.Warnings, Moves: subquery.Mark, Session: q.session()}
+	page := &scopequery.Page{Rows: b.Rows, Location: q.service.Scopes.location, Stats: b.Stats, Warnings: b.Warnings, Moves: subquery.Mark, Session: q.session()}
 	if err = cmp.Or(err, ctx.Err()); b.More && err != nil {
 		_ = q.service.DropCursor(ctx, q.call, b.ID) // it may be gone
 	} else if b.More {
@@ -316,7 +316,7 @@ func (q regionQueries) answer(ctx context.Context, in regional.Inbound) ([]byte,
 }
 
 // nextPage runs or continues a subquery, and charges the tenant and the end user for the time.
-func (q regionQueries) nextPage(ctx context.Context, m *regionquery.Member, bind value.Value) (b Batch, err error) {
+func (q regionQueries) nextPage(ctx context.Context, m *scopequery.Member, bind value.Value) (b Batch, err error) {
 	s, c := q.service, q.call
 	permit, err := s.SubjectLimits.admit(ctx, c, 0) // the end user's limits; 0: the location that received the request counts it
 	if err != nil {
@@ -339,7 +339,7 @@ func (q regionQueries) nextPage(ctx context.Context, m *regionquery.Member, bind
 		}
 		return b, err
 	}
-	b, err = s.Query(ctx, c, &QueryRequest{Text: m.Text, Bind: bind, Options: m.Options, BatchSize: regionquery.PageRows, TTL: m.TTL, worker: m.Worker, member: m})
+	b, err = s.Query(ctx, c, &QueryRequest{Text: m.Text, Bind: bind, Options: m.Options, BatchSize: scopequery.PageRows, TTL: m.TTL, worker: m.Worker, member: m})
 	if err == nil && c.needsOtherLocations() {
 		err = s.awaitDurability(ctx, c, false)
 	}

@@ -8,12 +8,12 @@ import (
 	"github.com/selvedge-db/selvedge/api/locationroute"
 	"github.com/selvedge-db/selvedge/api/machineroute"
 	"github.com/selvedge-db/selvedge/api/regional"
-	"github.com/selvedge-db/selvedge/api/regionquery"
 	"github.com/selvedge-db/selvedge/api/session"
 	"github.com/selvedge-db/selvedge/compute/scope"
 	"github.com/selvedge-db/selvedge/compute/scopelog"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
+	scopequery "github.com/selvedge-db/selvedge/internal/scope/query"
 	"github.com/selvedge-db/selvedge/region"
 )
 
@@ -143,7 +143,7 @@ func (l scopeLogs) awaitSession(ctx context.Context, regions []regional.Info) (r
 		return required, nil
 	}
 	c.work.Wait(ctx, func() {
-		err = regionquery.Broadcast(ctx, s.Regions, lagging, awaitSessionMethod, s.Scopes.EncodeCaller(c))
+		err = scopequery.Broadcast(ctx, s.Regions, lagging, awaitSessionMethod, s.Scopes.EncodeCaller(c))
 	})
 	if err := cmp.Or(err, s.Routes.Sync(ctx)); err != nil { // this machine may have only a read replica
 		e := *AsError(err)

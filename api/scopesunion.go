@@ -10,9 +10,9 @@ import (
 
 	"github.com/selvedge-db/selvedge/access/guard"
 	"github.com/selvedge-db/selvedge/api/regional"
-	"github.com/selvedge-db/selvedge/api/regionquery"
 	"github.com/selvedge-db/selvedge/api/session"
 	"github.com/selvedge-db/selvedge/fabric"
+	scopequery "github.com/selvedge-db/selvedge/internal/scope/query"
 	"github.com/selvedge-db/selvedge/query/union"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/rows"
@@ -32,7 +32,7 @@ func (s *Scopes) UnionStore(c *Call, own rows.Store) rows.Store {
 	}}
 }
 
-func (q regionQueries) union() *regionquery.Union {
+func (q regionQueries) union() *scopequery.Union {
 	s, c := q.service, q.call
 	coordinator, _ := q.coordinator(0) // a read of a region reports its ListErr
 	coordinator.Caller = sync.OnceValue(func() []byte {
@@ -40,7 +40,7 @@ func (q regionQueries) union() *regionquery.Union {
 		caller.Unrestricted = caller.Unrestricted || c.InFunction // see Restrict
 		return caller.encode()
 	})
-	u := &regionquery.Union{Coordinator: coordinator, Machine: localRegions(q), Own: c.Fabric.Scope.Region, Turn: c.work.Turn(false)}
+	u := &scopequery.Union{Coordinator: coordinator, Machine: localRegions(q), Own: c.Fabric.Scope.Region, Turn: c.work.Turn(false)}
 	if c.joined != nil {
 		c.joined.configure(u)
 	}
@@ -52,7 +52,7 @@ func (q regionQueries) union() *regionquery.Union {
 }
 
 // addSessions makes the call's session cover what it has read in other scopes.
-func (c *Call) addSessions(sessions []regionquery.Session) {
+func (c *Call) addSessions(sessions []scopequery.Session) {
 	for _, added := range sessions {
 		if added.Lost != "" && !slices.Contains(c.lost, added.Lost) {
 			c.lost = append(c.lost, added.Lost)
@@ -69,13 +69,13 @@ func (c *Call) addSessions(sessions []regionquery.Session) {
 }
 
 // session returns what the call, which runs in a region, adds to the session of a reader elsewhere.
-func (q regionQueries) session() regionquery.Session {
+func (q regionQueries) session() scopequery.Session {
 	c := q.call
 	c.others = session.Others{} // the reader has them
-	return regionquery.Session{Token: string(q.service.AppendSession(nil, c)), Lost: strings.Join(c.lost, ", "), Global: c.readsParent}
+	return scopequery.Session{Token: string(q.service.AppendSession(nil, c)), Lost: strings.Join(c.lost, ", "), Global: c.readsParent}
 }
 
-// localRegions implements regionquery.Machine.
+// localRegions implements scopequery.Machine.
 type localRegions regionQueries
 
 // enter returns the caller in a region, or nil unless this machine runs that region and has a complete copy.
@@ -94,8 +94,8 @@ func (l localRegions) enter(ctx context.Context, name string) *Call {
 		InFunction: c.InFunction, forwarded: c.forwarded, via: c.via}
 }
 
-// Open implements regionquery.Machine.
-func (l localRegions) Open(ctx context.Context, name string, collections []string, hint regionquery.Hint) (*regionquery.Scope, error) {
+// Open implements scopequery.Machine.
+func (l localRegions) Open(ctx context.Context, name string, collections []string, hint scopequery.Hint) (*scopequery.Scope, error) {
 	s, c := l.service, l.enter(ctx, name)
 	if c == nil {
 		return nil, nil
@@ -110,7 +110,7 @@ func (l localRegions) Open(ctx context.Context, name string, collections []strin
 	return scope, err
 }
 
-// Sample implements regionquery.Machine.
+// Sample implements scopequery.Machine.
 func (l localRegions) Sample(ctx context.Context, name string) rows.Snapshot {
 	c := l.enter(ctx, name)
 	if c == nil {
@@ -120,21 +120,21 @@ func (l localRegions) Sample(ctx context.Context, name string) rows.Snapshot {
 	return snapshot
 }
 
-// OwnMark implements regionquery.Machine.
-func (l localRegions) OwnMark(hint regionquery.Hint, current bool) (regionquery.Mark, []string, error) {
+// OwnMark implements scopequery.Machine.
+func (l localRegions) OwnMark(hint scopequery.Hint, current bool) (scopequery.Mark, []string, error) {
 	if j := l.call.joined; j != nil && !current {
-		return regionquery.ReadMark(j.state.Ground, hint)
+		return scopequery.ReadMark(j.state.Ground, hint)
 	}
 	return currentMark(l.call.Fabric, hint)
 }
 
-func currentMark(f *fabric.Fabric, hint regionquery.Hint) (regionquery.Mark, []string, error) {
+func currentMark(f *fabric.Fabric, hint scopequery.Hint) (scopequery.Mark, []string, error) {
 	v := f.View()
 	defer shut(v)
-	return regionquery.ReadMark(v.Ground(), hint)
+	return scopequery.ReadMark(v.Ground(), hint)
 }
 
-// Restrict implements regionquery.Machine. A member knows the caller of a function, but not the roles with which the function runs.
+// Restrict implements scopequery.Machine. A member knows the caller of a function, but not the roles with which the function runs.
 func (l localRegions) Restrict(ctx context.Context, remote rows.Snapshot) (rows.Snapshot, error) {
 	if !l.call.InFunction || l.call.Rights == nil {
 		return remote, nil
@@ -156,14 +156,14 @@ type openedStore struct {
 func (s openedStore) Snapshot(context.Context) (rows.Snapshot, error) { return s.snapshot, nil }
 
 // markedStore returns the guarded store of the call's region without the subjects that have left it. Each snapshot sets mark.
-func (q regionQueries) markedStore(hint regionquery.Hint, mark *regionquery.Mark) rows.Store {
-	return guard.Store(regionquery.MarkedStore{Store: q.service.states.of(q.call).store, Hint: hint, Mark: mark}, q.call.Rights)
+func (q regionQueries) markedStore(hint scopequery.Hint, mark *scopequery.Mark) rows.Store {
+	return guard.Store(scopequery.MarkedStore{Store: q.service.states.of(q.call).store, Hint: hint, Mark: mark}, q.call.Rights)
 }
 
 // openScope takes a durable snapshot of the call's region, once that meets the consistency level for some collections.
-func (q regionQueries) openScope(ctx context.Context, collections []string, hint regionquery.Hint) (_ *regionquery.Scope, err error) {
+func (q regionQueries) openScope(ctx context.Context, collections []string, hint scopequery.Hint) (_ *scopequery.Scope, err error) {
 	s, c := q.service, q.call
-	reads, scope := newQueryReads(s, c), &regionquery.Scope{}
+	reads, scope := newQueryReads(s, c), &scopequery.Scope{}
 	for {
 		if scope.Snapshot, err = q.markedStore(hint, &scope.Moves).Snapshot(ctx); err != nil {
 			return nil, err
@@ -200,7 +200,7 @@ func (q regionQueries) openScope(ctx context.Context, collections []string, hint
 	return scope, nil
 }
 
-// checkInRegion implements regionquery.Scope.Check.
+// checkInRegion implements scopequery.Scope.Check.
 func (q regionQueries) checkInRegion(collection string) (incomplete bool, err error) {
 	if coll, ok := q.call.Fabric.Collection(collection); !ok || !coll.Local { // all materialized queries are local
 		return false, nil
@@ -209,10 +209,10 @@ func (q regionQueries) checkInRegion(collection string) (incomplete bool, err er
 	return views != nil && isIncomplete(views, collection), nil
 }
 
-// serveRows answers the RPC regionquery.RowsMethod. A snapshot is kept among the cursors, under an owner that no client has.
+// serveRows answers the RPC scopequery.RowsMethod. A snapshot is kept among the cursors, under an owner that no client has.
 func (q regionQueries) serveRows(ctx context.Context, in regional.Inbound) ([]byte, error) {
 	s := q.service
-	request, err := regionquery.DecodeRowsRequest(in.Body)
+	request, err := scopequery.DecodeRowsRequest(in.Body)
 	if err != nil {
 		return nil, err
 	}
@@ -233,25 +233,25 @@ func (q regionQueries) serveRows(ctx context.Context, in regional.Inbound) ([]by
 	return json.Marshal(reply)
 }
 
-func (q regionQueries) answerRows(ctx context.Context, r *regionquery.RowsRequest) (reply regionquery.RowsReply, err error) {
+func (q regionQueries) answerRows(ctx context.Context, r *scopequery.RowsRequest) (reply scopequery.RowsReply, err error) {
 	s, c := q.service, q.call
 	owner := c.owner()
 	owner.User, owner.Memberships = "\x00rows "+owner.User, "" // the reader's own cursor ends when its memberships change
 	switch r.Op {
-	case regionquery.OpProbe:
+	case scopequery.OpProbe:
 		reply.Moves, _, err = currentMark(c.Fabric, r.Moves)
 		return reply, err
-	case regionquery.OpClose:
+	case scopequery.OpClose:
 		_ = s.cursors.Drop(owner, r.Lease) // it may have expired
 		return reply, nil
-	case regionquery.OpOpen:
+	case scopequery.OpOpen:
 		scope, err := q.openScope(ctx, r.Collections, r.Moves)
 		if err != nil {
 			return reply, err
 		}
-		reply = regionquery.RowsReply{Location: s.Scopes.location, Moves: scope.Moves, Session: scope.Session}
+		reply = scopequery.RowsReply{Location: s.Scopes.location, Moves: scope.Moves, Session: scope.Session}
 		if err = ctx.Err(); err == nil {
-			reply.Lease, err = s.cursors.Put(owner, &cursor{scope: scope}, regionquery.LeaseTTL, false)
+			reply.Lease, err = s.cursors.Put(owner, &cursor{scope: scope}, scopequery.LeaseTTL, false)
 		}
 		if err != nil {
 			_ = scope.Close() // nothing was read

@@ -8,8 +8,8 @@ import (
 
 	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/api/regionfeed"
-	"github.com/selvedge-db/selvedge/api/regionquery"
 	"github.com/selvedge-db/selvedge/fabric"
+	scopequery "github.com/selvedge-db/selvedge/internal/scope/query"
 	"github.com/selvedge-db/selvedge/query"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/rows"
@@ -62,7 +62,7 @@ func (q regionQueries) checkWrite(w *rows.Write) (fatal bool, err error) {
 
 // startRedirected runs a query in the region of its first write. Its commit does not validate what it has read in other regions, so it
 // looks for two signs of a concurrent writer there, after which a query on a plain collection would run again.
-func (q regionQueries) startRedirected(ctx context.Context, u *regionquery.Union, request query.Request) (*query.Execution, error) {
+func (q regionQueries) startRedirected(ctx context.Context, u *scopequery.Union, request query.Request) (*query.Execution, error) {
 	request.CheckWrite = func(w *rows.Write) (fatal bool, err error) {
 		fatal, err = q.checkWrite(w)
 		u.Writes = u.Writes || err == nil
@@ -101,7 +101,7 @@ const replySearchTimeout = 2 * time.Second
 
 // findFirstAttempt returns the region that has committed the query under its idempotency key, or "". The rows cannot tell, because that
 // attempt has changed them. Each region that it may have written must answer, unless every attempt chooses the same one.
-func (q regionQueries) findFirstAttempt(ctx context.Context, route *regionquery.Route) (string, error) {
+func (q regionQueries) findFirstAttempt(ctx context.Context, route *scopequery.Route) (string, error) {
 	c := q.call
 	if c.Idempotency == "" || !c.findsScope() {
 		return "", nil
@@ -189,7 +189,7 @@ func (t TxScopes) Confine(collections []string, byKey bool) (restore func()) {
 }
 
 // configure adapts the union through which the transaction reads other scopes.
-func (j *joined) configure(u *regionquery.Union) {
+func (j *joined) configure(u *scopequery.Union) {
 	if j.succession != nil && j.scope.Region == "" {
 		u.Observe = j.succession.reads.Observe
 	}

@@ -21,7 +21,6 @@ import (
 	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/api/regionexport"
 	"github.com/selvedge-db/selvedge/api/regionfeed"
-	"github.com/selvedge-db/selvedge/api/regionquery"
 	"github.com/selvedge-db/selvedge/api/replicaquery"
 	"github.com/selvedge-db/selvedge/api/session"
 	"github.com/selvedge-db/selvedge/api/signup"
@@ -33,6 +32,7 @@ import (
 	"github.com/selvedge-db/selvedge/compute/requests"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/env"
+	scopequery "github.com/selvedge-db/selvedge/internal/scope/query"
 	"github.com/selvedge-db/selvedge/internal/tracing"
 	"github.com/selvedge-db/selvedge/query"
 	"github.com/selvedge-db/selvedge/replication"
@@ -288,8 +288,8 @@ func New(cfg Config) *Service {
 		handleSpans(s, cfg.Purges)
 		s.Regions.Handle(edgeProbeMethod, s.Scopes.serveEdgeProbe)
 		s.Regions.Handle(successorMethod, successors{s}.serve)
-		s.Regions.Handle(regionquery.Method, regionQueries{service: s}.answer)
-		s.Regions.Handle(regionquery.RowsMethod, regionQueries{service: s}.serveRows)
+		s.Regions.Handle(scopequery.Method, regionQueries{service: s}.answer)
+		s.Regions.Handle(scopequery.RowsMethod, regionQueries{service: s}.serveRows)
 		handleScopeLogs(s)
 	}
 	if s.signUp = openSignUp(s, cfg.SignUp); s.signUp != nil {

@@ -9,9 +9,9 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/api/regional"
-	"github.com/selvedge-db/selvedge/api/regionquery"
 	"github.com/selvedge-db/selvedge/fabric/rowset"
 	. "github.com/selvedge-db/selvedge/gateway/http"
+	scopequery "github.com/selvedge-db/selvedge/internal/scope/query"
 	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/internal/testsize"
 	"github.com/selvedge-db/selvedge/query/querytest"
@@ -81,8 +81,8 @@ func TestRandomSearchesOverShards(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
 		w, plain := newShardedLibrary(t)
 		var ownStatistics atomic.Bool // the mutant
-		w.intercept(regionquery.RowsMethod, func(ctx context.Context, in regional.Inbound, serve regional.Handler) ([]byte, error) {
-			if r, err := regionquery.DecodeRowsRequest(in.Body); err == nil && r.Search != nil && ownStatistics.Load() {
+		w.intercept(scopequery.RowsMethod, func(ctx context.Context, in regional.Inbound, serve regional.Handler) ([]byte, error) {
+			if r, err := scopequery.DecodeRowsRequest(in.Body); err == nil && r.Search != nil && ownStatistics.Load() {
 				r.Search.Statistics = nil
 				in.Body, _ = json.Marshal(r)
 			}

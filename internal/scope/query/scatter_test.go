@@ -1,4 +1,4 @@
-package regionquery_test
+package query_test
 
 import (
 	"context"
@@ -9,8 +9,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/selvedge-db/selvedge/api/regionquery"
 	"github.com/selvedge-db/selvedge/errcode"
+	scopequery "github.com/selvedge-db/selvedge/internal/scope/query"
 	"github.com/selvedge-db/selvedge/query"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/rows"
@@ -87,7 +87,7 @@ func TestWritesFindTheirRegion(t *testing.T) {
 func TestBytesGrowWithGroupsNotRows(t *testing.T) {
 	t.Parallel()
 	p := newFakeRegions(t, region.Forward)
-	p.pageRows = regionquery.PageRows
+	p.pageRows = scopequery.PageRows
 	bytesOf := func(text string) int {
 		p.run(text, query.Options{})
 		_, sent, _ := strings.Cut(p.replied["eu"], "\n")
@@ -231,7 +231,7 @@ func TestFinalPartCanStartAgain(t *testing.T) {
 // BenchmarkAggregateOverRegions measures what a query over five regions costs besides the network and the rows.
 func BenchmarkAggregateOverRegions(b *testing.B) {
 	p := newFakeRegions(b, region.Aggregates)
-	p.pageRows = regionquery.PageRows
+	p.pageRows = scopequery.PageRows
 	for b.Loop() {
 		run, err := p.start(b.Context(), byKind, query.Options{}, false)
 		p.must(err)
@@ -242,7 +242,7 @@ func BenchmarkAggregateOverRegions(b *testing.B) {
 func TestSelectedRegionRunsAnySearch(t *testing.T) {
 	t.Parallel()
 	p := newFakeRegions(t, region.Forward)
-	route := func(text string, preferSplit bool) (*regionquery.Route, error) {
+	route := func(text string, preferSplit bool) (*scopequery.Route, error) {
 		c, r := p.request(text, query.Options{})
 		c.SelectedRegion = "eu"
 		return c.Route(t.Context(), &r, preferSplit)

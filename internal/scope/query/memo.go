@@ -1,4 +1,4 @@
-package regionquery
+package query
 
 import (
 	"sync/atomic"

@@ -1,4 +1,4 @@
-package regionquery_test
+package query_test
 
 import (
 	"fmt"

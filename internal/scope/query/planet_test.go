@@ -1,4 +1,4 @@
-package regionquery_test
+package query_test
 
 import (
 	"cmp"
@@ -13,9 +13,9 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/api/regional"
-	"github.com/selvedge-db/selvedge/api/regionquery"
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/internal/env"
+	scopequery "github.com/selvedge-db/selvedge/internal/scope/query"
 	"github.com/selvedge-db/selvedge/query"
 	"github.com/selvedge-db/selvedge/query/querytest"
 	"github.com/selvedge-db/selvedge/query/querytest/memory"
@@ -155,10 +155,10 @@ func (p *fakeRegions) CallAt(ctx context.Context, _ string, ref regional.Ref, me
 		unanswered.InDoubt = true
 		return nil, unanswered
 	}
-	if method == regionquery.RowsMethod {
+	if method == scopequery.RowsMethod {
 		return p.serveRows(ctx, ref.Region, body)
 	}
-	request, bind, err := regionquery.DecodeRequest(body)
+	request, bind, err := scopequery.DecodeRequest(body)
 	if err != nil {
 		return nil, err
 	}
@@ -178,14 +178,14 @@ func (p *fakeRegions) CallAt(ctx context.Context, _ string, ref regional.Ref, me
 	defer p.mu.Unlock()
 	info := p.regions[slices.Index(regionNames, ref.Region)]
 	info.Outside = cmp.Or(p.enforced, info.Outside)
-	m := &regionquery.Member{Request: request, Region: info.Region, Outsider: !info.Member}
+	m := &scopequery.Member{Request: request, Region: info.Region, Outsider: !info.Member}
 	reply, err := m.Reply(p.page(ctx, m, bind))
 	p.received[ref.Region] += request.Text + string(request.Bind)
 	p.replied[ref.Region] += fmt.Sprint(string(reply), err)
 	return reply, err
 }
 
-func (p *fakeRegions) page(ctx context.Context, m *regionquery.Member, bind value.Value) (_ *regionquery.Page, err error) {
+func (p *fakeRegions) page(ctx context.Context, m *scopequery.Member, bind value.Value) (_ *scopequery.Page, err error) {
 	if err := m.Admit(); err != nil {
 		return nil, err
 	}
@@ -200,7 +200,7 @@ func (p *fakeRegions) page(ctx context.Context, m *regionquery.Member, bind valu
 		}
 	}
 	text, _, more, err := run.Next(ctx, nil, p.pageRows)
-	page := &regionquery.Page{Rows: text, Stats: run.Stats(), Warnings: run.Warnings()}
+	page := &scopequery.Page{Rows: text, Stats: run.Stats(), Warnings: run.Warnings()}
 	if more {
 		page.Cursor, p.cursors[run.ID()] = run.ID(), run
 	} else if err == nil {
@@ -216,7 +216,7 @@ const breakAfter = 2 * time.Second
 const parameters = `{"key":"eu:ana","keys":["us:bob","eu:ana","eu:none","us:bob"],"regions":["eu","ap"],"two":2,"ids":{"a":"eu:ana","b":"us:bob"},
 	"wanted":[{"id":"eu:ana","word":"for-eu"},{"id":"us:bob","word":"for-us"}],"docs":[{"customer":"eu:ana"},{"customer":"eu:eva"}]}`
 
-func (p *fakeRegions) request(text string, o query.Options) (*regionquery.Coordinator, query.Request) {
+func (p *fakeRegions) request(text string, o query.Options) (*scopequery.Coordinator, query.Request) {
 	p.t.Helper()
 	parsed, err := p.engine.Parse(text)
 	p.must(err)
@@ -226,7 +226,7 @@ func (p *fakeRegions) request(text string, o query.Options) (*regionquery.Coordi
 		bind = bind.With(name, v)
 	}
 	p.received, p.replied, o.NoCache = map[string]string{}, map[string]string{}, true
-	return &regionquery.Coordinator{Directory: p, Moves: &regionquery.Moves{}, Regions: p.regions, SelectedRegion: p.selectedRegion, Clock: env.RealClock(), Caller: func() []byte { return nil },
+	return &scopequery.Coordinator{Directory: p, Moves: &scopequery.Moves{}, Regions: p.regions, SelectedRegion: p.selectedRegion, Clock: env.RealClock(), Caller: func() []byte { return nil },
 			OutsideRegionError: func(info regional.Info) error { return errcode.Fail(errcode.OutsideRegion, "region %s", info.Name) }},
 		query.Request{Text: text, Bind: bind, Options: o, Store: p.data[""], Tenant: "t"}
 }
@@ -239,7 +239,7 @@ func (p *fakeRegions) start(ctx context.Context, text string, o query.Options, p
 	case err != nil:
 		return nil, err
 	case route == nil:
-		route = &regionquery.Route{}
+		route = &scopequery.Route{}
 	case route.Home != "":
 		r.Store, r.Region, p.received[route.Home] = p.data[route.Home], route.Home, text+r.Bind.String()
 		return p.engine.Start(ctx, r)
@@ -256,7 +256,7 @@ func (p *fakeRegions) start(ctx context.Context, text string, o query.Options, p
 	if route.Scanned != nil { // otherwise the query names only global collections
 		p.unsplit++
 	}
-	u := &regionquery.Union{Coordinator: c, Machine: fakeMachine{fakeRegions: p}, Scanned: route.Scanned}
+	u := &scopequery.Union{Coordinator: c, Machine: fakeMachine{fakeRegions: p}, Scanned: route.Scanned}
 	return u.Start(ctx, r, func(r query.Request) (*query.Execution, error) { return p.engine.Start(ctx, r) })
 }
 

@@ -1,4 +1,4 @@
-package regionquery_test
+package query_test
 
 import (
 	"context"
@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/selvedge-db/selvedge/api/regionquery"
 	"github.com/selvedge-db/selvedge/errcode"
+	scopequery "github.com/selvedge-db/selvedge/internal/scope/query"
 	"github.com/selvedge-db/selvedge/query"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/rows"
@@ -17,7 +17,7 @@ import (
 
 // fakeMachine runs the regions eu and s1of2, if its location is a member.
 type fakeMachine struct {
-	regionquery.Machine // the methods that no test calls
+	scopequery.Machine // the methods that no test calls
 	*fakeRegions
 }
 
@@ -29,9 +29,9 @@ func (m fakeMachine) Sample(ctx context.Context, name string) rows.Snapshot {
 	return snapshot
 }
 
-func (m fakeMachine) Open(ctx context.Context, name string, _ []string, _ regionquery.Hint) (*regionquery.Scope, error) {
+func (m fakeMachine) Open(ctx context.Context, name string, _ []string, _ scopequery.Hint) (*scopequery.Scope, error) {
 	if snapshot := m.Sample(ctx, name); snapshot != nil {
-		return &regionquery.Scope{Snapshot: snapshot, Check: m.checkIn(name)}, nil
+		return &scopequery.Scope{Snapshot: snapshot, Check: m.checkIn(name)}, nil
 	}
 	return nil, nil
 }
@@ -40,7 +40,7 @@ func (fakeMachine) Restrict(_ context.Context, s rows.Snapshot) (rows.Snapshot, 
 
 // serveRows answers with pages of one or two rows.
 func (p *fakeRegions) serveRows(ctx context.Context, name string, body []byte) ([]byte, error) {
-	r, err := regionquery.DecodeRowsRequest(body)
+	r, err := scopequery.DecodeRowsRequest(body)
 	if err != nil || r.Collection == "" {
 		return []byte(`{"Location":"far"}`), err
 	}
@@ -53,7 +53,7 @@ func (p *fakeRegions) serveRows(ctx context.Context, name string, body []byte) (
 	if err != nil {
 		return nil, err
 	}
-	scope := regionquery.Scope{Snapshot: snapshot, Check: p.checkIn(name)}
+	scope := scopequery.Scope{Snapshot: snapshot, Check: p.checkIn(name)}
 	defer func() { _ = scope.Close() }()
 	r.PageBytes = 100
 	reply, err := scope.Read(ctx, r)

@@ -1,4 +1,4 @@
-package regionquery_test
+package query_test
 
 import (
 	"context"
@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/api/regional"
-	"github.com/selvedge-db/selvedge/api/regionquery"
 	"github.com/selvedge-db/selvedge/internal/env"
+	scopequery "github.com/selvedge-db/selvedge/internal/scope/query"
 	"github.com/selvedge-db/selvedge/query"
 	"github.com/selvedge-db/selvedge/region"
 )
@@ -31,8 +31,8 @@ func (d *delayedReplies) Call(ctx context.Context, ref regional.Ref, method stri
 }
 
 func (d *delayedReplies) CallAt(ctx context.Context, location string, ref regional.Ref, method string, body []byte) ([]byte, error) {
-	if r, err := regionquery.DecodeRowsRequest(body); err == nil {
-		d.snapshots.Add(map[regionquery.RowsOp]int32{regionquery.OpOpen: 1, regionquery.OpClose: -1}[r.Op])
+	if r, err := scopequery.DecodeRowsRequest(body); err == nil {
+		d.snapshots.Add(map[scopequery.RowsOp]int32{scopequery.OpOpen: 1, scopequery.OpClose: -1}[r.Op])
 	}
 	return d.fakeRegions.CallAt(ctx, location, ref, method, body)
 }
@@ -47,7 +47,7 @@ func cancelQuery(t *testing.T, delay time.Duration, split bool) *delayedReplies 
 	ctx, cancel := context.WithCancel(t.Context())
 	time.AfterFunc(time.Millisecond, cancel)
 	if !split {
-		u := &regionquery.Union{Coordinator: c, Machine: fakeMachine{fakeRegions: d.fakeRegions}}
+		u := &scopequery.Union{Coordinator: c, Machine: fakeMachine{fakeRegions: d.fakeRegions}}
 		if run, err := u.Start(ctx, r, func(r query.Request) (*query.Execution, error) { return d.engine.Start(ctx, r) }); err == nil {
 			d.must(run.Close())
 		}

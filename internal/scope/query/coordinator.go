@@ -1,4 +1,4 @@
-// Package regionquery runs scatter-gather queries over geo-partitioned ("placed") collections.
+// Package query runs scatter-gather queries over geo-partitioned ("placed") collections.
 //
 // Suppose that orders are divided between the regions eu and us. Only some locations, a region's members, store its rows. To sum
 // all orders, the location that received the query (the coordinator) sends a subquery to a member of each region, and adds up the
@@ -15,7 +15,7 @@
 // Not guaranteed: one snapshot across regions or parts.
 //
 // Errors: *errcode.Error and *query.Error. Those of a member name its region.
-package regionquery
+package query
 
 import (
 	"cmp"
