@@ -9,8 +9,10 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/internal/testplanet"
+	"github.com/selvedge-db/selvedge/node"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -106,6 +108,31 @@ func TestWillToARegionIsPublishedOnceAfterACrash(t *testing.T) {
 		}
 		s.connectWithWill("nyc", "erased", "placed/eu:ana/erased-canary")
 		eraseAna(s.regionFabric, s.planet.Folder, "erased-canary")
+	})
+}
+
+func TestWillSurvivesACrashDuringAnUpgrade(t *testing.T) {
+	testnet.Run(t, func(t *testing.T) {
+		p := testplanet.New(t)
+		p.Configure = func(c *node.Config) {
+			if c.Location.Name == "fra" {
+				p.Fixture.SetFeatureLevel(c, feature.Oldest)
+			}
+		}
+		p.Add("fra", "lon", "nyc")
+		p.AwaitContact()
+		s := &spreadSession{regionFabric: regionFabric{t, p, "_system"}}
+		sendAtFra(s.regionFabric, "POST", "/regions", `{"name":"eu","locations":["lon"],"outside":"forward"}`)
+		s.expect(`fra POST /streams/placed {"placement":{"by":"_key"}}`, 202, "")
+		s.awaitReplication()
+		d := s.connectWithWill("nyc", "a", "placed/eu:ana")
+		wills := s.storedWills()
+		_, err := d.conn.Write([]byte{0xe0, 0}) // DISCONNECT
+		s.must(err)
+		_, _ = io.Copy(io.Discard, d.in)
+		s.awaitNoWills()
+		s.crashWith(wills)
+		s.expect(`lon GET /streams/placed/messages?after=earliest&wait=20`, 200, `"key":"eu:ana"`, region.Header, "eu")
 	})
 }
 

@@ -19,6 +19,12 @@ func (s *Server) willCopies(c *api.Call, regionName string) mqttstore.WillCopies
 	return mqttstore.WillCopies{Service: s.service, Call: c, Region: regionName}
 }
 
+// hasRegionForCopy reports whether some member of the will's region is known to store copies. One of 0.4.0 declines them, and the call
+// goes to the next.
+func (w *will) hasRegionForCopy(c *api.Call) bool {
+	return w.repeatable || w.copyAt != "" || mqttstore.MayCopyWills(c)
+}
+
 // checkWillCopy stores the will again if the member that had its copy has left the region.
 func (n *session) checkWillCopy() {
 	w := n.will

@@ -3,7 +3,6 @@ package mqtt
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -28,9 +27,6 @@ const (
 	// willCopyTimeout is how long CONNACK waits for the region of a will.
 	willCopyTimeout = 2 * time.Second
 )
-
-// errOlderLocation keeps a will to a placed or sharded stream from being stored.
-var errOlderLocation = errors.New("a location of the fabric runs version 0.4.0 or earlier: finish the upgrade")
 
 // storeWill stores the will of a connection in place of those of the client's earlier ones. A failure refuses no client: the will is still
 // published unless the location crashes before a retry succeeds.
@@ -57,9 +53,7 @@ func (n *session) writeWill(c *api.Call, w *will) (err error) {
 	}
 	if !w.recorded {
 		if placed := n.server.service.Scopes.Placed(c, w.stored.Stream); placed != nil {
-			if w.stored.Region, err = placed.RegionOfMessage(w.stored.Key); err == nil && !mqttstore.MayCopyWills(c) {
-				err = errOlderLocation
-			}
+			w.stored.Region, err = placed.RegionOfMessage(w.stored.Key)
 		}
 		if err != nil {
 			return cmp.Or(w.store.ReplaceWill(c, n.clientID, w.record, nil), err)
@@ -87,11 +81,7 @@ func (n *session) retryStoreWill(c *api.Call, w *will, err error) {
 	}
 	n.goroutines.Go(func() {
 		for err != nil {
-			pause := willStorePause
-			if errors.Is(err, errOlderLocation) {
-				pause = willWriteBackoff
-			}
-			if env.Sleep(n.ctx, s.clock, pause) != nil {
+			if env.Sleep(n.ctx, s.clock, willStorePause) != nil {
 				break
 			}
 			err = n.writeWill(c, w)

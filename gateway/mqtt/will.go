@@ -290,7 +290,7 @@ func (all *willScheduler) tryPublish(w *will, due bool) (superseded bool, err er
 			w.repeatable = false
 			return err
 		}
-		if stream := s.service.Scopes.Placed(r.Call, t.messages[0].Stream); stream != nil && (w.repeatable || mqttstore.MayCopyWills(r.Call)) {
+		if stream := s.service.Scopes.Placed(r.Call, t.messages[0].Stream); stream != nil && w.hasRegionForCopy(r.Call) {
 			return all.publishInRegion(ctx, r, w, t.messages[0], stream)
 		}
 		return s.produce(ctx, r, dispatch.Messages{List: t.messages})[0].Err
