@@ -96,21 +96,22 @@ func contradictsExpiry(fk *schema.ForeignKey) bool {
 
 // warnOfOlderMembers looks at a schema change that has taken effect, and warns if an older member may now keep other documents.
 func (ps *Promises) warnOfOlderMembers(old *schema.Schema, touched []*schema.Collection) error {
-	if !ps.mayHaveOlderMember() {
-		return nil
-	}
-	c := ps.core
+	c, mayBeOlder := ps.core, ps.mayHaveOlderMember()
 	for _, now := range touched {
-		if now.Local || now.DefinitionOnly() {
+		if now.Local || now.DefinitionOnly() || ps.fabric == nil {
+			continue
+		}
+		was, existed := old.Identified(now.Identity())
+		// A member can have written the field before its upgrade, and no entry tells by which version it was written.
+		if existed && (now.CountOverruled() > was.CountOverruled() || mayBeOlder && now.Definition != nil && now.ContradictsRules(was)) {
+			ps.warnOfDivergence(now, "concurrent merge rules of one field")
+		}
+		if !mayBeOlder {
 			continue
 		}
 		ps.warnOfExpiry(now)
-		was, existed := old.Identified(now.Identity())
 		if !existed {
 			continue // no document is older than its references
-		}
-		if now.Definition != nil && now.ContradictsRules(was) || now.CountOverruled() > was.CountOverruled() {
-			ps.warnOfDivergence(now, "concurrent merge rules of one field")
 		}
 		if was.Expiring() && !now.Expiring() {
 			ps.endedExpiry = append(ps.endedExpiry, now.Number)
@@ -152,7 +153,7 @@ func (ps *Promises) warnOfExpiry(coll *schema.Collection) {
 
 // warnOfDivergence reports each cause once.
 func (ps *Promises) warnOfDivergence(coll *schema.Collection, cause string) {
-	text := fmt.Sprintf("locations may show different documents of %s, because one that may run an older version has met %s: %s", coll.Name, cause, DivergenceAdvice)
+	text := fmt.Sprintf("locations may show different documents of %s, because one that may have run an older version has met %s: %s", coll.Name, cause, DivergenceAdvice)
 	ps.mayHaveDiverged.Store(true)
 	if _, repeated := ps.divergenceWarnings.LoadOrStore(text, true); !repeated && ps.fabric.cfg.OnDivergenceRisk != nil {
 		ps.fabric.cfg.OnDivergenceRisk(text)

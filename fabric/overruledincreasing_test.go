@@ -56,21 +56,24 @@ func TestCounterThatOverruledAnOlderDeclarationKeepsCounting(t *testing.T) {
 	}
 }
 
-func TestOverruledFieldBesideAnOlderVersionWarns(t *testing.T) {
+// The declarations and writes of 0.4.0 can also arrive after its upgrade.
+func TestOverruledFieldWarns(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		var level atomic.Uint32
-		level.Store(feature.Repairs - 1)
-		f, _ := openWithSilentMember(t, "", &level)
-		for _, change := range []fabric.SchemaChange{collectionOf("orders"), declareCRDT(t, "orders", "n", `{"type":"counter"}`)} {
-			noError(t, f.SchemaUpdate(t.Context(), change))
-		}
-		before := f.MayHaveDiverged()
-		noError(t, f.SchemaUpdate(t.Context(), olderIncreasing("n")))
-		if before || !f.MayHaveDiverged() {
-			t.Errorf("the warning is %t before the contradiction, and %t after it", before, f.MayHaveDiverged())
-		}
-	})
+	for _, lowest := range []uint32{feature.Oldest, feature.Current} {
+		synctest.Test(t, func(t *testing.T) {
+			var level atomic.Uint32
+			level.Store(lowest)
+			f, _ := openWithSilentMember(t, "", &level)
+			for _, change := range []fabric.SchemaChange{collectionOf("orders"), declareCRDT(t, "orders", "n", `{"type":"counter"}`)} {
+				noError(t, f.SchemaUpdate(t.Context(), change))
+			}
+			before := f.MayHaveDiverged()
+			noError(t, f.SchemaUpdate(t.Context(), olderIncreasing("n")))
+			if before || !f.MayHaveDiverged() {
+				t.Errorf("level %d: the warning is %t before the contradiction, and %t after it", lowest, before, f.MayHaveDiverged())
+			}
+		})
+	}
 }
 
 func TestIncreasingObjectIsRecordedAndStaysOneUnit(t *testing.T) {
