@@ -69,6 +69,9 @@ func settingDepth(member string) int {
 	return 0
 }
 
+// IsSetting reports whether a path in the record of a user, key, role or tenant decides on access. Such values are no secrets.
+func IsSetting(path value.Path) bool { return len(path) > 0 && settingDepth(path[0]) > 0 }
+
 // withVersionsApplied returns a record whose settings allow only what all their versions allow.
 func withVersionsApplied(doc value.Value) value.Value {
 	all := versionsOf(doc)

@@ -81,6 +81,25 @@ func TestPromisesAgreeWithAnOlderVersion(t *testing.T) {
 	}
 }
 
+func TestPromisesThatOlderVersionsOverwriteAreRecorded(t *testing.T) {
+	t.Parallel()
+	all := newUserReplicas(t, 1).all
+	for i, invariants := range []string{`{"unique":[["email"]]}`, `{"check":["a > b"]}`} {
+		r := all[i]
+		r.wall += int64(100 * i)
+		r.oldForms = true
+		r.mustDeclare("users", "false", invariants)
+		r.oldForms = false
+	}
+	exchange(all)
+	for _, r := range all {
+		records, _, err := r.core.Conflicts("users", "", 100)
+		if err != nil || len(records) != 1 || records[0].Path != schema.ExtraPromises || !strings.Contains(records[0].Lost.Value.String(), "email") {
+			t.Errorf("%s has the conflicts %+v, %v", r.name, records, err)
+		}
+	}
+}
+
 func TestClashingReferencesGetIndexesAfterTheUpgrade(t *testing.T) {
 	t.Parallel()
 	for _, arrow := range []string{"->", "=>"} {

@@ -378,6 +378,7 @@ func (m *merging) losses(d *writing, doc *crdt.Document, losses []crdt.Loss) {
 		return
 	}
 	losses = joinDescriptorLosses(losses, doc, d.collection.CRDT)
+	var ofSystem []ConflictRecord
 	for i := range losses {
 		l := &losses[i]
 		if l.KeptMembers {
@@ -391,6 +392,12 @@ func (m *merging) losses(d *writing, doc *crdt.Document, losses []crdt.Loss) {
 		if key := m.conflictAt(record.Lost.Stamp, record); l.LostMembers {
 			m.replaces(&record, key)
 		}
+		if d.collection.System {
+			ofSystem = append(ofSystem, record)
+		}
+	}
+	if f := m.core.promises.fabric; len(ofSystem) > 0 && f != nil && f.cfg.OnSystemConflict != nil {
+		f.cfg.OnSystemConflict(ofSystem)
 	}
 }
 

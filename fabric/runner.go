@@ -48,6 +48,9 @@ type Config struct {
 	OnDurable func()
 	// OnDivergenceRisk gets a warning when a member that may run an older version can keep other documents than this one. It must not block.
 	OnDivergenceRisk func(warning string)
+	// OnSystemConflict gets the conflicts of one merge in a document of a system collection, which the conflicts feed does not show.
+	// It must not block.
+	OnSystemConflict func([]ConflictRecord)
 	// OnFailure is called once when the store has failed for good.
 	OnFailure func(error)
 }

@@ -108,7 +108,8 @@ func (n *Node) host(reg registration, joining bool, known []string, first ...fun
 		Options: fabric.Options{Number: reg.Number, Limits: n.cfg.Limits.ofFabric(), ReadOnly: n.db.ReadOnly() != nil, Compile: compileCheck, TailBytes: n.shared.tailBytes,
 			RecentKeys: n.shared.recentKeys, StateCache: n.shared.stateCache, SearchCache: n.shared.searchCache, Disk: n.db, DeleteUpTo: n.guard.agreed.deleteUpTo,
 			StampsAhead: n.guard.agreed.stampsAhead, OnUpkeepError: func(err error) { n.log.Warn("upkeep failed", "fabric", reg.Name, "error", err) }},
-		Confirmed: n.memories.isConfirmed(reg.ID), CheckGrowth: n.web.growthCheck(reg.Tenant), OnDurable: h.durable, OnDivergenceRisk: h.warnOfDivergence, OnFailure: n.storeFailed}))
+		Confirmed: n.memories.isConfirmed(reg.ID), CheckGrowth: n.web.growthCheck(reg.Tenant), OnDurable: h.durable, OnDivergenceRisk: h.warnOfDivergence,
+		OnSystemConflict: h.warnOfSystemConflict, OnFailure: n.storeFailed}))
 	if err != nil {
 		return nil, fmt.Errorf("fabric %s: %w", reg.ID, err)
 	}

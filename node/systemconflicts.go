@@ -1,0 +1,56 @@
+package node
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/selvedge-db/selvedge/access"
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/reserved"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// warnOfSystemConflict tells of concurrent changes of one permission or definition. Those of this version merge to the safe side, but
+// an earlier release may have made them, and then the later one wins. So an operator should look at the result.
+func (h *hosted) warnOfSystemConflict(records []fabric.ConflictRecord) {
+	kind, isAccess := "", true
+	switch records[0].Collection {
+	case reserved.Users:
+		kind = "user"
+	case reserved.APIKeys:
+		kind = "API key"
+	case reserved.Roles:
+		kind = "role"
+	case reserved.Tenants:
+		kind = "tenant"
+	case reserved.Graphs:
+		kind, isAccess = "graph", false
+	case reserved.Functions:
+		kind, isAccess = "function", false
+	case reserved.Pipelines:
+		kind, isAccess = "pipeline", false
+	default:
+		return
+	}
+	var changes []string
+	for _, r := range records {
+		path, _ := value.ParsePath(r.Path)
+		switch {
+		case r.Kept.Present == r.Lost.Present && value.Equal(r.Kept.Value, r.Lost.Value):
+		case r.Path == "":
+			changes = append(changes, "a removal and a change")
+		case !isAccess: // the text of a program can have credentials
+			changes = append(changes, r.Path)
+		case access.IsSetting(path):
+			changes = append(changes, fmt.Sprintf("%s is %.500s and %.500s", r.Path, r.Lost.Value, r.Kept.Value))
+		}
+	}
+	if len(changes) == 0 {
+		return
+	}
+	warning := fmt.Sprintf("two locations have changed the %s %q at once (%s): check that it is now as you want", kind, records[0].Key, strings.Join(changes, "; "))
+	text, tenant := h.titled()
+	h.node.note(api.EventWarn, "alarm", tenant, "%s: %s", text, warning)
+	h.node.log.Warn(warning, "fabric", h.reg.ID)
+}
