@@ -13,6 +13,7 @@ import (
 	"github.com/selvedge-db/selvedge/cluster"
 	"github.com/selvedge-db/selvedge/cluster/listing"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/mesh"
 )
 
@@ -74,7 +75,7 @@ func (c comparison) stopAdopting() {
 // withdrawJoins starts a withdrawal for each abandoned join. It returns true if no such join is left.
 func (c comparison) withdrawJoins(ctx context.Context) (done bool) {
 	n := c.node
-	regs, err := n.registry.fabrics()
+	regs, err := n.registry.Fabrics()
 	if err != nil {
 		n.log.Error("cannot read the local registry of fabrics", "error", err)
 		return false
@@ -85,7 +86,7 @@ func (c comparison) withdrawJoins(ctx context.Context) (done bool) {
 		hasReplicaID := reg.Self != 0
 		assignedHere := l.Locations[n.cfg.Location.Name]
 		// A join is abandoned if it was never confirmed, is no longer wanted, and the fabric is not open here.
-		if reg.ID == systemID || reg.Passive || hasReplicaID || assignedHere || n.fabricByID(reg.ID) != nil {
+		if reg.ID == registry.SystemID || reg.Passive || hasReplicaID || assignedHere || n.fabricByID(reg.ID) != nil {
 			continue
 		}
 		done = false
@@ -112,7 +113,7 @@ func (c comparison) withdrawJoins(ctx context.Context) (done bool) {
 					return err
 				}
 			}
-			return n.registry.drop(reg.ID, n.identityIn(reg))
+			return n.registry.Drop(reg.ID, n.identityIn(reg))
 		})
 	}
 	return done
@@ -120,17 +121,17 @@ func (c comparison) withdrawJoins(ctx context.Context) (done bool) {
 
 // identityIn returns this location's replica id in a fabric, which is new for each join. If the join is unconfirmed, it computes the id
 // that may have been granted. If none can be derived, it returns the id of the previous membership.
-func (n *Node) identityIn(reg registration) clock.Origin {
+func (n *Node) identityIn(reg registry.Registration) clock.Origin {
 	if reg.Self != 0 {
 		return reg.Self
 	}
-	idInSystemFabric := n.fabricByID(systemID).fabric.Status().Self
+	idInSystemFabric := n.fabricByID(registry.SystemID).fabric.Status().Self
 	previousID := reg.Replaces
 	return cmp.Or(listing.Identity(idInSystemFabric, previousID), previousID)
 }
 
 // requestEviction ends a membership that this location may have been granted without knowing it.
-func (c comparison) requestEviction(ctx context.Context, reg registration) error {
+func (c comparison) requestEviction(ctx context.Context, reg registry.Registration) error {
 	n := c.node
 	body, err := json.Marshal(cluster.EvictRequest{Fabric: reg.ID, Location: n.cfg.Location.Name})
 	if err != nil {
@@ -167,7 +168,7 @@ const adoptTimeout = 30 * time.Second
 
 // registerAndJoin registers a fabric, unless an earlier attempt has done so, and joins it.
 func (n *Node) registerAndJoin(ctx context.Context, l listing.Listing) error {
-	reg, registered, err := n.registry.fabric(l.ID)
+	reg, registered, err := n.registry.Fabric(l.ID)
 	if err != nil || !n.sets.mayAdopt(l) { // the fabric may have moved to another set since the directory was read
 		return err
 	}
@@ -183,7 +184,7 @@ func (n *Node) registerAndJoin(ctx context.Context, l listing.Listing) error {
 	}
 	if !registered {
 		// last is the replica id of an earlier membership, if any, which the join ends.
-		reg = registration{ID: l.ID, Tenant: l.Tenant, Name: l.Name, Replaces: last}
+		reg = registry.Registration{ID: l.ID, Tenant: l.Tenant, Name: l.Name, Replaces: last}
 	}
 	// Remember the locations that created the fabric (its founders). Until the data arrives, comparing them with the directory is the only
 	// way to detect that the fabric was dropped and created again under the same id.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/store/kv/memory"
 )
 
@@ -52,16 +53,16 @@ func TestCorrectionOutlastsItsMajority(t *testing.T) {
 func TestStoredProvenTimeBoundsDeletionsUntilTheDiskIsFull(t *testing.T) {
 	t.Parallel()
 	const provenMs, dayMs = 1_700_000_000_000, 86_400_000
-	r := newRegistry(memory.New(memory.Options{}))
-	defer r.db.Close()
-	batch := r.db.NewBatch()
+	r := registry.New(memory.New(memory.Options{}))
+	defer r.DB.Close()
+	batch := r.DB.NewBatch()
 	batch.Set([]byte("nt"), []byte("1700000000000"))
-	if err := r.apply(batch); err != nil {
+	if err := r.Apply(batch); err != nil {
 		t.Fatal(err)
 	}
 	wall := &halves{us: 1_000_000}
 	g := newGuard(env.Offset(wall, provenMs+dayMs-wall.WallMs()), 2*time.Second, func() []*hosted { return nil })
-	g.resume(r.timeAt(provenKey))
+	g.resume(r.TimeAt(registry.ProvenKey))
 	if got := g.agreed.deleteUpTo(dayMs); got != provenMs {
 		t.Errorf("data is deleted up to %d, want %d", got, provenMs)
 	}

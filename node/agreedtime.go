@@ -9,6 +9,7 @@ import (
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/internal/rpc"
 )
 
@@ -61,7 +62,7 @@ func (g *guard) resume(provenMs int64) {
 }
 
 func (n *Node) systemStampMs() int64 {
-	if system := n.fabricByID(systemID); system != nil {
+	if system := n.fabricByID(registry.SystemID); system != nil {
 		return system.fabric.LastTime().Millis()
 	}
 	return 0
@@ -72,7 +73,7 @@ const provenInterval = 10 * time.Second
 
 // confirmIfAlone confirms the clock of the only location of a planet, which has nothing to compare it with.
 func (n *Node) confirmIfAlone() (alone bool) {
-	system := n.fabricByID(systemID)
+	system := n.fabricByID(registry.SystemID)
 	if system == nil {
 		return false
 	}
@@ -103,7 +104,7 @@ func (n *Node) storeProvenTime(ctx context.Context) {
 	for env.Sleep(ctx, n.env.Clock, provenInterval) == nil {
 		alone := n.confirmIfAlone() // the others may have been evicted
 		if ms := n.guard.agreed.provenMs(); !alone && ms != 0 && n.db.ReadOnly() == nil {
-			if err := n.registry.put(provenKey, ms); err != nil {
+			if err := n.registry.Put(registry.ProvenKey, ms); err != nil {
 				n.log.Debug("the proven time was not stored", "error", err)
 			}
 		}

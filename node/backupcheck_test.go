@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/fabric/layout"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/store/kv/kvtest"
 	"github.com/selvedge-db/selvedge/store/kv/pebble"
 )
@@ -17,15 +18,15 @@ func TestBackupRefusesSnapshotAfterDataKeyIsDestroyed(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	db, err := EncryptionConfig{Key: NewEncryptionKey()}.openKeyed(t.TempDir(), pebble.Options{})
+	db, err := EncryptionConfig{Key: NewEncryptionKey()}.Open(t.TempDir(), pebble.Options{})
 	must(err)
 	defer func() { must(db.Close()) }()
-	r, prefix := newRegistry(db), layout.Prefix(2)
-	must(r.set(registration{ID: "shop", Name: "shop", Number: 2}))
+	r, prefix := registry.New(db), layout.Prefix(2)
+	must(r.Set(registry.Registration{ID: "shop", Name: "shop", Number: 2}))
 	kvtest.Put(t, db, string(prefix)+"document", "1")
 	snapshot := db.Snapshot()
 	defer func() { must(snapshot.Close()) }()
-	must(r.remove("shop"))
+	must(r.Remove("shop"))
 	must(checkSnapshotHasFabrics(snapshot, db))
 	must(db.Forget(prefix, layout.End(prefix)))
 	if checkSnapshotHasFabrics(snapshot, db) == nil {

@@ -91,12 +91,12 @@ func (b *BackupConfig) validate(say sayer) {
 
 // open returns the repository of a location, and its bucket, which the caller closes.
 func (o ObjectStoreConfig) open(address, location string, dataKeys EncryptionConfig, network env.Net) (*backup.Repository, *s3.Bucket, error) {
-	keys, err := o.Keys.keys()
+	keys, err := o.Keys.Keys()
 	if err != nil {
 		return nil, nil, fmt.Errorf("keys of the backup: %s", strings.TrimPrefix(err.Error(), ErrConfiguration.Error()+": "))
 	}
 	if keys == nil {
-		if keys, err = dataKeys.keys(); err != nil {
+		if keys, err = dataKeys.Keys(); err != nil {
 			return nil, nil, err
 		}
 	}

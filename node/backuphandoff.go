@@ -8,6 +8,8 @@ import (
 	"sync/atomic"
 
 	"github.com/selvedge-db/selvedge/internal/env/disk"
+	"github.com/selvedge-db/selvedge/internal/location/datafolder"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/node/backup"
 	"github.com/selvedge-db/selvedge/store/kv"
 	"github.com/selvedge-db/selvedge/store/kv/pebble"
@@ -20,10 +22,7 @@ import (
 // The proof cannot rely on writers to invalidate the handoff, because an older version would not do so. A location of one machine
 // therefore compares the store's files, and a location of several machines watches its Raft log.
 
-const (
-	handoffFile     = "SELVEDGE-BACKUP"
-	maxHandoffBytes = 64 << 10
-)
+const maxHandoffBytes = 64 << 10
 
 // storeFingerprint changes whenever a store is opened for writing, because that begins a new write-ahead log.
 type storeFingerprint struct {
@@ -65,13 +64,13 @@ func (f handoffFolder) save(h backup.Handoff, lastLog string) error {
 	if err != nil {
 		return err
 	}
-	return disk.WriteAtomic(f.fs, f.fs.PathJoin(f.dir, handoffFile), data)
+	return disk.WriteAtomic(f.fs, f.fs.PathJoin(f.dir, datafolder.HandoffFile), data)
 }
 
 // take removes the handoff, and returns it if it matches the fingerprint from before the store was opened.
 func (f handoffFolder) take(closed storeFingerprint) *backup.Handoff {
 	var saved savedHandoff
-	file := f.fs.PathJoin(f.dir, handoffFile)
+	file := f.fs.PathJoin(f.dir, datafolder.HandoffFile)
 	data, err := disk.ReadFile(f.fs, file, maxHandoffBytes)
 	if err != nil || f.fs.Remove(file) != nil || json.Unmarshal(data, &saved) != nil || saved.Fingerprint != closed {
 		return nil
@@ -86,9 +85,9 @@ func announceHandoff(db kv.DB, h backup.Handoff) error {
 		return err
 	}
 	batch := db.NewBatch()
-	batch.Set(handoffKey, data)
-	batch.Delete(handoffKey)
-	return newRegistry(db).apply(batch)
+	batch.Set(registry.HandoffKey, data)
+	batch.Delete(registry.HandoffKey)
+	return registry.New(db).Apply(batch)
 }
 
 // handoffWatch holds an announced handoff until the next write to this machine's store.
@@ -96,18 +95,18 @@ type handoffWatch struct {
 	current atomic.Pointer[backup.Handoff]
 }
 
-// observe must see every batch. It ignores a write of levelKey (the cluster version), which a new leader stores
+// observe must see every batch. It ignores a write of registry.LevelKey (the cluster version), which a new leader stores
 // before it has a shipper. resume repeats that write.
 func (w *handoffWatch) observe(batch iter.Seq[kv.Operation]) {
 	for op := range batch {
 		switch {
-		case op.Kind == kv.OpSet && bytes.Equal(op.Key, handoffKey):
+		case op.Kind == kv.OpSet && bytes.Equal(op.Key, registry.HandoffKey):
 			h := &backup.Handoff{}
 			if json.Unmarshal(op.Value, h) != nil {
 				h = nil
 			}
 			w.current.Store(h)
-		case op.Kind == kv.OpDelete && bytes.Equal(op.Key, handoffKey), op.Kind == kv.OpSet && bytes.Equal(op.Key, levelKey):
+		case op.Kind == kv.OpDelete && bytes.Equal(op.Key, registry.HandoffKey), op.Kind == kv.OpSet && bytes.Equal(op.Key, registry.LevelKey):
 		default:
 			w.current.Store(nil)
 			return
@@ -128,11 +127,11 @@ func (b *backups) resume(db *store) error {
 	if db.folder != nil { // a location of one machine
 		return nil
 	}
-	level, found, err := db.Get(levelKey)
+	level, found, err := db.Get(registry.LevelKey)
 	if err != nil || !found {
 		return err
 	}
-	return newRegistry(db).put(levelKey, json.RawMessage(level)) // so that the shipped log has it too
+	return registry.New(db).Put(registry.LevelKey, json.RawMessage(level)) // so that the shipped log has it too
 }
 
 // closeStore closes the store, and leaves the handoff, if there is one, to the next shipper.

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/internal/env/disk"
+	"github.com/selvedge-db/selvedge/internal/location/datafolder"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/node/backup"
 	"github.com/selvedge-db/selvedge/store/kv"
 	"github.com/selvedge-db/selvedge/store/kv/pebble"
@@ -43,14 +45,14 @@ func TestHandoffEndsWhenTheStoreIsOpened(t *testing.T) {
 	if f.take(f.fingerprint()) != nil {
 		t.Error("the handoff is still valid after another process has opened the store")
 	}
-	must(os.WriteFile(filepath.Join(f.dir, handoffFile), []byte(handoffSample), 0o600))
+	must(os.WriteFile(filepath.Join(f.dir, datafolder.HandoffFile), []byte(handoffSample), 0o600))
 	if h := f.take(storeFingerprint{"000002.log", "{}"}); h == nil || *h != decodedHandoffSample {
 		t.Errorf("the sample reads as %v", h)
 	}
 }
 
-// A handoff is announced to the other machines of a location by a batch that sets and deletes handoffKey. Later writes
-// invalidate it, except for the version number that a new leader stores under levelKey.
+// A handoff is announced to the other machines of a location by a batch that sets and deletes registry.HandoffKey. Later writes
+// invalidate it, except for the version number that a new leader stores under registry.LevelKey.
 func TestHandoffEndsWithTheNextWrite(t *testing.T) {
 	t.Parallel()
 	var w handoffWatch
@@ -58,11 +60,11 @@ func TestHandoffEndsWithTheNextWrite(t *testing.T) {
 		w.observe(slices.Values(batch))
 		return w.current.Load() != nil
 	}
-	level := kv.Operation{Kind: kv.OpSet, Key: levelKey}
-	if !isValidAfter(kv.Operation{Kind: kv.OpSet, Key: handoffKey, Value: []byte(handoffSample)}, kv.Operation{Kind: kv.OpDelete, Key: handoffKey}) || !isValidAfter(level) {
+	level := kv.Operation{Kind: kv.OpSet, Key: registry.LevelKey}
+	if !isValidAfter(kv.Operation{Kind: kv.OpSet, Key: registry.HandoffKey, Value: []byte(handoffSample)}, kv.Operation{Kind: kv.OpDelete, Key: registry.HandoffKey}) || !isValidAfter(level) {
 		t.Error("the handoff is lost")
 	}
-	if isValidAfter(level, kv.Operation{Kind: kv.OpDelete, Key: numberKey}) {
+	if isValidAfter(level, kv.Operation{Kind: kv.OpDelete, Key: registry.NumberKey}) {
 		t.Error("the handoff is still valid after a write")
 	}
 }

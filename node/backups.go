@@ -12,6 +12,7 @@ import (
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/fabric/layout"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/node/backup"
 	"github.com/selvedge-db/selvedge/node/backup/s3"
 	"github.com/selvedge-db/selvedge/store/kv"
@@ -42,14 +43,14 @@ func openBackups(cfg *Config, db *store, e env.Env, log *slog.Logger) (_ *backup
 		Repository: b.repository, LogInterval: c.LogInterval, SnapshotInterval: c.SnapshotInterval, Retention: c.Retention, BufferBytes: c.Buffer,
 		CheckSnapshot: func(state kv.Reader) error { return checkSnapshotHasFabrics(state, db) },
 		Session:       db.sessions.current,
-		GapStartMs:    newRegistry(db).timeAt(backupGapKey),
+		GapStartMs:    registry.New(db).TimeAt(registry.BackupGapKey),
 		SaveGapStart: func(timeMs int64) {
-			if err := newRegistry(db).put(backupGapKey, timeMs); err != nil {
+			if err := registry.New(db).Put(registry.BackupGapKey, timeMs); err != nil {
 				log.Warn("the metric of the backup's lag may be wrong after the next start", "error", err)
 			}
 		},
 		OnSnapshot: func(timeMs int64) {
-			if err := newRegistry(db).setLastBackup(timeMs); err != nil {
+			if err := registry.New(db).SetLastBackup(timeMs); err != nil {
 				log.Warn("the backup is complete, but the metrics will not show it", "error", err)
 			}
 		}})
@@ -63,11 +64,11 @@ func openBackups(cfg *Config, db *store, e env.Env, log *slog.Logger) (_ *backup
 // checkSnapshotHasFabrics refuses a snapshot that has lost a fabric. Dropping a fabric destroys its encryption key, which removes its
 // data even from snapshots that are already open.
 func checkSnapshotHasFabrics(snapshot, current kv.Reader) error {
-	before, err := readRegistrations(snapshot)
+	before, err := registry.ReadRegistrations(snapshot)
 	if err != nil {
 		return err
 	}
-	now, err := readRegistrations(current)
+	now, err := registry.ReadRegistrations(current)
 	if err != nil {
 		return err
 	}

@@ -13,6 +13,8 @@ import (
 	"github.com/selvedge-db/selvedge/errcode"
 	web_ "github.com/selvedge-db/selvedge/gateway/http"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/location/directory"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/node/machine"
 	"github.com/selvedge-db/selvedge/node/machine/balance"
 )
@@ -45,7 +47,7 @@ func (m MachineConfig) sampleLoad(c env.Clock, routes *machineroute.Table, fabri
 	for _, h := range fabrics {
 		if h.remote == nil {
 			commits, applied := h.counted() // local commits, and entries applied from other locations
-			s.Fabrics[h.reg.ID] = requests[h.reg.route()] + time.Duration(commits+applied)*commitCost
+			s.Fabrics[h.reg.ID] = requests[h.reg.Route()] + time.Duration(commits+applied)*commitCost
 		}
 	}
 	return s
@@ -112,7 +114,7 @@ func (b *balancer) fabricWeights(before, now loadSample) (fabrics []balance.Fabr
 			// the fabric. So a fabric does not move while all its other locations are unreachable.
 			unreachable := len(h.runner().Status().Outage.Silent)
 			cutOff := unreachable > 0 && unreachable >= len(h.fabric.Status().Members.Counted())-1
-			fabrics = append(fabrics, balance.Fabric{ID: id, Weight: float64(used - before.Fabrics[id]), Movable: !postponed && !cutOff && h.reg.Name != systemID})
+			fabrics = append(fabrics, balance.Fabric{ID: id, Weight: float64(used - before.Fabrics[id]), Movable: !postponed && !cutOff && h.reg.Name != registry.SystemID})
 		}
 	}
 	return fabrics
@@ -130,7 +132,7 @@ func (b *balancer) rebalance(machines []balance.Machine) {
 		if h == nil {
 			continue
 		}
-		if err := d.move(h.reg.route(), to, false); err != nil {
+		if err := d.move(h.reg.Route(), to, false); err != nil {
 			n.log.Info("a fabric stays on its busy machine", "fabric", id, "because", err)
 			b.postpone(id, cooldownAfterRefusal)
 		}
@@ -182,7 +184,7 @@ func (b *balancer) Move(ctx context.Context, tenant, fabricName, name string, fo
 			return err
 		case errors.Is(err, machineroute.ErrBusy):
 			return errcode.Fail(errcode.Refused, "fabric %q has open transactions, cursors, pulled messages, MQTT wills or long requests", fabricName).WithHelp("Wait for them to end, or end them with force.")
-		case !errors.As(err, new(moveRefusedError)), fabricName == systemID, n.env.Clock.Monotonic() > deadline, env.Sleep(ctx, n.env.Clock, copyPollInterval) != nil:
+		case !errors.As(err, new(moveRefusedError)), fabricName == registry.SystemID, n.env.Clock.Monotonic() > deadline, env.Sleep(ctx, n.env.Clock, directory.CopyPollInterval) != nil:
 			return errcode.Fail(errcode.Refused, "fabric %q cannot move to machine %s: %v", fabricName, name, err)
 		}
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/selvedge-db/selvedge/api/metering"
 	"github.com/selvedge-db/selvedge/dispatch"
 	"github.com/selvedge-db/selvedge/gateway/listen"
+	"github.com/selvedge-db/selvedge/internal/location/datafolder"
 	"github.com/selvedge-db/selvedge/mesh"
 )
 
@@ -184,7 +185,7 @@ func (l LogConfig) SlogLevel() slog.Level {
 }
 
 // ErrConfiguration marks errors of Start that another configuration is needed for.
-var ErrConfiguration = errors.New("configuration")
+var ErrConfiguration = datafolder.ErrConfiguration
 
 // LocationName is the form of a location's name.
 const LocationName = `^[a-z][a-z0-9-]{0,30}$`

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/selvedge-db/selvedge/mesh"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 )
 
 // MachineConfig makes the process one of several machines of its location. Without a name it is the only one.
@@ -60,17 +60,9 @@ func machineKeys() []ConfigKey {
 
 func (m MachineConfig) address() string { return cmp.Or(m.Advertise, m.Listen) }
 
-func (m MachineConfig) setName() string { return cmp.Or(m.Set, firstSet) }
+func (m MachineConfig) setName() string { return cmp.Or(m.Set, registry.FirstSet) }
 
-// endpointOf returns the name of a replica set in the mesh, which for the first set is that of the location.
-func endpointOf(location, set string) string {
-	if set == firstSet {
-		return location
-	}
-	return mesh.Endpoint(location, set)
-}
-
-func (c *Config) endpoint() string { return endpointOf(c.Location.Name, c.Machine.setName()) }
+func (c *Config) endpoint() string { return registry.EndpointOf(c.Location.Name, c.Machine.setName()) }
 
 // wrongFolder is the error for the data folder of another endpoint.
 func (c *Config) wrongFolder(owner string) error {
@@ -78,7 +70,7 @@ func (c *Config) wrongFolder(owner string) error {
 	if location != c.Location.Name {
 		return fmt.Errorf("data folder %s belongs to location %q, not %q", c.Data, location, c.Location.Name)
 	}
-	return fmt.Errorf("%w: machine.set: data folder %s belongs to set %s, not %s", ErrConfiguration, c.Data, cmp.Or(set, firstSet), c.Machine.setName())
+	return fmt.Errorf("%w: machine.set: data folder %s belongs to set %s, not %s", ErrConfiguration, c.Data, cmp.Or(set, registry.FirstSet), c.Machine.setName())
 }
 
 // validate checks the machine settings. say records a configuration error if its first argument is true.
@@ -94,7 +86,7 @@ func (m MachineConfig) validate(say sayer) {
 		say(!dialable(address), "machine.join: %q: want HOST:PORT of another machine", address)
 	}
 	say(!regexp.MustCompile(LocationName).MatchString(m.setName()), "machine.set: %q: want a letter, then up to 30 letters, digits and hyphens, all in lower case", m.Set)
-	say(m.setName() != firstSet && len(m.FirstSet) == 0, "machine.first-set: missing: set %s needs the addresses of machines of set %s", m.Set, firstSet)
+	say(m.setName() != registry.FirstSet && len(m.FirstSet) == 0, "machine.first-set: missing: set %s needs the addresses of machines of set %s", m.Set, registry.FirstSet)
 	say(m.Set == "" && len(m.FirstSet) > 0, "machine.set: missing: machine.first-set is for the machines of a further set")
 	for _, address := range m.FirstSet {
 		say(!dialable(address), "machine.first-set: %q: want HOST:PORT of a machine", address)

@@ -11,6 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/env/disk"
+	"github.com/selvedge-db/selvedge/internal/location/datafolder"
 	"github.com/selvedge-db/selvedge/store/kv"
 	"github.com/selvedge-db/selvedge/store/kv/pebble"
 )
@@ -91,7 +92,7 @@ func Verify(ctx context.Context, folder string, e EncryptionConfig, progress fun
 	if err != nil {
 		return Verification{}, err
 	}
-	keys, err := e.keys()
+	keys, err := e.Keys()
 	if err != nil {
 		return Verification{}, err
 	}
@@ -99,5 +100,5 @@ func Verify(ctx context.Context, folder string, e EncryptionConfig, progress fun
 	if errors.Is(err, kv.ErrLocked) {
 		return report, fmt.Errorf("a location runs on %s, and checks its tables by itself: stop it, or make a backup, which is verified: %w", folder, kv.ErrLocked)
 	}
-	return report, adviseOnKey(err)
+	return report, datafolder.AdviseOnKey(err)
 }

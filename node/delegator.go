@@ -223,11 +223,11 @@ func (d *delegator) tryPin(h *hosted) (unpin func(), ok bool) {
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.reconcileSkipped = d.reconcileSkipped || d.moving[h.reg.route()]
-	if delegated := h.remote != nil; delegated || d.moving[h.reg.route()] || h.lasts.Err() != nil { // h.lasts ends when the fabric closes
+	d.reconcileSkipped = d.reconcileSkipped || d.moving[h.reg.Route()]
+	if delegated := h.remote != nil; delegated || d.moving[h.reg.Route()] || h.lasts.Err() != nil { // h.lasts ends when the fabric closes
 		return func() {}, false
 	}
-	return d.addPin(h.reg.route()), true
+	return d.addPin(h.reg.Route()), true
 }
 
 // recallAll takes back the fabrics of one follower, or of all if it is nil.

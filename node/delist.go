@@ -17,6 +17,8 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/location/directory"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -100,7 +102,7 @@ func (h *hosted) refuseUntilListed(directory []cluster.Stamp) {
 		return
 	}
 	n := h.node
-	if key, _, err := firstUnsent(n.db, h.reg.ID); err == nil && key == nil {
+	if key, _, err := registry.FirstUnsent(n.db, h.reg.ID); err == nil && key == nil {
 		return // there are no old transactions
 	}
 	var anchorVersion clock.Vector
@@ -109,10 +111,10 @@ func (h *hosted) refuseUntilListed(directory []cluster.Stamp) {
 	}
 	// listed waits for the directory here to catch up, or for the fabric to close, and then looks for this location in the listing.
 	listed := func() bool {
-		if system := n.fabricByID(systemID); system == nil || system.fabric.Await(h.lasts, anchorVersion) != nil {
+		if system := n.fabricByID(registry.SystemID); system == nil || system.fabric.Await(h.lasts, anchorVersion) != nil {
 			return false
 		}
-		found, err := n.regions.reader().listsLocation(h.reg, n.cfg.Location.Name)
+		found, err := n.regions.reader().ListsLocation(h.reg, n.cfg.Location.Name)
 		return err == nil && found
 	}
 	h.fabric.RefuseWrites(unlistedGate, delistedText)
@@ -140,7 +142,7 @@ func (h *hosted) depart(ctx context.Context) error {
 		n.changed.Add(1)
 	}()
 	l := cluster.Leave{Fabric: fabricView{h}, Location: n.cfg.Location.Name, Cancelled: func() bool {
-		listed, err := n.regions.reader().listsLocation(h.reg, n.cfg.Location.Name)
+		listed, err := n.regions.reader().ListsLocation(h.reg, n.cfg.Location.Name)
 		return err == nil && listed && !h.departure.sent.Load() // it was listed again during the handover
 	}}
 	_, err := h.run(ctx, l.Next)
@@ -155,11 +157,11 @@ func (n *Node) setFabricLocations(ctx context.Context, tenant, name string, loca
 	if err != nil {
 		return err
 	}
-	l, ok, err := n.regions.reader().find(h.reg)
+	l, ok, err := n.regions.reader().Find(h.reg)
 	if err != nil {
 		return err
 	}
-	if !ok || name == systemID {
+	if !ok || name == registry.SystemID {
 		return api.Fail(api.BadParameter, "fabric %q lives at every location", name)
 	}
 	old, before := l, l.Locations
@@ -239,7 +241,7 @@ func (h *hosted) tryHandover(ctx context.Context, location string) bool {
 		n.log.Info("taken off a fabric's list without handing over", "fabric", h.reg.ID, "location", location, "error", err)
 		return false
 	}
-	listed, err := n.regions.reader().listsLocation(h.reg, location)
+	listed, err := n.regions.reader().ListsLocation(h.reg, location)
 	return err == nil && !listed
 }
 
@@ -273,7 +275,7 @@ func (h *hosted) removeLocation(ctx context.Context, location string, force bool
 			}
 		}
 	}
-	l, _, err := n.regions.reader().find(h.reg)
+	l, _, err := n.regions.reader().Find(h.reg)
 	if err != nil || !l.Locations[location] {
 		return err
 	}
@@ -313,7 +315,7 @@ func (h *hosted) requestLeave(ctx context.Context, location, method string) erro
 		return fmt.Errorf("answer of %s: %w", location, err)
 	}
 	// Without this wait, the leaving location's write to the list could win over a later one made here.
-	return n.fabricByID(systemID).fabric.Await(ctx, clock.VectorOf(clock.Row{Origin: stamp.Origin, Time: stamp.Time}))
+	return n.fabricByID(registry.SystemID).fabric.Await(ctx, clock.VectorOf(clock.Row{Origin: stamp.Origin, Time: stamp.Time}))
 }
 
 // leave takes this location out of the fabric gracefully. Losing local collections requires force.
@@ -329,12 +331,10 @@ func (h *hosted) leave(ctx context.Context, force bool) error {
 	return h.node.Leave(ctx, h.reg.Tenant, h.reg.Name, true)
 }
 
-const copyPollInterval = 20 * time.Millisecond
-
 // awaitCopied waits until this location has all of the fabric's data.
 func (h *hosted) awaitCopied(ctx context.Context) error {
 	for !h.holdsAll() {
-		if err := env.Sleep(ctx, h.node.env.Clock, copyPollInterval); err != nil {
+		if err := env.Sleep(ctx, h.node.env.Clock, directory.CopyPollInterval); err != nil {
 			return fmt.Errorf("fabric %s is still being copied to this location: %w", h.reg.ID, err)
 		}
 	}
@@ -366,7 +366,7 @@ func (n *Node) answerLeave(ctx context.Context, id string, force bool) ([]byte, 
 			return nil, &mesh.CallError{Code: cluster.CodeRefused, Message: err.Error()}
 		}
 	}
-	system := n.fabricByID(systemID).fabric
+	system := n.fabricByID(registry.SystemID).fabric
 	self := system.Status().Self
 	return json.Marshal(cluster.Stamp{Time: system.Seen().At(self), Origin: self})
 }

@@ -68,7 +68,7 @@ func (h *hosted) eachNeededSubscription(v *fabric.View, c *fabric.Collection, vi
 func (h *hosted) withRegions() []*hosted {
 	all := []*hosted{h}
 	for _, other := range h.node.all() {
-		if ref := other.reg.ref(); ref.Region != "" && ref.Tenant == h.reg.Tenant && ref.Fabric == h.reg.Name {
+		if ref := other.reg.Ref(); ref.Region != "" && ref.Tenant == h.reg.Tenant && ref.Fabric == h.reg.Name {
 			all = append(all, other)
 		}
 	}

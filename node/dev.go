@@ -19,6 +19,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/state"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/env/disk"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/replication"
 	"github.com/selvedge-db/selvedge/store/kv/pebble"
@@ -345,7 +346,7 @@ func (d *Dev) startOthers(ctx context.Context) error {
 // anchor is which location lets others into the planet, as the first one knows; 0 when that one has yet to join itself.
 func (d *Dev) anchor() int {
 	if first := d.Node(d.cfg.Places[0].ID); first != nil {
-		if system := first.fabricByID(systemID); system != nil {
+		if system := first.fabricByID(registry.SystemID); system != nil {
 			name := anchorOf(system.fabric.Status().Members)
 			return max(0, slices.IndexFunc(d.cfg.Places, func(p mesh.Place) bool { return p.ID == name }))
 		}

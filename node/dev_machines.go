@@ -13,6 +13,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/env/disk"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/node/machine"
 )
 
@@ -201,7 +202,7 @@ func (d *Dev) startMachines(ctx context.Context, i int, group *devGroup, cfg Con
 // readmit adds back the machines that were removed from the Raft group in an earlier run, which would otherwise never become ready.
 func (d *Dev) readmit(ctx context.Context, location string, set int) {
 	for env.Sleep(ctx, d.shared.env.Clock, readmitInterval) == nil {
-		n := d.Node(endpointOf(location, devSetName(set)))
+		n := d.Node(registry.EndpointOf(location, devSetName(set)))
 		if n == nil || !n.started.Load() {
 			continue
 		}

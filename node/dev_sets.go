@@ -9,6 +9,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/env/disk"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 )
 
 // maxDevSets gives each replica set a letter.
@@ -70,7 +71,7 @@ func (d *Dev) startFurtherSets(ctx context.Context) error {
 func (d *Dev) setsAreInContact() bool {
 	for _, p := range d.cfg.Places {
 		for from := range d.cfg.Sets {
-			n := d.Node(endpointOf(p.ID, devSetName(from)))
+			n := d.Node(registry.EndpointOf(p.ID, devSetName(from)))
 			for to := range d.cfg.Sets {
 				if to != from && n != nil && !(n.started.Load() && n.sets.hasOthers() && n.shared.owned.Machine.Sets().IsUp(devSetName(to))) {
 					return false

@@ -11,22 +11,10 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
+	"github.com/selvedge-db/selvedge/internal/location/directory"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/value"
-)
-
-// The directory is data of the system fabric, so it is everywhere and converges like everything else:
-//
-//	_locations/NAME          {name, city, country, latitude, longitude, url, mesh, copying}
-//	_fabrics/ID              a fabric: see package listing
-//	_fabrics/TENANT:_system  {tenant, name, metadata}: the system fabric is everywhere and is listed for its metadata alone
-//
-// The fabric _system of every other tenant is listed as others are, and is everywhere whatever its listing says.
-//
-// A location of a fabric is dropped by taking its name out of locations.
-const (
-	locationsCollection = reserved.Locations
-	fabricsCollection   = reserved.Fabrics
 )
 
 // place is an entry of the directory of locations.
@@ -66,7 +54,7 @@ func placeOf(doc value.Value) place {
 
 // makeDirectory creates the directory's collections.
 func (n *Node) makeDirectory(ctx context.Context, system *fabric.Fabric) error {
-	for _, name := range []string{locationsCollection, fabricsCollection} {
+	for _, name := range []string{directory.LocationsCollection, directory.FabricsCollection} {
 		if err := reserved.Ensure(ctx, system, name); err != nil {
 			return fmt.Errorf("making the directory: %w", err)
 		}
@@ -88,10 +76,10 @@ func (n *Node) announce(ctx context.Context) error {
 	if err := n.sets.announce(ctx); err != nil || n.sets.isFurther() {
 		return err
 	}
-	system := n.fabricByID(systemID).fabric
+	system := n.fabricByID(registry.SystemID).fabric
 	l, p := n.cfg.Location, n.place()
 	p.Copying, p.Machines = copiesUnderWay(n), n.shared.owned.meshAddresses("")
-	if d, found, err := system.Get(ctx, locationsCollection, l.Name); err != nil {
+	if d, found, err := system.Get(ctx, directory.LocationsCollection, l.Name); err != nil {
 		return err
 	} else if found {
 		v, err := d.Value()
@@ -99,23 +87,23 @@ func (n *Node) announce(ctx context.Context) error {
 			return nil
 		}
 	}
-	_, err := system.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.Upsert, locationsCollection, l.Name, p.document())}})
+	_, err := system.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.Upsert, directory.LocationsCollection, l.Name, p.document())}})
 	return err
 }
 
 // everyOf visits the documents of a collection of the directory.
 func (n *Node) everyOf(collection string, visit func(d fabric.Document, doc value.Value)) error {
-	system := n.fabricByID(systemID)
+	system := n.fabricByID(registry.SystemID)
 	if system == nil {
 		return nil
 	}
 	v := system.fabric.View()
 	defer func() { _ = v.Close() }()
-	var damaged *damagedEntries
+	var damaged *directory.DamagedEntries
 	err := v.Each(collection, "", false, func(d fabric.Document) bool {
-		doc, err := decodeEntry(d)
+		doc, err := directory.DecodeEntry(d)
 		if err != nil {
-			damaged = damaged.with(d.Key, err)
+			damaged = damaged.With(d.Key, err)
 			return true
 		}
 		visit(d, doc)
@@ -132,7 +120,7 @@ func (n *Node) everyOf(collection string, visit func(d fabric.Document, doc valu
 
 func (n *Node) places() map[string]place {
 	out := map[string]place{}
-	_ = n.everyOf(locationsCollection, func(_ fabric.Document, doc value.Value) { // an unreadable location counts as not yet announced
+	_ = n.everyOf(directory.LocationsCollection, func(_ fabric.Document, doc value.Value) { // an unreadable location counts as not yet announced
 		p := placeOf(doc)
 		out[p.Name] = p
 	})
@@ -152,14 +140,16 @@ func (n *Node) listings() (map[string]listing.Listing, error) {
 }
 
 // latest gives of each name the fabric that exists, or the last one that was dropped.
-func (n *Node) latest() (map[fabricName]listing.Listing, error) {
-	return n.regions.reader().resolve(func(visit func(fabric.Document, value.Value)) error { return n.everyOf(fabricsCollection, visit) })
+func (n *Node) latest() (map[registry.FabricName]listing.Listing, error) {
+	return n.regions.reader().Resolve(func(visit func(fabric.Document, value.Value)) error {
+		return n.everyOf(directory.FabricsCollection, visit)
+	})
 }
 
 // everywhere names the locations of the planet.
 func everywhere(n *Node) map[string]bool {
 	out := map[string]bool{}
-	if system := n.fabricByID(systemID); system != nil {
+	if system := n.fabricByID(registry.SystemID); system != nil {
 		for _, m := range system.fabric.Status().Members.Remaining() {
 			out[m.Name] = true
 		}
@@ -177,10 +167,10 @@ func (n *Node) unlisted(ctx context.Context, old listing.Listing) (listing.Listi
 	for location := range old.Locations {
 		gone = append(gone, value.Member{Name: location, Value: value.Null()})
 	}
-	write := fabric.NewWrite(fabric.Update, fabricsCollection, old.Key, value.Object(value.Member{Name: "locations", Value: value.Object(gone...)}))
+	write := fabric.NewWrite(fabric.Update, directory.FabricsCollection, old.Key, value.Object(value.Member{Name: "locations", Value: value.Object(gone...)}))
 	write.KeepNull, write.IfRev = false, old.Rev
-	_, err := n.fabricByID(systemID).fabric.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{write}})
-	last, readErr := n.regions.reader().byName(fabricName{old.Tenant, old.Name})
+	_, err := n.fabricByID(registry.SystemID).fabric.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{write}})
+	last, readErr := n.regions.reader().ByName(registry.FabricName{Tenant: old.Tenant, Name: old.Name})
 	if err != nil {
 		return old, taken(old.Name, last.Lives(), err)
 	}
@@ -200,7 +190,7 @@ func (n *Node) unlisted(ctx context.Context, old listing.Listing) (listing.Listi
 // Another location may not have heard of the drop, or be creating the fabric at this moment, too. So the fabric has the
 // listing and the id of the old one, as long as this location has an identity left in it.
 func (n *Node) toList(l *listing.Listing, old listing.Listing) (self clock.Origin, writes []fabric.Write, err error) {
-	status := n.fabricByID(systemID).fabric.Status()
+	status := n.fabricByID(registry.SystemID).fabric.Status()
 	if old.Generation() > 0 {
 		last, err := n.lastIdentityOfDropped(old)
 		if err != nil {
@@ -214,9 +204,9 @@ func (n *Node) toList(l *listing.Listing, old listing.Listing) (self clock.Origi
 	self = status.Self
 	l.ID = listing.Key(l.Tenant, l.Name, old.Generation()+1)
 	l.Key, l.Founders = l.ID, map[clock.Origin]string{self: n.cfg.Location.Name}
-	writes = []fabric.Write{fabric.NewWrite(fabric.Insert, fabricsCollection, l.Key, l.Document())}
+	writes = []fabric.Write{fabric.NewWrite(fabric.Insert, directory.FabricsCollection, l.Key, l.Document())}
 	if old.Key != "" {
-		remove := fabric.NewWrite(fabric.Remove, fabricsCollection, old.Key, value.Null())
+		remove := fabric.NewWrite(fabric.Remove, directory.FabricsCollection, old.Key, value.Null())
 		remove.IfRev = old.Rev
 		writes = append(writes, remove)
 	}
@@ -238,9 +228,9 @@ func relist(l, old listing.Listing, known bool) []fabric.Write {
 		}
 	}
 	gone := value.Object(value.Member{Name: "locations", Value: value.Object(locations...)}, value.Member{Name: "founders", Value: value.Object(founders...)})
-	add := fabric.NewWrite(fabric.Update, fabricsCollection, l.Key, old.ResetEverywhere(value.MergePatch(l.Document(), gone, true, true), l.Everywhere))
+	add := fabric.NewWrite(fabric.Update, directory.FabricsCollection, l.Key, old.ResetEverywhere(value.MergePatch(l.Document(), gone, true, true), l.Everywhere))
 	add.KeepNull, add.IfRev = false, old.Rev
-	metadata := fabric.NewWrite(fabric.Update, fabricsCollection, l.Key, value.Object(value.Member{Name: "metadata", Value: l.Metadata}))
+	metadata := fabric.NewWrite(fabric.Update, directory.FabricsCollection, l.Key, value.Object(value.Member{Name: "metadata", Value: l.Metadata}))
 	metadata.MergeObjects = false
 	return []fabric.Write{add, metadata}
 }
@@ -296,7 +286,7 @@ func (h *hosted) found(l listing.Listing, stable clock.Vector) bool {
 	}
 	if !reg.Joining && (l.HasSoleFounder() || stable.Covers(h.founding.since)) {
 		reg.Founding = false
-		if err := n.registry.set(reg); err != nil {
+		if err := n.registry.Set(reg); err != nil {
 			n.storeFailed(err)
 			return true
 		}
@@ -322,20 +312,20 @@ func (h *hosted) wasDropped() (bool, error) {
 }
 
 // wasDropped is hosted.wasDropped for any copy with these members.
-func wasDropped(n *Node, f named, members member.Table) (bool, error) {
+func wasDropped(n *Node, f registry.Named, members member.Table) (bool, error) {
 	here := listing.Listing{Key: f.ID, Tenant: f.Tenant, Name: f.Name}.Generation()
 	latest, err := n.latest()
 	if err != nil {
 		return false, err
 	}
-	dropped := here == 0 || latest[fabricName{f.Tenant, f.Name}].Generation() > here // the next one took its place
-	err = n.everyOf(fabricsCollection, func(d fabric.Document, doc value.Value) {
+	dropped := here == 0 || latest[registry.FabricName{Tenant: f.Tenant, Name: f.Name}].Generation() > here // the next one took its place
+	err = n.everyOf(directory.FabricsCollection, func(d fabric.Document, doc value.Value) {
 		l := listing.Of(d.Key, doc)
 		if l.ID != f.ID {
 			return
 		}
 		if l.IsRegion() {
-			l.Inherit(n.regions.parentIn(latest, f.ref()))
+			l.Inherit(n.regions.parentIn(latest, f.Ref()))
 		}
 		dropped = members.IsZero()
 		for o := range l.Dropped {
@@ -350,8 +340,8 @@ func wasDropped(n *Node, f named, members member.Table) (bool, error) {
 
 // systemListing has the metadata of the system fabric, when somebody has given it some.
 func (n *Node) systemListing(tenant string) (l listing.Listing) {
-	_ = n.everyOf(fabricsCollection, func(d fabric.Document, doc value.Value) { // reconciliation reports the error
-		if one := listing.Of(d.Key, doc); one.Name == systemID && one.Tenant == tenant && one.Generation() == 0 {
+	_ = n.everyOf(directory.FabricsCollection, func(d fabric.Document, doc value.Value) { // reconciliation reports the error
+		if one := listing.Of(d.Key, doc); one.Name == registry.SystemID && one.Tenant == tenant && one.Generation() == 0 {
 			l = one
 		}
 	})
@@ -359,19 +349,19 @@ func (n *Node) systemListing(tenant string) (l listing.Listing) {
 }
 
 func (n *Node) setSystemMetadata(ctx context.Context, tenant string, metadata value.Value, merge bool) error {
-	doc := value.Object(value.Member{Name: "tenant", Value: value.String(tenant)}, value.Member{Name: "name", Value: value.String(systemID)},
+	doc := value.Object(value.Member{Name: "tenant", Value: value.String(tenant)}, value.Member{Name: "name", Value: value.String(registry.SystemID)},
 		value.Member{Name: "metadata", Value: metadata})
-	write := fabric.NewWrite(fabric.Upsert, fabricsCollection, tenant+":"+systemID, doc)
+	write := fabric.NewWrite(fabric.Upsert, directory.FabricsCollection, tenant+":"+registry.SystemID, doc)
 	if merge {
 		write.Op, write.KeepNull = fabric.UpsertPatch, false
 	}
-	_, err := n.fabricByID(systemID).fabric.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{write}})
+	_, err := n.fabricByID(registry.SystemID).fabric.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{write}})
 	return err
 }
 
 // directoryOf lists the locations that a fabric should have, its anchor first.
-func (n *Node) directoryOf(reg registration) []mesh.Peer {
-	l, ok, err := n.regions.reader().find(named{ID: reg.ID, Tenant: reg.Tenant, Name: reg.Name})
+func (n *Node) directoryOf(reg registry.Registration) []mesh.Peer {
+	l, ok, err := n.regions.reader().Find(registry.Named{ID: reg.ID, Tenant: reg.Tenant, Name: reg.Name})
 	if err != nil || !ok {
 		return nil
 	}
@@ -403,7 +393,7 @@ func (n *Node) address(name, listed string) string {
 
 // peers lists the other locations of the planet, as far as they are known here.
 func (n *Node) peers() []mesh.Peer {
-	system := n.fabricByID(systemID)
+	system := n.fabricByID(registry.SystemID)
 	if system == nil {
 		return nil
 	}
@@ -426,4 +416,11 @@ func (n *Node) addPeers(more []mesh.Peer) {
 	}
 	n.mu.Unlock()
 	n.introducePeers()
+}
+
+func (d *regionDirectory) reader() directory.Reader {
+	if system := d.node.fabricByID(registry.SystemID); system != nil {
+		return directory.Reader{System: system.fabric, ParentIn: d.parentIn}
+	}
+	return directory.Reader{}
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 )
 
 // A location whose disk is full at startup opens its store read-only. It serves reads and
@@ -26,14 +27,14 @@ func (n *Node) beReadOnly() error {
 	if reason == nil {
 		return nil
 	}
-	fabrics, err := n.registry.fabrics()
+	fabrics, err := n.registry.Fabrics()
 	if err != nil {
 		return err
 	}
 	// The copy is complete if this location has finished joining the system fabric, and need not join again after a restore.
 	complete := false
 	for _, reg := range fabrics {
-		complete = complete || reg.ID == systemID && reg.Self != 0 && !reg.Joining && !reg.Restored
+		complete = complete || reg.ID == registry.SystemID && reg.Self != 0 && !reg.Joining && !reg.Restored
 	}
 	if !complete {
 		return fmt.Errorf("this location has no complete copy of the system fabric yet, and there is no disk space for one: free some space, then start it again: %w", reason)

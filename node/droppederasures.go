@@ -9,6 +9,8 @@ import (
 
 	"github.com/selvedge-db/selvedge/api/regionfeed"
 	"github.com/selvedge-db/selvedge/cluster/subject"
+	"github.com/selvedge-db/selvedge/internal/location/directory"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/mesh"
 )
 
@@ -35,8 +37,8 @@ func (c regionChange) listDropped(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, mesh.TimeLeft(ctx, realClock())/2) // leaves time for the reply
 	defer cancel()
-	locations := namesOfMembers(parent.fabric.Status().Members.Remaining())
-	names := slices.Sorted(slices.Values(catalog.dropped[fabricName{c.ref.Tenant, c.ref.Fabric}]))
+	locations := directory.NamesOfMembers(parent.fabric.Status().Members.Remaining())
+	names := slices.Sorted(slices.Values(catalog.dropped[registry.FabricName{Tenant: c.ref.Tenant, Name: c.ref.Fabric}]))
 	lists, errs := regionfeed.Each(names, func(name string) (droppedList, error) { return c.collectKept(ctx, name, locations) })
 	// A region without creations belonged to an earlier fabric with the parent's name.
 	*c.reply = slices.DeleteFunc(lists, func(l droppedList) bool { return len(l.Creations) == 0 })

@@ -13,6 +13,7 @@ import (
 	"github.com/selvedge-db/selvedge/cluster/listing"
 	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/internal/deadline"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 )
 
 // When a location is gone for good, the operator evicts it: removes it without its cooperation from one fabric, or from the whole
@@ -26,12 +27,12 @@ import (
 // evictLocation removes a location from a fabric and its regions. Evicting from the system fabric is EvictFromPlanet. If it refuses, nothing
 // has changed. After a later failure the outcome is unknown (see inDoubt).
 func (n *Node) evictLocation(ctx context.Context, tenant, name, location string) error {
-	h, err := n.find(tenant, cmp.Or(name, systemID))
+	h, err := n.find(tenant, cmp.Or(name, registry.SystemID))
 	if err != nil {
 		return err
 	}
 	request := api.Eviction{Locations: []string{location}}
-	if h.reg.ID == systemID {
+	if h.reg.ID == registry.SystemID {
 		_, err := n.EvictFromPlanet(ctx, request)
 		return err
 	}
@@ -53,11 +54,11 @@ func (n *Node) evictLocation(ctx context.Context, tenant, name, location string)
 // interrupted eviction.
 func (n *Node) EvictFromPlanet(ctx context.Context, request api.Eviction) ([]api.EvictedFabric, error) {
 	defer deadline.Suspend(ctx)() // the work grows with the planet, and each call has its own timeout
-	system := n.fabricByID(systemID)
+	system := n.fabricByID(registry.SystemID)
 	members := system.fabric.Status().Members
 	for _, location := range request.Locations {
 		if !everJoined(members, location) {
-			return nil, notMember(location, systemID)
+			return nil, notMember(location, registry.SystemID)
 		}
 		if location == n.cfg.Location.Name && request.Set == "" && (request.Replace || len(request.Locations) > 1) {
 			return nil, api.Fail(api.Refused, "location %q is running, and has received this request: stop it, and ask another location", location)
@@ -107,15 +108,15 @@ type evictionStep struct {
 func (e *evictor) fabricsInScope(listings map[string]listing.Listing) (fabrics []listing.Listing) {
 	for _, id := range slices.Sorted(maps.Keys(listings)) {
 		l, requested := listings[id], listings[e.fabricID]
-		if e.fabricID == "" || e.fabricID == id || l.Tenant == requested.Tenant && refOf(l.Tenant, l.Name).Fabric == requested.Name {
+		if e.fabricID == "" || e.fabricID == id || l.Tenant == requested.Tenant && registry.RefOf(l.Tenant, l.Name).Fabric == requested.Name {
 			fabrics = append(fabrics, l)
 		}
 	}
 	if e.fabricID == "" {
-		fabrics = append(fabrics, listing.Listing{ID: systemID, Tenant: e.tenant, Name: systemID, Locations: everywhere(e.node)})
+		fabrics = append(fabrics, listing.Listing{ID: registry.SystemID, Tenant: e.tenant, Name: registry.SystemID, Locations: everywhere(e.node)})
 	}
 	for _, l := range fabrics {
-		if e.request.Replace && (l.Everywhere || l.Name == systemID) {
+		if e.request.Replace && (l.Everywhere || l.Name == registry.SystemID) {
 			for _, location := range e.request.Locations {
 				l.Locations[location] = true // the replacement gets these fabrics even if an earlier attempt has evicted the location
 			}
@@ -154,7 +155,7 @@ func (e *evictor) plan(ctx context.Context) error {
 	case refused, nothingToEvict && anyBlocked, anyLost && !wholeInstallation:
 		return api.Fail(api.Refused, "%s", strings.Join(append(reasons, e.warnings(e.steps)...), "; "))
 	case nothingToEvict && wholeInstallation:
-		return notMember(e.request.Locations[0], systemID)
+		return notMember(e.request.Locations[0], registry.SystemID)
 	}
 	return nil
 }
@@ -210,7 +211,7 @@ func (e *evictor) run(ctx context.Context) error {
 	for _, s := range e.steps {
 		switch {
 		case s.Executor == "": // there is no membership that can be ended
-		case s.fabric.ID == cmp.Or(e.fabricID, systemID): // last, because a retry needs the location to be a member of this fabric
+		case s.fabric.ID == cmp.Or(e.fabricID, registry.SystemID): // last, because a retry needs the location to be a member of this fabric
 			last = append(last, []evictionStep{s})
 		default:
 			byExecutor[s.Executor] = append(byExecutor[s.Executor], s)
@@ -249,7 +250,7 @@ func (e *evictor) delist(ctx context.Context) error {
 			} else if err != nil {
 				return err
 			}
-			changed = changed || s.fabric.Name != systemID
+			changed = changed || s.fabric.Name != registry.SystemID
 		}
 	}
 	return nil
@@ -265,7 +266,7 @@ func (e *evictor) inDoubt(l listing.Listing, cause error) error {
 
 func (e *evictor) describeFabric(l listing.Listing) string {
 	title := fmt.Sprintf("fabric %q", l.Name)
-	if ref := refOf(l.Tenant, l.Name); ref.Region != "" {
+	if ref := registry.RefOf(l.Tenant, l.Name); ref.Region != "" {
 		title = fmt.Sprintf("region %q of fabric %q", ref.Region, ref.Fabric)
 	}
 	if l.Tenant == e.tenant {

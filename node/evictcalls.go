@@ -13,6 +13,7 @@ import (
 	"github.com/selvedge-db/selvedge/cluster"
 	"github.com/selvedge-db/selvedge/cluster/eviction"
 	"github.com/selvedge-db/selvedge/cluster/listing"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/mesh"
 )
 
@@ -107,9 +108,9 @@ func (e *evictor) call(ctx context.Context, location, method string, request any
 		return nil, err
 	}
 	// The system fabric holds the cluster's metadata. Every location is a member of it, so it serves as the address book.
-	m, joined := e.node.fabricByID(systemID).fabric.Status().Members.ByName(location)
+	m, joined := e.node.fabricByID(registry.SystemID).fabric.Status().Members.ByName(location)
 	if !joined {
-		return nil, notMember(location, systemID)
+		return nil, notMember(location, registry.SystemID)
 	}
 	return e.node.transport.Call(ctx, e.node.addressOf(m), method, body)
 }
@@ -132,7 +133,7 @@ func (r *surveyRequest) serve(n *Node, from string, body []byte) ([]byte, error)
 		return nil, &mesh.CallError{Code: "malformed", Message: err.Error()}
 	}
 	// Fabrics that are not open yet would be reported as lost.
-	if !n.started.Load() || !everJoined(n.fabricByID(systemID).fabric.Status().Members, from) {
+	if !n.started.Load() || !everJoined(n.fabricByID(registry.SystemID).fabric.Status().Members, from) {
 		return nil, &mesh.CallError{Code: cluster.CodeNotYet, Message: "it is starting, or does not know " + from}
 	}
 	return json.Marshal(r.buildReport(n))
@@ -183,19 +184,19 @@ func (o *evictionOrder) serve(ctx context.Context, n *Node, from string, body []
 }
 
 func (o *evictionOrder) execute(ctx context.Context, n *Node) error {
-	if n.fabricByID(systemID) == nil {
-		return noFabric(systemID)
+	if n.fabricByID(registry.SystemID) == nil {
+		return noFabric(registry.SystemID)
 	}
 	// A target may have returned since the survey, and a delayed order must not evict the replacement.
 	if up := n.runningTargets(o.Targets, o.Set); o.Replace && len(up) > 0 {
 		return fmt.Errorf("location %q is running", up[0])
 	}
-	scopes := map[string]fabricName{} // empty without further sets
+	scopes := map[string]registry.FabricName{} // empty without further sets
 	for name, l := range n.regions.setCatalog().listings {
 		scopes[l.ID] = name
 	}
 	for id, takeOver := range o.Fabrics {
-		err := scopeOrder{Action: actionEvictionStep, Scope: scopeID{id, scopes[id].tenant, scopes[id].name}, Locations: o.Targets, Force: takeOver}.run(ctx, n)
+		err := scopeOrder{Action: actionEvictionStep, Scope: scopeID{id, scopes[id].Tenant, scopes[id].Name}, Locations: o.Targets, Force: takeOver}.run(ctx, n)
 		// This location may itself be a target. Once it is off the fabric's list of locations, it may have left voluntarily. The fabric is
 		// then missing here, which counts as success unless the node is shutting down.
 		left := hasCode(err, cluster.CodeNoFabric) && slices.Contains(o.Targets, n.cfg.Location.Name) && n.ctx.Err() == nil

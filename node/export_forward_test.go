@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/selvedge-db/selvedge/cluster/listing"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 )
 
 // HoldCopy keeps n from joining a fabric until join is called. After that n drops the fabric's replication traffic, so the
@@ -13,7 +14,7 @@ func HoldCopy(n *Node, tenant, name string) (join func(context.Context) error) {
 	_, allowJoin := n.HoldJoin(tenant, name)
 	return func(ctx context.Context) error {
 		defer allowJoin()
-		regs, err := n.register(nil, registration{ID: id, Tenant: tenant, Name: name})
+		regs, err := n.register(nil, registry.Registration{ID: id, Tenant: tenant, Name: name})
 		if err != nil {
 			return err
 		}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/cluster/eviction"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 )
 
 // ProbeInterval returns how often the location currently probes the founder, the location that created the cluster.
@@ -17,7 +18,7 @@ func (n *Node) ProbeInterval() time.Duration {
 
 // IsListed reports whether the directory, the replicated catalogue of fabrics, says that location should hold a fabric.
 func (n *Node) IsListed(tenant, name, location string) bool {
-	return mustRead(n.latest())[fabricName{tenant, name}].Locations[location]
+	return mustRead(n.latest())[registry.FabricName{Tenant: tenant, Name: name}].Locations[location]
 }
 
 // EvictUnchecked evicts a location without first checking that the fabric's anchor (membership coordinator) is reachable.
@@ -58,7 +59,7 @@ func (n *Node) EvictWithPause(ctx context.Context, location string, pause func()
 
 // PauseDrop blocks the drop of a fabric until resume is called, at the point where the fabric is no longer served but still registered.
 func (n *Node) PauseDrop(tenant, name string) (resume func()) {
-	h := n.fabricByID(mustRead(n.latest())[fabricName{tenant, name}].ID)
+	h := n.fabricByID(mustRead(n.latest())[registry.FabricName{Tenant: tenant, Name: name}].ID)
 	resumed := make(chan struct{})
 	h.owner.mu.Lock()
 	defer h.owner.mu.Unlock()
@@ -68,7 +69,7 @@ func (n *Node) PauseDrop(tenant, name string) (resume func()) {
 
 // TryAdopt joins a fabric that the directory assigns to this location, as reconciliation would, and waits for the outcome.
 func (n *Node) TryAdopt(ctx context.Context, tenant, name string) error {
-	l := mustRead(n.latest())[fabricName{tenant, name}]
+	l := mustRead(n.latest())[registry.FabricName{Tenant: tenant, Name: name}]
 	comparison{node: n}.adopt(ctx, l)
 	return n.awaitAdopted(ctx, l.ID)
 }

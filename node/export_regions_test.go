@@ -6,6 +6,7 @@ import (
 	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -13,12 +14,12 @@ import (
 func (n *Node) LeaveCreationInDoubt(ctx context.Context, ref regional.Ref, founder string) error {
 	claim := value.Lazy([]byte(`{"founder":"` + founder + `","token":"00000000000000a1","version":1}`))
 	write := fabric.NewWrite(fabric.Insert, reserved.RegionClaims, ref.Tenant+":"+ref.FabricName(), claim)
-	_, err := n.fabricByID(systemID).fabric.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{write}})
+	_, err := n.fabricByID(registry.SystemID).fabric.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{write}})
 	return err
 }
 
 // StoredIdentity returns the location's raw identity record, which every version reads.
 func StoredIdentity(n *Node) string {
-	data, _, _ := n.db.Get(identityKey)
+	data, _, _ := n.db.Get(registry.IdentityKey)
 	return string(data)
 }

@@ -5,19 +5,20 @@ import (
 	"errors"
 
 	"github.com/selvedge-db/selvedge/compute"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/store/kv/pebble"
 )
 
 // UndoCopy resets a fabric in a stopped location's folder to the state in which its join was accepted but no data has arrived.
 func UndoCopy(folder, name string) error {
-	db, err := EncryptionConfig{}.openKeyed(folder, pebble.Options{})
+	db, err := EncryptionConfig{}.Open(folder, pebble.Options{})
 	if err != nil {
 		return err
 	}
-	regs, err := newRegistry(db).fabrics()
+	regs, err := registry.New(db).Fabrics()
 	for _, reg := range regs {
 		if reg.Joining = true; reg.Name == name {
-			err = errors.Join(reg.clearForJoin(db), newRegistry(db).set(reg))
+			err = errors.Join(reg.ClearForJoin(db), registry.New(db).Set(reg))
 		}
 	}
 	return errors.Join(err, db.Close())

@@ -14,6 +14,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/layout"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/replication"
 	"github.com/selvedge-db/selvedge/store/kv"
@@ -37,7 +38,7 @@ func (n *Node) Streams() (up int) {
 func (n *Node) Replan(location string) bool {
 	for _, ago := range []time.Duration{0, time.Hour} {
 		n.linkGrace.mu.Lock()
-		n.linkGrace.members, n.linkGrace.changed = n.fabricByID(systemID).fabric.Status().Members, n.env.Clock.Monotonic()-ago
+		n.linkGrace.members, n.linkGrace.changed = n.fabricByID(registry.SystemID).fabric.Status().Members, n.env.Clock.Monotonic()-ago
 		n.linkGrace.mu.Unlock()
 		n.introducePeers()
 	}
@@ -140,7 +141,7 @@ func (n *Node) Compare() (act func()) {
 }
 
 // Numbers gives numbers to fabrics of a store.
-func Numbers(db kv.DB) (next func() (uint32, error)) { return newRegistry(db).nextNumber }
+func Numbers(db kv.DB) (next func() (uint32, error)) { return registry.New(db).NextNumber }
 
 // Mix gives a fabric here the number of another one, as earlier versions could.
 func (n *Node) Mix(tenant, name, other string) error {
@@ -154,14 +155,14 @@ func (n *Node) Mix(tenant, name, other string) error {
 	}
 	reg := *h.registered.Load()
 	reg.Number = o.reg.Number
-	return n.registry.set(reg)
+	return n.registry.Set(reg)
 }
 
 // Strand writes data of a fabric that is not registered, as is left when a location stops while it drops one.
 func (n *Node) Strand(number uint32) error {
 	batch := n.db.NewBatch()
 	batch.Set(append(layout.Prefix(number), 'x'), []byte("left"))
-	return n.registry.apply(batch)
+	return n.registry.Apply(batch)
 }
 
 // AdoptLate acts as a round of reconciling that saw a fabric missing here just before it came, and was held up since. It tells
@@ -173,7 +174,7 @@ func (n *Node) AdoptLate(ctx context.Context, tenant, name string) (twice bool, 
 	}
 	reg := *h.registered.Load()
 	reg.Joining = true
-	if err := n.registry.set(reg); err != nil {
+	if err := n.registry.Set(reg); err != nil {
 		return false, err
 	}
 	comparison{node: n}.adopt(n.ctx, mustRead(n.listings())[h.reg.ID])
@@ -196,7 +197,7 @@ func (n *Node) Crash(tenant, name string) error {
 	defer allowJoin()
 	reg := *h.registered.Load()
 	reg.Joining = true
-	if err := errors.Join(h.close(), n.registry.set(reg)); err != nil {
+	if err := errors.Join(h.close(), n.registry.Set(reg)); err != nil {
 		return err
 	}
 	return n.resume(n.ctx, reg)
@@ -245,7 +246,7 @@ func (n *Node) HoldJoin(tenant, name string) (ask func(context.Context) error, e
 	n.adopting[id] = func() {}
 	n.mu.Unlock()
 	ask = func(ctx context.Context) error {
-		regs, err := n.register(nil, registration{ID: id, Tenant: tenant, Name: name})
+		regs, err := n.register(nil, registry.Registration{ID: id, Tenant: tenant, Name: name})
 		if err == nil {
 			_, err = n.askToJoin(ctx, regs[0])
 		}

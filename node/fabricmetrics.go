@@ -43,8 +43,8 @@ func (c fabricCollector) Collect(to chan<- prometheus.Metric) {
 	byTenant := map[string][]*hosted{}
 	c.node.mu.Lock()
 	for name, h := range c.node.byName {
-		if (c.allTenants || name.tenant == c.caller.Tenant) && !h.passive.Load() {
-			byTenant[name.tenant] = append(byTenant[name.tenant], h)
+		if (c.allTenants || name.Tenant == c.caller.Tenant) && !h.passive.Load() {
+			byTenant[name.Tenant] = append(byTenant[name.Tenant], h)
 		}
 	}
 	c.node.mu.Unlock()

@@ -12,6 +12,8 @@ import (
 	"github.com/selvedge-db/selvedge/cluster/listing"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/member"
+	"github.com/selvedge-db/selvedge/internal/location/directory"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/internal/rpc"
 	"github.com/selvedge-db/selvedge/internal/waitlock"
 )
@@ -83,7 +85,7 @@ func (d *delegator) recall(h *hosted, force bool) error {
 
 // suspend pauses the requests of a fabric, and closes it on whichever machine runs it.
 func (d *delegator) suspend(h *hosted, force bool, reasonToStay func(*hosted) string) error {
-	n, f := d.node, h.reg.route()
+	n, f := d.node, h.reg.Route()
 	if err := drain(d.routes, f, force); err != nil {
 		return err
 	}
@@ -110,7 +112,7 @@ func (d *delegator) suspend(h *hosted, force bool, reasonToStay func(*hosted) st
 		return moveRefusedError(reason)
 	}
 	// While this location first copied the fabric, it forwarded requests to other locations. Drop what is left of that forwarder.
-	n.copied.Delete(fabricName{f.Tenant, f.Name})
+	n.copied.Delete(registry.FabricName{Tenant: f.Tenant, Name: f.Name})
 	h.Demote() // stops the background services
 	n.memories.forFabric(h.reg.ID).confirmed.Store(fabric.ReportOf(h.fabric).Confirmed)
 	return d.restartOnError(h.fabric.Close())
@@ -160,7 +162,7 @@ func (d *delegator) delegate(closed *hosted, to *followerLink) error {
 		Generation:   n.memories.forFabric(reg.ID).reserveGeneration(),
 		Confirmed:    n.memories.isConfirmed(reg.ID),
 		WallMs:       n.guard.trusted.WallMs(),
-		Carryover:    n.web.service.TakeCarryover(h.reg.route()),
+		Carryover:    n.web.service.TakeCarryover(h.reg.Route()),
 	}
 	if _, err := rpc.CallJSON[any](ctx, to.conn, callAdopt, request); err != nil {
 		request.Carryover.Restore(n.web.service)
@@ -203,7 +205,7 @@ func (d *delegator) finishMove(h *hosted, follower string) {
 	n := d.node
 	// Other locations do not notice a move and resend nothing, so replay the messages that the owner has saved from them.
 	n.memories.forFabric(h.reg.ID).replay(h)
-	d.setRoute(h.reg.route(), follower)
+	d.setRoute(h.reg.Route(), follower)
 	d.balancer.postpone(h.reg.ID, cooldownAfterMove)
 	n.nudge() // wakes the reconciliation loop, which skips a fabric while it moves
 	name := cmp.Or(follower, n.cfg.Machine.Name)
@@ -228,10 +230,10 @@ const locationsChanging = "it is new, or its locations are changing"
 // A reconciliation loop on the owner joins, leaves and drops fabrics to match. The cases below cover every fabric on which that loop
 // still has work to do.
 func (d *delegator) reasonToStayOnOwner(h *hosted) string {
-	if h.reg.Name == systemID {
-		return "the owner runs every fabric " + systemID
+	if h.reg.Name == registry.SystemID {
+		return "the owner runs every fabric " + registry.SystemID
 	}
-	if err := cmp.Or(d.node.fabricByID(systemID).fabric.WritesRefused(), h.fabric.WritesRefused()); err != nil {
+	if err := cmp.Or(d.node.fabricByID(registry.SystemID).fabric.WritesRefused(), h.fabric.WritesRefused()); err != nil {
 		return err.Error()
 	}
 	reason := d.reasonToStay(h)
@@ -244,13 +246,13 @@ func (d *delegator) reasonToStayOnOwner(h *hosted) string {
 // reasonToStay is the part of reasonToStayOnOwner that also prevents a move to another replica set.
 func (d *delegator) reasonToStay(h *hosted) string {
 	n, status := d.node, h.fabric.Status()
-	localName, system := n.cfg.Location.Name, n.fabricByID(systemID)
+	localName, system := n.cfg.Location.Name, n.fabricByID(registry.SystemID)
 	listings, err := n.directory.get(system, n.listings)
 	if err != nil {
 		return err.Error()
 	}
 	l := listings[h.reg.ID]
-	unsent, _, err := firstUnsent(n.db, h.reg.ID)
+	unsent, _, err := registry.FirstUnsent(n.db, h.reg.ID)
 	switch {
 	// A join or rejoin is unfinished: data is still arriving, requests are still forwarded to other locations, or unreplicated writes of
 	// an earlier membership wait to be committed again.
@@ -260,7 +262,7 @@ func (d *delegator) reasonToStay(h *hosted) string {
 		return "writes, cursors or transactions that this location forwarded before it had its copy still need another location"
 	// The membership is about to change, or the directory does not agree with it yet.
 	case !l.Locations[localName], // this location should no longer hold the fabric
-		!foundedBy(l.LiveFounders(), h.fabric), // this copy is left over from a dropped fabric with the same id
+		!directory.FoundedBy(l.LiveFounders(), h.fabric), // this copy is left over from a dropped fabric with the same id
 		h.evicted(), h.rejection.Load() != nil, // the other locations no longer accept this replica
 		h.departure.inProgress.Load(), h.departure.sent.Load(), // this location is leaving, or has handed over its data
 		status.Self == status.Members.Anchor() && l.Anchor != localName: // it coordinates the membership, but is not listed as doing so

@@ -6,6 +6,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/dispatch"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/node/machine"
 	"github.com/selvedge-db/selvedge/replication/plan"
@@ -68,7 +69,7 @@ func (f *Fixture) RunOn(ctx context.Context, endpoint, tenant, scope, machine st
 // HasRedoLog reports whether the set that serves a scope keeps a log of it for other sets.
 func (f *Fixture) HasRedoLog(endpoint, tenant, scope string) bool {
 	n := f.Owner(endpoint)
-	h := n.named(fabricName{tenant, scope})
+	h := n.named(registry.FabricName{Tenant: tenant, Name: scope})
 	return h != nil && n.sets.copies.Copy(h.reg.Number).Status().Logs()
 }
 

@@ -3,15 +3,14 @@ package node
 import (
 	"cmp"
 	"context"
-	"fmt"
-	"strings"
 	"time"
 
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/feature"
+	"github.com/selvedge-db/selvedge/internal/location/directory"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/mesh"
-	"github.com/selvedge-db/selvedge/store/kv"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -25,26 +24,6 @@ const (
 	floorKey          = "planet:floor"
 	floorPollInterval = time.Second
 )
-
-// floorMark follows the location's name in the identity record. Releases up to 0.4.0 take such a store for another location's, so
-// they refuse it and print the text up to its first dot. Unlike the format file, the record reaches all machines and backups.
-const floorMark = " (needs feature level %d: start the release that last ran here, or a newer one)"
-
-// cutMarks splits the stored form of identityRecord.Location. It drops the mark "(has regions: …)" of 0.3.0 and 0.4.0.
-func cutMarks(stored string) (location string, floor uint32) {
-	location, _, _ = strings.Cut(stored, " (")
-	_, _ = fmt.Sscanf(stored[len(location):], floorMark, &floor) // it stays 0 without the mark
-	return location, floor
-}
-
-// checkFloor fails if a store needs a higher level than this program's own.
-func (id identityRecord) checkFloor(own uint32) error {
-	if id.Floor > own {
-		return fmt.Errorf("%w: the planet uses feature level %d, and this version has %d: start the release that last ran here, or a newer one",
-			kv.ErrFormat, id.Floor, own)
-	}
-	return nil
-}
 
 // floorLevel returns the floor as far as this location knows it.
 func (n *Node) floorLevel() uint32 { return max(n.floor.Load(), feature.Oldest) }
@@ -70,7 +49,7 @@ func (n *Node) watchFloor(ctx context.Context) {
 
 // updateFloor adopts the floor of the directory, after raising it if this location is the anchor. watchFloor repeats a failed attempt.
 func (n *Node) updateFloor(ctx context.Context) {
-	system := n.fabricByID(systemID)
+	system := n.fabricByID(registry.SystemID)
 	if system == nil || !system.holdsAll() {
 		return
 	}
@@ -88,11 +67,11 @@ func (n *Node) updateFloor(ctx context.Context) {
 func listedFloor(system *fabric.Fabric) (uint32, error) {
 	v := system.View()
 	defer func() { _ = v.Close() }()
-	stored, found, err := v.Get(locationsCollection, floorKey)
+	stored, found, err := v.Get(directory.LocationsCollection, floorKey)
 	if !found {
 		return feature.Oldest, err
 	}
-	doc, err := decodeEntry(stored)
+	doc, err := directory.DecodeEntry(stored)
 	return levelOf(doc), err
 }
 
@@ -109,7 +88,7 @@ func raiseFloor(ctx context.Context, system *hosted, floor uint32) (uint32, erro
 	if err != nil || lowest <= floor {
 		return floor, err
 	}
-	write := fabric.NewWrite(fabric.Upsert, locationsCollection, floorKey, value.Object().With("level", value.Int(int64(lowest))))
+	write := fabric.NewWrite(fabric.Upsert, directory.LocationsCollection, floorKey, value.Object().With("level", value.Int(int64(lowest))))
 	if _, err := system.fabric.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{write}, UseReserve: true}); err != nil {
 		return floor, err
 	}
@@ -123,9 +102,9 @@ func lowestLevel(system *hosted) (uint32, error) {
 	if len(members.Counted()) > 1 {
 		lowest = min(lowest, system.heardLevel())
 	}
-	err := n.everyOf(locationsCollection, func(d fabric.Document, doc value.Value) {
+	err := n.everyOf(directory.LocationsCollection, func(d fabric.Document, doc value.Value) {
 		location := mesh.LocationOf(d.Key)
-		isFurther := location != d.Key && d.Key != location+"."+firstSet // the first set speaks for its location, and has been heard
+		isFurther := location != d.Key && d.Key != location+"."+registry.FirstSet // the first set speaks for its location, and has been heard
 		if _, isMember := members.ByName(location); isMember && isFurther {
 			lowest = min(lowest, cmp.Or(levelOf(doc), feature.Oldest))
 		}
@@ -139,7 +118,7 @@ func (n *Node) adoptFloor(floor uint32) error {
 		return nil
 	}
 	if n.db.ReadOnly() == nil {
-		if err := n.registry.updateIdentity(func(id *identityRecord) { id.Floor = floor }); err != nil {
+		if err := n.registry.UpdateIdentity(func(id *registry.Identity) { id.Floor = floor }); err != nil {
 			return err
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/machineroute"
 	"github.com/selvedge-db/selvedge/dispatch"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/internal/rpc"
 	"github.com/selvedge-db/selvedge/node/machine"
 	"github.com/selvedge-db/selvedge/store/replicated"
@@ -44,7 +45,7 @@ func newFollower(cfg Config, s shared, following machine.FollowerConfig, url str
 	cfg.Mesh.Create = false
 	n := newNode(cfg, s)
 	n.web, n.db = &web{url: url}, &store{DB: f.Store, writer: followerStore{f.Store}}
-	n.registry = newRegistry(n.db)
+	n.registry = registry.New(n.db)
 	n.last = func() { closeFunctions(s.functions) } // runs at the end of Node.Close
 	f.node = n
 	f.fabrics = &followerFabrics{node: n, owner: f.Owner, replica: f.Replica, catchUp: f.readIndex.Do, awaitApplied: f.awaitApplied}

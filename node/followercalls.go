@@ -4,6 +4,7 @@ import (
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/machineroute"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/replication"
 	"github.com/selvedge-db/selvedge/store/replicated"
 )
@@ -50,11 +51,11 @@ type attachRequest struct {
 }
 
 type attachReply struct {
-	System registration // of the system fabric, which holds users and roles
-	Tenant string       // of the installation's root user
-	Start  uint64       // identifies this run of the owner's mesh transport
-	Level  uint32       // the location's feature level
-	Floor  uint32       // of the planet
+	System registry.Registration // of the system fabric, which holds users and roles
+	Tenant string                // of the installation's root user
+	Start  uint64                // identifies this run of the owner's mesh transport
+	Level  uint32                // the location's feature level
+	Floor  uint32                // of the planet
 }
 
 // routeChange announces which machine now runs a fabric.
@@ -65,7 +66,7 @@ type routeChange struct {
 
 // adoptRequest delegates a fabric to a follower, which then runs it.
 type adoptRequest struct {
-	Registration registration
+	Registration registry.Registration
 	Token        replicated.Token // the fencing token for the follower's writes
 	Tenure       uint64           `json:",omitempty"` // see tenure.number
 	Generation   uint32           // numbers the restarts of the fabric's replication; see streamMemory.reserveGeneration

@@ -13,6 +13,7 @@ import (
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/machineroute"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/internal/rpc"
 	"github.com/selvedge-db/selvedge/internal/waitlock"
 	"github.com/selvedge-db/selvedge/store/replicated"
@@ -74,7 +75,7 @@ func (f *followerFabrics) delegated(id string) *hosted {
 
 // followSystem opens the system fabric read-only. It holds the users and the list of fabrics, so other fabrics depend on it causally:
 // every location applies a commit only after the system changes that the committing location had applied.
-func (f *followerFabrics) followSystem(reg registration) error {
+func (f *followerFabrics) followSystem(reg registry.Registration) error {
 	// To express that dependency, this location's log of the system fabric may need a no-op entry (a mark) that follows
 	// everything applied so far. Only the leader can write it, so ask the leader, and wait for the entry to arrive.
 	marks := rpc.NewBatcher(f.owner.Context(), func(ctx context.Context) error {
@@ -95,13 +96,13 @@ func (f *followerFabrics) followSystem(reg registration) error {
 
 // follow opens a read-only instance of the fabric that reg describes, and registers it with n as ready to serve, in place of a closed
 // one of the same id. r stands in for its replication, which runs on another machine.
-func (r *remoteRunner) follow(n *Node, reg registration, cfg fabric.Config) (_ *hosted, err error) {
+func (r *remoteRunner) follow(n *Node, reg registry.Registration, cfg fabric.Config) (_ *hosted, err error) {
 	h := newHosted(reg, nil)
 	h.node, h.remote, r.fabric = n, r, reg.ID
 	h.beginTenure()
 	cfg.Name, cfg.DB, cfg.Env, cfg.OnFailure = reg.Name, n.db, n.agreedEnv(), n.storeFailed
 	// A fabric can be a geo-partition (region) of a parent fabric. n.regions keeps track of those relations.
-	cfg.Scope, cfg.Peers = n.regions.scope(h), scopePeers{n.regions, h.reg.ref()}
+	cfg.Scope, cfg.Peers = n.regions.scope(h), scopePeers{n.regions, h.reg.Ref()}
 	cfg.Options = fabric.Options{Number: reg.Number, Limits: n.cfg.Limits.ofFabric(), Compile: compileCheck, SearchCache: n.shared.searchCache}
 	if h.fabric, err = n.shared.followed.Open(cfg); err != nil {
 		return nil, fmt.Errorf("following fabric %s: %w", reg.ID, err)
@@ -112,7 +113,7 @@ func (r *remoteRunner) follow(n *Node, reg registration, cfg fabric.Config) (_ *
 	n.regions.opened(h)
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.hosted[reg.ID], n.byName[fabricName{reg.Tenant, reg.Name}] = h, h
+	n.hosted[reg.ID], n.byName[registry.FabricName{Tenant: reg.Tenant, Name: reg.Name}] = h, h
 	return h, nil
 }
 
@@ -121,7 +122,7 @@ func (f *followerFabrics) servesReads(name machineroute.Fabric) bool {
 	if !f.ensureReadable(name) {
 		return false
 	}
-	h := f.node.named(fabricName{name.Tenant, name.Name})
+	h := f.node.named(registry.FabricName{Tenant: name.Tenant, Name: name.Name})
 	return h != nil && !h.passive.Load()
 }
 
@@ -129,7 +130,7 @@ func (f *followerFabrics) servesReads(name machineroute.Fabric) bool {
 // replica counts only once ensureReadable has confirmed it.
 func (h *hosted) mayHaveLeftSet() bool {
 	if f := h.node.shared.follower; f != nil && h.remote != nil && len(h.node.regions.setCatalog().sets) > 1 {
-		if at, ok := f.fabrics.confirmedAt.Load(h.reg.route()); !ok || at.(uint64) < f.fabrics.catalogVersion.Load() {
+		if at, ok := f.fabrics.confirmedAt.Load(h.reg.Route()); !ok || at.(uint64) < f.fabrics.catalogVersion.Load() {
 			return true
 		}
 	}
@@ -145,7 +146,7 @@ func (f *followerFabrics) ensureReadable(name machineroute.Fabric) bool {
 	version := f.catalogVersion.Load()
 	if at, ok := f.confirmedAt.Load(name); !ok || at.(uint64) < version {
 		ctx := f.owner.Context()
-		reg, err := rpc.CallJSON[*registration](ctx, f.owner, callLookUp, name)
+		reg, err := rpc.CallJSON[*registry.Registration](ctx, f.owner, callLookUp, name)
 		if err != nil || reg == nil || f.catchUp(ctx) != nil || f.withLock(func() error { return f.follow(*reg, version) }) != nil {
 			return false
 		}
@@ -157,7 +158,7 @@ func (f *followerFabrics) ensureReadable(name machineroute.Fabric) bool {
 }
 
 // follow opens a fabric for reads unless it is open, and first closes an older fabric of the same name. The caller holds f.mu.
-func (f *followerFabrics) follow(reg registration, version uint64) error {
+func (f *followerFabrics) follow(reg registry.Registration, version uint64) error {
 	if h, _ := f.node.find(reg.Tenant, reg.Name); h != nil {
 		if h.reg.Number == reg.Number && h.remote != nil && (reg.Passive || version == f.catalogVersion.Load()) { // a delayed reply must not undo a handover
 			h.passive.Store(reg.Passive)
@@ -189,11 +190,11 @@ func (f *followerFabrics) closeDropped() error {
 	}
 	f.sweptVersion = version
 	for _, h := range f.node.all() {
-		if h.remote == nil || h.reg.ID == systemID || h.fabric.Here() {
+		if h.remote == nil || h.reg.ID == registry.SystemID || h.fabric.Here() {
 			continue
 		}
-		f.confirmedAt.Delete(h.reg.route())
-		f.node.routes.Forget(h.reg.route())
+		f.confirmedAt.Delete(h.reg.Route())
+		f.node.routes.Forget(h.reg.Route())
 		if err := h.close(); err != nil {
 			return err
 		}
@@ -268,7 +269,7 @@ func (f *followerFabrics) release(_ context.Context, r releaseRequest) (carried 
 	if h == nil {
 		return nil, errNotDelegated
 	}
-	name := h.reg.route()
+	name := h.reg.Route()
 	if err := drain(n.routes, name, r.Force); errors.Is(err, machineroute.ErrBusy) {
 		return nil, nil
 	} else if err != nil {

@@ -16,6 +16,7 @@ import (
 	"github.com/selvedge-db/selvedge/api/machineroute"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/internal/rpc"
 	"github.com/selvedge-db/selvedge/store/replicated"
 )
@@ -80,7 +81,7 @@ func (l *followerLink) attach(_ context.Context, r attachRequest) (attachReply, 
 	}
 	l.name, l.cores = r.Name, r.Cores
 	close(l.attached)
-	return attachReply{*n.fabricByID(systemID).registered.Load(), n.tenant, n.transport.Start(), n.level, n.floorLevel()}, nil
+	return attachReply{*n.fabricByID(registry.SystemID).registered.Load(), n.tenant, n.transport.Start(), n.level, n.floorLevel()}, nil
 }
 
 // readIndex returns the version of the fabric catalog, and the Raft commit that a read on the follower must wait for.
@@ -91,7 +92,7 @@ func (l *followerLink) readIndex(context.Context, []byte) ([]byte, error) {
 }
 
 // readableFabric returns this location's catalog entry for a fabric, or nil if the fabric is missing, an old copy, or still being copied here.
-func (l *followerLink) readableFabric(_ context.Context, f machineroute.Fabric) (*registration, error) {
+func (l *followerLink) readableFabric(_ context.Context, f machineroute.Fabric) (*registry.Registration, error) {
 	h, _ := l.node.find(f.Tenant, f.Name)
 	if h == nil || h.registered.Load().Joining || h.isCopying() || h.isOldCopy() {
 		return nil, nil
@@ -156,7 +157,7 @@ func (l *followerLink) poll() {
 	defer l.conn.Close()
 	for pause := time.Duration(0); ; _ = env.Sleep(ctx, n.env.Clock, pause) {
 		limited, cancel := context.WithTimeout(ctx, 2*maxFollowerLag)
-		report, err := rpc.CallJSON[followerReport](limited, l.conn, callReport, n.fabricByID(systemID).feature())
+		report, err := rpc.CallJSON[followerReport](limited, l.conn, callReport, n.fabricByID(registry.SystemID).feature())
 		if cancel(); err != nil {
 			return
 		}
@@ -175,7 +176,7 @@ func (l *followerLink) poll() {
 			// Start at most one recall, and none if the fabric has been closed since.
 			if reason := n.delegator.reasonToStayOnOwner(h); reason != "" && h.lasts.Err() == nil && !h.remote.recalled.Swap(true) {
 				n.log.Info("a fabric returns to the owner", "fabric", id, "because", reason)
-				recalls.Go(func() { n.delegator.recallIf(h.reg.route(), func(now *hosted) bool { return now == h }) })
+				recalls.Go(func() { n.delegator.recallIf(h.reg.Route(), func(now *hosted) bool { return now == h }) })
 			}
 		}
 	}

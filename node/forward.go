@@ -10,6 +10,7 @@ import (
 	"github.com/selvedge-db/selvedge/api/locationroute"
 	"github.com/selvedge-db/selvedge/cluster/listing"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/mesh"
 )
 
@@ -20,8 +21,8 @@ import (
 // startForwarding sets up forwarding for the open fabric h. It is called when a copy of the fabric begins, before replication starts.
 func (h *hosted) startForwarding() {
 	n := h.node
-	system := n.fabricByID(systemID)
-	if h.reg.ID == systemID || system == nil {
+	system := n.fabricByID(registry.SystemID)
+	if h.reg.ID == registry.SystemID || system == nil {
 		return
 	}
 	// A location can have several machines. A new catalog version makes the others look the fabric up again, and learn that they cannot serve it.
@@ -31,7 +32,7 @@ func (h *hosted) startForwarding() {
 		return
 	}
 	var router *locationroute.Router
-	if ref := h.reg.ref(); ref.Region != "" {
+	if ref := h.reg.Ref(); ref.Region != "" {
 		router = n.regions.routers.Of(ref)
 	}
 	h.forwarder.Store(locationroute.New(locationroute.Config{ID: h.reg.ID, Fabric: h.fabric, System: system.fabric, Clock: n.env.Clock,
@@ -46,21 +47,21 @@ func (h *hosted) startForwarding() {
 				}
 				to.Address = n.addressOf(m)
 			}
-			return n.transport.CallPooled(ctx, n.regions.servingPeer(h.reg.name(), to), locationroute.Method, body)
+			return n.transport.CallPooled(ctx, n.regions.servingPeer(h.reg.FabricName(), to), locationroute.Method, body)
 		},
 		Go: func(work func(context.Context)) {
 			if n.ctx.Err() == nil {
 				n.go_(work)
 			}
 		}}))
-	n.copied.Store(fabricName{h.reg.Tenant, h.reg.Name}, h)
+	n.copied.Store(registry.FabricName{Tenant: h.reg.Tenant, Name: h.reg.Name}, h)
 }
 
 // forwardersOf returns the lookup of a fabric's forwarder, which is nil if the fabric needs none. The lookup runs on every request, so
 // it first checks the set of fabrics that startForwarding has recorded.
 func forwardersOf(n *Node) func(tenant, name string) *locationroute.Forwarder {
 	return func(tenant, name string) *locationroute.Forwarder {
-		entry, _ := n.copied.Load(fabricName{tenant, name})
+		entry, _ := n.copied.Load(registry.FabricName{Tenant: tenant, Name: name})
 		h, copied := entry.(*hosted)
 		if !copied || h.forwarder.Load().Idle() {
 			return nil
@@ -102,7 +103,7 @@ func forwardedHandler(n *Node) locationroute.Holder {
 		if found, _ := n.find(h.reg.Tenant, h.reg.Name); found != h {
 			return nil, nil
 		}
-		return h.fabric, n.fabricByID(systemID).fabric
+		return h.fabric, n.fabricByID(registry.SystemID).fabric
 	}}
 }
 
@@ -132,7 +133,7 @@ func markCopying(n *Node, id string, endpointAt func(location string) string, pl
 	linked := map[string]bool{}
 	if h := n.fabricByID(id); h != nil {
 		for _, p := range h.runner().Status().Peers {
-			if p.Connected && (id != systemID || places[p.Name].URL == "") { // a location that has announced its URL already has the system fabric
+			if p.Connected && (id != registry.SystemID || places[p.Name].URL == "") { // a location that has announced its URL already has the system fabric
 				linked[p.Name] = p.Joining
 			}
 		}
@@ -155,7 +156,7 @@ func markCopying(n *Node, id string, endpointAt func(location string) string, pl
 // listedLocations returns a fabric's locations from its directory entry l. It is for fabrics whose own membership list is not stored here.
 func listedLocations(n *Node, l listing.Listing) []api.Location {
 	list := slices.DeleteFunc(n.AllLocations(), func(at api.Location) bool { return !l.Locations[at.Name] })
-	endpoints := n.regions.endpointsOf(fabricName{l.Tenant, l.Name})
+	endpoints := n.regions.endpointsOf(registry.FabricName{Tenant: l.Tenant, Name: l.Name})
 	endpointAt := func(location string) string { return endpoints.at(location).name }
 	if endpoints.addresses != nil {
 		peers := n.streams.Peers()

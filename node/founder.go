@@ -14,6 +14,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/env/disk"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/replication"
 )
@@ -61,7 +62,7 @@ func (c *founderCheck) expectsPeers() bool {
 	if c.hasPeers.Load() {
 		return true
 	}
-	system := c.node.fabricByID(systemID)
+	system := c.node.fabricByID(registry.SystemID)
 	// A location that is joining expects peers, although its member table is still empty.
 	if system == nil || len(system.fabric.Status().Members.Members()) == 1 && !system.registered.Load().Joining {
 		return false
@@ -75,7 +76,7 @@ func (c *founderCheck) expectsPeers() bool {
 // planetID identifies the installation by its first commit. It is empty until there has been a second member, because a founder on
 // its own must hear from the installation that it may have belonged to.
 func (n *Node) planetID() string {
-	system := n.fabricByID(systemID)
+	system := n.fabricByID(registry.SystemID)
 	if system == nil {
 		return ""
 	}
@@ -89,7 +90,7 @@ func (n *Node) planetID() string {
 // predatesPlanet reports whether this installation is older than the one with a planetID. It then is no duplicate of that one.
 func (n *Node) predatesPlanet(id string) bool {
 	var origin, created uint64
-	system := n.fabricByID(systemID)
+	system := n.fabricByID(registry.SystemID)
 	if _, err := fmt.Sscanf(id, "%x-%x", &origin, &created); err != nil || system == nil || system.registered.Load().Joining {
 		return false
 	}
@@ -177,7 +178,7 @@ func (c *founderCheck) beforeCreate(ctx context.Context) error {
 	if err := n.cfg.Mesh.checkCreation(time.UnixMilli(n.env.Clock.WallMs())); err != nil {
 		return err
 	}
-	id, _, err := n.registry.identity()
+	id, _, err := n.registry.Identity()
 	if err != nil {
 		return err
 	}
@@ -200,7 +201,7 @@ func (c *founderCheck) beforeCreate(ctx context.Context) error {
 		case id.KnownTo = <-c.contacts:
 		}
 		// Persist the evidence: a supervisor will restart the process, and no peer may reach it during the next start.
-		if err := n.registry.setIdentity(id); err != nil {
+		if err := n.registry.SetIdentity(id); err != nil {
 			return err
 		}
 	}
@@ -219,7 +220,7 @@ func (c *founderCheck) start() error {
 		}
 		return nil
 	}
-	id, _, err := n.registry.identity()
+	id, _, err := n.registry.Identity()
 	if err != nil {
 		return err
 	}
@@ -235,7 +236,7 @@ func (c *founderCheck) start() error {
 		case <-ctx.Done():
 		case peer := <-c.contacts:
 			c.fence(peer)
-			if err := n.registry.updateIdentity(func(id *identityRecord) { id.KnownTo = peer }); err != nil {
+			if err := n.registry.UpdateIdentity(func(id *registry.Identity) { id.KnownTo = peer }); err != nil {
 				n.log.Error("the refusal of writes was not stored, and ends with a restart", "error", err)
 			}
 		}
@@ -252,7 +253,7 @@ func (c *founderCheck) fence(peer string) {
 	c.fenced.Store(true)
 	// Refuse writes in all fabrics, and mark the system fabric as diverged from the other members.
 	n.guard.refuse("join", text)
-	n.fabricByID(systemID).rejectedFor.Store(uint32(replication.Forked))
+	n.fabricByID(registry.SystemID).rejectedFor.Store(uint32(replication.Forked))
 }
 
 // wake tells probe that a link has gone down.
@@ -292,7 +293,7 @@ func (c *founderCheck) probe(ctx context.Context) {
 // not grow with the installation.
 func (c *founderCheck) probeTarget() (target mesh.Peer, interval time.Duration) {
 	n := c.node
-	system := n.fabricByID(systemID)
+	system := n.fabricByID(registry.SystemID)
 	if system == nil {
 		return target, 0
 	}

@@ -17,6 +17,7 @@ import (
 	outgoing "github.com/selvedge-db/selvedge/compute/requests"
 	"github.com/selvedge-db/selvedge/compute/sandbox"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/location/datafolder"
 )
 
 // Functions are code that tenants deploy to the database. One that hangs could stall the server, so they normally run in a child
@@ -62,9 +63,6 @@ func (c FunctionsConfig) proxy() (*outgoing.Proxy, error) {
 // those in a long operation have finished it, so cycles should be rare. The memory of functions is outside the heap.
 const sandboxHeapLimit = 64 << 20
 
-// engineFolder is the folder within the data folder that caches the compiled JavaScript engine, so that the sandbox process starts quickly.
-const engineFolder = "SELVEDGE-ENGINE"
-
 // ServeFunctions runs functions for the process that started this one, until the input ends. See Config.FunctionCommand.
 func ServeFunctions(in io.Reader, out io.Writer, folder string) error {
 	env.Expendable() // on Linux, the OOM killer then prefers this process to the server
@@ -99,7 +97,7 @@ func functionProcess(command []string, data string, clock env.Clock, log *slog.L
 		log = slog.New(slog.DiscardHandler)
 	}
 	// Tests start many locations on new data folders. A hidden setting lets them share one cache, so that they compile the engine once.
-	cache := cmp.Or(os.Getenv("SELVEDGE_TEST_ENGINE"), filepath.Join(data, engineFolder))
+	cache := cmp.Or(os.Getenv("SELVEDGE_TEST_ENGINE"), filepath.Join(data, datafolder.EngineFolder))
 	return sandbox.NewProcess(append(slices.Clone(command), cache), clock, log)
 }
 

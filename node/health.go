@@ -7,6 +7,7 @@ import (
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/regionschema"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 )
 
 // Health says whether the location serves. Anybody may read it: it names no fabric, and nothing of the machine.
@@ -25,7 +26,7 @@ func (n *Node) Health() api.Health {
 		h.Ready = false
 		if reason := n.elections.waitReason(); reason != "" {
 			because(reason)
-		} else if n.fabricByID(systemID) == nil {
+		} else if n.fabricByID(registry.SystemID) == nil {
 			because("this location is starting, or has not joined the planet yet")
 		}
 	}
@@ -65,7 +66,7 @@ func (n *Node) Health() api.Health {
 		if err := f.fabric.Unmarked(); err != nil {
 			because("a fabric takes writes that do not say what this location knows of users and permissions, because the system fabric takes no note: " + err.Error())
 		}
-		if f.reg.ID == systemID && f.rejectedFor.Load() != 0 {
+		if f.reg.ID == registry.SystemID && f.rejectedFor.Load() != 0 {
 			h.Ready = false // it is out of the planet, and says why below
 		}
 		if err := f.fabric.WritesRefused(); err != nil && h.ReadOnly == "" && !forwards {

@@ -1,7 +1,6 @@
 package node
 
 import (
-	"encoding/json"
 	"slices"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -9,6 +8,7 @@ import (
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/internal/env/disk"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 )
 
 // healthSources holds the inputs of a location's health metrics. Every tenant sees these metrics, so they name no fabric.
@@ -19,8 +19,8 @@ type healthSources struct {
 	system   *hosted
 	cfg      *Config
 	fs       disk.FS
-	guard    *guard   // monitors the clock and the disk
-	registry registry // the location's own records, which belong to no fabric
+	guard    *guard            // monitors the clock and the disk
+	registry registry.Registry // the location's own records, which belong to no fabric
 }
 
 var (
@@ -61,7 +61,7 @@ func (s healthSources) collect(to chan<- prometheus.Metric) {
 	aheadMs, _ := s.guard.standing() // the clock's offset from the median of the known clocks
 	gauge(metricClock, aheadMs/1000)
 	gauge(metricClockLimit, s.cfg.Limits.ClockOffset.Seconds())
-	gauge(metricBackup, float64(s.registry.lastBackup())/1000)
+	gauge(metricBackup, float64(s.registry.LastBackup())/1000)
 }
 
 func oneIf(condition bool) float64 {
@@ -79,18 +79,4 @@ func memberNames(members member.Table) (names []string) {
 	}
 	slices.Sort(names)
 	return slices.Compact(names)
-}
-
-// setLastBackup stores the time of a backup, so that a restart raises no alert.
-func (r registry) setLastBackup(unixMs int64) error { return r.put(backupKey, unixMs) }
-
-// lastBackup returns the time of the last backup. A missing or unreadable record gives 0, which raises the alert.
-func (r registry) lastBackup() (unixMs int64) { return r.timeAt(backupKey) }
-
-func (r registry) timeAt(key []byte) (unixMs int64) {
-	data, found, err := r.db.Get(key)
-	if err != nil || !found || json.Unmarshal(data, &unixMs) != nil {
-		return 0
-	}
-	return unixMs
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/mesh"
 )
 
@@ -18,7 +19,7 @@ func holders(n *Node, tenant, name string) ([]api.Near, error) {
 	if h, err := n.find(tenant, name); err == nil {
 		list = n.locationsOf(h)
 	} else {
-		l, err := n.regions.reader().byName(fabricName{tenant, name}) // the fabric's newest entry in the directory of all fabrics
+		l, err := n.regions.reader().ByName(registry.FabricName{Tenant: tenant, Name: name}) // the fabric's newest entry in the directory of all fabrics
 		if err != nil {
 			return nil, err
 		}
@@ -28,7 +29,7 @@ func holders(n *Node, tenant, name string) ([]api.Near, error) {
 		list = listedLocations(n, l)
 	}
 	here := mesh.Place{ID: n.cfg.Location.Name, Latitude: n.cfg.Location.Latitude, Longitude: n.cfg.Location.Longitude}
-	endpoints := n.regions.endpointsOf(fabricName{tenant, name})
+	endpoints := n.regions.endpointsOf(registry.FabricName{Tenant: tenant, Name: name})
 	out := make([]api.Near, len(list))
 	for i, l := range list {
 		out[i].Location = l

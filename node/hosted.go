@@ -10,35 +10,23 @@ import (
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/locationroute"
-	"github.com/selvedge-db/selvedge/api/machineroute"
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/compute/matview"
 	"github.com/selvedge-db/selvedge/compute/presence"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/member"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/internal/waitlock"
 	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/replication"
 	"github.com/selvedge-db/selvedge/stream/partition"
 )
 
-// named is what never changes of a fabric's registration, for all to read.
-type named struct {
-	ID, Tenant, Name string
-	Number           uint32 // in store keys
-}
-
-func (n named) route() machineroute.Fabric {
-	return machineroute.Fabric{Tenant: n.Tenant, Name: n.Name}
-}
-
-func (n named) name() fabricName { return fabricName{n.Tenant, n.Name} }
-
 // hosted is one fabric that lives here: the fabric and what replicates it.
 type hosted struct {
 	node        *Node
-	reg         named
-	registered  atomic.Pointer[registration] // as the registry has it
+	reg         registry.Named
+	registered  atomic.Pointer[registry.Registration] // as the registry has it
 	fabric      *fabric.Fabric
 	driven      atomic.Pointer[replication.Runner]
 	remote      *remoteRunner // set if another machine runs the fabric, and this one follows it
@@ -78,8 +66,8 @@ type hosted struct {
 	parent      *parentLink // nil unless the fabric is a region
 }
 
-func newHosted(reg registration, known []string) *hosted {
-	h := &hosted{reg: named{reg.ID, reg.Tenant, reg.Name, reg.Number}, known: map[string]bool{}, sources: known, told: map[string]bool{}, ready: make(chan struct{})}
+func newHosted(reg registry.Registration, known []string) *hosted {
+	h := &hosted{reg: reg.Named(), known: map[string]bool{}, sources: known, told: map[string]bool{}, ready: make(chan struct{})}
 	h.registered.Store(&reg)
 	h.passive.Store(reg.Passive)
 	for _, name := range known {
@@ -99,12 +87,12 @@ func (l *LimitsConfig) ofFabric() fabric.Limits {
 
 // host opens a registered fabric and starts to replicate it. joining says that its data is yet to come. first, when
 // given, runs before others can hear of the fabric.
-func (n *Node) host(reg registration, joining bool, known []string, first ...func(*hosted) error) (*hosted, error) {
+func (n *Node) host(reg registry.Registration, joining bool, known []string, first ...func(*hosted) error) (*hosted, error) {
 	h := newHosted(reg, known)
 	h.node = n
 	h.beginTenure()
 	var err error
-	h.fabric, err = fabric.Open(*showPart(n, &fabric.Config{Name: reg.Name, Scope: n.regions.scope(h), Peers: scopePeers{n.regions, h.reg.ref()}, DB: n.db.of(reg.Number), ApplyWaits: n.shared.followed != nil, Env: n.agreedEnv(), Trust: n.guard.trust, System: n.systemFor(reg.ID), Feature: h.feature, Fresh: h.fresh, QueueLimit: int(n.cfg.Limits.Queue),
+	h.fabric, err = fabric.Open(*showPart(n, &fabric.Config{Name: reg.Name, Scope: n.regions.scope(h), Peers: scopePeers{n.regions, h.reg.Ref()}, DB: n.db.of(reg.Number), ApplyWaits: n.shared.followed != nil, Env: n.agreedEnv(), Trust: n.guard.trust, System: n.systemFor(reg.ID), Feature: h.feature, Fresh: h.fresh, QueueLimit: int(n.cfg.Limits.Queue),
 		Options: fabric.Options{Number: reg.Number, Limits: n.cfg.Limits.ofFabric(), ReadOnly: n.db.ReadOnly() != nil, Compile: compileCheck, TailBytes: n.shared.tailBytes,
 			RecentKeys: n.shared.recentKeys, StateCache: n.shared.stateCache, SearchCache: n.shared.searchCache, Disk: n.db, DeleteUpTo: n.guard.agreed.deleteUpTo,
 			StampsAhead: n.guard.agreed.stampsAhead, OnUpkeepError: func(err error) { n.log.Warn("upkeep failed", "fabric", reg.Name, "error", err) }},
@@ -129,9 +117,9 @@ func (n *Node) host(reg registration, joining bool, known []string, first ...fun
 	} else {
 		h.serve()
 	}
-	if l, listed, err := n.regions.reader().find(h.reg); listed && !l.Locations[n.cfg.Location.Name] {
+	if l, listed, err := n.regions.reader().Find(h.reg); listed && !l.Locations[n.cfg.Location.Name] {
 		h.fabric.RefuseWrites(delistedGate, delistedText) // before the restart it may have asked to be evicted
-	} else if err != nil && h.reg.ID != systemID && len(h.fabric.Status().Members.Counted()) > 1 {
+	} else if err != nil && h.reg.ID != registry.SystemID && len(h.fabric.Status().Members.Counted()) > 1 {
 		n.log.Error("a fabric refuses writes until its entry in the directory can be read", "fabric", h.reg.ID, "error", err)
 		h.fabric.RefuseWrites(delistedGate, "this location cannot read whether it still belongs to the fabric; its log says why")
 	}
@@ -146,7 +134,7 @@ func (n *Node) host(reg registration, joining bool, known []string, first ...fun
 	h.Promote()
 	n.mu.Lock()
 	n.hosted[reg.ID] = h
-	if name := (fabricName{reg.Tenant, reg.Name}); n.byName[name] == nil || !joining {
+	if name := (registry.FabricName{Tenant: reg.Tenant, Name: reg.Name}); n.byName[name] == nil || !joining {
 		n.byName[name] = h // else one of that name, which was dropped elsewhere, is still to go
 	}
 	n.mu.Unlock()
@@ -171,7 +159,7 @@ func (h *hosted) lacksData(joining bool) (bool, error) {
 	if h.node.db.ReadOnly() != nil {
 		return false, nil
 	}
-	return false, h.node.registry.set(reg)
+	return false, h.node.registry.Set(reg)
 }
 
 // drive starts to replicate the fabric under the identity that is registered.
@@ -184,9 +172,9 @@ func (h *hosted) drive() {
 			Plans: n.shared.plans, OneProcess: n.shared.exchange != nil, Decoded: n.shared.decoded, PromptSnapshot: h.fabric.Scope.Region != ""},
 		Fabric: h.fabric, Clock: &n.guard.trusted, Log: n.log, Send: h.send, Load: n.shared.load,
 		OnRejected: h.rejected, OnClock: n.guard.heard, OnInstalled: h.installed, OnAlarm: h.alarmed, OnDial: h.dial, Lead: n.guard.lead}
-	config.Machine.SuspendIdle = reg.ID != systemID // the heartbeats of that fabric compare the clocks
+	config.Machine.SuspendIdle = reg.ID != registry.SystemID // the heartbeats of that fabric compare the clocks
 	config.ReadOnly = n.db.ReadOnly() != nil
-	if reg.ID != systemID { // revoked permissions and dropped fabrics must still arrive
+	if reg.ID != registry.SystemID { // revoked permissions and dropped fabrics must still arrive
 		config.Paused, config.AdmitCopy = n.guard.disk.pausesReplication.Load, h.admitCopy
 	}
 	if reg.Founding {
@@ -241,7 +229,7 @@ func (h *hosted) durable() {
 			h.mu.Unlock()
 		}
 	}
-	if h.reg.ID != systemID {
+	if h.reg.ID != registry.SystemID {
 		return
 	}
 	for _, other := range h.node.all() {
@@ -277,7 +265,7 @@ func (h *hosted) takesPart(name string) bool {
 
 // introduce tells the runner of peers that are up and take part.
 func (h *hosted) introduce() {
-	endpoints := h.node.regions.endpointsOf(h.reg.name())
+	endpoints := h.node.regions.endpointsOf(h.reg.FabricName())
 	for _, p := range h.node.streams.Peers() {
 		h.notePeer(&endpoints, p.Name, p.State == "up")
 	}
@@ -328,16 +316,16 @@ func (h *hosted) rejected(r replication.Rejected) {
 func (h *hosted) close() error {
 	n := h.node
 	h.end()
-	n.copied.CompareAndDelete(fabricName{h.reg.Tenant, h.reg.Name}, h)
+	n.copied.CompareAndDelete(registry.FabricName{Tenant: h.reg.Tenant, Name: h.reg.Name}, h)
 	n.mu.Lock()
 	if n.hosted[h.reg.ID] == h {
 		delete(n.hosted, h.reg.ID)
-		name := fabricName{h.reg.Tenant, h.reg.Name}
+		name := registry.FabricName{Tenant: h.reg.Tenant, Name: h.reg.Name}
 		if n.byName[name] == h {
 			delete(n.byName, name)
 		}
 		for _, other := range n.hosted {
-			if n.byName[name] == nil && (fabricName{other.reg.Tenant, other.reg.Name}) == name {
+			if n.byName[name] == nil && (registry.FabricName{Tenant: other.reg.Tenant, Name: other.reg.Name}) == name {
 				n.byName[name] = other
 			}
 		}
@@ -363,7 +351,7 @@ func (h *hosted) awaitReady(ctx context.Context) error {
 // OnUp tells that a stream to a peer is up.
 func (n *Node) OnUp(peer mesh.PeerInfo) {
 	for _, h := range n.all() {
-		endpoints := n.regions.endpointsOf(h.reg.name())
+		endpoints := n.regions.endpointsOf(h.reg.FabricName())
 		h.notePeer(&endpoints, peer.Name, true)
 	}
 	if n.shared.links == nil { // where links are emulated their changes are told
@@ -415,7 +403,7 @@ func (n *Node) all() []*hosted {
 func (h *hosted) installed() {
 	reg := *h.registered.Load()
 	reg.Joining = false
-	if err := h.node.registry.set(reg); err != nil {
+	if err := h.node.registry.Set(reg); err != nil {
 		h.node.storeFailed(err)
 		return
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/state"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/env/disk"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/node/backup"
 	"github.com/selvedge-db/selvedge/replication"
 	"github.com/selvedge-db/selvedge/replication/plan"
@@ -38,7 +39,7 @@ type IsolatedCopy struct {
 // Personal data that was erased after the backup must not come back, so the copy also applies the erasures in r.Erasures and those in the
 // later backup r.Newest.
 func (r Restorer) OpenIsolated(ctx context.Context, tenant, database string) (_ *IsolatedCopy, err error) {
-	name := fabricName{tenant, database}
+	name := registry.FabricName{Tenant: tenant, Name: database}
 	if several, err := r.resolveSet(ctx); err != nil {
 		return nil, err
 	} else if several {
@@ -57,11 +58,11 @@ func (r Restorer) OpenIsolated(ctx context.Context, tenant, database string) (_ 
 	cfg := DefaultConfig()
 	cfg.Data, cfg.Encryption, cfg.Mesh.Key = r.Data, r.Encryption, NewEncryptionKey()
 	cfg.Limits.fitInto(MachineResources(), r.Data)
-	db, err := r.Encryption.openKeyed(r.Data, pebble.Options{})
+	db, err := r.Encryption.Open(r.Data, pebble.Options{})
 	if err != nil {
 		return nil, err
 	}
-	cfg.Location.Name, err = newRegistry(db).keepOnly(name, r.leastRole)
+	cfg.Location.Name, err = keepOnly(registry.New(db), name, r.leastRole)
 	if err = errors.Join(err, db.Close()); err != nil {
 		return nil, err
 	}
@@ -79,27 +80,27 @@ func (r Restorer) OpenIsolated(ctx context.Context, tenant, database string) (_ 
 
 // neededBy reports whether requests to the named fabric need g, the store's record of a local fabric. They do if g is that fabric, its
 // parent, or a system fabric with its users.
-func (g registration) neededBy(name fabricName) bool {
-	return g.ID == systemID || g.Tenant == name.tenant && (g.Name == name.name || g.Name == refOf(name.tenant, name.name).Fabric || g.Name == systemID)
+func neededBy(g registry.Registration, name registry.FabricName) bool {
+	return g.ID == registry.SystemID || g.Tenant == name.Tenant && (g.Name == name.Name || g.Name == registry.RefOf(name.Tenant, name.Name).Fabric || g.Name == registry.SystemID)
 }
 
 // fabricFilter leaves out the other fabrics of a snapshot, so that their chunks are not downloaded.
-func fabricFilter(ctx context.Context, p *backup.Plan, name fabricName) (backup.Filter, error) {
-	unwanted, err := prefixesOf(ctx, p, func(reg registration) bool { return !reg.neededBy(name) })
+func fabricFilter(ctx context.Context, p *backup.Plan, name registry.FabricName) (backup.Filter, error) {
+	unwanted, err := prefixesOf(ctx, p, func(reg registry.Registration) bool { return !neededBy(reg, name) })
 	return unwanted.filter, err
 }
 
 // prefixesOf returns the key prefixes of the selected fabrics of a snapshot.
-func prefixesOf(ctx context.Context, p *backup.Plan, selects func(registration) bool) (fabricPrefixes, error) {
+func prefixesOf(ctx context.Context, p *backup.Plan, selects func(registry.Registration) bool) (fabricPrefixes, error) {
 	db := memory.New(memory.Options{})
 	defer func() { _ = db.Close() }()
 	registrations := func(first, last []byte) bool { // selects the key range that lists the fabrics
-		return bytes.Compare(first, fabricEnd) < 0 && bytes.Compare(last, fabricSpace) >= 0
+		return bytes.Compare(first, registry.FabricEnd) < 0 && bytes.Compare(last, registry.FabricSpace) >= 0
 	}
 	if err := p.WithoutLog().Restore(ctx, db, registrations, func(int64, int64) {}); err != nil {
 		return nil, err
 	}
-	regs, err := newRegistry(db).fabrics()
+	regs, err := registry.New(db).Fabrics()
 	selected := fabricPrefixes{}
 	for _, reg := range regs {
 		selected[string(layout.Prefix(reg.Number))] = selects(reg)
@@ -108,42 +109,44 @@ func prefixesOf(ctx context.Context, p *backup.Plan, selects func(registration) 
 }
 
 // keepOnly unregisters the fabrics that the named one does not need, and returns the name of the location.
-func (r registry) keepOnly(name fabricName, least copyRole) (location string, err error) {
-	regs, err := r.fabrics()
+func keepOnly(r registry.Registry, name registry.FabricName, least registry.CopyRole) (location string, err error) {
+	regs, err := r.Fabrics()
 	if err != nil {
 		return "", err
 	}
-	qualifies := func(reg registration) bool { return reg.name() == name && cmp.Or(reg.Role, roleServing) >= least }
-	if least != roleNone && !slices.ContainsFunc(regs, qualifies) {
+	qualifies := func(reg registry.Registration) bool {
+		return reg.FabricName() == name && cmp.Or(reg.Role, registry.RoleServing) >= least
+	}
+	if least != registry.RoleNone && !slices.ContainsFunc(regs, qualifies) {
 		return "", errOtherSet
 	}
-	if !slices.ContainsFunc(regs, func(reg registration) bool { return reg.ID == systemID }) {
+	if !slices.ContainsFunc(regs, func(reg registry.Registration) bool { return reg.ID == registry.SystemID }) {
 		return "", errors.New("the fabric _system was being copied at the time of the backup: use another time or location")
 	}
-	found, batch := false, r.db.NewBatch()
+	found, batch := false, r.DB.NewBatch()
 	for _, reg := range regs {
-		if !reg.neededBy(name) {
-			batch.Delete(append(bytes.Clone(fabricSpace), reg.ID...))
+		if !neededBy(reg, name) {
+			batch.Delete(append(bytes.Clone(registry.FabricSpace), reg.ID...))
 			continue
 		}
-		if err := r.checkComplete(reg); err != nil {
+		if err := checkComplete(r, reg); err != nil {
 			return "", err
 		}
-		found = found || name == fabricName{reg.Tenant, reg.Name}
+		found = found || name == registry.FabricName{Tenant: reg.Tenant, Name: reg.Name}
 	}
-	if ref := refOf(name.tenant, name.name); !found && ref.Region != "" {
+	if ref := registry.RefOf(name.Tenant, name.Name); !found && ref.Region != "" {
 		return "", fmt.Errorf("the backup has no region %s of the fabric %s: use the backup of one of its members", ref.Region, ref.Fabric)
 	}
 	if !found {
-		return "", fmt.Errorf("the backup has no fabric %s of the tenant %s: use another time, or the backup of a location that had it", name.name, name.tenant)
+		return "", fmt.Errorf("the backup has no fabric %s of the tenant %s: use another time, or the backup of a location that had it", name.Name, name.Tenant)
 	}
-	id, _, err := r.identity()
-	return id.Location, errors.Join(err, r.apply(batch))
+	id, _, err := r.Identity()
+	return id.Location, errors.Join(err, r.Apply(batch))
 }
 
 // checkComplete refuses a fabric that would wait for its data from other locations.
-func (r registry) checkComplete(reg registration) error {
-	core, err := fabric.OpenCore(r.db, fabric.Options{Number: reg.Number, Random: env.Real().Rand.Uint64})
+func checkComplete(r registry.Registry, reg registry.Registration) error {
+	core, err := fabric.OpenCore(r.DB, fabric.Options{Number: reg.Number, Random: env.Real().Rand.Uint64})
 	// The fabric is incomplete if it was still being copied to this location, has no replica id, or knows no replicas.
 	if err == nil && (reg.Joining || reg.Self == 0 || len(core.Members().Counted()) == 0) {
 		err = fmt.Errorf("the fabric %s was being copied or removed at the time of the backup: use another time or location", reg.Name)

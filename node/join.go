@@ -13,8 +13,8 @@ import (
 	"github.com/selvedge-db/selvedge/cluster/listing"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/member"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/mesh"
-	"github.com/selvedge-db/selvedge/store/kv"
 )
 
 // Joining a fabric is a call to its anchor, which commits the join entry. Whoever is called and is not the anchor
@@ -31,13 +31,13 @@ func (n *Node) openPlanet(ctx context.Context) error {
 	if n.sets.isFurther() {
 		return n.sets.openScopes(ctx)
 	}
-	fabrics, err := n.registry.fabrics()
+	fabrics, err := n.registry.Fabrics()
 	if err != nil {
 		return err
 	}
 	fresh := true
 	for _, reg := range fabrics {
-		fresh = fresh && reg.ID != systemID
+		fresh = fresh && reg.ID != registry.SystemID
 	}
 	if fresh && n.cfg.Mesh.Create {
 		if err := n.createPlanet(ctx); err != nil {
@@ -49,7 +49,7 @@ func (n *Node) openPlanet(ctx context.Context) error {
 		if err := n.ensureSetID(""); err != nil {
 			return err
 		}
-		if fabrics, err = n.register(fabrics, registration{ID: systemID, Name: systemID}); err != nil {
+		if fabrics, err = n.register(fabrics, registry.Registration{ID: registry.SystemID, Name: registry.SystemID}); err != nil {
 			return err
 		}
 	}
@@ -57,7 +57,7 @@ func (n *Node) openPlanet(ctx context.Context) error {
 		return err
 	}
 	// The system fabric first: the others look at it.
-	first := slices.IndexFunc(fabrics, func(r registration) bool { return r.ID == systemID })
+	first := slices.IndexFunc(fabrics, func(r registry.Registration) bool { return r.ID == registry.SystemID })
 	fabrics = slices.Concat(fabrics[first:first+1], fabrics[:first], fabrics[first+1:]) // restoreElections needs the rest in order
 	if fabrics[0].Out && n.shared.owned != nil && n.shared.owned.Takeover {
 		return ErrEvicted
@@ -72,11 +72,11 @@ func (n *Node) openPlanet(ctx context.Context) error {
 		}
 	}
 	for _, reg := range parentsFirst(fabrics) {
-		if reg.ID != systemID && reg.Self == 0 && !reg.Passive {
+		if reg.ID != registry.SystemID && reg.Self == 0 && !reg.Passive {
 			continue // reconciling joins it, and does not hold up the others
 		}
 		err := n.resumeAtStart(ctx, reg)
-		if err == nil && reg.ID == systemID && reg.Self != 0 {
+		if err == nil && reg.ID == registry.SystemID && reg.Self != 0 {
 			err = n.sets.checkNotReplaced(ctx)
 		}
 		if err != nil {
@@ -87,21 +87,21 @@ func (n *Node) openPlanet(ctx context.Context) error {
 	if err := n.founder.start(); err != nil {
 		return err
 	}
-	return n.fabricByID(systemID).awaitReady(ctx)
+	return n.fabricByID(registry.SystemID).awaitReady(ctx)
 }
 
 // register gives a fabric a number and a nonce, and writes both down.
-func (n *Node) register(fabrics []registration, reg registration) ([]registration, error) {
+func (n *Node) register(fabrics []registry.Registration, reg registry.Registration) ([]registry.Registration, error) {
 	var err error
-	if reg.Number, err = n.registry.nextNumber(); err != nil {
+	if reg.Number, err = n.registry.NextNumber(); err != nil {
 		return nil, err
 	}
 	reg.Nonce = fmt.Sprintf("%016x", n.env.Rand.Uint64())
-	return append(fabrics, reg), n.registry.set(reg)
+	return append(fabrics, reg), n.registry.Set(reg)
 }
 
 // resume opens a registered fabric, after joining it when that has not happened yet.
-func (n *Node) resume(ctx context.Context, reg registration) error {
+func (n *Node) resume(ctx context.Context, reg registry.Registration) error {
 	if n.sets.isPassive(reg) {
 		return n.sets.resumePassive(reg)
 	}
@@ -113,7 +113,7 @@ func (n *Node) resume(ctx context.Context, reg registration) error {
 		if err := n.sets.endRedoLog(reg.Number); err != nil {
 			return err
 		}
-		if err := reg.clearForJoin(n.db); err != nil {
+		if err := reg.ClearForJoin(n.db); err != nil {
 			return err
 		}
 		return n.join(ctx, reg)
@@ -131,7 +131,7 @@ func (n *Node) createPlanet(ctx context.Context) error {
 	if err := n.wantRootKey(); err != nil {
 		return err
 	}
-	regs, err := n.register(nil, registration{ID: systemID, Name: systemID, Self: clock.OriginOf(0, 1)})
+	regs, err := n.register(nil, registry.Registration{ID: registry.SystemID, Name: registry.SystemID, Self: clock.OriginOf(0, 1)})
 	if err != nil {
 		return err
 	}
@@ -141,7 +141,7 @@ func (n *Node) createPlanet(ctx context.Context) error {
 	}
 	n.tenant = tenant
 	regs[0].Tenant = tenant
-	if err := n.registry.set(regs[0]); err != nil {
+	if err := n.registry.Set(regs[0]); err != nil {
 		return err
 	}
 	if err := n.remember(tenant); err != nil {
@@ -150,7 +150,7 @@ func (n *Node) createPlanet(ctx context.Context) error {
 	if err := n.createFabric(ctx, regs[0]); err != nil {
 		return err
 	}
-	if err := n.makeDirectory(ctx, n.fabricByID(systemID).fabric); err != nil {
+	if err := n.makeDirectory(ctx, n.fabricByID(registry.SystemID).fabric); err != nil {
 		return err
 	}
 	return n.announce(ctx) // so that who joins knows at once where the first location is
@@ -158,13 +158,13 @@ func (n *Node) createPlanet(ctx context.Context) error {
 
 // remember writes the planet's tenant down.
 func (n *Node) remember(tenant string) error {
-	return n.registry.updateIdentity(func(id *identityRecord) { id.Tenant = tenant })
+	return n.registry.UpdateIdentity(func(id *registry.Identity) { id.Tenant = tenant })
 }
 
 // createFabric makes a registered fabric with this location as its first member.
-func (n *Node) createFabric(ctx context.Context, reg registration) error {
+func (n *Node) createFabric(ctx context.Context, reg registry.Registration) error {
 	_, err := n.host(reg, false, nil, func(h *hosted) error {
-		h.founding.creating.Store(reg.ID != systemID)
+		h.founding.creating.Store(reg.ID != registry.SystemID)
 		return h.fabric.Create(ctx, n.memberChange(member.Create, reg.Self, reg.ID))
 	})
 	return err
@@ -176,9 +176,9 @@ func (n *Node) memberChange(kind member.Kind, origin clock.Origin, id string) me
 }
 
 // join asks for the identity of this location in a fabric until it gets one, and opens the fabric.
-func (n *Node) join(ctx context.Context, reg registration) error {
+func (n *Node) join(ctx context.Context, reg registry.Registration) error {
 	reply, err := n.askToJoin(ctx, reg)
-	if err == nil && reg.ID == systemID {
+	if err == nil && reg.ID == registry.SystemID {
 		err = mustered(ctx, n)
 	}
 	if err != nil {
@@ -196,7 +196,7 @@ func mustered(ctx context.Context, n *Node) error {
 }
 
 // joined writes down who this location is and opens the fabric, whose data is yet to come.
-func (n *Node) joined(reg registration, reply cluster.JoinReply) error {
+func (n *Node) joined(reg registry.Registration, reply cluster.JoinReply) error {
 	known, err := n.admitted(&reg, reply)
 	if err != nil {
 		return err
@@ -206,13 +206,13 @@ func (n *Node) joined(reg registration, reply cluster.JoinReply) error {
 }
 
 // admitted writes down who this location is in a fabric, and returns who else takes part, and is dialled.
-func (n *Node) admitted(reg *registration, reply cluster.JoinReply) (known []string, err error) {
+func (n *Node) admitted(reg *registry.Registration, reply cluster.JoinReply) (known []string, err error) {
 	reg.Self, reg.Join, reg.Tenant, reg.Joining, reg.Peers = reply.Origin, reply.Join, reply.Tenant, true, nil
 	reg.Founding, reg.Directory, reg.KeepLocal, reg.Planet = reply.Founding, reply.Directory, false, reply.Restore
-	if err := n.registry.set(*reg); err != nil {
+	if err := n.registry.Set(*reg); err != nil {
 		return nil, err
 	}
-	if reg.ID == systemID {
+	if reg.ID == registry.SystemID {
 		n.tenant = reply.Tenant
 		if err := n.remember(reply.Tenant); err != nil {
 			return nil, err
@@ -238,45 +238,32 @@ func (n *Node) destroy(number uint32) error {
 	return err
 }
 
-// clearForJoin deletes the data of the incarnation that has ended.
-func (reg registration) clearForJoin(db kv.DB) error {
-	destroy := fabric.Destroy
-	if reg.KeepLocal {
-		destroy = fabric.DestroyReplicated
-	}
-	pending, err := destroy(db, reg.Number)
-	if err == nil {
-		err = pending.Wait()
-	}
-	return err
-}
-
 // askToJoin calls one location after another until the anchor has answered.
-func (n *Node) askToJoin(ctx context.Context, reg registration) (cluster.JoinReply, error) {
+func (n *Node) askToJoin(ctx context.Context, reg registry.Registration) (cluster.JoinReply, error) {
 	j := n.joinAs(reg)
 	_, err := n.run(ctx, j.Next, nil)
 	return j.Reply, err
 }
 
 // joinAs asks for the identity of this location in a registered fabric.
-func (n *Node) joinAs(reg registration) *cluster.Join {
+func (n *Node) joinAs(reg registry.Registration) *cluster.Join {
 	j := &cluster.Join{Targets: func() []string { return n.joinTargets(reg) }, Waits: func(through string, err error) {
 		n.log.Warn("not joined yet, trying again", "fabric", reg.ID, "through", through, "error", err)
 	}}
 	j.Request = cluster.JoinRequest{Fabric: reg.ID, Name: n.cfg.Location.Name, Address: n.cfg.Mesh.Advertise, Nonce: reg.Nonce,
 		Latitude: n.cfg.Location.Latitude, Longitude: n.cfg.Location.Longitude, Replaces: reg.Replaces, Feature: n.level}
-	if reg.ID != systemID {
-		j.Request.Origin = listing.Identity(n.fabricByID(systemID).fabric.Status().Self, reg.Replaces)
+	if reg.ID != registry.SystemID {
+		j.Request.Origin = listing.Identity(n.fabricByID(registry.SystemID).fabric.Status().Self, reg.Replaces)
 	}
 	return j
 }
 
 // joinTargets are the addresses to ask: the configured ones, and for a fabric other than the system's the
 // locations that have it. This location is not among them: it lets nobody in while it is not in itself.
-func (n *Node) joinTargets(reg registration) []string {
+func (n *Node) joinTargets(reg registry.Registration) []string {
 	var targets []string
-	if reg.ID != systemID {
-		if n.fabricByID(systemID).departure.sent.Load() {
+	if reg.ID != registry.SystemID {
+		if n.fabricByID(registry.SystemID).departure.sent.Load() {
 			return nil // this location is leaving the planet, and the fabrics _system of tenants list it until it is out
 		}
 		if !n.sets.mayJoin() {
@@ -316,14 +303,14 @@ func (n *Node) letJoin(ctx context.Context, from string, body []byte) ([]byte, e
 	if err != nil {
 		return nil, err
 	}
-	if h.reg.ID == systemID && len(h.fabric.Status().Members.Members()) == 1 {
+	if h.reg.ID == registry.SystemID && len(h.fabric.Status().Members.Members()) == 1 {
 		// A copy from before the end of the first start would lack the root user and its key.
 		select {
 		case <-n.serving:
 		case <-n.ctx.Done():
-			return nil, noFabric(systemID)
+			return nil, noFabric(registry.SystemID)
 		case <-ctx.Done():
-			return nil, noFabric(systemID)
+			return nil, noFabric(registry.SystemID)
 		}
 	}
 	if n.founder.fenced.Load() {
@@ -340,15 +327,15 @@ func (h *hosted) letIn(ctx context.Context, request cluster.JoinRequest) ([]byte
 	n := h.node
 	h.joins.Lock()
 	defer h.joins.Unlock()
-	l, lives, err := n.regions.reader().find(h.reg)
-	if err != nil && h.reg.ID != systemID { // the system fabric needs no listing
+	l, lives, err := n.regions.reader().Find(h.reg)
+	if err != nil && h.reg.ID != registry.SystemID { // the system fabric needs no listing
 		return nil, err
 	}
-	isRegion := h.reg.ref().Region != ""
+	isRegion := h.reg.Ref().Region != ""
 	a := cluster.Admit{Fabric: fabricView{h}, Request: request, Listed: !lives && !isRegion || l.Locations[request.Name], Region: isRegion, Floor: n.floorLevel(),
 		Reply: cluster.JoinReply{Tenant: h.reg.Tenant, Founding: h.registered.Load().Founding, Restore: h.registered.Load().Planet}}
 	if !a.Listed {
-		for _, row := range n.fabricByID(systemID).fabric.Seen() {
+		for _, row := range n.fabricByID(registry.SystemID).fabric.Seen() {
 			a.Reply.Directory = append(a.Reply.Directory, cluster.Stamp{Time: row.Time, Origin: row.Origin})
 		}
 	}

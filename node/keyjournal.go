@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/internal/waitlock"
 	"github.com/selvedge-db/selvedge/store/kv"
 	"github.com/selvedge-db/selvedge/store/replicated"
@@ -23,10 +24,10 @@ const (
 
 var errJournalBacklog = errors.New("too many idempotency keys wait for the store")
 
-// keyJournal implements locationroute.Journal in the store of the location. A record has the key journalSpace, period, hash, and the
+// keyJournal implements locationroute.Journal in the store of the location. A record has the key registry.JournalSpace, period, hash, and the
 // value process, expiry in Unix milliseconds, member. Each number has eight bytes. The record of a forgotten key has the expiry 0 and no member.
 type keyJournal struct {
-	registry   registry
+	registry   registry.Registry
 	clock      env.Clock
 	log        *slog.Logger
 	process    uint64        // random; marks the records that this journal has saved
@@ -51,9 +52,9 @@ type journalGroup struct {
 }
 
 // openKeyJournal returns a journal whose run method the caller must start.
-func openKeyJournal(r registry, e env.Env, log *slog.Logger) *keyJournal {
+func openKeyJournal(r registry.Registry, e env.Env, log *slog.Logger) *keyJournal {
 	next := e.Clock.WallMs()/journalPeriodMs + 1 // the clock of another machine may be ahead
-	last, err := lastJournalPeriod(r.db, next)
+	last, err := lastJournalPeriod(r.DB, next)
 	if err != nil {
 		log.Warn("cannot read the stored idempotency keys: forwarded requests whose record is unreadable are refused until it has expired", "error", err)
 		last = next
@@ -73,13 +74,13 @@ func lastJournalPeriod(db kv.Reader, limit int64) (period int64, err error) {
 		if len(it.Key()) != len(first) {
 			return 0, errors.Join(kv.ErrCorrupt, it.Close())
 		}
-		period = int64(binary.BigEndian.Uint64(it.Key()[len(journalSpace):]))
+		period = int64(binary.BigEndian.Uint64(it.Key()[len(registry.JournalSpace):]))
 	}
 	return period, it.Close()
 }
 
 func journalKey(period int64, hash uint64) []byte {
-	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(bytes.Clone(journalSpace), uint64(period)), hash)
+	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(bytes.Clone(registry.JournalSpace), uint64(period)), hash)
 }
 
 // Save implements locationroute.Journal.
@@ -167,7 +168,7 @@ func (j *keyJournal) flush() {
 
 // write stores records, and deletes the expired ones once in each period.
 func (j *keyJournal) write(records map[uint64][]byte) error {
-	period, batch := j.clock.WallMs()/journalPeriodMs, j.registry.db.NewBatch()
+	period, batch := j.clock.WallMs()/journalPeriodMs, j.registry.DB.NewBatch()
 	oldest := period - journalPeriods
 	if j.trimmedIn != period && oldest > 0 {
 		batch.DeleteRange(journalKey(0, 0), journalKey(oldest, 0))
@@ -176,7 +177,7 @@ func (j *keyJournal) write(records map[uint64][]byte) error {
 		j.newest = max(j.newest, period)
 		batch.Set(journalKey(max(period, j.lastPeriod), hash), record) // so that Recall finds the newest record first
 	}
-	if err := j.registry.apply(batch); err != nil {
+	if err := j.registry.Apply(batch); err != nil {
 		return err
 	}
 	if j.trimmedIn = period; j.newest < oldest {
@@ -193,7 +194,7 @@ func (j *keyJournal) Recall(hash uint64) (member string, ttl time.Duration, err 
 		return "", 0, nil
 	}
 	for period := max(now/journalPeriodMs, j.lastPeriod); period >= oldest; period-- {
-		record, found, err := j.registry.db.Get(journalKey(period, hash))
+		record, found, err := j.registry.DB.Get(journalKey(period, hash))
 		switch {
 		case err != nil:
 			return "", 0, err

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/store/kv"
 	"github.com/selvedge-db/selvedge/store/kv/memory"
 	"github.com/selvedge-db/selvedge/store/replicated"
@@ -47,7 +48,7 @@ func TestKeyJournalRecallsLiveRecordsOfEarlierProcesses(t *testing.T) {
 }
 
 func startKeyJournal(t *testing.T, db kv.DB, e env.Env) (j *keyJournal, stop func()) {
-	j = openKeyJournal(newRegistry(db), e, slog.New(slog.DiscardHandler))
+	j = openKeyJournal(registry.New(db), e, slog.New(slog.DiscardHandler))
 	ctx, cancel := context.WithCancel(t.Context())
 	go j.run(ctx)
 	stop = func() { cancel(); <-j.stopped }

@@ -6,6 +6,7 @@ import (
 	"errors"
 
 	"github.com/selvedge-db/selvedge/cluster"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/mesh"
 )
 
@@ -28,7 +29,7 @@ func (n *Node) leaveFabric(ctx context.Context, tenant, name string, force bool)
 		return err
 	}
 	leaving := h.withRegions()
-	if h.reg.ID == systemID {
+	if h.reg.ID == registry.SystemID {
 		if n.delegator != nil && !force { // a refusal must not recall every fabric
 			if err := checkNoLocalData(ctx, n.all()); err != nil {
 				return err
@@ -47,7 +48,7 @@ func (n *Node) leaveFabric(ctx context.Context, tenant, name string, force bool)
 	}
 	n.parting.Lock()
 	defer n.parting.Unlock()
-	if h.reg.ID == systemID {
+	if h.reg.ID == registry.SystemID {
 		return n.leavePlanet(ctx, h)
 	}
 	release := n.regions.holdWrites(ctx, h)
@@ -56,7 +57,7 @@ func (n *Node) leaveFabric(ctx context.Context, tenant, name string, force bool)
 	if err := n.sendAll(ctx, []*hosted{h}); err != nil {
 		return err
 	}
-	l, listed, err := n.regions.reader().find(h.reg)
+	l, listed, err := n.regions.reader().Find(h.reg)
 	if err != nil {
 		return err
 	}
@@ -92,7 +93,7 @@ func (n *Node) leavePlanet(ctx context.Context, system *hosted) error {
 		for _, h := range leaving {
 			h.departure.sent.Store(true)
 		}
-		err = n.Evict(ctx, system.reg.Tenant, systemID, n.cfg.Location.Name)
+		err = n.Evict(ctx, system.reg.Tenant, registry.SystemID, n.cfg.Location.Name)
 	}
 	if err != nil {
 		system.departure.sent.Store(false)
@@ -180,7 +181,7 @@ func (n *Node) isOut(system *hosted) {
 	defer n.parting.Unlock()
 	if reg := *system.registered.Load(); n.shared.owned != nil {
 		reg.Out = true
-		if err := n.registry.set(reg); err != nil {
+		if err := n.registry.Set(reg); err != nil {
 			n.log.Warn("stop the other machines, or the location may join the planet again", "error", err)
 		}
 	}

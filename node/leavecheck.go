@@ -8,6 +8,7 @@ import (
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/cluster/listing"
 	"github.com/selvedge-db/selvedge/fabric/member"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/mesh"
 )
 
@@ -59,7 +60,7 @@ func (n *Node) addressAmong(members member.Table, location string) string {
 	if m, ok := members.ByName(location); ok {
 		return n.addressOf(m)
 	}
-	if system := n.fabricByID(systemID); system != nil { // its entry in the directory may not have arrived
+	if system := n.fabricByID(registry.SystemID); system != nil { // its entry in the directory may not have arrived
 		if m, ok := system.fabric.Status().Members.ByName(location); ok {
 			return n.addressOf(m)
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/internal/waitlock"
 	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/replication"
@@ -121,7 +122,7 @@ func (n *Node) Notable(since *uint64, limit int) []api.Event {
 
 // titled is a fabric in texts for people, and the tenant that may read of it.
 func (h *hosted) titled() (text, tenant string) {
-	if h.reg.ID == systemID {
+	if h.reg.ID == registry.SystemID {
 		return "the planet", ""
 	}
 	return fmt.Sprintf("fabric %q", h.reg.Name), h.reg.Tenant
@@ -233,7 +234,7 @@ func (n *Node) watchedState(h *hosted) (api.MeshState, error) {
 		return state, err
 	}
 	members := len(state.Locations)
-	if h.reg.ID != systemID {
+	if h.reg.ID != registry.SystemID {
 		for _, l := range n.AllLocations() {
 			if !slices.ContainsFunc(state.Locations[:members], func(m api.Location) bool { return m.Name == l.Name }) {
 				state.Locations = append(state.Locations, l)

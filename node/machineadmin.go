@@ -8,6 +8,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/errcode"
 	web_ "github.com/selvedge-db/selvedge/gateway/http"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/node/machine"
 )
 
@@ -89,7 +90,7 @@ func (o *ownership) collectMachines(to chan<- prometheus.Metric, location, set s
 		return
 	}
 	for _, s := range o.Machine.Members().List() {
-		if set != firstSet {
+		if set != registry.FirstSet {
 			s.Name = set + "/" + s.Name // names may repeat between sets
 		}
 		gauge := func(d *prometheus.Desc, v float64) {

@@ -17,6 +17,8 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/state"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/env/disk"
+	"github.com/selvedge-db/selvedge/internal/location/datafolder"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/internal/rpc"
 	"github.com/selvedge-db/selvedge/internal/waitlock"
 	"github.com/selvedge-db/selvedge/node/backup"
@@ -66,15 +68,15 @@ func (h *machineHost) storeOptions(onFailure func(error)) pebble.Options {
 func (h *machineHost) OpenStore(failed func(error)) (*pebble.DB, error) {
 	// A handoff is valid only until the store changes. The store may be replaced by another machine's copy, which Intercept does not see.
 	h.handoff.current.Store(nil)
-	db, err := h.cfg.Encryption.openKeyed(h.cfg.Data, h.storeOptions(failed))
+	db, err := h.cfg.Encryption.Open(h.cfg.Data, h.storeOptions(failed))
 	if err != nil {
 		return nil, err
 	}
-	id, found, err := newRegistry(db).identity()
+	id, found, err := registry.New(db).Identity()
 	if found && id.Location != h.cfg.endpoint() {
 		err = h.cfg.wrongFolder(id.Location)
 	} else if found {
-		err = id.checkFloor(h.cfg.Machine.featureLevel())
+		err = id.CheckFloor(h.cfg.Machine.featureLevel())
 	}
 	// A store cannot upgrade its format under Raft: the upgrade is marked by a file, which is not replicated.
 	if upgrading, _ := db.Upgrading(); upgrading {
@@ -94,18 +96,18 @@ func (h *machineHost) OpenLog(folder string, failed func(error)) (db *pebble.DB,
 	o := h.storeOptions(failed)
 	o.MemtableBytes = max(o.MemtableBytes/4, minMemtableBytes)
 	o.Records = nil // no record cache
-	if o.Keys, err = h.cfg.Encryption.keys(); err != nil {
+	if o.Keys, err = h.cfg.Encryption.Keys(); err != nil {
 		return nil, err
 	}
 	if db, err = pebble.Open(folder, o); err != nil {
-		return nil, adviseOnKey(err)
+		return nil, datafolder.AdviseOnKey(err)
 	}
 	return db, nil
 }
 
 // IsStoreFile implements machine.Host.
 func (h *machineHost) IsStoreFile(name string) bool {
-	return pebble.IsDataFile(name) || isSalvage(name) || strings.HasPrefix(name, "SELVEDGE-") || strings.HasPrefix(name, "marker.")
+	return pebble.IsDataFile(name) || datafolder.IsSalvage(name) || strings.HasPrefix(name, "SELVEDGE-") || strings.HasPrefix(name, "marker.")
 }
 
 // dropCheckInterval is how soon a follower destroys the data key of a dropped fabric.
@@ -120,7 +122,7 @@ func (h *machineHost) Maintain(ctx context.Context, db *pebble.DB) {
 	scrubbing.Go(func() { scrub(ctx, db, clock, h.log) })
 	var checked []uint32 // the fabric numbers at the last pass; every drop changes the list
 	for encrypted, _ := db.Encryption(); encrypted && env.Sleep(ctx, clock, dropCheckInterval) == nil; {
-		if numbers, err := newRegistry(db).numbers(); err == nil && !slices.Equal(numbers, checked) && h.keyDeletionMu.TryLock() {
+		if numbers, err := registry.New(db).Numbers(); err == nil && !slices.Equal(numbers, checked) && h.keyDeletionMu.TryLock() {
 			checked = numbers
 			forgetDropped(db, h.log) // destroys the keys of dropped fabrics
 			h.keyDeletionMu.Unlock()
@@ -208,7 +210,7 @@ type leaderNode struct {
 	backend   *dispatch.Backend
 	guard     *guard     // monitors the clock and the disk
 	delegator *delegator // lets followers run the writes of some fabrics
-	registry  registry
+	registry  registry.Registry
 }
 
 // ServeFollower implements machine.Location.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/feature"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/store/kv"
 )
 
@@ -36,12 +37,12 @@ func (o *ownership) chooseLevel(own uint32) error {
 	if o.level = max(stored, o.lowestLevel()); err != nil || o.level == stored {
 		return err
 	}
-	return newRegistry(o.Store).put(levelKey, o.level)
+	return registry.New(o.Store).Put(registry.LevelKey, o.level)
 }
 
 // storedLevel reads the level of the location, and fails if it is above this machine's own.
 func storedLevel(db kv.Reader, own uint32) (level uint32, err error) {
-	data, found, err := db.Get(levelKey)
+	data, found, err := db.Get(registry.LevelKey)
 	if found {
 		err = json.Unmarshal(data, &level)
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/selvedge-db/selvedge/gateway/listen"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/env/disk"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/node/machine"
 	"github.com/selvedge-db/selvedge/node/renewal"
 	"github.com/selvedge-db/selvedge/replication"
@@ -62,7 +63,7 @@ func startMachine(ctx context.Context, cfg Config, s shared, cleanup func()) (_ 
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler)).With("machine", cfg.Machine.Name)
 	s.followed = new(fabric.Followers) // the read-only replicas of fabrics that other machines run
 	s.auditBacklog, s.sets = new(audit.Backlog), new(lastSetCatalog)
-	if set := cfg.Machine.setName(); set != firstSet {
+	if set := cfg.Machine.setName(); set != registry.FirstSet {
 		cfg.Logger, cfg.Mesh.Create, cfg.RootPassword = cfg.Logger.With("set", set), false, "" // all sets can share the location's configuration
 	}
 	host := &machineHost{cfg: cfg, shared: s, log: cfg.Logger.With("location", cfg.Location.Name)}
@@ -124,7 +125,7 @@ func (h *machineHost) machineConfig(ctx context.Context, certificates *renewal.K
 	}
 	h.url = cfg.HTTP.urlOf(c.Listeners.Clients[0])
 	c.About = machine.About{Version: Version, Level: cfg.Machine.featureLevel(), Mesh: meshAddresses(cfg, c.Listeners.Mesh.Addr().String())}
-	if c.SetAddresses = h.setAddresses; own.setName() != firstSet {
+	if c.SetAddresses = h.setAddresses; own.setName() != registry.FirstSet {
 		c.About.Set = own.Set
 	}
 	cfg.Mesh.Advertise = c.About.Mesh[0]

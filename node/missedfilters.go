@@ -15,6 +15,8 @@ import (
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/location/directory"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/internal/waitlock"
 )
 
@@ -120,9 +122,9 @@ func (c filterCheck) run(ctx context.Context) error {
 
 // regions lists the regions of the parent. Those that were dropped have only a name.
 func (c filterCheck) regions() ([]regional.Info, error) {
-	d, parent := c.parent.node.regions, c.parent.reg.ref()
+	d, parent := c.parent.node.regions, c.parent.reg.Ref()
 	regions, err := d.List(parent.Tenant, parent.Fabric)
-	for _, name := range d.catalog().dropped[fabricName{parent.Tenant, parent.Fabric}] {
+	for _, name := range d.catalog().dropped[registry.FabricName{Tenant: parent.Tenant, Name: parent.Fabric}] {
 		l, dropped, failure := d.drops(c.ref(name))
 		ofEarlierFabric := len(dropped) == 0 && l.Generation() == 1
 		if err = errors.Join(err, failure); !ofEarlierFabric && !slices.ContainsFunc(regions, func(r regional.Info) bool { return r.Name == name }) {
@@ -135,7 +137,7 @@ func (c filterCheck) regions() ([]regional.Info, error) {
 }
 
 func (c filterCheck) ref(regionName string) regional.Ref {
-	ref := c.parent.reg.ref()
+	ref := c.parent.reg.Ref()
 	ref.Region = regionName
 	return ref
 }
@@ -216,7 +218,7 @@ func (c filterCheck) purge(ctx context.Context, checks *filterChecks, due []regi
 
 // erased returns those of a region's subjects whose filters must end.
 func (c filterCheck) erased(ctx context.Context, r regional.Info, noted checkedRegion, hashes []string) ([]string, error) {
-	n, present := c.parent.node, namesOfMembers(c.parent.fabric.Status().Members.Remaining())
+	n, present := c.parent.node, directory.NamesOfMembers(c.parent.fabric.Status().Members.Remaining())
 	hasMember := slices.ContainsFunc(r.Locations, func(name string) bool { return slices.Contains(present, name) })
 	if listed, err := n.regions.find(c.ref(r.Name)); err == nil && len(listed.nearest) > 0 { // its members may be rejoining the parent
 		hasMember = true

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/fabric/member"
+	"github.com/selvedge-db/selvedge/internal/location/directory"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/internal/waitlock"
 	"github.com/selvedge-db/selvedge/mesh"
 )
@@ -132,7 +134,7 @@ func sourcesOf(n *Node, members []mesh.Peer) []mesh.Peer {
 // wantedLinks returns the endpoints to keep a link to, or nil for all known locations. A new
 // location is dialled until it appears in the directory.
 func wantedLinks(n *Node) map[string]bool {
-	system := n.fabricByID(systemID)
+	system := n.fabricByID(registry.SystemID)
 	// Link to all until the system fabric is open, and while the installation fits a full mesh and replication has requested no
 	// particular links.
 	if system == nil || !system.passive.Load() && system.wanted.Load() == nil && len(system.fabric.Status().Members.Remaining()) <= n.shared.plans.Mesh() {
@@ -156,7 +158,7 @@ func wantedLinks(n *Node) map[string]bool {
 	defer func() { _ = v.Close() }()
 	for _, name := range extra {
 		// An error means that the directory has not arrived yet.
-		if _, listed, _ := v.Get(locationsCollection, name); !listed {
+		if _, listed, _ := v.Get(directory.LocationsCollection, name); !listed {
 			out[name] = true
 		}
 	}
@@ -203,7 +205,7 @@ func updateTransportPeers(n *Node) {
 	known := maps.Clone(n.extra)
 	n.mu.Unlock()
 	linked := wantedLinks(n)
-	if system := n.fabricByID(systemID); system != nil {
+	if system := n.fabricByID(registry.SystemID); system != nil {
 		for _, m := range system.fabric.Status().Members.Counted() {
 			if m.Name != n.cfg.Location.Name && (linked == nil || linked[m.Name]) {
 				known[m.Name] = n.addressOf(m)
@@ -265,11 +267,11 @@ func (n *Node) addressOf(m member.Member) string {
 	if address := n.address(m.Name, ""); address != "" {
 		return address
 	}
-	if system := n.fabricByID(systemID); system != nil {
+	if system := n.fabricByID(registry.SystemID); system != nil {
 		v := system.fabric.View()
 		defer func() { _ = v.Close() }()
 		// An error means that the directory has not arrived yet.
-		if d, found, err := v.Get(locationsCollection, m.Name); err == nil && found {
+		if d, found, err := v.Get(directory.LocationsCollection, m.Name); err == nil && found {
 			if doc, err := d.Value(); err == nil && placeOf(doc).Address != "" {
 				n.meshNet.updateAlternates(placeOf(doc.Clone())) // remembers the addresses of that location's machines
 				return placeOf(doc).Address

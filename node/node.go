@@ -37,27 +37,17 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/env/disk"
 	"github.com/selvedge-db/selvedge/internal/feature"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/internal/waitlock"
 	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/node/renewal"
 	"github.com/selvedge-db/selvedge/query"
-	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/replication"
 	"github.com/selvedge-db/selvedge/replication/plan"
 	"github.com/selvedge-db/selvedge/store/kv"
 	"github.com/selvedge-db/selvedge/store/kv/pebble"
 	"github.com/selvedge-db/selvedge/store/kv/recordcache"
 )
-
-// systemID is the id of the fabric that every location has.
-const systemID = "_system"
-
-type fabricName struct{ tenant, name string }
-
-// region returns the name of a region of this fabric.
-func (f fabricName) region(name string) fabricName {
-	return fabricName{f.tenant, region.FabricName(f.name, name)}
-}
 
 // shared is what the locations of one process share. In a process with one location it holds only that one's.
 type shared struct {
@@ -119,7 +109,7 @@ type Node struct {
 	env         env.Env
 	log         *slog.Logger
 	db          *store
-	registry    registry
+	registry    registry.Registry
 	backups     *backups
 	transport   *mesh.Transport
 	streams     meshStreams // the transport, or on a follower its way through the owner
@@ -157,8 +147,8 @@ type Node struct {
 	adopting    map[string]context.CancelFunc // fabrics being joined now
 	dropping    sync.Map                      // ids of the fabrics being dropped now
 	hosted      map[string]*hosted
-	byName      map[fabricName]*hosted
-	copied      sync.Map       // fabricName to *hosted: fabrics that were copied to this location since its start
+	byName      map[registry.FabricName]*hosted
+	copied      sync.Map       // registry.FabricName to *hosted: fabrics that were copied to this location since its start
 	making      waitlock.Mutex // held while a fabric is created or dropped here
 	linkGrace   linkGrace
 	peerUpdates peerUpdates
@@ -227,7 +217,7 @@ const openFiles = 512
 const streamPings = 4
 
 func newNode(cfg Config, s shared) *Node {
-	n := &Node{cfg: cfg, shared: s, env: s.env, log: cfg.Logger, level: cfg.Machine.featureLevel(), hosted: map[string]*hosted{}, byName: map[fabricName]*hosted{},
+	n := &Node{cfg: cfg, shared: s, env: s.env, log: cfg.Logger, level: cfg.Machine.featureLevel(), hosted: map[string]*hosted{}, byName: map[registry.FabricName]*hosted{},
 		hint: make(chan struct{}, 1), serving: make(chan struct{}), extra: map[string]string{}, adopting: map[string]context.CancelFunc{}}
 	if n.log == nil {
 		n.log = slog.New(slog.DiscardHandler)
@@ -282,7 +272,7 @@ func start(ctx context.Context, cfg Config, s shared) (_ *Node, err error) {
 	if err := n.openStore(); err != nil {
 		return nil, err
 	}
-	n.guard.resume(n.registry.timeAt(provenKey))
+	n.guard.resume(n.registry.TimeAt(registry.ProvenKey))
 	if err := n.openTransport(); err != nil {
 		return nil, err
 	}
@@ -359,15 +349,15 @@ func (n *Node) openStore() error {
 	} else {
 		damageWatch{n}.reportDiscarded()
 	}
-	n.registry = newRegistry(n.db)
-	id, found, err := n.registry.identity()
+	n.registry = registry.New(n.db)
+	id, found, err := n.registry.Identity()
 	if err != nil {
 		return err
 	}
 	if found && id.Location != n.cfg.endpoint() {
 		return n.cfg.wrongFolder(id.Location)
 	}
-	if err := id.checkFloor(n.cfg.Machine.featureLevel()); err != nil {
+	if err := id.CheckFloor(n.cfg.Machine.featureLevel()); err != nil {
 		return err
 	}
 	n.floor.Store(id.Floor)
@@ -393,8 +383,8 @@ func (n *Node) openStore() error {
 		n.log.Warn("other users of this machine can look into the data folder", "folder", n.cfg.Data, "error", err)
 	}
 	if n.tenant = id.Tenant; !found {
-		id = identityRecord{Location: n.cfg.endpoint()}
-		return n.registry.setIdentity(id)
+		id = registry.Identity{Location: n.cfg.endpoint()}
+		return n.registry.SetIdentity(id)
 	}
 	return nil
 }
@@ -483,7 +473,7 @@ func readPEM(file string) ([]byte, error) {
 }
 
 func (n *Node) openAccess(ctx context.Context) error {
-	system := n.fabricByID(systemID)
+	system := n.fabricByID(registry.SystemID)
 	if err := system.awaitReady(ctx); err != nil {
 		return err
 	}
@@ -493,7 +483,7 @@ func (n *Node) openAccess(ctx context.Context) error {
 	}
 	n.access, err = access.Open(*showPart(n, &access.Config{System: system.fabric, Clock: &n.guard.agreed, Rand: n.env.Rand,
 		Open: n.shared.open, OpenTenant: cmp.Or(n.shared.isolatedTenant, n.tenant), Home: system.reg.Tenant, Operations: operation.Denials(),
-		FabricCreations: n.regions.reader().fabricCreations, CheapHashes: n.cfg.Fixture != nil}))
+		FabricCreations: n.regions.reader().FabricCreations, CheapHashes: n.cfg.Fixture != nil}))
 	if n.cfg.RootPassword != "" && !n.cfg.Mesh.Create {
 		n.log.Warn("root-password has no effect without mesh.create: change the password with `selvedge user password root`")
 	}
@@ -510,7 +500,7 @@ func (n *Node) fabricByID(id string) *hosted {
 }
 
 // named returns the open fabric of a name, or nil.
-func (n *Node) named(name fabricName) *hosted {
+func (n *Node) named(name registry.FabricName) *hosted {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.byName[name]

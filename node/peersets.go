@@ -7,6 +7,8 @@ import (
 
 	"github.com/selvedge-db/selvedge/cluster/listing"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/location/directory"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/mesh"
 )
 
@@ -37,11 +39,11 @@ func (d *regionDirectory) endpointAddresses() map[string]string {
 		addresses := map[string]string{}
 		v := d.system.Load().fabric.View()
 		defer func() { _ = v.Close() }()
-		err := v.Each(locationsCollection, "", false, func(entry fabric.Document) bool {
+		err := v.Each(directory.LocationsCollection, "", false, func(entry fabric.Document) bool {
 			if mesh.LocationOf(entry.Key) == entry.Key {
 				return true
 			}
-			if doc, err := decodeEntry(entry); err == nil { // an unreadable set counts as not yet announced
+			if doc, err := directory.DecodeEntry(entry); err == nil { // an unreadable set counts as not yet announced
 				p := placeOf(doc)
 				addresses[p.Name] = p.Address
 				d.node.meshNet.updateAlternates(p)
@@ -71,8 +73,8 @@ type listedEndpoint struct {
 	epoch uint64
 }
 
-func (d *regionDirectory) endpointsOf(scope fabricName) scopeEndpoints {
-	if scope.name == systemID {
+func (d *regionDirectory) endpointsOf(scope registry.FabricName) scopeEndpoints {
+	if scope.Name == registry.SystemID {
 		return scopeEndpoints{}
 	}
 	addresses := d.endpointAddresses()
@@ -88,13 +90,13 @@ func (e *scopeEndpoints) at(location string) listedEndpoint {
 	}
 	a := e.listing.AssignmentAt(location)
 	if _, exists := e.addresses[mesh.Endpoint(location, a.Set)]; !exists {
-		a.Set = firstSet
+		a.Set = registry.FirstSet
 	}
-	return listedEndpoint{endpointOf(location, a.Set), a.Epoch}
+	return listedEndpoint{registry.EndpointOf(location, a.Set), a.Epoch}
 }
 
 // servingPeer replaces a location by the set that serves a scope there.
-func (d *regionDirectory) servingPeer(scope fabricName, location mesh.Peer) mesh.Peer {
+func (d *regionDirectory) servingPeer(scope registry.FabricName, location mesh.Peer) mesh.Peer {
 	endpoints := d.endpointsOf(scope)
 	if name := endpoints.at(location.Name).name; name != location.Name {
 		return mesh.Peer{Name: name, Address: d.node.address(name, endpoints.addresses[name])}
@@ -105,7 +107,7 @@ func (d *regionDirectory) servingPeer(scope fabricName, location mesh.Peer) mesh
 // wantedEndpoints returns the sets that the scope needs a link to.
 func (h *hosted) wantedEndpoints() (names []string) {
 	n, locations := h.node, h.neighbours()
-	endpoints := n.regions.endpointsOf(h.reg.name())
+	endpoints := n.regions.endpointsOf(h.reg.FabricName())
 	if endpoints.addresses == nil {
 		return locations
 	}
@@ -126,7 +128,7 @@ func (h *hosted) wantedEndpoints() (names []string) {
 // addWantedSets adds the addresses of the further sets that this one needs a link to.
 func addWantedSets(n *Node, known map[string]string) {
 	for _, h := range n.all() {
-		if h.reg.Name == systemID {
+		if h.reg.Name == registry.SystemID {
 			continue
 		}
 		addresses := n.regions.endpointAddresses()

@@ -13,6 +13,8 @@ import (
 	"github.com/selvedge-db/selvedge/cluster/listing"
 	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/location/directory"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/replication"
 )
@@ -22,7 +24,7 @@ import (
 // either names them, or says "everywhere", which includes locations that join later.
 //
 // The catalog is stored in the system fabric. Every location replicates that, so its member table is also the installation's.
-// Each further tenant has a separate fabric with the same name, _system (systemID). Only the system fabric has that as its ID too.
+// Each further tenant has a separate fabric with the same name, _system (registry.SystemID). Only the system fabric has that as its ID too.
 
 // fabricJoinTimeout bounds how long a new location delays its start to be admitted to its fabrics.
 const fabricJoinTimeout = 10 * time.Second
@@ -33,7 +35,7 @@ type placement struct {
 	system *hosted // the local replica of the system fabric
 }
 
-func (n *Node) placement() placement { return placement{n, n.fabricByID(systemID)} }
+func (n *Node) placement() placement { return placement{n, n.fabricByID(registry.SystemID)} }
 
 // choose sets the locations of a listing to names, or to all current locations if names is empty or "*".
 func (p placement) choose(l *listing.Listing, names []string) error {
@@ -55,7 +57,7 @@ func (p placement) choose(l *listing.Listing, names []string) error {
 
 // delist takes a location off the list of a fabric. Fabrics named _system have no list: all locations hold them.
 func (p placement) delist(ctx context.Context, l listing.Listing, location string) error {
-	if l.Name == systemID {
+	if l.Name == registry.SystemID {
 		return nil
 	}
 	m, _ := p.system.fabric.Status().Members.ByName(location)
@@ -80,7 +82,7 @@ func (p placement) freezeLocations(ctx context.Context, l listing.Listing) error
 func (p placement) checkJoin(r cluster.JoinRequest) error {
 	members := p.system.fabric.Status().Members
 	// A replaced location stays listed. If its old process returns, it must not take the place of the new one.
-	if _, joined := members.ByName(r.Name); r.Fabric != systemID && !joined && everJoined(members, r.Name) {
+	if _, joined := members.ByName(r.Name); r.Fabric != registry.SystemID && !joined && everJoined(members, r.Name) {
 		return &mesh.CallError{Code: cluster.CodeNotYet, Message: fmt.Sprintf("location %s was evicted from the planet, and must join that first", r.Name)}
 	}
 	return nil
@@ -90,7 +92,7 @@ func (p placement) checkJoin(r cluster.JoinRequest) error {
 // fabric has no list of locations to keep them out, so a running location can rejoin it while being evicted. This runs at h's
 // membership coordinator (its anchor). The result is true if there was nobody to evict.
 func (p placement) completeEvictions(ctx context.Context, h *hosted) (done bool) {
-	if h.reg.Name != systemID {
+	if h.reg.Name != registry.SystemID {
 		return true
 	}
 	status, systemBefore := h.fabric.Status(), p.system.fabric.Status()
@@ -164,7 +166,7 @@ func (p placement) awaitFabrics(ctx context.Context) {
 			continue
 		}
 		for l.Locations[n.cfg.Location.Name] && len(l.Locations) > 1 && n.fabricByID(id) == nil && n.sets.mayAdopt(l) {
-			if env.Sleep(ctx, n.env.Clock, copyPollInterval) != nil {
+			if env.Sleep(ctx, n.env.Clock, directory.CopyPollInterval) != nil {
 				n.log.Warn("the location starts without a fabric that it has not joined yet", "fabric", id)
 				break
 			}
@@ -175,7 +177,7 @@ func (p placement) awaitFabrics(ctx context.Context) {
 // dropLost drops a fabric that lists this location but of which no location has a copy. It reports whether that was the case.
 func (p placement) dropLost(ctx context.Context, tenant, name string) (lost bool, err error) {
 	n := p.node
-	l, err := n.regions.reader().byName(fabricName{tenant, name})
+	l, err := n.regions.reader().ByName(registry.FabricName{Tenant: tenant, Name: name})
 	if err != nil {
 		return false, err
 	}

@@ -18,6 +18,8 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/internal/edition"
 	"github.com/selvedge-db/selvedge/internal/env/disk"
+	"github.com/selvedge-db/selvedge/internal/location/directory"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/node/backup/s3"
 	"github.com/selvedge-db/selvedge/replication"
@@ -31,17 +33,17 @@ import (
 func (n *Node) Fabric(tenant, name string) (*fabric.Fabric, error) {
 	h, err := n.find(tenant, name)
 	if err != nil {
-		if n.isInOtherSet(n.regions.setCatalog().listings[fabricName{tenant, name}]) {
+		if n.isInOtherSet(n.regions.setCatalog().listings[registry.FabricName{Tenant: tenant, Name: name}]) {
 			err = api.Fail(api.FabricNotFound, "another replica set serves fabric %q", name).WithCause(api.ErrOtherSet)
-		} else if n.regions.setCatalog().lost[fabricName{tenant, name}] {
+		} else if n.regions.setCatalog().lost[registry.FabricName{Tenant: tenant, Name: name}] {
 			err = api.AsError(err).WithCause(api.ErrLost)
 		}
 		return nil, err
 	}
-	if name != systemID && h.isOldCopy() {
+	if name != registry.SystemID && h.isOldCopy() {
 		return nil, oldCopyError(name)
 	}
-	if name == systemID && h.reg.ID != systemID { // requests wait for it
+	if name == registry.SystemID && h.reg.ID != registry.SystemID { // requests wait for it
 		select {
 		case <-h.ready:
 		default:
@@ -61,7 +63,7 @@ func (n *Node) Await(ctx context.Context, tenant, name string, w replication.Wan
 }
 
 func (n *Node) find(tenant, name string) (*hosted, error) {
-	h := n.named(fabricName{tenant, name})
+	h := n.named(registry.FabricName{Tenant: tenant, Name: name})
 	if h == nil {
 		return nil, api.Fail(api.FabricNotFound, "fabric %q is not at this location", name)
 	}
@@ -71,7 +73,7 @@ func (n *Node) find(tenant, name string) (*hosted, error) {
 // ListFabrics lists a tenant's fabrics here.
 func (n *Node) ListFabrics(tenant string) []api.FabricInfo {
 	listings, _ := n.listings() // the open fabrics are listed even if their metadata cannot be read
-	listings[systemID] = n.systemListing(tenant)
+	listings[registry.SystemID] = n.systemListing(tenant)
 	var out []api.FabricInfo
 	for _, h := range n.all() {
 		if h.reg.Tenant == tenant && h.parent == nil && !n.sets.isObsolete(h) {
@@ -80,8 +82,8 @@ func (n *Node) ListFabrics(tenant string) []api.FabricInfo {
 	}
 	out = n.addFabricsOfOtherSets(out, tenant)
 	sort.Slice(out, func(i, j int) bool {
-		if (out[i].Name == systemID) != (out[j].Name == systemID) {
-			return out[i].Name == systemID
+		if (out[i].Name == registry.SystemID) != (out[j].Name == registry.SystemID) {
+			return out[i].Name == registry.SystemID
 		}
 		return out[i].Name < out[j].Name
 	})
@@ -89,18 +91,18 @@ func (n *Node) ListFabrics(tenant string) []api.FabricInfo {
 }
 
 func (h *hosted) info(l listing.Listing) api.FabricInfo {
-	info := api.FabricInfo{Tenant: h.reg.Tenant, Name: h.reg.Name, Metadata: l.Metadata, Everywhere: l.Everywhere || h.reg.Name == systemID, Edition: h.fabric.Edition()}
+	info := api.FabricInfo{Tenant: h.reg.Tenant, Name: h.reg.Name, Metadata: l.Metadata, Everywhere: l.Everywhere || h.reg.Name == registry.SystemID, Edition: h.fabric.Edition()}
 	for _, m := range h.fabric.Status().Members.Remaining() {
 		info.Locations = append(info.Locations, m.Name)
 	}
 	sort.Strings(info.Locations)
-	info.Regions = h.node.regions.fabricNames(h.reg.name())
+	info.Regions = h.node.regions.fabricNames(h.reg.FabricName())
 	return info
 }
 
 // fabricNames returns the names of a fabric's regions, such as shop.eu.
-func (d *regionDirectory) fabricNames(parent fabricName) (names []string) {
-	regions, _ := d.regionsOf(parent.tenant, parent.name) // see ListFabrics
+func (d *regionDirectory) fabricNames(parent registry.FabricName) (names []string) {
+	regions, _ := d.regionsOf(parent.Tenant, parent.Name) // see ListFabrics
 	for _, r := range regions {
 		names = append(names, r.Name)
 	}
@@ -110,7 +112,7 @@ func (d *regionDirectory) fabricNames(parent fabricName) (names []string) {
 // CreateFabric makes a fabric whose anchor is this location, and lists it so that the others join. Locations that create
 // one name before they hear of each other create one fabric: see package listing.
 func (n *Node) CreateFabric(ctx context.Context, tenant string, spec api.FabricSpec) error {
-	if err := checkFabricName(spec.Name); err != nil && spec.Name != systemID {
+	if err := checkFabricName(spec.Name); err != nil && spec.Name != registry.SystemID {
 		return err
 	}
 	here := n.cfg.Location.Name
@@ -134,25 +136,25 @@ func (n *Node) CreateFabric(ctx context.Context, tenant string, spec api.FabricS
 func (p placement) create(ctx context.Context, l listing.Listing, prepare func(*fabric.Fabric) error, amend func(self clock.Origin, old listing.Listing) value.Value) error {
 	err := p.createHere(ctx, l, prepare, amend)
 	if err == nil {
-		p.node.sets.placeNew(ctx, fabricName{l.Tenant, l.Name})
+		p.node.sets.placeNew(ctx, registry.FabricName{Tenant: l.Tenant, Name: l.Name})
 	}
 	return err
 }
 
 func (p placement) createHere(ctx context.Context, l listing.Listing, prepare func(*fabric.Fabric) error, amend func(clock.Origin, listing.Listing) value.Value) error {
 	n, tenant, name := p.node, l.Tenant, l.Name
-	key, directory := fabricName{tenant, name}, n.regions.reader()
-	if old, err := directory.byName(key); err == nil && n.delegator != nil && old.Lives() {
+	key, directory := registry.FabricName{Tenant: tenant, Name: name}, n.regions.reader()
+	if old, err := directory.ByName(key); err == nil && n.delegator != nil && old.Lives() {
 		return existing(name) // without recalling it
 	}
 	defer n.delegator.pin(tenant, name)()
 	n.making.Lock()
 	defer n.making.Unlock()
-	old, err := directory.byName(key)
+	old, err := directory.ByName(key)
 	if err != nil {
 		return err
 	}
-	if old.Lives() || name == systemID && tenant == n.fabricByID(systemID).reg.Tenant {
+	if old.Lives() || name == registry.SystemID && tenant == n.fabricByID(registry.SystemID).reg.Tenant {
 		return existing(name)
 	}
 	if err := cmp.Or(n.awaitAdopted(ctx, old.ID), n.sets.awaitRemoval(ctx, key)); err != nil {
@@ -177,7 +179,7 @@ func (p placement) createHere(ctx context.Context, l listing.Listing, prepare fu
 	if writes = append(writes, n.sets.assignNew(l, old, self)...); amend != nil {
 		writes = append(writes, listingPatch(l.Key, amend(self, old)))
 	}
-	regs, err := n.register(nil, registration{ID: l.ID, Tenant: tenant, Name: name, Self: self, Founding: true})
+	regs, err := n.register(nil, registry.Registration{ID: l.ID, Tenant: tenant, Name: name, Self: self, Founding: true})
 	if err != nil {
 		return err
 	}
@@ -190,9 +192,9 @@ func (p placement) createHere(ctx context.Context, l listing.Listing, prepare fu
 		return err
 	}
 	// The caller's deadline does not end this commit: with its outcome unknown the fabric could be listed and gone.
-	if _, err := n.fabricByID(systemID).fabric.Commit(context.WithoutCancel(ctx), fabric.Transaction{Writes: writes}); err != nil {
+	if _, err := n.fabricByID(registry.SystemID).fabric.Commit(context.WithoutCancel(ctx), fabric.Transaction{Writes: writes}); err != nil {
 		h.dropNow()
-		rival, readErr := directory.byName(key)
+		rival, readErr := directory.ByName(key)
 		return taken(name, readErr == nil && rival.Lives(), err)
 	}
 	n.regions.version.Add(1) // the observer may not have run yet, and an unlisted fabric counts as dropped
@@ -239,7 +241,7 @@ func (n *Node) DropFabric(ctx context.Context, tenant, name string) error {
 		return dropAll(ctx, n, tenant)
 	}
 	defer n.delegator.pin(tenant, name)()
-	if l := n.regions.setCatalog().listings[fabricName{tenant, name}]; n.isInOtherSet(l) {
+	if l := n.regions.setCatalog().listings[registry.FabricName{Tenant: tenant, Name: name}]; n.isInOtherSet(l) {
 		return n.placement().drop(ctx, l)
 	}
 	h, err := n.find(tenant, name)
@@ -249,10 +251,10 @@ func (n *Node) DropFabric(ctx context.Context, tenant, name string) error {
 		}
 		return err
 	}
-	if h.reg.ID == systemID {
+	if h.reg.ID == registry.SystemID {
 		return api.Fail(api.BadParameter, "the system fabric cannot be dropped")
 	}
-	l, listed, err := n.regions.reader().find(h.reg)
+	l, listed, err := n.regions.reader().Find(h.reg)
 	if err != nil {
 		return err
 	}
@@ -265,7 +267,7 @@ func (n *Node) DropFabric(ctx context.Context, tenant, name string) error {
 
 // dropAll takes all fabrics of a tenant out of the directory, those that live elsewhere as well.
 func dropAll(ctx context.Context, n *Node, tenant string) error {
-	if tenant == n.fabricByID(systemID).reg.Tenant {
+	if tenant == n.fabricByID(registry.SystemID).reg.Tenant {
 		return api.Fail(api.BadParameter, "the planet's own tenant cannot be dropped")
 	}
 	listings, err := n.listings()
@@ -306,10 +308,10 @@ func (n *Node) writeMetadata(ctx context.Context, tenant, name string, metadata 
 	if err != nil {
 		return err
 	}
-	if h.reg.ID == systemID {
+	if h.reg.ID == registry.SystemID {
 		return n.setSystemMetadata(ctx, tenant, metadata, merge)
 	}
-	l, ok, err := n.regions.reader().find(h.reg)
+	l, ok, err := n.regions.reader().Find(h.reg)
 	if err != nil {
 		return err
 	}
@@ -326,9 +328,9 @@ func (n *Node) patchListing(ctx context.Context, l listing.Listing, member value
 // writeListing patches what the directory says of a fabric. deep says that objects in it merge, where null takes out a
 // member; else they are replaced.
 func (n *Node) writeListing(ctx context.Context, l listing.Listing, patch value.Value, deep bool) error {
-	write := fabric.NewWrite(fabric.Update, fabricsCollection, l.Key, patch)
+	write := fabric.NewWrite(fabric.Update, directory.FabricsCollection, l.Key, patch)
 	write.KeepNull, write.MergeObjects = false, deep
-	_, err := n.fabricByID(systemID).fabric.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{write}})
+	_, err := n.fabricByID(registry.SystemID).fabric.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{write}})
 	n.nudge()
 	return err
 }
@@ -342,14 +344,14 @@ func (n *Node) Local() api.Location {
 
 // AllLocations lists the planet's locations in the order in which they joined.
 func (n *Node) AllLocations() []api.Location {
-	return n.locationsOf(n.fabricByID(systemID))
+	return n.locationsOf(n.fabricByID(registry.SystemID))
 }
 
 // locationsOf lists a fabric's members.
 func (n *Node) locationsOf(h *hosted) []api.Location {
 	status := h.fabric.Status()
-	if status.Members.IsZero() && h.reg.ID != systemID {
-		l, _, _ := n.regions.reader().find(h.reg) // reconciliation reports the error
+	if status.Members.IsZero() && h.reg.ID != registry.SystemID {
+		l, _, _ := n.regions.reader().Find(h.reg) // reconciliation reports the error
 		return listedLocations(n, l)
 	}
 	places, heard := n.places(), h.heard()
@@ -395,7 +397,7 @@ func (n *Node) MeshState(tenant, name string) (api.MeshState, error) {
 	self, _ := status.Members.ByOrigin(status.Self)
 	out := api.MeshState{Location: n.cfg.Location.Name, Incarnation: self.Incarnation, Locations: n.locationsOf(h),
 		Anchor: anchorOf(status.Members), Vector: status.Vector, Stable: status.Stable, Watermark: status.Watermark, Names: map[clock.Origin]string{}}
-	l, _, _ := n.regions.reader().find(h.reg) // the status must stay available on a damaged store
+	l, _, _ := n.regions.reader().Find(h.reg) // the status must stay available on a damaged store
 	for name := range l.Locations {
 		if _, joined := status.Members.ByName(name); !joined && (!status.Members.IsZero() || name == out.Location) {
 			out.Joining = append(out.Joining, name)
@@ -520,7 +522,7 @@ func (n *Node) backUpStore(folder string) error {
 	began := n.guard.trusted.WallMs()
 	err := n.db.Backup(n.ctx, folder)
 	if err == nil {
-		if err := n.registry.setLastBackup(began); err != nil {
+		if err := n.registry.SetLastBackup(began); err != nil {
 			n.log.Warn("the backup is complete, but the metrics will not show it", "error", err)
 		}
 	}

@@ -58,7 +58,7 @@ func (h *hosted) performEffect(ctx context.Context, e cluster.Effect) error {
 	case cluster.Await: // waits until another location's log entry is applied here
 		return h.fabric.Await(ctx, clock.VectorOf(clock.Row{Origin: e.Stamp.Origin, Time: e.Stamp.Time}))
 	case cluster.SaveAdmission: // stores a join request before it is granted
-		return h.node.registry.setAdmission(h.reg.ID, e.Name, e.Admission)
+		return h.node.registry.SetAdmission(h.reg.ID, e.Name, e.Admission)
 	case cluster.Gate:
 		h.departure.applyWriteGate(h.fabric, e) // blocks or allows writes while this location leaves
 	}
@@ -202,7 +202,7 @@ func (v fabricView) Address(m member.Member) string { return v.node.addressOf(m)
 
 // StoredAdmission implements cluster.Fabric. It returns the join request that cluster.SaveAdmission stored for a location.
 func (v fabricView) StoredAdmission(name string) (cluster.Admission, error) {
-	return v.node.registry.admission(v.reg.ID, name)
+	return v.node.registry.Admission(v.reg.ID, name)
 }
 
 // Up implements cluster.Fabric. It reports whether a location is connected or was recently heard from.

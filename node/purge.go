@@ -22,6 +22,8 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/internal/backoff"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
+	"github.com/selvedge-db/selvedge/internal/location/salvage"
 	"github.com/selvedge-db/selvedge/internal/waitlock"
 	"github.com/selvedge-db/selvedge/node/machine"
 	"github.com/selvedge-db/selvedge/region"
@@ -67,7 +69,7 @@ func (p regionPurger) purge(ctx context.Context, e fabric.Erasure) (done []strin
 	held := map[string]string{} // what the operator must know, by subject
 	defer p.noteHoldups(slices.Clone(e.Subjects), held)
 	// A location that rejoins replays the transactions that it had not replicated. They may hold the subjects' data, so wait for that.
-	if key, _, err := firstUnsent(p.files.db, p.id); err != nil || key != nil {
+	if key, _, err := registry.FirstUnsent(p.files.db, p.id); err != nil || key != nil {
 		return nil, "the transactions of an earlier incarnation to be committed again", err
 	}
 	if behind := p.parent.awaitCurrent(ctx); behind != nil {
@@ -209,7 +211,7 @@ func prefixRange(prefix []byte) pebble.Range {
 
 // rangesOf returns all key ranges that can hold data of a fabric.
 func rangesOf(id string, number uint32) []pebble.Range {
-	return []pebble.Range{prefixRange(layout.Prefix(number)), prefixRange(unsentPrefix(id))}
+	return []pebble.Range{prefixRange(layout.Prefix(number)), prefixRange(registry.UnsentPrefix(id))}
 }
 
 func purgeRetry() backoff.Policy {
@@ -282,20 +284,16 @@ func offlinePurger(db *pebble.DB, folder string) filePurger {
 	return filePurger{db: &store{DB: db, writer: db, purging: make(chan struct{}, 1)}, folder: folder}
 }
 
-// departedPrefix begins the keys that list departed regions: those that this location no longer stores, but whose bytes may still be
-// in its files. Each key ends in a region's number.
-const departedPrefix = "np"
-
 // run purges the key ranges of r, and all departed regions, since one may be an earlier copy of r's region. It returns their keys
-// under departedPrefix.
+// under registry.DepartedPrefix.
 func (p filePurger) run(ctx context.Context, r machine.PurgeRequest) (departed [][]byte, err error) {
-	it, err := p.db.Scan([]byte(departedPrefix), layout.End([]byte(departedPrefix)))
+	it, err := p.db.Scan([]byte(registry.DepartedPrefix), layout.End([]byte(registry.DepartedPrefix)))
 	if err != nil {
 		return nil, err
 	}
 	for it.Next() {
 		departed = append(departed, slices.Clone(it.Key()))
-		r.Ranges = append(r.Ranges, prefixRange(layout.Prefix(binary.BigEndian.Uint32(it.Key()[len(departedPrefix):]))))
+		r.Ranges = append(r.Ranges, prefixRange(layout.Prefix(binary.BigEndian.Uint32(it.Key()[len(registry.DepartedPrefix):]))))
 	}
 	if err := it.Close(); err != nil {
 		return nil, err
@@ -305,7 +303,7 @@ func (p filePurger) run(ctx context.Context, r machine.PurgeRequest) (departed [
 		return nil, err
 	}
 	if len(departed)+len(missed) > 0 && p.machine != nil { // after a move, no later purge of the scope compacts this store
-		r.Ranges = append(r.Ranges, prefixRange(unsentSpace), prefixRange([]byte(physical.StateSpace)))
+		r.Ranges = append(r.Ranges, prefixRange(registry.UnsentSpace), prefixRange([]byte(physical.StateSpace)))
 	}
 	if len(r.Ranges) > 0 {
 		journal, err := eraseJournal(p.db.writable())
@@ -339,15 +337,15 @@ func (p filePurger) run(ctx context.Context, r machine.PurgeRequest) (departed [
 // missedRanges returns the ranges of all copies that the set has deleted, if r is an erasure and a removed machine was taken back.
 // That machine has missed the purges of departed copies in the meantime, and nothing lists those any longer.
 func (p filePurger) missedRanges(r machine.PurgeRequest) (ranges []pebble.Range, _ error) {
-	removed, err := keySuffixes(p.db, removedMachinePrefix)
+	removed, err := registry.KeySuffixes(p.db, registry.RemovedMachinePrefix)
 	if err != nil || r.FabricID == "" || !machine.HasMember(p.machine, removed) {
 		return nil, err
 	}
-	regs, err := readRegistrations(p.db)
+	regs, err := registry.ReadRegistrations(p.db)
 	if err != nil {
 		return nil, err
 	}
-	slices.SortFunc(regs, func(a, b registration) int { return cmp.Compare(a.Number, b.Number) })
+	slices.SortFunc(regs, func(a, b registry.Registration) int { return cmp.Compare(a.Number, b.Number) })
 	from := layout.Prefix(1)
 	for _, reg := range regs {
 		prefix := layout.Prefix(reg.Number)
@@ -364,7 +362,7 @@ func (p filePurger) missedRanges(r machine.PurgeRequest) (ranges []pebble.Range,
 func (p filePurger) barrier() error {
 	db := p.db.writable()
 	batch := db.NewBatch()
-	batch.Delete([]byte(departedPrefix))
+	batch.Delete([]byte(registry.DepartedPrefix))
 	pending, err := db.Apply(batch)
 	if err != nil {
 		return err
@@ -374,7 +372,7 @@ func (p filePurger) barrier() error {
 
 // purgeFolder purges the data folder of a single machine.
 func purgeFolder(ctx context.Context, db *pebble.DB, folder string, r machine.PurgeRequest) error {
-	if err := cleanSalvageFiles(db.Files(), folder, r); err != nil {
+	if err := salvage.CleanFiles(db.Files(), folder, r); err != nil {
 		return err
 	}
 	return pebble.Purge{Store: db, Ranges: r.Ranges}.Run(ctx)
@@ -384,14 +382,7 @@ func purgeFolder(ctx context.Context, db *pebble.DB, folder string, r machine.Pu
 func (h *machineHost) PurgeFiles(db *pebble.DB, r machine.PurgeRequest) error {
 	h.salvageMu.Lock()
 	defer h.salvageMu.Unlock()
-	return cleanSalvageFiles(db.Files(), h.cfg.Data, r)
-}
-
-// markDeparted lists a region whose data is deleted, so that purgeDeparted also finds it after a restart.
-func (p filePurger) markDeparted(number uint32) error {
-	batch := p.db.NewBatch()
-	batch.Set(binary.BigEndian.AppendUint32([]byte(departedPrefix), number), nil)
-	return newRegistry(p.db).apply(batch)
+	return salvage.CleanFiles(db.Files(), h.cfg.Data, r)
 }
 
 // runAndUnlist is run on the leader, which can also note that the departed regions are purged.
@@ -404,7 +395,7 @@ func (p filePurger) runAndUnlist(ctx context.Context, r machine.PurgeRequest) er
 	for _, key := range departed {
 		batch.Delete(key)
 	}
-	return newRegistry(p.db).apply(batch)
+	return registry.New(p.db).Apply(batch)
 }
 
 // departedQueue lets one purge of departed regions run, and one wait. Each covers all that are listed when it begins.
@@ -443,22 +434,7 @@ func (p filePurger) purgeDeparted(ctx context.Context) {
 	}
 }
 
-// removedMachinePrefix begins the keys that list the machines whose removal has ever begun. Each key ends in a Raft member id.
-const removedMachinePrefix = "nr"
-
 // RecordRemoval implements machine.Location.
 func (l leaderNode) RecordRemoval(id string) error {
-	return l.registry.put([]byte(removedMachinePrefix+id), struct{}{})
-}
-
-// keySuffixes returns the keys that begin with prefix, without it.
-func keySuffixes(db *store, prefix string) (suffixes []string, err error) {
-	it, err := db.Scan([]byte(prefix), layout.End([]byte(prefix)))
-	if err != nil {
-		return nil, err
-	}
-	for it.Next() {
-		suffixes = append(suffixes, string(it.Key()[len(prefix):]))
-	}
-	return suffixes, it.Close()
+	return l.registry.Put([]byte(registry.RemovedMachinePrefix+id), struct{}{})
 }

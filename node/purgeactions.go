@@ -22,6 +22,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/feature"
+	"github.com/selvedge-db/selvedge/internal/location/directory"
 )
 
 // An action keeps what it has read in its variables, and can put it into a global request at any later time of its run. A purge covers
@@ -137,8 +138,8 @@ func (p regionPurger) askForActions(ctx context.Context, parent *fabric.Fabric) 
 	if feature.Lacks(parent.FeatureLevel(), feature.Repairs) {
 		return nil, nil, errors.New("one runs an older version, which cannot: finish the upgrade")
 	}
-	n, ref := p.parent.region.node, p.parent.region.reg.ref()
-	locations := namesOfMembers(parent.Status().Members.Remaining())
+	n, ref := p.parent.region.node, p.parent.region.reg.Ref()
+	locations := directory.NamesOfMembers(parent.Status().Members.Remaining())
 	reports, errs := regionfeed.Each(locations, func(location string) (actionReport, error) {
 		return n.regions.runningActionsAt(ctx, location, regional.Ref{Tenant: ref.Tenant, Fabric: ref.Fabric}, ref.Region)
 	})

@@ -67,7 +67,7 @@ func (p regionPurger) bareKeysElsewhere(ctx context.Context, query bareKeyQuery)
 	if err != nil || !slices.ContainsFunc(pipelines, func(d pipelinerunner.Definition) bool { return d.Scope.Regional() }) {
 		return problems, err
 	}
-	ref := p.parent.region.reg.ref()
+	ref := p.parent.region.reg.Ref()
 	body, _ := json.Marshal(query) // it always encodes
 	for _, ref.Region = range region.ShardsWith(query.Shard) {
 		if ref.Region == query.Shard || len(problems) == len(query.Subjects) {

@@ -17,8 +17,9 @@ import (
 	"github.com/selvedge-db/selvedge/compute/matview"
 	"github.com/selvedge-db/selvedge/compute/outbox"
 	"github.com/selvedge-db/selvedge/compute/pipelinerunner"
-	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/location/directory"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/node/machine"
 	"github.com/selvedge-db/selvedge/node/regioncall"
@@ -36,7 +37,7 @@ func (c regionChange) surveyDrops(ctx context.Context) error {
 		return err
 	}
 	_, members := parent.fabric.Known()
-	locations := namesOfMembers(members.Remaining())
+	locations := directory.NamesOfMembers(members.Remaining())
 	if len(locations) == 0 {
 		return regioncall.Declined("has no copy of the fabric yet")
 	}
@@ -46,7 +47,7 @@ func (c regionChange) surveyDrops(ctx context.Context) error {
 		err = c.ask(ctx, name, methodConfirmDrops, &reply)
 		return reply, err
 	})
-	former := subject.Unconfirmed{Locations: slices.DeleteFunc(namesOfMembers(members.Members()), func(name string) bool { return slices.Contains(locations, name) })}
+	former := subject.Unconfirmed{Locations: slices.DeleteFunc(directory.NamesOfMembers(members.Members()), func(name string) bool { return slices.Contains(locations, name) })}
 	var waiting []string
 	holdup := ""
 	for i, name := range locations {
@@ -68,13 +69,6 @@ func (c regionChange) surveyDrops(ctx context.Context) error {
 	return nil
 }
 
-func namesOfMembers(members []member.Member) (names []string) {
-	for _, m := range members {
-		names = append(names, m.Name)
-	}
-	return names
-}
-
 // confirmDrops declines until this location has purged what the dropped regions of the parent have left, and starts those purges. It
 // replies with the location's former machines, and the moves that it has kept.
 func (c regionChange) confirmDrops(ctx context.Context) error {
@@ -89,7 +83,7 @@ func (c regionChange) confirmDrops(ctx context.Context) error {
 	for _, set := range sets {
 		done, formerIDs, reply.Moves = done && !set.Purging, append(formerIDs, set.FormerIDs...), append(reply.Moves, set.Moves...)
 	}
-	for _, name := range n.regions.catalog().dropped[fabricName{c.ref.Tenant, c.ref.Fabric}] {
+	for _, name := range n.regions.catalog().dropped[registry.FabricName{Tenant: c.ref.Tenant, Name: c.ref.Fabric}] {
 		p := dropPurger{node: n, formerIDs: formerIDs, ref: regional.Ref{Tenant: c.ref.Tenant, Fabric: c.ref.Fabric, Region: name}, erasure: c.Erasure}
 		purged, err := p.start()
 		if err != nil {
@@ -117,14 +111,14 @@ func (d droppedStore) remains(ctx context.Context, r droppedRequest) (remains dr
 	if err := d.checkNoDroppedCopy(ctx, r, func(string) bool { return true }); err != nil {
 		return remains, err
 	}
-	departed, departedErr := keySuffixes(n.db, departedPrefix) // second, because a copy is listed as departed before it leaves the registry
+	departed, departedErr := registry.KeySuffixes(n.db, registry.DepartedPrefix) // second, because a copy is listed as departed before it leaves the registry
 	remains.Purging = len(departed) > 0
 	idPrefix := r.Ref.Tenant + ":" + r.Ref.Fabric
-	suffixes, idsErr := keySuffixes(n.db, string(droppedKeys)+idPrefix)
+	suffixes, idsErr := registry.KeySuffixes(n.db, string(registry.DroppedKeys)+idPrefix)
 	for _, suffix := range suffixes {
 		remains.FormerIDs = append(remains.FormerIDs, idPrefix+suffix)
 	}
-	remains.Moves, err = n.registry.keptMoves(r.Ref, r.Last)
+	remains.Moves, err = keptMoves(n.registry, r.Ref, r.Last)
 	return remains, cmp.Or(departedErr, idsErr, err)
 }
 
@@ -135,17 +129,17 @@ func (d droppedStore) checkNoDroppedCopy(ctx context.Context, request droppedReq
 		return err
 	}
 	catalog := n.regions.catalog()
-	copies, err := n.registry.fabrics()
+	copies, err := n.registry.Fabrics()
 	if err := cmp.Or(catalog.clientError(request.Ref.Tenant), err, d.expire()); err != nil {
 		return err
 	}
-	parent := fabricName{request.Ref.Tenant, request.Ref.Fabric}
+	parent := registry.FabricName{Tenant: request.Ref.Tenant, Name: request.Ref.Fabric}
 	for _, reg := range copies {
-		ref := refOf(reg.Tenant, reg.Name)
-		if (fabricName{ref.Tenant, ref.Fabric}) != parent || !slices.Contains(catalog.dropped[parent], ref.Region) || !matches(ref.Region) {
+		ref := registry.RefOf(reg.Tenant, reg.Name)
+		if (registry.FabricName{Tenant: ref.Tenant, Name: ref.Fabric}) != parent || !slices.Contains(catalog.dropped[parent], ref.Region) || !matches(ref.Region) {
 			continue
 		}
-		if r, h := catalog.regions[ref], n.fabricByID(reg.ID); r == nil || h == nil || r.ID != reg.ID || !foundedBy(r.founders, h.fabric) {
+		if r, h := catalog.regions[ref], n.fabricByID(reg.ID); r == nil || h == nil || r.ID != reg.ID || !directory.FoundedBy(r.founders, h.fabric) {
 			return regioncall.Declined("still has a dropped region")
 		}
 	}
@@ -204,7 +198,7 @@ func (p dropPurger) start() (done bool, err error) {
 // startParent is start for purgeParent. That waits for the pipelines that have joined a shard, as it does for one that exists. The wait
 // fails only the erasures with a name in that shard.
 func (p dropPurger) startParent() (done bool, err error) {
-	if note, _, _ := p.node.registry.dropNote(dropNoteKey(p.ref, viewsNote)); note.Purged == p.drops { // an unreadable one is replaced
+	if note, _, _ := readDropNote(p.node.registry, dropNoteKey(p.ref, viewsNote)); note.Purged == p.drops { // an unreadable one is replaced
 		return true, nil
 	}
 	switch reason, err := p.joinHoldup(); {
@@ -239,7 +233,7 @@ func (p dropPurger) joinHoldup() (string, error) {
 func (p dropPurger) once(name string, purge func(context.Context) error) bool {
 	const maxAttempts = 8
 	n, key := p.node, dropNoteKey(p.ref, name)
-	note, _, _ := n.registry.dropNote(key) // an unreadable one is replaced
+	note, _, _ := readDropNote(n.registry, key) // an unreadable one is replaced
 	if note.Purged == p.drops {
 		return true
 	}
@@ -257,7 +251,7 @@ func (p dropPurger) once(name string, purge func(context.Context) error) bool {
 		defer n.making.Unlock()
 		if h := n.fabricByID(p.parent.reg.ID); err == nil && h != nil && h.reg.Number == p.parent.reg.Number {
 			note.ClosedMs, note.Purged = cmp.Or(note.ClosedMs, n.env.Clock.WallMs()), p.drops
-			err = n.registry.put(key, note)
+			err = n.registry.Put(key, note)
 			droppedStore{n}.notesChanged()
 		}
 		if err != nil && ctx.Err() == nil {
@@ -311,7 +305,7 @@ func (p dropPurger) goneMs() (int64, error) {
 	n, key := p.node, dropNoteKey(p.ref, requestsNote)
 	n.making.Lock() // no note may outlive the parent
 	defer n.making.Unlock()
-	note, _, _ := n.registry.dropNote(key) // an unreadable one is replaced
+	note, _, _ := readDropNote(n.registry, key) // an unreadable one is replaced
 	if note.Purged == p.drops {
 		return note.ClosedMs, nil
 	}
@@ -319,13 +313,13 @@ func (p dropPurger) goneMs() (int64, error) {
 		return 0, errNoParent
 	}
 	note.ClosedMs, note.Purged = n.env.Clock.WallMs(), p.drops
-	return note.ClosedMs, n.registry.put(key, note)
+	return note.ClosedMs, n.registry.Put(key, note)
 }
 
 // purgeSalvage removes a subject from the salvage files of the region with an id, and purges the unsent transactions that these duplicate.
 func (p dropPurger) purgeSalvage(ctx context.Context, id, hash string) error {
 	n, r := p.node, salvagePurge{ID: id, Region: p.ref.Region, Hash: hash}
-	unsent, _, err := firstUnsent(n.db, id)
+	unsent, _, err := registry.FirstUnsent(n.db, id)
 	if r.DeleteUnsent = unsent != nil || n.sets.hasOthers(); err == nil && r.DeleteUnsent {
 		var reply []byte
 		reply, err = n.regions.Call(ctx, p.ref, originsMethod, []byte(id))
@@ -348,25 +342,25 @@ func (d droppedStore) purgeSalvage(ctx context.Context, r salvagePurge) (any, er
 	if err := d.deleteUnsent(r); err != nil {
 		return nil, err
 	}
-	request := machine.PurgeRequest{Ranges: []pebble.Range{prefixRange(unsentPrefix(r.ID))}, FabricID: r.ID, Region: r.Region, Subjects: []string{r.Hash}}
+	request := machine.PurgeRequest{Ranges: []pebble.Range{prefixRange(registry.UnsentPrefix(r.ID))}, FabricID: r.ID, Region: r.Region, Subjects: []string{r.Hash}}
 	_, err := setPurger(d).files().run(ctx, request)
 	return nil, err
 }
 
 // deleteUnsent deletes the transactions that no rejoin will commit. A region that was created again can have the same id, and keeps its own.
 func (d droppedStore) deleteUnsent(r salvagePurge) error {
-	n, prefix := d.node, string(unsentPrefix(r.ID))
-	keys, err := keySuffixes(n.db, prefix)
+	n, prefix := d.node, string(registry.UnsentPrefix(r.ID))
+	keys, err := registry.KeySuffixes(n.db, prefix)
 	if err != nil || len(keys) == 0 || !r.DeleteUnsent {
 		return err
 	}
 	batch := n.db.NewBatch()
 	for _, key := range keys {
-		if !slices.ContainsFunc(r.Present, func(o clock.Origin) bool { return strings.HasPrefix(prefix+key, string(unsentBy(r.ID, o))) }) {
+		if !slices.ContainsFunc(r.Present, func(o clock.Origin) bool { return strings.HasPrefix(prefix+key, string(registry.UnsentBy(r.ID, o))) }) {
 			batch.Delete([]byte(prefix + key))
 		}
 	}
-	return n.registry.apply(batch)
+	return n.registry.Apply(batch)
 }
 
 // originsMethod takes an id. If the region has that, it replies with the replica IDs of its present and former members.

@@ -12,6 +12,7 @@ import (
 	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/layout"
+	"github.com/selvedge-db/selvedge/internal/location/directory"
 )
 
 // purgeFiltersMethod is api.EraseFiltersMethod for a parent, followed by a purge of the files.
@@ -31,7 +32,7 @@ func (p parentPurger) purgeFilters(ctx context.Context, subjects []string) error
 	if err != nil || len(subjects) == 0 {
 		return err
 	}
-	n, ref := p.region.node, p.region.reg.ref()
+	n, ref := p.region.node, p.region.reg.Ref()
 	holders, err := p.registered(func(parent *hosted) ([]string, error) { return filterHolders(parent, ref.Region) })
 	if err != nil {
 		return err
@@ -54,7 +55,7 @@ func absentFilterHolders(parent *fabric.Fabric, regionName string) ([]string, er
 		return nil, errors.New("the global collections are not at this location yet")
 	}
 	names, err := inView(parent, func(v *fabric.View) ([]string, error) { return api.FilterHolders(v, regionName) })
-	present := namesOfMembers(parent.Status().Members.Remaining())
+	present := directory.NamesOfMembers(parent.Status().Members.Remaining())
 	return slices.DeleteFunc(names, func(name string) bool { return slices.Contains(present, name) }), err
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/selvedge-db/selvedge/compute/outbox"
 	"github.com/selvedge-db/selvedge/compute/pipelinerunner"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/location/directory"
 )
 
 // absentOutsiders returns the former locations of a parent. Each may have data of a region: in its copy of the parent, in salvage files,
@@ -26,8 +27,8 @@ func absentOutsiders(parent *fabric.Fabric, regionName string) ([]string, error)
 		return nil, err
 	}
 	members := parent.Status().Members
-	present := namesOfMembers(members.Remaining())
-	former := slices.DeleteFunc(namesOfMembers(members.Members()), func(name string) bool { return slices.Contains(present, name) })
+	present := directory.NamesOfMembers(members.Remaining())
+	former := slices.DeleteFunc(directory.NamesOfMembers(members.Members()), func(name string) bool { return slices.Contains(present, name) })
 	return slices.Compact(slices.Sorted(slices.Values(append(holders, former...)))), nil
 }
 
@@ -56,7 +57,7 @@ func (p setPurger) serveRemovedMachines(ctx context.Context, _ regional.Inbound)
 
 // removedMachines returns subject.Confirmation.RemovedMachines for some purged subjects. Only an erasure has a receipt, so a move asks no outsider.
 func (p parentPurger) removedMachines(ctx context.Context, hashes []string) ([]string, error) {
-	n, ref := p.region.node, p.region.reg.ref()
+	n, ref := p.region.node, p.region.reg.Ref()
 	names, err := setPurger{n}.removedMachines(ctx)
 	erasedAt, erasedErr := subject.ErasedAtWithAliases(p.region.fabric, hashes)
 	if err = cmp.Or(err, erasedErr); err != nil || len(erasedAt) == 0 {
@@ -83,7 +84,7 @@ func (p parentPurger) removedMachines(ctx context.Context, hashes []string) ([]s
 
 // outsidersWithData returns the present outsiders whose copy of the parent may ever have had data of the region.
 func (p parentPurger) outsidersWithData() ([]string, error) {
-	name := p.region.reg.ref().Region
+	name := p.region.reg.Ref().Region
 	locations, err := p.registered(func(parent *hosted) ([]string, error) {
 		if reached, err := hasReachedParent(parent.fabric, name); err != nil {
 			return nil, err

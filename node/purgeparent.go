@@ -37,7 +37,7 @@ func copiesInParent(region *hosted) (c parentCopies, parent *hosted, err error) 
 	if parent = region.parent.resolve(); parent == nil {
 		return c, nil, errNoParent
 	}
-	f, name := region.fabric, region.reg.ref().Region
+	f, name := region.fabric, region.reg.Ref().Region
 	c.views, c.sources = matview.MayHaveCopied(parent.fabric, name), subject.SourcesOf(parent.fabric, name)
 	purged, err := inView(f, func(v *fabric.View) ([]byte, error) {
 		stored, _, err := f.Streams().Record(v, purgedSourcesKey)
@@ -81,7 +81,7 @@ func (p parentPurger) held(c parentCopies, parent *hosted, hashes []string) (map
 		return nil, err
 	}
 	held, err := inView(parent.fabric, func(v *fabric.View) (map[string]string, error) {
-		return c.sources.Holding(v, p.region.reg.ref().Region, slices.Collect(maps.Keys(erasedAt)))
+		return c.sources.Holding(v, p.region.reg.Ref().Region, slices.Collect(maps.Keys(erasedAt)))
 	})
 	markedAt, marksErr := inView(p.region.fabric, fabric.Erasure{Subjects: hashes}.MarkedAt)
 	err = cmp.Or(err, marksErr)
@@ -194,7 +194,7 @@ func holdAll(held map[string]string, hashes []string, problem string) string {
 // noteHoldups keeps for the receipt what the last purge of some subjects has found in its way.
 func (p regionPurger) noteHoldups(hashes []string, held map[string]string) {
 	for _, hash := range hashes {
-		if key := (holdupKey{p.parent.region.reg.ref(), hash}); held[hash] != "" {
+		if key := (holdupKey{p.parent.region.reg.Ref(), hash}); held[hash] != "" {
 			p.parent.region.node.regions.holdups.Store(key, held[hash])
 		} else {
 			p.parent.region.node.regions.holdups.Delete(key)

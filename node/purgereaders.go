@@ -9,6 +9,7 @@ import (
 	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 )
 
 // feedGrace lets a feed that is only a moment behind pass the cut of the history, instead of failing.
@@ -25,7 +26,7 @@ func endFeeds(ctx context.Context, pass *fabric.Purge) error {
 
 // endResults ends the cursors, jobs and exports that have read a scope. It does so once for the same subjects, and always without any.
 func endResults(h *hosted, subjects []string) {
-	h.node.purges.Add(h.reg.ref(), h.fabric, subjects)
+	h.node.purges.Add(h.reg.Ref(), h.fabric, subjects)
 }
 
 // endResultsMethod is endResults for a region of the caller's location. Its body is the names as JSON.
@@ -49,7 +50,7 @@ func endParentResults(ctx context.Context, parent *hosted, marks []string) error
 			continue
 		}
 		call, cancel := context.WithTimeout(ctx, endResultsTimeout)
-		_, err := n.regions.CallAt(call, here, refOf(r.Tenant, r.Name), endResultsMethod, body)
+		_, err := n.regions.CallAt(call, here, registry.RefOf(r.Tenant, r.Name), endResultsMethod, body)
 		if cancel(); err != nil && api.AsError(err).Code != api.RegionNotFound {
 			return api.Fail(api.Overloaded, "ending the cursors of %s: %v", r.Name, err)
 		}

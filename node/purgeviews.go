@@ -18,6 +18,7 @@ import (
 	"github.com/selvedge-db/selvedge/compute/pipelinerunner"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/layout"
+	"github.com/selvedge-db/selvedge/internal/location/directory"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/store/kv/pebble"
 )
@@ -58,7 +59,7 @@ func (p parentPurger) liveRanges() []pebble.Range {
 		return nil
 	}
 	parent := p.region.parent.resolve()
-	if _, isShard := region.CutShard(p.region.reg.ref().Region); !isShard || parent == nil {
+	if _, isShard := region.CutShard(p.region.reg.Ref().Region); !isShard || parent == nil {
 		return nil
 	}
 	return []pebble.Range{prefixRange(append(layout.Prefix(parent.reg.Number), layout.Cells))}
@@ -70,7 +71,7 @@ func (p parentPurger) purgeLive(ctx context.Context) error {
 	if p.region == nil {
 		return nil
 	}
-	n, ref, parent := p.region.node, p.region.reg.ref(), p.region.parent.resolve()
+	n, ref, parent := p.region.node, p.region.reg.Ref(), p.region.parent.resolve()
 	here := n.cfg.Location.Name
 	if _, err := n.regions.CallAt(ctx, here, ref, api.StopCircuitsMethod, nil); err != nil || parent == nil {
 		return err
@@ -97,7 +98,7 @@ func (p parentPurger) registered(list func(parent *hosted) ([]string, error)) ([
 	if parent == nil {
 		return nil, errNoParent
 	}
-	members, holders := namesOfMembers(p.region.fabric.Status().Members.Remaining()), namesOfMembers(parent.fabric.Status().Members.Remaining())
+	members, holders := directory.NamesOfMembers(p.region.fabric.Status().Members.Remaining()), directory.NamesOfMembers(parent.fabric.Status().Members.Remaining())
 	names, err := list(parent)
 	return slices.DeleteFunc(names, func(name string) bool {
 		return !slices.Contains(holders, name) || name != p.region.node.cfg.Location.Name && slices.Contains(members, name)
@@ -146,7 +147,7 @@ func (p parentPurger) purge(ctx context.Context, e fabric.Erasure, files bool, h
 // purgeCopies is purge for subjects whose data may have reached the parent.
 func (p parentPurger) purgeCopies(ctx context.Context, parent *hosted, copies parentCopies, e fabric.Erasure, files bool, held map[string]string) (done []string, err error) {
 	if len(copies.requests.Unrecorded) > 0 { // before the receipt suggests dropping their stream; this copy of the parent may be read-only
-		n, ref := p.region.node, p.region.reg.ref()
+		n, ref := p.region.node, p.region.reg.Ref()
 		body, _ := json.Marshal(viewPurge{Region: ref.Region, Record: true}) // it always encodes
 		if _, err := n.regions.CallAt(ctx, n.cfg.Location.Name, regional.Ref{Tenant: ref.Tenant, Fabric: ref.Fabric}, purgeViewsMethod, body); err != nil {
 			return nil, err
@@ -186,7 +187,7 @@ func (p parentPurger) purgeEverywhere(ctx context.Context, parent *hosted, copie
 	if err != nil {
 		return nil, err
 	}
-	n, ref := p.region.node, p.region.reg.ref()
+	n, ref := p.region.node, p.region.reg.Ref()
 	for subject, revision := range marks { // each member has its own, because it deletes points at its own time
 		marks[subject] = ref.Region + "/" + n.cfg.Location.Name + "/" + revision
 		if drops := len(copies.sources.Dropped); drops > 0 { // a mark from before a drop would not cover the source's last rows

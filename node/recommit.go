@@ -15,6 +15,8 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/location/directory"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/store/kv"
 )
 
@@ -36,14 +38,6 @@ const (
 	unsentBatchBytes      = 4 << 20          // bytes per write to the store
 )
 
-func unsentPrefix(id string) []byte {
-	return append(append(append([]byte(nil), unsentSpace...), id...), 0)
-}
-
-func unsentBy(id string, origin clock.Origin) []byte {
-	return binary.BigEndian.AppendUint32(unsentPrefix(id), uint32(origin))
-}
-
 // saveUnsent saves the transactions that this replica committed after the given time. They are also exported for the operator, to the
 // "salvage file", so a failure is only logged and does not stop the rejoin.
 func (h *hosted) saveUnsent(after clock.Time) {
@@ -55,7 +49,7 @@ func (h *hosted) saveUnsent(after clock.Time) {
 	db := h.node.db
 	batch, size := db.NewBatch(), 0
 	err := h.fabric.EachUnsent(after, func(stamp clock.Stamp, record []byte) error {
-		key := unsentBy(h.reg.ID, stamp.Origin)
+		key := registry.UnsentBy(h.reg.ID, stamp.Origin)
 		value := binary.BigEndian.AppendUint64(make([]byte, 0, 8+len(record)), uint64(incarnation.Incarnation))
 		batch.Set(binary.BigEndian.AppendUint64(key, uint64(stamp.Time)), append(value, record...))
 		if size += len(record); size < unsentBatchBytes {
@@ -63,9 +57,9 @@ func (h *hosted) saveUnsent(after clock.Time) {
 		}
 		full := batch
 		batch, size = db.NewBatch(), 0
-		return h.node.registry.apply(full)
+		return h.node.registry.Apply(full)
 	})
-	if err = errors.Join(err, h.node.registry.apply(batch)); err != nil {
+	if err = errors.Join(err, h.node.registry.Apply(batch)); err != nil {
 		h.node.log.Error("unreplicated writes could not be saved for replay: write them again from the salvage file", "fabric", h.reg.ID, "error", err)
 	}
 }
@@ -83,7 +77,7 @@ func (h *hosted) commitAgain() {
 	count := map[fabric.RecommitOutcome]int{}
 	lastError := ""
 	for ctx.Err() == nil {
-		key, value, err := firstUnsent(n.db, h.reg.ID)
+		key, value, err := registry.FirstUnsent(n.db, h.reg.ID)
 		if owned := n.shared.owned; err != nil && (ctx.Err() != nil || owned != nil && owned.Store.Err() != nil) {
 			return // the next owner can read them
 		}
@@ -111,7 +105,7 @@ func (h *hosted) commitAgain() {
 			count[outcome]++
 			batch := n.db.NewBatch()
 			batch.Delete(key)
-			err = n.registry.apply(batch)
+			err = n.registry.Apply(batch)
 		}
 		if err == nil {
 			continue
@@ -163,21 +157,6 @@ func decodeUnsent(key, value []byte) (stamp clock.Stamp, joinTime clock.Time, re
 	return stamp, clock.Time(binary.BigEndian.Uint64(value)), value[8:], nil
 }
 
-// firstUnsent returns the oldest stored transaction of a fabric, or nil.
-func firstUnsent(db kv.DB, id string) (key, value []byte, err error) {
-	space := unsentPrefix(id)
-	end := append([]byte(nil), space...)
-	end[len(end)-1] = 1
-	it, err := db.Scan(space, end)
-	if err != nil {
-		return nil, nil, err
-	}
-	if it.Next() {
-		key, value = append([]byte(nil), it.Key()...), append([]byte(nil), it.Value()...)
-	}
-	return key, value, it.Close()
-}
-
 // reportRecommitted tells the operator the outcome.
 func (h *hosted) reportRecommitted(count map[fabric.RecommitOutcome]int, err error) {
 	n := h.node
@@ -203,7 +182,7 @@ func (h *hosted) reportRecommitted(count map[fabric.RecommitOutcome]int, err err
 // permissions to users and API keys; see replayWithdrawals.
 func skipsRecommit(collection string) bool {
 	switch collection {
-	case locationsCollection, fabricsCollection, reserved.Schema, reserved.LocalSchema,
+	case directory.LocationsCollection, directory.FabricsCollection, reserved.Schema, reserved.LocalSchema,
 		reserved.Owners,                            // which location may write a single-writer document, or use a unique value
 		reserved.LateWrites,                        // a write that is committed again during a deploy gets a new marker
 		reserved.UniqueValues, reserved.References, // a write that is committed again asks the other scopes again

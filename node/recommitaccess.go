@@ -11,12 +11,13 @@ import (
 	"github.com/selvedge-db/selvedge/crdt"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/value"
 )
 
 // replayWithdrawals repeats the withdrawals of access in an unreplicated transaction that fabric.Recommit has skipped or refused.
 func (h *hosted) replayWithdrawals(ctx context.Context, stamp clock.Stamp, record []byte, outcome fabric.RecommitOutcome) error {
-	refused, isSystem := outcome == fabric.RecommitRefused, h.reg.ID == systemID
+	refused, isSystem := outcome == fabric.RecommitRefused, h.reg.ID == registry.SystemID
 	_, members := h.fabric.Membership()
 	if writer, _ := members.ByOrigin(stamp.Origin); stamp.Time <= writer.End || !refused && !isSystem {
 		return nil

@@ -11,6 +11,8 @@ import (
 	"github.com/selvedge-db/selvedge/cluster/listing"
 	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
+	"github.com/selvedge-db/selvedge/internal/location/salvage"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -62,7 +64,7 @@ type comparison struct {
 
 // compare is false when the directory is not here whole.
 func compare(n *Node) (c comparison, whole bool) {
-	system := n.fabricByID(systemID)
+	system := n.fabricByID(registry.SystemID)
 	c = comparison{node: n, hosted: map[string]*hosted{}}
 	for _, h := range n.all() {
 		if h != system && !h.founding.creating.Load() {
@@ -86,7 +88,7 @@ func (h *hosted) holdsAll() bool {
 
 // reconcileOnce is true when all is as the directory wants it, so that nothing is left to do until something changes.
 func (n *Node) reconcileOnce(ctx context.Context) (settled bool) {
-	system := n.fabricByID(systemID)
+	system := n.fabricByID(registry.SystemID)
 	if system == nil || !system.holdsAll() {
 		return false
 	}
@@ -116,7 +118,7 @@ func (c comparison) follow(ctx context.Context) (settled bool) {
 	settled = !awaitsSets
 	for id, l := range c.listings {
 		h := c.hosted[id]
-		if h == nil && awaitsSets && l.Name != systemID {
+		if h == nil && awaitsSets && l.Name != registry.SystemID {
 			continue
 		}
 		mine, assigned := n.sets.reconcile(ctx, l, h)
@@ -137,7 +139,7 @@ func (c comparison) follow(ctx context.Context) (settled bool) {
 			inPlace = true
 		case !l.Locations[here] && h.evicted():
 			status := h.fabric.Status()
-			h.salvageAndDrop(ctx, salvageExtent{after: status.Stable.At(status.Self)})
+			h.salvageAndDrop(ctx, salvage.Extent{After: status.Stable.At(status.Self)})
 		case !h.found(l, c.stable):
 			h.discard(ctx)
 		default:
@@ -163,7 +165,7 @@ func (c comparison) follow(ctx context.Context) (settled bool) {
 // dropAgain drops a fabric of an earlier version that is back in the directory after it was dropped here, and tells
 // whether it is one: a location that had not heard of the end has changed its listing since, and the later write won.
 func (n *Node) dropAgain(ctx context.Context, l listing.Listing) bool {
-	_, dropped, err := n.registry.last(l.ID)
+	_, dropped, err := n.registry.Last(l.ID)
 	if dropped {
 		err = n.writeListing(ctx, l, l.Drop(), true)
 	}
@@ -191,12 +193,12 @@ func (h *hosted) discard(ctx context.Context) {
 	case dropped:
 		h.node.drop(h)
 	default:
-		h.salvageAndDrop(ctx, salvageExtent{whole: true})
+		h.salvageAndDrop(ctx, salvage.Extent{Whole: true})
 	}
 }
 
 // salvageAndDrop takes a fabric away from this location once it is salvaged.
-func (h *hosted) salvageAndDrop(ctx context.Context, extent salvageExtent) {
+func (h *hosted) salvageAndDrop(ctx context.Context, extent salvage.Extent) {
 	n := h.node
 	if err := h.salvage(ctx, extent); err != nil {
 		n.log.Error("a fabric that leaves this location", "fabric", h.reg.ID, "error", err)
@@ -232,13 +234,13 @@ func (h *hosted) dropNow() {
 	err := n.destroy(h.reg.Number)
 	if err == nil && mayHaveSubjects {
 		files := newFilePurger(n.db, n.cfg.Data, &n.shared, n.log)
-		err = files.markDeparted(h.reg.Number)
+		err = n.registry.MarkDeparted(h.reg.Number)
 		n.go_(files.purgeDeparted)
 	}
 	if err == nil && h.founding.creating.Load() {
-		err = n.registry.remove(h.reg.ID) // nobody has heard of it
+		err = n.registry.Remove(h.reg.ID) // nobody has heard of it
 	} else if err == nil {
-		err = n.registry.drop(h.reg.ID, n.identityIn(*h.registered.Load()))
+		err = n.registry.Drop(h.reg.ID, n.identityIn(*h.registered.Load()))
 	}
 	if err != nil {
 		n.log.Error("dropping a fabric", "fabric", h.reg.ID, "error", err)
@@ -246,10 +248,10 @@ func (h *hosted) dropNow() {
 	}
 	n.forget(h.reg.ID, h.reg.Number)
 	if n.routes != nil {
-		n.routes.Forget(h.reg.route())
+		n.routes.Forget(h.reg.Route())
 		n.memories.forget(h.reg.ID)
 	}
-	if h.reg.Name == systemID { // it goes with its tenant alone
+	if h.reg.Name == registry.SystemID { // it goes with its tenant alone
 		n.usage.forget(n, h.reg.Tenant)
 	}
 }

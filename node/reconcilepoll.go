@@ -6,6 +6,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 )
 
 // A location reconciles its fabrics with the directory (the system fabric's list of which
@@ -33,7 +34,7 @@ type reconcileInputs struct {
 
 func currentReconcileInputs(n *Node) (inputs reconcileInputs) {
 	inputs.fabrics = n.changed.Load()
-	if system := n.fabricByID(systemID); system != nil {
+	if system := n.fabricByID(registry.SystemID); system != nil {
 		inputs.directory, inputs.level = system.fabric.Seen(), system.fabric.FeatureLevel()
 	}
 	return inputs

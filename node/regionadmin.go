@@ -17,6 +17,8 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/location/directory"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/node/regioncall"
 	"github.com/selvedge-db/selvedge/value"
@@ -170,7 +172,7 @@ func (d *regionDirectory) Create(ctx context.Context, ref regional.Ref, settings
 
 // checkedParent returns the listing of the parent, after checking that every requested location holds the parent.
 func (c regionChange) checkedParent() (listing.Listing, error) {
-	latest, err := c.node.regions.reader().latestOf(fabricName{c.ref.Tenant, c.ref.Fabric})
+	latest, err := c.node.regions.reader().LatestOf(registry.FabricName{Tenant: c.ref.Tenant, Name: c.ref.Fabric})
 	if err != nil {
 		return listing.Listing{}, err
 	}
@@ -178,7 +180,7 @@ func (c regionChange) checkedParent() (listing.Listing, error) {
 	if !parent.Lives() {
 		return parent, api.Fail(api.FabricNotFound, "fabric %q was dropped", c.ref.Fabric)
 	}
-	if parent.ID == systemID {
+	if parent.ID == registry.SystemID {
 		parent.Locations = everywhere(c.node)
 	}
 	for _, name := range c.Locations {
@@ -397,7 +399,7 @@ func (p placement) drop(ctx context.Context, l listing.Listing) error {
 }
 
 func listingPatch(key string, patch value.Value) fabric.Write {
-	write := fabric.NewWrite(fabric.Update, fabricsCollection, key, patch)
+	write := fabric.NewWrite(fabric.Update, directory.FabricsCollection, key, patch)
 	write.KeepNull, write.MergeObjects = false, true
 	return write
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/selvedge-db/selvedge/api/machineroute"
 	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/location/directory"
 	"github.com/selvedge-db/selvedge/node/regioncall"
 )
 
@@ -186,7 +187,7 @@ func (c regionCall) run(ctx context.Context) ([]byte, error) {
 		if reply, err := c.runOnMachine(ctx, name); !c.retriesMove(ctx, err) {
 			return reply, err
 		}
-		if env.Sleep(ctx, n.env.Clock, copyPollInterval) != nil || n.ctx.Err() != nil {
+		if env.Sleep(ctx, n.env.Clock, directory.CopyPollInterval) != nil || n.ctx.Err() != nil {
 			break
 		}
 	}

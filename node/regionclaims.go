@@ -17,6 +17,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/location/directory"
 	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/replication"
@@ -179,7 +180,7 @@ func (c regionChange) awaitSoleAnchor(ctx context.Context) (anchored clock.Stamp
 			return anchored, nil
 		}
 		if err == nil {
-			err = env.Sleep(ctx, n.env.Clock, copyPollInterval)
+			err = env.Sleep(ctx, n.env.Clock, directory.CopyPollInterval)
 		}
 	}
 	silent := "a location"
@@ -248,7 +249,7 @@ func (c regionChange) readClaim(ctx context.Context) (founder, token string, err
 	if err != nil || !found {
 		return "", "", err
 	}
-	doc, err := decodeEntry(d)
+	doc, err := directory.DecodeEntry(d)
 	text := func(name string) string { v, _ := doc.Get(name); return v.Str() }
 	return text("founder"), text("token"), err
 }

@@ -17,6 +17,8 @@ import (
 	"github.com/selvedge-db/selvedge/cluster/subject"
 	"github.com/selvedge-db/selvedge/fabric/layout"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/location/directory"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/node/regioncall"
 )
@@ -60,40 +62,40 @@ func dropNoteKey(ref regional.Ref, note string) []byte {
 	return append(dropNotesOf(ref), ref.Region+"\x00"+note...)
 }
 
-func (r registry) dropNote(key []byte) (note dropNote, found bool, err error) {
-	data, found, err := r.db.Get(key)
+func readDropNote(r registry.Registry, key []byte) (note dropNote, found bool, err error) {
+	data, found, err := r.DB.Get(key)
 	if err == nil && found {
 		err = json.Unmarshal(data, &note)
 	}
 	return note, found, err
 }
 
-func (r registry) deleteDropNotes(parent regional.Ref) error {
-	batch := r.db.NewBatch()
+func deleteDropNotes(r registry.Registry, parent regional.Ref) error {
+	batch := r.DB.NewBatch()
 	batch.DeleteRange(dropNotesOf(parent), layout.End(dropNotesOf(parent)))
-	return r.apply(batch)
+	return r.Apply(batch)
 }
 
 // drops returns the latest listing of a region, and its dropped creations in the present parent.
 func (d *regionDirectory) drops(ref regional.Ref) (listing.Listing, []clock.Origin, error) {
-	name := fabricName{ref.Tenant, ref.FabricName()}
-	latest, err := d.reader().latestOf(name)
+	name := registry.FabricName{Tenant: ref.Tenant, Name: ref.FabricName()}
+	latest, err := d.reader().LatestOf(name)
 	return latest[name], latest[name].DroppedIn(d.parentIn(latest, ref)), err
 }
 
 // keepErasures runs before a copy is deleted. It saves the erasures and moves of a dropped region, and deletes them with the parent.
 func keepErasures(h *hosted) error {
-	n, ref := h.node, h.reg.ref()
+	n, ref := h.node, h.reg.Ref()
 	if ref.Region == "" {
-		if notes, err := keySuffixes(n.db, string(dropNotesOf(ref))); err != nil || len(notes) == 0 {
+		if notes, err := registry.KeySuffixes(n.db, string(dropNotesOf(ref))); err != nil || len(notes) == 0 {
 			return err
 		}
-		return n.registry.deleteDropNotes(ref)
+		return deleteDropNotes(n.registry, ref)
 	}
 	old, dropped, err := n.regions.drops(ref)
-	parent := fabricName{ref.Tenant, ref.Fabric}
+	parent := registry.FabricName{Tenant: ref.Tenant, Name: ref.Fabric}
 	hasParent := n.named(parent) != nil || n.regions.setCatalog().holds(parent) // a passive copy may go before its last region
-	if err = cmp.Or(err, droppedStore{n}.expire()); err != nil || !hasParent || len(dropped) == 0 || !h.holdsAll() || !foundedBy(dropped, h.fabric) {
+	if err = cmp.Or(err, droppedStore{n}.expire()); err != nil || !hasParent || len(dropped) == 0 || !h.holdsAll() || !directory.FoundedBy(dropped, h.fabric) {
 		return err
 	}
 	names, err := subject.ErasedIn(h.fabric, n.env.Clock.WallMs())
@@ -114,20 +116,20 @@ func keepErasures(h *hosted) error {
 			data, _ := json.Marshal(notes[name]) // it always encodes
 			batch.Set(dropNoteKey(ref, name), data)
 		}
-		if err := n.registry.apply(batch); err != nil {
+		if err := n.registry.Apply(batch); err != nil {
 			return err
 		}
 	}
-	for _, id := range old.CreationIDs(slices.DeleteFunc(dropped, func(o clock.Origin) bool { return !foundedBy([]clock.Origin{o}, h.fabric) })) {
-		err = errors.Join(err, n.registry.put(dropNoteKey(ref, memberNote+id), dropNote{}))
+	for _, id := range old.CreationIDs(slices.DeleteFunc(dropped, func(o clock.Origin) bool { return !directory.FoundedBy([]clock.Origin{o}, h.fabric) })) {
+		err = errors.Join(err, n.registry.Put(dropNoteKey(ref, memberNote+id), dropNote{}))
 	}
 	return errors.Join(err, droppedStore{n}.expire())
 }
 
 // keptMoves returns what this location knows of a name from a dropped region of the parent, if anything.
-func (r registry) keptMoves(parent regional.Ref, name subject.Link) ([]subject.Moves, error) {
+func keptMoves(r registry.Registry, parent regional.Ref, name subject.Link) ([]subject.Moves, error) {
 	parent.Region = name.Region
-	note, found, err := r.dropNote(dropNoteKey(parent, movesNote+name.Record))
+	note, found, err := readDropNote(r, dropNoteKey(parent, movesNote+name.Record))
 	if !found {
 		return nil, err
 	}
@@ -173,12 +175,12 @@ func mergeKept(pages []keptErasures) keptErasures {
 func (d droppedStore) keptPage(ctx context.Context, r droppedRequest) (page keptErasures, err error) {
 	n := d.node
 	for d.checkNoDroppedCopy(ctx, r, func(name string) bool { return name == r.Ref.Region }) != nil {
-		if n.nudge(); env.Sleep(ctx, n.env.Clock, copyPollInterval) != nil {
+		if n.nudge(); env.Sleep(ctx, n.env.Clock, directory.CopyPollInterval) != nil {
 			return page, regioncall.Declined("still has the dropped region")
 		}
 	}
 	page, prefix := keptErasures{Names: subject.ErasedNames{}}, dropNoteKey(r.Ref, erasedNote)
-	if page.MemberOf, err = keySuffixes(n.db, string(dropNoteKey(r.Ref, memberNote))); err != nil {
+	if page.MemberOf, err = registry.KeySuffixes(n.db, string(dropNoteKey(r.Ref, memberNote))); err != nil {
 		return page, err
 	}
 	it, err := n.db.Scan(dropNoteKey(r.Ref, erasedNote+r.FromHash), layout.End(prefix))
@@ -221,7 +223,7 @@ func (c regionChange) inheritErasures(ctx context.Context) (subject.ErasedNames,
 		return nil, err
 	}
 	wasListed := func(name string) bool { return old.Locations[name] || len(old.Locations) == 0 } // a failed creation empties the list
-	locations := slices.DeleteFunc(namesOfMembers(parent.fabric.Status().Members.Remaining()), func(name string) bool {
+	locations := slices.DeleteFunc(directory.NamesOfMembers(parent.fabric.Status().Members.Remaining()), func(name string) bool {
 		return !wasListed(name) && name != n.cfg.Location.Name && !(regionCall{node: n}).IsUp(name)
 	})
 	ctx, cancel := context.WithTimeout(ctx, mesh.TimeLeft(ctx, realClock())/3)

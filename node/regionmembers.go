@@ -9,6 +9,8 @@ import (
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/cluster/listing"
+	"github.com/selvedge-db/selvedge/internal/location/directory"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 )
 
 // Suppose that the fabric "shop" keeps some rows in the EU. They go to its region "eu", a child fabric that only the EU locations store.
@@ -24,7 +26,7 @@ func (d *regionDirectory) hasParent(l listing.Listing) bool {
 	if !l.IsRegion() {
 		return true
 	}
-	r := d.catalog().regions[refOf(l.Tenant, l.Name)]
+	r := d.catalog().regions[registry.RefOf(l.Tenant, l.Name)]
 	if r == nil || !r.inParent(d.node.cfg.Location.Name) {
 		return false
 	}
@@ -32,7 +34,7 @@ func (d *regionDirectory) hasParent(l listing.Listing) bool {
 	h := d.node.fabricByID(r.parent.ID)
 	hasData := h != nil && h.fabric.Here()
 	// A fabric that is dropped and created again can keep its id. The replicas that created it (its founders) tell the two apart.
-	return hasData && foundedBy(r.parentFounders, h.fabric)
+	return hasData && directory.FoundedBy(r.parentFounders, h.fabric)
 }
 
 // holdsRegionOf reports whether it is too early to leave parent, because one of its regions is open here and not handed over yet.
@@ -53,7 +55,7 @@ func (d *regionDirectory) followParent(ctx context.Context, l listing.Listing) (
 	if !l.IsRegion() || !l.Locations[here] {
 		return true
 	}
-	r := d.catalog().regions[refOf(l.Tenant, l.Name)]
+	r := d.catalog().regions[registry.RefOf(l.Tenant, l.Name)]
 	// Stay if the parent still lists this location, or lists none of the region's locations (r.nearest has them all).
 	if r == nil || r.inParent(here) || !slices.ContainsFunc(r.nearest, r.inParent) {
 		return true
@@ -62,13 +64,13 @@ func (d *regionDirectory) followParent(ctx context.Context, l listing.Listing) (
 }
 
 // checkRemaining refuses a change of a fabric's locations that leaves a region without any.
-func (d *regionDirectory) checkRemaining(parent named, stays func(location string) bool) error {
+func (d *regionDirectory) checkRemaining(parent registry.Named, stays func(location string) bool) error {
 	regions, err := d.regionsOf(parent.Tenant, parent.Name)
 	if err != nil {
 		return err
 	}
 	for _, r := range regions {
-		locations, name := slices.Sorted(maps.Keys(r.Locations)), refOf(r.Tenant, r.Name).Region
+		locations, name := slices.Sorted(maps.Keys(r.Locations)), registry.RefOf(r.Tenant, r.Name).Region
 		if !slices.ContainsFunc(locations, stays) && slices.ContainsFunc(locations, r.inParent) {
 			return api.Fail(api.Refused, "region %q of fabric %q lives only at %s, and would lose its last copy", name, parent.Name, strings.Join(locations, " and ")).
 				WithHelp(fmt.Sprintf("Move it first with `selvedge region update %s --locations`, or drop it.", name))
@@ -78,7 +80,7 @@ func (d *regionDirectory) checkRemaining(parent named, stays func(location strin
 }
 
 // leaveAll takes this location out of the regions of a fabric, each after its handover.
-func (d *regionDirectory) leaveAll(ctx context.Context, parent named) error {
+func (d *regionDirectory) leaveAll(ctx context.Context, parent registry.Named) error {
 	n, here := d.node, d.node.cfg.Location.Name
 	regions, err := d.regionsOf(parent.Tenant, parent.Name)
 	// Fail early for the system fabric too. Otherwise this error would surface only after this location has passed on its role as
@@ -86,7 +88,7 @@ func (d *regionDirectory) leaveAll(ctx context.Context, parent named) error {
 	if err != nil {
 		return err
 	}
-	if parent.ID == systemID {
+	if parent.ID == registry.SystemID {
 		return nil // the location is leaving the whole cluster, and hands over all its fabrics together
 	}
 	if err := d.checkRemaining(parent, func(location string) bool { return location != here }); err != nil {
@@ -107,7 +109,7 @@ func (d *regionDirectory) leave(ctx context.Context, region scopeID) error {
 		const force = true // leave even if the region has collections that exist only here
 		return n.leaveFabric(ctx, region.Tenant, region.Name, force)
 	}
-	l, err := d.reader().byName(region.name())
+	l, err := d.reader().ByName(region.name())
 	if err != nil || !l.Lives() || !l.Locations[here] {
 		return err
 	}

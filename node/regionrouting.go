@@ -14,6 +14,7 @@ import (
 	"github.com/selvedge-db/selvedge/dispatch"
 	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/location/directory"
 	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/node/regioncall"
 )
@@ -104,7 +105,7 @@ func (d *regionDirectory) Handover(ref regional.Ref) *locationroute.Handover {
 func (d *regionDirectory) holdWrites(ctx context.Context, leaving ...*hosted) (release func()) {
 	var handovers []*locationroute.Handover
 	for _, h := range leaving {
-		if ref := h.reg.ref(); ref.Region != "" {
+		if ref := h.reg.Ref(); ref.Region != "" {
 			handovers = append(handovers, d.Handover(ref))
 		}
 	}
@@ -135,7 +136,7 @@ func (c regionCall) ownCopyVector() clock.Vector {
 	if r == nil {
 		return nil
 	}
-	if h := c.node.fabricByID(r.ID); h != nil && h.fabric.Here() && foundedBy(r.founders, h.fabric) {
+	if h := c.node.fabricByID(r.ID); h != nil && h.fabric.Here() && directory.FoundedBy(r.founders, h.fabric) {
 		return h.fabric.Core().VisibleVector()
 	}
 	return nil
@@ -159,7 +160,7 @@ func (c regionChange) succeed(ctx context.Context) error {
 // then has every idempotency record of that location that will ever arrive. hasLeft waits briefly for a departure that is under way.
 func (h *hosted) hasLeft(ctx context.Context, location string) bool {
 	n := h.node
-	listed, err := n.regions.reader().listsLocation(h.reg, location)
+	listed, err := n.regions.reader().ListsLocation(h.reg, location)
 	_, planet := n.regions.system.Load().fabric.Known()
 	if _, exists := planet.ByName(location); err != nil || listed && exists { // it may have joined again without this copy knowing
 		return false
@@ -172,7 +173,7 @@ func (h *hosted) hasLeft(ctx context.Context, location string) bool {
 		if h.holdsAll() && slices.ContainsFunc(members.Closed(), isNamed) && !slices.ContainsFunc(members.Counted(), isNamed) {
 			return true
 		}
-		if env.Sleep(ctx, n.env.Clock, copyPollInterval) != nil {
+		if env.Sleep(ctx, n.env.Clock, directory.CopyPollInterval) != nil {
 			return false
 		}
 	}

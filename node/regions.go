@@ -20,6 +20,8 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/changelog"
 	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/location/directory"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/internal/waitlock"
 	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/region"
@@ -57,11 +59,11 @@ type regionDirectory struct {
 // regionCatalog is an immutable snapshot of the regions in the directory.
 type regionCatalog struct {
 	version  uint64
-	seen     clock.Vector                   // commits of the system fabric that the catalog includes
-	planet   member.Table                   // all locations of the installation
-	latest   map[fabricName]listing.Listing // nil on a planet without replica sets
-	byParent map[fabricName][]regional.Info
-	dropped  map[fabricName][]string // by parent: the names of its dropped regions, which may be in use again
+	seen     clock.Vector                            // commits of the system fabric that the catalog includes
+	planet   member.Table                            // all locations of the installation
+	latest   map[registry.FabricName]listing.Listing // nil on a planet without replica sets
+	byParent map[registry.FabricName][]regional.Info
+	dropped  map[registry.FabricName][]string // by parent: the names of its dropped regions, which may be in use again
 	regions  map[regional.Ref]*listedRegion
 	err      error         // the directory could not be read whole, so regions may be missing
 	retryAt  time.Duration // monotonic; when a catalog with an error is read again
@@ -84,26 +86,17 @@ type listedRegion struct {
 	mayHaveCopy    bool        // this location is a member, or has not finished leaving
 }
 
-// refOf splits a fabric's name into parent and region. Ref.Region is empty if the fabric is not a region.
-func refOf(tenant, name string) regional.Ref {
-	parent, regionName := region.SplitFabric(name)
-	return regional.Ref{Tenant: tenant, Fabric: parent, Region: regionName}
-}
-
-// ref splits the name of a local fabric into parent and region.
-func (n named) ref() regional.Ref { return refOf(n.Tenant, n.Name) }
-
 // parentIn returns the latest listing of a region's parent. The system fabric is not listed, so it gets a synthetic listing without locations.
-func (d *regionDirectory) parentIn(latest map[fabricName]listing.Listing, ref regional.Ref) listing.Listing {
-	if ref.Fabric == systemID && ref.Tenant == d.system.Load().reg.Tenant {
-		return listing.Listing{ID: systemID, Tenant: ref.Tenant, Name: systemID}
+func (d *regionDirectory) parentIn(latest map[registry.FabricName]listing.Listing, ref regional.Ref) listing.Listing {
+	if ref.Fabric == registry.SystemID && ref.Tenant == d.system.Load().reg.Tenant {
+		return listing.Listing{ID: registry.SystemID, Tenant: ref.Tenant, Name: registry.SystemID}
 	}
-	return latest[fabricName{ref.Tenant, ref.Fabric}]
+	return latest[registry.FabricName{Tenant: ref.Tenant, Name: ref.Fabric}]
 }
 
 // inParent reports whether a location is listed as a member of the region's parent.
 func (r *listedRegion) inParent(location string) bool {
-	return r.parent.Name == systemID || r.parent.Locations[location]
+	return r.parent.Name == registry.SystemID || r.parent.Locations[location]
 }
 
 // opened is called for each fabric before requests or services can reach it.
@@ -111,7 +104,7 @@ func (d *regionDirectory) opened(h *hosted) {
 	if h.parent != nil {
 		h.parent.start(h) // h is a region: keep its schema in step with that of its parent
 	}
-	if h.reg.ID == systemID {
+	if h.reg.ID == registry.SystemID {
 		h.fabric.Observers().Add(d.observe) // never removed: the observer is needed as long as the fabric is open
 		d.system.Store(h)
 	}
@@ -129,10 +122,10 @@ func (d *regionDirectory) observe(r *changelog.Record) {
 		changes := r.Transactions[i].Changes
 		for j := range changes {
 			name := changes[j].Name
-			if name == locationsCollection {
+			if name == directory.LocationsCollection {
 				d.peerSets.version.Add(1)
 			}
-			changed = changed || name == fabricsCollection || name == locationsCollection
+			changed = changed || name == directory.FabricsCollection || name == directory.LocationsCollection
 		}
 	}
 	if !changed {
@@ -156,7 +149,7 @@ func (d *regionDirectory) catalog() *regionCatalog {
 	if !d.hasSystemData() {
 		return &regionCatalog{err: errNoDirectory}
 	}
-	c := &regionCatalog{version: d.version.Load(), byParent: map[fabricName][]regional.Info{}, regions: map[regional.Ref]*listedRegion{}}
+	c := &regionCatalog{version: d.version.Load(), byParent: map[registry.FabricName][]regional.Info{}, regions: map[regional.Ref]*listedRegion{}}
 	c.seen = d.system.Load().fabric.Seen()
 	_, c.planet = d.system.Load().fabric.Known()
 	latest, err := d.node.latest() // by name: the fabric that exists, or else the last one dropped
@@ -180,7 +173,7 @@ func (d *regionDirectory) catalog() *regionCatalog {
 
 // hasSystemData is false while the system fabric is being copied to this location, when its collections read as empty.
 func (d *regionDirectory) hasSystemData() bool {
-	system := d.node.fabricByID(systemID)
+	system := d.node.fabricByID(registry.SystemID)
 	return system != nil && system.fabric.Here() && !system.rejoining.Load()
 }
 
@@ -189,7 +182,7 @@ var errNoDirectory = errors.New("the directory of fabrics is being copied to thi
 
 // clientError returns the catalog's error in a retryable form. It omits the cause, which may name another tenant's fabric.
 func (c *regionCatalog) clientError(tenant string) error {
-	if errorFor(tenant, c.err) == nil {
+	if directory.ErrorFor(tenant, c.err) == nil {
 		return nil
 	}
 	return api.Fail(api.RegionUnreachable, "this location cannot read its list of regions").
@@ -208,13 +201,13 @@ func (d *regionDirectory) isCurrent(c *regionCatalog) bool {
 }
 
 // fillCatalog adds each region that has not been dropped to c, indexed by its own name and by its parent's.
-func (d *regionDirectory) fillCatalog(c *regionCatalog, latest map[fabricName]listing.Listing) {
+func (d *regionDirectory) fillCatalog(c *regionCatalog, latest map[registry.FabricName]listing.Listing) {
 	n := d.node
 	places := sync.OnceValue(n.places) // the directory's location records
-	c.dropped = map[fabricName][]string{}
+	c.dropped = map[registry.FabricName][]string{}
 	for _, l := range latest {
-		ref := refOf(l.Tenant, l.Name)
-		parent := fabricName{ref.Tenant, ref.Fabric}
+		ref := registry.RefOf(l.Tenant, l.Name)
+		parent := registry.FabricName{Tenant: ref.Tenant, Name: ref.Fabric}
 		if ref.Region != "" && (!l.Lives() || l.Recreated()) {
 			c.dropped[parent] = append(c.dropped[parent], ref.Region)
 		}
@@ -245,7 +238,7 @@ func (d *regionDirectory) fillCatalog(c *regionCatalog, latest map[fabricName]li
 	}
 	for _, parent := range slices.Collect(maps.Keys(c.byParent)) {
 		list := c.byParent[parent]
-		c.byParent[fabricName{name: parent.name}] = list // for List without a tenant
+		c.byParent[registry.FabricName{Name: parent.Name}] = list // for List without a tenant
 		slices.SortFunc(list, func(a, b regional.Info) int { return cmp.Compare(a.Name, b.Name) })
 	}
 }
@@ -268,7 +261,7 @@ func (d *regionDirectory) byDistance(allLocations member.Table, locations map[st
 // List implements regional.Directory. If tenant is empty, it picks any tenant whose fabric of that name has regions.
 func (d *regionDirectory) List(tenant, parent string) ([]regional.Info, error) {
 	c := d.catalog()
-	return c.byParent[fabricName{tenant, parent}], c.clientError(tenant)
+	return c.byParent[registry.FabricName{Tenant: tenant, Name: parent}], c.clientError(tenant)
 }
 
 // URLs implements regional.Directory.
@@ -293,10 +286,10 @@ func (d *regionDirectory) find(ref regional.Ref) (*listedRegion, error) {
 // regionsOf returns the listings of a fabric's regions. With an error, some may be missing.
 func (d *regionDirectory) regionsOf(tenant, parent string) (regions []*listedRegion, err error) {
 	c := d.catalog()
-	for _, info := range c.byParent[fabricName{tenant, parent}] {
+	for _, info := range c.byParent[registry.FabricName{Tenant: tenant, Name: parent}] {
 		regions = append(regions, c.regions[regional.Ref{Tenant: tenant, Fabric: parent, Region: info.Name}])
 	}
-	return regions, errorFor(tenant, c.err)
+	return regions, directory.ErrorFor(tenant, c.err)
 }
 
 // regionJoinTimeout is how long requests wait for a new member's copy. After that they fail at once, so that another member can answer.
@@ -340,7 +333,7 @@ func (d *regionDirectory) awaitCopy(ctx context.Context, ref regional.Ref) (*hos
 			}
 			return h, nil
 		}
-		if h == nil && d.setCatalog().lost[fabricName{r.Tenant, r.Name}] {
+		if h == nil && d.setCatalog().lost[registry.FabricName{Tenant: r.Tenant, Name: r.Name}] {
 			return nil, api.LostError(api.RegionUnreachable, r.Name)
 		}
 		if attempt == 0 {
@@ -357,7 +350,7 @@ func (d *regionDirectory) awaitCopy(ctx context.Context, ref regional.Ref) (*hos
 			// The join is running. All requests share one timeout, counted from when the region was opened.
 			began = min(began, h.parent.openedAt)
 		}
-		if n.env.Clock.Monotonic() > began+regionJoinTimeout || env.Sleep(ctx, n.env.Clock, min(time.Duration(attempt)*time.Millisecond, copyPollInterval)) != nil {
+		if n.env.Clock.Monotonic() > began+regionJoinTimeout || env.Sleep(ctx, n.env.Clock, min(time.Duration(attempt)*time.Millisecond, directory.CopyPollInterval)) != nil {
 			return nil, api.Fail(api.RegionUnreachable, "region %q is still being copied to location %s", ref.Region, here).WithCause(errNoCopyYet)
 		}
 	}
@@ -367,12 +360,5 @@ func (d *regionDirectory) awaitCopy(ctx context.Context, ref regional.Ref) (*hos
 func isUsableCopy(founders []clock.Origin, h *hosted) bool {
 	isOpen := h != nil && h.lasts.Err() == nil
 	isComplete := isOpen && !h.registered.Load().Joining && h.fabric.Here()
-	return isComplete && foundedBy(founders, h.fabric)
-}
-
-// foundedBy reports whether the member table of f has one of the founders. If not, f is left over from a dropped fabric with the same id.
-// A listing without founders, as earlier versions wrote it, matches any fabric.
-func foundedBy(founders []clock.Origin, f *fabric.Fabric) bool {
-	_, members := f.Known()
-	return len(founders) == 0 || slices.ContainsFunc(founders, func(o clock.Origin) bool { return members.StateOf(o) != 0 })
+	return isComplete && directory.FoundedBy(founders, h.fabric)
 }

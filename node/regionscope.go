@@ -12,6 +12,8 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/regionschema"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/invariant"
+	"github.com/selvedge-db/selvedge/internal/location/directory"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/store/kv/memory"
 )
 
@@ -34,7 +36,7 @@ type parentLink struct {
 
 // scope links a region to its parent, and returns the region's name and that link for fabric.Config. Other fabrics get the zero Scope.
 func (d *regionDirectory) scope(h *hosted) fabric.Scope {
-	name := h.reg.ref().Region
+	name := h.reg.Ref().Region
 	if name == "" {
 		return fabric.Scope{}
 	}
@@ -57,21 +59,21 @@ func (p *parentLink) resolve() *hosted {
 	if child == nil || last != nil && last.lasts.Err() == nil { // the region is not open yet, or the cached parent is still open
 		return last
 	}
-	name := fabricName{child.reg.Tenant, child.reg.Name}
+	name := registry.FabricName{Tenant: child.reg.Tenant, Name: child.reg.Name}
 	// Read the entries of the region and its parent straight from the stored directory of all fabrics, because its cache is rebuilt
 	// after each new region.
-	latest, err := p.directory.reader().latestOf(name)
+	latest, err := p.directory.reader().LatestOf(name)
 	if err != nil {
 		return last
 	}
 	// A fabric that is dropped and created again can have the same ID, so also compare the replicas that created it (founders).
 	entry := latest[name]
-	regionDropped := !entry.Lives() || entry.ID != child.reg.ID || !foundedBy(entry.LiveFounders(), child.fabric)
+	regionDropped := !entry.Lives() || entry.ID != child.reg.ID || !directory.FoundedBy(entry.LiveFounders(), child.fabric)
 	if regionDropped {
 		return last
 	}
 	// Switch to the parent that the directory names, once a complete copy of it is open on this machine.
-	parent := p.directory.parentIn(latest, child.reg.ref())
+	parent := p.directory.parentIn(latest, child.reg.Ref())
 	h := p.directory.node.fabricByID(parent.ID)
 	if !isUsableCopy(parent.LiveFounders(), h) {
 		return last
@@ -122,10 +124,10 @@ func emptyFabric(e env.Env) *fabric.Fabric {
 }
 
 // parentsFirst moves the regions to the end.
-func parentsFirst(regs []registration) []registration {
-	var parents, regions []registration
+func parentsFirst(regs []registry.Registration) []registry.Registration {
+	var parents, regions []registry.Registration
 	for _, reg := range regs {
-		if refOf(reg.Tenant, reg.Name).Region == "" {
+		if registry.RefOf(reg.Tenant, reg.Name).Region == "" {
 			parents = append(parents, reg)
 		} else {
 			regions = append(regions, reg)
@@ -146,8 +148,8 @@ func (f *followerFabrics) reopenParents(context.Context) {
 			continue
 		}
 		if parent := h.parent.resolve(); parent != nil && (parent.lasts.Err() != nil || !parent.fabric.Here()) {
-			f.confirmedAt.Delete(parent.reg.route())
-			f.ensureReadable(parent.reg.route())
+			f.confirmedAt.Delete(parent.reg.Route())
+			f.ensureReadable(parent.reg.Route())
 		}
 	}
 }
@@ -155,7 +157,7 @@ func (f *followerFabrics) reopenParents(context.Context) {
 // parentReadable opens the parent of a region on a follower, and reports whether it can be read. It returns true for fabrics that
 // are not regions.
 func (f *followerFabrics) parentReadable(name machineroute.Fabric) bool {
-	ref := refOf(name.Tenant, name.Name)
+	ref := registry.RefOf(name.Tenant, name.Name)
 	return ref.Region == "" || f.ensureReadable(machineroute.Fabric{Tenant: ref.Tenant, Name: ref.Fabric})
 }
 
@@ -203,13 +205,13 @@ func (h *hosted) retireReplica() error {
 func (f *followerFabrics) closeReleased(h *hosted) error {
 	n := f.node
 	if !h.isParent() {
-		f.confirmedAt.Delete(h.reg.route())
+		f.confirmedAt.Delete(h.reg.Route())
 		return h.close()
 	}
 	_, err := new(remoteRunner).follow(n, *h.registered.Load(), fabric.Config{Feature: f.planetLevel.Load})
 	err = errors.Join(err, h.close())
 	ctx, cancel := context.WithTimeout(n.ctx, drainTimeout)
 	defer cancel()
-	n.routes.AwaitRegions(ctx, h.reg.route()) // their snapshots of the parent end with its store
+	n.routes.AwaitRegions(ctx, h.reg.Route()) // their snapshots of the parent end with its store
 	return err
 }

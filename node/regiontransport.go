@@ -14,6 +14,8 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/fabric/spanning"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/location/directory"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/internal/rpc"
 	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/node/regioncall"
@@ -53,7 +55,7 @@ func (c *regionCall) servingPeer(location mesh.Peer) mesh.Peer {
 	if len(c.node.regions.endpointAddresses()) == 0 {
 		return location
 	}
-	return c.node.regions.servingPeer(fabricName{c.Tenant, c.scope().Name}, location)
+	return c.node.regions.servingPeer(registry.FabricName{Tenant: c.Tenant, Name: c.scope().Name}, location)
 }
 
 // callerVectors returns the version vectors that the receiver must catch up with.
@@ -182,7 +184,7 @@ func (c regionCall) admit(ctx context.Context) error {
 		if parent, _ := n.find(c.Tenant, c.Fabric); parent != nil && parent.fabric.Here() && parent.fabric.Await(ctx, c.Parent) == nil {
 			return c.checkSender(parent)
 		}
-		if env.Sleep(ctx, n.env.Clock, copyPollInterval) != nil { // the parent is new, or moves to another machine
+		if env.Sleep(ctx, n.env.Clock, directory.CopyPollInterval) != nil { // the parent is new, or moves to another machine
 			break
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/selvedge-db/selvedge/cluster/election"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/member"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/replication"
 )
@@ -45,8 +46,8 @@ func oldCopyError(name string) error {
 // systemDataCheck returns api.Config.CheckSystemData.
 func systemDataCheck(n *Node) func(tenant string) error {
 	return func(tenant string) error {
-		if h := n.named(fabricName{tenant, systemID}); h != nil && h.isOldCopy() {
-			return oldCopyError(systemID)
+		if h := n.named(registry.FabricName{Tenant: tenant, Name: registry.SystemID}); h != nil && h.isOldCopy() {
+			return oldCopyError(registry.SystemID)
 		}
 		return nil
 	}
@@ -60,7 +61,7 @@ func (h *hosted) markOldCopy() {
 	n.catalog.Add(1) // the other machines look the fabric up again
 	n.oldCopies.Add(h.fabric, oldCopyError(reg.Name))
 	n.log.Error("a fabric refuses reads: "+oldCopyText, "fabric", reg.ID)
-	if err := n.registry.set(reg); err != nil {
+	if err := n.registry.Set(reg); err != nil {
 		n.log.Error("after a restart the old copy will serve until it reaches another member", "fabric", reg.ID, "error", err)
 	}
 }
@@ -74,8 +75,8 @@ func (h *hosted) isOldCopy() bool {
 func (n *Node) replaceNow(h *hosted, r replication.Rejected) (err error) {
 	ctx := h.lasts // what is dropped meanwhile is not joined again
 	x := replacing{hosted: h, reg: *h.registered.Load()}
-	run := cluster.Replace{Fabric: fabricView{h}, Reason: r.Reason, Planet: h.reg.ID == systemID, Listed: func() bool {
-		listed, err := n.regions.reader().listsLocation(h.reg, n.cfg.Location.Name)
+	run := cluster.Replace{Fabric: fabricView{h}, Reason: r.Reason, Planet: h.reg.ID == registry.SystemID, Listed: func() bool {
+		listed, err := n.regions.reader().ListsLocation(h.reg, n.cfg.Location.Name)
 		return listed && !n.sets.isObsolete(h) || err != nil // an unlisted fabric is deleted here
 	}, Join: func() *cluster.Join {
 		x.join = n.joinAs(x.reg)
@@ -118,7 +119,7 @@ func (x *replacing) rejoin() error {
 // replacing is a fabric that gets another incarnation.
 type replacing struct {
 	*hosted
-	reg  registration // of the next one
+	reg  registry.Registration // of the next one
 	join *cluster.Join
 }
 
@@ -159,13 +160,13 @@ func (x *replacing) do(ctx context.Context, e cluster.Effect) error {
 // retire notes that this location has no identity in the fabric.
 func (x *replacing) retire() error {
 	n := x.node
-	l, _, _ := n.regions.reader().find(x.hosted.reg) // nothing would retry the rejoin, which also works without founders
+	l, _, _ := n.regions.reader().Find(x.hosted.reg) // nothing would retry the rejoin, which also works without founders
 	x.reg.Self, x.reg.Replaces, x.reg.Joining = 0, x.reg.Self, true
 	x.reg.Nonce, x.reg.Peers = fmt.Sprintf("%016x", n.env.Rand.Uint64()), n.peers()
 	x.reg.Founders = l.LiveFounders()
 	asking := x.reg
 	x.registered.Store(&asking)
-	return n.registry.set(x.reg)
+	return n.registry.Set(x.reg)
 }
 
 // empty deletes the fabric's data here, which is to be copied anew.
@@ -182,7 +183,7 @@ func (x *replacing) empty() error {
 // resumeRestored opens a fabric whose data came from a backup, as a new incarnation. Where others have the fabric it
 // joins them again and takes their data, keeping its own until one has answered and its local data for good; the only member, one
 // that is told to go on alone, or the winner of restoreElections goes on from the backup under a new identity.
-func (n *Node) resumeRestored(ctx context.Context, reg registration) error {
+func (n *Node) resumeRestored(ctx context.Context, reg registry.Registration) error {
 	c, err := n.elections.newCandidate(ctx, reg)
 	if err != nil {
 		return err
@@ -209,35 +210,35 @@ func (n *Node) resumeRestored(ctx context.Context, reg registration) error {
 		return n.elections.discard(c)
 	case outcome == election.Continue:
 		n.log.Warn("no location runs the fabric, and this one has its newest backup: continuing from it", "fabric", reg.ID)
-		if reg.ID == systemID {
+		if reg.ID == registry.SystemID {
 			n.guard.release() // it hears no other clock until it has admitted a location
 		}
 		c.reg.Founding = false // no concurrent creation is left to wait for
-		if err := n.registry.set(c.reg); err != nil {
+		if err := n.registry.Set(c.reg); err != nil {
 			return err
 		}
 		return n.reincarnate(ctx, c.reg)
 	case outcome == election.Lost: // it stays an unfinished join, which does not hold up the start
-		return n.registry.set(reg)
+		return n.registry.Set(reg)
 	}
 	c.reg.Admitted = reply.Origin // a start after an interrupted salvage must replace this membership
-	if err := n.registry.set(c.reg); err != nil {
+	if err := n.registry.Set(c.reg); err != nil {
 		return err
 	}
 	if err := n.elections.salvageUnmerged(ctx, c, reply.Address); err != nil {
 		return err
 	}
-	if err := n.registry.set(reg); err != nil {
+	if err := n.registry.Set(reg); err != nil {
 		return err
 	}
-	if err := reg.clearForJoin(n.db); err != nil {
+	if err := reg.ClearForJoin(n.db); err != nil {
 		return err
 	}
 	return n.joined(reg, reply)
 }
 
-func (n *Node) reincarnate(ctx context.Context, reg registration) error {
-	if err := reg.Erasures.apply(ctx, n, reg); err != nil {
+func (n *Node) reincarnate(ctx context.Context, reg registry.Registration) error {
+	if err := applyDeferred(reg.Erasures, ctx, n, reg); err != nil {
 		return fmt.Errorf("apply the erasures of %s: %w", reg.ID, err)
 	}
 	reg.Erasures, reg.Backup, reg.Admitted = nil, nil, 0
@@ -250,7 +251,7 @@ func (n *Node) reincarnate(ctx context.Context, reg registration) error {
 		return fmt.Errorf("a new incarnation in %s: %w", reg.ID, err)
 	}
 	reg.Self, reg.Join, reg.Restored, reg.Alone = fresh, cluster.Stamp{Time: join.Time, Origin: join.Origin}, false, false
-	if err := n.registry.set(reg); err != nil {
+	if err := n.registry.Set(reg); err != nil {
 		return err
 	}
 	_, err = n.host(reg, false, nil)

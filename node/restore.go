@@ -10,6 +10,8 @@ import (
 	"slices"
 
 	"github.com/selvedge-db/selvedge/internal/env/disk"
+	"github.com/selvedge-db/selvedge/internal/location/datafolder"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/node/backup"
 	"github.com/selvedge-db/selvedge/node/machine"
 	"github.com/selvedge-db/selvedge/store/kv/pebble"
@@ -57,13 +59,13 @@ type Restorer struct {
 
 	histories   map[string]*backup.Repository // by set; see UseRepository
 	point       backup.Point
-	onOtherSets func([]string) error // see checkSets
-	complete    map[fabricName]bool  // the fabrics of all sets so far; nil for a single store
-	leastRole   copyRole             // that the fabric of an IsolatedCopy must have
+	onOtherSets func([]string) error         // see checkSets
+	complete    map[registry.FabricName]bool // the fabrics of all sets so far; nil for a single store
+	leastRole   registry.CopyRole            // that the fabric of an IsolatedCopy must have
 
 	filter backup.Filter // selects the keys of Plan to restore
 	// isolated is set for a temporary restore of one fabric or region (IsolatedCopy). The filter may have left out parts of the others.
-	isolated *fabricName
+	isolated *registry.FabricName
 }
 
 // withoutLostAndFound removes the folder that the file system keeps in every mount point.
@@ -109,16 +111,16 @@ func (r Restorer) Run(ctx context.Context) (discarded []Tail, err error) {
 	if !slices.Contains(names, pebble.FormatFile) {
 		return nil, fmt.Errorf("%s is not a backup: it holds no %s", r.Backup, pebble.FormatFile)
 	}
-	if err := r.Encryption.checkKeys(r.Backup); err != nil {
+	if err := r.Encryption.CheckKeys(r.Backup); err != nil {
 		return nil, fmt.Errorf("backup %s: %w", r.Backup, err)
 	}
-	staging := filepath.Join(r.Data, stagingFolder)
+	staging := filepath.Join(r.Data, datafolder.StagingFolder)
 	if err := resetStaging(fs, staging); err != nil {
 		return nil, err
 	}
 	// Skip what a server keeps beside its store, such as caches, temporary files and the Raft log.
 	names = slices.DeleteFunc(withoutLostAndFound(names), func(name string) bool {
-		return name == engineFolder || name == spoolName || name == handoffFile || name == machine.LogFolder || name == machine.DamagedFolder
+		return name == datafolder.EngineFolder || name == datafolder.SpoolName || name == datafolder.HandoffFile || name == machine.LogFolder || name == machine.DamagedFolder
 	})
 	size, err := r.copyFiles(ctx, fs, staging, names)
 	if err == nil {
@@ -168,7 +170,7 @@ func (r Restorer) copyFiles(ctx context.Context, fs disk.FS, staging string, nam
 }
 
 func (r Restorer) verifyCopy(ctx context.Context, staging string, size int64) (discarded []Tail, err error) {
-	keys, err := r.Encryption.keys()
+	keys, err := r.Encryption.Keys()
 	if err != nil {
 		return nil, err
 	}
@@ -206,15 +208,15 @@ func emptyFolder(fs disk.FS, folder string) error {
 // markRestored makes the copied store safe to start. It flags every fabric to take a new replica id, removes the position in the
 // Raft log that the store has if its location ran on several machines, and repeats erasures. It can be repeated after a kill.
 func (r Restorer) markRestored(ctx context.Context, data string) error {
-	db, err := r.Encryption.openKeyed(data, pebble.Options{})
+	db, err := r.Encryption.Open(data, pebble.Options{})
 	if err != nil {
 		return err
 	}
-	if err := r.detachCopies(newRegistry(db)); err != nil {
+	if err := r.detachCopies(registry.New(db)); err != nil {
 		return errors.Join(err, db.Close())
 	}
 	err = disk.Real().RemoveAll(filepath.Join(r.Data, newestFolder)) // a killed attempt has lost its key
-	if err = errors.Join(err, backup.DiscardJournal(db), r.markFabrics(newRegistry(db)), replicated.Detach(db)); err == nil {
+	if err = errors.Join(err, backup.DiscardJournal(db), r.markFabrics(registry.New(db)), replicated.Detach(db)); err == nil {
 		err = r.applyErasures(ctx, db, data)
 	}
 	if err == nil {

@@ -6,13 +6,14 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/cluster/election"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 )
 
 func TestFormatOfDeferredErasures(t *testing.T) {
 	t.Parallel()
-	var reg registration
+	var reg registry.Registration
 	err := json.Unmarshal([]byte(`{"erasures":{"subjects":["ab"],"referenced":{"us":["cd"]},"unknown":true}}`), &reg)
-	want := &deferredErasures{[]string{"ab"}, map[string][]string{"us": {"cd"}}, true}
+	want := &registry.DeferredErasures{Subjects: []string{"ab"}, Referenced: map[string][]string{"us": {"cd"}}, Unknown: true}
 	if err != nil || !reflect.DeepEqual(reg.Erasures, want) {
 		t.Errorf("got %+v, %v", reg.Erasures, err)
 	}
@@ -20,7 +21,7 @@ func TestFormatOfDeferredErasures(t *testing.T) {
 
 func TestFormatsOfAPlanetRestore(t *testing.T) {
 	t.Parallel()
-	var reg registration
+	var reg registry.Registration
 	err := json.Unmarshal([]byte(`{"backup":{"logs":[{"origin":1,"head":"5"}]},"planet":{"time":"7","addresses":{"fra":"fra:1"}},"admitted":9}`), &reg)
 	if err != nil || (&candidate{reg: reg}).origin() != 9 || reg.Backup.Heads().At(1) != 5 || reg.Planet.Time != 7 || reg.Planet.Addresses["fra"] != "fra:1" {
 		t.Errorf("got %+v, %v", reg, err)
@@ -32,7 +33,7 @@ func TestFormatsOfAPlanetRestore(t *testing.T) {
 
 func TestOnlyMembersReadTheBackupOfARegion(t *testing.T) {
 	t.Parallel()
-	c := &candidate{reg: registration{ID: "f", Tenant: "demo", Name: "shop.eu"}}
+	c := &candidate{reg: registry.Registration{ID: "f", Tenant: "demo", Name: "shop.eu"}}
 	c.listing.Locations = map[string]bool{"par": true}
 	c.report.Logs = []election.Log{{Origin: 1, Location: "fra"}, {Origin: 2, Location: "lon", Closed: true}}
 	for location, want := range map[string]bool{"fra": true, "par": true, "lon": false, "nyc": false} {
@@ -41,7 +42,7 @@ func TestOnlyMembersReadTheBackupOfARegion(t *testing.T) {
 		}
 	}
 	e := restoreElections{candidate: c}
-	c.reg.Erasures = &deferredErasures{Subjects: []string{"ab"}}
+	c.reg.Erasures = &registry.DeferredErasures{Subjects: []string{"ab"}}
 	if list, err := e.serveBackup("nyc", methodRestoreErasures, []byte(`{"fabric":"f"}`)); string(list) != `{"subjects":null,"unknown":true}` || err != nil {
 		t.Errorf("nyc got %s, %v", list, err)
 	}

@@ -36,8 +36,8 @@ func (e *restoreElections) discard(c *candidate) error {
 	if err := n.destroy(c.reg.Number); err != nil {
 		return err
 	}
-	if err := newFilePurger(n.db, n.cfg.Data, &n.shared, n.log).markDeparted(c.reg.Number); err != nil { // the purge follows the start
+	if err := n.registry.MarkDeparted(c.reg.Number); err != nil { // the purge follows the start
 		return err
 	}
-	return n.registry.drop(c.reg.ID, c.origin())
+	return n.registry.Drop(c.reg.ID, c.origin())
 }

@@ -8,6 +8,8 @@ import (
 	"github.com/selvedge-db/selvedge/cluster/listing"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/location/directory"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/store/kv"
 	"github.com/selvedge-db/selvedge/value"
@@ -37,7 +39,7 @@ func (r Restorer) allErasures(db kv.DB, regions []restoredRegion) (all listedEra
 	if len(r.Dropped) == 0 {
 		return all, nil
 	}
-	reg, _, err := newRegistry(db).fabric(systemID)
+	reg, _, err := registry.New(db).Fabric(registry.SystemID)
 	if err != nil {
 		return all, err
 	}
@@ -45,12 +47,12 @@ func (r Restorer) allErasures(db kv.DB, regions []restoredRegion) (all listedEra
 	if err != nil {
 		return all, err
 	}
-	directory := system.NewView(env.RealClock().WallMs())
-	defer func() { err = errors.Join(err, directory.Close()) }()
+	view := system.NewView(env.RealClock().WallMs())
+	defer func() { err = errors.Join(err, view.Close()) }()
 	for _, list := range r.Dropped {
 		var live, known []string // creations in the backup
 		name := list.RegionName
-		err := eachGeneration(directory, fabricName{list.Tenant, region.FabricName(list.Fabric, list.Region)}, func(d fabric.Document, doc value.Value) {
+		err := directory.EachGeneration(view, registry.FabricName{Tenant: list.Tenant, Name: region.FabricName(list.Fabric, list.Region)}, func(d fabric.Document, doc value.Value) {
 			l := listing.Of(d.Key, doc)
 			live, known = append(live, l.CreationIDs(l.LiveFounders())...), append(known, l.CreationIDs(slices.Collect(maps.Keys(l.Founders)))...)
 		})

@@ -16,6 +16,8 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/location/directory"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/mesh"
 )
 
@@ -33,7 +35,7 @@ type restoreElections struct {
 
 // candidate is a restored copy that has neither continued nor rejoined. The lock of restoreElections guards changes to reg, listing and report.
 type candidate struct {
-	reg     registration
+	reg     registry.Registration
 	core    *fabric.Core
 	listing listing.Listing
 	report  election.Report
@@ -47,9 +49,9 @@ type candidate struct {
 }
 
 // newCandidate opens a restored copy. It waits until the directory is here, which says who else may have the fabric.
-func (e *restoreElections) newCandidate(ctx context.Context, reg registration) (*candidate, error) {
+func (e *restoreElections) newCandidate(ctx context.Context, reg registry.Registration) (*candidate, error) {
 	n := e.node
-	core, err := fabric.OpenCore(n.db, fabric.Options{Number: reg.Number, Region: refOf(reg.Tenant, reg.Name).Region, Random: n.env.Rand.Uint64,
+	core, err := fabric.OpenCore(n.db, fabric.Options{Number: reg.Number, Region: registry.RefOf(reg.Tenant, reg.Name).Region, Random: n.env.Rand.Uint64,
 		Limits: n.cfg.Limits.ofFabric(), Compile: compileCheck, Mixed: true})
 	if err != nil {
 		return nil, err
@@ -60,18 +62,18 @@ func (e *restoreElections) newCandidate(ctx context.Context, reg registration) (
 	} else if reg.Self != 0 && len(core.Members().Counted()) > 0 {
 		c.report.Copy = election.CopyOf(core.VisibleVector(), core.Members())
 	}
-	if c.report.Searching = reg.ID == systemID; reg.ID == systemID || reg.Alone {
+	if c.report.Searching = reg.ID == registry.SystemID; reg.ID == registry.SystemID || reg.Alone {
 		return c, nil
 	}
-	if err := awaitCopy(ctx, n.fabricByID(systemID)); err != nil {
+	if err := awaitCopy(ctx, n.fabricByID(registry.SystemID)); err != nil {
 		return nil, err
 	}
-	l, lives, err := n.regions.reader().find(named{ID: reg.ID, Tenant: reg.Tenant, Name: reg.Name})
+	l, lives, err := n.regions.reader().Find(registry.Named{ID: reg.ID, Tenant: reg.Tenant, Name: reg.Name})
 	isMember := func(o clock.Origin) bool { return core.Members().StateOf(o) != 0 }
 	c.listing, c.report.Dropped = l, !lives || len(l.Founders) > 0 && !slices.ContainsFunc(l.LiveFounders(), isMember)
 	if err == nil && c.report.Dropped {
 		var dropped bool
-		dropped, err = wasDropped(n, named{ID: reg.ID, Tenant: reg.Tenant, Name: reg.Name}, core.Members())
+		dropped, err = wasDropped(n, registry.Named{ID: reg.ID, Tenant: reg.Tenant, Name: reg.Name}, core.Members())
 		c.isUnknown = !dropped && len(c.report.Logs) > 0
 	}
 	return c, err
@@ -79,7 +81,7 @@ func (e *restoreElections) newCandidate(ctx context.Context, reg registration) (
 
 // updateListing reads the list of locations again, because the directory may have come from a location that was behind.
 func (e *restoreElections) updateListing(c *candidate) {
-	if l, _, err := e.node.regions.reader().find(named{ID: c.reg.ID, Tenant: c.reg.Tenant, Name: c.reg.Name}); err == nil { // the next poll tries again
+	if l, _, err := e.node.regions.reader().Find(registry.Named{ID: c.reg.ID, Tenant: c.reg.Tenant, Name: c.reg.Name}); err == nil { // the next poll tries again
 		e.mu.Lock()
 		defer e.mu.Unlock()
 		c.listing = l
@@ -88,7 +90,7 @@ func (e *restoreElections) updateListing(c *candidate) {
 
 func awaitCopy(ctx context.Context, h *hosted) (err error) {
 	for err == nil && !h.holdsAll() {
-		err = env.Sleep(ctx, h.node.env.Clock, copyPollInterval)
+		err = env.Sleep(ctx, h.node.env.Clock, directory.CopyPollInterval)
 	}
 	return err
 }
@@ -114,7 +116,7 @@ func (e *restoreElections) continuesAlone(c *candidate) bool {
 	switch {
 	case members != 1 || c.reg.Alone:
 		return members > 0 && c.reg.Alone
-	case c.reg.ID == systemID:
+	case c.reg.ID == registry.SystemID:
 		// In a planet that once had other locations, mesh.join may be left over from that time.
 		hadOthers := slices.ContainsFunc(c.report.Logs, func(l election.Log) bool { return l.Location != n.cfg.Location.Name })
 		return hadOthers || n.cfg.Mesh.Create || !slices.ContainsFunc(n.cfg.Mesh.Join, func(address string) bool { return address != n.cfg.Mesh.Advertise })
@@ -131,7 +133,7 @@ func (e *restoreElections) continuesAlone(c *candidate) bool {
 // planet returns the addresses of all locations by name, with those that have not rejoined since a restore of the whole planet.
 // restoring is true if this location's backup was part of that restore.
 func (e *restoreElections) planet() (addresses map[string]string, restoring bool) {
-	system := e.node.fabricByID(systemID)
+	system := e.node.fabricByID(registry.SystemID)
 	_, members := system.fabric.Known()
 	addresses = map[string]string{}
 	if restore := system.registered.Load().Planet; restore != nil {
@@ -161,7 +163,7 @@ func (e *restoreElections) serve(from string, body []byte) ([]byte, error) {
 		return nil, &mesh.CallError{Code: "malformed", Message: err.Error()}
 	}
 	own := e.emptyReport(caller.Fabric)
-	if own.Pending = caller.Fabric != systemID && e.node.sets.isUndecided(); own.Pending { // any set may have the backup
+	if own.Pending = caller.Fabric != registry.SystemID && e.node.sets.isUndecided(); own.Pending { // any set may have the backup
 		return json.Marshal(own)
 	}
 	if h := e.node.fabricByID(caller.Fabric); h != nil {
@@ -173,7 +175,7 @@ func (e *restoreElections) serve(from string, body []byte) ([]byte, error) {
 		c.report.Pollers[from] = caller.Address
 		return json.Marshal(c.report)
 	}
-	reg, _, err := e.node.registry.fabric(caller.Fabric)
+	reg, _, err := e.node.registry.Fabric(caller.Fabric)
 	if err != nil {
 		return nil, err
 	}
@@ -184,7 +186,7 @@ func (e *restoreElections) serve(from string, body []byte) ([]byte, error) {
 }
 
 // joinOrElect asks to join as reg, and polls between the attempts. The reply is valid if the outcome is election.Join and c has no successor.
-func (e *restoreElections) joinOrElect(ctx context.Context, reg registration, c *candidate) (election.Outcome, cluster.JoinReply, error) {
+func (e *restoreElections) joinOrElect(ctx context.Context, reg registry.Registration, c *candidate) (election.Outcome, cluster.JoinReply, error) {
 	e.mu.Lock()
 	e.candidate = c
 	e.mu.Unlock()
@@ -212,7 +214,7 @@ func (e *restoreElections) joinOrElect(ctx context.Context, reg registration, c 
 			return cluster.Done{}
 		}
 		// Without any copy of the system fabric the location cannot start.
-		if o := e.decide(ctx, c, voters, replies); o == election.Continue || o == election.Lost && reg.ID != systemID {
+		if o := e.decide(ctx, c, voters, replies); o == election.Continue || o == election.Lost && reg.ID != registry.SystemID {
 			outcome = o
 			return cluster.Done{}
 		}
@@ -229,7 +231,7 @@ func (e *restoreElections) joinOrElect(ctx context.Context, reg registration, c 
 // poll asks all locations that it knows of. voters names those that could hold the fabric.
 func (e *restoreElections) poll(ctx context.Context, c *candidate) (voters []string, replies []election.Report) {
 	known, addresses := c.members, e.node.joinTargets(c.reg)
-	if c.reg.ID != systemID {
+	if c.reg.ID != registry.SystemID {
 		known, _ = e.planet() // a location that is not listed may be handing the fabric over
 		e.updateListing(c)
 	}
@@ -243,7 +245,7 @@ func (e *restoreElections) poll(ctx context.Context, c *candidate) (voters []str
 	for _, r := range replies {
 		maps.Copy(c.report.Pollers, r.Pollers)
 	}
-	if c.reg.ID == systemID {
+	if c.reg.ID == registry.SystemID {
 		c.members = election.Members(append([]election.Report{c.report}, replies...))
 		known = c.members
 		// A location that has joined since all backups is known only from a configuration, perhaps not the winner's.
@@ -306,7 +308,7 @@ func (e *restoreElections) win(ctx context.Context, c *candidate, voters []strin
 	if outcome != election.Continue {
 		return outcome
 	}
-	if e.candidate = nil; c.reg.ID == systemID {
+	if e.candidate = nil; c.reg.ID == registry.SystemID {
 		c.report.Pollers[c.report.Location] = e.node.cfg.Mesh.Advertise
 		c.reg.Planet = &cluster.PlanetRestore{Time: c.core.VisibleVector().Newest(), Addresses: c.report.Pollers}
 	}

@@ -20,6 +20,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/env/disk"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/node/machine"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/store/kv"
@@ -58,7 +59,7 @@ type UndecidedSubject struct {
 // restoredRegion is a region in an offline store.
 type restoredRegion struct {
 	name RegionName
-	reg  registration // the store's metadata about this replica
+	reg  registry.Registration // the store's metadata about this replica
 	db   kv.DB
 	core *fabric.Core
 
@@ -66,8 +67,8 @@ type restoredRegion struct {
 }
 
 // regionsIn returns the wanted regions that have data in db.
-func regionsIn(db *pebble.DB, wanted func(registration) bool) (regions []restoredRegion, err error) {
-	regs, err := newRegistry(db).fabrics()
+func regionsIn(db *pebble.DB, wanted func(registry.Registration) bool) (regions []restoredRegion, err error) {
+	regs, err := registry.New(db).Fabrics()
 	for _, reg := range regs {
 		parent, name := region.SplitFabric(reg.Name)
 		if name == "" || reg.Self == 0 || !wanted(reg) { // not a region, no replica ID yet, or unwanted
@@ -95,11 +96,11 @@ func (g restoredRegion) erasedSubjects() ([]string, error) {
 }
 
 // applyErasures removes erased data subjects from the regions that will not rejoin other members, and from the files of the folder.
-// The other regions keep their lists as deferredErasures.
+// The other regions keep their lists as registry.DeferredErasures.
 func (r Restorer) applyErasures(ctx context.Context, db *pebble.DB, folder string) error {
 	// A temporary copy restores only the fabric or region r.isolated, and needs no other regions.
 	temporary := r.isolated != nil
-	regions, err := regionsIn(db, func(reg registration) bool { return !temporary || reg.neededBy(*r.isolated) })
+	regions, err := regionsIn(db, func(reg registry.Registration) bool { return !temporary || neededBy(reg, *r.isolated) })
 	if err != nil {
 		return err
 	}
@@ -117,7 +118,7 @@ func (r Restorer) applyErasures(ctx context.Context, db *pebble.DB, folder strin
 	}
 	var moved listedErasures
 	if !temporary { // the lists of a temporary copy also have subjects that have only moved
-		if moved, err = r.movedErasures(newRegistry(db), regions, known); err != nil {
+		if moved, err = r.movedErasures(registry.New(db), regions, known); err != nil {
 			return err
 		}
 	}
@@ -137,13 +138,13 @@ func (r Restorer) applyErasures(ctx context.Context, db *pebble.DB, folder strin
 			g.detach, referenced, err = g.detachments(nil, func(name string) []string { return known.certain[RegionName{g.name.Tenant, g.name.Fabric, name}] })
 		}
 		if report.Rejoins {
-			g.reg.Erasures = &deferredErasures{hashes, referenced, !listed}
+			g.reg.Erasures = &registry.DeferredErasures{Subjects: hashes, Referenced: referenced, Unknown: !listed}
 		} else if g.reg.Backup == nil { // a killed attempt may have changed the region
 			before := election.CopyOf(g.core.VisibleVector(), g.core.Members())
 			g.reg.Backup = &before
 		}
 		var erased []string
-		if err = errors.Join(err, newRegistry(db).set(g.reg)); err == nil && !report.Rejoins {
+		if err = errors.Join(err, registry.New(db).Set(g.reg)); err == nil && !report.Rejoins {
 			erased, err = g.erase(ctx, hashes, temporary, &report.Detached)
 		}
 		if report.Erased = len(erased); err == nil && len(erased) > 0 && !temporary {
@@ -196,17 +197,17 @@ func (r Restorer) laterErasures(ctx context.Context, wanted []restoredRegion) (_
 	if err != nil {
 		return nil, err
 	}
-	isWanted := func(reg registration) bool {
+	isWanted := func(reg registry.Registration) bool {
 		return slices.ContainsFunc(wanted, func(g restoredRegion) bool { return g.reg.ID == reg.ID })
 	}
-	unwanted, err := prefixesOf(ctx, plan, func(reg registration) bool { return !isWanted(reg) })
+	unwanted, err := prefixesOf(ctx, plan, func(reg registry.Registration) bool { return !isWanted(reg) })
 	if err != nil {
 		return nil, err
 	}
 	folder := filepath.Join(r.Data, newestFolder)
 	defer func() { err = errors.Join(err, disk.Real().RemoveAll(folder)) }()
 	// The key is never saved, so files left by a killed process are unreadable.
-	db, err := EncryptionConfig{Key: NewEncryptionKey()}.openKeyed(folder, pebble.Options{})
+	db, err := EncryptionConfig{Key: NewEncryptionKey()}.Open(folder, pebble.Options{})
 	if err != nil {
 		return nil, err
 	}
@@ -280,7 +281,7 @@ func (g restoredRegion) becomeSoleMember(ctx context.Context, f *fabric.Fabric) 
 		return err
 	}
 	g.reg.Self, g.reg.Join = fresh, cluster.Stamp{Time: join.Time, Origin: join.Origin}
-	return newRegistry(g.db).set(g.reg)
+	return registry.New(g.db).Set(g.reg)
 }
 
 // eraseOffline takes all steps of an erasure in a region without other members or services.

@@ -12,6 +12,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/layout"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/env/disk"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/node/machine"
 	"github.com/selvedge-db/selvedge/replication/physical"
 	"github.com/selvedge-db/selvedge/store/kv/pebble"
@@ -68,28 +69,28 @@ func (r Restorer) includeFrom(ctx context.Context, set string, names []string) (
 	if _, err := other.Run(ctx); err != nil {
 		return names, err
 	}
-	from, err := r.Encryption.openKeyed(other.Data, pebble.Options{})
+	from, err := r.Encryption.Open(other.Data, pebble.Options{})
 	if err != nil {
 		return names, err
 	}
 	defer func() { _ = from.Close() }() // it was only read
-	to, err := r.Encryption.openKeyed(r.Data, pebble.Options{})
+	to, err := r.Encryption.Open(r.Data, pebble.Options{})
 	if err != nil {
 		return names, err
 	}
-	id, _, idErr := newRegistry(to).identity()
-	regs, err := newRegistry(from).fabrics()
+	id, _, idErr := registry.New(to).Identity()
+	regs, err := registry.New(from).Fabrics()
 	missing, err = slices.Clone(names), errors.Join(idErr, err)
 	for _, reg := range regs {
 		isNamed := func(name string) bool {
 			return name == reg.Tenant+"/"+reg.Name || name == reg.Name && reg.Tenant == id.Tenant
 		}
-		if err != nil || reg.Role < roleHandedOver || reg.Name == systemID || !slices.ContainsFunc(missing, isNamed) {
+		if err != nil || reg.Role < registry.RoleHandedOver || reg.Name == registry.SystemID || !slices.ContainsFunc(missing, isNamed) {
 			continue
 		}
-		err, missing = includeScope(reg, newRegistry(from), newRegistry(to)), slices.DeleteFunc(missing, isNamed)
+		err, missing = includeScope(reg, registry.New(from), registry.New(to)), slices.DeleteFunc(missing, isNamed)
 		for _, g := range regions {
-			if ref := refOf(reg.Tenant, reg.Name); r.OnRegion != nil && g.RegionName == (RegionName{ref.Tenant, ref.Fabric, ref.Region}) {
+			if ref := registry.RefOf(reg.Tenant, reg.Name); r.OnRegion != nil && g.RegionName == (RegionName{ref.Tenant, ref.Fabric, ref.Region}) {
 				r.OnRegion(g)
 			}
 		}
@@ -103,48 +104,48 @@ func (r Restorer) includeFrom(ctx context.Context, set string, names []string) (
 	return missing, nil
 }
 
-func (r registry) physicalStore() (*physical.Store, error) {
-	id, _, err := r.identity()
+func physicalStore(r registry.Registry) (*physical.Store, error) {
+	id, _, err := r.Identity()
 	if err != nil {
 		return nil, err
 	}
-	return physical.Open(physical.Config{DB: r.db, Set: setOfEndpoint(id.Location), Env: env.Real()})
+	return physical.Open(physical.Config{DB: r.DB, Set: registry.SetOfEndpoint(id.Location), Env: env.Real()})
 }
 
 // includeScope copies a scope between two restored stores. The registration comes last, so an interrupted copy is never opened.
-func includeScope(reg registration, from, to registry) error {
-	source, sourceErr := from.physicalStore()
-	target, targetErr := to.physicalStore()
-	own, registered, err := to.fabric(reg.ID)
+func includeScope(reg registry.Registration, from, to registry.Registry) error {
+	source, sourceErr := physicalStore(from)
+	target, targetErr := physicalStore(to)
+	own, registered, err := to.Fabric(reg.ID)
 	if err = errors.Join(sourceErr, targetErr, err); err != nil {
 		return err
 	}
 	old, epoch := layout.Prefix(reg.Number), source.Copy(reg.Number).Status().Epoch
 	if registered { // a passive copy, or one that an earlier move has left
-		if compareClaims(scopeClaim{Epoch: target.Copy(own.Number).Status().Epoch, Role: own.Role}, scopeClaim{Epoch: epoch, Role: reg.Role}) >= 0 {
+		if registry.CompareClaims(registry.ScopeClaim{Epoch: target.Copy(own.Number).Status().Epoch, Role: own.Role}, registry.ScopeClaim{Epoch: epoch, Role: reg.Role}) >= 0 {
 			return nil
 		}
-		if err := to.removeCopy(own, target.Copy(own.Number)); err != nil {
+		if err := removeCopy(to, own, target.Copy(own.Number)); err != nil {
 			return err
 		}
 	}
-	if reg.Number, err = to.nextNumber(); err != nil {
+	if reg.Number, err = to.NextNumber(); err != nil {
 		return err
 	}
-	it, err := from.db.Scan(old, layout.End(old))
+	it, err := from.DB.Scan(old, layout.End(old))
 	if err != nil {
 		return err
 	}
-	prefix, batch, size := layout.Prefix(reg.Number), to.db.NewBatch(), 0
+	prefix, batch, size := layout.Prefix(reg.Number), to.DB.NewBatch(), 0
 	for err == nil && it.Next() {
 		batch.Set(slices.Concat(prefix, it.Key()[len(old):]), it.Value())
 		if size += len(it.Key()) + len(it.Value()); size >= includeBatchBytes {
-			err = to.apply(batch)
-			batch, size = to.db.NewBatch(), 0
+			err = to.Apply(batch)
+			batch, size = to.DB.NewBatch(), 0
 		}
 	}
-	if err = errors.Join(err, it.Close(), to.apply(batch), target.Copy(reg.Number).Restore(epoch)); err != nil {
+	if err = errors.Join(err, it.Close(), to.Apply(batch), target.Copy(reg.Number).Restore(epoch)); err != nil {
 		return err
 	}
-	return to.set(reg)
+	return to.Set(reg)
 }

@@ -12,13 +12,14 @@ import (
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/cluster/election"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/mesh"
 )
 
 // The winner of restoreElections reads the other backups with these calls. Each takes a backupRequest.
 const (
 	methodRestoreLog      = "restore-log"      // replies with a batch of log entries
-	methodRestoreErasures = "restore-erasures" // replies with deferredErasures
+	methodRestoreErasures = "restore-erasures" // replies with registry.DeferredErasures
 
 	restoreBatchBytes  = 1 << 20
 	restoreCallTimeout = time.Minute
@@ -30,7 +31,7 @@ type backupRequest struct {
 	After  clock.Time   `json:"after,string"`
 }
 
-func (c *candidate) isRegion() bool { return refOf(c.reg.Tenant, c.reg.Name).Region != "" }
+func (c *candidate) isRegion() bool { return registry.RefOf(c.reg.Tenant, c.reg.Name).Region != "" }
 
 // sharesWith keeps a region's rows and erased names from a location that is a member neither by the directory nor by the backup.
 func (c *candidate) sharesWith(location string) bool {
@@ -52,7 +53,7 @@ func (e *restoreElections) serveBackup(from, method string, body []byte) ([]byte
 	}
 	switch shared := c.sharesWith(from); {
 	case method == methodRestoreErasures && !shared:
-		return json.Marshal(deferredErasures{Unknown: true})
+		return json.Marshal(registry.DeferredErasures{Unknown: true})
 	case !shared:
 		return nil, nil // the caller reports that it cannot merge this backup
 	case method == methodRestoreErasures:
@@ -60,7 +61,7 @@ func (e *restoreElections) serveBackup(from, method string, body []byte) ([]byte
 		if err != nil {
 			return nil, err
 		}
-		return json.Marshal(c.reg.Erasures.with(deferredErasures{Subjects: applied, Unknown: true}))
+		return json.Marshal(c.reg.Erasures.With(registry.DeferredErasures{Subjects: applied, Unknown: true}))
 	}
 	batch, _, err := c.core.ReadLog(request.Origin, request.After, restoreBatchBytes)
 	if errors.Is(err, fabric.ErrTrimmed) || errors.Is(err, fabric.ErrUnlinked) {
@@ -102,7 +103,7 @@ func (e *restoreElections) merge(ctx context.Context, c *candidate, from electio
 	if !c.isRegion() {
 		return nil
 	}
-	var erasures deferredErasures
+	var erasures registry.DeferredErasures
 	reply, err := call(methodRestoreErasures, 0, 0)
 	if err == nil {
 		err = json.Unmarshal(reply, &erasures)
@@ -111,7 +112,7 @@ func (e *restoreElections) merge(ctx context.Context, c *candidate, from electio
 		e.mu.Lock()
 		defer e.mu.Unlock()
 		// The restore of an only member has applied its own list already, or has warned that it had none.
-		c.reg.Erasures = cmp.Or(c.reg.Erasures, &deferredErasures{}).with(erasures)
+		c.reg.Erasures = cmp.Or(c.reg.Erasures, &registry.DeferredErasures{}).With(erasures)
 	}
 	return err
 }

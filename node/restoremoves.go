@@ -7,6 +7,8 @@ import (
 	"github.com/selvedge-db/selvedge/cluster/listing"
 	"github.com/selvedge-db/selvedge/cluster/subject"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/location/directory"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -17,7 +19,7 @@ import (
 // decides and the name may have been reused, the subject stays, and is reported as undecided.
 
 // movedErasures returns the later names of erased subjects.
-func (r Restorer) movedErasures(store registry, regions []restoredRegion, erased listedErasures) (listedErasures, error) {
+func (r Restorer) movedErasures(store registry.Registry, regions []restoredRegion, erased listedErasures) (listedErasures, error) {
 	moved := listedErasures{certain: map[RegionName][]string{}, possible: map[RegionName][]string{}}
 	if len(erased.possible) == 0 {
 		return moved, nil
@@ -36,17 +38,17 @@ func (r Restorer) movedErasures(store registry, regions []restoredRegion, erased
 }
 
 // recreatedRegions returns the regions of which the lists or the backup know several creations.
-func (r Restorer) recreatedRegions(store registry) (map[RegionName]bool, error) {
+func (r Restorer) recreatedRegions(store registry.Registry) (map[RegionName]bool, error) {
 	recreated := map[RegionName]bool{}
 	for _, list := range r.Dropped {
 		if _, lives := r.Erasures[list.RegionName]; lives || len(list.Creations) > 1 {
 			recreated[list.RegionName] = true
 		}
 	}
-	system, _, err := store.fabric(systemID)
-	_ = store.eachDirectoryEntry(system, fabricsCollection, func(key string, doc value.Value) { // the start repairs or reports damage
+	system, _, err := store.Fabric(registry.SystemID)
+	_ = directory.EachStored(store, system, directory.FabricsCollection, func(key string, doc value.Value) { // the start repairs or reports damage
 		if l := listing.Of(key, doc); l.Recreated() {
-			ref := refOf(l.Tenant, l.Name)
+			ref := registry.RefOf(l.Tenant, l.Name)
 			recreated[RegionName{ref.Tenant, ref.Fabric, ref.Region}] = true
 		}
 	})
@@ -75,8 +77,8 @@ func addLaterNames(moved map[RegionName][]string, regions []restoredRegion, eras
 }
 
 // addArrivals completes addLaterNames in the store of one replica set, which may lack the regions that the subjects have come through.
-func addArrivals(moved map[RegionName][]string, store registry, regions []restoredRegion, erased map[RegionName][]string, follows func(from, to RegionName) bool) error {
-	if id, _, err := store.identity(); err != nil || !id.RestoredSet {
+func addArrivals(moved map[RegionName][]string, store registry.Registry, regions []restoredRegion, erased map[RegionName][]string, follows func(from, to RegionName) bool) error {
+	if id, _, err := store.Identity(); err != nil || !id.RestoredSet {
 		return err
 	}
 	sorted := map[RegionName][]string{}

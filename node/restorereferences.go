@@ -8,6 +8,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -106,8 +107,8 @@ func (d *Detached) commit(ctx context.Context, f *fabric.Fabric, writes []fabric
 // parent is nil unless the parent fabric is open.
 func (g restoredRegion) detachments(parent *fabric.Core, listed func(regionName string) []string) (writes []fabric.Write, referenced map[string][]string, err error) {
 	if parent == nil {
-		regs, err := newRegistry(g.db).fabrics()
-		i := slices.IndexFunc(regs, func(reg registration) bool { return reg.Tenant == g.name.Tenant && reg.Name == g.name.Fabric })
+		regs, err := registry.New(g.db).Fabrics()
+		i := slices.IndexFunc(regs, func(reg registry.Registration) bool { return reg.Tenant == g.name.Tenant && reg.Name == g.name.Fabric })
 		if err != nil || i < 0 {
 			return nil, nil, err
 		}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/env/disk"
+	"github.com/selvedge-db/selvedge/internal/location/datafolder"
 	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/node/backup"
 	"github.com/selvedge-db/selvedge/store/kv/pebble"
@@ -53,24 +54,12 @@ func (o ObjectStoreConfig) OpenRepositoryNotify(ctx context.Context, address, lo
 	return nil, nil, err
 }
 
-// stagingFolder holds the store until it is complete, so that no location can start on the remains of a killed restore.
-const stagingFolder = "unfinished-restore"
-
 // newestFolder holds a temporary store, from which a restore reads later erasures.
-const newestFolder = stagingFolder + "-newest"
-
-// checkNoUnfinishedRestore keeps a location from creating an empty store in a folder whose restore was interrupted.
-func checkNoUnfinishedRestore(data string) error {
-	names, _ := disk.Real().List(data) // opening the store reports an unusable folder
-	if slices.Contains(names, stagingFolder) && !slices.Contains(names, pebble.FormatFile) {
-		return fmt.Errorf("%w: data folder %s holds an unfinished restore: repeat `selvedge restore`, or empty the folder", ErrConfiguration, data)
-	}
-	return nil
-}
+const newestFolder = datafolder.StagingFolder + "-newest"
 
 // isUnfinishedRestore reports whether a data folder with these entries holds only the remains of a restore.
 func isUnfinishedRestore(names []string) bool {
-	return !slices.ContainsFunc(names, func(name string) bool { return name != stagingFolder && name != newestFolder })
+	return !slices.ContainsFunc(names, func(name string) bool { return name != datafolder.StagingFolder && name != newestFolder })
 }
 
 // download builds the data folder from the snapshot and the log segments that r.Plan lists.
@@ -81,7 +70,7 @@ func (r Restorer) download(ctx context.Context) error {
 	if r.Plan.Store.Encrypted && r.Encryption == (EncryptionConfig{}) {
 		return errors.New("the location was encrypted, and its data would be restored in plain text: give its key, or a new one, as --encryption-key-file")
 	}
-	fs, staging := disk.Real(), filepath.Join(r.Data, stagingFolder)
+	fs, staging := disk.Real(), filepath.Join(r.Data, datafolder.StagingFolder)
 	keep, err := r.fillStaging(ctx, staging)
 	if errors.Is(err, backup.ErrOtherRestore) {
 		if err = fs.RemoveAll(staging); err == nil {
@@ -109,7 +98,7 @@ func (r Restorer) download(ctx context.Context) error {
 // fillStaging downloads what the staging store lacks. keep is set with an error after which the folder must stay: another attempt can
 // resume it, or another process may be using it.
 func (r Restorer) fillStaging(ctx context.Context, staging string) (keep bool, err error) {
-	keys, err := r.Encryption.keys()
+	keys, err := r.Encryption.Keys()
 	if err != nil {
 		return true, err
 	}
@@ -117,7 +106,7 @@ func (r Restorer) fillStaging(ctx context.Context, staging string) (keep bool, e
 	if err != nil {
 		return true, err
 	}
-	db, err := r.Encryption.openKeyed(staging, pebble.Options{})
+	db, err := r.Encryption.Open(staging, pebble.Options{})
 	switch {
 	case err != nil && existed:
 		return true, fmt.Errorf("cannot resume: %w; to start over, delete %s", err, staging)

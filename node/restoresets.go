@@ -14,6 +14,7 @@ import (
 	"strings"
 
 	"github.com/selvedge-db/selvedge/internal/env/disk"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/node/backup"
 	"github.com/selvedge-db/selvedge/store/kv/memory"
@@ -41,7 +42,7 @@ func setsOfFolder(folder string) ([]string, error) {
 	data, err := disk.ReadFile(disk.Real(), filepath.Join(folder, setsFile), 1<<20)
 	var m setsManifest
 	isPath := func(set string) bool { return set == "" || strings.ContainsAny(set, `./\`) }
-	if err == nil && (json.Unmarshal(data, &m) != nil || m.Version != setsVersion || !slices.Contains(m.Sets, firstSet) || slices.ContainsFunc(m.Sets, isPath)) {
+	if err == nil && (json.Unmarshal(data, &m) != nil || m.Version != setsVersion || !slices.Contains(m.Sets, registry.FirstSet) || slices.ContainsFunc(m.Sets, isPath)) {
 		err = fmt.Errorf("%s in %s is damaged, or needs a newer selvedge: pass the folder of each set by itself", setsFile, folder)
 	}
 	return m.Sets, err
@@ -83,31 +84,31 @@ func verifySets(ctx context.Context, folder string, sets []string, e EncryptionC
 // were removed.
 func SetRepositories(ctx context.Context, location *backup.Repository) (map[string]*backup.Repository, error) {
 	endpoints, err := backup.Locations(ctx, location.Bucket)
-	all := map[string]*backup.Repository{firstSet: location}
+	all := map[string]*backup.Repository{registry.FirstSet: location}
 	for _, endpoint := range endpoints {
 		if mesh.LocationOf(endpoint) == location.Location {
-			all[setOfEndpoint(endpoint)] = &backup.Repository{Bucket: location.Bucket, Location: endpoint, Keys: location.Keys}
+			all[registry.SetOfEndpoint(endpoint)] = &backup.Repository{Bucket: location.Bucket, Location: endpoint, Keys: location.Keys}
 		}
 	}
 	return all, err
 }
 
 // CheckSetHistories fails if the newest state of the first set has a further set that the result of SetRepositories lacks. It goes by
-// identityRecord.Sets, because the directory would need a download of the system fabric.
+// registry.Identity.Sets, because the directory would need a download of the system fabric.
 func CheckSetHistories(ctx context.Context, histories map[string]*backup.Repository) error {
-	plan, err := histories[firstSet].Plan(ctx, backup.Point{})
+	plan, err := histories[registry.FirstSet].Plan(ctx, backup.Point{})
 	if err != nil {
 		return err
 	}
 	db := memory.New(memory.Options{})
 	defer func() { _ = db.Close() }()
 	wanted := func(first, last []byte) bool {
-		return bytes.Compare(first, identityKey) <= 0 && bytes.Compare(last, identityKey) >= 0
+		return bytes.Compare(first, registry.IdentityKey) <= 0 && bytes.Compare(last, registry.IdentityKey) >= 0
 	}
 	if err := plan.Restore(ctx, db, wanted, func(int64, int64) {}); err != nil {
 		return err
 	}
-	id, _, err := newRegistry(db).identity()
+	id, _, err := registry.New(db).Identity()
 	for set := range strings.FieldsSeq(id.Sets) {
 		if histories[set] == nil {
 			err = errors.Join(err, errNoHistory(set))
@@ -124,7 +125,7 @@ func (r *Restorer) UseRepository(ctx context.Context, location *backup.Repositor
 	if r.point = at; at.Generation != "" && r.Set == "" && len(r.histories) > 1 {
 		return errors.New("each set of the location has its own generations: restore one at a time, with --set")
 	}
-	return r.planSet(ctx, cmp.Or(r.Set, firstSet))
+	return r.planSet(ctx, cmp.Or(r.Set, registry.FirstSet))
 }
 
 func (r *Restorer) planSet(ctx context.Context, set string) (err error) {
@@ -192,7 +193,7 @@ func (r *Restorer) resolveSet(ctx context.Context) (several bool, err error) {
 // eachSet calls restore for the first set, and then for those in its directory, until one call is done. If one of those has no
 // backup, the restore of the first fails.
 func (r Restorer) eachSet(ctx context.Context, restore func(Restorer) (done bool, err error)) error {
-	first, err := r.selectSet(ctx, firstSet)
+	first, err := r.selectSet(ctx, registry.FirstSet)
 	var queue []Restorer
 	first.onOtherSets = func(sets []string) (err error) {
 		for _, set := range sets {
@@ -214,15 +215,15 @@ func (r Restorer) runSets(ctx context.Context) (discarded []Tail, err error) {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
-	if slices.ContainsFunc(withoutLostAndFound(present), func(name string) bool { return name != firstSet }) {
+	if slices.ContainsFunc(withoutLostAndFound(present), func(name string) bool { return name != registry.FirstSet }) {
 		return nil, fmt.Errorf("data folder %s is not empty: a restore needs a new one, or continues with --set NAME --data %s", r.Data, filepath.Join(r.Data, "NAME"))
 	}
-	var missing []fabricName
-	r.complete = map[fabricName]bool{}
+	var missing []registry.FabricName
+	r.complete = map[registry.FabricName]bool{}
 	err = r.eachSet(ctx, func(one Restorer) (bool, error) {
-		one.Data, one.OnMissing = filepath.Join(r.Data, one.Set), func(tenant, name string) { missing = append(missing, fabricName{tenant, name}) }
+		one.Data, one.OnMissing = filepath.Join(r.Data, one.Set), func(tenant, name string) { missing = append(missing, registry.FabricName{Tenant: tenant, Name: name}) }
 		tails, err := one.Run(ctx)
-		if discarded = append(discarded, tails...); err != nil && one.Set != firstSet {
+		if discarded = append(discarded, tails...); err != nil && one.Set != registry.FirstSet {
 			err = fmt.Errorf("set %s: %w; restore it and each later set with --set NAME --data %s", one.Set, err, filepath.Join(r.Data, "NAME"))
 		}
 		if err == nil && r.OnSet != nil {
@@ -232,7 +233,7 @@ func (r Restorer) runSets(ctx context.Context) (discarded []Tail, err error) {
 	})
 	for _, name := range missing {
 		if !r.complete[name] && r.OnMissing != nil {
-			r.OnMissing(name.tenant, name.name)
+			r.OnMissing(name.Tenant, name.Name)
 		}
 	}
 	return discarded, err
@@ -242,11 +243,11 @@ func (r Restorer) runSets(ctx context.Context) (discarded []Tail, err error) {
 var errOtherSet = errors.New("another set has the fabric")
 
 // isolateFromSets is OpenIsolated for the set that has the best copy. That set also has the parent and the system fabric.
-func (r Restorer) isolateFromSets(ctx context.Context, name fabricName) (isolated *IsolatedCopy, err error) {
-	for _, r.leastRole = range []copyRole{roleServing, rolePassive} { // no set serves a scope in the middle of its handover
+func (r Restorer) isolateFromSets(ctx context.Context, name registry.FabricName) (isolated *IsolatedCopy, err error) {
+	for _, r.leastRole = range []registry.CopyRole{registry.RoleServing, registry.RolePassive} { // no set serves a scope in the middle of its handover
 		err = r.eachSet(ctx, func(one Restorer) (_ bool, err error) {
 			one.Data = filepath.Join(r.Data, one.Set)
-			if isolated, err = one.OpenIsolated(ctx, name.tenant, name.name); errors.Is(err, errOtherSet) {
+			if isolated, err = one.OpenIsolated(ctx, name.Tenant, name.Name); errors.Is(err, errOtherSet) {
 				return false, disk.Real().RemoveAll(one.Data)
 			}
 			return true, err
@@ -255,14 +256,14 @@ func (r Restorer) isolateFromSets(ctx context.Context, name fabricName) (isolate
 			return isolated, err
 		}
 	}
-	return nil, fmt.Errorf("no set of the backup has %s of the tenant %s: use another time, or the backup of a location that had it", name.name, name.tenant)
+	return nil, fmt.Errorf("no set of the backup has %s of the tenant %s: use another time, or the backup of a location that had it", name.Name, name.Tenant)
 }
 
 // laterErasuresOfSets is laterErasures that also finds the regions that have moved to other sets since the restored time.
 func (r Restorer) laterErasuresOfSets(ctx context.Context, wanted []restoredRegion) (map[string][]newestErasures, error) {
 	all, err := r.laterErasures(ctx, wanted)
 	for _, set := range slices.Sorted(maps.Keys(r.histories)) {
-		if all == nil || err != nil || set == cmp.Or(r.Set, firstSet) {
+		if all == nil || err != nil || set == cmp.Or(r.Set, registry.FirstSet) {
 			continue
 		}
 		// Every set is read, because the history of one that has stopped can still have a region that has moved on.

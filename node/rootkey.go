@@ -11,6 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/env/disk"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 )
 
 // checkRoot refuses a root key of another tenant than the planet's: it would make a tenant without a fabric.
@@ -131,7 +132,7 @@ func (d *Dev) keepKey() error {
 
 // moveKey takes the key out of the store, where earlier versions kept it in clear, and keeps the one in use.
 func (d *Dev) moveKey(first *Node) error {
-	id, _, err := first.registry.identity()
+	id, _, err := first.registry.Identity()
 	if err != nil {
 		return err
 	}
@@ -146,5 +147,5 @@ func (d *Dev) moveKey(first *Node) error {
 	if id.Key == "" {
 		return nil
 	}
-	return first.registry.updateIdentity(func(id *identityRecord) { id.Key = "" })
+	return first.registry.UpdateIdentity(func(id *registry.Identity) { id.Key = "" })
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/api/audit"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/internal/rpc"
 )
 
@@ -59,7 +60,7 @@ func (s *replicaSet) startReports() {
 	n.go_(func(ctx context.Context) {
 		for ; ctx.Err() == nil; _ = env.Sleep(ctx, n.env.Clock, reportRedialInterval) {
 			// The reports have their own connection, because its end marks where the increments start again.
-			if conn, err := n.shared.owned.Machine.Sets().Dial(ctx, firstSet); err == nil {
+			if conn, err := n.shared.owned.Machine.Sets().Dial(ctx, registry.FirstSet); err == nil {
 				s.reportOn(conn, proceed)
 			}
 			proceed()
@@ -119,7 +120,7 @@ type auditSpoolStore struct{ node *Node }
 const auditSpoolSpace, auditSpoolEnd = "nA", "nB"
 
 func (s auditSpoolStore) Put(b audit.Batch) error {
-	return s.node.registry.put([]byte(auditSpoolSpace+b.ID), b)
+	return s.node.registry.Put([]byte(auditSpoolSpace+b.ID), b)
 }
 
 func (s auditSpoolStore) First() (b audit.Batch, err error) {
@@ -136,7 +137,7 @@ func (s auditSpoolStore) First() (b audit.Batch, err error) {
 func (s auditSpoolStore) Delete(id string) error {
 	batch := s.node.db.NewBatch()
 	batch.Delete([]byte(auditSpoolSpace + id))
-	return s.node.registry.apply(batch)
+	return s.node.registry.Apply(batch)
 }
 
 // setTransport implements api.SetTransport.

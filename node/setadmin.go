@@ -12,6 +12,8 @@ import (
 	"github.com/selvedge-db/selvedge/api/machineroute"
 	web_ "github.com/selvedge-db/selvedge/gateway/http"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/location/directory"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/internal/rpc"
 	"github.com/selvedge-db/selvedge/node/machine"
 )
@@ -64,10 +66,10 @@ func (n *Node) ServingSet(tenant, name string) string {
 
 // MoveToSet moves a fabric, region or shard, and waits until the directory names its new set. The move goes on if ctx ends.
 func (n *Node) MoveToSet(ctx context.Context, tenant, name, set string, force bool) error {
-	scope := fabricName{tenant, name}
+	scope := registry.FabricName{Tenant: tenant, Name: name}
 	l, wasListed := n.regions.setCatalog().listings[scope]
 	err := setAdmin{n}.move(ctx, moveOrder{web_.SetMove{Tenant: tenant, Fabric: name, To: set, Force: force}, true})
-	for ; err == nil; err = env.Sleep(ctx, n.env.Clock, copyPollInterval) {
+	for ; err == nil; err = env.Sleep(ctx, n.env.Clock, directory.CopyPollInterval) {
 		catalog := n.regions.setCatalog()
 		if wasListed && (catalog.hasDropped(scope, l.ID, l.LiveFounders()) || !catalog.listings[scope].Locations[catalog.location]) {
 			return scopeGoneError(name)
@@ -118,7 +120,7 @@ func (a setAdmin) checkMove(m web_.SetMove) error {
 		return api.Fail(api.Refused, "the location has one replica set: start further machines with machine.set")
 	}
 	catalog := a.node.regions.setCatalog()
-	if name := (fabricName{m.Tenant, m.Fabric}); !catalog.listings[name].Locations[catalog.location] && a.node.named(name) == nil {
+	if name := (registry.FabricName{Tenant: m.Tenant, Name: m.Fabric}); !catalog.listings[name].Locations[catalog.location] && a.node.named(name) == nil {
 		return api.Fail(api.FabricNotFound, "tenant %s has no fabric, region or shard %q at this location", m.Tenant, m.Fabric).WithHelp("GET /sets lists them.")
 	}
 	return a.checkName(m.To)
@@ -133,14 +135,14 @@ func (a setAdmin) move(ctx context.Context, o moveOrder) error {
 		}
 		_, err := runInSet(ctx, a.node.sets, n.ServingSet(o.Tenant, o.Fabric), callMove, o, a.serveMove)
 		isTransient := err != nil && (api.AsError(err).Code == api.Overloaded || errors.Is(err, errSetUnreachable))
-		if !isTransient || n.env.Clock.Monotonic() > giveUpAt || env.Sleep(ctx, n.env.Clock, copyPollInterval) != nil {
+		if !isTransient || n.env.Clock.Monotonic() > giveUpAt || env.Sleep(ctx, n.env.Clock, directory.CopyPollInterval) != nil {
 			return err
 		}
 	}
 }
 
 func (a setAdmin) serveMove(ctx context.Context, o moveOrder) (any, error) {
-	m, err := a.node.sets.beginMove(fabricName{o.Tenant, o.Fabric}, o.To, o.Force)
+	m, err := a.node.sets.beginMove(registry.FabricName{Tenant: o.Tenant, Name: o.Fabric}, o.To, o.Force)
 	if m == nil || !o.Wait {
 		return nil, err
 	}
@@ -157,7 +159,7 @@ func (a setAdmin) CancelMove(ctx context.Context, m web_.SetMove) error {
 }
 
 func (a setAdmin) serveCancel(_ context.Context, m web_.SetMove) (any, error) {
-	return nil, a.node.sets.cancelMove(fabricName{m.Tenant, m.Fabric}, m.To)
+	return nil, a.node.sets.cancelMove(registry.FabricName{Tenant: m.Tenant, Name: m.Fabric}, m.To)
 }
 
 // ChangeMachine implements http.Sets.

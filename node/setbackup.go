@@ -15,6 +15,7 @@ import (
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/env/disk"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/internal/rpc"
 	"github.com/selvedge-db/selvedge/internal/waitlock"
 	"github.com/selvedge-db/selvedge/node/backup/s3"
@@ -82,13 +83,13 @@ func (s *replicaSet) handleBackupCalls(conn *rpc.Conn) {
 	handleSetCall(conn, callClaims, func(context.Context, any) (setClaims, error) { return s.claims() })
 }
 
-// saveSetNames updates identityRecord.Sets.
+// saveSetNames updates registry.Identity.Sets.
 func (s *replicaSet) saveSetNames() error {
 	if s.isFurther() {
 		return nil
 	}
 	names := strings.Join(s.node.regions.setCatalog().names(), " ")
-	return s.node.registry.updateIdentity(func(id *identityRecord) { id.Sets = names })
+	return s.node.registry.UpdateIdentity(func(id *registry.Identity) { id.Sets = names })
 }
 
 // backUpAll coordinates the backup of all sets.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/api"
 	web_ "github.com/selvedge-db/selvedge/gateway/http"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/node/machine/balance"
 )
 
@@ -101,8 +102,8 @@ func balanceInput(reports []*setReport, isPostponed func(*setReport, *web_.SetSc
 				continue
 			}
 			scope := balance.Scope{ID: id, Bytes: s.Bytes, Weight: r.Work[id],
-				Movable: r.Up && s.Fabric != systemID && s.MovesTo == "" && !r.InUse[id] && (isPostponed == nil || !isPostponed(r, s))}
-			if ref := refOf(s.Tenant, s.Fabric); ref.Region != "" {
+				Movable: r.Up && s.Fabric != registry.SystemID && s.MovesTo == "" && !r.InUse[id] && (isPostponed == nil || !isPostponed(r, s))}
+			if ref := registry.RefOf(s.Tenant, s.Fabric); ref.Region != "" {
 				scope.Parent = scopeKey(ref.Tenant, ref.Fabric)
 			}
 			set.Scopes = append(set.Scopes, scope)
@@ -121,7 +122,7 @@ func (r *setReport) addLoad(n *Node) {
 		if work, measured := n.delegator.balancer.work.Load(h.reg.ID); measured && !n.shared.isDev() { // the sets of dev share their processors
 			r.Work[id] = work.(float64)
 		}
-		if n.routes.IsBusy(h.reg.route()) {
+		if n.routes.IsBusy(h.reg.Route()) {
 			r.InUse[id] = true
 		}
 	}

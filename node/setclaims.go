@@ -10,6 +10,8 @@ import (
 	"github.com/selvedge-db/selvedge/cluster"
 	"github.com/selvedge-db/selvedge/cluster/listing"
 	"github.com/selvedge-db/selvedge/fabric/layout"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
+	"github.com/selvedge-db/selvedge/internal/location/salvage"
 )
 
 // A set that starts from a backup, or from an old copy of its disk, may have scopes that have moved on. The directory can be as old,
@@ -18,44 +20,16 @@ import (
 // callClaims asks a set for its setClaims.
 const callClaims = "claims"
 
-// copyRole is what a complete copy was at the time of a backup. Within an epoch, a higher role has the later writes. The numbers are stored.
-type copyRole int
-
-const (
-	roleNone copyRole = iota // the copy cannot serve
-	rolePassive
-	roleHandedOver
-	roleServing
-	roleRunning // it serves now
-)
-
-// scopeClaim describes one set's copy of a scope.
-type scopeClaim struct {
-	Set   string
-	Epoch uint64
-	Role  copyRole
-	// Newest is the latest commit of a passive copy that a running set reads. Such a copy has no role, but outranks an older backup.
-	Newest clock.Time `json:",omitempty"`
-}
-
-// compareClaims orders copies by their right to serve. A backup never replaces a running copy.
-func compareClaims(a, b scopeClaim) int {
-	if a.Role != b.Role && (min(a.Role, b.Role) == roleNone || max(a.Role, b.Role) == roleRunning) {
-		return cmp.Compare(a.Role, b.Role)
-	}
-	return cmp.Or(cmp.Compare(a.Epoch, b.Epoch), cmp.Compare(a.Role, b.Role), cmp.Compare(b.Set, a.Set))
-}
-
 type setClaims struct {
-	Scopes map[string]scopeClaim  // by ID
-	Planet *cluster.PlanetRestore // from the first set; see registration
+	Scopes map[string]registry.ScopeClaim // by ID
+	Planet *cluster.PlanetRestore         // from the first set; see registration
 }
 
 func (s *replicaSet) claims() (setClaims, error) {
-	regs, err := s.node.registry.fabrics()
-	all := setClaims{Scopes: map[string]scopeClaim{}}
+	regs, err := s.node.registry.Fabrics()
+	all := setClaims{Scopes: map[string]registry.ScopeClaim{}}
 	for _, reg := range regs {
-		if reg.ID == systemID {
+		if reg.ID == registry.SystemID {
 			all.Planet = reg.Planet
 		} else {
 			all.Scopes[reg.ID] = s.claimOf(reg)
@@ -64,22 +38,22 @@ func (s *replicaSet) claims() (setClaims, error) {
 	return all, err
 }
 
-func (s *replicaSet) claimOf(reg registration) scopeClaim {
+func (s *replicaSet) claimOf(reg registry.Registration) registry.ScopeClaim {
 	status, catalog := s.copies.Copy(reg.Number).Status(), s.node.regions.setCatalog()
-	claim, listed := scopeClaim{Set: s.name, Epoch: status.Epoch}, catalog.listed(reg.name())
-	switch waiting := s.restored(reg.name()); {
+	claim, listed := registry.ScopeClaim{Set: s.name, Epoch: status.Epoch}, catalog.listed(reg.FabricName())
+	switch waiting := s.restored(reg.FabricName()); {
 	case waiting != nil:
-		if waiting.isListedIn(catalog, reg.name()) && (reg.Name != systemID || !s.isFurther()) {
+		if waiting.isListedIn(catalog, reg.FabricName()) && (reg.Name != registry.SystemID || !s.isFurther()) {
 			claim.Role = reg.Role
 		}
 	case status.AwaitsTarget(listed):
-		claim.Role = roleHandedOver
+		claim.Role = registry.RoleHandedOver
 	case status.Serving && !status.IsSuperseded(listed) && (reg.Self != 0 || reg.Passive):
-		if claim.Role = roleRunning; listed.Set == s.name {
+		if claim.Role = registry.RoleRunning; listed.Set == s.name {
 			claim.Epoch = max(claim.Epoch, listed.Epoch) // a creation or a join writes its epoch only to the directory
 		}
 	}
-	if p := s.passive(reg.name()); p != nil && p.reg.ID == reg.ID && !p.wasDropped(catalog) && p.isRead() {
+	if p := s.passive(reg.FabricName()); p != nil && p.reg.ID == reg.ID && !p.wasDropped(catalog) && p.isRead() {
 		if h := p.open.Load(); h != nil {
 			claim.Newest = h.fabric.Core().VisibleVector().Newest()
 		}
@@ -89,9 +63,9 @@ func (s *replicaSet) claimOf(reg registration) scopeClaim {
 
 // claimSurvey has the answers of the other sets.
 type claimSurvey struct {
-	best   map[string]scopeClaim // by ID
-	epochs map[string]uint64     // the highest of any copy
-	newest map[string]clock.Time // see scopeClaim.Newest
+	best   map[string]registry.ScopeClaim // by ID
+	epochs map[string]uint64              // the highest of any copy
+	newest map[string]clock.Time          // see registry.ScopeClaim.Newest
 	planet *cluster.PlanetRestore
 	silent []string
 }
@@ -109,14 +83,14 @@ func (s *replicaSet) surveyClaims(ctx context.Context) *claimSurvey {
 		}
 	}
 	calls.Wait()
-	survey := &claimSurvey{best: map[string]scopeClaim{}, epochs: map[string]uint64{}, newest: map[string]clock.Time{}}
+	survey := &claimSurvey{best: map[string]registry.ScopeClaim{}, epochs: map[string]uint64{}, newest: map[string]clock.Time{}}
 	for i, reply := range replies {
 		if survey.planet = cmp.Or(survey.planet, reply.Planet); failures[i] != nil {
 			survey.silent = append(survey.silent, sets[i])
 		}
 		for id, claim := range reply.Scopes {
 			survey.newest[id] = max(survey.newest[id], claim.Newest)
-			if survey.epochs[id] = max(survey.epochs[id], claim.Epoch); compareClaims(claim, survey.best[id]) > 0 {
+			if survey.epochs[id] = max(survey.epochs[id], claim.Epoch); registry.CompareClaims(claim, survey.best[id]) > 0 {
 				survey.best[id] = claim
 			}
 		}
@@ -125,9 +99,9 @@ func (s *replicaSet) surveyClaims(ctx context.Context) *claimSurvey {
 }
 
 // resumeAtStart is Node.resume for a set whose store may be older than those of the others.
-func (n *Node) resumeAtStart(ctx context.Context, reg registration) error {
+func (n *Node) resumeAtStart(ctx context.Context, reg registry.Registration) error {
 	s := n.sets
-	if s == nil || reg.ID == systemID || s.isPassive(reg) {
+	if s == nil || reg.ID == registry.SystemID || s.isPassive(reg) {
 		return n.resume(ctx, reg)
 	}
 	if reg.Restored && s.recovery.undecided.Load() {
@@ -140,27 +114,27 @@ func (n *Node) resumeAtStart(ctx context.Context, reg registration) error {
 	if s.isSuperseded(reg) {
 		return s.deleteCopy(reg)
 	}
-	if rival.Role == roleRunning && rival.Epoch > s.claimOf(reg).Epoch {
-		s.recovery.movedOn.Store(reg.name(), rival)
+	if rival.Role == registry.RoleRunning && rival.Epoch > s.claimOf(reg).Epoch {
+		s.recovery.movedOn.Store(reg.FabricName(), rival)
 		return s.deleteCopy(reg)
 	}
 	return n.resume(ctx, reg)
 }
 
 // isSuperseded reports whether a copy takes itself for the serving one, although the directory has a later handover.
-func (s *replicaSet) isSuperseded(reg registration) bool {
+func (s *replicaSet) isSuperseded(reg registry.Registration) bool {
 	if !s.hasOthers() {
 		return false
 	}
 	catalog, status := s.node.regions.setCatalog(), s.copies.Copy(reg.Number).Status()
-	return status.Serving && catalog.listings[reg.name()].ID == reg.ID && status.IsSuperseded(catalog.listed(reg.name()))
+	return status.Serving && catalog.listings[reg.FabricName()].ID == reg.ID && status.IsSuperseded(catalog.listed(reg.FabricName()))
 }
 
 // deleteCopy deletes a scope that is not open.
-func (s *replicaSet) deleteCopy(reg registration) error {
+func (s *replicaSet) deleteCopy(reg registry.Registration) error {
 	s.node.log.Info("deleting an outdated copy of a fabric that this set does not serve", "fabric", reg.ID)
 	reg.Passive, reg.Joining = true, true // a start after a crash finishes the removal
-	if err := s.node.registry.set(reg); err != nil {
+	if err := s.node.registry.Set(reg); err != nil {
 		return err
 	}
 	return s.addPassive(reg).remove()
@@ -173,17 +147,17 @@ func (s *replicaSet) dropIfSuperseded(ctx context.Context, l listing.Listing, h 
 	}
 	n := s.node
 	defer n.delegator.pinID(l.ID)()
-	if h = s.served(h.reg.name()); h == nil || !s.isSuperseded(*h.registered.Load()) {
+	if h = s.served(h.reg.FabricName()); h == nil || !s.isSuperseded(*h.registered.Load()) {
 		return true
 	}
 	if errors.Is(s.announce(ctx), errReplacementHeard) { // its copy may be the newer one, which the next start salvages
 		return true
 	}
 	n.log.Error("this set has served an outdated copy of a fabric that another set serves", "fabric", l.ID)
-	h.salvageAndDrop(ctx, salvageExtent{})
+	h.salvageAndDrop(ctx, salvage.Extent{})
 	batch := n.db.NewBatch()
-	batch.DeleteRange(unsentPrefix(l.ID), layout.End(unsentPrefix(l.ID))) // the serving copy has most of these commits
-	if err := n.registry.apply(batch); err != nil {
+	batch.DeleteRange(registry.UnsentPrefix(l.ID), layout.End(registry.UnsentPrefix(l.ID))) // the serving copy has most of these commits
+	if err := n.registry.Apply(batch); err != nil {
 		n.storeFailed(err)
 	}
 	return true

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 )
 
 // The guard learns the clocks of other locations from the heartbeats of the system fabric, because idle scopes suspend theirs. A
@@ -15,7 +16,7 @@ type peerClock struct{ WallMs, AgeMs int64 }
 
 func (s *replicaSet) peerClocks(context.Context, any) (map[string]peerClock, error) {
 	n, clocks := s.node, map[string]peerClock{}
-	for _, p := range n.fabricByID(systemID).runner().Status().Peers {
+	for _, p := range n.fabricByID(registry.SystemID).runner().Status().Peers {
 		if wall, known := n.guard.wallOf(p.Name, p.Silent); known && p.Connected && p.Silent >= 0 {
 			clocks[p.Name] = peerClock{wall, p.Silent}
 		}
@@ -41,7 +42,7 @@ func (s *replicaSet) followClocks(ctx context.Context) {
 			continue
 		}
 		began := n.env.Clock.Monotonic()
-		clocks, err := callSet[map[string]peerClock](ctx, s, firstSet, callClocks, nil)
+		clocks, err := callSet[map[string]peerClock](ctx, s, registry.FirstSet, callClocks, nil)
 		wall, took := n.guard.trusted.WallMs(), n.env.Clock.Monotonic()-began
 		if err != nil || took > n.cfg.Limits.ClockOffset/4 { // a late reply would make this clock seem ahead
 			continue

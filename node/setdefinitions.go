@@ -32,7 +32,7 @@ func (p *parentLink) sendDefinitions(ctx context.Context, definitions []byte) er
 	}
 	ctx, cancel := context.WithTimeout(ctx, regionCatchUpTimeout)
 	defer cancel()
-	_, err = p.directory.CallAt(ctx, n.cfg.Location.Name, parent.reg.ref(), methodCopyToParent, body)
+	_, err = p.directory.CallAt(ctx, n.cfg.Location.Name, parent.reg.Ref(), methodCopyToParent, body)
 	return err
 }
 

@@ -14,6 +14,8 @@ import (
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/cluster/listing"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/location/directory"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/replication/physical"
 	"github.com/selvedge-db/selvedge/value"
@@ -54,11 +56,11 @@ func readSets(system *fabric.Fabric, location string) (sets map[string]setRecord
 	v := system.View()
 	defer func() { _ = v.Close() }()
 	sets, prefix := map[string]setRecord{}, mesh.Endpoint(location, "")
-	scanErr := v.Each(locationsCollection, prefix, false, func(d fabric.Document) bool {
+	scanErr := v.Each(directory.LocationsCollection, prefix, false, func(d fabric.Document) bool {
 		name, isSet := strings.CutPrefix(d.Key, prefix)
 		if isSet {
 			var doc value.Value
-			doc, err = decodeEntry(d)
+			doc, err = directory.DecodeEntry(d)
 			sets[strings.Clone(name)] = setRecordOf(doc)
 		}
 		return isSet && err == nil
@@ -70,9 +72,9 @@ func readSets(system *fabric.Fabric, location string) (sets map[string]setRecord
 type setCatalog struct {
 	location string
 	sets     map[string]setRecord
-	listings map[fabricName]listing.Listing // of the scopes that exist; nil without sets
-	assigned map[fabricName]physical.Listed
-	lost     map[fabricName]bool // the scopes of this location that are assigned to lostSet
+	listings map[registry.FabricName]listing.Listing // of the scopes that exist; nil without sets
+	assigned map[registry.FabricName]physical.Listed
+	lost     map[registry.FabricName]bool // the scopes of this location that are assigned to lostSet
 }
 
 // lastSetCatalog outlasts the roles of a machine, and the times in which the directory cannot be read.
@@ -96,7 +98,7 @@ func (d *regionDirectory) setCatalog() *setCatalog {
 }
 
 // updateSetCatalog is part of each rebuild of the regionCatalog.
-func (d *regionDirectory) updateSetCatalog(latest map[fabricName]listing.Listing) {
+func (d *regionDirectory) updateSetCatalog(latest map[registry.FabricName]listing.Listing) {
 	n := d.node
 	if n.shared.sets == nil {
 		return
@@ -110,11 +112,11 @@ func (d *regionDirectory) updateSetCatalog(latest map[fabricName]listing.Listing
 	}
 	c := &setCatalog{location: n.cfg.Location.Name, sets: sets}
 	if len(sets) > 0 {
-		c.listings, c.assigned, c.lost = map[fabricName]listing.Listing{}, map[fabricName]physical.Listed{}, map[fabricName]bool{}
+		c.listings, c.assigned, c.lost = map[registry.FabricName]listing.Listing{}, map[registry.FabricName]physical.Listed{}, map[registry.FabricName]bool{}
 		for name, l := range latest {
 			if l.Lives() {
 				c.listings[name], c.assigned[name] = l, c.listedIn(l)
-				if c.assigned[name].Set == firstSet && l.Locations[c.location] && isLost(l, c.location) {
+				if c.assigned[name].Set == registry.FirstSet && l.Locations[c.location] && isLost(l, c.location) {
 					c.lost[name] = true
 				}
 			}
@@ -131,15 +133,15 @@ func (d *regionDirectory) updateSetCatalog(latest map[fabricName]listing.Listing
 func (c *setCatalog) names() []string { return slices.Sorted(maps.Keys(c.sets)) }
 
 // listed returns the set that the directory names for a scope. The first set answers for those that do not exist.
-func (c *setCatalog) listed(name fabricName) physical.Listed {
-	return cmp.Or(c.assigned[name], physical.Listed{Set: firstSet})
+func (c *setCatalog) listed(name registry.FabricName) physical.Listed {
+	return cmp.Or(c.assigned[name], physical.Listed{Set: registry.FirstSet})
 }
 
 // listedIn reads a listing. The scopes of a set that no longer exists return to the first.
 func (c *setCatalog) listedIn(l listing.Listing) physical.Listed {
 	a := l.AssignmentAt(c.location)
 	if _, exists := c.sets[a.Set]; !exists {
-		a.Set = firstSet
+		a.Set = registry.FirstSet
 	}
 	return physical.Listed{Set: a.Set, Epoch: a.Epoch}
 }
@@ -147,7 +149,7 @@ func (c *setCatalog) listedIn(l listing.Listing) physical.Listed {
 // setAddresses implements machine.Config.SetAddresses.
 func (h *machineHost) setAddresses(set string) []string {
 	addresses := strings.Fields(h.shared.sets.get().sets[set].Peers)
-	if set == firstSet {
+	if set == registry.FirstSet {
 		addresses = append(addresses, h.cfg.Machine.FirstSet...)
 		slices.Sort(addresses)
 	}
@@ -155,10 +157,10 @@ func (h *machineHost) setAddresses(set string) []string {
 }
 
 // listsRegionIn reports whether the directory assigns a region of a fabric to a set of this location.
-func (d *regionDirectory) listsRegionIn(parent fabricName, set string) bool {
-	regions, _ := d.List(parent.tenant, parent.name) // the caller asks again
+func (d *regionDirectory) listsRegionIn(parent registry.FabricName, set string) bool {
+	regions, _ := d.List(parent.Tenant, parent.Name) // the caller asks again
 	catalog := d.setCatalog()
-	return slices.ContainsFunc(regions, func(r regional.Info) bool { return r.Member && catalog.listed(parent.region(r.Name)).Set == set })
+	return slices.ContainsFunc(regions, func(r regional.Info) bool { return r.Member && catalog.listed(parent.Region(r.Name)).Set == set })
 }
 
 // SetURL implements regional.SetDirectory.
@@ -188,7 +190,7 @@ func (s *replicaSet) record() (setRecord, error) {
 	if err := n.ensureSetID(earlier.ID); err != nil {
 		return setRecord{}, err
 	}
-	id, _, err := n.registry.identity()
+	id, _, err := n.registry.Identity()
 	r := setRecord{URL: n.URL(), Mesh: n.cfg.Mesh.Advertise, Machines: n.shared.owned.meshAddresses(earlier.Machines), ID: id.SetID, Peers: strings.Join(peers, " "),
 		Draining: earlier.Draining, Rejoined: s.rejoinedAs(), Level: n.level}
 	if s.isFurther() {
@@ -220,7 +222,7 @@ func (s *replicaSet) writeRecords(ctx context.Context, records map[string]setRec
 	var writes []fabric.Write
 	for name, r := range records {
 		key := mesh.Endpoint(s.node.cfg.Location.Name, name)
-		writes = append(writes, fabric.NewWrite(fabric.UpsertPatch, locationsCollection, key, r.document(key)))
+		writes = append(writes, fabric.NewWrite(fabric.UpsertPatch, directory.LocationsCollection, key, r.document(key)))
 	}
 	return s.commitDirectory(ctx, writes...)
 }
@@ -228,14 +230,14 @@ func (s *replicaSet) writeRecords(ctx context.Context, records map[string]setRec
 // listAsServer tells the directory that this set serves a scope, and under which replica id.
 func (s *replicaSet) listAsServer(ctx context.Context, h *hosted) error {
 	catalog := s.node.regions.setCatalog()
-	l, exists := catalog.listings[h.reg.name()]
+	l, exists := catalog.listings[h.reg.FabricName()]
 	status := s.copies.Copy(h.reg.Number).Status()
-	if !exists || l.ID != h.reg.ID || h.reg.Name == systemID || catalog.isDropped(h) || !status.Serving || status.IsSuperseded(catalog.listedIn(l)) {
+	if !exists || l.ID != h.reg.ID || h.reg.Name == registry.SystemID || catalog.isDropped(h) || !status.Serving || status.IsSuperseded(catalog.listedIn(l)) {
 		return nil
 	}
 	stored := l.AssignmentAt(catalog.location)
 	own := listing.Assignment{Set: s.name, Epoch: max(status.Epoch, stored.Epoch), Self: cmp.Or(h.registered.Load().Self, stored.Self)}
-	if own == stored || stored.Set == "" && own.Epoch == 0 && s.name == firstSet {
+	if own == stored || stored.Set == "" && own.Epoch == 0 && s.name == registry.FirstSet {
 		return nil
 	}
 	return s.assign(ctx, l, own)
@@ -245,15 +247,15 @@ func (s *replicaSet) listAsServer(ctx context.Context, h *hosted) error {
 func (s *replicaSet) assign(ctx context.Context, l listing.Listing, a listing.Assignment) error {
 	write := listingPatch(l.Key, a.Patch(s.node.cfg.Location.Name))
 	write.IfRev = l.Rev
-	_, err := s.node.fabricByID(systemID).fabric.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{write}})
+	_, err := s.node.fabricByID(registry.SystemID).fabric.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{write}})
 	if fabric.CodeOf(err) == fabric.ReadOnly {
-		_, err = runInSet(ctx, s, firstSet, callAssign, assignRequest{l.Key, l.Rev, a}, s.serveAssign)
+		_, err = runInSet(ctx, s, registry.FirstSet, callAssign, assignRequest{l.Key, l.Rev, a}, s.serveAssign)
 	}
 	return err
 }
 
 // lastIdentity returns the replica id that this location has last had in a fabric, in any of its sets, or zero.
 func (n *Node) lastIdentity(id string, l listing.Listing) (clock.Origin, error) {
-	last, _, err := n.registry.last(id)
+	last, _, err := n.registry.Last(id)
 	return n.laterIdentity(last, l.AssignmentAt(n.cfg.Location.Name).Self), err
 }

@@ -7,6 +7,8 @@ import (
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/location/directory"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/node/machine/balance"
 	"github.com/selvedge-db/selvedge/value"
@@ -37,7 +39,7 @@ func (a setAdmin) SetDraining(ctx context.Context, set string, draining bool) er
 		return api.Fail(api.Refused, "no set besides %s could take its fabrics: add a set, or end the drain of one", set)
 	}
 	patch := value.Object().With("draining", value.Bool(draining))
-	return s.commitDirectory(ctx, fabric.NewWrite(fabric.UpsertPatch, locationsCollection, mesh.Endpoint(catalog.location, set), patch))
+	return s.commitDirectory(ctx, fabric.NewWrite(fabric.UpsertPatch, directory.LocationsCollection, mesh.Endpoint(catalog.location, set), patch))
 }
 
 // drainObstacle says why a draining set makes no progress, or "".
@@ -51,7 +53,7 @@ func drainObstacle(r *setReport, all []*setReport) (obstacle string) {
 	next, _ := balance.NextMove(balanceInput(all, nil), nil, 0, 0)
 	for _, s := range r.Scopes {
 		switch id := scopeKey(s.Tenant, s.Fabric); {
-		case s.Passive || s.Fabric == systemID:
+		case s.Passive || s.Fabric == registry.SystemID:
 		case next != nil && next.Reason == balance.Drain:
 			if next.ID == id {
 				return s.MoveError
@@ -76,8 +78,8 @@ func (a setAdmin) Remove(ctx context.Context, set string) error {
 	switch err := a.checkName(set); {
 	case err != nil:
 		return err
-	case set == firstSet:
-		return api.Fail(api.Refused, "set %s serves the fabrics %s, and cannot be removed", set, systemID)
+	case set == registry.FirstSet:
+		return api.Fail(api.Refused, "set %s serves the fabrics %s, and cannot be removed", set, registry.SystemID)
 	case n.shared.isDev():
 		return api.Fail(api.Refused, "selvedge dev starts all sets of its data folder: leave set %s drained, or use another folder", set)
 	case !record.Draining:
@@ -92,11 +94,11 @@ func (a setAdmin) Remove(ctx context.Context, set string) error {
 	if err := (droppedStore{n}).takeOver(ctx, set); err != nil {
 		return err
 	}
-	if err := n.registry.put(removedSetKey(record.ID), n.env.Clock.WallMs()); err != nil {
+	if err := n.registry.Put(removedSetKey(record.ID), n.env.Clock.WallMs()); err != nil {
 		return err
 	}
 	return s.commitDirectory(ctx, recordFormerSet(n.cfg.Location.Name, set),
-		fabric.NewWrite(fabric.Remove, locationsCollection, mesh.Endpoint(n.cfg.Location.Name, set), value.Null()))
+		fabric.NewWrite(fabric.Remove, directory.LocationsCollection, mesh.Endpoint(n.cfg.Location.Name, set), value.Null()))
 }
 
 // checkEmpty refuses the removal of a set that has, or may get, the only current copy of a scope.
@@ -122,12 +124,12 @@ func checkEmpty(set string, reports []*setReport) error {
 // stopRemoved ends all machines of this set for good.
 func (s *replicaSet) stopRemoved(id string) error {
 	n := s.node
-	_ = n.registry.put(removedSetKey(id), n.env.Clock.WallMs()) // the first set would say it again
+	_ = n.registry.Put(removedSetKey(id), n.env.Clock.WallMs()) // the first set would say it again
 	n.fail(setRemovedError{})
 	return setRemovedError{}
 }
 
 // wasRemoved reports whether the directory lacks a set because of Remove. One whose removal was interrupted is still listed.
 func (s *replicaSet) wasRemoved(set, id string) bool {
-	return s.node.regions.setCatalog().sets[set].ID != id && s.node.registry.timeAt(removedSetKey(id)) != 0
+	return s.node.regions.setCatalog().sets[set].ID != id && s.node.registry.TimeAt(removedSetKey(id)) != 0
 }

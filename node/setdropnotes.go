@@ -11,6 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/cluster/subject"
 	"github.com/selvedge-db/selvedge/fabric/layout"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/internal/rpc"
 )
 
@@ -104,27 +105,29 @@ func parentOfNote(key string) regional.Ref {
 
 // expireOf also notes the creation of the parent, because a set that is down can miss both a drop and the next creation.
 func (d droppedStore) expireOf(parent regional.Ref) error {
-	n, name, key := d.node, fabricName{parent.Tenant, parent.Fabric}, dropNoteKey(parent, parentNote)
+	n, name, key := d.node, registry.FabricName{Tenant: parent.Tenant, Name: parent.Fabric}, dropNoteKey(parent, parentNote)
 	catalog := n.regions.setCatalog()
-	note, found, err := n.registry.dropNote(key)
-	if err != nil || len(catalog.sets) == 0 || parent.Tenant == n.tenant && parent.Fabric == systemID {
+	note, found, err := readDropNote(n.registry, key)
+	if err != nil || len(catalog.sets) == 0 || parent.Tenant == n.tenant && parent.Fabric == registry.SystemID {
 		return err
 	}
 	if found && catalog.hasDropped(name, note.ParentID, note.Founders) || !catalog.holds(name) && n.named(name) == nil {
-		return n.registry.deleteDropNotes(parent)
+		return deleteDropNotes(n.registry, parent)
 	}
 	if l, exists := catalog.listings[name]; exists && !found {
-		return n.registry.put(key, dropNote{ParentID: l.ID, Founders: l.LiveFounders()})
+		return n.registry.Put(key, dropNote{ParentID: l.ID, Founders: l.LiveFounders()})
 	}
 	return nil
 }
 
 // holds reports whether the directory lists this location for a scope.
-func (c *setCatalog) holds(name fabricName) bool { return c.listings[name].Locations[c.location] }
+func (c *setCatalog) holds(name registry.FabricName) bool {
+	return c.listings[name].Locations[c.location]
+}
 
 // keepErasuresInTransit saves the erasures of a region that was dropped during its handover, when no set had it open.
 func keepErasuresInTransit(p *passiveCopy) {
-	n, status, ref := p.set.node, p.copy.Status(), refOf(p.reg.Tenant, p.reg.Name)
+	n, status, ref := p.set.node, p.copy.Status(), registry.RefOf(p.reg.Tenant, p.reg.Name)
 	if ref.Region == "" || !status.HandedOver && !status.Serving {
 		return
 	}

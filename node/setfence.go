@@ -12,6 +12,8 @@ import (
 	"github.com/selvedge-db/selvedge/cluster"
 	"github.com/selvedge-db/selvedge/internal/backoff"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/location/directory"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/mesh"
 )
 
@@ -72,7 +74,7 @@ func (s *replicaSet) confirmWrite() error {
 	if n := s.node; s.wasPaused(s.fence.awakeAt.Load()) {
 		ctx, cancel := context.WithTimeout(n.ctx, 2*setWaitTimeout)
 		defer cancel()
-		for s.wasPaused(s.fence.awakeAt.Load()) && env.Sleep(ctx, n.env.Clock, copyPollInterval) == nil {
+		for s.wasPaused(s.fence.awakeAt.Load()) && env.Sleep(ctx, n.env.Clock, directory.CopyPollInterval) == nil {
 		}
 	}
 	if s.fence.replaced.Load() {
@@ -84,7 +86,7 @@ func (s *replicaSet) confirmWrite() error {
 // otherLocations returns their addresses. Unlike Node.peers, it does not wait for a commit that confirmWrite holds.
 func (s *replicaSet) otherLocations() (addresses []string) {
 	n := s.node
-	_, members := n.fabricByID(systemID).fabric.Known()
+	_, members := n.fabricByID(registry.SystemID).fabric.Known()
 	for _, m := range members.Counted() {
 		if m.Name != n.cfg.Location.Name {
 			addresses = append(addresses, n.addressOf(m))
@@ -114,7 +116,7 @@ func (s *replicaSet) checkNotReplaced(ctx context.Context) error {
 			warnAt = now + setWaitTimeout/2
 			n.log.Warn("this set waits before it serves", "because", errNoWitness)
 		}
-		if err := env.Sleep(ctx, n.env.Clock, backoff.Policy{Min: copyPollInterval, Max: time.Second}.Delay(attempt)); err != nil {
+		if err := env.Sleep(ctx, n.env.Clock, backoff.Policy{Min: directory.CopyPollInterval, Max: time.Second}.Delay(attempt)); err != nil {
 			return err
 		}
 	}
@@ -134,7 +136,7 @@ func (s *replicaSet) askIfReplaced(ctx context.Context) error {
 			return err
 		}
 	}
-	id, _, err := n.registry.identity()
+	id, _, err := n.registry.Identity()
 	if err != nil {
 		return err
 	}
@@ -160,7 +162,7 @@ func (s *replicaSet) askIfReplaced(ctx context.Context) error {
 }
 
 func (d *regionDirectory) addressOfSet(location, set string) string {
-	return d.node.address(endpointOf(location, set), d.endpointAddresses()[mesh.Endpoint(location, set)])
+	return d.node.address(registry.EndpointOf(location, set), d.endpointAddresses()[mesh.Endpoint(location, set)])
 }
 
 // callAddress makes a call over the mesh whose request and reply are JSON.
@@ -178,12 +180,12 @@ func answerIsReplaced(ctx context.Context, n *Node, location string, body []byte
 		return nil, &mesh.CallError{Code: "malformed", Message: err.Error()}
 	}
 	// Two further sets that were replaced together must not confirm each other.
-	if !n.regions.hasSystemData() || n.sets.isFurther() && asker.Set != firstSet && !n.started.Load() {
+	if !n.regions.hasSystemData() || n.sets.isFurther() && asker.Set != registry.FirstSet && !n.started.Load() {
 		return nil, &mesh.CallError{Code: cluster.CodeNotYet, Message: "it is starting"}
 	}
-	system := n.fabricByID(systemID).fabric
+	system := n.fabricByID(registry.SystemID).fabric
 	sets, setsErr := readSets(system, location)
-	_, replaced, err := system.Get(ctx, locationsCollection, replacedSetKey(location, asker.ID))
+	_, replaced, err := system.Get(ctx, directory.LocationsCollection, replacedSetKey(location, asker.ID))
 	if err := errors.Join(setsErr, err); err != nil {
 		return nil, err
 	}
@@ -193,7 +195,7 @@ func answerIsReplaced(ctx context.Context, n *Node, location string, body []byte
 // stopReplaced ends a set for good.
 func (s *replicaSet) stopReplaced() error {
 	n, failure := s.node, errReplacementHeard
-	if err := n.registry.updateIdentity(func(id *identityRecord) { id.Replaced = true }); err != nil {
+	if err := n.registry.UpdateIdentity(func(id *registry.Identity) { id.Replaced = true }); err != nil {
 		failure = errors.Join(errSetReplaced, errReplacementHeard, err) // the next start would come here again
 	}
 	s.fence.replaced.Store(true)

@@ -119,7 +119,7 @@ func (s *replicaSet) collectMetrics(to chan<- prometheus.Metric) {
 	gauges := map[*prometheus.Desc]float64{metricSetScopes: 0, metricSetMoves: 0, metricSetLag: m.passiveLag().Seconds(), metricSetLargest: m.largestShare()}
 	for _, h := range s.node.all() {
 		gauges[metricSetScopes]++
-		gauges[metricSetMoves] += oneIf(s.runningMove(h.reg.name()) != nil)
+		gauges[metricSetMoves] += oneIf(s.runningMove(h.reg.FabricName()) != nil)
 	}
 	for d, v := range gauges {
 		to <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, v, location, s.name)

@@ -11,6 +11,8 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/feature"
+	"github.com/selvedge-db/selvedge/internal/location/directory"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -38,7 +40,7 @@ func (s *replicaSet) admit(ctx context.Context, r attachSetRequest) (attachSetRe
 	n := s.node
 	s.placing.Lock()
 	defer s.placing.Unlock()
-	system, sets := n.fabricByID(systemID), n.regions.setCatalog().sets
+	system, sets := n.fabricByID(registry.SystemID), n.regions.setCatalog().sets
 	if !system.holdsAll() {
 		return attachSetReply{}, api.Fail(api.ReadOnly, "%v", errNoDirectory)
 	}
@@ -46,7 +48,7 @@ func (s *replicaSet) admit(ctx context.Context, r attachSetRequest) (attachSetRe
 	reply := attachSetReply{Tenant: n.tenant, Planet: members.Created().String()}
 	err := n.retirePredecessor(ctx)
 	if err == nil {
-		_, reply.Replaced, err = system.fabric.Get(ctx, locationsCollection, replacedSetKey(n.cfg.Location.Name, r.Record.ID))
+		_, reply.Replaced, err = system.fabric.Get(ctx, directory.LocationsCollection, replacedSetKey(n.cfg.Location.Name, r.Record.ID))
 	}
 	if err != nil || reply.Replaced {
 		return reply, err
@@ -88,15 +90,15 @@ func secondSetKey(location string) string { return location + ":second-set" }
 
 func (s *replicaSet) recordSecondSet(ctx context.Context) error {
 	doc := value.Object().With("ms", value.Int(s.node.env.Clock.WallMs()))
-	return s.commitDirectory(ctx, fabric.NewWrite(fabric.Upsert, locationsCollection, secondSetKey(s.node.cfg.Location.Name), doc))
+	return s.commitDirectory(ctx, fabric.NewWrite(fabric.Upsert, directory.LocationsCollection, secondSetKey(s.node.cfg.Location.Name), doc))
 }
 
 func (t setTransport) SeveralSinceMs(ctx context.Context) (int64, error) {
-	stored, found, err := t.node.regions.system.Load().fabric.Get(ctx, locationsCollection, secondSetKey(t.node.cfg.Location.Name))
+	stored, found, err := t.node.regions.system.Load().fabric.Get(ctx, directory.LocationsCollection, secondSetKey(t.node.cfg.Location.Name))
 	if !found {
 		return 0, err
 	}
-	doc, err := decodeEntry(stored)
+	doc, err := directory.DecodeEntry(stored)
 	field, _ := doc.Get("ms")
 	ms, _ := field.Int64()
 	return ms, err
@@ -111,14 +113,14 @@ func (s *replicaSet) awaitsInitialSets(ctx context.Context) bool {
 		return false
 	}
 	n, others := s.node, s.otherNames()
-	if id, _, err := n.registry.identity(); err != nil || id.HadInitialSets {
+	if id, _, err := n.registry.Identity(); err != nil || id.HadInitialSets {
 		return err != nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, placeTimeout)
 	defer cancel()
 	if int64(len(others))+1 >= n.cfg.Machine.InitialSets {
 		if _, errs := callSets[setCapacity](ctx, s, others, callCapacity, nil); cmp.Or(errs...) == nil {
-			return n.registry.updateIdentity(func(id *identityRecord) { id.HadInitialSets = true }) != nil
+			return n.registry.UpdateIdentity(func(id *registry.Identity) { id.HadInitialSets = true }) != nil
 		}
 	}
 	s.initialWarning.Do(func() {
@@ -130,7 +132,7 @@ func (s *replicaSet) awaitsInitialSets(ctx context.Context) bool {
 // attach introduces a further set to the first.
 func (s *replicaSet) attach(ctx context.Context) error {
 	n := s.node
-	id, _, err := n.registry.identity()
+	id, _, err := n.registry.Identity()
 	if err != nil {
 		return err
 	}
@@ -139,7 +141,7 @@ func (s *replicaSet) attach(ctx context.Context) error {
 		return err
 	}
 	encrypted, _ := s.node.db.Encryption()
-	reply, err := callSet[attachSetReply](ctx, s, firstSet, callAttachSet, attachSetRequest{s.name, record, id.Planet, encrypted})
+	reply, err := callSet[attachSetReply](ctx, s, registry.FirstSet, callAttachSet, attachSetRequest{s.name, record, id.Planet, encrypted})
 	if err != nil {
 		return err
 	}
@@ -149,7 +151,7 @@ func (s *replicaSet) attach(ctx context.Context) error {
 	if reply.Replaced {
 		return s.stopReplaced()
 	}
-	return n.registry.updateIdentity(func(id *identityRecord) { id.Tenant, id.Planet = reply.Tenant, reply.Planet })
+	return n.registry.UpdateIdentity(func(id *registry.Identity) { id.Tenant, id.Planet = reply.Tenant, reply.Planet })
 }
 
 // openSystem gives a further set its passive copy of the system fabric. Only a set without a complete one needs the first set to start.
@@ -158,10 +160,10 @@ func (s *replicaSet) openSystem(ctx context.Context) error {
 	if err := n.ensureSetID(""); err != nil {
 		return err
 	}
-	if id, _, err := n.registry.identity(); err != nil || n.registry.timeAt(removedSetKey(id.SetID)) != 0 {
+	if id, _, err := n.registry.Identity(); err != nil || n.registry.TimeAt(removedSetKey(id.SetID)) != 0 {
 		return cmp.Or[error](err, setRemovedError{})
 	}
-	reg, found, err := n.registry.fabric(systemID)
+	reg, found, err := n.registry.Fabric(registry.SystemID)
 	if found {
 		err = s.saveListings(reg)
 	}
@@ -169,7 +171,7 @@ func (s *replicaSet) openSystem(ctx context.Context) error {
 		err = s.resumePassive(reg)
 	}
 	warnAt := n.env.Clock.Monotonic() + setWaitTimeout/2
-	for ; err == nil && n.fabricByID(systemID) == nil; err = env.Sleep(ctx, n.env.Clock, copyPollInterval) {
+	for ; err == nil && n.fabricByID(registry.SystemID) == nil; err = env.Sleep(ctx, n.env.Clock, directory.CopyPollInterval) {
 		failure := s.beginSystemCopy(ctx)
 		if errors.Is(failure, setRemovedError{}) {
 			return failure
@@ -190,18 +192,18 @@ func (s *replicaSet) openSystem(ctx context.Context) error {
 
 func (s *replicaSet) beginSystemCopy(ctx context.Context) error {
 	n := s.node
-	if s.passive(fabricName{n.tenant, systemID}) != nil {
+	if s.passive(registry.FabricName{Tenant: n.tenant, Name: registry.SystemID}) != nil {
 		return nil
 	}
 	if err := s.attach(ctx); err != nil {
 		return err
 	}
-	id, _, err := n.registry.identity()
+	id, _, err := n.registry.Identity()
 	if err != nil {
 		return err
 	}
 	n.tenant = id.Tenant
-	_, err = s.keepPassive(registration{ID: systemID, Tenant: id.Tenant, Name: systemID}, firstSet)
+	_, err = s.keepPassive(registry.Registration{ID: registry.SystemID, Tenant: id.Tenant, Name: registry.SystemID}, registry.FirstSet)
 	return err
 }
 
@@ -219,12 +221,12 @@ func (s *replicaSet) openScopes(ctx context.Context) error {
 	if err := s.checkNotReplaced(ctx); err != nil {
 		return err
 	}
-	regs, err := n.registry.fabrics()
+	regs, err := n.registry.Fabrics()
 	if err != nil {
 		return err
 	}
 	for _, reg := range parentsFirst(regs) {
-		if reg.ID != systemID && (reg.Self != 0 || reg.Passive) {
+		if reg.ID != registry.SystemID && (reg.Self != 0 || reg.Passive) {
 			if err := n.resumeAtStart(ctx, reg); err != nil {
 				return err
 			}
@@ -247,7 +249,7 @@ func (s *replicaSet) awaitPassives(ctx context.Context) {
 	for _, entry := range s.passives.Range {
 		p := entry.(*passiveCopy)
 		for p.open.Load() != nil && !p.caughtUp.Load() && clock.Monotonic() < time.Duration(p.heardAt.Load())+catchUpTimeout {
-			if env.Sleep(ctx, clock, copyPollInterval) != nil {
+			if env.Sleep(ctx, clock, directory.CopyPollInterval) != nil {
 				return
 			}
 		}

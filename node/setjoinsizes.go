@@ -10,6 +10,7 @@ import (
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/cluster/listing"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/mesh"
 )
 
@@ -42,9 +43,9 @@ func serveScopeSizes(ctx context.Context, n *Node, from string, body []byte) ([]
 	if err := json.Unmarshal(body, &r); err != nil {
 		return nil, &mesh.CallError{Code: codeMalformedCall, Message: err.Error()}
 	}
-	system := n.fabricByID(systemID)
+	system := n.fabricByID(registry.SystemID)
 	if system == nil || !n.started.Load() {
-		return nil, noFabric(systemID)
+		return nil, noFabric(registry.SystemID)
 	}
 	ctx, cancel := context.WithTimeout(ctx, placeTimeout/2)
 	defer cancel()
@@ -52,7 +53,7 @@ func serveScopeSizes(ctx context.Context, n *Node, from string, body []byte) ([]
 	sizes := map[string]int64{}
 	for _, id := range r.IDs {
 		if h := n.fabricByID(id); h != nil {
-			if listed, _ := n.regions.reader().listsLocation(h.reg, from); listed {
+			if listed, _ := n.regions.reader().ListsLocation(h.reg, from); listed {
 				sizes[id] = scopeBytes(n, h.reg.Number)
 			}
 		}
@@ -66,7 +67,7 @@ func (s *replicaSet) sizeSource(l listing.Listing) mesh.Peer {
 	seen, planet := n.regions.system.Load().fabric.Known()
 	for _, name := range append([]string{l.Anchor}, slices.Sorted(maps.Keys(l.Locations))...) {
 		if m, joined := planet.ByName(name); joined && name != n.cfg.Location.Name {
-			return n.regions.servingPeer(fabricName{l.Tenant, l.Name}, mesh.Peer{Name: name, Address: n.regions.addressOf(m, seen)})
+			return n.regions.servingPeer(registry.FabricName{Tenant: l.Tenant, Name: l.Name}, mesh.Peer{Name: name, Address: n.regions.addressOf(m, seen)})
 		}
 	}
 	return mesh.Peer{}
@@ -74,7 +75,7 @@ func (s *replicaSet) sizeSource(l listing.Listing) mesh.Peer {
 
 // measureJoin also measures the other unassigned scopes of the same source, to save a round trip for each.
 func (s *replicaSet) measureJoin(ctx context.Context, l listing.Listing) pendingJoin {
-	n, name := s.node, fabricName{l.Tenant, l.Name}
+	n, name := s.node, registry.FabricName{Tenant: l.Tenant, Name: l.Name}
 	entry, _ := s.joins.Load(name)
 	now, source := n.env.Clock.Monotonic(), s.sizeSource(l)
 	if j, _ := entry.(pendingJoin); j.id == l.ID && j.set == "" && now < j.measuredAt+joinSizeTTL {
@@ -83,7 +84,7 @@ func (s *replicaSet) measureJoin(ctx context.Context, l listing.Listing) pending
 	if !s.hasOthers() || source.Name == "" {
 		return pendingJoin{}
 	}
-	catalog, ids := n.regions.setCatalog(), map[fabricName]string{}
+	catalog, ids := n.regions.setCatalog(), map[registry.FabricName]string{}
 	for other, l := range catalog.listings {
 		if l.Locations[catalog.location] && l.AssignmentAt(catalog.location).Set != s.name && s.mayAdopt(l) && s.sizeSource(l) == source {
 			ids[other] = l.ID
@@ -108,14 +109,14 @@ func (s *replicaSet) askSizes(ctx context.Context, source mesh.Peer, ids []strin
 	return sizes
 }
 
-func (s *replicaSet) warnOfNoRoom(name fabricName, j pendingJoin) {
+func (s *replicaSet) warnOfNoRoom(name registry.FabricName, j pendingJoin) {
 	if j.warned {
 		return
 	}
 	j.warned = true
 	s.joins.Store(name, j)
 	s.node.log.Warn("no running set has the disk for a fabric: add a set, or free some room", "fabric", j.id, "bytes", j.bytes)
-	s.node.note(api.EventWarn, "fabric", name.tenant, "fabric %q waits for a set with room for its %d MiB", name.name, j.bytes>>20)
+	s.node.note(api.EventWarn, "fabric", name.Tenant, "fabric %q waits for a set with room for its %d MiB", name.Name, j.bytes>>20)
 }
 
 // joinCapacity is the capacity that a set will have after some joins.
@@ -142,9 +143,9 @@ func (s *replicaSet) serveCapacity(_ context.Context, joins map[string]int64) (c
 
 // capacityAfterJoins returns zeros for a set that does not answer. It forgets the joins that have ended.
 func (s *replicaSet) capacityAfterJoins(ctx context.Context, set string) setCapacity {
-	catalog, sizes, names := s.node.regions.setCatalog(), map[string]int64{}, map[string]fabricName{}
+	catalog, sizes, names := s.node.regions.setCatalog(), map[string]int64{}, map[string]registry.FabricName{}
 	for key, entry := range s.joins.Range {
-		switch name, j := key.(fabricName), entry.(pendingJoin); {
+		switch name, j := key.(registry.FabricName), entry.(pendingJoin); {
 		case !catalog.listings[name].Locations[catalog.location], j.set != "" && (j.bytes == 0 || catalog.listed(name).Epoch > j.epoch):
 			s.joins.Delete(name)
 		case j.set == set:

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/internal/rpc"
 	"github.com/selvedge-db/selvedge/mesh"
 )
@@ -28,7 +29,7 @@ func (s *replicaSet) checkOtherSets(ctx context.Context, h *hosted) error {
 		return nil
 	}
 	n := s.node
-	if h.reg.ID == systemID {
+	if h.reg.ID == registry.SystemID {
 		_, errs := callSets[any](ctx, s, s.otherNames(), callCheckDeparture, nil)
 		return cmp.Or(errs...)
 	}
@@ -141,13 +142,13 @@ func (s *replicaSet) stopOthers(left bool) {
 	if !left && errors.Is(s.askIfReplaced(ctx), errReplacementHeard) { // the other sets stay in the planet
 		return
 	}
-	id, _, _ := s.node.registry.identity() // without it they go on, and other locations reject them
+	id, _, _ := s.node.registry.Identity() // without it they go on, and other locations reject them
 	callSets[any](ctx, s, s.otherNames(), callStop, stopOrder{id.SetID, left})
 }
 
 func (s *replicaSet) serveStop(_ context.Context, o stopOrder) (any, error) {
 	n := s.node
-	if n.regions.setCatalog().sets[firstSet].ID != o.FirstSetID {
+	if n.regions.setCatalog().sets[registry.FirstSet].ID != o.FirstSetID {
 		return nil, nil
 	}
 	if !o.Left {

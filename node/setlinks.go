@@ -10,6 +10,7 @@ import (
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/dispatch"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/location/directory"
 	"github.com/selvedge-db/selvedge/internal/rpc"
 	"github.com/selvedge-db/selvedge/internal/waitlock"
 	"github.com/selvedge-db/selvedge/node/regioncall"
@@ -69,7 +70,7 @@ func (l *setLinks) await(ctx context.Context, set, scope string) (*rpc.Conn, err
 		if err == nil {
 			return conn, nil
 		}
-		if n.env.Clock.Monotonic() > giveUpAt || n.ctx.Err() != nil || env.Sleep(ctx, n.env.Clock, copyPollInterval) != nil {
+		if n.env.Clock.Monotonic() > giveUpAt || n.ctx.Err() != nil || env.Sleep(ctx, n.env.Clock, directory.CopyPollInterval) != nil {
 			return nil, api.Fail(api.ShuttingDown, "%s", dispatch.SetUnavailable(set, scope)).WithCause(errSetUnreachable)
 		}
 	}

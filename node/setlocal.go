@@ -11,6 +11,9 @@ import (
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/crdt"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/location/directory"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
+	"github.com/selvedge-db/selvedge/internal/location/salvage"
 	"github.com/selvedge-db/selvedge/internal/rpc"
 	"github.com/selvedge-db/selvedge/stream"
 	"github.com/selvedge-db/selvedge/value"
@@ -54,21 +57,21 @@ const returnBatchBytes = 256 << 10
 // returnLocalData does nothing unless the first set was replaced.
 func (p *passiveCopy) returnLocalData(ctx context.Context) error {
 	s, n, h := p.set, p.set.node, p.open.Load()
-	if h == nil || p.reg.Name != systemID {
+	if h == nil || p.reg.Name != registry.SystemID {
 		return nil
 	}
-	firstSetID := n.regions.setCatalog().sets[firstSet].ID
-	reg, _, err := n.registry.fabric(p.reg.ID)
-	if err == nil && p.reg.ID == systemID {
+	firstSetID := n.regions.setCatalog().sets[registry.FirstSet].ID
+	reg, _, err := n.registry.Fabric(p.reg.ID)
+	if err == nil && p.reg.ID == registry.SystemID {
 		err = s.rememberFirstSet(firstSetID)
 	}
 	if err != nil {
 		return err
 	}
-	from, v := localSource{cmp.Or(reg.FirstSetID, firstSetID), p.reg.scopeID()}, h.fabric.View()
+	from, v := localSource{cmp.Or(reg.FirstSetID, firstSetID), scopeIDOf(p.reg.Named())}, h.fabric.View()
 	defer func() { _ = v.Close() }()
 	for _, c := range v.Collections() {
-		if holdsLocalUserData(&c) && c.HoldsDocuments() {
+		if salvage.HoldsLocalUserData(&c) && c.HoldsDocuments() {
 			if err := s.returnLocal(ctx, from, v, &c); err != nil {
 				n.log.Error("a local collection of a system fabric is only in the salvage file: import it from there", "fabric", p.reg.ID, "collection", c.Name, "error", err)
 			}
@@ -86,11 +89,11 @@ func (p *passiveCopy) returnLocalData(ctx context.Context) error {
 func (s *replicaSet) rememberFirstSet(id string) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	regs, err := s.node.registry.fabrics()
+	regs, err := s.node.registry.Fabrics()
 	for _, reg := range regs {
-		if reg.Name == systemID && reg.ID != systemID && reg.FirstSetID == "" {
+		if reg.Name == registry.SystemID && reg.ID != registry.SystemID && reg.FirstSetID == "" {
 			reg.FirstSetID = id
-			err = errors.Join(err, s.node.registry.set(reg))
+			err = errors.Join(err, s.node.registry.Set(reg))
 		}
 	}
 	return err
@@ -98,18 +101,18 @@ func (s *replicaSet) rememberFirstSet(id string) error {
 
 // noteSource marks the copy of a tenant's system fabric with the set that serves the same replica. A successor's replica has another id.
 func (p *passiveCopy) noteSource(replica clock.Origin, source *scopeState) error {
-	if p.reg.Name != systemID || p.reg.ID == systemID || source.SetID == "" || source.Fabric.Self != replica {
+	if p.reg.Name != registry.SystemID || p.reg.ID == registry.SystemID || source.SetID == "" || source.Fabric.Self != replica {
 		return nil
 	}
 	s := p.set
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	reg, found, err := s.node.registry.fabric(p.reg.ID)
+	reg, found, err := s.node.registry.Fabric(p.reg.ID)
 	if !found || reg.Number != p.reg.Number || reg.FirstSetID == source.SetID {
 		return err
 	}
 	reg.FirstSetID = source.SetID
-	return s.node.registry.set(reg)
+	return s.node.registry.Set(reg)
 }
 
 // returnSubscriptions leaves out those of pipelines, whose positions are of no use without their state.
@@ -124,7 +127,7 @@ func (s *replicaSet) returnSubscriptions(ctx context.Context, from localSource, 
 		}
 		transfer, err := stream.ExportSubscription(f, v, c, p)
 		if err == nil {
-			_, err = callSet[any](ctx, s, firstSet, callReturnSubscription, localSubscription{from, transfer})
+			_, err = callSet[any](ctx, s, registry.FirstSet, callReturnSubscription, localSubscription{from, transfer})
 		}
 		if _, isOlder := errors.AsType[rpc.RemoteError](err); isOlder { // the errors of a known call are in its reply
 			s.node.log.Warn("the first set runs an older version: if it was replaced, create this local subscription again", "fabric", from.Scope.ID, "subscription", p.Name)
@@ -143,14 +146,14 @@ func (s *replicaSet) returnLocal(ctx context.Context, from localSource, v *fabri
 			request.Indexes = append(request.Indexes, index.IndexSpec)
 		}
 	}
-	if created, err := callSet[bool](ctx, s, firstSet, callCreateLocal, request); !created {
+	if created, err := callSet[bool](ctx, s, registry.FirstSet, callCreateLocal, request); !created {
 		return err
 	}
 	var batch []systemWrite
 	var size int
 	var failure error
 	flush := func() bool {
-		_, failure = callSet[any](ctx, s, firstSet, callFillLocal, localDocuments{from, batch})
+		_, failure = callSet[any](ctx, s, registry.FirstSet, callFillLocal, localDocuments{from, batch})
 		batch, size = nil, 0
 		return failure == nil
 	}
@@ -169,8 +172,8 @@ func (s *replicaSet) returnLocal(ctx context.Context, from localSource, v *fabri
 // successorOf returns the fabric that this first set serves in place of a copy, or nil unless the copy is from a replaced set.
 func (s *replicaSet) successorOf(ctx context.Context, from localSource) (*hosted, error) {
 	n := s.node
-	id, _, idErr := n.registry.identity()
-	_, replaced, err := n.fabricByID(systemID).fabric.Get(ctx, locationsCollection, replacedSetKey(n.cfg.Location.Name, from.FirstSetID))
+	id, _, idErr := n.registry.Identity()
+	_, replaced, err := n.fabricByID(registry.SystemID).fabric.Get(ctx, directory.LocationsCollection, replacedSetKey(n.cfg.Location.Name, from.FirstSetID))
 	if err := cmp.Or(idErr, err); err != nil || !replaced || id.SetID == from.FirstSetID {
 		return nil, err
 	}
@@ -196,7 +199,7 @@ func (s *replicaSet) takeSubscription(ctx context.Context, sub localSubscription
 	if h == nil {
 		return nil, err
 	}
-	name := fmt.Sprintf("local subscription %q of stream %q in %s", sub.Name, sub.Stream, systemID)
+	name := fmt.Sprintf("local subscription %q of stream %q in %s", sub.Name, sub.Stream, registry.SystemID)
 	switch created, err := api.ImportSubscription(ctx, n.web.service, h.reg.Tenant, h.reg.Name, sub.FirstSetID, &sub.Transfer); {
 	case errors.Is(err, stream.ErrRepeatedTransfer): // the first arrival has had its event
 	case err != nil && (ctx.Err() != nil || api.AsError(err).Status == http.StatusServiceUnavailable):
@@ -243,7 +246,7 @@ func (s *replicaSet) createLocal(ctx context.Context, c localCollection) (create
 		_, _, err = system.CreateIndex(ctx, c.Spec.Name, c.Indexes[i])
 	}
 	if err == nil {
-		n.note(api.EventInfo, "salvage", h.reg.Tenant, "local collection %q of %s returns from the copy in another set", c.Spec.Name, systemID)
+		n.note(api.EventInfo, "salvage", h.reg.Tenant, "local collection %q of %s returns from the copy in another set", c.Spec.Name, registry.SystemID)
 	}
 	return err == nil, err
 }

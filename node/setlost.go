@@ -8,6 +8,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/cluster/listing"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 )
 
 // After a restore, the directory can assign a scope to a set that lacks it: the scope has moved to the restored set since the backup, or
@@ -28,15 +29,15 @@ func (s *replicaSet) mayBeElsewhere(l listing.Listing) bool {
 }
 
 // lacks reports whether this set should serve a scope, and neither has it nor can join it.
-func (s *replicaSet) lacks(ctx context.Context, catalog *setCatalog, name fabricName) bool {
+func (s *replicaSet) lacks(ctx context.Context, catalog *setCatalog, name registry.FabricName) bool {
 	l := catalog.listings[name]
-	isExpected := catalog.listed(name).Set == s.name && l.Locations[catalog.location] && l.Name != systemID && !catalog.lost[name]
+	isExpected := catalog.listed(name).Set == s.name && l.Locations[catalog.location] && l.Name != registry.SystemID && !catalog.lost[name]
 	if !isExpected || s.served(name) != nil || s.withholds(name) || s.mayBeElsewhere(l) {
 		return false
 	}
-	reg, registered, regErr := s.node.registry.fabric(l.ID)
+	reg, registered, regErr := s.node.registry.Fabric(l.ID)
 	traces, err := s.traces(ctx, l.ID)
-	return cmp.Or(regErr, err) == nil && !traces.Holds && (!registered || s.claimOf(reg).Role == roleNone)
+	return cmp.Or(regErr, err) == nil && !traces.Holds && (!registered || s.claimOf(reg).Role == registry.RoleNone)
 }
 
 // markLost assigns the scopes that this set lacks to lostSet, once all other sets have said that they have no claim.
@@ -58,7 +59,7 @@ func (s *replicaSet) markLost(ctx context.Context) {
 	defer cancel()
 	survey := s.surveyClaims(ctx)
 	for _, l := range missing {
-		if len(survey.silent) > 0 || survey.best[l.ID].Role != roleNone {
+		if len(survey.silent) > 0 || survey.best[l.ID].Role != registry.RoleNone {
 			continue
 		}
 		a := l.AssignmentAt(catalog.location)
@@ -70,14 +71,14 @@ func (s *replicaSet) markLost(ctx context.Context) {
 }
 
 // reportLost adds an event for each lost scope that its last result lacks. Each new owner of the first set thus names all of them.
-func (s *replicaSet) reportLost(ctx context.Context, reported map[fabricName]bool) map[fabricName]bool {
-	catalog, next := s.node.regions.setCatalog(), map[fabricName]bool{}
+func (s *replicaSet) reportLost(ctx context.Context, reported map[registry.FabricName]bool) map[registry.FabricName]bool {
+	catalog, next := s.node.regions.setCatalog(), map[registry.FabricName]bool{}
 	for name := range catalog.lost {
 		id := catalog.listings[name].ID
 		if next[name] = reported[name]; !next[name] && !s.isFurther() && !s.mayHaveCopy(ctx, id) {
 			next[name] = true
 			s.node.log.Error("a fabric is lost: restore a set from a backup that has it, or drop it", "fabric", id)
-			s.node.note(api.EventWarn, "fabric", name.tenant, "%s is lost: restore a set from a backup that has it, with --include if another set had it then, or drop it", name.name)
+			s.node.note(api.EventWarn, "fabric", name.Tenant, "%s is lost: restore a set from a backup that has it, with --include if another set had it then, or drop it", name.Name)
 		}
 	}
 	return next
@@ -100,7 +101,7 @@ var errJoinRuns = errors.New("the join has yet to end")
 // abandonJoin ends this set's attempt to join a lost scope that now belongs to another. Its registration would refuse a passive copy.
 func (s *replicaSet) abandonJoin(ctx context.Context, l listing.Listing) error {
 	n, catalog := s.node, s.node.regions.setCatalog()
-	if !l.Locations[catalog.location] || catalog.listedIn(l).Set == s.name || s.withholds(fabricName{l.Tenant, l.Name}) || s.mayBeElsewhere(l) {
+	if !l.Locations[catalog.location] || catalog.listedIn(l).Set == s.name || s.withholds(registry.FabricName{Tenant: l.Tenant, Name: l.Name}) || s.mayBeElsewhere(l) {
 		return nil
 	}
 	n.mu.Lock()
@@ -108,12 +109,12 @@ func (s *replicaSet) abandonJoin(ctx context.Context, l listing.Listing) error {
 	n.mu.Unlock()
 	n.making.Lock()
 	defer n.making.Unlock()
-	if traces, err := s.traces(ctx, l.ID); err != nil || traces.Holds || s.passive(fabricName{l.Tenant, l.Name}) != nil {
+	if traces, err := s.traces(ctx, l.ID); err != nil || traces.Holds || s.passive(registry.FabricName{Tenant: l.Tenant, Name: l.Name}) != nil {
 		return err
 	}
 	if cancel != nil {
 		cancel()
 		return errJoinRuns
 	}
-	return n.registry.remove(l.ID)
+	return n.registry.Remove(l.ID)
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/selvedge-db/selvedge/api"
 	web_ "github.com/selvedge-db/selvedge/gateway/http"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/node/machine"
 )
 
@@ -59,7 +60,7 @@ type setMonitor struct {
 func (m *setMonitor) run(ctx context.Context) {
 	s, clock := m.set, m.set.node.env.Clock
 	balancer := newSetBalancer(s)
-	var lost map[fabricName]bool
+	var lost map[registry.FabricName]bool
 	for pollAt := clock.Monotonic(); env.Sleep(ctx, clock, min(time.Second, balancer.delay)) == nil; {
 		if s.isFurther() {
 			_ = s.announce(ctx) // tells a set that it was removed; the reconciliation loop reports errors
@@ -139,7 +140,7 @@ func describeSets(reports []*setReport) (list []web_.Set) {
 // reportOfSilent describes a set by the directory and by its last report.
 func (m *setMonitor) reportOfSilent(set string) *setReport {
 	n := m.set.node
-	catalog, sizes := n.regions.setCatalog(), map[fabricName]int64{}
+	catalog, sizes := n.regions.setCatalog(), map[registry.FabricName]int64{}
 	r := &setReport{Set: web_.Set{Name: set, URL: catalog.sets[set].URL}}
 	if entry, known := m.latest.Load(set); known {
 		last := entry.(*setReport)
@@ -149,16 +150,16 @@ func (m *setMonitor) reportOfSilent(set string) *setReport {
 			r.Machines = append(r.Machines, web_.SetMachine{Machine: one.Machine})
 		}
 		for _, scope := range last.Scopes {
-			sizes[fabricName{scope.Tenant, scope.Fabric}] = scope.Bytes
+			sizes[registry.FabricName{Tenant: scope.Tenant, Name: scope.Fabric}] = scope.Bytes
 		}
 	}
-	scopes := map[fabricName]web_.SetScope{}
-	add := func(name fabricName) {
+	scopes := map[registry.FabricName]web_.SetScope{}
+	add := func(name registry.FabricName) {
 		if catalog.listed(name).Set == set {
-			scopes[name] = web_.SetScope{Tenant: name.tenant, Fabric: name.name, Bytes: sizes[name]}
+			scopes[name] = web_.SetScope{Tenant: name.Tenant, Fabric: name.Name, Bytes: sizes[name]}
 		}
 	}
-	add(fabricName{n.tenant, systemID})
+	add(registry.FabricName{Tenant: n.tenant, Name: registry.SystemID})
 	for name, l := range catalog.listings {
 		if l.Locations[catalog.location] {
 			add(name)
@@ -168,7 +169,7 @@ func (m *setMonitor) reportOfSilent(set string) *setReport {
 	return r
 }
 
-func sortedScopes(scopes map[fabricName]web_.SetScope) []web_.SetScope {
+func sortedScopes(scopes map[registry.FabricName]web_.SetScope) []web_.SetScope {
 	return slices.SortedFunc(maps.Values(scopes), func(a, b web_.SetScope) int {
 		return cmp.Or(cmp.Compare(a.Tenant, b.Tenant), cmp.Compare(a.Fabric, b.Fabric))
 	})
@@ -199,11 +200,11 @@ func (m *setMonitor) report(ctx context.Context, request setReportRequest) (*set
 
 // scopes lists the copies in this set. It takes the passive ones first, so as not to miss one that is about to serve.
 func (m *setMonitor) scopes() []web_.SetScope {
-	s, scopes := m.set, map[fabricName]web_.SetScope{}
+	s, scopes := m.set, map[registry.FabricName]web_.SetScope{}
 	catalog := s.node.regions.setCatalog()
-	add := func(name fabricName, number uint32, passive bool) {
+	add := func(name registry.FabricName, number uint32, passive bool) {
 		status := s.copies.Copy(number).Status()
-		scope := web_.SetScope{Tenant: name.tenant, Fabric: name.name, Bytes: s.storedBytes(number), MovesTo: status.Target,
+		scope := web_.SetScope{Tenant: name.Tenant, Fabric: name.Name, Bytes: s.storedBytes(number), MovesTo: status.Target,
 			Passive: status.Target == "" && (passive || !status.Serving)}
 		if status.AwaitsTarget(catalog.listed(name)) {
 			scope.MovesTo, scope.CopiedBytes = status.Set, scope.Bytes
@@ -213,10 +214,10 @@ func (m *setMonitor) scopes() []web_.SetScope {
 		scopes[name] = scope
 	}
 	for name, p := range s.passives.Range {
-		add(name.(fabricName), p.(*passiveCopy).reg.Number, true)
+		add(name.(registry.FabricName), p.(*passiveCopy).reg.Number, true)
 	}
 	for _, h := range s.node.all() {
-		add(h.reg.name(), h.reg.Number, h.passive.Load())
+		add(h.reg.FabricName(), h.reg.Number, h.passive.Load())
 	}
 	return sortedScopes(scopes)
 }

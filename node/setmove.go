@@ -15,6 +15,7 @@ import (
 	web_ "github.com/selvedge-db/selvedge/gateway/http"
 	"github.com/selvedge-db/selvedge/internal/backoff"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/replication/physical"
 )
 
@@ -37,7 +38,7 @@ const (
 // setMove takes a scope from this set to another. The target is stored with the scope's copy, so a move continues after a crash.
 type setMove struct {
 	set   *replicaSet
-	scope named
+	scope registry.Named
 	copy  *physical.Copy
 
 	target string
@@ -52,10 +53,10 @@ type setMove struct {
 
 // beginMove starts to move a scope that this set serves, or returns the move that is under way. With force it may end requests.
 // The move is nil if this set is the target. After the code Overloaded the caller may ask again.
-func (s *replicaSet) beginMove(name fabricName, target string, force bool) (*setMove, error) {
+func (s *replicaSet) beginMove(name registry.FabricName, target string, force bool) (*setMove, error) {
 	s.moving.Lock()
 	defer s.moving.Unlock()
-	h, inTransit := s.served(name), api.Fail(api.Overloaded, "%s is arriving in set %s or leaving it: repeat the request", name.name, s.name)
+	h, inTransit := s.served(name), api.Fail(api.Overloaded, "%s is arriving in set %s or leaving it: repeat the request", name.Name, s.name)
 	if h == nil || s.node.ctx.Err() != nil { // Close may be past its wait for background work
 		return nil, inTransit
 	}
@@ -65,11 +66,11 @@ func (s *replicaSet) beginMove(name fabricName, target string, force bool) (*set
 	case !status.Serving, status.Target == "" && s.runningMove(name) != nil:
 		return nil, inTransit
 	case status.Target != "" && status.Target != target:
-		return nil, api.Fail(api.Refused, "%s is moving to set %s: wait for that, or cancel it", name.name, status.Target)
+		return nil, api.Fail(api.Refused, "%s is moving to set %s: wait for that, or cancel it", name.Name, status.Target)
 	case target == s.name:
 		return nil, nil
-	case name.name == systemID:
-		return nil, api.Fail(api.Refused, "set %s serves every fabric %s; its regions and shards can move", firstSet, systemID)
+	case name.Name == registry.SystemID:
+		return nil, api.Fail(api.Refused, "set %s serves every fabric %s; its regions and shards can move", registry.FirstSet, registry.SystemID)
 	}
 	catalog := s.node.regions.setCatalog()
 	if err := catalog.checkTarget(target); err != nil {
@@ -109,7 +110,7 @@ func (c *setCatalog) targetOf(status physical.Status) string {
 }
 
 // runningMove returns nil if the last move of a scope has ended.
-func (s *replicaSet) runningMove(name fabricName) *setMove {
+func (s *replicaSet) runningMove(name registry.FabricName) *setMove {
 	entry, found := s.moves.Load(name)
 	if !found {
 		return nil
@@ -124,25 +125,25 @@ func (s *replicaSet) runningMove(name fabricName) *setMove {
 }
 
 // continueMove runs the stored move of a scope, if there is one and it is not running. The caller holds s.moving.
-func (s *replicaSet) continueMove(scope named) *setMove {
+func (s *replicaSet) continueMove(scope registry.Named) *setMove {
 	c := s.copies.Copy(scope.Number)
-	if running := s.runningMove(scope.name()); running != nil || c.Status().Target == "" {
+	if running := s.runningMove(scope.FabricName()); running != nil || c.Status().Target == "" {
 		return running
 	}
 	ctx, stop := context.WithCancel(s.node.ctx)
 	m := &setMove{set: s, scope: scope, copy: c, target: c.Status().Target, stop: stop, done: make(chan struct{})}
-	s.moves.Store(scope.name(), m)
+	s.moves.Store(scope.FabricName(), m)
 	s.node.go_(func(ownership context.Context) {
 		defer stop()
 		m.err = m.run(ctx)
 		if failure := m.failure.Load(); failure != nil && m.err != nil {
 			m.err = *failure
-			_, _ = s.offer(ownership, m.target, moveOffer{Scope: scope.scopeID(), Withdrawn: true}) // the lease of the copy ends in any case
+			_, _ = s.offer(ownership, m.target, moveOffer{Scope: scopeIDOf(scope), Withdrawn: true}) // the lease of the copy ends in any case
 		}
 		s.moving.Lock()
 		defer s.moving.Unlock()
 		if m.err == nil {
-			s.moves.Delete(scope.name())
+			s.moves.Delete(scope.FabricName())
 		}
 		close(m.done)
 	})
@@ -150,23 +151,23 @@ func (s *replicaSet) continueMove(scope named) *setMove {
 }
 
 // cancelMove succeeds if the scope is then neither in the target nor on its way there.
-func (s *replicaSet) cancelMove(name fabricName, target string) error {
+func (s *replicaSet) cancelMove(name registry.FabricName, target string) error {
 	s.moving.Lock()
 	defer s.moving.Unlock()
 	h, m := s.served(name), s.runningMove(name)
 	if h != nil {
 		m = s.continueMove(h.reg) // a new owner may not have come to it yet
 	}
-	tooLate := api.Fail(api.Refused, "the move of %s is past its handover, and cannot be cancelled: move it back", name.name)
+	tooLate := api.Fail(api.Refused, "the move of %s is past its handover, and cannot be cancelled: move it back", name.Name)
 	switch {
 	case m != nil && m.target != target && m.failure.Load() == nil:
-		return api.Fail(api.Refused, "%s is moving to set %s, not to %s: name that set", name.name, m.target, target)
+		return api.Fail(api.Refused, "%s is moving to set %s, not to %s: name that set", name.Name, m.target, target)
 	case target == s.name, m == nil && h == nil:
 		return tooLate
 	case m == nil:
 		return nil
 	}
-	err := m.abandon(api.Fail(api.Refused, "the move of %s to set %s was cancelled", name.name, target))
+	err := m.abandon(api.Fail(api.Refused, "the move of %s to set %s was cancelled", name.Name, target))
 	if errors.Is(err, physical.ErrPassive) {
 		return tooLate
 	}
@@ -267,7 +268,7 @@ func scopeBytes(n *Node, number uint32) int64 {
 func (m *setMove) attempt(ctx context.Context, status *physical.Status) error {
 	s, n := m.set, m.set.node
 	catalog := n.regions.setCatalog()
-	listed := catalog.listed(m.scope.name())
+	listed := catalog.listed(m.scope.FabricName())
 	if h := n.fabricByID(m.scope.ID); ctx.Err() == nil && (h == nil || h.reg != m.scope) {
 		return scopeGoneError(m.scope.Name)
 	}
@@ -277,9 +278,9 @@ func (m *setMove) attempt(ctx context.Context, status *physical.Status) error {
 	if !status.MayOffer(listed) {
 		return api.Fail(api.Overloaded, "the directory does not have the last move yet")
 	}
-	offer := moveOffer{Scope: m.scope.scopeID(), TargetID: status.TargetID, Epoch: status.NextEpoch(listed), Bytes: s.storedBytes(m.scope.Number)}
-	if ref := refOf(m.scope.Tenant, m.scope.Name); ref.Region != "" {
-		if parent := n.named(fabricName{ref.Tenant, ref.Fabric}); parent != nil {
+	offer := moveOffer{Scope: scopeIDOf(m.scope), TargetID: status.TargetID, Epoch: status.NextEpoch(listed), Bytes: s.storedBytes(m.scope.Number)}
+	if ref := registry.RefOf(m.scope.Tenant, m.scope.Name); ref.Region != "" {
+		if parent := n.named(registry.FabricName{Tenant: ref.Tenant, Name: ref.Fabric}); parent != nil {
 			offer.ParentBytes = s.storedBytes(parent.reg.Number)
 		}
 	}
@@ -297,7 +298,7 @@ func (m *setMove) attempt(ctx context.Context, status *physical.Status) error {
 	if s.holds.isHeld(n.env.Clock.Monotonic()) {
 		return api.Fail(api.Overloaded, "a backup of the location is running")
 	}
-	return n.delegator.withMoveLock(m.scope.route(), func(h *hosted, pinned bool) error {
+	return n.delegator.withMoveLock(m.scope.Route(), func(h *hosted, pinned bool) error {
 		if err := ctx.Err(); err != nil { // a cancelled move must end no requests
 			return err
 		}
@@ -318,7 +319,7 @@ func (m *setMove) attempt(ctx context.Context, status *physical.Status) error {
 func (m *setMove) handOver(ctx context.Context, closed *hosted, target string, offer moveOffer) error {
 	s, n := m.set, m.set.node
 	reg := *closed.registered.Load()
-	reg.Passive, reg.Founders = true, n.regions.setCatalog().listings[reg.name()].LiveFounders()
+	reg.Passive, reg.Founders = true, n.regions.setCatalog().listings[reg.FabricName()].LiveFounders()
 	p := s.addPassive(reg)
 	closed.passive.Store(true)
 	n.catalog.Add(1) // followers stop reading their replicas
@@ -328,36 +329,36 @@ func (m *setMove) handOver(ctx context.Context, closed *hosted, target string, o
 		}
 	}
 	n.cfg.Fixture.reachMoveStep(n, stepClosed)
-	offer.Memory = &scopeMemory{n.web.service.TakeCarryover(m.scope.route()), n.memories.isConfirmed(reg.ID)}
+	offer.Memory = &scopeMemory{n.web.service.TakeCarryover(m.scope.Route()), n.memories.isConfirmed(reg.ID)}
 	if err := m.commit(ctx, closed, target, offer); err != nil {
 		// If the outcome of the commit is unknown, this machine is deposed, and the store refuses to open the scope.
 		offer.Memory.Carryover.Restore(n.web.service)
 		if replica := p.open.Swap(nil); replica != nil {
 			_ = replica.retireReplica() // it was only read
 		}
-		defer s.passives.CompareAndDelete(reg.name(), p)
+		defer s.passives.CompareAndDelete(reg.FabricName(), p)
 		return cmp.Or(n.delegator.reopen(closed), error(moveRefusedError(err.Error())))
 	}
 	n.cfg.Fixture.reachMoveStep(n, stepHandedOver)
-	if err := errors.Join(n.registry.set(reg), closed.close()); err != nil {
+	if err := errors.Join(n.registry.Set(reg), closed.close()); err != nil {
 		return n.delegator.restartOnError(err)
 	}
 	p.removableAt = n.env.Clock.Monotonic() + drainTimeout
 	n.go_(p.run)
 	m.awaitTarget(ctx, target, offer)
 	n.memories.forget(reg.ID)
-	n.delegator.setRoute(m.scope.route(), "") // the waiting requests now find the other set
-	n.routes.Forget(m.scope.route())
+	n.delegator.setRoute(m.scope.Route(), "") // the waiting requests now find the other set
+	n.routes.Forget(m.scope.Route())
 	return nil
 }
 
 // commit writes the handover once the target has everything before it.
 func (m *setMove) commit(ctx context.Context, closed *hosted, target string, offer moveOffer) error {
 	n := m.set.node
-	payload := handoverPayload{Registration: *closed.registered.Load(), Admissions: map[string]cluster.Admission{}}
+	payload := registry.HandoverPayload{Registration: *closed.registered.Load(), Admissions: map[string]cluster.Admission{}}
 	_, members := closed.fabric.Known()
 	for _, other := range members.Remaining() {
-		admission, err := n.registry.admission(m.scope.ID, other.Name)
+		admission, err := n.registry.Admission(m.scope.ID, other.Name)
 		if err != nil {
 			return err
 		}
@@ -377,7 +378,7 @@ func (m *setMove) commit(ctx context.Context, closed *hosted, target string, off
 	if m.copy.Await(ctx, func() bool { return m.copy.HasCaughtUp(target) }) != nil {
 		return physical.ErrNotReady
 	}
-	return m.copy.HandOver(target, n.regions.setCatalog().listed(m.scope.name()), data)
+	return m.copy.HandOver(target, n.regions.setCatalog().listed(m.scope.FabricName()), data)
 }
 
 // awaitTarget gives the target a moment to open the scope. It would send earlier requests back.

@@ -8,6 +8,7 @@ import (
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 )
 
 // Any set can be lost, so all keep the erasures of dropped regions. The first set copies the notes of the others, and they copy its notes.
@@ -26,7 +27,7 @@ func (d droppedStore) replicate(ctx context.Context) {
 	for d.notesChanged(); env.Sleep(ctx, n.env.Clock, trimInterval) == nil; {
 		sources := s.otherNames()
 		if s.isFurther() {
-			sources = []string{firstSet}
+			sources = []string{registry.FirstSet}
 		}
 		versions, errs := callSets[uint64](ctx, s, sources, callNotesVersion, nil)
 		for i, set := range sources {
@@ -79,20 +80,20 @@ func (d droppedStore) copyFrom(ctx context.Context, set string) error {
 
 // merge adds notes of one parent. It only ever adds to a note, so that two sets stop copying from each other.
 func (d droppedStore) merge(parent regional.Ref, creation dropNote, notes map[string]dropNote) error {
-	n, name := d.node, fabricName{parent.Tenant, parent.Fabric}
+	n, name := d.node, registry.FabricName{Tenant: parent.Tenant, Name: parent.Fabric}
 	n.sets.expiring.Lock()
 	defer n.sets.expiring.Unlock()
 	if err := d.expireOf(parent); err != nil {
 		return err
 	}
 	catalog := n.regions.setCatalog()
-	if name != (fabricName{n.tenant, systemID}) && (!catalog.holds(name) || catalog.hasDropped(name, creation.ParentID, creation.Founders)) {
+	if name != (registry.FabricName{Tenant: n.tenant, Name: registry.SystemID}) && (!catalog.holds(name) || catalog.hasDropped(name, creation.ParentID, creation.Founders)) {
 		return api.Fail(api.Overloaded, "fabric %s has just been created or dropped: repeat the request", parent.Fabric)
 	}
 	changed := map[string][]byte{}
 	for key, note := range notes {
-		note.Purged = ""                                                              // a set that is restored later must not take its files for purged
-		if own, found, err := n.registry.dropNote([]byte(key)); found && err == nil { // an unreadable one is replaced
+		note.Purged = ""                                                                   // a set that is restored later must not take its files for purged
+		if own, found, err := readDropNote(n.registry, []byte(key)); found && err == nil { // an unreadable one is replaced
 			merged := mergeErased(own.ErasedName, note.ErasedName)
 			if merged == own.ErasedName {
 				continue
@@ -110,5 +111,5 @@ func (d droppedStore) merge(parent regional.Ref, creation dropNote, notes map[st
 	for key, data := range changed {
 		batch.Set([]byte(key), data)
 	}
-	return n.registry.apply(batch)
+	return n.registry.Apply(batch)
 }

@@ -7,9 +7,10 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/api"
-	"github.com/selvedge-db/selvedge/cluster"
 	"github.com/selvedge-db/selvedge/cluster/listing"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/location/directory"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 )
 
 // callOffer asks the target of a move to copy a scope. The source repeats it until the target serves.
@@ -36,12 +37,6 @@ type moveOffer struct {
 type scopeMemory struct {
 	Carryover *api.Carryover
 	Confirmed bool // see fabric.Config
-}
-
-// handoverPayload is what the store has of a scope outside its keys. It is part of the handover record.
-type handoverPayload struct {
-	Registration registration                 `json:"registration"`
-	Admissions   map[string]cluster.Admission `json:"admissions,omitempty"` // by location
 }
 
 type offerReply struct {
@@ -71,7 +66,7 @@ func (s *replicaSet) accept(_ context.Context, o moveOffer) (reply offerReply, e
 		}
 		return reply, nil
 	}
-	if id, _, err := n.registry.identity(); err != nil {
+	if id, _, err := n.registry.Identity(); err != nil {
 		return reply, err
 	} else if o.TargetID != "" && o.TargetID != id.SetID {
 		return reply, api.Fail(api.Refused, "set %s has been replaced since the move began: repeat the move", s.name)
@@ -104,8 +99,8 @@ func (s *replicaSet) accept(_ context.Context, o moveOffer) (reply offerReply, e
 }
 
 // sizes returns the bytes of each copy that the target needs.
-func (o *moveOffer) sizes() map[fabricName]int64 {
-	sizes := map[fabricName]int64{{o.Scope.Tenant, refOf(o.Scope.Tenant, o.Scope.Name).Fabric}: o.ParentBytes}
+func (o *moveOffer) sizes() map[registry.FabricName]int64 {
+	sizes := map[registry.FabricName]int64{{Tenant: o.Scope.Tenant, Name: registry.RefOf(o.Scope.Tenant, o.Scope.Name).Fabric}: o.ParentBytes}
 	sizes[o.Scope.name()] = o.Bytes
 	return sizes
 }
@@ -118,8 +113,8 @@ func (p *passiveCopy) missingBytes(total int64) int64 {
 	return max(0, total-p.set.storedBytes(p.reg.Number))
 }
 
-func passiveRegistration(l listing.Listing) registration {
-	return registration{ID: l.ID, Tenant: l.Tenant, Name: l.Name, Founders: l.LiveFounders()}
+func passiveRegistration(l listing.Listing) registry.Registration {
+	return registry.Registration{ID: l.ID, Tenant: l.Tenant, Name: l.Name, Founders: l.LiveFounders()}
 }
 
 func (s *replicaSet) checkOffer(o *moveOffer) error {
@@ -141,8 +136,8 @@ func (s *replicaSet) checkOffer(o *moveOffer) error {
 	sizes := o.sizes()
 	for _, entry := range s.passives.Range {
 		p := entry.(*passiveCopy)
-		missing += p.missingBytes(cmp.Or(sizes[p.reg.name()], p.expectedBytes.Load()))
-		delete(sizes, p.reg.name())
+		missing += p.missingBytes(cmp.Or(sizes[p.reg.FabricName()], p.expectedBytes.Load()))
+		delete(sizes, p.reg.FabricName())
 	}
 	for name, bytes := range sizes {
 		if s.served(name) == nil {
@@ -167,7 +162,7 @@ func (s *replicaSet) checkRoom(bytes int64) error {
 
 // keepParent gives this set a copy of the parent of a region, and reports whether that is current. Other scopes need none.
 func (s *replicaSet) keepParent(l listing.Listing) (current bool, err error) {
-	n, name := s.node, fabricName{l.Tenant, refOf(l.Tenant, l.Name).Fabric}
+	n, name := s.node, registry.FabricName{Tenant: l.Tenant, Name: registry.RefOf(l.Tenant, l.Name).Fabric}
 	if !l.IsRegion() || s.served(name) != nil {
 		return true, nil
 	}
@@ -190,7 +185,7 @@ func (s *replicaSet) keepParent(l listing.Listing) (current bool, err error) {
 // activate serves a copy that has applied its handover.
 func (p *passiveCopy) activate(ctx context.Context) error {
 	s, n := p.set, p.set.node
-	var payload handoverPayload
+	var payload registry.HandoverPayload
 	if err := json.Unmarshal(p.copy.Status().Payload, &payload); err != nil {
 		return err
 	}
@@ -201,11 +196,11 @@ func (p *passiveCopy) activate(ctx context.Context) error {
 	reg := payload.Registration
 	reg.Number = p.reg.Number
 	for location, admission := range payload.Admissions {
-		if err := n.registry.setAdmission(reg.ID, location, admission); err != nil {
+		if err := n.registry.SetAdmission(reg.ID, location, admission); err != nil {
 			return err
 		}
 	}
-	if err := n.registry.set(reg); err != nil {
+	if err := n.registry.Set(reg); err != nil {
 		return err
 	}
 	if old := p.open.Swap(nil); old != nil {
@@ -224,13 +219,13 @@ func (p *passiveCopy) activate(ctx context.Context) error {
 	if err != nil {
 		return n.delegator.restartOnError(err)
 	}
-	s.passives.CompareAndDelete(reg.name(), p)
+	s.passives.CompareAndDelete(reg.FabricName(), p)
 	n.introducePeers() // replication does not wait for the directory
 	n.cfg.Fixture.reachMoveStep(n, stepServing)
 	title, tenant := h.titled()
 	n.log.Info("a fabric has moved to this set", "fabric", reg.ID)
 	n.note(api.EventInfo, "fabric", tenant, "set %s serves %s now", s.name, title)
-	for s.listAsServer(ctx, h) != nil && env.Sleep(h.lasts, n.env.Clock, copyPollInterval) == nil {
+	for s.listAsServer(ctx, h) != nil && env.Sleep(h.lasts, n.env.Clock, directory.CopyPollInterval) == nil {
 	}
 	n.nudge()
 	return nil

@@ -11,6 +11,8 @@ import (
 	"github.com/selvedge-db/selvedge/api/machineroute"
 	"github.com/selvedge-db/selvedge/api/regionfeed"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/location/directory"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/internal/rpc"
 	"github.com/selvedge-db/selvedge/mesh"
 )
@@ -73,12 +75,12 @@ func (n *Node) SetAnchor(ctx context.Context, tenant, name, location string, for
 
 // Evict implements api.Planet.
 func (n *Node) Evict(ctx context.Context, tenant, name, location string) error {
-	return scopeOrder{Action: actionEvict, Scope: scopeID{"", tenant, cmp.Or(name, systemID)}, Locations: []string{location}}.run(ctx, n)
+	return scopeOrder{Action: actionEvict, Scope: scopeID{"", tenant, cmp.Or(name, registry.SystemID)}, Locations: []string{location}}.run(ctx, n)
 }
 
 // Leave implements api.Planet.
 func (n *Node) Leave(ctx context.Context, tenant, name string, force bool) error {
-	return scopeOrder{Action: actionLeave, Scope: scopeID{"", tenant, cmp.Or(name, systemID)}, Force: force}.run(ctx, n)
+	return scopeOrder{Action: actionLeave, Scope: scopeID{"", tenant, cmp.Or(name, registry.SystemID)}, Force: force}.run(ctx, n)
 }
 
 func (id scopeID) route() machineroute.Fabric {
@@ -108,7 +110,7 @@ func (o scopeOrder) run(ctx context.Context, n *Node) error {
 				return err
 			}
 		}
-		if err := cmp.Or(n.ctx.Err(), env.Sleep(ctx, n.env.Clock, copyPollInterval)); err != nil {
+		if err := cmp.Or(n.ctx.Err(), env.Sleep(ctx, n.env.Clock, directory.CopyPollInterval)); err != nil {
 			return err
 		}
 	}

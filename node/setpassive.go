@@ -14,6 +14,8 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/backoff"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/location/directory"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/replication"
 	"github.com/selvedge-db/selvedge/replication/physical"
@@ -32,7 +34,7 @@ const (
 // is the system fabric, or the parent of a region in this set.
 type passiveCopy struct {
 	set  *replicaSet
-	reg  registration
+	reg  registry.Registration
 	copy *physical.Copy
 	wake chan struct{}
 
@@ -53,34 +55,31 @@ type passiveCopy struct {
 	salvagedAt *physical.Position // keeps a repeated replace from writing the same salvage file again
 }
 
-func (reg *registration) name() fabricName { return fabricName{reg.Tenant, reg.Name} }
-func (reg *registration) scopeID() scopeID { return scopeID{reg.ID, reg.Tenant, reg.Name} }
-
 // keepPassive renews the lease of a passive copy, which it creates if necessary.
-func (s *replicaSet) keepPassive(reg registration, source string) (_ *passiveCopy, err error) {
+func (s *replicaSet) keepPassive(reg registry.Registration, source string) (_ *passiveCopy, err error) {
 	n := s.node
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if p := s.passive(reg.name()); p != nil && p.reg.ID == reg.ID {
+	if p := s.passive(reg.FabricName()); p != nil && p.reg.ID == reg.ID {
 		p.renew()
 		return p, nil
 	}
-	_, registered, err := n.registry.fabric(reg.ID)
+	_, registered, err := n.registry.Fabric(reg.ID)
 	if err != nil {
 		return nil, err
 	}
-	if registered || s.passive(reg.name()) != nil || n.named(reg.name()) != nil {
+	if registered || s.passive(reg.FabricName()) != nil || n.named(reg.FabricName()) != nil {
 		n.nudge()
 		return nil, api.Fail(api.Overloaded, "set %s has yet to delete an earlier copy of %s", s.name, reg.Name)
 	}
-	if reg.Number, err = n.registry.nextNumber(); err != nil {
+	if reg.Number, err = n.registry.NextNumber(); err != nil {
 		return nil, err
 	}
 	reg.Passive = true
 	if err := s.copies.Copy(reg.Number).CreatePassive(source); err != nil {
 		return nil, err
 	}
-	if err := n.registry.set(reg); err != nil {
+	if err := n.registry.Set(reg); err != nil {
 		return nil, err
 	}
 	p := s.addPassive(reg)
@@ -89,26 +88,26 @@ func (s *replicaSet) keepPassive(reg registration, source string) (_ *passiveCop
 	return p, nil
 }
 
-func (s *replicaSet) addPassive(reg registration) *passiveCopy {
+func (s *replicaSet) addPassive(reg registry.Registration) *passiveCopy {
 	p := &passiveCopy{set: s, reg: reg, copy: s.copies.Copy(reg.Number), wake: make(chan struct{}, 1)}
 	p.heardAt.Store(int64(p.now()))
 	p.currentAt.Store(int64(p.now()))
-	s.passives.Store(reg.name(), p)
+	s.passives.Store(reg.FabricName(), p)
 	return p
 }
 
 // isPassive reports whether a registered scope must not be opened for writes. A crash can fall between a handover and its registration.
-func (s *replicaSet) isPassive(reg registration) bool {
+func (s *replicaSet) isPassive(reg registry.Registration) bool {
 	return reg.Passive || s != nil && !s.copies.Copy(reg.Number).Status().Serving
 }
 
 // resumePassive continues a passive copy after a start.
-func (s *replicaSet) resumePassive(reg registration) error {
+func (s *replicaSet) resumePassive(reg registry.Registration) error {
 	if s == nil {
 		return fmt.Errorf("%w: machine.name: missing: the data folder is that of one replica set of several", ErrConfiguration)
 	}
 	reg.Passive = true
-	if err := s.node.registry.set(reg); err != nil {
+	if err := s.node.registry.Set(reg); err != nil {
 		return err
 	}
 	p := s.addPassive(reg)
@@ -119,7 +118,7 @@ func (s *replicaSet) resumePassive(reg registration) error {
 	if !status.HandedOver {
 		p.renew()
 	}
-	if !status.Partial && (reg.ID == systemID || refOf(reg.Tenant, reg.Name).Region == "" && !status.Serving) {
+	if !status.Partial && (reg.ID == registry.SystemID || registry.RefOf(reg.Tenant, reg.Name).Region == "" && !status.Serving) {
 		if err := p.openFabric(); err != nil {
 			return err
 		}
@@ -140,19 +139,19 @@ func (p *passiveCopy) renew() {
 
 // isRead reports whether requests in this set need the copy.
 func (p *passiveCopy) isRead() bool {
-	s, name := p.set, p.reg.name()
-	if p.reg.ID == systemID {
+	s, name := p.set, p.reg.FabricName()
+	if p.reg.ID == registry.SystemID {
 		return true
 	}
-	regions, err := s.node.regions.List(name.tenant, name.name)
+	regions, err := s.node.regions.List(name.Tenant, name.Name)
 	return err != nil && p.open.Load() != nil || s.node.regions.listsRegionIn(name, s.name) || slices.ContainsFunc(regions, func(r regional.Info) bool {
-		return s.passive(name.region(r.Name)) != nil || s.served(name.region(r.Name)) != nil
+		return s.passive(name.Region(r.Name)) != nil || s.served(name.Region(r.Name)) != nil
 	})
 }
 
 func (p *passiveCopy) isNeeded() bool {
 	catalog := p.set.node.regions.setCatalog()
-	if catalog.listings[p.reg.name()].Locations[catalog.location] && p.now() < time.Duration(p.neededUntil.Load()) {
+	if catalog.listings[p.reg.FabricName()].Locations[catalog.location] && p.now() < time.Duration(p.neededUntil.Load()) {
 		return true
 	}
 	if !p.isRead() {
@@ -164,13 +163,13 @@ func (p *passiveCopy) isNeeded() bool {
 
 // wasDropped reports whether the scope no longer exists, or has been created again.
 func (p *passiveCopy) wasDropped(catalog *setCatalog) bool {
-	if p.reg.ID == systemID || len(catalog.sets) == 0 {
+	if p.reg.ID == registry.SystemID || len(catalog.sets) == 0 {
 		return false
 	}
-	return catalog.hasDropped(p.reg.name(), p.reg.ID, p.reg.Founders)
+	return catalog.hasDropped(p.reg.FabricName(), p.reg.ID, p.reg.Founders)
 }
 
-func (c *setCatalog) hasDropped(name fabricName, id string, founders []clock.Origin) bool {
+func (c *setCatalog) hasDropped(name registry.FabricName, id string, founders []clock.Origin) bool {
 	l, exists := c.listings[name]
 	isLive := func(o clock.Origin) bool { return l.Founders[o] != "" && !l.Dropped[o] }
 	return !exists || l.ID != id || len(founders) > 0 && !slices.ContainsFunc(founders, isLive)
@@ -181,7 +180,7 @@ var errIdle = errors.New("the copy has nothing to do")
 // run ends when the copy has become the serving one, or was removed.
 func (p *passiveCopy) run(ctx context.Context) {
 	n := p.set.node
-	for failures := 0; ctx.Err() == nil && p.set.passive(p.reg.name()) == p; failures++ {
+	for failures := 0; ctx.Err() == nil && p.set.passive(p.reg.FabricName()) == p; failures++ {
 		err := p.step(ctx)
 		if err == nil {
 			failures = -1
@@ -203,7 +202,7 @@ func (p *passiveCopy) run(ctx context.Context) {
 
 func (p *passiveCopy) step(ctx context.Context) error {
 	status, catalog := p.copy.Status(), p.set.node.regions.setCatalog()
-	listed := catalog.listed(p.reg.name())
+	listed := catalog.listed(p.reg.FabricName())
 	if p.wasDropped(catalog) {
 		if err := p.salvageIfUnlisted(); err != nil {
 			return p.awaitSalvage(ctx, err)
@@ -211,7 +210,7 @@ func (p *passiveCopy) step(ctx context.Context) error {
 		keepErasuresInTransit(p)
 		return p.release(ctx, status.Set)
 	}
-	if !status.Serving && catalog.awaitsPromotion(p.reg.name()) {
+	if !status.Serving && catalog.awaitsPromotion(p.reg.FabricName()) {
 		return p.promoteIfBest(ctx, listed.Epoch)
 	}
 	p.rank.Store(nil)
@@ -224,7 +223,7 @@ func (p *passiveCopy) step(ctx context.Context) error {
 		if _, exists := catalog.sets[target]; !exists && len(catalog.sets) > 0 {
 			return p.set.reportStranded(ctx, target)
 		}
-		reply, err := p.set.offer(ctx, target, moveOffer{Scope: p.reg.scopeID(), TargetID: status.TargetID, Epoch: status.Epoch, HandedOver: true})
+		reply, err := p.set.offer(ctx, target, moveOffer{Scope: scopeIDOf(p.reg.Named()), TargetID: status.TargetID, Epoch: status.Epoch, HandedOver: true})
 		if err != nil {
 			return err
 		}
@@ -264,11 +263,11 @@ func (p *passiveCopy) follow(ctx context.Context, status *physical.Status, liste
 }
 
 func (p *passiveCopy) pull(ctx context.Context, source string) error {
-	r := pullRequest{Scope: p.reg.scopeID(), Request: p.copy.Request()}
+	r := pullRequest{Scope: scopeIDOf(p.reg.Named()), Request: p.copy.Request()}
 	if r.Synchronous = p.open.Load() != nil && p.now() >= p.slowUntil; p.caughtUp.Load() {
 		r.Wait = pullWait
 	}
-	if r.Partial && p.reg.ID != systemID {
+	if r.Partial && p.reg.ID != registry.SystemID {
 		if err := p.set.checkRoom(0); err != nil {
 			return err
 		}
@@ -305,7 +304,7 @@ func (p *passiveCopy) replace(ctx context.Context, listed physical.Listed) error
 	if !status.MayReplace(listed) {
 		return physical.ErrDiverged
 	}
-	isOpenSystem := p.reg.ID == systemID && p.open.Load() != nil
+	isOpenSystem := p.reg.ID == registry.SystemID && p.open.Load() != nil
 	if isOpenSystem {
 		if err := p.set.attach(ctx); err != nil { // the directory of another planet would make this set delete its scopes
 			return err
@@ -327,7 +326,7 @@ func (p *passiveCopy) replace(ctx context.Context, listed physical.Listed) error
 	// All services hold the system fabric, so the next start replaces it.
 	reg := p.reg
 	reg.Joining = true
-	err := n.registry.set(reg)
+	err := n.registry.Set(reg)
 	n.fail(ErrReopen)
 	n.giveUp(ErrReopen)
 	<-ctx.Done()
@@ -339,7 +338,7 @@ func (p *passiveCopy) release(ctx context.Context, source string) error {
 	p.closeFabric()
 	ctx, cancel := context.WithTimeout(ctx, p.set.ackTimeout())
 	defer cancel()
-	_, _ = p.set.links.call(ctx, source, callUnfollow, pullRequest{Scope: p.reg.scopeID(), Request: p.copy.Request()})
+	_, _ = p.set.links.call(ctx, source, callUnfollow, pullRequest{Scope: scopeIDOf(p.reg.Named()), Request: p.copy.Request()})
 	return p.remove()
 }
 
@@ -353,13 +352,13 @@ func (p *passiveCopy) remove() error {
 	if err := p.copy.Remove(); err != nil {
 		return err
 	}
-	if err := files.markDeparted(p.reg.Number); err != nil {
+	if err := n.registry.MarkDeparted(p.reg.Number); err != nil {
 		return err
 	}
-	if err := n.registry.remove(p.reg.ID); err != nil {
+	if err := n.registry.Remove(p.reg.ID); err != nil {
 		return err
 	}
-	s.passives.Delete(p.reg.name())
+	s.passives.Delete(p.reg.FabricName())
 	n.go_(files.purgeDepartedSoon)
 	n.forget(p.reg.ID, p.reg.Number)
 	n.nudge()
@@ -370,7 +369,7 @@ func (p *passiveCopy) remove() error {
 func (p *passiveCopy) openFabric() error {
 	n, runner := p.set.node, &remoteRunner{passive: p}
 	cfg := fabric.Config{Feature: runner.FeatureLevel}
-	if p.reg.ID == systemID {
+	if p.reg.ID == registry.SystemID {
 		cfg.Primary, cfg.Mark = systemPrimary{p}, p.set.markSystem
 		cfg.OnDurable = func() {
 			for _, h := range n.all() {
@@ -399,26 +398,26 @@ func (p *passiveCopy) closeFabric() {
 }
 
 func (p *passiveCopy) servingSet() string {
-	return p.copy.Status().ServingSet(p.set.node.regions.setCatalog().listed(p.reg.name()))
+	return p.copy.Status().ServingSet(p.set.node.regions.setCatalog().listed(p.reg.FabricName()))
 }
 
 // followState copies what the source has only in memory.
 func (p *passiveCopy) followState(h *hosted) {
 	for attempt := 0; h.lasts.Err() == nil; attempt++ {
-		if state, err := callSet[scopeState](h.lasts, p.set, p.servingSet(), callCopyState, p.reg.scopeID()); err == nil {
+		if state, err := callSet[scopeState](h.lasts, p.set, p.servingSet(), callCopyState, scopeIDOf(p.reg.Named())); err == nil {
 			state.Replication.Feature = state.Level
 			fabric.Mirror(h.fabric, state.Fabric)
 			h.remote.status.Store(&state.Replication)
 			_ = p.noteSource(h.fabric.Status().Self, &state) // the next round repeats it
 		}
-		_ = env.Sleep(h.lasts, p.set.node.env.Clock, backoff.Policy{Min: copyPollInterval, Max: pullWait / 2}.Delay(attempt))
+		_ = env.Sleep(h.lasts, p.set.node.env.Clock, backoff.Policy{Min: directory.CopyPollInterval, Max: pullWait / 2}.Delay(attempt))
 	}
 }
 
 // await waits for the replication of the scope with other locations, which the serving set runs.
 func (p *passiveCopy) await(ctx context.Context, w replication.Want) error {
 	timeout := mesh.TimeLeft(ctx, realClock()) * 9 / 10 // the names of the silent locations must arrive in time
-	silent, err := callSet[[]string](ctx, p.set, p.servingSet(), callCopyAwait, setAwaitRequest{p.reg.scopeID(), w, timeout})
+	silent, err := callSet[[]string](ctx, p.set, p.servingSet(), callCopyAwait, setAwaitRequest{scopeIDOf(p.reg.Named()), w, timeout})
 	if len(silent) > 0 {
 		return replication.TimedOut(silent)
 	}
@@ -426,9 +425,9 @@ func (p *passiveCopy) await(ctx context.Context, w replication.Want) error {
 }
 
 // awaitRemoval waits until the passive copy of a dropped scope is gone.
-func (s *replicaSet) awaitRemoval(ctx context.Context, name fabricName) (err error) {
+func (s *replicaSet) awaitRemoval(ctx context.Context, name registry.FabricName) (err error) {
 	for err == nil && (s.passive(name) != nil || s.withholds(name)) {
-		err = env.Sleep(ctx, s.node.env.Clock, copyPollInterval)
+		err = env.Sleep(ctx, s.node.env.Clock, directory.CopyPollInterval)
 	}
 	return err
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/cluster/listing"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/node/machine"
 	"github.com/selvedge-db/selvedge/node/machine/balance"
 )
@@ -34,7 +35,7 @@ func (s *replicaSet) capacity() (setCapacity, error) {
 const placeTimeout = 3 * time.Second
 
 // chooseSet returns the set for a new scope, among those that answer, or "" if its bytes fit nowhere. The caller holds s.placing.
-func (s *replicaSet) chooseSet(ctx context.Context, scope fabricName, bytes int64) string {
+func (s *replicaSet) chooseSet(ctx context.Context, scope registry.FabricName, bytes int64) string {
 	catalog := s.node.regions.setCatalog()
 	ctx, cancel := context.WithTimeout(ctx, placeTimeout)
 	defer cancel()
@@ -53,11 +54,11 @@ func (s *replicaSet) chooseSet(ctx context.Context, scope fabricName, bytes int6
 		})
 	}
 	calls.Wait()
-	parent := refOf(scope.tenant, scope.name).Fabric
+	parent := registry.RefOf(scope.Tenant, scope.Name).Fabric
 	for name, l := range catalog.listings {
 		if c := byName[s.destinationOf(catalog, name)]; c != nil && name != scope && l.Locations[catalog.location] {
 			c.Scopes++
-			if ref := refOf(name.tenant, name.name); ref.Region != "" && ref.Tenant == scope.tenant && ref.Fabric == parent {
+			if ref := registry.RefOf(name.Tenant, name.Name); ref.Region != "" && ref.Tenant == scope.Tenant && ref.Fabric == parent {
 				c.Siblings++
 			}
 		}
@@ -69,7 +70,7 @@ func (s *replicaSet) chooseSet(ctx context.Context, scope fabricName, bytes int6
 }
 
 // destinationOf returns the set in which a scope is or will be, or "" if it has none yet.
-func (s *replicaSet) destinationOf(catalog *setCatalog, name fabricName) string {
+func (s *replicaSet) destinationOf(catalog *setCatalog, name registry.FabricName) string {
 	if p := s.passive(name); p != nil {
 		return p.servingSet()
 	}
@@ -88,7 +89,7 @@ func (s *replicaSet) hasOthers() bool { return s != nil && len(s.node.regions.se
 
 // assignNew returns the write that assigns a scope to the set that creates it. old is the listing of the last scope of its name.
 func (s *replicaSet) assignNew(l, old listing.Listing, self clock.Origin) []fabric.Write {
-	if s == nil || l.Name == systemID {
+	if s == nil || l.Name == registry.SystemID {
 		return nil
 	}
 	location := s.node.cfg.Location.Name
@@ -100,8 +101,8 @@ func (s *replicaSet) assignNew(l, old listing.Listing, self clock.Origin) []fabr
 }
 
 // placeNew moves a scope that this set has just created to the set that has room for it.
-func (s *replicaSet) placeNew(ctx context.Context, name fabricName) {
-	if !s.hasOthers() || name.name == systemID {
+func (s *replicaSet) placeNew(ctx context.Context, name registry.FabricName) {
+	if !s.hasOthers() || name.Name == registry.SystemID {
 		return
 	}
 	s.placing.Lock()
@@ -119,7 +120,7 @@ func (s *replicaSet) placeNew(ctx context.Context, name fabricName) {
 
 // mayAdopt reports whether this set may be the one to join a scope that it does not serve.
 func (s *replicaSet) mayAdopt(l listing.Listing) bool {
-	name := fabricName{l.Tenant, l.Name}
+	name := registry.FabricName{Tenant: l.Tenant, Name: l.Name}
 	return s == nil || s.passive(name) == nil && !s.withholds(name) && s.node.regions.setCatalog().listed(name).Set == s.name && s.node.fabricByID(l.ID) == nil
 }
 
@@ -151,10 +152,10 @@ func (s *replicaSet) reconcile(ctx context.Context, l listing.Listing, h *hosted
 func (s *replicaSet) assignJoin(ctx context.Context, l listing.Listing) (stays bool, err error) {
 	n := s.node
 	a := l.AssignmentAt(n.cfg.Location.Name)
-	if _, registered, err := n.registry.fabric(l.ID); err != nil || registered || a.Set == s.name || a.Set == lostSet || a.Set == orphanedSet || l.Name == systemID {
+	if _, registered, err := n.registry.Fabric(l.ID); err != nil || registered || a.Set == s.name || a.Set == lostSet || a.Set == orphanedSet || l.Name == registry.SystemID {
 		return true, err
 	}
-	name, join := fabricName{l.Tenant, l.Name}, s.measureJoin(ctx, l)
+	name, join := registry.FabricName{Tenant: l.Tenant, Name: l.Name}, s.measureJoin(ctx, l)
 	s.placing.Lock()
 	defer s.placing.Unlock()
 	if a.Self, err = n.lastIdentity(l.ID, l); err != nil {

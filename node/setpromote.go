@@ -9,6 +9,7 @@ import (
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/cluster/listing"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 )
 
 // A passive copy can outlive a replaced set: that of a parent, or the source of an unlisted handover. The operator's command assigns the
@@ -26,7 +27,7 @@ func isOrphaned(l listing.Listing, location string) bool {
 	return l.Locations[location] && l.AssignmentAt(location).Set == orphanedSet
 }
 
-func (c *setCatalog) awaitsPromotion(name fabricName) bool {
+func (c *setCatalog) awaitsPromotion(name registry.FabricName) bool {
 	return isLost(c.listings[name], c.location) || isOrphaned(c.listings[name], c.location)
 }
 
@@ -53,11 +54,11 @@ func (p *passiveCopy) promoteIfBest(ctx context.Context, listedEpoch uint64) err
 	}
 	// A set with an outdated directory may have been replaced, or have missed the promotion of another copy.
 	catalog := s.node.regions.setCatalog()
-	if !s.mayJoin() || !catalog.awaitsPromotion(p.reg.name()) {
+	if !s.mayJoin() || !catalog.awaitsPromotion(p.reg.FabricName()) {
 		return errIdle
 	}
-	reg := registration{ID: p.reg.ID, Tenant: p.reg.Tenant, Name: p.reg.Name, Number: p.reg.Number, Self: core.Self(), Restored: true, Role: roleServing}
-	l, epoch := catalog.listings[reg.name()], max(status.Epoch, listedEpoch)+2 // later than a handover that no copy has received
+	reg := registry.Registration{ID: p.reg.ID, Tenant: p.reg.Tenant, Name: p.reg.Name, Number: p.reg.Number, Self: core.Self(), Restored: true, Role: registry.RoleServing}
+	l, epoch := catalog.listings[reg.FabricName()], max(status.Epoch, listedEpoch)+2 // later than a handover that no copy has received
 	if reg.Alone = isLost(l, catalog.location); reg.Alone {
 		err = p.promote(ctx, reg, epoch)
 	} else {
@@ -71,12 +72,12 @@ func (p *passiveCopy) promoteIfBest(ctx context.Context, listedEpoch uint64) err
 }
 
 // promote takes a new replica id, because the lost set may have committed more. Reconciliation then lists this set.
-func (p *passiveCopy) promote(ctx context.Context, reg registration, epoch uint64) error {
+func (p *passiveCopy) promote(ctx context.Context, reg registry.Registration, epoch uint64) error {
 	s, n := p.set, p.set.node
 	if old := p.open.Swap(nil); old != nil {
 		_ = old.retireReplica() // it was only read
 	}
-	if err := n.registry.set(reg); err != nil {
+	if err := n.registry.Set(reg); err != nil {
 		return err
 	}
 	if err := p.copy.Restore(epoch); err != nil {
@@ -85,7 +86,7 @@ func (p *passiveCopy) promote(ctx context.Context, reg registration, epoch uint6
 	if err := n.reincarnate(context.WithoutCancel(ctx), reg); err != nil {
 		return err
 	}
-	s.passives.CompareAndDelete(reg.name(), p)
+	s.passives.CompareAndDelete(reg.FabricName(), p)
 	n.log.Warn("a fabric of a replaced or restored set continues from this set's passive copy", "fabric", reg.ID)
 	n.note(api.EventWarn, "fabric", reg.Tenant, "%s continues from the copy in set %s, which may lack the last writes of the replaced or restored set", reg.Name, s.name)
 	n.nudge()
@@ -93,7 +94,7 @@ func (p *passiveCopy) promote(ctx context.Context, reg registration, epoch uint6
 }
 
 // prepareRejoin turns the copy into an unfinished join that keeps its local data. Reconciliation then lists this set, and joins.
-func (p *passiveCopy) prepareRejoin(reg registration, l listing.Listing, epoch uint64) error {
+func (p *passiveCopy) prepareRejoin(reg registry.Registration, l listing.Listing, epoch uint64) error {
 	s, n := p.set, p.set.node
 	last, err := n.lastIdentity(reg.ID, l)
 	if err == nil && p.open.Load() == nil {
@@ -105,7 +106,7 @@ func (p *passiveCopy) prepareRejoin(reg registration, l listing.Listing, epoch u
 	h := p.open.Load()
 	h.saveUnsent(h.fabric.Status().Stable.At(reg.Self))
 	p.closeFabric()
-	if err := n.registry.set(reg); err != nil { // a start after the next step joins as from a backup
+	if err := n.registry.Set(reg); err != nil { // a start after the next step joins as from a backup
 		return err
 	}
 	if err := p.copy.Restore(epoch); err != nil {
@@ -113,10 +114,10 @@ func (p *passiveCopy) prepareRejoin(reg registration, l listing.Listing, epoch u
 	}
 	reg.Self, reg.Replaces, reg.Nonce = 0, n.laterIdentity(reg.Self, last), fmt.Sprintf("%016x", n.env.Rand.Uint64())
 	reg.Restored, reg.Joining, reg.KeepLocal, reg.Founders = false, true, true, l.LiveFounders()
-	if err := n.registry.set(reg); err != nil {
+	if err := n.registry.Set(reg); err != nil {
 		return err
 	}
-	s.passives.CompareAndDelete(reg.name(), p)
+	s.passives.CompareAndDelete(reg.FabricName(), p)
 	n.catalog.Add(1) // followers stop reading their replicas
 	n.note(api.EventWarn, "fabric", reg.Tenant, "%s keeps the local data of the copy in set %s, which may lack the last writes of the replaced set", reg.Name, s.name)
 	n.nudge()
@@ -134,8 +135,8 @@ func (s *replicaSet) placeOrphan(ctx context.Context, l listing.Listing, traces 
 }
 
 // passiveTraces is the part of traces that describes a passive copy.
-func (s *replicaSet) passiveTraces(reg registration) (t scopeTraces) {
-	if p := s.passive(reg.name()); p != nil {
+func (s *replicaSet) passiveTraces(reg registry.Registration) (t scopeTraces) {
+	if p := s.passive(reg.FabricName()); p != nil {
 		rank := p.rank.Load()
 		t.Complete, t.Follows, t.Rank = !p.copy.Status().Partial, rank == nil, *cmp.Or(rank, new(copyRank))
 	}

@@ -16,6 +16,8 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/layout"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/location/directory"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/internal/rpc"
 	"github.com/selvedge-db/selvedge/node/machine"
 	"github.com/selvedge-db/selvedge/node/regioncall"
@@ -69,13 +71,13 @@ func (r scopePurge) request(number uint32) machine.PurgeRequest {
 }
 
 func (r scopePurge) salvageRequest() machine.PurgeRequest {
-	return machine.PurgeRequest{FabricID: r.Scope.ID, Region: refOf(r.Scope.Tenant, r.Scope.Name).Region, Subjects: r.Subjects, NoSalvage: r.NoSalvage,
+	return machine.PurgeRequest{FabricID: r.Scope.ID, Region: registry.RefOf(r.Scope.Tenant, r.Scope.Name).Region, Subjects: r.Subjects, NoSalvage: r.NoSalvage,
 		Moved: r.Moved, FollowsBareKeys: r.FollowsBareKeys}
 }
 
 // purgeScope purges all copies of a scope that this machine runs, and further ranges of this set's store.
 func purgeScope(ctx context.Context, h *hosted, r scopePurge, further ...pebble.Range) (err error) {
-	r.Scope = h.reg.scopeID()
+	r.Scope = scopeIDOf(h.reg)
 	if f := h.fabric; len(r.Subjects) > 0 {
 		r.FollowsBareKeys = !f.Schema().HasUnclearKeys(f.Scope.Region)
 		if r.Moved, err = inView(f, fabric.Erasure{Subjects: r.Subjects}.Moved); err != nil {
@@ -207,7 +209,7 @@ func (p setPurger) purgeCopy(ctx context.Context, r scopePurge) error {
 	if sets := n.regions.setCatalog().names(); !slices.Equal(sets, r.Sets) {
 		return fmt.Errorf("its directory has the sets %v, not %v", sets, r.Sets)
 	}
-	if unsent, _, err := firstUnsent(n.db, r.Scope.ID); err != nil || unsent != nil && len(r.Subjects) > 0 {
+	if unsent, _, err := registry.FirstUnsent(n.db, r.Scope.ID); err != nil || unsent != nil && len(r.Subjects) > 0 {
 		return cmp.Or(err, fmt.Errorf("it has transactions of an earlier incarnation: move %s there, so that they are committed again", r.Scope.Name))
 	}
 	passive, err := p.awaitDeletions(ctx, r)
@@ -230,14 +232,14 @@ func (p setPurger) awaitDeletions(ctx context.Context, r scopePurge) (*passiveCo
 		passive.neededUntil.Store(0) // the lease of a cancelled move
 	}
 	for began := n.env.Clock.Monotonic(); ; {
-		if _, registered, err := n.registry.fabric(r.Scope.ID); err != nil || !registered { // a deleted copy is listed as departed by then
+		if _, registered, err := n.registry.Fabric(r.Scope.ID); err != nil || !registered { // a deleted copy is listed as departed by then
 			return nil, err
 		}
 		if passive := n.sets.passive(r.Scope.name()); passive != nil && passive.reg.ID == r.Scope.ID &&
 			passive.copy.Status().HasOnlyStateFrom(r.Position, time.Duration(passive.verifiedAt.Load()) > began) {
 			return passive, nil
 		}
-		if env.Sleep(ctx, n.env.Clock, copyPollInterval) != nil {
+		if env.Sleep(ctx, n.env.Clock, directory.CopyPollInterval) != nil {
 			return nil, fmt.Errorf("its copy of %s is neither current nor deleted yet", r.Scope.Name)
 		}
 	}
@@ -247,13 +249,13 @@ func (p setPurger) awaitDeletions(ctx context.Context, r scopePurge) (*passiveCo
 func formerSetKey(location, set string) string { return location + ":former:" + set }
 
 func recordFormerSet(location, set string) fabric.Write {
-	return fabric.NewWrite(fabric.Upsert, locationsCollection, formerSetKey(location, set), value.Object())
+	return fabric.NewWrite(fabric.Upsert, directory.LocationsCollection, formerSetKey(location, set), value.Object())
 }
 
 // removedInSet returns the former machines of this set, and the former sets in its directory.
 func (p setPurger) removedInSet(context.Context, struct{}) ([]string, error) {
 	n := p.node
-	ids, err := keySuffixes(n.db, removedMachinePrefix)
+	ids, err := registry.KeySuffixes(n.db, registry.RemovedMachinePrefix)
 	if err != nil {
 		return nil, err
 	}
@@ -265,7 +267,7 @@ func (p setPurger) removedInSet(context.Context, struct{}) ([]string, error) {
 	}
 	return inView(n.regions.system.Load().fabric, func(v *fabric.View) ([]string, error) {
 		prefix := formerSetKey(n.cfg.Location.Name, "")
-		err := v.Each(locationsCollection, prefix, false, func(d fabric.Document) bool {
+		err := v.Each(directory.LocationsCollection, prefix, false, func(d fabric.Document) bool {
 			set, isFormer := strings.CutPrefix(d.Key, prefix)
 			if isFormer {
 				names = append(names, "set "+set)
@@ -289,13 +291,13 @@ func (p setPurger) removedMachines(ctx context.Context) ([]string, error) {
 // awaitCurrent waits for a passive copy of the parent. One that lags could lack a query, pipeline or filter that has read the region.
 func (p parentPurger) awaitCurrent(ctx context.Context) error {
 	n, parent := p.region.node, p.region.parent.resolve()
-	if parent == nil || n.routes.OtherSet(parent.reg.route()) == "" {
+	if parent == nil || n.routes.OtherSet(parent.reg.Route()) == "" {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, viewsTimeout)
 	defer cancel()
 	var seen clock.Vector
-	reply, err := n.regions.CallAt(ctx, n.cfg.Location.Name, parent.reg.ref(), parentVectorMethod, nil)
+	reply, err := n.regions.CallAt(ctx, n.cfg.Location.Name, parent.reg.Ref(), parentVectorMethod, nil)
 	if err = cmp.Or(err, json.Unmarshal(reply, &seen)); err != nil {
 		return err
 	}

@@ -14,6 +14,8 @@ import (
 	"github.com/selvedge-db/selvedge/cluster/listing"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/location/directory"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 )
 
 // The backups of a location's sets end at different times, so several can have a copy of one scope. A restored set starts with its scopes
@@ -24,8 +26,8 @@ import (
 type setRecovery struct {
 	undecided atomic.Bool            // the set was restored, and does not know yet which scopes it serves
 	reason    atomic.Pointer[string] // why it is not ready; nil when all of those are open
-	waiting   sync.Map               // fabricName to *restoredScope
-	movedOn   sync.Map               // fabricName to the scopeClaim of another set, which the directory lacked at the start
+	waiting   sync.Map               // registry.FabricName to *restoredScope
+	movedOn   sync.Map               // registry.FabricName to the registry.ScopeClaim of another set, which the directory lacked at the start
 	atStart   *claimSurvey
 }
 
@@ -37,13 +39,13 @@ type restoredScope struct {
 }
 
 // isListedIn is false if the scope was dropped, even if it has been created again.
-func (r *restoredScope) isListedIn(catalog *setCatalog, name fabricName) bool {
+func (r *restoredScope) isListedIn(catalog *setCatalog, name registry.FabricName) bool {
 	l := catalog.listings[name]
 	return l.ID == r.id && (len(l.Founders) == 0 || slices.ContainsFunc(l.LiveFounders(), r.hadMember))
 }
 
 // beginRecovery follows the opening of a store.
-func (s *replicaSet) beginRecovery(id identityRecord, data string) error {
+func (s *replicaSet) beginRecovery(id registry.Identity, data string) error {
 	switch {
 	case id.Replaced:
 		return s.salvageReplaced(id)
@@ -76,7 +78,7 @@ func (s *replicaSet) recoveryReason() string {
 
 func (s *replicaSet) isUndecided() bool { return s != nil && s.recovery.undecided.Load() }
 
-func (s *replicaSet) restored(name fabricName) *restoredScope {
+func (s *replicaSet) restored(name registry.FabricName) *restoredScope {
 	if s == nil {
 		return nil
 	}
@@ -86,26 +88,26 @@ func (s *replicaSet) restored(name fabricName) *restoredScope {
 }
 
 // withholds reports whether this set must neither join a scope that it does not have open, nor say that the scope is missing.
-func (s *replicaSet) withholds(name fabricName) bool {
+func (s *replicaSet) withholds(name registry.FabricName) bool {
 	if s == nil {
 		return false
 	}
 	if rival, found := s.recovery.movedOn.Load(name); found {
 		listed, exists := s.node.regions.setCatalog().assigned[name]
-		return exists && listed.Epoch < rival.(scopeClaim).Epoch
+		return exists && listed.Epoch < rival.(registry.ScopeClaim).Epoch
 	}
 	return s.isUndecided() || s.restored(name) != nil
 }
 
 // postpone leaves a restored scope to recoverScopes.
-func (s *replicaSet) postpone(reg registration) error {
+func (s *replicaSet) postpone(reg registry.Registration) error {
 	core, err := fabric.OpenCore(s.node.db, fabric.Options{Number: reg.Number, Random: s.node.env.Rand.Uint64, Mixed: true})
 	if err != nil {
 		return err
 	}
 	members := core.Members()
 	hadMember := func(o clock.Origin) bool { return members.IsZero() || members.StateOf(o) != 0 }
-	s.recovery.waiting.Store(reg.name(), &restoredScope{reg.ID, core.VisibleVector().Newest(), hadMember})
+	s.recovery.waiting.Store(reg.FabricName(), &restoredScope{reg.ID, core.VisibleVector().Newest(), hadMember})
 	return nil
 }
 
@@ -121,7 +123,7 @@ func (s *replicaSet) recoverScopes(ctx context.Context) {
 			return
 		}
 	}
-	if system := n.fabricByID(systemID); s.isFurther() {
+	if system := n.fabricByID(registry.SystemID); s.isFurther() {
 		reg := *system.registered.Load()
 		reg.Planet = survey.planet
 		system.registered.Store(&reg)
@@ -149,18 +151,18 @@ func (s *replicaSet) decideClaims(ctx context.Context) (*claimSurvey, error) {
 		}
 		return nil, errSetUnreachable
 	}
-	regs, err := n.registry.fabrics()
+	regs, err := n.registry.Fabrics()
 	kept := map[string]bool{}
 	for _, reg := range regs {
 		var failure error
 		kept[reg.ID], failure = s.decideClaim(ctx, reg, catalog, survey)
 		err = errors.Join(err, failure)
 	}
-	var missing []fabricName
+	var missing []registry.FabricName
 	for name, l := range catalog.listings {
 		switch rival := survey.best[l.ID]; {
 		case kept[l.ID] || catalog.listed(name).Set != s.name || !l.Locations[catalog.location]:
-		case rival.Role != roleNone:
+		case rival.Role != registry.RoleNone:
 			return nil, fmt.Errorf("set %s has yet to list %s", rival.Set, l.ID)
 		default:
 			missing = append(missing, name)
@@ -171,31 +173,31 @@ func (s *replicaSet) decideClaims(ctx context.Context) (*claimSurvey, error) {
 	}
 	for _, name := range missing {
 		n.log.Warn("no set has a copy of a fabric to serve: it is lost, unless a passive copy or another location has it", "fabric", catalog.listings[name].ID)
-		n.note(api.EventWarn, "fabric", name.tenant, "the backup of set %s lacks %s, which is lost unless another set or location has it", s.name, name.name)
+		n.note(api.EventWarn, "fabric", name.Tenant, "the backup of set %s lacks %s, which is lost unless another set or location has it", s.name, name.Name)
 	}
 	return survey, nil
 }
 
-func (s *replicaSet) decideClaim(ctx context.Context, reg registration, catalog *setCatalog, survey *claimSurvey) (kept bool, err error) {
-	own, listed := s.claimOf(reg), catalog.listed(reg.name())
-	isUncontested := listed.Set == s.name && survey.best[reg.ID].Role == roleNone
+func (s *replicaSet) decideClaim(ctx context.Context, reg registry.Registration, catalog *setCatalog, survey *claimSurvey) (kept bool, err error) {
+	own, listed := s.claimOf(reg), catalog.listed(reg.FabricName())
+	isUncontested := listed.Set == s.name && survey.best[reg.ID].Role == registry.RoleNone
 	if reg.Self == 0 && !reg.Passive && s.node.fabricByID(reg.ID) == nil { // an unfinished join, which reconciliation continues without an election
 		if reg.Restored = false; isUncontested {
-			return false, s.node.registry.set(reg)
+			return false, s.node.registry.Set(reg)
 		}
 		return false, s.deleteCopy(reg)
 	}
-	if s.restored(reg.name()) == nil {
+	if s.restored(reg.FabricName()) == nil {
 		return !reg.Passive, nil
 	}
-	l, exists := catalog.listings[reg.name()]
+	l, exists := catalog.listings[reg.FabricName()]
 	switch {
-	case !exists && own.Role != roleNone:
+	case !exists && own.Role != registry.RoleNone:
 		return false, fmt.Errorf("%s has just been listed", reg.ID)
-	case !exists && reg.Role == roleServing, reg.Role == roleNone && isUncontested, reg.Name == systemID && !s.isFurther():
+	case !exists && reg.Role == registry.RoleServing, reg.Role == registry.RoleNone && isUncontested, reg.Name == registry.SystemID && !s.isFurther():
 		return true, nil // it continues as in a location of one set
-	case own.Role == roleNone || compareClaims(own, survey.best[reg.ID]) < 0:
-		defer s.recovery.waiting.Delete(reg.name())
+	case own.Role == registry.RoleNone || registry.CompareClaims(own, survey.best[reg.ID]) < 0:
+		defer s.recovery.waiting.Delete(reg.FabricName())
 		return false, s.deleteCopy(reg)
 	}
 	a := l.AssignmentAt(catalog.location)
@@ -203,8 +205,8 @@ func (s *replicaSet) decideClaim(ctx context.Context, reg registration, catalog 
 		if err := s.assign(ctx, l, a); err != nil {
 			return false, err
 		}
-		survey.best[reg.ID] = scopeClaim{Role: rolePassive} // its regions wait for it
-		defer s.recovery.waiting.Delete(reg.name())
+		survey.best[reg.ID] = registry.ScopeClaim{Role: registry.RolePassive} // its regions wait for it
+		defer s.recovery.waiting.Delete(reg.FabricName())
 		return true, s.deleteCopy(reg)
 	}
 	if highest := max(own.Epoch, survey.epochs[reg.ID]); listed.Set != s.name || listed.Epoch < highest {
@@ -213,22 +215,22 @@ func (s *replicaSet) decideClaim(ctx context.Context, reg registration, catalog 
 			return false, err
 		}
 	}
-	if reg.Role != roleServing {
+	if reg.Role != registry.RoleServing {
 		s.node.note(api.EventWarn, "fabric", reg.Tenant, "%s continues from a copy in the backup of set %s, which did not serve it then: "+
 			"if writes are missing, restore the set again with --include", reg.Name, s.name)
 	}
-	reg.Role = roleServing
-	return true, errors.Join(s.copies.Copy(reg.Number).Restore(a.Epoch), s.node.registry.set(reg))
+	reg.Role = registry.RoleServing
+	return true, errors.Join(s.copies.Copy(reg.Number).Restore(a.Epoch), s.node.registry.Set(reg))
 }
 
 // promotionOf returns the assignment that lets a running set continue from its passive copy, if that is newer than the backup, or "".
-func (s *replicaSet) promotionOf(reg registration, l listing.Listing, survey *claimSurvey) string {
+func (s *replicaSet) promotionOf(reg registry.Registration, l listing.Listing, survey *claimSurvey) string {
 	switch {
-	case !l.Locations[s.node.cfg.Location.Name] || survey.newest[reg.ID] <= s.restored(reg.name()).newest:
+	case !l.Locations[s.node.cfg.Location.Name] || survey.newest[reg.ID] <= s.restored(reg.FabricName()).newest:
 		return ""
 	case reg.Alone || !s.mayBeElsewhere(l):
 		return lostSet
-	case survey.planet != nil || s.node.fabricByID(systemID).registered.Load().Planet != nil:
+	case survey.planet != nil || s.node.fabricByID(registry.SystemID).registered.Load().Planet != nil:
 		return "" // other locations may need the backup for their election, so the passive copy is salvaged instead
 	}
 	return orphanedSet
@@ -237,33 +239,33 @@ func (s *replicaSet) promotionOf(reg registration, l listing.Listing, survey *cl
 // openRestored keeps the order that restoreElections needs.
 func (s *replicaSet) openRestored(ctx context.Context, survey *claimSurvey) error {
 	n := s.node
-	regs, err := n.registry.fabrics()
+	regs, err := n.registry.Fabrics()
 	if err != nil {
 		return err
 	}
 	for _, reg := range parentsFirst(regs) {
-		if s.restored(reg.name()) == nil {
+		if s.restored(reg.FabricName()) == nil {
 			continue
 		}
 		for s.awaitsParent(reg, survey) {
-			if err := env.Sleep(ctx, n.env.Clock, copyPollInterval); err != nil {
+			if err := env.Sleep(ctx, n.env.Clock, directory.CopyPollInterval); err != nil {
 				return err
 			}
 		}
 		if err := n.resumeRestored(ctx, reg); err != nil {
 			return err
 		}
-		s.recovery.waiting.Delete(reg.name())
+		s.recovery.waiting.Delete(reg.FabricName())
 		n.nudge()
 	}
-	return n.registry.updateIdentity(func(id *identityRecord) { id.RestoredSet = false })
+	return n.registry.UpdateIdentity(func(id *registry.Identity) { id.RestoredSet = false })
 }
 
 // awaitsParent reports whether the parent of a region is on its way from another set. The region's erasures need its definitions.
-func (s *replicaSet) awaitsParent(reg registration, survey *claimSurvey) bool {
+func (s *replicaSet) awaitsParent(reg registry.Registration, survey *claimSurvey) bool {
 	catalog := s.node.regions.setCatalog()
-	l, parent := catalog.listings[reg.name()], catalog.listings[fabricName{reg.Tenant, refOf(reg.Tenant, reg.Name).Fabric}]
-	if !l.Locations[catalog.location] || !parent.Locations[catalog.location] || survey.best[parent.ID].Role == roleNone {
+	l, parent := catalog.listings[reg.FabricName()], catalog.listings[registry.FabricName{Tenant: reg.Tenant, Name: registry.RefOf(reg.Tenant, reg.Name).Fabric}]
+	if !l.Locations[catalog.location] || !parent.Locations[catalog.location] || survey.best[parent.ID].Role == registry.RoleNone {
 		return false
 	}
 	current, _ := s.keepParent(l) // the caller asks again

@@ -14,6 +14,8 @@ import (
 	"github.com/selvedge-db/selvedge/cluster"
 	"github.com/selvedge-db/selvedge/dispatch"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/location/directory"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/internal/rpc"
 	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/node/regioncall"
@@ -26,7 +28,7 @@ const (
 	callEvicted = "mesh.evicted"
 	callVector  = "mesh.vector"
 
-	// maxRelayHops ends a call that two sets pass to each other during a handover. It pauses for copyPollInterval at each further hop.
+	// maxRelayHops ends a call that two sets pass to each other during a handover. It pauses for directory.CopyPollInterval at each further hop.
 	maxRelayHops = 32
 	// codeSetUnavailable refuses a call that has not reached the serving set.
 	codeSetUnavailable = "set-unavailable"
@@ -95,7 +97,7 @@ func (s *replicaSet) answer(ctx context.Context, c relayedCall) ([]byte, error) 
 				return reply, err
 			}
 		}
-		if c.Hops >= maxRelayHops || c.Hops > 1 && env.Sleep(ctx, n.env.Clock, copyPollInterval) != nil {
+		if c.Hops >= maxRelayHops || c.Hops > 1 && env.Sleep(ctx, n.env.Clock, directory.CopyPollInterval) != nil {
 			return c.decline(scope.Name + " is moving to another set: repeat the request")
 		}
 		if set == s.name { // the scope is about to open here
@@ -150,7 +152,7 @@ func (s *replicaSet) setFor(ctx context.Context, c *relayedCall) (scope machiner
 		return scope, ""
 	}
 	scope, known := s.scopeByID(request.Fabric)
-	if !known || s.restored(fabricName{scope.Tenant, scope.Name}) != nil {
+	if !known || s.restored(registry.FabricName{Tenant: scope.Tenant, Name: scope.Name}) != nil {
 		return scope, ""
 	}
 	_ = s.node.routes.AwaitMove(ctx, scope) // the handler reports the end of ctx
@@ -159,11 +161,11 @@ func (s *replicaSet) setFor(ctx context.Context, c *relayedCall) (scope machiner
 
 func (s *replicaSet) scopeByID(id string) (scope machineroute.Fabric, known bool) {
 	if h := s.node.fabricByID(id); h != nil {
-		return h.reg.route(), true
+		return h.reg.Route(), true
 	}
 	for name, l := range s.node.regions.setCatalog().listings {
 		if l.ID == id {
-			return machineroute.Fabric{Tenant: name.tenant, Name: name.name}, true
+			return machineroute.Fabric{Tenant: name.Tenant, Name: name.Name}, true
 		}
 	}
 	return scope, false
@@ -187,7 +189,7 @@ func (s *replicaSet) setForRegion(ctx context.Context, relayed *relayedCall) (sc
 	if set = n.routes.OtherSet(scope); set != "" && relayed.Hops == 0 {
 		return scope, set
 	}
-	if n.named(fabricName{request.Tenant, request.Fabric}) != nil {
+	if n.named(registry.FabricName{Tenant: request.Tenant, Name: request.Fabric}) != nil {
 		return scope, ""
 	}
 	scope.Name = request.Fabric
@@ -234,7 +236,7 @@ func (c regionCall) servingVector(ctx context.Context, local func() clock.Vector
 				return vector, nil
 			}
 		}
-		if err := env.Sleep(ctx, n.env.Clock, copyPollInterval); err != nil {
+		if err := env.Sleep(ctx, n.env.Clock, directory.CopyPollInterval); err != nil {
 			return nil, err
 		}
 	}

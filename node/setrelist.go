@@ -12,6 +12,8 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/location/directory"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -36,9 +38,9 @@ func (t tenantCreations) add(name string, doc value.Value) {
 	}
 }
 
-func (r registry) savedListings() (map[string]savedListing, error) {
+func savedListings(r registry.Registry) (map[string]savedListing, error) {
 	saved := map[string]savedListing{}
-	data, found, err := r.db.Get(savedListingsKey)
+	data, found, err := r.DB.Get(savedListingsKey)
 	if found {
 		err = json.Unmarshal(data, &saved)
 	}
@@ -46,52 +48,52 @@ func (r registry) savedListings() (map[string]savedListing, error) {
 }
 
 // saveListings reads a copy of the system fabric, if that is about to be replaced.
-func (s *replicaSet) saveListings(system registration) error {
+func (s *replicaSet) saveListings(system registry.Registration) error {
 	n := s.node
 	if !system.Joining || s.copies.Copy(system.Number).Status().Partial {
 		return nil
 	}
-	regs, err := n.registry.fabrics()
+	regs, err := n.registry.Fabrics()
 	if err != nil {
 		return err
 	}
-	needed := map[fabricName]bool{}
+	needed := map[registry.FabricName]bool{}
 	for _, reg := range regs {
-		needed[reg.name()], needed[fabricName{reg.Tenant, refOf(reg.Tenant, reg.Name).Fabric}] = true, true
+		needed[reg.FabricName()], needed[registry.FabricName{Tenant: reg.Tenant, Name: registry.RefOf(reg.Tenant, reg.Name).Fabric}] = true, true
 	}
-	saved, err := n.registry.savedListings()
+	saved, err := savedListings(n.registry)
 	if err != nil {
 		return err
 	}
 	tenants := tenantCreations{}
-	if err := n.registry.eachDirectoryEntry(system, reserved.Tenants, tenants.add); err != nil {
+	if err := directory.EachStored(n.registry, system, reserved.Tenants, tenants.add); err != nil {
 		return err
 	}
-	err = n.registry.eachDirectoryEntry(system, fabricsCollection, func(key string, doc value.Value) {
-		if l := listing.Of(key, doc); l.Lives() && needed[fabricName{l.Tenant, l.Name}] && saved[key].Document == nil {
+	err = directory.EachStored(n.registry, system, directory.FabricsCollection, func(key string, doc value.Value) {
+		if l := listing.Of(key, doc); l.Lives() && needed[registry.FabricName{Tenant: l.Tenant, Name: l.Name}] && saved[key].Document == nil {
 			saved[key] = savedListing{value.AppendJSON(nil, doc), tenants[l.Tenant]}
 		}
 	})
 	if err != nil {
 		return err
 	}
-	return n.registry.put(savedListingsKey, saved)
+	return n.registry.Put(savedListingsKey, saved)
 }
 
 // relistSaved runs before the scopes open, and waits for the first set if it has something to write.
 func (s *replicaSet) relistSaved(ctx context.Context) error {
 	n := s.node
-	saved, err := n.registry.savedListings()
+	saved, err := savedListings(n.registry)
 	if err != nil || len(saved) == 0 {
 		return err
 	}
 	for {
 		writes, err := s.missingListings(saved)
 		if err == nil && len(writes) == 0 {
-			return n.registry.put(savedListingsKey, struct{}{})
+			return n.registry.Put(savedListingsKey, struct{}{})
 		}
 		if err == nil {
-			_, err = systemPrimary{n.fabricByID(systemID).remote.passive}.Commit(ctx, writes)
+			_, err = systemPrimary{n.fabricByID(registry.SystemID).remote.passive}.Commit(ctx, writes)
 		}
 		n.log.Warn("the directory of the first set is older than this set, which lists its fabrics again", "fabrics", len(writes), "error", err)
 		if err := env.Sleep(ctx, n.env.Clock, joinRetry); err != nil {
@@ -102,11 +104,11 @@ func (s *replicaSet) relistSaved(ctx context.Context) error {
 
 func (s *replicaSet) missingListings(saved map[string]savedListing) (writes []fabric.Write, err error) {
 	here := s.node.cfg.Location.Name
-	stored, generations := map[string]listing.Listing{}, map[fabricName]uint64{}
-	err = s.node.everyOf(fabricsCollection, func(d fabric.Document, doc value.Value) {
+	stored, generations := map[string]listing.Listing{}, map[registry.FabricName]uint64{}
+	err = s.node.everyOf(directory.FabricsCollection, func(d fabric.Document, doc value.Value) {
 		l := listing.Of(d.Key, doc)
 		l.Rev = d.Rev()
-		name := fabricName{l.Tenant, l.Name}
+		name := registry.FabricName{Tenant: l.Tenant, Name: l.Name}
 		stored[d.Key], generations[name] = l, max(generations[name], l.Generation())
 	})
 	tenants := tenantCreations{}
@@ -118,9 +120,9 @@ func (s *replicaSet) missingListings(saved map[string]savedListing) (writes []fa
 		isKnown := func(o clock.Origin) bool { return now.Founders[o] != "" || now.Dropped[o] }
 		switch a := old.AssignmentAt(here); {
 		case old.Tenant != s.node.tenant && tenants[old.Tenant] != one.TenantCreatedAt: // a later tenant of that name must not get it
-		case generations[fabricName{old.Tenant, old.Name}] > old.Generation():
+		case generations[registry.FabricName{Tenant: old.Tenant, Name: old.Name}] > old.Generation():
 		case old.Generation() > 0 && !slices.ContainsFunc(old.LiveFounders(), isKnown):
-			writes = append(writes, fabric.NewWrite(fabric.UpsertPatch, fabricsCollection, key, doc))
+			writes = append(writes, fabric.NewWrite(fabric.UpsertPatch, directory.FabricsCollection, key, doc))
 		case now.Lives() && a.Set == s.name && a.Epoch > now.AssignmentAt(here).Epoch:
 			write := listingPatch(key, a.Patch(here))
 			write.IfRev = now.Rev
@@ -142,10 +144,10 @@ type savedSets struct {
 
 // saveSets precedes the end of the location's membership of a fabric.
 func (s *replicaSet) saveSets(h *hosted) error {
-	if h.reg.ID != systemID || !s.hasOthers() {
+	if h.reg.ID != registry.SystemID || !s.hasOthers() {
 		return nil
 	}
-	return s.node.registry.put(savedSetsKey, savedSets{h.fabric.Status().Self, s.node.regions.setCatalog().sets})
+	return s.node.registry.Put(savedSetsKey, savedSets{h.fabric.Status().Self, s.node.regions.setCatalog().sets})
 }
 
 // relistSets writes those sets back. It returns false while no scope may be joined.
@@ -159,7 +161,7 @@ func (s *replicaSet) relistSets(ctx context.Context) (done bool) {
 	if found {
 		err = json.Unmarshal(data, &saved)
 	}
-	if err == nil && (len(saved.Sets) == 0 || saved.Self == n.fabricByID(systemID).fabric.Status().Self) {
+	if err == nil && (len(saved.Sets) == 0 || saved.Self == n.fabricByID(registry.SystemID).fabric.Status().Self) {
 		return true
 	}
 	for name, record := range saved.Sets {
@@ -169,7 +171,7 @@ func (s *replicaSet) relistSets(ctx context.Context) (done bool) {
 		}
 	}
 	if err == nil {
-		err = n.registry.put(savedSetsKey, savedSets{})
+		err = n.registry.Put(savedSetsKey, savedSets{})
 	}
 	if err != nil {
 		n.log.Warn("this location joins no fabric until the sets that it had before its eviction are listed again", "error", err)

@@ -14,6 +14,8 @@ import (
 	"github.com/selvedge-db/selvedge/cluster/eviction"
 	"github.com/selvedge-db/selvedge/cluster/listing"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/location/directory"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/node/regioncall"
 	"github.com/selvedge-db/selvedge/value"
@@ -39,8 +41,8 @@ func replacedSetKey(location, id string) string { return location + ":replaced:"
 // replaceSet is EvictFromPlanet for one set.
 func (e *evictor) replaceSet(ctx context.Context) (fabrics []api.EvictedFabric, err error) {
 	n, location, set := e.node, e.request.Locations[0], e.request.Set
-	isHere, system := location == n.cfg.Location.Name, n.fabricByID(systemID).fabric
-	if !isHere && set != firstSet {
+	isHere, system := location == n.cfg.Location.Name, n.fabricByID(registry.SystemID).fabric
+	if !isHere && set != registry.FirstSet {
 		return e.askLocation(ctx, location)
 	}
 	catalog := &setCatalog{location: location}
@@ -50,18 +52,18 @@ func (e *evictor) replaceSet(ctx context.Context) (fabrics []api.EvictedFabric, 
 	if _, exists := catalog.sets[set]; !exists {
 		return nil, api.Fail(api.BadParameter, "location %s has no set %.64q, or only one set: correct the name, or leave it out to replace the location", location, set)
 	}
-	if isHere && (set == firstSet || n.sets != nil && n.shared.owned.Machine.Sets().IsUp(set)) {
+	if isHere && (set == registry.FirstSet || n.sets != nil && n.shared.owned.Machine.Sets().IsUp(set)) {
 		return nil, api.Fail(api.Refused, "set %s of location %s is running: only a set that is lost for good can be replaced", set, location)
 	}
 	writes, err := e.planSet(ctx, catalog)
 	if err != nil || e.request.DryRun {
 		return e.result(), err
 	}
-	if set == firstSet { // before the eviction, which lets its successor join
-		vacate := fabric.NewWrite(fabric.UpsertPatch, locationsCollection, mesh.Endpoint(location, set), value.Object().With("id", value.String("")))
+	if set == registry.FirstSet { // before the eviction, which lets its successor join
+		vacate := fabric.NewWrite(fabric.UpsertPatch, directory.LocationsCollection, mesh.Endpoint(location, set), value.Object().With("id", value.String("")))
 		writes = append(writes, vacate, recordFormerSet(location, set))
 		if id := catalog.sets[set].ID; id != "" { // a repeated request finds none
-			writes = append(writes, fabric.NewWrite(fabric.Upsert, locationsCollection, replacedSetKey(location, id), value.Object()))
+			writes = append(writes, fabric.NewWrite(fabric.Upsert, directory.LocationsCollection, replacedSetKey(location, id), value.Object()))
 		}
 		if _, err := system.Commit(ctx, fabric.Transaction{Writes: writes}); err != nil {
 			return nil, err
@@ -138,14 +140,14 @@ func (e *evictor) planSet(ctx context.Context, catalog *setCatalog) (writes []fa
 		}
 		step := survey.Plan(l.ID, l.Locations)
 		switch {
-		case l.Name == systemID: // only the first set can serve it
+		case l.Name == registry.SystemID: // only the first set can serve it
 		case step.Outcome == eviction.Lost:
 			if writes = append(writes, reassign(l, catalog.location, lostSet)); remaining.Copies[l.ID] {
 				step.Outcome = eviction.Kept
 			}
 		case l.Locations[catalog.location]:
 			writes = append(writes, reassign(l, catalog.location, orphanedSet))
-		case e.request.Set != firstSet:
+		case e.request.Set != registry.FirstSet:
 			writes = append(writes, reassign(l, catalog.location, unassigned))
 		}
 		if step.Outcome != "" {
@@ -166,7 +168,7 @@ func (e *evictor) describeLocalLoss(l listing.Listing, hasCopy bool) string {
 	const ifCutOff = "A set that is only cut off goes on acknowledging writes, and saves them in salvage files when it returns"
 	title := e.describeFabric(l) + " at " + e.request.Locations[0]
 	switch {
-	case hasCopy && l.Name == systemID:
+	case hasCopy && l.Name == registry.SystemID:
 		return fmt.Sprintf("%s gets its local collections of documents and its local subscriptions of global streams back from another set. Its local streams and "+
 			"time series go only to a salvage file there. The subscriptions of local streams, MQTT sessions and the state of local pipelines are lost. %s", title, advice)
 	case hasCopy:
@@ -183,9 +185,9 @@ func (e *evictor) describeLocalLoss(l listing.Listing, hasCopy bool) string {
 // runningTargets returns the targets of an eviction that this location hears from. If set is not empty, only that set counts.
 func (n *Node) runningTargets(targets []string, set string) []string {
 	if set == "" {
-		return filterUp(targets, n.fabricByID(systemID).heard())
+		return filterUp(targets, n.fabricByID(registry.SystemID).heard())
 	}
-	endpoint := endpointOf(targets[0], set)
+	endpoint := registry.EndpointOf(targets[0], set)
 	if slices.ContainsFunc(n.transport.Peers(), func(p mesh.PeerStatus) bool { return p.Name == endpoint && p.State == "up" }) {
 		return []string{endpoint}
 	}
@@ -196,26 +198,26 @@ func (n *Node) runningTargets(targets []string, set string) []string {
 func (n *Node) retireSets(ctx context.Context, sets map[string]setRecord, writes []fabric.Write) error {
 	location := n.cfg.Location.Name
 	for name, r := range sets {
-		writes = append(writes, fabric.NewWrite(fabric.Remove, locationsCollection, mesh.Endpoint(location, name), value.Null()),
-			fabric.NewWrite(fabric.Upsert, locationsCollection, replacedSetKey(location, r.ID), value.Object()), recordFormerSet(location, name))
+		writes = append(writes, fabric.NewWrite(fabric.Remove, directory.LocationsCollection, mesh.Endpoint(location, name), value.Null()),
+			fabric.NewWrite(fabric.Upsert, directory.LocationsCollection, replacedSetKey(location, r.ID), value.Object()), recordFormerSet(location, name))
 	}
-	_, err := n.fabricByID(systemID).fabric.Commit(ctx, fabric.Transaction{Writes: writes})
+	_, err := n.fabricByID(registry.SystemID).fabric.Commit(ctx, fabric.Transaction{Writes: writes})
 	return err
 }
 
 // areOfPredecessor reports whether the sets in the directory are those of an earlier location with this name.
 func (n *Node) areOfPredecessor(sets map[string]setRecord) bool {
-	if sets[firstSet].ID == "" || n.sets.isFurther() || n.shared.follower != nil {
+	if sets[registry.FirstSet].ID == "" || n.sets.isFurther() || n.shared.follower != nil {
 		return false
 	}
-	id, _, _ := n.registry.identity() // a store without an id, such as an old backup, keeps the sets
-	return id.SetID != "" && id.SetID != sets[firstSet].ID
+	id, _, _ := n.registry.Identity() // a store without an id, such as an old backup, keeps the sets
+	return id.SetID != "" && id.SetID != sets[registry.FirstSet].ID
 }
 
 // retirePredecessor lets a new location start with other sets than the last one of its name.
 func (n *Node) retirePredecessor(ctx context.Context) error {
 	location := n.cfg.Location.Name
-	sets, err := readSets(n.fabricByID(systemID).fabric, location)
+	sets, err := readSets(n.fabricByID(registry.SystemID).fabric, location)
 	if err != nil || !n.areOfPredecessor(sets) {
 		return err
 	}
@@ -234,7 +236,7 @@ func (n *Node) retirePredecessor(ctx context.Context) error {
 
 // ensureSetID gives the store an id unless it has one. That is the given one, or else a random one.
 func (n *Node) ensureSetID(given string) error {
-	return n.registry.updateIdentity(func(id *identityRecord) {
+	return n.registry.UpdateIdentity(func(id *registry.Identity) {
 		if id.SetID = cmp.Or(id.SetID, given); id.SetID == "" {
 			id.SetID = fmt.Sprintf("%016x", n.env.Rand.Uint64())
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/cluster/listing"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/state"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/replication/physical"
 	"github.com/selvedge-db/selvedge/store/kv/memory"
 	"github.com/selvedge-db/selvedge/stream"
@@ -36,10 +37,10 @@ func TestMessagesAboutReplacedSets(t *testing.T) {
 			[]api.EvictedFabric{{Tenant: "demo", Fabric: "shop", Outcome: eviction.Kept, NewAnchor: "syd", Warning: "w"}}},
 		{`{"Last":2,"Holds":true,"Member":true,"Complete":true,"Follows":true,"Rank":[3,9,40]}`,
 			scopeTraces{Last: 2, Holds: true, Member: true, Complete: true, Follows: true, Rank: copyRank{3, 9, 40}}},
-		{`{"Set":"b","Newest":7}`, scopeClaim{Set: "b", Newest: 7}},
+		{`{"Set":"b","Newest":7}`, registry.ScopeClaim{Set: "b", Newest: 7}},
 		{`{"Source":"a","TargetID":"00ff"}`, moveOffer{Source: "a", TargetID: "00ff"}},
 		{`{"target":"b","targetID":"00ff"}`, physical.Status{Target: "b", TargetID: "00ff"}},
-		{`{"replaced":true,"salvaged":true}`, identityRecord{Replaced: true, Salvaged: true}},
+		{`{"replaced":true,"salvaged":true}`, registry.Identity{Replaced: true, Salvaged: true}},
 		{`{"self":3,"sets":{"c":{"ID":"00ff"}}}`, savedSets{3, map[string]setRecord{"c": {ID: "00ff"}}}},
 		{`{"FirstSetID":"00ff","Spec":{"Name":"own","Local":true},"Declarations":"e30=","Indexes":[{"Name":"x"}]}`,
 			localCollection{localSource{FirstSetID: "00ff"}, fabric.CollectionSpec{Name: "own", Local: true}, []byte("{}"), []fabric.IndexSpec{{Name: "x"}}}},
@@ -49,7 +50,7 @@ func TestMessagesAboutReplacedSets(t *testing.T) {
 			localSubscription{localSource{FirstSetID: "00ff"}, stream.Transfer{Stream: "s", StreamID: "1", Name: "n", Record: []byte{1},
 				Parked: []state.Cell{{Key: []byte("h"), Value: []byte{1}}}, Restart: true}}},
 		{`{"Level":37,"SetID":"00ff"}`, scopeState{Level: 37, SetID: "00ff"}},
-		{`{"firstSetID":"00ff"}`, registration{FirstSetID: "00ff"}},
+		{`{"firstSetID":"00ff"}`, registry.Registration{FirstSetID: "00ff"}},
 		{`{"Set":"b","ID":"00ff"}`, setIdentity{Set: "b", ID: "00ff"}},
 		{`{"Report":{"replicas":{"x":{"anchor":"fra"}}},"HandedTo":{"y":"a"},"Copies":{"y":true}}`, setSurvey{
 			Report: eviction.Report{Replicas: map[string]eviction.Replica{"x": {Anchor: "fra"}}}, HandedTo: map[string]string{"y": "a"}, Copies: map[string]bool{"y": true}}},
@@ -84,18 +85,18 @@ func TestStoredRecordsOfReplacedSets(t *testing.T) {
 // The directory's copy can still name the replaced set when a tenant's system fabric has been copied from the successor.
 func TestCopyOfASystemFabricIsMarkedWithItsSource(t *testing.T) {
 	t.Parallel()
-	s := &replicaSet{node: &Node{registry: newRegistry(memory.New(memory.Options{}))}}
-	p := &passiveCopy{set: s, reg: registration{ID: "acme", Tenant: "acme", Name: systemID, Number: 2, Passive: true}}
+	s := &replicaSet{node: &Node{registry: registry.New(memory.New(memory.Options{}))}}
+	p := &passiveCopy{set: s, reg: registry.Registration{ID: "acme", Tenant: "acme", Name: registry.SystemID, Number: 2, Passive: true}}
 	want := func(id string, failure error) {
 		t.Helper()
-		if reg, _, err := s.node.registry.fabric(p.reg.ID); failure != nil || err != nil || reg.FirstSetID != id {
+		if reg, _, err := s.node.registry.Fabric(p.reg.ID); failure != nil || err != nil || reg.FirstSetID != id {
 			t.Fatalf("the mark is %q, want %q: %v, %v", reg.FirstSetID, id, failure, err)
 		}
 	}
 	hear := func(set string, replica clock.Origin) error {
 		return p.noteSource(7, &scopeState{Fabric: fabric.Report{Self: replica}, SetID: set})
 	}
-	want("", s.node.registry.set(p.reg))
+	want("", s.node.registry.Set(p.reg))
 	want("x", s.rememberFirstSet("x"))
 	want("y", hear("y", 7))
 	want("y", s.rememberFirstSet("x"))

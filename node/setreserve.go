@@ -5,6 +5,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/cluster/listing"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 )
 
 // A first set whose disk is at its reserve refuses writes to the directory. Yet it gets room back only when the directory has a new
@@ -25,6 +26,6 @@ func (s *replicaSet) serveAssign(ctx context.Context, r assignRequest) (any, err
 }
 
 func (s *replicaSet) commitDirectory(ctx context.Context, writes ...fabric.Write) error {
-	_, err := s.node.fabricByID(systemID).fabric.Commit(ctx, fabric.Transaction{Writes: writes, UseReserve: true})
+	_, err := s.node.fabricByID(registry.SystemID).fabric.Commit(ctx, fabric.Transaction{Writes: writes, UseReserve: true})
 	return err
 }

@@ -11,6 +11,8 @@ import (
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/cluster/listing"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/location/directory"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/internal/rpc"
 	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/node/regioncall"
@@ -46,10 +48,10 @@ func (c regionCall) routerSet(ctx context.Context, r *listedRegion) (set string)
 			set = n.routes.OtherSet(c.scope())
 		}
 	case keyed && hasChoice, locationroute.HasIdempotencyKey(c.Key): // a sole member's key matters once a second joins
-		set = firstSet
+		set = registry.FirstSet
 	case n.sets.isFurther(): // the other calls go on without the first set, whose restart would forget them too
-		if _, err := n.sets.links.connect(ctx, firstSet); err == nil {
-			set = firstSet
+		if _, err := n.sets.links.connect(ctx, registry.FirstSet); err == nil {
+			set = registry.FirstSet
 		}
 	}
 	if set == n.sets.name {
@@ -72,7 +74,7 @@ func (c regionCall) routeAtSet(ctx context.Context, set string, r *listedRegion)
 	if _, parent, err := c.callerVectors(); err == nil { // the first set may lack the parent
 		c.Parent = parent
 	}
-	scope := systemID
+	scope := registry.SystemID
 	if r.Locations[c.From] {
 		scope = r.Name
 	}
@@ -87,7 +89,7 @@ func (c regionCall) routeAtSet(ctx context.Context, set string, r *listedRegion)
 	if reply, err = regioncall.DecodeReply(reply); !isDeclined(err) {
 		return reply, false, err
 	}
-	again = cmp.Or(c.node.ctx.Err(), env.Sleep(ctx, c.node.env.Clock, copyPollInterval)) == nil
+	again = cmp.Or(c.node.ctx.Err(), env.Sleep(ctx, c.node.env.Clock, directory.CopyPollInterval)) == nil
 	return nil, again, locationroute.RegionError(c.Region, "region %q is moving to another set", c.Region)
 }
 
@@ -111,7 +113,7 @@ func (s *replicaSet) exportRouter(ctx context.Context, ref regional.Ref) (state 
 	n := s.node
 	ctx, cancel := context.WithTimeout(ctx, placeTimeout)
 	defer cancel()
-	for ; err == nil; err = env.Sleep(ctx, n.env.Clock, copyPollInterval) { // passive copies see a commit before its source does
+	for ; err == nil; err = env.Sleep(ctx, n.env.Clock, directory.CopyPollInterval) { // passive copies see a commit before its source does
 		if r, _ := n.regions.find(ref); r != nil && n.isInOtherSet(r.Listing) {
 			return n.regions.routers.Of(ref).Export(ctx), nil
 		}
@@ -144,7 +146,7 @@ func (s *replicaSet) importRouter(ctx context.Context, l listing.Listing) error 
 	if !s.isFurther() || !l.IsRegion() || !l.Locations[s.node.cfg.Location.Name] || !s.mayAdopt(l) {
 		return nil
 	}
-	ref := refOf(l.Tenant, l.Name)
+	ref := registry.RefOf(l.Tenant, l.Name)
 	last, unlock, err := s.lockRouterImport(ctx, ref)
 	if err != nil {
 		return err
@@ -155,7 +157,7 @@ func (s *replicaSet) importRouter(ctx context.Context, l listing.Listing) error 
 	}
 	ctx, cancel := context.WithTimeout(ctx, setWaitTimeout)
 	defer cancel()
-	state, err := callSet[locationroute.RouterState](ctx, s, firstSet, callExportRouter, ref)
+	state, err := callSet[locationroute.RouterState](ctx, s, registry.FirstSet, callExportRouter, ref)
 	if err != nil {
 		return locationroute.RegionError(ref.Region, "%s", api.AsError(err).Message)
 	}
@@ -182,7 +184,7 @@ func (s *replicaSet) returnRouter(ctx context.Context, request routerReturnReque
 	n, ref := s.node, request.Region
 	ctx, cancel := context.WithTimeout(ctx, placeTimeout)
 	defer cancel()
-	for ; err == nil; err = env.Sleep(ctx, n.env.Clock, copyPollInterval) {
+	for ; err == nil; err = env.Sleep(ctx, n.env.Clock, directory.CopyPollInterval) {
 		if r, _ := n.regions.find(ref); r == nil || r.Locations[n.cfg.Location.Name] {
 			continue
 		}
@@ -201,8 +203,8 @@ func (s *replicaSet) reclaimRouter(ctx context.Context, l listing.Listing) (cloc
 	if !s.hasOthers() || s.isFurther() || l.Locations[s.node.cfg.Location.Name] {
 		return nil, nil
 	}
-	former, ref := s.node.regions.setCatalog().listedIn(l).Set, refOf(l.Tenant, l.Name)
-	if former == firstSet {
+	former, ref := s.node.regions.setCatalog().listedIn(l).Set, registry.RefOf(l.Tenant, l.Name)
+	if former == registry.FirstSet {
 		return nil, nil
 	}
 	last, unlock, err := s.lockRouterImport(ctx, ref)
@@ -231,7 +233,7 @@ func (s *replicaSet) reclaimRouter(ctx context.Context, l listing.Listing) (cloc
 	s.node.regions.routers.Of(ref).Import(reply.State)
 	last.rev, last.copyGone = l.Rev, len(reply.Copy) == 0
 	if last.copyGone {
-		_ = s.node.registry.put(noteKey, assignment) // without it, the next process asks again
+		_ = s.node.registry.Put(noteKey, assignment) // without it, the next process asks again
 	}
 	return reply.Copy, nil
 }

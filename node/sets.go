@@ -9,6 +9,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/api/machineroute"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/internal/rpc"
 	"github.com/selvedge-db/selvedge/internal/waitlock"
 	"github.com/selvedge-db/selvedge/replication/physical"
@@ -63,8 +64,6 @@ import (
 //	setlocal.go       the local collections of a replaced first set
 //	setpromote.go     passive copies that outlive it
 
-const firstSet = machineroute.FirstSet
-
 // replicaSet is the state that the owner of a set has about the others. It is nil on a follower, and in a location of one machine.
 type replicaSet struct {
 	node   *Node
@@ -83,15 +82,15 @@ type replicaSet struct {
 	accounts setAccounts
 	marks    systemMarks
 
-	passives sync.Map       // fabricName to *passiveCopy
+	passives sync.Map       // registry.FabricName to *passiveCopy
 	mu       waitlock.Mutex // held while a passive copy is added or removed
 	expiring waitlock.Mutex // held by droppedStore.expire
 
-	moves   sync.Map       // fabricName to the *setMove that takes it away, or the last one if that has failed
+	moves   sync.Map       // registry.FabricName to the *setMove that takes it away, or the last one if that has failed
 	moving  waitlock.Mutex // held while a move begins, is cancelled or ends
 	monitor setMonitor
 	placing waitlock.Mutex // held from the choice of a set for a new scope until it is recorded
-	joins   sync.Map       // fabricName to pendingJoin, on the first set
+	joins   sync.Map       // registry.FabricName to pendingJoin, on the first set
 
 	routerImports sync.Map // regional.Ref to *routerImport
 
@@ -120,10 +119,10 @@ func openReplicaSet(n *Node) (err error) {
 func (s *replicaSet) ackTimeout() time.Duration { return 3 * s.node.cfg.Machine.Timeout }
 
 // isFurther reports whether this is the owner of a set other than the first.
-func (s *replicaSet) isFurther() bool { return s != nil && s.name != firstSet }
+func (s *replicaSet) isFurther() bool { return s != nil && s.name != registry.FirstSet }
 
 // served returns the open scope if this set serves it, and otherwise nil.
-func (s *replicaSet) served(name fabricName) *hosted {
+func (s *replicaSet) served(name registry.FabricName) *hosted {
 	if h := s.node.named(name); h != nil && !h.passive.Load() {
 		return h
 	}
@@ -131,7 +130,7 @@ func (s *replicaSet) served(name fabricName) *hosted {
 }
 
 // passive returns this set's passive copy of a scope, or nil.
-func (s *replicaSet) passive(name fabricName) *passiveCopy {
+func (s *replicaSet) passive(name registry.FabricName) *passiveCopy {
 	if s == nil {
 		return nil
 	}
@@ -142,9 +141,9 @@ func (s *replicaSet) passive(name fabricName) *passiveCopy {
 
 // otherSet implements machineroute.Config.OtherSet. A set's own copy knows better than the directory.
 func (n *Node) otherSet(f machineroute.Fabric) string {
-	name, own := fabricName{f.Tenant, f.Name}, n.cfg.Machine.setName()
+	name, own := registry.FabricName{Tenant: f.Tenant, Name: f.Name}, n.cfg.Machine.setName()
 	catalog := n.regions.setCatalog()
-	if len(catalog.sets) == 0 && own == firstSet {
+	if len(catalog.sets) == 0 && own == registry.FirstSet {
 		return ""
 	}
 	p, h := n.sets.passive(name), n.named(name)
@@ -231,11 +230,11 @@ func (s *replicaSet) trim(h *hosted, c *physical.Copy) error {
 }
 
 // isReadByOtherSets reports whether other sets may need a passive copy of the scope for longer than a move.
-func (h *hosted) isReadByOtherSets() bool { return h.reg.ID == systemID || h.isParent() }
+func (h *hosted) isReadByOtherSets() bool { return h.reg.ID == registry.SystemID || h.isParent() }
 
 // isReadBy reports whether the directory gives another set a reason to keep a passive copy of a scope.
 func (s *replicaSet) isReadBy(h *hosted, set string) bool {
-	return h.reg.ID == systemID || s.node.regions.listsRegionIn(h.reg.name(), set)
+	return h.reg.ID == registry.SystemID || s.node.regions.listsRegionIn(h.reg.FabricName(), set)
 }
 
 // expectReaders makes the first writes to a scope that has just opened wait for the sets that are about to connect.

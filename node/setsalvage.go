@@ -8,25 +8,27 @@ import (
 
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
+	"github.com/selvedge-db/selvedge/internal/location/salvage"
 )
 
 // After a restore or a replacement, a set can have to give up a copy with writes that the serving one lacks. It salvages them first.
 
 // salvageReplaced is the whole start of a set that knows of its replacement. It always fails.
-func (s *replicaSet) salvageReplaced(id identityRecord) error {
+func (s *replicaSet) salvageReplaced(id registry.Identity) error {
 	if s == nil {
 		return errSetReplaced
 	}
 	n := s.node
 	if !id.Salvaged {
-		regs, err := n.registry.fabrics()
+		regs, err := n.registry.Fabrics()
 		for _, reg := range regs {
 			if reg.Self != 0 && !reg.Joining && !reg.Restored && !s.isPassive(reg) {
 				err = errors.Join(err, s.salvageClosed(reg))
 			}
 		}
 		if err == nil {
-			err = n.registry.updateIdentity(func(id *identityRecord) { id.Salvaged = true })
+			err = n.registry.UpdateIdentity(func(id *registry.Identity) { id.Salvaged = true })
 		}
 		if err != nil {
 			return fmt.Errorf("%w; keep the data folder, and start it again to salvage its last writes: %w", errSetReplaced, err)
@@ -35,7 +37,7 @@ func (s *replicaSet) salvageReplaced(id identityRecord) error {
 	return fmt.Errorf("%w; first read the salvage files in the data folders of its machines, which have what only this set had", errSetReplaced)
 }
 
-func (s *replicaSet) salvageClosed(reg registration) error {
+func (s *replicaSet) salvageClosed(reg registry.Registration) error {
 	n, h := s.node, newHosted(reg, nil)
 	f, err := fabric.Open(fabric.Config{Name: reg.Name, Scope: n.regions.scope(h), DB: n.db, Env: n.env,
 		Options: fabric.Options{Number: reg.Number, ReadOnly: true, Compile: compileCheck}})
@@ -43,7 +45,7 @@ func (s *replicaSet) salvageClosed(reg registration) error {
 		return err
 	}
 	core := f.Core()
-	_, err = n.writeSalvage(h.reg, f, salvageExtent{after: core.Stable().At(core.Self()), whole: len(core.Members().Counted()) == 1})
+	_, err = n.writeSalvage(h.reg, f, salvage.Extent{After: core.Stable().At(core.Self()), Whole: len(core.Members().Counted()) == 1})
 	return errors.Join(err, f.Close())
 }
 
@@ -53,7 +55,7 @@ func (p *passiveCopy) salvageIfAhead(ctx context.Context) error {
 	if h == nil {
 		return nil
 	}
-	state, err := callSet[scopeState](ctx, p.set, p.servingSet(), callCopyState, p.reg.scopeID())
+	state, err := callSet[scopeState](ctx, p.set, p.servingSet(), callCopyState, scopeIDOf(p.reg.Named()))
 	if err != nil {
 		return err
 	}
@@ -64,7 +66,7 @@ func (p *passiveCopy) salvageIfAhead(ctx context.Context) error {
 	}
 	// The log may no longer have the entries that all members had.
 	needsMoreThanLog := len(own.Members.Counted()) == 1 || !source.Vector.Dominates(own.Stable)
-	return p.salvage(h, salvageExtent{after: source.Vector.At(own.Self), whole: !isCovered && needsMoreThanLog})
+	return p.salvage(h, salvage.Extent{After: source.Vector.At(own.Self), Whole: !isCovered && needsMoreThanLog})
 }
 
 // salvageIfUnlisted precedes the removal of a copy that the directory lacks. If nobody has dropped the scope, it may be the last one.
@@ -76,10 +78,10 @@ func (p *passiveCopy) salvageIfUnlisted() error {
 	if dropped, err := h.wasDropped(); dropped || err != nil {
 		return err
 	}
-	return p.salvage(h, salvageExtent{whole: true})
+	return p.salvage(h, salvage.Extent{Whole: true})
 }
 
-func (p *passiveCopy) salvage(h *hosted, extent salvageExtent) error {
+func (p *passiveCopy) salvage(h *hosted, extent salvage.Extent) error {
 	name, err := p.set.node.writeSalvage(h.reg, h.fabric, extent)
 	h.reportSalvage(name)
 	return err

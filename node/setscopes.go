@@ -12,6 +12,8 @@ import (
 	"github.com/selvedge-db/selvedge/cluster/listing"
 	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/location/directory"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 )
 
 // A set lists, drops and creates scopes by the directory, because their copies may be in other sets.
@@ -37,7 +39,7 @@ func (n *Node) addFabricsOfOtherSets(list []api.FabricInfo, tenant string) []api
 	for _, f := range list {
 		has[f.Name] = true
 	}
-	if system := n.fabricByID(systemID); system.reg.Tenant == tenant && !has[systemID] {
+	if system := n.fabricByID(registry.SystemID); system.reg.Tenant == tenant && !has[registry.SystemID] {
 		list = append(list, system.info(n.systemListing(tenant)))
 	}
 	for name, l := range catalog.listings {
@@ -47,7 +49,7 @@ func (n *Node) addFabricsOfOtherSets(list []api.FabricInfo, tenant string) []api
 		if !n.isInOtherSet(l) && n.named(name) == nil { // it may have moved here since the list was made
 			continue
 		}
-		list = append(list, api.FabricInfo{Tenant: tenant, Name: l.Name, Metadata: l.Metadata, Everywhere: l.Everywhere || l.Name == systemID,
+		list = append(list, api.FabricInfo{Tenant: tenant, Name: l.Name, Metadata: l.Metadata, Everywhere: l.Everywhere || l.Name == registry.SystemID,
 			Locations: slices.Sorted(maps.Keys(l.Locations)), Regions: n.regions.fabricNames(name)})
 	}
 	return list
@@ -55,11 +57,11 @@ func (n *Node) addFabricsOfOtherSets(list []api.FabricInfo, tenant string) []api
 
 // isDropped reports whether an open scope is left over from one that the directory no longer has.
 func (c *setCatalog) isDropped(h *hosted) bool {
-	if len(c.sets) == 0 || h.reg.ID == systemID || h.founding.creating.Load() {
+	if len(c.sets) == 0 || h.reg.ID == registry.SystemID || h.founding.creating.Load() {
 		return false
 	}
-	l := c.listings[h.reg.name()]
-	return l.ID != h.reg.ID || h.fabric.Here() && !foundedBy(l.LiveFounders(), h.fabric)
+	l := c.listings[h.reg.FabricName()]
+	return l.ID != h.reg.ID || h.fabric.Here() && !directory.FoundedBy(l.LiveFounders(), h.fabric)
 }
 
 // isObsolete reports whether a scope that this set has not handed over was dropped, or was given to another set.
@@ -68,7 +70,7 @@ func (s *replicaSet) isObsolete(h *hosted) bool {
 		return false
 	}
 	catalog := s.node.regions.setCatalog()
-	return catalog.isDropped(h) || s.copies.Copy(h.reg.Number).Status().IsSuperseded(catalog.listed(h.reg.name()))
+	return catalog.isDropped(h) || s.copies.Copy(h.reg.Number).Status().IsSuperseded(catalog.listed(h.reg.FabricName()))
 }
 
 type droppedScopes struct {
@@ -96,7 +98,7 @@ func (s *replicaSet) serveDropped(ctx context.Context, r droppedScopes) (any, er
 	ctx, cancel := context.WithTimeout(ctx, placeTimeout)
 	defer cancel()
 	api.Regions{Service: n.web.service, Call: &api.Call{Tenant: r.Tenant}}.Forget(r.Names...)
-	if s.awaitDeleted(ctx, r); slices.Contains(r.Names, systemID) { // only the removal of a tenant drops that
+	if s.awaitDeleted(ctx, r); slices.Contains(r.Names, registry.SystemID) { // only the removal of a tenant drops that
 		n.web.service.ForgetTenant(r.Tenant, nil)
 		n.usage.forget(n, r.Tenant)
 	}
@@ -106,13 +108,13 @@ func (s *replicaSet) serveDropped(ctx context.Context, r droppedScopes) (any, er
 func (s *replicaSet) awaitDeleted(ctx context.Context, r droppedScopes) {
 	n := s.node
 	remains := func(name string) bool {
-		if p := s.passive(fabricName{r.Tenant, name}); p != nil && p.copy.Status().Serving && p.wasDropped(n.regions.setCatalog()) {
+		if p := s.passive(registry.FabricName{Tenant: r.Tenant, Name: name}); p != nil && p.copy.Status().Serving && p.wasDropped(n.regions.setCatalog()) {
 			return true // it may be opening
 		}
-		h := n.named(fabricName{r.Tenant, name})
+		h := n.named(registry.FabricName{Tenant: r.Tenant, Name: name})
 		return h != nil && n.regions.setCatalog().isDropped(h)
 	}
-	for slices.ContainsFunc(r.Names, remains) && env.Sleep(ctx, n.env.Clock, copyPollInterval) == nil {
+	for slices.ContainsFunc(r.Names, remains) && env.Sleep(ctx, n.env.Clock, directory.CopyPollInterval) == nil {
 	}
 }
 
@@ -129,12 +131,12 @@ type scopeTraces struct {
 
 func (s *replicaSet) traces(_ context.Context, id string) (t scopeTraces, err error) {
 	n := s.node
-	reg, registered, regErr := n.registry.fabric(id)
+	reg, registered, regErr := n.registry.Fabric(id)
 	if t = s.passiveTraces(reg); reg.Passive { // it may have begun to serve since the first read
-		reg, registered, regErr = n.registry.fabric(id)
+		reg, registered, regErr = n.registry.Fabric(id)
 	}
-	unsent, _, unsentErr := firstUnsent(n.db, id)
-	t.Last, _, err = n.registry.last(id)
+	unsent, _, unsentErr := registry.FirstUnsent(n.db, id)
+	t.Last, _, err = n.registry.Last(id)
 	if registered = registered && !s.isPassive(reg); registered {
 		t.Last = n.identityIn(reg)
 	}
@@ -145,7 +147,7 @@ func (s *replicaSet) traces(_ context.Context, id string) (t scopeTraces, err er
 
 // laterIdentity returns the replica id from which the next one must derive. Those of an earlier membership of the planet do not count.
 func (n *Node) laterIdentity(a, b clock.Origin) clock.Origin {
-	system := n.fabricByID(systemID).fabric.Status().Self
+	system := n.fabricByID(registry.SystemID).fabric.Status().Self
 	if next := listing.Identity(system, a); b == 0 || next-1 > listing.Identity(system, b)-1 { // zero, for none left, wraps to the greatest
 		return a
 	}
@@ -159,15 +161,15 @@ func (n *Node) lastIdentityOfDropped(old listing.Listing) (clock.Origin, error) 
 	if err != nil || s == nil {
 		return last, err
 	}
-	set := cmp.Or(old.AssignmentAt(n.cfg.Location.Name).Set, firstSet)
+	set := cmp.Or(old.AssignmentAt(n.cfg.Location.Name).Set, registry.FirstSet)
 	if set == s.name {
 		return last, nil
 	}
 	ctx, cancel := context.WithTimeout(n.ctx, placeTimeout)
 	defer cancel()
 	t, err := callSet[scopeTraces](ctx, s, set, callTraces, old.Key)
-	if err != nil && set != firstSet { // it may have joined, and not told the directory
-		t.Last, err = listing.Identity(n.fabricByID(systemID).fabric.Status().Self, last), nil
+	if err != nil && set != registry.FirstSet { // it may have joined, and not told the directory
+		t.Last, err = listing.Identity(n.fabricByID(registry.SystemID).fabric.Status().Self, last), nil
 	}
 	return n.laterIdentity(last, t.Last), err
 }
@@ -220,7 +222,7 @@ func (s *replicaSet) checkReturned(sets []string, errs []error) error {
 // rejoinedAs returns the location's replica id in the system fabric if it has had an earlier one, and otherwise "".
 func (s *replicaSet) rejoinedAs() string {
 	n := s.node
-	system := n.fabricByID(systemID)
+	system := n.fabricByID(registry.SystemID)
 	if system == nil {
 		return ""
 	}
@@ -234,7 +236,7 @@ func (s *replicaSet) rejoinedAs() string {
 
 // reclaim restores such an assignment for a scope that this set has yet to join again. The source of the move waits for it.
 func (s *replicaSet) reclaim(ctx context.Context, l listing.Listing) error {
-	reg, registered, err := s.node.registry.fabric(l.ID)
+	reg, registered, err := s.node.registry.Fabric(l.ID)
 	if !registered || reg.Self != 0 || s.isPassive(reg) {
 		return err
 	}
@@ -251,7 +253,7 @@ func (s *replicaSet) reclaim(ctx context.Context, l listing.Listing) error {
 
 // mayJoin is false for a further set with an outdated directory. It may have been replaced, and would evict its successor.
 func (s *replicaSet) mayJoin() bool {
-	return !s.isFurther() || s.node.fabricByID(systemID).remote.passive.caughtUp.Load()
+	return !s.isFurther() || s.node.fabricByID(registry.SystemID).remote.passive.caughtUp.Load()
 }
 
 // endRedoLog precedes the emptying of a scope for a new incarnation, so that other sets copy it again.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/internal/rpc"
 	"github.com/selvedge-db/selvedge/replication"
 	"github.com/selvedge-db/selvedge/replication/physical"
@@ -24,9 +25,11 @@ const (
 // scopeID names a fabric, region or shard between sets.
 type scopeID struct{ ID, Tenant, Name string }
 
-func (id scopeID) name() fabricName { return fabricName{id.Tenant, id.Name} }
+func (id scopeID) name() registry.FabricName {
+	return registry.FabricName{Tenant: id.Tenant, Name: id.Name}
+}
 
-func (n named) scopeID() scopeID { return scopeID{n.ID, n.Tenant, n.Name} }
+func scopeIDOf(n registry.Named) scopeID { return scopeID{n.ID, n.Tenant, n.Name} }
 
 type pullRequest struct {
 	Scope scopeID
@@ -69,7 +72,7 @@ func (c *copySource) handleCalls(conn *rpc.Conn) {
 		if err != nil {
 			return scopeState{}, err
 		}
-		own, _, err := s.node.registry.identity()
+		own, _, err := s.node.registry.Identity()
 		return scopeState{fabric.ReportOf(h.fabric), h.runner().Status(), h.feature(), own.SetID}, err
 	})
 	handleSetCall(conn, callCopyAwait, func(ctx context.Context, r setAwaitRequest) ([]string, error) {

@@ -9,6 +9,7 @@ import (
 	"github.com/selvedge-db/selvedge/cluster/eviction"
 	"github.com/selvedge-db/selvedge/cluster/listing"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/location/directory"
 )
 
 // callSurveySet asks a set for its part of the location's eviction.Report.
@@ -57,7 +58,7 @@ func (s *replicaSet) serveSurvey(_ context.Context, r surveyRequest) (setSurvey,
 		if !status.Partial && !p.wasDropped(catalog) {
 			reply.Copies[p.reg.ID] = true
 		}
-		if status.AwaitsTarget(catalog.listed(p.reg.name())) {
+		if status.AwaitsTarget(catalog.listed(p.reg.FabricName())) {
 			reply.HandedTo[p.reg.ID] = catalog.targetOf(status)
 		}
 	}
@@ -72,7 +73,7 @@ func (r *surveyRequest) buildReport(n *Node) eviction.Report {
 	ctx, cancel := context.WithTimeout(n.ctx, surveyTimeout*2/3)
 	defer cancel()
 	for attempt := 1; ; attempt++ {
-		if report := n.sets.survey(ctx, *r); len(report.Unknown) == 0 || attempt == surveyAttempts || env.Sleep(ctx, n.env.Clock, copyPollInterval) != nil {
+		if report := n.sets.survey(ctx, *r); len(report.Unknown) == 0 || attempt == surveyAttempts || env.Sleep(ctx, n.env.Clock, directory.CopyPollInterval) != nil {
 			return report
 		}
 	}

@@ -13,6 +13,8 @@ import (
 	"github.com/selvedge-db/selvedge/cluster"
 	"github.com/selvedge-db/selvedge/cluster/eviction"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/location/directory"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/mesh"
 )
 
@@ -56,7 +58,7 @@ func (e *evictor) surveySurvivors(ctx context.Context, catalog *setCatalog) surv
 }
 
 func answerSurveySet(ctx context.Context, n *Node, from string) ([]byte, error) {
-	if !n.started.Load() || n.sets == nil || !everJoined(n.fabricByID(systemID).fabric.Status().Members, from) {
+	if !n.started.Load() || n.sets == nil || !everJoined(n.fabricByID(registry.SystemID).fabric.Status().Members, from) {
 		return nil, &mesh.CallError{Code: cluster.CodeNotYet, Message: "it is starting, or does not know " + from}
 	}
 	reply, _ := n.sets.serveSurvey(ctx, surveyRequest{}) // it never fails
@@ -69,7 +71,7 @@ func (s *replicaSet) reportStranded(ctx context.Context, target string) error {
 		return errIdle
 	}
 	defer s.stranded.Unlock()
-	if _, err := runInSet(ctx, s, firstSet, callStranded, target, s.finishReplacement); err != nil {
+	if _, err := runInSet(ctx, s, registry.FirstSet, callStranded, target, s.finishReplacement); err != nil {
 		s.node.log.Warn("a fabric that was moving to a replaced set is not served yet", "target", target, "error", err)
 	}
 	return env.Sleep(ctx, s.node.env.Clock, time.Second) // each report surveys the planet
@@ -82,7 +84,7 @@ func (s *replicaSet) finishReplacement(ctx context.Context, set string) (any, er
 	if _, id, hasSuccessor := strings.Cut(set, formerTargetSeparator); hasSuccessor {
 		key = replacedSetKey(catalog.location, id)
 	}
-	_, isFormer, err := n.fabricByID(systemID).fabric.Get(ctx, locationsCollection, key)
+	_, isFormer, err := n.fabricByID(registry.SystemID).fabric.Get(ctx, directory.LocationsCollection, key)
 	if _, exists := catalog.sets[set]; err != nil || exists || !isFormer {
 		return nil, err
 	}

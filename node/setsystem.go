@@ -8,6 +8,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/internal/rpc"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -38,7 +39,7 @@ type systemRefusal struct {
 }
 
 func (s *replicaSet) handleSystemCalls(conn *rpc.Conn) {
-	system := s.node.fabricByID(systemID)
+	system := s.node.fabricByID(registry.SystemID)
 	reply := func(receipt fabric.Receipt, err error) (systemReply, error) {
 		r := systemReply{Receipt: receipt, Offset: s.copies.Copy(system.reg.Number).Status().Position.Offset}
 		if e, ok := errors.AsType[*fabric.Error](err); ok {
@@ -80,7 +81,7 @@ func (p systemPrimary) Commit(ctx context.Context, writes []fabric.Write) (fabri
 	for i, w := range writes {
 		encoded[i] = systemWrite{w, value.AppendJSON(nil, w.Document)}
 	}
-	if _, err := p.set.links.await(ctx, firstSet, systemID); err != nil {
+	if _, err := p.set.links.await(ctx, registry.FirstSet, registry.SystemID); err != nil {
 		return fabric.Receipt{}, err
 	}
 	return p.call(ctx, callCommitSystem, encoded)
@@ -88,7 +89,7 @@ func (p systemPrimary) Commit(ctx context.Context, writes []fabric.Write) (fabri
 
 // Ensure implements fabric.Primary.
 func (p systemPrimary) Ensure(ctx context.Context, collection string) error {
-	_, err := p.set.links.await(ctx, firstSet, systemID)
+	_, err := p.set.links.await(ctx, registry.FirstSet, registry.SystemID)
 	if err == nil {
 		_, err = p.call(ctx, callEnsureSystem, collection)
 	}
@@ -96,7 +97,7 @@ func (p systemPrimary) Ensure(ctx context.Context, collection string) error {
 }
 
 func (p systemPrimary) call(ctx context.Context, method string, request any) (fabric.Receipt, error) {
-	reply, err := callSet[systemReply](ctx, p.set, firstSet, method, request)
+	reply, err := callSet[systemReply](ctx, p.set, registry.FirstSet, method, request)
 	if err != nil {
 		return fabric.Receipt{}, err
 	}
@@ -129,7 +130,7 @@ func (s *replicaSet) callMark(ctx context.Context) error {
 // is overdue with an earlier one.
 func (s *replicaSet) markSystem(ctx context.Context) error {
 	if !s.isFurther() {
-		return fabric.Mark(ctx, s.node.fabricByID(systemID).fabric)
+		return fabric.Mark(ctx, s.node.fabricByID(registry.SystemID).fabric)
 	}
 	if at := s.marks.overdueAt.Load(); at != 0 && s.node.env.Clock.Monotonic() >= time.Duration(at) {
 		return context.DeadlineExceeded

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 )
 
 // separateSharedNumbers repairs a store in which several fabrics have the same number, the prefix of their keys. Earlier versions
@@ -11,7 +12,7 @@ import (
 //
 // The fabric whose ID is stored under the prefix keeps it. Each of the others gets a new, empty prefix and is marked as joining, so
 // that this location later enters its replica set as a new replica, and copies its data from the other locations.
-func separateSharedNumbers(n *Node, regs []registration) error {
+func separateSharedNumbers(n *Node, regs []registry.Registration) error {
 	sharing := map[uint32]int{}
 	for _, reg := range regs {
 		sharing[reg.Number]++
@@ -29,7 +30,7 @@ func separateSharedNumbers(n *Node, regs []registration) error {
 			continue
 		}
 		n.log.Error("the data of a fabric was mixed up with that of another one here, by an earlier version: it is copied from the other locations again", "fabric", reg.ID)
-		if reg.Number, err = n.registry.nextNumber(); err != nil {
+		if reg.Number, err = n.registry.NextNumber(); err != nil {
 			return err
 		}
 		// Self is this location's replica id, and Replaces asks the join to remove that old replica. Nonce identifies the join request.
@@ -37,7 +38,7 @@ func separateSharedNumbers(n *Node, regs []registration) error {
 			reg.Self, reg.Replaces = 0, reg.Self
 		}
 		reg.Joining, reg.Nonce = true, fmt.Sprintf("%016x", n.env.Rand.Uint64())
-		if err := n.registry.set(*reg); err != nil {
+		if err := n.registry.Set(*reg); err != nil {
 			return err
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/replication"
 )
@@ -51,7 +52,7 @@ func (n *Node) watchStanding(ctx context.Context) {
 		var mu sync.Mutex
 		peers := n.transport.Peers()
 		most := len(peers)
-		if system := n.fabricByID(systemID); system != nil && len(system.fabric.Status().Members.Remaining()) > n.shared.plans.Mesh() {
+		if system := n.fabricByID(registry.SystemID); system != nil && len(system.fabric.Status().Members.Remaining()) > n.shared.plans.Mesh() {
 			most = fewAsked
 		}
 		asked := toAsk(peers, silent, round == 1, most)

@@ -83,7 +83,7 @@ func openOwnStore(n *Node) (*store, error) {
 	folder := &handoffFolder{n.shared.fs, n.cfg.Data}
 	// The backup may resume from the saved handoff only if the store's files have not changed since. Opening changes them, so look first.
 	fingerprintBeforeOpen, previousSession := folder.fingerprint(), folder.session()
-	db, err := n.cfg.Encryption.openKeyed(n.cfg.Data, pebble.Options{FS: n.shared.fs, Shared: n.shared.cache, MemtableBytes: n.cfg.Limits.Memtable, Memtables: n.shared.memtables,
+	db, err := n.cfg.Encryption.Open(n.cfg.Data, pebble.Options{FS: n.shared.fs, Shared: n.shared.cache, MemtableBytes: n.cfg.Limits.Memtable, Memtables: n.shared.memtables,
 		Records: n.shared.records, ReserveBytes: n.cfg.Limits.DiskReserve, OnFatal: n.storeFailed, OnDamage: damageWatch{n}.report, OnWarning: func(err error) { n.log.Warn("store", "error", err) }})
 	if errors.Is(err, kv.ErrLocked) {
 		return nil, fmt.Errorf("data folder %s is in use by another process: %w", n.cfg.Data, err)

@@ -14,6 +14,7 @@ import (
 	"github.com/selvedge-db/selvedge/compute/scope"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/region"
 )
 
@@ -32,7 +33,9 @@ func (s subjectService) member(tenant, parent string, f *fabric.Fabric) subject.
 	m := subject.Member{Fabric: f, Clock: s.env.Clock, Rand: s.env.Rand, Call: func(ctx context.Context, name, method string, body []byte) ([]byte, error) {
 		return s.directory.Call(ctx, regional.Ref{Tenant: tenant, Fabric: parent, Region: name}, method, body)
 	}}
-	m.Dropped = func() []string { return s.directory.catalog().dropped[fabricName{tenant, parent}] }
+	m.Dropped = func() []string {
+		return s.directory.catalog().dropped[registry.FabricName{Tenant: tenant, Name: parent}]
+	}
 	m.CheckDropped = func(ctx context.Context, e subject.DroppedErasure) (former subject.Unconfirmed, _ error) {
 		ref := regional.Ref{Tenant: tenant, Fabric: parent, Region: f.Scope.Region}
 		body, _ := json.Marshal(regionChange{Erasure: e}) // it always encodes

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/internal/waitlock"
 	"github.com/selvedge-db/selvedge/mesh"
 )
@@ -43,7 +44,7 @@ func (h *hosted) beginTenure() {
 	n := h.node
 	h.tenure = new(tenure)
 	switch old := n.fabricByID(h.reg.ID); {
-	case h.reg.Name == systemID || h.passive.Load():
+	case h.reg.Name == registry.SystemID || h.passive.Load():
 	case n.shared.follower != nil:
 		h.tenure.number = n.memories.forFabric(h.reg.ID).tenure.Load()
 	case n.sets == nil:
@@ -51,7 +52,7 @@ func (h *hosted) beginTenure() {
 		h.tenure = old.tenure
 	case n.sets.tenures.Load() > 0 || n.regions.endpointAddresses()[mesh.Endpoint(n.cfg.Location.Name, n.sets.name)] != "" || n.sets.isFurther():
 		h.tenure.epoch, h.tenure.number = n.sets.copies.Copy(h.reg.Number).Status().Epoch, n.sets.tenures.Add(1)
-		if listed := n.regions.setCatalog().listed(h.reg.name()); listed.Set == n.sets.name {
+		if listed := n.regions.setCatalog().listed(h.reg.FabricName()); listed.Set == n.sets.name {
 			h.tenure.epoch = max(h.tenure.epoch, listed.Epoch)
 		}
 	}
@@ -103,7 +104,7 @@ func (s *peerSession) reset(h *hosted, endpoint string, number uint64) {
 
 // endpointAt returns the set that serves the scope at a location, as far as this one knows.
 func (h *hosted) endpointAt(location string) string {
-	if h.reg.Name == systemID {
+	if h.reg.Name == registry.SystemID {
 		return location
 	}
 	if location == h.node.cfg.Location.Name && !h.passive.Load() {
@@ -112,7 +113,7 @@ func (h *hosted) endpointAt(location string) string {
 	if s := h.tenure.find(location); s != nil {
 		return s.target.Load().endpoint
 	}
-	endpoints := h.node.regions.endpointsOf(h.reg.name())
+	endpoints := h.node.regions.endpointsOf(h.reg.FabricName())
 	return endpoints.at(location).name
 }
 
@@ -180,7 +181,7 @@ func (h *hosted) receive(peer string, tag mesh.Tag, frame mesh.Frame) {
 		_ = h.send(s.location, mesh.Frame{Fabric: h.reg.ID}) // the tag alone tells the sender, whose next frame repeats this if it is lost
 		return
 	}
-	if n.delegator != nil && h.reg.Name != systemID {
+	if n.delegator != nil && h.reg.Name != registry.SystemID {
 		n.memories.record(h, s.location, frame)
 		h = h.current() // a move may have replayed the memory just before
 	}

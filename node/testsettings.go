@@ -7,6 +7,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/env/disk"
+	"github.com/selvedge-db/selvedge/internal/location/directory"
 )
 
 // testDisk is the machine's disk, or the one that a durability test asks for with a hidden setting.
@@ -49,7 +50,7 @@ func (n *Node) warnOfTestDisk() {
 func pauseIfAsked(n *Node, step moveStep) {
 	folder, fs := os.Getenv("SELVEDGE_TEST_MOVE"), disk.Real()
 	paused := folder != "" && fs.Rename(fs.PathJoin(folder, string(step)), fs.PathJoin(folder, "paused")) == nil
-	for paused && env.Sleep(n.ctx, n.env.Clock, copyPollInterval) == nil {
+	for paused && env.Sleep(n.ctx, n.env.Clock, directory.CopyPollInterval) == nil {
 		paused, _ = disk.Exists(fs, fs.PathJoin(folder, "paused"))
 	}
 }

@@ -70,7 +70,7 @@ func (u *usage) take() {
 	tenants, _ := service.Accounting()
 	service.EachTenant(func(name string, counters api.UsageCounters) { current[name] = counters })
 	if marks := tenants.Marks(); !maps.Equal(marks, u.marks) {
-		if err := u.node.registry.put([]byte(usageMarksKey), marks); err != nil {
+		if err := u.node.registry.Put([]byte(usageMarksKey), marks); err != nil {
 			u.node.log.Debug("the usage of tenants is stored with the next sample", "error", err)
 			return
 		}

@@ -23,6 +23,8 @@ import (
 	"github.com/selvedge-db/selvedge/gateway/mqtt"
 	"github.com/selvedge-db/selvedge/gateway/openapi"
 	"github.com/selvedge-db/selvedge/internal/env/spool"
+	"github.com/selvedge-db/selvedge/internal/location/datafolder"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/node/renewal"
 	"github.com/selvedge-db/selvedge/query"
 )
@@ -191,11 +193,9 @@ func (n *Node) engine() *query.Engine {
 		Running: int(l.Running), Waiting: int(l.Waiting), CachedPlans: int(l.Plans), SlowAfter: l.Slow}})
 }
 
-const spoolName = "spool"
-
 // spoolFolder holds the temporary files of imports, exports and queries. They leave twice the reserve free, so that they never make the location read-only.
 func spoolFolder(cfg *Config) *spool.Folder {
-	return &spool.Folder{Path: filepath.Join(cfg.Data, spoolName), Reserve: 2 * cfg.Limits.DiskReserve}
+	return &spool.Folder{Path: filepath.Join(cfg.Data, datafolder.SpoolName), Reserve: 2 * cfg.Limits.DiskReserve}
 }
 
 func apiLimits(l *LimitsConfig) api.Limits {
@@ -306,5 +306,5 @@ func (c *collector) Collect(to chan<- prometheus.Metric) {
 	collectRecordCache(to, n.shared.records)
 	n.shared.owned.collectMachines(to, n.cfg.Location.Name, n.cfg.Machine.setName())
 	n.sets.collectMetrics(to)
-	healthSources{n.Health(), n.fabricByID(systemID), &n.cfg, n.shared.fs, n.guard, n.registry}.collect(to)
+	healthSources{n.Health(), n.fabricByID(registry.SystemID), &n.cfg, n.shared.fs, n.guard, n.registry}.collect(to)
 }

@@ -4,6 +4,7 @@ import (
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/member"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 )
 
 // witnessed tells the replication of a fabric how far each of its members' logs in the system fabric is applied here.
@@ -53,8 +54,8 @@ func sameRows(a, b clock.Vector) bool {
 
 // systemFor is the system fabric, as another fabric here needs it; nil for the system fabric itself.
 func (n *Node) systemFor(id string) *fabric.Fabric {
-	if id == systemID {
+	if id == registry.SystemID {
 		return nil
 	}
-	return n.fabricByID(systemID).fabric
+	return n.fabricByID(registry.SystemID).fabric
 }

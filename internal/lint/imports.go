@@ -74,8 +74,10 @@ func checkImports(t *Tree) (out []Finding) {
 	for _, p := range t.Packages {
 		top := topOf(p.Path)
 		row := top
-		if _, own := allowed[p.Path]; own { // a sub-folder's own row replaces that of its top folder
-			row = p.Path
+		for folder := range allowed { // the row of a sub-folder replaces those of the folders above it
+			if under(p.Path, folder) && len(folder) > len(row) {
+				row = folder
+			}
 		}
 		if _, known := allowed[row]; !known && top != "internal" {
 			out = append(out, Finding{"imports", p.Path, "top folder " + top + " is not in the may-import table of ARCHITECTURE.md"})

@@ -1,4 +1,4 @@
-package node
+package salvage
 
 import (
 	"os"
@@ -47,7 +47,7 @@ func TestSalvageFileHasTheContentOfEachKindOfChange(t *testing.T) {
 		codec.Change{Kind: codec.Member, Data: member.Change{Kind: member.Join, Origin: 2, Name: "syd", Address: "syd:1"}.Append(nil)})
 
 	folder := t.TempDir()
-	path := filepath.Join(folder, salvageFilePrefix("t:a.eu:g1")+"1.jsonl")
+	path := filepath.Join(folder, FilePrefix("t:a.eu:g1")+"1.jsonl")
 	want := func(has bool, texts ...string) {
 		t.Helper()
 		saved, err := os.ReadFile(path)
@@ -58,20 +58,20 @@ func TestSalvageFileHasTheContentOfEachKindOfChange(t *testing.T) {
 			}
 		}
 	}
-	write := func(hasSubjects bool, extent salvageExtent) {
+	write := func(hasSubjects bool, extent Extent) {
 		t.Helper()
-		s := salvageWriter{fs: disk.Real(), name: path, hasSubjects: hasSubjects}
+		s := Writer{fs: disk.Real(), Path: path, hasSubjects: hasSubjects}
 		must(s.addEntry(f.Core(), clock.Stamp{}, others))
-		must(s.write(f, extent))
+		must(s.Write(f, extent))
 	}
-	write(false, salvageExtent{noLog: true, whole: true})
+	write(false, Extent{NoLog: true, Whole: true})
 	want(true, `"collection":"_schema"`, `"value":{"table":"dA==","deleted":[["YQ==",null]],"cells":[["aw==","c3RhdGU="]]}`,
 		`"value":{"of":"cells","messages":0,"bytes":`, `"value":{"change":"join",`, `"location":"syd","address":"syd:1"`)
 
-	write(true, salvageExtent{})
+	write(true, Extent{})
 	ofBob := []string{`"key":"eu:bob","kind":"conflict","path":"city"`, `"value":"city of bob"`, `"key":"eu:bob","kind":"idempotency","value":{"request":"`, `"created":true`}
 	want(true, append(ofBob, "city of ana", `"value":{"omitted":2}`)...)
-	must(cleanSalvageFiles(disk.Real(), folder, machine.PurgeRequest{FabricID: "t:a.eu:g1", Region: "eu", Subjects: []string{region.RecordKey("eu:ana")}}))
+	must(CleanFiles(disk.Real(), folder, machine.PurgeRequest{FabricID: "t:a.eu:g1", Region: "eu", Subjects: []string{region.RecordKey("eu:ana")}}))
 	want(true, ofBob...)
 	want(false, "eu:ana", "city of ana", "c3RhdGU=")
 }

@@ -1,4 +1,6 @@
-package node
+// Package registry is the part of a store that belongs to the location and to no fabric: whose store it is, which fabrics it has, and what
+// their deleted copies have left. Its keys begin with 'n'. A write is durable when its call returns.
+package registry
 
 import (
 	"encoding/binary"
@@ -13,8 +15,8 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv"
 )
 
-// registration is what a location's store says of a fabric that lives there, under the key 'n' 'f' ID.
-type registration struct {
+// Registration is what a location's store says of a fabric that lives there, under the key 'n' 'f' ID.
+type Registration struct {
 	ID     string        `json:"id"`
 	Tenant string        `json:"tenant"`
 	Name   string        `json:"name"`
@@ -31,9 +33,9 @@ type registration struct {
 	// Restored says that the data came from a backup, so that it needs a new incarnation.
 	Restored bool `json:"restored"`
 	// Role is valid while Restored is set, in a location of several replica sets.
-	Role copyRole `json:"role,omitempty"`
+	Role CopyRole `json:"role,omitempty"`
 	// Erasures is set while a restored region has neither rejoined nor continued.
-	Erasures *deferredErasures `json:"erasures,omitempty"`
+	Erasures *DeferredErasures `json:"erasures,omitempty"`
 	// Backup describes a restored region with one member as it was before the restore applied erasures, which makes it look new.
 	Backup *election.Copy `json:"backup,omitempty"`
 	// Admitted is the replica id of a join that a restored copy has not completed, because it is being salvaged first.
@@ -61,8 +63,8 @@ type registration struct {
 	Passive bool `json:"passive,omitempty"`
 }
 
-// identityRecord says whose data the store holds, under the key 'n' 'l'.
-type identityRecord struct {
+// Identity says whose data the store holds, under the key 'n' 'l'.
+type Identity struct {
 	Location string `json:"location"`
 	Tenant   string `json:"tenant"`        // of the planet's root
 	Key      string `json:"key,omitempty"` // where earlier versions kept the root API key of a dev planet
@@ -84,52 +86,52 @@ type identityRecord struct {
 	Floor uint32 `json:"-"`
 }
 
-// registry is the part of the store that belongs to the location and to no fabric.
-type registry struct {
-	db        kv.DB
+// Registry is the part of the store that belongs to the location and to no fabric.
+type Registry struct {
+	DB        kv.DB
 	numbering *waitlock.Mutex // held while a number is given
-	updating  *waitlock.Mutex // held during updateIdentity
+	updating  *waitlock.Mutex // held during UpdateIdentity
 }
 
-func newRegistry(db kv.DB) registry { return registry{db, &waitlock.Mutex{}, &waitlock.Mutex{}} }
+func New(db kv.DB) Registry { return Registry{db, &waitlock.Mutex{}, &waitlock.Mutex{}} }
 
 var (
-	identityKey  = []byte("nl")
-	backupKey    = []byte("nb") // see healthmetrics.go
-	backupGapKey = []byte("nc") // see backups.go
-	handoffKey   = []byte("nk") // see backuphandoff.go
-	levelKey     = []byte("nv") // see machinelevel.go
-	provenKey    = []byte("nt") // see agreedtime.go
-	numberKey    = []byte("nn")
-	droppedKeys  = []byte("nd")
+	IdentityKey  = []byte("nl")
+	backupKey    = []byte("nb") // see node/healthmetrics.go
+	BackupGapKey = []byte("nc") // see node/backups.go
+	HandoffKey   = []byte("nk") // see node/backuphandoff.go
+	LevelKey     = []byte("nv") // see node/machinelevel.go
+	ProvenKey    = []byte("nt") // see node/agreedtime.go
+	NumberKey    = []byte("nn")
+	DroppedKeys  = []byte("nd")
 	joinedSpace  = []byte("nj")
-	journalSpace = []byte("ni") // see keyjournal.go
-	unsentSpace  = []byte("ns") // see recommit.go
-	fabricSpace  = []byte("nf")
-	fabricEnd    = []byte("ng")
+	JournalSpace = []byte("ni") // see node/keyjournal.go
+	UnsentSpace  = []byte("ns") // see node/recommit.go
+	FabricSpace  = []byte("nf")
+	FabricEnd    = []byte("ng")
 )
 
-func (r registry) put(key []byte, v any) error {
+func (r Registry) Put(key []byte, v any) error {
 	data, err := json.Marshal(v)
 	if err != nil {
 		return err
 	}
-	batch := r.db.NewBatch()
+	batch := r.DB.NewBatch()
 	batch.Set(key, data)
-	return r.apply(batch)
+	return r.Apply(batch)
 }
 
-func (r registry) apply(batch kv.Batch) error {
-	pending, err := r.db.Apply(batch)
+func (r Registry) Apply(batch kv.Batch) error {
+	pending, err := r.DB.Apply(batch)
 	if err != nil {
 		return err
 	}
 	return pending.Wait()
 }
 
-func (r registry) identity() (identityRecord, bool, error) {
-	var out identityRecord
-	data, found, err := r.db.Get(identityKey)
+func (r Registry) Identity() (Identity, bool, error) {
+	var out Identity
+	data, found, err := r.DB.Get(IdentityKey)
 	if err != nil || !found {
 		return out, false, err
 	}
@@ -140,18 +142,18 @@ func (r registry) identity() (identityRecord, bool, error) {
 	return out, true, nil
 }
 
-func (r registry) setIdentity(i identityRecord) error {
+func (r Registry) SetIdentity(i Identity) error {
 	if i.Floor != 0 {
 		i.Location += fmt.Sprintf(floorMark, i.Floor)
 	}
-	return r.put(identityKey, i)
+	return r.Put(IdentityKey, i)
 }
 
-// updateIdentity changes the identity record without losing a concurrent update. It writes only if the record has changed.
-func (r registry) updateIdentity(change func(*identityRecord)) error {
+// UpdateIdentity changes the identity record without losing a concurrent update. It writes only if the record has changed.
+func (r Registry) UpdateIdentity(change func(*Identity)) error {
 	r.updating.Lock()
 	defer r.updating.Unlock()
-	stored, _, err := r.identity()
+	stored, _, err := r.Identity()
 	if err != nil {
 		return err
 	}
@@ -159,12 +161,12 @@ func (r registry) updateIdentity(change func(*identityRecord)) error {
 	if change(&updated); updated == stored {
 		return nil
 	}
-	return r.setIdentity(updated)
+	return r.SetIdentity(updated)
 }
 
-// fabric returns one registration.
-func (r registry) fabric(id string) (g registration, found bool, err error) {
-	data, found, err := r.db.Get(append(append([]byte(nil), fabricSpace...), id...))
+// Fabric returns one registration.
+func (r Registry) Fabric(id string) (g Registration, found bool, err error) {
+	data, found, err := r.DB.Get(append(append([]byte(nil), FabricSpace...), id...))
 	if err != nil || !found {
 		return g, false, err
 	}
@@ -174,17 +176,17 @@ func (r registry) fabric(id string) (g registration, found bool, err error) {
 	return g, true, nil
 }
 
-// fabrics lists what is registered, in order of id.
-func (r registry) fabrics() ([]registration, error) { return readRegistrations(r.db) }
+// Fabrics lists what is registered, in order of id.
+func (r Registry) Fabrics() ([]Registration, error) { return ReadRegistrations(r.DB) }
 
-func readRegistrations(from kv.Reader) ([]registration, error) {
-	it, err := from.Scan(fabricSpace, fabricEnd)
+func ReadRegistrations(from kv.Reader) ([]Registration, error) {
+	it, err := from.Scan(FabricSpace, FabricEnd)
 	if err != nil {
 		return nil, err
 	}
-	var out []registration
+	var out []Registration
 	for it.Next() {
-		var g registration
+		var g Registration
 		if err := json.Unmarshal(it.Value(), &g); err != nil {
 			_ = it.Close()
 			return nil, fmt.Errorf("registration %s: %w: %w", it.Key(), kv.ErrCorrupt, err)
@@ -194,42 +196,42 @@ func readRegistrations(from kv.Reader) ([]registration, error) {
 	return out, it.Close()
 }
 
-func (r registry) set(g registration) error {
-	return r.put(append(append([]byte(nil), fabricSpace...), g.ID...), g)
+func (r Registry) Set(g Registration) error {
+	return r.Put(append(append([]byte(nil), FabricSpace...), g.ID...), g)
 }
 
-func (r registry) remove(id string) error {
-	batch := r.db.NewBatch()
+func (r Registry) Remove(id string) error {
+	batch := r.DB.NewBatch()
 	forgetAdmissions(batch, id)
-	batch.Delete(append(append([]byte(nil), fabricSpace...), id...))
-	return r.apply(batch)
+	batch.Delete(append(append([]byte(nil), FabricSpace...), id...))
+	return r.Apply(batch)
 }
 
-// drop removes a fabric, which was dropped or only left, and notes for good who this location was in it. It takes some 30
+// Drop removes a fabric, which was dropped or only left, and notes for good who this location was in it. It takes some 30
 // bytes.
-func (r registry) drop(id string, self clock.Origin) error {
-	batch := r.db.NewBatch()
+func (r Registry) Drop(id string, self clock.Origin) error {
+	batch := r.DB.NewBatch()
 	forgetAdmissions(batch, id)
-	batch.Delete(append(append([]byte(nil), fabricSpace...), id...))
-	batch.Set(append(append([]byte(nil), droppedKeys...), id...), binary.BigEndian.AppendUint32(nil, uint32(self)))
-	return r.apply(batch)
+	batch.Delete(append(append([]byte(nil), FabricSpace...), id...))
+	batch.Set(append(append([]byte(nil), DroppedKeys...), id...), binary.BigEndian.AppendUint32(nil, uint32(self)))
+	return r.Apply(batch)
 }
 
-// last tells who this location last was in a fabric that is not here any more: zero when that is not known. Earlier
+// Last tells who this location last was in a fabric that is not here any more: zero when that is not known. Earlier
 // versions noted no identity, and only fabrics that somebody dropped at this location.
-func (r registry) last(id string) (self clock.Origin, dropped bool, err error) {
-	data, found, err := r.db.Get(append(append([]byte(nil), droppedKeys...), id...))
+func (r Registry) Last(id string) (self clock.Origin, dropped bool, err error) {
+	data, found, err := r.DB.Get(append(append([]byte(nil), DroppedKeys...), id...))
 	if len(data) == 4 {
 		self = clock.Origin(binary.BigEndian.Uint32(data))
 	}
 	return self, found && len(data) == 0, err
 }
 
-// nextNumber gives a fabric number that was never used in this store.
-func (r registry) nextNumber() (uint32, error) {
+// NextNumber gives a fabric number that was never used in this store.
+func (r Registry) NextNumber() (uint32, error) {
 	r.numbering.Lock()
 	defer r.numbering.Unlock()
-	data, _, err := r.db.Get(numberKey)
+	data, _, err := r.DB.Get(NumberKey)
 	if err != nil {
 		return 0, err
 	}
@@ -237,18 +239,18 @@ func (r registry) nextNumber() (uint32, error) {
 	if len(data) == 4 {
 		next = binary.BigEndian.Uint32(data) + 1
 	}
-	batch := r.db.NewBatch()
-	batch.Set(numberKey, binary.BigEndian.AppendUint32(nil, next))
-	return next, r.apply(batch)
+	batch := r.DB.NewBatch()
+	batch.Set(NumberKey, binary.BigEndian.AppendUint32(nil, next))
+	return next, r.Apply(batch)
 }
 
-// numbers lists the last number that was given and those of the registered fabrics. The list changes with every drop.
-func (r registry) numbers() (numbers []uint32, err error) {
-	last, _, err := r.db.Get(numberKey)
+// Numbers lists the last number that was given and those of the registered fabrics. The list changes with every drop.
+func (r Registry) Numbers() (numbers []uint32, err error) {
+	last, _, err := r.DB.Get(NumberKey)
 	if err != nil || len(last) != 4 {
 		return nil, err
 	}
-	regs, err := r.fabrics()
+	regs, err := r.Fabrics()
 	for _, reg := range regs {
 		numbers = append(numbers, reg.Number)
 	}
@@ -260,8 +262,8 @@ func admissionKey(id, location string) []byte {
 	return append(append(append(append([]byte(nil), joinedSpace...), id...), 0), location...)
 }
 
-func (r registry) admission(id, location string) (a cluster.Admission, err error) {
-	data, found, err := r.db.Get(admissionKey(id, location))
+func (r Registry) Admission(id, location string) (a cluster.Admission, err error) {
+	data, found, err := r.DB.Get(admissionKey(id, location))
 	if err != nil || !found {
 		return a, err
 	}
@@ -271,8 +273,8 @@ func (r registry) admission(id, location string) (a cluster.Admission, err error
 	return a, nil
 }
 
-func (r registry) setAdmission(id, location string, a cluster.Admission) error {
-	return r.put(admissionKey(id, location), a)
+func (r Registry) SetAdmission(id, location string, a cluster.Admission) error {
+	return r.Put(admissionKey(id, location), a)
 }
 
 func forgetAdmissions(batch kv.Batch, id string) {

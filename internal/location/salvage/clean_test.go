@@ -1,4 +1,4 @@
-package node
+package salvage
 
 import (
 	"encoding/hex"
@@ -41,7 +41,7 @@ func TestSalvageFilesLoseErasedSubjects(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if err := cleanSalvageFiles(disk.Real(), folder, machine.PurgeRequest{FabricID: "t:a.eu:g1", Region: "eu", Subjects: []string{region.RecordKey("eu:ana")}}); err != nil {
+	if err := CleanFiles(disk.Real(), folder, machine.PurgeRequest{FabricID: "t:a.eu:g1", Region: "eu", Subjects: []string{region.RecordKey("eu:ana")}}); err != nil {
 		t.Fatal(err)
 	}
 	for name, want := range files {
@@ -77,7 +77,7 @@ func TestSalvageFilesKeepWhatMayBeAnothers(t *testing.T) {
 			t.Fatal(err)
 		}
 		c.r.FabricID, c.r.Region, c.r.Subjects = "f", name[:5], subjects
-		err := cleanSalvageFiles(disk.Real(), folder, c.r)
+		err := CleanFiles(disk.Real(), folder, c.r)
 		got, _ := os.ReadFile(filepath.Join(folder, file))
 		if (string(got) == line) != c.stays || (err != nil) != c.fails || c.fails && !strings.Contains(err.Error(), file) {
 			t.Errorf("%+v: got %q and %v", c, got, err)

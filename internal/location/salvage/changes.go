@@ -1,4 +1,4 @@
-package node
+package salvage
 
 import (
 	"encoding/json"
@@ -17,7 +17,7 @@ import (
 // later (salvageclean.go).
 
 // addEntry adds a log entry.
-func (s *salvageWriter) addEntry(core *fabric.Core, stamp clock.Stamp, changes []codec.Change) error {
+func (s *Writer) addEntry(core *fabric.Core, stamp clock.Stamp, changes []codec.Change) error {
 	out := []salvagedChange{}
 	for _, ch := range changes {
 		parts, err := s.convert(core, stamp, ch)
@@ -30,7 +30,7 @@ func (s *salvageWriter) addEntry(core *fabric.Core, stamp clock.Stamp, changes [
 }
 
 // convert gives a change its form in the file. Kind, collection and key are the whole of a truncation, a removal of Redis keys and a mark.
-func (s *salvageWriter) convert(core *fabric.Core, stamp clock.Stamp, ch codec.Change) (parts []salvagedChange, err error) {
+func (s *Writer) convert(core *fabric.Core, stamp clock.Stamp, ch codec.Change) (parts []salvagedChange, err error) {
 	out := salvagedChange{Kind: ch.Kind.String(), Collection: ch.Collection, Key: ch.Key}
 	switch ch.Kind {
 	case codec.Document:

@@ -1,4 +1,4 @@
-package node
+package salvage
 
 import (
 	"bufio"
@@ -18,6 +18,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/points"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/internal/env/disk"
+	"github.com/selvedge-db/selvedge/internal/location/datafolder"
 	"github.com/selvedge-db/selvedge/node/machine"
 	"github.com/selvedge-db/selvedge/store/kv/memory"
 	"github.com/selvedge-db/selvedge/value"
@@ -29,16 +30,16 @@ import (
 // When a person (a data subject, as in the GDPR) is later erased, or moved to another geo-partition (region), their data must
 // vanish from these files too. It is recognized by the subject's name, a key prefix such as eu:ana.
 
-// salvageFilePrefix returns the name prefix of a fabric's salvage files.
-func salvageFilePrefix(id string) string {
-	return salvagePrefix + strings.NewReplacer(":", "-", "/", "-").Replace(id) + "-"
+// FilePrefix returns the name prefix of a fabric's salvage files.
+func FilePrefix(id string) string {
+	return datafolder.SalvagePrefix + strings.NewReplacer(":", "-", "/", "-").Replace(id) + "-"
 }
 
 // cleaningSuffix marks the next version of a salvage file while it is written.
 const cleaningSuffix = ".cleaning"
 
-// cleanSalvageFiles rewrites the salvage files of a region without the data of r.Subjects. Calls for one folder must not overlap.
-func cleanSalvageFiles(fs disk.FS, folder string, r machine.PurgeRequest) error {
+// CleanFiles rewrites the salvage files of a region without the data of r.Subjects. Calls for one folder must not overlap.
+func CleanFiles(fs disk.FS, folder string, r machine.PurgeRequest) error {
 	names, err := fs.List(folder)
 	if err != nil || len(r.Subjects) == 0 && !r.NoSalvage {
 		return err
@@ -49,7 +50,7 @@ func cleanSalvageFiles(fs disk.FS, folder string, r machine.PurgeRequest) error 
 	for _, name := range slices.Backward(names) { // a leftover .cleaning file is removed before its original is rewritten
 		path := fs.PathJoin(folder, name)
 		switch {
-		case !strings.HasPrefix(name, salvageFilePrefix(r.FabricID)):
+		case !strings.HasPrefix(name, FilePrefix(r.FabricID)):
 		case strings.HasSuffix(name, cleaningSuffix):
 			err = fs.Remove(path)
 		case r.NoSalvage:
@@ -77,7 +78,7 @@ type salvageCleaner struct {
 	words *fabric.SubjectSet
 	// hasUnclear says that something stays that may be their data.
 	hasUnclear bool
-	// finished is false if a salvageWriter may still be writing the file. A file in progress must not be replaced. It has no data of
+	// finished is false if a Writer may still be writing the file. A file in progress must not be replaced. It has no data of
 	// these subjects, so cleaning leaves it alone as long as it drops nothing else; see cleanChange.
 	finished bool
 }
