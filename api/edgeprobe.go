@@ -12,6 +12,7 @@ import (
 	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/api/regionfeed"
 	"github.com/selvedge-db/selvedge/fabric/spanning"
+	"github.com/selvedge-db/selvedge/internal/scope/call"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/rows"
 	"github.com/selvedge-db/selvedge/value"
@@ -111,7 +112,7 @@ func (s *Scopes) serveEdgeProbe(ctx context.Context, in regional.Inbound) ([]byt
 	if json.Unmarshal(in.Body, &probe) != nil {
 		return nil, Fail(BadParameter, "the request for the edges of a vertex is malformed")
 	}
-	c, err := s.resume(ctx, in, regionalCaller{Session: probe.Session, Unrestricted: true, InFunction: true})
+	c, err := s.resume(ctx, in, call.Caller{Session: probe.Session, Unrestricted: true, InFunction: true})
 	if err != nil {
 		return nil, err
 	}

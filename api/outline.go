@@ -2,7 +2,6 @@ package api
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 
 	"github.com/selvedge-db/selvedge/access/policy"
@@ -10,12 +9,15 @@ import (
 	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
+	"github.com/selvedge-db/selvedge/internal/scope/call"
+	"github.com/selvedge-db/selvedge/region"
 )
 
 // ErrOtherSet is the cause of the error of Fabrics.Fabric if another replica set of this location serves the fabric.
 var ErrOtherSet = errors.New("another replica set serves the fabric")
 
-const methodOutline = "fabric.outline"
+// outlineCall asks the set that serves a fabric. The request is the name of a stream.
+var outlineCall = call.Call[string, Outline]{Method: "fabric.outline", From: call.ThisLocation, To: call.Parent, Shows: region.NoData, Request: call.Text()}
 
 // AllStreams, as the name of a stream, asks Service.Outline to describe every stream.
 const AllStreams = "*"
@@ -46,20 +48,13 @@ func (s *Service) Outline(ctx context.Context, tenant, name, stream string) (o O
 	if !errors.Is(err, ErrOtherSet) {
 		return o, AsError(err)
 	}
-	reply, err := s.Regions.CallAt(ctx, s.planet.Local().Name, ref, methodOutline, []byte(stream))
-	if err == nil {
-		err = json.Unmarshal(reply, &o)
-	}
+	o, err = outlineCall.SendAt(ctx, s.Regions, s.planet.Local().Name, ref, stream)
 	return o, orNil(err)
 }
 
 func serveOutlines(s *Service) {
-	s.Regions.Handle(methodOutline, func(ctx context.Context, in regional.Inbound) ([]byte, error) {
-		o, err := outlineOf(ctx, s, in.Ref, in.Fabric, string(in.Body))
-		if err != nil {
-			return nil, err
-		}
-		return json.Marshal(o)
+	outlineCall.Handle(s.Regions, func(ctx context.Context, in call.Inbound, stream string) (Outline, error) {
+		return outlineOf(ctx, s, in.Ref, in.Fabric, stream)
 	})
 }
 

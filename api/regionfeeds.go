@@ -3,7 +3,6 @@ package api
 import (
 	"cmp"
 	"context"
-	"slices"
 	"strings"
 	"sync"
 
@@ -12,6 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/api/regionfeed"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/scope/call"
 	"github.com/selvedge-db/selvedge/region"
 )
 
@@ -49,7 +49,7 @@ func (h *regionHandlers) openProducer(ctx context.Context, in regional.Inbound) 
 
 type regionRequest[R any] struct {
 	Name    string
-	Caller  regionalCaller
+	Caller  call.Caller
 	Copies  int
 	Request R
 }
@@ -63,7 +63,7 @@ type regionReply[T any] struct {
 type RegionCaller struct {
 	scopes *Scopes
 	call   *Call // only names the fabric and the forwarding location
-	caller regionalCaller
+	caller call.Caller
 	copies int
 	// pinned makes an outsider always ask the same member, for state that members do not share.
 	pinned  bool
@@ -95,7 +95,7 @@ func (rc *RegionCaller) Regions(p *region.Placement) (readable, hidden []string,
 }
 
 func (rc *RegionCaller) mayRead(info regional.Info) bool {
-	return info.Outside == region.Forward || !rc.scopes.leavesRegion(rc.call, info)
+	return info.Releases(region.RowData) || !rc.scopes.leavesRegion(rc.call, info)
 }
 
 // Refusal returns the error for a hidden region.
@@ -142,7 +142,7 @@ type regionVisit struct {
 	from   string // the location of the request
 }
 
-func (s *Scopes) visit(ctx context.Context, in regional.Inbound, caller regionalCaller) (_ *regionVisit, err error) {
+func (s *Scopes) visit(ctx context.Context, in regional.Inbound, caller call.Caller) (_ *regionVisit, err error) {
 	v := &regionVisit{scopes: s, region: in.Region, from: in.From}
 	defer func() {
 		if err != nil {
@@ -168,45 +168,39 @@ func (s *Scopes) visit(ctx context.Context, in regional.Inbound, caller regional
 
 // checkPolicy applies the member's own copy of the policy.
 func (v *regionVisit) checkPolicy() error {
-	info, err := v.scopes.Find(v.call, v.region)
-	switch {
-	case err != nil:
-		return err
-	case !info.Member:
+	in := call.Inbound{Ref: v.scopes.ref(v.call, v.region), From: v.from}
+	err := call.CheckPolicy(v.scopes.service.Regions, &in, &call.Caller{Via: v.call.via}, region.RowData)
+	if in.Info.Name != "" && !in.Info.Member {
 		return regionfeed.Interruption(v.region)
-	case info.Outside != region.Forward && (v.scopes.leavesRegion(v.call, info) || !slices.Contains(info.Locations, v.from)):
-		return v.scopes.OutsideError(v.call, info)
 	}
-	return nil
+	return err
 }
 
-// RegionCall names a request of type R to a region, with an answer of type T.
+// RegionCall is short for the commonest call.Call: any location may send it to a region, it runs as its caller, and it shows rows. The
+// request has the type R, and the answer T.
 type RegionCall[R, T any] string
+
+func (q RegionCall[R, T]) declared(shows region.Data) call.Call[regionRequest[R], regionReply[T]] {
+	return call.Call[regionRequest[R], regionReply[T]]{Method: string(q), From: call.AnyLocation, To: call.Region, Shows: shows,
+		As:      func(r *regionRequest[R]) (*call.Caller, error) { return &r.Caller, nil },
+		Request: call.Gob[regionRequest[R]](), Reply: call.Gob[regionReply[T]]()}
+}
 
 // Handle registers the handler, which gets the call in the region. It must check the rights to what it uses.
 func (q RegionCall[R, T]) Handle(s *Service, handler func(context.Context, *Call, R) (T, error)) {
+	q.handle(s, region.RowData, handler)
+}
+
+func (q RegionCall[R, T]) handle(s *Service, shows region.Data, handler func(context.Context, *Call, R) (T, error)) {
 	if s.Regions == nil {
 		return
 	}
 	s.Scopes.handlers.local.Store(q, handler)
-	s.Regions.Handle(string(q), func(ctx context.Context, in regional.Inbound) ([]byte, error) {
-		var r regionRequest[R]
-		if err := regionfeed.Decode(in.Body, &r); err != nil {
-			return nil, err
+	call.HandleAs(q.declared(shows), s.Regions, s.Scopes.ResumeCaller, func(ctx context.Context, c *Call, in call.Inbound, r regionRequest[R]) (none regionReply[T], _ error) {
+		if !in.Info.Member {
+			return none, call.ErrNotMember
 		}
-		v := &regionVisit{scopes: &s.Scopes, region: in.Region, from: in.From} // the directory holds the region on this machine
-		var err error
-		if v.call, err = s.Scopes.resume(ctx, in, r.Caller); err != nil {
-			return nil, err
-		}
-		if err := v.checkPolicy(); err != nil && (string(q) != string(sourceCall) || !hasCode(err, OutsideRegion)) {
-			return nil, err
-		}
-		out, err := q.run(ctx, v, &r)
-		if err != nil {
-			return nil, err
-		}
-		return regionfeed.Encode(out)
+		return q.run(ctx, &regionVisit{scopes: &s.Scopes, call: c, region: in.Region, from: in.From}, &r) // the directory holds the region on this machine
 	})
 }
 
@@ -239,14 +233,7 @@ func (q RegionCall[R, T]) Call(ctx context.Context, rc *RegionCaller, name strin
 }
 
 func (q RegionCall[R, T]) send(ctx context.Context, rc *RegionCaller, name, member string, r *regionRequest[R]) (out regionReply[T], err error) {
-	body, err := regionfeed.Encode(r)
-	if err == nil {
-		body, err = rc.scopes.service.Regions.CallAt(ctx, member, rc.scopes.ref(rc.call, name), string(q), body)
-	}
-	if err == nil {
-		err = regionfeed.Decode(body, &out)
-	}
-	return out, err
+	return q.declared(region.RowData).SendAt(ctx, rc.scopes.service.Regions, member, rc.scopes.ref(rc.call, name), *r)
 }
 
 // Each is Call for several regions at once.

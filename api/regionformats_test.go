@@ -8,6 +8,7 @@ import (
 	"github.com/selvedge-db/selvedge/access"
 	"github.com/selvedge-db/selvedge/api/regionfeed"
 	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/internal/scope/call"
 )
 
 // Gob matches fields by name, so the samples have the names and types of version 1.
@@ -53,7 +54,7 @@ func TestCallsToRegionsOfVersion1(t *testing.T) {
 		Last bool
 	}
 	sent := caller{identity{"t", "u", "k", "s", "o", "d", true, true, true}, "token", "session", "key", "fra", true, true}
-	read := regionalCaller{
+	read := call.Caller{
 		Identity: access.Identity{Tenant: "t", User: "u", KeyID: "k", Scope: "s", Origin: "o", Subject: "d", Home: true, Less: true, Monitor: true},
 		Session:  "token", Consistency: "session", Idempotency: "key", Via: "fra", Unrestricted: true, InFunction: true,
 	}

@@ -209,7 +209,7 @@ func handleSpans(s *Service, purges *PurgeNotes) {
 	exportFeed.Handle(s, s.Scopes.serveExport)
 	changesFeed.Handle(s, s.Scopes.serveChanges)
 	changesStartCall.Handle(s, s.Scopes.serveChangesStart)
-	sourceCall.Handle(s, watchPurges(s, purges).serve)
+	sourceCall.handle(s, region.NoData, watchPurges(s, purges).serve)
 	handleLiveErasure(s)
 	s.Regions.Handle(EraseFiltersMethod, StreamsOf(s).serveFilterErasure)
 	s.Regions.Handle(FilterSubjectsMethod, StreamsOf(s).serveFilterSubjects)

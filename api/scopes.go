@@ -1,18 +1,15 @@
 package api
 
 import (
-	"bytes"
 	"cmp"
 	"context"
-	"encoding/gob"
 	"slices"
-	"strings"
 
-	"github.com/selvedge-db/selvedge/access"
 	"github.com/selvedge-db/selvedge/api/locationroute"
 	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/api/session"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/scope/call"
 	"github.com/selvedge-db/selvedge/region"
 )
 
@@ -72,13 +69,7 @@ func (s *Scopes) Resolver(c *Call) regional.Resolver {
 
 // OutsideError returns the error that redirects a client to the members of a region: the locations that store it.
 func (s *Scopes) OutsideError(c *Call, info regional.Info) error {
-	reason := "its policy for other locations is " + string(cmp.Or(info.Outside, region.Refuse))
-	if info.Outside == region.Forward {
-		reason = "this kind or size of request cannot be forwarded"
-	}
-	e := Fail(OutsideRegion, "region %s is at %s, and %s", info.Name, strings.Join(info.Locations, ", "), reason)
-	e.Region, e.URLs = info.Name, s.service.Regions.URLs(s.ref(c, info.Name))
-	return e
+	return call.OutsideError(s.service.Regions, s.ref(c, info.Name), info)
 }
 
 // leavesRegion reports whether the reply passes through a non-member of the region: this location, or the one that forwarded the call (c.via).
@@ -106,18 +97,8 @@ func (s *Scopes) Parent(c *Call) *Call {
 		InFunction: c.InFunction, forwarded: c.forwarded, via: c.via}
 }
 
-// regionalCaller is the caller's context that is sent with a call to a region.
-type regionalCaller struct {
-	Identity                 access.Identity
-	Session, Consistency     string
-	Idempotency              string
-	Via                      string
-	Unrestricted, InFunction bool
-	MQTT                     bool // the topic patterns of its roles apply
-}
-
-func (s *Scopes) callerOf(c *Call) regionalCaller {
-	return regionalCaller{Identity: c.Identity, Session: c.token, Consistency: c.consistency, Idempotency: c.Idempotency, Via: c.via,
+func (s *Scopes) callerOf(c *Call) call.Caller {
+	return call.Caller{Identity: c.Identity, Session: c.token, Consistency: c.consistency, Idempotency: c.Idempotency, Via: c.via,
 		Unrestricted: c.Rights == nil, InFunction: c.InFunction}
 }
 
@@ -138,24 +119,26 @@ func (s *Scopes) Enter(ctx context.Context, c *Call, name string) (*Call, error)
 }
 
 // EncodeCaller encodes the identity, the session and the consistency level of a call for Resume.
-func (s *Scopes) EncodeCaller(c *Call) []byte { return s.callerOf(c).encode() }
-
-func (r regionalCaller) encode() []byte {
-	var b bytes.Buffer
-	_ = gob.NewEncoder(&b).Encode(r) // strings and booleans always encode
-	return b.Bytes()
-}
+func (s *Scopes) EncodeCaller(c *Call) []byte { return s.callerOf(c).Encode() }
 
 // Resume is Enter at the receiver of a call to a region; caller comes from EncodeCaller. Rights are looked up at this location.
 func (s *Scopes) Resume(ctx context.Context, in regional.Inbound, caller []byte) (*Call, error) {
-	var decoded regionalCaller
-	if err := gob.NewDecoder(bytes.NewReader(caller)).Decode(&decoded); err != nil {
+	decoded, err := call.DecodeCaller(caller)
+	if err != nil {
 		return nil, Fail(BadParameter, "the caller of a regional call is malformed")
 	}
-	return s.resume(ctx, in, decoded)
+	return s.ResumeCaller(ctx, in, decoded)
 }
 
-func (s *Scopes) resume(ctx context.Context, in regional.Inbound, caller regionalCaller) (*Call, error) {
+// ResumeCaller is the call.Resumer of this service. Rights are looked up at this location.
+func (s *Scopes) ResumeCaller(ctx context.Context, in call.Inbound, caller *call.Caller) (*Call, error) {
+	if _, continues := caller.Continues(); continues {
+		return ContinuationsOf(s.service).resume(ctx, in, caller)
+	}
+	return s.resume(ctx, in, *caller)
+}
+
+func (s *Scopes) resume(ctx context.Context, in regional.Inbound, caller call.Caller) (*Call, error) {
 	c := &Call{Identity: caller.Identity, Tenant: in.Tenant, FabricName: region.FabricName(in.Ref.Fabric, in.Region), Fabric: in.Fabric,
 		Idempotency: caller.Idempotency, InFunction: caller.InFunction, mqtt: caller.MQTT, via: caller.Via, forwarded: caller.Via != "" || in.From != s.location}
 	info, err := s.Find(c, in.Region)

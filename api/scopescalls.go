@@ -10,11 +10,11 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/selvedge-db/selvedge/access"
 	"github.com/selvedge-db/selvedge/access/policy"
 	"github.com/selvedge-db/selvedge/api/lease"
 	"github.com/selvedge-db/selvedge/api/locationroute"
 	"github.com/selvedge-db/selvedge/api/regional"
+	"github.com/selvedge-db/selvedge/internal/scope/call"
 	"github.com/selvedge-db/selvedge/region"
 )
 
@@ -25,13 +25,7 @@ type Continuations struct{ service *Service }
 func ContinuationsOf(s *Service) Continuations { return Continuations{s} }
 
 // Continuation is what another scope needs to know of a call.
-type Continuation struct {
-	Identity             access.Identity
-	Session, Consistency string
-	Copies               int
-	// ReplyVia is the location through which the reply passes. It is empty if the reply has no rows, so that no policy applies.
-	ReplyVia string
-}
+type Continuation = call.Continuation
 
 // ContinuationReceipt is what a continuation adds to its call.
 type ContinuationReceipt struct {
@@ -75,22 +69,24 @@ func (k Continuations) Send(ctx context.Context, c *Call, scope string, to locat
 
 // Resume returns the call in the scope that has received it. It has no rights yet.
 func (k Continuations) Resume(ctx context.Context, in regional.Inbound, from *Continuation) (*Call, error) {
+	if err := call.CheckPolicy(k.service.Regions, &in, from.Caller(), call.Unless(from.ReplyVia == "", region.RowData)); err != nil {
+		return nil, err
+	}
+	return k.service.Scopes.ResumeCaller(ctx, in, from.Caller())
+}
+
+func (k Continuations) resume(ctx context.Context, in regional.Inbound, from *call.Caller) (*Call, error) {
 	s := k.service
 	c := &Call{Identity: from.Identity, Rights: new(policy.Rights), Tenant: in.Tenant, FabricName: in.Ref.FabricName(), Fabric: in.Fabric,
 		forwarded: in.From != s.Scopes.location, readsParent: true}
-	if from.ReplyVia != "" {
-		for _, via := range []string{in.From, from.ReplyVia} {
-			if via != s.Scopes.location {
-				c.via, c.forwarded = via, true
-			}
-			if err := k.CheckPolicy(c, in.Region); err != nil {
-				return nil, err
-			}
+	for _, via := range []string{in.From, from.Via} {
+		if from.Via != "" && via != s.Scopes.location {
+			c.via, c.forwarded = via, true
 		}
 	}
 	e := &Envelope{Session: from.Session, Consistency: from.Consistency}
-	if from.Copies > 1 {
-		e.Durability = strconv.Itoa(from.Copies)
+	if copies, _ := from.Continues(); copies > 1 {
+		e.Durability = strconv.Itoa(copies)
 	}
 	if err := s.Scopes.bindParent(c); err != nil {
 		return nil, err

@@ -77,7 +77,7 @@ func (k successors) begin(ctx context.Context, c *Call) error {
 	if j.newest {
 		caller.Consistency = "strong"
 	}
-	id, err := k.call(ctx, c, j.wanted, &successorRequest{caller.encode(), j.id, &j.succession.declared, reads, j.copies, j.until - s.Monotonic()})
+	id, err := k.call(ctx, c, j.wanted, &successorRequest{caller.Encode(), j.id, &j.succession.declared, reads, j.copies, j.until - s.Monotonic()})
 	if err != nil {
 		j.doom("it could not continue in region " + j.wanted)
 		return err

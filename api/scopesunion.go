@@ -38,7 +38,7 @@ func (q regionQueries) union() *scopequery.Union {
 	coordinator.Caller = sync.OnceValue(func() []byte {
 		caller := s.Scopes.callerOf(c)
 		caller.Unrestricted = caller.Unrestricted || c.InFunction // see Restrict
-		return caller.encode()
+		return caller.Encode()
 	})
 	u := &scopequery.Union{Coordinator: coordinator, Machine: localRegions(q), Own: c.Fabric.Scope.Region, Turn: c.work.Turn(false)}
 	if c.joined != nil {

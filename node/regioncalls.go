@@ -14,6 +14,7 @@ import (
 	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/location/directory"
+	"github.com/selvedge-db/selvedge/internal/scope/call"
 	"github.com/selvedge-db/selvedge/node/regioncall"
 )
 
@@ -45,6 +46,19 @@ type regionCall struct {
 // Handle implements regional.Directory: it registers the handler of a method.
 func (d *regionDirectory) Handle(method string, h regional.Handler) {
 	d.handlers.Store(method, d.node.cfg.Fixture.regionHandler(method, h))
+}
+
+// Register implements call.Registry.
+func (d *regionDirectory) Register(e call.Endpoint) {
+	d.declarations.Store(e.Declaration().Method, e.Declaration())
+	d.Handle(e.Declaration().Method, e.Serve)
+}
+
+// declared returns the declaration of a method, which is zero if there is none.
+func (d *regionDirectory) declared(method string) call.Declaration {
+	stored, _ := d.declarations.Load(method)
+	declaration, _ := stored.(call.Declaration)
+	return declaration
 }
 
 // Call runs a method at any member of the region.
@@ -232,15 +246,17 @@ func (c regionCall) handle(ctx context.Context) ([]byte, error) {
 	if !known {
 		return nil, regioncall.Declined("does not know the method " + c.Method)
 	}
+	in := call.Inbound{Ref: c.ref(), From: c.From, Local: c.From == c.node.cfg.Location.Name, Body: c.Body}
 	if c.Region == "" { // a region writes to its parent, which runs on another machine
 		parent, err := c.node.Fabric(c.Tenant, c.Fabric)
 		if err != nil {
 			return nil, err
 		}
-		return handler.(regional.Handler)(ctx, regional.Inbound{Ref: c.ref(), Fabric: parent, From: c.From, Body: c.Body})
+		in.Fabric = parent
+		return handler.(regional.Handler)(ctx, in)
 	}
-	if c.Method == functions.FindResultMethod || c.Method == runningActionsMethod { // the region only names the set or machine, and may still be joining
-		return handler.(regional.Handler)(ctx, regional.Inbound{Ref: c.ref(), From: c.From, Body: c.Body})
+	if d.declared(c.Method).To&call.Machine != 0 || c.Method == functions.FindResultMethod || c.Method == runningActionsMethod { // the region only names the set or machine, and may still be joining
+		return handler.(regional.Handler)(ctx, in)
 	}
 	r, err := d.find(c.ref())
 	if err != nil && api.AsError(err).Code != api.RegionNotFound {
@@ -253,5 +269,6 @@ func (c regionCall) handle(ctx context.Context) ([]byte, error) {
 	if err != nil {
 		return nil, declineUnopened(err)
 	}
-	return handler.(regional.Handler)(ctx, regional.Inbound{Ref: c.ref(), Fabric: f, From: c.From, Outsider: !r.Locations[c.From], Body: c.Body})
+	in.Fabric, in.Outsider = f, !r.Locations[c.From]
+	return handler.(regional.Handler)(ctx, in)
 }

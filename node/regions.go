@@ -37,19 +37,20 @@ import (
 //
 // It implements regional.Directory and regional.Admin.
 type regionDirectory struct {
-	node      *Node
-	system    atomic.Pointer[hosted] // the open local replica of the system fabric
-	version   atomic.Uint64          // grows with each change of the directory's collections
-	cached    atomic.Pointer[regionCatalog]
-	rebuildMu waitlock.Mutex // held while the catalog is rebuilt
-	handlers  sync.Map       // method to regional.Handler
-	addresses sync.Map       // name of a location to cachedAddress
-	claiming  regionLocks    // held by the parent's anchor during a creation
-	founding  regionLocks    // held while this location creates the first copy
-	joining   regionLocks    // held while the members of a new region get a moment to copy it
-	purging   sync.Map       // the running purges of dropped regions, and those of filters that are done
-	holdups   sync.Map       // holdupKey to what the purge of a subject waits for
-	peerSets  peerSets
+	node         *Node
+	system       atomic.Pointer[hosted] // the open local replica of the system fabric
+	version      atomic.Uint64          // grows with each change of the directory's collections
+	cached       atomic.Pointer[regionCatalog]
+	rebuildMu    waitlock.Mutex // held while the catalog is rebuilt
+	handlers     sync.Map       // method to regional.Handler
+	declarations sync.Map       // method to call.Declaration
+	addresses    sync.Map       // name of a location to cachedAddress
+	claiming     regionLocks    // held by the parent's anchor during a creation
+	founding     regionLocks    // held while this location creates the first copy
+	joining      regionLocks    // held while the members of a new region get a moment to copy it
+	purging      sync.Map       // the running purges of dropped regions, and those of filters that are done
+	holdups      sync.Map       // holdupKey to what the purge of a subject waits for
+	peerSets     peerSets
 	// absent returns an empty stand-in for a parent that this machine does not have yet.
 	absent func() *fabric.Fabric
 	// routers choose the members for the calls of all machines. Only those of the leader are used.

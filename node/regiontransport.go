@@ -17,6 +17,7 @@ import (
 	"github.com/selvedge-db/selvedge/internal/location/directory"
 	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/internal/rpc"
+	"github.com/selvedge-db/selvedge/internal/scope/call"
 	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/node/regioncall"
 )
@@ -139,7 +140,7 @@ func (d *regionDirectory) serveRelayedCall(ctx context.Context, message []byte) 
 func (d *regionDirectory) serveLocationCall(ctx context.Context, from string, message []byte) ([]byte, error) {
 	request, err := regioncall.Decode(message)
 	ofParent := []string{spanning.Method, purgeViewsMethod, purgeFiltersMethod, runningActionsMethod, removedMachinesMethod, queue.Method}
-	if err != nil || request.Region == "" && !slices.Contains(ofParent, request.Method) {
+	if err != nil || request.Region == "" && !slices.Contains(ofParent, request.Method) && d.declared(request.Method).To&call.Parent == 0 {
 		return nil, &mesh.CallError{Code: codeMalformedCall, Message: "the call names no region"}
 	}
 	c := regionCall{request, d.node}

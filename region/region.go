@@ -31,6 +31,23 @@ const (
 	Forward    Policy = "forward"    // proxy requests and results, without storing them
 )
 
+// Data is what a message shows of a region.
+type Data uint8
+
+// The kinds of data, from the least to the most revealing.
+const (
+	NoData        Data = iota + 1 // at most definitions, progress, and whether something exists
+	HashData                      // hashes of keys or values
+	AggregateData                 // counts, sums and averages, and that a collection has changed
+	RowData                       // keys, values or messages
+)
+
+// Releases reports whether the policy lets data pass through locations outside the region. An unknown policy is like Refuse, and
+// unknown data like RowData. No other code compares policies to decide that.
+func (p Policy) Releases(data Data) bool {
+	return p == Forward || p == Aggregates && data == AggregateData || data == NoData || data == HashData
+}
+
 // Region is the definition of a region.
 type Region struct {
 	Name      string
@@ -38,6 +55,9 @@ type Region struct {
 	Outside   Policy
 	Public    []string // the fields by which Aggregates may group, each as "collection.field"
 }
+
+// Releases reports whether the region's policy lets data pass through other locations.
+func (r Region) Releases(data Data) bool { return r.Outside.Releases(data) }
 
 // FabricName returns the name of a region's fabric.
 func FabricName(parent, region string) string { return parent + "." + region }

@@ -9,6 +9,7 @@ import (
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/scope/call"
 	"github.com/selvedge-db/selvedge/region"
 )
 
@@ -74,6 +75,9 @@ func (d *scratchRegions) Call(ctx context.Context, ref regional.Ref, method stri
 func (d *scratchRegions) CallAt(ctx context.Context, _ string, ref regional.Ref, method string, body []byte) ([]byte, error) {
 	return d.Call(ctx, ref, method, body)
 }
+
+// Register implements regional.Directory.
+func (*scratchRegions) Register(call.Endpoint) {}
 
 // Handle implements regional.Directory.
 func (*scratchRegions) Handle(string, regional.Handler) {}

@@ -34,7 +34,7 @@ type rig struct {
 	holderErrors  map[string]error
 	seen          clock.Vector // the version vector in each reply
 	calledHolders []string
-	lastCall      call
+	lastCall      holderCall
 	departed      string // the holder that has left the fabric
 }
 
@@ -58,7 +58,7 @@ func newRig(t *testing.T) *rig {
 }
 
 func (r *rig) call(_ context.Context, to mesh.Peer, body []byte) ([]byte, error) {
-	r.calledHolders, r.lastCall = append(r.calledHolders, to.Name), call{}
+	r.calledHolders, r.lastCall = append(r.calledHolders, to.Name), holderCall{}
 	if err := errors.Join(decode(body, &r.lastCall), r.holderErrors[to.Name]); err != nil {
 		return nil, err
 	}
@@ -200,15 +200,15 @@ func TestHolderDeclines(t *testing.T) {
 	cancel()
 	for _, c := range []struct {
 		from       string
-		call       call
+		call       holderCall
 		wantReason string
 	}{
-		{"tok", call{Fabric: "shop", Request: &Request{ReadOnly: true}}, ""},
-		{"tok", call{Fabric: "shop", Request: &Request{}}, "no writes"},
-		{"tok", call{Fabric: "other"}, "no complete copy"},
-		{"syd", call{Fabric: "shop"}, "as a member"},
-		{"tok", call{Fabric: "shop", Seen: ahead}, "lacks entries"},
-		{"tok", call{Fabric: "shop", System: ahead}, "lacks entries"},
+		{"tok", holderCall{Fabric: "shop", Request: &Request{ReadOnly: true}}, ""},
+		{"tok", holderCall{Fabric: "shop", Request: &Request{}}, "no writes"},
+		{"tok", holderCall{Fabric: "other"}, "no complete copy"},
+		{"syd", holderCall{Fabric: "shop"}, "as a member"},
+		{"tok", holderCall{Fabric: "shop", Seen: ahead}, "lacks entries"},
+		{"tok", holderCall{Fabric: "shop", System: ahead}, "lacks entries"},
 	} {
 		body, err := encode(&c.call)
 		if err == nil {

@@ -32,7 +32,7 @@ type Holder struct {
 
 // Answer handles the forwarding RPC (Method). from is the name of the calling location.
 func (h Holder) Answer(ctx context.Context, from string, body []byte) ([]byte, error) {
-	var c call
+	var c holderCall
 	if err := decode(body, &c); err != nil {
 		return nil, decline("the call is malformed: %v", err)
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/scope/call"
 	"github.com/selvedge-db/selvedge/mesh"
 )
 
@@ -32,9 +33,7 @@ const (
 )
 
 // Declined is the error of a call that has certainly not run, so another member may be asked.
-type Declined string
-
-func (d Declined) Error() string { return string(d) }
+type Declined = call.Declined
 
 // ErrBehind is how a member declines a call until it has caught up. Its text travels between locations.
 const ErrBehind = Declined("lacks writes that another member has shown")
@@ -42,7 +41,7 @@ const ErrBehind = Declined("lacks writes that another member has shown")
 // ErrCopying and ErrNotMember are how a location declines a call while the members of the region change. Their texts travel between locations.
 const (
 	ErrCopying   = Declined("is still copying the region")
-	ErrNotMember = Declined("is no longer a member")
+	ErrNotMember = call.ErrNotMember
 )
 
 // IsMemberChange reports whether err is ErrCopying or ErrNotMember.

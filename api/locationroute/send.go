@@ -124,7 +124,7 @@ func failureReason(err error) string {
 
 // callHolder makes one call and records whether the holder serves.
 func (f *Forwarder) callHolder(ctx context.Context, holder mesh.Peer, r *Request) (*Reply, error) {
-	c := call{Fabric: f.cfg.ID, Request: r}
+	c := holderCall{Fabric: f.cfg.ID, Request: r}
 	// The holder must first apply this location's own changes to users and rights, which are in the System fabric.
 	if self, _ := f.cfg.System.Membership(); f.cfg.System.Seen().At(self) != 0 {
 		c.System = clock.VectorOf(clock.Row{Origin: self, Time: f.cfg.System.Seen().At(self)})

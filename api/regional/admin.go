@@ -60,14 +60,6 @@ func (c Change) Check() error {
 	return nil
 }
 
-// FabricName returns the name of the region's own fabric, or without a region that of the parent.
-func (r Ref) FabricName() string {
-	if r.Region == "" {
-		return r.Fabric
-	}
-	return region.FabricName(r.Fabric, r.Region)
-}
-
 // NotFoundError is the error for a region that its parent does not have.
 func NotFoundError(r Ref) error {
 	return errcode.Fail(errcode.RegionNotFound, "%s in fabric %q", errcode.Quote(r.Region), r.Fabric)

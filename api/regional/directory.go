@@ -9,48 +9,26 @@ import (
 	"context"
 
 	"github.com/selvedge-db/selvedge/fabric"
-	"github.com/selvedge-db/selvedge/region"
+	"github.com/selvedge-db/selvedge/internal/scope/call"
 )
 
-// Ref names a region. Fabric is its parent.
-type Ref struct{ Tenant, Fabric, Region string }
-
-// Info is a region as this location knows it.
-type Info struct {
-	region.Region
-	Member bool // this location holds the region
-	// Creations tells the region from dropped ones of its name. It has several ids after concurrent creations.
-	Creations []string
-	// RecreatedMs is 0, or a time by which the region had replaced a dropped one.
-	RecreatedMs int64
-}
-
-// Inbound is a call that has arrived at a member.
-type Inbound struct {
-	Ref
-	Fabric   *fabric.Fabric // the region's own fabric
-	From     string         // the calling location
-	Outsider bool           // the calling location is not a member of the region
-	Body     []byte
-}
-
-// Handler answers the calls of one method.
-type Handler func(context.Context, Inbound) ([]byte, error)
+// These types belong to package call, which declares the calls to regions.
+type (
+	Ref     = call.Ref
+	Info    = call.Info
+	Inbound = call.Inbound
+	Handler = call.Handler
+)
 
 // Directory gives the API access to regions: it lists them, opens local copies and makes RPCs to their members.
 type Directory interface {
-	// List returns the regions of a fabric sorted by name, or nil. It does not allocate, and the result must not be changed.
-	// An error is retryable, and means that the result may lack regions.
-	List(tenant, fabric string) ([]Info, error)
-	// URLs returns the addresses of a region's members, the nearest first.
-	URLs(Ref) []string
+	call.Registry
+	call.Transport
 	// Open returns the local copy of a region, with the collection definitions of the parent's local copy. It may be a read replica.
 	// Open fails if another replica set of this location serves the region.
 	Open(context.Context, Ref) (*fabric.Fabric, error)
 	// Call runs a handler at the nearest reachable member, which may be this location. A call whose outcome is unknown is not repeated.
 	Call(ctx context.Context, ref Ref, method string, body []byte) ([]byte, error)
-	// CallAt runs a handler at one member. It is Call if the location is empty.
-	CallAt(ctx context.Context, location string, ref Ref, method string, body []byte) ([]byte, error)
 	// Handle registers the handler of a method.
 	Handle(method string, h Handler)
 }

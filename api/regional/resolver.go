@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/internal/scope/call"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -33,10 +34,7 @@ func (r Resolver) Find(name string) (Info, error) {
 	if r.ListErr != nil {
 		return Info{}, r.ListErr
 	}
-	if i, ok := slices.BinarySearchFunc(r.Regions, name, func(i Info, name string) int { return strings.Compare(i.Name, name) }); ok {
-		return r.Regions[i], nil
-	}
-	return Info{}, errcode.Fail(errcode.RegionNotFound, "the fabric has no region %s", errcode.Quote(name))
+	return call.Find(r.Regions, name)
 }
 
 // OfExistingRow returns the region of a stored row, which its key determines: eu:ana is in the region eu.

@@ -66,6 +66,16 @@ func topOf(folder string) string {
 	return top
 }
 
+// layerOf is topOf, except for the two folders of internal that are layers of their own.
+func layerOf(folder string) string {
+	for _, layer := range []string{"internal/scope", "internal/location"} {
+		if under(folder, layer) {
+			return layer
+		}
+	}
+	return topOf(folder)
+}
+
 func checkImports(t *Tree) (out []Finding) {
 	allowed := mayImport(t.Architecture)
 	if len(allowed) < 10 {
@@ -85,7 +95,7 @@ func checkImports(t *Tree) (out []Finding) {
 		}
 		for _, i := range p.Imports {
 			target, ours := strings.CutPrefix(i, Module+"/")
-			if !ours || topOf(target) == top || topOf(target) == "internal" {
+			if !ours || layerOf(target) == layerOf(p.Path) || layerOf(target) == "internal" {
 				continue
 			}
 			if !underAny(target, allowed[row]) {

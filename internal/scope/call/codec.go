@@ -1,0 +1,73 @@
+package call
+
+import (
+	"bytes"
+	"encoding/gob"
+	"encoding/json"
+)
+
+// Codec is the wire form of a request or a reply. A nil function uses encoding/json.
+type Codec[V any] struct {
+	Encode func(V) ([]byte, error)
+	Decode func([]byte) (V, error)
+}
+
+func (c Codec[V]) encode(v V) ([]byte, error) {
+	if c.Encode != nil {
+		return c.Encode(v)
+	}
+	return json.Marshal(&v)
+}
+
+func (c Codec[V]) decode(body []byte) (v V, err error) {
+	if c.Decode != nil {
+		return c.Decode(body)
+	}
+	err = json.Unmarshal(body, &v)
+	return v, err
+}
+
+// VerbatimJSON is JSON without the escapes for HTML, so that embedded documents keep their bytes and their size.
+func VerbatimJSON[V any]() Codec[V] {
+	return Codec[V]{Encode: func(v V) ([]byte, error) {
+		var b bytes.Buffer
+		encoder := json.NewEncoder(&b)
+		encoder.SetEscapeHTML(false)
+		err := encoder.Encode(&v)
+		return b.Bytes(), err
+	}}
+}
+
+// Gob is encoding/gob, which keeps strings that are not UTF-8.
+func Gob[V any]() Codec[V] {
+	return Codec[V]{
+		func(v V) ([]byte, error) {
+			var b bytes.Buffer
+			err := gob.NewEncoder(&b).Encode(&v)
+			return b.Bytes(), err
+		},
+		func(body []byte) (v V, err error) {
+			err = gob.NewDecoder(bytes.NewReader(body)).Decode(&v)
+			return v, err
+		},
+	}
+}
+
+// Text is a string as it is.
+func Text() Codec[string] {
+	return Codec[string]{
+		func(s string) ([]byte, error) { return []byte(s), nil },
+		func(body []byte) (string, error) { return string(body), nil },
+	}
+}
+
+// None is a request or a reply without content.
+type None struct{}
+
+// Empty sends None as no bytes, and ignores what arrives.
+func Empty() Codec[None] {
+	return Codec[None]{
+		func(None) ([]byte, error) { return nil, nil },
+		func([]byte) (None, error) { return None{}, nil },
+	}
+}
