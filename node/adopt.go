@@ -13,6 +13,7 @@ import (
 	"github.com/selvedge-db/selvedge/cluster"
 	"github.com/selvedge-db/selvedge/cluster/listing"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/location/local"
 	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/mesh"
 )
@@ -158,7 +159,7 @@ func (n *Node) awaitAdopted(ctx context.Context, id string) error {
 		if !busy {
 			return nil
 		}
-		if err := env.Sleep(ctx, n.env.Clock, joinRetry); err != nil {
+		if err := env.Sleep(ctx, n.env.Clock, local.JoinRetry); err != nil {
 			return fmt.Errorf("an earlier fabric of that name is still being joined here: %w", err)
 		}
 	}

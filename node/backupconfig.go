@@ -1,12 +1,16 @@
 package node
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/node/backup"
 	"github.com/selvedge-db/selvedge/node/backup/s3"
 )
@@ -106,4 +110,40 @@ func (o ObjectStoreConfig) open(address, location string, dataKeys EncryptionCon
 	}
 	bucket, err := s3.Open(address, o.S3, network)
 	return &backup.Repository{Bucket: bucket, Location: location, Keys: keys}, bucket, err
+}
+
+// OpenRepository opens the backups at s3://BUCKET/PATH for reading. The location may be empty if only one has backups there.
+// Reads retry transient failures for minutes.
+func (o ObjectStoreConfig) OpenRepository(ctx context.Context, address, location string, dataKeys EncryptionConfig) (_ *backup.Repository, release func(), err error) {
+	return o.OpenRepositoryNotify(ctx, address, location, dataKeys, nil)
+}
+
+// OpenRepositoryNotify is like OpenRepository, and reports retried failures to onRetry, which may be nil.
+func (o ObjectStoreConfig) OpenRepositoryNotify(ctx context.Context, address, location string, dataKeys EncryptionConfig,
+	onRetry func(cause error, left time.Duration)) (_ *backup.Repository, release func(), err error) {
+	if o.network == nil {
+		o.network = env.Real().Net
+	}
+	r, bucket, err := o.open(address, location, dataKeys, o.network)
+	if err != nil {
+		return nil, nil, err
+	}
+	bucket.RetryReads(env.RealClock(), onRetry)
+	names, err := backup.Locations(ctx, bucket)
+	for i, endpoint := range names {
+		names[i] = mesh.LocationOf(endpoint)
+	}
+	slices.Sort(names)
+	switch names = slices.Compact(names); {
+	case err != nil:
+	case len(names) == 0:
+		err = fmt.Errorf("%s holds no complete backup: check the path", address)
+	case location == "" && len(names) == 1, slices.Contains(names, location):
+		r.Location = cmp.Or(location, names[0])
+		return r, bucket.Close, nil
+	default:
+		err = fmt.Errorf("%s holds the backups of %s: choose one with --location", address, strings.Join(names, ", "))
+	}
+	bucket.Close()
+	return nil, nil, err
 }

@@ -3,10 +3,6 @@ package node
 import (
 	"slices"
 	"strings"
-
-	"github.com/selvedge-db/selvedge/node/backup"
-	"github.com/selvedge-db/selvedge/store/kv"
-	"github.com/selvedge-db/selvedge/store/kv/pebble"
 )
 
 // After a crash, the continuous backup recovers its last writes from a journal in the store. An older version ignores that journal,
@@ -30,11 +26,3 @@ func (f handoffFolder) session() string {
 
 // sessions gives all owners one session, because every machine of the location keeps the journal.
 func (*ownership) sessions() storeSessions { return storeSessions{"machines", "machines"} }
-
-// eraseJournal deletes the journal's copies of recent writes, and returns the key ranges to purge for them.
-func eraseJournal(db kv.DB) ([]pebble.Range, error) {
-	if used, err := backup.HasJournal(db); err != nil || !used {
-		return nil, err
-	}
-	return []pebble.Range{prefixRange([]byte(backup.JournalPrefix))}, backup.EraseJournal(db)
-}

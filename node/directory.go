@@ -9,7 +9,6 @@ import (
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/cluster/listing"
 	"github.com/selvedge-db/selvedge/fabric"
-	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/internal/location/directory"
 	"github.com/selvedge-db/selvedge/internal/location/registry"
@@ -91,69 +90,12 @@ func (n *Node) announce(ctx context.Context) error {
 	return err
 }
 
-// everyOf visits the documents of a collection of the directory.
-func (n *Node) everyOf(collection string, visit func(d fabric.Document, doc value.Value)) error {
-	system := n.fabricByID(registry.SystemID)
-	if system == nil {
-		return nil
-	}
-	v := system.fabric.View()
-	defer func() { _ = v.Close() }()
-	var damaged *directory.DamagedEntries
-	err := v.Each(collection, "", false, func(d fabric.Document) bool {
-		doc, err := directory.DecodeEntry(d)
-		if err != nil {
-			damaged = damaged.With(d.Key, err)
-			return true
-		}
-		visit(d, doc)
-		return true
-	})
-	if fabric.CodeOf(err) == fabric.CollectionNotFound { // it has not been copied here yet
-		return nil
-	}
-	if err == nil && damaged != nil {
-		return damaged
-	}
-	return err
-}
-
 func (n *Node) places() map[string]place {
 	out := map[string]place{}
-	_ = n.everyOf(directory.LocationsCollection, func(_ fabric.Document, doc value.Value) { // an unreadable location counts as not yet announced
+	_ = n.regions.reader().Each(directory.LocationsCollection, func(_ fabric.Document, doc value.Value) { // an unreadable location counts as not yet announced
 		p := placeOf(doc)
 		out[p.Name] = p
 	})
-	return out
-}
-
-// listings lists the fabrics that exist, by id. After an error the list is incomplete, so a missing fabric need not be dropped.
-func (n *Node) listings() (map[string]listing.Listing, error) {
-	out := map[string]listing.Listing{}
-	latest, err := n.latest()
-	for _, l := range latest {
-		if l.Lives() {
-			out[l.ID] = l
-		}
-	}
-	return out, err
-}
-
-// latest gives of each name the fabric that exists, or the last one that was dropped.
-func (n *Node) latest() (map[registry.FabricName]listing.Listing, error) {
-	return n.regions.reader().Resolve(func(visit func(fabric.Document, value.Value)) error {
-		return n.everyOf(directory.FabricsCollection, visit)
-	})
-}
-
-// everywhere names the locations of the planet.
-func everywhere(n *Node) map[string]bool {
-	out := map[string]bool{}
-	if system := n.fabricByID(registry.SystemID); system != nil {
-		for _, m := range system.fabric.Status().Members.Remaining() {
-			out[m.Name] = true
-		}
-	}
 	return out
 }
 
@@ -308,39 +250,12 @@ func (h *hosted) meet(l listing.Listing) {
 
 // wasDropped tells whether all creations of what a fabric holds here were dropped.
 func (h *hosted) wasDropped() (bool, error) {
-	return wasDropped(h.node, h.reg, h.fabric.Status().Members)
-}
-
-// wasDropped is hosted.wasDropped for any copy with these members.
-func wasDropped(n *Node, f registry.Named, members member.Table) (bool, error) {
-	here := listing.Listing{Key: f.ID, Tenant: f.Tenant, Name: f.Name}.Generation()
-	latest, err := n.latest()
-	if err != nil {
-		return false, err
-	}
-	dropped := here == 0 || latest[registry.FabricName{Tenant: f.Tenant, Name: f.Name}].Generation() > here // the next one took its place
-	err = n.everyOf(directory.FabricsCollection, func(d fabric.Document, doc value.Value) {
-		l := listing.Of(d.Key, doc)
-		if l.ID != f.ID {
-			return
-		}
-		if l.IsRegion() {
-			l.Inherit(n.regions.parentIn(latest, f.Ref()))
-		}
-		dropped = members.IsZero()
-		for o := range l.Dropped {
-			dropped = dropped || members.StateOf(o) != 0
-		}
-		for _, o := range l.LiveFounders() {
-			dropped = dropped && members.StateOf(o) == 0
-		}
-	})
-	return dropped, err
+	return h.node.regions.reader().WasDropped(h.reg, h.fabric.Status().Members)
 }
 
 // systemListing has the metadata of the system fabric, when somebody has given it some.
 func (n *Node) systemListing(tenant string) (l listing.Listing) {
-	_ = n.everyOf(directory.FabricsCollection, func(d fabric.Document, doc value.Value) { // reconciliation reports the error
+	_ = n.regions.reader().Each(directory.FabricsCollection, func(d fabric.Document, doc value.Value) { // reconciliation reports the error
 		if one := listing.Of(d.Key, doc); one.Name == registry.SystemID && one.Tenant == tenant && one.Generation() == 0 {
 			l = one
 		}
@@ -424,3 +339,11 @@ func (d *regionDirectory) reader() directory.Reader {
 	}
 	return directory.Reader{}
 }
+
+func (n *Node) listings() (map[string]listing.Listing, error) { return n.regions.reader().Listings() }
+
+func (n *Node) latest() (map[registry.FabricName]listing.Listing, error) {
+	return n.regions.reader().Latest()
+}
+
+func everywhere(n *Node) map[string]bool { return n.regions.reader().Everywhere() }

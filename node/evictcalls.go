@@ -13,6 +13,7 @@ import (
 	"github.com/selvedge-db/selvedge/cluster"
 	"github.com/selvedge-db/selvedge/cluster/eviction"
 	"github.com/selvedge-db/selvedge/cluster/listing"
+	"github.com/selvedge-db/selvedge/internal/location/local"
 	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/mesh"
 )
@@ -30,9 +31,7 @@ const (
 	methodEvictionOrder = "eviction-order"
 	codeUnknownMethod   = "unknown-method"
 
-	surveyTimeout      = 5 * time.Second
 	orderTimeout       = time.Minute
-	maxParallelSurveys = 32
 	maxFabricsPerOrder = 32
 )
 
@@ -58,7 +57,7 @@ func (e *evictor) survey(ctx context.Context, fabrics []listing.Listing) evictio
 	}
 	var calls sync.WaitGroup
 	var mu sync.Mutex
-	slots := make(chan struct{}, maxParallelSurveys)
+	slots := make(chan struct{}, local.MaxParallelSurveys)
 	for name := range toSurvey {
 		if !allLocations[name] || name == n.cfg.Location.Name || slices.Contains(s.Targets, name) {
 			continue
@@ -77,7 +76,7 @@ func (e *evictor) survey(ctx context.Context, fabrics []listing.Listing) evictio
 }
 
 func (e *evictor) fetchReport(ctx context.Context, location string, request surveyRequest) (report eviction.Report) {
-	ctx, cancel := context.WithTimeout(ctx, surveyTimeout)
+	ctx, cancel := context.WithTimeout(ctx, local.SurveyTimeout)
 	defer cancel()
 	reply, err := e.call(ctx, location, methodSurvey, request)
 	if err == nil {
@@ -185,7 +184,7 @@ func (o *evictionOrder) serve(ctx context.Context, n *Node, from string, body []
 
 func (o *evictionOrder) execute(ctx context.Context, n *Node) error {
 	if n.fabricByID(registry.SystemID) == nil {
-		return noFabric(registry.SystemID)
+		return local.NoFabric(registry.SystemID)
 	}
 	// A target may have returned since the survey, and a delayed order must not evict the replacement.
 	if up := n.runningTargets(o.Targets, o.Set); o.Replace && len(up) > 0 {

@@ -14,6 +14,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/layout"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/location/local"
 	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/replication"
@@ -305,7 +306,7 @@ func (n *Node) WillRecords(name string) (records []fabric.RecordWrite, _ error) 
 	if err != nil {
 		return nil, err
 	}
-	return inView(f, func(v *fabric.View) ([]fabric.RecordWrite, error) {
+	return local.InView(f, func(v *fabric.View) ([]fabric.RecordWrite, error) {
 		scanErr := f.Streams().EachRecordKey(v, "mqtt/v", "mqtt/y", func(key string) bool {
 			var data []byte
 			data, _, err = f.Streams().Record(v, key)
@@ -323,7 +324,7 @@ func (n *Node) FinishedFilterChecks(name string) int {
 		return 0
 	}
 	defer h.filterCheck.running.Unlock()
-	count, _ := inView(h.fabric, func(v *fabric.View) (int, error) {
+	count, _ := local.InView(h.fabric, func(v *fabric.View) (int, error) {
 		data, _, err := h.fabric.Streams().Record(v, filterChecksKey)
 		return bytes.Count(data, []byte(`"by":`)), err
 	})

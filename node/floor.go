@@ -102,7 +102,7 @@ func lowestLevel(system *hosted) (uint32, error) {
 	if len(members.Counted()) > 1 {
 		lowest = min(lowest, system.heardLevel())
 	}
-	err := n.everyOf(directory.LocationsCollection, func(d fabric.Document, doc value.Value) {
+	err := n.regions.reader().Each(directory.LocationsCollection, func(d fabric.Document, doc value.Value) {
 		location := mesh.LocationOf(d.Key)
 		isFurther := location != d.Key && d.Key != location+"."+registry.FirstSet // the first set speaks for its location, and has been heard
 		if _, isMember := members.ByName(location); isMember && isFurther {

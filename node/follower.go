@@ -11,7 +11,6 @@ import (
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/machineroute"
 	"github.com/selvedge-db/selvedge/dispatch"
-	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/internal/rpc"
 	"github.com/selvedge-db/selvedge/node/machine"
 	"github.com/selvedge-db/selvedge/store/replicated"
@@ -44,8 +43,8 @@ func newFollower(cfg Config, s shared, following machine.FollowerConfig, url str
 	s.follower, s.notables = f, newNotables(s.env.Clock) // notables buffers the events for operators
 	cfg.Mesh.Create = false
 	n := newNode(cfg, s)
-	n.web, n.db = &web{url: url}, &store{DB: f.Store, writer: followerStore{f.Store}}
-	n.registry = registry.New(n.db)
+	n.web = &web{url: url}
+	n.useStore(&store{DB: f.Store, writer: followerStore{f.Store}})
 	n.last = func() { closeFunctions(s.functions) } // runs at the end of Node.Close
 	f.node = n
 	f.fabrics = &followerFabrics{node: n, owner: f.Owner, replica: f.Replica, catchUp: f.readIndex.Do, awaitApplied: f.awaitApplied}

@@ -13,6 +13,7 @@ import (
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/machineroute"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/location/local"
 	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/internal/rpc"
 	"github.com/selvedge-db/selvedge/internal/waitlock"
@@ -103,7 +104,7 @@ func (r *remoteRunner) follow(n *Node, reg registry.Registration, cfg fabric.Con
 	cfg.Name, cfg.DB, cfg.Env, cfg.OnFailure = reg.Name, n.db, n.agreedEnv(), n.storeFailed
 	// A fabric can be a geo-partition (region) of a parent fabric. n.regions keeps track of those relations.
 	cfg.Scope, cfg.Peers = n.regions.scope(h), scopePeers{n.regions, h.reg.Ref()}
-	cfg.Options = fabric.Options{Number: reg.Number, Limits: n.cfg.Limits.ofFabric(), Compile: compileCheck, SearchCache: n.shared.searchCache}
+	cfg.Options = fabric.Options{Number: reg.Number, Limits: n.cfg.Limits.ofFabric(), Compile: local.CompileCheck, SearchCache: n.shared.searchCache}
 	if h.fabric, err = n.shared.followed.Open(cfg); err != nil {
 		return nil, fmt.Errorf("following fabric %s: %w", reg.ID, err)
 	}

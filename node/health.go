@@ -20,11 +20,11 @@ func (n *Node) Health() api.Health {
 	}
 	if reason := n.sets.recoveryReason(); reason != "" {
 		h.Ready = false
-		because(cmp.Or(n.elections.waitReason(), reason))
+		because(cmp.Or(n.elections.WaitReason(), reason))
 	}
 	if !n.started.Load() {
 		h.Ready = false
-		if reason := n.elections.waitReason(); reason != "" {
+		if reason := n.elections.WaitReason(); reason != "" {
 			because(reason)
 		} else if n.fabricByID(registry.SystemID) == nil {
 			because("this location is starting, or has not joined the planet yet")

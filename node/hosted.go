@@ -15,6 +15,7 @@ import (
 	"github.com/selvedge-db/selvedge/compute/presence"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/member"
+	"github.com/selvedge-db/selvedge/internal/location/local"
 	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/internal/waitlock"
 	"github.com/selvedge-db/selvedge/mesh"
@@ -93,7 +94,7 @@ func (n *Node) host(reg registry.Registration, joining bool, known []string, fir
 	h.beginTenure()
 	var err error
 	h.fabric, err = fabric.Open(*showPart(n, &fabric.Config{Name: reg.Name, Scope: n.regions.scope(h), Peers: scopePeers{n.regions, h.reg.Ref()}, DB: n.db.of(reg.Number), ApplyWaits: n.shared.followed != nil, Env: n.agreedEnv(), Trust: n.guard.trust, System: n.systemFor(reg.ID), Feature: h.feature, Fresh: h.fresh, QueueLimit: int(n.cfg.Limits.Queue),
-		Options: fabric.Options{Number: reg.Number, Limits: n.cfg.Limits.ofFabric(), ReadOnly: n.db.ReadOnly() != nil, Compile: compileCheck, TailBytes: n.shared.tailBytes,
+		Options: fabric.Options{Number: reg.Number, Limits: n.cfg.Limits.ofFabric(), ReadOnly: n.db.ReadOnly() != nil, Compile: local.CompileCheck, TailBytes: n.shared.tailBytes,
 			RecentKeys: n.shared.recentKeys, StateCache: n.shared.stateCache, SearchCache: n.shared.searchCache, Disk: n.db, DeleteUpTo: n.guard.agreed.deleteUpTo,
 			StampsAhead: n.guard.agreed.stampsAhead, OnUpkeepError: func(err error) { n.log.Warn("upkeep failed", "fabric", reg.Name, "error", err) }},
 		Confirmed: n.memories.isConfirmed(reg.ID), CheckGrowth: n.web.growthCheck(reg.Tenant), OnDurable: h.durable, OnDivergenceRisk: h.warnOfDivergence,
@@ -101,7 +102,7 @@ func (n *Node) host(reg registry.Registration, joining bool, known []string, fir
 	if err != nil {
 		return nil, fmt.Errorf("fabric %s: %w", reg.ID, err)
 	}
-	h.purger = regionPurger{fabric: h.fabric, id: reg.ID, location: n.cfg.Location.Name, views: h.views.Load, files: newFilePurger(n.db, n.cfg.Data, &n.shared, n.log)}
+	h.purger = regionPurger{fabric: h.fabric, id: reg.ID, location: n.cfg.Location.Name, views: h.views.Load, files: n.files}
 	h.purger.parent, h.purger.actions = parentPurger{h}, new(actionWaits)
 	for _, do := range first {
 		if err := do(h); err != nil {

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/selvedge-db/selvedge/access"
 	"github.com/selvedge-db/selvedge/clock"
@@ -13,6 +12,7 @@ import (
 	"github.com/selvedge-db/selvedge/cluster/listing"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/member"
+	"github.com/selvedge-db/selvedge/internal/location/local"
 	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/mesh"
 )
@@ -22,8 +22,6 @@ import (
 
 const (
 	codeLocal = "local"
-
-	joinRetry = 200 * time.Millisecond
 )
 
 // openPlanet opens the fabrics that live here. A new location first creates the planet or joins it.
@@ -58,7 +56,7 @@ func (n *Node) openPlanet(ctx context.Context) error {
 	}
 	// The system fabric first: the others look at it.
 	first := slices.IndexFunc(fabrics, func(r registry.Registration) bool { return r.ID == registry.SystemID })
-	fabrics = slices.Concat(fabrics[first:first+1], fabrics[:first], fabrics[first+1:]) // restoreElections needs the rest in order
+	fabrics = slices.Concat(fabrics[first:first+1], fabrics[:first], fabrics[first+1:]) // restore.Elections needs the rest in order
 	if fabrics[0].Out && n.shared.owned != nil && n.shared.owned.Takeover {
 		return ErrEvicted
 	}
@@ -106,7 +104,7 @@ func (n *Node) resume(ctx context.Context, reg registry.Registration) error {
 		return n.sets.resumePassive(reg)
 	}
 	if reg.Restored {
-		return n.resumeRestored(ctx, reg)
+		return n.elections.Resume(ctx, reg)
 	}
 	if reg.Self == 0 {
 		// What is here, if anything, belongs to an incarnation that has ended.
@@ -241,7 +239,7 @@ func (n *Node) destroy(number uint32) error {
 // askToJoin calls one location after another until the anchor has answered.
 func (n *Node) askToJoin(ctx context.Context, reg registry.Registration) (cluster.JoinReply, error) {
 	j := n.joinAs(reg)
-	_, err := n.run(ctx, j.Next, nil)
+	_, err := n.local.Run(ctx, j.Next, nil)
 	return j.Reply, err
 }
 
@@ -308,13 +306,13 @@ func (n *Node) letJoin(ctx context.Context, from string, body []byte) ([]byte, e
 		select {
 		case <-n.serving:
 		case <-n.ctx.Done():
-			return nil, noFabric(registry.SystemID)
+			return nil, local.NoFabric(registry.SystemID)
 		case <-ctx.Done():
-			return nil, noFabric(registry.SystemID)
+			return nil, local.NoFabric(registry.SystemID)
 		}
 	}
 	if n.founder.fenced.Load() {
-		return nil, noFabric(request.Fabric) // the caller tries its other addresses
+		return nil, local.NoFabric(request.Fabric) // the caller tries its other addresses
 	}
 	if err := n.placement().checkJoin(request); err != nil {
 		return nil, err

@@ -16,6 +16,8 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/location/directory"
+	"github.com/selvedge-db/selvedge/internal/location/erasure"
+	"github.com/selvedge-db/selvedge/internal/location/local"
 	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/internal/waitlock"
 )
@@ -71,7 +73,7 @@ func (h *hosted) startFilterCheck() {
 		}
 		queue.waiting.Store(false)
 		check := filterCheck{parent: h, registeredAt: map[string]clock.Stamp{}}
-		for attempt := 1; env.Sleep(h.lasts, n.env.Clock, purgeRetry().Delay(attempt)) == nil; attempt++ {
+		for attempt := 1; env.Sleep(h.lasts, n.env.Clock, erasure.PurgeRetry().Delay(attempt)) == nil; attempt++ {
 			err := check.run(h.lasts)
 			if err == nil {
 				return
@@ -102,7 +104,7 @@ func (c filterCheck) run(ctx context.Context) error {
 		}
 		return err
 	}
-	stored, err := inView(f, func(v *fabric.View) ([]byte, error) {
+	stored, err := local.InView(f, func(v *fabric.View) ([]byte, error) {
 		data, _, err := f.Streams().Record(v, filterChecksKey)
 		return slices.Clone(data), err
 	})

@@ -37,7 +37,10 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/env/disk"
 	"github.com/selvedge-db/selvedge/internal/feature"
+	"github.com/selvedge-db/selvedge/internal/location/erasure"
+	"github.com/selvedge-db/selvedge/internal/location/local"
 	"github.com/selvedge-db/selvedge/internal/location/registry"
+	"github.com/selvedge-db/selvedge/internal/location/restore"
 	"github.com/selvedge-db/selvedge/internal/waitlock"
 	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/node/renewal"
@@ -128,7 +131,9 @@ type Node struct {
 	catalog     atomic.Uint64 // grows when a name may stand for another fabric, or for one that is being copied
 	guard       *guard
 	founder     *founderCheck
-	elections   *restoreElections
+	local       *local.Location
+	files       *erasure.Files
+	elections   *restore.Elections
 	access      *access.Access
 	tenant      string
 	web         *web
@@ -226,7 +231,8 @@ func newNode(cfg Config, s shared) *Node {
 	n.tooOld.Clock, n.tooOld.Log = n.env.Clock, n.log
 	n.lifetime.ctx, n.lifetime.stop = context.WithCancel(context.Background())
 	n.failed, n.founder = make(chan error, 1), newFounderCheck(n)
-	n.elections = &restoreElections{node: n}
+	n.local = &local.Location{Host: locationHost{n}, Name: cfg.Location.Name, Folder: cfg.Data, Env: n.env, Log: n.log}
+	n.elections = newElections(n)
 	n.regions = &regionDirectory{node: n, absent: sync.OnceValue(func() *fabric.Fabric { return emptyFabric(s.env) })}
 	n.regions.routers = locationroute.NewRouters(cfg.Location.Name, s.env.Clock)
 	subjectService{n.regions, s.env}.register()
@@ -311,7 +317,7 @@ func start(ctx context.Context, cfg Config, s shared) (_ *Node, err error) {
 
 // startUpkeep starts the background work that belongs to no fabric.
 func (n *Node) startUpkeep() {
-	s, cfg := &n.shared, &n.cfg
+	s := &n.shared
 	n.go_(n.meter.run)
 	if s.owned == nil { // each of several machines does this for its own copy
 		n.go_(func(ctx context.Context) { scrub(ctx, n.db.DB, n.env.Clock, n.log) })
@@ -325,7 +331,7 @@ func (n *Node) startUpkeep() {
 	n.go_(n.watchFloor)
 	if n.db.ReadOnly() == nil {
 		n.go_(n.reconcile)
-		n.go_(newFilePurger(n.db, cfg.Data, &n.shared, n.log).purgeDeparted)
+		n.go_(n.files.PurgeDeparted)
 		n.go_(func(context.Context) { forgetDropped(n.db.DB, n.log) })
 	}
 	n.go_(n.guard.watch)
@@ -341,15 +347,14 @@ func (n *Node) go_(work func(context.Context)) {
 }
 
 func (n *Node) openStore() error {
-	var err error
 	if owned := n.shared.owned; owned != nil {
-		n.db = &store{DB: owned.Store.DB, writer: owned.Store, handoff: owned.handoff, sessions: owned.sessions()}
-	} else if n.db, err = openOwnStore(n); err != nil {
+		n.useStore(&store{DB: owned.Store.DB, writer: owned.Store, handoff: owned.handoff, sessions: owned.sessions()})
+	} else if db, err := openOwnStore(n); err != nil {
 		return err
 	} else {
+		n.useStore(db)
 		damageWatch{n}.reportDiscarded()
 	}
-	n.registry = registry.New(n.db)
 	id, found, err := n.registry.Identity()
 	if err != nil {
 		return err
@@ -438,6 +443,7 @@ func (n *Node) openTransport() error {
 	if n.cfg.Mesh.Advertise == "" {
 		n.cfg.Mesh.Advertise = address.String()
 	}
+	n.local.Address = n.cfg.Mesh.Advertise
 	return nil
 }
 

@@ -4,13 +4,13 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"time"
 
 	"github.com/selvedge-db/selvedge/api/locationroute"
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/cluster"
 	"github.com/selvedge-db/selvedge/fabric/member"
-	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/location/local"
+	"github.com/selvedge-db/selvedge/internal/location/restore"
 	"github.com/selvedge-db/selvedge/mesh"
 )
 
@@ -18,34 +18,9 @@ import (
 // such protocol as a state machine without I/O, which only returns effects: "call this peer", "sleep", "commit this change". This file
 // performs the effects, for the server (Node) or for its replica of one fabric (hosted). It also dispatches incoming RPCs.
 
-// stepFunc is the Next method of a protocol. It takes the monotonic time in milliseconds and the outcome of the last effect, and
-// returns the next effect.
-type stepFunc func(now int64, last cluster.Outcome) cluster.Effect
-
-// run drives a protocol to its end. do performs the effects that need a fabric.
-func (n *Node) run(ctx context.Context, next stepFunc, do func(context.Context, cluster.Effect) error) ([]byte, error) {
-	var last cluster.Outcome
-	for {
-		e := next(n.env.Clock.Monotonic().Milliseconds(), last)
-		last = cluster.Outcome{}
-		switch e := e.(type) {
-		case cluster.Done:
-			return e.Body, e.Err
-		case cluster.Call:
-			callCtx, cancel := context.WithTimeout(ctx, time.Duration(e.Timeout)*time.Millisecond)
-			last.Body, last.Err = n.transport.Call(callCtx, e.Address, e.Method, e.Body)
-			cancel()
-		case cluster.Sleep:
-			last.Err = env.Sleep(ctx, n.env.Clock, time.Duration(e.Millis)*time.Millisecond)
-		default:
-			last.Err = do(ctx, e)
-		}
-	}
-}
-
 // run drives a membership protocol of this fabric to completion.
-func (h *hosted) run(ctx context.Context, next stepFunc) ([]byte, error) {
-	return h.node.run(ctx, next, h.performEffect)
+func (h *hosted) run(ctx context.Context, next local.Step) ([]byte, error) {
+	return h.node.local.Run(ctx, next, h.performEffect)
 }
 
 // performEffect carries out a protocol's effect on the fabric.
@@ -118,10 +93,10 @@ func (n *Node) answerHere(ctx context.Context, from, method string, body []byte)
 		return nil, nil
 	case methodSurvey: // asks for this location's view of its peers, to decide on evictions
 		return new(surveyRequest).serve(n, from, body)
-	case methodRestorePoll:
-		return n.elections.serve(from, body)
-	case methodRestoreLog, methodRestoreErasures:
-		return n.elections.serveBackup(from, method, body)
+	case restore.MethodPoll:
+		return n.elections.Serve(from, body)
+	case restore.MethodLog, restore.MethodErasures:
+		return n.elections.ServeBackup(from, method, body)
 	case methodScopeSizes:
 		return serveScopeSizes(ctx, n, from, body)
 	case methodEnableSets:
@@ -144,7 +119,7 @@ func (n *Node) answerHere(ctx context.Context, from, method string, body []byte)
 
 // serveProtocol answers an RPC by running a protocol. The three pointers are fields of the state machine behind next: it decodes body
 // into request, which also sets *fabricID, and stores that fabric in *view before the first step.
-func (n *Node) serveProtocol(ctx context.Context, body []byte, request any, fabricID *string, view *cluster.Fabric, next stepFunc) ([]byte, error) {
+func (n *Node) serveProtocol(ctx context.Context, body []byte, request any, fabricID *string, view *cluster.Fabric, next local.Step) ([]byte, error) {
 	if err := json.Unmarshal(body, request); err != nil {
 		return nil, &mesh.CallError{Code: "malformed", Message: err.Error()}
 	}
@@ -166,18 +141,14 @@ func (h *hosted) orGone(err error) error {
 	if err == nil || h.lasts.Err() == nil { // h.lasts ends when the fabric is closed here
 		return err
 	}
-	return noFabric(h.reg.ID)
-}
-
-func noFabric(id string) error {
-	return &mesh.CallError{Code: cluster.CodeNoFabric, Message: fmt.Sprintf("fabric %s is not at this location", id)}
+	return local.NoFabric(h.reg.ID)
 }
 
 // requestedFabric finds the fabric that another location names in a call.
 func (n *Node) requestedFabric(id string) (*hosted, error) {
 	h := n.fabricByID(id)
 	if h == nil || h.passive.Load() {
-		return nil, noFabric(id)
+		return nil, local.NoFabric(id)
 	}
 	return h, nil
 }

@@ -23,6 +23,8 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/internal/location/directory"
+	"github.com/selvedge-db/selvedge/internal/location/erasure"
+	"github.com/selvedge-db/selvedge/internal/location/local"
 )
 
 // An action keeps what it has read in its variables, and can put it into a global request at any later time of its run. A purge covers
@@ -68,7 +70,7 @@ func (p regionPurger) removeDerivedAndAwaitActions(ctx context.Context, e fabric
 	if waitsFor, err = p.removeDerived(ctx, e); waitsFor != "" || err != nil {
 		return e, waitsFor, err
 	}
-	unmarked, err := inView(p.fabric, e.Unmarked)
+	unmarked, err := local.InView(p.fabric, e.Unmarked)
 	erasedAt, erasedErr := subject.ErasedAtWithAliases(p.fabric, unmarked.Subjects)
 	if err = cmp.Or(err, erasedErr); err != nil || len(erasedAt) == 0 {
 		return e, "", err
@@ -99,7 +101,7 @@ func (p regionPurger) removeDerivedAndAwaitActions(ctx context.Context, e fabric
 
 // heldByActions returns those of some subjects whose data a running action may still have, each with the text for its receipt.
 func (p regionPurger) heldByActions(ctx context.Context, parent *fabric.Fabric, hashes []string) (map[string]string, error) {
-	ctx, cancel := context.WithTimeout(ctx, 2*viewsTimeout)
+	ctx, cancel := context.WithTimeout(ctx, 2*erasure.ViewsTimeout)
 	defer cancel()
 	running, seen, err := p.askForActions(ctx, parent)
 	if err != nil {
@@ -122,7 +124,7 @@ func (p regionPurger) heldByActions(ctx context.Context, parent *fabric.Fabric, 
 	if parent.Await(ctx, seen) != nil {
 		return nil, errors.New("their writes have not reached this location yet")
 	}
-	if early := seen.Newest().Millis() - p.files.clock.WallMs(); early > 0 && env.Sleep(ctx, p.files.clock, time.Duration(early+1)*time.Millisecond) != nil {
+	if early := seen.Newest().Millis() - p.files.Clock.WallMs(); early > 0 && env.Sleep(ctx, p.files.Clock, time.Duration(early+1)*time.Millisecond) != nil {
 		return nil, fmt.Errorf("the clock of another location is %d ms ahead: correct it", early)
 	}
 	for _, hash := range hashes {
@@ -194,7 +196,7 @@ func (a actionReporter) awaitViews(ctx context.Context, parent regional.Ref, reg
 	if views == nil {
 		return api.Fail(api.ReadOnly, "the materialized queries of the fabric have not started yet")
 	}
-	ctx, cancel := context.WithTimeout(ctx, viewsTimeout)
+	ctx, cancel := context.WithTimeout(ctx, erasure.ViewsTimeout)
 	defer cancel()
 	if err := views.AwaitGlobal(ctx, regionName); err != nil {
 		return api.Wrap(api.DeadlineExceeded, err)

@@ -18,6 +18,8 @@ import (
 	"github.com/selvedge-db/selvedge/compute/scope"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
+	"github.com/selvedge-db/selvedge/internal/location/erasure"
+	"github.com/selvedge-db/selvedge/internal/location/local"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/stream"
 	"github.com/selvedge-db/selvedge/stream/delivery"
@@ -41,7 +43,7 @@ func (p regionPurger) withoutBareKeys(ctx context.Context, hashes []string, held
 	if s := f.Schema(); !s.HasUnclearKeys(shard) || !s.SpreadsSubjects(shard) {
 		return hashes, "", nil
 	}
-	unmarked, err := inView(f, fabric.Erasure{Subjects: hashes}.Unmarked)
+	unmarked, err := local.InView(f, fabric.Erasure{Subjects: hashes}.Unmarked)
 	erasedAt, erasedErr := subject.ErasedAtWithAliases(f, unmarked.Subjects)
 	if err = cmp.Or(err, erasedErr); err != nil || len(erasedAt) == 0 {
 		return hashes, "", err
@@ -118,7 +120,7 @@ func searchBareKeys(ctx context.Context, f *fabric.Fabric, query bareKeyQuery) (
 		return nil, err
 	}
 	s := bareKeySearch{fabric: f, query: query, homes: region.ShardsWith(query.Shard), problems: map[string]string{}}
-	removals, err := inView(f, func(v *fabric.View) (removals []fabric.Write, err error) {
+	removals, err := local.InView(f, func(v *fabric.View) (removals []fabric.Write, err error) {
 		s.view = v
 		for _, coll := range v.Ground().Schema.All() {
 			if coll.Stream != nil {
@@ -201,7 +203,7 @@ func (s *bareKeySearch) timers(functions []function.Function) (removals []fabric
 		digits, _, _ := strings.Cut(rest, ":")
 		created, parseErr := strconv.ParseInt(digits, 36, 64)
 		for bareName := range scope.PlaceholderNames(s.fabric.Scope.Region, d.Text) {
-			if parseErr == nil && created < createdAt[name] && len(removals) < maxRemovalsPerCommit {
+			if parseErr == nil && created < createdAt[name] && len(removals) < erasure.MaxRemovalsPerCommit {
 				removals = append(removals, function.DropTimer("", strings.Clone(d.Key)))
 				return
 			}

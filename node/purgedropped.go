@@ -19,6 +19,7 @@ import (
 	"github.com/selvedge-db/selvedge/compute/pipelinerunner"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/location/directory"
+	"github.com/selvedge-db/selvedge/internal/location/erasure"
 	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/node/machine"
@@ -244,7 +245,7 @@ func (p dropPurger) once(name string, purge func(context.Context) error) bool {
 	n.go_(func(ctx context.Context) {
 		defer n.regions.purging.Delete(job)
 		err := purge(ctx)
-		for attempt := 1; err != nil && attempt < maxAttempts && env.Sleep(ctx, n.env.Clock, purgeRetry().Delay(attempt)) == nil; attempt++ {
+		for attempt := 1; err != nil && attempt < maxAttempts && env.Sleep(ctx, n.env.Clock, erasure.PurgeRetry().Delay(attempt)) == nil; attempt++ {
 			err = purge(ctx)
 		}
 		n.making.Lock() // no note may outlive the parent
@@ -342,8 +343,8 @@ func (d droppedStore) purgeSalvage(ctx context.Context, r salvagePurge) (any, er
 	if err := d.deleteUnsent(r); err != nil {
 		return nil, err
 	}
-	request := machine.PurgeRequest{Ranges: []pebble.Range{prefixRange(registry.UnsentPrefix(r.ID))}, FabricID: r.ID, Region: r.Region, Subjects: []string{r.Hash}}
-	_, err := setPurger(d).files().run(ctx, request)
+	request := machine.PurgeRequest{Ranges: []pebble.Range{erasure.PrefixRange(registry.UnsentPrefix(r.ID))}, FabricID: r.ID, Region: r.Region, Subjects: []string{r.Hash}}
+	_, err := setPurger(d).files().Run(ctx, request)
 	return nil, err
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/layout"
 	"github.com/selvedge-db/selvedge/internal/location/directory"
+	"github.com/selvedge-db/selvedge/internal/location/local"
 )
 
 // purgeFiltersMethod is api.EraseFiltersMethod for a parent, followed by a purge of the files.
@@ -27,7 +28,7 @@ func (p parentPurger) purgeFilters(ctx context.Context, subjects []string) error
 	if p.region == nil {
 		return nil
 	}
-	all, err := inView(p.region.fabric, fabric.Erasure{}.WithErased) // a subject that has moved still has messages here
+	all, err := local.InView(p.region.fabric, fabric.Erasure{}.WithErased) // a subject that has moved still has messages here
 	subjects = slices.DeleteFunc(slices.Clone(subjects), func(s string) bool { _, erased := slices.BinarySearch(all.Subjects, s); return !erased })
 	if err != nil || len(subjects) == 0 {
 		return err
@@ -54,7 +55,7 @@ func absentFilterHolders(parent *fabric.Fabric, regionName string) ([]string, er
 	if !parent.Here() {
 		return nil, errors.New("the global collections are not at this location yet")
 	}
-	names, err := inView(parent, func(v *fabric.View) ([]string, error) { return api.FilterHolders(v, regionName) })
+	names, err := local.InView(parent, func(v *fabric.View) ([]string, error) { return api.FilterHolders(v, regionName) })
 	present := directory.NamesOfMembers(parent.Status().Members.Remaining())
 	return slices.DeleteFunc(names, func(name string) bool { return slices.Contains(present, name) }), err
 }
@@ -84,7 +85,7 @@ func serveErasedAmong(_ context.Context, in regional.Inbound) ([]byte, error) {
 	if json.Unmarshal(in.Body, &hashes) != nil {
 		return nil, api.Fail(api.BadParameter, "the request for erased data subjects is malformed")
 	}
-	all, err := inView(in.Fabric, fabric.Erasure{}.WithErased)
+	all, err := local.InView(in.Fabric, fabric.Erasure{}.WithErased)
 	if err != nil {
 		return nil, err
 	}
@@ -92,7 +93,7 @@ func serveErasedAmong(_ context.Context, in regional.Inbound) ([]byte, error) {
 }
 
 func filterHolders(parent *hosted, regionName string) ([]string, error) {
-	return inView(parent.fabric, func(v *fabric.View) ([]string, error) { return api.FilterHolders(v, regionName) })
+	return local.InView(parent.fabric, func(v *fabric.View) ([]string, error) { return api.FilterHolders(v, regionName) })
 }
 
 func (d *regionDirectory) serveFilterPurge(ctx context.Context, in regional.Inbound) ([]byte, error) {

@@ -17,6 +17,7 @@ import (
 	"github.com/selvedge-db/selvedge/compute/pipelinerunner"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/location/directory"
+	"github.com/selvedge-db/selvedge/internal/location/local"
 )
 
 // absentOutsiders returns the former locations of a parent. Each may have data of a region: in its copy of the parent, in salvage files,
@@ -92,7 +93,7 @@ func (p parentPurger) outsidersWithData() ([]string, error) {
 			return p.locations(parent)
 		}
 		holders, err := filterHolders(parent, name)
-		readers, readersErr := inView(p.region.fabric, api.LiveReaders)
+		readers, readersErr := local.InView(p.region.fabric, api.LiveReaders)
 		return slices.Compact(slices.Sorted(slices.Values(append(holders, readers...)))), cmp.Or(err, readersErr)
 	})
 	return slices.DeleteFunc(locations, func(location string) bool { return location == p.region.node.cfg.Location.Name }), err

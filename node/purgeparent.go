@@ -16,6 +16,7 @@ import (
 	"github.com/selvedge-db/selvedge/compute/outbox"
 	"github.com/selvedge-db/selvedge/compute/pipelinerunner"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/location/local"
 )
 
 var errNoParent = errors.New("the global collections are not at this location yet")
@@ -39,7 +40,7 @@ func copiesInParent(region *hosted) (c parentCopies, parent *hosted, err error) 
 	}
 	f, name := region.fabric, region.reg.Ref().Region
 	c.views, c.sources = matview.MayHaveCopied(parent.fabric, name), subject.SourcesOf(parent.fabric, name)
-	purged, err := inView(f, func(v *fabric.View) ([]byte, error) {
+	purged, err := local.InView(f, func(v *fabric.View) ([]byte, error) {
 		stored, _, err := f.Streams().Record(v, purgedSourcesKey)
 		return slices.Clone(stored), err
 	})
@@ -80,10 +81,10 @@ func (p parentPurger) held(c parentCopies, parent *hosted, hashes []string) (map
 	if err != nil || len(erasedAt) == 0 {
 		return nil, err
 	}
-	held, err := inView(parent.fabric, func(v *fabric.View) (map[string]string, error) {
+	held, err := local.InView(parent.fabric, func(v *fabric.View) (map[string]string, error) {
 		return c.sources.Holding(v, p.region.reg.Ref().Region, slices.Collect(maps.Keys(erasedAt)))
 	})
-	markedAt, marksErr := inView(p.region.fabric, fabric.Erasure{Subjects: hashes}.MarkedAt)
+	markedAt, marksErr := local.InView(p.region.fabric, fabric.Erasure{Subjects: hashes}.MarkedAt)
 	err = cmp.Or(err, marksErr)
 	inStreams := map[int64]string{} // the subjects of one pass share their mark, and so one scan
 	for hash, ms := range erasedAt {
@@ -148,7 +149,7 @@ func purgeRequests(ctx context.Context, parent *fabric.Fabric, readMs map[string
 // lastReads returns, for those of some subjects whose erasure is unfinished, the latest time at which their rows were readable.
 func (p parentPurger) lastReads(hashes []string) (map[string]int64, error) {
 	erasedAt, err := subject.ErasedAtWithAliases(p.region.fabric, hashes)
-	markedAt, marksErr := inView(p.region.fabric, fabric.Erasure{Subjects: hashes}.MarkedAt)
+	markedAt, marksErr := local.InView(p.region.fabric, fabric.Erasure{Subjects: hashes}.MarkedAt)
 	for hash, erasedMs := range erasedAt {
 		erasedAt[hash] = max(erasedMs, markedAt[hash])
 	}

@@ -19,6 +19,8 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/layout"
 	"github.com/selvedge-db/selvedge/internal/location/directory"
+	"github.com/selvedge-db/selvedge/internal/location/erasure"
+	"github.com/selvedge-db/selvedge/internal/location/local"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/store/kv/pebble"
 )
@@ -62,7 +64,7 @@ func (p parentPurger) liveRanges() []pebble.Range {
 	if _, isShard := region.CutShard(p.region.reg.Ref().Region); !isShard || parent == nil {
 		return nil
 	}
-	return []pebble.Range{prefixRange(append(layout.Prefix(parent.reg.Number), layout.Cells))}
+	return []pebble.Range{erasure.PrefixRange(append(layout.Prefix(parent.reg.Number), layout.Cells))}
 }
 
 // purgeLive drops the state that live queries have of the region, at this location and at the outsiders that have registered. These
@@ -76,7 +78,7 @@ func (p parentPurger) purgeLive(ctx context.Context) error {
 	if _, err := n.regions.CallAt(ctx, here, ref, api.StopCircuitsMethod, nil); err != nil || parent == nil {
 		return err
 	}
-	readers, err := p.registered(func(*hosted) ([]string, error) { return inView(p.region.fabric, api.LiveReaders) })
+	readers, err := p.registered(func(*hosted) ([]string, error) { return local.InView(p.region.fabric, api.LiveReaders) })
 	if err != nil {
 		return err
 	}
@@ -183,7 +185,7 @@ func (p parentPurger) purgeCopies(ctx context.Context, parent *hosted, copies pa
 }
 
 func (p parentPurger) purgeEverywhere(ctx context.Context, parent *hosted, copies parentCopies, e fabric.Erasure, files bool) (done []string, err error) {
-	marks, err := inView(p.region.fabric, e.Revisions)
+	marks, err := local.InView(p.region.fabric, e.Revisions)
 	if err != nil {
 		return nil, err
 	}
@@ -247,7 +249,7 @@ func (d *regionDirectory) serveViewPurge(ctx context.Context, in regional.Inboun
 	if views == nil {
 		return nil, api.Fail(api.ReadOnly, "the materialized queries of the fabric have not started yet")
 	}
-	waiting, cancel := context.WithTimeout(ctx, viewsTimeout)
+	waiting, cancel := context.WithTimeout(ctx, erasure.ViewsTimeout)
 	defer cancel()
 	if err := cmp.Or(h.fabric.Await(waiting, r.After), views.AwaitGlobal(waiting, r.Region)); err != nil {
 		return nil, api.Wrap(api.DeadlineExceeded, err)

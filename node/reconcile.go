@@ -233,9 +233,9 @@ func (h *hosted) dropNow() {
 	}
 	err := n.destroy(h.reg.Number)
 	if err == nil && mayHaveSubjects {
-		files := newFilePurger(n.db, n.cfg.Data, &n.shared, n.log)
+		files := n.files
 		err = n.registry.MarkDeparted(h.reg.Number)
-		n.go_(files.purgeDeparted)
+		n.go_(files.PurgeDeparted)
 	}
 	if err == nil && h.founding.creating.Load() {
 		err = n.registry.Remove(h.reg.ID) // nobody has heard of it

@@ -18,6 +18,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/location/directory"
+	"github.com/selvedge-db/selvedge/internal/location/local"
 	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/node/regioncall"
@@ -320,7 +321,7 @@ func (d *regionDirectory) Update(ctx context.Context, ref regional.Ref, change r
 		if err == nil || api.AsError(err).Code != api.RegionUnreachable || api.AsError(err).InDoubt {
 			return partlyMoved(err)
 		}
-		if env.Sleep(ctx, n.env.Clock, joinRetry) != nil {
+		if env.Sleep(ctx, n.env.Clock, local.JoinRetry) != nil {
 			return api.Fail(api.RegionUnreachable, "region %q lists %s now, but keeps its other locations until one of these answers with a complete copy", ref.Region, strings.Join(c.Locations, ", ")).
 				WithHelp("The copy continues in the background. Repeat the request to remove the other locations.")
 		}

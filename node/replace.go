@@ -7,11 +7,9 @@ import (
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/cluster"
-	"github.com/selvedge-db/selvedge/cluster/election"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/internal/location/registry"
-	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/replication"
 )
 
@@ -88,7 +86,7 @@ func (n *Node) replaceNow(h *hosted, r replication.Rejected) (err error) {
 		}
 		n.changed.Add(1)
 	}()
-	if _, err := n.run(ctx, run.Next, x.do); err != nil || x.join == nil {
+	if _, err := n.local.Run(ctx, run.Next, x.do); err != nil || x.join == nil {
 		return err
 	}
 	return x.while(ctx, x.rejoin)
@@ -180,65 +178,8 @@ func (x *replacing) empty() error {
 	return x.fabric.Reset()
 }
 
-// resumeRestored opens a fabric whose data came from a backup, as a new incarnation. Where others have the fabric it
-// joins them again and takes their data, keeping its own until one has answered and its local data for good; the only member, one
-// that is told to go on alone, or the winner of restoreElections goes on from the backup under a new identity.
-func (n *Node) resumeRestored(ctx context.Context, reg registry.Registration) error {
-	c, err := n.elections.newCandidate(ctx, reg)
-	if err != nil {
-		return err
-	}
-	if n.elections.continuesAlone(c) {
-		return n.reincarnate(ctx, reg)
-	}
-	for _, m := range c.core.Members().Counted() {
-		if m.Name != n.cfg.Location.Name {
-			n.addPeers([]mesh.Peer{{Name: m.Name, Address: n.address(m.Name, m.Address)}})
-		}
-	}
-	reg.Self, reg.Join, reg.Replaces, reg.Joining, reg.Restored = 0, cluster.Stamp{}, c.origin(), true, false
-	reg.Nonce, reg.KeepLocal, reg.Erasures, reg.Backup, reg.Admitted = fmt.Sprintf("%016x", n.env.Rand.Uint64()), true, nil, nil, 0
-	n.log.Info("restored from a backup: joining the others again", "fabric", reg.ID)
-	outcome, reply, err := n.elections.joinOrElect(ctx, reg, c)
-	switch {
-	case err != nil:
-		return err
-	case c.successor != "":
-		if err := n.elections.salvageUnmerged(ctx, c, c.successor); err != nil {
-			return err
-		}
-		return n.elections.discard(c)
-	case outcome == election.Continue:
-		n.log.Warn("no location runs the fabric, and this one has its newest backup: continuing from it", "fabric", reg.ID)
-		if reg.ID == registry.SystemID {
-			n.guard.release() // it hears no other clock until it has admitted a location
-		}
-		c.reg.Founding = false // no concurrent creation is left to wait for
-		if err := n.registry.Set(c.reg); err != nil {
-			return err
-		}
-		return n.reincarnate(ctx, c.reg)
-	case outcome == election.Lost: // it stays an unfinished join, which does not hold up the start
-		return n.registry.Set(reg)
-	}
-	c.reg.Admitted = reply.Origin // a start after an interrupted salvage must replace this membership
-	if err := n.registry.Set(c.reg); err != nil {
-		return err
-	}
-	if err := n.elections.salvageUnmerged(ctx, c, reply.Address); err != nil {
-		return err
-	}
-	if err := n.registry.Set(reg); err != nil {
-		return err
-	}
-	if err := reg.ClearForJoin(n.db); err != nil {
-		return err
-	}
-	return n.joined(reg, reply)
-}
-
 func (n *Node) reincarnate(ctx context.Context, reg registry.Registration) error {
-	if err := applyDeferred(reg.Erasures, ctx, n, reg); err != nil {
+	if err := n.elections.ApplyDeferred(ctx, reg); err != nil {
 		return fmt.Errorf("apply the erasures of %s: %w", reg.ID, err)
 	}
 	reg.Erasures, reg.Backup, reg.Admitted = nil, nil, 0

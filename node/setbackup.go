@@ -16,6 +16,7 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/env/disk"
 	"github.com/selvedge-db/selvedge/internal/location/registry"
+	"github.com/selvedge-db/selvedge/internal/location/restore"
 	"github.com/selvedge-db/selvedge/internal/rpc"
 	"github.com/selvedge-db/selvedge/internal/waitlock"
 	"github.com/selvedge-db/selvedge/node/backup/s3"
@@ -33,7 +34,7 @@ const (
 	backupHold    backupStep = "hold"    // begins the lease
 	backupRenew   backupStep = "renew"   // fails if the lease has ended
 	backupWrite   backupStep = "write"   // takes the snapshot
-	backupCommit  backupStep = "commit"  // writes setsFile
+	backupCommit  backupStep = "commit"  // writes restore.SetsFile
 	backupAbort   backupStep = "abort"   // deletes the set's folder
 	backupRelease backupStep = "release" // ends the lease
 )
@@ -182,10 +183,10 @@ func (s *replicaSet) runBackupStep(o backupOrder) error {
 		}
 		holds.folders.Store(o.ID, nil)
 	case o.Step == backupCommit && isFolder:
-		data, _ := json.Marshal(setsManifest{setsVersion, o.Sets}) // numbers and strings always encode
-		return disk.WriteAtomic(fs, filepath.Join(o.To, setsFile), data)
+		data, _ := json.Marshal(restore.SetsManifest{Version: restore.SetsVersion, Sets: o.Sets}) // numbers and strings always encode
+		return disk.WriteAtomic(fs, filepath.Join(o.To, restore.SetsFile), data)
 	case o.Step == backupAbort && written:
-		return errors.Join(fs.RemoveAll(own), fs.RemoveAll(filepath.Join(o.To, setsFile)), fs.Remove(o.To))
+		return errors.Join(fs.RemoveAll(own), fs.RemoveAll(filepath.Join(o.To, restore.SetsFile)), fs.Remove(o.To))
 	case o.Step == backupRelease:
 		holds.extend(o.ID, 0, false)
 		holds.folders.Delete(o.ID)

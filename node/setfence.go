@@ -13,6 +13,7 @@ import (
 	"github.com/selvedge-db/selvedge/internal/backoff"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/location/directory"
+	"github.com/selvedge-db/selvedge/internal/location/local"
 	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/mesh"
 )
@@ -61,7 +62,7 @@ func (s *replicaSet) watchPauses(ctx context.Context) {
 		now, last := n.env.Clock.Monotonic(), awakeAt.Load() // in this order, so that a pause within the round is noticed by this one or the next
 		if s.wasPaused(last) && (s.isFurther() || s.hasOthers() && len(s.otherLocations()) > 0) {
 			for attempt := 1; errors.Is(s.askIfReplaced(ctx), errNoWitness) && attempt < pauseAttempts; attempt++ {
-				_ = env.Sleep(ctx, n.env.Clock, joinRetry)
+				_ = env.Sleep(ctx, n.env.Clock, local.JoinRetry)
 			}
 			now = n.env.Clock.Monotonic()
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/cluster/listing"
+	"github.com/selvedge-db/selvedge/internal/location/local"
 	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/mesh"
 )
@@ -45,7 +46,7 @@ func serveScopeSizes(ctx context.Context, n *Node, from string, body []byte) ([]
 	}
 	system := n.fabricByID(registry.SystemID)
 	if system == nil || !n.started.Load() {
-		return nil, noFabric(registry.SystemID)
+		return nil, local.NoFabric(registry.SystemID)
 	}
 	ctx, cancel := context.WithTimeout(ctx, placeTimeout/2)
 	defer cancel()

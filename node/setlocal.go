@@ -12,6 +12,7 @@ import (
 	"github.com/selvedge-db/selvedge/crdt"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/location/directory"
+	"github.com/selvedge-db/selvedge/internal/location/local"
 	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/internal/location/salvage"
 	"github.com/selvedge-db/selvedge/internal/rpc"
@@ -179,7 +180,7 @@ func (s *replicaSet) successorOf(ctx context.Context, from localSource) (*hosted
 	}
 	h := n.fabricByID(from.Scope.ID)
 	if h == nil {
-		return nil, noFabric(from.Scope.Name)
+		return nil, local.NoFabric(from.Scope.Name)
 	}
 	return h, nil
 }

@@ -19,7 +19,7 @@ const lostWarning = "no set has a copy of a fabric, region or shard, which `selv
 
 // mayBeElsewhere reports whether a join has another location to ask.
 func (s *replicaSet) mayBeElsewhere(l listing.Listing) bool {
-	planet, _ := s.node.elections.planet()
+	planet, _ := s.node.elections.Planet()
 	for name := range planet {
 		if name != s.node.cfg.Location.Name && (l.Everywhere || l.Locations[name] || l.Anchor == name) {
 			return true

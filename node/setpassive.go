@@ -348,7 +348,7 @@ func (p *passiveCopy) remove() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	p.closeFabric()
-	files := newFilePurger(n.db, n.cfg.Data, &n.shared, n.log)
+	files := n.files
 	if err := p.copy.Remove(); err != nil {
 		return err
 	}
@@ -359,7 +359,7 @@ func (p *passiveCopy) remove() error {
 		return err
 	}
 	s.passives.Delete(p.reg.FabricName())
-	n.go_(files.purgeDepartedSoon)
+	n.go_(files.PurgeDepartedSoon)
 	n.forget(p.reg.ID, p.reg.Number)
 	n.nudge()
 	return nil

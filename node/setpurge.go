@@ -17,6 +17,8 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/layout"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/location/directory"
+	"github.com/selvedge-db/selvedge/internal/location/erasure"
+	"github.com/selvedge-db/selvedge/internal/location/local"
 	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/internal/rpc"
 	"github.com/selvedge-db/selvedge/node/machine"
@@ -59,13 +61,13 @@ type scopePurge struct {
 func (r scopePurge) request(number uint32) machine.PurgeRequest {
 	request := r.salvageRequest()
 	if len(r.Spaces) == 0 {
-		request.Ranges = rangesOf(r.Scope.ID, number)
+		request.Ranges = erasure.RangesOf(r.Scope.ID, number)
 	}
 	for _, space := range r.Spaces {
-		request.Ranges = append(request.Ranges, prefixRange(append(layout.Prefix(number), space)))
+		request.Ranges = append(request.Ranges, erasure.PrefixRange(append(layout.Prefix(number), space)))
 	}
 	if len(r.Sets) > 0 {
-		request.Ranges = append(request.Ranges, prefixRange(append(layout.Prefix(number), layout.Redo)), prefixRange([]byte(physical.StateSpace)))
+		request.Ranges = append(request.Ranges, erasure.PrefixRange(append(layout.Prefix(number), layout.Redo)), erasure.PrefixRange([]byte(physical.StateSpace)))
 	}
 	return request
 }
@@ -80,7 +82,7 @@ func purgeScope(ctx context.Context, h *hosted, r scopePurge, further ...pebble.
 	r.Scope = scopeIDOf(h.reg)
 	if f := h.fabric; len(r.Subjects) > 0 {
 		r.FollowsBareKeys = !f.Schema().HasUnclearKeys(f.Scope.Region)
-		if r.Moved, err = inView(f, fabric.Erasure{Subjects: r.Subjects}.Moved); err != nil {
+		if r.Moved, err = local.InView(f, fabric.Erasure{Subjects: r.Subjects}.Moved); err != nil {
 			return err
 		}
 	}
@@ -89,7 +91,7 @@ func purgeScope(ctx context.Context, h *hosted, r scopePurge, further ...pebble.
 	}
 	request := r.request(h.reg.Number)
 	request.Ranges = append(request.Ranges, further...)
-	_, err = h.purger.files.run(ctx, request)
+	_, err = h.purger.files.Run(ctx, request)
 	return err
 }
 
@@ -126,8 +128,8 @@ func gatherFromSets[Request, Reply any](ctx context.Context, n *Node, method str
 // setPurger is the part of a purge that concerns other sets.
 type setPurger struct{ node *Node }
 
-func (p setPurger) files() filePurger {
-	return newFilePurger(p.node.db, p.node.cfg.Data, &p.node.shared, p.node.log)
+func (p setPurger) files() *erasure.Files {
+	return p.node.files
 }
 
 func (p setPurger) handleFollowerCalls(conn *rpc.Conn) {
@@ -148,7 +150,7 @@ func (p setPurger) handleCalls(conn *rpc.Conn) {
 
 // silentSet says which set a purge would wait for, or returns "".
 func (p setPurger) silentSet() string {
-	m := p.files().machine
+	m := p.files().Machine
 	for _, set := range p.node.regions.setCatalog().names() {
 		if m != nil && set != p.node.cfg.Machine.setName() && !m.Sets().IsUp(set) {
 			return fmt.Sprintf("set %s of location %s does not answer: start it, or replace it and destroy its data", set, p.node.cfg.Location.Name)
@@ -220,7 +222,7 @@ func (p setPurger) purgeCopy(ctx context.Context, r scopePurge) error {
 	if passive != nil {
 		request = r.request(passive.reg.Number)
 	}
-	return p.files().runAndUnlist(ctx, request)
+	return p.files().RunAndUnlist(ctx, request)
 }
 
 // awaitDeletions waits until this set has no copy of the scope, or returns one that has applied the deletions.
@@ -259,13 +261,13 @@ func (p setPurger) removedInSet(context.Context, struct{}) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	names := machine.RemovedNames(p.files().machine, ids)
+	names := machine.RemovedNames(p.files().Machine, ids)
 	if n.sets.isFurther() {
 		for i, name := range names {
 			names[i] = n.sets.name + "/" + name
 		}
 	}
-	return inView(n.regions.system.Load().fabric, func(v *fabric.View) ([]string, error) {
+	return local.InView(n.regions.system.Load().fabric, func(v *fabric.View) ([]string, error) {
 		prefix := formerSetKey(n.cfg.Location.Name, "")
 		err := v.Each(directory.LocationsCollection, prefix, false, func(d fabric.Document) bool {
 			set, isFormer := strings.CutPrefix(d.Key, prefix)
@@ -294,7 +296,7 @@ func (p parentPurger) awaitCurrent(ctx context.Context) error {
 	if parent == nil || n.routes.OtherSet(parent.reg.Route()) == "" {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, viewsTimeout)
+	ctx, cancel := context.WithTimeout(ctx, erasure.ViewsTimeout)
 	defer cancel()
 	var seen clock.Vector
 	reply, err := n.regions.CallAt(ctx, n.cfg.Location.Name, parent.reg.Ref(), parentVectorMethod, nil)

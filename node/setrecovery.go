@@ -15,12 +15,13 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/location/directory"
+	"github.com/selvedge-db/selvedge/internal/location/local"
 	"github.com/selvedge-db/selvedge/internal/location/registry"
 )
 
 // The backups of a location's sets end at different times, so several can have a copy of one scope. A restored set starts with its scopes
 // closed, compares its claims with those of all other sets, and opens the copies that win. It does so after its start, because only then
-// does it answer other sets, for which the restoreElections of other locations may wait.
+// does it answer other sets, for which the restore.Elections of other locations may wait.
 
 // setRecovery is the state of a set whose store may be older than those of the others.
 type setRecovery struct {
@@ -119,7 +120,7 @@ func (s *replicaSet) recoverScopes(ctx context.Context) {
 	}
 	survey, err := s.decideClaims(ctx)
 	for ; err != nil; survey, err = s.decideClaims(ctx) {
-		if n.log.Debug("the restored scopes are not assigned yet", "error", err); env.Sleep(ctx, n.env.Clock, joinRetry) != nil {
+		if n.log.Debug("the restored scopes are not assigned yet", "error", err); env.Sleep(ctx, n.env.Clock, local.JoinRetry) != nil {
 			return
 		}
 	}
@@ -236,7 +237,7 @@ func (s *replicaSet) promotionOf(reg registry.Registration, l listing.Listing, s
 	return orphanedSet
 }
 
-// openRestored keeps the order that restoreElections needs.
+// openRestored keeps the order that restore.Elections needs.
 func (s *replicaSet) openRestored(ctx context.Context, survey *claimSurvey) error {
 	n := s.node
 	regs, err := n.registry.Fabrics()
@@ -252,7 +253,7 @@ func (s *replicaSet) openRestored(ctx context.Context, survey *claimSurvey) erro
 				return err
 			}
 		}
-		if err := n.resumeRestored(ctx, reg); err != nil {
+		if err := n.elections.Resume(ctx, reg); err != nil {
 			return err
 		}
 		s.recovery.waiting.Delete(reg.FabricName())

@@ -16,6 +16,7 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/location/directory"
 	"github.com/selvedge-db/selvedge/internal/location/registry"
+	"github.com/selvedge-db/selvedge/internal/location/restore"
 	"github.com/selvedge-db/selvedge/internal/rpc"
 	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/node/regioncall"
@@ -142,7 +143,7 @@ func (s *replicaSet) setFor(ctx context.Context, c *relayedCall) (scope machiner
 	switch c.Method {
 	case methodRegion:
 		return s.setForRegion(ctx, c)
-	case cluster.MethodJoin, cluster.MethodEvict, cluster.MethodAnchor, methodRestorePoll, methodRestoreLog, methodRestoreErasures:
+	case cluster.MethodJoin, cluster.MethodEvict, cluster.MethodAnchor, restore.MethodPoll, restore.MethodLog, restore.MethodErasures:
 		_ = json.Unmarshal(c.body, &request)
 	case methodLeave, methodLeaveForced, methodLeaveCheck:
 		request.Fabric = string(c.body)

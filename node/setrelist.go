@@ -13,6 +13,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/location/directory"
+	"github.com/selvedge-db/selvedge/internal/location/local"
 	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -96,7 +97,7 @@ func (s *replicaSet) relistSaved(ctx context.Context) error {
 			_, err = systemPrimary{n.fabricByID(registry.SystemID).remote.passive}.Commit(ctx, writes)
 		}
 		n.log.Warn("the directory of the first set is older than this set, which lists its fabrics again", "fabrics", len(writes), "error", err)
-		if err := env.Sleep(ctx, n.env.Clock, joinRetry); err != nil {
+		if err := env.Sleep(ctx, n.env.Clock, local.JoinRetry); err != nil {
 			return err
 		}
 	}
@@ -105,14 +106,14 @@ func (s *replicaSet) relistSaved(ctx context.Context) error {
 func (s *replicaSet) missingListings(saved map[string]savedListing) (writes []fabric.Write, err error) {
 	here := s.node.cfg.Location.Name
 	stored, generations := map[string]listing.Listing{}, map[registry.FabricName]uint64{}
-	err = s.node.everyOf(directory.FabricsCollection, func(d fabric.Document, doc value.Value) {
+	err = s.node.regions.reader().Each(directory.FabricsCollection, func(d fabric.Document, doc value.Value) {
 		l := listing.Of(d.Key, doc)
 		l.Rev = d.Rev()
 		name := registry.FabricName{Tenant: l.Tenant, Name: l.Name}
 		stored[d.Key], generations[name] = l, max(generations[name], l.Generation())
 	})
 	tenants := tenantCreations{}
-	err = errors.Join(err, s.node.everyOf(reserved.Tenants, func(d fabric.Document, doc value.Value) { tenants.add(d.Key, doc) }))
+	err = errors.Join(err, s.node.regions.reader().Each(reserved.Tenants, func(d fabric.Document, doc value.Value) { tenants.add(d.Key, doc) }))
 	for key, one := range saved {
 		doc, failure := value.Parse(one.Document, value.Limits{Bytes: len(one.Document)})
 		err = errors.Join(err, failure)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/location/local"
 	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/internal/location/salvage"
 )
@@ -40,7 +41,7 @@ func (s *replicaSet) salvageReplaced(id registry.Identity) error {
 func (s *replicaSet) salvageClosed(reg registry.Registration) error {
 	n, h := s.node, newHosted(reg, nil)
 	f, err := fabric.Open(fabric.Config{Name: reg.Name, Scope: n.regions.scope(h), DB: n.db, Env: n.env,
-		Options: fabric.Options{Number: reg.Number, ReadOnly: true, Compile: compileCheck}})
+		Options: fabric.Options{Number: reg.Number, ReadOnly: true, Compile: local.CompileCheck}})
 	if err != nil {
 		return err
 	}

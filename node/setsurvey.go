@@ -10,6 +10,7 @@ import (
 	"github.com/selvedge-db/selvedge/cluster/listing"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/location/directory"
+	"github.com/selvedge-db/selvedge/internal/location/local"
 )
 
 // callSurveySet asks a set for its part of the location's eviction.Report.
@@ -70,7 +71,7 @@ func (r *surveyRequest) buildReport(n *Node) eviction.Report {
 	if !n.sets.hasOthers() {
 		return r.describe(n, n.all())
 	}
-	ctx, cancel := context.WithTimeout(n.ctx, surveyTimeout*2/3)
+	ctx, cancel := context.WithTimeout(n.ctx, local.SurveyTimeout*2/3)
 	defer cancel()
 	for attempt := 1; ; attempt++ {
 		if report := n.sets.survey(ctx, *r); len(report.Unknown) == 0 || attempt == surveyAttempts || env.Sleep(ctx, n.env.Clock, directory.CopyPollInterval) != nil {

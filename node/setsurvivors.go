@@ -14,6 +14,7 @@ import (
 	"github.com/selvedge-db/selvedge/cluster/eviction"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/location/directory"
+	"github.com/selvedge-db/selvedge/internal/location/local"
 	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/mesh"
 )
@@ -32,7 +33,7 @@ type survivors struct {
 
 func (e *evictor) surveySurvivors(ctx context.Context, catalog *setCatalog) survivors {
 	n := e.node
-	ctx, cancel := context.WithTimeout(ctx, surveyTimeout)
+	ctx, cancel := context.WithTimeout(ctx, local.SurveyTimeout)
 	defer cancel()
 	sets := slices.DeleteFunc(catalog.names(), func(set string) bool { return set == e.request.Set })
 	parts, errs := regionfeed.Each(sets, func(set string) (setSurvey, error) {

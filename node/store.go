@@ -23,8 +23,6 @@ type store struct {
 	delegated sync.Map
 	handoff   *backup.Handoff // where the continuous backup stopped; nil if the store may have changed since
 	sessions  storeSessions
-	departed  departedQueue
-	purging   chan struct{}  // a semaphore, held while deleted data is purged from the files; nil with several machines
 	folder    *handoffFolder // keeps handoff across restarts; nil in a location of several machines
 }
 
@@ -96,7 +94,7 @@ func openOwnStore(n *Node) (*store, error) {
 			"to continue without them, use `selvedge restore %[2]s --data NEW`", ErrConfiguration, n.cfg.Data), db.Close())
 	}
 	return &store{DB: db, writer: db, handoff: folder.take(fingerprintBeforeOpen), folder: folder,
-		sessions: storeSessions{previousSession, folder.session()}, purging: make(chan struct{}, 1)}, nil
+		sessions: storeSessions{previousSession, folder.session()}}, nil
 }
 
 // isReplica reports whether a store belongs to a location of several machines. If its raft position is unreadable, the presence of a

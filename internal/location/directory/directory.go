@@ -36,7 +36,7 @@ type Reader struct {
 
 // LatestOf returns the latest listing of a name and, for a region, of its parent. Its cost does not depend on the number of fabrics.
 func (r Reader) LatestOf(name registry.FabricName) (map[registry.FabricName]listing.Listing, error) {
-	return r.Resolve(func(visit func(fabric.Document, value.Value)) error {
+	return r.resolve(func(visit func(fabric.Document, value.Value)) error {
 		v := r.System.View()
 		defer func() { _ = v.Close() }()
 		err := EachGeneration(v, name, visit)
@@ -151,9 +151,9 @@ func (r Reader) ListsLocation(f registry.Named, location string) (bool, error) {
 	return l.Locations[location], err
 }
 
-// Resolve picks the latest listing of each name among the documents that the iterator each yields. If they include a region,
+// resolve picks the latest listing of each name among the documents that the iterator each yields. If they include a region,
 // they must include its parent too.
-func (r Reader) Resolve(each func(visit func(fabric.Document, value.Value)) error) (map[registry.FabricName]listing.Listing, error) {
+func (r Reader) resolve(each func(visit func(fabric.Document, value.Value)) error) (map[registry.FabricName]listing.Listing, error) {
 	out := map[registry.FabricName]listing.Listing{}
 	if r.System == nil {
 		return out, nil
@@ -239,3 +239,84 @@ func NamesOfMembers(members []member.Member) (names []string) {
 
 // CopyPollInterval is the time between two looks at a copy that is under way.
 const CopyPollInterval = 20 * time.Millisecond
+
+// Each visits the documents of a collection of the directory.
+func (r Reader) Each(collection string, visit func(d fabric.Document, doc value.Value)) error {
+	if r.System == nil {
+		return nil
+	}
+	v := r.System.View()
+	defer func() { _ = v.Close() }()
+	var damaged *DamagedEntries
+	err := v.Each(collection, "", false, func(d fabric.Document) bool {
+		doc, err := DecodeEntry(d)
+		if err != nil {
+			damaged = damaged.With(d.Key, err)
+			return true
+		}
+		visit(d, doc)
+		return true
+	})
+	if fabric.CodeOf(err) == fabric.CollectionNotFound { // it has not been copied here yet
+		return nil
+	}
+	if err == nil && damaged != nil {
+		return damaged
+	}
+	return err
+}
+
+// WasDropped tells whether all creations of a copy with these members were dropped.
+func (r Reader) WasDropped(f registry.Named, members member.Table) (bool, error) {
+	here := listing.Listing{Key: f.ID, Tenant: f.Tenant, Name: f.Name}.Generation()
+	latest, err := r.Latest()
+	if err != nil {
+		return false, err
+	}
+	dropped := here == 0 || latest[registry.FabricName{Tenant: f.Tenant, Name: f.Name}].Generation() > here // the next one took its place
+	err = r.Each(FabricsCollection, func(d fabric.Document, doc value.Value) {
+		l := listing.Of(d.Key, doc)
+		if l.ID != f.ID {
+			return
+		}
+		if l.IsRegion() {
+			l.Inherit(r.ParentIn(latest, f.Ref()))
+		}
+		dropped = members.IsZero()
+		for o := range l.Dropped {
+			dropped = dropped || members.StateOf(o) != 0
+		}
+		for _, o := range l.LiveFounders() {
+			dropped = dropped && members.StateOf(o) == 0
+		}
+	})
+	return dropped, err
+}
+
+// Listings lists the fabrics that exist, by id. After an error the list is incomplete, so a missing fabric need not be dropped.
+func (r Reader) Listings() (map[string]listing.Listing, error) {
+	out := map[string]listing.Listing{}
+	latest, err := r.Latest()
+	for _, l := range latest {
+		if l.Lives() {
+			out[l.ID] = l
+		}
+	}
+	return out, err
+}
+
+// Latest gives of each name the fabric that exists, or the last one that was dropped.
+func (r Reader) Latest() (map[registry.FabricName]listing.Listing, error) {
+	return r.resolve(func(visit func(fabric.Document, value.Value)) error { return r.Each(FabricsCollection, visit) })
+}
+
+// Everywhere names the locations of the planet.
+func (r Reader) Everywhere() map[string]bool {
+	out := map[string]bool{}
+	if r.System != nil {
+		for _, m := range r.System.Status().Members.Remaining() {
+			out[m.Name] = true
+		}
+	}
+	return out
+}

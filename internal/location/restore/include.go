@@ -1,4 +1,4 @@
-package node
+package restore
 
 import (
 	"context"
@@ -12,6 +12,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/layout"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/env/disk"
+	"github.com/selvedge-db/selvedge/internal/location/erasure"
 	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/node/machine"
 	"github.com/selvedge-db/selvedge/replication/physical"
@@ -28,7 +29,7 @@ const (
 )
 
 // runIncluding is Run with Include.
-func (r Restorer) runIncluding(ctx context.Context) (discarded []Tail, err error) {
+func (r Restorer) runIncluding(ctx context.Context) (discarded []pebble.Tail, err error) {
 	missing, sets := slices.Clone(r.Include), slices.Sorted(maps.Keys(r.histories))
 	if r.Include = nil; r.Plan == nil {
 		if sets, err = setsOfFolder(r.Backup); err != nil {
@@ -96,7 +97,7 @@ func (r Restorer) includeFrom(ctx context.Context, set string, names []string) (
 		}
 	}
 	if err == nil {
-		err = offlinePurger(to, r.Data).runAndUnlist(ctx, machine.PurgeRequest{})
+		err = erasure.OfflineFiles(to, r.Data).RunAndUnlist(ctx, machine.PurgeRequest{})
 	}
 	if err = errors.Join(err, to.Close()); err != nil {
 		return names, err

@@ -1,4 +1,4 @@
-package node
+package restore
 
 import (
 	"encoding/json"
@@ -41,12 +41,12 @@ func TestOnlyMembersReadTheBackupOfARegion(t *testing.T) {
 			t.Errorf("%s: want %t", location, want)
 		}
 	}
-	e := restoreElections{candidate: c}
+	e := Elections{candidate: c}
 	c.reg.Erasures = &registry.DeferredErasures{Subjects: []string{"ab"}}
-	if list, err := e.serveBackup("nyc", methodRestoreErasures, []byte(`{"fabric":"f"}`)); string(list) != `{"subjects":null,"unknown":true}` || err != nil {
+	if list, err := e.ServeBackup("nyc", MethodErasures, []byte(`{"fabric":"f"}`)); string(list) != `{"subjects":null,"unknown":true}` || err != nil {
 		t.Errorf("nyc got %s, %v", list, err)
 	}
-	if batch, err := e.serveBackup("nyc", methodRestoreLog, []byte(`{"fabric":"f","origin":1}`)); batch != nil || err != nil {
+	if batch, err := e.ServeBackup("nyc", MethodLog, []byte(`{"fabric":"f","origin":1}`)); batch != nil || err != nil {
 		t.Errorf("nyc got %q, %v", batch, err)
 	}
 }

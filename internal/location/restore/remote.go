@@ -1,58 +1,17 @@
-package node
+package restore
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"path/filepath"
 	"slices"
-	"strings"
-	"time"
 
-	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/env/disk"
 	"github.com/selvedge-db/selvedge/internal/location/datafolder"
-	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/node/backup"
 	"github.com/selvedge-db/selvedge/store/kv/pebble"
 )
-
-// OpenRepository opens the backups at s3://BUCKET/PATH for reading. The location may be empty if only one has backups there.
-// Reads retry transient failures for minutes.
-func (o ObjectStoreConfig) OpenRepository(ctx context.Context, address, location string, dataKeys EncryptionConfig) (_ *backup.Repository, release func(), err error) {
-	return o.OpenRepositoryNotify(ctx, address, location, dataKeys, nil)
-}
-
-// OpenRepositoryNotify is like OpenRepository, and reports retried failures to onRetry, which may be nil.
-func (o ObjectStoreConfig) OpenRepositoryNotify(ctx context.Context, address, location string, dataKeys EncryptionConfig,
-	onRetry func(cause error, left time.Duration)) (_ *backup.Repository, release func(), err error) {
-	if o.network == nil {
-		o.network = env.Real().Net
-	}
-	r, bucket, err := o.open(address, location, dataKeys, o.network)
-	if err != nil {
-		return nil, nil, err
-	}
-	bucket.RetryReads(env.RealClock(), onRetry)
-	names, err := backup.Locations(ctx, bucket)
-	for i, endpoint := range names {
-		names[i] = mesh.LocationOf(endpoint)
-	}
-	slices.Sort(names)
-	switch names = slices.Compact(names); {
-	case err != nil:
-	case len(names) == 0:
-		err = fmt.Errorf("%s holds no complete backup: check the path", address)
-	case location == "" && len(names) == 1, slices.Contains(names, location):
-		r.Location = cmp.Or(location, names[0])
-		return r, bucket.Close, nil
-	default:
-		err = fmt.Errorf("%s holds the backups of %s: choose one with --location", address, strings.Join(names, ", "))
-	}
-	bucket.Close()
-	return nil, nil, err
-}
 
 // newestFolder holds a temporary store, from which a restore reads later erasures.
 const newestFolder = datafolder.StagingFolder + "-newest"
@@ -67,7 +26,7 @@ func (r Restorer) download(ctx context.Context) error {
 	if r.Plan.Store.Format > pebble.FormatVersion {
 		return fmt.Errorf("the backup has store format %d, and this version reads up to %d: use a newer selvedge", r.Plan.Store.Format, pebble.FormatVersion)
 	}
-	if r.Plan.Store.Encrypted && r.Encryption == (EncryptionConfig{}) {
+	if r.Plan.Store.Encrypted && r.Encryption == (datafolder.Encryption{}) {
 		return errors.New("the location was encrypted, and its data would be restored in plain text: give its key, or a new one, as --encryption-key-file")
 	}
 	fs, staging := disk.Real(), filepath.Join(r.Data, datafolder.StagingFolder)

@@ -1,4 +1,4 @@
-package node
+package restore
 
 import (
 	"context"
@@ -17,23 +17,53 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/location/directory"
+	"github.com/selvedge-db/selvedge/internal/location/local"
 	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/mesh"
 )
 
-const methodRestorePoll = "restore-poll"
+const MethodPoll = "restore-poll"
 
-// restoreElections runs package election for the restored fabrics of a starting location. All locations open their fabrics in the same
+// Settings is what the configuration says about an election.
+type Settings struct {
+	Create          bool     // mesh.create
+	Join            []string // mesh.join
+	DiscardDiverged bool     // backup.discard-diverged
+	Limits          fabric.Limits
+}
+
+// Joiner opens a restored fabric, or deletes it, once its election has ended.
+type Joiner interface {
+	// JoinAs returns the protocol that asks for a membership, and JoinTargets the addresses that it asks.
+	JoinAs(registry.Registration) *cluster.Join
+	JoinTargets(registry.Registration) []string
+	// AddPeer dials a member of the backup.
+	AddPeer(member.Member)
+	// Joined opens a fabric that is yet to be copied from other members.
+	Joined(registry.Registration, cluster.JoinReply) error
+	// Reincarnate opens a fabric with the data of the backup, under a new replica id.
+	Reincarnate(context.Context, registry.Registration) error
+	// ReleaseClock lets the location write although it hears no other clock.
+	ReleaseClock()
+	Destroy(number uint32) error
+	// SetsUndecided reports whether the restored replica sets have yet to decide which has the backup of a fabric.
+	SetsUndecided() bool
+}
+
+// Elections runs package election for the restored fabrics of a starting location. All locations open their fabrics in the same
 // order, so they never wait for each other in a cycle.
-type restoreElections struct {
-	node      *Node
+type Elections struct {
+	*local.Location
+	Settings
+	Joiner Joiner
+
 	mu        sync.Mutex
 	candidate *candidate // the fabric that the start waits for
 	reason    string     // why it waits, for the health page
 
 }
 
-// candidate is a restored copy that has neither continued nor rejoined. The lock of restoreElections guards changes to reg, listing and report.
+// candidate is a restored copy that has neither continued nor rejoined. The lock of Elections guards changes to reg, listing and report.
 type candidate struct {
 	reg     registry.Registration
 	core    *fabric.Core
@@ -49,10 +79,9 @@ type candidate struct {
 }
 
 // newCandidate opens a restored copy. It waits until the directory is here, which says who else may have the fabric.
-func (e *restoreElections) newCandidate(ctx context.Context, reg registry.Registration) (*candidate, error) {
-	n := e.node
-	core, err := fabric.OpenCore(n.db, fabric.Options{Number: reg.Number, Region: registry.RefOf(reg.Tenant, reg.Name).Region, Random: n.env.Rand.Uint64,
-		Limits: n.cfg.Limits.ofFabric(), Compile: compileCheck, Mixed: true})
+func (e *Elections) newCandidate(ctx context.Context, reg registry.Registration) (*candidate, error) {
+	core, err := fabric.OpenCore(e.Registry.DB, fabric.Options{Number: reg.Number, Region: registry.RefOf(reg.Tenant, reg.Name).Region, Random: e.Env.Rand.Uint64,
+		Limits: e.Limits, Compile: local.CompileCheck, Mixed: true})
 	if err != nil {
 		return nil, err
 	}
@@ -65,32 +94,32 @@ func (e *restoreElections) newCandidate(ctx context.Context, reg registry.Regist
 	if c.report.Searching = reg.ID == registry.SystemID; reg.ID == registry.SystemID || reg.Alone {
 		return c, nil
 	}
-	if err := awaitCopy(ctx, n.fabricByID(registry.SystemID)); err != nil {
+	if err := e.awaitCopy(ctx, e.ByID(registry.SystemID)); err != nil {
 		return nil, err
 	}
-	l, lives, err := n.regions.reader().Find(registry.Named{ID: reg.ID, Tenant: reg.Tenant, Name: reg.Name})
+	l, lives, err := e.Directory().Find(registry.Named{ID: reg.ID, Tenant: reg.Tenant, Name: reg.Name})
 	isMember := func(o clock.Origin) bool { return core.Members().StateOf(o) != 0 }
 	c.listing, c.report.Dropped = l, !lives || len(l.Founders) > 0 && !slices.ContainsFunc(l.LiveFounders(), isMember)
 	if err == nil && c.report.Dropped {
 		var dropped bool
-		dropped, err = wasDropped(n, registry.Named{ID: reg.ID, Tenant: reg.Tenant, Name: reg.Name}, core.Members())
+		dropped, err = e.Directory().WasDropped(registry.Named{ID: reg.ID, Tenant: reg.Tenant, Name: reg.Name}, core.Members())
 		c.isUnknown = !dropped && len(c.report.Logs) > 0
 	}
 	return c, err
 }
 
 // updateListing reads the list of locations again, because the directory may have come from a location that was behind.
-func (e *restoreElections) updateListing(c *candidate) {
-	if l, _, err := e.node.regions.reader().Find(registry.Named{ID: c.reg.ID, Tenant: c.reg.Tenant, Name: c.reg.Name}); err == nil { // the next poll tries again
+func (e *Elections) updateListing(c *candidate) {
+	if l, _, err := e.Directory().Find(registry.Named{ID: c.reg.ID, Tenant: c.reg.Tenant, Name: c.reg.Name}); err == nil { // the next poll tries again
 		e.mu.Lock()
 		defer e.mu.Unlock()
 		c.listing = l
 	}
 }
 
-func awaitCopy(ctx context.Context, h *hosted) (err error) {
-	for err == nil && !h.holdsAll() {
-		err = env.Sleep(ctx, h.node.env.Clock, directory.CopyPollInterval)
+func (e *Elections) awaitCopy(ctx context.Context, h local.Copy) (err error) {
+	for err == nil && !h.HoldsAll() {
+		err = env.Sleep(ctx, e.Env.Clock, directory.CopyPollInterval)
 	}
 	return err
 }
@@ -111,38 +140,38 @@ func (c *candidate) origin() clock.Origin {
 }
 
 // continuesAlone reports whether a restored fabric needs no election. A backup of its only member needs one if others may have joined since.
-func (e *restoreElections) continuesAlone(c *candidate) bool {
-	n, members := e.node, len(c.core.Members().Counted())
+func (e *Elections) continuesAlone(c *candidate) bool {
+	members := len(c.core.Members().Counted())
 	switch {
 	case members != 1 || c.reg.Alone:
 		return members > 0 && c.reg.Alone
 	case c.reg.ID == registry.SystemID:
 		// In a planet that once had other locations, mesh.join may be left over from that time.
-		hadOthers := slices.ContainsFunc(c.report.Logs, func(l election.Log) bool { return l.Location != n.cfg.Location.Name })
-		return hadOthers || n.cfg.Mesh.Create || !slices.ContainsFunc(n.cfg.Mesh.Join, func(address string) bool { return address != n.cfg.Mesh.Advertise })
+		hadOthers := slices.ContainsFunc(c.report.Logs, func(l election.Log) bool { return l.Location != e.Name })
+		return hadOthers || e.Create || !slices.ContainsFunc(e.Join, func(address string) bool { return address != e.Address })
 	}
-	planet, restoring := e.planet()
+	planet, restoring := e.Planet()
 	for name := range planet {
-		if name != n.cfg.Location.Name && (restoring || c.listing.Everywhere || c.listing.Locations[name]) {
+		if name != e.Name && (restoring || c.listing.Everywhere || c.listing.Locations[name]) {
 			return false
 		}
 	}
 	return true
 }
 
-// planet returns the addresses of all locations by name, with those that have not rejoined since a restore of the whole planet.
+// Planet returns the addresses of all locations by name, with those that have not rejoined since a restore of the whole planet.
 // restoring is true if this location's backup was part of that restore.
-func (e *restoreElections) planet() (addresses map[string]string, restoring bool) {
-	system := e.node.fabricByID(registry.SystemID)
-	_, members := system.fabric.Known()
+func (e *Elections) Planet() (addresses map[string]string, restoring bool) {
+	system := e.ByID(registry.SystemID)
+	_, members := system.Fabric().Known()
 	addresses = map[string]string{}
-	if restore := system.registered.Load().Planet; restore != nil {
-		maps.Copy(addresses, restore.Addresses)
-		_, restoring = addresses[e.node.cfg.Location.Name]
+	if restored := system.Registration().Planet; restored != nil {
+		maps.Copy(addresses, restored.Addresses)
+		_, restoring = addresses[e.Name]
 		for _, m := range members.Members() {
-			if m.Incarnation > restore.Time {
+			if m.Incarnation > restored.Time {
 				delete(addresses, m.Name)
-				restoring = restoring && (m.Name != e.node.cfg.Location.Name || m.State == member.Joined)
+				restoring = restoring && (m.Name != e.Name || m.State == member.Joined)
 			}
 		}
 	}
@@ -152,22 +181,22 @@ func (e *restoreElections) planet() (addresses map[string]string, restoring bool
 	return addresses, restoring
 }
 
-func (e *restoreElections) emptyReport(id string) election.Report {
-	return election.Report{Fabric: id, Location: e.node.cfg.Location.Name, Pollers: map[string]string{}}
+func (e *Elections) emptyReport(id string) election.Report {
+	return election.Report{Fabric: id, Location: e.Name, Pollers: map[string]string{}}
 }
 
-// serve answers the poll of another location.
-func (e *restoreElections) serve(from string, body []byte) ([]byte, error) {
+// Serve answers the poll of another location.
+func (e *Elections) Serve(from string, body []byte) ([]byte, error) {
 	var caller election.Report
 	if err := json.Unmarshal(body, &caller); err != nil {
 		return nil, &mesh.CallError{Code: "malformed", Message: err.Error()}
 	}
 	own := e.emptyReport(caller.Fabric)
-	if own.Pending = caller.Fabric != registry.SystemID && e.node.sets.isUndecided(); own.Pending { // any set may have the backup
+	if own.Pending = caller.Fabric != registry.SystemID && e.Joiner.SetsUndecided(); own.Pending { // any set may have the backup
 		return json.Marshal(own)
 	}
-	if h := e.node.fabricByID(caller.Fabric); h != nil {
-		own.Copy = election.CopyOf(h.fabric.Known())
+	if h := e.ByID(caller.Fabric); h != nil {
+		own.Copy = election.CopyOf(h.Fabric().Known())
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -175,7 +204,7 @@ func (e *restoreElections) serve(from string, body []byte) ([]byte, error) {
 		c.report.Pollers[from] = caller.Address
 		return json.Marshal(c.report)
 	}
-	reg, _, err := e.node.registry.Fabric(caller.Fabric)
+	reg, _, err := e.Registry.Fabric(caller.Fabric)
 	if err != nil {
 		return nil, err
 	}
@@ -186,11 +215,11 @@ func (e *restoreElections) serve(from string, body []byte) ([]byte, error) {
 }
 
 // joinOrElect asks to join as reg, and polls between the attempts. The reply is valid if the outcome is election.Join and c has no successor.
-func (e *restoreElections) joinOrElect(ctx context.Context, reg registry.Registration, c *candidate) (election.Outcome, cluster.JoinReply, error) {
+func (e *Elections) joinOrElect(ctx context.Context, reg registry.Registration, c *candidate) (election.Outcome, cluster.JoinReply, error) {
 	e.mu.Lock()
 	e.candidate = c
 	e.mu.Unlock()
-	join, outcome, due := e.node.joinAs(reg), election.Join, int64(0)
+	join, outcome, due := e.Joiner.JoinAs(reg), election.Join, int64(0)
 	var replies []election.Report
 	tried := map[string]bool{}
 	join.Targets = func() []string { // a location that a poll has found running the fabric is asked out of turn
@@ -198,10 +227,10 @@ func (e *restoreElections) joinOrElect(ctx context.Context, reg registry.Registr
 			tried[replies[i].Address] = true
 			return []string{replies[i].Address}
 		}
-		return append(e.node.joinTargets(reg), slices.Sorted(maps.Keys(tried))...)
+		return append(e.Joiner.JoinTargets(reg), slices.Sorted(maps.Keys(tried))...)
 	}
-	_, err := e.node.run(ctx, func(now int64, last cluster.Outcome) cluster.Effect {
-		var effect cluster.Effect = cluster.Sleep{Millis: joinRetry.Milliseconds()}
+	_, err := e.Run(ctx, func(now int64, last cluster.Outcome) cluster.Effect {
+		var effect cluster.Effect = cluster.Sleep{Millis: local.JoinRetry.Milliseconds()}
 		if last.Err != nil || c.mayJoin(replies) {
 			effect = join.Next(now, last)
 		}
@@ -218,7 +247,7 @@ func (e *restoreElections) joinOrElect(ctx context.Context, reg registry.Registr
 			outcome = o
 			return cluster.Done{}
 		}
-		ended := e.node.env.Clock.Monotonic().Milliseconds()
+		ended := e.Env.Clock.Monotonic().Milliseconds()
 		due = ended + (ended - now) // a poll that runs into timeouts leaves as much time for the attempts to join
 		return effect
 	}, nil)
@@ -229,16 +258,16 @@ func (e *restoreElections) joinOrElect(ctx context.Context, reg registry.Registr
 }
 
 // poll asks all locations that it knows of. voters names those that could hold the fabric.
-func (e *restoreElections) poll(ctx context.Context, c *candidate) (voters []string, replies []election.Report) {
-	known, addresses := c.members, e.node.joinTargets(c.reg)
+func (e *Elections) poll(ctx context.Context, c *candidate) (voters []string, replies []election.Report) {
+	known, addresses := c.members, e.Joiner.JoinTargets(c.reg)
 	if c.reg.ID != registry.SystemID {
-		known, _ = e.planet() // a location that is not listed may be handing the fabric over
+		known, _ = e.Planet() // a location that is not listed may be handing the fabric over
 		e.updateListing(c)
 	}
 	e.mu.Lock()
 	addresses = slices.AppendSeq(slices.AppendSeq(addresses, maps.Values(known)), maps.Values(c.report.Pollers))
 	e.mu.Unlock()
-	replies, unanswered := e.ask(ctx, c.reg.ID, slices.DeleteFunc(addresses, func(a string) bool { return a == "" || a == e.node.cfg.Mesh.Advertise }))
+	replies, unanswered := e.ask(ctx, c.reg.ID, slices.DeleteFunc(addresses, func(a string) bool { return a == "" || a == e.Address }))
 
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -252,7 +281,7 @@ func (e *restoreElections) poll(ctx context.Context, c *candidate) (voters []str
 		for _, r := range replies {
 			c.report.Pollers[r.Location] = r.Address
 		}
-		c.unanswered = slices.DeleteFunc(unanswered, func(address string) bool { return !slices.Contains(e.node.cfg.Mesh.Join, address) })
+		c.unanswered = slices.DeleteFunc(unanswered, func(address string) bool { return !slices.Contains(e.Join, address) })
 		c.report.Searching = len(c.unanswered) > 0
 	}
 	delete(c.report.Pollers, c.report.Location)
@@ -265,7 +294,7 @@ func (e *restoreElections) poll(ctx context.Context, c *candidate) (voters []str
 }
 
 // decide evaluates a poll, and says what the location waits for.
-func (e *restoreElections) decide(ctx context.Context, c *candidate, voters []string, replies []election.Report) election.Outcome {
+func (e *Elections) decide(ctx context.Context, c *candidate, voters []string, replies []election.Report) election.Outcome {
 	e.mu.Lock()
 	outcome, silent := election.Decide(c.report, voters, replies)
 	e.mu.Unlock()
@@ -286,7 +315,7 @@ func (e *restoreElections) decide(ctx context.Context, c *candidate, voters []st
 }
 
 // win merges the other backups and ends the candidacy, or returns election.Undecided.
-func (e *restoreElections) win(ctx context.Context, c *candidate, voters []string, replies []election.Report) election.Outcome {
+func (e *Elections) win(ctx context.Context, c *candidate, voters []string, replies []election.Report) election.Outcome {
 	if i := slices.IndexFunc(replies, func(r election.Report) bool { return r.Searching }); i >= 0 {
 		e.waitFor(c, "addresses in mesh.join of another location, which its log names", "at", replies[i].Location)
 		return election.Undecided
@@ -309,20 +338,20 @@ func (e *restoreElections) win(ctx context.Context, c *candidate, voters []strin
 		return outcome
 	}
 	if e.candidate = nil; c.reg.ID == registry.SystemID {
-		c.report.Pollers[c.report.Location] = e.node.cfg.Mesh.Advertise
+		c.report.Pollers[c.report.Location] = e.Address
 		c.reg.Planet = &cluster.PlanetRestore{Time: c.core.VisibleVector().Newest(), Addresses: c.report.Pollers}
 	}
 	return outcome
 }
 
 // waitFor sets the reason of the wait, and logs a new one with its details.
-func (e *restoreElections) waitFor(c *candidate, what string, details ...any) {
+func (e *Elections) waitFor(c *candidate, what string, details ...any) {
 	if e.setReason(what) {
-		e.node.log.Warn(e.waitReason(), append([]any{"fabric", c.reg.ID}, details...)...)
+		e.Log.Warn(e.WaitReason(), append([]any{"fabric", c.reg.ID}, details...)...)
 	}
 }
 
-func (e *restoreElections) setReason(what string) (changed bool) {
+func (e *Elections) setReason(what string) (changed bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	old := e.reason
@@ -331,20 +360,20 @@ func (e *restoreElections) setReason(what string) (changed bool) {
 }
 
 // ask returns the reports of the locations that answer, and the other addresses.
-func (e *restoreElections) ask(ctx context.Context, id string, addresses []string) (replies []election.Report, unanswered []string) {
+func (e *Elections) ask(ctx context.Context, id string, addresses []string) (replies []election.Report, unanswered []string) {
 	request := e.emptyReport(id)
-	request.Address = e.node.cfg.Mesh.Advertise
+	request.Address = e.Address
 	body, _ := json.Marshal(request) // these types cannot fail
 	var calls sync.WaitGroup
 	var mu sync.Mutex
-	slots := make(chan struct{}, maxParallelSurveys)
+	slots := make(chan struct{}, local.MaxParallelSurveys)
 	slices.Sort(addresses)
 	for _, address := range slices.Compact(addresses) {
 		slots <- struct{}{}
 		calls.Go(func() {
-			ctx, cancel := context.WithTimeout(ctx, surveyTimeout)
+			ctx, cancel := context.WithTimeout(ctx, local.SurveyTimeout)
 			defer cancel()
-			reply, err := e.node.transport.Call(ctx, address, methodRestorePoll, body)
+			reply, err := e.Call(ctx, address, MethodPoll, body)
 			<-slots
 			var r election.Report
 			mu.Lock()
@@ -360,8 +389,8 @@ func (e *restoreElections) ask(ctx context.Context, id string, addresses []strin
 	return replies, unanswered
 }
 
-// waitReason says why the start waits, or returns "". Anybody may read it, so it names no fabric or location.
-func (e *restoreElections) waitReason() string {
+// WaitReason says why the start waits, or returns "". Anybody may read it, so it names no fabric or location.
+func (e *Elections) WaitReason() string {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	return e.reason

@@ -1,4 +1,4 @@
-package node
+package restore
 
 import (
 	"bytes"
@@ -20,6 +20,10 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/env/disk"
+	"github.com/selvedge-db/selvedge/internal/env/disk/encrypted"
+	"github.com/selvedge-db/selvedge/internal/location/datafolder"
+	"github.com/selvedge-db/selvedge/internal/location/erasure"
+	"github.com/selvedge-db/selvedge/internal/location/local"
 	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/node/machine"
 	"github.com/selvedge-db/selvedge/region"
@@ -207,7 +211,7 @@ func (r Restorer) laterErasures(ctx context.Context, wanted []restoredRegion) (_
 	folder := filepath.Join(r.Data, newestFolder)
 	defer func() { err = errors.Join(err, disk.Real().RemoveAll(folder)) }()
 	// The key is never saved, so files left by a killed process are unreadable.
-	db, err := EncryptionConfig{Key: NewEncryptionKey()}.Open(folder, pebble.Options{})
+	db, err := datafolder.Encryption{Key: encrypted.NewKey()}.Open(folder, pebble.Options{})
 	if err != nil {
 		return nil, err
 	}
@@ -253,7 +257,7 @@ func (g restoredRegion) erase(ctx context.Context, listed []string, temporary bo
 		return nil, err
 	}
 	f, err := fabric.Open(fabric.Config{Name: g.reg.Name, Scope: fabric.Scope{Region: g.name.Region}, DB: g.db, Env: env.Real(),
-		Options: fabric.Options{Number: g.reg.Number, Compile: compileCheck}})
+		Options: fabric.Options{Number: g.reg.Number, Compile: local.CompileCheck}})
 	if err != nil {
 		return nil, err
 	}
@@ -268,8 +272,8 @@ func (g restoredRegion) erase(ctx context.Context, listed []string, temporary bo
 
 // purge removes erased subjects from the files of the region's store.
 func (g restoredRegion) purge(ctx context.Context, db *pebble.DB, folder string, subjects []string) error {
-	r := machine.PurgeRequest{Ranges: rangesOf(g.reg.ID, g.reg.Number), FabricID: g.reg.ID, Region: g.name.Region, Subjects: subjects, KeepsUnclear: true}
-	return offlinePurger(db, folder).runAndUnlist(ctx, r)
+	r := machine.PurgeRequest{Ranges: erasure.RangesOf(g.reg.ID, g.reg.Number), FabricID: g.reg.ID, Region: g.name.Region, Subjects: subjects, KeepsUnclear: true}
+	return erasure.OfflineFiles(db, folder).RunAndUnlist(ctx, r)
 }
 
 // becomeSoleMember evicts all members in the backup, and joins under a new replica id, which can then write every document. The
@@ -306,7 +310,7 @@ func eraseOffline(ctx context.Context, f *fabric.Fabric, e fabric.Erasure) error
 	const maxPasses = 20
 	e.KeepsUnclear = true
 	for attempt := 1; ; attempt++ {
-		if err := removeAuxiliaryData(ctx, f, e); err != nil { // timers, messages, time-series points and the like
+		if err := erasure.RemoveAuxiliaryData(ctx, f, e); err != nil { // timers, messages, time-series points and the like
 			return err
 		}
 		f.SetStable(f.Seen())

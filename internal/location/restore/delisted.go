@@ -1,4 +1,4 @@
-package node
+package restore
 
 import (
 	"slices"
@@ -30,14 +30,13 @@ func (c *candidate) findSuccessor(replies []election.Report) string {
 }
 
 // discard deletes the restored copy of a region that runs without this location.
-func (e *restoreElections) discard(c *candidate) error {
-	n := e.node
-	n.log.Info("this location has left the region since its backup: deleting the restored copy", "fabric", c.reg.ID)
-	if err := n.destroy(c.reg.Number); err != nil {
+func (e *Elections) discard(c *candidate) error {
+	e.Log.Info("this location has left the region since its backup: deleting the restored copy", "fabric", c.reg.ID)
+	if err := e.Joiner.Destroy(c.reg.Number); err != nil {
 		return err
 	}
-	if err := n.registry.MarkDeparted(c.reg.Number); err != nil { // the purge follows the start
+	if err := e.Registry.MarkDeparted(c.reg.Number); err != nil { // the purge follows the start
 		return err
 	}
-	return n.registry.Drop(c.reg.ID, c.origin())
+	return e.Registry.Drop(c.reg.ID, c.origin())
 }

@@ -1,4 +1,8 @@
-package node
+// Package restore rebuilds a location from a backup. A Restorer fills a data folder while no server runs on it. At the next start,
+// Elections decides for each restored fabric whether it continues from the backup or copies the data of other members.
+//
+// A restored fabric never writes under its old replica id, and a data subject whose erasure the restore knows of does not come back.
+package restore
 
 import (
 	"context"
@@ -35,7 +39,7 @@ type Restorer struct {
 	Alone bool
 	// DiscardDamagedLog accepts the loss of the writes from the first damaged record of the write-ahead log on.
 	DiscardDamagedLog bool
-	Encryption        EncryptionConfig
+	Encryption        datafolder.Encryption
 	// Progress, if set, receives the bytes done so far. Each byte of a folder counts twice: it is copied,
 	// then verified.
 	Progress func(done, total int64)
@@ -73,15 +77,9 @@ func withoutLostAndFound(names []string) []string {
 	return slices.DeleteFunc(names, func(name string) bool { return name == "lost+found" })
 }
 
-// Restore runs a Restorer that accepts no damage.
-func Restore(ctx context.Context, folder, data string, alone bool, e EncryptionConfig) error {
-	_, err := Restorer{Backup: folder, Data: data, Alone: alone, Encryption: e}.Run(ctx)
-	return err
-}
-
 // Run copies the backup and verifies the copy. It returns the unreadable ends of log or manifest files that were discarded.
 // If it fails, it removes what it has copied, except for a download, which the next Run resumes.
-func (r Restorer) Run(ctx context.Context) (discarded []Tail, err error) {
+func (r Restorer) Run(ctx context.Context) (discarded []pebble.Tail, err error) {
 	if len(r.Include) > 0 {
 		return r.runIncluding(ctx)
 	}
@@ -169,7 +167,7 @@ func (r Restorer) copyFiles(ctx context.Context, fs disk.FS, staging string, nam
 	return total, disk.SyncDir(fs, staging)
 }
 
-func (r Restorer) verifyCopy(ctx context.Context, staging string, size int64) (discarded []Tail, err error) {
+func (r Restorer) verifyCopy(ctx context.Context, staging string, size int64) (discarded []pebble.Tail, err error) {
 	keys, err := r.Encryption.Keys()
 	if err != nil {
 		return nil, err

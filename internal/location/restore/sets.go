@@ -1,4 +1,4 @@
-package node
+package restore
 
 import (
 	"bytes"
@@ -14,6 +14,7 @@ import (
 	"strings"
 
 	"github.com/selvedge-db/selvedge/internal/env/disk"
+	"github.com/selvedge-db/selvedge/internal/location/datafolder"
 	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/node/backup"
@@ -24,26 +25,26 @@ import (
 // The backup of a location with several replica sets is one backup of each. This file finds them, and runs a Restorer for each.
 
 const (
-	// setsFile holds the setsManifest of a backup, beside the folders of its sets.
-	setsFile    = "SELVEDGE-SETS"
-	setsVersion = 1
+	// SetsFile holds the SetsManifest of a backup, beside the folders of its sets.
+	SetsFile    = "SELVEDGE-SETS"
+	SetsVersion = 1
 )
 
-type setsManifest struct {
+type SetsManifest struct {
 	Version int      `json:"version"`
 	Sets    []string `json:"sets"`
 }
 
 // setsOfFolder returns nil for the folder of one store.
 func setsOfFolder(folder string) ([]string, error) {
-	if found, _ := disk.Exists(disk.Real(), filepath.Join(folder, setsFile)); !found { // the caller reports an unreadable folder
+	if found, _ := disk.Exists(disk.Real(), filepath.Join(folder, SetsFile)); !found { // the caller reports an unreadable folder
 		return nil, nil
 	}
-	data, err := disk.ReadFile(disk.Real(), filepath.Join(folder, setsFile), 1<<20)
-	var m setsManifest
+	data, err := disk.ReadFile(disk.Real(), filepath.Join(folder, SetsFile), 1<<20)
+	var m SetsManifest
 	isPath := func(set string) bool { return set == "" || strings.ContainsAny(set, `./\`) }
-	if err == nil && (json.Unmarshal(data, &m) != nil || m.Version != setsVersion || !slices.Contains(m.Sets, registry.FirstSet) || slices.ContainsFunc(m.Sets, isPath)) {
-		err = fmt.Errorf("%s in %s is damaged, or needs a newer selvedge: pass the folder of each set by itself", setsFile, folder)
+	if err == nil && (json.Unmarshal(data, &m) != nil || m.Version != SetsVersion || !slices.Contains(m.Sets, registry.FirstSet) || slices.ContainsFunc(m.Sets, isPath)) {
+		err = fmt.Errorf("%s in %s is damaged, or needs a newer selvedge: pass the folder of each set by itself", SetsFile, folder)
 	}
 	return m.Sets, err
 }
@@ -61,8 +62,8 @@ func checkSetFolders(folder string, sets []string) error {
 }
 
 // verifySets is Verify for the backup of several sets.
-func verifySets(ctx context.Context, folder string, sets []string, e EncryptionConfig, progress func(done, total int64)) (Verification, error) {
-	all := Verification{Clean: true}
+func verifySets(ctx context.Context, folder string, sets []string, e datafolder.Encryption, progress func(done, total int64)) (pebble.Report, error) {
+	all := pebble.Report{Clean: true}
 	if err := checkSetFolders(folder, sets); err != nil {
 		return all, err
 	}
@@ -210,7 +211,7 @@ func (r Restorer) eachSet(ctx context.Context, restore func(Restorer) (done bool
 }
 
 // runSets fills r.Data/SET for each set.
-func (r Restorer) runSets(ctx context.Context) (discarded []Tail, err error) {
+func (r Restorer) runSets(ctx context.Context) (discarded []pebble.Tail, err error) {
 	present, err := disk.Real().List(r.Data)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
@@ -242,12 +243,12 @@ func (r Restorer) runSets(ctx context.Context) (discarded []Tail, err error) {
 // errOtherSet means that a store lacks a copy with Restorer.leastRole.
 var errOtherSet = errors.New("another set has the fabric")
 
-// isolateFromSets is OpenIsolated for the set that has the best copy. That set also has the parent and the system fabric.
-func (r Restorer) isolateFromSets(ctx context.Context, name registry.FabricName) (isolated *IsolatedCopy, err error) {
+// isolateFromSets is Isolate for the set that has the best copy. That set also has the parent and the system fabric.
+func (r Restorer) isolateFromSets(ctx context.Context, name registry.FabricName) (isolated *Isolated, err error) {
 	for _, r.leastRole = range []registry.CopyRole{registry.RoleServing, registry.RolePassive} { // no set serves a scope in the middle of its handover
 		err = r.eachSet(ctx, func(one Restorer) (_ bool, err error) {
 			one.Data = filepath.Join(r.Data, one.Set)
-			if isolated, err = one.OpenIsolated(ctx, name.Tenant, name.Name); errors.Is(err, errOtherSet) {
+			if isolated, err = one.Isolate(ctx, name); errors.Is(err, errOtherSet) {
 				return false, disk.Real().RemoveAll(one.Data)
 			}
 			return true, err

@@ -1,4 +1,4 @@
-package node
+package restore
 
 import (
 	"cmp"
@@ -8,18 +8,18 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/cluster/election"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/location/local"
 	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/mesh"
 )
 
-// The winner of restoreElections reads the other backups with these calls. Each takes a backupRequest.
+// The winner of Elections reads the other backups with these calls. Each takes a backupRequest.
 const (
-	methodRestoreLog      = "restore-log"      // replies with a batch of log entries
-	methodRestoreErasures = "restore-erasures" // replies with registry.DeferredErasures
+	MethodLog      = "restore-log"      // replies with a batch of log entries
+	MethodErasures = "restore-erasures" // replies with registry.DeferredErasures
 
 	restoreBatchBytes  = 1 << 20
 	restoreCallTimeout = time.Minute
@@ -39,8 +39,8 @@ func (c *candidate) sharesWith(location string) bool {
 	return !c.isRegion() || wasMember || c.listing.Locations[location] && !c.report.Dropped
 }
 
-// serveBackup holds the lock while it reads, because the end of the candidacy deletes the copy.
-func (e *restoreElections) serveBackup(from, method string, body []byte) ([]byte, error) {
+// ServeBackup holds the lock while it reads, because the end of the candidacy deletes the copy.
+func (e *Elections) ServeBackup(from, method string, body []byte) ([]byte, error) {
 	var request backupRequest
 	if err := json.Unmarshal(body, &request); err != nil {
 		return nil, &mesh.CallError{Code: "malformed", Message: err.Error()}
@@ -49,14 +49,14 @@ func (e *restoreElections) serveBackup(from, method string, body []byte) ([]byte
 	defer e.mu.Unlock()
 	c := e.candidate
 	if c == nil || c.reg.ID != request.Fabric {
-		return nil, noFabric(request.Fabric)
+		return nil, local.NoFabric(request.Fabric)
 	}
 	switch shared := c.sharesWith(from); {
-	case method == methodRestoreErasures && !shared:
+	case method == MethodErasures && !shared:
 		return json.Marshal(registry.DeferredErasures{Unknown: true})
 	case !shared:
 		return nil, nil // the caller reports that it cannot merge this backup
-	case method == methodRestoreErasures:
+	case method == MethodErasures:
 		applied, err := restoredRegion{core: c.core}.erasedSubjects()
 		if err != nil {
 			return nil, err
@@ -71,8 +71,7 @@ func (e *restoreElections) serveBackup(from, method string, body []byte) ([]byte
 }
 
 // merge adds the commits and the erasures of another location's backup to the winner's.
-func (e *restoreElections) merge(ctx context.Context, c *candidate, from election.Report) error {
-	n := e.node
+func (e *Elections) merge(ctx context.Context, c *candidate, from election.Report) error {
 	if len(from.Logs) == 0 || from.Dropped {
 		return nil
 	}
@@ -80,31 +79,31 @@ func (e *restoreElections) merge(ctx context.Context, c *candidate, from electio
 		ctx, cancel := context.WithTimeout(ctx, restoreCallTimeout)
 		defer cancel()
 		body, _ := json.Marshal(backupRequest{c.reg.ID, origin, after}) // these types cannot fail
-		return n.transport.Call(ctx, from.Address, method, body)
+		return e.Call(ctx, from.Address, method, body)
 	}
 	copied := 0
-	err := election.Merge{Into: c.core, From: from.Copy, WallMs: n.env.Clock.WallMs, Read: func(origin clock.Origin, after clock.Time) ([]byte, error) {
-		batch, err := call(methodRestoreLog, origin, after)
+	err := election.Merge{Into: c.core, From: from.Copy, WallMs: e.Env.Clock.WallMs, Read: func(origin clock.Origin, after clock.Time) ([]byte, error) {
+		batch, err := call(MethodLog, origin, after)
 		if copied += len(batch); copied > restoreBatchBytes {
 			e.setReason(fmt.Sprintf("the merge of another backup, of which it has read %d MiB", copied>>20))
 		}
 		return batch, err
 	}}.Run()
 	switch {
-	case errors.Is(err, election.ErrDiverged) && n.cfg.Backup.DiscardDiverged:
+	case errors.Is(err, election.ErrDiverged) && e.DiscardDiverged:
 		text := fmt.Sprintf("fabric %s continues without the backup of %s: that location saves the missing writes in a salvage file", c.reg.Name, from.Location)
-		n.log.Warn(text, "fabric", c.reg.ID)
-		n.note(api.EventWarn, "salvage", c.reg.Tenant, "%s", text)
+		e.Log.Warn(text, "fabric", c.reg.ID)
+		e.Note(local.Warn, "salvage", c.reg.Tenant, "%s", text)
 	case err != nil:
 		return err
 	case copied > 0:
-		n.log.Info("merged the writes that only another backup had", "fabric", c.reg.ID, "from", from.Location, "bytes", copied)
+		e.Log.Info("merged the writes that only another backup had", "fabric", c.reg.ID, "from", from.Location, "bytes", copied)
 	}
 	if !c.isRegion() {
 		return nil
 	}
 	var erasures registry.DeferredErasures
-	reply, err := call(methodRestoreErasures, 0, 0)
+	reply, err := call(MethodErasures, 0, 0)
 	if err == nil {
 		err = json.Unmarshal(reply, &erasures)
 	}

@@ -1,4 +1,4 @@
-package node
+package restore
 
 import (
 	"context"
@@ -135,17 +135,11 @@ func (g restoredRegion) detachments(parent *fabric.Core, listed func(regionName 
 	return writes, e.referenced, nil
 }
 
-// DetachErased ends the references of one collection to data subjects that other regions have erased. tenant and database are those of
-// OpenIsolated. list returns the hashes of a region's erased subjects, and is called only for regions that a row refers to.
-func (c *IsolatedCopy) DetachErased(ctx context.Context, tenant, database, collection string, list func(regionName string) ([]string, error)) (d Detached, err error) {
-	parentName, scope := region.SplitFabric(database)
-	parent, parentErr := c.Fabric(tenant, parentName)
-	f, err := c.Fabric(tenant, database)
-	if err = errors.Join(err, parentErr); err != nil {
-		return d, err
-	}
+// DetachErased ends the references of one collection of f to data subjects that other regions have erased. parent is f unless that
+// is a region. list returns the hashes of a region's erased subjects, and is called only for regions that a row refers to.
+func DetachErased(ctx context.Context, parent, f *fabric.Fabric, collection string, list func(regionName string) ([]string, error)) (d Detached, err error) {
 	definitions, v := parent.View(), f.View()
-	e := erasedParents{scope: scope, definitions: definitions, sorted: map[string][]string{}, list: list}
+	e := erasedParents{scope: f.Scope.Region, definitions: definitions, sorted: map[string][]string{}, list: list}
 	writes, err := e.detachments(v, collection)
 	if err = errors.Join(err, definitions.Close(), v.Close()); err == nil {
 		err = d.commit(ctx, f, writes, detachBatchSize)
