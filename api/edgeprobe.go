@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"encoding/json"
 	"slices"
 	"strings"
 	"time"
@@ -21,8 +20,11 @@ import (
 // The removal of a vertex asks the regions that it may not read only whether they have an edge of it. As with references, a key
 // that may not leave its region travels as a hash.
 
-// edgeProbeMethod is the call of an edgeProbe. Its reply is a boolean, and both are JSON.
-const edgeProbeMethod = "has-edge.1"
+// edgeProbeCall runs with all rights, in the caller's session. The sender has checked that its caller may remove the vertex.
+var edgeProbeCall = call.Call[edgeProbe, bool]{Method: "has-edge.1", From: call.AnyLocation, To: call.Region, Shows: region.NoData,
+	As: func(p *edgeProbe) (*call.Caller, error) {
+		return &call.Caller{Session: p.Session, Unrestricted: true, InFunction: true}, nil
+	}}
 
 // edgeProbeTimeout is how long a removal waits for those regions.
 const edgeProbeTimeout = 5 * time.Second
@@ -59,7 +61,7 @@ func (s *Scopes) probeEdges(ctx context.Context, c *Call, own regional.Info, reg
 	}
 	probe.Session = c.token
 	steps := []edgeProbe{probe}
-	if id := probe.IDs[0]; own.Outside != region.Forward { // only a region with edges into this one gets the hash
+	if id := probe.IDs[0]; !own.Releases(region.RowData) { // only a region with edges into this one gets the hash
 		vertices, _, _ := strings.Cut(id, "/")
 		probe.IDs, probe.Prefix = nil, vertices+"/"+own.Name+":"
 		steps = []edgeProbe{probe, probe}
@@ -74,8 +76,8 @@ func (s *Scopes) probeEdges(ctx context.Context, c *Call, own regional.Info, reg
 			if !coll.Placement.Includes(name) {
 				return false, nil
 			}
-			return probeRegion(name, steps, func(body []byte) ([]byte, error) {
-				return s.service.Regions.Call(ctx, s.ref(c, name), edgeProbeMethod, body)
+			return probeRegion(name, steps, func(step edgeProbe) (bool, error) {
+				return edgeProbeCall.Send(ctx, s.service.Regions, s.ref(c, name), step)
 			})
 		})
 	})
@@ -86,10 +88,9 @@ func (s *Scopes) probeEdges(ctx context.Context, c *Call, own regional.Info, reg
 }
 
 // probeRegion reports whether a region answers true to all steps. Silence counts as false only at the first.
-func probeRegion(name string, steps []edgeProbe, call func(body []byte) ([]byte, error)) (bool, error) {
+func probeRegion(name string, steps []edgeProbe, ask func(edgeProbe) (bool, error)) (bool, error) {
 	for i, step := range steps {
-		body, _ := json.Marshal(step) // strings always encode
-		reply, err := call(body)
+		found, err := ask(step)
 		if err != nil {
 			e := *AsError(err)
 			if e.Code == CollectionNotFound || i == 0 && (e.Code == RegionUnreachable || e.Code == DeadlineExceeded) {
@@ -99,24 +100,14 @@ func probeRegion(name string, steps []edgeProbe, call func(body []byte) ([]byte,
 			e.Message += " (the vertex was not removed, because region " + name + " may have edges of it)"
 			return false, &e
 		}
-		if string(reply) != "true" {
+		if !found {
 			return false, nil
 		}
 	}
 	return true, nil
 }
 
-// serveEdgeProbe answers edgeProbeMethod under every policy. The sender has checked that its caller may remove the vertex.
-func (s *Scopes) serveEdgeProbe(ctx context.Context, in regional.Inbound) ([]byte, error) {
-	var probe edgeProbe
-	if json.Unmarshal(in.Body, &probe) != nil {
-		return nil, Fail(BadParameter, "the request for the edges of a vertex is malformed")
-	}
-	c, err := s.resume(ctx, in, call.Caller{Session: probe.Session, Unrestricted: true, InFunction: true})
-	if err != nil {
-		return nil, err
-	}
-	found := false
+func (s *Scopes) serveEdgeProbe(ctx context.Context, c *Call, _ call.Inbound, probe edgeProbe) (found bool, err error) {
 	err = readStore(ctx, s.service.states.of(c).store, probe.Collection, func(state rows.Snapshot, coll *rows.Collection) error {
 		edges, err := edgesIn(state, coll, probe.IDs, "any", 1)
 		found = len(edges) > 0
@@ -127,10 +118,7 @@ func (s *Scopes) serveEdgeProbe(ctx context.Context, in regional.Inbound) ([]byt
 		}
 		return err
 	})
-	if err != nil {
-		return nil, err
-	}
-	return json.Marshal(found)
+	return found, err
 }
 
 // scan searches the entries of the edge index that have the Prefix.

@@ -15,11 +15,11 @@ func TestEdgeProbeErrors(t *testing.T) {
 	} {
 		for step, fails := range failsAt {
 			calls := 0
-			has, err := probeRegion("us", make([]edgeProbe, 2), func([]byte) ([]byte, error) {
+			has, err := probeRegion("us", make([]edgeProbe, 2), func(edgeProbe) (bool, error) {
 				if calls++; calls > step {
-					return nil, cause
+					return false, cause
 				}
-				return []byte("true"), nil
+				return true, nil
 			})
 			if has || (err != nil) != fails {
 				t.Errorf("%v at step %d gives %v, %v", cause, step+1, has, err)

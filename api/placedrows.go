@@ -1,15 +1,14 @@
 package api
 
 import (
-	"bytes"
 	"context"
-	"encoding/gob"
 	"slices"
 	"strings"
 
 	"github.com/selvedge-db/selvedge/api/locationroute"
 	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/scope/call"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -53,7 +52,7 @@ func (p *PlacedRows) Regions() (names []string, err error) {
 func (p *PlacedRows) MayStore() bool {
 	return p.resolver.ListErr == nil && !slices.ContainsFunc(p.resolver.Regions, func(info regional.Info) bool {
 		rest, isShard := region.CutShard(info.Name)
-		isShard = isShard && rest == "" && p.Placement.ShardBy != "" && info.Outside == region.Forward
+		isShard = isShard && rest == "" && p.Placement.ShardBy != "" && info.Releases(region.RowData)
 		return !info.Member && !isShard && p.Placement.Includes(info.Name)
 	})
 }
@@ -61,7 +60,7 @@ func (p *PlacedRows) MayStore() bool {
 // Admit enforces data residency: rows of the named region may pass through a location outside it only if its policy is region.Forward.
 func (p *PlacedRows) Admit(name string) error {
 	info, err := p.resolver.Find(name)
-	if err == nil && p.scopes.leavesRegion(p.call, info) && info.Outside != region.Forward {
+	if err == nil && p.scopes.leavesRegion(p.call, info) && !info.Releases(region.RowData) {
 		return p.scopes.OutsideError(p.call, info)
 	}
 	return err
@@ -133,7 +132,9 @@ func (p *PlacedRows) List(ctx context.Context, name string, page Page) (*Listing
 	return list, nil
 }
 
-const publishMethod = "publish" // the RPC from Publish to servePublish
+// publishCall returns the ids of the messages, with spaces between them.
+var publishCall = call.Call[[]regionalMessage, string]{Method: "publish", From: call.AnyLocation, To: call.Region, Shows: region.RowData,
+	Valid: func(messages *[]regionalMessage) bool { return len(*messages) > 0 }, Request: call.Gob[[]regionalMessage](), Reply: call.Text()}
 
 // regionalMessage is the wire form of a Publication between locations.
 type regionalMessage struct {
@@ -152,38 +153,23 @@ func (p *PlacedRows) Publish(ctx context.Context, regionName string, list []Stre
 	for i, m := range list {
 		messages[i] = regionalMessage{p.Name, m.Key, value.AppendJSON(nil, m.Properties), m.Payload, m.EventTime, m.Due, m.JSON, m.Tag.Retain, m.Tag}
 	}
-	var body bytes.Buffer
-	if err := gob.NewEncoder(&body).Encode(messages); err != nil {
-		return nil, err
-	}
 	to := locationroute.Destination{Ref: p.scopes.ref(p.call, regionName), Publishes: true}
-	reply, err := p.scopes.members.Call(ctx, to, publishMethod, body.Bytes())
-	return strings.Fields(string(reply)), orNil(err)
+	reply, err := publishCall.Over(messages, p.scopes.members.Carrier(ctx, to))
+	return strings.Fields(reply), orNil(err)
 }
 
 // servePublish is the receiving end of PlacedRows.Publish, at a location of the region. The sender has checked the client's permissions.
 // Version 0.4.0 publishes in this way until it has heard from all locations.
-func (s *Scopes) servePublish(ctx context.Context, in regional.Inbound) ([]byte, error) {
-	c := &Call{Tenant: in.Tenant, FabricName: region.FabricName(in.Ref.Fabric, in.Region), Fabric: in.Fabric}
-	info, err := s.Find(c, in.Region)
-	if err != nil {
-		return nil, err
-	}
-	if in.Outsider && info.Outside != region.Forward { // the sender is outside the region, whose policy forbids that
-		return nil, s.OutsideError(c, info)
-	}
-	var sent []regionalMessage
-	if gob.NewDecoder(bytes.NewReader(in.Body)).Decode(&sent) != nil || len(sent) == 0 {
-		return nil, Fail(BadParameter, "the messages of a regional call are malformed")
-	}
+func (s *Scopes) servePublish(ctx context.Context, in call.Inbound, sent []regionalMessage) (_ string, err error) {
+	c := &Call{Tenant: in.Tenant, FabricName: in.FabricName(), Fabric: in.Fabric}
 	messages := make([]StreamMessage, len(sent))
 	for i, m := range sent {
 		messages[i] = StreamMessage{Key: m.Key, EventTime: m.EventTime, Due: m.Due, Payload: m.Payload, JSON: m.JSON, Tag: m.Tag}
 		if messages[i].Properties, err = value.Parse(m.Properties, value.DefaultLimits); err != nil {
-			return nil, AsError(err)
+			return "", AsError(err)
 		}
 	}
 	c.mqtt = sent[0].Tag.MQTT
 	ids, err := StreamsOf(s.service).Publish(ctx, c, sent[0].Stream, messages)
-	return []byte(strings.Join(ids, " ")), err
+	return strings.Join(ids, " "), err
 }

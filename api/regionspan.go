@@ -9,6 +9,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/api/regionfeed"
 	"github.com/selvedge-db/selvedge/compute/trigger"
+	"github.com/selvedge-db/selvedge/internal/scope/call"
 	"github.com/selvedge-db/selvedge/region"
 )
 
@@ -214,5 +215,7 @@ func handleSpans(s *Service, purges *PurgeNotes) {
 	s.Regions.Handle(EraseFiltersMethod, StreamsOf(s).serveFilterErasure)
 	s.Regions.Handle(FilterSubjectsMethod, StreamsOf(s).serveFilterSubjects)
 	serveOutlines(s)
+	call.HandleAs(edgeProbeCall, s.Regions, s.Scopes.ResumeCaller, s.Scopes.serveEdgeProbe)
+	call.HandleAs(successorCall, s.Regions, s.Scopes.ResumeCaller, successors{s}.serve)
 	handleBatchedQueries(s)
 }

@@ -231,7 +231,7 @@ func (s *Scopes) open(ctx context.Context, c *Call, name string) (*fabric.Fabric
 func (s *Scopes) Serve(serve func(context.Context, *locationroute.Request) *locationroute.Reply) {
 	if s.service.Regions != nil {
 		s.members.Serve(serve)
-		s.service.Regions.Handle(publishMethod, s.servePublish)
+		publishCall.Handle(s.service.Regions, s.servePublish)
 	}
 }
 

@@ -67,6 +67,11 @@ func (k Continuations) Send(ctx context.Context, c *Call, scope string, to locat
 	return reply, orNil(err)
 }
 
+// Carrier is Send for call.Call.Over.
+func (k Continuations) Carrier(ctx context.Context, c *Call, scope string, to locationroute.Destination) func(string, []byte) ([]byte, error) {
+	return func(method string, body []byte) ([]byte, error) { return k.Send(ctx, c, scope, to, method, body) }
+}
+
 // Resume returns the call in the scope that has received it. It has no rights yet.
 func (k Continuations) Resume(ctx context.Context, in regional.Inbound, from *Continuation) (*Call, error) {
 	if err := call.CheckPolicy(k.service.Regions, &in, from.Caller(), call.Unless(from.ReplyVia == "", region.RowData)); err != nil {

@@ -3,7 +3,6 @@ package api
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"slices"
 	"time"
 
@@ -13,7 +12,7 @@ import (
 	"github.com/selvedge-db/selvedge/api/operation"
 	"github.com/selvedge-db/selvedge/api/ratelimit"
 	"github.com/selvedge-db/selvedge/api/readlog"
-	"github.com/selvedge-db/selvedge/api/regional"
+	"github.com/selvedge-db/selvedge/internal/scope/call"
 	"github.com/selvedge-db/selvedge/region"
 )
 
@@ -29,8 +28,12 @@ type succession struct {
 	clientID  string // of a successor
 }
 
-// successorMethod is the RPC from successors.call to successors.serve. Its name has the version of its format.
-const successorMethod = "transaction.1"
+// successorCall returns the id of a successor, or nothing if it is asked for a commit that the region does not know.
+var successorCall = call.Call[successorRequest, string]{Method: "transaction.1", From: call.AnyLocation, To: call.Region, Shows: region.RowData,
+	ShowsFor: func(r *successorRequest) region.Data { return call.Unless(r.Declared == nil, region.RowData) },
+	As:       func(r *successorRequest) (*call.Caller, error) { return call.DecodeCaller(r.Caller) },
+	Valid:    func(r *successorRequest) bool { return !slices.Contains(r.Reads, nil) },
+	Reply:    call.Text()}
 
 type successorRequest struct {
 	Caller []byte
@@ -96,7 +99,7 @@ func (k successors) checkResidency(c *Call, reads []*readlog.Read) error {
 	regions, err := scopes.list(c.Tenant, c.FabricName)
 	for _, info := range regions {
 		isOutside := func(location string) bool { return !slices.Contains(info.Locations, location) }
-		if read, _ := j.succession.reads.Of(info.Name); len(read) > 0 && info.Outside != region.Forward && slices.ContainsFunc(target.Locations, isOutside) {
+		if read, _ := j.succession.reads.Of(info.Name); len(read) > 0 && !info.Releases(region.RowData) && slices.ContainsFunc(target.Locations, isOutside) {
 			return Fail(WrongScope, "the transaction has read region %s, whose policy forbids it to continue in region %s", info.Name, j.wanted).
 				WithHelp("Use one transaction for each.")
 		}
@@ -105,45 +108,29 @@ func (k successors) checkResidency(c *Call, reads []*readlog.Read) error {
 }
 
 func (k successors) call(ctx context.Context, c *Call, name string, r *successorRequest) (string, error) {
-	body, err := json.Marshal(r)
-	if err == nil {
-		body, err = ContinuationsOf(k.service).Send(ctx, c, name, locationroute.Destination{}, successorMethod, body)
-	}
-	return string(body), err
+	return successorCall.Over(*r, ContinuationsOf(k.service).Carrier(ctx, c, name, locationroute.Destination{}))
 }
 
-// serve returns the id of a successor, or nothing if it is asked for a commit that it does not know.
-func (k successors) serve(ctx context.Context, in regional.Inbound) ([]byte, error) {
+func (k successors) serve(ctx context.Context, c *Call, in call.Inbound, r successorRequest) (string, error) {
 	s := k.service
-	var r successorRequest
-	if json.Unmarshal(in.Body, &r) != nil {
-		return nil, Fail(BadParameter, "the forwarded transaction is malformed")
-	}
-	c, err := s.Scopes.Resume(ctx, in, r.Caller)
-	if err != nil {
-		return nil, err
-	}
 	if r.Declared == nil {
 		if _, ended, err := s.findEnding(ctx, c, r.ID); !ended && k.localID(c, r.ID) == r.ID {
-			return nil, orNil(err)
+			return "", orNil(err)
 		}
-		return []byte(r.ID + "." + in.Region + "." + s.Scopes.location), nil
+		return r.ID + "." + in.Region + "." + s.Scopes.location, nil
 	}
 	if in.Outsider {
 		c.via = in.From
 	}
-	if err := ContinuationsOf(s).CheckPolicy(c, in.Region); err != nil {
-		return nil, err
-	}
 	leave, err := ContinuationsOf(s).AwaitHandover(ctx, c)
 	if err != nil {
-		return nil, err
+		return "", err
 	}
 	defer leave()
 	s.tenants.BeginBackground(ctx, &c.work, c.Tenant) // the parent's location has counted the request
 	defer s.tenants.End(&c.work)
 	t := &transaction{copies: r.Copies, until: s.Monotonic() + r.TimeLeft, succession: &succession{clientID: r.ID}}
-	id, err := s.beginTransaction(ctx, c, r.Declared, t, func() error {
+	return s.beginTransaction(ctx, c, r.Declared, t, func() error {
 		view := guard.Region(in.Region).Transaction(t.state, c.Rights)
 		for _, read := range r.Reads {
 			same, err := read.Repeat(view)
@@ -153,7 +140,6 @@ func (k successors) serve(ctx context.Context, in regional.Inbound) ([]byte, err
 		}
 		return nil
 	})
-	return []byte(id), err
 }
 
 // localID returns the id of the open successor that a client's id means in a region, and otherwise id.

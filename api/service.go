@@ -286,8 +286,6 @@ func New(cfg Config) *Service {
 	if s.Regions != nil {
 		s.Scopes.handlers.hub = regionfeed.NewHub(cfg.Env, s.realClock, s.Regions, here, s.Scopes.handlers.openProducer)
 		handleSpans(s, cfg.Purges)
-		s.Regions.Handle(edgeProbeMethod, s.Scopes.serveEdgeProbe)
-		s.Regions.Handle(successorMethod, successors{s}.serve)
 		s.Regions.Handle(scopequery.Method, regionQueries{service: s}.answer)
 		s.Regions.Handle(scopequery.RowsMethod, regionQueries{service: s}.serveRows)
 		handleScopeLogs(s)

@@ -46,7 +46,7 @@ func NewBackend(service *api.Service, d *Dispatcher, log *slog.Logger) *Backend 
 	b.timeouts = timeout.NewPoller(b.lifetime, b.Dispatcher.clock)
 	b.readHints = newReadHints()
 	if service.Regions != nil {
-		service.Regions.Handle(regionMethod, b.receiveForRegion)
+		commandCall.Handle(service.Regions, b.receiveForRegion)
 		functions.Of(b.Service).ServeScopes()
 		queue.Serve(service)
 	}

@@ -91,7 +91,7 @@ func (h *replyHead) status() int {
 
 // ReplyStatus is locationroute.MemberCall.StatusOf for the reply to a method of regional.Directory.
 func ReplyStatus(method string, message []byte) int {
-	if method != regionMethod {
+	if method != commandCall.Method {
 		return locationroute.ReplyStatus(method, message)
 	}
 	var head replyHead

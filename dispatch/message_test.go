@@ -19,13 +19,13 @@ func TestReplyStatusShowsDoubt(t *testing.T) {
 		lost:                                   locationroute.StatusInDoubt,
 	} {
 		message, _ := (&replyHead{err: err}).encode(func(*command.Coder) {})
-		if got := ReplyStatus(regionMethod, message); got != want {
+		if got := ReplyStatus(commandCall.Method, message); got != want {
 			t.Errorf("%v: got %d, want %d", err, got, want)
 		}
 		items := make([]command.Item, 2)
 		items[1].Err = err
 		message, _ = (&replyHead{undecided: hasUndecidedItem(&items)}).encode(func(*command.Coder) {})
-		if got := ReplyStatus(regionMethod, message); (got == locationroute.StatusInDoubt) != (want == locationroute.StatusInDoubt) {
+		if got := ReplyStatus(commandCall.Method, message); (got == locationroute.StatusInDoubt) != (want == locationroute.StatusInDoubt) {
 			t.Errorf("an item with %v: got %d", err, got)
 		}
 	}

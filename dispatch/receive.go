@@ -10,14 +10,14 @@ import (
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/locationroute"
 	"github.com/selvedge-db/selvedge/api/operation"
-	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/dispatch/command"
 	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/internal/scope/call"
 	"github.com/selvedge-db/selvedge/internal/tracing"
 )
 
-// regionMethod is the call of regional.Directory that carries a command.
-const regionMethod = "command"
+// commandCall carries a message to a region, and returns the reply. The member admits the command like one of its own clients.
+var commandCall = call.Call[[]byte, []byte]{Method: "command", From: call.AnyLocation, To: call.Region, Tunnel: true, Request: call.Wrapped(), Reply: call.Wrapped()}
 
 // receiver runs the commands of one type for a peer.
 type receiver struct {
@@ -85,8 +85,8 @@ func (d *Dispatcher) Receive(ctx context.Context, message []byte) []byte {
 	return reply
 }
 
-func (b *Backend) receiveForRegion(ctx context.Context, in regional.Inbound) ([]byte, error) {
-	reply := b.receiveFromLocation(ctx, &locationroute.Request{Command: in.Body, Region: in.Region, From: in.From, Outsider: in.Outsider}, false)
+func (b *Backend) receiveForRegion(ctx context.Context, in call.Inbound, message []byte) ([]byte, error) {
+	reply := b.receiveFromLocation(ctx, &locationroute.Request{Command: message, Region: in.Region, From: in.From, Outsider: in.Outsider}, false)
 	if err := reply.Err(); err != nil {
 		return nil, err
 	}

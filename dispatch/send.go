@@ -111,7 +111,7 @@ func callMember(ctx context.Context, to *api.Elsewhere, message []byte) ([]byte,
 	if err := to.CheckSize(len(message)); err != nil {
 		return nil, err
 	}
-	return to.Members.Call(ctx, to.Member, regionMethod, message)
+	return commandCall.Over(message, to.Members.Carrier(ctx, to.Member))
 }
 
 // SendToLocation lets a member or a holder answer an opaque request. A holder also takes a command.

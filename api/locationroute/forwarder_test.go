@@ -338,7 +338,7 @@ func TestReplyInDoubtKeepsTheForwarder(t *testing.T) {
 		if _, err := r.send(Affinity{Key: "k"}, false); err != nil {
 			t.Fatal(err)
 		}
-		if r.Installed(); r.Dispensable() || ReplyStatus(requestMethod, message) != StatusInDoubt {
+		if r.Installed(); r.Dispensable() || ReplyStatus(requestCall.Method, message) != StatusInDoubt {
 			t.Errorf("the reply with status %d has settled the key", reply.Status)
 		}
 	}

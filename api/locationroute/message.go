@@ -71,7 +71,7 @@ func (r *Reply) effectiveStatus() int {
 
 // ReplyStatus is MemberCall.StatusOf for the replies to Regions.Send. It returns 0 for other methods.
 func ReplyStatus(method string, message []byte) int {
-	if method != requestMethod {
+	if method != requestCall.Method {
 		return 0
 	}
 	var reply Reply

@@ -4,15 +4,16 @@ import (
 	"context"
 
 	"github.com/selvedge-db/selvedge/api/regional"
-	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/internal/scope/call"
 )
 
 // Rows that must stay in the EU, say, are kept in a region: a geo-partition of a fabric that only some locations, its members, store.
 // When a client asks another location for those rows, that location forwards the request to a member, if the region's policy on access
 // from outside allows it.
 
-// requestMethod is the RPC that runs a Request. Regions registers it with regional.Directory.
-const requestMethod = "request"
+// requestCall carries the request of a client, which the member admits like one of its own.
+var requestCall = call.Call[Request, *Reply]{Method: "request", From: call.AnyLocation, To: call.Region, Tunnel: true,
+	Request: call.Gob[Request](), Reply: call.Gob[*Reply]()}
 
 // Regions forwards requests to the members of regions. Its directory finds the members and makes the RPCs. Regions is safe for
 // concurrent use.
@@ -34,17 +35,10 @@ func NewRegions(directory regional.Directory) *Regions {
 // Serve answers the requests that arrive for this location's regions. serve must apply the region's policy. It returns nil if it has
 // not run the request.
 func (r *Regions) Serve(serve func(context.Context, *Request) *Reply) {
-	r.directory.Handle(requestMethod, func(ctx context.Context, in regional.Inbound) ([]byte, error) {
-		var request Request
-		if err := decode(in.Body, &request); err != nil {
-			return nil, errcode.Fail(errcode.BadParameter, "the forwarded request is malformed")
-		}
+	requestCall.Handle(r.directory, func(ctx context.Context, in call.Inbound, request Request) (*Reply, error) {
 		request.Region, request.From, request.Outsider = in.Region, in.From, in.Outsider
 		reply := serve(ctx, &request)
-		if err := reply.Err(); err != nil {
-			return nil, err
-		}
-		return encode(reply)
+		return reply, reply.Err()
 	})
 }
 
@@ -94,15 +88,12 @@ func (d *Destination) routerKey() string {
 func (r *Regions) Send(ctx context.Context, to Destination, request *Request) (_ *Reply, err error) {
 	span, request := startSpan(ctx, request)
 	defer func() { endSpan(span, err) }()
-	body, err := encode(request)
-	if err != nil {
-		return nil, err
-	}
-	if body, err = r.Call(ctx, to, requestMethod, body); err != nil {
-		return nil, err
-	}
-	reply := new(Reply)
-	return reply, decode(body, reply)
+	return requestCall.Over(*request, r.Carrier(ctx, to))
+}
+
+// Carrier is Call for call.Call.Over.
+func (r *Regions) Carrier(ctx context.Context, to Destination) func(string, []byte) ([]byte, error) {
+	return func(method string, body []byte) ([]byte, error) { return r.Call(ctx, to, method, body) }
 }
 
 // Call invokes a method of the directory at the member that to chooses.

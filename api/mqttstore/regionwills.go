@@ -10,8 +10,8 @@ import (
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/locationroute"
-	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/internal/feature"
+	"github.com/selvedge-db/selvedge/internal/scope/call"
 	"github.com/selvedge-db/selvedge/region"
 )
 
@@ -19,8 +19,8 @@ import (
 // without them, and a member of the region stores the WillMessage as a copy. Publishing a copy deletes it in the same commit, so that
 // call can be repeated. Once the Will is removed, its copies are deleted at all members.
 
-// willCopyMethod is the call to a region that takes a willCopyRequest and answers a willCopyReply, both as JSON.
-const willCopyMethod = "mqtt-will.1"
+var willCopyCall = call.Call[willCopyRequest, willCopyReply]{Method: "mqtt-will.1", From: call.AnyLocation, To: call.Region, Shows: region.RowData,
+	ShowsFor: func(r *willCopyRequest) region.Data { return call.Unless(r.Key == "", region.RowData) }}
 
 // willCopyRequest has one of Store, Load, Publish and Delete. Keys are those of wills in the caller's fabric.
 type willCopyRequest struct {
@@ -46,15 +46,8 @@ type WillCopies struct {
 // MayCopyWills reports whether all locations of a call's fabric know the copies of wills.
 func MayCopyWills(c *api.Call) bool { return !feature.Lacks(c.Fabric.FeatureLevel(), feature.Repairs) }
 
-func (w WillCopies) send(ctx context.Context, to locationroute.Destination, r willCopyRequest) (reply willCopyReply, err error) {
-	body, err := json.Marshal(r)
-	if err == nil {
-		body, err = api.ContinuationsOf(w.Service).Send(ctx, w.Call, w.Region, to, willCopyMethod, body)
-	}
-	if err == nil {
-		err = json.Unmarshal(body, &reply)
-	}
-	return reply, err
+func (w WillCopies) send(ctx context.Context, to locationroute.Destination, r willCopyRequest) (willCopyReply, error) {
+	return willCopyCall.Over(r, api.ContinuationsOf(w.Service).Carrier(ctx, w.Call, w.Region, to))
 }
 
 // Members lists the locations of the region. A dropped one has none.
@@ -152,28 +145,21 @@ func ServeWillCopies(cfg *Config) {
 	for i := range locks {
 		locks[i] = make(chan struct{}, 1)
 	}
-	cfg.Service.Regions.Handle(willCopyMethod, func(ctx context.Context, in regional.Inbound) ([]byte, error) {
-		var r willCopyRequest
-		if json.Unmarshal(in.Body, &r) != nil {
-			return nil, api.Fail(api.BadParameter, "the request for the will of an MQTT client is malformed")
-		}
+	willCopyCall.Handle(cfg.Service.Regions, func(ctx context.Context, in call.Inbound, r willCopyRequest) (willCopyReply, error) {
 		lock := locks[crc32.ChecksumIEEE([]byte(r.Key))%stripes]
 		select {
 		case lock <- struct{}{}:
 			defer func() { <-lock }()
 		case <-ctx.Done():
-			return nil, api.AsError(ctx.Err())
+			return willCopyReply{}, api.AsError(ctx.Err())
 		}
-		c := &api.Call{Tenant: in.Tenant, FabricName: region.FabricName(in.Ref.Fabric, in.Region), Fabric: in.Fabric}
+		c := &api.Call{Tenant: in.Tenant, FabricName: in.FabricName(), Fabric: in.Fabric}
 		message, err := ForWills(cfg, c).serveCopy(ctx, c, &in, &r)
-		if err != nil {
-			return nil, err
-		}
-		return json.Marshal(willCopyReply{cfg.Service.Scopes.Location(), message})
+		return willCopyReply{cfg.Service.Scopes.Location(), message}, err
 	})
 }
 
-func (s *Store) serveCopy(ctx context.Context, c *api.Call, in *regional.Inbound, r *willCopyRequest) (*WillMessage, error) {
+func (s *Store) serveCopy(ctx context.Context, c *api.Call, in *call.Inbound, r *willCopyRequest) (*WillMessage, error) {
 	prefix := willCopyPrefix + in.From + "/"
 	var batch writeBatch
 	if r.Key == "" {
@@ -183,13 +169,6 @@ func (s *Store) serveCopy(ctx context.Context, c *api.Call, in *regional.Inbound
 			}
 		}
 		return nil, s.commit(&batch)
-	}
-	info, err := s.service.Scopes.Find(c, in.Region)
-	if err != nil {
-		return nil, err
-	}
-	if in.Outsider && info.Outside != region.Forward {
-		return nil, s.service.Scopes.OutsideError(c, info)
 	}
 	key := prefix + r.Key
 	stored, err := s.Will(key)

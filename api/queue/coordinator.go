@@ -209,7 +209,7 @@ func (co *coordinator) follow(ctx context.Context, scope string, tasks []task) (
 			return a.Outcomes, err
 		}
 		info, err := co.service.Scopes.Find(co.call, scope)
-		restricted = restricted || err == nil && info.Outside != region.Forward
+		restricted = restricted || err == nil && !info.Releases(region.RowData)
 		scope = *a.Next
 	}
 }

@@ -1,7 +1,6 @@
 package queue
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -10,14 +9,20 @@ import (
 	"slices"
 
 	"github.com/selvedge-db/selvedge/api"
-	"github.com/selvedge-db/selvedge/api/locationroute"
 	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/internal/scope/call"
+	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/value"
 )
 
 // Method is the call of regional.Directory that carries a step. Its name has the version of the format.
 const Method = "queue.1"
+
+var stepCall = call.Call[step, answer]{Method: Method, From: call.AnyLocation, To: call.Region | call.Parent, Shows: region.RowData,
+	ShowsFor: func(s *step) region.Data { return call.Unless(s.Kind == stepFence, region.RowData) },
+	As:       func(s *step) (*call.Caller, error) { return s.From.Caller(), nil },
+	Request:  call.VerbatimJSON[step](), Reply: call.VerbatimJSON[answer]()}
 
 // The kinds of steps. All but the first need the executor.
 const (
@@ -98,13 +103,7 @@ func (v *wireValue) UnmarshalJSON(text []byte) (err error) {
 }
 
 // encode writes JSON without the escapes for HTML, which could multiply its size.
-func encode(message any) ([]byte, error) {
-	var b bytes.Buffer
-	encoder := json.NewEncoder(&b)
-	encoder.SetEscapeHTML(false)
-	err := encoder.Encode(message)
-	return b.Bytes(), err
-}
+func encode(message any) ([]byte, error) { return call.VerbatimJSON[any]().Encode(message) }
 
 func refOf(parent *api.Call, scope string) regional.Ref {
 	return regional.Ref{Tenant: parent.Tenant, Fabric: parent.FabricName, Region: scope}
@@ -146,13 +145,7 @@ func (co *coordinator) sendTo(ctx context.Context, scope, location string, s *st
 	if s.From = continuations.Of(co.call); s.Kind == stepFence {
 		s.From.ReplyVia = "" // the answer has no rows
 	}
-	body, err := encode(s)
-	if err == nil {
-		co.call.Work().Wait(ctx, func() { body, err = co.service.Regions.CallAt(ctx, location, refOf(co.call, scope), Method, body) })
-	}
-	if err == nil {
-		err = json.Unmarshal(body, &a)
-	}
+	co.call.Work().Wait(ctx, func() { a, err = stepCall.SendAt(ctx, co.service.Regions, location, refOf(co.call, scope), *s) })
 	if err != nil {
 		return answer{}, err
 	}
@@ -165,41 +158,40 @@ func (co *coordinator) sendTo(ctx context.Context, scope, location string, s *st
 
 // Serve lets the coordinators of other scopes, machines and locations run steps here.
 func Serve(service *api.Service) {
-	service.Regions.Handle(Method, func(ctx context.Context, in regional.Inbound) ([]byte, error) {
-		a, err := serve(ctx, service, in)
-		if errors.Is(err, locationroute.ErrNotMember) {
-			return nil, locationroute.ErrNotMember
+	resume := func(ctx context.Context, in call.Inbound, caller *call.Caller) (*api.Call, error) {
+		if !in.Fabric.Here() {
+			return nil, api.StillCopying(in.Ref.Fabric, "it cannot run a queue yet")
+		}
+		c, err := service.Scopes.ResumeCaller(ctx, in, caller)
+		if err == nil {
+			err = service.LoadRights(c)
 		}
 		if err != nil {
 			return nil, api.AsError(err)
 		}
-		return encode(a)
+		return c, nil
+	}
+	call.HandleAs(stepCall, service.Regions, resume, func(ctx context.Context, c *api.Call, in call.Inbound, s step) (answer, error) {
+		a, err := serve(ctx, service, c, in, &s)
+		if errors.Is(err, call.ErrNotMember) {
+			return a, call.ErrNotMember
+		}
+		if err != nil {
+			return a, api.AsError(err)
+		}
+		return a, nil
 	})
 }
 
-func serve(ctx context.Context, service *api.Service, in regional.Inbound) (a answer, _ error) {
-	var s step
-	if json.Unmarshal(in.Body, &s) != nil {
-		return a, api.Fail(api.BadParameter, "the forwarded step of a queue is malformed")
-	}
-	if !in.Fabric.Here() {
-		return a, api.StillCopying(in.Ref.Fabric, "it cannot run a queue yet")
-	}
+func serve(ctx context.Context, service *api.Service, c *api.Call, in call.Inbound, s *step) (a answer, _ error) {
 	continuations := api.ContinuationsOf(service)
-	c, err := continuations.Resume(ctx, in, &s.From)
-	if err == nil {
-		err = service.LoadRights(c)
-	}
-	if err != nil {
-		return a, err
-	}
 	leave, err := continuations.AwaitHandover(ctx, c)
 	if err != nil {
 		return a, err
 	}
 	defer leave()
 	receipt, err := continuations.Run(ctx, c, func() (finished bool, err error) {
-		a, err = execute(ctx, service, c, &s)
+		a, err = execute(ctx, service, c, s)
 		return len(a.Outcomes) > 0, err
 	})
 	if a.Receipt = receipt; in.Region == "" {

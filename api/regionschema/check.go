@@ -2,18 +2,18 @@ package regionschema
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
 
-	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/crdt"
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/deadline"
+	"github.com/selvedge-db/selvedge/internal/scope/call"
+	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -21,6 +21,8 @@ import (
 // collection has its definition in one fabric, the parent, and its documents in regions: separate fabrics that only certain locations
 // may store. So Check asks each region by RPC, and handleCheck answers there. The answers name no key or value, because those must not
 // leave the region.
+
+var checkCall = call.Call[checkRequest, refusal]{Method: "definition-check", From: call.AnyLocation, To: call.Region, Shows: region.HashData}
 
 // checkRequest asks a region whether its documents satisfy new constraints, which package fabric calls promises.
 type checkRequest struct {
@@ -46,11 +48,8 @@ func (d *Definitions) Check(ctx context.Context, f *fabric.Fabric, parent Parent
 	defer deadline.Suspend(ctx)()
 	request.Sample = d.newSampleRequest(f, parent, coll, change.Declaration)
 	seen := map[string]string{}
-	for _, r := range d.callRegions(ctx, parent, []*fabric.Collection{coll}, methodCheck, request) {
-		var refused refusal
-		if r.err == nil {
-			r.err = json.Unmarshal(r.body, &refused)
-		}
+	for _, r := range callRegions(ctx, d, parent, []*fabric.Collection{coll}, checkCall, request) {
+		refused := r.answer
 		if r.err != nil {
 			return errcode.Fail(errcode.RegionUnreachable, "nothing was declared, because region %s did not check its documents: %v", r.region, r.err)
 		}
@@ -87,11 +86,7 @@ func addedBoundedCounters(coll *fabric.Collection, declarations map[string]value
 	return out
 }
 
-func (d *Definitions) handleCheck(ctx context.Context, in regional.Inbound) ([]byte, error) {
-	var request checkRequest
-	if err := json.Unmarshal(in.Body, &request); err != nil {
-		return nil, err
-	}
+func (d *Definitions) handleCheck(ctx context.Context, in call.Inbound, request checkRequest) (refusal, error) {
 	refused, err := request.checkConstraints(ctx, in)
 	if err == nil && refused.Code == "" {
 		refused, err = request.checkCounters(in, d.clock.WallMs())
@@ -100,12 +95,12 @@ func (d *Definitions) handleCheck(ctx context.Context, in regional.Inbound) ([]b
 		refused.Samples, err = request.Sample.answer(ctx, in, request.Collection)
 	}
 	if err != nil { // its text may name a key
-		return nil, errcode.Fail(errcode.RegionUnreachable, "its documents could not be read: see the health of its members")
+		return refusal{}, errcode.Fail(errcode.RegionUnreachable, "its documents could not be read: see the health of its members")
 	}
-	return json.Marshal(refused)
+	return refused, nil
 }
 
-func (r *checkRequest) checkConstraints(ctx context.Context, in regional.Inbound) (refusal, error) {
+func (r *checkRequest) checkConstraints(ctx context.Context, in call.Inbound) (refusal, error) {
 	coll, ok := in.Fabric.Collection(r.Collection)
 	if !ok || r.Declaration == nil {
 		return refusal{}, nil
@@ -121,7 +116,7 @@ func (r *checkRequest) checkConstraints(ctx context.Context, in regional.Inbound
 }
 
 // checkCounters validates each new bounded counter by preparing its schema change without committing it.
-func (r *checkRequest) checkCounters(in regional.Inbound, wallMs int64) (refusal, error) {
+func (r *checkRequest) checkCounters(in call.Inbound, wallMs int64) (refusal, error) {
 	for _, field := range slices.Sorted(maps.Keys(r.Counters)) {
 		shape, err := value.Parse([]byte(r.Counters[field]), value.DefaultLimits)
 		if err != nil {

@@ -8,7 +8,6 @@ package regionschema
 
 import (
 	"context"
-	"encoding/json"
 	"slices"
 	"sync"
 	"time"
@@ -16,11 +15,10 @@ import (
 	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/scope/call"
 )
 
 const (
-	methodCheck = "definition-check"
-	methodState = "definition-state"
 	// maxConcurrentCalls bounds the regions that one request asks at a time.
 	maxConcurrentCalls = 32
 	// describeTimeout is how long Describe waits for regions. One that has not answered counts as pending.
@@ -37,8 +35,8 @@ type Definitions struct {
 func New(directory regional.Directory, clock env.Clock) *Definitions {
 	d := &Definitions{directory, clock}
 	if directory != nil {
-		directory.Handle(methodCheck, d.handleCheck)
-		directory.Handle(methodState, handleState)
+		checkCall.Handle(directory, d.handleCheck)
+		stateCall.Handle(directory, handleState)
 	}
 	return d
 }
@@ -49,27 +47,26 @@ type Parent struct{ Tenant, Fabric string }
 // allRegions stands for the regions of a fabric when they cannot be listed. They then count as not answering.
 const allRegions = "*"
 
-type reply struct {
+type reply[T any] struct {
 	region string
-	body   []byte
+	answer T // zero after an error
 	err    error
 }
 
 // callRegions calls every region that has one of the collections, and returns the replies in order of region.
-func (d *Definitions) callRegions(ctx context.Context, parent Parent, collections []*fabric.Collection, method string, request any) (replies []reply) {
+func callRegions[R, T any](ctx context.Context, d *Definitions, parent Parent, collections []*fabric.Collection, q call.Call[R, T], request R) (replies []reply[T]) {
 	if d.directory == nil {
 		return nil
 	}
 	regions, err := d.directory.List(parent.Tenant, parent.Fabric)
 	if err != nil {
-		return []reply{{region: allRegions, err: err}}
+		return []reply[T]{{region: allRegions, err: err}}
 	}
 	for _, r := range regions {
 		if slices.ContainsFunc(collections, func(c *fabric.Collection) bool { return c.Placement.Includes(r.Name) }) {
-			replies = append(replies, reply{region: r.Name})
+			replies = append(replies, reply[T]{region: r.Name})
 		}
 	}
-	body, _ := json.Marshal(request) // requests have only strings and numbers
 	var calls sync.WaitGroup
 	slots := make(chan struct{}, maxConcurrentCalls)
 	for i := range replies {
@@ -77,7 +74,7 @@ func (d *Definitions) callRegions(ctx context.Context, parent Parent, collection
 		slots <- struct{}{}
 		calls.Go(func() {
 			defer func() { <-slots }()
-			r.body, r.err = d.directory.Call(ctx, regional.Ref{Tenant: parent.Tenant, Fabric: parent.Fabric, Region: r.region}, method, body)
+			r.answer, r.err = q.Send(ctx, d.directory, call.Ref{Tenant: parent.Tenant, Fabric: parent.Fabric, Region: r.region}, request)
 		})
 	}
 	calls.Wait()

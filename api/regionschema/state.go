@@ -2,15 +2,15 @@ package regionschema
 
 import (
 	"context"
-	"encoding/json"
 	"slices"
 	"time"
 
-	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/internal/deadline"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/scope/call"
+	"github.com/selvedge-db/selvedge/region"
 )
 
 // A placed collection is geo-partitioned: for example, its European rows are stored in the region "eu" and its American rows in "us".
@@ -33,6 +33,9 @@ type Promise struct {
 	BrokenIn  []string // the subset of PendingIn whose documents violate it
 }
 
+// stateCall returns the states by the keys of the request.
+var stateCall = call.Call[stateRequest, map[string]regionState]{Method: "definition-state", From: call.AnyLocation, To: call.Region, Shows: region.NoData}
+
 type stateRequest struct {
 	Keys []string // the keys of the collections' schema documents
 	Wait bool     // wait until the constraints are active
@@ -51,11 +54,7 @@ type regionPromise struct {
 }
 
 // handleState answers a stateRequest at a location that stores the region.
-func handleState(ctx context.Context, in regional.Inbound) ([]byte, error) {
-	var request stateRequest
-	if err := json.Unmarshal(in.Body, &request); err != nil {
-		return nil, err
-	}
+func handleState(ctx context.Context, in call.Inbound, request stateRequest) (map[string]regionState, error) {
 	states := map[string]regionState{}
 	for _, key := range request.Keys {
 		if id, ok := schema.IdentityOf(schema.Replicated, key); ok && request.Wait {
@@ -74,15 +73,7 @@ func handleState(ctx context.Context, in regional.Inbound) ([]byte, error) {
 		}
 		states[key] = state
 	}
-	return json.Marshal(states)
-}
-
-// states decodes the reply. It returns nil for a region that did not answer.
-func (r reply) states() (states map[string]regionState) {
-	if r.err != nil || json.Unmarshal(r.body, &states) != nil {
-		return nil
-	}
-	return states
+	return states, nil
 }
 
 // Describe returns the states of placed collections by name, with one call to each region.
@@ -95,12 +86,11 @@ func (d *Definitions) Describe(ctx context.Context, parent Parent, collections [
 		request.Keys = append(request.Keys, coll.Key())
 		out[coll.Name] = State{map[string]Promise{}, map[string]bool{}}
 	}
-	for _, r := range d.callRegions(ctx, parent, collections, methodState, request) {
-		states := r.states()
+	for _, r := range callRegions(ctx, d, parent, collections, stateCall, request) {
 		for _, coll := range collections {
 			// allRegions stands in for regions that could not be listed, which count as not answering.
 			if r.region == allRegions || coll.Placement.Includes(r.region) {
-				out[coll.Name].add(coll, r.region, states[coll.Key()])
+				out[coll.Name].add(coll, r.region, r.answer[coll.Key()])
 			}
 		}
 	}
@@ -135,17 +125,17 @@ func (d *Definitions) AwaitActive(ctx context.Context, parent Parent, coll *fabr
 		return
 	}
 	defer deadline.Suspend(ctx)()
-	d.callRegions(ctx, parent, []*fabric.Collection{coll}, methodState, stateRequest{Keys: []string{coll.Key()}, Wait: true})
+	callRegions(ctx, d, parent, []*fabric.Collection{coll}, stateCall, stateRequest{Keys: []string{coll.Key()}, Wait: true})
 }
 
 // AwaitIndex waits while a reachable region is building an index. It reports whether all regions have built it.
 func (d *Definitions) AwaitIndex(ctx context.Context, parent Parent, coll *fabric.Collection, index string) bool {
 	defer deadline.Suspend(ctx)()
 	for pause := 10 * time.Millisecond; ; pause = min(2*pause, time.Second) {
-		replies := d.callRegions(ctx, parent, []*fabric.Collection{coll}, methodState, stateRequest{Keys: []string{coll.Key()}})
-		replies = slices.DeleteFunc(replies, func(r reply) bool { return r.states()[coll.Key()].Filled[index] })
-		filling := slices.ContainsFunc(replies, func(r reply) bool {
-			_, exists := r.states()[coll.Key()].Filled[index]
+		replies := callRegions(ctx, d, parent, []*fabric.Collection{coll}, stateCall, stateRequest{Keys: []string{coll.Key()}})
+		replies = slices.DeleteFunc(replies, func(r reply[map[string]regionState]) bool { return r.answer[coll.Key()].Filled[index] })
+		filling := slices.ContainsFunc(replies, func(r reply[map[string]regionState]) bool {
+			_, exists := r.answer[coll.Key()].Filled[index]
 			return exists
 		})
 		if !filling || env.Sleep(ctx, d.clock, pause) != nil {

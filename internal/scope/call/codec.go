@@ -61,6 +61,12 @@ func Text() Codec[string] {
 	}
 }
 
+// Wrapped is the message inside a Tunnel, as it is.
+func Wrapped() Codec[[]byte] {
+	same := func(body []byte) ([]byte, error) { return body, nil }
+	return Codec[[]byte]{same, same}
+}
+
 // None is a request or a reply without content.
 type None struct{}
 

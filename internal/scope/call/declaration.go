@@ -22,6 +22,7 @@ type Declaration struct {
 
 func (q Call[R, T]) declaration() Declaration {
 	invariant.Check(q.Method != "" && q.From != 0 && q.To != 0 && (q.Shows != 0) != q.Tunnel, "the call %q must declare From, To and Shows", q.Method)
+	invariant.Check(q.Tunnel || reflect.TypeFor[R]() != reflect.TypeFor[[]byte](), "the call %q must declare the type of its request", q.Method)
 	invariant.Check(q.To&(Machine|Location) == 0 || q.To&Region == 0 && q.From != Members && (q.From == ThisLocation || region.Refuse.Releases(q.Shows)),
 		"the call %q has a target at which neither members nor the policy are checked", q.Method)
 	return Declaration{q.Method, q.From, q.To, q.Shows, q.As != nil, q.Tunnel, func(fill func(reflect.Value)) ([]byte, region.Data, bool) {
