@@ -50,7 +50,7 @@ func (d *regionDirectory) Handle(method string, h regional.Handler) {
 
 // Register implements call.Registry.
 func (d *regionDirectory) Register(e call.Endpoint) {
-	d.declarations.Store(e.Declaration().Method, e.Declaration())
+	d.declarations.Store(e.Declaration().Method, *showPart(d.node, new(e.Declaration())))
 	d.Handle(e.Declaration().Method, e.Serve)
 }
 
