@@ -14,6 +14,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/layout"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/location/erasure"
 	"github.com/selvedge-db/selvedge/internal/location/local"
 	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/mesh"
@@ -320,15 +321,14 @@ func (n *Node) WillRecords(name string) (records []fabric.RecordWrite, _ error) 
 // FinishedFilterChecks counts the regions against which a fabric has checked its MQTT filters. It is 0 while a check runs.
 func (n *Node) FinishedFilterChecks(name string) int {
 	h, err := n.find("demo", name)
-	if err != nil || !h.filterCheck.running.TryLock() {
-		return 0
+	count := 0
+	read := func() {
+		count, _ = local.InView(h.fabric, func(v *fabric.View) (int, error) {
+			data, _, err := h.fabric.Streams().Record(v, erasure.FilterChecksKey)
+			return bytes.Count(data, []byte(`"by":`)), err
+		})
 	}
-	defer h.filterCheck.running.Unlock()
-	count, _ := local.InView(h.fabric, func(v *fabric.View) (int, error) {
-		data, _, err := h.fabric.Streams().Record(v, filterChecksKey)
-		return bytes.Count(data, []byte(`"by":`)), err
-	})
-	if h.filterCheck.waiting.Load() {
+	if err != nil || !h.filterCheck.WhileIdle(read) {
 		return 0
 	}
 	return count
@@ -338,7 +338,7 @@ func (n *Node) FinishedFilterChecks(name string) int {
 func (n *Node) ForgetFilterChecks(ctx context.Context, name string) error {
 	f, err := n.Fabric("demo", name)
 	if err == nil {
-		_, err = f.Commit(ctx, fabric.Transaction{Records: []fabric.RecordWrite{{Key: filterChecksKey}}})
+		_, err = f.Commit(ctx, fabric.Transaction{Records: []fabric.RecordWrite{{Key: erasure.FilterChecksKey}}})
 	}
 	return err
 }

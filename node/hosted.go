@@ -15,6 +15,7 @@ import (
 	"github.com/selvedge-db/selvedge/compute/presence"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/member"
+	"github.com/selvedge-db/selvedge/internal/location/erasure"
 	"github.com/selvedge-db/selvedge/internal/location/local"
 	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/internal/waitlock"
@@ -48,11 +49,11 @@ type hosted struct {
 	rejoining   atomic.Bool                          // as a new incarnation, from before that is asked for until the fabric's data is here
 	copyStopped atomic.Bool                          // the disk has no room for the rest of the fabric's data
 	departure   departure
-	purger      regionPurger // zero if another machine runs the fabric
+	purger      erasure.Purger // zero if another machine runs the fabric
 	salvaging   waitlock.Mutex
 	again       waitlock.Mutex // held while transactions of an ended incarnation are committed again
 	salvaged    bool           // what only this incarnation had is in a file; guarded by salvaging
-	filterCheck filterCheckQueue
+	filterCheck erasure.FilterCheckQueue
 	witnessed   witnessed
 	watched     watched
 	reported    reported
@@ -102,8 +103,7 @@ func (n *Node) host(reg registry.Registration, joining bool, known []string, fir
 	if err != nil {
 		return nil, fmt.Errorf("fabric %s: %w", reg.ID, err)
 	}
-	h.purger = regionPurger{fabric: h.fabric, id: reg.ID, location: n.cfg.Location.Name, views: h.views.Load, files: n.files}
-	h.purger.parent, h.purger.actions = parentPurger{h}, new(actionWaits)
+	h.purger = n.erasure.NewPurger(h.asCopy())
 	for _, do := range first {
 		if err := do(h); err != nil {
 			return nil, errors.Join(err, h.fabric.Close())

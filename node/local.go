@@ -49,6 +49,7 @@ func (n *Node) useStore(db *store) {
 		m = s.follower.Machine
 	}
 	n.files = erasure.NewFiles(n.local, db.writable, m)
+	n.erasure.Files = n.files
 }
 
 // openCopy implements local.Copy.

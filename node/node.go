@@ -133,6 +133,7 @@ type Node struct {
 	founder     *founderCheck
 	local       *local.Location
 	files       *erasure.Files
+	erasure     *erasure.Service
 	elections   *restore.Elections
 	access      *access.Access
 	tenant      string
@@ -235,10 +236,9 @@ func newNode(cfg Config, s shared) *Node {
 	n.elections = newElections(n)
 	n.regions = &regionDirectory{node: n, absent: sync.OnceValue(func() *fabric.Fabric { return emptyFabric(s.env) })}
 	n.regions.routers = locationroute.NewRouters(cfg.Location.Name, s.env.Clock)
-	subjectService{n.regions, s.env}.register()
-	n.regions.Handle(purgeViewsMethod, n.regions.serveViewPurge)
-	n.regions.Handle(purgeFiltersMethod, n.regions.serveFilterPurge)
-	n.regions.Handle(erasedAmongMethod, serveErasedAmong)
+	n.erasure = newErasureService(n)
+	n.regions.Handle(parentVectorMethod, serveParentVector)
+	n.regions.Handle(silentSetMethod, setPurger{n}.serveSilentSet)
 	n.regions.Handle(methodCopyToParent, n.regions.serveDefinitions)
 	n.regions.Handle(spanning.Method, serveReservations)
 	n.since = n.env.Clock.Monotonic()

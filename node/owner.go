@@ -33,7 +33,7 @@ type ownerService func(h *hosted) (stop func())
 func ownerServices() []ownerService {
 	// This service erases or relocates the rows of a person (a data subject, as in the GDPR).
 	startSubjects := func(h *hosted) (stop func()) {
-		return h.startRunner(subjectService{h.node.regions, h.node.env}.runner(h.reg.Name, h.purger))
+		return h.startRunner(h.purger.Run)
 	}
 	return []ownerService{startReplication, startDelivery, startViews, startSearchRepair, startTriggers, startPipelines, startPresence, startSubjects, startReservations, startFileReclaimer,
 		startWills}

@@ -87,7 +87,7 @@ func (h *hosted) commitAgain() {
 			// A region stores personal data that only certain locations may hold. While this location was away, a person (data subject)
 			// may have been erased or moved to another region. The replay has dropped their writes, and erased data must now leave the disk.
 			if h.fabric.Scope.Region != "" {
-				n.go_(func(context.Context) { h.purger.purgeAfterRejoin(ctx) })
+				n.go_(func(context.Context) { h.purger.PurgeAfterRejoin(ctx) })
 			} else {
 				h.startFilterCheck()
 			}

@@ -223,7 +223,7 @@ func (h *hosted) dropNow() {
 	n.log.Info("fabric leaves this location", "fabric", h.reg.ID)
 	title, tenant := h.titled()
 	n.note(api.EventInfo, "fabric", tenant, "%s leaves this location, with its data", title)
-	if err := keepErasures(h); err != nil { // a damaged copy must not block its own drop
+	if err := n.erasure.KeepErasures(h.asCopy()); err != nil { // a damaged copy must not block its own drop
 		n.log.Error("the erasures of dropped regions could not be updated", "fabric", h.reg.ID, "error", err)
 	}
 	// A parent can have values of its regions. An outdated copy in a set can have those of regions that were dropped since.

@@ -50,8 +50,8 @@ const (
 	methodSucceedMember = "admin.succeed" // a member declines unless it can answer repeats in place of one that has left
 
 	// These have replies of their own.
-	methodKeptErasures = "admin.kept-erasures" // at a former member of a dropped region; see regionerasures.go
-	methodSurveyDrops  = "admin.survey-drops"  // at the location that builds the receipt of an erasure; see purgedropped.go
+	methodKeptErasures = "admin.kept-erasures" // at a former member of a dropped region; see erasure.Leaders
+	methodSurveyDrops  = "admin.survey-drops"  // at the location that builds the receipt of an erasure
 	methodConfirmDrops = "admin.confirm-drops" // a location of the parent declines unless it has purged the dropped regions
 )
 

@@ -255,7 +255,7 @@ func (c regionCall) handle(ctx context.Context) ([]byte, error) {
 		in.Fabric = parent
 		return handler.(regional.Handler)(ctx, in)
 	}
-	if d.declared(c.Method).To&call.Machine != 0 || c.Method == functions.FindResultMethod || c.Method == runningActionsMethod { // the region only names the set or machine, and may still be joining
+	if d.declared(c.Method).To&call.Machine != 0 || c.Method == functions.FindResultMethod { // the region only names the set or machine, and may still be joining
 		return handler.(regional.Handler)(ctx, in)
 	}
 	r, err := d.find(c.ref())

@@ -48,8 +48,6 @@ type regionDirectory struct {
 	claiming     regionLocks    // held by the parent's anchor during a creation
 	founding     regionLocks    // held while this location creates the first copy
 	joining      regionLocks    // held while the members of a new region get a moment to copy it
-	purging      sync.Map       // the running purges of dropped regions, and those of filters that are done
-	holdups      sync.Map       // holdupKey to what the purge of a subject waits for
 	peerSets     peerSets
 	// absent returns an empty stand-in for a parent that this machine does not have yet.
 	absent func() *fabric.Fabric

@@ -139,7 +139,7 @@ func (d *regionDirectory) serveRelayedCall(ctx context.Context, message []byte) 
 // serveLocationCall serves the call of another location.
 func (d *regionDirectory) serveLocationCall(ctx context.Context, from string, message []byte) ([]byte, error) {
 	request, err := regioncall.Decode(message)
-	ofParent := []string{spanning.Method, purgeViewsMethod, purgeFiltersMethod, runningActionsMethod, removedMachinesMethod, queue.Method}
+	ofParent := []string{spanning.Method, queue.Method}
 	if err != nil || request.Region == "" && !slices.Contains(ofParent, request.Method) && d.declared(request.Method).To&call.Parent == 0 {
 		return nil, &mesh.CallError{Code: codeMalformedCall, Message: "the call names no region"}
 	}

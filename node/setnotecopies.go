@@ -8,6 +8,7 @@ import (
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/location/erasure"
 	"github.com/selvedge-db/selvedge/internal/location/registry"
 )
 
@@ -52,17 +53,17 @@ func (d droppedStore) takeOver(ctx context.Context, set string) error {
 }
 
 func (d droppedStore) copyFrom(ctx context.Context, set string) error {
-	creations := map[regional.Ref]dropNote{} // the first note of each parent, which may be on an earlier page
-	for from := dropNoteSpace; from != ""; {
+	creations := map[regional.Ref]erasure.DropNote{} // the first note of each parent, which may be on an earlier page
+	for from := erasure.DropNoteSpace; from != ""; {
 		page, err := callSet[notePage](ctx, d.node.sets, set, callDroppedNotes, from)
 		if err != nil {
 			return err
 		}
-		byParent := map[regional.Ref]map[string]dropNote{}
+		byParent := map[regional.Ref]map[string]erasure.DropNote{}
 		for key, note := range page.Notes {
 			parent := parentOfNote(key)
 			if byParent[parent] == nil {
-				byParent[parent] = map[string]dropNote{}
+				byParent[parent] = map[string]erasure.DropNote{}
 			}
 			if byParent[parent][key] = note; note.ParentID != "" {
 				creations[parent] = note
@@ -79,7 +80,7 @@ func (d droppedStore) copyFrom(ctx context.Context, set string) error {
 }
 
 // merge adds notes of one parent. It only ever adds to a note, so that two sets stop copying from each other.
-func (d droppedStore) merge(parent regional.Ref, creation dropNote, notes map[string]dropNote) error {
+func (d droppedStore) merge(parent regional.Ref, creation erasure.DropNote, notes map[string]erasure.DropNote) error {
 	n, name := d.node, registry.FabricName{Tenant: parent.Tenant, Name: parent.Fabric}
 	n.sets.expiring.Lock()
 	defer n.sets.expiring.Unlock()
@@ -92,9 +93,9 @@ func (d droppedStore) merge(parent regional.Ref, creation dropNote, notes map[st
 	}
 	changed := map[string][]byte{}
 	for key, note := range notes {
-		note.Purged = ""                                                                   // a set that is restored later must not take its files for purged
-		if own, found, err := readDropNote(n.registry, []byte(key)); found && err == nil { // an unreadable one is replaced
-			merged := mergeErased(own.ErasedName, note.ErasedName)
+		note.Purged = ""                                                                           // a set that is restored later must not take its files for purged
+		if own, found, err := erasure.ReadDropNote(n.registry, []byte(key)); found && err == nil { // an unreadable one is replaced
+			merged := erasure.MergeErased(own.ErasedName, note.ErasedName)
 			if merged == own.ErasedName {
 				continue
 			}

@@ -91,7 +91,7 @@ func purgeScope(ctx context.Context, h *hosted, r scopePurge, further ...pebble.
 	}
 	request := r.request(h.reg.Number)
 	request.Ranges = append(request.Ranges, further...)
-	_, err = h.purger.files.Run(ctx, request)
+	_, err = h.node.files.Run(ctx, request)
 	return err
 }
 
@@ -290,9 +290,9 @@ func (p setPurger) removedMachines(ctx context.Context) ([]string, error) {
 	return runOnOwner(ctx, p.node, callRemovedMachines, struct{}{}, p.removedInLocation)
 }
 
-// awaitCurrent waits for a passive copy of the parent. One that lags could lack a query, pipeline or filter that has read the region.
-func (p parentPurger) awaitCurrent(ctx context.Context) error {
-	n, parent := p.region.node, p.region.parent.resolve()
+// awaitParent waits for a passive copy of the parent. One that lags could lack a query, pipeline or filter that has read the region.
+func awaitParent(ctx context.Context, of *hosted) error {
+	n, parent := of.node, of.parent.resolve()
 	if parent == nil || n.routes.OtherSet(parent.reg.Route()) == "" {
 		return nil
 	}

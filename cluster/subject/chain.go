@@ -93,7 +93,7 @@ func (m *Member) handleSearch(ctx context.Context, q gapSearch) (neighbours, err
 func (m *Member) searchRegions(ctx context.Context, lost Link) (all neighbours, err error) {
 	regions, err := m.Regions()
 	for _, name := range regions {
-		n, failure := call[neighbours](ctx, m, name, searchMethod, gapSearch{lost, m.Dropped()})
+		n, failure := callRegion[neighbours](ctx, m, name, searchMethod, gapSearch{lost, m.Dropped()})
 		if failure != nil && !isRegionDropped(failure) {
 			err = failure
 		}
@@ -108,7 +108,7 @@ func (m *Member) searchRegions(ctx context.Context, lost Link) (all neighbours, 
 // and needs only Member.Call. It does not search beyond a region that fails.
 func (m *Member) RegionsToErase(ctx context.Context, name string) (regions []string, _ error) {
 	for l := LinkTo(name); l != (Link{}); {
-		p, err := call[Part](ctx, m, l.Region, partMethod, l)
+		p, err := callRegion[Part](ctx, m, l.Region, partMethod, l)
 		switch {
 		case err != nil && len(regions) == 0:
 			return nil, err
@@ -149,17 +149,17 @@ func (c *chainErasure) closeLatest(ctx context.Context, name string) (Link, erro
 	}
 	for err == nil && p.Next != (Link{}) {
 		next := Erasure{Link: p.Next, Name: p.NextName, Now: c.now}
-		p, err = call[Part](ctx, c.Member, next.Region, closeMethod, next)
+		p, err = callRegion[Part](ctx, c.Member, next.Region, closeMethod, next)
 		// An imported name links back, unless its region was created again or restored.
 		if lost := isRegionDropped(err) || err == nil && len(p.Links) == 0; lost {
 			later, found := c.laterName(ctx, next.Link)
 			if !found {
 				e.Earlier = true // erases a name although its subject has moved on
-				_, err = call[Part](ctx, c.Member, e.Region, closeMethod, e)
+				_, err = callRegion[Part](ctx, c.Member, e.Region, closeMethod, e)
 				break
 			}
 			next = Erasure{Link: later, Now: c.now}
-			p, err = call[Part](ctx, c.Member, next.Region, closeMethod, next)
+			p, err = callRegion[Part](ctx, c.Member, next.Region, closeMethod, next)
 		}
 		if e = next; p.Seen != "" { // older versions send none
 			c.seen[e.Region] = p.Seen
@@ -233,11 +233,11 @@ func (c *chainErasure) partOrProblem(ctx context.Context, l Link, isLatest bool)
 
 // part returns the progress of one name. If its record is lost, Links has the name before it.
 func (c *chainErasure) part(ctx context.Context, l Link, isLatest bool) (Part, error) {
-	p, err := call[Part](ctx, c.Member, l.Region, partMethod, l)
+	p, err := callRegion[Part](ctx, c.Member, l.Region, partMethod, l)
 	again := c.beyondGap[l] || p.Repeat || p.AwaitsHistory && c.now && !isLatest
 	// A region without a record of the name was created again or restored, possibly after it heard of the erasure.
 	if p.Absent && !isLatest || err == nil && again {
-		p, err = call[Part](ctx, c.Member, l.Region, closeMethod, Erasure{Link: l, Now: c.now, Earlier: again, IsAlias: c.aliases[l]})
+		p, err = callRegion[Part](ctx, c.Member, l.Region, closeMethod, Erasure{Link: l, Now: c.now, Earlier: again, IsAlias: c.aliases[l]})
 	}
 	if isRegionDropped(err) {
 		p, err = Part{Link: l, State: Dropped}, nil

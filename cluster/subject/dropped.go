@@ -116,7 +116,7 @@ func (c *chainErasure) mayBeReused(ctx context.Context, first Link) bool {
 	if !slices.Contains(c.Dropped(), first.Region) {
 		return false
 	}
-	p, err := call[Part](ctx, c.Member, first.Region, partMethod, first)
+	p, err := callRegion[Part](ctx, c.Member, first.Region, partMethod, first)
 	if isRegionDropped(err) || err == nil && p.State != Pending {
 		return false
 	}

@@ -2,11 +2,12 @@ package subject
 
 import (
 	"context"
-	"encoding/json"
 	"slices"
 
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/feature"
+	"github.com/selvedge-db/selvedge/internal/scope/call"
+	"github.com/selvedge-db/selvedge/region"
 )
 
 // A person (a data subject, as in the GDPR) has rows in one region, a geo-partition that only some locations replicate. The rows
@@ -28,37 +29,34 @@ const (
 	searchMethod = "subject.search"
 )
 
-// Handler answers a call with a JSON body at m, this location's replica of a region. Every call can be repeated.
-type Handler func(ctx context.Context, m *Member, body []byte) ([]byte, error)
-
-// Handlers returns the handlers by method. The API's operations call the first five.
-func Handlers() map[string]Handler {
-	return map[string]Handler{
-		"subject.move":    handler((*Member).Move),
-		"subject.cancel":  handler((*Member).Cancel),
-		"subject.erase":   handler((*Member).Erase),
-		"subject.list":    handler((*Member).listClosed),
-		"subject.inherit": handler((*Member).inherit),
-		importMethod:      handler((*Member).handleImport),
-		"subject.import":  handler((*Member).handleImport), // 0.4.0 calls it for a move that has one page of documents
-		closeMethod:       handler((*Member).handleClose),
-		partMethod:        handler((*Member).handlePart),
-		searchMethod:      handler((*Member).handleSearch),
-	}
+// Register installs the handlers of the calls to a region. member returns this location's replica of it. Every call can be repeated.
+// The API's operations send the first five.
+func Register(registry call.Registry, member func(call.Inbound) *Member) {
+	r := registrar{registry, member}
+	handle(r, "subject.move", (*Member).Move)
+	handle(r, "subject.cancel", (*Member).Cancel)
+	handle(r, "subject.erase", (*Member).Erase)
+	handle(r, "subject.list", (*Member).listClosed)
+	handle(r, "subject.inherit", (*Member).inherit)
+	handle(r, importMethod, (*Member).handleImport)
+	handle(r, "subject.import", (*Member).handleImport) // 0.4.0 calls it for a move that has one page of documents
+	handle(r, closeMethod, (*Member).handleClose)
+	handle(r, partMethod, (*Member).handlePart)
+	handle(r, searchMethod, (*Member).handleSearch)
 }
 
-func handler[Request, Reply any](method func(*Member, context.Context, Request) (Reply, error)) Handler {
-	return func(ctx context.Context, m *Member, body []byte) ([]byte, error) {
-		var request Request
-		if err := json.Unmarshal(body, &request); err != nil {
-			return nil, err
-		}
-		reply, err := method(m, ctx, request)
-		if err != nil {
-			return nil, err
-		}
-		return json.Marshal(reply)
-	}
+type registrar struct {
+	registry call.Registry
+	member   func(call.Inbound) *Member
+}
+
+// handle declares a call that every policy admits, because a subject must be movable and erasable from any location. Replies have
+// hashes, progress and the names of that subject. The rows in an import are those of the sending region, whose policy the API has checked.
+func handle[Request, Reply any](r registrar, method string, serve func(*Member, context.Context, Request) (Reply, error)) {
+	declared := call.Call[Request, Reply]{Method: method, From: call.AnyLocation, To: call.Region, Shows: region.HashData}
+	declared.Handle(r.registry, func(ctx context.Context, in call.Inbound, request Request) (Reply, error) {
+		return serve(r.member(in), ctx, request)
+	})
 }
 
 // EraseRequest asks to erase a subject of this region.

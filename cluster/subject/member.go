@@ -133,7 +133,7 @@ func isRegionDropped(err error) bool {
 	return err != nil && errcode.From(err).Code == errcode.RegionNotFound
 }
 
-func call[Reply any](ctx context.Context, m *Member, region, method string, request any) (reply Reply, err error) {
+func callRegion[Reply any](ctx context.Context, m *Member, region, method string, request any) (reply Reply, err error) {
 	body, err := json.Marshal(request)
 	if err != nil {
 		return reply, err

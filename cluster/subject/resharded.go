@@ -101,7 +101,7 @@ func (m *Member) eraseOtherName(ctx context.Context, e Erasure) Receipt {
 	closing, cancel := context.WithTimeout(ctx, replyTimeout)
 	defer cancel()
 	c := m.newChainErasure(e.Now)
-	switch p, err := call[Part](closing, m, e.Region, closeMethod, e); {
+	switch p, err := callRegion[Part](closing, m, e.Region, closeMethod, e); {
 	case isRegionDropped(err): // the receipt covers what it has left
 	case err != nil:
 		return pendingReceipt(e.Name, redactError(err))

@@ -140,7 +140,7 @@ func (r *Runner) execute(ctx context.Context, hash string, step Step) (progresse
 		return true, r.sendOffer(ctx, step.Offer)
 	case len(step.Notify) > 0: // pass an erasure on to other regions
 		for _, e := range step.Notify {
-			if _, failure := call[Part](ctx, &r.Member, e.Region, closeMethod, e); failure != nil && !isRegionDropped(failure) {
+			if _, failure := callRegion[Part](ctx, &r.Member, e.Region, closeMethod, e); failure != nil && !isRegionDropped(failure) {
 				err = failure
 			}
 		}
@@ -163,7 +163,7 @@ func (r *Runner) reasonToStay(ctx context.Context, name string) (string, error) 
 }
 
 func (r *Runner) sendOffer(ctx context.Context, o *Offer) error {
-	answer, err := call[Answer](ctx, &r.Member, LinkTo(o.To).Region, importMethod, o)
+	answer, err := callRegion[Answer](ctx, &r.Member, LinkTo(o.To).Region, importMethod, o)
 	if err != nil {
 		return err
 	}

@@ -17,6 +17,8 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/scope/call"
+	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/store/kv/memory"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -79,11 +81,22 @@ func (w *fixture) regionNames() ([]string, error) {
 	return names, nil
 }
 
+// endpoints is a call.Registry in which each fabric has one region, with the fabric's name.
+type endpoints map[string]call.Endpoint
+
+func (e endpoints) Register(one call.Endpoint) { e[one.Declaration().Method] = one }
+func (endpoints) URLs(call.Ref) []string       { return nil }
+func (endpoints) List(_, name string) ([]call.Info, error) {
+	return []call.Info{{Region: region.Region{Name: name}, Member: true}}, nil
+}
+
 func (w *fixture) call(ctx context.Context, name, method string, body []byte) ([]byte, error) {
 	if w.regionByName(name) == nil {
 		return nil, errcode.Fail(errcode.RegionNotFound, "%s", name)
 	}
-	reply, err := Handlers()[method](ctx, &w.regionByName(name).Member, body)
+	all := endpoints{}
+	Register(all, func(call.Inbound) *Member { return &w.regionByName(name).Member })
+	reply, err := all[method].Serve(ctx, call.Inbound{Ref: call.Ref{Fabric: name, Region: name}, Body: body})
 	if method == importMethod && w.repliesToLose.Add(-1) >= 0 {
 		return nil, errcode.Fail(errcode.RegionUnreachable, "the reply was lost")
 	}

@@ -320,3 +320,13 @@ func (r Reader) Everywhere() map[string]bool {
 	}
 	return out
 }
+
+// Drops returns the latest listing of a region, and its dropped creations in the present parent.
+func (r Reader) Drops(ref regional.Ref) (listing.Listing, []clock.Origin, error) {
+	name := registry.FabricName{Tenant: ref.Tenant, Name: ref.FabricName()}
+	latest, err := r.LatestOf(name)
+	if r.System == nil {
+		return listing.Listing{}, nil, err
+	}
+	return latest[name], latest[name].DroppedIn(r.ParentIn(latest, ref)), err
+}

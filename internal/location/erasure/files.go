@@ -29,20 +29,20 @@ import (
 
 // Files purges the files of all machines of a location.
 type Files struct {
-	Db       kv.DB
+	db       kv.DB
 	writable func() kv.DB // returns a store that takes writes outside of all fabrics
 	disk     *pebble.DB
 	folder   string
 	Machine  *machine.Machine // nil in a location of one machine
-	Clock    env.Clock
-	Log      *slog.Logger
+	clock    env.Clock
+	log      *slog.Logger
 	purging  chan struct{} // a semaphore, held while a single machine purges its folder
 	departed departedQueue
 }
 
 // NewFiles returns the one purger of a store. m is nil in a location of one machine.
 func NewFiles(l *local.Location, writable func() kv.DB, m *machine.Machine) *Files {
-	return &Files{Db: l.Registry.DB, writable: writable, disk: l.Disk, folder: l.Folder, Machine: m, Clock: l.Env.Clock, Log: l.Log, purging: make(chan struct{}, 1)}
+	return &Files{db: l.Registry.DB, writable: writable, disk: l.Disk, folder: l.Folder, Machine: m, clock: l.Env.Clock, log: l.Log, purging: make(chan struct{}, 1)}
 }
 
 // OfflineFiles purges a restored store that no location has opened yet.
@@ -53,7 +53,7 @@ func OfflineFiles(db *pebble.DB, folder string) *Files {
 // Run purges the key ranges of r, and all departed regions, since one may be an earlier copy of r's region. It returns their keys
 // under registry.DepartedPrefix.
 func (p *Files) Run(ctx context.Context, r machine.PurgeRequest) (departed [][]byte, err error) {
-	it, err := p.Db.Scan([]byte(registry.DepartedPrefix), layout.End([]byte(registry.DepartedPrefix)))
+	it, err := p.db.Scan([]byte(registry.DepartedPrefix), layout.End([]byte(registry.DepartedPrefix)))
 	if err != nil {
 		return nil, err
 	}
@@ -103,11 +103,11 @@ func (p *Files) Run(ctx context.Context, r machine.PurgeRequest) (departed [][]b
 // missedRanges returns the ranges of all copies that the set has deleted, if r is an erasure and a removed machine was taken back.
 // That machine has missed the purges of departed copies in the meantime, and nothing lists those any longer.
 func (p *Files) missedRanges(r machine.PurgeRequest) (ranges []pebble.Range, _ error) {
-	removed, err := registry.KeySuffixes(p.Db, registry.RemovedMachinePrefix)
+	removed, err := registry.KeySuffixes(p.db, registry.RemovedMachinePrefix)
 	if err != nil || r.FabricID == "" || !machine.HasMember(p.Machine, removed) {
 		return nil, err
 	}
-	regs, err := registry.ReadRegistrations(p.Db)
+	regs, err := registry.ReadRegistrations(p.db)
 	if err != nil {
 		return nil, err
 	}
@@ -150,11 +150,11 @@ func (p *Files) RunAndUnlist(ctx context.Context, r machine.PurgeRequest) error 
 	if err != nil || len(departed) == 0 {
 		return err
 	}
-	batch := p.Db.NewBatch()
+	batch := p.db.NewBatch()
 	for _, key := range departed {
 		batch.Delete(key)
 	}
-	return registry.New(p.Db).Apply(batch)
+	return registry.New(p.db).Apply(batch)
 }
 
 // departedQueue lets one purge of departed regions run, and one wait. Each covers all that are listed when it begins.
@@ -172,7 +172,7 @@ func (p *Files) PurgeDepartedSoon(ctx context.Context) {
 	if p.departed.delayed.Swap(true) {
 		return
 	}
-	err := env.Sleep(ctx, p.Clock, departedDelay)
+	err := env.Sleep(ctx, p.clock, departedDelay)
 	if p.departed.delayed.Store(false); err == nil {
 		p.PurgeDeparted(ctx)
 	}
@@ -186,10 +186,10 @@ func (p *Files) PurgeDeparted(ctx context.Context) {
 		queue.waiting.Store(false)
 		err := p.RunAndUnlist(ctx, machine.PurgeRequest{})
 		queue.running.Unlock()
-		if err == nil || env.Sleep(ctx, p.Clock, PurgeRetry().Delay(attempt)) != nil {
+		if err == nil || env.Sleep(ctx, p.clock, purgeRetry().Delay(attempt)) != nil {
 			return
 		}
-		p.Log.Warn("a region that has left is still in the files of the location; the purge is repeated", "error", err)
+		p.log.Warn("a region that has left is still in the files of the location; the purge is repeated", "error", err)
 	}
 }
 
@@ -210,12 +210,12 @@ func RangesOf(id string, number uint32) []pebble.Range {
 	return []pebble.Range{PrefixRange(layout.Prefix(number)), PrefixRange(registry.UnsentPrefix(id))}
 }
 
-func PurgeRetry() backoff.Policy {
+func purgeRetry() backoff.Policy {
 	return backoff.Policy{Min: 100 * time.Millisecond, Max: 5 * time.Minute}
 }
 
 const (
-	MaxRemovalsPerCommit = 1000             // writes per transaction
+	maxRemovalsPerCommit = 1000             // writes per transaction
 	ViewsTimeout         = 10 * time.Second // limits one wait for materialized views
 )
 
@@ -224,14 +224,14 @@ func RemoveAuxiliaryData(ctx context.Context, f *fabric.Fabric, e fabric.Erasure
 	for {
 		// First remove the documents of collections that are not geo-partitioned, such as timers. Without IgnoreSubjects, the fabric would
 		// refuse writes for an erased or moved subject.
-		writes, err := local.InView(f, func(v *fabric.View) ([]fabric.Write, error) { return e.UnplacedRemovals(v, MaxRemovalsPerCommit) })
+		writes, err := local.InView(f, func(v *fabric.View) ([]fabric.Write, error) { return e.UnplacedRemovals(v, maxRemovalsPerCommit) })
 		if err == nil && len(writes) > 0 {
 			_, err = f.Commit(ctx, fabric.Transaction{Writes: writes, IgnoreSubjects: true})
 		}
 		if err != nil {
 			return err
 		}
-		if len(writes) < MaxRemovalsPerCommit {
+		if len(writes) < maxRemovalsPerCommit {
 			return e.Sweep().Run(ctx, f) // deletes messages, change events, points and conflict records
 		}
 	}

@@ -16,7 +16,7 @@ import (
 )
 
 // A restore writes past package physical, so no redo log or move of a backup can continue. Each complete copy becomes an ordinary
-// restored fabric with a registry.CopyRole, and the sets decide at their start which one serves (setrecovery.go).
+// restored fabric with a registry.CopyRole, and the sets decide at their start which one serves.
 
 // detachCopies prepares the store of a replica set for markFabrics. It can be repeated.
 func (r Restorer) detachCopies(restored registry.Registry) error {

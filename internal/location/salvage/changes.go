@@ -14,7 +14,7 @@ import (
 )
 
 // A salvage file has the content of each change of a log entry. What concerns a document has its key, by which an erasure finds it
-// later (salvageclean.go).
+// later (clean.go).
 
 // addEntry adds a log entry.
 func (s *Writer) addEntry(core *fabric.Core, stamp clock.Stamp, changes []codec.Change) error {

@@ -1,4 +1,4 @@
-package node
+package erasure
 
 import (
 	"cmp"
@@ -9,14 +9,14 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/selvedge-db/selvedge/api"
-	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/cluster/subject"
 	"github.com/selvedge-db/selvedge/compute/matview"
 	"github.com/selvedge-db/selvedge/compute/outbox"
 	"github.com/selvedge-db/selvedge/compute/pipelinerunner"
+	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/location/local"
+	"github.com/selvedge-db/selvedge/internal/scope/call"
 )
 
 var errNoParent = errors.New("the global collections are not at this location yet")
@@ -34,12 +34,12 @@ type parentCopies struct {
 // purgedSourcesKey is the key of the last parentCopies.dropped that this member has had purged.
 const purgedSourcesKey = "\x01purged-sources"
 
-func copiesInParent(region *hosted) (c parentCopies, parent *hosted, err error) {
-	if parent = region.parent.resolve(); parent == nil {
+func copiesInParent(region local.Copy) (c parentCopies, parent local.Copy, err error) {
+	if parent = region.Parent(); parent == nil {
 		return c, nil, errNoParent
 	}
-	f, name := region.fabric, region.reg.Ref().Region
-	c.views, c.sources = matview.MayHaveCopied(parent.fabric, name), subject.SourcesOf(parent.fabric, name)
+	f, name := region.Fabric(), region.Named().Ref().Region
+	c.views, c.sources = matview.MayHaveCopied(parent.Fabric(), name), subject.SourcesOf(parent.Fabric(), name)
 	purged, err := local.InView(f, func(v *fabric.View) ([]byte, error) {
 		stored, _, err := f.Streams().Record(v, purgedSourcesKey)
 		return slices.Clone(stored), err
@@ -48,8 +48,8 @@ func copiesInParent(region *hosted) (c parentCopies, parent *hosted, err error) 
 		c.dropped = ""
 	}
 	var joinsErr, requestsErr error
-	c.joins, joinsErr = pipelinerunner.JoinsOf(parent.fabric, name)
-	c.requests, requestsErr = outbox.FindGlobalRequests(parent.fabric)
+	c.joins, joinsErr = pipelinerunner.JoinsOf(parent.Fabric(), name)
+	c.requests, requestsErr = outbox.FindGlobalRequests(parent.Fabric())
 	return c, parent, cmp.Or(err, joinsErr, requestsErr)
 }
 
@@ -73,26 +73,26 @@ func (c parentCopies) wereLogged() bool {
 }
 
 // held returns the erased subjects that the parent still stores, each with what the operator must do. A purge of the parent would be too early.
-func (p parentPurger) held(c parentCopies, parent *hosted, hashes []string) (map[string]string, error) {
+func (p parentPurger) held(c parentCopies, parent local.Copy, hashes []string) (map[string]string, error) {
 	if !c.joins.InParent() && len(c.requests.All)+len(c.sources.Existing) == 0 {
 		return nil, nil
 	}
-	erasedAt, err := subject.ErasedAtWithAliases(p.region.fabric, hashes)
+	erasedAt, err := subject.ErasedAtWithAliases(p.region.Fabric(), hashes)
 	if err != nil || len(erasedAt) == 0 {
 		return nil, err
 	}
-	held, err := local.InView(parent.fabric, func(v *fabric.View) (map[string]string, error) {
-		return c.sources.Holding(v, p.region.reg.Ref().Region, slices.Collect(maps.Keys(erasedAt)))
+	held, err := local.InView(parent.Fabric(), func(v *fabric.View) (map[string]string, error) {
+		return c.sources.Holding(v, p.region.Named().Ref().Region, slices.Collect(maps.Keys(erasedAt)))
 	})
-	markedAt, marksErr := local.InView(p.region.fabric, fabric.Erasure{Subjects: hashes}.MarkedAt)
+	markedAt, marksErr := local.InView(p.region.Fabric(), fabric.Erasure{Subjects: hashes}.MarkedAt)
 	err = cmp.Or(err, marksErr)
 	inStreams := map[int64]string{} // the subjects of one pass share their mark, and so one scan
 	for hash, ms := range erasedAt {
-		reason, failure := c.joins.Holdup(parent.fabric, ms)
+		reason, failure := c.joins.Holdup(parent.Fabric(), ms)
 		if reason == "" && failure == nil {
 			readMs := cmp.Or(markedAt[hash], math.MaxInt64) // its rows can be read for a while after the erasure has begun
 			if _, scanned := inStreams[readMs]; !scanned {
-				inStreams[readMs], failure = c.streamHoldup(parent.fabric, readMs)
+				inStreams[readMs], failure = c.streamHoldup(parent.Fabric(), readMs)
 			}
 			reason = inStreams[readMs]
 		}
@@ -141,15 +141,15 @@ func purgeRequests(ctx context.Context, parent *fabric.Fabric, readMs map[string
 	case err != nil:
 		return err
 	case handled.Holdup != "":
-		return api.Fail(api.Overloaded, "%s", handled.Holdup)
+		return errcode.Fail(errcode.Overloaded, "%s", handled.Holdup)
 	}
 	return handled.Delete(ctx, parent, readMs)
 }
 
 // lastReads returns, for those of some subjects whose erasure is unfinished, the latest time at which their rows were readable.
 func (p parentPurger) lastReads(hashes []string) (map[string]int64, error) {
-	erasedAt, err := subject.ErasedAtWithAliases(p.region.fabric, hashes)
-	markedAt, marksErr := local.InView(p.region.fabric, fabric.Erasure{Subjects: hashes}.MarkedAt)
+	erasedAt, err := subject.ErasedAtWithAliases(p.region.Fabric(), hashes)
+	markedAt, marksErr := local.InView(p.region.Fabric(), fabric.Erasure{Subjects: hashes}.MarkedAt)
 	for hash, erasedMs := range erasedAt {
 		erasedAt[hash] = max(erasedMs, markedAt[hash])
 	}
@@ -164,7 +164,7 @@ func checkExpired(parent *fabric.Fabric, region string, readMs int64) error {
 	joins, joinsErr := pipelinerunner.JoinsOf(parent, region)
 	reason, err := joins.StreamHoldup(parent, readMs)
 	if reason != "" {
-		return api.Fail(api.Overloaded, "%s", reason)
+		return errcode.Fail(errcode.Overloaded, "%s", reason)
 	}
 	return cmp.Or(joinsErr, err)
 }
@@ -174,13 +174,13 @@ func (p parentPurger) notePurgedSources(ctx context.Context, c parentCopies) err
 	if c.dropped == "" {
 		return nil
 	}
-	_, err := p.region.fabric.Commit(ctx, fabric.Transaction{Records: []fabric.RecordWrite{{Key: purgedSourcesKey, Data: []byte(c.dropped)}}})
+	_, err := p.region.Fabric().Commit(ctx, fabric.Transaction{Records: []fabric.RecordWrite{{Key: purgedSourcesKey, Data: []byte(c.dropped)}}})
 	return err
 }
 
-// holdupKey is a key of regionDirectory.holdups.
+// holdupKey is a key of Service.holdups.
 type holdupKey struct {
-	region regional.Ref
+	region call.Ref
 	hash   string
 }
 
@@ -193,12 +193,12 @@ func holdAll(held map[string]string, hashes []string, problem string) string {
 }
 
 // noteHoldups keeps for the receipt what the last purge of some subjects has found in its way.
-func (p regionPurger) noteHoldups(hashes []string, held map[string]string) {
+func (p Purger) noteHoldups(hashes []string, held map[string]string) {
 	for _, hash := range hashes {
-		if key := (holdupKey{p.parent.region.reg.Ref(), hash}); held[hash] != "" {
-			p.parent.region.node.regions.holdups.Store(key, held[hash])
+		if key := (holdupKey{p.parent.region.Named().Ref(), hash}); held[hash] != "" {
+			p.holdups.Store(key, held[hash])
 		} else {
-			p.parent.region.node.regions.holdups.Delete(key)
+			p.holdups.Delete(key)
 		}
 	}
 }

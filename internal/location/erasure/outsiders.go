@@ -1,15 +1,12 @@
-package node
+package erasure
 
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"slices"
 	"time"
 
-	"github.com/selvedge-db/selvedge/api"
-	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/cluster/subject"
 	"github.com/selvedge-db/selvedge/compute/function"
 	"github.com/selvedge-db/selvedge/compute/matview"
@@ -18,12 +15,14 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/location/directory"
 	"github.com/selvedge-db/selvedge/internal/location/local"
+	"github.com/selvedge-db/selvedge/internal/scope/call"
+	"github.com/selvedge-db/selvedge/region"
 )
 
 // absentOutsiders returns the former locations of a parent. Each may have data of a region: in its copy of the parent, in salvage files,
 // or in the memory of a query, of which nothing keeps a record. No purge reaches them, so receipts name them.
-func absentOutsiders(parent *fabric.Fabric, regionName string) ([]string, error) {
-	holders, err := absentFilterHolders(parent, regionName)
+func (s *Service) absentOutsiders(parent *fabric.Fabric, regionName string) ([]string, error) {
+	holders, err := s.absentFilterHolders(parent, regionName)
 	if err != nil {
 		return nil, err
 	}
@@ -45,22 +44,14 @@ func hasReachedParent(parent *fabric.Fabric, regionName string) (bool, error) {
 	return joins.InParent() || len(requests.All) > 0 || hadActions, cmp.Or(joinsErr, err, actionsErr)
 }
 
-// removedMachinesMethod asks the parent at a location for the names of that location's former machines and sets, as JSON.
-const removedMachinesMethod = "removed-machines.1"
-
-func (p setPurger) serveRemovedMachines(ctx context.Context, _ regional.Inbound) ([]byte, error) {
-	names, err := p.removedMachines(ctx)
-	if err != nil {
-		return nil, err
-	}
-	return json.Marshal(names)
-}
+// removedMachinesCall asks the parent at a location for the names of that location's former machines and sets.
+var removedMachinesCall = call.Call[call.None, []string]{Method: "removed-machines.1", From: call.AnyLocation, To: call.Parent, Shows: region.NoData, Request: call.Empty()}
 
 // removedMachines returns subject.Confirmation.RemovedMachines for some purged subjects. Only an erasure has a receipt, so a move asks no outsider.
 func (p parentPurger) removedMachines(ctx context.Context, hashes []string) ([]string, error) {
-	n, ref := p.region.node, p.region.reg.Ref()
-	names, err := setPurger{n}.removedMachines(ctx)
-	erasedAt, erasedErr := subject.ErasedAtWithAliases(p.region.fabric, hashes)
+	ref := p.region.Named().Ref()
+	names, err := p.Sets.RemovedMachines(ctx)
+	erasedAt, erasedErr := subject.ErasedAtWithAliases(p.region.Fabric(), hashes)
 	if err = cmp.Or(err, erasedErr); err != nil || len(erasedAt) == 0 {
 		return names, err
 	}
@@ -71,9 +62,8 @@ func (p parentPurger) removedMachines(ctx context.Context, hashes []string) ([]s
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
 	for _, location := range outsiders {
-		var removed []string
-		reply, err := n.regions.CallAt(ctx, location, regional.Ref{Tenant: ref.Tenant, Fabric: ref.Fabric}, removedMachinesMethod, nil)
-		if err = cmp.Or(err, json.Unmarshal(reply, &removed)); err != nil {
+		removed, err := removedMachinesCall.SendAt(ctx, p.Regions, location, parentOf(ref), call.None{})
+		if err != nil {
 			return nil, fmt.Errorf("location %s must be up and upgraded, with all its replica sets: %w", location, err)
 		}
 		for _, name := range removed {
@@ -85,16 +75,16 @@ func (p parentPurger) removedMachines(ctx context.Context, hashes []string) ([]s
 
 // outsidersWithData returns the present outsiders whose copy of the parent may ever have had data of the region.
 func (p parentPurger) outsidersWithData() ([]string, error) {
-	name := p.region.reg.Ref().Region
-	locations, err := p.registered(func(parent *hosted) ([]string, error) {
-		if reached, err := hasReachedParent(parent.fabric, name); err != nil {
+	name := p.region.Named().Ref().Region
+	locations, err := p.registered(func(parent local.Copy) ([]string, error) {
+		if reached, err := hasReachedParent(parent.Fabric(), name); err != nil {
 			return nil, err
 		} else if reached {
 			return p.locations(parent)
 		}
-		holders, err := filterHolders(parent, name)
-		readers, readersErr := local.InView(p.region.fabric, api.LiveReaders)
+		holders, err := p.filterHolders(parent, name)
+		readers, readersErr := local.InView(p.region.Fabric(), p.Readers.LiveReaders)
 		return slices.Compact(slices.Sorted(slices.Values(append(holders, readers...)))), cmp.Or(err, readersErr)
 	})
-	return slices.DeleteFunc(locations, func(location string) bool { return location == p.region.node.cfg.Location.Name }), err
+	return slices.DeleteFunc(locations, func(location string) bool { return location == p.Name }), err
 }

@@ -1,4 +1,4 @@
-package node
+package erasure
 
 import (
 	"cmp"
@@ -10,26 +10,46 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/selvedge-db/selvedge/api"
-	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/cluster/subject"
 	"github.com/selvedge-db/selvedge/compute/function"
 	"github.com/selvedge-db/selvedge/compute/pipelinerunner"
+	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/layout"
 	"github.com/selvedge-db/selvedge/internal/location/directory"
-	"github.com/selvedge-db/selvedge/internal/location/erasure"
 	"github.com/selvedge-db/selvedge/internal/location/local"
+	"github.com/selvedge-db/selvedge/internal/scope/call"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/store/kv/pebble"
 )
 
 // A global materialized query copies values of a region into the parent, at every location. So before a member confirms a purge, it
-// has the parent purged at its own location and at all outsiders. purgeparent.go has the other ways in which data reaches the parent.
+// has the parent purged at its own location and at all outsiders. parent.go has the other ways in which data reaches the parent.
 
-// purgeViewsMethod is the RPC to the parent at one location. It takes a viewPurge, and returns the marks that are done, both as JSON.
-const purgeViewsMethod = "purge-global-views.1"
+// purgeViewsCall goes to the parent at one location, and returns the marks that are done. The reply to Live and Record has no bytes.
+var purgeViewsCall = call.Call[viewPurge, purgedMarks]{
+	Method: "purge-global-views.1", From: call.AnyLocation, To: call.Parent, Shows: region.NoData,
+	Reply: call.Codec[purgedMarks]{
+		Encode: func(m purgedMarks) ([]byte, error) {
+			if m.none {
+				return nil, nil
+			}
+			return json.Marshal(m.done)
+		},
+		Decode: func(body []byte) (m purgedMarks, err error) {
+			if m.none = len(body) == 0; !m.none {
+				err = json.Unmarshal(body, &m.done)
+			}
+			return m, err
+		},
+	},
+}
+
+type purgedMarks struct {
+	done []string // sorted, as in the request
+	none bool     // the request was not about marks
+}
 
 type viewPurge struct {
 	Region string   `json:"region"`
@@ -52,42 +72,39 @@ type viewPurge struct {
 	Record bool `json:"record,omitempty"`
 }
 
-// parentPurger purges what the parent has derived from a region. The zero value does nothing.
-type parentPurger struct{ region *hosted }
+// parentPurger purges what the parent has derived from a region.
+type parentPurger struct {
+	*Service
+	region local.Copy
+}
 
 // liveRanges returns where live queries over a shard keep their state.
 func (p parentPurger) liveRanges() []pebble.Range {
-	if p.region == nil {
+	parent := p.region.Parent()
+	if _, isShard := region.CutShard(p.region.Named().Ref().Region); !isShard || parent == nil {
 		return nil
 	}
-	parent := p.region.parent.resolve()
-	if _, isShard := region.CutShard(p.region.reg.Ref().Region); !isShard || parent == nil {
-		return nil
-	}
-	return []pebble.Range{erasure.PrefixRange(append(layout.Prefix(parent.reg.Number), layout.Cells))}
+	return []pebble.Range{PrefixRange(append(layout.Prefix(parent.Named().Number), layout.Cells))}
 }
 
 // purgeLive drops the state that live queries have of the region, at this location and at the outsiders that have registered. These
 // also rewrite their files.
 func (p parentPurger) purgeLive(ctx context.Context) error {
-	if p.region == nil {
-		return nil
-	}
-	n, ref, parent := p.region.node, p.region.reg.Ref(), p.region.parent.resolve()
-	here := n.cfg.Location.Name
-	if _, err := n.regions.CallAt(ctx, here, ref, api.StopCircuitsMethod, nil); err != nil || parent == nil {
+	ref, parent := p.region.Named().Ref(), p.region.Parent()
+	here := p.Name
+	if err := p.Readers.StopCircuits(ctx, ref); err != nil || parent == nil {
 		return err
 	}
-	readers, err := p.registered(func(*hosted) ([]string, error) { return local.InView(p.region.fabric, api.LiveReaders) })
+	readers, err := p.registered(func(local.Copy) ([]string, error) { return local.InView(p.region.Fabric(), p.Readers.LiveReaders) })
 	if err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, time.Hour) // a compaction
 	defer cancel()
-	hasSets := len(n.regions.setCatalog().sets) > 0 // liveRanges reaches only this set's copy, and not the redo log
+	hasSets := p.Sets.AreListed() // liveRanges reaches only this set's copy, and not the redo log
 	for _, location := range readers {
-		body, _ := json.Marshal(viewPurge{Region: ref.Region, Live: true, Files: location != here || hasSets}) // it always encodes
-		if _, err := n.regions.CallAt(ctx, location, regional.Ref{Tenant: ref.Tenant, Fabric: ref.Fabric}, purgeViewsMethod, body); err != nil {
+		request := viewPurge{Region: ref.Region, Live: true, Files: location != here || hasSets}
+		if _, err := purgeViewsCall.SendAt(ctx, p.Regions, location, parentOf(ref), request); err != nil {
 			return fmt.Errorf("at %s: %w", location, err)
 		}
 	}
@@ -95,25 +112,25 @@ func (p parentPurger) purgeLive(ctx context.Context) error {
 }
 
 // registered returns the listed locations for which this member answers: its own, and the outsiders that still hold the parent.
-func (p parentPurger) registered(list func(parent *hosted) ([]string, error)) ([]string, error) {
-	parent := p.region.parent.resolve()
+func (p parentPurger) registered(list func(parent local.Copy) ([]string, error)) ([]string, error) {
+	parent := p.region.Parent()
 	if parent == nil {
 		return nil, errNoParent
 	}
-	members, holders := directory.NamesOfMembers(p.region.fabric.Status().Members.Remaining()), directory.NamesOfMembers(parent.fabric.Status().Members.Remaining())
+	members, holders := directory.NamesOfMembers(p.region.Fabric().Status().Members.Remaining()), directory.NamesOfMembers(parent.Fabric().Status().Members.Remaining())
 	names, err := list(parent)
 	return slices.DeleteFunc(names, func(name string) bool {
-		return !slices.Contains(holders, name) || name != p.region.node.cfg.Location.Name && slices.Contains(members, name)
+		return !slices.Contains(holders, name) || name != p.Name && slices.Contains(members, name)
 	}), err
 }
 
 // locations returns those for whose copy of the parent this member answers. With actions these are all, because another member may
-// have confirmed before it knew of one (purgeactions.go).
-func (p parentPurger) locations(parent *hosted) ([]string, error) {
-	hadActions, err := function.HadActionWithHosts(parent.fabric)
-	here, members := p.region.node.cfg.Location.Name, p.region.fabric.Status().Members
+// have confirmed before it knew of one (actions.go).
+func (p parentPurger) locations(parent local.Copy) ([]string, error) {
+	hadActions, err := function.HadActionWithHosts(parent.Fabric())
+	here, members := p.Name, p.region.Fabric().Status().Members
 	names := []string{here}
-	for _, m := range parent.fabric.Status().Members.Remaining() {
+	for _, m := range parent.Fabric().Status().Members.Remaining() {
 		if _, isMember := members.ByName(m.Name); m.Name != here && (!isMember || hadActions) {
 			names = append(names, m.Name)
 		}
@@ -124,7 +141,7 @@ func (p parentPurger) locations(parent *hosted) ([]string, error) {
 // purge returns the subjects that the parent no longer has in its history and, with files, in no file either. It adds to held what
 // the others wait for.
 func (p parentPurger) purge(ctx context.Context, e fabric.Erasure, files bool, held map[string]string) (done []string, err error) {
-	if p.region == nil || len(e.Subjects) == 0 {
+	if len(e.Subjects) == 0 {
 		return e.Subjects, nil
 	}
 	copies, parent, err := copiesInParent(p.region)
@@ -136,7 +153,7 @@ func (p parentPurger) purge(ctx context.Context, e fabric.Erasure, files bool, h
 	case len(copies.requests.All) == 0:
 		return e.Subjects, nil
 	}
-	erasedAt, err := subject.ErasedAtWithAliases(p.region.fabric, e.Subjects)
+	erasedAt, err := subject.ErasedAtWithAliases(p.region.Fabric(), e.Subjects)
 	if err != nil {
 		return nil, err
 	}
@@ -147,11 +164,11 @@ func (p parentPurger) purge(ctx context.Context, e fabric.Erasure, files bool, h
 }
 
 // purgeCopies is purge for subjects whose data may have reached the parent.
-func (p parentPurger) purgeCopies(ctx context.Context, parent *hosted, copies parentCopies, e fabric.Erasure, files bool, held map[string]string) (done []string, err error) {
+func (p parentPurger) purgeCopies(ctx context.Context, parent local.Copy, copies parentCopies, e fabric.Erasure, files bool, held map[string]string) (done []string, err error) {
 	if len(copies.requests.Unrecorded) > 0 { // before the receipt suggests dropping their stream; this copy of the parent may be read-only
-		n, ref := p.region.node, p.region.reg.Ref()
-		body, _ := json.Marshal(viewPurge{Region: ref.Region, Record: true}) // it always encodes
-		if _, err := n.regions.CallAt(ctx, n.cfg.Location.Name, regional.Ref{Tenant: ref.Tenant, Fabric: ref.Fabric}, purgeViewsMethod, body); err != nil {
+		ref := p.region.Named().Ref()
+		request := viewPurge{Region: ref.Region, Record: true}
+		if _, err := purgeViewsCall.SendAt(ctx, p.Regions, p.Name, parentOf(ref), request); err != nil {
 			return nil, err
 		}
 	}
@@ -184,20 +201,20 @@ func (p parentPurger) purgeCopies(ctx context.Context, parent *hosted, copies pa
 	return done, err
 }
 
-func (p parentPurger) purgeEverywhere(ctx context.Context, parent *hosted, copies parentCopies, e fabric.Erasure, files bool) (done []string, err error) {
-	marks, err := local.InView(p.region.fabric, e.Revisions)
+func (p parentPurger) purgeEverywhere(ctx context.Context, parent local.Copy, copies parentCopies, e fabric.Erasure, files bool) (done []string, err error) {
+	marks, err := local.InView(p.region.Fabric(), e.Revisions)
 	if err != nil {
 		return nil, err
 	}
-	n, ref := p.region.node, p.region.reg.Ref()
+	ref := p.region.Named().Ref()
 	for subject, revision := range marks { // each member has its own, because it deletes points at its own time
-		marks[subject] = ref.Region + "/" + n.cfg.Location.Name + "/" + revision
+		marks[subject] = ref.Region + "/" + p.Name + "/" + revision
 		if drops := len(copies.sources.Dropped); drops > 0 { // a mark from before a drop would not cover the source's last rows
 			marks[subject] += "/" + strconv.Itoa(drops)
 		}
 	}
 	request := viewPurge{Region: ref.Region, Marks: slices.Compact(slices.Sorted(maps.Values(marks))), Now: e.Now, Files: files,
-		After: parent.fabric.Seen(), Pipelines: copies.joins.InParent(), Logged: copies.wereLogged(), Reads: map[string]int64{}}
+		After: parent.Fabric().Seen(), Pipelines: copies.joins.InParent(), Logged: copies.wereLogged(), Reads: map[string]int64{}}
 	reads, err := p.lastReads(e.Subjects)
 	locations, locationsErr := p.locations(parent)
 	if err = cmp.Or(err, locationsErr); err != nil {
@@ -206,7 +223,6 @@ func (p parentPurger) purgeEverywhere(ctx context.Context, parent *hosted, copie
 	for hash, ms := range reads {
 		request.ReadMs, request.Reads[marks[hash]] = max(request.ReadMs, ms), max(request.Reads[marks[hash]], ms)
 	}
-	body, _ := json.Marshal(request) // it always encodes
 	timeout := time.Minute
 	if files {
 		timeout = time.Hour // a compaction of the whole parent
@@ -214,67 +230,64 @@ func (p parentPurger) purgeEverywhere(ctx context.Context, parent *hosted, copie
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	for _, location := range locations {
-		var finished []string // sorted, as in the request
-		reply, err := n.regions.CallAt(ctx, location, regional.Ref{Tenant: ref.Tenant, Fabric: ref.Fabric}, purgeViewsMethod, body)
-		if err == nil {
-			err = json.Unmarshal(reply, &finished)
-		}
+		finished, err := purgeViewsCall.SendAt(ctx, p.Regions, location, parentOf(ref), request)
 		if err != nil {
 			return nil, fmt.Errorf("at %s: %w", location, err)
 		}
-		maps.DeleteFunc(marks, func(_, mark string) bool { _, found := slices.BinarySearch(finished, mark); return !found })
+		maps.DeleteFunc(marks, func(_, mark string) bool { _, found := slices.BinarySearch(finished.done, mark); return !found })
 	}
 	return slices.Collect(maps.Keys(marks)), nil
 }
 
-func (d *regionDirectory) serveViewPurge(ctx context.Context, in regional.Inbound) ([]byte, error) {
-	var r viewPurge
-	if json.Unmarshal(in.Body, &r) != nil {
-		return nil, api.Fail(api.BadParameter, "the request to purge materialized queries is malformed")
-	}
-	h, err := d.node.find(in.Tenant, in.Ref.Fabric)
-	if err != nil {
-		return nil, err
-	}
-	if r.Record {
-		return nil, purgeRequests(ctx, h.fabric, nil)
-	}
-	if r.Live {
-		if _, err = d.CallAt(ctx, d.node.cfg.Location.Name, in.Ref, api.StopCircuitsMethod, nil); err == nil && r.Files {
-			err = purgeScope(ctx, h, scopePurge{Spaces: []byte{layout.Cells}})
+func (s *Service) serveViewPurge(ctx context.Context, in call.Inbound, r viewPurge) (purgedMarks, error) {
+	h, err := s.Find(in.Tenant, in.Ref.Fabric)
+	switch {
+	case err != nil:
+	case r.Record:
+		err = purgeRequests(ctx, h.Fabric(), nil)
+	case r.Live:
+		if err = s.Readers.StopCircuits(ctx, in.Ref); err == nil && r.Files {
+			err = s.Sets.Purge(ctx, h, CopyPurge{Spaces: []byte{layout.Cells}})
 		}
-		return nil, err
+	default:
+		done, err := s.purgeMarks(ctx, h, r)
+		return purgedMarks{done: done}, err
 	}
-	views := h.views.Load()
+	return purgedMarks{none: true}, err
+}
+
+// purgeMarks returns the marks that a parent is done with.
+func (s *Service) purgeMarks(ctx context.Context, h local.Copy, r viewPurge) (done []string, err error) {
+	views := h.Views()
 	if views == nil {
-		return nil, api.Fail(api.ReadOnly, "the materialized queries of the fabric have not started yet")
+		return nil, errcode.Fail(errcode.ReadOnly, "the materialized queries of the fabric have not started yet")
 	}
-	waiting, cancel := context.WithTimeout(ctx, erasure.ViewsTimeout)
+	waiting, cancel := context.WithTimeout(ctx, ViewsTimeout)
 	defer cancel()
-	if err := cmp.Or(h.fabric.Await(waiting, r.After), views.AwaitGlobal(waiting, r.Region)); err != nil {
-		return nil, api.Wrap(api.DeadlineExceeded, err)
+	if err := cmp.Or(h.Fabric().Await(waiting, r.After), views.AwaitGlobal(waiting, r.Region)); err != nil {
+		return nil, errcode.Wrap(errcode.DeadlineExceeded, err)
 	}
 	if r.Pipelines {
-		if err := pipelinerunner.CheckDroppedState(h.fabric); err != nil {
-			return nil, api.Fail(api.Overloaded, "%v", err)
+		if err := pipelinerunner.CheckDroppedState(h.Fabric()); err != nil {
+			return nil, errcode.Fail(errcode.Overloaded, "%v", err)
 		}
 	}
-	if err := checkExpired(h.fabric, r.Region, r.ReadMs); err != nil {
+	if err := checkExpired(h.Fabric(), r.Region, r.ReadMs); err != nil {
 		return nil, err
 	}
-	if err := purgeRequests(ctx, h.fabric, r.Reads); err != nil {
+	if err := purgeRequests(ctx, h.Fabric(), r.Reads); err != nil {
 		return nil, err
 	}
 	pass := fabric.PurgeViews(r.Marks, r.Now)
-	if err = pass.Run(ctx, h.fabric); err == nil && r.Files && len(pass.Done) > 0 {
-		untold := endParentResults(ctx, h, pass.Done)                              // the error of purgeScope says more about a set that is down
-		if err = purgeScope(ctx, h, scopePurge{NoSalvage: r.Logged}); err != nil { // without a code, another location would not get the text
-			err = api.Fail(api.Overloaded, "%v", err)
+	if err = pass.Run(ctx, h.Fabric()); err == nil && r.Files && len(pass.Done) > 0 {
+		untold := s.endParentResults(ctx, h, pass.Done)                             // the error of Sets.Purge says more about a set that is down
+		if err = s.Sets.Purge(ctx, h, CopyPurge{NoSalvage: r.Logged}); err != nil { // without a code, another location would not get the text
+			err = errcode.Fail(errcode.Overloaded, "%v", err)
 		}
 		err = cmp.Or(err, untold, endFeeds(ctx, pass))
 	}
 	if err != nil {
 		return nil, err
 	}
-	return json.Marshal(pass.Done)
+	return pass.Done, nil
 }

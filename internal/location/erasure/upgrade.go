@@ -1,57 +1,54 @@
-package node
+package erasure
 
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"maps"
 	"slices"
 	"time"
 
-	"github.com/selvedge-db/selvedge/api"
-	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/api/regionfeed"
 	"github.com/selvedge-db/selvedge/compute/function"
 	"github.com/selvedge-db/selvedge/compute/pipelinerunner"
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/scope/call"
 	"github.com/selvedge-db/selvedge/region"
 )
 
 // A member of 0.4.0 purges by its own rules as soon as it sees a closed name. It deletes undelivered rows that have values of other
 // subjects too, and does not wait for running actions. No later step can repair that, so such an erasure is refused before it begins.
 
-// membersLevelMethod asks a region for the lowest feature level of its members, as JSON. That is 0 while one has not been heard. The
+// membersLevelCall asks a region for the lowest feature level of its members. That is 0 while one has not been heard. The
 // level of a fabric does not tell, because any location of the planet holds it down. 0.4.0 does not know the method.
-const membersLevelMethod = "members-level.1"
+var membersLevelCall = call.Call[call.None, uint32]{Method: "members-level.1", From: call.AnyLocation, To: call.Region, Shows: region.NoData, Request: call.Empty()}
 
 const membersLevelTimeout = 2 * time.Second // leaves the refusal time to arrive
 
-func (s subjectService) serveMembersLevel(_ context.Context, in regional.Inbound) ([]byte, error) {
-	n := s.directory.node
-	h, err := n.find(in.Tenant, in.Ref.FabricName())
+func (s *Service) serveMembersLevel(_ context.Context, in call.Inbound, _ call.None) (uint32, error) {
+	h, err := s.Find(in.Tenant, in.Ref.FabricName())
 	if err != nil {
-		return nil, err
+		return 0, err
 	}
 	if len(in.Fabric.Status().Members.Counted()) == 1 {
-		return json.Marshal(n.level)
+		return s.Level(), nil
 	}
-	return json.Marshal(min(n.level, h.heardLevel()))
+	return min(s.Level(), h.HeardLevel()), nil
 }
 
-// serveErasureCheck answers api.MethodCheckErasure.
-func (s subjectService) serveErasureCheck(ctx context.Context, in regional.Inbound) ([]byte, error) {
+// CheckVersions fails if a member of an older version would get the erasure of a subject wrong. in addresses the parent.
+func (s *Service) CheckVersions(ctx context.Context, in call.Inbound, subjectName string) error {
 	m := s.member(in.Tenant, in.Ref.Fabric, in.Fabric)
 	existing, err := m.Regions()
 	if err != nil {
-		return nil, err
+		return err
 	}
 	if risks, err := erasureRisks(in.Fabric, existing); err != nil || len(risks) == 0 {
-		return nil, err
+		return err
 	}
-	reached, err := m.RegionsToErase(ctx, string(in.Body))
+	reached, err := m.RegionsToErase(ctx, subjectName)
 	if err != nil {
-		return nil, errcode.From(err)
+		return errcode.From(err)
 	}
 	isShard := func(name string) bool { _, is := region.CutShard(name); return is }
 	allShards := slices.ContainsFunc(reached, isShard) // see withOlderJoins
@@ -59,25 +56,21 @@ func (s subjectService) serveErasureCheck(ctx context.Context, in regional.Inbou
 		return !slices.Contains(reached, name) && !(allShards && isShard(name))
 	}))
 	if err != nil {
-		return nil, err
+		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, membersLevelTimeout)
 	defer cancel()
 	regions := slices.Sorted(maps.Keys(risks))
-	levels, errs := regionfeed.Each(regions, func(name string) (level uint32, _ error) {
-		reply, err := m.Call(ctx, name, membersLevelMethod, nil)
-		if err == nil {
-			err = json.Unmarshal(reply, &level)
-		}
-		return level, err
+	levels, errs := regionfeed.Each(regions, func(name string) (uint32, error) {
+		return membersLevelCall.Send(ctx, s.Regions, call.Ref{Tenant: in.Tenant, Fabric: in.Ref.Fabric, Region: name}, call.None{})
 	})
 	for i, name := range regions {
-		if errs[i] != nil || levels[i] < s.directory.node.cfg.Machine.featureLevel() {
-			return nil, api.Fail(api.UpgradeNeeded, "the erasure has not begun: a member of region %s runs 0.4.0 or has not been heard, and 0.4.0 %s; "+
+		if errs[i] != nil || levels[i] < s.OwnLevel {
+			return errcode.Fail(errcode.UpgradeNeeded, "the erasure has not begun: a member of region %s runs 0.4.0 or has not been heard, and 0.4.0 %s; "+
 				"finish the upgrade, and repeat the request", name, risks[name])
 		}
 	}
-	return nil, nil
+	return nil
 }
 
 // erasureRisks returns, by region, what a member of 0.4.0 could get wrong in an erasure that reaches some regions.

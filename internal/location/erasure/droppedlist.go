@@ -1,4 +1,4 @@
-package node
+package erasure
 
 import (
 	"cmp"
@@ -9,13 +9,14 @@ import (
 
 	"github.com/selvedge-db/selvedge/api/regionfeed"
 	"github.com/selvedge-db/selvedge/cluster/subject"
+	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/location/directory"
-	"github.com/selvedge-db/selvedge/internal/location/registry"
+	"github.com/selvedge-db/selvedge/internal/scope/call"
 	"github.com/selvedge-db/selvedge/mesh"
 )
 
-// droppedList is an item of the reply to GET /erasures/dropped.
-type droppedList struct {
+// DroppedList is an item of the reply to GET /erasures/dropped.
+type DroppedList struct {
 	Tenant    string                 `json:"tenant"`
 	Fabric    string                 `json:"fabric"`
 	Region    string                 `json:"region"`
@@ -24,36 +25,34 @@ type droppedList struct {
 	Records   []subject.ClosedRecord `json:"result"`
 }
 
-// listDropped replies with the erasures that the locations of the parent have kept of its dropped regions.
-func (c regionChange) listDropped(ctx context.Context) error {
-	n := c.node
-	parent, err := n.find(c.ref.Tenant, c.ref.Fabric)
+// ListDropped returns the erasures that the locations of the parent have kept of its dropped regions.
+func (s *Service) ListDropped(ctx context.Context, ref call.Ref) ([]DroppedList, error) {
+	parent, err := s.Find(ref.Tenant, ref.Fabric)
 	if err == nil {
-		err = n.regions.AwaitCreations(ctx, c.system().Seen()) // updates the catalog
+		err = s.Regions.AwaitCreations(ctx, s.Regions.Seen()) // updates the catalog
 	}
-	catalog := n.regions.catalog()
-	if err := cmp.Or(err, catalog.clientError(c.ref.Tenant)); err != nil {
-		return err
+	catalog := s.Regions.Catalog()
+	if err := cmp.Or(err, catalog.Err(ref.Tenant)); err != nil {
+		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, mesh.TimeLeft(ctx, realClock())/2) // leaves time for the reply
+	ctx, cancel := context.WithTimeout(ctx, mesh.TimeLeft(ctx, env.RealClock())/2) // leaves time for the reply
 	defer cancel()
-	locations := directory.NamesOfMembers(parent.fabric.Status().Members.Remaining())
-	names := slices.Sorted(slices.Values(catalog.dropped[registry.FabricName{Tenant: c.ref.Tenant, Name: c.ref.Fabric}]))
-	lists, errs := regionfeed.Each(names, func(name string) (droppedList, error) { return c.collectKept(ctx, name, locations) })
+	locations := directory.NamesOfMembers(parent.Fabric().Status().Members.Remaining())
+	names := slices.Sorted(slices.Values(catalog.Dropped(ref.Tenant, ref.Fabric)))
+	lists, errs := regionfeed.Each(names, func(name string) (DroppedList, error) { return s.collectKept(ctx, ref, name, locations) })
 	// A region without creations belonged to an earlier fabric with the parent's name.
-	*c.reply = slices.DeleteFunc(lists, func(l droppedList) bool { return len(l.Creations) == 0 })
-	return cmp.Or(errs...)
+	return slices.DeleteFunc(lists, func(l DroppedList) bool { return len(l.Creations) == 0 }), cmp.Or(errs...)
 }
 
 // collectKept asks all locations, because the listing names only the members of the last creation.
-func (c regionChange) collectKept(ctx context.Context, name string, locations []string) (droppedList, error) {
-	c.ref.Region = name
-	list := droppedList{Tenant: c.ref.Tenant, Fabric: c.ref.Fabric, Region: name, Records: []subject.ClosedRecord{}}
-	old, dropped, err := c.node.regions.drops(c.ref)
+func (s *Service) collectKept(ctx context.Context, ref call.Ref, name string, locations []string) (DroppedList, error) {
+	ref.Region = name
+	list := DroppedList{Tenant: ref.Tenant, Fabric: ref.Fabric, Region: name, Records: []subject.ClosedRecord{}}
+	old, dropped, err := s.Directory().Drops(ref)
 	if err != nil {
 		return list, err
 	}
-	kept, errs := regionfeed.Each(locations, func(location string) (keptErasures, error) { return c.fetchKept(ctx, location) })
+	kept, errs := regionfeed.Each(locations, func(location string) (KeptErasures, error) { return s.fetchKept(ctx, ref, location) })
 	closedMs := map[string]int64{}
 	var silent []string
 	for i, location := range locations {

@@ -1,4 +1,4 @@
-package node
+package erasure
 
 import (
 	"cmp"
@@ -9,18 +9,13 @@ import (
 
 	"github.com/selvedge-db/selvedge/api/migration"
 	"github.com/selvedge-db/selvedge/api/mqttstore"
-	"github.com/selvedge-db/selvedge/compute/matview"
 	"github.com/selvedge-db/selvedge/compute/pipelinerunner"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/internal/env"
-	"github.com/selvedge-db/selvedge/internal/location/erasure"
 	"github.com/selvedge-db/selvedge/internal/location/local"
 	"github.com/selvedge-db/selvedge/internal/location/registry"
-	"github.com/selvedge-db/selvedge/internal/location/salvage"
-	"github.com/selvedge-db/selvedge/node/machine"
 	"github.com/selvedge-db/selvedge/region"
-	"github.com/selvedge-db/selvedge/store/kv/pebble"
 )
 
 // When a person (a data subject) is erased, no byte of their data may stay on disk. Replicated commits delete the documents (package
@@ -28,37 +23,39 @@ import (
 //
 //  1. It deletes data that accompanies or derives from the documents (removeDerived).
 //  2. It deletes tombstones and old log entries from the store (fabric.Purge).
-//  3. It rewrites the files that held the deleted keys (erasure.Files), on every machine if the location is a Raft group of several.
-//     Other replica sets purge their copies first (setpurge.go).
+//  3. It rewrites the files that held the deleted keys (Files), on every machine if the location is a Raft group of several.
+//     Other replica sets purge their copies first (Sets).
 //
 // A subject's data lives in a region: a child fabric that only some locations store. A subject that has moved to another region is
 // purged from the old one in the same way. Step 3 also runs for a whole region once this location has stopped storing it.
 
-// regionPurger purges subjects from one region at this location.
-type regionPurger struct {
-	fabric   *fabric.Fabric
-	id       string
-	location string
-	views    func() *matview.Views // the materialized views; nil while they do not run
-	files    *erasure.Files
-	parent   parentPurger
-	actions  *actionWaits
-
+// Purger purges subjects from one region at this location.
+type Purger struct {
+	*Service
+	fabric  *fabric.Fabric
+	id      string
+	parent  parentPurger
+	actions *actionWaits
 	// beforeFiles runs when only the files are left to purge of some subjects. It may be nil.
 	beforeFiles func(ctx context.Context, hashes []string) error
+}
+
+// NewPurger returns the one purger of a copy that this machine runs.
+func (s *Service) NewPurger(c local.Copy) Purger {
+	return Purger{Service: s, fabric: c.Fabric(), id: c.Named().ID, parent: parentPurger{s, c}, actions: new(actionWaits)}
 }
 
 // purge removes erased or moved data subjects from all files of the location, and returns those that it has finished. It runs on
 // the machine that runs the region, once all members have removed the documents. waitsFor describes what blocks the remaining
 // subjects, and contains no user data.
-func (p regionPurger) purge(ctx context.Context, e fabric.Erasure) (done []string, waitsFor string, err error) {
+func (p Purger) purge(ctx context.Context, e fabric.Erasure) (done []string, waitsFor string, err error) {
 	held := map[string]string{} // what the operator must know, by subject
 	defer p.noteHoldups(slices.Clone(e.Subjects), held)
 	// A location that rejoins replays the transactions that it had not replicated. They may hold the subjects' data, so wait for that.
-	if key, _, err := registry.FirstUnsent(p.files.Db, p.id); err != nil || key != nil {
+	if key, _, err := registry.FirstUnsent(p.Registry.DB, p.id); err != nil || key != nil {
 		return nil, "the transactions of an earlier incarnation to be committed again", err
 	}
-	if behind := p.parent.awaitCurrent(ctx); behind != nil {
+	if behind := p.Sets.AwaitParent(ctx, p.parent.region); behind != nil {
 		return nil, "the global collections in another set: " + behind.Error(), nil
 	}
 	if e.Subjects, waitsFor, err = withoutHeldSubjects(p.fabric, e.Subjects); err != nil || len(e.Subjects) == 0 {
@@ -93,13 +90,13 @@ func (p regionPurger) purge(ctx context.Context, e fabric.Erasure) (done []strin
 	if maps.Copy(held, pass.Held); err != nil || len(pass.Done) == 0 {
 		return nil, pass.WaitsFor, err
 	}
-	endResults(p.parent.region, pass.Done) // the purge of the files would wait for their snapshots
+	p.endResults(p.parent.region, pass.Done) // the purge of the files would wait for their snapshots
 	ready = slices.Sorted(slices.Values(ready))
 	first := pass.Done[0]
 	e.Subjects = slices.DeleteFunc(pass.Done, func(s string) bool { _, found := slices.BinarySearch(ready, s); return !found })
 	if p.beforeFiles != nil && len(e.Subjects) > 0 {
 		if behind = p.beforeFiles(ctx, e.Subjects); behind != nil {
-			problem := cmp.Or(setPurger{p.parent.region.node}.silentSet(), "the list of former machines: "+behind.Error())
+			problem := cmp.Or(p.Sets.Silent(), "the list of former machines: "+behind.Error())
 			return nil, holdAll(held, e.Subjects, problem), nil
 		}
 	}
@@ -112,20 +109,20 @@ func (p regionPurger) purge(ctx context.Context, e fabric.Erasure) (done []strin
 }
 
 // finish removes the subjects that a pass is done with from live queries, filters, files and the memory of readers.
-func (p regionPurger) finish(ctx context.Context, pass *fabric.Purge) (done []string, waitsFor string, _ error) {
+func (p Purger) finish(ctx context.Context, pass *fabric.Purge) (done []string, waitsFor string, _ error) {
 	if behind := p.parent.purgeLive(ctx); behind != nil {
 		return nil, "the state of live queries: " + behind.Error(), nil
 	}
 	if behind := p.parent.purgeFilters(ctx, pass.Done); behind != nil {
 		return nil, "the filters of MQTT sessions: " + behind.Error(), nil
 	}
-	if err := purgeScope(ctx, p.parent.region, scopePurge{Subjects: pass.Done}, p.parent.liveRanges()...); err != nil {
+	if err := p.Sets.Purge(ctx, p.parent.region, CopyPurge{Subjects: pass.Done}, p.parent.liveRanges()...); err != nil {
 		if ctx.Err() == nil {
-			p.files.Log.Warn("erased data is still in the files of the location; the purge will be repeated", "fabric", p.id, "error", err)
+			p.Log.Warn("erased data is still in the files of the location; the purge will be repeated", "fabric", p.id, "error", err)
 		}
 		return nil, "the purge of its files: " + err.Error(), ctx.Err()
 	}
-	endResults(p.parent.region, nil)
+	p.endResults(p.parent.region, nil)
 	if err := awaitReaders(ctx, pass); err != nil {
 		return nil, "", err
 	}
@@ -134,7 +131,7 @@ func (p regionPurger) finish(ctx context.Context, pass *fabric.Purge) (done []st
 
 // removeDerived removes the subjects' auxiliary data, and waits for materialized views to catch up. Both must precede a subject's
 // first fabric.Purge, which notes how far to truncate the log. So it handles only the subjects without such a note (e.Unmarked).
-func (p regionPurger) removeDerived(ctx context.Context, e fabric.Erasure) (waitsFor string, err error) {
+func (p Purger) removeDerived(ctx context.Context, e fabric.Erasure) (waitsFor string, err error) {
 	if e, err = local.InView(p.fabric, e.Unmarked); err != nil || len(e.Subjects) == 0 {
 		return "", err
 	}
@@ -143,14 +140,14 @@ func (p regionPurger) removeDerived(ctx context.Context, e fabric.Erasure) (wait
 			return "", err
 		}
 	}
-	if err := erasure.RemoveAuxiliaryData(ctx, p.fabric, e); err != nil {
+	if err := RemoveAuxiliaryData(ctx, p.fabric, e); err != nil {
 		return "", err
 	}
-	views := p.views()
+	views := p.parent.region.Views()
 	if views == nil {
 		return "the services of the region to start", nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, erasure.ViewsTimeout)
+	ctx, cancel := context.WithTimeout(ctx, ViewsTimeout)
 	defer cancel()
 	if behind := views.AwaitAll(ctx); behind != nil {
 		return "materialized queries: " + behind.Error(), nil
@@ -167,16 +164,16 @@ func withFinishedErasures(v *fabric.View, e fabric.Erasure) (fabric.Erasure, err
 	return e, errors.Join(err, allErr)
 }
 
-// purgedOriginKey is the key of the replica ID (clock.Origin) under which this location last finished purgeAfterRejoin. Each rejoin
+// purgedOriginKey is the key of the replica ID (clock.Origin) under which this location last finished PurgeAfterRejoin. Each rejoin
 // gives the location a new ID.
 const purgedOriginKey = "\x01purged-for"
 
-// purgeAfterRejoin purges all erased subjects at a location that has rejoined after an eviction or a restore. The erasures may
+// PurgeAfterRejoin purges all erased subjects at a location that has rejoined after an eviction or a restore. The erasures may
 // have finished without it. Nothing else would then remove the subjects from its local state, its older store files, and the
 // salvage files in which it saved its unreplicated writes.
-func (p regionPurger) purgeAfterRejoin(ctx context.Context) {
+func (p Purger) PurgeAfterRejoin(ctx context.Context) {
 	f, status := p.fabric, p.fabric.Status()
-	if !hasRejoined(status, p.location) {
+	if !hasRejoined(status, p.Name) {
 		return
 	}
 	record := fabric.RecordWrite{Key: purgedOriginKey, Data: []byte(status.Self.String())}
@@ -188,10 +185,10 @@ func (p regionPurger) purgeAfterRejoin(ctx context.Context) {
 		return fabric.Erasure{Now: true}.WithErased(v) // Now: do not wait for the log's retention to pass
 	})
 	if err != nil {
-		p.files.Log.Error("the erased data subjects of a region cannot be read", "fabric", p.id, "error", err)
+		p.Log.Error("the erased data subjects of a region cannot be read", "fabric", p.id, "error", err)
 		return
 	}
-	for attempt := 1; f.Status().Self == status.Self && env.Sleep(ctx, p.files.Clock, erasure.PurgeRetry().Delay(attempt)) == nil; attempt++ {
+	for attempt := 1; f.Status().Self == status.Self && env.Sleep(ctx, p.Env.Clock, purgeRetry().Delay(attempt)) == nil; attempt++ {
 		done, _, _ := p.purge(ctx, e) // a failure leaves the subjects for the next attempt
 		slices.Sort(done)
 		e.Subjects = slices.DeleteFunc(e.Subjects, func(s string) bool { _, found := slices.BinarySearch(done, s); return found })
@@ -207,16 +204,4 @@ func (p regionPurger) purgeAfterRejoin(ctx context.Context) {
 // hasRejoined reports whether a location had an earlier membership of a fabric.
 func hasRejoined(status fabric.Status, location string) bool {
 	return slices.ContainsFunc(status.Members.Members(), func(m member.Member) bool { return m.Name == location && m.Origin != status.Self })
-}
-
-// PurgeFiles implements machine.Host.
-func (h *machineHost) PurgeFiles(db *pebble.DB, r machine.PurgeRequest) error {
-	h.salvageMu.Lock()
-	defer h.salvageMu.Unlock()
-	return salvage.CleanFiles(db.Files(), h.cfg.Data, r)
-}
-
-// RecordRemoval implements machine.Location.
-func (l leaderNode) RecordRemoval(id string) error {
-	return l.registry.Put([]byte(registry.RemovedMachinePrefix+id), struct{}{})
 }

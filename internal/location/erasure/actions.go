@@ -1,9 +1,8 @@
-package node
+package erasure
 
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -11,20 +10,20 @@ import (
 	"sync"
 	"time"
 
-	"github.com/selvedge-db/selvedge/api"
-	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/api/regionfeed"
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/cluster/subject"
 	"github.com/selvedge-db/selvedge/compute"
 	"github.com/selvedge-db/selvedge/compute/function"
 	"github.com/selvedge-db/selvedge/compute/matview"
+	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/internal/location/directory"
-	"github.com/selvedge-db/selvedge/internal/location/erasure"
 	"github.com/selvedge-db/selvedge/internal/location/local"
+	"github.com/selvedge-db/selvedge/internal/scope/call"
+	"github.com/selvedge-db/selvedge/region"
 )
 
 // An action keeps what it has read in its variables, and can put it into a global request at any later time of its run. A purge covers
@@ -32,11 +31,13 @@ import (
 // for their running calls, and sets the mark when those have ended.
 //
 // It asks only if its copy of the parent has or had an action with hosts. The member that has served a read knows of the action, because
-// it first catches up with the caller's parent (regionCall.admit). Other members may not, so it purges their copies of the parent too.
+// it first catches up with the caller's parent (regionCall.admit in package node). Other members may not, so it purges their copies of the parent too.
 
-// runningActionsMethod asks a parent for the actionReport of its location. The body is the name of the region that is being purged.
+// runningActionsCall asks a parent for the actionReport of its location. The request is the name of the region that is being purged.
 // Within a location it asks a region for the calls on its machine.
-const runningActionsMethod = "running-actions.1"
+var runningActionsCall = call.Call[string, actionReport]{
+	Method: "running-actions.1", From: call.AnyLocation, To: call.Parent | call.Machine, Shows: region.NoData, Request: call.Text(),
+}
 
 type actionReport struct {
 	Calls []compute.ActionCall `json:"calls"`
@@ -66,7 +67,7 @@ func (w *actionWaits) first(hash string, running []locatedCall, isRunning map[lo
 
 // removeDerivedAndAwaitActions runs removeDerived, and restricts an erasure to the subjects that no action may still have. It adds the
 // others to held. waitsFor is empty if the purge can go on.
-func (p regionPurger) removeDerivedAndAwaitActions(ctx context.Context, e fabric.Erasure, held map[string]string) (_ fabric.Erasure, waitsFor string, err error) {
+func (p Purger) removeDerivedAndAwaitActions(ctx context.Context, e fabric.Erasure, held map[string]string) (_ fabric.Erasure, waitsFor string, err error) {
 	if waitsFor, err = p.removeDerived(ctx, e); waitsFor != "" || err != nil {
 		return e, waitsFor, err
 	}
@@ -75,15 +76,15 @@ func (p regionPurger) removeDerivedAndAwaitActions(ctx context.Context, e fabric
 	if err = cmp.Or(err, erasedErr); err != nil || len(erasedAt) == 0 {
 		return e, "", err
 	}
-	parent := p.parent.region.parent.resolve()
+	parent := p.parent.region.Parent()
 	if parent == nil {
 		return e, "", errNoParent
 	}
-	if had, err := function.HadActionWithHosts(parent.fabric); err != nil || !had {
+	if had, err := function.HadActionWithHosts(parent.Fabric()); err != nil || !had {
 		return e, "", err
 	}
 	hashes := slices.Collect(maps.Keys(erasedAt))
-	inActions, failure := p.heldByActions(ctx, parent.fabric, hashes)
+	inActions, failure := p.heldByActions(ctx, parent.Fabric(), hashes)
 	if failure != nil {
 		inActions = map[string]string{}
 		for _, hash := range hashes {
@@ -100,8 +101,8 @@ func (p regionPurger) removeDerivedAndAwaitActions(ctx context.Context, e fabric
 }
 
 // heldByActions returns those of some subjects whose data a running action may still have, each with the text for its receipt.
-func (p regionPurger) heldByActions(ctx context.Context, parent *fabric.Fabric, hashes []string) (map[string]string, error) {
-	ctx, cancel := context.WithTimeout(ctx, 2*erasure.ViewsTimeout)
+func (p Purger) heldByActions(ctx context.Context, parent *fabric.Fabric, hashes []string) (map[string]string, error) {
+	ctx, cancel := context.WithTimeout(ctx, 2*ViewsTimeout)
 	defer cancel()
 	running, seen, err := p.askForActions(ctx, parent)
 	if err != nil {
@@ -124,7 +125,7 @@ func (p regionPurger) heldByActions(ctx context.Context, parent *fabric.Fabric, 
 	if parent.Await(ctx, seen) != nil {
 		return nil, errors.New("their writes have not reached this location yet")
 	}
-	if early := seen.Newest().Millis() - p.files.Clock.WallMs(); early > 0 && env.Sleep(ctx, p.files.Clock, time.Duration(early+1)*time.Millisecond) != nil {
+	if early := seen.Newest().Millis() - p.Env.Clock.WallMs(); early > 0 && env.Sleep(ctx, p.Env.Clock, time.Duration(early+1)*time.Millisecond) != nil {
 		return nil, fmt.Errorf("the clock of another location is %d ms ahead: correct it", early)
 	}
 	for _, hash := range hashes {
@@ -136,14 +137,14 @@ func (p regionPurger) heldByActions(ctx context.Context, parent *fabric.Fabric, 
 }
 
 // askForActions combines the reports of all locations of the parent.
-func (p regionPurger) askForActions(ctx context.Context, parent *fabric.Fabric) (running []locatedCall, seen clock.Vector, _ error) {
+func (p Purger) askForActions(ctx context.Context, parent *fabric.Fabric) (running []locatedCall, seen clock.Vector, _ error) {
 	if feature.Lacks(parent.FeatureLevel(), feature.Repairs) {
 		return nil, nil, errors.New("one runs an older version, which cannot: finish the upgrade")
 	}
-	n, ref := p.parent.region.node, p.parent.region.reg.Ref()
+	ref := p.parent.region.Named().Ref()
 	locations := directory.NamesOfMembers(parent.Status().Members.Remaining())
 	reports, errs := regionfeed.Each(locations, func(location string) (actionReport, error) {
-		return n.regions.runningActionsAt(ctx, location, regional.Ref{Tenant: ref.Tenant, Fabric: ref.Fabric}, ref.Region)
+		return runningActionsCall.SendAt(ctx, p.Regions, location, call.Ref{Tenant: ref.Tenant, Fabric: ref.Fabric}, ref.Region)
 	})
 	for i, location := range locations {
 		if errs[i] != nil {
@@ -157,60 +158,56 @@ func (p regionPurger) askForActions(ctx context.Context, parent *fabric.Fabric) 
 	return running, seen, nil
 }
 
-func (d *regionDirectory) runningActionsAt(ctx context.Context, location string, ref regional.Ref, purged string) (r actionReport, _ error) {
-	reply, err := d.CallAt(ctx, location, ref, runningActionsMethod, []byte(purged))
-	if err == nil {
-		err = json.Unmarshal(reply, &r)
-	}
-	return r, err
-}
-
-// actionReporter answers runningActionsMethod.
+// actionReporter answers runningActionsCall.
 type actionReporter struct {
-	node    *Node
+	*Service
 	running *compute.RunningActions
 }
 
-func (a actionReporter) serve(ctx context.Context, in regional.Inbound) ([]byte, error) {
+// ReportActions lets the purges of all locations ask for the calls that run on this machine.
+func (s *Service) ReportActions(running *compute.RunningActions) {
+	runningActionsCall.Handle(s.Regions, actionReporter{s, running}.serve)
+}
+
+func (a actionReporter) serve(ctx context.Context, in call.Inbound, purged string) (actionReport, error) {
 	if in.Region != "" {
-		return json.Marshal(actionReport{Calls: a.running.WithHosts(in.Tenant, in.Ref.Fabric)})
+		return actionReport{Calls: a.running.WithHosts(in.Tenant, in.Ref.Fabric)}, nil
 	}
-	if err := a.awaitViews(ctx, in.Ref, string(in.Body)); err != nil {
-		return nil, err
+	if err := a.awaitViews(ctx, in.Ref, purged); err != nil {
+		return actionReport{}, err
 	}
 	calls, err := a.inRegions(ctx, in.Ref)
 	if err != nil {
-		return nil, err
+		return actionReport{}, err
 	}
 	calls = append(calls, a.running.WithHosts(in.Tenant, in.Ref.Fabric)...)
-	return json.Marshal(actionReport{Calls: calls, Seen: in.Fabric.Seen()})
+	return actionReport{Calls: calls, Seen: in.Fabric.Seen()}, nil
 }
 
 // awaitViews keeps a call that begins after the report from finding a removed row of a region in a global materialized query.
-func (a actionReporter) awaitViews(ctx context.Context, parent regional.Ref, regionName string) error {
-	h, err := a.node.find(parent.Tenant, parent.Fabric)
-	if err != nil || !matview.MayHaveCopied(h.fabric, regionName) {
+func (a actionReporter) awaitViews(ctx context.Context, parent call.Ref, regionName string) error {
+	h, err := a.Find(parent.Tenant, parent.Fabric)
+	if err != nil || !matview.MayHaveCopied(h.Fabric(), regionName) {
 		return err
 	}
-	views := h.views.Load()
+	views := h.Views()
 	if views == nil {
-		return api.Fail(api.ReadOnly, "the materialized queries of the fabric have not started yet")
+		return errcode.Fail(errcode.ReadOnly, "the materialized queries of the fabric have not started yet")
 	}
-	ctx, cancel := context.WithTimeout(ctx, erasure.ViewsTimeout)
+	ctx, cancel := context.WithTimeout(ctx, ViewsTimeout)
 	defer cancel()
 	if err := views.AwaitGlobal(ctx, regionName); err != nil {
-		return api.Wrap(api.DeadlineExceeded, err)
+		return errcode.Wrap(errcode.DeadlineExceeded, err)
 	}
 	return nil
 }
 
 // inRegions returns the calls on the machines that run the regions of a parent at this location. These can write to the parent too.
-func (a actionReporter) inRegions(ctx context.Context, parent regional.Ref) (calls []compute.ActionCall, _ error) {
-	n := a.node
-	if n.routes == nil { // the location has a single machine
+func (a actionReporter) inRegions(ctx context.Context, parent call.Ref) (calls []compute.ActionCall, _ error) {
+	if !a.SeveralMachines {
 		return nil, nil
 	}
-	regions, err := n.regions.List(parent.Tenant, parent.Fabric)
+	regions, err := a.Regions.List(parent.Tenant, parent.Fabric)
 	if err != nil {
 		return nil, err
 	}
@@ -219,7 +216,7 @@ func (a actionReporter) inRegions(ctx context.Context, parent regional.Ref) (cal
 		if !info.Member {
 			continue
 		}
-		r, err := n.regions.runningActionsAt(ctx, n.cfg.Location.Name, regional.Ref{Tenant: parent.Tenant, Fabric: parent.Fabric, Region: info.Name}, "")
+		r, err := runningActionsCall.SendAt(ctx, a.Regions, a.Name, call.Ref{Tenant: parent.Tenant, Fabric: parent.Fabric, Region: info.Name}, "")
 		if err != nil {
 			return nil, err
 		}

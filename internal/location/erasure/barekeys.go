@@ -1,25 +1,23 @@
-package node
+package erasure
 
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
 	"strconv"
 	"strings"
 
-	"github.com/selvedge-db/selvedge/api"
-	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/cluster/subject"
 	"github.com/selvedge-db/selvedge/compute/function"
 	"github.com/selvedge-db/selvedge/compute/pipelinerunner"
 	"github.com/selvedge-db/selvedge/compute/scope"
+	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
-	"github.com/selvedge-db/selvedge/internal/location/erasure"
 	"github.com/selvedge-db/selvedge/internal/location/local"
+	"github.com/selvedge-db/selvedge/internal/scope/call"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/stream"
 	"github.com/selvedge-db/selvedge/stream/delivery"
@@ -29,8 +27,8 @@ import (
 // Where documents are sharded by a field, an erasure cannot tell whether a message with a bare key is its subject's. So its purge does not
 // begin while such a message is stored, or anything that came from one (see scope.SubjectOfMessage). The purge then cuts the log after both.
 
-// bareKeysMethod is the call to a shard that takes a bareKeyQuery, and returns a problem for each subject that has to wait, both as JSON.
-const bareKeysMethod = "bare-keys.1"
+// bareKeysCall asks a shard for a problem of each subject that has to wait.
+var bareKeysCall = call.Call[bareKeyQuery, map[string]string]{Method: "bare-keys.1", From: call.AnyLocation, To: call.Region, Shows: region.HashData}
 
 type bareKeyQuery struct {
 	Shard    string   `json:"shard"`    // the one that asks
@@ -38,7 +36,7 @@ type bareKeyQuery struct {
 }
 
 // withoutBareKeys returns the subjects that wait for no bare key, and adds the rest to held.
-func (p regionPurger) withoutBareKeys(ctx context.Context, hashes []string, held map[string]string) (free []string, waitsFor string, err error) {
+func (p Purger) withoutBareKeys(ctx context.Context, hashes []string, held map[string]string) (free []string, waitsFor string, err error) {
 	f, shard := p.fabric, p.fabric.Scope.Region
 	if s := f.Schema(); !s.HasUnclearKeys(shard) || !s.SpreadsSubjects(shard) {
 		return hashes, "", nil
@@ -63,41 +61,26 @@ func (p regionPurger) withoutBareKeys(ctx context.Context, hashes []string, held
 }
 
 // bareKeysElsewhere asks the other shards if a pipeline could still carry their messages here, by gathering them or as its output.
-func (p regionPurger) bareKeysElsewhere(ctx context.Context, query bareKeyQuery) (map[string]string, error) {
+func (p Purger) bareKeysElsewhere(ctx context.Context, query bareKeyQuery) (map[string]string, error) {
 	problems := map[string]string{}
 	pipelines, err := pipelinerunner.ListInherited(p.fabric)
 	if err != nil || !slices.ContainsFunc(pipelines, func(d pipelinerunner.Definition) bool { return d.Scope.Regional() }) {
 		return problems, err
 	}
-	ref := p.parent.region.reg.Ref()
-	body, _ := json.Marshal(query) // it always encodes
+	ref := p.parent.region.Named().Ref()
 	for _, ref.Region = range region.ShardsWith(query.Shard) {
 		if ref.Region == query.Shard || len(problems) == len(query.Subjects) {
 			continue
 		}
-		reply, err := p.parent.region.node.regions.Call(ctx, ref, bareKeysMethod, body)
-		if err == nil {
-			err = json.Unmarshal(reply, &problems)
-		}
-		if err != nil && api.AsError(err).Code != api.RegionNotFound {
+		found, err := bareKeysCall.Send(ctx, p.Regions, ref, query)
+		maps.Copy(problems, found)
+		if err != nil && errcode.From(err).Code != errcode.RegionNotFound {
 			for _, hash := range query.Subjects {
 				problems[hash] = cmp.Or(problems[hash], fmt.Sprintf("shard %s has not searched its bare keys, for which a member must be up and upgraded: %v", ref.Region, err))
 			}
 		}
 	}
 	return problems, nil
-}
-
-func serveBareKeys(ctx context.Context, in regional.Inbound) ([]byte, error) {
-	var query bareKeyQuery
-	if json.Unmarshal(in.Body, &query) != nil {
-		return nil, api.Fail(api.BadParameter, "the request to search bare keys is malformed")
-	}
-	problems, err := searchBareKeys(ctx, in.Fabric, query)
-	if err != nil {
-		return nil, err
-	}
-	return json.Marshal(problems)
 }
 
 // bareKeySearch collects the subjects that have to wait for something in one shard.
@@ -203,7 +186,7 @@ func (s *bareKeySearch) timers(functions []function.Function) (removals []fabric
 		digits, _, _ := strings.Cut(rest, ":")
 		created, parseErr := strconv.ParseInt(digits, 36, 64)
 		for bareName := range scope.PlaceholderNames(s.fabric.Scope.Region, d.Text) {
-			if parseErr == nil && created < createdAt[name] && len(removals) < erasure.MaxRemovalsPerCommit {
+			if parseErr == nil && created < createdAt[name] && len(removals) < maxRemovalsPerCommit {
 				removals = append(removals, function.DropTimer("", strings.Clone(d.Key)))
 				return
 			}

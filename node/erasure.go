@@ -1,0 +1,204 @@
+package node
+
+import (
+	"context"
+	"encoding/json"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/cluster/subject"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/location/erasure"
+	"github.com/selvedge-db/selvedge/internal/location/local"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
+	"github.com/selvedge-db/selvedge/internal/location/salvage"
+	"github.com/selvedge-db/selvedge/internal/scope/call"
+	"github.com/selvedge-db/selvedge/node/machine"
+	"github.com/selvedge-db/selvedge/region"
+	"github.com/selvedge-db/selvedge/store/kv/pebble"
+)
+
+// checkErasureCall is what api.Subjects sends before an erasure while older versions may run.
+var checkErasureCall = call.Call[string, call.None]{
+	Method: api.MethodCheckErasure, From: call.ThisLocation, To: call.Parent, Shows: region.RowData, Request: call.Text(), Reply: call.Empty(),
+}
+
+func newErasureService(n *Node) *erasure.Service {
+	s := &erasure.Service{Location: n.local, Regions: erasureRegions{n.regions}, Leaders: erasureLeaders{n}, Readers: erasureReaders{n},
+		Sets: erasureSets{n}, SetNotes: erasureSets{n}, Results: &n.purges, SeveralMachines: n.shared.owned != nil || n.shared.follower != nil,
+		OwnLevel: n.cfg.Machine.featureLevel(), Level: func() uint32 { return n.level }, Serving: n.serving, Making: &n.making, Reconcile: n.nudge}
+	s.Register()
+	checkErasureCall.Handle(n.regions, func(ctx context.Context, in call.Inbound, name string) (call.None, error) {
+		return call.None{}, s.CheckVersions(ctx, in, name)
+	})
+	return s
+}
+
+// CheckFilters implements api.FilterChecker.
+func (d *regionDirectory) CheckFilters(tenant, name string) {
+	if h, err := d.node.find(tenant, name); err == nil { // otherwise its next start checks
+		h.startFilterCheck()
+	}
+}
+
+func (h *hosted) startFilterCheck() {
+	if h.node.shared.isolatedTenant == "" {
+		h.node.erasure.StartFilterCheck(h.lasts, h.asCopy(), &h.filterCheck)
+	}
+}
+
+// PurgeFiles implements machine.Host.
+func (h *machineHost) PurgeFiles(db *pebble.DB, r machine.PurgeRequest) error {
+	h.salvageMu.Lock()
+	defer h.salvageMu.Unlock()
+	return salvage.CleanFiles(db.Files(), h.cfg.Data, r)
+}
+
+// RecordRemoval implements machine.Location.
+func (l leaderNode) RecordRemoval(id string) error {
+	return l.registry.Put([]byte(registry.RemovedMachinePrefix+id), struct{}{})
+}
+
+// erasureRegions implements erasure.Regions.
+type erasureRegions struct{ *regionDirectory }
+
+func (r erasureRegions) Catalog() erasure.Catalog { return r.catalog() }
+
+func (r erasureRegions) Seen() clock.Vector { return r.system.Load().fabric.Seen() }
+
+// Region implements erasure.Catalog.
+func (c *regionCatalog) Region(ref call.Ref) (erasure.Listed, bool) {
+	r := c.regions[ref]
+	if r == nil {
+		return erasure.Listed{}, false
+	}
+	return erasure.Listed{ID: r.ID, Locations: r.Locations, Founders: r.founders, HasMembers: len(r.nearest) > 0}, true
+}
+
+// Dropped implements erasure.Catalog.
+func (c *regionCatalog) Dropped(tenant, parent string) []string {
+	return c.dropped[registry.FabricName{Tenant: tenant, Name: parent}]
+}
+
+// Err implements erasure.Catalog.
+func (c *regionCatalog) Err(tenant string) error { return c.clientError(tenant) }
+
+// erasureLeaders implements erasure.Leaders. The methods of regionChange below answer it.
+type erasureLeaders struct{ node *Node }
+
+func (l erasureLeaders) SurveyDrops(ctx context.Context, ref call.Ref, e subject.DroppedErasure) (former subject.Unconfirmed, _ error) {
+	body, _ := json.Marshal(regionChange{Erasure: e}) // it always encodes
+	reply, err := l.node.regions.CallAt(ctx, l.node.cfg.Location.Name, ref, methodSurveyDrops, body)
+	if err == nil {
+		err = json.Unmarshal(reply, &former)
+	}
+	return former, err
+}
+
+func (l erasureLeaders) ConfirmDrops(ctx context.Context, location string, ref call.Ref, e subject.DroppedErasure) (reply subject.Unconfirmed, err error) {
+	err = regionChange{node: l.node, ref: ref, Erasure: e}.ask(ctx, location, methodConfirmDrops, &reply)
+	return reply, err
+}
+
+func (l erasureLeaders) ListKept(ctx context.Context, location string, ref call.Ref, fromHash string, into *erasure.KeptErasures) error {
+	return regionChange{node: l.node, ref: ref, FromHash: fromHash}.ask(ctx, location, methodKeptErasures, into)
+}
+
+func (l erasureLeaders) IsUp(location string) bool { return regionCall{node: l.node}.IsUp(location) }
+
+func (c regionChange) surveyDrops(ctx context.Context) (err error) {
+	*c.reply, err = c.node.erasure.SurveyDrops(ctx, c.ref, c.Erasure)
+	return err
+}
+
+func (c regionChange) confirmDrops(ctx context.Context) (err error) {
+	*c.reply, err = c.node.erasure.ConfirmDrops(ctx, c.ref, c.Erasure)
+	return err
+}
+
+func (c regionChange) listKept(ctx context.Context) (err error) {
+	*c.reply, err = c.node.erasure.ListKept(ctx, c.ref, c.FromHash)
+	return err
+}
+
+func (c regionChange) listDropped(ctx context.Context) (err error) {
+	*c.reply, err = c.node.erasure.ListDropped(ctx, c.ref)
+	return err
+}
+
+func (c regionChange) inheritErasures(ctx context.Context) (subject.ErasedNames, error) {
+	if !c.KeepErasures {
+		return nil, nil
+	}
+	return c.node.erasure.Inherit(ctx, c.ref)
+}
+
+// erasureReaders implements erasure.Readers.
+type erasureReaders struct{ node *Node }
+
+func (erasureReaders) FilterHolders(parent *fabric.View, regionName string) ([]string, error) {
+	return api.FilterHolders(parent, regionName)
+}
+
+func (erasureReaders) LiveReaders(v *fabric.View) ([]string, error) { return api.LiveReaders(v) }
+
+func (r erasureReaders) FilterSubjects(ctx context.Context, parent call.Ref, regions []string) (named map[string][]string, _ error) {
+	body, _ := json.Marshal(regions) // texts always encode
+	reply, err := r.node.regions.CallAt(ctx, r.node.cfg.Location.Name, parent, api.FilterSubjectsMethod, body)
+	if err == nil {
+		err = json.Unmarshal(reply, &named)
+	}
+	return named, err
+}
+
+func (r erasureReaders) EraseFilters(ctx context.Context, ref call.Ref, filters erasure.Filters) error {
+	body, _ := json.Marshal(api.FilterErasure(filters)) // texts always encode
+	_, err := r.node.regions.CallAt(ctx, r.node.cfg.Location.Name, ref, api.EraseFiltersMethod, body)
+	return err
+}
+
+func (r erasureReaders) StopCircuits(ctx context.Context, ref call.Ref) error {
+	_, err := r.node.regions.CallAt(ctx, r.node.cfg.Location.Name, ref, api.StopCircuitsMethod, nil)
+	return err
+}
+
+// erasureSets implements erasure.Sets and erasure.SetNotes.
+type erasureSets struct{ node *Node }
+
+func (s erasureSets) Purge(ctx context.Context, of local.Copy, what erasure.CopyPurge, further ...pebble.Range) error {
+	return purgeScope(ctx, of.(openCopy).hosted, scopePurge{Spaces: what.Spaces, Subjects: what.Subjects, NoSalvage: what.NoSalvage}, further...)
+}
+
+func (s erasureSets) AwaitParent(ctx context.Context, of local.Copy) error {
+	return awaitParent(ctx, of.(openCopy).hosted)
+}
+
+func (s erasureSets) RemovedMachines(ctx context.Context) ([]string, error) {
+	return setPurger(s).removedMachines(ctx)
+}
+
+func (s erasureSets) SilentAt(ctx context.Context, ref call.Ref, locations []string) string {
+	return setPurger(s).silentSetAt(ctx, ref, locations)
+}
+
+func (s erasureSets) Silent() string  { return setPurger(s).silentSet() }
+func (s erasureSets) AreListed() bool { return len(s.node.regions.setCatalog().sets) > 0 }
+func (s erasureSets) HasOthers() bool { return s.node.sets.hasOthers() }
+func (s erasureSets) Holds(name registry.FabricName) bool {
+	return s.node.regions.setCatalog().holds(name)
+}
+func (s erasureSets) Changed()      { droppedStore(s).notesChanged() }
+func (s erasureSets) Expire() error { return droppedStore(s).expire() }
+
+func (s erasureSets) Remains(ctx context.Context, r erasure.DroppedRequest) ([]erasure.DroppedRemains, error) {
+	return gatherFromSets(ctx, s.node, callDroppedRemains, r, s.node.erasure.Remains)
+}
+
+func (s erasureSets) Kept(ctx context.Context, r erasure.DroppedRequest) ([]erasure.KeptErasures, error) {
+	return gatherFromSets(ctx, s.node, callDroppedKept, r, s.node.erasure.KeptPage)
+}
+
+func (s erasureSets) PurgeSalvage(ctx context.Context, r erasure.SalvagePurge) error {
+	_, err := gatherFromSets(ctx, s.node, callDroppedSalvage, r, s.node.erasure.PurgeSalvage)
+	return err
+}
