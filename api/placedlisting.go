@@ -9,6 +9,7 @@ import (
 	"strconv"
 
 	"github.com/selvedge-db/selvedge/access/guard"
+	"github.com/selvedge-db/selvedge/access/policy"
 	"github.com/selvedge-db/selvedge/fabric/points"
 	scopequery "github.com/selvedge-db/selvedge/internal/scope/query"
 	"github.com/selvedge-db/selvedge/query/union"
@@ -24,10 +25,19 @@ func (p *PlacedRows) movingRegions() []string {
 	if len(names) < 2 || p.definition.Stream != nil || p.Placement.ShardBy != "" {
 		return nil
 	}
-	if declared := p.definition.Series; declared != nil && p.call.isRestricted(p.Name) && !guard.SelectsWholeSeries(p.call.Rights.Collection(p.Name), declared.Keys) {
-		return nil // only the listings of single regions filter point by point
-	}
 	return names
+}
+
+// liftPointRules prepares a read of a time series by a caller who sees only some points or fields of it, which a guarded snapshot
+// refuses. The call has all rights until restore is called, and must apply rights to each point. That is nil for any other caller.
+func (p *PlacedRows) liftPointRules() (rights *policy.Rights, restore func()) {
+	c, declared := p.call, p.definition.Series
+	if declared == nil || !c.isRestricted(p.Name) || guard.SelectsWholeSeries(c.Rights.Collection(p.Name), declared.Keys) {
+		return nil, func() {}
+	}
+	rights, inFunction := c.Rights, c.InFunction
+	c.Rights, c.InFunction = nil, true // members give a function without roles all rights
+	return rights, func() { c.Rights, c.InFunction = rights, inFunction }
 }
 
 // ConfirmCount returns sum, the total of the regions' counts, or a new count if subjects have ever moved between those. With a
@@ -46,6 +56,8 @@ func (p *PlacedRows) ConfirmCount(ctx context.Context, sum int64, group string) 
 		r.Text = "FOR d IN @@rows FILTER TO_STRING(d." + groupField + ") == @group COLLECT WITH COUNT INTO n RETURN n"
 		r.Bind = r.Bind.With("group", value.String(group))
 	}
+	_, restore := p.liftPointRules() // the regions refuse to count for a caller who lacks some points
+	defer restore()
 	b, err := s.Query(ctx, c, r)
 	if err != nil {
 		return 0, err
@@ -54,7 +66,6 @@ func (p *PlacedRows) ConfirmCount(ctx context.Context, sum int64, group string) 
 }
 
 const (
-	listingAttempts = 8
 	// A listing of up to shortListingRows reads only the regions that it reaches, and keeps up to shortListingBytes of rows.
 	shortListingRows  = 2000
 	shortListingBytes = 8 << 20
@@ -65,9 +76,10 @@ type unionListing struct {
 	*union.Snapshot
 	reader     *scopequery.Union
 	collection *rows.Collection
-	points     *points.Text // nil unless it is a time series
-	regions    []string     // in the order of the page
-	kept       []Document   // the whole page, unless nil
+	points     *points.Text   // nil unless it is a time series
+	rights     *policy.Rights // see liftPointRules
+	regions    []string       // in the order of the page
+	kept       []Document     // the whole page, unless nil
 }
 
 // ListAll reads a page from snapshots of all regions, which are given in the order of the page. It returns nil if no subject can move.
@@ -82,7 +94,9 @@ func (p *PlacedRows) ListAll(ctx context.Context, regions []string, page Page) (
 	if p.Keyless && page.After != "" {
 		return nil, keylessAfterError()
 	}
-	for attempt := 1; ; attempt++ {
+	pointRules, restore := p.liftPointRules()
+	defer restore()
+	for attempt := 0; ; attempt++ {
 		held, untrack := holdQuery(s, c)
 		reader := regionQueries{s, c}.union()
 		untrack()
@@ -95,10 +109,19 @@ func (p *PlacedRows) ListAll(ctx context.Context, regions []string, page Page) (
 			all.points = points.NewText(p.definition.Series)
 		}
 		l := &Listing{held: held, regions: all, collection: p.Name, page: page, checkCopy: s.oldCopies.checker(c.Fabric)}
-		if err = cmp.Or(all.open(ctx, l), all.Settle(ctx)); err == nil {
+		if pointRules != nil {
+			all.rights, err = pointRules.Current() // memberships are never older than the snapshot
+		}
+		if err == nil {
+			err = cmp.Or(all.open(ctx, l), all.Settle(ctx))
+		}
+		if err == nil {
 			return l, nil
 		}
-		if l.Close(); AsError(err).Code != SubjectMoving || attempt == listingAttempts {
+		if l.Close(); hasCode(err, SubjectMoving) {
+			err = reader.AwaitMoves(ctx, attempt)
+		}
+		if err != nil {
 			return nil, listingError(ctx, page, AsError(err))
 		}
 	}
@@ -189,7 +212,8 @@ func (u *unionListing) walkPoints(visit func(Document) bool) error {
 		for more && cursor.Next() {
 			for point := 0; more && point < len(cursor.Times()); point++ {
 				text = u.points.Append(text[:0], cursor.Keys(), cursor.Times(), cursor.Values(), point)
-				more = visit(Document{Collection: u.collection.Name, Text: text})
+				d := Document{Collection: u.collection.Name, Text: text}
+				more = !filterDocument(u.rights, &d) || visit(d)
 			}
 		}
 		if err := cmp.Or(cursor.Err(), cursor.Close()); err != nil {

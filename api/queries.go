@@ -296,8 +296,8 @@ type opened struct {
 	fabric      *fabric.Fabric
 	store       *rowset.Store
 	memberships *membership.Resolver
-	memo        func() *scopequery.Memo // made on first use
-	area        string                  // kept, as making it for each query costs
+	moves       *scopequery.Moves
+	area        string // kept, as making it for each query costs
 }
 
 // of gives the states of the call's fabric. Those of a fabric that was dropped go when one of its name is made anew.
@@ -317,8 +317,7 @@ func (s *states) of(c *Call) opened {
 	if s.byName == nil {
 		s.byName = map[fabricName]opened{}
 	}
-	have = opened{fabric: c.Fabric, store: rowset.New(c.Fabric, rowset.Options{Hidden: reserved.Hidden}), memberships: s.memberships.Resolver(c.Fabric), area: c.area()}
-	have.memo = sync.OnceValue(func() *scopequery.Memo { return &scopequery.Memo{} })
+	have = opened{fabric: c.Fabric, store: rowset.New(c.Fabric, rowset.Options{Hidden: reserved.Hidden}), memberships: s.memberships.Resolver(c.Fabric), moves: &scopequery.Moves{}, area: c.area()}
 	s.byName[name] = have
 	return have
 }

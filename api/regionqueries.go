@@ -51,7 +51,7 @@ func (q regionQueries) coordinator(ttl time.Duration) (*scopequery.Coordinator, 
 	parent := parentName(c.FabricName)
 	return &scopequery.Coordinator{
 		Directory: s.Regions, Tenant: c.Tenant, Fabric: parent, Regions: regions, ListErr: err, SelectedRegion: c.onlyRegion, Clock: s.clock, TTL: ttl,
-		Moves:              &s.states.of(c).memo().Moves,
+		Moves:              s.states.of(c).moves,
 		IsLocal:            func(name string) bool { return s.Routes.Runs(c.Tenant, region.FabricName(parent, name)) },
 		Caller:             func() []byte { return s.Scopes.EncodeCaller(c) },
 		OutsideRegionError: func(info regional.Info) error { return s.Scopes.OutsideError(c, info) },
@@ -69,8 +69,18 @@ func (q regionQueries) attempt(ctx context.Context, r *QueryRequest, request que
 	if !q.involvesRegions() {
 		return q.service.startQuery(ctx, q.call, request)
 	}
-	run, err := q.tryUnrouted(ctx, request)
-	if errors.Is(err, scopequery.ErrNeedsRouting) {
+	c := q.call
+	if q.service.Regions == nil || c.Fabric.Scope.Region != "" || c.onlyRegion != "" || c.joined != nil || c.level.strong {
+		return q.startRouted(ctx, r, request)
+	}
+	u := q.union()
+	if local, err := u.PlanLocal(ctx, q.service.queries, &request); err != nil {
+		return nil, err
+	} else if !local {
+		return q.startRouted(ctx, r, request)
+	}
+	run, err := q.startOver(ctx, u, request)
+	if e, ok := errors.AsType[*query.Error](err); ok && e.Number == query.NumberResource && u.Crossed() { // each part of a split query has its own limits
 		return q.startRouted(ctx, r, request)
 	}
 	return run, err
@@ -95,38 +105,6 @@ func (q regionQueries) start(ctx context.Context, r *QueryRequest, request query
 // readsAllScopes reports whether the call's queries see placed collections whole. A call that names a region sees only that one.
 func (c *Call) readsAllScopes() bool {
 	return c.spansScopes || c.Fabric.Scope.Region == "" && c.onlyRegion == ""
-}
-
-// tryUnrouted runs a query that reads only global rows and shards on this machine. That needs no analysis, and its plan is
-// cached. Other queries fail with scopequery.ErrNeedsRouting.
-func (q regionQueries) tryUnrouted(ctx context.Context, request query.Request) (*query.Execution, error) {
-	c, access := q.call, request.Access
-	if q.service.Regions == nil || c.Fabric.Scope.Region != "" || c.onlyRegion != "" || c.joined != nil || c.level.strong ||
-		request.Options.Stream || request.Options.Partial {
-		return nil, scopequery.ErrNeedsRouting
-	}
-	memo := q.service.states.of(c).memo()
-	if !memo.MaySkipRouting(request.Text) {
-		return nil, scopequery.ErrNeedsRouting
-	}
-	u := q.union()
-	if u.LocalShards = true; !u.StoresAll() {
-		return nil, scopequery.ErrNeedsRouting
-	}
-	request.Access = func(collection string, write bool) error {
-		if write {
-			return scopequery.ErrNeedsRouting
-		}
-		return access(collection, false)
-	}
-	run, err := q.startOver(ctx, u, request)
-	if e, ok := errors.AsType[*query.Error](err); ok && e.Number == query.NumberResource { // each part of a split query has its own limits
-		err = scopequery.ErrNeedsRouting
-	}
-	if errors.Is(err, scopequery.ErrNeedsRouting) {
-		memo.NoteRouted(request.Text)
-	}
-	return run, err
 }
 
 func (q regionQueries) startOver(ctx context.Context, u *scopequery.Union, request query.Request) (*query.Execution, error) {

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/selvedge-db/selvedge/query/check"
 	"github.com/selvedge-db/selvedge/query/exec"
@@ -156,20 +157,37 @@ func bound(bind value.Value) (map[string]value.Value, error) {
 	return out, nil
 }
 
-// ready gives the plan of a request, a kept one if there is one that still holds.
-func (e *Engine) ready(ctx context.Context, x *Execution, in rows.Snapshot) (p *prepared, cached bool, err error) {
-	r := &x.r
-	key, now := r.key(), x.about.begun
+// keyIn is key for the caller's view of a snapshot.
+func (r *Request) keyIn(in rows.Snapshot) cacheKey {
+	key := r.key()
 	if of, ok := in.(Limited); ok {
 		if key.shape = of.Shape(); r.Options.Profile != 0 {
 			key.shape += " profile" // see limit
 		}
 	}
-	if !r.Options.NoCache && r.Part == nil {
-		p, stale := e.plans.find(key, r.Bind, now)
-		if p != nil && p.valid(in) && (!stale || p.timely(estimates(in))) {
-			return p, true, nil
-		}
+	return key
+}
+
+// kept returns a cached plan that still holds, or nil.
+func (e *Engine) kept(r *Request, key cacheKey, in rows.Snapshot, now time.Duration) *prepared {
+	if r.Options.NoCache || r.Part != nil {
+		return nil
+	}
+	if p, stale := e.plans.find(key, r.Bind, now); p != nil && p.valid(in) && (!stale || p.timely(estimates(in))) {
+		return p
+	}
+	return nil
+}
+
+// ready gives the plan of a request, a kept one if there is one that still holds.
+func (e *Engine) ready(ctx context.Context, x *Execution, in rows.Snapshot) (p *prepared, cached bool, err error) {
+	r := &x.r
+	key, now := r.keyIn(in), x.about.begun
+	if given := r.Planned; given != nil && given.prepared != nil && given.key == key && given.prepared.valid(in) {
+		return given.prepared, given.cached, nil
+	}
+	if p := e.kept(r, key, in, now); p != nil {
+		return p, true, nil
 	}
 	if p, err = e.prepare(ctx, x, in); err != nil {
 		return nil, false, err

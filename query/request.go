@@ -24,12 +24,13 @@ type Request struct {
 	// not commit it, and revisions in its result are placeholders (see rows.Written).
 	Store       rows.Store
 	Transaction rows.Transaction
-	Region      string // that they are of, if any: references into other regions then fail
-	Forwarded   bool   // by another location: in a region, references to unknown collections then fail
-	ExactKeys   bool   // keys have one form, as in a fabric without shards
-	TiesByKey   bool   // see plan.Config
-	Part        *Part  // nil unless the request is a part of a query over regions
-	Scopes      Scopes // nil unless Store and Transaction also show the rows of other regions
+	Region      string   // that they are of, if any: references into other regions then fail
+	Forwarded   bool     // by another location: in a region, references to unknown collections then fail
+	ExactKeys   bool     // keys have one form, as in a fabric without shards
+	TiesByKey   bool     // see plan.Config
+	Part        *Part    // nil unless the request is a part of a query over regions
+	Planned     *Planned // from Engine.Plan for this request; may be nil
+	Scopes      Scopes   // nil unless Store and Transaction also show the rows of other regions
 
 	// CheckWrite, unless nil, may refuse the write of a placed row. ignoreErrors does not hide a fatal refusal.
 	CheckWrite func(*rows.Write) (fatal bool, err error)

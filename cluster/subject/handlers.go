@@ -30,7 +30,7 @@ const (
 )
 
 // Register installs the handlers of the calls to a region. member returns this location's replica of it. Every call can be repeated.
-// The API's operations send the first five.
+// The API's operations send the first five, and queries the sixth.
 func Register(registry call.Registry, member func(call.Inbound) *Member) {
 	r := registrar{registry, member}
 	handle(r, "subject.move", (*Member).Move)
@@ -38,6 +38,7 @@ func Register(registry call.Registry, member func(call.Inbound) *Member) {
 	handle(r, "subject.erase", (*Member).Erase)
 	handle(r, "subject.list", (*Member).listClosed)
 	handle(r, "subject.inherit", (*Member).inherit)
+	handle(r, "subject.pause.1", (*Member).handlePause)
 	handle(r, importMethod, (*Member).handleImport)
 	handle(r, "subject.import", (*Member).handleImport) // 0.4.0 calls it for a move that has one page of documents
 	handle(r, closeMethod, (*Member).handleClose)

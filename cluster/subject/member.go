@@ -16,7 +16,7 @@ import (
 // only some locations, its members, store. All of them accept writes, so the work takes several steps, and some must wait until
 // every member has the previous one. This file has what the steps share: reading, committing, waiting and calling another region.
 
-// Member runs those steps on one location's replica of a region. It keeps no state in memory: a move or erasure has a progress
+// Member runs those steps on one location's replica of a region. It keeps no progress in memory: a move or erasure has a progress
 // record in the region, stored under a hash of the person's key prefix.
 type Member struct {
 	Fabric *fabric.Fabric
@@ -42,6 +42,8 @@ type Member struct {
 	BusyConsumer func(ctx context.Context, name string, withEvents bool) (string, error)
 	// BusyJob says which job over several regions would miss a subject that moves, or handle it twice, or returns "". It may be nil.
 	BusyJob func() (string, error)
+	// Pauses is shared by the Members of one machine. If it is nil, moves do not wait for readers.
+	Pauses *Pauses
 
 	pageRows int // see State.PageRows
 }

@@ -141,7 +141,7 @@ func (m *Member) handleImport(ctx context.Context, o Offer) (answer *Answer, err
 		t, _, err := s.Import(&o)
 		return t, err
 	}
-	err = m.commit(ctx, decide)
+	err = m.commitAfterPause(ctx, decide)
 	if reason := RefusalReason(err); reason != "" { // the import failed for good, so commit a refusal instead
 		o.Refusal = reason
 		err = m.commit(ctx, decide)

@@ -167,7 +167,7 @@ func (r *Runner) sendOffer(ctx context.Context, o *Offer) error {
 	if err != nil {
 		return err
 	}
-	return r.commit(ctx, func(s *State) (*fabric.Transaction, error) { return s.ApplyAnswer(o, &answer) })
+	return r.commitAfterPause(ctx, func(s *State) (*fabric.Transaction, error) { return s.ApplyAnswer(o, &answer) })
 }
 
 func (r *Runner) sweepPoints(ctx context.Context, hash string) error {

@@ -182,7 +182,7 @@ func (s *Snapshot) partsIn(t *table, scope string) ([]*part, error) {
 	if scopes, err := t.scopes(); err != nil || !slices.Contains(scopes, scope) {
 		return nil, err
 	}
-	p, err := s.onePart(t, scope)
+	p, err := s.onePart(t, scope, false)
 	if p == nil {
 		return nil, err
 	}

@@ -33,7 +33,8 @@ type Source interface {
 	// Scatter calls read for each of some open regions, and waits. concurrent tells read that it runs on a goroutine of its own.
 	Scatter(scopes []string, read func(i int, concurrent bool) error) error
 	// Open returns a snapshot of each region, or nil for one that has no rows for this reader. The Source keeps and closes them.
-	Open(c *rows.Collection, scopes []string) ([]rows.Snapshot, error)
+	// byKey says that the reader only looks up keys in them, until it opens them again.
+	Open(c *rows.Collection, scopes []string, byKey bool) ([]rows.Snapshot, error)
 	// Sample returns a snapshot for estimates, or nil if that would take a network call. The caller closes it.
 	Sample(scope string) rows.Snapshot
 	// Confirm runs before a result is shown or committed. wrote says that the reader has written its own scope.
@@ -77,6 +78,7 @@ type part struct {
 	rows.Snapshot
 	prefix     string // of its keys
 	collection *rows.Collection
+	byKey      bool     // see Source.Open
 	indexes    sync.Map // its own *rows.Index by that of the reader
 }
 
@@ -143,7 +145,7 @@ func (s *Snapshot) withoutUnready(c *rows.Collection) *rows.Collection {
 
 // open returns the parts of those scopes that have the collection.
 func (s *Snapshot) open(t *table, scopes []string) (parts []*part, err error) {
-	snapshots, err := s.source.Open(t.Collection, scopes)
+	snapshots, err := s.source.Open(t.Collection, scopes, false)
 	for i, snapshot := range snapshots {
 		if p := partOf(snapshot, scopes[i], t.Name); p != nil {
 			parts = append(parts, p)
@@ -179,21 +181,25 @@ func (s *Snapshot) allParts(t *table) ([]*part, error) {
 }
 
 // onePart returns nil if the scope has no rows of the collection.
-func (s *Snapshot) onePart(t *table, scope string) (*part, error) {
-	if p := t.openPart(scope); p != nil {
+func (s *Snapshot) onePart(t *table, scope string, byKey bool) (*part, error) {
+	if p := t.openPart(scope); p != nil && (byKey || !p.byKey) {
 		return p, nil
 	}
-	opened, err := s.open(t, []string{scope})
-	if len(opened) == 0 { // not remembered, because rows can name any number of unknown regions
+	opened, err := s.source.Open(t.Collection, []string{scope}, byKey)
+	if err != nil {
 		return nil, err
+	}
+	p := partOf(opened[0], scope, t.Name)
+	if p == nil { // not remembered, because rows can name any number of unknown regions
+		return nil, nil
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	p := opened[0]
-	parts := map[string]*part{p.prefix[:len(scope)]: p} // scope may point into a row
+	parts := map[string]*part{}
 	if before := t.parts.Load(); before != nil {
 		maps.Copy(parts, *before)
 	}
+	p.byKey, parts[p.prefix[:len(scope)]] = byKey, p // scope may point into a row
 	t.parts.Store(&parts)
 	return p, nil
 }
@@ -222,7 +228,7 @@ func (s *Snapshot) Get(c *rows.Collection, key string) (rows.Row, bool, error) {
 	if !ok {
 		return rows.Row{}, false, nil
 	}
-	p, err := s.onePart(t, scope)
+	p, err := s.onePart(t, scope, true)
 	if p == nil {
 		return rows.Row{}, false, err
 	}

@@ -32,8 +32,9 @@ type Service struct {
 	Making          sync.Locker     // held while a fabric is created or dropped here
 	Reconcile       func()          // has the location follow the directory now
 
-	purging sync.Map // the running purges of dropped regions, and those of filters that are done
-	holdups sync.Map // holdupKey to what the purge of a subject waits for
+	purging sync.Map       // the running purges of dropped regions, and those of filters that are done
+	holdups sync.Map       // holdupKey to what the purge of a subject waits for
+	pauses  subject.Pauses // of moves, for readers
 }
 
 // Regions finds and calls the regions of all fabrics.

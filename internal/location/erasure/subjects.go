@@ -20,6 +20,7 @@ func (s *Service) member(tenant, parent string, f *fabric.Fabric) subject.Member
 	m := subject.Member{Fabric: f, Clock: s.Env.Clock, Rand: s.Env.Rand, Call: func(ctx context.Context, name, method string, body []byte) ([]byte, error) {
 		return s.Regions.CallAt(ctx, "", call.Ref{Tenant: tenant, Fabric: parent, Region: name}, method, body)
 	}}
+	m.Pauses = &s.pauses
 	m.Dropped = func() []string { return s.Regions.Catalog().Dropped(tenant, parent) }
 	m.CheckDropped = func(ctx context.Context, e subject.DroppedErasure) (subject.Unconfirmed, error) {
 		return s.Leaders.SurveyDrops(ctx, ref, e)

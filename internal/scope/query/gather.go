@@ -167,15 +167,14 @@ func (g *Gather) fetchConsistent(ctx context.Context) (map[string]*errcode.Error
 				marks = append(marks, regionMark{s.ref.Region, s.page.Moves})
 			}
 		}
-		if err != nil || expected.holds(marks) {
+		if err != nil || g.showsSubjectsOnce(ctx, expected, marks) {
 			return failures, err
 		}
 		g.Close()
-		g.Moves.learn(marks)
-		if err := pauseForMoves(ctx, g.Clock, attempt); err != nil {
+		answering := slices.DeleteFunc(slices.Clone(g.regions), func(name string) bool { return failures[name] != nil })
+		if err := g.prepareRetry(ctx, answering, attempt); err != nil {
 			return nil, err
 		}
-		g.Probe(ctx, slices.DeleteFunc(slices.Clone(g.regions), func(name string) bool { return failures[name] != nil }))
 	}
 }
 

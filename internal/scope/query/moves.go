@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
+	"fmt"
 	"maps"
 	"slices"
 	"sync"
@@ -30,6 +31,10 @@ import (
 // So each snapshot comes with a Mark, whose version changes with each import and each closing. If all versions are those that the
 // reader knew before it began, no snapshot is two steps ahead of another. It remains to hide the subject in the source if the target
 // has it. The reader predicts that from earlier marks, and reads again if it was wrong. Without new moves this costs no round trip.
+//
+// The rows that were read cannot tell whether a move matters, because a scan that has missed the subject has read nothing of it. So any
+// move in a scanned region counts, and a reader that has to begin again repeatedly asks the regions to pause their moves. A read by key
+// compares no marks: a key names one of the two copies.
 
 // Mark is what a snapshot of a region says about moves. A move is known by the hash of the subject's new, generated name.
 type Mark struct {
@@ -185,38 +190,98 @@ func (m *Moves) learn(marks []regionMark) {
 	m.latest.Store(&next)
 }
 
-// holds reports whether snapshots that were taken after the forecast, and with its hint, show each subject once.
-func (f forecast) holds(marks []regionMark) bool {
+// holds reports whether snapshots that were taken after the forecast, and with its hint, show each subject once. That is so only if
+// the targets in unasked have not imported those moves, which began too late for the hint.
+func (f forecast) holds(marks []regionMark) (ok bool, unasked map[string][]string) {
 	if !slices.ContainsFunc(marks, func(r regionMark) bool { return r.region != marks[0].region }) {
-		return true
+		return true, nil
 	}
 	for _, source := range marks {
 		if source.Version != f.marks[source.region].Version {
-			return false
+			return false, nil
 		}
 		for _, d := range source.Leaving {
 			for _, target := range marks {
-				if target.region == d.Target && (!slices.Contains(f.hint.Ask, d.Move) || slices.Contains(target.Arrived, d.Move) != d.Hidden) {
-					return false
+				switch {
+				case target.region != d.Target:
+				case !slices.Contains(f.hint.Ask, d.Move):
+					if unasked == nil {
+						unasked = map[string][]string{}
+					}
+					unasked[d.Target] = append(unasked[d.Target], d.Move)
+				case slices.Contains(target.Arrived, d.Move) != d.Hidden:
+					return false, nil
 				}
 			}
 		}
 	}
-	return true
+	return true, unasked
+}
+
+// showsSubjectsOnce checks snapshots against their forecast, and remembers their marks unless they fit it.
+func (c *Coordinator) showsSubjectsOnce(ctx context.Context, f forecast, marks []regionMark) bool {
+	ok, unasked := f.holds(marks)
+	if ok && unasked == nil {
+		return true
+	}
+	c.Moves.learn(marks)
+	// States of a region with one version have the same imports, so a later state can answer for the snapshot.
+	ask := Hint{Ask: slices.Concat(slices.Collect(maps.Values(unasked))...)}
+	return ok && !slices.ContainsFunc(c.readMarks(ctx, slices.Collect(maps.Keys(unasked)), ask), func(now regionMark) bool {
+		return now.region == "" || now.Version != f.marks[now.region].Version || len(now.Arrived) > 0
+	})
 }
 
 const (
 	promptMoveAttempts = 4 // enough to learn of a move and of its import
 	maxMoveAttempts    = 40
-	moveRetryPause     = 20 * time.Millisecond
+
+	// pauseMethod is served by package cluster/subject. 0.4.0 does not know it, and goes on with its moves.
+	pauseMethod = "subject.pause.1"
+	minPause    = 50 * time.Millisecond
+	// pauseRoundTrips covers the request for a pause, maxProbes probes and the read.
+	pauseRoundTrips = 6
+	maxProbes       = 3
+	maxPauseGrowth  = 32
 )
 
-// pauseForMoves runs after a read whose forecast was wrong. It fails if there is to be no further attempt.
-func pauseForMoves(ctx context.Context, clock env.Clock, attempt int) error {
-	if attempt >= maxMoveAttempts || attempt >= promptMoveAttempts && env.Sleep(ctx, clock, moveRetryPause) != nil {
+// prepareRetry runs after a read of some regions whose forecast was wrong. It fails if there is to be no further attempt.
+func (c *Coordinator) prepareRetry(ctx context.Context, names []string, attempt int) error {
+	if attempt >= maxMoveAttempts || ctx.Err() != nil {
+		return movedError()
+	}
+	began := c.Clock.Monotonic()
+	if c.Probe(ctx, names); attempt == 0 { // usually the moves ended long ago
+		return nil
+	}
+	roundTrip := c.Clock.Monotonic() - began
+	c.pauseMoves(ctx, names, max(pauseRoundTrips*roundTrip, minPause)*time.Duration(min(1<<(attempt-1), maxPauseGrowth)))
+	for range maxProbes { // until the steps that were under way have ended
+		expected := c.Moves.forecast()
+		marks := c.readMarks(ctx, names, expected.hint)
+		c.Moves.learn(marks)
+		if ok, unasked := expected.holds(marks); ok && unasked == nil {
+			return nil
+		}
+	}
+	if attempt >= promptMoveAttempts && env.Sleep(ctx, c.Clock, minPause/2) != nil {
 		return movedError()
 	}
 	return nil
+}
+
+// pauseMoves asks all members of some regions to delay imports and closings, because any of them may take the next such step.
+func (c *Coordinator) pauseMoves(ctx context.Context, names []string, length time.Duration) {
+	ctx, cancel := context.WithTimeout(ctx, min(length/3, closeTimeout)) // a silent member must not use up the pause of the others
+	defer cancel()
+	body := fmt.Appendf(nil, `{"ms":%d}`, length.Milliseconds())
+	var all sync.WaitGroup
+	for _, name := range names {
+		for _, location := range c.region(name).Locations {
+			all.Go(func() { _, _ = c.Directory.CallAt(ctx, location, c.ref(name), pauseMethod, body) }) // the marks decide
+		}
+	}
+	all.Wait()
 }
 
 func movedError() error {
@@ -226,10 +291,17 @@ func movedError() error {
 // Probe renews the forecast for some regions, which costs less than a query that finds it outdated. It reports whether subjects may
 // ever have moved between them.
 func (c *Coordinator) Probe(ctx context.Context, names []string) (moved bool) {
-	request := RowsRequest{Op: OpProbe, Caller: c.Caller(), Moves: c.Moves.forecast().hint}
+	marks := c.readMarks(ctx, names, c.Moves.forecast().hint)
+	c.Moves.learn(marks)
+	return slices.ContainsFunc(marks, func(r regionMark) bool { return r.region == "" || r.Version != "" })
+}
+
+// readMarks returns the current marks of some regions, and the zero value for each that does not answer.
+func (c *Coordinator) readMarks(ctx context.Context, names []string, hint Hint) []regionMark {
 	marks := make([]regionMark, len(names))
 	var all sync.WaitGroup
 	for i, name := range names {
+		request := RowsRequest{Op: OpProbe, Caller: c.Caller(), Moves: hint}
 		all.Go(func() {
 			if reply, err := c.callRows(ctx, "", name, request); err == nil { // the next read reports the error
 				marks[i] = regionMark{name, reply.Moves}
@@ -237,6 +309,5 @@ func (c *Coordinator) Probe(ctx context.Context, names []string) (moved bool) {
 		})
 	}
 	all.Wait()
-	c.Moves.learn(marks)
-	return slices.ContainsFunc(marks, func(r regionMark) bool { return r.region == "" || r.Version != "" })
+	return marks
 }

@@ -74,10 +74,7 @@ func (s *scopeSet) find(name string) *openScope {
 }
 
 // Open implements union.Source.
-func (s *scopeSet) Open(c *rows.Collection, names []string) ([]rows.Snapshot, error) {
-	if s.LocalShards && s.gainsFromRouting(c, names) {
-		return nil, ErrNeedsRouting
-	}
+func (s *scopeSet) Open(c *rows.Collection, names []string, byKey bool) ([]rows.Snapshot, error) {
 	if err := cmp.Or(s.ListErr, s.ownErr); err != nil {
 		return nil, err
 	}
@@ -90,7 +87,7 @@ func (s *scopeSet) Open(c *rows.Collection, names []string) ([]rows.Snapshot, er
 	defer s.idle()()
 	s.opening.Lock()
 	defer s.opening.Unlock()
-	if err := s.openConsistent(c, wanted); err != nil {
+	if err := s.openConsistent(c, wanted, mayMove(c) && !byKey); err != nil {
 		return nil, err
 	}
 	snapshots := make([]rows.Snapshot, len(names))
@@ -129,20 +126,14 @@ func (s *scopeSet) checkRead(scope *Scope, collection string) error {
 	return err
 }
 
-// gainsFromRouting reports whether a read is left to a routed query. A filter on the sharding field may spare that one most shards.
-func (s *scopeSet) gainsFromRouting(c *rows.Collection, names []string) bool {
-	field := c.Placement.ShardBy
-	return field == "" || c.Local || len(names) > 1 && (c.Series != nil || field != region.KeyField && strings.Contains(s.text, field))
-}
-
-// openConsistent opens the regions that are not open yet, such that all show each data subject once.
-func (s *scopeSet) openConsistent(c *rows.Collection, names []string) error {
+// openConsistent opens the regions that are not open yet, such that with compare all show each data subject once.
+func (s *scopeSet) openConsistent(c *rows.Collection, names []string, compare bool) error {
 	collections := s.expect(c.Name)
 	missing := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return s.find(name) != nil })
 	for attempt := 0; ; attempt++ {
 		added, err := s.openAll(missing, names, collections)
 		consistent := err == nil
-		if consistent && mayMove(c) {
+		if consistent && compare {
 			consistent, err = s.compareMarks(added, names)
 		}
 		if consistent {
@@ -153,11 +144,8 @@ func (s *scopeSet) openConsistent(c *rows.Collection, names []string) error {
 		if err != nil {
 			return err
 		}
-		if err := pauseForMoves(s.context(), s.Clock, attempt); err != nil {
+		if err := s.prepareRetry(s.context(), s.scanning, attempt); err != nil {
 			return err
-		}
-		if attempt >= promptMoveAttempts { // otherwise each move during the pause would cost another attempt
-			s.Probe(s.context(), openedNames(added))
 		}
 		if err := s.renewForecast(); err != nil {
 			return err
@@ -165,9 +153,10 @@ func (s *scopeSet) openConsistent(c *rows.Collection, names []string) error {
 	}
 }
 
-func openedNames(scopes []*openScope) (names []string) {
-	for _, o := range scopes {
-		if o.Scope != nil {
+// scannedNames lists the open and added regions whose marks are compared.
+func (s *scopeSet) scannedNames(added []*openScope) (names []string) {
+	for _, o := range slices.Concat(s.opened, added) {
+		if o.compared && o.Scope != nil {
 			names = append(names, o.name)
 		}
 	}
@@ -180,6 +169,7 @@ func (s *scopeSet) compareMarks(added []*openScope, names []string) (bool, error
 		o.compared = o.compared || slices.Contains(names, o.name)
 		return !o.compared || o.Scope == nil
 	})
+	s.scanning = s.scannedNames(added)
 	var marks []regionMark
 	for _, o := range compared {
 		if o.name == s.Own && len(compared) > 1 { // a transaction may be older than the forecast
@@ -189,11 +179,7 @@ func (s *scopeSet) compareMarks(added []*openScope, names []string) (bool, error
 		}
 		marks = append(marks, regionMark{o.name, o.Moves})
 	}
-	if s.forecast.holds(marks) {
-		return true, nil
-	}
-	s.Moves.learn(marks)
-	return false, nil
+	return s.showsSubjectsOnce(s.context(), s.forecast, marks), nil
 }
 
 func (s *scopeSet) renewForecast() error {
@@ -252,7 +238,7 @@ func (s *scopeSet) openAll(names, needed, collections []string) ([]*openScope, e
 	for i, o := range added {
 		switch open := func() { o.Scope, failures[i] = s.openOne(ctx, o.name, collections) }; {
 		case failures[i] != nil:
-		case i == len(added)-1 || s.LocalShards:
+		case i == len(added)-1 || s.planned.Plan != nil: // a snapshot on this machine costs less than a goroutine
 			open()
 		default:
 			all.Go(open)
@@ -262,8 +248,6 @@ func (s *scopeSet) openAll(names, needed, collections []string) ([]*openScope, e
 	for i, err := range failures {
 		switch {
 		case err == nil:
-		case s.LocalShards:
-			return added, err
 		case !mayOmit(&s.options, err):
 			return added, s.clientError(ctx, names[i], s.withOpened(needed), err)
 		default:
@@ -284,9 +268,6 @@ func (s *scopeSet) withOpened(names []string) []string {
 func (s *scopeSet) openOne(ctx context.Context, name string, collections []string) (*Scope, error) {
 	if scope, err := s.Machine.Open(ctx, name, collections, s.forecast.hint); scope != nil || err != nil {
 		return scope, err
-	}
-	if s.LocalShards {
-		return nil, ErrNeedsRouting
 	}
 	opening, cancel := regional.WithCancelGrace(ctx)
 	defer cancel()

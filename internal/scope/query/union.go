@@ -26,26 +26,23 @@ type Machine interface {
 	Restrict(ctx context.Context, remote rows.Snapshot) (rows.Snapshot, error)
 }
 
-// ErrNeedsRouting ends a query that cannot run with Union.LocalShards.
-var ErrNeedsRouting = errors.New("the query needs more than the shards of this machine")
-
 // Union lets one reader see placed collections whole, by bringing their rows to it. It serves the queries that cannot be split
 // into parts, and transactions. It implements query.Scopes.
 type Union struct {
 	*Coordinator
-	Machine     Machine
-	Own         string              // the region in which the reader runs, or ""
-	Scanned     map[string][]string // see Route
-	Pruned      map[string][]string // the same for a query without a Route; Scanned overrides it
-	LocalShards bool                // read only shards that this machine runs
-	Turn        rows.Turn
-	OnConfirm   func() // runs on the reader's goroutine before a result is shown or committed; may be nil
+	Machine   Machine
+	Own       string              // the region in which the reader runs, or ""
+	Scanned   map[string][]string // see Route
+	Pruned    map[string][]string // the same for a query without a Route; Scanned overrides it
+	Turn      rows.Turn
+	OnConfirm func() // runs on the reader's goroutine before a result is shown or committed; may be nil
 
 	Writes  bool     // set by a query that has tried to write Own, and cleared when it begins again
 	OwnOnly []string // collections of which the reader sees only the rows of Own
 	// Observe, unless nil, wraps the snapshots of the other regions.
 	Observe func(region string, s rows.Snapshot) rows.Snapshot
 
+	planned  query.Planned // zero unless PlanLocal has accepted the query
 	options  query.Options
 	text     string
 	bind     value.Value
@@ -55,6 +52,7 @@ type Union struct {
 	outdated atomic.Bool // a read has failed that new snapshots would allow
 	unready  []union.IndexError
 	latest   *scopeSet
+	scanning []string // the regions whose marks were last compared
 
 	mu          sync.Mutex // guards the rest
 	collections []string   // all that the reader is known to read
@@ -91,7 +89,7 @@ func (u *Union) Extend(ctx context.Context, open func() (rows.Snapshot, error)) 
 func (u *Union) Attach(ctx context.Context, r *query.Request) (err error) {
 	u.Use(ctx)
 	u.options, u.text, u.bind, u.Turn = r.Options, r.Text, r.Bind, r.Turn
-	r.Store, r.Scopes = union.Store{Own: r.Store, Extend: u.Extend}, u
+	r.Store, r.Scopes, r.Planned = union.Store{Own: r.Store, Extend: u.Extend}, u, &u.planned
 	if own := r.Transaction; own != nil {
 		r.Transaction, err = union.Extend(u.Extend).Transaction(ctx, func(context.Context) (rows.Transaction, error) { return own, nil })
 	}
@@ -125,7 +123,18 @@ func (u *Union) Start(ctx context.Context, r query.Request, start func(query.Req
 		if !again || inTransaction && (t.Wrote() || attempt >= promptMoveAttempts) || attempt == maxMoveAttempts || ctx.Err() != nil {
 			return nil, err
 		}
+		if errcode.From(err).Code == errcode.SubjectMoving {
+			if err := u.AwaitMoves(ctx, attempt); err != nil {
+				return nil, err
+			}
+		}
 	}
+}
+
+// AwaitMoves prepares the next attempt of a read that has failed with errcode.SubjectMoving, or fails if there is to be none.
+func (u *Union) AwaitMoves(ctx context.Context, attempt int) error {
+	defer u.idle()()
+	return u.prepareRetry(ctx, u.scanning, attempt)
 }
 
 // Crossed reports whether the reader has asked for a region other than Own.
