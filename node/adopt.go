@@ -176,7 +176,7 @@ func (n *Node) registerAndJoin(ctx context.Context, l listing.Listing) error {
 	if yielded, err := n.sets.yieldToHolder(ctx, l); yielded || err != nil {
 		return err
 	}
-	if err := n.sets.importRouter(ctx, l); err != nil {
+	if err := n.setRouters().importRouter(ctx, l); err != nil {
 		return err
 	}
 	last, err := n.lastIdentity(l.ID, l)

@@ -69,7 +69,7 @@ func (n *Node) place() place {
 
 // announce writes this location into the directory when what stands there is not so any more.
 func (n *Node) announce(ctx context.Context) error {
-	if err := n.retirePredecessor(ctx); err != nil {
+	if err := retirePredecessor(ctx, n.local, n.cfg.Machine.setName()); err != nil {
 		return err
 	}
 	if err := n.sets.announce(ctx); err != nil || n.sets.isFurther() {

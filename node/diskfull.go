@@ -2,13 +2,13 @@ package node
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"sync/atomic"
 	"time"
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/location/lifecycle"
 	"github.com/selvedge-db/selvedge/internal/location/registry"
 )
 
@@ -18,7 +18,7 @@ import (
 
 // ErrReopen is returned by Failed when the location must be closed and restarted, in this
 // process or another, for example because its disk is full or has free space again.
-var ErrReopen = errors.New("the location has to be started again")
+var ErrReopen = lifecycle.ErrReopen
 
 // beReadOnly refuses writes if the store is read-only. It fails if the location has no
 // complete copy of the system fabric: the database of users, roles and fabrics that every location has.

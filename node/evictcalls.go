@@ -119,13 +119,6 @@ func hasCode(err error, code string) bool {
 	return errors.As(err, &call) && call.Code == code
 }
 
-// surveyRequest asks a location for an eviction.Report.
-type surveyRequest struct {
-	Targets []string `json:"targets"`
-	Fabric  string   `json:"fabric,omitempty"` // an id; empty for all fabrics
-	Set     string   `json:"set,omitempty"`    // see api.Eviction
-}
-
 // serve answers the survey of another location.
 func (r *surveyRequest) serve(n *Node, from string, body []byte) ([]byte, error) {
 	if err := json.Unmarshal(body, r); err != nil {
@@ -195,7 +188,7 @@ func (o *evictionOrder) execute(ctx context.Context, n *Node) error {
 		scopes[l.ID] = name
 	}
 	for id, takeOver := range o.Fabrics {
-		err := scopeOrder{Action: actionEvictionStep, Scope: scopeID{id, scopes[id].Tenant, scopes[id].Name}, Locations: o.Targets, Force: takeOver}.run(ctx, n)
+		err := n.runOrder(ctx, scopeOrder{Action: actionEvictionStep, Scope: scopeID{id, scopes[id].Tenant, scopes[id].Name}, Locations: o.Targets, Force: takeOver})
 		// This location may itself be a target. Once it is off the fabric's list of locations, it may have left voluntarily. The fabric is
 		// then missing here, which counts as success unless the node is shutting down.
 		left := hasCode(err, cluster.CodeNoFabric) && slices.Contains(o.Targets, n.cfg.Location.Name) && n.ctx.Err() == nil

@@ -38,11 +38,6 @@ func drain(routes *machineroute.Table, f machineroute.Fabric, force bool) error 
 	return routes.Drain(ctx, f, force)
 }
 
-// moveRefusedError says why a fabric cannot leave the owner now.
-type moveRefusedError string
-
-func (e moveRefusedError) Error() string { return string(e) }
-
 // move lets a follower run a fabric, or the owner if to is nil. Without force, it fails with machineroute.ErrBusy if it would abort a
 // request.
 func (d *delegator) move(f machineroute.Fabric, to *followerLink, force bool) error {
@@ -158,7 +153,7 @@ func (d *delegator) delegate(closed *hosted, to *followerLink) error {
 	request := adoptRequest{
 		Registration: reg,
 		Token:        remote.grant.Token(),
-		Tenure:       h.tenure.number,
+		Tenure:       h.tenure.Number(),
 		Generation:   n.memories.forFabric(reg.ID).reserveGeneration(),
 		Confirmed:    n.memories.isConfirmed(reg.ID),
 		WallMs:       n.guard.trusted.WallMs(),

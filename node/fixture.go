@@ -120,9 +120,9 @@ func (f *Fixture) hardware(cfg Config) (env.Env, disk.FS) {
 	return env.Real(), testDisk()
 }
 
-func (f *Fixture) reachMoveStep(n *Node, step moveStep) {
+func (f *Fixture) reachMoveStep(n *Node, step string) {
 	pauseIfAsked(n, step)
-	if f != nil && f.OnMoveStep != nil && f.OnMoveStep(n.cfg.endpoint(), string(step)) {
+	if f != nil && f.OnMoveStep != nil && f.OnMoveStep(n.cfg.endpoint(), step) {
 		_ = n.shared.owned.Store.Close() // it only ends the right to read and write
 		n.fail(ErrReopen)
 	}

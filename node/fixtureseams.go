@@ -70,10 +70,10 @@ func (f *Fixture) RunOn(ctx context.Context, endpoint, tenant, scope, machine st
 func (f *Fixture) HasRedoLog(endpoint, tenant, scope string) bool {
 	n := f.Owner(endpoint)
 	h := n.named(registry.FabricName{Tenant: tenant, Name: scope})
-	return h != nil && n.sets.copies.Copy(h.reg.Number).Status().Logs()
+	return h != nil && n.sets.Copies().Copy(h.reg.Number).Status().Logs()
 }
 
 // SimulatePause makes the owner of a set believe that its process has stood still for a minute.
 func (f *Fixture) SimulatePause(endpoint string) {
-	f.Owner(endpoint).sets.fence.awakeAt.Add(-int64(time.Minute))
+	f.Owner(endpoint).sets.SimulatePause(time.Minute)
 }

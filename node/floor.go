@@ -40,7 +40,7 @@ func (n *Node) withinFloor(heard uint32) uint32 {
 // watchFloor runs until the floor has reached the level of this location.
 func (n *Node) watchFloor(ctx context.Context) {
 	for n.floorLevel() < n.level && env.Sleep(ctx, n.env.Clock, floorPollInterval) == nil {
-		if n.sets.isFurther() && n.regions.setCatalog().sets[n.sets.name].Level != n.level {
+		if n.sets.isFurther() && n.regions.setCatalog().sets[n.sets.Name()].Level != n.level {
 			n.nudge() // a first set of 0.4.0 leaves the level out of the record, so this set must announce it again
 		}
 		n.updateFloor(ctx)

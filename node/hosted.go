@@ -372,7 +372,7 @@ func (n *Node) OnFrame(peer string, frame mesh.Frame) {
 	if h == nil || h.passive.Load() || h.deaf.Load() || n.cfg.Fixture.dropsFrame(h) {
 		return // the fabric is not here, or not here yet
 	}
-	h.receive(peer, tag, frame)
+	h.tenure.receive(frameReceiver{h}, peer, tag, frame)
 }
 
 // OnDown tells that the stream to a peer is gone.

@@ -27,7 +27,7 @@ const (
 // openPlanet opens the fabrics that live here. A new location first creates the planet or joins it.
 func (n *Node) openPlanet(ctx context.Context) error {
 	if n.sets.isFurther() {
-		return n.sets.openScopes(ctx)
+		return n.openFurtherSet(ctx)
 	}
 	fabrics, err := n.registry.Fabrics()
 	if err != nil {
@@ -44,7 +44,7 @@ func (n *Node) openPlanet(ctx context.Context) error {
 		return n.founder.start()
 	}
 	if fresh {
-		if err := n.ensureSetID(""); err != nil {
+		if err := ensureSetID(n.local, ""); err != nil {
 			return err
 		}
 		if fabrics, err = n.register(fabrics, registry.Registration{ID: registry.SystemID, Name: registry.SystemID}); err != nil {
@@ -227,7 +227,7 @@ func (n *Node) admitted(reg *registry.Registration, reply cluster.JoinReply) (kn
 // destroy deletes what a fabric number holds in the store.
 func (n *Node) destroy(number uint32) error {
 	if n.sets != nil {
-		return n.sets.copies.Copy(number).Remove()
+		return n.sets.Copies().Copy(number).Remove()
 	}
 	pending, err := fabric.Destroy(n.db, number)
 	if err == nil {

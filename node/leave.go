@@ -6,15 +6,16 @@ import (
 	"errors"
 
 	"github.com/selvedge-db/selvedge/cluster"
+	"github.com/selvedge-db/selvedge/internal/location/lifecycle"
 	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/mesh"
 )
 
 var (
 	// ErrLeft ends a location that left the planet in order.
-	ErrLeft = errors.New("this location has left the planet; started again it joins as a new one")
+	ErrLeft = lifecycle.ErrLeft
 	// ErrEvicted ends a location that was closed out of the planet.
-	ErrEvicted = errors.New("this location was evicted from the planet: start it again to let it join as a new one, or leave it stopped")
+	ErrEvicted = lifecycle.ErrEvicted
 )
 
 // leaveFabric takes this location out of a fabric.
@@ -39,7 +40,7 @@ func (n *Node) leaveFabric(ctx context.Context, tenant, name string, force bool)
 		leaving = n.all()
 	}
 	if !force {
-		if err := cmp.Or(checkNoLocalData(ctx, leaving), n.sets.checkOtherSets(ctx, h)); err != nil {
+		if err := cmp.Or(checkNoLocalData(ctx, leaving), n.checkOtherSets(ctx, h)); err != nil {
 			return err
 		}
 	}
@@ -80,7 +81,7 @@ func (n *Node) leavePlanet(ctx context.Context, system *hosted) error {
 	leaving := n.all()
 	release := n.regions.holdWrites(ctx, leaving...)
 	defer release()
-	held, err := n.sets.beginDepartures(ctx, leaving) // first, because the other sets write to the system fabric
+	held, err := n.sets.beginDepartures(ctx, asScopes(leaving)) // first, because the other sets write to the system fabric
 	if err == nil {
 		err = n.sendAll(ctx, leaving)
 	}

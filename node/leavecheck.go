@@ -27,7 +27,7 @@ func (n *Node) checkDepartures(ctx context.Context, l listing.Listing, wanted ma
 		var err error
 		switch _, joined := members.ByName(location); {
 		case location == n.cfg.Location.Name:
-			err = scopeOrder{Action: actionCheckLeave, Scope: scopeOfListing(l)}.run(ctx, n)
+			err = n.runOrder(ctx, scopeOrder{Action: actionCheckLeave, Scope: scopeOfListing(l)})
 		case joined || inPlanet[location]:
 			_, err = n.transport.Call(ctx, n.addressAmong(members, location), methodLeaveCheck, []byte(l.ID))
 		}
@@ -49,7 +49,7 @@ func (n *Node) checkLeave(ctx context.Context, id string) error {
 }
 
 func (h *hosted) checkLeave(ctx context.Context) error {
-	if err := cmp.Or(checkNoLocalData(ctx, h.withRegions()), h.node.sets.checkOtherSets(ctx, h)); err != nil {
+	if err := cmp.Or(checkNoLocalData(ctx, h.withRegions()), h.node.checkOtherSets(ctx, h)); err != nil {
 		return &mesh.CallError{Code: codeLocal, Message: api.AsError(err).Message}
 	}
 	return nil

@@ -217,7 +217,7 @@ type leaderNode struct {
 func (l leaderNode) ServeFollower(conn *rpc.Conn) { l.delegator.serve(conn) }
 
 // ServeSet implements machine.Location.
-func (l leaderNode) ServeSet(conn *rpc.Conn) { l.delegator.node.sets.links.serve(conn) }
+func (l leaderNode) ServeSet(conn *rpc.Conn) { l.delegator.node.serveSet(conn) }
 
 // Backend implements machine.Location.
 func (l leaderNode) Backend() *dispatch.Backend { return l.backend }

@@ -129,7 +129,7 @@ func (s relayedStreams) SendBehind(peer string, f mesh.Frame, _ int) error {
 type remoteRunner struct {
 	fabric   string
 	delegate *followerLink
-	passive  *passiveCopy      // in place of delegate, if another replica set serves the fabric
+	passive  Source            // in place of delegate, if another replica set serves the fabric
 	grant    *replicated.Grant // the delegate's revocable permission to write the fabric
 	status   atomic.Pointer[replication.Status]
 	recalled atomic.Bool // the owner has begun to take the fabric back; see followerLink.poll
@@ -151,7 +151,7 @@ func (r *remoteRunner) FeatureLevel() uint32 {
 // Await implements replicator.
 func (r *remoteRunner) Await(ctx context.Context, w replication.Want) error {
 	if r.passive != nil {
-		return r.passive.await(ctx, w)
+		return r.passive.Await(ctx, w)
 	}
 	if r.delegate == nil {
 		return errNotDelegated

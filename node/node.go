@@ -123,6 +123,8 @@ type Node struct {
 	routes      *machineroute.Table // nil in a location of one machine
 	delegator   *delegator          // nil unless shared.owned is set
 	sets        *replicaSet         // likewise
+	setAccounts setAccounts
+	dropNotes   dropNoteState
 	directory   listingCache
 	regions     *regionDirectory
 	memories    streamMemories
@@ -310,7 +312,7 @@ func start(ctx context.Context, cfg Config, s shared) (_ *Node, err error) {
 	n.serveWeb()
 	close(n.serving)
 	if n.sets != nil {
-		n.sets.start()
+		startReplicaSet(n)
 	}
 	return n, nil
 }
@@ -536,7 +538,7 @@ func (n *Node) end(ctx context.Context) error {
 		failed = append(failed, n.web.close(ctx))
 	}
 	n.delegator.close()
-	n.sets.endReports(ctx)
+	n.setAccounts.end(ctx)
 	n.stop()
 	if n.access != nil {
 		n.access.Close()

@@ -1,8 +1,6 @@
 package node
 
 import (
-	"maps"
-	"slices"
 	"sync/atomic"
 
 	"github.com/selvedge-db/selvedge/cluster/listing"
@@ -10,6 +8,7 @@ import (
 	"github.com/selvedge-db/selvedge/internal/location/directory"
 	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/mesh"
+	"github.com/selvedge-db/selvedge/value"
 )
 
 // This file reads from the directory which replica set of another location serves a scope. Every location needs that, also one of a
@@ -32,27 +31,31 @@ func (p *peerSets) exist() bool {
 	return c != nil && len(c.addresses) > 0
 }
 
-// endpointAddresses returns the mesh addresses of all sets. It is empty while no location has a second one.
-func (d *regionDirectory) endpointAddresses() map[string]string {
-	last, version := d.peerSets.cached.Load(), d.peerSets.version.Load()
-	if (last == nil || last.version != version) && d.hasSystemData() {
+// Invalidate follows a change of the records.
+func (p *peerSets) Invalidate() { p.version.Add(1) }
+
+// Addresses returns the mesh addresses of all sets. It is empty while no location has a second one. It shows
+// each record that it reads to onRecord.
+func (p *peerSets) Addresses(d Directory, onRecord func(value.Value)) map[string]string {
+	last, version := p.cached.Load(), p.version.Load()
+	if (last == nil || last.version != version) && d.HasData() {
 		addresses := map[string]string{}
-		v := d.system.Load().fabric.View()
+		v := d.System().View()
 		defer func() { _ = v.Close() }()
 		err := v.Each(directory.LocationsCollection, "", false, func(entry fabric.Document) bool {
 			if mesh.LocationOf(entry.Key) == entry.Key {
 				return true
 			}
 			if doc, err := directory.DecodeEntry(entry); err == nil { // an unreadable set counts as not yet announced
-				p := placeOf(doc)
-				addresses[p.Name] = p.Address
-				d.node.meshNet.updateAlternates(p)
+				name, _ := doc.Get("name")
+				addresses[name.Str()] = setRecordOf(doc).Mesh
+				onRecord(doc)
 			}
 			return true
 		})
 		if err == nil {
 			last = &peerSetRecords{version, addresses}
-			d.peerSets.cached.Store(last)
+			p.cached.Store(last)
 		}
 	}
 	if last == nil {
@@ -73,17 +76,7 @@ type listedEndpoint struct {
 	epoch uint64
 }
 
-func (d *regionDirectory) endpointsOf(scope registry.FabricName) scopeEndpoints {
-	if scope.Name == registry.SystemID {
-		return scopeEndpoints{}
-	}
-	addresses := d.endpointAddresses()
-	if len(addresses) == 0 {
-		return scopeEndpoints{}
-	}
-	return scopeEndpoints{d.catalog().latest[scope], addresses}
-}
-
+// at returns the set of a location.
 func (e *scopeEndpoints) at(location string) listedEndpoint {
 	if e.addresses == nil {
 		return listedEndpoint{name: location}
@@ -93,52 +86,4 @@ func (e *scopeEndpoints) at(location string) listedEndpoint {
 		a.Set = registry.FirstSet
 	}
 	return listedEndpoint{registry.EndpointOf(location, a.Set), a.Epoch}
-}
-
-// servingPeer replaces a location by the set that serves a scope there.
-func (d *regionDirectory) servingPeer(scope registry.FabricName, location mesh.Peer) mesh.Peer {
-	endpoints := d.endpointsOf(scope)
-	if name := endpoints.at(location.Name).name; name != location.Name {
-		return mesh.Peer{Name: name, Address: d.node.address(name, endpoints.addresses[name])}
-	}
-	return location
-}
-
-// wantedEndpoints returns the sets that the scope needs a link to.
-func (h *hosted) wantedEndpoints() (names []string) {
-	n, locations := h.node, h.neighbours()
-	endpoints := n.regions.endpointsOf(h.reg.FabricName())
-	if endpoints.addresses == nil {
-		return locations
-	}
-	if listed := endpoints.listing.Locations; len(listed) <= n.shared.plans.Mesh() { // concurrent founders are not in each other's member tables yet
-		locations = slices.AppendSeq(slices.Clone(locations), maps.Keys(listed))
-	}
-	for _, location := range locations {
-		if location != n.cfg.Location.Name {
-			names = append(names, endpoints.at(location).name)
-			if s := h.tenure.find(location); s != nil {
-				names = append(names, s.target.Load().endpoint)
-			}
-		}
-	}
-	return names
-}
-
-// addWantedSets adds the addresses of the further sets that this one needs a link to.
-func addWantedSets(n *Node, known map[string]string) {
-	for _, h := range n.all() {
-		if h.reg.Name == registry.SystemID {
-			continue
-		}
-		addresses := n.regions.endpointAddresses()
-		if len(addresses) == 0 {
-			return
-		}
-		for _, name := range h.wantedEndpoints() {
-			if address, isSet := addresses[name]; isSet {
-				known[name] = address
-			}
-		}
-	}
 }

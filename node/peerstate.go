@@ -61,7 +61,7 @@ func streamState(peers []mesh.PeerStatus, endpoint string) string {
 
 // isStale reports whether h is a passive copy whose source is down, so that it learns nothing of other locations.
 func (h *hosted) isStale() bool {
-	return h.remote != nil && h.remote.passive != nil && !h.node.shared.owned.Machine.Sets().IsUp(h.remote.passive.servingSet())
+	return h.remote != nil && h.remote.passive != nil && !h.node.shared.owned.Machine.Sets().IsUp(h.remote.passive.ServingSet())
 }
 
 // describePeer names the other end of a stream in events.

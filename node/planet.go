@@ -76,7 +76,7 @@ func (n *Node) ListFabrics(tenant string) []api.FabricInfo {
 	listings[registry.SystemID] = n.systemListing(tenant)
 	var out []api.FabricInfo
 	for _, h := range n.all() {
-		if h.reg.Tenant == tenant && h.parent == nil && !n.sets.isObsolete(h) {
+		if h.reg.Tenant == tenant && h.parent == nil && !n.sets.isObsolete(h.asScope()) {
 			out = append(out, h.info(listings[h.reg.ID]))
 		}
 	}
@@ -500,7 +500,7 @@ func (n *Node) refusal(err error) error {
 // Backup writes a consistent copy of the store to a folder or an object store, and verifies it. That may take longer than the deadline of a request.
 func (n *Node) Backup(_ context.Context, folder string) error {
 	if n.sets.hasOthers() {
-		return n.sets.backUpAll(n.ctx, folder)
+		return n.setBackup().backUpAll(n.ctx, folder)
 	}
 	return n.backUpStore(folder)
 }

@@ -62,7 +62,7 @@ func (n *Node) answer(ctx context.Context, endpoint, method string, body []byte)
 	case method == methodStanding: // asks for the membership status of the caller's replicas
 		return n.answerStanding(ctx, endpoint, body)
 	case n.sets != nil && n.regions.hasSystemData() && len(n.regions.setCatalog().sets) > 0:
-		return n.sets.answer(ctx, relayedCall{From: from, Method: method, body: body})
+		return n.setRelay().answer(ctx, relayedCall{From: from, Method: method, body: body})
 	}
 	return n.answerHere(ctx, from, method, body)
 }

@@ -121,7 +121,7 @@ func (c comparison) follow(ctx context.Context) (settled bool) {
 		if h == nil && awaitsSets && l.Name != registry.SystemID {
 			continue
 		}
-		mine, assigned := n.sets.reconcile(ctx, l, h)
+		mine, assigned := n.sets.reconcile(ctx, l, h.asScope())
 		if settled = settled && assigned; !mine {
 			continue
 		}

@@ -44,7 +44,7 @@ func (d *regionDirectory) holdsRegionOf(parent *hosted) bool {
 	ctx, cancel := context.WithTimeout(parent.lasts, standingTimeout)
 	defer cancel()
 	return err != nil || slices.ContainsFunc(regions, func(r *listedRegion) bool {
-		return scopeOrder{Action: actionConfirmLeft, Scope: scopeOfListing(r.Listing)}.run(ctx, d.node) != nil
+		return d.node.runOrder(ctx, scopeOrder{Action: actionConfirmLeft, Scope: scopeOfListing(r.Listing)}) != nil
 	})
 }
 
@@ -95,7 +95,7 @@ func (d *regionDirectory) leaveAll(ctx context.Context, parent registry.Named) e
 		return err
 	}
 	for _, r := range regions {
-		if err := (scopeOrder{Action: actionLeaveRegion, Scope: scopeOfListing(r.Listing)}).run(ctx, n); err != nil {
+		if err := n.runOrder(ctx, scopeOrder{Action: actionLeaveRegion, Scope: scopeOfListing(r.Listing)}); err != nil {
 			return err
 		}
 	}

@@ -112,7 +112,7 @@ func (d *regionDirectory) opened(h *hosted) {
 // observe invalidates the cached catalog when a commit changes the directory. A nil record means that anything may have changed.
 func (d *regionDirectory) observe(r *changelog.Record) {
 	if r == nil {
-		d.peerSets.version.Add(1)
+		d.peerSets.Invalidate()
 		d.version.Add(1)
 		return
 	}
@@ -122,7 +122,7 @@ func (d *regionDirectory) observe(r *changelog.Record) {
 		for j := range changes {
 			name := changes[j].Name
 			if name == directory.LocationsCollection {
-				d.peerSets.version.Add(1)
+				d.peerSets.Invalidate()
 			}
 			changed = changed || name == directory.FabricsCollection || name == directory.LocationsCollection
 		}

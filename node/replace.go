@@ -75,7 +75,7 @@ func (n *Node) replaceNow(h *hosted, r replication.Rejected) (err error) {
 	x := replacing{hosted: h, reg: *h.registered.Load()}
 	run := cluster.Replace{Fabric: fabricView{h}, Reason: r.Reason, Planet: h.reg.ID == registry.SystemID, Listed: func() bool {
 		listed, err := n.regions.reader().ListsLocation(h.reg, n.cfg.Location.Name)
-		return listed && !n.sets.isObsolete(h) || err != nil // an unlisted fabric is deleted here
+		return listed && !n.sets.isObsolete(h.asScope()) || err != nil // an unlisted fabric is deleted here
 	}, Join: func() *cluster.Join {
 		x.join = n.joinAs(x.reg)
 		return x.join
@@ -139,7 +139,7 @@ func (x *replacing) do(ctx context.Context, e cluster.Effect) error {
 	switch e.(type) {
 	case cluster.Salvage:
 		status := x.fabric.Status()
-		return errors.Join(n.sets.saveSets(x.hosted), n.keepOwn(ctx, x.hosted, status.Stable.At(status.Self)))
+		return errors.Join(n.sets.saveSets(x.hosted.asScope()), n.keepOwn(ctx, x.hosted, status.Stable.At(status.Self)))
 	case cluster.Drop:
 		x.join = nil
 		n.drop(x.hosted)

@@ -24,35 +24,38 @@ const (
 	auditSpoolInterval   = time.Second
 )
 
+// setAccounts is unused outside the owner of a set.
 type setAccounts struct {
+	node     *Node
 	relay    *audit.Relay
 	spool    *audit.Spool
 	reporter atomic.Pointer[accountReporter] // of the last connection
 }
 
-func (s *replicaSet) handleAccountCalls(conn *rpc.Conn) {
-	w := s.node.web
+// HandleCalls implements sets.Handler.
+func (a *setAccounts) HandleCalls(conn *rpc.Conn) {
+	w := a.node.web
 	handleRawSetCall(conn, callService, w.service.Sets.Serve)
 	handleReports(w, conn, sync.OnceValue(func() *accountCollector { return newAccountCollector(w, conn) })) // most connections carry no reports
 }
 
 // divertAudit precedes the first audit entry, because a further set cannot write the log.
-func (s *replicaSet) divertAudit() {
-	if s.isFurther() {
-		_, log := s.node.web.service.Accounting()
-		s.accounts.relay = log.StartRelay(s.node.shared.auditBacklog)
-		s.accounts.spool = audit.NewSpool(s.accounts.relay, auditSpoolStore{s.node})
+func (a *setAccounts) divertAudit(n *Node) {
+	if a.node = n; n.cfg.Machine.setName() != registry.FirstSet {
+		_, log := a.node.web.service.Accounting()
+		a.relay = log.StartRelay(a.node.shared.auditBacklog)
+		a.spool = audit.NewSpool(a.relay, auditSpoolStore{a.node})
 	}
 }
 
-// startReports waits briefly for the first totals, so that a takeover does not lift the limits.
-func (s *replicaSet) startReports() {
-	n := s.node
-	if !s.isFurther() {
+// start waits briefly for the first totals, so that a takeover does not lift the limits.
+func (a *setAccounts) start() {
+	n := a.node
+	if !n.sets.isFurther() {
 		n.usage.restoreMarks(n)
 		return
 	}
-	n.go_(s.spoolAudit)
+	n.go_(a.spoolAudit)
 	meter, _ := n.web.service.Accounting()
 	meter.RepeatLostReports(n.env.Rand.Uint64() | 1)
 	waiting, proceed := context.WithTimeout(n.ctx, accountingTimeout)
@@ -61,7 +64,7 @@ func (s *replicaSet) startReports() {
 		for ; ctx.Err() == nil; _ = env.Sleep(ctx, n.env.Clock, reportRedialInterval) {
 			// The reports have their own connection, because its end marks where the increments start again.
 			if conn, err := n.shared.owned.Machine.Sets().Dial(ctx, registry.FirstSet); err == nil {
-				s.reportOn(conn, proceed)
+				a.reportOn(conn, proceed)
 			}
 			proceed()
 		}
@@ -70,13 +73,13 @@ func (s *replicaSet) startReports() {
 }
 
 // reportOn returns when the connection has ended.
-func (s *replicaSet) reportOn(conn *rpc.Conn, onTotals func()) {
-	n, ctx := s.node, conn.Context()
-	r := newAccountReporter(n.web, conn, s.accounts.relay)
+func (a *setAccounts) reportOn(conn *rpc.Conn, onTotals func()) {
+	n, ctx := a.node, conn.Context()
+	r := newAccountReporter(n.web, conn, a.relay)
 	r.forSet = true
 	r.meter.Reconnect()
 	conn.Start()
-	s.accounts.reporter.Store(r)
+	a.reporter.Store(r)
 	var relaying sync.WaitGroup
 	relaying.Go(func() { r.relayAudit(ctx) })
 	for r.flush(context.WithoutCancel(ctx)) == nil { // an exchange must end before the next connection begins
@@ -88,28 +91,28 @@ func (s *replicaSet) reportOn(conn *rpc.Conn, onTotals func()) {
 	conn.Wait()
 }
 
-// endReports follows the last request of the set's machines.
-func (s *replicaSet) endReports(ctx context.Context) {
-	if !s.isFurther() {
+// end follows the last request of the set's machines.
+func (a *setAccounts) end(ctx context.Context) {
+	if a.relay == nil {
 		return
 	}
-	if r := s.accounts.reporter.Load(); r != nil {
+	if r := a.reporter.Load(); r != nil {
 		r.close(ctx)
 	}
-	_ = s.accounts.spool.Save() // what it cannot store stays in memory, which Close reports
-	s.accounts.relay.Close()
+	_ = a.spool.Save() // what it cannot store stays in memory, which Close reports
+	a.relay.Close()
 }
 
 // spoolAudit stores the audit entries while the first set is down, and sends the stored ones when it is back.
-func (s *replicaSet) spoolAudit(ctx context.Context) {
-	for env.Sleep(ctx, s.node.env.Clock, auditSpoolInterval) == nil { // each round repeats what has failed
-		if r := s.accounts.reporter.Load(); r != nil && r.owner.Context().Err() == nil {
-			_ = s.accounts.spool.Send(func(b audit.Batch) error {
+func (a *setAccounts) spoolAudit(ctx context.Context) {
+	for env.Sleep(ctx, a.node.env.Clock, auditSpoolInterval) == nil { // each round repeats what has failed
+		if r := a.reporter.Load(); r != nil && r.owner.Context().Err() == nil {
+			_ = a.spool.Send(func(b audit.Batch) error {
 				_, err := rpc.CallJSON[any](ctx, r.owner, callAudit, b)
 				return err
 			})
 		} else {
-			_ = s.accounts.spool.Save()
+			_ = a.spool.Save()
 		}
 	}
 }
@@ -156,13 +159,18 @@ func (t setTransport) EachOther(call func(set string)) {
 }
 
 func (t setTransport) Call(ctx context.Context, set string, message []byte) ([]byte, error) {
-	return t.node.sets.links.call(ctx, set, callService, message)
+	return t.node.sets.call(ctx, set, callService, message)
 }
 
 // reportUsage implements api.Sets.ReportUsage.
 func (t setTransport) reportUsage(ctx context.Context) error {
-	if r := t.node.sets.accounts.reporter.Load(); r != nil {
+	if r := t.node.setAccounts.reporter.Load(); r != nil {
 		return r.usage.Do(ctx)
 	}
 	return errSetUnreachable
+}
+
+// SeveralSinceMs implements api.SetTransport.
+func (t setTransport) SeveralSinceMs(ctx context.Context) (int64, error) {
+	return severalSinceMs(ctx, t.node.regions.system.Load().fabric, t.node.cfg.Location.Name)
 }

@@ -1,15 +1,14 @@
 package node
 
 import (
-	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/selvedge-db/selvedge/api"
-	"github.com/selvedge-db/selvedge/api/machineroute"
+	"github.com/selvedge-db/selvedge/errcode"
 	web_ "github.com/selvedge-db/selvedge/gateway/http"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/location/directory"
@@ -30,47 +29,40 @@ type moveOrder struct {
 	Wait bool // until the handover
 }
 
-// setAdmin implements http.Sets on the owner of any set.
-type setAdmin struct{ node *Node }
+// moveRetryTimeout is how long an order follows a scope that is between two sets.
+const moveRetryTimeout_ = 3 * time.Second
 
-// newSetAdmin returns nil in a location of one machine, and on a follower. It runs before the Node has opened its set.
-func newSetAdmin(n *Node) web_.Sets {
-	if n.shared.owned == nil {
-		return nil
-	}
-	return setAdmin{n}
+// setAdmin implements http.Sets on the owner of any set.
+type setAdmin struct {
+	Set      func() *replicaSet // nil until the store is open
+	Machines Machines
 }
 
-func (a setAdmin) handleCalls(conn *rpc.Conn) {
+// Machines carries out the changes of this set's machines.
+type Machines interface {
+	Change(context.Context, web_.MachineChange) error
+	// Retire precedes the removal of another set.
+	Retire(ctx context.Context, set string) error
+}
+
+// HandleCalls implements Handler.
+func (a setAdmin) HandleCalls(conn *rpc.Conn) {
 	handleSetCall(conn, callMove, a.serveMove)
 	handleSetCall(conn, callCancelMove, a.serveCancel)
 	handleSetCall(conn, callChangeMachine, a.serveChange)
-	handleSetCall(conn, callSetReport, a.node.sets.monitor.report)
-	handleSetCall(conn, callSetHistory, a.node.sets.monitor.history)
-	handleSetCall(conn, callAssign, a.node.sets.serveAssign)
 }
 
-// runInSet is callSet for a set that may be this one, whose handler is local.
-func runInSet[Request, Reply any](ctx context.Context, s *replicaSet, set, method string, request Request,
-	local func(context.Context, Request) (Reply, error)) (Reply, error) {
-	if set == s.name {
-		return local(ctx, request)
+// MoveTo moves a fabric, region or shard, and waits until the directory names its new set. The move goes on if ctx ends.
+func (a setAdmin) MoveTo(ctx context.Context, tenant, name, set string, force bool) error {
+	if !a.Several() {
+		return a.checkMove(web_.SetMove{})
 	}
-	return callSet[Reply](ctx, s, set, method, request)
-}
-
-// ServingSet returns the replica set of this location that gets the requests for a fabric, or for a region or shard such as shop.eu.
-func (n *Node) ServingSet(tenant, name string) string {
-	return cmp.Or(n.routes.OtherSet(machineroute.Fabric{Tenant: tenant, Name: name}), n.cfg.Machine.setName())
-}
-
-// MoveToSet moves a fabric, region or shard, and waits until the directory names its new set. The move goes on if ctx ends.
-func (n *Node) MoveToSet(ctx context.Context, tenant, name, set string, force bool) error {
+	s := a.Set()
 	scope := registry.FabricName{Tenant: tenant, Name: name}
-	l, wasListed := n.regions.setCatalog().listings[scope]
-	err := setAdmin{n}.move(ctx, moveOrder{web_.SetMove{Tenant: tenant, Fabric: name, To: set, Force: force}, true})
-	for ; err == nil; err = env.Sleep(ctx, n.env.Clock, directory.CopyPollInterval) {
-		catalog := n.regions.setCatalog()
+	l, wasListed := s.catalog().listings[scope]
+	err := a.move(ctx, moveOrder{web_.SetMove{Tenant: tenant, Fabric: name, To: set, Force: force}, true})
+	for ; err == nil; err = env.Sleep(ctx, s.env.Clock, directory.CopyPollInterval) {
+		catalog := s.catalog()
 		if wasListed && (catalog.hasDropped(scope, l.ID, l.LiveFounders()) || !catalog.listings[scope].Locations[catalog.location]) {
 			return scopeGoneError(name)
 		}
@@ -86,11 +78,11 @@ func scopeGoneError(name string) error {
 }
 
 // Several implements http.Sets.
-func (a setAdmin) Several() bool { return a.node.sets.hasOthers() }
+func (a setAdmin) Several() bool { return a.Set().hasOthers() }
 
 // List implements http.Sets.
 func (a setAdmin) List(ctx context.Context) []web_.Set {
-	reports := a.node.sets.monitor.poll(ctx, true)
+	reports := a.Set().monitor.poll(ctx, true)
 	list := describeSets(reports)
 	for i, r := range reports {
 		if r.Draining {
@@ -101,7 +93,7 @@ func (a setAdmin) List(ctx context.Context) []web_.Set {
 }
 
 // Known implements http.Sets.
-func (a setAdmin) Known() []web_.Set { return describeSets(a.node.sets.monitor.known()) }
+func (a setAdmin) Known() []web_.Set { return describeSets(a.Set().monitor.known()) }
 
 // BeginMove implements http.Sets.
 func (a setAdmin) BeginMove(ctx context.Context, m web_.SetMove) error {
@@ -109,7 +101,7 @@ func (a setAdmin) BeginMove(ctx context.Context, m web_.SetMove) error {
 }
 
 func (a setAdmin) checkName(set string) error {
-	if names := a.node.sets.monitor.names(); !slices.Contains(names, set) {
+	if names := a.Set().monitor.names(); !slices.Contains(names, set) {
 		return api.Fail(api.BadParameter, "the location has no set %q: want one of %s", set, strings.Join(names, ", "))
 	}
 	return nil
@@ -119,8 +111,8 @@ func (a setAdmin) checkMove(m web_.SetMove) error {
 	if !a.Several() {
 		return api.Fail(api.Refused, "the location has one replica set: start further machines with machine.set")
 	}
-	catalog := a.node.regions.setCatalog()
-	if name := (registry.FabricName{Tenant: m.Tenant, Name: m.Fabric}); !catalog.listings[name].Locations[catalog.location] && a.node.named(name) == nil {
+	catalog := a.Set().catalog()
+	if name := (registry.FabricName{Tenant: m.Tenant, Name: m.Fabric}); !catalog.listings[name].Locations[catalog.location] && a.Set().scopes.ByName(name) == nil {
 		return api.Fail(api.FabricNotFound, "tenant %s has no fabric, region or shard %q at this location", m.Tenant, m.Fabric).WithHelp("GET /sets lists them.")
 	}
 	return a.checkName(m.To)
@@ -128,21 +120,21 @@ func (a setAdmin) checkMove(m web_.SetMove) error {
 
 // move asks again while the scope is between two sets, or its set between two owners.
 func (a setAdmin) move(ctx context.Context, o moveOrder) error {
-	n := a.node
-	for giveUpAt := n.env.Clock.Monotonic() + moveRetryTimeout; ; {
+	s := a.Set()
+	for giveUpAt := s.env.Clock.Monotonic() + moveRetryTimeout_; ; {
 		if err := a.checkMove(o.SetMove); err != nil {
 			return err
 		}
-		_, err := runInSet(ctx, a.node.sets, n.ServingSet(o.Tenant, o.Fabric), callMove, o, a.serveMove)
+		_, err := runInSet(ctx, a.Set(), s.servingSet(o.Tenant, o.Fabric), callMove, o, a.serveMove)
 		isTransient := err != nil && (api.AsError(err).Code == api.Overloaded || errors.Is(err, errSetUnreachable))
-		if !isTransient || n.env.Clock.Monotonic() > giveUpAt || env.Sleep(ctx, n.env.Clock, directory.CopyPollInterval) != nil {
+		if !isTransient || s.env.Clock.Monotonic() > giveUpAt || env.Sleep(ctx, s.env.Clock, directory.CopyPollInterval) != nil {
 			return err
 		}
 	}
 }
 
 func (a setAdmin) serveMove(ctx context.Context, o moveOrder) (any, error) {
-	m, err := a.node.sets.beginMove(registry.FabricName{Tenant: o.Tenant, Name: o.Fabric}, o.To, o.Force)
+	m, err := a.Set().beginMove(registry.FabricName{Tenant: o.Tenant, Name: o.Fabric}, o.To, o.Force)
 	if m == nil || !o.Wait {
 		return nil, err
 	}
@@ -153,13 +145,13 @@ func (a setAdmin) serveMove(ctx context.Context, o moveOrder) (any, error) {
 func (a setAdmin) CancelMove(ctx context.Context, m web_.SetMove) error {
 	err := a.checkMove(m)
 	if err == nil {
-		_, err = runInSet(ctx, a.node.sets, a.node.ServingSet(m.Tenant, m.Fabric), callCancelMove, m, a.serveCancel)
+		_, err = runInSet(ctx, a.Set(), a.Set().servingSet(m.Tenant, m.Fabric), callCancelMove, m, a.serveCancel)
 	}
 	return err
 }
 
 func (a setAdmin) serveCancel(_ context.Context, m web_.SetMove) (any, error) {
-	return nil, a.node.sets.cancelMove(registry.FabricName{Tenant: m.Tenant, Name: m.Fabric}, m.To)
+	return nil, a.Set().cancelMove(registry.FabricName{Tenant: m.Tenant, Name: m.Fabric}, m.To)
 }
 
 // ChangeMachine implements http.Sets.
@@ -172,11 +164,11 @@ func (a setAdmin) ChangeMachine(ctx context.Context, c web_.MachineChange) error
 		if err := a.checkMove(web_.SetMove{Tenant: c.Tenant, Fabric: c.Fabric, To: set}); err != nil {
 			return err
 		}
-		if serving := a.node.ServingSet(c.Tenant, c.Fabric); serving != set {
+		if serving := a.Set().servingSet(c.Tenant, c.Fabric); serving != set {
 			return api.Fail(api.Refused, "set %s serves %s, and machine %s is in set %s: first run `selvedge machine move %[2]s --set %[4]s`", serving, c.Fabric, c.Machine, set)
 		}
 	}
-	_, err = runInSet(ctx, a.node.sets, set, callChangeMachine, c, a.serveChange)
+	_, err = runInSet(ctx, a.Set(), set, callChangeMachine, c, a.serveChange)
 	return err
 }
 
@@ -185,7 +177,7 @@ func (a setAdmin) setOfMachine(ctx context.Context, c *web_.MachineChange) (stri
 		return c.Set, a.checkName(c.Set)
 	}
 	var found, all []string
-	for _, r := range a.node.sets.monitor.poll(ctx, false) {
+	for _, r := range a.Set().monitor.poll(ctx, false) {
 		all = append(all, r.Name)
 		// A set that has never answered may have a machine of any name.
 		if len(r.Machines) == 0 || slices.ContainsFunc(r.Machines, func(m web_.SetMachine) bool { return m.Name == c.Machine || m.Address == c.Machine }) {
@@ -197,7 +189,7 @@ func (a setAdmin) setOfMachine(ctx context.Context, c *web_.MachineChange) (stri
 	}
 	switch len(found) {
 	case 0:
-		return "", membershipError(fmt.Errorf("%w: %s", machine.ErrNotFound, c.Machine))
+		return "", api.Fail(errcode.MachineNotFound, "%v: %s", machine.ErrNotFound, c.Machine)
 	case 1:
 		return found[0], nil
 	}
@@ -205,16 +197,5 @@ func (a setAdmin) setOfMachine(ctx context.Context, c *web_.MachineChange) (stri
 }
 
 func (a setAdmin) serveChange(ctx context.Context, c web_.MachineChange) (any, error) {
-	n := a.node
-	switch machines := n.shared.owned.admin(); c.Operation {
-	case "addMachine":
-		return nil, machines.Add(ctx, c.Machine)
-	case "drainMachine":
-		return nil, machines.Drain(ctx, c.Machine)
-	case "removeMachine":
-		return nil, machines.Remove(ctx, c.Machine)
-	case "moveFabric":
-		return nil, n.delegator.balancer.Move(ctx, c.Tenant, c.Fabric, c.Machine, c.Force)
-	}
-	return nil, api.Fail(api.Refused, "set %s does not know the operation %s: upgrade it", a.node.sets.name, c.Operation)
+	return nil, a.Machines.Change(ctx, c)
 }

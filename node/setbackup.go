@@ -79,9 +79,23 @@ func (h *handoverHolds) extend(id uint64, until time.Duration, isNew bool) bool 
 	return true
 }
 
-func (s *replicaSet) handleBackupCalls(conn *rpc.Conn) {
+// setBackup backs up all sets of the location.
+type setBackup struct {
+	*replicaSet
+	Snapshots Snapshots
+}
+
+// Snapshots backs up the store of this set.
+type Snapshots interface {
+	// CheckNewFolder fails if a folder exists.
+	CheckNewFolder(folder string) error
+	// Write takes a new folder, or the URL of an object store.
+	Write(to string) error
+}
+
+// HandleCalls implements Handler.
+func (s setBackup) HandleCalls(conn *rpc.Conn) {
 	handleSetCall(conn, callBackup, func(_ context.Context, o backupOrder) (any, error) { return nil, s.runBackupStep(o) })
-	handleSetCall(conn, callClaims, func(context.Context, any) (setClaims, error) { return s.claims() })
 }
 
 // saveSetNames updates registry.Identity.Sets.
@@ -89,14 +103,13 @@ func (s *replicaSet) saveSetNames() error {
 	if s.isFurther() {
 		return nil
 	}
-	names := strings.Join(s.node.regions.setCatalog().names(), " ")
-	return s.node.registry.UpdateIdentity(func(id *registry.Identity) { id.Sets = names })
+	names := strings.Join(s.catalog().names(), " ")
+	return s.registry.UpdateIdentity(func(id *registry.Identity) { id.Sets = names })
 }
 
 // backUpAll coordinates the backup of all sets.
-func (s *replicaSet) backUpAll(ctx context.Context, to string) error {
-	n := s.node
-	id, sets := n.env.Rand.Uint64(), n.regions.setCatalog().names()
+func (s setBackup) backUpAll(ctx context.Context, to string) error {
+	id, sets := s.env.Rand.Uint64(), s.catalog().names()
 	run := func(step backupStep, on ...string) error {
 		return s.orderBackup(ctx, backupOrder{id, step, to, sets}, on)
 	}
@@ -107,14 +120,14 @@ func (s *replicaSet) backUpAll(ctx context.Context, to string) error {
 	writing, stop := context.WithCancel(ctx)
 	var renewals sync.WaitGroup
 	renewals.Go(func() {
-		for env.Sleep(writing, n.env.Clock, backupLease/6) == nil {
+		for env.Sleep(writing, s.env.Clock, backupLease/6) == nil {
 			_ = run(backupRenew, sets...) // the last renewal decides
 		}
 	})
 	err := run(backupWrite, sets...)
 	stop()
 	renewals.Wait()
-	if err = cmp.Or(err, run(backupRenew, sets...)); err == nil && !slices.Equal(sets, n.regions.setCatalog().names()) {
+	if err = cmp.Or(err, run(backupRenew, sets...)); err == nil && !slices.Equal(sets, s.catalog().names()) {
 		err = api.Fail(api.Refused, "a set was added or removed during the backup: repeat it")
 	}
 	for i := 0; err == nil && i < len(sets); i++ { // in turn, because sets can share a file system
@@ -127,7 +140,7 @@ func (s *replicaSet) backUpAll(ctx context.Context, to string) error {
 }
 
 // orderBackup runs a step on several sets at once, and returns the first failure.
-func (s *replicaSet) orderBackup(ctx context.Context, o backupOrder, sets []string) error {
+func (s setBackup) orderBackup(ctx context.Context, o backupOrder, sets []string) error {
 	failures := make([]error, len(sets))
 	var calls sync.WaitGroup
 	for i, set := range sets {
@@ -139,7 +152,7 @@ func (s *replicaSet) orderBackup(ctx context.Context, o backupOrder, sets []stri
 				if o.Step == backupHold {
 					s.awaitContact(ctx, set)
 				}
-				_, err = s.links.call(ctx, set, callBackup, o)
+				_, err = s.call(ctx, set, callBackup, o)
 			}
 			if err != nil {
 				failures[i] = api.Fail(api.Refused, "set %s cannot be backed up: %s", set, api.AsError(err).Message).WithCause(err).
@@ -155,29 +168,29 @@ func (s *replicaSet) orderBackup(ctx context.Context, o backupOrder, sets []stri
 func (s *replicaSet) awaitContact(ctx context.Context, set string) {
 	ctx, cancel := context.WithTimeout(ctx, catchUpTimeout)
 	defer cancel()
-	_, _ = s.links.await(ctx, set, "") // the next call reports the failure
+	_, _ = s.await(ctx, set, "") // the next call reports the failure
 }
 
-func (s *replicaSet) runBackupStep(o backupOrder) error {
-	n, fs, holds := s.node, s.node.shared.fs, &s.holds
+func (s setBackup) runBackupStep(o backupOrder) error {
+	fs, holds := s.cfg.FS, &s.holds
 	isFolder, own := !s3.IsURL(o.To), filepath.Join(o.To, s.name)
 	_, written := holds.folders.Load(o.ID)
 	switch {
 	case o.Step == backupHold:
 		holds.handovers.Lock()
 		defer holds.handovers.Unlock()
-		if holds.extend(o.ID, n.env.Clock.Monotonic()+backupLease, true); isFolder {
-			return n.checkNewFolder(o.To)
+		if holds.extend(o.ID, s.env.Clock.Monotonic()+backupLease, true); isFolder {
+			return s.Snapshots.CheckNewFolder(o.To)
 		}
-	case o.Step == backupRenew && !holds.extend(o.ID, n.env.Clock.Monotonic()+backupLease, false):
+	case o.Step == backupRenew && !holds.extend(o.ID, s.env.Clock.Monotonic()+backupLease, false):
 		return api.Fail(api.Refused, "it has changed its owner, or was cut off")
 	case o.Step == backupWrite && !isFolder:
-		return errors.Join(s.saveSetNames(), n.backUpStore(o.To))
+		return errors.Join(s.saveSetNames(), s.Snapshots.Write(o.To))
 	case o.Step == backupWrite:
 		if err := fs.MkdirAll(o.To, 0o700); err != nil {
 			return api.Fail(api.Refused, "%v", err)
 		}
-		if err := n.backUpStore(own); err != nil {
+		if err := s.Snapshots.Write(own); err != nil {
 			_ = fs.Remove(o.To) // fails while it has the folder of another set
 			return err
 		}

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -18,6 +19,8 @@ const (
 	imbalanceDelay = 10 * time.Minute
 	// cooldownAfterSetMove keeps a changing load from sending a scope back and forth.
 	cooldownAfterSetMove = time.Hour
+	// cooldownAfterFailure is how long a drain leaves a scope alone whose move has failed.
+	cooldownAfterFailure = time.Minute
 	// balancerWait is how long the balancer waits for a move. It follows a longer one by the reports.
 	balancerWait = 2 * time.Second
 )
@@ -32,11 +35,7 @@ type setBalancer struct {
 }
 
 func newSetBalancer(s *replicaSet) *setBalancer {
-	b := &setBalancer{set: s, delay: imbalanceDelay, triedAt: map[string]time.Duration{}}
-	if f := s.node.cfg.Fixture; f != nil && f.ImbalanceDelay > 0 {
-		b.delay = f.ImbalanceDelay
-	}
-	return b
+	return &setBalancer{set: s, delay: cmp.Or(s.cfg.ImbalanceDelay, imbalanceDelay), triedAt: map[string]time.Duration{}}
 }
 
 func scopeKey(tenant, name string) string { return tenant + "/" + name }
@@ -48,8 +47,8 @@ func setMoveOf(m *balance.SetMove) web_.SetMove {
 
 // step starts at most one move, and reports whether that has ended well.
 func (b *setBalancer) step(ctx context.Context, reports []*setReport) (moved bool) {
-	n := b.set.node
-	now, settling := n.env.Clock.Monotonic(), min(2*balanceInterval, b.delay)
+	s := b.set
+	now, settling := s.env.Clock.Monotonic(), min(2*s.cfg.LoadInterval, b.delay)
 	if movingScope(reports) != "" {
 		b.settledAt = now + settling
 		return false
@@ -57,19 +56,19 @@ func (b *setBalancer) step(ctx context.Context, reports []*setReport) (moved boo
 	maps.DeleteFunc(b.triedAt, func(_ string, at time.Duration) bool { return now-at > cooldownAfterSetMove })
 	sets := balanceInput(reports, func(r *setReport, s *web_.SetScope) bool {
 		at, tried := b.triedAt[scopeKey(s.Tenant, s.Fabric)]
-		return tried && (!r.Draining || s.MoveError != "" && now-at < cooldownAfterRefusal)
+		return tried && (!r.Draining || s.MoveError != "" && now-at < cooldownAfterFailure)
 	})
 	var next *balance.SetMove
 	next, b.imbalance = balance.NextMove(sets, b.imbalance, now, b.delay)
-	if next == nil || next.Reason != balance.Drain && (!n.cfg.Machine.Balance || now < b.settledAt) {
+	if next == nil || next.Reason != balance.Drain && (!s.cfg.Balance || now < b.settledAt) {
 		return false
 	}
-	n.log.Info("the balancer moves a fabric to another set", "fabric", next.ID, "from", next.From, "to", next.To, "reason", next.Reason.String())
+	s.log.Info("the balancer moves a fabric to another set", "fabric", next.ID, "from", next.From, "to", next.To, "reason", next.Reason.String())
 	b.triedAt[next.ID], b.settledAt = now, now+settling
 	ctx, cancel := context.WithTimeout(ctx, balancerWait)
 	defer cancel()
 	move := setMoveOf(next)
-	return n.MoveToSet(ctx, move.Tenant, move.Fabric, move.To, false) == nil // the source logs a failure
+	return setAdmin{Set: func() *replicaSet { return s }}.MoveTo(ctx, move.Tenant, move.Fabric, move.To, false) == nil // the source logs a failure
 }
 
 // movingScope names a scope that is being moved, or none. A move to a set that is down causes no load, and holds up no other.
@@ -113,27 +112,9 @@ func balanceInput(reports []*setReport, isPostponed func(*setReport, *web_.SetSc
 	return sets
 }
 
-// addLoad gives this set's report what the balancer needs.
-func (r *setReport) addLoad(n *Node) {
-	r.Cores, r.Work, r.InUse = float64(usableCores()), map[string]float64{}, map[string]bool{}
-	r.SharesDisk = n.shared.isDev()
-	for _, h := range n.all() {
-		id := scopeKey(h.reg.Tenant, h.reg.Name)
-		if work, measured := n.delegator.balancer.work.Load(h.reg.ID); measured && !n.shared.isDev() { // the sets of dev share their processors
-			r.Work[id] = work.(float64)
-		}
-		if n.routes.IsBusy(h.reg.Route()) {
-			r.InUse[id] = true
-		}
-	}
-}
-
-// isDev reports whether all locations and sets run in this process.
-func (s *shared) isDev() bool { return s.nodes != nil }
-
 // Plan implements http.Sets.
 func (a setAdmin) Plan(ctx context.Context) (moves []web_.PlannedMove, _ error) {
-	reports := a.node.sets.monitor.poll(ctx, false)
+	reports := a.Set().monitor.poll(ctx, false)
 	for _, r := range reports {
 		if !r.Up {
 			return nil, api.Fail(api.Refused, "set %s does not answer: start it before you rebalance", r.Name)

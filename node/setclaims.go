@@ -11,7 +11,6 @@ import (
 	"github.com/selvedge-db/selvedge/cluster/listing"
 	"github.com/selvedge-db/selvedge/fabric/layout"
 	"github.com/selvedge-db/selvedge/internal/location/registry"
-	"github.com/selvedge-db/selvedge/internal/location/salvage"
 )
 
 // A set that starts from a backup, or from an old copy of its disk, may have scopes that have moved on. The directory can be as old,
@@ -26,7 +25,7 @@ type setClaims struct {
 }
 
 func (s *replicaSet) claims() (setClaims, error) {
-	regs, err := s.node.registry.Fabrics()
+	regs, err := s.registry.Fabrics()
 	all := setClaims{Scopes: map[string]registry.ScopeClaim{}}
 	for _, reg := range regs {
 		if reg.ID == registry.SystemID {
@@ -39,7 +38,7 @@ func (s *replicaSet) claims() (setClaims, error) {
 }
 
 func (s *replicaSet) claimOf(reg registry.Registration) registry.ScopeClaim {
-	status, catalog := s.copies.Copy(reg.Number).Status(), s.node.regions.setCatalog()
+	status, catalog := s.copies.Copy(reg.Number).Status(), s.catalog()
 	claim, listed := registry.ScopeClaim{Set: s.name, Epoch: status.Epoch}, catalog.listed(reg.FabricName())
 	switch waiting := s.restored(reg.FabricName()); {
 	case waiting != nil:
@@ -55,7 +54,7 @@ func (s *replicaSet) claimOf(reg registry.Registration) registry.ScopeClaim {
 	}
 	if p := s.passive(reg.FabricName()); p != nil && p.reg.ID == reg.ID && !p.wasDropped(catalog) && p.isRead() {
 		if h := p.open.Load(); h != nil {
-			claim.Newest = h.fabric.Core().VisibleVector().Newest()
+			claim.Newest = h.Fabric().Core().VisibleVector().Newest()
 		}
 	}
 	return claim
@@ -71,7 +70,7 @@ type claimSurvey struct {
 }
 
 func (s *replicaSet) surveyClaims(ctx context.Context) *claimSurvey {
-	sets := s.node.regions.setCatalog().names()
+	sets := s.catalog().names()
 	replies, failures := make([]setClaims, len(sets)), make([]error, len(sets))
 	var calls sync.WaitGroup
 	for i, set := range sets {
@@ -98,16 +97,15 @@ func (s *replicaSet) surveyClaims(ctx context.Context) *claimSurvey {
 	return survey
 }
 
-// resumeAtStart is Node.resume for a set whose store may be older than those of the others.
-func (n *Node) resumeAtStart(ctx context.Context, reg registry.Registration) error {
-	s := n.sets
-	if s == nil || reg.ID == registry.SystemID || s.isPassive(reg) {
-		return n.resume(ctx, reg)
+// resumeAtStart opens a scope of a set whose store may be older than those of the others.
+func (s *replicaSet) resumeAtStart(ctx context.Context, reg registry.Registration) error {
+	if reg.ID == registry.SystemID || s.isPassive(reg) {
+		return s.opener.Resume(ctx, reg)
 	}
 	if reg.Restored && s.recovery.undecided.Load() {
 		return s.postpone(reg)
 	}
-	if s.hasOthers() && !n.shared.owned.Takeover && s.recovery.atStart == nil {
+	if s.hasOthers() && !s.cfg.Takeover && s.recovery.atStart == nil {
 		s.recovery.atStart = s.surveyClaims(ctx)
 	}
 	rival := cmp.Or(s.recovery.atStart, new(claimSurvey)).best[reg.ID]
@@ -118,7 +116,7 @@ func (n *Node) resumeAtStart(ctx context.Context, reg registry.Registration) err
 		s.recovery.movedOn.Store(reg.FabricName(), rival)
 		return s.deleteCopy(reg)
 	}
-	return n.resume(ctx, reg)
+	return s.opener.Resume(ctx, reg)
 }
 
 // isSuperseded reports whether a copy takes itself for the serving one, although the directory has a later handover.
@@ -126,39 +124,36 @@ func (s *replicaSet) isSuperseded(reg registry.Registration) bool {
 	if !s.hasOthers() {
 		return false
 	}
-	catalog, status := s.node.regions.setCatalog(), s.copies.Copy(reg.Number).Status()
+	catalog, status := s.catalog(), s.copies.Copy(reg.Number).Status()
 	return status.Serving && catalog.listings[reg.FabricName()].ID == reg.ID && status.IsSuperseded(catalog.listed(reg.FabricName()))
 }
 
 // deleteCopy deletes a scope that is not open.
 func (s *replicaSet) deleteCopy(reg registry.Registration) error {
-	s.node.log.Info("deleting an outdated copy of a fabric that this set does not serve", "fabric", reg.ID)
+	s.log.Info("deleting an outdated copy of a fabric that this set does not serve", "fabric", reg.ID)
 	reg.Passive, reg.Joining = true, true // a start after a crash finishes the removal
-	if err := s.node.registry.Set(reg); err != nil {
+	if err := s.registry.Set(reg); err != nil {
 		return err
 	}
 	return s.addPassive(reg).remove()
 }
 
 // dropIfSuperseded closes a scope that was opened while no set could say that it has moved on. h may be nil.
-func (s *replicaSet) dropIfSuperseded(ctx context.Context, l listing.Listing, h *hosted) bool {
-	if h == nil || !s.isSuperseded(*h.registered.Load()) {
+func (s *replicaSet) dropIfSuperseded(ctx context.Context, l listing.Listing, h Scope) bool {
+	if h == nil || !s.isSuperseded(*h.Registration()) {
 		return false
 	}
-	n := s.node
-	defer n.delegator.pinID(l.ID)()
-	if h = s.served(h.reg.FabricName()); h == nil || !s.isSuperseded(*h.registered.Load()) {
+	defer s.mover.Pin(l.ID)()
+	if h = s.served(h.Named().FabricName()); h == nil || !s.isSuperseded(*h.Registration()) {
 		return true
 	}
 	if errors.Is(s.announce(ctx), errReplacementHeard) { // its copy may be the newer one, which the next start salvages
 		return true
 	}
-	n.log.Error("this set has served an outdated copy of a fabric that another set serves", "fabric", l.ID)
-	h.salvageAndDrop(ctx, salvage.Extent{})
-	batch := n.db.NewBatch()
+	s.log.Error("this set has served an outdated copy of a fabric that another set serves", "fabric", l.ID)
+	s.members.SalvageAndDrop(ctx, l.ID)
+	batch := s.db.NewBatch()
 	batch.DeleteRange(registry.UnsentPrefix(l.ID), layout.End(registry.UnsentPrefix(l.ID))) // the serving copy has most of these commits
-	if err := n.registry.Apply(batch); err != nil {
-		n.storeFailed(err)
-	}
+	_ = s.owner.RestartOnError(s.registry.Apply(batch))
 	return true
 }

@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"context"
 	"maps"
-	"net"
-	"net/url"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -29,11 +27,11 @@ import (
 
 // setRecord is what the directory says of a replica set.
 type setRecord struct {
-	URL, Mesh, Machines string // as in place
+	URL, Mesh, Machines string // as in the record of a location
 	ID                  string // tells the set from an earlier one of its name
 	Peers               string // the addresses at which other machines reach its machines, separated by spaces
 	Draining            bool   // only an operator writes it
-	Copying             string // as in place; empty for the first set
+	Copying             string // as in the record of a location; empty for the first set
 	Rejoined            string // replicaSet.rejoinedAs when the set last ran
 	Level               uint32 // the lowest feature level of its machines; 0 from 0.4.0
 }
@@ -82,6 +80,7 @@ type lastSetCatalog struct{ atomic.Pointer[setCatalog] }
 
 var noSets setCatalog
 
+// get returns an empty catalog if there is none yet.
 func (l *lastSetCatalog) get() *setCatalog {
 	if l == nil {
 		return &noSets
@@ -89,28 +88,9 @@ func (l *lastSetCatalog) get() *setCatalog {
 	return cmp.Or(l.Load(), &noSets)
 }
 
-// setCatalog returns the current state of the directory, or the last one that could be read.
-func (d *regionDirectory) setCatalog() *setCatalog {
-	if d.node.shared.sets != nil {
-		d.catalog()
-	}
-	return d.node.shared.sets.get()
-}
-
-// updateSetCatalog is part of each rebuild of the regionCatalog.
-func (d *regionDirectory) updateSetCatalog(latest map[registry.FabricName]listing.Listing) {
-	n := d.node
-	if n.shared.sets == nil {
-		return
-	}
-	sets, err := readSets(d.system.Load().fabric, n.cfg.Location.Name)
-	if err != nil {
-		return
-	}
-	if n.areOfPredecessor(sets) {
-		sets = nil
-	}
-	c := &setCatalog{location: n.cfg.Location.Name, sets: sets}
+// newCatalog takes the result of readSets, and the latest listing of each name.
+func newCatalog(location string, sets map[string]setRecord, latest map[registry.FabricName]listing.Listing) *setCatalog {
+	c := &setCatalog{location: location, sets: sets}
 	if len(sets) > 0 {
 		c.listings, c.assigned, c.lost = map[registry.FabricName]listing.Listing{}, map[registry.FabricName]physical.Listed{}, map[registry.FabricName]bool{}
 		for name, l := range latest {
@@ -122,14 +102,10 @@ func (d *regionDirectory) updateSetCatalog(latest map[registry.FabricName]listin
 			}
 		}
 	}
-	n.shared.sets.Store(c)
-	for name := range sets {
-		if owned := n.shared.owned; owned != nil {
-			owned.Machine.Sets().IsUp(name) // begins to poll it
-		}
-	}
+	return c
 }
 
+// names returns those of all sets, in order.
 func (c *setCatalog) names() []string { return slices.Sorted(maps.Keys(c.sets)) }
 
 // listed returns the set that the directory names for a scope. The first set answers for those that do not exist.
@@ -146,55 +122,29 @@ func (c *setCatalog) listedIn(l listing.Listing) physical.Listed {
 	return physical.Listed{Set: a.Set, Epoch: a.Epoch}
 }
 
-// setAddresses implements machine.Config.SetAddresses.
-func (h *machineHost) setAddresses(set string) []string {
-	addresses := strings.Fields(h.shared.sets.get().sets[set].Peers)
-	if set == registry.FirstSet {
-		addresses = append(addresses, h.cfg.Machine.FirstSet...)
-		slices.Sort(addresses)
-	}
-	return slices.Compact(addresses)
-}
-
 // listsRegionIn reports whether the directory assigns a region of a fabric to a set of this location.
-func (d *regionDirectory) listsRegionIn(parent registry.FabricName, set string) bool {
-	regions, _ := d.List(parent.Tenant, parent.Name) // the caller asks again
-	catalog := d.setCatalog()
+func (s *replicaSet) listsRegionIn(parent registry.FabricName, set string) bool {
+	regions, _ := s.directory.Regions(parent.Tenant, parent.Name) // the caller asks again
+	catalog := s.catalog()
 	return slices.ContainsFunc(regions, func(r regional.Info) bool { return r.Member && catalog.listed(parent.Region(r.Name)).Set == set })
-}
-
-// SetURL implements regional.SetDirectory.
-func (d *regionDirectory) SetURL(ref regional.Ref) string {
-	sets := d.setCatalog().sets
-	address := sets[d.node.ServingSet(ref.Tenant, ref.FabricName())].URL
-	if u, err := url.Parse(address); err != nil || u.Hostname() == "" || net.ParseIP(u.Hostname()).IsUnspecified() {
-		return ""
-	}
-	for _, other := range sets {
-		if other.URL != address {
-			return address
-		}
-	}
-	return ""
 }
 
 // record returns what the directory should say of this set.
 func (s *replicaSet) record() (setRecord, error) {
-	n := s.node
 	var peers []string
-	for _, m := range n.shared.owned.Machine.Members().List() {
+	for _, m := range s.cfg.Machine.Members().List() {
 		peers = append(peers, m.Address)
 	}
 	slices.Sort(peers)
-	earlier := n.regions.setCatalog().sets[s.name]
-	if err := n.ensureSetID(earlier.ID); err != nil {
+	earlier := s.catalog().sets[s.name]
+	if err := ensureSetID(s.location, earlier.ID); err != nil {
 		return setRecord{}, err
 	}
-	id, _, err := n.registry.Identity()
-	r := setRecord{URL: n.URL(), Mesh: n.cfg.Mesh.Advertise, Machines: n.shared.owned.meshAddresses(earlier.Machines), ID: id.SetID, Peers: strings.Join(peers, " "),
-		Draining: earlier.Draining, Rejoined: s.rejoinedAs(), Level: n.level}
-	if s.isFurther() {
-		r.Copying = copiesUnderWay(n)
+	id, _, err := s.registry.Identity()
+	r := setRecord{ID: id.SetID, Peers: strings.Join(peers, " "),
+		Draining: earlier.Draining, Rejoined: s.rejoinedAs(), Level: s.cfg.Level}
+	if r.URL, r.Mesh, r.Machines = s.network.Own(earlier.Machines); s.isFurther() {
+		r.Copying = s.scopes.Copying()
 	}
 	return r, err
 }
@@ -204,7 +154,7 @@ func (s *replicaSet) announce(ctx context.Context) error {
 	if s == nil {
 		return nil
 	}
-	stored, hasSets := s.node.regions.setCatalog().sets[s.name]
+	stored, hasSets := s.catalog().sets[s.name]
 	if !hasSets && !s.isFurther() {
 		return nil
 	}
@@ -221,22 +171,22 @@ func (s *replicaSet) announce(ctx context.Context) error {
 func (s *replicaSet) writeRecords(ctx context.Context, records map[string]setRecord) error {
 	var writes []fabric.Write
 	for name, r := range records {
-		key := mesh.Endpoint(s.node.cfg.Location.Name, name)
+		key := mesh.Endpoint(s.location.Name, name)
 		writes = append(writes, fabric.NewWrite(fabric.UpsertPatch, directory.LocationsCollection, key, r.document(key)))
 	}
 	return s.commitDirectory(ctx, writes...)
 }
 
 // listAsServer tells the directory that this set serves a scope, and under which replica id.
-func (s *replicaSet) listAsServer(ctx context.Context, h *hosted) error {
-	catalog := s.node.regions.setCatalog()
-	l, exists := catalog.listings[h.reg.FabricName()]
-	status := s.copies.Copy(h.reg.Number).Status()
-	if !exists || l.ID != h.reg.ID || h.reg.Name == registry.SystemID || catalog.isDropped(h) || !status.Serving || status.IsSuperseded(catalog.listedIn(l)) {
+func (s *replicaSet) listAsServer(ctx context.Context, h Scope) error {
+	catalog := s.catalog()
+	l, exists := catalog.listings[h.Named().FabricName()]
+	status := s.copies.Copy(h.Named().Number).Status()
+	if !exists || l.ID != h.Named().ID || h.Named().Name == registry.SystemID || catalog.isDropped(h) || !status.Serving || status.IsSuperseded(catalog.listedIn(l)) {
 		return nil
 	}
 	stored := l.AssignmentAt(catalog.location)
-	own := listing.Assignment{Set: s.name, Epoch: max(status.Epoch, stored.Epoch), Self: cmp.Or(h.registered.Load().Self, stored.Self)}
+	own := listing.Assignment{Set: s.name, Epoch: max(status.Epoch, stored.Epoch), Self: cmp.Or(h.Registration().Self, stored.Self)}
 	if own == stored || stored.Set == "" && own.Epoch == 0 && s.name == registry.FirstSet {
 		return nil
 	}
@@ -245,17 +195,22 @@ func (s *replicaSet) listAsServer(ctx context.Context, h *hosted) error {
 
 // assign fails if the listing has changed since it was read, so that a late write cannot undo a later one.
 func (s *replicaSet) assign(ctx context.Context, l listing.Listing, a listing.Assignment) error {
-	write := listingPatch(l.Key, a.Patch(s.node.cfg.Location.Name))
+	write := listingPatch(l.Key, a.Patch(s.location.Name))
 	write.IfRev = l.Rev
-	_, err := s.node.fabricByID(registry.SystemID).fabric.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{write}})
+	_, err := s.directory.System().Commit(ctx, fabric.Transaction{Writes: []fabric.Write{write}})
 	if fabric.CodeOf(err) == fabric.ReadOnly {
 		_, err = runInSet(ctx, s, registry.FirstSet, callAssign, assignRequest{l.Key, l.Rev, a}, s.serveAssign)
 	}
 	return err
 }
 
-// lastIdentity returns the replica id that this location has last had in a fabric, in any of its sets, or zero.
-func (n *Node) lastIdentity(id string, l listing.Listing) (clock.Origin, error) {
-	last, _, err := n.registry.Last(id)
-	return n.laterIdentity(last, l.AssignmentAt(n.cfg.Location.Name).Self), err
+// holds reports whether the directory lists this location for a scope.
+func (c *setCatalog) holds(name registry.FabricName) bool {
+	return c.listings[name].Locations[c.location]
+}
+
+func (c *setCatalog) hasDropped(name registry.FabricName, id string, founders []clock.Origin) bool {
+	l, exists := c.listings[name]
+	isLive := func(o clock.Origin) bool { return l.Founders[o] != "" && !l.Dropped[o] }
+	return !exists || l.ID != id || len(founders) > 0 && !slices.ContainsFunc(founders, isLive)
 }

@@ -8,30 +8,31 @@ import (
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/location/directory"
+	"github.com/selvedge-db/selvedge/internal/location/lifecycle"
 	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/node/machine/balance"
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// setRemovedError stops the machines of a removed set. Like ErrLeft, it is an orderly end.
+// setRemovedError stops the machines of a removed set. Like lifecycle.ErrLeft, it is an orderly end.
 type setRemovedError struct{}
 
 func (setRemovedError) Error() string {
 	return "this replica set was removed from its location: to add it again, start its machines with empty data folders"
 }
 
-func (setRemovedError) Unwrap() error { return ErrLeft }
+func (setRemovedError) Unwrap() error { return lifecycle.ErrLeft }
 
 // removedSetKey has the time of a removal, in the store of the first set and in that of the removed one.
 func removedSetKey(id string) []byte { return []byte("nS" + id) }
 
 // SetDraining implements http.Sets. It runs on the first set, whose balancer does the work.
 func (a setAdmin) SetDraining(ctx context.Context, set string, draining bool) error {
-	s := a.node.sets
+	s := a.Set()
 	s.placing.Lock()
 	defer s.placing.Unlock()
-	catalog := s.node.regions.setCatalog()
+	catalog := s.catalog()
 	if err := a.checkName(set); err != nil || catalog.sets[set].Draining == draining {
 		return err
 	}
@@ -71,16 +72,16 @@ func drainObstacle(r *setReport, all []*setReport) (obstacle string) {
 
 // Remove implements http.Sets. It runs on the first set.
 func (a setAdmin) Remove(ctx context.Context, set string) error {
-	s, n := a.node.sets, a.node
+	s := a.Set()
 	s.placing.Lock()
 	defer s.placing.Unlock()
-	record := n.regions.setCatalog().sets[set]
+	record := s.catalog().sets[set]
 	switch err := a.checkName(set); {
 	case err != nil:
 		return err
 	case set == registry.FirstSet:
 		return api.Fail(api.Refused, "set %s serves the fabrics %s, and cannot be removed", set, registry.SystemID)
-	case n.shared.isDev():
+	case s.cfg.Dev:
 		return api.Fail(api.Refused, "selvedge dev starts all sets of its data folder: leave set %s drained, or use another folder", set)
 	case !record.Draining:
 		return api.Fail(api.Refused, "set %s is in service: run `selvedge machine drain --set %[1]s` first", set)
@@ -91,14 +92,14 @@ func (a setAdmin) Remove(ctx context.Context, set string) error {
 	if err := checkEmpty(set, append(reports, listed)); err != nil {
 		return err
 	}
-	if err := (droppedStore{n}).takeOver(ctx, set); err != nil {
+	if err := a.Machines.Retire(ctx, set); err != nil {
 		return err
 	}
-	if err := n.registry.Put(removedSetKey(record.ID), n.env.Clock.WallMs()); err != nil {
+	if err := s.registry.Put(removedSetKey(record.ID), s.env.Clock.WallMs()); err != nil {
 		return err
 	}
-	return s.commitDirectory(ctx, recordFormerSet(n.cfg.Location.Name, set),
-		fabric.NewWrite(fabric.Remove, directory.LocationsCollection, mesh.Endpoint(n.cfg.Location.Name, set), value.Null()))
+	return s.commitDirectory(ctx, recordFormerSet(s.location.Name, set),
+		fabric.NewWrite(fabric.Remove, directory.LocationsCollection, mesh.Endpoint(s.location.Name, set), value.Null()))
 }
 
 // checkEmpty refuses the removal of a set that has, or may get, the only current copy of a scope.
@@ -123,13 +124,12 @@ func checkEmpty(set string, reports []*setReport) error {
 
 // stopRemoved ends all machines of this set for good.
 func (s *replicaSet) stopRemoved(id string) error {
-	n := s.node
-	_ = n.registry.Put(removedSetKey(id), n.env.Clock.WallMs()) // the first set would say it again
-	n.fail(setRemovedError{})
+	_ = s.registry.Put(removedSetKey(id), s.env.Clock.WallMs()) // the first set would say it again
+	s.owner.Fail(setRemovedError{})
 	return setRemovedError{}
 }
 
 // wasRemoved reports whether the directory lacks a set because of Remove. One whose removal was interrupted is still listed.
 func (s *replicaSet) wasRemoved(set, id string) bool {
-	return s.node.regions.setCatalog().sets[set].ID != id && s.node.registry.TimeAt(removedSetKey(id)) != 0
+	return s.catalog().sets[set].ID != id && s.registry.TimeAt(removedSetKey(id)) != 0
 }

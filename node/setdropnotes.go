@@ -1,7 +1,6 @@
 package node
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -16,10 +15,10 @@ import (
 
 // The notes of a dropped region (package erasure) reach other replica sets with a delay (setnotecopies.go), so the parent's set asks all.
 const (
-	callDroppedRemains = "dropped.node.erasure.Remains" // erasure.DroppedRequest; erasure.DroppedRemains
-	callDroppedKept    = "dropped.kept"                 // erasure.DroppedRequest; erasure.KeptErasures
-	callDroppedSalvage = "dropped.salvage"              // erasure.SalvagePurge
-	callDroppedNotes   = "dropped.notes"                // the first key; notePage
+	callDroppedRemains = "dropped.remains" // erasure.DroppedRequest; erasure.DroppedRemains
+	callDroppedKept    = "dropped.kept"    // erasure.DroppedRequest; erasure.KeptErasures
+	callDroppedSalvage = "dropped.salvage" // erasure.SalvagePurge
+	callDroppedNotes   = "dropped.notes"   // the first key; notePage
 )
 
 // droppedStore answers for what dropped regions have left in the store of one set.
@@ -29,7 +28,7 @@ func (d droppedStore) handleCalls(conn *rpc.Conn) {
 	handleSetCall(conn, callDroppedRemains, d.node.erasure.Remains)
 	handleSetCall(conn, callDroppedKept, d.node.erasure.KeptPage)
 	handleSetCall(conn, callDroppedSalvage, d.node.erasure.PurgeSalvage)
-	handleSetCall(conn, callNotesVersion, func(context.Context, any) (uint64, error) { return d.node.sets.notesVersion.Load(), nil })
+	handleSetCall(conn, callNotesVersion, func(context.Context, any) (uint64, error) { return d.node.dropNotes.version.Load(), nil })
 	handleSetCall(conn, callDroppedNotes, func(_ context.Context, from string) (notePage, error) {
 		if err := d.expire(); err != nil {
 			return notePage{}, err
@@ -66,8 +65,8 @@ func (d droppedStore) expire() error {
 	if !n.sets.hasOthers() {
 		return nil
 	}
-	n.sets.expiring.Lock()
-	defer n.sets.expiring.Unlock()
+	n.dropNotes.expiring.Lock()
+	defer n.dropNotes.expiring.Unlock()
 	for from := erasure.DropNoteSpace; ; {
 		page, err := d.page(from, 0)
 		if err != nil || page.Next == "" {
@@ -102,30 +101,4 @@ func (d droppedStore) expireOf(parent regional.Ref) error {
 		return n.registry.Put(key, erasure.DropNote{ParentID: l.ID, Founders: l.LiveFounders()})
 	}
 	return nil
-}
-
-// holds reports whether the directory lists this location for a scope.
-func (c *setCatalog) holds(name registry.FabricName) bool {
-	return c.listings[name].Locations[c.location]
-}
-
-// keepErasuresInTransit saves the erasures of a region that was dropped during its handover, when no set had it open.
-func keepErasuresInTransit(p *passiveCopy) {
-	n, status, ref := p.set.node, p.copy.Status(), registry.RefOf(p.reg.Tenant, p.reg.Name)
-	if ref.Region == "" || !status.HandedOver && !status.Serving {
-		return
-	}
-	l, _, err := n.regions.reader().Drops(ref)
-	if err == nil && !l.Lives() && l.AssignmentAt(n.cfg.Location.Name).Epoch >= status.Epoch { // the target has served it
-		return
-	}
-	if p.open.Load() == nil {
-		err = cmp.Or(err, p.openFabric())
-	}
-	if err == nil {
-		err = n.erasure.KeepErasures(p.open.Load().asCopy())
-	}
-	if err != nil { // a damaged copy must not block its own drop
-		n.log.Error("the erasures of dropped regions could not be updated", "fabric", p.reg.ID, "error", err)
-	}
 }

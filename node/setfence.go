@@ -9,13 +9,13 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/api/regionfeed"
-	"github.com/selvedge-db/selvedge/cluster"
+	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/backoff"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/location/directory"
+	"github.com/selvedge-db/selvedge/internal/location/lifecycle"
 	"github.com/selvedge-db/selvedge/internal/location/local"
 	"github.com/selvedge-db/selvedge/internal/location/registry"
-	"github.com/selvedge-db/selvedge/mesh"
 )
 
 // The store of a set cannot know that the set was replaced while it was down. So the set asks before it opens its scopes. It asks over
@@ -25,12 +25,16 @@ import (
 // methodIsReplaced takes a setIdentity, and replies with a boolean.
 const methodIsReplaced = "is-set-replaced"
 
+// witnessTimeout is how long a set waits for those that know whether it was replaced or evicted.
+const witnessTimeout = 2 * time.Second
+
+// setIdentity tells a set from others of its name.
 type setIdentity struct{ Set, ID string }
 
 var errNoWitness = errors.New("no other set or location has confirmed that this set was not replaced: start one, or if you are sure, set machine.start-alone for this start")
 
 // errReplacementHeard closes all scopes, on every machine of the set. The next start salvages them, and ends with errSetReplaced.
-var errReplacementHeard = fmt.Errorf("this set was replaced: %w", ErrReopen)
+var errReplacementHeard = fmt.Errorf("this set was replaced: %w", lifecycle.ErrReopen)
 
 // setFence is what the owner of a set knows of its own replacement.
 type setFence struct {
@@ -49,22 +53,25 @@ func (s *replicaSet) startDelay() string {
 
 // wasPaused reports whether the process may have stood still for so long that others have taken the set for lost.
 func (s *replicaSet) wasPaused(awakeAt int64) bool {
-	return awakeAt != 0 && s.node.env.Clock.Monotonic()-time.Duration(awakeAt) > 2*s.node.cfg.Machine.Timeout
+	return awakeAt != 0 && s.env.Clock.Monotonic()-time.Duration(awakeAt) > 2*s.cfg.Timeout
 }
+
+// SimulatePause makes the set believe that its process has stood still for a while.
+func (s *replicaSet) SimulatePause(d time.Duration) { s.fence.awakeAt.Add(-int64(d)) }
 
 // pauseAttempts is how often a set asks after a pause, which has broken its connections.
 const pauseAttempts = 3
 
 func (s *replicaSet) watchPauses(ctx context.Context) {
-	n, awakeAt := s.node, &s.fence.awakeAt
+	awakeAt := &s.fence.awakeAt
 	defer awakeAt.Store(0)
-	for env.Sleep(ctx, n.env.Clock, n.cfg.Machine.Timeout/2) == nil {
-		now, last := n.env.Clock.Monotonic(), awakeAt.Load() // in this order, so that a pause within the round is noticed by this one or the next
+	for env.Sleep(ctx, s.env.Clock, s.cfg.Timeout/2) == nil {
+		now, last := s.env.Clock.Monotonic(), awakeAt.Load() // in this order, so that a pause within the round is noticed by this one or the next
 		if s.wasPaused(last) && (s.isFurther() || s.hasOthers() && len(s.otherLocations()) > 0) {
 			for attempt := 1; errors.Is(s.askIfReplaced(ctx), errNoWitness) && attempt < pauseAttempts; attempt++ {
-				_ = env.Sleep(ctx, n.env.Clock, local.JoinRetry)
+				_ = env.Sleep(ctx, s.env.Clock, local.JoinRetry)
 			}
-			now = n.env.Clock.Monotonic()
+			now = s.env.Clock.Monotonic()
 		}
 		awakeAt.CompareAndSwap(last, int64(now))
 	}
@@ -72,10 +79,10 @@ func (s *replicaSet) watchPauses(ctx context.Context) {
 
 // confirmWrite implements physical.Config.Confirm. It has a time limit, because its caller holds locks.
 func (s *replicaSet) confirmWrite() error {
-	if n := s.node; s.wasPaused(s.fence.awakeAt.Load()) {
-		ctx, cancel := context.WithTimeout(n.ctx, 2*setWaitTimeout)
+	if s.wasPaused(s.fence.awakeAt.Load()) {
+		ctx, cancel := context.WithTimeout(s.ctx, 2*setWaitTimeout)
 		defer cancel()
-		for s.wasPaused(s.fence.awakeAt.Load()) && env.Sleep(ctx, n.env.Clock, directory.CopyPollInterval) == nil {
+		for s.wasPaused(s.fence.awakeAt.Load()) && env.Sleep(ctx, s.env.Clock, directory.CopyPollInterval) == nil {
 		}
 	}
 	if s.fence.replaced.Load() {
@@ -84,13 +91,12 @@ func (s *replicaSet) confirmWrite() error {
 	return nil
 }
 
-// otherLocations returns their addresses. Unlike Node.peers, it does not wait for a commit that confirmWrite holds.
+// otherLocations returns their addresses. It does not wait for a commit that confirmWrite holds.
 func (s *replicaSet) otherLocations() (addresses []string) {
-	n := s.node
-	_, members := n.fabricByID(registry.SystemID).fabric.Known()
+	_, members := s.directory.System().Known()
 	for _, m := range members.Counted() {
-		if m.Name != n.cfg.Location.Name {
-			addresses = append(addresses, n.addressOf(m))
+		if m.Name != s.location.Name {
+			addresses = append(addresses, s.network.AddressOf(m))
 		}
 	}
 	return addresses
@@ -101,8 +107,7 @@ func (s *replicaSet) checkNotReplaced(ctx context.Context) error {
 	if !s.isFurther() && !s.mayBeReplacedFirst() {
 		return nil
 	}
-	n := s.node
-	mayGoOn := n.shared.owned.Takeover || n.cfg.Machine.StartAlone || s.isUndecided() // a restored set waits for all others later
+	mayGoOn := s.cfg.Takeover || s.cfg.StartAlone || s.isUndecided() // a restored set waits for all others later
 	var warnAt time.Duration
 	defer s.fence.awaitsWitness.Store(false)
 	for attempt := 0; ; attempt++ {
@@ -113,11 +118,11 @@ func (s *replicaSet) checkNotReplaced(ctx context.Context) error {
 			return nil
 		}
 		s.fence.awaitsWitness.Store(true)
-		if now := n.env.Clock.Monotonic(); now >= warnAt {
+		if now := s.env.Clock.Monotonic(); now >= warnAt {
 			warnAt = now + setWaitTimeout/2
-			n.log.Warn("this set waits before it serves", "because", errNoWitness)
+			s.log.Warn("this set waits before it serves", "because", errNoWitness)
 		}
-		if err := env.Sleep(ctx, n.env.Clock, backoff.Policy{Min: directory.CopyPollInterval, Max: time.Second}.Delay(attempt)); err != nil {
+		if err := env.Sleep(ctx, s.env.Clock, backoff.Policy{Min: directory.CopyPollInterval, Max: time.Second}.Delay(attempt)); err != nil {
 			return err
 		}
 	}
@@ -125,11 +130,10 @@ func (s *replicaSet) checkNotReplaced(ctx context.Context) error {
 
 // mayBeReplacedFirst reports whether the first set must ask. Only another location can have replaced it.
 func (s *replicaSet) mayBeReplacedFirst() bool {
-	return s.hasOthers() && len(s.node.peers()) > 0 && !s.node.shared.owned.Takeover && !s.node.shared.isDev() && !s.isUndecided()
+	return s.hasOthers() && len(s.otherLocations()) > 0 && !s.cfg.Takeover && !s.cfg.Dev && !s.isUndecided()
 }
 
 func (s *replicaSet) askIfReplaced(ctx context.Context) error {
-	n := s.node
 	if s.isFurther() {
 		ctx, cancel := context.WithTimeout(ctx, placeTimeout)
 		defer cancel()
@@ -137,18 +141,18 @@ func (s *replicaSet) askIfReplaced(ctx context.Context) error {
 			return err
 		}
 	}
-	id, _, err := n.registry.Identity()
+	id, _, err := s.registry.Identity()
 	if err != nil {
 		return err
 	}
 	addresses := s.otherLocations()
 	for _, set := range s.otherNames() {
-		addresses = append(addresses, n.regions.addressOfSet(n.cfg.Location.Name, set))
+		addresses = append(addresses, s.network.AddressOfSet(s.location.Name, set))
 	}
-	ctx, cancel := context.WithTimeout(ctx, standingTimeout)
+	ctx, cancel := context.WithTimeout(ctx, witnessTimeout)
 	defer cancel()
 	replaced, errs := regionfeed.Each(addresses, func(address string) (bool, error) {
-		return callAddress[bool](ctx, n, address, methodIsReplaced, setIdentity{s.name, id.SetID})
+		return callAddress[bool](ctx, s.location, address, methodIsReplaced, setIdentity{s.name, id.SetID})
 	})
 	err = errNoWitness
 	for i := range addresses {
@@ -162,44 +166,29 @@ func (s *replicaSet) askIfReplaced(ctx context.Context) error {
 	return err
 }
 
-func (d *regionDirectory) addressOfSet(location, set string) string {
-	return d.node.address(registry.EndpointOf(location, set), d.endpointAddresses()[mesh.Endpoint(location, set)])
-}
-
 // callAddress makes a call over the mesh whose request and reply are JSON.
-func callAddress[Reply any](ctx context.Context, n *Node, address, method string, request any) (reply Reply, err error) {
+func callAddress[Reply any](ctx context.Context, here local.Host, address, method string, request any) (reply Reply, err error) {
 	body, _ := json.Marshal(request) // it always encodes
-	if body, err = n.transport.Call(ctx, address, method, body); err == nil {
+	if body, err = here.Call(ctx, address, method, body); err == nil {
 		err = json.Unmarshal(body, &reply)
 	}
 	return reply, err
 }
 
-func answerIsReplaced(ctx context.Context, n *Node, location string, body []byte) ([]byte, error) {
-	var asker setIdentity
-	if err := json.Unmarshal(body, &asker); err != nil {
-		return nil, &mesh.CallError{Code: "malformed", Message: err.Error()}
-	}
-	// Two further sets that were replaced together must not confirm each other.
-	if !n.regions.hasSystemData() || n.sets.isFurther() && asker.Set != registry.FirstSet && !n.started.Load() {
-		return nil, &mesh.CallError{Code: cluster.CodeNotYet, Message: "it is starting"}
-	}
-	system := n.fabricByID(registry.SystemID).fabric
+// isReplaced answers methodIsReplaced for a set of a location.
+func isReplaced(ctx context.Context, system *fabric.Fabric, location string, asker setIdentity) (bool, error) {
 	sets, setsErr := readSets(system, location)
 	_, replaced, err := system.Get(ctx, directory.LocationsCollection, replacedSetKey(location, asker.ID))
-	if err := errors.Join(setsErr, err); err != nil {
-		return nil, err
-	}
-	return json.Marshal(replaced && sets[asker.Set].ID != asker.ID) // a restore brings the id of a first set back
+	return replaced && sets[asker.Set].ID != asker.ID, errors.Join(setsErr, err) // a restore brings the id of a first set back
 }
 
 // stopReplaced ends a set for good.
 func (s *replicaSet) stopReplaced() error {
-	n, failure := s.node, errReplacementHeard
-	if err := n.registry.UpdateIdentity(func(id *registry.Identity) { id.Replaced = true }); err != nil {
+	failure := errReplacementHeard
+	if err := s.registry.UpdateIdentity(func(id *registry.Identity) { id.Replaced = true }); err != nil {
 		failure = errors.Join(errSetReplaced, errReplacementHeard, err) // the next start would come here again
 	}
 	s.fence.replaced.Store(true)
-	n.fail(failure)
+	s.owner.Fail(failure)
 	return failure
 }

@@ -4,8 +4,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
-
 	"github.com/selvedge-db/selvedge/api"
 )
 
@@ -13,7 +11,7 @@ import (
 const maxPassiveLag = 3 * time.Second
 
 func (m *setMonitor) isUp(set string) bool {
-	return set == m.set.name || m.set.node.shared.owned.Machine.Sets().IsUp(set)
+	return set == m.set.name || m.set.cfg.Machine.Sets().IsUp(set)
 }
 
 // passiveLag returns the longest time for which a passive copy that requests read has not been known to be current.
@@ -41,7 +39,7 @@ func (m *setMonitor) largestShare() (share float64) {
 
 // warnings leave a machine ready. They name no fabric, because the health page needs no credentials.
 func (s *replicaSet) warnings() (list []string) {
-	if s != nil && len(s.node.regions.setCatalog().lost) > 0 {
+	if s != nil && len(s.catalog().lost) > 0 {
 		list = append(list, lostWarning)
 	}
 	if !s.hasOthers() {
@@ -80,7 +78,7 @@ func (s *replicaSet) addOthers(self *api.SelfState) {
 		sum.MemtableBytes += r.Storage.MemtableBytes
 		sum.DebtBytes += r.Storage.DebtBytes
 		sum.Tables += r.Storage.Tables
-		if !s.node.shared.isDev() {
+		if !s.cfg.Dev {
 			sum.CacheBytes += r.Storage.CacheBytes
 			sum.FreeBytes += r.FreeBytes
 			self.MemoryBytes += r.MemoryBytes
@@ -88,41 +86,26 @@ func (s *replicaSet) addOthers(self *api.SelfState) {
 	}
 }
 
-func setMetric(name, help string) *prometheus.Desc {
-	return prometheus.NewDesc(name, help, []string{"location", "set"}, nil)
+// Figures are what the metrics show of a set.
+type Figures struct {
+	Up             map[string]bool // for each set of the location
+	Scopes, Moves  int
+	CancelledMoves uint64
+	PassiveLag     time.Duration
+	LargestShare   float64 // of the disk
 }
 
-var (
-	metricSetUp        = setMetric("selvedge_set_up", "For each replica set of the location: 1 while the scraped set reaches its owner, otherwise 0.")
-	metricSetScopes    = setMetric("selvedge_set_scopes", "Fabrics, regions and shards that the scraped set serves.")
-	metricSetMoves     = setMetric("selvedge_set_moves", "Moves from the scraped set to another that are under way.")
-	metricSetCancelled = setMetric("selvedge_set_moves_cancelled_total", "Moves from the scraped set that have failed, or that an operator has cancelled.")
-	metricSetLag       = setMetric("selvedge_set_passive_lag_seconds", "The longest time for which a passive copy that the scraped set reads has not been known to be current.")
-	metricSetLargest   = setMetric("selvedge_set_largest_scope_ratio", "The share of the scraped set's disk that its largest fabric, region or shard takes; 0 in a location of one set.")
-)
-
-func describeSetMetrics(to chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{metricSetUp, metricSetScopes, metricSetMoves, metricSetCancelled, metricSetLag, metricSetLargest} {
-		to <- d
-	}
-}
-
-// collectMetrics sends none in a location of one machine.
-func (s *replicaSet) collectMetrics(to chan<- prometheus.Metric) {
-	if s == nil {
-		return
-	}
-	m, location := &s.monitor, s.node.cfg.Location.Name
+// Figures returns the current ones.
+func (s *replicaSet) Figures() Figures {
+	m := &s.monitor
+	f := Figures{Up: map[string]bool{}, CancelledMoves: m.cancelledMoves.Load(), PassiveLag: m.passiveLag(), LargestShare: m.largestShare()}
 	for _, set := range m.names() {
-		to <- prometheus.MustNewConstMetric(metricSetUp, prometheus.GaugeValue, oneIf(m.isUp(set)), location, set)
+		f.Up[set] = m.isUp(set)
 	}
-	gauges := map[*prometheus.Desc]float64{metricSetScopes: 0, metricSetMoves: 0, metricSetLag: m.passiveLag().Seconds(), metricSetLargest: m.largestShare()}
-	for _, h := range s.node.all() {
-		gauges[metricSetScopes]++
-		gauges[metricSetMoves] += oneIf(s.runningMove(h.reg.FabricName()) != nil)
+	for _, h := range s.scopes.All() {
+		if f.Scopes++; s.runningMove(h.Named().FabricName()) != nil {
+			f.Moves++
+		}
 	}
-	for d, v := range gauges {
-		to <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, v, location, s.name)
-	}
-	to <- prometheus.MustNewConstMetric(metricSetCancelled, prometheus.CounterValue, float64(m.cancelledMoves.Load()), location, s.name)
+	return f
 }

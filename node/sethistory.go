@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"maps"
 	"math"
 	"slices"
 	"strings"
@@ -20,7 +19,7 @@ const callSetHistory = "history"
 type setHistory map[string]map[int64]float64
 
 func (m *setMonitor) history(_ context.Context, span string) (setHistory, error) {
-	h, err := m.set.node.meter.history(span)
+	h, err := m.set.cfg.Reporter.History(span)
 	known := setHistory{}
 	for i, name := range h.Names {
 		known[name] = map[int64]float64{}
@@ -35,7 +34,7 @@ func (m *setMonitor) history(_ context.Context, span string) (setHistory, error)
 
 // addHistories adds the figures of the other sets that answer. Of durations, and of what the sets of dev share, it takes the highest.
 func (s *replicaSet) addHistories(h *api.History, span string) {
-	ctx, cancel := context.WithTimeout(s.node.ctx, setReportTimeout)
+	ctx, cancel := context.WithTimeout(s.ctx, setReportTimeout)
 	defer cancel()
 	names := s.monitor.names()
 	others := make([]setHistory, len(names))
@@ -47,7 +46,7 @@ func (s *replicaSet) addHistories(h *api.History, span string) {
 	}
 	calls.Wait()
 	for i, name := range h.Names {
-		highest := strings.HasSuffix(name, "Ms") || s.node.shared.isDev() && slices.Contains([]string{"cores", "memoryBytes", "cacheBytes"}, name)
+		highest := strings.HasSuffix(name, "Ms") || s.cfg.Dev && slices.Contains([]string{"cores", "memoryBytes", "cacheBytes"}, name)
 		for k, at := range h.At {
 			for _, other := range others {
 				v, known := other[name][at]
@@ -65,37 +64,3 @@ func (s *replicaSet) addHistories(h *api.History, span string) {
 
 // eventCursors has the number of the last event that was taken from each machine of a set.
 type eventCursors map[string]uint64
-
-func (r *notables) cursorsOf(set string) eventCursors {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return maps.Clone(r.cursors[set])
-}
-
-// ownAfter leaves out the events that came from other sets.
-func (r *notables) ownAfter(since uint64) (events []api.Event) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	for _, e := range r.ring {
-		if e.Number > since && !r.relayed[e.Number] {
-			events = append(events, e)
-		}
-	}
-	return events
-}
-
-// relay adds the events in the report of another set, each once.
-func (r *notables) relay(from *setReport) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.cursors[from.Name] == nil {
-		r.cursors[from.Name] = eventCursors{}
-	}
-	for _, e := range from.Events {
-		if cursors := r.cursors[from.Name]; e.Number > cursors[from.Owner] {
-			cursors[from.Owner], r.relayed[r.next] = e.Number, true
-			e.Text = "set " + from.Name + ": " + e.Text
-			r.push(e)
-		}
-	}
-}

@@ -11,6 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/feature"
+	"github.com/selvedge-db/selvedge/internal/location/datafolder"
 	"github.com/selvedge-db/selvedge/internal/location/directory"
 	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/value"
@@ -37,24 +38,23 @@ const maxSets = 64
 
 // admit runs on the first set.
 func (s *replicaSet) admit(ctx context.Context, r attachSetRequest) (attachSetReply, error) {
-	n := s.node
 	s.placing.Lock()
 	defer s.placing.Unlock()
-	system, sets := n.fabricByID(registry.SystemID), n.regions.setCatalog().sets
-	if !system.holdsAll() {
+	system, sets := s.scopes.ByID(registry.SystemID), s.catalog().sets
+	if !system.HoldsAll() {
 		return attachSetReply{}, api.Fail(api.ReadOnly, "%v", errNoDirectory)
 	}
-	_, members := system.fabric.Membership()
-	reply := attachSetReply{Tenant: n.tenant, Planet: members.Created().String()}
-	err := n.retirePredecessor(ctx)
+	_, members := system.Fabric().Membership()
+	reply := attachSetReply{Tenant: s.directory.Tenant(), Planet: members.Created().String()}
+	err := retirePredecessor(ctx, s.location, s.name)
 	if err == nil {
-		_, reply.Replaced, err = system.fabric.Get(ctx, directory.LocationsCollection, replacedSetKey(n.cfg.Location.Name, r.Record.ID))
+		_, reply.Replaced, err = system.Fabric().Get(ctx, directory.LocationsCollection, replacedSetKey(s.location.Name, r.Record.ID))
 	}
 	if err != nil || reply.Replaced {
 		return reply, err
 	}
 	stored, known := sets[r.Set]
-	encrypted, _ := n.db.Encryption()
+	encrypted, _ := s.db.Encryption()
 	switch {
 	case cmp.Or(r.Planet, reply.Planet) != reply.Planet:
 		return reply, api.Fail(api.Refused, "set %s has the data of another planet than set %s: start both with their own data folders", r.Set, s.name)
@@ -62,9 +62,9 @@ func (s *replicaSet) admit(ctx context.Context, r attachSetRequest) (attachSetRe
 		return attachSetReply{Removed: true}, nil
 	case known && cmp.Or(stored.ID, r.Record.ID) != r.Record.ID:
 		return reply, api.Fail(api.Refused, "location %s has a set %s with other data: list its machines in machine.join, or if it is lost for good, "+
-			"run `selvedge location replace %[1]s --set %[2]s`", n.cfg.Location.Name, r.Set)
-	case max(r.Record.Level, feature.Oldest) < n.floorLevel():
-		return reply, api.Fail(api.Refused, "%v", &feature.TooOldError{Peer: "set " + r.Set, Level: r.Record.Level, Floor: n.floorLevel()})
+			"run `selvedge location replace %[1]s --set %[2]s`", s.location.Name, r.Set)
+	case max(r.Record.Level, feature.Oldest) < s.directory.Floor():
+		return reply, api.Fail(api.Refused, "%v", &feature.TooOldError{Peer: "set " + r.Set, Level: r.Record.Level, Floor: s.directory.Floor()})
 	case stored == r.Record:
 		return reply, nil
 	case !known && encrypted && !r.Encrypted:
@@ -80,7 +80,7 @@ func (s *replicaSet) admit(ctx context.Context, r attachSetRequest) (attachSetRe
 		return reply, err
 	}
 	if err = s.writeRecords(ctx, map[string]setRecord{s.name: own, r.Set: r.Record}); err == nil && !known {
-		n.regions.version.Add(1) // the observer may not have run yet
+		s.directory.Invalidate() // the observer may not have run yet
 	}
 	return reply, err
 }
@@ -89,12 +89,13 @@ func (s *replicaSet) admit(ctx context.Context, r attachSetRequest) (attachSetRe
 func secondSetKey(location string) string { return location + ":second-set" }
 
 func (s *replicaSet) recordSecondSet(ctx context.Context) error {
-	doc := value.Object().With("ms", value.Int(s.node.env.Clock.WallMs()))
-	return s.commitDirectory(ctx, fabric.NewWrite(fabric.Upsert, directory.LocationsCollection, secondSetKey(s.node.cfg.Location.Name), doc))
+	doc := value.Object().With("ms", value.Int(s.env.Clock.WallMs()))
+	return s.commitDirectory(ctx, fabric.NewWrite(fabric.Upsert, directory.LocationsCollection, secondSetKey(s.location.Name), doc))
 }
 
-func (t setTransport) SeveralSinceMs(ctx context.Context) (int64, error) {
-	stored, found, err := t.node.regions.system.Load().fabric.Get(ctx, directory.LocationsCollection, secondSetKey(t.node.cfg.Location.Name))
+// severalSinceMs returns that time, or 0.
+func severalSinceMs(ctx context.Context, system *fabric.Fabric, location string) (int64, error) {
+	stored, found, err := system.Get(ctx, directory.LocationsCollection, secondSetKey(location))
 	if !found {
 		return 0, err
 	}
@@ -104,35 +105,31 @@ func (t setTransport) SeveralSinceMs(ctx context.Context) (int64, error) {
 	return ms, err
 }
 
-// methodEnableSets is how 0.4.0 asks the anchor of the system fabric to keep out versions without sets, which the floor does anyway.
-const methodEnableSets = "enable-sets"
-
 // awaitsInitialSets reports whether the first set must not join a scope yet, because it would have to take them all.
 func (s *replicaSet) awaitsInitialSets(ctx context.Context) bool {
-	if s == nil || s.isFurther() || s.node.cfg.Machine.InitialSets < 2 {
+	if s == nil || s.isFurther() || s.cfg.InitialSets < 2 {
 		return false
 	}
-	n, others := s.node, s.otherNames()
-	if id, _, err := n.registry.Identity(); err != nil || id.HadInitialSets {
+	others := s.otherNames()
+	if id, _, err := s.registry.Identity(); err != nil || id.HadInitialSets {
 		return err != nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, placeTimeout)
 	defer cancel()
-	if int64(len(others))+1 >= n.cfg.Machine.InitialSets {
+	if int64(len(others))+1 >= s.cfg.InitialSets {
 		if _, errs := callSets[setCapacity](ctx, s, others, callCapacity, nil); cmp.Or(errs...) == nil {
-			return n.registry.UpdateIdentity(func(id *registry.Identity) { id.HadInitialSets = true }) != nil
+			return s.registry.UpdateIdentity(func(id *registry.Identity) { id.HadInitialSets = true }) != nil
 		}
 	}
 	s.initialWarning.Do(func() {
-		n.log.Warn("this location copies no fabric until its sets run: start them, or lower machine.initial-sets", "sets", n.cfg.Machine.InitialSets)
+		s.log.Warn("this location copies no fabric until its sets run: start them, or lower machine.initial-sets", "sets", s.cfg.InitialSets)
 	})
 	return true
 }
 
 // attach introduces a further set to the first.
 func (s *replicaSet) attach(ctx context.Context) error {
-	n := s.node
-	id, _, err := n.registry.Identity()
+	id, _, err := s.registry.Identity()
 	if err != nil {
 		return err
 	}
@@ -140,7 +137,7 @@ func (s *replicaSet) attach(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	encrypted, _ := s.node.db.Encryption()
+	encrypted, _ := s.db.Encryption()
 	reply, err := callSet[attachSetReply](ctx, s, registry.FirstSet, callAttachSet, attachSetRequest{s.name, record, id.Planet, encrypted})
 	if err != nil {
 		return err
@@ -151,28 +148,27 @@ func (s *replicaSet) attach(ctx context.Context) error {
 	if reply.Replaced {
 		return s.stopReplaced()
 	}
-	return n.registry.UpdateIdentity(func(id *registry.Identity) { id.Tenant, id.Planet = reply.Tenant, reply.Planet })
+	return s.registry.UpdateIdentity(func(id *registry.Identity) { id.Tenant, id.Planet = reply.Tenant, reply.Planet })
 }
 
 // openSystem gives a further set its passive copy of the system fabric. Only a set without a complete one needs the first set to start.
-func (s *replicaSet) openSystem(ctx context.Context) error {
-	n := s.node
-	if err := n.ensureSetID(""); err != nil {
+func (s *replicaSet) openSystem(ctx context.Context, onTenant func(string)) error {
+	if err := ensureSetID(s.location, ""); err != nil {
 		return err
 	}
-	if id, _, err := n.registry.Identity(); err != nil || n.registry.TimeAt(removedSetKey(id.SetID)) != 0 {
+	if id, _, err := s.registry.Identity(); err != nil || s.registry.TimeAt(removedSetKey(id.SetID)) != 0 {
 		return cmp.Or[error](err, setRemovedError{})
 	}
-	reg, found, err := n.registry.Fabric(registry.SystemID)
+	reg, found, err := s.registry.Fabric(registry.SystemID)
 	if found {
 		err = s.saveListings(reg)
 	}
 	if found && err == nil {
 		err = s.resumePassive(reg)
 	}
-	warnAt := n.env.Clock.Monotonic() + setWaitTimeout/2
-	for ; err == nil && n.fabricByID(registry.SystemID) == nil; err = env.Sleep(ctx, n.env.Clock, directory.CopyPollInterval) {
-		failure := s.beginSystemCopy(ctx)
+	warnAt := s.env.Clock.Monotonic() + setWaitTimeout/2
+	for ; err == nil && s.scopes.ByID(registry.SystemID) == nil; err = env.Sleep(ctx, s.env.Clock, directory.CopyPollInterval) {
+		failure := s.beginSystemCopy(ctx, onTenant)
 		if errors.Is(failure, setRemovedError{}) {
 			return failure
 		}
@@ -180,38 +176,35 @@ func (s *replicaSet) openSystem(ctx context.Context) error {
 			return failure
 		}
 		if failure != nil && api.AsError(failure).Code == api.Refused {
-			return fmt.Errorf("%w: machine.set: %w", ErrConfiguration, failure)
+			return fmt.Errorf("%w: machine.set: %w", datafolder.ErrConfiguration, failure)
 		}
-		if now := n.env.Clock.Monotonic(); now > warnAt {
+		if now := s.env.Clock.Monotonic(); now > warnAt {
 			warnAt = now + setWaitTimeout/2
-			n.log.Warn("this set waits for its copy of the system fabric", "from", n.cfg.Machine.FirstSet, "error", failure)
+			s.log.Warn("this set waits for its copy of the system fabric", "from", s.cfg.FirstSet, "error", failure)
 		}
 	}
 	return err
 }
 
-func (s *replicaSet) beginSystemCopy(ctx context.Context) error {
-	n := s.node
-	if s.passive(registry.FabricName{Tenant: n.tenant, Name: registry.SystemID}) != nil {
+func (s *replicaSet) beginSystemCopy(ctx context.Context, onTenant func(string)) error {
+	if s.passive(registry.FabricName{Tenant: s.directory.Tenant(), Name: registry.SystemID}) != nil {
 		return nil
 	}
 	if err := s.attach(ctx); err != nil {
 		return err
 	}
-	id, _, err := n.registry.Identity()
+	id, _, err := s.registry.Identity()
 	if err != nil {
 		return err
 	}
-	n.tenant = id.Tenant
+	onTenant(id.Tenant)
 	_, err = s.keepPassive(registry.Registration{ID: registry.SystemID, Tenant: id.Tenant, Name: registry.SystemID}, registry.FirstSet)
 	return err
 }
 
-// openScopes is openPlanet for a further set.
-func (s *replicaSet) openScopes(ctx context.Context) error {
-	n := s.node
-	n.founder.hasPeers.Store(true) // only the first set can found a planet
-	if err := s.openSystem(ctx); err != nil {
+// openScopes opens the system fabric and the scopes of a further set. A new set first passes the tenant of the planet's root to onTenant.
+func (s *replicaSet) openScopes(ctx context.Context, onTenant func(string)) error {
+	if err := s.openSystem(ctx, onTenant); err != nil {
 		return err
 	}
 	s.awaitPassives(ctx) // the directory may have changed while this set was down
@@ -221,19 +214,17 @@ func (s *replicaSet) openScopes(ctx context.Context) error {
 	if err := s.checkNotReplaced(ctx); err != nil {
 		return err
 	}
-	regs, err := n.registry.Fabrics()
+	regs, err := s.registry.Fabrics()
 	if err != nil {
 		return err
 	}
 	for _, reg := range parentsFirst(regs) {
 		if reg.ID != registry.SystemID && (reg.Self != 0 || reg.Passive) {
-			if err := n.resumeAtStart(ctx, reg); err != nil {
+			if err := s.resumeAtStart(ctx, reg); err != nil {
 				return err
 			}
 		}
 	}
-	n.introducePeers()
-	n.go_(s.followClocks)
 	return nil
 }
 
@@ -245,7 +236,7 @@ func (s *replicaSet) awaitPassives(ctx context.Context) {
 	if s == nil {
 		return
 	}
-	clock := s.node.env.Clock
+	clock := s.env.Clock
 	for _, entry := range s.passives.Range {
 		p := entry.(*passiveCopy)
 		for p.open.Load() != nil && !p.caughtUp.Load() && clock.Monotonic() < time.Duration(p.heardAt.Load())+catchUpTimeout {

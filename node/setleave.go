@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/internal/location/lifecycle"
 	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/internal/rpc"
-	"github.com/selvedge-db/selvedge/mesh"
 )
 
 // The first set takes a location out of the planet. It has each further set check and hand over its scopes, takes the location off all
@@ -23,34 +23,18 @@ const (
 	callStop           = "leave.stop"  // stopOrder
 )
 
-// checkOtherSets is checkNoLocalData for the rest of the scopes that the location would leave with h.
-func (s *replicaSet) checkOtherSets(ctx context.Context, h *hosted) error {
-	if !s.hasOthers() {
-		return nil
-	}
-	n := s.node
-	if h.reg.ID == registry.SystemID {
-		_, errs := callSets[any](ctx, s, s.otherNames(), callCheckDeparture, nil)
-		return cmp.Or(errs...)
-	}
-	regions, err := n.regions.regionsOf(h.reg.Tenant, h.reg.Name)
-	for _, r := range regions {
-		if err == nil && r.Locations[n.cfg.Location.Name] {
-			err = scopeOrder{Action: actionCheckLeave, Scope: scopeOfListing(r.Listing)}.run(ctx, n)
-		}
-	}
-	if refusal, ok := errors.AsType[*mesh.CallError](err); ok {
-		return api.Fail(api.Refused, "%s", refusal.Message)
-	}
-	return err
+// checkDepartures is Leaver.Check in the other sets.
+func (s *replicaSet) checkDepartures(ctx context.Context) error {
+	_, errs := callSets[any](ctx, s, s.otherNames(), callCheckDeparture, nil)
+	return cmp.Or(errs...)
 }
 
 // beginDepartures returns the ids of the scopes that the other sets have handed over. The caller has pinned those of this set.
-func (s *replicaSet) beginDepartures(ctx context.Context, own []*hosted) (held map[string]bool, err error) {
+func (s *replicaSet) beginDepartures(ctx context.Context, own []Scope) (held map[string]bool, err error) {
 	if !s.hasOthers() {
 		return nil, nil
 	}
-	inventories, errs := callSets[map[string]bool](ctx, s, s.otherNames(), callBeginDeparture, timeForSet(ctx))
+	inventories, errs := callSets[map[string]bool](ctx, s, s.otherNames(), callBeginDeparture, s.timeForSet(ctx))
 	if err := cmp.Or(errs...); err != nil {
 		return nil, err
 	}
@@ -58,7 +42,7 @@ func (s *replicaSet) beginDepartures(ctx context.Context, own []*hosted) (held m
 	for _, inventory := range inventories {
 		maps.Copy(held, inventory)
 	}
-	if missing := s.node.regions.setCatalog().missingFrom(held); len(missing) > 0 {
+	if missing := s.catalog().missingFrom(held); len(missing) > 0 {
 		return nil, api.Fail(api.Overloaded, "%s is moving between sets: repeat the request", missing[0].Name)
 	}
 	return held, nil
@@ -71,20 +55,39 @@ func (s *replicaSet) endDepartures(ctx context.Context, delisted bool) error {
 	return cmp.Or(errs...)
 }
 
-// setDeparture is the part of a further set, for one connection of the first.
+// Departure is the part of a further set.
+type Departure struct {
+	Set    *replicaSet
+	Leaver Leaver
+}
+
+// Leaver takes the scopes of this set out of the planet.
+type Leaver interface {
+	// Check fails if a scope has local data.
+	Check(context.Context) error
+	// HandOver stops the writes of all scopes, and waits until other locations have them. Unless it fails, the caller must call finish.
+	HandOver(context.Context) (leaving []Scope, finish func(delisted bool), err error)
+	// Salvage saves the local data of all scopes.
+	Salvage()
+}
+
+// setDeparture is a Departure for one connection of the first set.
 type setDeparture struct {
-	set      *replicaSet
+	Departure
 	link     context.Context
 	finisher atomic.Pointer[func(delisted bool)] // set while the scopes refuse writes
 }
 
-func (d *setDeparture) handleCalls(conn *rpc.Conn) {
-	handleSetCall(conn, callCheckDeparture, func(ctx context.Context, _ any) (any, error) { return nil, checkNoLocalData(ctx, d.set.node.all()) })
+// HandleCalls implements Handler.
+func (departure Departure) HandleCalls(conn *rpc.Conn) {
+	d := &setDeparture{Departure: departure, link: conn.Context()}
+	handleSetCall(conn, callStop, d.serveStop)
+	handleSetCall(conn, callCheckDeparture, func(ctx context.Context, _ any) (any, error) { return nil, d.Leaver.Check(ctx) })
 	handleSetCall(conn, callBeginDeparture, d.begin)
 	handleSetCall(conn, callEndDeparture, func(_ context.Context, delisted bool) (any, error) {
 		finish := d.finisher.Swap(nil)
 		if finish == nil {
-			return nil, api.Fail(api.ShuttingDown, "set %s was interrupted while it handed over: repeat the request", d.set.name)
+			return nil, api.Fail(api.ShuttingDown, "set %s was interrupted while it handed over: repeat the request", d.Set.name)
 		}
 		(*finish)(delisted)
 		return nil, nil
@@ -92,31 +95,16 @@ func (d *setDeparture) handleCalls(conn *rpc.Conn) {
 }
 
 func (d *setDeparture) begin(ctx context.Context, timeout time.Duration) (map[string]bool, error) {
-	n := d.set.node
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	unpin := n.delegator.pinAll()
-	n.parting.Lock()
-	leaving := n.all()
-	release := n.regions.holdWrites(ctx, leaving...)
+	leaving, release, err := d.Leaver.HandOver(ctx)
+	if err != nil {
+		return nil, err
+	}
 	lease, endLease := context.WithTimeout(d.link, timeout+setWaitTimeout)
 	finish := func(delisted bool) {
-		for _, h := range leaving {
-			if delisted {
-				h.departure.sent.Store(true)
-				h.fabric.RefuseWrites(delistedGate, delistedText)
-			}
-			h.fabric.AllowWrites(leavingGate)
-		}
-		release()
-		n.parting.Unlock()
-		unpin()
+		release(delisted)
 		endLease()
-		n.changed.Add(1)
-	}
-	if err := cmp.Or(n.sendAll(ctx, leaving), ctx.Err()); err != nil {
-		finish(false)
-		return nil, err
 	}
 	d.finisher.Store(&finish)
 	context.AfterFunc(lease, func() {
@@ -124,7 +112,7 @@ func (d *setDeparture) begin(ctx context.Context, timeout time.Duration) (map[st
 			finish(false)
 		}
 	})
-	return d.set.inventory(leaving), nil
+	return d.Set.inventory(leaving), nil
 }
 
 type stopOrder struct {
@@ -137,25 +125,25 @@ func (s *replicaSet) stopOthers(left bool) {
 	if !s.hasOthers() || s.isFurther() {
 		return
 	}
-	ctx, cancel := context.WithTimeout(s.node.ctx, setWaitTimeout)
+	ctx, cancel := context.WithTimeout(s.ctx, setWaitTimeout)
 	defer cancel()
 	if !left && errors.Is(s.askIfReplaced(ctx), errReplacementHeard) { // the other sets stay in the planet
 		return
 	}
-	id, _, _ := s.node.registry.Identity() // without it they go on, and other locations reject them
+	id, _, _ := s.registry.Identity() // without it they go on, and other locations reject them
 	callSets[any](ctx, s, s.otherNames(), callStop, stopOrder{id.SetID, left})
 }
 
-func (s *replicaSet) serveStop(_ context.Context, o stopOrder) (any, error) {
-	n := s.node
-	if n.regions.setCatalog().sets[registry.FirstSet].ID != o.FirstSetID {
+func (d Departure) serveStop(_ context.Context, o stopOrder) (any, error) {
+	s := d.Set
+	if s.catalog().sets[registry.FirstSet].ID != o.FirstSetID {
 		return nil, nil
 	}
 	if !o.Left {
-		n.fail(ErrEvicted)
+		s.owner.Fail(lifecycle.ErrEvicted)
 		return nil, nil
 	}
-	n.salvageLocalData(n.ctx, n.all())
-	n.fail(ErrLeft)
+	d.Leaver.Salvage()
+	s.owner.Fail(lifecycle.ErrLeft)
 	return nil, nil
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/regionfeed"
 	"github.com/selvedge-db/selvedge/dispatch"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/location/directory"
@@ -18,7 +19,6 @@ import (
 
 // setLinks has the connections between this owner and those of the other replica sets. Each side dials one for its own calls.
 type setLinks struct {
-	set     *replicaSet
 	dialled sync.Map // the name of a set to its *setLink
 	sources sync.Map // the name of a set to the *copySource of its latest pull
 
@@ -38,12 +38,12 @@ var errSetUnreachable = errors.New("the set cannot be reached")
 const setWaitTimeout = 10 * time.Second
 
 // connect returns the connection to a set. It fails at once if the set has no owner.
-func (l *setLinks) connect(ctx context.Context, set string) (*rpc.Conn, error) {
-	entry, known := l.dialled.Load(set)
+func (s *replicaSet) connect(ctx context.Context, set string) (*rpc.Conn, error) {
+	entry, known := s.links.dialled.Load(set)
 	if !known {
-		entry, _ = l.dialled.LoadOrStore(set, &setLink{lock: make(chan struct{}, 1)})
+		entry, _ = s.links.dialled.LoadOrStore(set, &setLink{lock: make(chan struct{}, 1)})
 	}
-	link, n := entry.(*setLink), l.set.node
+	link := entry.(*setLink)
 	select {
 	case link.lock <- struct{}{}:
 	case <-ctx.Done():
@@ -51,8 +51,8 @@ func (l *setLinks) connect(ctx context.Context, set string) (*rpc.Conn, error) {
 	}
 	defer func() { <-link.lock }()
 	if link.conn == nil || link.conn.Context().Err() != nil {
-		n.regions.setCatalog() // updates the addresses
-		conn, err := n.shared.owned.Machine.Sets().Dial(n.ctx, set)
+		s.catalog() // updates the addresses
+		conn, err := s.cfg.Machine.Sets().Dial(s.ctx, set)
 		if err != nil {
 			return nil, err
 		}
@@ -63,26 +63,25 @@ func (l *setLinks) connect(ctx context.Context, set string) (*rpc.Conn, error) {
 }
 
 // await is connect that waits for an owner. Its error names the scope that the caller needs.
-func (l *setLinks) await(ctx context.Context, set, scope string) (*rpc.Conn, error) {
-	n := l.set.node
-	for giveUpAt := n.env.Clock.Monotonic() + setWaitTimeout; ; {
-		conn, err := l.connect(ctx, set)
+func (s *replicaSet) await(ctx context.Context, set, scope string) (*rpc.Conn, error) {
+	for giveUpAt := s.env.Clock.Monotonic() + setWaitTimeout; ; {
+		conn, err := s.connect(ctx, set)
 		if err == nil {
 			return conn, nil
 		}
-		if n.env.Clock.Monotonic() > giveUpAt || n.ctx.Err() != nil || env.Sleep(ctx, n.env.Clock, directory.CopyPollInterval) != nil {
+		if s.env.Clock.Monotonic() > giveUpAt || s.ctx.Err() != nil || env.Sleep(ctx, s.env.Clock, directory.CopyPollInterval) != nil {
 			return nil, api.Fail(api.ShuttingDown, "%s", dispatch.SetUnavailable(set, scope)).WithCause(errSetUnreachable)
 		}
 	}
 }
 
 // call runs a method on the owner of another set. Errors of the catalogue keep their codes.
-func (l *setLinks) call(ctx context.Context, set, method string, request any) ([]byte, error) {
+func (s *replicaSet) call(ctx context.Context, set, method string, request any) ([]byte, error) {
 	body, err := json.Marshal(request)
 	if err != nil {
 		return nil, err
 	}
-	conn, err := l.connect(ctx, set)
+	conn, err := s.connect(ctx, set)
 	if err != nil {
 		return nil, api.Fail(api.ShuttingDown, "set %s does not answer: it is starting, or a majority of its machines is down or cut off", set).WithCause(errSetUnreachable)
 	}
@@ -95,9 +94,9 @@ func (l *setLinks) call(ctx context.Context, set, method string, request any) ([
 	return regioncall.DecodeReply(reply)
 }
 
-// callSet is setLinks.call for a method of handleSetCall.
+// callSet is call for a method of handleSetCall.
 func callSet[Reply any](ctx context.Context, s *replicaSet, set, method string, request any) (reply Reply, err error) {
-	body, err := s.links.call(ctx, set, method, request)
+	body, err := s.call(ctx, set, method, request)
 	if err == nil {
 		err = json.Unmarshal(body, &reply)
 	}
@@ -125,40 +124,43 @@ func handleRawSetCall[Request any](conn *rpc.Conn, method string, handler func(c
 	})
 }
 
-// serve answers the owner of another set until the connection ends, or the Node stops.
-func (l *setLinks) serve(conn *rpc.Conn) {
-	s := l.set
+// Handler has calls between sets that the Set does not answer alone.
+type Handler interface{ HandleCalls(*rpc.Conn) }
+
+// serve answers the owner of another set until the connection ends, or this owner stops.
+func (s *replicaSet) serve(conn *rpc.Conn, others ...Handler) {
 	defer conn.Close()
-	l.mu.Lock()
-	if s.node.ctx.Err() != nil {
-		l.mu.Unlock()
+	s.links.mu.Lock()
+	if s.ctx.Err() != nil {
+		s.links.mu.Unlock()
 		return
 	}
-	l.accepted.Add(1)
-	l.mu.Unlock()
-	defer l.accepted.Done()
-	defer context.AfterFunc(s.node.ctx, conn.Close)()
+	s.links.accepted.Add(1)
+	s.links.mu.Unlock()
+	defer s.links.accepted.Done()
+	defer context.AfterFunc(s.ctx, conn.Close)()
 
 	source := &copySource{set: s}
 	defer source.close()
 	source.handleCalls(conn)
-	s.handleMeshCalls(conn)
-	s.handleBackupCalls(conn)
 	s.handleSystemCalls(conn)
 	s.handleMemberCalls(conn)
-	s.handleAccountCalls(conn)
-	s.handleRouterCalls(conn)
 	handleSetCall(conn, callAttachSet, s.admit)
-	setAdmin{s.node}.handleCalls(conn)
 	handleSetCall(conn, callOffer, s.accept)
 	handleSetCall(conn, callCapacity, s.serveCapacity)
-	setPurger{s.node}.handleCalls(conn)
-	conn.Handle(methodRegion, s.serveRegionCall)
+	handleSetCall(conn, callAssign, s.serveAssign)
+	handleSetCall(conn, callClaims, func(context.Context, any) (setClaims, error) { return s.claims() })
+	handleSetCall(conn, callClocks, s.peerClocks)
+	handleSetCall(conn, callSetReport, s.monitor.report)
+	handleSetCall(conn, callSetHistory, s.monitor.history)
+	for _, h := range others {
+		h.HandleCalls(conn)
+	}
 	conn.Start()
 	conn.Wait()
 }
 
-// awaitHandlers follows the end of the Node's context.
+// awaitHandlers follows the end of the owner's context.
 func (s *replicaSet) awaitHandlers() {
 	if s == nil {
 		return
@@ -166,4 +168,18 @@ func (s *replicaSet) awaitHandlers() {
 	s.links.mu.Lock()
 	defer s.links.mu.Unlock()
 	s.links.accepted.Wait()
+}
+
+// runInSet is callSet for a set that may be this one, whose handler is local.
+func runInSet[Request, Reply any](ctx context.Context, s *replicaSet, set, method string, request Request,
+	local func(context.Context, Request) (Reply, error)) (Reply, error) {
+	if set == s.name {
+		return local(ctx, request)
+	}
+	return callSet[Reply](ctx, s, set, method, request)
+}
+
+// callSets calls several sets at once.
+func callSets[Reply any](ctx context.Context, s *replicaSet, sets []string, method string, request any) ([]Reply, []error) {
+	return regionfeed.Each(sets, func(set string) (Reply, error) { return callSet[Reply](ctx, s, set, method, request) })
 }

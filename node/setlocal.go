@@ -57,27 +57,27 @@ const returnBatchBytes = 256 << 10
 
 // returnLocalData does nothing unless the first set was replaced.
 func (p *passiveCopy) returnLocalData(ctx context.Context) error {
-	s, n, h := p.set, p.set.node, p.open.Load()
+	s, h := p.set, p.open.Load()
 	if h == nil || p.reg.Name != registry.SystemID {
 		return nil
 	}
-	firstSetID := n.regions.setCatalog().sets[registry.FirstSet].ID
-	reg, _, err := n.registry.Fabric(p.reg.ID)
+	firstSetID := s.catalog().sets[registry.FirstSet].ID
+	reg, _, err := s.registry.Fabric(p.reg.ID)
 	if err == nil && p.reg.ID == registry.SystemID {
 		err = s.rememberFirstSet(firstSetID)
 	}
 	if err != nil {
 		return err
 	}
-	from, v := localSource{cmp.Or(reg.FirstSetID, firstSetID), scopeIDOf(p.reg.Named())}, h.fabric.View()
+	from, v := localSource{cmp.Or(reg.FirstSetID, firstSetID), scopeIDOf(p.reg.Named())}, h.Fabric().View()
 	defer func() { _ = v.Close() }()
 	for _, c := range v.Collections() {
 		if salvage.HoldsLocalUserData(&c) && c.HoldsDocuments() {
 			if err := s.returnLocal(ctx, from, v, &c); err != nil {
-				n.log.Error("a local collection of a system fabric is only in the salvage file: import it from there", "fabric", p.reg.ID, "collection", c.Name, "error", err)
+				s.log.Error("a local collection of a system fabric is only in the salvage file: import it from there", "fabric", p.reg.ID, "collection", c.Name, "error", err)
 			}
 		} else if c.Stream != nil && !c.Local {
-			if err := s.returnSubscriptions(ctx, from, h.fabric, v, &c); err != nil {
+			if err := s.returnSubscriptions(ctx, from, h.Fabric(), v, &c); err != nil {
 				return err // the copy stays, because no salvage file has subscriptions
 			}
 		}
@@ -90,11 +90,11 @@ func (p *passiveCopy) returnLocalData(ctx context.Context) error {
 func (s *replicaSet) rememberFirstSet(id string) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	regs, err := s.node.registry.Fabrics()
+	regs, err := s.registry.Fabrics()
 	for _, reg := range regs {
 		if reg.Name == registry.SystemID && reg.ID != registry.SystemID && reg.FirstSetID == "" {
 			reg.FirstSetID = id
-			err = errors.Join(err, s.node.registry.Set(reg))
+			err = errors.Join(err, s.registry.Set(reg))
 		}
 	}
 	return err
@@ -108,12 +108,12 @@ func (p *passiveCopy) noteSource(replica clock.Origin, source *scopeState) error
 	s := p.set
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	reg, found, err := s.node.registry.Fabric(p.reg.ID)
+	reg, found, err := s.registry.Fabric(p.reg.ID)
 	if !found || reg.Number != p.reg.Number || reg.FirstSetID == source.SetID {
 		return err
 	}
 	reg.FirstSetID = source.SetID
-	return s.node.registry.Set(reg)
+	return s.registry.Set(reg)
 }
 
 // returnSubscriptions leaves out those of pipelines, whose positions are of no use without their state.
@@ -131,7 +131,7 @@ func (s *replicaSet) returnSubscriptions(ctx context.Context, from localSource, 
 			_, err = callSet[any](ctx, s, registry.FirstSet, callReturnSubscription, localSubscription{from, transfer})
 		}
 		if _, isOlder := errors.AsType[rpc.RemoteError](err); isOlder { // the errors of a known call are in its reply
-			s.node.log.Warn("the first set runs an older version: if it was replaced, create this local subscription again", "fabric", from.Scope.ID, "subscription", p.Name)
+			s.log.Warn("the first set runs an older version: if it was replaced, create this local subscription again", "fabric", from.Scope.ID, "subscription", p.Name)
 		} else if err != nil {
 			return err
 		}
@@ -171,14 +171,13 @@ func (s *replicaSet) returnLocal(ctx context.Context, from localSource, v *fabri
 }
 
 // successorOf returns the fabric that this first set serves in place of a copy, or nil unless the copy is from a replaced set.
-func (s *replicaSet) successorOf(ctx context.Context, from localSource) (*hosted, error) {
-	n := s.node
-	id, _, idErr := n.registry.Identity()
-	_, replaced, err := n.fabricByID(registry.SystemID).fabric.Get(ctx, directory.LocationsCollection, replacedSetKey(n.cfg.Location.Name, from.FirstSetID))
+func (s *replicaSet) successorOf(ctx context.Context, from localSource) (Scope, error) {
+	id, _, idErr := s.registry.Identity()
+	_, replaced, err := s.directory.System().Get(ctx, directory.LocationsCollection, replacedSetKey(s.location.Name, from.FirstSetID))
 	if err := cmp.Or(idErr, err); err != nil || !replaced || id.SetID == from.FirstSetID {
 		return nil, err
 	}
-	h := n.fabricByID(from.Scope.ID)
+	h := s.scopes.ByID(from.Scope.ID)
 	if h == nil {
 		return nil, local.NoFabric(from.Scope.Name)
 	}
@@ -188,31 +187,48 @@ func (s *replicaSet) successorOf(ctx context.Context, from localSource) (*hosted
 func (s *replicaSet) fillLocal(ctx context.Context, d localDocuments) (any, error) {
 	h, err := s.successorOf(ctx, d.localSource)
 	if h != nil {
-		_, err = commitSystemWrites(ctx, h.fabric, d.Writes)
+		_, err = commitSystemWrites(ctx, h.Fabric(), d.Writes)
 	}
 	return nil, err
 }
 
+// localData is the part of the first set.
+type localData struct {
+	*replicaSet
+	Subscriptions Subscriptions
+}
+
+// Subscriptions creates a subscription from its copy, once for each source.
+type Subscriptions interface {
+	Import(ctx context.Context, scope registry.Named, source string, t *stream.Transfer) (created bool, err error)
+}
+
+// HandleCalls implements Handler.
+func (s localData) HandleCalls(conn *rpc.Conn) {
+	handleSetCall(conn, callCreateLocal, s.createLocal)
+	handleSetCall(conn, callFillLocal, s.fillLocal)
+	handleSetCall(conn, callReturnSubscription, s.takeSubscription)
+}
+
 // takeSubscription reports a refusal as an event, because its caller would repeat the call for ever.
-func (s *replicaSet) takeSubscription(ctx context.Context, sub localSubscription) (any, error) {
-	n := s.node
+func (s localData) takeSubscription(ctx context.Context, sub localSubscription) (any, error) {
 	h, err := s.successorOf(ctx, sub.localSource)
 	if h == nil {
 		return nil, err
 	}
 	name := fmt.Sprintf("local subscription %q of stream %q in %s", sub.Name, sub.Stream, registry.SystemID)
-	switch created, err := api.ImportSubscription(ctx, n.web.service, h.reg.Tenant, h.reg.Name, sub.FirstSetID, &sub.Transfer); {
+	switch created, err := s.Subscriptions.Import(ctx, h.Named(), sub.FirstSetID, &sub.Transfer); {
 	case errors.Is(err, stream.ErrRepeatedTransfer): // the first arrival has had its event
 	case err != nil && (ctx.Err() != nil || api.AsError(err).Status == http.StatusServiceUnavailable):
 		return nil, err
 	case err != nil:
-		n.note(api.EventWarn, "salvage", h.reg.Tenant, "%s does not return from the copy in another set, so create it again or check its position: %v", name, err)
+		s.location.Note(local.Warn, "salvage", h.Named().Tenant, "%s does not return from the copy in another set, so create it again or check its position: %v", name, err)
 	case !created:
-		n.note(api.EventWarn, "salvage", h.reg.Tenant, "%s exists already, and keeps its position: if a consumer has created it anew, seek to the messages that it has missed", name)
+		s.location.Note(local.Warn, "salvage", h.Named().Tenant, "%s exists already, and keeps its position: if a consumer has created it anew, seek to the messages that it has missed", name)
 	case sub.Restart:
-		n.note(api.EventWarn, "salvage", h.reg.Tenant, "%s had too many parked messages to return with its position, and begins with the oldest message", name)
+		s.location.Note(local.Warn, "salvage", h.Named().Tenant, "%s had too many parked messages to return with its position, and begins with the oldest message", name)
 	default:
-		n.note(api.EventInfo, "salvage", h.reg.Tenant, "%s returns from the copy in another set", name)
+		s.location.Note(local.Info, "salvage", h.Named().Tenant, "%s returns from the copy in another set", name)
 	}
 	return nil, nil
 }
@@ -224,7 +240,7 @@ func (s *replicaSet) createLocal(ctx context.Context, c localCollection) (create
 	if err := cmp.Or(err, parseErr); err != nil || h == nil {
 		return false, err
 	}
-	n, system := s.node, h.fabric
+	system := h.Fabric()
 	declarations := map[string]value.Value{}
 	for _, m := range rules.Members() {
 		declarations[m.Name] = m.Value
@@ -247,7 +263,7 @@ func (s *replicaSet) createLocal(ctx context.Context, c localCollection) (create
 		_, _, err = system.CreateIndex(ctx, c.Spec.Name, c.Indexes[i])
 	}
 	if err == nil {
-		n.note(api.EventInfo, "salvage", h.reg.Tenant, "local collection %q of %s returns from the copy in another set", c.Spec.Name, registry.SystemID)
+		s.location.Note(local.Info, "salvage", h.Named().Tenant, "local collection %q of %s returns from the copy in another set", c.Spec.Name, registry.SystemID)
 	}
 	return err == nil, err
 }

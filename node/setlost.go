@@ -6,8 +6,8 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/cluster/listing"
+	"github.com/selvedge-db/selvedge/internal/location/local"
 	"github.com/selvedge-db/selvedge/internal/location/registry"
 )
 
@@ -19,9 +19,8 @@ const lostWarning = "no set has a copy of a fabric, region or shard, which `selv
 
 // mayBeElsewhere reports whether a join has another location to ask.
 func (s *replicaSet) mayBeElsewhere(l listing.Listing) bool {
-	planet, _ := s.node.elections.Planet()
-	for name := range planet {
-		if name != s.node.cfg.Location.Name && (l.Everywhere || l.Locations[name] || l.Anchor == name) {
+	for name := range s.network.Locations() {
+		if name != s.location.Name && (l.Everywhere || l.Locations[name] || l.Anchor == name) {
 			return true
 		}
 	}
@@ -35,14 +34,14 @@ func (s *replicaSet) lacks(ctx context.Context, catalog *setCatalog, name regist
 	if !isExpected || s.served(name) != nil || s.withholds(name) || s.mayBeElsewhere(l) {
 		return false
 	}
-	reg, registered, regErr := s.node.registry.Fabric(l.ID)
+	reg, registered, regErr := s.registry.Fabric(l.ID)
 	traces, err := s.traces(ctx, l.ID)
 	return cmp.Or(regErr, err) == nil && !traces.Holds && (!registered || s.claimOf(reg).Role == registry.RoleNone)
 }
 
 // markLost assigns the scopes that this set lacks to lostSet, once all other sets have said that they have no claim.
 func (s *replicaSet) markLost(ctx context.Context) {
-	catalog := s.node.regions.setCatalog() // from before the survey, so that a move during it fails the assignment
+	catalog := s.catalog() // from before the survey, so that a move during it fails the assignment
 	if slices.ContainsFunc(catalog.names(), func(set string) bool { return !s.monitor.isUp(set) }) {
 		return
 	}
@@ -65,20 +64,20 @@ func (s *replicaSet) markLost(ctx context.Context) {
 		a := l.AssignmentAt(catalog.location)
 		a.Set = lostSet
 		if err := s.assign(ctx, l, a); err != nil {
-			s.node.log.Debug("a fabric is not listed as lost yet", "fabric", l.ID, "error", err)
+			s.log.Debug("a fabric is not listed as lost yet", "fabric", l.ID, "error", err)
 		}
 	}
 }
 
 // reportLost adds an event for each lost scope that its last result lacks. Each new owner of the first set thus names all of them.
 func (s *replicaSet) reportLost(ctx context.Context, reported map[registry.FabricName]bool) map[registry.FabricName]bool {
-	catalog, next := s.node.regions.setCatalog(), map[registry.FabricName]bool{}
+	catalog, next := s.catalog(), map[registry.FabricName]bool{}
 	for name := range catalog.lost {
 		id := catalog.listings[name].ID
 		if next[name] = reported[name]; !next[name] && !s.isFurther() && !s.mayHaveCopy(ctx, id) {
 			next[name] = true
-			s.node.log.Error("a fabric is lost: restore a set from a backup that has it, or drop it", "fabric", id)
-			s.node.note(api.EventWarn, "fabric", name.Tenant, "%s is lost: restore a set from a backup that has it, with --include if another set had it then, or drop it", name.Name)
+			s.log.Error("a fabric is lost: restore a set from a backup that has it, or drop it", "fabric", id)
+			s.location.Note(local.Warn, "fabric", name.Tenant, "%s is lost: restore a set from a backup that has it, with --include if another set had it then, or drop it", name.Name)
 		}
 	}
 	return next
@@ -100,15 +99,12 @@ var errJoinRuns = errors.New("the join has yet to end")
 
 // abandonJoin ends this set's attempt to join a lost scope that now belongs to another. Its registration would refuse a passive copy.
 func (s *replicaSet) abandonJoin(ctx context.Context, l listing.Listing) error {
-	n, catalog := s.node, s.node.regions.setCatalog()
+	catalog := s.catalog()
 	if !l.Locations[catalog.location] || catalog.listedIn(l).Set == s.name || s.withholds(registry.FabricName{Tenant: l.Tenant, Name: l.Name}) || s.mayBeElsewhere(l) {
 		return nil
 	}
-	n.mu.Lock()
-	cancel := n.adopting[l.ID] // only the caller's goroutine starts joins
-	n.mu.Unlock()
-	n.making.Lock()
-	defer n.making.Unlock()
+	cancel, unlock := s.members.LockJoins(l.ID) // only the caller's goroutine starts joins
+	defer unlock()
 	if traces, err := s.traces(ctx, l.ID); err != nil || traces.Holds || s.passive(registry.FabricName{Tenant: l.Tenant, Name: l.Name}) != nil {
 		return err
 	}
@@ -116,5 +112,5 @@ func (s *replicaSet) abandonJoin(ctx context.Context, l listing.Listing) error {
 		cancel()
 		return errJoinRuns
 	}
-	return n.registry.Remove(l.ID)
+	return s.registry.Remove(l.ID)
 }

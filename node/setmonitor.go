@@ -58,7 +58,7 @@ type setMonitor struct {
 
 // run keeps the reports current, and on the first set passes them to the balancer.
 func (m *setMonitor) run(ctx context.Context) {
-	s, clock := m.set, m.set.node.env.Clock
+	s, clock := m.set, m.set.env.Clock
 	balancer := newSetBalancer(s)
 	var lost map[registry.FabricName]bool
 	for pollAt := clock.Monotonic(); env.Sleep(ctx, clock, min(time.Second, balancer.delay)) == nil; {
@@ -79,7 +79,7 @@ func (m *setMonitor) run(ctx context.Context) {
 
 // isUrgent reports whether a set is new or draining, or has come or gone since the last poll.
 func (m *setMonitor) isUrgent() bool {
-	for name, record := range m.set.node.regions.setCatalog().sets {
+	for name, record := range m.set.catalog().sets {
 		if entry, known := m.latest.Load(name); !known || entry.(*setReport).Up != m.isUp(name) || record.Draining && !m.set.isFurther() {
 			return true
 		}
@@ -99,7 +99,7 @@ func (m *setMonitor) known() (reports []*setReport) {
 
 // names includes the only set of a location whose directory lists none.
 func (m *setMonitor) names() []string {
-	if names := m.set.node.regions.setCatalog().names(); len(names) > 0 {
+	if names := m.set.catalog().names(); len(names) > 0 {
 		return names
 	}
 	return []string{m.set.name}
@@ -109,18 +109,18 @@ func (m *setMonitor) names() []string {
 func (m *setMonitor) poll(ctx context.Context, refresh bool) []*setReport {
 	asking, cancel := context.WithTimeout(ctx, setReportTimeout)
 	defer cancel()
-	n, names := m.set.node, m.names()
+	s, names := m.set, m.names()
 	reports := make([]*setReport, len(names))
 	var calls sync.WaitGroup
 	for i, name := range names {
 		calls.Go(func() {
-			request := setReportRequest{refresh, name != m.set.name && !n.shared.isDev(), n.shared.notables.cursorsOf(name)} // dev has one list of events
+			request := setReportRequest{refresh, name != m.set.name && !s.cfg.Dev, s.cfg.Reporter.Relayed(name)} // dev has one list of events
 			r, err := runInSet(asking, m.set, name, callSetReport, request, m.report)
 			if err != nil {
 				r = m.reportOfSilent(name)
 			}
-			r.Draining = n.regions.setCatalog().sets[name].Draining
-			n.shared.notables.relay(r)
+			r.Draining = s.catalog().sets[name].Draining
+			s.cfg.Reporter.Relay(r)
 			if reports[i] = r; ctx.Err() == nil { // a caller that gives up says nothing of the set
 				m.latest.Store(name, r)
 			}
@@ -139,8 +139,8 @@ func describeSets(reports []*setReport) (list []web_.Set) {
 
 // reportOfSilent describes a set by the directory and by its last report.
 func (m *setMonitor) reportOfSilent(set string) *setReport {
-	n := m.set.node
-	catalog, sizes := n.regions.setCatalog(), map[registry.FabricName]int64{}
+	s := m.set
+	catalog, sizes := s.catalog(), map[registry.FabricName]int64{}
 	r := &setReport{Set: web_.Set{Name: set, URL: catalog.sets[set].URL}}
 	if entry, known := m.latest.Load(set); known {
 		last := entry.(*setReport)
@@ -159,7 +159,7 @@ func (m *setMonitor) reportOfSilent(set string) *setReport {
 			scopes[name] = web_.SetScope{Tenant: name.Tenant, Fabric: name.Name, Bytes: sizes[name]}
 		}
 	}
-	add(registry.FabricName{Tenant: n.tenant, Name: registry.SystemID})
+	add(registry.FabricName{Tenant: s.directory.Tenant(), Name: registry.SystemID})
 	for name, l := range catalog.listings {
 		if l.Locations[catalog.location] {
 			add(name)
@@ -177,23 +177,12 @@ func sortedScopes(scopes map[registry.FabricName]web_.SetScope) []web_.SetScope 
 
 // report describes this set.
 func (m *setMonitor) report(ctx context.Context, request setReportRequest) (*setReport, error) {
-	s, n := m.set, m.set.node
-	machines := n.shared.owned.admin()
-	if request.Refresh {
-		ctx, cancel := context.WithTimeout(ctx, setReportTimeout/2)
-		defer cancel()
-		machines.Refresh(ctx)
-	}
+	s := m.set
+	r := s.cfg.Reporter.Describe(ctx, request.Refresh)
 	room, _ := s.capacity() // a set without a figure gets no scopes
-	r := &setReport{Set: web_.Set{Name: s.name, URL: n.URL(), Up: true, FreeBytes: room.FreeBytes, DiskBytes: room.DiskBytes, Scopes: m.scopes()}}
-	for _, one := range machines.List() {
-		fabrics, busy := n.delegator.balancer.Placement(one.Name)
-		r.Machines, r.Busy = append(r.Machines, web_.SetMachine{Machine: one, Fabrics: fabrics, Busy: busy}), max(r.Busy, busy)
-	}
-	r.addLoad(n)
-	r.Owner, r.Reasons, r.Storage, r.MemoryBytes = n.cfg.Machine.Name, n.Health().Reasons, n.storage(), memoryBytes()
+	r.Name, r.Up, r.FreeBytes, r.DiskBytes, r.Scopes, r.SharesDisk = s.name, true, room.FreeBytes, room.DiskBytes, m.scopes(), s.cfg.Dev
 	if request.Events {
-		r.Events = n.shared.notables.ownAfter(request.After[r.Owner])
+		r.Events = s.cfg.Reporter.Events(request.After[r.Owner])
 	}
 	return r, nil
 }
@@ -201,7 +190,7 @@ func (m *setMonitor) report(ctx context.Context, request setReportRequest) (*set
 // scopes lists the copies in this set. It takes the passive ones first, so as not to miss one that is about to serve.
 func (m *setMonitor) scopes() []web_.SetScope {
 	s, scopes := m.set, map[registry.FabricName]web_.SetScope{}
-	catalog := s.node.regions.setCatalog()
+	catalog := s.catalog()
 	add := func(name registry.FabricName, number uint32, passive bool) {
 		status := s.copies.Copy(number).Status()
 		scope := web_.SetScope{Tenant: name.Tenant, Fabric: name.Name, Bytes: s.storedBytes(number), MovesTo: status.Target,
@@ -216,8 +205,8 @@ func (m *setMonitor) scopes() []web_.SetScope {
 	for name, p := range s.passives.Range {
 		add(name.(registry.FabricName), p.(*passiveCopy).reg.Number, true)
 	}
-	for _, h := range s.node.all() {
-		add(h.reg.FabricName(), h.reg.Number, h.passive.Load())
+	for _, h := range s.scopes.All() {
+		add(h.Named().FabricName(), h.Named().Number, h.IsPassive())
 	}
 	return sortedScopes(scopes)
 }

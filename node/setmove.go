@@ -15,19 +15,18 @@ import (
 	web_ "github.com/selvedge-db/selvedge/gateway/http"
 	"github.com/selvedge-db/selvedge/internal/backoff"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/location/local"
 	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/replication/physical"
 )
 
-// moveStep is a point of a move between sets, at which tests crash or cut them.
-type moveStep string
-
+// The points of a move at which tests crash or cut the sets.
 const (
-	stepCopying    moveStep = "copying"     // the target has accepted the offer
-	stepClosed     moveStep = "closed"      // the source holds requests, and has closed the scope
-	stepHandedOver moveStep = "handed-over" // it has committed the handover
-	stepApplied    moveStep = "applied"     // the target has applied it
-	stepServing    moveStep = "serving"     // the target serves, and the directory does not say so yet
+	stepCopying    = "copying"     // the target has accepted the offer
+	stepClosed     = "closed"      // the source holds requests, and has closed the scope
+	stepHandedOver = "handed-over" // it has committed the handover
+	stepApplied    = "applied"     // the target has applied it
+	stepServing    = "serving"     // the target serves, and the directory does not say so yet
 )
 
 const (
@@ -57,10 +56,10 @@ func (s *replicaSet) beginMove(name registry.FabricName, target string, force bo
 	s.moving.Lock()
 	defer s.moving.Unlock()
 	h, inTransit := s.served(name), api.Fail(api.Overloaded, "%s is arriving in set %s or leaving it: repeat the request", name.Name, s.name)
-	if h == nil || s.node.ctx.Err() != nil { // Close may be past its wait for background work
+	if h == nil || s.ctx.Err() != nil { // Close may be past its wait for background work
 		return nil, inTransit
 	}
-	c := s.copies.Copy(h.reg.Number)
+	c := s.copies.Copy(h.Named().Number)
 	status := c.Status()
 	switch {
 	case !status.Serving, status.Target == "" && s.runningMove(name) != nil:
@@ -72,7 +71,7 @@ func (s *replicaSet) beginMove(name registry.FabricName, target string, force bo
 	case name.Name == registry.SystemID:
 		return nil, api.Fail(api.Refused, "set %s serves every fabric %s; its regions and shards can move", registry.FirstSet, registry.SystemID)
 	}
-	catalog := s.node.regions.setCatalog()
+	catalog := s.catalog()
 	if err := catalog.checkTarget(target); err != nil {
 		return nil, err
 	}
@@ -84,7 +83,7 @@ func (s *replicaSet) beginMove(name registry.FabricName, target string, force bo
 	} else if err != nil {
 		return nil, err
 	}
-	return s.continueMove(h.reg), nil
+	return s.continueMove(h.Named()), nil
 }
 
 // checkTarget refuses a set that takes no scopes.
@@ -130,10 +129,10 @@ func (s *replicaSet) continueMove(scope registry.Named) *setMove {
 	if running := s.runningMove(scope.FabricName()); running != nil || c.Status().Target == "" {
 		return running
 	}
-	ctx, stop := context.WithCancel(s.node.ctx)
+	ctx, stop := context.WithCancel(s.ctx)
 	m := &setMove{set: s, scope: scope, copy: c, target: c.Status().Target, stop: stop, done: make(chan struct{})}
 	s.moves.Store(scope.FabricName(), m)
-	s.node.go_(func(ownership context.Context) {
+	s.location.Go(func(ownership context.Context) {
 		defer stop()
 		m.err = m.run(ctx)
 		if failure := m.failure.Load(); failure != nil && m.err != nil {
@@ -156,7 +155,7 @@ func (s *replicaSet) cancelMove(name registry.FabricName, target string) error {
 	defer s.moving.Unlock()
 	h, m := s.served(name), s.runningMove(name)
 	if h != nil {
-		m = s.continueMove(h.reg) // a new owner may not have come to it yet
+		m = s.continueMove(h.Named()) // a new owner may not have come to it yet
 	}
 	tooLate := api.Fail(api.Refused, "the move of %s is past its handover, and cannot be cancelled: move it back", name.Name)
 	switch {
@@ -185,8 +184,8 @@ func (m *setMove) abandon(reason error) error {
 	}
 	m.stop()
 	m.set.monitor.cancelledMoves.Add(1)
-	m.set.node.log.Warn("a move to another set is cancelled", "fabric", m.scope.ID, "because", reason)
-	m.set.node.note(api.EventWarn, "fabric", m.scope.Tenant, "fabric %q stays in set %s: %s", m.scope.Name, m.set.name, moveErrorText(reason))
+	m.set.log.Warn("a move to another set is cancelled", "fabric", m.scope.ID, "because", reason)
+	m.set.location.Note(local.Warn, "fabric", m.scope.Tenant, "fabric %q stays in set %s: %s", m.scope.Name, m.set.name, moveErrorText(reason))
 	return nil
 }
 
@@ -221,21 +220,21 @@ func (m *setMove) wait(ctx context.Context) error {
 }
 
 func (m *setMove) run(ctx context.Context) error {
-	n := m.set.node
+	s := m.set
 	var giveUpAt time.Duration
 	for attempt := 0; ; attempt++ {
 		status := m.copy.Status()
 		if status.Target == "" {
 			return api.Fail(api.Refused, "the move of %s was cancelled", m.scope.Name)
 		}
-		began := n.env.Clock.Monotonic()
+		began := s.env.Clock.Monotonic()
 		err := m.attempt(ctx, &status)
 		if err == nil {
 			return nil
 		}
 		m.waitsOn.Store(&err)
 		pause := backoff.Policy{Min: 2 * time.Millisecond, Max: 50 * time.Millisecond}.Delay(attempt)
-		if now := n.env.Clock.Monotonic(); errors.Is(err, machineroute.ErrBusy) || errors.As(err, new(moveRefusedError)) {
+		if now := s.env.Clock.Monotonic(); errors.Is(err, machineroute.ErrBusy) || errors.As(err, new(moveRefusedError)) {
 			pause += 4 * (now - began) // the attempt may have held requests
 			if giveUpAt = cmp.Or(giveUpAt, now+busyTimeout); now > giveUpAt {
 				return m.cancel(api.Fail(api.Refused, "%s cannot move: %v; repeat the move later, or end open requests with force", m.scope.Name, err))
@@ -243,7 +242,7 @@ func (m *setMove) run(ctx context.Context) error {
 		} else if api.AsError(err).Code == api.Refused {
 			return m.cancel(err)
 		}
-		if env.Sleep(ctx, n.env.Clock, pause) != nil {
+		if env.Sleep(ctx, s.env.Clock, pause) != nil {
 			return api.Fail(api.ShuttingDown, "set %s changes its owner, who continues the move", m.set.name)
 		}
 	}
@@ -256,20 +255,21 @@ func (m *setMove) cancel(reason error) error {
 }
 
 // storedBytes estimates the size of a scope on disk.
-func (s *replicaSet) storedBytes(number uint32) int64 { return scopeBytes(s.node, number) }
+func (s *replicaSet) storedBytes(number uint32) int64 { return scopeBytes(s.db, number) }
 
-func scopeBytes(n *Node, number uint32) int64 {
+// scopeBytes is storedBytes for any store.
+func scopeBytes(db Store, number uint32) int64 {
 	prefix := layout.Prefix(number)
-	bytes, _ := n.db.Size(prefix, layout.End(prefix)) // a failed store stops the set
+	bytes, _ := db.Size(prefix, layout.End(prefix)) // a failed store stops the set
 	return bytes
 }
 
 // attempt offers the scope, and hands it over if the target is ready.
 func (m *setMove) attempt(ctx context.Context, status *physical.Status) error {
-	s, n := m.set, m.set.node
-	catalog := n.regions.setCatalog()
+	s := m.set
+	catalog := s.catalog()
 	listed := catalog.listed(m.scope.FabricName())
-	if h := n.fabricByID(m.scope.ID); ctx.Err() == nil && (h == nil || h.reg != m.scope) {
+	if h := s.scopes.ByID(m.scope.ID); ctx.Err() == nil && (h == nil || h.Named() != m.scope) {
 		return scopeGoneError(m.scope.Name)
 	}
 	if err := catalog.checkTarget(status.Target); err != nil {
@@ -280,8 +280,8 @@ func (m *setMove) attempt(ctx context.Context, status *physical.Status) error {
 	}
 	offer := moveOffer{Scope: scopeIDOf(m.scope), TargetID: status.TargetID, Epoch: status.NextEpoch(listed), Bytes: s.storedBytes(m.scope.Number)}
 	if ref := registry.RefOf(m.scope.Tenant, m.scope.Name); ref.Region != "" {
-		if parent := n.named(registry.FabricName{Tenant: ref.Tenant, Name: ref.Fabric}); parent != nil {
-			offer.ParentBytes = s.storedBytes(parent.reg.Number)
+		if parent := s.scopes.ByName(registry.FabricName{Tenant: ref.Tenant, Name: ref.Fabric}); parent != nil {
+			offer.ParentBytes = s.storedBytes(parent.Named().Number)
 		}
 	}
 	reply, err := s.offer(ctx, status.Target, offer)
@@ -289,80 +289,62 @@ func (m *setMove) attempt(ctx context.Context, status *physical.Status) error {
 		return err
 	}
 	m.copied.Store(reply.Copied)
-	n.cfg.Fixture.reachMoveStep(n, stepCopying)
+	s.cfg.OnMoveStep(stepCopying)
 	if !reply.Ready || !m.copy.MaySuspend(status.Target) {
 		return physical.ErrNotReady
 	}
 	s.holds.handovers.RLock()
 	defer s.holds.handovers.RUnlock()
-	if s.holds.isHeld(n.env.Clock.Monotonic()) {
+	if s.holds.isHeld(s.env.Clock.Monotonic()) {
 		return api.Fail(api.Overloaded, "a backup of the location is running")
 	}
-	return n.delegator.withMoveLock(m.scope.Route(), func(h *hosted, pinned bool) error {
-		if err := ctx.Err(); err != nil { // a cancelled move must end no requests
-			return err
-		}
-		if pinned || h.reg != m.scope {
-			return moveRefusedError(locationsChanging)
-		}
-		if reason := n.delegator.reasonToStay(h); reason != "" {
-			return moveRefusedError(reason)
-		}
-		if err := n.delegator.suspend(h, status.Force, n.delegator.reasonToStay); err != nil {
-			return err
-		}
-		return m.handOver(ctx, h, status.Target, offer)
-	})
+	return s.mover.Suspend(ctx, m.scope, status.Force, func(closed Suspended) error { return m.handOver(ctx, closed, status.Target, offer) })
 }
 
 // handOver passes a suspended scope to the target, or opens it here again.
-func (m *setMove) handOver(ctx context.Context, closed *hosted, target string, offer moveOffer) error {
-	s, n := m.set, m.set.node
-	reg := *closed.registered.Load()
-	reg.Passive, reg.Founders = true, n.regions.setCatalog().listings[reg.FabricName()].LiveFounders()
+func (m *setMove) handOver(ctx context.Context, closed Suspended, target string, offer moveOffer) error {
+	s := m.set
+	reg := *closed.Registration()
+	reg.Passive, reg.Founders = true, s.catalog().listings[reg.FabricName()].LiveFounders()
 	p := s.addPassive(reg)
-	closed.passive.Store(true)
-	n.catalog.Add(1) // followers stop reading their replicas
-	if closed.isParent() {
+	closed.MarkPassive()
+	if s.isParent(closed) {
 		if err := p.openFabric(); err != nil {
-			return n.delegator.restartOnError(err)
+			return s.owner.RestartOnError(err)
 		}
 	}
-	n.cfg.Fixture.reachMoveStep(n, stepClosed)
-	offer.Memory = &scopeMemory{n.web.service.TakeCarryover(m.scope.Route()), n.memories.isConfirmed(reg.ID)}
+	s.cfg.OnMoveStep(stepClosed)
+	offer.Memory = closed.TakeMemory()
 	if err := m.commit(ctx, closed, target, offer); err != nil {
 		// If the outcome of the commit is unknown, this machine is deposed, and the store refuses to open the scope.
-		offer.Memory.Carryover.Restore(n.web.service)
 		if replica := p.open.Swap(nil); replica != nil {
-			_ = replica.retireReplica() // it was only read
+			_ = replica.Retire() // it was only read
 		}
 		defer s.passives.CompareAndDelete(reg.FabricName(), p)
-		return cmp.Or(n.delegator.reopen(closed), error(moveRefusedError(err.Error())))
+		return cmp.Or(closed.Reopen(offer.Memory), error(moveRefusedError(err.Error())))
 	}
-	n.cfg.Fixture.reachMoveStep(n, stepHandedOver)
-	if err := errors.Join(n.registry.Set(reg), closed.close()); err != nil {
-		return n.delegator.restartOnError(err)
+	s.cfg.OnMoveStep(stepHandedOver)
+	if err := errors.Join(s.registry.Set(reg), closed.Close()); err != nil {
+		return s.owner.RestartOnError(err)
 	}
-	p.removableAt = n.env.Clock.Monotonic() + drainTimeout
-	n.go_(p.run)
+	p.removableAt = s.env.Clock.Monotonic() + m.set.cfg.DrainTimeout
+	s.location.Go(p.run)
 	m.awaitTarget(ctx, target, offer)
-	n.memories.forget(reg.ID)
-	n.delegator.setRoute(m.scope.Route(), "") // the waiting requests now find the other set
-	n.routes.Forget(m.scope.Route())
+	closed.Release()
 	return nil
 }
 
 // commit writes the handover once the target has everything before it.
-func (m *setMove) commit(ctx context.Context, closed *hosted, target string, offer moveOffer) error {
-	n := m.set.node
-	payload := registry.HandoverPayload{Registration: *closed.registered.Load(), Admissions: map[string]cluster.Admission{}}
-	_, members := closed.fabric.Known()
+func (m *setMove) commit(ctx context.Context, closed Suspended, target string, offer moveOffer) error {
+	s := m.set
+	payload := registry.HandoverPayload{Registration: *closed.Registration(), Admissions: map[string]cluster.Admission{}}
+	_, members := closed.Fabric().Known()
 	for _, other := range members.Remaining() {
-		admission, err := n.registry.Admission(m.scope.ID, other.Name)
+		admission, err := s.registry.Admission(m.scope.ID, other.Name)
 		if err != nil {
 			return err
 		}
-		if admission.Nonce != "" && closed.fabric.Seen().At(other.Origin) == 0 { // a member that has written has got its reply
+		if admission.Nonce != "" && closed.Fabric().Seen().At(other.Origin) == 0 { // a member that has written has got its reply
 			payload.Admissions[other.Name] = admission
 		}
 	}
@@ -370,7 +352,7 @@ func (m *setMove) commit(ctx context.Context, closed *hosted, target string, off
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, drainTimeout)
+	ctx, cancel := context.WithTimeout(ctx, m.set.cfg.DrainTimeout)
 	defer cancel()
 	if _, err := m.set.offer(ctx, target, offer); err != nil {
 		return err
@@ -378,15 +360,15 @@ func (m *setMove) commit(ctx context.Context, closed *hosted, target string, off
 	if m.copy.Await(ctx, func() bool { return m.copy.HasCaughtUp(target) }) != nil {
 		return physical.ErrNotReady
 	}
-	return m.copy.HandOver(target, n.regions.setCatalog().listed(m.scope.FabricName()), data)
+	return m.copy.HandOver(target, s.catalog().listed(m.scope.FabricName()), data)
 }
 
 // awaitTarget gives the target a moment to open the scope. It would send earlier requests back.
 func (m *setMove) awaitTarget(ctx context.Context, target string, offer moveOffer) {
-	ctx, cancel := context.WithTimeout(ctx, drainTimeout)
+	ctx, cancel := context.WithTimeout(ctx, m.set.cfg.DrainTimeout)
 	defer cancel()
 	offer.HandedOver, offer.Memory = true, nil
-	for env.Sleep(ctx, m.set.node.env.Clock, 2*time.Millisecond) == nil {
+	for env.Sleep(ctx, m.set.env.Clock, 2*time.Millisecond) == nil {
 		if reply, err := m.set.offer(ctx, target, offer); err != nil || reply.Serving {
 			return
 		}

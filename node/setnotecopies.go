@@ -4,12 +4,15 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"sync/atomic"
+	"time"
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/location/erasure"
 	"github.com/selvedge-db/selvedge/internal/location/registry"
+	"github.com/selvedge-db/selvedge/internal/waitlock"
 )
 
 // Any set can be lost, so all keep the erasures of dropped regions. The first set copies the notes of the others, and they copy its notes.
@@ -17,15 +20,31 @@ import (
 // callNotesVersion asks a set for a number that changes with its notes.
 const callNotesVersion = "dropped.version"
 
+// dropNoteInterval is how often the notes are copied and expired.
+const dropNoteInterval = time.Second
+
+type dropNoteState struct {
+	version  atomic.Uint64  // see callNotesVersion
+	expiring waitlock.Mutex // held by droppedStore.expire
+}
+
+func (d droppedStore) keepExpiring(ctx context.Context) {
+	for ; ctx.Err() == nil; _ = env.Sleep(ctx, d.node.env.Clock, dropNoteInterval) {
+		if err := d.expire(); err != nil {
+			d.node.log.Debug("the notes of dropped fabrics were not deleted", "error", err)
+		}
+	}
+}
+
 func (d droppedStore) notesChanged() {
-	if s := d.node.sets; s != nil {
-		s.notesVersion.Store(d.node.env.Rand.Uint64()) // a counter would repeat after a restart
+	if d.node.sets != nil {
+		d.node.dropNotes.version.Store(d.node.env.Rand.Uint64()) // a counter would repeat after a restart
 	}
 }
 
 func (d droppedStore) replicate(ctx context.Context) {
 	n, s, copied := d.node, d.node.sets, map[string]uint64{}
-	for d.notesChanged(); env.Sleep(ctx, n.env.Clock, trimInterval) == nil; {
+	for d.notesChanged(); env.Sleep(ctx, n.env.Clock, dropNoteInterval) == nil; {
 		sources := s.otherNames()
 		if s.isFurther() {
 			sources = []string{registry.FirstSet}
@@ -82,8 +101,8 @@ func (d droppedStore) copyFrom(ctx context.Context, set string) error {
 // merge adds notes of one parent. It only ever adds to a note, so that two sets stop copying from each other.
 func (d droppedStore) merge(parent regional.Ref, creation erasure.DropNote, notes map[string]erasure.DropNote) error {
 	n, name := d.node, registry.FabricName{Tenant: parent.Tenant, Name: parent.Fabric}
-	n.sets.expiring.Lock()
-	defer n.sets.expiring.Unlock()
+	n.dropNotes.expiring.Lock()
+	defer n.dropNotes.expiring.Unlock()
 	if err := d.expireOf(parent); err != nil {
 		return err
 	}

@@ -10,11 +10,19 @@ import (
 	"github.com/selvedge-db/selvedge/cluster/listing"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/location/directory"
+	"github.com/selvedge-db/selvedge/internal/location/local"
 	"github.com/selvedge-db/selvedge/internal/location/registry"
 )
 
 // callOffer asks the target of a move to copy a scope. The source repeats it until the target serves.
 const callOffer = "offer"
+
+const (
+	// offerTimeout ends the wait for a target that answers pings, but no offer.
+	offerTimeout = 8 * time.Second
+	// maxOfferDelay is how long an offer may travel before the clocks seem to differ.
+	maxOfferDelay = time.Second
+)
 
 type moveOffer struct {
 	Scope  scopeID
@@ -46,17 +54,17 @@ type offerReply struct {
 }
 
 func (s *replicaSet) offer(ctx context.Context, target string, o moveOffer) (offerReply, error) {
-	ctx, cancel := context.WithTimeout(ctx, moveTimeout)
+	ctx, cancel := context.WithTimeout(ctx, offerTimeout)
 	defer cancel()
-	o.Source, o.Level, o.WallMs = s.name, s.node.level, s.node.guard.trusted.WallMs()
-	o.Encrypted, _ = s.node.db.Encryption()
+	o.Source, o.Level, o.WallMs = s.name, s.cfg.Level, s.cfg.Clocks.WallMs()
+	o.Encrypted, _ = s.db.Encryption()
 	return callSet[offerReply](ctx, s, target, callOffer, o)
 }
 
 // accept runs on the target. The code Refused ends the move; after any other error the source asks again.
 func (s *replicaSet) accept(_ context.Context, o moveOffer) (reply offerReply, err error) {
-	n, name := s.node, o.Scope.name()
-	if h := n.fabricByID(o.Scope.ID); h != nil && o.HandedOver && !h.passive.Load() {
+	name := o.Scope.name()
+	if h := s.scopes.ByID(o.Scope.ID); h != nil && o.HandedOver && !h.IsPassive() {
 		return offerReply{Serving: true}, nil
 	}
 	if o.Withdrawn {
@@ -66,12 +74,12 @@ func (s *replicaSet) accept(_ context.Context, o moveOffer) (reply offerReply, e
 		}
 		return reply, nil
 	}
-	if id, _, err := n.registry.Identity(); err != nil {
+	if id, _, err := s.registry.Identity(); err != nil {
 		return reply, err
 	} else if o.TargetID != "" && o.TargetID != id.SetID {
 		return reply, api.Fail(api.Refused, "set %s has been replaced since the move began: repeat the move", s.name)
 	}
-	catalog := n.regions.setCatalog()
+	catalog := s.catalog()
 	l := catalog.listings[name]
 	if l.ID != o.Scope.ID || !catalog.listed(name).Accepts(o.Epoch) {
 		return reply, api.Fail(api.Overloaded, "sets %s and %s have different directories", o.Source, s.name)
@@ -118,17 +126,16 @@ func passiveRegistration(l listing.Listing) registry.Registration {
 }
 
 func (s *replicaSet) checkOffer(o *moveOffer) error {
-	n := s.node
-	if err := n.regions.setCatalog().checkTarget(s.name); err != nil {
+	if err := s.catalog().checkTarget(s.name); err != nil {
 		return err
 	}
-	if encrypted, _ := n.db.Encryption(); o.Encrypted && !encrypted {
+	if encrypted, _ := s.db.Encryption(); o.Encrypted && !encrypted {
 		return plainSetError(s.name, o.Source)
 	}
-	if n.level < o.Level {
+	if s.cfg.Level < o.Level {
 		return api.Fail(api.Refused, "set %s runs an older version than set %s: upgrade it", s.name, o.Source)
 	}
-	if offset := time.Duration(n.env.Clock.WallMs()-o.WallMs) * time.Millisecond; offset.Abs() > n.cfg.Limits.ClockOffset+maxTransitTime {
+	if offset := time.Duration(s.env.Clock.WallMs()-o.WallMs) * time.Millisecond; offset.Abs() > s.cfg.ClockOffset+maxOfferDelay {
 		return api.Fail(api.Overloaded, "the clocks of sets %s and %s differ", o.Source, s.name)
 	}
 	// All copies on their way here share the disk.
@@ -154,7 +161,7 @@ func plainSetError(set, source string) error {
 // checkRoom refuses a copy that would bring the disk near the reserve, at which all scopes of the set become read-only.
 func (s *replicaSet) checkRoom(bytes int64) error {
 	c, err := s.capacity()
-	if needed := bytes + s.node.cfg.Limits.DiskReserve*3/2; err == nil && c.FreeBytes < needed {
+	if needed := bytes + s.cfg.DiskReserve*3/2; err == nil && c.FreeBytes < needed {
 		return api.Fail(api.Refused, "set %s has %d MiB of disk free, and would need %d MiB: choose another set, or free some room", s.name, c.FreeBytes>>20, needed>>20)
 	}
 	return err
@@ -162,11 +169,11 @@ func (s *replicaSet) checkRoom(bytes int64) error {
 
 // keepParent gives this set a copy of the parent of a region, and reports whether that is current. Other scopes need none.
 func (s *replicaSet) keepParent(l listing.Listing) (current bool, err error) {
-	n, name := s.node, registry.FabricName{Tenant: l.Tenant, Name: registry.RefOf(l.Tenant, l.Name).Fabric}
+	name := registry.FabricName{Tenant: l.Tenant, Name: registry.RefOf(l.Tenant, l.Name).Fabric}
 	if !l.IsRegion() || s.served(name) != nil {
 		return true, nil
 	}
-	p, catalog := s.passive(name), n.regions.setCatalog()
+	p, catalog := s.passive(name), s.catalog()
 	if p == nil {
 		parent, exists := catalog.listings[name]
 		hasNoSource := catalog.awaitsPromotion(name) || parent.AssignmentAt(catalog.location).Set == unassigned
@@ -179,54 +186,49 @@ func (s *replicaSet) keepParent(l listing.Listing) (current bool, err error) {
 	}
 	p.renew()
 	h := p.open.Load()
-	return h != nil && p.caughtUp.Load() && h.remote.status.Load() != nil && n.regions.hasParent(l), nil
+	return h != nil && p.caughtUp.Load() && h.HasStatus() && s.directory.HasParent(l), nil
 }
 
 // activate serves a copy that has applied its handover.
 func (p *passiveCopy) activate(ctx context.Context) error {
-	s, n := p.set, p.set.node
+	s := p.set
 	var payload registry.HandoverPayload
 	if err := json.Unmarshal(p.copy.Status().Payload, &payload); err != nil {
 		return err
 	}
-	n.cfg.Fixture.reachMoveStep(n, stepApplied)
-	if p.wasDropped(n.regions.setCatalog()) { // a later drop waits in awaitDeleted
+	s.cfg.OnMoveStep(stepApplied)
+	if p.wasDropped(s.catalog()) { // a later drop waits in awaitDeleted
 		return p.remove()
 	}
 	reg := payload.Registration
 	reg.Number = p.reg.Number
 	for location, admission := range payload.Admissions {
-		if err := n.registry.SetAdmission(reg.ID, location, admission); err != nil {
+		if err := s.registry.SetAdmission(reg.ID, location, admission); err != nil {
 			return err
 		}
 	}
-	if err := n.registry.Set(reg); err != nil {
+	if err := s.registry.Set(reg); err != nil {
 		return err
 	}
 	if old := p.open.Swap(nil); old != nil {
-		_ = old.retireReplica() // it was only read
+		_ = old.Retire() // it was only read
 	}
-	memory := cmp.Or(p.memory.Load(), new(scopeMemory))
-	memory.Carryover.Restore(n.web.service)
-	n.memories.forFabric(reg.ID).confirmed.Store(memory.Confirmed)
-	h, err := n.host(reg, false, nil, func(h *hosted) error {
+	h, lasts, err := s.opener.Serve(reg, cmp.Or(p.memory.Load(), new(scopeMemory)), func(h Scope) {
 		s.expectReaders(h)
-		if readers := p.copy.Status().Readers; len(readers) > 0 && h.isParent() {
+		if readers := p.copy.Status().Readers; len(readers) > 0 && s.isParent(h) {
 			p.copy.SetSynchronous(readers[len(readers)-1], true) // the source keeps a parent open, even if it serves no region
 		}
-		return nil
 	})
 	if err != nil {
-		return n.delegator.restartOnError(err)
+		return s.owner.RestartOnError(err)
 	}
 	s.passives.CompareAndDelete(reg.FabricName(), p)
-	n.introducePeers() // replication does not wait for the directory
-	n.cfg.Fixture.reachMoveStep(n, stepServing)
-	title, tenant := h.titled()
-	n.log.Info("a fabric has moved to this set", "fabric", reg.ID)
-	n.note(api.EventInfo, "fabric", tenant, "set %s serves %s now", s.name, title)
-	for s.listAsServer(ctx, h) != nil && env.Sleep(h.lasts, n.env.Clock, directory.CopyPollInterval) == nil {
+	s.network.IntroducePeers() // replication does not wait for the directory
+	s.cfg.OnMoveStep(stepServing)
+	s.log.Info("a fabric has moved to this set", "fabric", reg.ID)
+	s.location.Note(local.Info, "fabric", reg.Tenant, "set %s serves fabric %q now", s.name, reg.Name)
+	for s.listAsServer(ctx, h) != nil && env.Sleep(lasts, s.env.Clock, directory.CopyPollInterval) == nil {
 	}
-	n.nudge()
+	s.owner.Nudge()
 	return nil
 }

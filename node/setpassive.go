@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,10 +11,10 @@ import (
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/regional"
-	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/backoff"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/location/datafolder"
 	"github.com/selvedge-db/selvedge/internal/location/directory"
 	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/mesh"
@@ -38,7 +39,7 @@ type passiveCopy struct {
 	copy *physical.Copy
 	wake chan struct{}
 
-	open        atomic.Pointer[hosted]
+	open        atomic.Pointer[replica]
 	caughtUp    atomic.Bool
 	heardAt     atomic.Int64 // monotonic, like the next
 	neededUntil atomic.Int64
@@ -55,36 +56,38 @@ type passiveCopy struct {
 	salvagedAt *physical.Position // keeps a repeated replace from writing the same salvage file again
 }
 
+// replica lets an atomic.Pointer hold a Replica.
+type replica struct{ Replica }
+
 // keepPassive renews the lease of a passive copy, which it creates if necessary.
 func (s *replicaSet) keepPassive(reg registry.Registration, source string) (_ *passiveCopy, err error) {
-	n := s.node
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if p := s.passive(reg.FabricName()); p != nil && p.reg.ID == reg.ID {
 		p.renew()
 		return p, nil
 	}
-	_, registered, err := n.registry.Fabric(reg.ID)
+	_, registered, err := s.registry.Fabric(reg.ID)
 	if err != nil {
 		return nil, err
 	}
-	if registered || s.passive(reg.FabricName()) != nil || n.named(reg.FabricName()) != nil {
-		n.nudge()
+	if registered || s.passive(reg.FabricName()) != nil || s.scopes.ByName(reg.FabricName()) != nil {
+		s.owner.Nudge()
 		return nil, api.Fail(api.Overloaded, "set %s has yet to delete an earlier copy of %s", s.name, reg.Name)
 	}
-	if reg.Number, err = n.registry.NextNumber(); err != nil {
+	if reg.Number, err = s.registry.NextNumber(); err != nil {
 		return nil, err
 	}
 	reg.Passive = true
 	if err := s.copies.Copy(reg.Number).CreatePassive(source); err != nil {
 		return nil, err
 	}
-	if err := n.registry.Set(reg); err != nil {
+	if err := s.registry.Set(reg); err != nil {
 		return nil, err
 	}
 	p := s.addPassive(reg)
 	p.renew()
-	n.go_(p.run)
+	s.location.Go(p.run)
 	return p, nil
 }
 
@@ -104,10 +107,10 @@ func (s *replicaSet) isPassive(reg registry.Registration) bool {
 // resumePassive continues a passive copy after a start.
 func (s *replicaSet) resumePassive(reg registry.Registration) error {
 	if s == nil {
-		return fmt.Errorf("%w: machine.name: missing: the data folder is that of one replica set of several", ErrConfiguration)
+		return fmt.Errorf("%w: machine.name: missing: the data folder is that of one replica set of several", datafolder.ErrConfiguration)
 	}
 	reg.Passive = true
-	if err := s.node.registry.Set(reg); err != nil {
+	if err := s.registry.Set(reg); err != nil {
 		return err
 	}
 	p := s.addPassive(reg)
@@ -123,11 +126,11 @@ func (s *replicaSet) resumePassive(reg registry.Registration) error {
 			return err
 		}
 	}
-	s.node.go_(p.run)
+	s.location.Go(p.run)
 	return nil
 }
 
-func (p *passiveCopy) now() time.Duration { return p.set.node.env.Clock.Monotonic() }
+func (p *passiveCopy) now() time.Duration { return p.set.env.Clock.Monotonic() }
 
 func (p *passiveCopy) renew() {
 	p.neededUntil.Store(int64(p.now() + passiveLease))
@@ -143,14 +146,14 @@ func (p *passiveCopy) isRead() bool {
 	if p.reg.ID == registry.SystemID {
 		return true
 	}
-	regions, err := s.node.regions.List(name.Tenant, name.Name)
-	return err != nil && p.open.Load() != nil || s.node.regions.listsRegionIn(name, s.name) || slices.ContainsFunc(regions, func(r regional.Info) bool {
+	regions, err := s.directory.Regions(name.Tenant, name.Name)
+	return err != nil && p.open.Load() != nil || s.listsRegionIn(name, s.name) || slices.ContainsFunc(regions, func(r regional.Info) bool {
 		return s.passive(name.Region(r.Name)) != nil || s.served(name.Region(r.Name)) != nil
 	})
 }
 
 func (p *passiveCopy) isNeeded() bool {
-	catalog := p.set.node.regions.setCatalog()
+	catalog := p.set.catalog()
 	if catalog.listings[p.reg.FabricName()].Locations[catalog.location] && p.now() < time.Duration(p.neededUntil.Load()) {
 		return true
 	}
@@ -169,17 +172,11 @@ func (p *passiveCopy) wasDropped(catalog *setCatalog) bool {
 	return catalog.hasDropped(p.reg.FabricName(), p.reg.ID, p.reg.Founders)
 }
 
-func (c *setCatalog) hasDropped(name registry.FabricName, id string, founders []clock.Origin) bool {
-	l, exists := c.listings[name]
-	isLive := func(o clock.Origin) bool { return l.Founders[o] != "" && !l.Dropped[o] }
-	return !exists || l.ID != id || len(founders) > 0 && !slices.ContainsFunc(founders, isLive)
-}
-
 var errIdle = errors.New("the copy has nothing to do")
 
 // run ends when the copy has become the serving one, or was removed.
 func (p *passiveCopy) run(ctx context.Context) {
-	n := p.set.node
+	s := p.set
 	for failures := 0; ctx.Err() == nil && p.set.passive(p.reg.FabricName()) == p; failures++ {
 		err := p.step(ctx)
 		if err == nil {
@@ -187,10 +184,10 @@ func (p *passiveCopy) run(ctx context.Context) {
 			continue
 		}
 		if failures == 0 && !errors.Is(err, errIdle) {
-			n.log.Debug("a passive copy waits", "fabric", p.reg.ID, "error", err)
+			s.log.Debug("a passive copy waits", "fabric", p.reg.ID, "error", err)
 		}
 		p.caughtUp.Store(false)
-		timer := n.env.Clock.Timer(backoff.Policy{Min: 2 * time.Millisecond, Max: 100 * time.Millisecond}.Delay(failures))
+		timer := s.env.Clock.Timer(backoff.Policy{Min: 2 * time.Millisecond, Max: 100 * time.Millisecond}.Delay(failures))
 		select {
 		case <-timer.C():
 		case <-p.wake:
@@ -201,13 +198,13 @@ func (p *passiveCopy) run(ctx context.Context) {
 }
 
 func (p *passiveCopy) step(ctx context.Context) error {
-	status, catalog := p.copy.Status(), p.set.node.regions.setCatalog()
+	status, catalog := p.copy.Status(), p.set.catalog()
 	listed := catalog.listed(p.reg.FabricName())
 	if p.wasDropped(catalog) {
 		if err := p.salvageIfUnlisted(); err != nil {
 			return p.awaitSalvage(ctx, err)
 		}
-		keepErasuresInTransit(p)
+		p.keepErasuresInTransit()
 		return p.release(ctx, status.Set)
 	}
 	if !status.Serving && catalog.awaitsPromotion(p.reg.FabricName()) {
@@ -273,7 +270,7 @@ func (p *passiveCopy) pull(ctx context.Context, source string) error {
 		}
 	}
 	began := p.now()
-	message, err := p.set.links.call(ctx, source, callPull, r)
+	message, err := p.set.call(ctx, source, callPull, r)
 	if err != nil {
 		return err
 	}
@@ -300,7 +297,7 @@ func (p *passiveCopy) pull(ctx context.Context, source string) error {
 
 // replace discards a copy that the source's log does not continue. The next offer or reconciliation begins another.
 func (p *passiveCopy) replace(ctx context.Context, listed physical.Listed) error {
-	n, status := p.set.node, p.copy.Status()
+	s, status := p.set, p.copy.Status()
 	if !status.MayReplace(listed) {
 		return physical.ErrDiverged
 	}
@@ -319,16 +316,15 @@ func (p *passiveCopy) replace(ctx context.Context, listed physical.Listed) error
 	if err := p.returnLocalData(ctx); err != nil {
 		return p.awaitSalvage(ctx, err)
 	}
-	n.log.Info("a passive copy is too far behind, and is copied again", "fabric", p.reg.ID)
+	s.log.Info("a passive copy is too far behind, and is copied again", "fabric", p.reg.ID)
 	if !isOpenSystem {
 		return p.remove()
 	}
 	// All services hold the system fabric, so the next start replaces it.
 	reg := p.reg
 	reg.Joining = true
-	err := n.registry.Set(reg)
-	n.fail(ErrReopen)
-	n.giveUp(ErrReopen)
+	err := s.registry.Set(reg)
+	s.owner.Reopen()
 	<-ctx.Done()
 	return err
 }
@@ -338,86 +334,86 @@ func (p *passiveCopy) release(ctx context.Context, source string) error {
 	p.closeFabric()
 	ctx, cancel := context.WithTimeout(ctx, p.set.ackTimeout())
 	defer cancel()
-	_, _ = p.set.links.call(ctx, source, callUnfollow, pullRequest{Scope: scopeIDOf(p.reg.Named()), Request: p.copy.Request()})
+	_, _ = p.set.call(ctx, source, callUnfollow, pullRequest{Scope: scopeIDOf(p.reg.Named()), Request: p.copy.Request()})
 	return p.remove()
 }
 
 // remove deletes the copy. If a move has just asked for it, the next offer begins another.
 func (p *passiveCopy) remove() error {
-	s, n := p.set, p.set.node
+	s := p.set
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	p.closeFabric()
-	files := n.files
 	if err := p.copy.Remove(); err != nil {
 		return err
 	}
-	if err := n.registry.MarkDeparted(p.reg.Number); err != nil {
+	if err := s.registry.MarkDeparted(p.reg.Number); err != nil {
 		return err
 	}
-	if err := n.registry.Remove(p.reg.ID); err != nil {
+	if err := s.registry.Remove(p.reg.ID); err != nil {
 		return err
 	}
 	s.passives.Delete(p.reg.FabricName())
-	n.go_(files.PurgeDepartedSoon)
-	n.forget(p.reg.ID, p.reg.Number)
-	n.nudge()
+	s.opener.Forget(p.reg.Named())
+	s.owner.Nudge()
 	return nil
 }
 
 // openFabric opens the copy for reads, in place of a closed instance.
 func (p *passiveCopy) openFabric() error {
-	n, runner := p.set.node, &remoteRunner{passive: p}
-	cfg := fabric.Config{Feature: runner.FeatureLevel}
+	s := p.set
+	var cfg fabric.Config
 	if p.reg.ID == registry.SystemID {
-		cfg.Primary, cfg.Mark = systemPrimary{p}, p.set.markSystem
+		s.system.Store(p)
+		cfg.Primary, cfg.Mark = systemPrimary{p}, s.markSystem
 		cfg.OnDurable = func() {
-			for _, h := range n.all() {
-				if !h.fabric.IdleAlone() {
-					h.runner().Durable() // its entries may wait for the system fabric
+			for _, h := range s.scopes.All() {
+				if !h.Fabric().IdleAlone() {
+					h.Replication().Durable() // its entries may wait for the system fabric
 				}
 			}
 		}
 	}
-	h, err := runner.follow(n, p.reg, cfg)
+	h, err := s.opener.Follow(p.reg, cfg, p)
 	if err != nil {
 		return err
 	}
 	p.caughtUp.Store(false) // until the source makes writes wait for it
-	p.open.Store(h)
-	n.catalog.Add(1)
-	n.go_(func(context.Context) { p.followState(h) })
-	n.nudge()
+	p.open.Store(&replica{h})
+	s.scopes.Changed()
+	s.location.Go(func(context.Context) { p.followState(h) })
+	s.owner.Nudge()
 	return nil
 }
 
 func (p *passiveCopy) closeFabric() {
 	if h := p.open.Swap(nil); h != nil {
-		_ = h.close() // it was only read
+		_ = h.Close() // it was only read
 	}
 }
 
-func (p *passiveCopy) servingSet() string {
-	return p.copy.Status().ServingSet(p.set.node.regions.setCatalog().listed(p.reg.FabricName()))
+// ServingSet implements Source.
+func (p *passiveCopy) ServingSet() string {
+	return p.copy.Status().ServingSet(p.set.catalog().listed(p.reg.FabricName()))
 }
 
 // followState copies what the source has only in memory.
-func (p *passiveCopy) followState(h *hosted) {
-	for attempt := 0; h.lasts.Err() == nil; attempt++ {
-		if state, err := callSet[scopeState](h.lasts, p.set, p.servingSet(), callCopyState, scopeIDOf(p.reg.Named())); err == nil {
+func (p *passiveCopy) followState(h Replica) {
+	for attempt := 0; h.Lasts().Err() == nil; attempt++ {
+		if state, err := callSet[scopeState](h.Lasts(), p.set, p.ServingSet(), callCopyState, scopeIDOf(p.reg.Named())); err == nil {
 			state.Replication.Feature = state.Level
-			fabric.Mirror(h.fabric, state.Fabric)
-			h.remote.status.Store(&state.Replication)
-			_ = p.noteSource(h.fabric.Status().Self, &state) // the next round repeats it
+			fabric.Mirror(h.Fabric(), state.Fabric)
+			h.SetStatus(&state.Replication)
+			_ = p.noteSource(h.Fabric().Status().Self, &state) // the next round repeats it
 		}
-		_ = env.Sleep(h.lasts, p.set.node.env.Clock, backoff.Policy{Min: directory.CopyPollInterval, Max: pullWait / 2}.Delay(attempt))
+		_ = env.Sleep(h.Lasts(), p.set.env.Clock, backoff.Policy{Min: directory.CopyPollInterval, Max: pullWait / 2}.Delay(attempt))
 	}
 }
 
-// await waits for the replication of the scope with other locations, which the serving set runs.
-func (p *passiveCopy) await(ctx context.Context, w replication.Want) error {
-	timeout := mesh.TimeLeft(ctx, realClock()) * 9 / 10 // the names of the silent locations must arrive in time
-	silent, err := callSet[[]string](ctx, p.set, p.servingSet(), callCopyAwait, setAwaitRequest{scopeIDOf(p.reg.Named()), w, timeout})
+// Await implements Source. It waits for the replication of the scope with other locations, which the serving set runs.
+func (p *passiveCopy) Await(ctx context.Context, w replication.Want) error {
+	timeout := mesh.TimeLeft(ctx, p.set.wall) * 9 / 10 // the names of the silent locations must arrive in time
+	silent, err := callSet[[]string](ctx, p.set, p.ServingSet(), callCopyAwait, setAwaitRequest{scopeIDOf(p.reg.Named()), w, timeout})
 	if len(silent) > 0 {
 		return replication.TimedOut(silent)
 	}
@@ -427,7 +423,28 @@ func (p *passiveCopy) await(ctx context.Context, w replication.Want) error {
 // awaitRemoval waits until the passive copy of a dropped scope is gone.
 func (s *replicaSet) awaitRemoval(ctx context.Context, name registry.FabricName) (err error) {
 	for err == nil && (s.passive(name) != nil || s.withholds(name)) {
-		err = env.Sleep(ctx, s.node.env.Clock, directory.CopyPollInterval)
+		err = env.Sleep(ctx, s.env.Clock, directory.CopyPollInterval)
 	}
 	return err
+}
+
+// keepErasuresInTransit saves the erasures of a region that was dropped during its handover, when no set had it open.
+func (p *passiveCopy) keepErasuresInTransit() {
+	s, status, ref := p.set, p.copy.Status(), registry.RefOf(p.reg.Tenant, p.reg.Name)
+	if ref.Region == "" || !status.HandedOver && !status.Serving {
+		return
+	}
+	l, _, err := s.location.Directory().Drops(ref)
+	if err == nil && !l.Lives() && l.AssignmentAt(s.location.Name).Epoch >= status.Epoch { // the target has served it
+		return
+	}
+	if p.open.Load() == nil {
+		err = cmp.Or(err, p.openFabric())
+	}
+	if err == nil {
+		err = p.open.Load().KeepErasures()
+	}
+	if err != nil { // a damaged copy must not block its own drop
+		s.log.Error("the erasures of dropped regions could not be updated", "fabric", p.reg.ID, "error", err)
+	}
 }

@@ -20,10 +20,9 @@ const callCapacity = "capacity"
 type setCapacity struct{ FreeBytes, DiskBytes int64 }
 
 func (s *replicaSet) capacity() (setCapacity, error) {
-	n := s.node
-	usage, err := n.shared.fs.GetDiskUsage(n.cfg.Data)
+	usage, err := s.cfg.FS.GetDiskUsage(s.location.Folder)
 	c := setCapacity{int64(usage.AvailBytes), int64(usage.TotalBytes)}
-	for _, m := range n.shared.owned.Machine.Members().List() {
+	for _, m := range s.cfg.Machine.Members().List() {
 		if m.State != machine.StateDown {
 			c.FreeBytes = min(c.FreeBytes, m.FreeBytes)
 		}
@@ -36,7 +35,7 @@ const placeTimeout = 3 * time.Second
 
 // chooseSet returns the set for a new scope, among those that answer, or "" if its bytes fit nowhere. The caller holds s.placing.
 func (s *replicaSet) chooseSet(ctx context.Context, scope registry.FabricName, bytes int64) string {
-	catalog := s.node.regions.setCatalog()
+	catalog := s.catalog()
 	ctx, cancel := context.WithTimeout(ctx, placeTimeout)
 	defer cancel()
 	candidates := make([]balance.Candidate, len(catalog.sets))
@@ -48,7 +47,7 @@ func (s *replicaSet) chooseSet(ctx context.Context, scope registry.FabricName, b
 		}
 		byName[name] = &candidates[i]
 		calls.Go(func() {
-			if c := s.capacityAfterJoins(ctx, name); bytes == 0 || c.FreeBytes-bytes >= s.node.cfg.Limits.DiskReserve {
+			if c := s.capacityAfterJoins(ctx, name); bytes == 0 || c.FreeBytes-bytes >= s.cfg.DiskReserve {
 				candidates[i] = balance.Candidate{Name: name, FreeBytes: c.FreeBytes - bytes, DiskBytes: c.DiskBytes}
 			}
 		})
@@ -72,10 +71,10 @@ func (s *replicaSet) chooseSet(ctx context.Context, scope registry.FabricName, b
 // destinationOf returns the set in which a scope is or will be, or "" if it has none yet.
 func (s *replicaSet) destinationOf(catalog *setCatalog, name registry.FabricName) string {
 	if p := s.passive(name); p != nil {
-		return p.servingSet()
+		return p.ServingSet()
 	}
 	if h := s.served(name); h != nil {
-		if target := s.copies.Copy(h.reg.Number).Status().Target; target != "" {
+		if target := s.copies.Copy(h.Named().Number).Status().Target; target != "" {
 			return target
 		}
 	} else if !s.isFurther() && catalog.listed(name).Epoch == 0 {
@@ -85,14 +84,14 @@ func (s *replicaSet) destinationOf(catalog *setCatalog, name registry.FabricName
 }
 
 // hasOthers reports whether this is the owner of a set, in a location that has several.
-func (s *replicaSet) hasOthers() bool { return s != nil && len(s.node.regions.setCatalog().sets) > 1 }
+func (s *replicaSet) hasOthers() bool { return s != nil && len(s.catalog().sets) > 1 }
 
 // assignNew returns the write that assigns a scope to the set that creates it. old is the listing of the last scope of its name.
 func (s *replicaSet) assignNew(l, old listing.Listing, self clock.Origin) []fabric.Write {
 	if s == nil || l.Name == registry.SystemID {
 		return nil
 	}
-	location := s.node.cfg.Location.Name
+	location := s.location.Name
 	last := old.AssignmentAt(location)
 	if !s.hasOthers() && last.Set == "" {
 		return nil
@@ -111,7 +110,7 @@ func (s *replicaSet) placeNew(ctx context.Context, name registry.FabricName) {
 		m, _ = s.beginMove(name, target, false) // the scope works here too
 	}
 	s.placing.Unlock()
-	if m != nil && !s.holds.isHeld(s.node.env.Clock.Monotonic()) {
+	if m != nil && !s.holds.isHeld(s.env.Clock.Monotonic()) {
 		ctx, cancel := context.WithTimeout(ctx, placeTimeout)
 		defer cancel()
 		_ = m.wait(ctx)
@@ -121,19 +120,19 @@ func (s *replicaSet) placeNew(ctx context.Context, name registry.FabricName) {
 // mayAdopt reports whether this set may be the one to join a scope that it does not serve.
 func (s *replicaSet) mayAdopt(l listing.Listing) bool {
 	name := registry.FabricName{Tenant: l.Tenant, Name: l.Name}
-	return s == nil || s.passive(name) == nil && !s.withholds(name) && s.node.regions.setCatalog().listed(name).Set == s.name && s.node.fabricByID(l.ID) == nil
+	return s == nil || s.passive(name) == nil && !s.withholds(name) && s.catalog().listed(name).Set == s.name && s.scopes.ByID(l.ID) == nil
 }
 
-// reconcile does what the directory wants of this set for one scope, before the Node joins or leaves it. h is nil unless the set
-// serves the scope. mine is false if the Node must leave the scope alone, and settled if there is nothing to repeat.
-func (s *replicaSet) reconcile(ctx context.Context, l listing.Listing, h *hosted) (mine, settled bool) {
-	if s == nil || len(s.node.regions.setCatalog().sets) == 0 {
+// reconcile does what the directory wants of this set for one scope, before the owner joins or leaves it. h is nil unless the set
+// serves the scope. mine is false if the owner must leave the scope alone, and settled if there is nothing to repeat.
+func (s *replicaSet) reconcile(ctx context.Context, l listing.Listing, h Scope) (mine, settled bool) {
+	if s == nil || len(s.catalog().sets) == 0 {
 		return !s.isFurther(), true
 	}
 	if s.dropIfSuperseded(ctx, l, h) {
 		return false, false
 	}
-	if h == nil && (!s.mayAdopt(l) || !l.Locations[s.node.cfg.Location.Name]) {
+	if h == nil && (!s.mayAdopt(l) || !l.Locations[s.location.Name]) {
 		return false, s.reclaim(ctx, l) == nil
 	}
 	if h == nil && !s.isFurther() {
@@ -150,15 +149,14 @@ func (s *replicaSet) reconcile(ctx context.Context, l listing.Listing, h *hosted
 
 // assignJoin chooses the set that joins a scope which another location has created. It runs on the first set.
 func (s *replicaSet) assignJoin(ctx context.Context, l listing.Listing) (stays bool, err error) {
-	n := s.node
-	a := l.AssignmentAt(n.cfg.Location.Name)
-	if _, registered, err := n.registry.Fabric(l.ID); err != nil || registered || a.Set == s.name || a.Set == lostSet || a.Set == orphanedSet || l.Name == registry.SystemID {
+	a := l.AssignmentAt(s.location.Name)
+	if _, registered, err := s.registry.Fabric(l.ID); err != nil || registered || a.Set == s.name || a.Set == lostSet || a.Set == orphanedSet || l.Name == registry.SystemID {
 		return true, err
 	}
 	name, join := registry.FabricName{Tenant: l.Tenant, Name: l.Name}, s.measureJoin(ctx, l)
 	s.placing.Lock()
 	defer s.placing.Unlock()
-	if a.Self, err = n.lastIdentity(l.ID, l); err != nil {
+	if a.Self, err = s.lastIdentity(l.ID, l); err != nil {
 		return false, err
 	}
 	if a.Set, a.Epoch = s.chooseSet(ctx, name, join.bytes), a.Epoch+1; a.Set == "" {

@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/cluster/listing"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/location/local"
 	"github.com/selvedge-db/selvedge/internal/location/registry"
 )
 
@@ -40,7 +40,7 @@ func (p *passiveCopy) promoteIfBest(ctx context.Context, listedEpoch uint64) err
 	if status.Partial {
 		return p.remove()
 	}
-	core, err := fabric.OpenCore(s.node.db, fabric.Options{Number: p.reg.Number, Random: s.node.env.Rand.Uint64, Mixed: true})
+	core, err := fabric.OpenCore(s.db, fabric.Options{Number: p.reg.Number, Random: s.env.Rand.Uint64, Mixed: true})
 	if err != nil {
 		return err
 	}
@@ -53,7 +53,7 @@ func (p *passiveCopy) promoteIfBest(ctx context.Context, listedEpoch uint64) err
 		}
 	}
 	// A set with an outdated directory may have been replaced, or have missed the promotion of another copy.
-	catalog := s.node.regions.setCatalog()
+	catalog := s.catalog()
 	if !s.mayJoin() || !catalog.awaitsPromotion(p.reg.FabricName()) {
 		return errIdle
 	}
@@ -65,7 +65,7 @@ func (p *passiveCopy) promoteIfBest(ctx context.Context, listedEpoch uint64) err
 		err = p.prepareRejoin(reg, l, epoch)
 	}
 	if err != nil {
-		_ = s.node.delegator.restartOnError(err)
+		_ = s.owner.RestartOnError(err)
 		<-ctx.Done()
 	}
 	return nil
@@ -73,30 +73,30 @@ func (p *passiveCopy) promoteIfBest(ctx context.Context, listedEpoch uint64) err
 
 // promote takes a new replica id, because the lost set may have committed more. Reconciliation then lists this set.
 func (p *passiveCopy) promote(ctx context.Context, reg registry.Registration, epoch uint64) error {
-	s, n := p.set, p.set.node
+	s := p.set
 	if old := p.open.Swap(nil); old != nil {
-		_ = old.retireReplica() // it was only read
+		_ = old.Retire() // it was only read
 	}
-	if err := n.registry.Set(reg); err != nil {
+	if err := s.registry.Set(reg); err != nil {
 		return err
 	}
 	if err := p.copy.Restore(epoch); err != nil {
 		return err
 	}
-	if err := n.reincarnate(context.WithoutCancel(ctx), reg); err != nil {
+	if err := s.opener.Reincarnate(context.WithoutCancel(ctx), reg); err != nil {
 		return err
 	}
 	s.passives.CompareAndDelete(reg.FabricName(), p)
-	n.log.Warn("a fabric of a replaced or restored set continues from this set's passive copy", "fabric", reg.ID)
-	n.note(api.EventWarn, "fabric", reg.Tenant, "%s continues from the copy in set %s, which may lack the last writes of the replaced or restored set", reg.Name, s.name)
-	n.nudge()
+	s.log.Warn("a fabric of a replaced or restored set continues from this set's passive copy", "fabric", reg.ID)
+	s.location.Note(local.Warn, "fabric", reg.Tenant, "%s continues from the copy in set %s, which may lack the last writes of the replaced or restored set", reg.Name, s.name)
+	s.owner.Nudge()
 	return nil
 }
 
 // prepareRejoin turns the copy into an unfinished join that keeps its local data. Reconciliation then lists this set, and joins.
 func (p *passiveCopy) prepareRejoin(reg registry.Registration, l listing.Listing, epoch uint64) error {
-	s, n := p.set, p.set.node
-	last, err := n.lastIdentity(reg.ID, l)
+	s := p.set
+	last, err := s.lastIdentity(reg.ID, l)
 	if err == nil && p.open.Load() == nil {
 		err = p.openFabric()
 	}
@@ -104,23 +104,23 @@ func (p *passiveCopy) prepareRejoin(reg registry.Registration, l listing.Listing
 		return err
 	}
 	h := p.open.Load()
-	h.saveUnsent(h.fabric.Status().Stable.At(reg.Self))
+	h.SaveUnsent(h.Fabric().Status().Stable.At(reg.Self))
 	p.closeFabric()
-	if err := n.registry.Set(reg); err != nil { // a start after the next step joins as from a backup
+	if err := s.registry.Set(reg); err != nil { // a start after the next step joins as from a backup
 		return err
 	}
 	if err := p.copy.Restore(epoch); err != nil {
 		return err
 	}
-	reg.Self, reg.Replaces, reg.Nonce = 0, n.laterIdentity(reg.Self, last), fmt.Sprintf("%016x", n.env.Rand.Uint64())
+	reg.Self, reg.Replaces, reg.Nonce = 0, laterIdentity(s.systemSelf(), reg.Self, last), fmt.Sprintf("%016x", s.env.Rand.Uint64())
 	reg.Restored, reg.Joining, reg.KeepLocal, reg.Founders = false, true, true, l.LiveFounders()
-	if err := n.registry.Set(reg); err != nil {
+	if err := s.registry.Set(reg); err != nil {
 		return err
 	}
 	s.passives.CompareAndDelete(reg.FabricName(), p)
-	n.catalog.Add(1) // followers stop reading their replicas
-	n.note(api.EventWarn, "fabric", reg.Tenant, "%s keeps the local data of the copy in set %s, which may lack the last writes of the replaced set", reg.Name, s.name)
-	n.nudge()
+	s.scopes.Changed() // followers stop reading their replicas
+	s.location.Note(local.Warn, "fabric", reg.Tenant, "%s keeps the local data of the copy in set %s, which may lack the last writes of the replaced set", reg.Name, s.name)
+	s.owner.Nudge()
 	return nil
 }
 
@@ -129,7 +129,7 @@ func (s *replicaSet) placeOrphan(ctx context.Context, l listing.Listing, traces 
 	if slices.ContainsFunc(traces, func(t scopeTraces) bool { return t.Member || t.Complete || t.Follows }) {
 		return nil
 	}
-	a := l.AssignmentAt(s.node.cfg.Location.Name)
+	a := l.AssignmentAt(s.location.Name)
 	a.Set, a.Epoch = unassigned, a.Epoch+2
 	return s.assign(ctx, l, a)
 }

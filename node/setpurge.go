@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/regional"
@@ -15,7 +14,6 @@ import (
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/layout"
-	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/location/directory"
 	"github.com/selvedge-db/selvedge/internal/location/erasure"
 	"github.com/selvedge-db/selvedge/internal/location/local"
@@ -25,7 +23,6 @@ import (
 	"github.com/selvedge-db/selvedge/node/regioncall"
 	"github.com/selvedge-db/selvedge/replication/physical"
 	"github.com/selvedge-db/selvedge/store/kv/pebble"
-	"github.com/selvedge-db/selvedge/value"
 )
 
 // Any replica set may have a passive copy of a scope, a deleted one in its files, or salvage files. So a purge asks all of them.
@@ -117,7 +114,7 @@ func gatherFromSets[Request, Reply any](ctx context.Context, n *Node, method str
 		return []Reply{reply}, err
 	}
 	replies, errs := regionfeed.Each(n.regions.setCatalog().names(), func(set string) (Reply, error) {
-		if set == n.sets.name {
+		if set == n.sets.Name() {
 			return handler(ctx, request)
 		}
 		return callSet[Reply](ctx, n.sets, set, method, request)
@@ -137,10 +134,11 @@ func (p setPurger) handleFollowerCalls(conn *rpc.Conn) {
 	handleSetCall(conn, callRemovedMachines, p.removedInLocation)
 }
 
-func (p setPurger) handleCalls(conn *rpc.Conn) {
+// HandleCalls implements sets.Handler.
+func (p setPurger) HandleCalls(conn *rpc.Conn) {
 	handleSetCall(conn, callPurgeCopies, func(ctx context.Context, r scopePurge) (any, error) {
 		if err := p.purgeCopy(ctx, r); err != nil {
-			return nil, api.Fail(api.Overloaded, "set %s: %v", p.node.sets.name, err)
+			return nil, api.Fail(api.Overloaded, "set %s: %v", p.node.sets.Name(), err)
 		}
 		return nil, nil
 	})
@@ -188,14 +186,13 @@ func (p setPurger) purgeOthers(ctx context.Context, r scopePurge) ([]string, err
 	if reason := p.silentSet(); reason != "" { // the others would compact at each attempt
 		return nil, api.Fail(api.Overloaded, "%s", reason)
 	}
-	h, err := s.find(r.Scope)
+	c, err := s.servedCopy(r.Scope)
 	if err != nil {
 		return nil, err
 	}
-	if !slices.Contains(r.Sets, s.name) {
-		return nil, api.Fail(api.Overloaded, "the directory does not list set %s", s.name)
+	if !slices.Contains(r.Sets, s.Name()) {
+		return nil, api.Fail(api.Overloaded, "the directory does not list set %s", s.Name())
 	}
-	c := s.copies.Copy(h.reg.Number)
 	status := c.Status()
 	r.Position, r.Target = status.Position, status.Target
 	_, errs := callSets[any](ctx, s, s.otherNames(), callPurgeCopies, r)
@@ -214,44 +211,15 @@ func (p setPurger) purgeCopy(ctx context.Context, r scopePurge) error {
 	if unsent, _, err := registry.FirstUnsent(n.db, r.Scope.ID); err != nil || unsent != nil && len(r.Subjects) > 0 {
 		return cmp.Or(err, fmt.Errorf("it has transactions of an earlier incarnation: move %s there, so that they are committed again", r.Scope.Name))
 	}
-	passive, err := p.awaitDeletions(ctx, r)
+	passive, err := n.sets.awaitDeletions(ctx, r.Scope, r.Position, r.Target)
 	if err != nil {
 		return err
 	}
 	request := r.salvageRequest()
 	if passive != nil {
-		request = r.request(passive.reg.Number)
+		request = r.request(passive.Number)
 	}
 	return p.files().RunAndUnlist(ctx, request)
-}
-
-// awaitDeletions waits until this set has no copy of the scope, or returns one that has applied the deletions.
-func (p setPurger) awaitDeletions(ctx context.Context, r scopePurge) (*passiveCopy, error) {
-	n := p.node
-	ctx, cancel := context.WithTimeout(ctx, 2*passiveLease)
-	defer cancel()
-	if passive := n.sets.passive(r.Scope.name()); passive != nil && r.Target != n.sets.name {
-		passive.neededUntil.Store(0) // the lease of a cancelled move
-	}
-	for began := n.env.Clock.Monotonic(); ; {
-		if _, registered, err := n.registry.Fabric(r.Scope.ID); err != nil || !registered { // a deleted copy is listed as departed by then
-			return nil, err
-		}
-		if passive := n.sets.passive(r.Scope.name()); passive != nil && passive.reg.ID == r.Scope.ID &&
-			passive.copy.Status().HasOnlyStateFrom(r.Position, time.Duration(passive.verifiedAt.Load()) > began) {
-			return passive, nil
-		}
-		if env.Sleep(ctx, n.env.Clock, directory.CopyPollInterval) != nil {
-			return nil, fmt.Errorf("its copy of %s is neither current nor deleted yet", r.Scope.Name)
-		}
-	}
-}
-
-// formerSetKey is in the directory for each name of a removed or replaced set. No store of a set could keep that, as each can be lost.
-func formerSetKey(location, set string) string { return location + ":former:" + set }
-
-func recordFormerSet(location, set string) fabric.Write {
-	return fabric.NewWrite(fabric.Upsert, directory.LocationsCollection, formerSetKey(location, set), value.Object())
 }
 
 // removedInSet returns the former machines of this set, and the former sets in its directory.
@@ -264,7 +232,7 @@ func (p setPurger) removedInSet(context.Context, struct{}) ([]string, error) {
 	names := machine.RemovedNames(p.files().Machine, ids)
 	if n.sets.isFurther() {
 		for i, name := range names {
-			names[i] = n.sets.name + "/" + name
+			names[i] = n.sets.Name() + "/" + name
 		}
 	}
 	return local.InView(n.regions.system.Load().fabric, func(v *fabric.View) ([]string, error) {

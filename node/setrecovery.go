@@ -9,11 +9,12 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/machineroute"
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/cluster/listing"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/location/datafolder"
 	"github.com/selvedge-db/selvedge/internal/location/directory"
 	"github.com/selvedge-db/selvedge/internal/location/local"
 	"github.com/selvedge-db/selvedge/internal/location/registry"
@@ -52,7 +53,7 @@ func (s *replicaSet) beginRecovery(id registry.Identity, data string) error {
 		return s.salvageReplaced(id)
 	case !id.RestoredSet:
 	case s == nil:
-		return fmt.Errorf("%w: machine.name: missing: data folder %s is that of one replica set of several", ErrConfiguration, data)
+		return fmt.Errorf("%w: machine.name: missing: data folder %s is that of one replica set of several", datafolder.ErrConfiguration, data)
 	default:
 		s.recovery.undecided.Store(true)
 		s.recovery.waitFor("the other sets")
@@ -88,13 +89,18 @@ func (s *replicaSet) restored(name registry.FabricName) *restoredScope {
 	return r
 }
 
+// isRestoring reports whether a scope is in a backup that this set has not opened yet.
+func (s *replicaSet) isRestoring(scope machineroute.Fabric) bool {
+	return s.restored(registry.FabricName{Tenant: scope.Tenant, Name: scope.Name}) != nil
+}
+
 // withholds reports whether this set must neither join a scope that it does not have open, nor say that the scope is missing.
 func (s *replicaSet) withholds(name registry.FabricName) bool {
 	if s == nil {
 		return false
 	}
 	if rival, found := s.recovery.movedOn.Load(name); found {
-		listed, exists := s.node.regions.setCatalog().assigned[name]
+		listed, exists := s.catalog().assigned[name]
 		return exists && listed.Epoch < rival.(registry.ScopeClaim).Epoch
 	}
 	return s.isUndecided() || s.restored(name) != nil
@@ -102,7 +108,7 @@ func (s *replicaSet) withholds(name registry.FabricName) bool {
 
 // postpone leaves a restored scope to recoverScopes.
 func (s *replicaSet) postpone(reg registry.Registration) error {
-	core, err := fabric.OpenCore(s.node.db, fabric.Options{Number: reg.Number, Random: s.node.env.Rand.Uint64, Mixed: true})
+	core, err := fabric.OpenCore(s.db, fabric.Options{Number: reg.Number, Random: s.env.Rand.Uint64, Mixed: true})
 	if err != nil {
 		return err
 	}
@@ -114,45 +120,41 @@ func (s *replicaSet) postpone(reg registry.Registration) error {
 
 // recoverScopes opens the scopes of a restored set.
 func (s *replicaSet) recoverScopes(ctx context.Context) {
-	n := s.node
 	if !s.isUndecided() {
 		return
 	}
 	survey, err := s.decideClaims(ctx)
 	for ; err != nil; survey, err = s.decideClaims(ctx) {
-		if n.log.Debug("the restored scopes are not assigned yet", "error", err); env.Sleep(ctx, n.env.Clock, local.JoinRetry) != nil {
+		if s.log.Debug("the restored scopes are not assigned yet", "error", err); env.Sleep(ctx, s.env.Clock, local.JoinRetry) != nil {
 			return
 		}
 	}
-	if system := n.fabricByID(registry.SystemID); s.isFurther() {
-		reg := *system.registered.Load()
-		reg.Planet = survey.planet
-		system.registered.Store(&reg)
+	if s.isFurther() {
+		s.system.Load().open.Load().SetPlanetRestore(survey.planet)
 	}
 	s.recovery.undecided.Store(false)
 	s.recovery.waitFor("its fabrics to open")
-	n.nudge()
+	s.owner.Nudge()
 	if err := s.openRestored(ctx, survey); err == nil {
 		s.markLost(ctx)
 		s.recovery.reason.Store(nil)
 	} else if ctx.Err() == nil {
-		_ = n.delegator.restartOnError(err)
+		_ = s.owner.RestartOnError(err)
 	}
 }
 
 // decideClaims deletes the copies that lose, and lists those that win. It succeeds once the directory assigns this set no scope that
 // another set has won.
 func (s *replicaSet) decideClaims(ctx context.Context) (*claimSurvey, error) {
-	n := s.node
-	catalog := n.regions.setCatalog() // from before the survey, so that a move during it fails the assignment
+	catalog := s.catalog() // from before the survey, so that a move during it fails the assignment
 	survey := s.surveyClaims(ctx)
 	if len(survey.silent) > 0 {
 		if s.recovery.waitFor("set " + strings.Join(survey.silent, ", set ") + ": start each, or replace one that is lost for good") {
-			n.log.Warn(s.recoveryReason())
+			s.log.Warn(s.recoveryReason())
 		}
 		return nil, errSetUnreachable
 	}
-	regs, err := n.registry.Fabrics()
+	regs, err := s.registry.Fabrics()
 	kept := map[string]bool{}
 	for _, reg := range regs {
 		var failure error
@@ -173,8 +175,8 @@ func (s *replicaSet) decideClaims(ctx context.Context) (*claimSurvey, error) {
 		return nil, err
 	}
 	for _, name := range missing {
-		n.log.Warn("no set has a copy of a fabric to serve: it is lost, unless a passive copy or another location has it", "fabric", catalog.listings[name].ID)
-		n.note(api.EventWarn, "fabric", name.Tenant, "the backup of set %s lacks %s, which is lost unless another set or location has it", s.name, name.Name)
+		s.log.Warn("no set has a copy of a fabric to serve: it is lost, unless a passive copy or another location has it", "fabric", catalog.listings[name].ID)
+		s.location.Note(local.Warn, "fabric", name.Tenant, "the backup of set %s lacks %s, which is lost unless another set or location has it", s.name, name.Name)
 	}
 	return survey, nil
 }
@@ -182,9 +184,9 @@ func (s *replicaSet) decideClaims(ctx context.Context) (*claimSurvey, error) {
 func (s *replicaSet) decideClaim(ctx context.Context, reg registry.Registration, catalog *setCatalog, survey *claimSurvey) (kept bool, err error) {
 	own, listed := s.claimOf(reg), catalog.listed(reg.FabricName())
 	isUncontested := listed.Set == s.name && survey.best[reg.ID].Role == registry.RoleNone
-	if reg.Self == 0 && !reg.Passive && s.node.fabricByID(reg.ID) == nil { // an unfinished join, which reconciliation continues without an election
+	if reg.Self == 0 && !reg.Passive && s.scopes.ByID(reg.ID) == nil { // an unfinished join, which reconciliation continues without an election
 		if reg.Restored = false; isUncontested {
-			return false, s.node.registry.Set(reg)
+			return false, s.registry.Set(reg)
 		}
 		return false, s.deleteCopy(reg)
 	}
@@ -217,21 +219,21 @@ func (s *replicaSet) decideClaim(ctx context.Context, reg registry.Registration,
 		}
 	}
 	if reg.Role != registry.RoleServing {
-		s.node.note(api.EventWarn, "fabric", reg.Tenant, "%s continues from a copy in the backup of set %s, which did not serve it then: "+
+		s.location.Note(local.Warn, "fabric", reg.Tenant, "%s continues from a copy in the backup of set %s, which did not serve it then: "+
 			"if writes are missing, restore the set again with --include", reg.Name, s.name)
 	}
 	reg.Role = registry.RoleServing
-	return true, errors.Join(s.copies.Copy(reg.Number).Restore(a.Epoch), s.node.registry.Set(reg))
+	return true, errors.Join(s.copies.Copy(reg.Number).Restore(a.Epoch), s.registry.Set(reg))
 }
 
 // promotionOf returns the assignment that lets a running set continue from its passive copy, if that is newer than the backup, or "".
 func (s *replicaSet) promotionOf(reg registry.Registration, l listing.Listing, survey *claimSurvey) string {
 	switch {
-	case !l.Locations[s.node.cfg.Location.Name] || survey.newest[reg.ID] <= s.restored(reg.FabricName()).newest:
+	case !l.Locations[s.location.Name] || survey.newest[reg.ID] <= s.restored(reg.FabricName()).newest:
 		return ""
 	case reg.Alone || !s.mayBeElsewhere(l):
 		return lostSet
-	case survey.planet != nil || s.node.fabricByID(registry.SystemID).registered.Load().Planet != nil:
+	case survey.planet != nil || s.scopes.ByID(registry.SystemID).Registration().Planet != nil:
 		return "" // other locations may need the backup for their election, so the passive copy is salvaged instead
 	}
 	return orphanedSet
@@ -239,8 +241,7 @@ func (s *replicaSet) promotionOf(reg registry.Registration, l listing.Listing, s
 
 // openRestored keeps the order that restore.Elections needs.
 func (s *replicaSet) openRestored(ctx context.Context, survey *claimSurvey) error {
-	n := s.node
-	regs, err := n.registry.Fabrics()
+	regs, err := s.registry.Fabrics()
 	if err != nil {
 		return err
 	}
@@ -249,22 +250,22 @@ func (s *replicaSet) openRestored(ctx context.Context, survey *claimSurvey) erro
 			continue
 		}
 		for s.awaitsParent(reg, survey) {
-			if err := env.Sleep(ctx, n.env.Clock, directory.CopyPollInterval); err != nil {
+			if err := env.Sleep(ctx, s.env.Clock, directory.CopyPollInterval); err != nil {
 				return err
 			}
 		}
-		if err := n.elections.Resume(ctx, reg); err != nil {
+		if err := s.opener.ResumeRestored(ctx, reg); err != nil {
 			return err
 		}
 		s.recovery.waiting.Delete(reg.FabricName())
-		n.nudge()
+		s.owner.Nudge()
 	}
-	return n.registry.UpdateIdentity(func(id *registry.Identity) { id.RestoredSet = false })
+	return s.registry.UpdateIdentity(func(id *registry.Identity) { id.RestoredSet = false })
 }
 
 // awaitsParent reports whether the parent of a region is on its way from another set. The region's erasures need its definitions.
 func (s *replicaSet) awaitsParent(reg registry.Registration, survey *claimSurvey) bool {
-	catalog := s.node.regions.setCatalog()
+	catalog := s.catalog()
 	l, parent := catalog.listings[reg.FabricName()], catalog.listings[registry.FabricName{Tenant: reg.Tenant, Name: registry.RefOf(reg.Tenant, reg.Name).Fabric}]
 	if !l.Locations[catalog.location] || !parent.Locations[catalog.location] || survey.best[parent.ID].Role == registry.RoleNone {
 		return false

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 
@@ -8,6 +9,12 @@ import (
 	"github.com/selvedge-db/selvedge/api/functions"
 	"github.com/selvedge-db/selvedge/api/locationroute"
 	"github.com/selvedge-db/selvedge/api/machineroute"
+	"github.com/selvedge-db/selvedge/api/regional"
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/cluster/listing"
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/location/directory"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/internal/rpc"
 	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/node/regioncall"
@@ -28,7 +35,7 @@ type fromSetKey struct{}
 // location may lack this one's last writes.
 func (c regionCall) relayToSet(ctx context.Context, set string) ([]byte, error) {
 	s := c.node.sets
-	if s == nil || set == s.name || ctx.Value(fromSetKey{}) == c.scope() { // the sender finds the way again
+	if s == nil || set == s.Name() || ctx.Value(fromSetKey{}) == c.scope() { // the sender finds the way again
 		return nil, locationroute.ErrMoving
 	}
 	conn, err := c.awaitSet(ctx, set, c.scope().Name)
@@ -43,9 +50,9 @@ func (c regionCall) awaitSet(ctx context.Context, set, scope string) (conn *rpc.
 	ctx, cancel := context.WithTimeout(ctx, mesh.TimeLeft(ctx, realClock())*3/4)
 	defer cancel()
 	if c.Method == functions.FindResultMethod { // it precedes calls that do not need the set
-		conn, err = c.node.sets.links.connect(ctx, set)
+		conn, err = c.node.sets.connect(ctx, set)
 	} else {
-		conn, err = c.node.sets.links.await(ctx, set, scope)
+		conn, err = c.node.sets.await(ctx, set, scope)
 	}
 	if err != nil {
 		return nil, locationroute.RegionError(c.Region, "%s", api.AsError(err).Message)
@@ -60,7 +67,7 @@ func (c regionCall) retriesMove(ctx context.Context, err error) bool {
 }
 
 // serveRegionCall serves a call that another set has relayed.
-func (s *replicaSet) serveRegionCall(ctx context.Context, message []byte) ([]byte, error) {
+func (s setRegionCalls) serveRegionCall(ctx context.Context, message []byte) ([]byte, error) {
 	request, err := regioncall.Decode(message)
 	if err != nil {
 		return nil, err
@@ -73,4 +80,145 @@ func (s *replicaSet) serveRegionCall(ctx context.Context, message []byte) ([]byt
 	}
 	ctx, guard := locationroute.WithGuard(ctx, c.Key)
 	return regioncall.WithGuardReport(regioncall.EncodeReply(c.run(ctx)), guard), nil
+}
+
+// errOtherRouter declines a call whose key belongs to the router of another set.
+const errOtherRouter = locationroute.Declined("was not asked, because the region is moving to another set")
+
+// routerSet returns the set that must route the call, or "" for this one.
+func (c regionCall) routerSet(ctx context.Context, r *listedRegion) (set string) {
+	n, keyed, hasChoice := c.node, c.Key != "", len(r.nearest) > 1
+	switch {
+	case !keyed && !hasChoice || !n.sets.hasOthers() || c.adminHandler() != nil:
+		return ""
+	case r.Locations[c.From] || !keyed && n.fabricByID(r.ID) != nil:
+		if keyed && hasChoice {
+			set = n.routes.OtherSet(c.scope())
+		}
+	case keyed && hasChoice, locationroute.HasIdempotencyKey(c.Key): // a sole member's key matters once a second joins
+		set = registry.FirstSet
+	case n.sets.isFurther(): // the other calls go on without the first set, whose restart would forget them too
+		if _, err := n.sets.connect(ctx, registry.FirstSet); err == nil {
+			set = registry.FirstSet
+		}
+	}
+	if set == n.sets.Name() {
+		return ""
+	}
+	return set
+}
+
+// hasOtherRouter reports whether the call has an idempotency key that belongs to the router of another set.
+func (c regionCall) hasOtherRouter(ctx context.Context) bool {
+	if !locationroute.HasIdempotencyKey(c.Key) || !c.node.sets.hasOthers() {
+		return false
+	}
+	r, err := c.node.regions.find(c.ref())
+	return err == nil && c.routerSet(ctx, r) != ""
+}
+
+// routeAtSet returns again if the two sets disagree on the router, as they do for a moment during a move.
+func (c regionCall) routeAtSet(ctx context.Context, set string, r *listedRegion) (reply []byte, again bool, err error) {
+	if _, parent, err := c.callerVectors(); err == nil { // the first set may lack the parent
+		c.Parent = parent
+	}
+	scope := registry.SystemID
+	if r.Locations[c.From] {
+		scope = r.Name
+	}
+	conn, err := c.awaitSet(ctx, set, scope)
+	if err != nil {
+		return nil, false, err
+	}
+	c.Timeout = mesh.TimeLeft(ctx, realClock())
+	if reply, err = conn.Call(ctx, callRouteRegion, c.Encode()); err != nil {
+		return nil, false, c.inDoubt("set " + set)
+	}
+	if reply, err = regioncall.DecodeReply(reply); !isDeclined(err) {
+		return reply, false, err
+	}
+	again = cmp.Or(c.node.ctx.Err(), env.Sleep(ctx, c.node.env.Clock, directory.CopyPollInterval)) == nil
+	return nil, again, locationroute.RegionError(c.Region, "region %q is moving to another set", c.Region)
+}
+
+// serveRoute does not pass a call on, because two sets would send it to each other during a handover.
+func (s setRegionCalls) serveRoute(ctx context.Context, message []byte) ([]byte, error) {
+	request, err := regioncall.Decode(message)
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, request.Timeout)
+	defer cancel()
+	c := regionCall{request, s.node}
+	if r, err := s.node.regions.find(c.ref()); err == nil && c.routerSet(ctx, r) != "" {
+		return regioncall.EncodeReply(nil, errOtherRouter), nil
+	}
+	return regioncall.EncodeReply(c.route(ctx)), nil
+}
+
+// servingVector returns the version vector of the region from the set that serves it. If that is this one, it calls local.
+func (c regionCall) servingVector(ctx context.Context, local func() clock.Vector) (clock.Vector, error) {
+	n := c.node
+	if n.sets == nil || c.Region == "" || c.adminHandler() != nil {
+		return local(), nil
+	}
+	for scope := c.scope(); ; {
+		set := n.routes.OtherSet(scope)
+		if set == "" {
+			if vector := local(); n.routes.OtherSet(scope) == "" {
+				return vector, nil
+			}
+		} else if set != n.sets.Name() {
+			if _, err := c.awaitSet(ctx, set, scope.Name); err != nil {
+				return nil, err
+			}
+			if vector, err := callSet[clock.Vector](ctx, n.sets, set, callVector, c.Request); err == nil {
+				return vector, nil
+			}
+		}
+		if err := env.Sleep(ctx, n.env.Clock, directory.CopyPollInterval); err != nil {
+			return nil, err
+		}
+	}
+}
+
+const (
+	callRouteRegion = "region.route"
+	callVector      = "mesh.vector"
+)
+
+// setRegionCalls serves the calls to regions that other sets pass on.
+type setRegionCalls struct{ node *Node }
+
+// HandleCalls implements sets.Handler.
+func (s setRegionCalls) HandleCalls(conn *rpc.Conn) {
+	conn.Handle(methodRegion, s.serveRegionCall)
+	conn.Handle(callRouteRegion, s.serveRoute)
+	handleSetCall(conn, callVector, func(_ context.Context, r regioncall.Request) (clock.Vector, error) {
+		c := regionCall{r, s.node}
+		if vector := c.ownCopyVector(); s.node.routes.OtherSet(c.scope()) == "" {
+			return vector, nil
+		}
+		return nil, locationroute.ErrMoving
+	})
+}
+
+func (n *Node) setRouters() setRouters { return setRouters{n.sets, routedRegions{n.regions}} }
+
+// routedRegions implements sets.Regions.
+type routedRegions struct{ directory *regionDirectory }
+
+func (r routedRegions) Find(ref regional.Ref) (l listing.Listing, exists bool) {
+	if listed, _ := r.directory.find(ref); listed != nil {
+		return listed.Listing, true
+	}
+	return l, false
+}
+
+func (r routedRegions) Router(ref regional.Ref) *locationroute.Router {
+	return r.directory.routers.Of(ref)
+}
+
+func (r routedRegions) CopyVector(ref regional.Ref) clock.Vector {
+	return r.directory.newCall(ref, "", nil).ownCopyVector()
 }

@@ -50,11 +50,10 @@ func savedListings(r registry.Registry) (map[string]savedListing, error) {
 
 // saveListings reads a copy of the system fabric, if that is about to be replaced.
 func (s *replicaSet) saveListings(system registry.Registration) error {
-	n := s.node
 	if !system.Joining || s.copies.Copy(system.Number).Status().Partial {
 		return nil
 	}
-	regs, err := n.registry.Fabrics()
+	regs, err := s.registry.Fabrics()
 	if err != nil {
 		return err
 	}
@@ -62,15 +61,15 @@ func (s *replicaSet) saveListings(system registry.Registration) error {
 	for _, reg := range regs {
 		needed[reg.FabricName()], needed[registry.FabricName{Tenant: reg.Tenant, Name: registry.RefOf(reg.Tenant, reg.Name).Fabric}] = true, true
 	}
-	saved, err := savedListings(n.registry)
+	saved, err := savedListings(s.registry)
 	if err != nil {
 		return err
 	}
 	tenants := tenantCreations{}
-	if err := directory.EachStored(n.registry, system, reserved.Tenants, tenants.add); err != nil {
+	if err := directory.EachStored(s.registry, system, reserved.Tenants, tenants.add); err != nil {
 		return err
 	}
-	err = directory.EachStored(n.registry, system, directory.FabricsCollection, func(key string, doc value.Value) {
+	err = directory.EachStored(s.registry, system, directory.FabricsCollection, func(key string, doc value.Value) {
 		if l := listing.Of(key, doc); l.Lives() && needed[registry.FabricName{Tenant: l.Tenant, Name: l.Name}] && saved[key].Document == nil {
 			saved[key] = savedListing{value.AppendJSON(nil, doc), tenants[l.Tenant]}
 		}
@@ -78,49 +77,48 @@ func (s *replicaSet) saveListings(system registry.Registration) error {
 	if err != nil {
 		return err
 	}
-	return n.registry.Put(savedListingsKey, saved)
+	return s.registry.Put(savedListingsKey, saved)
 }
 
 // relistSaved runs before the scopes open, and waits for the first set if it has something to write.
 func (s *replicaSet) relistSaved(ctx context.Context) error {
-	n := s.node
-	saved, err := savedListings(n.registry)
+	saved, err := savedListings(s.registry)
 	if err != nil || len(saved) == 0 {
 		return err
 	}
 	for {
 		writes, err := s.missingListings(saved)
 		if err == nil && len(writes) == 0 {
-			return n.registry.Put(savedListingsKey, struct{}{})
+			return s.registry.Put(savedListingsKey, struct{}{})
 		}
 		if err == nil {
-			_, err = systemPrimary{n.fabricByID(registry.SystemID).remote.passive}.Commit(ctx, writes)
+			_, err = systemPrimary{s.system.Load()}.Commit(ctx, writes)
 		}
-		n.log.Warn("the directory of the first set is older than this set, which lists its fabrics again", "fabrics", len(writes), "error", err)
-		if err := env.Sleep(ctx, n.env.Clock, local.JoinRetry); err != nil {
+		s.log.Warn("the directory of the first set is older than this set, which lists its fabrics again", "fabrics", len(writes), "error", err)
+		if err := env.Sleep(ctx, s.env.Clock, local.JoinRetry); err != nil {
 			return err
 		}
 	}
 }
 
 func (s *replicaSet) missingListings(saved map[string]savedListing) (writes []fabric.Write, err error) {
-	here := s.node.cfg.Location.Name
+	here := s.location.Name
 	stored, generations := map[string]listing.Listing{}, map[registry.FabricName]uint64{}
-	err = s.node.regions.reader().Each(directory.FabricsCollection, func(d fabric.Document, doc value.Value) {
+	err = s.location.Directory().Each(directory.FabricsCollection, func(d fabric.Document, doc value.Value) {
 		l := listing.Of(d.Key, doc)
 		l.Rev = d.Rev()
 		name := registry.FabricName{Tenant: l.Tenant, Name: l.Name}
 		stored[d.Key], generations[name] = l, max(generations[name], l.Generation())
 	})
 	tenants := tenantCreations{}
-	err = errors.Join(err, s.node.regions.reader().Each(reserved.Tenants, func(d fabric.Document, doc value.Value) { tenants.add(d.Key, doc) }))
+	err = errors.Join(err, s.location.Directory().Each(reserved.Tenants, func(d fabric.Document, doc value.Value) { tenants.add(d.Key, doc) }))
 	for key, one := range saved {
 		doc, failure := value.Parse(one.Document, value.Limits{Bytes: len(one.Document)})
 		err = errors.Join(err, failure)
 		old, now := listing.Of(key, doc), stored[key]
 		isKnown := func(o clock.Origin) bool { return now.Founders[o] != "" || now.Dropped[o] }
 		switch a := old.AssignmentAt(here); {
-		case old.Tenant != s.node.tenant && tenants[old.Tenant] != one.TenantCreatedAt: // a later tenant of that name must not get it
+		case old.Tenant != s.directory.Tenant() && tenants[old.Tenant] != one.TenantCreatedAt: // a later tenant of that name must not get it
 		case generations[registry.FabricName{Tenant: old.Tenant, Name: old.Name}] > old.Generation():
 		case old.Generation() > 0 && !slices.ContainsFunc(old.LiveFounders(), isKnown):
 			writes = append(writes, fabric.NewWrite(fabric.UpsertPatch, directory.FabricsCollection, key, doc))
@@ -144,11 +142,11 @@ type savedSets struct {
 }
 
 // saveSets precedes the end of the location's membership of a fabric.
-func (s *replicaSet) saveSets(h *hosted) error {
-	if h.reg.ID != registry.SystemID || !s.hasOthers() {
+func (s *replicaSet) saveSets(h Scope) error {
+	if h.Named().ID != registry.SystemID || !s.hasOthers() {
 		return nil
 	}
-	return s.node.registry.Put(savedSetsKey, savedSets{h.fabric.Status().Self, s.node.regions.setCatalog().sets})
+	return s.registry.Put(savedSetsKey, savedSets{h.Fabric().Status().Self, s.catalog().sets})
 }
 
 // relistSets writes those sets back. It returns false while no scope may be joined.
@@ -156,26 +154,25 @@ func (s *replicaSet) relistSets(ctx context.Context) (done bool) {
 	if s == nil {
 		return true
 	}
-	n := s.node
 	var saved savedSets
-	data, found, err := n.db.Get(savedSetsKey)
+	data, found, err := s.db.Get(savedSetsKey)
 	if found {
 		err = json.Unmarshal(data, &saved)
 	}
-	if err == nil && (len(saved.Sets) == 0 || saved.Self == n.fabricByID(registry.SystemID).fabric.Status().Self) {
+	if err == nil && (len(saved.Sets) == 0 || saved.Self == s.directory.System().Status().Self) {
 		return true
 	}
 	for name, record := range saved.Sets {
-		if _, listed := n.regions.setCatalog().sets[name]; !listed && name != s.name {
+		if _, listed := s.catalog().sets[name]; !listed && name != s.name {
 			_, failure := s.admit(ctx, attachSetRequest{Set: name, Record: record, Encrypted: true}) // its encryption was checked when it was added
 			err = errors.Join(err, failure)
 		}
 	}
 	if err == nil {
-		err = n.registry.Put(savedSetsKey, savedSets{})
+		err = s.registry.Put(savedSetsKey, savedSets{})
 	}
 	if err != nil {
-		n.log.Warn("this location joins no fabric until the sets that it had before its eviction are listed again", "error", err)
+		s.log.Warn("this location joins no fabric until the sets that it had before its eviction are listed again", "error", err)
 	}
 	return err == nil
 }

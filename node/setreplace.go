@@ -3,21 +3,15 @@ package node
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
-	"slices"
-	"strings"
 
-	"github.com/selvedge-db/selvedge/api"
-	"github.com/selvedge-db/selvedge/cluster/eviction"
 	"github.com/selvedge-db/selvedge/cluster/listing"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/location/directory"
+	"github.com/selvedge-db/selvedge/internal/location/local"
 	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/mesh"
-	"github.com/selvedge-db/selvedge/node/regioncall"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -28,53 +22,12 @@ import (
 //
 // The record of a replaced first set has no id. The next first set then keeps the further sets, which it otherwise retires.
 
-// methodReplaceSet passes an api.Eviction to the location of the set, which knows best whether it runs and what it has served.
-const methodReplaceSet = "replace-set"
-
 // unassigned is no valid name of a set, so the first set chooses another.
 const unassigned = "-"
 
 var errSetReplaced = errors.New("this set was replaced, and its data is outdated: leave it stopped, or start it with an empty data folder")
 
 func replacedSetKey(location, id string) string { return location + ":replaced:" + id }
-
-// replaceSet is EvictFromPlanet for one set.
-func (e *evictor) replaceSet(ctx context.Context) (fabrics []api.EvictedFabric, err error) {
-	n, location, set := e.node, e.request.Locations[0], e.request.Set
-	isHere, system := location == n.cfg.Location.Name, n.fabricByID(registry.SystemID).fabric
-	if !isHere && set != registry.FirstSet {
-		return e.askLocation(ctx, location)
-	}
-	catalog := &setCatalog{location: location}
-	if catalog.sets, err = readSets(system, location); err != nil {
-		return nil, err
-	}
-	if _, exists := catalog.sets[set]; !exists {
-		return nil, api.Fail(api.BadParameter, "location %s has no set %.64q, or only one set: correct the name, or leave it out to replace the location", location, set)
-	}
-	if isHere && (set == registry.FirstSet || n.sets != nil && n.shared.owned.Machine.Sets().IsUp(set)) {
-		return nil, api.Fail(api.Refused, "set %s of location %s is running: only a set that is lost for good can be replaced", set, location)
-	}
-	writes, err := e.planSet(ctx, catalog)
-	if err != nil || e.request.DryRun {
-		return e.result(), err
-	}
-	if set == registry.FirstSet { // before the eviction, which lets its successor join
-		vacate := fabric.NewWrite(fabric.UpsertPatch, directory.LocationsCollection, mesh.Endpoint(location, set), value.Object().With("id", value.String("")))
-		writes = append(writes, vacate, recordFormerSet(location, set))
-		if id := catalog.sets[set].ID; id != "" { // a repeated request finds none
-			writes = append(writes, fabric.NewWrite(fabric.Upsert, directory.LocationsCollection, replacedSetKey(location, id), value.Object()))
-		}
-		if _, err := system.Commit(ctx, fabric.Transaction{Writes: writes}); err != nil {
-			return nil, err
-		}
-		return e.result(), e.run(ctx)
-	}
-	if err := e.run(ctx); err != nil {
-		return nil, err
-	}
-	return e.result(), n.retireSets(ctx, map[string]setRecord{set: catalog.sets[set]}, writes)
-}
 
 // reassign returns the write that takes a scope from its set, and gives it to lostSet, orphanedSet or unassigned.
 func reassign(l listing.Listing, location, to string) fabric.Write {
@@ -89,139 +42,48 @@ func reassign(l listing.Listing, location, to string) fabric.Write {
 	return write
 }
 
-func (e *evictor) askLocation(ctx context.Context, location string) (fabrics []api.EvictedFabric, err error) {
-	reply, err := e.call(ctx, location, methodReplaceSet, e.request)
-	if err != nil {
-		return nil, api.Fail(api.Refused, "location %s has not confirmed the replacement of its set %s: %v", location, e.request.Set, err).
-			WithHelp("Repeat the request when its first set runs. If that is lost too, replace it first.")
+// vacateFirstSet returns the writes that let a new first set take the place of a lost one. A repeated request finds no id.
+func vacateFirstSet(location, id string) []fabric.Write {
+	noID := value.Object().With("id", value.String(""))
+	writes := []fabric.Write{fabric.NewWrite(fabric.UpsertPatch, directory.LocationsCollection, mesh.Endpoint(location, registry.FirstSet), noID),
+		recordFormerSet(location, registry.FirstSet)}
+	if id != "" {
+		writes = append(writes, fabric.NewWrite(fabric.Upsert, directory.LocationsCollection, replacedSetKey(location, id), value.Object()))
 	}
-	if reply, err = regioncall.DecodeReply(reply); err == nil {
-		err = json.Unmarshal(reply, &fabrics)
-	}
-	return fabrics, err
-}
-
-func (n *Node) answerReplaceSet(ctx context.Context, body []byte) ([]byte, error) {
-	var request api.Eviction
-	if err := json.Unmarshal(body, &request); err != nil || !n.started.Load() || n.sets.isFurther() || !slices.Equal(request.Locations, []string{n.cfg.Location.Name}) {
-		return nil, errors.New("its first set is starting, or has another address")
-	}
-	fabrics, err := n.EvictFromPlanet(ctx, request)
-	reply, _ := json.Marshal(fabrics) // it always encodes
-	return regioncall.EncodeReply(reply, err), nil
-}
-
-// planSet is plan for the scopes of one set. It returns the writes that take them from the set.
-func (e *evictor) planSet(ctx context.Context, catalog *setCatalog) (writes []fabric.Write, err error) {
-	remaining := e.surveySurvivors(ctx, catalog) // first, because a source forgets a handover once it is listed
-	listings, err := e.node.listings()
-	if err != nil {
-		return nil, err
-	}
-	fabrics := e.fabricsInScope(listings)
-	survey := e.survey(ctx, fabrics)
-	delete(survey.Reports, catalog.location)
-	e.silentSets, e.localLosses = remaining.silent, map[string]string{}
-	isAffected := func(l listing.Listing) bool {
-		_, survives := remaining.Report.Replicas[l.ID]
-		set := cmp.Or(remaining.HandedTo[l.ID], catalog.listedIn(l).Set)
-		// The record of a first set loses its id at the first attempt, after which a repeated request finds the longer name.
-		isVacated := catalog.sets[e.request.Set].ID == "" && strings.HasPrefix(set, e.request.Set+formerTargetSeparator)
-		return !survives && (set == e.request.Set || isVacated)
-	}
-	for _, r := range survey.Reports { // a silent set elsewhere matters only if it shares a scope
-		maps.DeleteFunc(r.Unknown, func(id string, _ string) bool { return !isAffected(listings[id]) })
-	}
-	reasons := survey.Objections()
-	refused := len(reasons) > 0
-	for _, l := range fabrics {
-		if !isAffected(l) {
-			continue
-		}
-		step := survey.Plan(l.ID, l.Locations)
-		switch {
-		case l.Name == registry.SystemID: // only the first set can serve it
-		case step.Outcome == eviction.Lost:
-			if writes = append(writes, reassign(l, catalog.location, lostSet)); remaining.Copies[l.ID] {
-				step.Outcome = eviction.Kept
-			}
-		case l.Locations[catalog.location]:
-			writes = append(writes, reassign(l, catalog.location, orphanedSet))
-		case e.request.Set != registry.FirstSet:
-			writes = append(writes, reassign(l, catalog.location, unassigned))
-		}
-		if step.Outcome != "" {
-			e.steps = append(e.steps, evictionStep{step, l})
-			e.localLosses[l.ID] = e.describeLocalLoss(l, remaining.Copies[l.ID])
-			refused = refused || step.Outcome == eviction.Blocked
-		}
-	}
-	if refused {
-		return nil, api.Fail(api.Refused, "%s", strings.Join(append(reasons, e.warnings(e.steps)...), "; "))
-	}
-	return writes, nil
-}
-
-// describeLocalLoss says what other locations cannot bring back of a scope. They do not even have the names of local data.
-func (e *evictor) describeLocalLoss(l listing.Listing, hasCopy bool) string {
-	const advice = "To keep them, restore the set from a backup instead of replacing it"
-	const ifCutOff = "A set that is only cut off goes on acknowledging writes, and saves them in salvage files when it returns"
-	title := e.describeFabric(l) + " at " + e.request.Locations[0]
-	switch {
-	case hasCopy && l.Name == registry.SystemID:
-		return fmt.Sprintf("%s gets its local collections of documents and its local subscriptions of global streams back from another set. Its local streams and "+
-			"time series go only to a salvage file there. The subscriptions of local streams, MQTT sessions and the state of local pipelines are lost. %s", title, advice)
-	case hasCopy:
-		return fmt.Sprintf("%s keeps the local data of a copy in another set, which may lack the last unreplicated writes. %s", title, ifCutOff)
-	}
-	doubt := ""
-	if len(e.silentSets) > 0 {
-		doubt = fmt.Sprintf(", unless a set that does not answer (%s) has a copy", strings.Join(e.silentSets, ", "))
-	}
-	return fmt.Sprintf("%s loses its local collections, local streams, local subscriptions, MQTT sessions and unreplicated writes%s. "+
-		"Only the lost set knows whether it has any. %s. %s", title, doubt, advice, ifCutOff)
-}
-
-// runningTargets returns the targets of an eviction that this location hears from. If set is not empty, only that set counts.
-func (n *Node) runningTargets(targets []string, set string) []string {
-	if set == "" {
-		return filterUp(targets, n.fabricByID(registry.SystemID).heard())
-	}
-	endpoint := registry.EndpointOf(targets[0], set)
-	if slices.ContainsFunc(n.transport.Peers(), func(p mesh.PeerStatus) bool { return p.Name == endpoint && p.State == "up" }) {
-		return []string{endpoint}
-	}
-	return nil
+	return writes
 }
 
 // retireSets takes sets of this location out of the directory for good, together with the writes that reassign their scopes.
-func (n *Node) retireSets(ctx context.Context, sets map[string]setRecord, writes []fabric.Write) error {
-	location := n.cfg.Location.Name
+func retireSets(ctx context.Context, system *fabric.Fabric, location string, sets map[string]setRecord, writes []fabric.Write) error {
 	for name, r := range sets {
 		writes = append(writes, fabric.NewWrite(fabric.Remove, directory.LocationsCollection, mesh.Endpoint(location, name), value.Null()),
 			fabric.NewWrite(fabric.Upsert, directory.LocationsCollection, replacedSetKey(location, r.ID), value.Object()), recordFormerSet(location, name))
 	}
-	_, err := n.fabricByID(registry.SystemID).fabric.Commit(ctx, fabric.Transaction{Writes: writes})
+	_, err := system.Commit(ctx, fabric.Transaction{Writes: writes})
 	return err
 }
 
-// areOfPredecessor reports whether the sets in the directory are those of an earlier location with this name.
-func (n *Node) areOfPredecessor(sets map[string]setRecord) bool {
-	if sets[registry.FirstSet].ID == "" || n.sets.isFurther() || n.shared.follower != nil {
+// areOfPredecessor reports whether the sets in the directory are those of an earlier location with this name. r is the registry of
+// the first set.
+func areOfPredecessor(r registry.Registry, sets map[string]setRecord) bool {
+	if sets[registry.FirstSet].ID == "" {
 		return false
 	}
-	id, _, _ := n.registry.Identity() // a store without an id, such as an old backup, keeps the sets
+	id, _, _ := r.Identity() // a store without an id, such as an old backup, keeps the sets
 	return id.SetID != "" && id.SetID != sets[registry.FirstSet].ID
 }
 
-// retirePredecessor lets a new location start with other sets than the last one of its name.
-func (n *Node) retirePredecessor(ctx context.Context) error {
-	location := n.cfg.Location.Name
-	sets, err := readSets(n.fabricByID(registry.SystemID).fabric, location)
-	if err != nil || !n.areOfPredecessor(sets) {
+// retirePredecessor lets a new location start with other sets than the last one of its name. Only the first set does that.
+func retirePredecessor(ctx context.Context, here *local.Location, set string) error {
+	if set != registry.FirstSet {
+		return nil
+	}
+	d, location := here.Directory(), here.Name
+	sets, err := readSets(d.System, location)
+	if err != nil || !areOfPredecessor(here.Registry, sets) {
 		return err
 	}
-	listings, err := n.listings()
+	listings, err := d.Listings()
 	if err != nil {
 		return err
 	}
@@ -231,14 +93,21 @@ func (n *Node) retirePredecessor(ctx context.Context) error {
 			writes = append(writes, reassign(l, location, unassigned))
 		}
 	}
-	return n.retireSets(ctx, sets, writes)
+	return retireSets(ctx, d.System, location, sets, writes)
 }
 
 // ensureSetID gives the store an id unless it has one. That is the given one, or else a random one.
-func (n *Node) ensureSetID(given string) error {
-	return n.registry.UpdateIdentity(func(id *registry.Identity) {
+func ensureSetID(here *local.Location, given string) error {
+	return here.Registry.UpdateIdentity(func(id *registry.Identity) {
 		if id.SetID = cmp.Or(id.SetID, given); id.SetID == "" {
-			id.SetID = fmt.Sprintf("%016x", n.env.Rand.Uint64())
+			id.SetID = fmt.Sprintf("%016x", here.Env.Rand.Uint64())
 		}
 	})
+}
+
+// formerSetKey is in the directory for each name of a removed or replaced set. No store of a set could keep that, as each can be lost.
+func formerSetKey(location, set string) string { return location + ":former:" + set }
+
+func recordFormerSet(location, set string) fabric.Write {
+	return fabric.NewWrite(fabric.Upsert, directory.LocationsCollection, formerSetKey(location, set), value.Object())
 }

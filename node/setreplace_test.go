@@ -21,8 +21,8 @@ import (
 // Sets and locations may run different versions.
 func TestMessagesAboutReplacedSets(t *testing.T) {
 	t.Parallel()
-	for got, want := range map[string]string{methodEnableSets: "enable-sets", methodReplaceSet: "replace-set", methodIsReplaced: "is-set-replaced",
-		methodSurveySet: "survey-set", callTraces: "members.traces", callStranded: "members.stranded", callNotesVersion: "dropped.version",
+	for got, want := range map[string]string{methodIsReplaced: "is-set-replaced",
+		methodSurveySet: "survey-set", callTraces: "members.traces", callStranded: "members.stranded",
 		callCreateLocal: "system.create-local", callFillLocal: "system.fill-local", callReturnSubscription: "system.return-subscription"} {
 		if got != want {
 			t.Errorf("the call %s is now named %s", want, got)
@@ -85,18 +85,18 @@ func TestStoredRecordsOfReplacedSets(t *testing.T) {
 // The directory's copy can still name the replaced set when a tenant's system fabric has been copied from the successor.
 func TestCopyOfASystemFabricIsMarkedWithItsSource(t *testing.T) {
 	t.Parallel()
-	s := &replicaSet{node: &Node{registry: registry.New(memory.New(memory.Options{}))}}
+	s := &replicaSet{registry: registry.New(memory.New(memory.Options{}))}
 	p := &passiveCopy{set: s, reg: registry.Registration{ID: "acme", Tenant: "acme", Name: registry.SystemID, Number: 2, Passive: true}}
 	want := func(id string, failure error) {
 		t.Helper()
-		if reg, _, err := s.node.registry.Fabric(p.reg.ID); failure != nil || err != nil || reg.FirstSetID != id {
+		if reg, _, err := s.registry.Fabric(p.reg.ID); failure != nil || err != nil || reg.FirstSetID != id {
 			t.Fatalf("the mark is %q, want %q: %v, %v", reg.FirstSetID, id, failure, err)
 		}
 	}
 	hear := func(set string, replica clock.Origin) error {
 		return p.noteSource(7, &scopeState{Fabric: fabric.Report{Self: replica}, SetID: set})
 	}
-	want("", s.node.registry.Set(p.reg))
+	want("", s.registry.Set(p.reg))
 	want("x", s.rememberFirstSet("x"))
 	want("y", hear("y", 7))
 	want("y", s.rememberFirstSet("x"))

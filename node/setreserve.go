@@ -5,7 +5,6 @@ import (
 
 	"github.com/selvedge-db/selvedge/cluster/listing"
 	"github.com/selvedge-db/selvedge/fabric"
-	"github.com/selvedge-db/selvedge/internal/location/registry"
 )
 
 // A first set whose disk is at its reserve refuses writes to the directory. Yet it gets room back only when the directory has a new
@@ -20,12 +19,12 @@ type assignRequest struct {
 }
 
 func (s *replicaSet) serveAssign(ctx context.Context, r assignRequest) (any, error) {
-	write := listingPatch(r.Key, r.Assignment.Patch(s.node.cfg.Location.Name))
+	write := listingPatch(r.Key, r.Assignment.Patch(s.location.Name))
 	write.IfRev = r.Rev
 	return nil, s.commitDirectory(ctx, write)
 }
 
 func (s *replicaSet) commitDirectory(ctx context.Context, writes ...fabric.Write) error {
-	_, err := s.node.fabricByID(registry.SystemID).fabric.Commit(ctx, fabric.Transaction{Writes: writes, UseReserve: true})
+	_, err := s.directory.System().Commit(ctx, fabric.Transaction{Writes: writes, UseReserve: true})
 	return err
 }

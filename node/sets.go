@@ -1,7 +1,9 @@
 package node
 
 import (
+	"cmp"
 	"context"
+	"log/slog"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -9,82 +11,48 @@ import (
 
 	"github.com/selvedge-db/selvedge/api/machineroute"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/location/local"
 	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/internal/rpc"
 	"github.com/selvedge-db/selvedge/internal/waitlock"
 	"github.com/selvedge-db/selvedge/replication/physical"
+	"github.com/selvedge-db/selvedge/store/kv"
 )
-
-// A location can be several replica sets, each a Raft group of machines with its own store, whose owner runs a Node. One set serves
-// each scope (a fabric, region or shard), and is the location's only member of it. The first set serves the system fabrics.
-//
-// A set has passive copies of what it needs and does not serve: the system fabric, the parents of its regions, and the scope of a move
-// towards it. Package physical keeps them equal to the serving copies.
-//
-//	setdirectory.go   which sets exist, and which one serves a scope
-//	setlinks.go       calls between the owners of sets
-//	setjoin.go        the start of a further set
-//	setbackup.go      a backup of all sets
-//	setclaims.go      the start of a set whose store is older than the others
-//	setrecovery.go    the start of a restored set
-//	setrelist.go      scopes and sets that an older directory lacks
-//	setlost.go        scopes that no set has after a restore
-//	setsystem.go      writes of a further set to the system fabric
-//	setaccounts.go    its reports of usage and audit entries
-//	setrouter.go      its calls to regions at other locations
-//	setregions.go     calls to the regions of other sets
-//	setrelay.go       calls of other locations
-//	setclocks.go      their clocks
-//	peersets.go       the sets of other locations
-//	tenure.go         frames to and from those
-//	setpassive.go     passive copies
-//	setsource.go      the serving side of those
-//	setpurge.go       the purge of erased data in all sets
-//	setdropnotes.go   what dropped regions have left in them
-//	setnotecopies.go  the copies of that in each set
-//	setmove.go        moves, at their source
-//	setoffer.go       moves, at their target
-//	setplacement.go   the set of a new scope
-//	setjoinsizes.go   the disk that joins will take
-//	setadmin.go       the requests of operators
-//	setmonitor.go     the state of all sets
-//	setbalancer.go    moves that even out the sets
-//	setdrain.go       emptying and removing a set
-//	setreserve.go     writes to the directory on a nearly full disk
-//	sethealth.go      warnings and metrics
-//	sethistory.go     the events and metric history of all sets
-//	setscopes.go      lists, drops and replica ids across sets
-//	setorders.go      changes of the members of a scope
-//	setsurvey.go      the location's answer to a survey
-//	setleave.go       leaving the planet
-//	setreplace.go     replacing a lost set
-//	setsurvivors.go   what the other sets have of its scopes
-//	setfence.go       keeping it from serving again
-//	setsalvage.go     copies that would take newer data with them
-//	setlocal.go       the local collections of a replaced first set
-//	setpromote.go     passive copies that outlive it
 
 // replicaSet is the state that the owner of a set has about the others. It is nil on a follower, and in a location of one machine.
 type replicaSet struct {
-	node   *Node
-	name   string
-	copies *physical.Store
-	links  setLinks
+	cfg  setConfig
+	name string
+	ctx  context.Context // ends when the owner stops
+
+	location *local.Location
+	env      env.Env
+	wall     env.Clock // the machine's own, which the deadlines of contexts use
+	log      *slog.Logger
+	db       Store
+	registry registry.Registry
+	copies   *physical.Store
+	links    setLinks
+
+	owner     Owner
+	scopes    Scopes
+	directory Directory
+	opener    Opener
+	mover     Mover
+	members   Members
+	network   Network
 
 	tenures atomic.Uint64 // the number of the last tenure
-
-	notesVersion atomic.Uint64 // see callNotesVersion
 
 	holds    handoverHolds
 	recovery setRecovery
 	fence    setFence
 
-	accounts setAccounts
-	marks    systemMarks
+	marks systemMarks
 
-	passives sync.Map       // registry.FabricName to *passiveCopy
-	mu       waitlock.Mutex // held while a passive copy is added or removed
-	expiring waitlock.Mutex // held by droppedStore.expire
+	passives sync.Map                    // registry.FabricName to *passiveCopy
+	mu       waitlock.Mutex              // held while a passive copy is added or removed
+	system   atomic.Pointer[passiveCopy] // that of the system fabric, once it has been open
 
 	moves   sync.Map       // registry.FabricName to the *setMove that takes it away, or the last one if that has failed
 	moving  waitlock.Mutex // held while a move begins, is cancelled or ends
@@ -99,31 +67,34 @@ type replicaSet struct {
 	initialWarning sync.Once // see awaitsInitialSets
 }
 
-// openReplicaSet routes the writes of the owner's store through package physical.
-func openReplicaSet(n *Node) (err error) {
-	if n.shared.owned == nil {
-		return nil // the health page of a single machine already reads n.sets
-	}
-	s := &replicaSet{node: n, name: n.cfg.Machine.setName()}
-	s.links.set, s.monitor.set = s, s
-	s.marks.calls = rpc.NewBatcher(n.ctx, s.callMark)
-	s.divertAudit()
-	s.copies, err = physical.Open(physical.Config{DB: n.db.writer, Set: s.name, Env: n.env, AckTimeout: s.ackTimeout(), Confirm: s.confirmWrite})
-	if err == nil {
-		n.sets, n.db.writer = s, s.copies
-	}
-	return err
+// openSet returns the set of a store. All further writes to db must pass through its Copies. ctx ends when the owner stops.
+func openSet(ctx context.Context, cfg setConfig, db kv.DB) (s *replicaSet, err error) {
+	l := cfg.Location
+	s = &replicaSet{cfg: cfg, name: cfg.Name, ctx: ctx, location: l, env: l.Env, wall: env.RealClock(), log: l.Log, db: cfg.Store, registry: l.Registry,
+		owner: cfg.Owner, scopes: cfg.Scopes, directory: cfg.Directory, opener: cfg.Opener, mover: cfg.Mover, members: cfg.Members, network: cfg.Network}
+	s.monitor.set = s
+	s.marks.calls = rpc.NewBatcher(ctx, s.callMark)
+	s.copies, err = physical.Open(physical.Config{DB: db, Set: s.name, Env: s.env, AckTimeout: s.ackTimeout(), Confirm: s.confirmWrite})
+	return s, err
 }
 
+// Name returns that of the set within its location.
+func (s *replicaSet) Name() string { return s.name }
+
+// Copies returns the store that keeps the redo logs.
+func (s *replicaSet) Copies() *physical.Store { return s.copies }
+
+func (s *replicaSet) catalog() *setCatalog { return s.directory.Catalog() }
+
 // ackTimeout is how long a commit waits for a passive copy.
-func (s *replicaSet) ackTimeout() time.Duration { return 3 * s.node.cfg.Machine.Timeout }
+func (s *replicaSet) ackTimeout() time.Duration { return 3 * s.cfg.Timeout }
 
 // isFurther reports whether this is the owner of a set other than the first.
 func (s *replicaSet) isFurther() bool { return s != nil && s.name != registry.FirstSet }
 
 // served returns the open scope if this set serves it, and otherwise nil.
-func (s *replicaSet) served(name registry.FabricName) *hosted {
-	if h := s.node.named(name); h != nil && !h.passive.Load() {
+func (s *replicaSet) served(name registry.FabricName) Scope {
+	if h := s.scopes.ByName(name); h != nil && !h.IsPassive() {
 		return h
 	}
 	return nil
@@ -139,29 +110,31 @@ func (s *replicaSet) passive(name registry.FabricName) *passiveCopy {
 	return p
 }
 
-// otherSet implements machineroute.Config.OtherSet. A set's own copy knows better than the directory.
-func (n *Node) otherSet(f machineroute.Fabric) string {
-	name, own := registry.FabricName{Tenant: f.Tenant, Name: f.Name}, n.cfg.Machine.setName()
-	catalog := n.regions.setCatalog()
-	if len(catalog.sets) == 0 && own == registry.FirstSet {
+// OtherSet implements machineroute.Config.OtherSet. A set's own copy knows better than the directory.
+func (s *replicaSet) OtherSet(name registry.FabricName) string {
+	catalog := s.catalog()
+	if len(catalog.sets) == 0 && !s.isFurther() {
 		return ""
 	}
-	p, h := n.sets.passive(name), n.named(name)
+	p, h := s.passive(name), s.scopes.ByName(name)
 	listed := catalog.listed(name)
-	if h != nil && !h.passive.Load() && (h.remote == nil || n.sets != nil) {
-		if listed.Set != own && n.sets.isObsolete(h) {
-			return listed.Set
-		}
-		return ""
-	}
 	switch {
+	case h != nil && !h.IsPassive():
+		if listed.Set == s.name || !s.isObsolete(h) {
+			return ""
+		}
 	case p != nil && !p.wasDropped(catalog):
 		return p.copy.Status().ServingSet(listed)
-	case h == nil && (n.sets.withholds(name) || n.sets != nil && isOrphaned(catalog.listings[name], catalog.location)): // the request waits
-	case listed.Set == own && (h == nil || n.sets == nil):
+	case h == nil && (s.withholds(name) || isOrphaned(catalog.listings[name], catalog.location)): // the request waits
+	case h == nil && listed.Set == s.name:
 		return ""
 	}
 	return listed.Set
+}
+
+// servingSet returns the set that gets the requests for a scope.
+func (s *replicaSet) servingSet(tenant, name string) string {
+	return cmp.Or(s.cfg.Routes.OtherSet(machineroute.Fabric{Tenant: tenant, Name: name}), s.name)
 }
 
 // The redo log of a scope may fill 1/redoShare of the disk for a set that is down, up to maxRedoBytes.
@@ -173,47 +146,41 @@ const (
 
 // start runs just before other sets can connect.
 func (s *replicaSet) start() {
-	for _, h := range s.node.all() {
+	for _, h := range s.scopes.All() {
 		s.expectReaders(h)
 	}
-	s.node.go_(s.recoverScopes)
-	s.node.go_(s.run)
-	s.fence.awakeAt.Store(int64(s.node.env.Clock.Monotonic()))
-	s.node.go_(s.watchPauses)
-	s.node.go_(droppedStore{s.node}.replicate)
-	s.node.go_(s.monitor.run)
-	s.startReports()
+	s.location.Go(s.recoverScopes)
+	s.location.Go(s.run)
+	s.fence.awakeAt.Store(int64(s.env.Clock.Monotonic()))
+	s.location.Go(s.watchPauses)
+	s.location.Go(s.monitor.run)
 }
 
 // run continues interrupted moves, and trims the redo logs.
 func (s *replicaSet) run(ctx context.Context) {
-	n := s.node
-	for ; ctx.Err() == nil; _ = env.Sleep(ctx, n.env.Clock, trimInterval) {
-		if err := (droppedStore{n}).expire(); err != nil {
-			n.log.Debug("the notes of dropped fabrics were not deleted", "error", err)
-		}
-		for _, h := range n.all() {
-			c := s.copies.Copy(h.reg.Number)
+	for ; ctx.Err() == nil; _ = env.Sleep(ctx, s.env.Clock, trimInterval) {
+		for _, h := range s.scopes.All() {
+			c := s.copies.Copy(h.Named().Number)
 			if status := c.Status(); status.Target != "" {
 				s.moving.Lock()
-				s.continueMove(h.reg)
+				s.continueMove(h.Named())
 				s.moving.Unlock()
 			}
 			if err := s.trim(h, c); err != nil {
-				n.log.Debug("the redo log was not trimmed", "fabric", h.reg.ID, "error", err)
+				s.log.Debug("the redo log was not trimmed", "fabric", h.Named().ID, "error", err)
 			}
 		}
 	}
 }
 
-func (s *replicaSet) trim(h *hosted, c *physical.Copy) error {
+func (s *replicaSet) trim(h Scope, c *physical.Copy) error {
 	status := c.Status()
 	if !status.Logs() {
 		return nil
 	}
-	sets := s.node.regions.setCatalog().names()
+	sets := s.catalog().names()
 	for _, reader := range status.Readers {
-		if reader != status.Target && !h.isReadByOtherSets() || len(sets) > 0 && !slices.Contains(sets, reader) {
+		if reader != status.Target && !s.isReadByOtherSets(h) || len(sets) > 0 && !slices.Contains(sets, reader) {
 			if err := c.RemoveReader(reader); err != nil {
 				return err
 			}
@@ -222,7 +189,7 @@ func (s *replicaSet) trim(h *hosted, c *physical.Copy) error {
 	if err := c.ExpireReaders(func(set string) bool { return s.isReadBy(h, set) }); err != nil {
 		return err
 	}
-	usage, err := s.node.shared.fs.GetDiskUsage(s.node.cfg.Data)
+	usage, err := s.cfg.FS.GetDiskUsage(s.location.Folder)
 	if err != nil {
 		return err
 	}
@@ -230,16 +197,24 @@ func (s *replicaSet) trim(h *hosted, c *physical.Copy) error {
 }
 
 // isReadByOtherSets reports whether other sets may need a passive copy of the scope for longer than a move.
-func (h *hosted) isReadByOtherSets() bool { return h.reg.ID == registry.SystemID || h.isParent() }
+func (s *replicaSet) isReadByOtherSets(h Scope) bool {
+	return h.Named().ID == registry.SystemID || s.isParent(h)
+}
+
+// isParent reports whether a scope may have regions.
+func (s *replicaSet) isParent(h Scope) bool {
+	regions, err := s.directory.Regions(h.Named().Tenant, h.Named().Name)
+	return err != nil || len(regions) > 0
+}
 
 // isReadBy reports whether the directory gives another set a reason to keep a passive copy of a scope.
-func (s *replicaSet) isReadBy(h *hosted, set string) bool {
-	return h.reg.ID == registry.SystemID || s.node.regions.listsRegionIn(h.reg.FabricName(), set)
+func (s *replicaSet) isReadBy(h Scope, set string) bool {
+	return h.Named().ID == registry.SystemID || s.listsRegionIn(h.Named().FabricName(), set)
 }
 
 // expectReaders makes the first writes to a scope that has just opened wait for the sets that are about to connect.
-func (s *replicaSet) expectReaders(h *hosted) {
-	c := s.copies.Copy(h.reg.Number)
+func (s *replicaSet) expectReaders(h Scope) {
+	c := s.copies.Copy(h.Named().Number)
 	for _, reader := range c.Status().Readers {
 		if s.isReadBy(h, reader) {
 			c.SetSynchronous(reader, true)
@@ -247,7 +222,7 @@ func (s *replicaSet) expectReaders(h *hosted) {
 	}
 }
 
-// close closes the passive copies. The Node's background work has ended.
+// close closes the passive copies. The owner's background work has ended.
 func (s *replicaSet) close() {
 	if s == nil {
 		return

@@ -3,11 +3,14 @@ package node
 import (
 	"context"
 	"errors"
+	"fmt"
 	"sync"
 	"time"
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/location/directory"
 	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/internal/rpc"
 	"github.com/selvedge-db/selvedge/replication"
@@ -65,15 +68,15 @@ func (c *copySource) handleCalls(conn *rpc.Conn) {
 		if err != nil {
 			return nil, err
 		}
-		return nil, s.copies.Copy(h.reg.Number).RemoveReader(r.Set)
+		return nil, s.copies.Copy(h.Named().Number).RemoveReader(r.Set)
 	})
 	handleSetCall(conn, callCopyState, func(_ context.Context, id scopeID) (scopeState, error) {
 		h, err := s.find(id)
 		if err != nil {
 			return scopeState{}, err
 		}
-		own, _, err := s.node.registry.Identity()
-		return scopeState{fabric.ReportOf(h.fabric), h.runner().Status(), h.feature(), own.SetID}, err
+		own, _, err := s.registry.Identity()
+		return scopeState{fabric.ReportOf(h.Fabric()), h.Replication().Status(), h.FeatureLevel(), own.SetID}, err
 	})
 	handleSetCall(conn, callCopyAwait, func(ctx context.Context, r setAwaitRequest) ([]string, error) {
 		h, err := s.find(r.Scope)
@@ -82,7 +85,7 @@ func (c *copySource) handleCalls(conn *rpc.Conn) {
 		}
 		ctx, cancel := context.WithTimeout(ctx, r.Timeout)
 		defer cancel()
-		err = h.runner().Await(ctx, r.Want)
+		err = h.Replication().Await(ctx, r.Want)
 		if unmet, ok := errors.AsType[*replication.Unmet](err); ok && len(unmet.Locations) > 0 {
 			return unmet.Locations, nil
 		}
@@ -91,8 +94,8 @@ func (c *copySource) handleCalls(conn *rpc.Conn) {
 }
 
 // find returns a scope that this set serves.
-func (s *replicaSet) find(id scopeID) (*hosted, error) {
-	if h := s.served(id.name()); h != nil && h.reg.ID == id.ID {
+func (s *replicaSet) find(id scopeID) (Scope, error) {
+	if h := s.served(id.name()); h != nil && h.Named().ID == id.ID {
 		return h, nil
 	}
 	return nil, api.Fail(api.FabricNotFound, "set %s does not serve %s", s.name, id.Name)
@@ -100,8 +103,8 @@ func (s *replicaSet) find(id scopeID) (*hosted, error) {
 
 // copyOf also finds a scope during and after its handover.
 func (s *replicaSet) copyOf(id scopeID) (*physical.Copy, error) {
-	if h := s.node.fabricByID(id.ID); h != nil {
-		return s.copies.Copy(h.reg.Number), nil
+	if h := s.scopes.ByID(id.ID); h != nil {
+		return s.copies.Copy(h.Named().Number), nil
 	}
 	if p := s.passive(id.name()); p != nil && p.reg.ID == id.ID {
 		return p.copy, nil
@@ -115,18 +118,18 @@ func (c *copySource) pull(ctx context.Context, r pullRequest) ([]byte, error) {
 		return nil, err
 	}
 	if h := c.set.served(r.Scope.name()); h != nil {
-		if source.Status().Target != r.Set && !h.isReadByOtherSets() {
+		if source.Status().Target != r.Set && !c.set.isReadByOtherSets(h) {
 			return nil, api.Fail(api.Refused, "%s is not moving to set %s", r.Scope.Name, r.Set)
 		}
-		if !h.holdsAll() {
+		if !h.HoldsAll() {
 			return nil, api.Fail(api.Overloaded, "%s is still being copied to this location", r.Scope.Name)
 		}
 		began, err := source.AddReader(r.Set)
 		if err != nil {
 			return nil, err
 		}
-		if began && h.remote == nil {
-			_ = h.fabric.Flush(ctx) // a batch from before the log would make the reader start again
+		if began && h.RunsHere() {
+			_ = h.Fabric().Flush(ctx) // a batch from before the log would make the reader start again
 		}
 	}
 	c.readers.Store(source, r.Set)
@@ -152,4 +155,35 @@ func (c *copySource) close() {
 			source.(*physical.Copy).SetSynchronous(set.(string), false)
 		}
 	}
+}
+
+// awaitDeletions waits until this set has no copy of the scope, or returns one that has applied the log up to a position.
+// target is that of the scope's move.
+func (s *replicaSet) awaitDeletions(ctx context.Context, scope scopeID, upTo physical.Position, target string) (*registry.Named, error) {
+	ctx, cancel := context.WithTimeout(ctx, 2*passiveLease)
+	defer cancel()
+	if passive := s.passive(scope.name()); passive != nil && target != s.name {
+		passive.neededUntil.Store(0) // the lease of a cancelled move
+	}
+	for began := s.env.Clock.Monotonic(); ; {
+		if _, registered, err := s.registry.Fabric(scope.ID); err != nil || !registered { // a deleted copy is listed as departed by then
+			return nil, err
+		}
+		if passive := s.passive(scope.name()); passive != nil && passive.reg.ID == scope.ID &&
+			passive.copy.Status().HasOnlyStateFrom(upTo, time.Duration(passive.verifiedAt.Load()) > began) {
+			return new(passive.reg.Named()), nil
+		}
+		if env.Sleep(ctx, s.env.Clock, directory.CopyPollInterval) != nil {
+			return nil, fmt.Errorf("its copy of %s is neither current nor deleted yet", scope.Name)
+		}
+	}
+}
+
+// servedCopy returns the copy of a scope that this set serves.
+func (s *replicaSet) servedCopy(id scopeID) (*physical.Copy, error) {
+	h, err := s.find(id)
+	if err != nil {
+		return nil, err
+	}
+	return s.copies.Copy(h.Named().Number), nil
 }

@@ -6,11 +6,11 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/cluster/eviction"
 	"github.com/selvedge-db/selvedge/cluster/listing"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/location/directory"
-	"github.com/selvedge-db/selvedge/internal/location/local"
 )
 
 // callSurveySet asks a set for its part of the location's eviction.Report.
@@ -19,6 +19,14 @@ const callSurveySet = "members.survey"
 // surveyAttempts is how often a survey is repeated for a scope that is between two sets.
 const surveyAttempts = 5
 
+// SurveyRequest asks a location for an eviction.Report.
+type SurveyRequest struct {
+	Targets []string `json:"targets"`
+	Fabric  string   `json:"fabric,omitempty"` // an id; empty for all fabrics
+	Set     string   `json:"set,omitempty"`    // see api.Eviction
+}
+
+// setSurvey is the answer of one set.
 type setSurvey struct {
 	Report    eviction.Report
 	Inventory map[string]bool
@@ -27,15 +35,15 @@ type setSurvey struct {
 }
 
 // inventory returns the ids of the scopes for which this set answers. The value is false for those that it has yet to join.
-func (s *replicaSet) inventory(served []*hosted) map[string]bool {
+func (s *replicaSet) inventory(served []Scope) map[string]bool {
 	ids := map[string]bool{}
-	for _, l := range s.node.regions.setCatalog().listings {
+	for _, l := range s.catalog().listings {
 		if s.mayAdopt(l) {
 			ids[l.ID] = false
 		}
 	}
 	for _, h := range served {
-		ids[h.reg.ID] = true
+		ids[h.Named().ID] = true
 	}
 	return ids
 }
@@ -50,9 +58,11 @@ func (c *setCatalog) missingFrom(inventory map[string]bool) (missing []listing.L
 	return missing
 }
 
-func (s *replicaSet) serveSurvey(_ context.Context, r surveyRequest) (setSurvey, error) {
-	served, catalog := s.node.all(), s.node.regions.setCatalog()
-	reply := setSurvey{r.describe(s.node, served), s.inventory(served), map[string]string{}, map[string]bool{}}
+// serveSurvey describes this set.
+func (s *replicaSet) serveSurvey(_ context.Context, r SurveyRequest) (setSurvey, error) {
+	report, served := s.members.Describe(r)
+	catalog := s.catalog()
+	reply := setSurvey{report, s.inventory(served), map[string]string{}, map[string]bool{}}
 	for _, entry := range s.passives.Range {
 		p := entry.(*passiveCopy)
 		status := p.copy.Status()
@@ -67,20 +77,15 @@ func (s *replicaSet) serveSurvey(_ context.Context, r surveyRequest) (setSurvey,
 }
 
 // buildReport answers a survey for the whole location.
-func (r *surveyRequest) buildReport(n *Node) eviction.Report {
-	if !n.sets.hasOthers() {
-		return r.describe(n, n.all())
-	}
-	ctx, cancel := context.WithTimeout(n.ctx, local.SurveyTimeout*2/3)
-	defer cancel()
+func (s *replicaSet) buildReport(ctx context.Context, r SurveyRequest) eviction.Report {
 	for attempt := 1; ; attempt++ {
-		if report := n.sets.survey(ctx, *r); len(report.Unknown) == 0 || attempt == surveyAttempts || env.Sleep(ctx, n.env.Clock, directory.CopyPollInterval) != nil {
+		if report := s.survey(ctx, r); len(report.Unknown) == 0 || attempt == surveyAttempts || env.Sleep(ctx, s.env.Clock, directory.CopyPollInterval) != nil {
 			return report
 		}
 	}
 }
 
-func (s *replicaSet) survey(ctx context.Context, r surveyRequest) eviction.Report {
+func (s *replicaSet) survey(ctx context.Context, r SurveyRequest) eviction.Report {
 	parts, _ := callSets[setSurvey](ctx, s, s.otherNames(), callSurveySet, r) // the scopes of a silent set are in no inventory
 	all, _ := s.serveSurvey(ctx, r)
 	for _, part := range parts {
@@ -89,7 +94,7 @@ func (s *replicaSet) survey(ctx context.Context, r surveyRequest) eviction.Repor
 		maps.Copy(all.HandedTo, part.HandedTo)
 		all.Report.Up = append(all.Report.Up, part.Report.Up...)
 	}
-	report, catalog := all.Report, s.node.regions.setCatalog()
+	report, catalog := all.Report, s.catalog()
 	report.Up, report.Unknown = slices.Compact(slices.Sorted(slices.Values(report.Up))), map[string]string{}
 	for _, l := range catalog.missingFrom(all.Inventory) {
 		if r.Fabric == "" || r.Fabric == l.ID {
@@ -97,4 +102,27 @@ func (s *replicaSet) survey(ctx context.Context, r surveyRequest) eviction.Repor
 		}
 	}
 	return report
+}
+
+// callEvicted asks a set for Members.EvictedAmong.
+const callEvicted = "mesh.evicted"
+
+// evictedElsewhere is Members.EvictedAmong for the scopes of other sets. It skips those that do not answer, because the caller asks again.
+func (s *replicaSet) evictedElsewhere(ctx context.Context, origins map[string]clock.Origin) (ids []string) {
+	catalog, bySet := s.catalog(), map[string]map[string]clock.Origin{}
+	for name, l := range catalog.listings {
+		if set := catalog.listed(name).Set; origins[l.ID] != 0 && set != s.name && s.scopes.ByID(l.ID) == nil {
+			if bySet[set] == nil {
+				bySet[set] = map[string]clock.Origin{}
+			}
+			bySet[set][l.ID] = origins[l.ID]
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, witnessTimeout/2)
+	defer cancel()
+	for set, asked := range bySet {
+		evicted, _ := callSet[[]string](ctx, s, set, callEvicted, asked)
+		ids = append(ids, evicted...)
+	}
+	return ids
 }

@@ -39,25 +39,22 @@ type systemRefusal struct {
 }
 
 func (s *replicaSet) handleSystemCalls(conn *rpc.Conn) {
-	system := s.node.fabricByID(registry.SystemID)
+	system := s.scopes.ByID(registry.SystemID)
 	reply := func(receipt fabric.Receipt, err error) (systemReply, error) {
-		r := systemReply{Receipt: receipt, Offset: s.copies.Copy(system.reg.Number).Status().Position.Offset}
+		r := systemReply{Receipt: receipt, Offset: s.copies.Copy(system.Named().Number).Status().Position.Offset}
 		if e, ok := errors.AsType[*fabric.Error](err); ok {
 			r.Refusal, err = &systemRefusal{e.Code, e.Index, e.Message, e.Collection, e.Key, e.Rev}, nil
 		}
 		return r, err
 	}
 	handleSetCall(conn, callCommitSystem, func(ctx context.Context, writes []systemWrite) (systemReply, error) {
-		return reply(commitSystemWrites(ctx, system.fabric, writes))
+		return reply(commitSystemWrites(ctx, system.Fabric(), writes))
 	})
 	handleSetCall(conn, callEnsureSystem, func(ctx context.Context, collection string) (systemReply, error) {
-		return reply(fabric.Receipt{}, reserved.Ensure(ctx, system.fabric, collection))
+		return reply(fabric.Receipt{}, reserved.Ensure(ctx, system.Fabric(), collection))
 	})
-	handleSetCall(conn, callCreateLocal, s.createLocal)
-	handleSetCall(conn, callFillLocal, s.fillLocal)
-	handleSetCall(conn, callReturnSubscription, s.takeSubscription)
 	handleSetCall(conn, callMarkSystem, func(ctx context.Context, _ any) (systemReply, error) {
-		return reply(fabric.Receipt{}, fabric.Mark(ctx, system.fabric))
+		return reply(fabric.Receipt{}, fabric.Mark(ctx, system.Fabric()))
 	})
 }
 
@@ -81,7 +78,7 @@ func (p systemPrimary) Commit(ctx context.Context, writes []fabric.Write) (fabri
 	for i, w := range writes {
 		encoded[i] = systemWrite{w, value.AppendJSON(nil, w.Document)}
 	}
-	if _, err := p.set.links.await(ctx, registry.FirstSet, registry.SystemID); err != nil {
+	if _, err := p.set.await(ctx, registry.FirstSet, registry.SystemID); err != nil {
 		return fabric.Receipt{}, err
 	}
 	return p.call(ctx, callCommitSystem, encoded)
@@ -89,7 +86,7 @@ func (p systemPrimary) Commit(ctx context.Context, writes []fabric.Write) (fabri
 
 // Ensure implements fabric.Primary.
 func (p systemPrimary) Ensure(ctx context.Context, collection string) error {
-	_, err := p.set.links.await(ctx, registry.FirstSet, registry.SystemID)
+	_, err := p.set.await(ctx, registry.FirstSet, registry.SystemID)
 	if err == nil {
 		_, err = p.call(ctx, callEnsureSystem, collection)
 	}
@@ -120,9 +117,9 @@ type systemMarks struct {
 func (s *replicaSet) markTimeout() time.Duration { return 2 * s.ackTimeout() }
 
 func (s *replicaSet) callMark(ctx context.Context) error {
-	s.marks.overdueAt.Store(int64(s.node.env.Clock.Monotonic() + s.markTimeout()))
+	s.marks.overdueAt.Store(int64(s.env.Clock.Monotonic() + s.markTimeout()))
 	defer s.marks.overdueAt.Store(0)
-	_, err := systemPrimary{s.node.regions.system.Load().remote.passive}.call(ctx, callMarkSystem, nil)
+	_, err := systemPrimary{s.system.Load()}.call(ctx, callMarkSystem, nil)
 	return err
 }
 
@@ -130,9 +127,9 @@ func (s *replicaSet) callMark(ctx context.Context) error {
 // is overdue with an earlier one.
 func (s *replicaSet) markSystem(ctx context.Context) error {
 	if !s.isFurther() {
-		return fabric.Mark(ctx, s.node.fabricByID(registry.SystemID).fabric)
+		return fabric.Mark(ctx, s.directory.System())
 	}
-	if at := s.marks.overdueAt.Load(); at != 0 && s.node.env.Clock.Monotonic() >= time.Duration(at) {
+	if at := s.marks.overdueAt.Load(); at != 0 && s.env.Clock.Monotonic() >= time.Duration(at) {
 		return context.DeadlineExceeded
 	}
 	ctx, cancel := context.WithTimeout(ctx, s.markTimeout())

@@ -47,9 +47,9 @@ func (n *Node) warnOfTestDisk() {
 
 // pauseIfAsked lets a test kill a process at a step of a move. If the folder of a hidden setting has a file with the name of the step,
 // it renames the file to "paused", and waits until the test removes it.
-func pauseIfAsked(n *Node, step moveStep) {
+func pauseIfAsked(n *Node, step string) {
 	folder, fs := os.Getenv("SELVEDGE_TEST_MOVE"), disk.Real()
-	paused := folder != "" && fs.Rename(fs.PathJoin(folder, string(step)), fs.PathJoin(folder, "paused")) == nil
+	paused := folder != "" && fs.Rename(fs.PathJoin(folder, step), fs.PathJoin(folder, "paused")) == nil
 	for paused && env.Sleep(n.ctx, n.env.Clock, directory.CopyPollInterval) == nil {
 		paused, _ = disk.Exists(fs, fs.PathJoin(folder, "paused"))
 	}

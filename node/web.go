@@ -305,6 +305,6 @@ func (c *collector) Collect(to chan<- prometheus.Metric) {
 	n.backups.collect(to)
 	collectRecordCache(to, n.shared.records)
 	n.shared.owned.collectMachines(to, n.cfg.Location.Name, n.cfg.Machine.setName())
-	n.sets.collectMetrics(to)
+	collectSetMetrics(n, to)
 	healthSources{n.Health(), n.fabricByID(registry.SystemID), &n.cfg, n.shared.fs, n.guard, n.registry}.collect(to)
 }
