@@ -15,6 +15,7 @@ import (
 	web_ "github.com/selvedge-db/selvedge/gateway/http"
 	"github.com/selvedge-db/selvedge/gateway/mqtt"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/location/sets"
 	"github.com/selvedge-db/selvedge/internal/rpc"
 	"github.com/selvedge-db/selvedge/node/regioncall"
 )
@@ -84,7 +85,7 @@ func (t *followerTally) set(http web_.Tally, mqttTally mqtt.Tally) {
 func collectAccounting(n *Node, conn *rpc.Conn) {
 	c := newAccountCollector(n.web, conn)
 	handleReports(n.web, conn, func() *accountCollector { return c })
-	handleRawSetCall(conn, callService, n.web.service.Sets.Serve)
+	sets.HandleRaw(conn, callService, n.web.service.Sets.Serve)
 	if totals, err := json.Marshal(c.tenants.Exchange(metering.Report{})); err != nil || conn.Notify(topicTotals, totals) != nil {
 		conn.Close()
 	}

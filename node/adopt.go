@@ -110,7 +110,7 @@ func (c comparison) withdrawJoins(ctx context.Context) (done bool) {
 				return nil
 			}
 			if n.sets != nil && reg.KeepLocal { // see prepareRejoin
-				if err := n.sets.deleteCopy(reg); err != nil {
+				if err := n.sets.DeleteCopy(reg); err != nil {
 					return err
 				}
 			}
@@ -170,13 +170,13 @@ const adoptTimeout = 30 * time.Second
 // registerAndJoin registers a fabric, unless an earlier attempt has done so, and joins it.
 func (n *Node) registerAndJoin(ctx context.Context, l listing.Listing) error {
 	reg, registered, err := n.registry.Fabric(l.ID)
-	if err != nil || !n.sets.mayAdopt(l) { // the fabric may have moved to another set since the directory was read
+	if err != nil || !n.sets.MayAdopt(l) { // the fabric may have moved to another set since the directory was read
 		return err
 	}
-	if yielded, err := n.sets.yieldToHolder(ctx, l); yielded || err != nil {
+	if yielded, err := n.sets.YieldToHolder(ctx, l); yielded || err != nil {
 		return err
 	}
-	if err := n.setRouters().importRouter(ctx, l); err != nil {
+	if err := n.setRouters().Import(ctx, l); err != nil {
 		return err
 	}
 	last, err := n.lastIdentity(l.ID, l)

@@ -15,6 +15,7 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/location/directory"
 	"github.com/selvedge-db/selvedge/internal/location/registry"
+	"github.com/selvedge-db/selvedge/internal/location/sets"
 	"github.com/selvedge-db/selvedge/node/machine"
 	"github.com/selvedge-db/selvedge/node/machine/balance"
 )
@@ -175,7 +176,7 @@ func (b *balancer) Move(ctx context.Context, tenant, fabricName, name string, fo
 		return membershipError(fmt.Errorf("%w: %s", machine.ErrNotFound, name))
 	}
 	for deadline := n.env.Clock.Monotonic() + moveRetryTimeout; ; {
-		var err error = moveRefusedError("that machine is down, drained or catching up, or runs another version than the owner; see `selvedge machine list`")
+		var err error = sets.MoveRefusedError("that machine is down, drained or catching up, or runs another version than the owner; see `selvedge machine list`")
 		if to := d.availableFollowers()[name]; to != nil || name == n.cfg.Machine.Name {
 			err = d.move(machineroute.Fabric{Tenant: tenant, Name: fabricName}, to, force)
 		}
@@ -184,7 +185,7 @@ func (b *balancer) Move(ctx context.Context, tenant, fabricName, name string, fo
 			return err
 		case errors.Is(err, machineroute.ErrBusy):
 			return errcode.Fail(errcode.Refused, "fabric %q has open transactions, cursors, pulled messages, MQTT wills or long requests", fabricName).WithHelp("Wait for them to end, or end them with force.")
-		case !errors.As(err, new(moveRefusedError)), fabricName == registry.SystemID, n.env.Clock.Monotonic() > deadline, env.Sleep(ctx, n.env.Clock, directory.CopyPollInterval) != nil:
+		case !errors.As(err, new(sets.MoveRefusedError)), fabricName == registry.SystemID, n.env.Clock.Monotonic() > deadline, env.Sleep(ctx, n.env.Clock, directory.CopyPollInterval) != nil:
 			return errcode.Fail(errcode.Refused, "fabric %q cannot move to machine %s: %v", fabricName, name, err)
 		}
 	}

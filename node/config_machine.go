@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/internal/location/registry"
+	"github.com/selvedge-db/selvedge/internal/location/sets"
 )
 
 // MachineConfig makes the process one of several machines of its location. Without a name it is the only one.
@@ -91,7 +92,7 @@ func (m MachineConfig) validate(say sayer) {
 	for _, address := range m.FirstSet {
 		say(!dialable(address), "machine.first-set: %q: want HOST:PORT of a machine", address)
 	}
-	say(m.InitialSets < 0 || m.InitialSets > maxSets, "machine.initial-sets: %d: want 0 to %d", m.InitialSets, maxSets)
+	say(m.InitialSets < 0 || m.InitialSets > sets.Max, "machine.initial-sets: %d: want 0 to %d", m.InitialSets, sets.Max)
 	say(m.Timeout < 50*time.Millisecond || m.Timeout > time.Minute, "machine.timeout: %v: want 50ms to 1m", m.Timeout)
 }
 

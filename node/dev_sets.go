@@ -73,7 +73,7 @@ func (d *Dev) setsAreInContact() bool {
 		for from := range d.cfg.Sets {
 			n := d.Node(registry.EndpointOf(p.ID, devSetName(from)))
 			for to := range d.cfg.Sets {
-				if to != from && n != nil && !(n.started.Load() && n.sets.hasOthers() && n.shared.owned.Machine.Sets().IsUp(devSetName(to))) {
+				if to != from && n != nil && !(n.started.Load() && n.sets.HasOthers() && n.shared.owned.Machine.Sets().IsUp(devSetName(to))) {
 					return false
 				}
 			}

@@ -12,6 +12,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/internal/location/directory"
 	"github.com/selvedge-db/selvedge/internal/location/registry"
+	"github.com/selvedge-db/selvedge/internal/location/sets"
 	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -69,10 +70,10 @@ func (n *Node) place() place {
 
 // announce writes this location into the directory when what stands there is not so any more.
 func (n *Node) announce(ctx context.Context) error {
-	if err := retirePredecessor(ctx, n.local, n.cfg.Machine.setName()); err != nil {
+	if err := sets.RetirePredecessor(ctx, n.local, n.cfg.Machine.setName()); err != nil {
 		return err
 	}
-	if err := n.sets.announce(ctx); err != nil || n.sets.isFurther() {
+	if err := n.sets.Announce(ctx); err != nil || n.sets.IsFurther() {
 		return err
 	}
 	system := n.fabricByID(registry.SystemID).fabric

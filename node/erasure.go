@@ -182,10 +182,10 @@ func (s erasureSets) SilentAt(ctx context.Context, ref call.Ref, locations []str
 }
 
 func (s erasureSets) Silent() string  { return setPurger(s).silentSet() }
-func (s erasureSets) AreListed() bool { return len(s.node.regions.setCatalog().sets) > 0 }
-func (s erasureSets) HasOthers() bool { return s.node.sets.hasOthers() }
+func (s erasureSets) AreListed() bool { return len(s.node.regions.setCatalog().Sets) > 0 }
+func (s erasureSets) HasOthers() bool { return s.node.sets.HasOthers() }
 func (s erasureSets) Holds(name registry.FabricName) bool {
-	return s.node.regions.setCatalog().holds(name)
+	return s.node.regions.setCatalog().Holds(name)
 }
 func (s erasureSets) Changed()      { droppedStore(s).notesChanged() }
 func (s erasureSets) Expire() error { return droppedStore(s).expire() }

@@ -15,6 +15,7 @@ import (
 	"github.com/selvedge-db/selvedge/cluster/listing"
 	"github.com/selvedge-db/selvedge/internal/location/local"
 	"github.com/selvedge-db/selvedge/internal/location/registry"
+	"github.com/selvedge-db/selvedge/internal/location/sets"
 	"github.com/selvedge-db/selvedge/mesh"
 )
 
@@ -184,11 +185,11 @@ func (o *evictionOrder) execute(ctx context.Context, n *Node) error {
 		return fmt.Errorf("location %q is running", up[0])
 	}
 	scopes := map[string]registry.FabricName{} // empty without further sets
-	for name, l := range n.regions.setCatalog().listings {
+	for name, l := range n.regions.setCatalog().Listings {
 		scopes[l.ID] = name
 	}
 	for id, takeOver := range o.Fabrics {
-		err := n.runOrder(ctx, scopeOrder{Action: actionEvictionStep, Scope: scopeID{id, scopes[id].Tenant, scopes[id].Name}, Locations: o.Targets, Force: takeOver})
+		err := n.runOrder(ctx, sets.Order{Action: sets.ActionEvictionStep, Scope: sets.ScopeID{ID: id, Tenant: scopes[id].Tenant, Name: scopes[id].Name}, Locations: o.Targets, Force: takeOver})
 		// This location may itself be a target. Once it is off the fabric's list of locations, it may have left voluntarily. The fabric is
 		// then missing here, which counts as success unless the node is shutting down.
 		left := hasCode(err, cluster.CodeNoFabric) && slices.Contains(o.Targets, n.cfg.Location.Name) && n.ctx.Err() == nil

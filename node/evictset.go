@@ -14,6 +14,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/location/local"
 	"github.com/selvedge-db/selvedge/internal/location/registry"
+	"github.com/selvedge-db/selvedge/internal/location/sets"
 	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/node/regioncall"
 )
@@ -28,11 +29,11 @@ func (e *evictor) replaceSet(ctx context.Context) (fabrics []api.EvictedFabric, 
 	if !isHere && set != registry.FirstSet {
 		return e.askLocation(ctx, location)
 	}
-	catalog := &setCatalog{location: location}
-	if catalog.sets, err = readSets(system, location); err != nil {
+	catalog := &sets.Catalog{Location: location}
+	if catalog.Sets, err = sets.Read(system, location); err != nil {
 		return nil, err
 	}
-	if _, exists := catalog.sets[set]; !exists {
+	if _, exists := catalog.Sets[set]; !exists {
 		return nil, api.Fail(api.BadParameter, "location %s has no set %.64q, or only one set: correct the name, or leave it out to replace the location", location, set)
 	}
 	if isHere && (set == registry.FirstSet || n.sets != nil && n.shared.owned.Machine.Sets().IsUp(set)) {
@@ -43,7 +44,7 @@ func (e *evictor) replaceSet(ctx context.Context) (fabrics []api.EvictedFabric, 
 		return e.result(), err
 	}
 	if set == registry.FirstSet { // before the eviction, which lets its successor join
-		writes = append(writes, vacateFirstSet(location, catalog.sets[set].ID)...)
+		writes = append(writes, sets.VacateFirst(location, catalog.Sets[set].ID)...)
 		if _, err := system.Commit(ctx, fabric.Transaction{Writes: writes}); err != nil {
 			return nil, err
 		}
@@ -52,7 +53,7 @@ func (e *evictor) replaceSet(ctx context.Context) (fabrics []api.EvictedFabric, 
 	if err := e.run(ctx); err != nil {
 		return nil, err
 	}
-	return e.result(), retireSets(ctx, system, location, map[string]setRecord{set: catalog.sets[set]}, writes)
+	return e.result(), sets.Retire(ctx, system, location, map[string]sets.Record{set: catalog.Sets[set]}, writes)
 }
 
 func (e *evictor) askLocation(ctx context.Context, location string) (fabrics []api.EvictedFabric, err error) {
@@ -68,7 +69,7 @@ func (e *evictor) askLocation(ctx context.Context, location string) (fabrics []a
 }
 
 // planSet is plan for the scopes of one set. It returns the writes that take them from the set.
-func (e *evictor) planSet(ctx context.Context, catalog *setCatalog) (writes []fabric.Write, err error) {
+func (e *evictor) planSet(ctx context.Context, catalog *sets.Catalog) (writes []fabric.Write, err error) {
 	remaining := e.surveySurvivors(ctx, catalog) // first, because a source forgets a handover once it is listed
 	listings, err := e.node.listings()
 	if err != nil {
@@ -76,8 +77,8 @@ func (e *evictor) planSet(ctx context.Context, catalog *setCatalog) (writes []fa
 	}
 	fabrics := e.fabricsInScope(listings)
 	survey := e.survey(ctx, fabrics)
-	delete(survey.Reports, catalog.location)
-	e.silentSets, e.localLosses = remaining.silent, map[string]string{}
+	delete(survey.Reports, catalog.Location)
+	e.silentSets, e.localLosses = remaining.Silent, map[string]string{}
 	isAffected := func(l listing.Listing) bool {
 		return remaining.Lack(l, catalog, e.request.Set)
 	}
@@ -94,13 +95,13 @@ func (e *evictor) planSet(ctx context.Context, catalog *setCatalog) (writes []fa
 		switch {
 		case l.Name == registry.SystemID: // only the first set can serve it
 		case step.Outcome == eviction.Lost:
-			if writes = append(writes, reassign(l, catalog.location, lostSet)); remaining.Copies[l.ID] {
+			if writes = append(writes, sets.Reassign(l, catalog.Location, sets.Lost)); remaining.Copies[l.ID] {
 				step.Outcome = eviction.Kept
 			}
-		case l.Locations[catalog.location]:
-			writes = append(writes, reassign(l, catalog.location, orphanedSet))
+		case l.Locations[catalog.Location]:
+			writes = append(writes, sets.Reassign(l, catalog.Location, sets.Orphaned))
 		case e.request.Set != registry.FirstSet:
-			writes = append(writes, reassign(l, catalog.location, unassigned))
+			writes = append(writes, sets.Reassign(l, catalog.Location, sets.Unassigned))
 		}
 		if step.Outcome != "" {
 			e.steps = append(e.steps, evictionStep{step, l})
@@ -146,11 +147,11 @@ func (n *Node) runningTargets(targets []string, set string) []string {
 	return nil
 }
 
-func (e *evictor) surveySurvivors(ctx context.Context, catalog *setCatalog) survivors {
+func (e *evictor) surveySurvivors(ctx context.Context, catalog *sets.Catalog) sets.Survivors {
 	ctx, cancel := context.WithTimeout(ctx, local.SurveyTimeout)
 	defer cancel()
-	if catalog.location != e.node.cfg.Location.Name {
-		return survivorsAt(ctx, e.node.local, setNetwork{e.node}, catalog, e.request.Set)
+	if catalog.Location != e.node.cfg.Location.Name {
+		return sets.SurvivorsAt(ctx, e.node.local, setNetwork{e.node}, catalog, e.request.Set)
 	}
-	return e.node.sets.survivors(ctx, catalog, e.request.Set)
+	return e.node.sets.Survivors(ctx, catalog, e.request.Set)
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/internal/location/directory"
 	"github.com/selvedge-db/selvedge/internal/location/registry"
+	"github.com/selvedge-db/selvedge/internal/location/sets"
 	"github.com/selvedge-db/selvedge/internal/rpc"
 	"github.com/selvedge-db/selvedge/internal/waitlock"
 )
@@ -44,21 +45,21 @@ func (d *delegator) move(f machineroute.Fabric, to *followerLink, force bool) er
 	return d.withMoveLock(f, func(h *hosted, pinned bool) error {
 		switch {
 		case h.passive.Load():
-			return moveRefusedError("another set serves it")
+			return sets.MoveRefusedError("another set serves it")
 		case to == nil:
 			return d.recall(h, force)
 		case to.isDelegateOf(h):
 			return nil
 		case !to.acceptsFabrics():
-			return moveRefusedError("the machine is not accepting fabrics")
+			return sets.MoveRefusedError("the machine is not accepting fabrics")
 		case d.node.memories.forFabric(h.reg.ID).generationsExhausted():
 			// Each move restarts the fabric's replication, and the counter that tells those runs apart is close to its limit.
-			return moveRefusedError("it has moved too often since the owner started; drain the owner once")
+			return sets.MoveRefusedError("it has moved too often since the owner started; drain the owner once")
 		case pinned: // it is held on the owner for a membership change or its removal
-			return moveRefusedError(locationsChanging)
+			return sets.MoveRefusedError(locationsChanging)
 		}
 		if reason := d.reasonToStayOnOwner(h); reason != "" {
-			return moveRefusedError(reason)
+			return sets.MoveRefusedError(reason)
 		}
 		if err := d.suspend(h, force, d.reasonToStayOnOwner); err != nil {
 			return err
@@ -104,7 +105,7 @@ func (d *delegator) suspend(h *hosted, force bool, reasonToStay func(*hosted) st
 	}
 	if reason != "" {
 		d.routes.Set(f, "")
-		return moveRefusedError(reason)
+		return sets.MoveRefusedError(reason)
 	}
 	// While this location first copied the fabric, it forwarded requests to other locations. Drop what is left of that forwarder.
 	n.copied.Delete(registry.FabricName{Tenant: f.Tenant, Name: f.Name})

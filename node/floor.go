@@ -40,7 +40,7 @@ func (n *Node) withinFloor(heard uint32) uint32 {
 // watchFloor runs until the floor has reached the level of this location.
 func (n *Node) watchFloor(ctx context.Context) {
 	for n.floorLevel() < n.level && env.Sleep(ctx, n.env.Clock, floorPollInterval) == nil {
-		if n.sets.isFurther() && n.regions.setCatalog().sets[n.sets.Name()].Level != n.level {
+		if n.sets.IsFurther() && n.regions.setCatalog().Sets[n.sets.Name()].Level != n.level {
 			n.nudge() // a first set of 0.4.0 leaves the level out of the record, so this set must announce it again
 		}
 		n.updateFloor(ctx)
@@ -56,7 +56,7 @@ func (n *Node) updateFloor(ctx context.Context) {
 	system.joins.Lock()
 	defer system.joins.Unlock()
 	floor, err := listedFloor(system.fabric)
-	if err == nil && floor < n.level && !n.sets.isFurther() && anchorOf(system.fabric.Status().Members) == n.cfg.Location.Name {
+	if err == nil && floor < n.level && !n.sets.IsFurther() && anchorOf(system.fabric.Status().Members) == n.cfg.Location.Name {
 		floor, err = raiseFloor(ctx, system, floor)
 	}
 	if err = cmp.Or(err, n.adoptFloor(min(floor, n.level))); err != nil {
@@ -72,14 +72,7 @@ func listedFloor(system *fabric.Fabric) (uint32, error) {
 		return feature.Oldest, err
 	}
 	doc, err := directory.DecodeEntry(stored)
-	return levelOf(doc), err
-}
-
-// levelOf reads the level of an entry in the directory. It is 0 if that has none.
-func levelOf(doc value.Value) uint32 {
-	field, _ := doc.Get("level")
-	level, _ := field.Int64()
-	return uint32(level)
+	return directory.LevelOf(doc), err
 }
 
 // raiseFloor runs at the anchor, and returns the floor that the directory has afterwards.
@@ -106,7 +99,7 @@ func lowestLevel(system *hosted) (uint32, error) {
 		location := mesh.LocationOf(d.Key)
 		isFurther := location != d.Key && d.Key != location+"."+registry.FirstSet // the first set speaks for its location, and has been heard
 		if _, isMember := members.ByName(location); isMember && isFurther {
-			lowest = min(lowest, cmp.Or(levelOf(doc), feature.Oldest))
+			lowest = min(lowest, cmp.Or(directory.LevelOf(doc), feature.Oldest))
 		}
 	})
 	return lowest, err

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/internal/location/registry"
+	"github.com/selvedge-db/selvedge/internal/location/sets"
 	"github.com/selvedge-db/selvedge/store/kv/memory"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -25,7 +26,7 @@ func TestStoredFormsOfTheFloor(t *testing.T) {
 			t.Errorf("%s: %+v, %v", stored, id, err)
 		}
 	}
-	if set := setRecordOf(value.Lazy(`{"level":37}`)); set.Level != 37 || floorKey != "planet:floor" {
+	if set := sets.RecordOf(value.Lazy(`{"level":37}`)); set.Level != 37 || floorKey != "planet:floor" {
 		t.Errorf("%+v, %s", set, floorKey)
 	}
 }

@@ -130,7 +130,7 @@ func (f *followerFabrics) servesReads(name machineroute.Fabric) bool {
 // mayHaveLeftSet reports whether another replica set may serve the fabric. A follower's directory lags behind a handover, so its
 // replica counts only once ensureReadable has confirmed it.
 func (h *hosted) mayHaveLeftSet() bool {
-	if f := h.node.shared.follower; f != nil && h.remote != nil && len(h.node.regions.setCatalog().sets) > 1 {
+	if f := h.node.shared.follower; f != nil && h.remote != nil && len(h.node.regions.setCatalog().Sets) > 1 {
 		if at, ok := f.fabrics.confirmedAt.Load(h.reg.Route()); !ok || at.(uint64) < f.fabrics.catalogVersion.Load() {
 			return true
 		}

@@ -60,7 +60,7 @@ func (l *followerLink) registerHandlers() {
 	// A follower may need an entry in this location's log of the system fabric that is causally after all remote entries applied so far.
 	// Only the owner can write that log. Mark appends a no-op entry if necessary.
 	l.conn.Handle(callMark, func(ctx context.Context, _ []byte) ([]byte, error) {
-		return nil, n.sets.markSystem(ctx)
+		return nil, n.sets.MarkSystem(ctx)
 	})
 	l.conn.Handle(callResign, func(context.Context, []byte) ([]byte, error) {
 		l.resigned.Store(true)

@@ -157,8 +157,8 @@ func markCopying(n *Node, id string, endpointAt func(location string) string, pl
 func listedLocations(n *Node, l listing.Listing) []api.Location {
 	list := slices.DeleteFunc(n.AllLocations(), func(at api.Location) bool { return !l.Locations[at.Name] })
 	endpoints := n.regions.endpointsOf(registry.FabricName{Tenant: l.Tenant, Name: l.Name})
-	endpointAt := func(location string) string { return endpoints.at(location).name }
-	if endpoints.addresses != nil {
+	endpointAt := func(location string) string { return endpoints.At(location).Name }
+	if endpoints.Addresses != nil {
 		peers := n.streams.Peers()
 		for i := range list {
 			if at := &list[i]; at.State != "evicting" {

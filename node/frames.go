@@ -6,6 +6,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/internal/location/registry"
+	"github.com/selvedge-db/selvedge/internal/location/sets"
 	"github.com/selvedge-db/selvedge/mesh"
 )
 
@@ -14,15 +15,15 @@ import (
 // beginTenure runs before the scope is registered. A scope that only changes its machine continues its tenure.
 func (h *hosted) beginTenure() {
 	n := h.node
-	h.tenure = newTenure(h.reg.ID, 0)
+	h.tenure = sets.NewTenure(h.reg.ID, 0)
 	switch old := n.fabricByID(h.reg.ID); {
 	case h.reg.Name == registry.SystemID || h.passive.Load():
 	case n.shared.follower != nil:
-		h.tenure = newTenure(h.reg.ID, n.memories.forFabric(h.reg.ID).tenure.Load())
+		h.tenure = sets.NewTenure(h.reg.ID, n.memories.forFabric(h.reg.ID).tenure.Load())
 	case n.sets == nil:
 	case old != nil && !old.passive.Load():
 		h.tenure = old.tenure
-	case n.sets.HasTenures() || n.regions.endpointAddresses()[mesh.Endpoint(n.cfg.Location.Name, n.sets.Name())] != "" || n.sets.isFurther():
+	case n.sets.HasTenures() || n.regions.endpointAddresses()[mesh.Endpoint(n.cfg.Location.Name, n.sets.Name())] != "" || n.sets.IsFurther():
 		h.tenure = n.sets.BeginTenure(h.reg)
 	}
 }
@@ -49,7 +50,7 @@ func (h *hosted) endpointAt(location string) string {
 		return endpoint
 	}
 	endpoints := h.node.regions.endpointsOf(h.reg.FabricName())
-	return endpoints.at(location).name
+	return endpoints.At(location).Name
 }
 
 // send passes a frame of replication to the set that serves the scope at another location.
@@ -71,8 +72,8 @@ func (h *hosted) sendBehind(location string, f mesh.Frame, waiting int) error {
 }
 
 // notePeer begins a session if a peer is up and serves the fabric.
-func (h *hosted) notePeer(endpoints *scopeEndpoints, peer string, isUp bool) {
-	h.tenure.notePeer(frameReceiver{h}, endpoints, peer, isUp)
+func (h *hosted) notePeer(endpoints *sets.Endpoints, peer string, isUp bool) {
+	h.tenure.NotePeer(frameReceiver{h}, endpoints, peer, isUp)
 }
 
 // lose ends the session that used the stream to a peer, and reports whether there was one.
@@ -81,7 +82,7 @@ func (h *hosted) lose(peer string) bool {
 		h.down(peer)
 		return false
 	}
-	return h.tenure.lose(frameReceiver{h}, peer)
+	return h.tenure.Lose(frameReceiver{h}, peer)
 }
 
 // frameReceiver implements sets.Receiver.

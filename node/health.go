@@ -18,7 +18,7 @@ func (n *Node) Health() api.Health {
 			h.Reasons = append(h.Reasons, reason)
 		}
 	}
-	if reason := n.sets.recoveryReason(); reason != "" {
+	if reason := n.sets.RecoveryReason(); reason != "" {
 		h.Ready = false
 		because(cmp.Or(n.elections.WaitReason(), reason))
 	}
@@ -105,7 +105,7 @@ func (n *Node) warnings() (reasons []string) {
 	}
 	reasons = append(reasons, n.renewal.Reasons()...)
 	if n.started.Load() {
-		reasons = append(reasons, n.sets.warnings()...)
+		reasons = append(reasons, n.sets.Warnings()...)
 	}
 	return reasons
 }

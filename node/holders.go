@@ -37,7 +37,7 @@ func holders(n *Node, tenant, name string) ([]api.Near, error) {
 			continue
 		}
 		links := n.transport.Links()
-		trip := cmp.Or(links.Link(n.cfg.endpoint(), endpoints.at(l.Name).name).RoundTrip, links.Link(here.ID, l.Name).RoundTrip)
+		trip := cmp.Or(links.Link(n.cfg.endpoint(), endpoints.At(l.Name).Name).RoundTrip, links.Link(here.ID, l.Name).RoundTrip)
 		if trip == 0 { // not measured yet
 			trip = mesh.RoundTrip(here, mesh.Place{ID: l.Name, Latitude: l.Latitude, Longitude: l.Longitude})
 		}

@@ -18,6 +18,7 @@ import (
 	"github.com/selvedge-db/selvedge/internal/location/erasure"
 	"github.com/selvedge-db/selvedge/internal/location/local"
 	"github.com/selvedge-db/selvedge/internal/location/registry"
+	"github.com/selvedge-db/selvedge/internal/location/sets"
 	"github.com/selvedge-db/selvedge/internal/waitlock"
 	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/replication"
@@ -33,7 +34,7 @@ type hosted struct {
 	driven      atomic.Pointer[replication.Runner]
 	remote      *remoteRunner // set if another machine runs the fabric, and this one follows it
 	passive     atomic.Bool   // another replica set serves the fabric, or is about to
-	tenure      *tenure
+	tenure      *sets.Tenure
 	mu          waitlock.Mutex
 	known       map[string]bool          // locations that take part, beyond the members that the log tells
 	sources     []string                 // those that a newcomer takes the data from
@@ -168,7 +169,7 @@ func (h *hosted) drive() {
 	n, reg := h.node, h.registered.Load()
 	h.wanted.Store(nil)
 	config := replication.RunnerConfig{
-		Machine: replication.Config{Fabric: reg.ID, Location: n.cfg.Location.Name, Self: reg.Self, Start: h.tenure.start(n.streams.Start()), Generation: n.memories.nextGeneration(reg.ID),
+		Machine: replication.Config{Fabric: reg.ID, Location: n.cfg.Location.Name, Self: reg.Self, Start: h.tenure.Start(n.streams.Start()), Generation: n.memories.nextGeneration(reg.ID),
 			Join: clock.Stamp(reg.Join), Feature: n.level, MaxAhead: n.cfg.Limits.ClockOffset.Milliseconds(),
 			Plans: n.shared.plans, OneProcess: n.shared.exchange != nil, Decoded: n.shared.decoded, PromptSnapshot: h.fabric.Scope.Region != ""},
 		Fabric: h.fabric, Clock: &n.guard.trusted, Log: n.log, Send: h.send, Load: n.shared.load,
@@ -372,13 +373,13 @@ func (n *Node) OnFrame(peer string, frame mesh.Frame) {
 	if h == nil || h.passive.Load() || h.deaf.Load() || n.cfg.Fixture.dropsFrame(h) {
 		return // the fabric is not here, or not here yet
 	}
-	h.tenure.receive(frameReceiver{h}, peer, tag, frame)
+	h.tenure.Receive(frameReceiver{h}, peer, tag, frame)
 }
 
 // OnDown tells that the stream to a peer is gone.
 func (n *Node) OnDown(peer string, err error) {
 	n.founder.wake()
-	needed := peer == mesh.LocationOf(peer) && !n.sets.isFurther() // other streams end when their last scope has moved
+	needed := peer == mesh.LocationOf(peer) && !n.sets.IsFurther() // other streams end when their last scope has moved
 	for _, h := range n.all() {
 		needed = h.lose(peer) || needed
 	}

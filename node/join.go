@@ -14,6 +14,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/internal/location/local"
 	"github.com/selvedge-db/selvedge/internal/location/registry"
+	"github.com/selvedge-db/selvedge/internal/location/sets"
 	"github.com/selvedge-db/selvedge/mesh"
 )
 
@@ -26,7 +27,7 @@ const (
 
 // openPlanet opens the fabrics that live here. A new location first creates the planet or joins it.
 func (n *Node) openPlanet(ctx context.Context) error {
-	if n.sets.isFurther() {
+	if n.sets.IsFurther() {
 		return n.openFurtherSet(ctx)
 	}
 	fabrics, err := n.registry.Fabrics()
@@ -44,7 +45,7 @@ func (n *Node) openPlanet(ctx context.Context) error {
 		return n.founder.start()
 	}
 	if fresh {
-		if err := ensureSetID(n.local, ""); err != nil {
+		if err := sets.EnsureID(n.local, ""); err != nil {
 			return err
 		}
 		if fabrics, err = n.register(fabrics, registry.Registration{ID: registry.SystemID, Name: registry.SystemID}); err != nil {
@@ -69,13 +70,13 @@ func (n *Node) openPlanet(ctx context.Context) error {
 			return err
 		}
 	}
-	for _, reg := range parentsFirst(fabrics) {
+	for _, reg := range registry.ParentsFirst(fabrics) {
 		if reg.ID != registry.SystemID && reg.Self == 0 && !reg.Passive {
 			continue // reconciling joins it, and does not hold up the others
 		}
 		err := n.resumeAtStart(ctx, reg)
 		if err == nil && reg.ID == registry.SystemID && reg.Self != 0 {
-			err = n.sets.checkNotReplaced(ctx)
+			err = n.sets.CheckNotReplaced(ctx)
 		}
 		if err != nil {
 			return err
@@ -100,15 +101,15 @@ func (n *Node) register(fabrics []registry.Registration, reg registry.Registrati
 
 // resume opens a registered fabric, after joining it when that has not happened yet.
 func (n *Node) resume(ctx context.Context, reg registry.Registration) error {
-	if n.sets.isPassive(reg) {
-		return n.sets.resumePassive(reg)
+	if n.sets.IsPassive(reg) {
+		return n.sets.ResumePassive(reg)
 	}
 	if reg.Restored {
 		return n.elections.Resume(ctx, reg)
 	}
 	if reg.Self == 0 {
 		// What is here, if anything, belongs to an incarnation that has ended.
-		if err := n.sets.endRedoLog(reg.Number); err != nil {
+		if err := n.sets.EndRedoLog(reg.Number); err != nil {
 			return err
 		}
 		if err := reg.ClearForJoin(n.db); err != nil {
@@ -264,7 +265,7 @@ func (n *Node) joinTargets(reg registry.Registration) []string {
 		if n.fabricByID(registry.SystemID).departure.sent.Load() {
 			return nil // this location is leaving the planet, and the fabrics _system of tenants list it until it is out
 		}
-		if !n.sets.mayJoin() {
+		if !n.sets.MayJoin() {
 			return nil
 		}
 		for _, l := range n.directoryOf(reg) {

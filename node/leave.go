@@ -81,14 +81,14 @@ func (n *Node) leavePlanet(ctx context.Context, system *hosted) error {
 	leaving := n.all()
 	release := n.regions.holdWrites(ctx, leaving...)
 	defer release()
-	held, err := n.sets.beginDepartures(ctx, asScopes(leaving)) // first, because the other sets write to the system fabric
+	held, err := n.sets.BeginDepartures(ctx, asScopes(leaving)) // first, because the other sets write to the system fabric
 	if err == nil {
 		err = n.sendAll(ctx, leaving)
 	}
 	if err == nil {
 		err = n.delistAll(ctx, system, held)
 	}
-	err = cmp.Or(err, n.sets.endDepartures(ctx, err == nil))
+	err = cmp.Or(err, n.sets.EndDepartures(ctx, err == nil))
 	if err == nil {
 		release()
 		for _, h := range leaving {
@@ -186,7 +186,7 @@ func (n *Node) isOut(system *hosted) {
 			n.log.Warn("stop the other machines, or the location may join the planet again", "error", err)
 		}
 	}
-	n.sets.stopOthers(system.departure.sent.Load())
+	n.sets.StopOthers(system.departure.sent.Load())
 	if system.departure.sent.Load() {
 		n.fail(ErrLeft)
 		return

@@ -9,6 +9,7 @@ import (
 	"github.com/selvedge-db/selvedge/cluster/listing"
 	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/internal/location/registry"
+	"github.com/selvedge-db/selvedge/internal/location/sets"
 	"github.com/selvedge-db/selvedge/mesh"
 )
 
@@ -27,7 +28,7 @@ func (n *Node) checkDepartures(ctx context.Context, l listing.Listing, wanted ma
 		var err error
 		switch _, joined := members.ByName(location); {
 		case location == n.cfg.Location.Name:
-			err = n.runOrder(ctx, scopeOrder{Action: actionCheckLeave, Scope: scopeOfListing(l)})
+			err = n.runOrder(ctx, sets.Order{Action: sets.ActionCheckLeave, Scope: sets.ScopeOfListing(l)})
 		case joined || inPlanet[location]:
 			_, err = n.transport.Call(ctx, n.addressAmong(members, location), methodLeaveCheck, []byte(l.ID))
 		}

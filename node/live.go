@@ -12,6 +12,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/location/registry"
+	"github.com/selvedge-db/selvedge/internal/location/sets"
 	"github.com/selvedge-db/selvedge/internal/waitlock"
 	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/replication"
@@ -28,13 +29,13 @@ type notables struct {
 	next  uint64
 	links map[[2]string]mesh.LinkSettings // as last told
 
-	relayed map[uint64]bool         // the numbers of the events of other replica sets
-	cursors map[string]eventCursors // by set
+	relayed map[uint64]bool              // the numbers of the events of other replica sets
+	cursors map[string]sets.EventCursors // by set
 }
 
 func newNotables(c env.Clock) *notables {
 	return &notables{clock: c, next: uint64(max(c.WallMs(), 1)), links: map[[2]string]mesh.LinkSettings{},
-		relayed: map[uint64]bool{}, cursors: map[string]eventCursors{}}
+		relayed: map[uint64]bool{}, cursors: map[string]sets.EventCursors{}}
 }
 
 // An alarm that comes again within repeatedWithin, among the last repeatedAmong events, is told once.
@@ -344,7 +345,7 @@ func (n *Node) SelfState(tenant, name string) (api.SelfState, error) {
 	}
 	out := api.SelfState{Location: state.Location, Incarnation: state.Incarnation, Health: n.Health(), MemoryBytes: memoryBytes(), Storage: n.storage(),
 		UptimeMs: (n.env.Clock.Monotonic() - n.since).Milliseconds(), Vector: state.Vector, Stable: state.Stable, Watermark: state.Watermark, Names: state.Names}
-	n.sets.addOthers(&out)
+	n.sets.AddOthers(&out)
 	out.ClockOffsetMs, out.ClockTrusted = n.guard.standing()
 	status := h.runner().Status()
 	for _, w := range status.Waits {

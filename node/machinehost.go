@@ -164,7 +164,7 @@ func (h *machineHost) StartLocation(ctx context.Context, o machine.Ownership) (m
 // StartDelay implements machine.Host.
 func (h *machineHost) StartDelay() string {
 	if n := h.starting.Load(); n != nil {
-		return cmp.Or(n.elections.WaitReason(), n.sets.startDelay())
+		return cmp.Or(n.elections.WaitReason(), n.sets.StartDelay())
 	}
 	return ""
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/env/disk"
 	"github.com/selvedge-db/selvedge/internal/location/registry"
+	"github.com/selvedge-db/selvedge/internal/location/sets"
 	"github.com/selvedge-db/selvedge/node/machine"
 	"github.com/selvedge-db/selvedge/node/renewal"
 	"github.com/selvedge-db/selvedge/replication"
@@ -62,7 +63,7 @@ func startMachineOn(ctx context.Context, cfg Config, e env.Env, fs disk.FS) (*Ma
 func startMachine(ctx context.Context, cfg Config, s shared, cleanup func()) (_ *Machine, err error) {
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler)).With("machine", cfg.Machine.Name)
 	s.followed = new(fabric.Followers) // the read-only replicas of fabrics that other machines run
-	s.auditBacklog, s.sets = new(audit.Backlog), new(lastSetCatalog)
+	s.auditBacklog, s.sets = new(audit.Backlog), new(sets.LastCatalog)
 	if set := cfg.Machine.setName(); set != registry.FirstSet {
 		cfg.Logger, cfg.Mesh.Create, cfg.RootPassword = cfg.Logger.With("set", set), false, "" // all sets can share the location's configuration
 	}
@@ -104,8 +105,8 @@ func (m *Machine) Close(ctx context.Context) error {
 func (h *machineHost) machineConfig(ctx context.Context, certificates *renewal.Keeper) (c machine.Config, err error) {
 	cfg, own := &h.cfg, h.cfg.Machine
 	// These stop all machines instead of causing a failover: the location has left the cluster or was removed from it.
-	fatalErrors := []machine.FatalError{{Kind: "set-removed", Err: setRemovedError{}}, {Kind: "left", Err: ErrLeft}, {Kind: "evicted", Err: ErrEvicted},
-		{Kind: "set-replaced", Err: errSetReplaced}}
+	fatalErrors := []machine.FatalError{{Kind: "set-removed", Err: sets.RemovedError{}}, {Kind: "left", Err: ErrLeft}, {Kind: "evicted", Err: ErrEvicted},
+		{Kind: "set-replaced", Err: sets.ErrReplaced}}
 	c = machine.Config{Name: own.Name, Address: own.address(), Join: own.Join, Timeout: own.Timeout, Data: cfg.Data, DiskReserve: cfg.Limits.DiskReserve,
 		MaxClockOffset: cfg.Limits.ClockOffset, FatalErrors: fatalErrors, FS: h.shared.fs, Env: h.shared.env, Log: h.log, Host: h}
 	front := web_.Config{Log: h.log, Multiplex: cfg.HTTP.Multiplex, PlainRefused: !cfg.HTTP.TLS.Empty(), AskCertificates: len(cfg.MQTT.Authorities) > 0, Connections: int(cfg.Limits.Connections)}

@@ -153,8 +153,8 @@ func (n *Node) History(tenant, span string) (api.History, error) {
 		return n.usage.read(tenant, span)
 	}
 	h, err := n.meter.history(span)
-	if err == nil && n.sets.hasOthers() {
-		n.sets.addHistories(&h, span)
+	if err == nil && n.sets.HasOthers() {
+		n.sets.AddHistories(&h, span)
 	}
 	return h, err
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/compute/room"
+	"github.com/selvedge-db/selvedge/internal/location/sets"
 	"github.com/selvedge-db/selvedge/internal/rpc"
 	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/replication"
@@ -129,7 +130,7 @@ func (s relayedStreams) SendBehind(peer string, f mesh.Frame, _ int) error {
 type remoteRunner struct {
 	fabric   string
 	delegate *followerLink
-	passive  Source            // in place of delegate, if another replica set serves the fabric
+	passive  sets.Source       // in place of delegate, if another replica set serves the fabric
 	grant    *replicated.Grant // the delegate's revocable permission to write the fabric
 	status   atomic.Pointer[replication.Status]
 	recalled atomic.Bool // the owner has begun to take the fabric back; see followerLink.poll

@@ -41,6 +41,7 @@ import (
 	"github.com/selvedge-db/selvedge/internal/location/local"
 	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/internal/location/restore"
+	"github.com/selvedge-db/selvedge/internal/location/sets"
 	"github.com/selvedge-db/selvedge/internal/waitlock"
 	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/node/renewal"
@@ -100,7 +101,7 @@ type shared struct {
 	follower   *follower         // nil unless another machine owns the location
 	followed   *fabric.Followers // nil in a location of one machine
 
-	sets *lastSetCatalog // likewise
+	sets *sets.LastCatalog // likewise
 	// devIssuer serves the OpenID issuer of a dev planet. It is nil in serve.
 	devIssuer func(http.ResponseWriter, *http.Request) bool
 }
@@ -122,7 +123,7 @@ type Node struct {
 	tooOld      feature.Refusals
 	routes      *machineroute.Table // nil in a location of one machine
 	delegator   *delegator          // nil unless shared.owned is set
-	sets        *replicaSet         // likewise
+	sets        *sets.Set           // likewise
 	setAccounts setAccounts
 	dropNotes   dropNoteState
 	directory   listingCache
@@ -303,7 +304,7 @@ func start(ctx context.Context, cfg Config, s shared) (_ *Node, err error) {
 	}
 	n.startUpkeep()
 	n.placement().awaitFabrics(ctx)
-	n.sets.awaitPassives(ctx)
+	n.sets.AwaitPassives(ctx)
 	if s.awaitsClocks { // reads depend on the time too
 		if err := n.guard.held(ctx); err != nil {
 			return nil, err
@@ -374,7 +375,7 @@ func (n *Node) openStore() error {
 	if err := openReplicaSet(n); err != nil {
 		return err
 	}
-	if err := n.sets.beginRecovery(id, n.cfg.Data); err != nil {
+	if err := n.sets.BeginRecovery(id, n.cfg.Data); err != nil {
 		return err
 	}
 	journal := openKeyJournal(n.registry, n.env, n.log)
@@ -543,7 +544,7 @@ func (n *Node) end(ctx context.Context) error {
 	if n.access != nil {
 		n.access.Close()
 	}
-	n.sets.awaitHandlers()
+	n.sets.AwaitHandlers()
 	n.work.Wait()
 	var handovers sync.WaitGroup
 	for _, h := range n.all() {
@@ -559,7 +560,7 @@ func (n *Node) end(ctx context.Context) error {
 	for _, h := range n.all() {
 		failed = append(failed, h.close())
 	}
-	n.sets.close()
+	n.sets.Close()
 	if n.db != nil {
 		failed = append(failed, n.backups.close(ctx, n.db))
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/location/directory"
 	"github.com/selvedge-db/selvedge/internal/location/registry"
+	"github.com/selvedge-db/selvedge/internal/location/sets"
 	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/replication"
 )
@@ -123,7 +124,7 @@ func (p placement) completeEvictions(ctx context.Context, h *hosted) (done bool)
 // awaitListsOf precedes an eviction from regions that another location asks for. That location has changed their lists, and an anchor
 // with the older ones would admit the evicted location again.
 func (p placement) awaitListsOf(ctx context.Context, caller string, fabricIDs ...string) error {
-	if p.system == nil || p.node.sets.isFurther() { // only the first set replicates the system fabric
+	if p.system == nil || p.node.sets.IsFurther() { // only the first set replicates the system fabric
 		return nil
 	}
 	listings, _ := p.node.listings() // without them the anchor admits nobody
@@ -162,10 +163,10 @@ func (p placement) awaitFabrics(ctx context.Context) {
 	defer cancel()
 	listings, _ := n.listings() // the background reconciliation loop reports the error, and joins the fabrics later
 	for id, l := range listings {
-		if isOrphaned(l, n.cfg.Location.Name) { // the set with its copy needs this one to have started
+		if sets.IsOrphaned(l, n.cfg.Location.Name) { // the set with its copy needs this one to have started
 			continue
 		}
-		for l.Locations[n.cfg.Location.Name] && len(l.Locations) > 1 && n.fabricByID(id) == nil && n.sets.mayAdopt(l) {
+		for l.Locations[n.cfg.Location.Name] && len(l.Locations) > 1 && n.fabricByID(id) == nil && n.sets.MayAdopt(l) {
 			if env.Sleep(ctx, n.env.Clock, directory.CopyPollInterval) != nil {
 				n.log.Warn("the location starts without a fabric that it has not joined yet", "fabric", id)
 				break

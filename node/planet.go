@@ -33,9 +33,9 @@ import (
 func (n *Node) Fabric(tenant, name string) (*fabric.Fabric, error) {
 	h, err := n.find(tenant, name)
 	if err != nil {
-		if n.isInOtherSet(n.regions.setCatalog().listings[registry.FabricName{Tenant: tenant, Name: name}]) {
+		if n.isInOtherSet(n.regions.setCatalog().Listings[registry.FabricName{Tenant: tenant, Name: name}]) {
 			err = api.Fail(api.FabricNotFound, "another replica set serves fabric %q", name).WithCause(api.ErrOtherSet)
-		} else if n.regions.setCatalog().lost[registry.FabricName{Tenant: tenant, Name: name}] {
+		} else if n.regions.setCatalog().Lost[registry.FabricName{Tenant: tenant, Name: name}] {
 			err = api.AsError(err).WithCause(api.ErrLost)
 		}
 		return nil, err
@@ -76,7 +76,7 @@ func (n *Node) ListFabrics(tenant string) []api.FabricInfo {
 	listings[registry.SystemID] = n.systemListing(tenant)
 	var out []api.FabricInfo
 	for _, h := range n.all() {
-		if h.reg.Tenant == tenant && h.parent == nil && !n.sets.isObsolete(h.asScope()) {
+		if h.reg.Tenant == tenant && h.parent == nil && !n.sets.IsObsolete(h.asScope()) {
 			out = append(out, h.info(listings[h.reg.ID]))
 		}
 	}
@@ -136,28 +136,28 @@ func (n *Node) CreateFabric(ctx context.Context, tenant string, spec api.FabricS
 func (p placement) create(ctx context.Context, l listing.Listing, prepare func(*fabric.Fabric) error, amend func(self clock.Origin, old listing.Listing) value.Value) error {
 	err := p.createHere(ctx, l, prepare, amend)
 	if err == nil {
-		p.node.sets.placeNew(ctx, registry.FabricName{Tenant: l.Tenant, Name: l.Name})
+		p.node.sets.PlaceNew(ctx, registry.FabricName{Tenant: l.Tenant, Name: l.Name})
 	}
 	return err
 }
 
 func (p placement) createHere(ctx context.Context, l listing.Listing, prepare func(*fabric.Fabric) error, amend func(clock.Origin, listing.Listing) value.Value) error {
 	n, tenant, name := p.node, l.Tenant, l.Name
-	key, directory := registry.FabricName{Tenant: tenant, Name: name}, n.regions.reader()
-	if old, err := directory.ByName(key); err == nil && n.delegator != nil && old.Lives() {
+	key, reader := registry.FabricName{Tenant: tenant, Name: name}, n.regions.reader()
+	if old, err := reader.ByName(key); err == nil && n.delegator != nil && old.Lives() {
 		return existing(name) // without recalling it
 	}
 	defer n.delegator.pin(tenant, name)()
 	n.making.Lock()
 	defer n.making.Unlock()
-	old, err := directory.ByName(key)
+	old, err := reader.ByName(key)
 	if err != nil {
 		return err
 	}
 	if old.Lives() || name == registry.SystemID && tenant == n.fabricByID(registry.SystemID).reg.Tenant {
 		return existing(name)
 	}
-	if err := cmp.Or(n.awaitAdopted(ctx, old.ID), n.sets.awaitRemoval(ctx, key)); err != nil {
+	if err := cmp.Or(n.awaitAdopted(ctx, old.ID), n.sets.AwaitRemoval(ctx, key)); err != nil {
 		return err
 	}
 	if h := n.fabricByID(old.ID); h != nil {
@@ -176,8 +176,8 @@ func (p placement) createHere(ctx context.Context, l listing.Listing, prepare fu
 	if err != nil {
 		return err
 	}
-	if writes = append(writes, n.sets.assignNew(l, old, self)...); amend != nil {
-		writes = append(writes, listingPatch(l.Key, amend(self, old)))
+	if writes = append(writes, n.sets.AssignNew(l, old, self)...); amend != nil {
+		writes = append(writes, directory.ListingPatch(l.Key, amend(self, old)))
 	}
 	regs, err := n.register(nil, registry.Registration{ID: l.ID, Tenant: tenant, Name: name, Self: self, Founding: true})
 	if err != nil {
@@ -194,7 +194,7 @@ func (p placement) createHere(ctx context.Context, l listing.Listing, prepare fu
 	// The caller's deadline does not end this commit: with its outcome unknown the fabric could be listed and gone.
 	if _, err := n.fabricByID(registry.SystemID).fabric.Commit(context.WithoutCancel(ctx), fabric.Transaction{Writes: writes}); err != nil {
 		h.dropNow()
-		rival, readErr := directory.ByName(key)
+		rival, readErr := reader.ByName(key)
 		return taken(name, readErr == nil && rival.Lives(), err)
 	}
 	n.regions.version.Add(1) // the observer may not have run yet, and an unlisted fabric counts as dropped
@@ -241,7 +241,7 @@ func (n *Node) DropFabric(ctx context.Context, tenant, name string) error {
 		return dropAll(ctx, n, tenant)
 	}
 	defer n.delegator.pin(tenant, name)()
-	if l := n.regions.setCatalog().listings[registry.FabricName{Tenant: tenant, Name: name}]; n.isInOtherSet(l) {
+	if l := n.regions.setCatalog().Listings[registry.FabricName{Tenant: tenant, Name: name}]; n.isInOtherSet(l) {
 		return n.placement().drop(ctx, l)
 	}
 	h, err := n.find(tenant, name)
@@ -289,7 +289,7 @@ func dropAll(ctx context.Context, n *Node, tenant string) error {
 		unpin()
 		dropped = append(dropped, l)
 	}
-	n.sets.announceDrop(ctx, dropped)
+	n.sets.AnnounceDrop(ctx, dropped)
 	return nil
 }
 
@@ -499,8 +499,8 @@ func (n *Node) refusal(err error) error {
 
 // Backup writes a consistent copy of the store to a folder or an object store, and verifies it. That may take longer than the deadline of a request.
 func (n *Node) Backup(_ context.Context, folder string) error {
-	if n.sets.hasOthers() {
-		return n.setBackup().backUpAll(n.ctx, folder)
+	if n.sets.HasOthers() {
+		return n.setBackup().Run(n.ctx, folder)
 	}
 	return n.backUpStore(folder)
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/internal/location/local"
 	"github.com/selvedge-db/selvedge/internal/location/restore"
+	"github.com/selvedge-db/selvedge/internal/location/sets"
 	"github.com/selvedge-db/selvedge/mesh"
 )
 
@@ -61,8 +62,8 @@ func (n *Node) answer(ctx context.Context, endpoint, method string, body []byte)
 	switch {
 	case method == methodStanding: // asks for the membership status of the caller's replicas
 		return n.answerStanding(ctx, endpoint, body)
-	case n.sets != nil && n.regions.hasSystemData() && len(n.regions.setCatalog().sets) > 0:
-		return n.setRelay().answer(ctx, relayedCall{From: from, Method: method, body: body})
+	case n.sets != nil && n.regions.hasSystemData() && len(n.regions.setCatalog().Sets) > 0:
+		return n.setRelay().Answer(ctx, sets.RelayedCall{From: from, Method: method, Body: body})
 	}
 	return n.answerHere(ctx, from, method, body)
 }
@@ -97,13 +98,13 @@ func (n *Node) answerHere(ctx context.Context, from, method string, body []byte)
 		return n.elections.Serve(from, body)
 	case restore.MethodLog, restore.MethodErasures:
 		return n.elections.ServeBackup(from, method, body)
-	case methodScopeSizes:
+	case sets.MethodScopeSizes:
 		return serveScopeSizes(ctx, n, from, body)
 	case methodEnableSets:
 		return nil, nil
-	case methodIsReplaced:
+	case sets.MethodIsReplaced:
 		return answerIsReplaced(ctx, n, from, body)
-	case methodSurveySet:
+	case sets.MethodSurveySet:
 		return answerSurveySet(ctx, n, from)
 	case methodReplaceSet:
 		return n.answerReplaceSet(ctx, body)

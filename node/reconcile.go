@@ -13,6 +13,7 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/internal/location/salvage"
+	"github.com/selvedge-db/selvedge/internal/location/sets"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -94,7 +95,7 @@ func (n *Node) reconcileOnce(ctx context.Context) (settled bool) {
 	}
 	// Refused while writes are: then it is tried again in the next round.
 	announced := n.announce(ctx)
-	if errors.Is(announced, errReplacementHeard) {
+	if errors.Is(announced, sets.ErrReplacementHeard) {
 		return false
 	}
 	if announced != nil {
@@ -114,14 +115,14 @@ func (c comparison) follow(ctx context.Context) (settled bool) {
 	n := c.node
 	here := n.cfg.Location.Name
 	c.stopAdopting()
-	awaitsSets := !n.sets.relistSets(ctx) || n.sets.awaitsInitialSets(ctx)
+	awaitsSets := !n.sets.RelistSets(ctx) || n.sets.AwaitsInitialSets(ctx)
 	settled = !awaitsSets
 	for id, l := range c.listings {
 		h := c.hosted[id]
 		if h == nil && awaitsSets && l.Name != registry.SystemID {
 			continue
 		}
-		mine, assigned := n.sets.reconcile(ctx, l, h.asScope())
+		mine, assigned := n.sets.Reconcile(ctx, l, h.asScope())
 		if settled = settled && assigned; !mine {
 			continue
 		}
@@ -227,7 +228,7 @@ func (h *hosted) dropNow() {
 		n.log.Error("the erasures of dropped regions could not be updated", "fabric", h.reg.ID, "error", err)
 	}
 	// A parent can have values of its regions. An outdated copy in a set can have those of regions that were dropped since.
-	mayHaveSubjects := h.fabric.Scope.Region != "" || h.isParent() || n.sets.hasOthers()
+	mayHaveSubjects := h.fabric.Scope.Region != "" || h.isParent() || n.sets.HasOthers()
 	if err := h.close(); err != nil {
 		n.log.Warn("closing a fabric", "fabric", h.reg.ID, "error", err)
 	}

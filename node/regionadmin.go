@@ -383,7 +383,7 @@ func (p placement) drop(ctx context.Context, l listing.Listing) error {
 	var copies []*hosted
 	for _, l := range append(listings, l) {
 		defer n.delegator.pinID(l.ID)() // keeps the fabric on the leader machine until drop returns
-		writes = append(writes, listingPatch(l.Key, l.Drop()))
+		writes = append(writes, directory.ListingPatch(l.Key, l.Drop()))
 		if h := n.fabricByID(l.ID); h != nil {
 			copies = append(copies, h)
 		}
@@ -395,12 +395,6 @@ func (p placement) drop(ctx context.Context, l listing.Listing) error {
 	for _, h := range copies {
 		n.drop(h)
 	}
-	n.sets.announceDrop(ctx, append(listings, l))
+	n.sets.AnnounceDrop(ctx, append(listings, l))
 	return nil
-}
-
-func listingPatch(key string, patch value.Value) fabric.Write {
-	write := fabric.NewWrite(fabric.Update, directory.FabricsCollection, key, patch)
-	write.KeepNull, write.MergeObjects = false, true
-	return write
 }

@@ -141,7 +141,7 @@ func (c regionCall) tryMembers(ctx context.Context, router *locationroute.Router
 		return router.CallAt(ctx, c, c.At, c.Key)
 	}
 	if c.Key != "" && r.mayHaveCopy {
-		err := c.node.setRouters().importRouter(ctx, r.Listing)
+		err := c.node.setRouters().Import(ctx, r.Listing)
 		if err != nil {
 			return nil, err
 		}
@@ -150,7 +150,7 @@ func (c regionCall) tryMembers(ctx context.Context, router *locationroute.Router
 		}
 	}
 	if c.Key != "" && c.adminHandler() == nil {
-		formerCopy, err := c.node.setRouters().reclaimRouter(ctx, r.Listing)
+		formerCopy, err := c.node.setRouters().Reclaim(ctx, r.Listing)
 		if err != nil {
 			return nil, err
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/cluster/listing"
 	"github.com/selvedge-db/selvedge/internal/location/directory"
 	"github.com/selvedge-db/selvedge/internal/location/registry"
+	"github.com/selvedge-db/selvedge/internal/location/sets"
 )
 
 // Suppose that the fabric "shop" keeps some rows in the EU. They go to its region "eu", a child fabric that only the EU locations store.
@@ -44,7 +45,7 @@ func (d *regionDirectory) holdsRegionOf(parent *hosted) bool {
 	ctx, cancel := context.WithTimeout(parent.lasts, standingTimeout)
 	defer cancel()
 	return err != nil || slices.ContainsFunc(regions, func(r *listedRegion) bool {
-		return d.node.runOrder(ctx, scopeOrder{Action: actionConfirmLeft, Scope: scopeOfListing(r.Listing)}) != nil
+		return d.node.runOrder(ctx, sets.Order{Action: sets.ActionConfirmLeft, Scope: sets.ScopeOfListing(r.Listing)}) != nil
 	})
 }
 
@@ -95,7 +96,7 @@ func (d *regionDirectory) leaveAll(ctx context.Context, parent registry.Named) e
 		return err
 	}
 	for _, r := range regions {
-		if err := n.runOrder(ctx, scopeOrder{Action: actionLeaveRegion, Scope: scopeOfListing(r.Listing)}); err != nil {
+		if err := n.runOrder(ctx, sets.Order{Action: sets.ActionLeaveRegion, Scope: sets.ScopeOfListing(r.Listing)}); err != nil {
 			return err
 		}
 	}
@@ -103,13 +104,13 @@ func (d *regionDirectory) leaveAll(ctx context.Context, parent registry.Named) e
 }
 
 // leave takes this location out of a region, after a handover if it has a complete copy.
-func (d *regionDirectory) leave(ctx context.Context, region scopeID) error {
+func (d *regionDirectory) leave(ctx context.Context, region sets.ScopeID) error {
 	n, here := d.node, d.node.cfg.Location.Name
 	if h := n.fabricByID(region.ID); h != nil && h.holdsAll() && !h.departure.sent.Load() && !h.evicted() {
 		const force = true // leave even if the region has collections that exist only here
 		return n.leaveFabric(ctx, region.Tenant, region.Name, force)
 	}
-	l, err := d.reader().ByName(region.name())
+	l, err := d.reader().ByName(region.FabricName())
 	if err != nil || !l.Lives() || !l.Locations[here] {
 		return err
 	}

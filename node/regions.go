@@ -22,6 +22,7 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/location/directory"
 	"github.com/selvedge-db/selvedge/internal/location/registry"
+	"github.com/selvedge-db/selvedge/internal/location/sets"
 	"github.com/selvedge-db/selvedge/internal/waitlock"
 	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/region"
@@ -48,7 +49,7 @@ type regionDirectory struct {
 	claiming     regionLocks    // held by the parent's anchor during a creation
 	founding     regionLocks    // held while this location creates the first copy
 	joining      regionLocks    // held while the members of a new region get a moment to copy it
-	peerSets     peerSets
+	peerSets     sets.Peers
 	// absent returns an empty stand-in for a parent that this machine does not have yet.
 	absent func() *fabric.Fabric
 	// routers choose the members for the calls of all machines. Only those of the leader are used.
@@ -130,7 +131,7 @@ func (d *regionDirectory) observe(r *changelog.Record) {
 	if !changed {
 		return
 	}
-	if d.version.Add(1); d.peerSets.exist() {
+	if d.version.Add(1); d.peerSets.Exist() {
 		d.node.nudge() // another set may have made the change, or a scope may have moved
 	}
 }
@@ -146,14 +147,14 @@ func (d *regionDirectory) catalog() *regionCatalog {
 		return c
 	}
 	if !d.hasSystemData() {
-		return &regionCatalog{err: errNoDirectory}
+		return &regionCatalog{err: directory.ErrNoDirectory}
 	}
 	c := &regionCatalog{version: d.version.Load(), byParent: map[registry.FabricName][]regional.Info{}, regions: map[regional.Ref]*listedRegion{}}
 	c.seen = d.system.Load().fabric.Seen()
 	_, c.planet = d.system.Load().fabric.Known()
 	latest, err := d.node.latest() // by name: the fabric that exists, or else the last one dropped
 	if !d.hasSystemData() {        // a rejoin has emptied the system fabric during the read
-		return &regionCatalog{err: errNoDirectory}
+		return &regionCatalog{err: directory.ErrNoDirectory}
 	}
 	d.fillCatalog(c, latest)
 	if len(d.endpointAddresses()) > 0 {
@@ -175,9 +176,6 @@ func (d *regionDirectory) hasSystemData() bool {
 	system := d.node.fabricByID(registry.SystemID)
 	return system != nil && system.fabric.Here() && !system.rejoining.Load()
 }
-
-// errNoDirectory keeps callers from concluding, from an empty system fabric, that all regions were dropped.
-var errNoDirectory = errors.New("the directory of fabrics is being copied to this location")
 
 // clientError returns the catalog's error in a retryable form. It omits the cause, which may name another tenant's fabric.
 func (c *regionCatalog) clientError(tenant string) error {
@@ -332,7 +330,7 @@ func (d *regionDirectory) awaitCopy(ctx context.Context, ref regional.Ref) (*hos
 			}
 			return h, nil
 		}
-		if h == nil && d.setCatalog().lost[registry.FabricName{Tenant: r.Tenant, Name: r.Name}] {
+		if h == nil && d.setCatalog().Lost[registry.FabricName{Tenant: r.Tenant, Name: r.Name}] {
 			return nil, api.LostError(api.RegionUnreachable, r.Name)
 		}
 		if attempt == 0 {

@@ -123,23 +123,10 @@ func emptyFabric(e env.Env) *fabric.Fabric {
 	return f
 }
 
-// parentsFirst moves the regions to the end.
-func parentsFirst(regs []registry.Registration) []registry.Registration {
-	var parents, regions []registry.Registration
-	for _, reg := range regs {
-		if registry.RefOf(reg.Tenant, reg.Name).Region == "" {
-			parents = append(parents, reg)
-		} else {
-			regions = append(regions, reg)
-		}
-	}
-	return append(parents, regions...)
-}
-
 // reopenParents gives the regions that run here their parent back after the owner has replaced its passive copy. No request does that,
 // because those regions are open already.
 func (f *followerFabrics) reopenParents(context.Context) {
-	if len(f.node.regions.setCatalog().sets) < 2 || f.reopening.Swap(true) {
+	if len(f.node.regions.setCatalog().Sets) < 2 || f.reopening.Swap(true) {
 		return
 	}
 	defer f.reopening.Store(false)

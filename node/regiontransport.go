@@ -62,7 +62,7 @@ func (c *regionCall) servingPeer(location mesh.Peer) mesh.Peer {
 // callerVectors returns the version vectors that the receiver must catch up with.
 func (c *regionCall) callerVectors() (system, parent clock.Vector, err error) {
 	h, err := c.node.find(c.Tenant, c.Fabric)
-	if c.Parent != nil && (err != nil || h.passive.Load()) && c.node.sets.hasOthers() { // see routeAtFirstSet
+	if c.Parent != nil && (err != nil || h.passive.Load()) && c.node.sets.HasOthers() { // see routeAtFirstSet
 		return c.node.regions.system.Load().fabric.Seen(), c.Parent, nil
 	}
 	if err != nil {

@@ -75,7 +75,7 @@ func (n *Node) replaceNow(h *hosted, r replication.Rejected) (err error) {
 	x := replacing{hosted: h, reg: *h.registered.Load()}
 	run := cluster.Replace{Fabric: fabricView{h}, Reason: r.Reason, Planet: h.reg.ID == registry.SystemID, Listed: func() bool {
 		listed, err := n.regions.reader().ListsLocation(h.reg, n.cfg.Location.Name)
-		return listed && !n.sets.isObsolete(h.asScope()) || err != nil // an unlisted fabric is deleted here
+		return listed && !n.sets.IsObsolete(h.asScope()) || err != nil // an unlisted fabric is deleted here
 	}, Join: func() *cluster.Join {
 		x.join = n.joinAs(x.reg)
 		return x.join
@@ -139,7 +139,7 @@ func (x *replacing) do(ctx context.Context, e cluster.Effect) error {
 	switch e.(type) {
 	case cluster.Salvage:
 		status := x.fabric.Status()
-		return errors.Join(n.sets.saveSets(x.hosted.asScope()), n.keepOwn(ctx, x.hosted, status.Stable.At(status.Self)))
+		return errors.Join(n.sets.SaveSets(x.hosted.asScope()), n.keepOwn(ctx, x.hosted, status.Stable.At(status.Self)))
 	case cluster.Drop:
 		x.join = nil
 		n.drop(x.hosted)
@@ -172,7 +172,7 @@ func (x *replacing) empty() error {
 	x.rejoining.Store(true)
 	x.fabric.RefuseWrites("joining", "this location joins the fabric again, as a new incarnation")
 	x.runner().Close()
-	if err := x.node.sets.endRedoLog(x.reg.Number); err != nil {
+	if err := x.node.sets.EndRedoLog(x.reg.Number); err != nil {
 		return err
 	}
 	return x.fabric.Reset()

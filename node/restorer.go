@@ -70,7 +70,7 @@ func (j restoreJoiner) JoinTargets(reg registry.Registration) []string {
 }
 func (j restoreJoiner) ReleaseClock()               { j.node.guard.release() }
 func (j restoreJoiner) Destroy(number uint32) error { return j.node.destroy(number) }
-func (j restoreJoiner) SetsUndecided() bool         { return j.node.sets.isUndecided() }
+func (j restoreJoiner) SetsUndecided() bool         { return j.node.sets.IsUndecided() }
 
 func (j restoreJoiner) AddPeer(m member.Member) {
 	j.node.addPeers([]mesh.Peer{{Name: m.Name, Address: j.node.address(m.Name, m.Address)}})

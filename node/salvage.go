@@ -11,6 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/internal/location/salvage"
+	"github.com/selvedge-db/selvedge/internal/location/sets"
 )
 
 // Replication is asynchronous, so a location that is evicted during a network partition may hold acknowledged writes that no other
@@ -125,7 +126,7 @@ func (h *hosted) reportSalvage(name string) {
 // writeSalvage returns the name of the file in the data folder, or "" if there was nothing to save.
 func (n *Node) writeSalvage(reg registry.Named, f *fabric.Fabric, extent salvage.Extent) (name string, err error) {
 	if usage, err := n.shared.fs.GetDiskUsage(n.cfg.Data); err == nil && extent.Whole {
-		if needed := 2*scopeBytes(n.db, reg.Number) + n.cfg.Limits.DiskReserve; int64(usage.AvailBytes) < needed { // the file is not compressed
+		if needed := 2*sets.ScopeBytes(n.db, reg.Number) + n.cfg.Limits.DiskReserve; int64(usage.AvailBytes) < needed { // the file is not compressed
 			return "", fmt.Errorf("salvage of %s: it needs about %d MiB of free disk: free some room", reg.ID, needed>>20)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/api/audit"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/location/registry"
+	"github.com/selvedge-db/selvedge/internal/location/sets"
 	"github.com/selvedge-db/selvedge/internal/rpc"
 )
 
@@ -35,7 +36,7 @@ type setAccounts struct {
 // HandleCalls implements sets.Handler.
 func (a *setAccounts) HandleCalls(conn *rpc.Conn) {
 	w := a.node.web
-	handleRawSetCall(conn, callService, w.service.Sets.Serve)
+	sets.HandleRaw(conn, callService, w.service.Sets.Serve)
 	handleReports(w, conn, sync.OnceValue(func() *accountCollector { return newAccountCollector(w, conn) })) // most connections carry no reports
 }
 
@@ -51,7 +52,7 @@ func (a *setAccounts) divertAudit(n *Node) {
 // start waits briefly for the first totals, so that a takeover does not lift the limits.
 func (a *setAccounts) start() {
 	n := a.node
-	if !n.sets.isFurther() {
+	if !n.sets.IsFurther() {
 		n.usage.restoreMarks(n)
 		return
 	}
@@ -146,11 +147,11 @@ func (s auditSpoolStore) Delete(id string) error {
 // setTransport implements api.SetTransport.
 type setTransport struct{ node *Node }
 
-func (t setTransport) Count() int { return len(t.node.regions.setCatalog().sets) }
+func (t setTransport) Count() int { return len(t.node.regions.setCatalog().Sets) }
 
 func (t setTransport) EachOther(call func(set string)) {
 	var calls sync.WaitGroup
-	for set := range t.node.regions.setCatalog().sets {
+	for set := range t.node.regions.setCatalog().Sets {
 		if !t.node.routes.InSet(set) {
 			calls.Go(func() { call(set) })
 		}
@@ -159,7 +160,7 @@ func (t setTransport) EachOther(call func(set string)) {
 }
 
 func (t setTransport) Call(ctx context.Context, set string, message []byte) ([]byte, error) {
-	return t.node.sets.call(ctx, set, callService, message)
+	return t.node.sets.CallRaw(ctx, set, callService, message)
 }
 
 // reportUsage implements api.Sets.ReportUsage.
@@ -167,10 +168,10 @@ func (t setTransport) reportUsage(ctx context.Context) error {
 	if r := t.node.setAccounts.reporter.Load(); r != nil {
 		return r.usage.Do(ctx)
 	}
-	return errSetUnreachable
+	return sets.ErrUnreachable
 }
 
 // SeveralSinceMs implements api.SetTransport.
 func (t setTransport) SeveralSinceMs(ctx context.Context) (int64, error) {
-	return severalSinceMs(ctx, t.node.regions.system.Load().fabric, t.node.cfg.Location.Name)
+	return sets.SeveralSinceMs(ctx, t.node.regions.system.Load().fabric, t.node.cfg.Location.Name)
 }

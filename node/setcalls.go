@@ -13,6 +13,7 @@ import (
 	"github.com/selvedge-db/selvedge/internal/location/local"
 	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/internal/location/restore"
+	"github.com/selvedge-db/selvedge/internal/location/sets"
 	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/node/regioncall"
 )
@@ -22,13 +23,13 @@ import (
 // codeSetUnavailable refuses a call that has not reached the serving set.
 const codeSetUnavailable = "set-unavailable"
 
-func (n *Node) setRelay() setRelay { return setRelay{n.sets, meshCalls{n}} }
+func (n *Node) setRelay() sets.Relay { return sets.Relay{Set: n.sets, Calls: meshCalls{n}} }
 
 // meshCalls implements sets.Calls.
 type meshCalls struct{ node *Node }
 
-func (m meshCalls) Answer(ctx context.Context, c *relayedCall) ([]byte, error) {
-	return m.node.answerHere(ctx, c.From, c.Method, c.body)
+func (m meshCalls) Answer(ctx context.Context, c *sets.RelayedCall) ([]byte, error) {
+	return m.node.answerHere(ctx, c.From, c.Method, c.Body)
 }
 
 // MayHaveMissedScope reports whether the outcome could be that of a scope which has just moved away. A leave succeeds without its scope.
@@ -48,22 +49,22 @@ func (meshCalls) Decline(method, reason string) ([]byte, error) {
 }
 
 // SetFor returns the scope of a call and the set that serves it, or "" if this set answers. That includes malformed calls.
-func (m meshCalls) SetFor(ctx context.Context, c *relayedCall) (scope machineroute.Fabric, set string) {
+func (m meshCalls) SetFor(ctx context.Context, c *sets.RelayedCall) (scope machineroute.Fabric, set string) {
 	var request struct{ Fabric string }
 	switch c.Method {
 	case methodRegion:
 		return m.setForRegion(ctx, c)
 	case cluster.MethodJoin, cluster.MethodEvict, cluster.MethodAnchor, restore.MethodPoll, restore.MethodLog, restore.MethodErasures:
-		_ = json.Unmarshal(c.body, &request)
+		_ = json.Unmarshal(c.Body, &request)
 	case methodLeave, methodLeaveForced, methodLeaveCheck:
-		request.Fabric = string(c.body)
+		request.Fabric = string(c.Body)
 	case locationroute.Method:
-		request.Fabric = locationroute.FabricOfCall(c.body)
+		request.Fabric = locationroute.FabricOfCall(c.Body)
 	default:
 		return scope, ""
 	}
-	scope, known := m.node.sets.scopeByID(request.Fabric)
-	if !known || m.node.sets.isRestoring(scope) {
+	scope, known := m.node.sets.ScopeByID(request.Fabric)
+	if !known || m.node.sets.IsRestoring(scope) {
 		return scope, ""
 	}
 	_ = m.node.routes.AwaitMove(ctx, scope) // the handler reports the end of ctx
@@ -71,9 +72,9 @@ func (m meshCalls) SetFor(ctx context.Context, c *relayedCall) (scope machinerou
 }
 
 // setForRegion looks for a set that has the parent, which regionCall.admit reads. From there regionCall.run follows the region.
-func (m meshCalls) setForRegion(ctx context.Context, relayed *relayedCall) (scope machineroute.Fabric, set string) {
+func (m meshCalls) setForRegion(ctx context.Context, relayed *sets.RelayedCall) (scope machineroute.Fabric, set string) {
 	n := m.node
-	request, err := regioncall.Decode(relayed.body)
+	request, err := regioncall.Decode(relayed.Body)
 	if err != nil {
 		return scope, ""
 	}
@@ -97,7 +98,7 @@ func (m meshCalls) setForRegion(ctx context.Context, relayed *relayedCall) (scop
 
 // serveScopeSizes leaves out the scopes that do not list the caller, because the policy of a region may hide its size.
 func serveScopeSizes(ctx context.Context, n *Node, from string, body []byte) ([]byte, error) {
-	var r sizesRequest
+	var r sets.SizesRequest
 	if err := json.Unmarshal(body, &r); err != nil {
 		return nil, &mesh.CallError{Code: codeMalformedCall, Message: err.Error()}
 	}
@@ -105,14 +106,14 @@ func serveScopeSizes(ctx context.Context, n *Node, from string, body []byte) ([]
 	if system == nil || !n.started.Load() {
 		return nil, local.NoFabric(registry.SystemID)
 	}
-	ctx, cancel := context.WithTimeout(ctx, placeTimeout/2)
+	ctx, cancel := context.WithTimeout(ctx, sets.PlaceTimeout/2)
 	defer cancel()
 	_ = system.fabric.Await(ctx, r.System) // the listings may be here even if other entries are not
 	sizes := map[string]int64{}
 	for _, id := range r.IDs {
 		if h := n.fabricByID(id); h != nil {
 			if listed, _ := n.regions.reader().ListsLocation(h.reg, from); listed {
-				sizes[id] = scopeBytes(n.db, h.reg.Number)
+				sizes[id] = sets.ScopeBytes(n.db, h.reg.Number)
 			}
 		}
 	}
@@ -123,15 +124,15 @@ func serveScopeSizes(ctx context.Context, n *Node, from string, body []byte) ([]
 const methodEnableSets = "enable-sets"
 
 func answerIsReplaced(ctx context.Context, n *Node, location string, body []byte) ([]byte, error) {
-	var asker setIdentity
+	var asker sets.Identity
 	if err := json.Unmarshal(body, &asker); err != nil {
 		return nil, &mesh.CallError{Code: "malformed", Message: err.Error()}
 	}
 	// Two further sets that were replaced together must not confirm each other.
-	if !n.regions.hasSystemData() || n.sets.isFurther() && asker.Set != registry.FirstSet && !n.started.Load() {
+	if !n.regions.hasSystemData() || n.sets.IsFurther() && asker.Set != registry.FirstSet && !n.started.Load() {
 		return nil, &mesh.CallError{Code: cluster.CodeNotYet, Message: "it is starting"}
 	}
-	replaced, err := isReplaced(ctx, n.fabricByID(registry.SystemID).fabric, location, asker)
+	replaced, err := sets.IsReplaced(ctx, n.fabricByID(registry.SystemID).fabric, location, asker)
 	if err != nil {
 		return nil, err
 	}
@@ -142,13 +143,13 @@ func answerSurveySet(ctx context.Context, n *Node, from string) ([]byte, error) 
 	if !n.started.Load() || n.sets == nil || !everJoined(n.fabricByID(registry.SystemID).fabric.Status().Members, from) {
 		return nil, &mesh.CallError{Code: cluster.CodeNotYet, Message: "it is starting, or does not know " + from}
 	}
-	reply, _ := n.sets.serveSurvey(ctx, SurveyRequest{}) // it never fails
+	reply, _ := n.sets.ServeSurvey(ctx, sets.SurveyRequest{}) // it never fails
 	return json.Marshal(reply)
 }
 
 func (n *Node) answerReplaceSet(ctx context.Context, body []byte) ([]byte, error) {
 	var request api.Eviction
-	if err := json.Unmarshal(body, &request); err != nil || !n.started.Load() || n.sets.isFurther() || !slices.Equal(request.Locations, []string{n.cfg.Location.Name}) {
+	if err := json.Unmarshal(body, &request); err != nil || !n.started.Load() || n.sets.IsFurther() || !slices.Equal(request.Locations, []string{n.cfg.Location.Name}) {
 		return nil, errors.New("its first set is starting, or has another address")
 	}
 	fabrics, err := n.EvictFromPlanet(ctx, request)

@@ -13,6 +13,7 @@ import (
 	"github.com/selvedge-db/selvedge/cluster/listing"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/location/registry"
+	"github.com/selvedge-db/selvedge/internal/location/sets"
 	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -22,7 +23,7 @@ import (
 // setDirectory implements sets.Directory.
 type setDirectory struct{ d *regionDirectory }
 
-func (s setDirectory) Catalog() *setCatalog             { return s.d.setCatalog() }
+func (s setDirectory) Catalog() *sets.Catalog           { return s.d.setCatalog() }
 func (s setDirectory) Invalidate()                      { s.d.version.Add(1) }
 func (s setDirectory) System() *fabric.Fabric           { return s.d.system.Load().fabric }
 func (s setDirectory) HasData() bool                    { return s.d.hasSystemData() }
@@ -35,11 +36,11 @@ func (s setDirectory) Regions(tenant, parent string) ([]regional.Info, error) {
 }
 
 // setCatalog returns the current state of the directory, or the last one that could be read.
-func (d *regionDirectory) setCatalog() *setCatalog {
+func (d *regionDirectory) setCatalog() *sets.Catalog {
 	if d.node.shared.sets != nil {
 		d.catalog()
 	}
-	return d.node.shared.sets.get()
+	return d.node.shared.sets.Get()
 }
 
 // updateSetCatalog is part of each rebuild of the regionCatalog.
@@ -48,15 +49,15 @@ func (d *regionDirectory) updateSetCatalog(latest map[registry.FabricName]listin
 	if n.shared.sets == nil {
 		return
 	}
-	sets, err := readSets(d.system.Load().fabric, n.cfg.Location.Name)
+	records, err := sets.Read(d.system.Load().fabric, n.cfg.Location.Name)
 	if err != nil {
 		return
 	}
-	if !n.sets.isFurther() && n.shared.follower == nil && areOfPredecessor(n.registry, sets) {
-		sets = nil
+	if !n.sets.IsFurther() && n.shared.follower == nil && sets.AreOfPredecessor(n.registry, records) {
+		records = nil
 	}
-	n.shared.sets.Store(newCatalog(n.cfg.Location.Name, sets, latest))
-	for name := range sets {
+	n.shared.sets.Store(sets.NewCatalog(n.cfg.Location.Name, records, latest))
+	for name := range records {
 		if owned := n.shared.owned; owned != nil {
 			owned.Machine.Sets().IsUp(name) // begins to poll it
 		}
@@ -70,10 +71,10 @@ func (n *Node) otherSet(f machineroute.Fabric) string {
 		return n.sets.OtherSet(name)
 	}
 	catalog := n.regions.setCatalog()
-	if len(catalog.sets) == 0 && own == registry.FirstSet {
+	if len(catalog.Sets) == 0 && own == registry.FirstSet {
 		return ""
 	}
-	h, listed := n.named(name), catalog.listed(name)
+	h, listed := n.named(name), catalog.Listed(name)
 	if runsHere := h != nil && !h.passive.Load() && h.remote == nil; runsHere || listed.Set == own {
 		return ""
 	}
@@ -82,13 +83,13 @@ func (n *Node) otherSet(f machineroute.Fabric) string {
 
 // isInOtherSet reports whether a listed scope belongs at this location, and another set serves it.
 func (n *Node) isInOtherSet(l listing.Listing) bool {
-	return l.Locations[n.cfg.Location.Name] && n.routes.OtherSet(scopeOfListing(l).route()) != ""
+	return l.Locations[n.cfg.Location.Name] && n.routes.OtherSet(sets.ScopeOfListing(l).Route()) != ""
 }
 
 // addFabricsOfOtherSets completes a list of this set's fabrics.
 func (n *Node) addFabricsOfOtherSets(list []api.FabricInfo, tenant string) []api.FabricInfo {
 	catalog, has := n.regions.setCatalog(), map[string]bool{}
-	if len(catalog.sets) == 0 {
+	if len(catalog.Sets) == 0 {
 		return list
 	}
 	for _, f := range list {
@@ -97,8 +98,8 @@ func (n *Node) addFabricsOfOtherSets(list []api.FabricInfo, tenant string) []api
 	if system := n.fabricByID(registry.SystemID); system.reg.Tenant == tenant && !has[registry.SystemID] {
 		list = append(list, system.info(n.systemListing(tenant)))
 	}
-	for name, l := range catalog.listings {
-		if l.Tenant != tenant || l.IsRegion() || has[l.Name] || !l.Locations[catalog.location] {
+	for name, l := range catalog.Listings {
+		if l.Tenant != tenant || l.IsRegion() || has[l.Name] || !l.Locations[catalog.Location] {
 			continue
 		}
 		if !n.isInOtherSet(l) && n.named(name) == nil { // it may have moved here since the list was made
@@ -112,7 +113,7 @@ func (n *Node) addFabricsOfOtherSets(list []api.FabricInfo, tenant string) []api
 
 // setAddresses implements machine.Config.SetAddresses.
 func (h *machineHost) setAddresses(set string) []string {
-	addresses := strings.Fields(h.shared.sets.get().sets[set].Peers)
+	addresses := strings.Fields(h.shared.sets.Get().Sets[set].Peers)
 	if set == registry.FirstSet {
 		addresses = append(addresses, h.cfg.Machine.FirstSet...)
 		slices.Sort(addresses)
@@ -122,12 +123,12 @@ func (h *machineHost) setAddresses(set string) []string {
 
 // SetURL implements regional.SetDirectory.
 func (d *regionDirectory) SetURL(ref regional.Ref) string {
-	sets := d.setCatalog().sets
-	address := sets[d.node.ServingSet(ref.Tenant, ref.FabricName())].URL
+	records := d.setCatalog().Sets
+	address := records[d.node.ServingSet(ref.Tenant, ref.FabricName())].URL
 	if u, err := url.Parse(address); err != nil || u.Hostname() == "" || net.ParseIP(u.Hostname()).IsUnspecified() {
 		return ""
 	}
-	for _, other := range sets {
+	for _, other := range records {
 		if other.URL != address {
 			return address
 		}
@@ -140,22 +141,22 @@ func (d *regionDirectory) endpointAddresses() map[string]string {
 	return d.peerSets.Addresses(setDirectory{d}, func(doc value.Value) { d.node.meshNet.updateAlternates(placeOf(doc)) })
 }
 
-func (d *regionDirectory) endpointsOf(scope registry.FabricName) scopeEndpoints {
+func (d *regionDirectory) endpointsOf(scope registry.FabricName) sets.Endpoints {
 	if scope.Name == registry.SystemID {
-		return scopeEndpoints{}
+		return sets.Endpoints{}
 	}
 	addresses := d.endpointAddresses()
 	if len(addresses) == 0 {
-		return scopeEndpoints{}
+		return sets.Endpoints{}
 	}
-	return scopeEndpoints{d.catalog().latest[scope], addresses}
+	return sets.Endpoints{Listing: d.catalog().latest[scope], Addresses: addresses}
 }
 
 // servingPeer replaces a location by the set that serves a scope there.
 func (d *regionDirectory) servingPeer(scope registry.FabricName, location mesh.Peer) mesh.Peer {
 	endpoints := d.endpointsOf(scope)
-	if name := endpoints.at(location.Name).name; name != location.Name {
-		return mesh.Peer{Name: name, Address: d.node.address(name, endpoints.addresses[name])}
+	if name := endpoints.At(location.Name).Name; name != location.Name {
+		return mesh.Peer{Name: name, Address: d.node.address(name, endpoints.Addresses[name])}
 	}
 	return location
 }
@@ -164,15 +165,15 @@ func (d *regionDirectory) servingPeer(scope registry.FabricName, location mesh.P
 func (h *hosted) wantedEndpoints() (names []string) {
 	n, locations := h.node, h.neighbours()
 	endpoints := n.regions.endpointsOf(h.reg.FabricName())
-	if endpoints.addresses == nil {
+	if endpoints.Addresses == nil {
 		return locations
 	}
-	if listed := endpoints.listing.Locations; len(listed) <= n.shared.plans.Mesh() { // concurrent founders are not in each other's member tables yet
+	if listed := endpoints.Listing.Locations; len(listed) <= n.shared.plans.Mesh() { // concurrent founders are not in each other's member tables yet
 		locations = slices.AppendSeq(slices.Clone(locations), maps.Keys(listed))
 	}
 	for _, location := range locations {
 		if location != n.cfg.Location.Name {
-			names = append(names, endpoints.at(location).name)
+			names = append(names, endpoints.At(location).Name)
 			if endpoint := h.tenure.Endpoint(location); endpoint != "" {
 				names = append(names, endpoint)
 			}

@@ -10,6 +10,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/layout"
 	"github.com/selvedge-db/selvedge/internal/location/erasure"
 	"github.com/selvedge-db/selvedge/internal/location/registry"
+	"github.com/selvedge-db/selvedge/internal/location/sets"
 	"github.com/selvedge-db/selvedge/internal/rpc"
 )
 
@@ -25,11 +26,11 @@ const (
 type droppedStore struct{ node *Node }
 
 func (d droppedStore) handleCalls(conn *rpc.Conn) {
-	handleSetCall(conn, callDroppedRemains, d.node.erasure.Remains)
-	handleSetCall(conn, callDroppedKept, d.node.erasure.KeptPage)
-	handleSetCall(conn, callDroppedSalvage, d.node.erasure.PurgeSalvage)
-	handleSetCall(conn, callNotesVersion, func(context.Context, any) (uint64, error) { return d.node.dropNotes.version.Load(), nil })
-	handleSetCall(conn, callDroppedNotes, func(_ context.Context, from string) (notePage, error) {
+	sets.Handle(conn, callDroppedRemains, d.node.erasure.Remains)
+	sets.Handle(conn, callDroppedKept, d.node.erasure.KeptPage)
+	sets.Handle(conn, callDroppedSalvage, d.node.erasure.PurgeSalvage)
+	sets.Handle(conn, callNotesVersion, func(context.Context, any) (uint64, error) { return d.node.dropNotes.version.Load(), nil })
+	sets.Handle(conn, callDroppedNotes, func(_ context.Context, from string) (notePage, error) {
 		if err := d.expire(); err != nil {
 			return notePage{}, err
 		}
@@ -62,7 +63,7 @@ func (d droppedStore) page(from string, size int) (notePage, error) {
 // expire deletes the notes of the parents that the location no longer holds. Only the set that served a parent sees its drop.
 func (d droppedStore) expire() error {
 	n := d.node
-	if !n.sets.hasOthers() {
+	if !n.sets.HasOthers() {
 		return nil
 	}
 	n.dropNotes.expiring.Lock()
@@ -91,13 +92,13 @@ func (d droppedStore) expireOf(parent regional.Ref) error {
 	n, name, key := d.node, registry.FabricName{Tenant: parent.Tenant, Name: parent.Fabric}, erasure.DropNoteKey(parent, erasure.ParentNote)
 	catalog := n.regions.setCatalog()
 	note, found, err := erasure.ReadDropNote(n.registry, key)
-	if err != nil || len(catalog.sets) == 0 || parent.Tenant == n.tenant && parent.Fabric == registry.SystemID {
+	if err != nil || len(catalog.Sets) == 0 || parent.Tenant == n.tenant && parent.Fabric == registry.SystemID {
 		return err
 	}
-	if found && catalog.hasDropped(name, note.ParentID, note.Founders) || !catalog.holds(name) && n.named(name) == nil {
+	if found && catalog.HasDropped(name, note.ParentID, note.Founders) || !catalog.Holds(name) && n.named(name) == nil {
 		return erasure.DeleteDropNotes(n.registry, parent)
 	}
-	if l, exists := catalog.listings[name]; exists && !found {
+	if l, exists := catalog.Listings[name]; exists && !found {
 		return n.registry.Put(key, erasure.DropNote{ParentID: l.ID, Founders: l.LiveFounders()})
 	}
 	return nil

@@ -13,6 +13,7 @@ import (
 	"github.com/selvedge-db/selvedge/internal/location/local"
 	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/internal/location/salvage"
+	"github.com/selvedge-db/selvedge/internal/location/sets"
 	"github.com/selvedge-db/selvedge/mesh"
 )
 
@@ -20,57 +21,57 @@ import (
 
 // SetFabricLocations implements api.Planet.
 func (n *Node) SetFabricLocations(ctx context.Context, tenant, name string, locations []string, force bool) error {
-	return n.runOrder(ctx, scopeOrder{Action: actionSetLocations, Scope: scopeID{"", tenant, name}, Locations: locations, Force: force})
+	return n.runOrder(ctx, sets.Order{Action: sets.ActionSetLocations, Scope: sets.ScopeID{ID: "", Tenant: tenant, Name: name}, Locations: locations, Force: force})
 }
 
 // SetAnchor implements api.Planet.
 func (n *Node) SetAnchor(ctx context.Context, tenant, name, location string, force bool) error {
-	return n.runOrder(ctx, scopeOrder{Action: actionSetAnchor, Scope: scopeID{"", tenant, name}, Locations: []string{location}, Force: force})
+	return n.runOrder(ctx, sets.Order{Action: sets.ActionSetAnchor, Scope: sets.ScopeID{ID: "", Tenant: tenant, Name: name}, Locations: []string{location}, Force: force})
 }
 
 // Evict implements api.Planet.
 func (n *Node) Evict(ctx context.Context, tenant, name, location string) error {
-	return n.runOrder(ctx, scopeOrder{Action: actionEvict, Scope: scopeID{"", tenant, cmp.Or(name, registry.SystemID)}, Locations: []string{location}})
+	return n.runOrder(ctx, sets.Order{Action: sets.ActionEvict, Scope: sets.ScopeID{ID: "", Tenant: tenant, Name: cmp.Or(name, registry.SystemID)}, Locations: []string{location}})
 }
 
 // Leave implements api.Planet.
 func (n *Node) Leave(ctx context.Context, tenant, name string, force bool) error {
-	return n.runOrder(ctx, scopeOrder{Action: actionLeave, Scope: scopeID{"", tenant, cmp.Or(name, registry.SystemID)}, Force: force})
+	return n.runOrder(ctx, sets.Order{Action: sets.ActionLeave, Scope: sets.ScopeID{ID: "", Tenant: tenant, Name: cmp.Or(name, registry.SystemID)}, Force: force})
 }
 
 // runOrder has the set that serves a scope execute an order.
-func (n *Node) runOrder(ctx context.Context, o scopeOrder) error {
-	if !n.sets.hasOthers() || o.Scope.Name == "" {
+func (n *Node) runOrder(ctx context.Context, o sets.Order) error {
+	if !n.sets.HasOthers() || o.Scope.Name == "" {
 		return setMembers{n}.Execute(ctx, o)
 	}
-	return n.sets.runOrder(ctx, o)
+	return n.sets.RunOrder(ctx, o)
 }
 
 // surveyRequest asks a location for an eviction.Report.
-type surveyRequest SurveyRequest
+type surveyRequest sets.SurveyRequest
 
 // buildReport answers a survey for the whole location.
 func (r *surveyRequest) buildReport(n *Node) eviction.Report {
-	if !n.sets.hasOthers() {
+	if !n.sets.HasOthers() {
 		return r.describe(n, n.all())
 	}
 	ctx, cancel := context.WithTimeout(n.ctx, local.SurveyTimeout*2/3)
 	defer cancel()
-	return n.sets.buildReport(ctx, SurveyRequest(*r))
+	return n.sets.BuildReport(ctx, sets.SurveyRequest(*r))
 }
 
 // checkOtherSets is checkNoLocalData for the rest of the scopes that the location would leave with h.
 func (n *Node) checkOtherSets(ctx context.Context, h *hosted) error {
-	if !n.sets.hasOthers() {
+	if !n.sets.HasOthers() {
 		return nil
 	}
 	if h.reg.ID == registry.SystemID {
-		return n.sets.checkDepartures(ctx)
+		return n.sets.CheckDepartures(ctx)
 	}
 	regions, err := n.regions.regionsOf(h.reg.Tenant, h.reg.Name)
 	for _, r := range regions {
 		if err == nil && r.Locations[n.cfg.Location.Name] {
-			err = n.runOrder(ctx, scopeOrder{Action: actionCheckLeave, Scope: scopeOfListing(r.Listing)})
+			err = n.runOrder(ctx, sets.Order{Action: sets.ActionCheckLeave, Scope: sets.ScopeOfListing(r.Listing)})
 		}
 	}
 	if refusal, ok := errors.AsType[*mesh.CallError](err); ok {
@@ -81,7 +82,7 @@ func (n *Node) checkOtherSets(ctx context.Context, h *hosted) error {
 
 // lastIdentity returns the replica id that this location has last had in a fabric, in any of its sets, or zero.
 func (n *Node) lastIdentity(id string, l listing.Listing) (clock.Origin, error) {
-	return lastIdentity(n.registry, n.fabricByID(registry.SystemID).fabric.Status().Self, id, l.AssignmentAt(n.cfg.Location.Name))
+	return sets.LastIdentity(n.registry, n.fabricByID(registry.SystemID).fabric.Status().Self, id, l.AssignmentAt(n.cfg.Location.Name))
 }
 
 // lastIdentityOfDropped is lastIdentity for a creation.
@@ -90,33 +91,35 @@ func (n *Node) lastIdentityOfDropped(old listing.Listing) (clock.Origin, error) 
 	if err != nil || n.sets == nil {
 		return last, err
 	}
-	return n.sets.lastIdentityOfDropped(old, last)
+	return n.sets.LastIdentityOfDropped(old, last)
 }
 
 // setMembers implements sets.Members and sets.Leaver.
 type setMembers struct{ node *Node }
 
-func (n *Node) setDeparture() Departure { return Departure{n.sets, setMembers{n}} }
+func (n *Node) setDeparture() sets.Departure {
+	return sets.Departure{Set: n.sets, Leaver: setMembers{n}}
+}
 
-func (m setMembers) Execute(ctx context.Context, o scopeOrder) error {
+func (m setMembers) Execute(ctx context.Context, o sets.Order) error {
 	n := m.node
 	id, tenant, name := o.Scope.ID, o.Scope.Tenant, o.Scope.Name
 	switch o.Action {
-	case actionSetLocations:
+	case sets.ActionSetLocations:
 		return n.setFabricLocations(ctx, tenant, name, o.Locations, o.Force)
-	case actionSetAnchor:
+	case sets.ActionSetAnchor:
 		return n.setAnchor(ctx, tenant, name, o.Locations[0], o.Force)
-	case actionEvict:
+	case sets.ActionEvict:
 		return n.evictLocation(ctx, tenant, name, o.Locations[0])
-	case actionEvictionStep:
+	case sets.ActionEvictionStep:
 		return (&evictionOrder{Targets: o.Locations, Fabrics: map[string]bool{id: o.Force}}).executeIn(ctx, n, id)
-	case actionCheckLeave:
+	case sets.ActionCheckLeave:
 		return n.checkLeave(ctx, id)
-	case actionLeave:
+	case sets.ActionLeave:
 		return n.leaveFabric(ctx, tenant, name, o.Force)
-	case actionLeaveRegion:
+	case sets.ActionLeaveRegion:
 		return n.regions.leave(ctx, o.Scope)
-	case actionConfirmLeft:
+	case sets.ActionConfirmLeft:
 		if h := n.fabricByID(id); h != nil && !h.departure.sent.Load() {
 			return api.Fail(api.Refused, "%s is not handed over yet", name)
 		}
@@ -125,7 +128,7 @@ func (m setMembers) Execute(ctx context.Context, o scopeOrder) error {
 	return api.Fail(api.Refused, "set %s runs an older version, which does not know %q: upgrade it", n.cfg.Machine.setName(), o.Action)
 }
 
-func (m setMembers) Describe(r SurveyRequest) (eviction.Report, []Scope) {
+func (m setMembers) Describe(r sets.SurveyRequest) (eviction.Report, []sets.Scope) {
 	served := m.node.all()
 	return (*surveyRequest)(&r).describe(m.node, served), asScopes(served)
 }
@@ -134,8 +137,8 @@ func (m setMembers) EvictedAmong(origins map[string]clock.Origin) []string {
 	return evictedAmong(m.node, origins)
 }
 
-func (m setMembers) EvictSet(ctx context.Context, catalog *setCatalog, set string) ([]fabric.Write, error) {
-	e := evictor{node: m.node, tenant: m.node.tenant, request: api.Eviction{Locations: []string{catalog.location}, Replace: true, Set: set}}
+func (m setMembers) EvictSet(ctx context.Context, catalog *sets.Catalog, set string) ([]fabric.Write, error) {
+	e := evictor{node: m.node, tenant: m.node.tenant, request: api.Eviction{Locations: []string{catalog.Location}, Replace: true, Set: set}}
 	writes, err := e.planSet(ctx, catalog)
 	if err != nil || len(writes) == 0 {
 		return nil, err
@@ -174,7 +177,7 @@ func (m setMembers) SalvageClosed(reg registry.Registration) error {
 
 func (m setMembers) Check(ctx context.Context) error { return checkNoLocalData(ctx, m.node.all()) }
 
-func (m setMembers) HandOver(ctx context.Context) ([]Scope, func(delisted bool), error) {
+func (m setMembers) HandOver(ctx context.Context) ([]sets.Scope, func(delisted bool), error) {
 	n := m.node
 	unpin := n.delegator.pinAll()
 	n.parting.Lock()

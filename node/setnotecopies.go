@@ -12,6 +12,7 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/location/erasure"
 	"github.com/selvedge-db/selvedge/internal/location/registry"
+	"github.com/selvedge-db/selvedge/internal/location/sets"
 	"github.com/selvedge-db/selvedge/internal/waitlock"
 )
 
@@ -45,11 +46,11 @@ func (d droppedStore) notesChanged() {
 func (d droppedStore) replicate(ctx context.Context) {
 	n, s, copied := d.node, d.node.sets, map[string]uint64{}
 	for d.notesChanged(); env.Sleep(ctx, n.env.Clock, dropNoteInterval) == nil; {
-		sources := s.otherNames()
-		if s.isFurther() {
+		sources := s.OtherNames()
+		if s.IsFurther() {
 			sources = []string{registry.FirstSet}
 		}
-		versions, errs := callSets[uint64](ctx, s, sources, callNotesVersion, nil)
+		versions, errs := sets.CallEach[uint64](ctx, s, sources, callNotesVersion, nil)
 		for i, set := range sources {
 			if errs[i] != nil || versions[i] == copied[set] {
 				continue
@@ -74,7 +75,7 @@ func (d droppedStore) takeOver(ctx context.Context, set string) error {
 func (d droppedStore) copyFrom(ctx context.Context, set string) error {
 	creations := map[regional.Ref]erasure.DropNote{} // the first note of each parent, which may be on an earlier page
 	for from := erasure.DropNoteSpace; from != ""; {
-		page, err := callSet[notePage](ctx, d.node.sets, set, callDroppedNotes, from)
+		page, err := sets.Call[notePage](ctx, d.node.sets, set, callDroppedNotes, from)
 		if err != nil {
 			return err
 		}
@@ -107,7 +108,7 @@ func (d droppedStore) merge(parent regional.Ref, creation erasure.DropNote, note
 		return err
 	}
 	catalog := n.regions.setCatalog()
-	if name != (registry.FabricName{Tenant: n.tenant, Name: registry.SystemID}) && (!catalog.holds(name) || catalog.hasDropped(name, creation.ParentID, creation.Founders)) {
+	if name != (registry.FabricName{Tenant: n.tenant, Name: registry.SystemID}) && (!catalog.Holds(name) || catalog.HasDropped(name, creation.ParentID, creation.Founders)) {
 		return api.Fail(api.Overloaded, "fabric %s has just been created or dropped: repeat the request", parent.Fabric)
 	}
 	changed := map[string][]byte{}

@@ -10,6 +10,7 @@ import (
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/machineroute"
 	web_ "github.com/selvedge-db/selvedge/gateway/http"
+	"github.com/selvedge-db/selvedge/internal/location/sets"
 )
 
 // This file shows replica sets to operators.
@@ -24,8 +25,8 @@ func (n *Node) MoveToSet(ctx context.Context, tenant, name, set string, force bo
 	return n.setAdmin().MoveTo(ctx, tenant, name, set, force)
 }
 
-func (n *Node) setAdmin() setAdmin {
-	return setAdmin{func() *replicaSet { return n.sets }, setMachines{n}}
+func (n *Node) setAdmin() sets.Admin {
+	return sets.Admin{Set: func() *sets.Set { return n.sets }, Machines: setMachines{n}}
 }
 
 // newSetAdmin returns nil in a location of one machine, and on a follower. It runs before the Node has opened its set.
@@ -61,21 +62,21 @@ func (m setMachines) Retire(ctx context.Context, set string) error {
 // setReporter implements sets.Reporter.
 type setReporter struct{ node *Node }
 
-func (s setReporter) Describe(ctx context.Context, refresh bool) *setReport {
+func (s setReporter) Describe(ctx context.Context, refresh bool) *sets.Report {
 	n := s.node
 	machines := n.shared.owned.admin()
 	if refresh {
-		ctx, cancel := context.WithTimeout(ctx, setReportTimeout/2)
+		ctx, cancel := context.WithTimeout(ctx, sets.ReportTimeout/2)
 		defer cancel()
 		machines.Refresh(ctx)
 	}
-	r := &setReport{Set: web_.Set{URL: n.URL()}, Cores: float64(usableCores()), Work: map[string]float64{}, InUse: map[string]bool{}}
+	r := &sets.Report{Set: web_.Set{URL: n.URL()}, Cores: float64(usableCores()), Work: map[string]float64{}, InUse: map[string]bool{}}
 	for _, one := range machines.List() {
 		fabrics, busy := n.delegator.balancer.Placement(one.Name)
 		r.Machines, r.Busy = append(r.Machines, web_.SetMachine{Machine: one, Fabrics: fabrics, Busy: busy}), max(r.Busy, busy)
 	}
 	for _, h := range n.all() {
-		id := scopeKey(h.reg.Tenant, h.reg.Name)
+		id := sets.ScopeKey(h.reg.Tenant, h.reg.Name)
 		if work, measured := n.delegator.balancer.work.Load(h.reg.ID); measured && !n.shared.isDev() { // the sets of dev share their processors
 			r.Work[id] = work.(float64)
 		}
@@ -89,7 +90,7 @@ func (s setReporter) Describe(ctx context.Context, refresh bool) *setReport {
 
 func (s setReporter) History(span string) (api.History, error) { return s.node.meter.history(span) }
 
-func (s setReporter) Relayed(set string) eventCursors {
+func (s setReporter) Relayed(set string) sets.EventCursors {
 	r := s.node.shared.notables
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -110,12 +111,12 @@ func (s setReporter) Events(since uint64) (events []api.Event) {
 }
 
 // Relay adds the events in the report of another set, each once.
-func (s setReporter) Relay(from *setReport) {
+func (s setReporter) Relay(from *sets.Report) {
 	r := s.node.shared.notables
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.cursors[from.Name] == nil {
-		r.cursors[from.Name] = eventCursors{}
+		r.cursors[from.Name] = sets.EventCursors{}
 	}
 	for _, e := range from.Events {
 		if cursors := r.cursors[from.Name]; e.Number > cursors[from.Owner] {

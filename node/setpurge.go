@@ -18,6 +18,7 @@ import (
 	"github.com/selvedge-db/selvedge/internal/location/erasure"
 	"github.com/selvedge-db/selvedge/internal/location/local"
 	"github.com/selvedge-db/selvedge/internal/location/registry"
+	"github.com/selvedge-db/selvedge/internal/location/sets"
 	"github.com/selvedge-db/selvedge/internal/rpc"
 	"github.com/selvedge-db/selvedge/node/machine"
 	"github.com/selvedge-db/selvedge/node/regioncall"
@@ -41,7 +42,7 @@ const silentSetMethod = "silent-set.1"
 
 // scopePurge asks for the purge of what the serving copy of a scope has deleted.
 type scopePurge struct {
-	Scope    scopeID
+	Scope    sets.ScopeID
 	Spaces   []byte   // of package layout; empty for all
 	Subjects []string // to remove from salvage files
 
@@ -76,7 +77,7 @@ func (r scopePurge) salvageRequest() machine.PurgeRequest {
 
 // purgeScope purges all copies of a scope that this machine runs, and further ranges of this set's store.
 func purgeScope(ctx context.Context, h *hosted, r scopePurge, further ...pebble.Range) (err error) {
-	r.Scope = scopeIDOf(h.reg)
+	r.Scope = sets.ScopeIDOf(h.reg)
 	if f := h.fabric; len(r.Subjects) > 0 {
 		r.FollowsBareKeys = !f.Schema().HasUnclearKeys(f.Scope.Region)
 		if r.Moved, err = local.InView(f, fabric.Erasure{Subjects: r.Subjects}.Moved); err != nil {
@@ -109,15 +110,15 @@ func runOnOwner[Request, Reply any](ctx context.Context, n *Node, method string,
 
 // gatherFromSets calls a handler on the owner of each set, or on the only machine. It fails unless all succeed.
 func gatherFromSets[Request, Reply any](ctx context.Context, n *Node, method string, request Request, handler func(context.Context, Request) (Reply, error)) ([]Reply, error) {
-	if !n.sets.hasOthers() {
+	if !n.sets.HasOthers() {
 		reply, err := handler(ctx, request)
 		return []Reply{reply}, err
 	}
-	replies, errs := regionfeed.Each(n.regions.setCatalog().names(), func(set string) (Reply, error) {
+	replies, errs := regionfeed.Each(n.regions.setCatalog().Names(), func(set string) (Reply, error) {
 		if set == n.sets.Name() {
 			return handler(ctx, request)
 		}
-		return callSet[Reply](ctx, n.sets, set, method, request)
+		return sets.Call[Reply](ctx, n.sets, set, method, request)
 	})
 	return replies, cmp.Or(errs...)
 }
@@ -130,26 +131,26 @@ func (p setPurger) files() *erasure.Files {
 }
 
 func (p setPurger) handleFollowerCalls(conn *rpc.Conn) {
-	handleSetCall(conn, callPurgeCopies, p.purgeOthers)
-	handleSetCall(conn, callRemovedMachines, p.removedInLocation)
+	sets.Handle(conn, callPurgeCopies, p.purgeOthers)
+	sets.Handle(conn, callRemovedMachines, p.removedInLocation)
 }
 
 // HandleCalls implements sets.Handler.
 func (p setPurger) HandleCalls(conn *rpc.Conn) {
-	handleSetCall(conn, callPurgeCopies, func(ctx context.Context, r scopePurge) (any, error) {
+	sets.Handle(conn, callPurgeCopies, func(ctx context.Context, r scopePurge) (any, error) {
 		if err := p.purgeCopy(ctx, r); err != nil {
 			return nil, api.Fail(api.Overloaded, "set %s: %v", p.node.sets.Name(), err)
 		}
 		return nil, nil
 	})
-	handleSetCall(conn, callRemovedMachines, p.removedInSet)
+	sets.Handle(conn, callRemovedMachines, p.removedInSet)
 	droppedStore(p).handleCalls(conn)
 }
 
 // silentSet says which set a purge would wait for, or returns "".
 func (p setPurger) silentSet() string {
 	m := p.files().Machine
-	for _, set := range p.node.regions.setCatalog().names() {
+	for _, set := range p.node.regions.setCatalog().Names() {
 		if m != nil && set != p.node.cfg.Machine.setName() && !m.Sets().IsUp(set) {
 			return fmt.Sprintf("set %s of location %s does not answer: start it, or replace it and destroy its data", set, p.node.cfg.Location.Name)
 		}
@@ -168,7 +169,7 @@ func (p setPurger) silentSetAt(ctx context.Context, ref regional.Ref, locations 
 	}
 	n := p.node
 	reasons, _ := regionfeed.Each(locations, func(location string) (string, error) {
-		if sets, err := readSets(n.regions.system.Load().fabric, location); len(sets) < 2 || location == n.cfg.Location.Name {
+		if sets, err := sets.Read(n.regions.system.Load().fabric, location); len(sets) < 2 || location == n.cfg.Location.Name {
 			return "", err
 		}
 		reply, err := n.regions.CallAt(ctx, location, ref, silentSetMethod, nil)
@@ -180,13 +181,13 @@ func (p setPurger) silentSetAt(ctx context.Context, ref regional.Ref, locations 
 // purgeOthers runs on the serving set. It has the others purge their files, deletes the redo log so far, and returns the names of all sets.
 func (p setPurger) purgeOthers(ctx context.Context, r scopePurge) ([]string, error) {
 	s := p.node.sets
-	if r.Sets = p.node.regions.setCatalog().names(); s == nil || len(r.Sets) == 0 && !s.isFurther() {
+	if r.Sets = p.node.regions.setCatalog().Names(); s == nil || len(r.Sets) == 0 && !s.IsFurther() {
 		return nil, nil
 	}
 	if reason := p.silentSet(); reason != "" { // the others would compact at each attempt
 		return nil, api.Fail(api.Overloaded, "%s", reason)
 	}
-	c, err := s.servedCopy(r.Scope)
+	c, err := s.ServedCopy(r.Scope)
 	if err != nil {
 		return nil, err
 	}
@@ -195,7 +196,7 @@ func (p setPurger) purgeOthers(ctx context.Context, r scopePurge) ([]string, err
 	}
 	status := c.Status()
 	r.Position, r.Target = status.Position, status.Target
-	_, errs := callSets[any](ctx, s, s.otherNames(), callPurgeCopies, r)
+	_, errs := sets.CallEach[any](ctx, s, s.OtherNames(), callPurgeCopies, r)
 	if err := cmp.Or(errs...); err != nil {
 		return nil, err
 	}
@@ -205,13 +206,13 @@ func (p setPurger) purgeOthers(ctx context.Context, r scopePurge) ([]string, err
 // purgeCopy runs on a set that does not serve the scope.
 func (p setPurger) purgeCopy(ctx context.Context, r scopePurge) error {
 	n := p.node
-	if sets := n.regions.setCatalog().names(); !slices.Equal(sets, r.Sets) {
+	if sets := n.regions.setCatalog().Names(); !slices.Equal(sets, r.Sets) {
 		return fmt.Errorf("its directory has the sets %v, not %v", sets, r.Sets)
 	}
 	if unsent, _, err := registry.FirstUnsent(n.db, r.Scope.ID); err != nil || unsent != nil && len(r.Subjects) > 0 {
 		return cmp.Or(err, fmt.Errorf("it has transactions of an earlier incarnation: move %s there, so that they are committed again", r.Scope.Name))
 	}
-	passive, err := n.sets.awaitDeletions(ctx, r.Scope, r.Position, r.Target)
+	passive, err := n.sets.AwaitDeletions(ctx, r.Scope, r.Position, r.Target)
 	if err != nil {
 		return err
 	}
@@ -230,13 +231,13 @@ func (p setPurger) removedInSet(context.Context, struct{}) ([]string, error) {
 		return nil, err
 	}
 	names := machine.RemovedNames(p.files().Machine, ids)
-	if n.sets.isFurther() {
+	if n.sets.IsFurther() {
 		for i, name := range names {
 			names[i] = n.sets.Name() + "/" + name
 		}
 	}
 	return local.InView(n.regions.system.Load().fabric, func(v *fabric.View) ([]string, error) {
-		prefix := formerSetKey(n.cfg.Location.Name, "")
+		prefix := sets.FormerKey(n.cfg.Location.Name, "")
 		err := v.Each(directory.LocationsCollection, prefix, false, func(d fabric.Document) bool {
 			set, isFormer := strings.CutPrefix(d.Key, prefix)
 			if isFormer {

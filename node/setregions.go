@@ -15,6 +15,7 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/location/directory"
 	"github.com/selvedge-db/selvedge/internal/location/registry"
+	"github.com/selvedge-db/selvedge/internal/location/sets"
 	"github.com/selvedge-db/selvedge/internal/rpc"
 	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/node/regioncall"
@@ -50,9 +51,9 @@ func (c regionCall) awaitSet(ctx context.Context, set, scope string) (conn *rpc.
 	ctx, cancel := context.WithTimeout(ctx, mesh.TimeLeft(ctx, realClock())*3/4)
 	defer cancel()
 	if c.Method == functions.FindResultMethod { // it precedes calls that do not need the set
-		conn, err = c.node.sets.connect(ctx, set)
+		conn, err = c.node.sets.Connect(ctx, set)
 	} else {
-		conn, err = c.node.sets.await(ctx, set, scope)
+		conn, err = c.node.sets.Await(ctx, set, scope)
 	}
 	if err != nil {
 		return nil, locationroute.RegionError(c.Region, "%s", api.AsError(err).Message)
@@ -89,7 +90,7 @@ const errOtherRouter = locationroute.Declined("was not asked, because the region
 func (c regionCall) routerSet(ctx context.Context, r *listedRegion) (set string) {
 	n, keyed, hasChoice := c.node, c.Key != "", len(r.nearest) > 1
 	switch {
-	case !keyed && !hasChoice || !n.sets.hasOthers() || c.adminHandler() != nil:
+	case !keyed && !hasChoice || !n.sets.HasOthers() || c.adminHandler() != nil:
 		return ""
 	case r.Locations[c.From] || !keyed && n.fabricByID(r.ID) != nil:
 		if keyed && hasChoice {
@@ -97,8 +98,8 @@ func (c regionCall) routerSet(ctx context.Context, r *listedRegion) (set string)
 		}
 	case keyed && hasChoice, locationroute.HasIdempotencyKey(c.Key): // a sole member's key matters once a second joins
 		set = registry.FirstSet
-	case n.sets.isFurther(): // the other calls go on without the first set, whose restart would forget them too
-		if _, err := n.sets.connect(ctx, registry.FirstSet); err == nil {
+	case n.sets.IsFurther(): // the other calls go on without the first set, whose restart would forget them too
+		if _, err := n.sets.Connect(ctx, registry.FirstSet); err == nil {
 			set = registry.FirstSet
 		}
 	}
@@ -110,7 +111,7 @@ func (c regionCall) routerSet(ctx context.Context, r *listedRegion) (set string)
 
 // hasOtherRouter reports whether the call has an idempotency key that belongs to the router of another set.
 func (c regionCall) hasOtherRouter(ctx context.Context) bool {
-	if !locationroute.HasIdempotencyKey(c.Key) || !c.node.sets.hasOthers() {
+	if !locationroute.HasIdempotencyKey(c.Key) || !c.node.sets.HasOthers() {
 		return false
 	}
 	r, err := c.node.regions.find(c.ref())
@@ -172,7 +173,7 @@ func (c regionCall) servingVector(ctx context.Context, local func() clock.Vector
 			if _, err := c.awaitSet(ctx, set, scope.Name); err != nil {
 				return nil, err
 			}
-			if vector, err := callSet[clock.Vector](ctx, n.sets, set, callVector, c.Request); err == nil {
+			if vector, err := sets.Call[clock.Vector](ctx, n.sets, set, callVector, c.Request); err == nil {
 				return vector, nil
 			}
 		}
@@ -194,7 +195,7 @@ type setRegionCalls struct{ node *Node }
 func (s setRegionCalls) HandleCalls(conn *rpc.Conn) {
 	conn.Handle(methodRegion, s.serveRegionCall)
 	conn.Handle(callRouteRegion, s.serveRoute)
-	handleSetCall(conn, callVector, func(_ context.Context, r regioncall.Request) (clock.Vector, error) {
+	sets.Handle(conn, callVector, func(_ context.Context, r regioncall.Request) (clock.Vector, error) {
 		c := regionCall{r, s.node}
 		if vector := c.ownCopyVector(); s.node.routes.OtherSet(c.scope()) == "" {
 			return vector, nil
@@ -203,7 +204,9 @@ func (s setRegionCalls) HandleCalls(conn *rpc.Conn) {
 	})
 }
 
-func (n *Node) setRouters() setRouters { return setRouters{n.sets, routedRegions{n.regions}} }
+func (n *Node) setRouters() sets.Routers {
+	return sets.Routers{Set: n.sets, Regions: routedRegions{n.regions}}
+}
 
 // routedRegions implements sets.Regions.
 type routedRegions struct{ directory *regionDirectory }

@@ -9,28 +9,29 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/internal/location/salvage"
+	"github.com/selvedge-db/selvedge/internal/location/sets"
 	"github.com/selvedge-db/selvedge/replication"
 )
 
 // openScopes implements sets.Scopes.
 type openScopes struct{ node *Node }
 
-func (o openScopes) ByID(id string) Scope                  { return o.node.fabricByID(id).asScope() }
-func (o openScopes) ByName(name registry.FabricName) Scope { return o.node.named(name).asScope() }
-func (o openScopes) All() []Scope                          { return asScopes(o.node.all()) }
-func (o openScopes) Copying() string                       { return copiesUnderWay(o.node) }
-func (o openScopes) Changed()                              { o.node.catalog.Add(1) }
+func (o openScopes) ByID(id string) sets.Scope                  { return o.node.fabricByID(id).asScope() }
+func (o openScopes) ByName(name registry.FabricName) sets.Scope { return o.node.named(name).asScope() }
+func (o openScopes) All() []sets.Scope                          { return asScopes(o.node.all()) }
+func (o openScopes) Copying() string                            { return copiesUnderWay(o.node) }
+func (o openScopes) Changed()                                   { o.node.catalog.Add(1) }
 
 // asScope returns nil for nil.
-func (h *hosted) asScope() Scope {
+func (h *hosted) asScope() sets.Scope {
 	if h == nil {
 		return nil
 	}
 	return setScope{openCopy{h}}
 }
 
-func asScopes(all []*hosted) []Scope {
-	scopes := make([]Scope, len(all))
+func asScopes(all []*hosted) []sets.Scope {
+	scopes := make([]sets.Scope, len(all))
 	for i, h := range all {
 		scopes[i] = setScope{openCopy{h}}
 	}
@@ -40,12 +41,12 @@ func asScopes(all []*hosted) []Scope {
 // setScope implements sets.Scope, and sets.Replica or sets.Suspended while its fabric is one.
 type setScope struct{ openCopy }
 
-func (s setScope) Replication() Replication { return s.hosted.runner() }
-func (s setScope) FeatureLevel() uint32     { return s.hosted.feature() }
-func (s setScope) IsPassive() bool          { return s.hosted.passive.Load() }
-func (s setScope) RunsHere() bool           { return s.hosted.remote == nil }
-func (s setScope) IsCreating() bool         { return s.hosted.founding.creating.Load() }
-func (s setScope) Close() error             { return s.hosted.close() }
+func (s setScope) Replication() sets.Replication { return s.hosted.runner() }
+func (s setScope) FeatureLevel() uint32          { return s.hosted.feature() }
+func (s setScope) IsPassive() bool               { return s.hosted.passive.Load() }
+func (s setScope) RunsHere() bool                { return s.hosted.remote == nil }
+func (s setScope) IsCreating() bool              { return s.hosted.founding.creating.Load() }
+func (s setScope) Close() error                  { return s.hosted.close() }
 
 func (s setScope) Lasts() context.Context               { return s.hosted.lasts }
 func (s setScope) SetStatus(status *replication.Status) { s.hosted.remote.status.Store(status) }
@@ -71,12 +72,12 @@ func (s setScope) MarkPassive() {
 	s.hosted.node.catalog.Add(1) // followers stop reading their replicas
 }
 
-func (s setScope) TakeMemory() *scopeMemory {
+func (s setScope) TakeMemory() *sets.Memory {
 	n := s.hosted.node
-	return &scopeMemory{n.web.service.TakeCarryover(s.hosted.reg.Route()), n.memories.isConfirmed(s.hosted.reg.ID)}
+	return &sets.Memory{Carryover: n.web.service.TakeCarryover(s.hosted.reg.Route()), Confirmed: n.memories.isConfirmed(s.hosted.reg.ID)}
 }
 
-func (s setScope) Reopen(memory *scopeMemory) error {
+func (s setScope) Reopen(memory *sets.Memory) error {
 	memory.Carryover.Restore(s.hosted.node.web.service)
 	return s.hosted.node.delegator.reopen(s.hosted)
 }
@@ -103,7 +104,7 @@ func (o setOpener) Reincarnate(ctx context.Context, reg registry.Registration) e
 	return o.node.reincarnate(ctx, reg)
 }
 
-func (o setOpener) Serve(reg registry.Registration, memory *scopeMemory, first func(Scope)) (Scope, context.Context, error) {
+func (o setOpener) Serve(reg registry.Registration, memory *sets.Memory, first func(sets.Scope)) (sets.Scope, context.Context, error) {
 	n := o.node
 	memory.Carryover.Restore(n.web.service)
 	n.memories.forFabric(reg.ID).confirmed.Store(memory.Confirmed)
@@ -114,7 +115,7 @@ func (o setOpener) Serve(reg registry.Registration, memory *scopeMemory, first f
 	return setScope{openCopy{h}}, h.lasts, nil
 }
 
-func (o setOpener) Follow(reg registry.Registration, cfg fabric.Config, source Source) (Replica, error) {
+func (o setOpener) Follow(reg registry.Registration, cfg fabric.Config, source sets.Source) (sets.Replica, error) {
 	runner := &remoteRunner{passive: source}
 	cfg.Feature = runner.FeatureLevel
 	h, err := runner.follow(o.node, reg, cfg)
@@ -133,17 +134,17 @@ func (o setOpener) Forget(scope registry.Named) {
 // setMover implements sets.Mover.
 type setMover struct{ delegator *delegator }
 
-func (m setMover) Suspend(ctx context.Context, scope registry.Named, force bool, then func(Suspended) error) error {
+func (m setMover) Suspend(ctx context.Context, scope registry.Named, force bool, then func(sets.Suspended) error) error {
 	d := m.delegator
 	return d.withMoveLock(scope.Route(), func(h *hosted, pinned bool) error {
 		if err := ctx.Err(); err != nil { // a cancelled move must end no requests
 			return err
 		}
 		if pinned || h.reg != scope {
-			return moveRefusedError(locationsChanging)
+			return sets.MoveRefusedError(locationsChanging)
 		}
 		if reason := d.reasonToStay(h); reason != "" {
-			return moveRefusedError(reason)
+			return sets.MoveRefusedError(reason)
 		}
 		if err := d.suspend(h, force, d.reasonToStay); err != nil {
 			return err

@@ -6,6 +6,7 @@ import (
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/internal/location/registry"
+	"github.com/selvedge-db/selvedge/internal/location/sets"
 	"github.com/selvedge-db/selvedge/internal/rpc"
 	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/stream"
@@ -19,7 +20,7 @@ func openReplicaSet(n *Node) error {
 	if owned == nil {
 		return nil // the health page of a single machine already reads n.sets
 	}
-	cfg := setConfig{Location: n.local, Name: m.setName(), Level: n.level, Timeout: m.Timeout, DrainTimeout: drainTimeout,
+	cfg := sets.Config{Location: n.local, Name: m.setName(), Level: n.level, Timeout: m.Timeout, DrainTimeout: drainTimeout,
 		LoadInterval: balanceInterval, ClockOffset: n.cfg.Limits.ClockOffset, DiskReserve: n.cfg.Limits.DiskReserve, InitialSets: m.InitialSets,
 		FirstSet: m.FirstSet, Balance: m.Balance, StartAlone: m.StartAlone, Takeover: owned.Takeover, Dev: n.shared.isDev(),
 		FS: n.shared.fs, Store: n.db, Machine: owned.Machine, Routes: n.routes,
@@ -30,7 +31,7 @@ func openReplicaSet(n *Node) error {
 		cfg.ImbalanceDelay = f.ImbalanceDelay
 	}
 	n.setAccounts.divertAudit(n)
-	s, err := openSet(n.ctx, cfg, n.db.writer)
+	s, err := sets.Open(n.ctx, cfg, n.db.writer)
 	if err == nil {
 		n.sets, n.db.writer = s, s.Copies()
 	}
@@ -39,7 +40,7 @@ func openReplicaSet(n *Node) error {
 
 // startReplicaSet runs just before other sets can connect.
 func startReplicaSet(n *Node) {
-	n.sets.start()
+	n.sets.Start()
 	n.go_(droppedStore{n}.keepExpiring)
 	n.go_(droppedStore{n}.replicate)
 	n.setAccounts.start()
@@ -47,8 +48,8 @@ func startReplicaSet(n *Node) {
 
 // serveSet answers the owner of another set until the connection ends.
 func (n *Node) serveSet(conn *rpc.Conn) {
-	n.sets.serve(conn, n.setAdmin(), n.setBackup(), n.setRelay(), n.setRouters(), n.setDeparture(), localData{n.sets, subscriptionImporter{n.web.service}},
-		dropListener{n.sets, dropForgetter{n}}, &n.setAccounts, setPurger{n}, setRegionCalls{n})
+	n.sets.Serve(conn, n.setAdmin(), n.setBackup(), n.setRelay(), n.setRouters(), n.setDeparture(), sets.LocalData{Set: n.sets, Subscriptions: subscriptionImporter{n.web.service}},
+		sets.DropListener{Set: n.sets, Caches: dropForgetter{n}}, &n.setAccounts, setPurger{n}, setRegionCalls{n})
 }
 
 // resumeAtStart is resume for a store that may be older than those of the other sets.
@@ -56,16 +57,16 @@ func (n *Node) resumeAtStart(ctx context.Context, reg registry.Registration) err
 	if n.sets == nil {
 		return n.resume(ctx, reg)
 	}
-	return n.sets.resumeAtStart(ctx, reg)
+	return n.sets.ResumeAtStart(ctx, reg)
 }
 
 // openFurtherSet is openPlanet for a set other than the first.
 func (n *Node) openFurtherSet(ctx context.Context) error {
 	n.founder.hasPeers.Store(true) // only the first set can found a planet
-	err := n.sets.openScopes(ctx, func(tenant string) { n.tenant = tenant })
+	err := n.sets.OpenFurther(ctx, func(tenant string) { n.tenant = tenant })
 	if err == nil {
 		n.introducePeers()
-		n.go_(n.sets.followClocks)
+		n.go_(n.sets.FollowClocks)
 	}
 	return err
 }
@@ -133,7 +134,7 @@ func (c setClocks) WallOf(location string, agoMs int64) (wallMs int64, known boo
 	return mono + g.seen + offset, known && (g.moved == 0 || mono-agoMs > g.moved+clockEvery.Milliseconds())
 }
 
-func (n *Node) setBackup() setBackup { return setBackup{n.sets, storeBackup{n}} }
+func (n *Node) setBackup() sets.Backup { return sets.Backup{Set: n.sets, Snapshots: storeBackup{n}} }
 
 // storeBackup implements sets.Snapshots.
 type storeBackup struct{ node *Node }

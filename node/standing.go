@@ -156,7 +156,7 @@ func (n *Node) answerStanding(ctx context.Context, from string, body []byte) ([]
 	}
 	reply := standingReply{Evicted: evictedAmong(n, request.Origins)}
 	if n.sets != nil {
-		reply.Evicted = append(reply.Evicted, n.sets.evictedElsewhere(ctx, request.Origins)...)
+		reply.Evicted = append(reply.Evicted, n.sets.EvictedElsewhere(ctx, request.Origins)...)
 	}
 	for _, id := range reply.Evicted {
 		n.log.Warn("an evicted incarnation is alive and was told so", "fabric", id, "location", from, "origin", request.Origins[id].String())

@@ -330,3 +330,19 @@ func (r Reader) Drops(ref regional.Ref) (listing.Listing, []clock.Origin, error)
 	}
 	return latest[name], latest[name].DroppedIn(r.ParentIn(latest, ref)), err
 }
+
+// ErrNoDirectory keeps callers from concluding, from an empty system fabric, that all regions were dropped.
+var ErrNoDirectory = errors.New("the directory of fabrics is being copied to this location")
+
+// LevelOf reads the level of an entry in the directory. It is 0 if that has none.
+func LevelOf(doc value.Value) uint32 {
+	field, _ := doc.Get("level")
+	level, _ := field.Int64()
+	return uint32(level)
+}
+
+func ListingPatch(key string, patch value.Value) fabric.Write {
+	write := fabric.NewWrite(fabric.Update, FabricsCollection, key, patch)
+	write.KeepNull, write.MergeObjects = false, true
+	return write
+}

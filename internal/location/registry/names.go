@@ -60,3 +60,16 @@ func SetOfEndpoint(endpoint string) string {
 	_, set, _ := strings.Cut(endpoint, ".")
 	return cmp.Or(set, FirstSet)
 }
+
+// ParentsFirst moves the regions to the end.
+func ParentsFirst(regs []Registration) []Registration {
+	var parents, regions []Registration
+	for _, reg := range regs {
+		if RefOf(reg.Tenant, reg.Name).Region == "" {
+			parents = append(parents, reg)
+		} else {
+			regions = append(regions, reg)
+		}
+	}
+	return append(parents, regions...)
+}
