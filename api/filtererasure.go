@@ -3,13 +3,12 @@ package api
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"math"
 	"slices"
 	"strings"
 
-	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/scope/call"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/stream"
 )
@@ -25,6 +24,13 @@ const EraseFiltersMethod = "erase-filters.1"
 // that the MQTT filters at that location name. Both are JSON. It also registers the location again, because an eviction or a
 // restore can lose the registration.
 const FilterSubjectsMethod = "filter-subjects.1"
+
+// The calls of those methods.
+var (
+	EraseFiltersCall = call.Call[FilterErasure, call.None]{Method: EraseFiltersMethod, From: call.ThisLocation, To: call.Region | call.Parent,
+		Shows: region.HashData, Reply: call.Empty()}
+	FilterSubjectsCall = call.Call[[]string, map[string][]string]{Method: FilterSubjectsMethod, From: call.ThisLocation, To: call.Parent, Shows: region.HashData}
+)
 
 // FilterErasure asks a location to end the MQTT subscriptions whose filters name some data subjects.
 type FilterErasure struct {
@@ -74,14 +80,10 @@ func SubjectsOfFilter(filter string) (subjects []string) {
 	return subjects
 }
 
-func (s Streams) serveFilterErasure(ctx context.Context, in regional.Inbound) ([]byte, error) {
-	var e FilterErasure
-	if json.Unmarshal(in.Body, &e) != nil {
-		return nil, Fail(BadParameter, "the request to erase MQTT filters is malformed")
-	}
+func (s Streams) serveFilterErasure(ctx context.Context, in call.Inbound, e FilterErasure) (none call.None, _ error) {
 	sessions := s.service.Sessions.gateway.Load()
 	if sessions == nil {
-		return nil, Fail(ReadOnly, "the MQTT gateway has not started yet")
+		return none, Fail(ReadOnly, "the MQTT gateway has not started yet")
 	}
 	c, erased := &Call{Tenant: in.Tenant, FabricName: in.FabricName(), Fabric: in.Fabric}, fabric.Erasure{Subjects: e.Subjects}.SubjectSet(e.Region)
 	isErased := func(filter string) bool {
@@ -93,19 +95,15 @@ func (s Streams) serveFilterErasure(ctx context.Context, in regional.Inbound) ([
 		return false
 	}
 	if err := (*sessions).EraseFilters(ctx, c, isErased); err != nil {
-		return nil, err
+		return none, err
 	}
-	return nil, orNil(s.removeGroups(ctx, c, isErased))
+	return none, orNil(s.removeGroups(ctx, c, isErased))
 }
 
-func (s Streams) serveFilterSubjects(ctx context.Context, in regional.Inbound) ([]byte, error) {
+func (s Streams) serveFilterSubjects(ctx context.Context, in call.Inbound, regions []string) (map[string][]string, error) {
 	sessions := s.service.Sessions.gateway.Load()
 	if sessions == nil {
 		return nil, Fail(ReadOnly, "the MQTT gateway has not started yet")
-	}
-	var regions []string
-	if json.Unmarshal(in.Body, &regions) != nil {
-		return nil, Fail(BadParameter, "the request for the data subjects of MQTT filters is malformed")
 	}
 	hashes := map[string][]string{}
 	collect := func(filter string) (isErased bool) {
@@ -124,10 +122,7 @@ func (s Streams) serveFilterSubjects(ctx context.Context, in regional.Inbound) (
 	for name := range hashes {
 		err = cmp.Or(err, registerForPurges(ctx, in.Fabric, filterHolderPrefix(name)+s.service.Scopes.location))
 	}
-	if err != nil {
-		return nil, err
-	}
-	return json.Marshal(hashes)
+	return hashes, err
 }
 
 // readsOneGlobalStream reports whether a filter has nothing to do with regions, although its key may look like one of theirs.

@@ -7,6 +7,8 @@ import (
 	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
+	"github.com/selvedge-db/selvedge/internal/scope/call"
+	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -16,6 +18,10 @@ import (
 // StopCircuitsMethod is the call that drops the state of live queries that a purge must remove from a parent or a region.
 const StopCircuitsMethod = "stop-circuits.1"
 
+// StopCircuitsCall is the call of StopCircuitsMethod.
+var StopCircuitsCall = call.Call[call.None, call.None]{Method: StopCircuitsMethod, From: call.ThisLocation, To: call.Region | call.Parent,
+	Shows: region.NoData, Request: call.Empty(), Reply: call.Empty()}
+
 // liveReaderPrefix and a location make a key in reserved.Confirmations. It stays, because the freed space can hold old state.
 const liveReaderPrefix = "l:"
 
@@ -23,8 +29,8 @@ const liveReaderCall RegionCall[string, bool] = "live-reader/1"
 
 func handleLiveErasure(s *Service) {
 	liveReaderCall.Handle(s, registerLiveReader)
-	s.Regions.Handle(StopCircuitsMethod, func(ctx context.Context, in regional.Inbound) ([]byte, error) {
-		return nil, orNil(s.live.StopCircuits(ctx, in.Fabric))
+	StopCircuitsCall.Handle(s.Regions, func(ctx context.Context, in call.Inbound, none call.None) (call.None, error) {
+		return none, orNil(s.live.StopCircuits(ctx, in.Fabric))
 	})
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/internal/feature"
+	"github.com/selvedge-db/selvedge/internal/scope/call"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -81,6 +82,10 @@ func (s Subjects) Erase(ctx context.Context, subject string, now bool) (value.Va
 // Its body is the name of the subject.
 const MethodCheckErasure = "check-erasure.1"
 
+// CheckErasureCall is the call of MethodCheckErasure. It takes the name of the subject.
+var CheckErasureCall = call.Call[string, call.None]{Method: MethodCheckErasure, From: call.ThisLocation, To: call.Parent, Shows: region.RowData,
+	Request: call.Text(), Reply: call.Empty()}
+
 func mayHaveOlderMembers(c *Call) bool {
 	parent := parentOf(c.Fabric)
 	return parent != nil && feature.Lacks(parent.FeatureLevel(), feature.Repairs)
@@ -95,7 +100,7 @@ func (s Subjects) checkVersions(ctx context.Context, subject string) error {
 		return err
 	}
 	service := s.Regions.Service
-	_, err := service.Regions.CallAt(ctx, service.planet.Local().Name, s.Regions.ref(""), MethodCheckErasure, []byte(subject))
+	_, err := CheckErasureCall.SendAt(ctx, service.Regions, service.planet.Local().Name, s.Regions.ref(""), subject)
 	return orNil(err)
 }
 

@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"encoding/json"
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/clock"
@@ -18,17 +17,13 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv/pebble"
 )
 
-// checkErasureCall is what api.Subjects sends before an erasure while older versions may run.
-var checkErasureCall = call.Call[string, call.None]{
-	Method: api.MethodCheckErasure, From: call.ThisLocation, To: call.Parent, Shows: region.RowData, Request: call.Text(), Reply: call.Empty(),
-}
-
 func newErasureService(n *Node) *erasure.Service {
 	s := &erasure.Service{Location: n.local, Regions: erasureRegions{n.regions}, Leaders: erasureLeaders{n}, Readers: erasureReaders{n},
 		Sets: erasureSets{n}, SetNotes: erasureSets{n}, Results: &n.purges, SeveralMachines: n.shared.owned != nil || n.shared.follower != nil,
 		OwnLevel: n.cfg.Machine.featureLevel(), Level: func() uint32 { return n.level }, Serving: n.serving, Making: &n.making, Reconcile: n.nudge}
 	s.Register()
-	checkErasureCall.Handle(n.regions, func(ctx context.Context, in call.Inbound, name string) (call.None, error) {
+	erasureLeaders{n}.register(s)
+	api.CheckErasureCall.Handle(n.regions, func(ctx context.Context, in call.Inbound, name string) (call.None, error) {
 		return call.None{}, s.CheckVersions(ctx, in, name)
 	})
 	return s
@@ -83,48 +78,50 @@ func (c *regionCatalog) Dropped(tenant, parent string) []string {
 // Err implements erasure.Catalog.
 func (c *regionCatalog) Err(tenant string) error { return c.clientError(tenant) }
 
-// erasureLeaders implements erasure.Leaders. The methods of regionChange below answer it.
+// These calls run on the leader of a location.
+var (
+	// At the location that builds the receipt of an erasure.
+	surveyDropsCall = leaderCall[subject.Unconfirmed]("admin.survey-drops", call.ThisLocation, region.HashData)
+	// A location of the parent declines unless it has purged the dropped regions.
+	confirmDropsCall = leaderCall[subject.Unconfirmed]("admin.confirm-drops", call.AnyLocation, region.HashData)
+	// At a former member of a dropped region.
+	keptErasuresCall = leaderCall[erasure.KeptErasures]("admin.kept-erasures", call.AnyLocation, region.HashData)
+
+	droppedErasuresCall = call.Call[struct{}, []erasure.DroppedList]{Method: api.MethodDroppedErasures, From: call.ThisLocation, To: call.Location | call.Parent,
+		Shows: region.HashData}
+)
+
+// erasureLeaders implements erasure.Leaders.
 type erasureLeaders struct{ node *Node }
 
-func (l erasureLeaders) SurveyDrops(ctx context.Context, ref call.Ref, e subject.DroppedErasure) (former subject.Unconfirmed, _ error) {
-	body, _ := json.Marshal(regionChange{Erasure: e}) // it always encodes
-	reply, err := l.node.regions.CallAt(ctx, l.node.cfg.Location.Name, ref, methodSurveyDrops, body)
-	if err == nil {
-		err = json.Unmarshal(reply, &former)
-	}
-	return former, err
+func (l erasureLeaders) register(s *erasure.Service) {
+	surveyDropsCall.Handle(l.node.regions, func(ctx context.Context, in call.Inbound, c regionChange) (subject.Unconfirmed, error) {
+		return s.SurveyDrops(ctx, in.Ref, c.Erasure)
+	})
+	confirmDropsCall.Handle(l.node.regions, func(ctx context.Context, in call.Inbound, c regionChange) (subject.Unconfirmed, error) {
+		return s.ConfirmDrops(ctx, in.Ref, c.Erasure)
+	})
+	keptErasuresCall.Handle(l.node.regions, func(ctx context.Context, in call.Inbound, c regionChange) (erasure.KeptErasures, error) {
+		return s.ListKept(ctx, in.Ref, c.FromHash)
+	})
+	droppedErasuresCall.Handle(l.node.regions, func(ctx context.Context, in call.Inbound, _ struct{}) ([]erasure.DroppedList, error) {
+		return s.ListDropped(ctx, in.Ref)
+	})
 }
 
-func (l erasureLeaders) ConfirmDrops(ctx context.Context, location string, ref call.Ref, e subject.DroppedErasure) (reply subject.Unconfirmed, err error) {
-	err = regionChange{node: l.node, ref: ref, Erasure: e}.ask(ctx, location, methodConfirmDrops, &reply)
-	return reply, err
+func (l erasureLeaders) SurveyDrops(ctx context.Context, ref call.Ref, e subject.DroppedErasure) (subject.Unconfirmed, error) {
+	return surveyDropsCall.SendAt(ctx, l.node.regions, l.node.cfg.Location.Name, ref, regionChange{Erasure: e})
 }
 
-func (l erasureLeaders) ListKept(ctx context.Context, location string, ref call.Ref, fromHash string, into *erasure.KeptErasures) error {
-	return regionChange{node: l.node, ref: ref, FromHash: fromHash}.ask(ctx, location, methodKeptErasures, into)
+func (l erasureLeaders) ConfirmDrops(ctx context.Context, location string, ref call.Ref, e subject.DroppedErasure) (subject.Unconfirmed, error) {
+	return confirmDropsCall.Over(regionChange{Erasure: e}, l.node.regions.toFirstOf(ctx, ref, location))
+}
+
+func (l erasureLeaders) ListKept(ctx context.Context, location string, ref call.Ref, fromHash string) (erasure.KeptErasures, error) {
+	return keptErasuresCall.Over(regionChange{FromHash: fromHash}, l.node.regions.toFirstOf(ctx, ref, location))
 }
 
 func (l erasureLeaders) IsUp(location string) bool { return regionCall{node: l.node}.IsUp(location) }
-
-func (c regionChange) surveyDrops(ctx context.Context) (err error) {
-	*c.reply, err = c.node.erasure.SurveyDrops(ctx, c.ref, c.Erasure)
-	return err
-}
-
-func (c regionChange) confirmDrops(ctx context.Context) (err error) {
-	*c.reply, err = c.node.erasure.ConfirmDrops(ctx, c.ref, c.Erasure)
-	return err
-}
-
-func (c regionChange) listKept(ctx context.Context) (err error) {
-	*c.reply, err = c.node.erasure.ListKept(ctx, c.ref, c.FromHash)
-	return err
-}
-
-func (c regionChange) listDropped(ctx context.Context) (err error) {
-	*c.reply, err = c.node.erasure.ListDropped(ctx, c.ref)
-	return err
-}
 
 func (c regionChange) inheritErasures(ctx context.Context) (subject.ErasedNames, error) {
 	if !c.KeepErasures {
@@ -142,23 +139,17 @@ func (erasureReaders) FilterHolders(parent *fabric.View, regionName string) ([]s
 
 func (erasureReaders) LiveReaders(v *fabric.View) ([]string, error) { return api.LiveReaders(v) }
 
-func (r erasureReaders) FilterSubjects(ctx context.Context, parent call.Ref, regions []string) (named map[string][]string, _ error) {
-	body, _ := json.Marshal(regions) // texts always encode
-	reply, err := r.node.regions.CallAt(ctx, r.node.cfg.Location.Name, parent, api.FilterSubjectsMethod, body)
-	if err == nil {
-		err = json.Unmarshal(reply, &named)
-	}
-	return named, err
+func (r erasureReaders) FilterSubjects(ctx context.Context, parent call.Ref, regions []string) (map[string][]string, error) {
+	return api.FilterSubjectsCall.SendAt(ctx, r.node.regions, r.node.cfg.Location.Name, parent, regions)
 }
 
 func (r erasureReaders) EraseFilters(ctx context.Context, ref call.Ref, filters erasure.Filters) error {
-	body, _ := json.Marshal(api.FilterErasure(filters)) // texts always encode
-	_, err := r.node.regions.CallAt(ctx, r.node.cfg.Location.Name, ref, api.EraseFiltersMethod, body)
+	_, err := api.EraseFiltersCall.SendAt(ctx, r.node.regions, r.node.cfg.Location.Name, ref, api.FilterErasure(filters))
 	return err
 }
 
 func (r erasureReaders) StopCircuits(ctx context.Context, ref call.Ref) error {
-	_, err := r.node.regions.CallAt(ctx, r.node.cfg.Location.Name, ref, api.StopCircuitsMethod, nil)
+	_, err := api.StopCircuitsCall.SendAt(ctx, r.node.regions, r.node.cfg.Location.Name, ref, call.None{})
 	return err
 }
 

@@ -32,7 +32,6 @@ import (
 	"github.com/selvedge-db/selvedge/compute/sandbox"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/blockcache"
-	"github.com/selvedge-db/selvedge/fabric/spanning"
 	"github.com/selvedge-db/selvedge/fabric/state"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/env/disk"
@@ -240,10 +239,11 @@ func newNode(cfg Config, s shared) *Node {
 	n.regions = &regionDirectory{node: n, absent: sync.OnceValue(func() *fabric.Fabric { return emptyFabric(s.env) })}
 	n.regions.routers = locationroute.NewRouters(cfg.Location.Name, s.env.Clock)
 	n.erasure = newErasureService(n)
-	n.regions.Handle(parentVectorMethod, serveParentVector)
-	n.regions.Handle(silentSetMethod, setPurger{n}.serveSilentSet)
-	n.regions.Handle(methodCopyToParent, n.regions.serveDefinitions)
-	n.regions.Handle(spanning.Method, serveReservations)
+	n.regions.registerChanges()
+	parentVectorCall.Handle(n.regions, serveParentVector)
+	silentSetCall.Handle(n.regions, setPurger{n}.serveSilentSet)
+	copyToParentCall.Handle(n.regions, n.regions.serveDefinitions)
+	reservationCall.Handle(n.regions, serveReservations)
 	n.since = n.env.Clock.Monotonic()
 	n.guard = newGuard(n.env.Clock, cfg.Limits.ClockOffset, n.all)
 	n.guard.tell = func(level, kind, text string) { n.note(level, kind, "", "%s", text) }

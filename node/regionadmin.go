@@ -3,7 +3,6 @@ package node
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"maps"
 	"slices"
 	"strings"
@@ -20,8 +19,10 @@ import (
 	"github.com/selvedge-db/selvedge/internal/location/directory"
 	"github.com/selvedge-db/selvedge/internal/location/local"
 	"github.com/selvedge-db/selvedge/internal/location/registry"
+	"github.com/selvedge-db/selvedge/internal/scope/call"
 	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/node/regioncall"
+	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -37,115 +38,73 @@ import (
 //  2. claim refuses concurrent creations of the name. It runs at the parent's anchor, the one location that decides on its membership.
 //  3. createAsFounder writes the listing and creates the first copy, at one of the region's locations.
 
-// These RPC methods run on the Raft leader of a location's machines. Each takes a regionChange, and replies with the version
-// vector of the system fabric. A location may decline a call, and the caller then tries the next one.
-const (
-	methodCreateRegion = "admin.create" // at the location that received the client's request
-	methodClaimRegion  = "admin.claim"  // at the parent's anchor
-	methodFoundRegion  = "admin.found"  // at the location that creates the first copy
-	methodFenceFounder = "admin.fence"  // at a location that an earlier request has asked to do so
-	methodProbeRegion  = "admin.probe"  // a member declines unless it has a complete copy
-	methodShrinkRegion = "admin.shrink" // at a member that stays
-
-	methodSucceedMember = "admin.succeed" // a member declines unless it can answer repeats in place of one that has left
-
-	// These have replies of their own.
-	methodKeptErasures = "admin.kept-erasures" // at a former member of a dropped region; see erasure.Leaders
-	methodSurveyDrops  = "admin.survey-drops"  // at the location that builds the receipt of an erasure
-	methodConfirmDrops = "admin.confirm-drops" // a location of the parent declines unless it has purged the dropped regions
+// These calls run on the Raft leader of a location's machines. Each replies with the version vector of the system fabric, so that the
+// caller can wait for the change. A location may decline a call, and the caller then tries the next one.
+var (
+	createRegionCall  = changeCall("admin.create", call.ThisLocation) // at the location that received the client's request
+	claimRegionCall   = changeCall("admin.claim", call.AnyLocation)   // at the parent's anchor
+	foundRegionCall   = changeCall("admin.found", call.AnyLocation)   // at the location that creates the first copy
+	fenceFounderCall  = changeCall("admin.fence", call.AnyLocation)   // at a location that an earlier request has asked to do so
+	probeRegionCall   = changeCall("admin.probe", call.AnyLocation)   // a member declines unless it has a complete copy
+	shrinkRegionCall  = changeCall("admin.shrink", call.AnyLocation)  // at a member that stays
+	succeedMemberCall = changeCall("admin.succeed", call.AnyLocation) // a member declines unless it can answer repeats in place of one that has left
 )
+
+func changeCall(method string, from call.Sender) call.Call[regionChange, clock.Vector] {
+	return leaderCall[clock.Vector](method, from, region.NoData)
+}
+
+func leaderCall[Reply any](method string, from call.Sender, shows region.Data) call.Call[regionChange, Reply] {
+	return call.Call[regionChange, Reply]{Method: method, From: from, To: call.Location, Shows: shows}
+}
 
 // regionChange is the creation or change of one region.
 type regionChange struct {
 	regional.Change
 	Token string `json:"token,omitempty"` // of the anchor's claim; see regionclaims.go
 
-	Erasure  subject.DroppedErasure `json:"erasure,omitzero"`   // for methodSurveyDrops and methodConfirmDrops
-	FromHash string                 `json:"fromHash,omitempty"` // for methodKeptErasures
+	Erasure  subject.DroppedErasure `json:"erasure,omitzero"`   // for surveyDropsCall and confirmDropsCall
+	FromHash string                 `json:"fromHash,omitempty"` // for keptErasuresCall
 
-	ref   regional.Ref
-	node  *Node
-	reply *any // a handler may set it, in place of the version vector
+	ref  regional.Ref
+	node *Node
 }
 
-type regionAdminHandler func(regionChange, context.Context) error
-
-// adminHandler returns the handler of one of the methods above, or nil for any other method.
-func (c regionCall) adminHandler() regionAdminHandler {
-	switch c.Method {
-	case methodCreateRegion:
-		return regionChange.create
-	case methodClaimRegion:
-		return regionChange.claim
-	case methodFoundRegion:
-		return regionChange.createAsFounder
-	case methodFenceFounder:
-		return regionChange.fence
-	case methodProbeRegion:
-		return regionChange.probe
-	case methodShrinkRegion:
-		return regionChange.shrink
-	case methodSucceedMember:
-		return regionChange.succeed
-	case methodKeptErasures:
-		return regionChange.listKept
-	case api.MethodDroppedErasures:
-		return regionChange.listDropped
-	case methodSurveyDrops:
-		return regionChange.surveyDrops
-	case methodConfirmDrops:
-		return regionChange.confirmDrops
+func (d *regionDirectory) registerChanges() {
+	handle := func(q call.Call[regionChange, clock.Vector], do func(regionChange, context.Context) error) {
+		q.Handle(d, func(ctx context.Context, in call.Inbound, c regionChange) (clock.Vector, error) {
+			c.ref, c.node = in.Ref, d.node
+			if err := do(c, ctx); err != nil {
+				return nil, err
+			}
+			return d.system.Load().fabric.Seen(), nil
+		})
 	}
-	return nil
+	handle(createRegionCall, regionChange.create)
+	handle(claimRegionCall, regionChange.claim)
+	handle(foundRegionCall, regionChange.createAsFounder)
+	handle(fenceFounderCall, regionChange.fence)
+	handle(probeRegionCall, regionChange.probe)
+	shrink := shrinkRegionCall
+	shrink.Valid = func(c *regionChange) bool { return len(c.Locations) > 0 } // an empty list would mean all locations
+	handle(shrink, regionChange.shrink)
+	handle(succeedMemberCall, regionChange.succeed)
 }
 
-// administer decodes the call and runs its handler. It replies with the system fabric's version vector, so that the caller can wait for
-// the change.
-func (c regionCall) administer(ctx context.Context, do regionAdminHandler) ([]byte, error) {
-	change := regionChange{ref: c.ref(), node: c.node, reply: new(any)}
-	if err := json.Unmarshal(c.Body, &change); err != nil {
-		return nil, err
+// toFirstOf carries a call from this leader to the first of some locations that does not decline it.
+func (d *regionDirectory) toFirstOf(ctx context.Context, ref regional.Ref, locations ...string) func(string, []byte) ([]byte, error) {
+	return func(method string, body []byte) ([]byte, error) {
+		return d.newCall(ref, method, body).tryEach(ctx, locations)
 	}
-	if err := do(change, ctx); err != nil {
-		return nil, err
-	}
-	if *change.reply != nil {
-		return json.Marshal(*change.reply)
-	}
-	return json.Marshal(c.node.regions.system.Load().fabric.Seen())
 }
 
-// ask runs a method that has a reply of its own at one location.
-func (c regionChange) ask(ctx context.Context, location, method string, reply any) error {
-	body, err := json.Marshal(c)
-	if err == nil {
-		body, err = c.node.regions.newCall(c.ref, method, body).tryEach(ctx, []string{location})
-	}
-	if err != nil {
-		return err
-	}
-	return json.Unmarshal(body, reply)
-}
-
-// callNearest runs a method at the nearest of some locations that does not decline, and waits until the directory here shows the result.
-func (c regionChange) callNearest(ctx context.Context, method string, locations ...string) error {
-	n, system := c.node, c.node.regions.system.Load().fabric
-	body, err := json.Marshal(c)
-	if err != nil {
-		return err
-	}
-	request := regioncall.Request{
-		Tenant: c.ref.Tenant, Fabric: c.ref.Fabric, Region: c.ref.Region,
-		Method: method, From: n.cfg.Location.Name, Body: body,
-	}
-	call := regionCall{request, n}
+// callNearest runs a call at the nearest of some locations that does not decline, and waits until the directory here shows the result.
+func (c regionChange) callNearest(ctx context.Context, q call.Call[regionChange, clock.Vector], locations ...string) error {
+	d := c.node.regions
+	system := d.system.Load().fabric
 	_, allLocations := system.Known()
-	reply, err := call.tryEach(ctx, n.regions.byDistance(allLocations, locationSet(locations)))
+	seen, err := q.Over(c, d.toFirstOf(ctx, c.ref, d.byDistance(allLocations, locationSet(locations))...))
 	if err != nil {
-		return err
-	}
-	var seen clock.Vector
-	if err := json.Unmarshal(reply, &seen); err != nil {
 		return err
 	}
 	return system.Await(ctx, seen)
@@ -161,11 +120,7 @@ func locationSet(names []string) map[string]bool {
 
 // Create implements regional.Admin.
 func (d *regionDirectory) Create(ctx context.Context, ref regional.Ref, settings regional.Change) error {
-	body, err := json.Marshal(settings)
-	if err == nil {
-		_, err = d.CallAt(ctx, d.node.cfg.Location.Name, ref, methodCreateRegion, body)
-	}
-	if err != nil {
+	if _, err := createRegionCall.SendAt(ctx, d, d.node.cfg.Location.Name, ref, regionChange{Change: settings}); err != nil {
 		return err
 	}
 	return d.node.routes.Sync(ctx) // waits until this machine has what the leader has written
@@ -209,9 +164,9 @@ func (c regionChange) create(ctx context.Context) error {
 	}
 	if isShard := len(c.Locations) == 0; isShard {
 		c.Locations = slices.Collect(maps.Keys(parent.Locations))
-		return c.callNearest(ctx, methodFoundRegion, c.Locations...)
+		return c.callNearest(ctx, foundRegionCall, c.Locations...)
 	}
-	if err := c.callNearest(ctx, methodClaimRegion, anchorOf(h.fabric.Status().Members)); err != nil {
+	if err := c.callNearest(ctx, claimRegionCall, anchorOf(h.fabric.Status().Members)); err != nil {
 		return err
 	}
 	c.startJoins()
@@ -225,7 +180,7 @@ func (c regionChange) awaitJoins(ctx context.Context, locations []string) {
 	defer cancel()
 	var probes sync.WaitGroup
 	for _, name := range locations {
-		probes.Go(func() { _ = c.callNearest(ctx, methodProbeRegion, name) })
+		probes.Go(func() { _ = c.callNearest(ctx, probeRegionCall, name) })
 	}
 	probes.Wait()
 }
@@ -317,7 +272,7 @@ func (d *regionDirectory) Update(ctx context.Context, ref regional.Ref, change r
 	c.awaitJoins(ctx, slices.DeleteFunc(slices.Clone(c.Locations), func(name string) bool { return r.Locations[name] }))
 	// A location that stays removes the others. Each declines until its copy is complete, so retry until the deadline.
 	for {
-		err := c.callNearest(ctx, methodShrinkRegion, c.Locations...)
+		err := c.callNearest(ctx, shrinkRegionCall, c.Locations...)
 		if err == nil || api.AsError(err).Code != api.RegionUnreachable || api.AsError(err).InDoubt {
 			return partlyMoved(err)
 		}

@@ -93,13 +93,16 @@ func (c regionCall) start(ctx context.Context) ([]byte, error) {
 		return c.route(ctx)
 	}
 	// A follower first tries the call itself. Calls that administer regions always go to the leader.
-	if cmp.Or(c.At, c.From) == c.From && c.adminHandler() == nil {
+	if cmp.Or(c.At, c.From) == c.From && !c.isAdmin() {
 		if reply, err := c.run(ctx); !isDeclined(err) {
 			return reply, err
 		}
 	}
 	return c.relay(ctx, follower.Owner) // the connection to the leader
 }
+
+// isAdmin reports whether the call is for the leader of a location, and not for a scope.
+func (c regionCall) isAdmin() bool { return c.node.regions.declared(c.Method).To&call.Location != 0 }
 
 // isDeclined reports whether the receiver has not run the call, so that it can be tried elsewhere.
 func isDeclined(err error) bool { return err != nil && errors.As(err, new(regioncall.Declined)) }
@@ -149,7 +152,7 @@ func (c regionCall) tryMembers(ctx context.Context, router *locationroute.Router
 			return nil, err
 		}
 	}
-	if c.Key != "" && c.adminHandler() == nil {
+	if c.Key != "" && !c.isAdmin() {
 		formerCopy, err := c.node.setRouters().Reclaim(ctx, r.Listing)
 		if err != nil {
 			return nil, err
@@ -176,8 +179,8 @@ func (c regionCall) tryEach(ctx context.Context, locations []string) ([]byte, er
 		}
 		reasons = append(reasons, location+" "+err.Error())
 	}
-	// methodClaimRegion is part of creating a region. It goes only to the parent's membership coordinator (its anchor).
-	if c.Method == methodClaimRegion {
+	// claimRegionCall is part of creating a region. It goes only to the parent's membership coordinator (its anchor).
+	if c.Method == claimRegionCall.Method {
 		return nil, api.Fail(api.RegionUnreachable, "creating region %q needs the anchor of fabric %q: %s", c.Region, c.Fabric, strings.Join(reasons, "; ")).
 			WithHelp("Repeat the request when it is back, or choose another with `selvedge location anchor` and evict the old one.")
 	}
@@ -194,7 +197,7 @@ func (c regionCall) run(ctx context.Context) ([]byte, error) {
 		return c.handle(ctx)
 	}
 	name := c.scope()
-	if c.adminHandler() != nil && n.routes.OtherSet(name) == "" {
+	if c.isAdmin() && n.routes.OtherSet(name) == "" {
 		return c.handle(ctx)
 	}
 	for n.routes.AwaitMove(ctx, name) == nil {
@@ -214,7 +217,7 @@ func (c regionCall) runOnMachine(ctx context.Context, name machineroute.Fabric) 
 	if set := n.routes.OtherSet(name); set != "" {
 		return c.relayToSet(ctx, set)
 	}
-	if c.adminHandler() != nil {
+	if c.isAdmin() {
 		return c.handle(ctx)
 	}
 	ctx, cancel := context.WithCancel(ctx)
@@ -238,15 +241,15 @@ func (c regionCall) runOnMachine(ctx context.Context, name machineroute.Fabric) 
 
 // handle calls the registered handler on this machine.
 func (c regionCall) handle(ctx context.Context) ([]byte, error) {
-	if administer := c.adminHandler(); administer != nil {
-		return c.administer(ctx, administer)
-	}
 	d := c.node.regions
 	handler, known := d.handlers.Load(c.Method)
 	if !known {
 		return nil, regioncall.Declined("does not know the method " + c.Method)
 	}
 	in := call.Inbound{Ref: c.ref(), From: c.From, Local: c.From == c.node.cfg.Location.Name, Body: c.Body}
+	if c.isAdmin() {
+		return handler.(regional.Handler)(ctx, in)
+	}
 	if c.Region == "" { // a region writes to its parent, which runs on another machine
 		parent, err := c.node.Fabric(c.Tenant, c.Fabric)
 		if err != nil {

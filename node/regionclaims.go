@@ -118,7 +118,7 @@ func (c regionChange) tryFounder(ctx context.Context, founder string, anchored c
 		return c.anchorMoved()
 	}
 	if err = c.fenceShard(ctx); err == nil {
-		err = c.callNearest(ctx, methodFoundRegion, founder)
+		err = c.callNearest(ctx, foundRegionCall, founder)
 	}
 	if err == nil || !api.AsError(err).InDoubt && slices.Contains([]api.Code{api.RegionUnreachable, api.RegionExists}, api.AsError(err).Code) {
 		c.removeClaim(context.WithoutCancel(ctx))
@@ -139,7 +139,7 @@ func (c regionChange) fenceShard(ctx context.Context) error {
 	var calls sync.WaitGroup
 	for i, name := range locations {
 		calls.Go(func() {
-			if c.callNearest(ctx, methodFenceFounder, name) != nil {
+			if c.callNearest(ctx, fenceFounderCall, name) != nil {
 				errs[i] = api.Fail(api.RegionUnreachable, "shard %q was not created: %s does not answer, and may have created it for a collection", c.ref.Region, name).
 					WithHelp("Repeat the request when that location is back, or evict it.")
 			}
@@ -217,7 +217,7 @@ func (c regionChange) revokeOldClaim(ctx context.Context) error {
 	if err := c.writeClaim(ctx, founder, ""); err != nil {
 		return err
 	}
-	if c.callNearest(ctx, methodFenceFounder, founder) != nil {
+	if c.callNearest(ctx, fenceFounderCall, founder) != nil {
 		return api.Fail(api.RegionUnreachable, "an earlier request may have created region %q at %s, which does not answer", c.ref.Region, founder).
 			WithHelp("Repeat the request when that location is back or evicted, or choose another name.")
 	}

@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"slices"
 	"time"
@@ -57,10 +56,12 @@ func (c regionCall) StatusOf(reply []byte) int { return dispatch.ReplyStatus(c.M
 
 // Succeeds implements locationroute.MemberCall.
 func (c regionCall) Succeeds(ctx context.Context, location, former string) bool {
-	c.Method = methodSucceedMember
-	c.System, c.Seen = nil, nil                                            // the departure may be newer than the call
-	c.Body, _ = json.Marshal(regional.Change{Locations: []string{former}}) // strings always encode
-	_, _, err := c.RunAt(ctx, location, nil)
+	c.System, c.Seen = nil, nil // the departure may be newer than the call
+	_, err := succeedMemberCall.Over(regionChange{Change: regional.Change{Locations: []string{former}}}, func(method string, body []byte) ([]byte, error) {
+		c.Method, c.Body = method, body
+		reply, _, err := c.RunAt(ctx, location, nil)
+		return reply, err
+	})
 	return err == nil
 }
 

@@ -3,7 +3,6 @@ package node
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"sync"
 
@@ -13,6 +12,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/fabric/spanning"
+	"github.com/selvedge-db/selvedge/internal/scope/call"
 	"github.com/selvedge-db/selvedge/region"
 )
 
@@ -51,24 +51,21 @@ func (p scopePeers) Schema() *schema.Schema {
 	return parent.fabric.Schema()
 }
 
+// reservationCall carries hashes of values, and says which keys exist. The sender of a key checks that it may leave its region.
+var reservationCall = call.Call[spanning.Request, spanning.Reply]{Method: spanning.Method, From: call.AnyLocation, To: call.Region | call.Parent, Shows: region.HashData}
+
 // Call implements fabric.Peers.
-func (p scopePeers) Call(ctx context.Context, call *spanning.Call) (reply spanning.Reply) {
-	n, ref, location := p.directory.node, p.own, call.Location
-	if ref.Region = call.Target; ref.Region == "" && location == "" {
+func (p scopePeers) Call(ctx context.Context, c *spanning.Call) spanning.Reply {
+	n, ref, location := p.directory.node, p.own, c.Location
+	if ref.Region = c.Target; ref.Region == "" && location == "" {
 		location = n.cfg.Location.Name // every location has the parent
 	}
-	if f := p.local(ctx, ref); f != nil && call.Location == "" {
-		reply, err := fabric.Reservations{Fabric: f}.Serve(ctx, &call.Request)
+	if f := p.local(ctx, ref); f != nil && c.Location == "" {
+		reply, err := fabric.Reservations{Fabric: f}.Serve(ctx, &c.Request)
 		reply.Err = err
 		return reply
 	}
-	body, err := json.Marshal(&call.Request)
-	if err == nil {
-		body, err = p.directory.CallAt(ctx, location, ref, spanning.Method, body)
-	}
-	if err == nil {
-		err = json.Unmarshal(body, &reply)
-	}
+	reply, err := reservationCall.SendAt(ctx, p.directory, location, ref, c.Request)
 	reply.Err = err
 	return reply
 }
@@ -88,16 +85,8 @@ func (p scopePeers) local(ctx context.Context, ref regional.Ref) *fabric.Fabric 
 	return f
 }
 
-func serveReservations(ctx context.Context, in regional.Inbound) ([]byte, error) {
-	var request spanning.Request
-	if err := json.Unmarshal(in.Body, &request); err != nil {
-		return nil, err
-	}
-	reply, err := fabric.Reservations{Fabric: in.Fabric}.Serve(ctx, &request)
-	if err != nil {
-		return nil, err
-	}
-	return json.Marshal(&reply)
+func serveReservations(ctx context.Context, in call.Inbound, request spanning.Request) (spanning.Reply, error) {
+	return fabric.Reservations{Fabric: in.Fabric}.Serve(ctx, &request)
 }
 
 func startReservations(h *hosted) (stop func()) {

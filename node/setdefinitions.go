@@ -5,13 +5,14 @@ import (
 	"encoding/json"
 
 	"github.com/selvedge-db/selvedge/api"
-	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/fabric/regionschema"
+	"github.com/selvedge-db/selvedge/internal/scope/call"
+	"github.com/selvedge-db/selvedge/region"
 )
 
-// methodCopyToParent takes the definitions that a region has kept to a parent in another replica set, which cannot read the region.
-const methodCopyToParent = "definitions.1"
+// copyToParentCall takes the definitions that a region has kept to a parent in another replica set, which cannot read the region.
+var copyToParentCall = call.Call[definitionsForParent, call.None]{Method: "definitions.1", From: call.ThisLocation, To: call.Parent, Shows: region.NoData, Reply: call.Empty()}
 
 type definitionsForParent struct {
 	ID          string // with Self, tells the parent from a later fabric of its name
@@ -26,24 +27,16 @@ func (p *parentLink) sendDefinitions(ctx context.Context, definitions []byte) er
 		return nil
 	}
 	self, _ := parent.fabric.Membership()
-	body, err := json.Marshal(definitionsForParent{parent.reg.ID, self, definitions})
-	if err != nil {
-		return err
-	}
 	ctx, cancel := context.WithTimeout(ctx, regionCatchUpTimeout)
 	defer cancel()
-	_, err = p.directory.CallAt(ctx, n.cfg.Location.Name, parent.reg.Ref(), methodCopyToParent, body)
+	_, err := copyToParentCall.SendAt(ctx, p.directory, n.cfg.Location.Name, parent.reg.Ref(), definitionsForParent{parent.reg.ID, self, definitions})
 	return err
 }
 
-func (d *regionDirectory) serveDefinitions(ctx context.Context, in regional.Inbound) ([]byte, error) {
-	var sent definitionsForParent
-	if err := json.Unmarshal(in.Body, &sent); err != nil {
-		return nil, err
-	}
+func (d *regionDirectory) serveDefinitions(ctx context.Context, in call.Inbound, sent definitionsForParent) (none call.None, _ error) {
 	self, _ := in.Fabric.Membership()
-	if h := d.node.fabricByID(sent.ID); in.Region != "" || h == nil || h.fabric != in.Fabric || self != sent.Self {
-		return nil, api.Fail(api.FabricNotFound, "the definitions are those of an earlier fabric %q", in.Ref.Fabric)
+	if h := d.node.fabricByID(sent.ID); h == nil || h.fabric != in.Fabric || self != sent.Self {
+		return none, api.Fail(api.FabricNotFound, "the definitions are those of an earlier fabric %q", in.Ref.Fabric)
 	}
-	return nil, regionschema.Receive(ctx, in.Fabric, sent.Definitions)
+	return none, regionschema.Receive(ctx, in.Fabric, sent.Definitions)
 }

@@ -20,8 +20,10 @@ import (
 	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/internal/location/sets"
 	"github.com/selvedge-db/selvedge/internal/rpc"
+	"github.com/selvedge-db/selvedge/internal/scope/call"
 	"github.com/selvedge-db/selvedge/node/machine"
 	"github.com/selvedge-db/selvedge/node/regioncall"
+	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/replication/physical"
 	"github.com/selvedge-db/selvedge/store/kv/pebble"
 )
@@ -34,11 +36,12 @@ const (
 	callRemovedMachines = "purge.removed-machines" // nothing; their names
 )
 
-// parentVectorMethod asks a parent for its version vector, within one location.
-const parentVectorMethod = "parent-vector.1"
+// parentVectorCall asks a parent for its version vector.
+var parentVectorCall = call.Call[call.None, clock.Vector]{Method: "parent-vector.1", From: call.ThisLocation, To: call.Parent, Shows: region.NoData, Request: call.Empty()}
 
-// silentSetMethod asks a location of several sets for the text of its silentSet.
-const silentSetMethod = "silent-set.1"
+// silentSetCall asks a location of several sets for the text of its silentSet.
+var silentSetCall = call.Call[call.None, string]{Method: "silent-set.1", From: call.AnyLocation, To: call.Region, Shows: region.NoData,
+	Request: call.Empty(), Reply: call.Text()}
 
 // scopePurge asks for the purge of what the serving copy of a scope has deleted.
 type scopePurge struct {
@@ -158,8 +161,8 @@ func (p setPurger) silentSet() string {
 	return ""
 }
 
-func (p setPurger) serveSilentSet(context.Context, regional.Inbound) ([]byte, error) {
-	return []byte(p.silentSet()), nil
+func (p setPurger) serveSilentSet(context.Context, call.Inbound, call.None) (string, error) {
+	return p.silentSet(), nil
 }
 
 // silentSetAt is silentSet for this location and some members of a region. It skips those that do not answer.
@@ -172,8 +175,7 @@ func (p setPurger) silentSetAt(ctx context.Context, ref regional.Ref, locations 
 		if sets, err := sets.Read(n.regions.system.Load().fabric, location); len(sets) < 2 || location == n.cfg.Location.Name {
 			return "", err
 		}
-		reply, err := n.regions.CallAt(ctx, location, ref, silentSetMethod, nil)
-		return string(reply), err
+		return silentSetCall.SendAt(ctx, n.regions, location, ref, call.None{})
 	})
 	return cmp.Or(reasons...)
 }
@@ -267,14 +269,13 @@ func awaitParent(ctx context.Context, of *hosted) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, erasure.ViewsTimeout)
 	defer cancel()
-	var seen clock.Vector
-	reply, err := n.regions.CallAt(ctx, n.cfg.Location.Name, parent.reg.Ref(), parentVectorMethod, nil)
-	if err = cmp.Or(err, json.Unmarshal(reply, &seen)); err != nil {
+	seen, err := parentVectorCall.SendAt(ctx, n.regions, n.cfg.Location.Name, parent.reg.Ref(), call.None{})
+	if err != nil {
 		return err
 	}
 	return parent.fabric.Await(ctx, seen)
 }
 
-func serveParentVector(_ context.Context, in regional.Inbound) ([]byte, error) {
-	return json.Marshal(in.Fabric.Seen())
+func serveParentVector(_ context.Context, in call.Inbound, _ call.None) (clock.Vector, error) {
+	return in.Fabric.Seen(), nil
 }

@@ -23,7 +23,7 @@ import (
 
 // scope returns the fabric or region whose replica set must run the call.
 func (c regionCall) scope() machineroute.Fabric {
-	needsCopy := c.adminHandler() == nil || c.Method == methodProbeRegion || c.Method == methodShrinkRegion || c.Method == methodSucceedMember
+	needsCopy := !c.isAdmin() || c.Method == probeRegionCall.Method || c.Method == shrinkRegionCall.Method || c.Method == succeedMemberCall.Method
 	if needsCopy {
 		return machineroute.Fabric{Tenant: c.Tenant, Name: c.ref().FabricName()}
 	}
@@ -90,7 +90,7 @@ const errOtherRouter = locationroute.Declined("was not asked, because the region
 func (c regionCall) routerSet(ctx context.Context, r *listedRegion) (set string) {
 	n, keyed, hasChoice := c.node, c.Key != "", len(r.nearest) > 1
 	switch {
-	case !keyed && !hasChoice || !n.sets.HasOthers() || c.adminHandler() != nil:
+	case !keyed && !hasChoice || !n.sets.HasOthers() || c.isAdmin():
 		return ""
 	case r.Locations[c.From] || !keyed && n.fabricByID(r.ID) != nil:
 		if keyed && hasChoice {
@@ -160,7 +160,7 @@ func (s setRegionCalls) serveRoute(ctx context.Context, message []byte) ([]byte,
 // servingVector returns the version vector of the region from the set that serves it. If that is this one, it calls local.
 func (c regionCall) servingVector(ctx context.Context, local func() clock.Vector) (clock.Vector, error) {
 	n := c.node
-	if n.sets == nil || c.Region == "" || c.adminHandler() != nil {
+	if n.sets == nil || c.Region == "" || c.isAdmin() {
 		return local(), nil
 	}
 	for scope := c.scope(); ; {

@@ -193,13 +193,17 @@ func (s *Service) KeptPage(ctx context.Context, r DroppedRequest) (page KeptEras
 }
 
 // fetchKept returns all pages of one location.
-func (s *Service) fetchKept(ctx context.Context, ref call.Ref, location string) (all KeptErasures, err error) {
-	for more := true; more; more = err == nil && all.Next != "" {
-		from := all.Next
-		all.Next = ""
-		err = s.Leaders.ListKept(ctx, location, ref, from, &all) // decoding adds to the map
+func (s *Service) fetchKept(ctx context.Context, ref call.Ref, location string) (all KeptErasures, _ error) {
+	all.Names = subject.ErasedNames{}
+	for more := true; more; more = all.Next != "" {
+		page, err := s.Leaders.ListKept(ctx, location, ref, all.Next)
+		if err != nil {
+			return all, err
+		}
+		maps.Copy(all.Names, page.Names)
+		all.MemberOf, all.Next = page.MemberOf, page.Next
 	}
-	return all, err
+	return all, nil
 }
 
 // Inherit collects the erasures of the dropped regions with this name. One of the last members suffices, because an erasure with

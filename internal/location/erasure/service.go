@@ -70,8 +70,8 @@ type Leaders interface {
 	// SurveyDrops runs at this location.
 	SurveyDrops(context.Context, call.Ref, subject.DroppedErasure) (subject.Unconfirmed, error)
 	ConfirmDrops(ctx context.Context, location string, ref call.Ref, e subject.DroppedErasure) (subject.Unconfirmed, error)
-	// ListKept adds a page to into.
-	ListKept(ctx context.Context, location string, ref call.Ref, fromHash string, into *KeptErasures) error
+	// ListKept returns one page.
+	ListKept(ctx context.Context, location string, ref call.Ref, fromHash string) (KeptErasures, error)
 	IsUp(location string) bool
 }
 

@@ -227,6 +227,7 @@ func TestEveryCallKeepsItsDeclaration(t *testing.T) {
 				outcomes[a.outcome()]++
 				if a.outcome() != a.wanted() {
 					t.Errorf("%s from %+v to %q: %s (%v), want %s; the request is %q", method, a.origin, a.scope, a.outcome(), a.err, a.wanted(), a.body)
+					break
 				}
 				if !strings.Contains(fmt.Sprint(string(a.reply), a.err), secret) {
 					continue
