@@ -11,6 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/api/operation"
 	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/fabric/rowset"
+	"github.com/selvedge-db/selvedge/internal/scope/call"
 	scopequery "github.com/selvedge-db/selvedge/internal/scope/query"
 	"github.com/selvedge-db/selvedge/query"
 	"github.com/selvedge-db/selvedge/region"
@@ -260,28 +261,28 @@ func (q regionQueries) explain(ctx context.Context, request query.Request, all b
 	return e, nil, err
 }
 
-// answer serves one page of a subquery (the RPC scopequery.Method). It builds q.call from the original caller, named in the request.
-func (q regionQueries) answer(ctx context.Context, in regional.Inbound) ([]byte, error) {
-	request, bind, err := scopequery.DecodeRequest(in.Body)
+// handleQueries registers the regions' side of queries.
+func handleQueries(s *Service) {
+	call.HandleAs(scopequery.PartCall, s.Regions, s.Scopes.ResumeCaller, func(ctx context.Context, c *Call, in call.Inbound, r scopequery.Request) (scopequery.Page, error) {
+		return regionQueries{s, c}.answer(ctx, &scopequery.Member{Request: &r, Region: in.Info.Region, Outsider: in.Leaves})
+	})
+	call.HandleAs(scopequery.RowsCall, s.Regions, s.Scopes.ResumeCaller, func(ctx context.Context, c *Call, _ call.Inbound, r scopequery.RowsRequest) (scopequery.RowsReply, error) {
+		reply, err := regionQueries{s, c}.answerRows(ctx, &r)
+		return reply, orNil(err)
+	})
+}
+
+// answer serves one page of a subquery.
+func (q regionQueries) answer(ctx context.Context, subquery *scopequery.Member) (scopequery.Page, error) {
+	if subquery.Close {
+		return scopequery.Page{}, q.service.DropCursor(ctx, q.call, subquery.Cursor)
+	}
+	bind, err := subquery.Parameters()
 	if err != nil {
-		return nil, err
-	}
-	if q.call, err = q.service.Scopes.Resume(ctx, in, request.Caller); err != nil {
-		return nil, err
-	}
-	if request.Close {
-		return nil, q.service.DropCursor(ctx, q.call, request.Cursor)
-	}
-	info, err := q.service.Scopes.Find(q.call, in.Region)
-	if err != nil {
-		return nil, err
-	}
-	subquery := &scopequery.Member{Request: request, Region: info.Region, Outsider: q.call.outsider}
-	if err := subquery.Admit(); err != nil { // enforces the region's policy if the reply will leave the region (Outsider)
-		return nil, err
+		return scopequery.Page{}, err
 	}
 	b, err := q.nextPage(ctx, subquery, bind)
-	page := &scopequery.Page{Rows: b.Rows, Location: q.service.Scopes.location, Stats: b.Stats, Warnings: b.Warnings, Moves: subquery.Mark, Session: q.session()}
+	page := scopequery.Page{Rows: b.Rows, Location: q.service.Scopes.location, Stats: b.Stats, Warnings: b.Warnings, Moves: subquery.Mark, Session: q.session()}
 	if err = cmp.Or(err, ctx.Err()); b.More && err != nil {
 		_ = q.service.DropCursor(ctx, q.call, b.ID) // it may be gone
 	} else if b.More {

@@ -2,14 +2,12 @@ package api
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"slices"
 	"strings"
 	"sync"
 
 	"github.com/selvedge-db/selvedge/access/guard"
-	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/api/session"
 	"github.com/selvedge-db/selvedge/fabric"
 	scopequery "github.com/selvedge-db/selvedge/internal/scope/query"
@@ -209,30 +207,7 @@ func (q regionQueries) checkInRegion(collection string) (incomplete bool, err er
 	return views != nil && isIncomplete(views, collection), nil
 }
 
-// serveRows answers the RPC scopequery.RowsMethod. A snapshot is kept among the cursors, under an owner that no client has.
-func (q regionQueries) serveRows(ctx context.Context, in regional.Inbound) ([]byte, error) {
-	s := q.service
-	request, err := scopequery.DecodeRowsRequest(in.Body)
-	if err != nil {
-		return nil, err
-	}
-	if q.call, err = s.Scopes.Resume(ctx, in, request.Caller); err != nil {
-		return nil, err
-	}
-	info, err := s.Scopes.Find(q.call, in.Region)
-	if err != nil {
-		return nil, err
-	}
-	if err := request.Admit(info.Region, q.call.outsider); err != nil {
-		return nil, err
-	}
-	reply, err := q.answerRows(ctx, request)
-	if err != nil {
-		return nil, AsError(err)
-	}
-	return json.Marshal(reply)
-}
-
+// answerRows serves scopequery.RowsCall. A snapshot is kept among the cursors, under an owner that no client has.
 func (q regionQueries) answerRows(ctx context.Context, r *scopequery.RowsRequest) (reply scopequery.RowsReply, err error) {
 	s, c := q.service, q.call
 	owner := c.owner()

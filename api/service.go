@@ -32,7 +32,6 @@ import (
 	"github.com/selvedge-db/selvedge/compute/requests"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/env"
-	scopequery "github.com/selvedge-db/selvedge/internal/scope/query"
 	"github.com/selvedge-db/selvedge/internal/tracing"
 	"github.com/selvedge-db/selvedge/query"
 	"github.com/selvedge-db/selvedge/replication"
@@ -286,8 +285,7 @@ func New(cfg Config) *Service {
 	if s.Regions != nil {
 		s.Scopes.handlers.hub = regionfeed.NewHub(cfg.Env, s.realClock, s.Regions, here, s.Scopes.handlers.openProducer)
 		handleSpans(s, cfg.Purges)
-		s.Regions.Handle(scopequery.Method, regionQueries{service: s}.answer)
-		s.Regions.Handle(scopequery.RowsMethod, regionQueries{service: s}.serveRows)
+		handleQueries(s)
 		handleScopeLogs(s)
 	}
 	if s.signUp = openSignUp(s, cfg.SignUp); s.signUp != nil {

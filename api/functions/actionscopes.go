@@ -13,6 +13,7 @@ import (
 	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/compute/action"
 	"github.com/selvedge-db/selvedge/compute/quickjs"
+	"github.com/selvedge-db/selvedge/internal/scope/call"
 	"github.com/selvedge-db/selvedge/stream"
 )
 
@@ -145,7 +146,7 @@ func (t *remoteTx) send(ctx context.Context, method string, arguments []byte) er
 		j.Event, j.Subject, j.KeySubject, j.Routing = nil, "", "", t.routing
 		r.Job = &j
 		var cancel context.CancelFunc
-		ctx, cancel = regional.WithCancelGrace(ctx)
+		ctx, cancel = call.WithCancelGrace(ctx)
 		defer cancel()
 	}
 	if h.scopes.job.Marker == "" { // a client has called the action
@@ -212,7 +213,7 @@ func (t *remoteTx) rollBackIfCancelled() {
 	if t.host.ctx.Err() == nil {
 		return
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(t.host.ctx), regional.CancelGrace)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(t.host.ctx), call.CancelGrace)
 	defer cancel()
 	_ = t.send(ctx, quickjs.AskRollback, nil) // otherwise it expires
 }

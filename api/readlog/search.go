@@ -6,7 +6,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
-	"github.com/selvedge-db/selvedge/api/searchcall"
+	"github.com/selvedge-db/selvedge/internal/scope/searchcall"
 	"github.com/selvedge-db/selvedge/rows"
 	"github.com/selvedge-db/selvedge/search"
 )

@@ -81,8 +81,9 @@ func TestRandomSearchesOverShards(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
 		w, plain := newShardedLibrary(t)
 		var ownStatistics atomic.Bool // the mutant
-		w.intercept(scopequery.RowsMethod, func(ctx context.Context, in regional.Inbound, serve regional.Handler) ([]byte, error) {
-			if r, err := scopequery.DecodeRowsRequest(in.Body); err == nil && r.Search != nil && ownStatistics.Load() {
+		w.intercept(scopequery.RowsCall.Method, func(ctx context.Context, in regional.Inbound, serve regional.Handler) ([]byte, error) {
+			var r scopequery.RowsRequest
+			if json.Unmarshal(in.Body, &r) == nil && r.Search != nil && ownStatistics.Load() {
 				r.Search.Statistics = nil
 				in.Body, _ = json.Marshal(r)
 			}

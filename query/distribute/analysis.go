@@ -260,7 +260,7 @@ func (a *analysis) leakedKeyRegion(here string, ops ...ast.Operation) (owner str
 		text = region.BareKey(text) // a comparison with a sharded key has added a shard
 		prefix, rest, _ := strings.Cut(text, ":")
 		name := prefix[strings.LastIndexByte(prefix, '/')+1:]
-		if policy, known := a.policies[name]; known && prefix != text && !strings.HasPrefix(rest, " ") && name != here && policy != region.Forward {
+		if policy, known := a.policies[name]; known && prefix != text && !strings.HasPrefix(rest, " ") && name != here && !policy.Releases(region.RowData) {
 			owner = name
 		}
 		return owner != ""

@@ -17,7 +17,7 @@ import (
 // CheckSharedStatistics refuses to add up the term statistics of regions unless each lets its data pass through other locations.
 func CheckSharedStatistics(c *rows.Collection, regions []region.Region) error {
 	for _, r := range regions {
-		if r.Outside != region.Forward && len(regions) > 1 {
+		if !r.Releases(region.RowData) && len(regions) > 1 {
 			return refuse("the scores of a search in %s depend on the words of all its regions, but those of region %s may not leave it: "+
 				"%s, or search without BM25() and TFIDF()", c.Name, r.Name, regionHeaderHint)
 		}
@@ -27,7 +27,7 @@ func CheckSharedStatistics(c *rows.Collection, regions []region.Region) error {
 
 // SharesTypos reports whether a search without scores expands its typos over all regions. Otherwise each region expands them by itself.
 func SharesTypos(c *rows.Collection, regions []region.Region) bool {
-	return !slices.ContainsFunc(regions, func(r region.Region) bool { return c.Placement.Includes(r.Name) && r.Outside != region.Forward })
+	return !slices.ContainsFunc(regions, func(r region.Region) bool { return c.Placement.Includes(r.Name) && !r.Releases(region.RowData) })
 }
 
 // searchedCollection returns what stands for the placed collections of a text search, or nil. That is a copy of the first, which

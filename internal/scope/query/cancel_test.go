@@ -2,13 +2,14 @@ package query_test
 
 import (
 	"context"
+	"encoding/json"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
-	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/scope/call"
 	scopequery "github.com/selvedge-db/selvedge/internal/scope/query"
 	"github.com/selvedge-db/selvedge/query"
 	"github.com/selvedge-db/selvedge/region"
@@ -21,20 +22,20 @@ type delayedReplies struct {
 	calls, snapshots atomic.Int32
 }
 
-func (d *delayedReplies) Call(ctx context.Context, ref regional.Ref, method string, body []byte) ([]byte, error) {
+func (d *delayedReplies) CallAt(ctx context.Context, location string, ref call.Ref, method string, body []byte) ([]byte, error) {
+	var r scopequery.RowsRequest
+	if json.Unmarshal(body, &r) == nil {
+		d.snapshots.Add(map[scopequery.RowsOp]int32{scopequery.OpOpen: 1, scopequery.OpClose: -1}[r.Op])
+	}
+	reply, err := d.fakeRegions.CallAt(ctx, location, ref, method, body)
+	if location != "" {
+		return reply, err
+	}
 	d.calls.Add(1)
-	reply, err := d.CallAt(ctx, "", ref, method, body)
 	if err := env.Sleep(ctx, env.RealClock(), d.delay); err != nil {
 		return nil, err
 	}
 	return reply, err
-}
-
-func (d *delayedReplies) CallAt(ctx context.Context, location string, ref regional.Ref, method string, body []byte) ([]byte, error) {
-	if r, err := scopequery.DecodeRowsRequest(body); err == nil {
-		d.snapshots.Add(map[scopequery.RowsOp]int32{scopequery.OpOpen: 1, scopequery.OpClose: -1}[r.Op])
-	}
-	return d.fakeRegions.CallAt(ctx, location, ref, method, body)
 }
 
 // cancelQuery starts a query, and cancels it while the first replies are on their way.
@@ -73,7 +74,7 @@ func TestCancelledQueryGivesUpOnSilentMembers(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()
-		if cancelQuery(t, time.Hour, false); time.Since(began) > 2*regional.CancelGrace {
+		if cancelQuery(t, time.Hour, false); time.Since(began) > 2*call.CancelGrace {
 			t.Errorf("the query has waited for %v", time.Since(began))
 		}
 	})

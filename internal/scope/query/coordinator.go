@@ -26,9 +26,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/scope/call"
 	"github.com/selvedge-db/selvedge/query"
 	"github.com/selvedge-db/selvedge/query/check"
 	"github.com/selvedge-db/selvedge/query/distribute"
@@ -38,19 +38,26 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// Directory reaches the members of regions.
+type Directory interface {
+	call.Transport
+	// URLs returns the addresses of a region's members, the nearest first.
+	URLs(call.Ref) []string
+}
+
 // Coordinator runs one query at the location that received it.
 type Coordinator struct {
-	Directory      regional.Directory
+	Directory      Directory
 	Tenant, Fabric string
 	// Regions lists the fabric's regions. Member is true if this location stores the region and the reply will not pass through a
 	// location outside it.
-	Regions            []regional.Info
+	Regions            []call.Info
 	ListErr            error // Regions may be incomplete
 	Moves              *Moves
 	IsLocal            func(region string) bool            // reports whether this machine runs a region; may be nil
 	SelectedRegion     string                              // the region that the caller has selected, if any
 	Caller             func() []byte                       // encodes the caller's identity for the members
-	OutsideRegionError func(regional.Info) error           // builds the error that redirects the client to the region's members
+	OutsideRegionError func(call.Info) error               // builds the error that redirects the client to the region's members
 	IsFieldHidden      func(collection, field string) bool // reports whether the caller reads the field as null; may be nil
 	OnRead             func(region string)                 // runs on any goroutine before rows of a region are used; may be nil
 	Clock              env.Clock
@@ -90,7 +97,7 @@ func (c *Coordinator) Route(ctx context.Context, r *query.Request, preferSplit b
 	}
 	home := c.region(q.SingleRegion)
 	// A region's data residency policy may allow only aggregates to reach locations outside it.
-	onlyAggregates := !home.Member && home.Outside == region.Aggregates
+	onlyAggregates := !home.Member && home.Releases(region.AggregateData) && !home.Releases(region.RowData)
 	if !q.Writes {
 		// Even a read of one region is split, if possible, when it also reads data that each location keeps for itself, when it accepts a
 		// partial result, or when only aggregates may leave the region.
@@ -165,13 +172,13 @@ func (c *Coordinator) prefersUnion(plan *distribute.Plan, mayLeave, streamed boo
 
 func (c *Coordinator) refusesRows(name string) bool {
 	info := c.region(name)
-	return !info.Member && info.Outside != region.Forward
+	return !info.Member && !info.Releases(region.RowData)
 }
 
 // StoresAll reports whether this location is a member of all regions, and none restricts its rows.
 func (c *Coordinator) StoresAll() bool {
 	for i := range c.Regions {
-		if info := &c.Regions[i]; !info.Member || info.Outside != region.Forward {
+		if info := &c.Regions[i]; !info.Member || !info.Releases(region.RowData) {
 			return false
 		}
 	}
@@ -188,8 +195,8 @@ func rulesExclude(guarded rows.Reader, c *rows.Collection, name string) bool {
 	return distribute.RulesExclude(guarded, c, name, rules.Conditions(c), rules.Parameters())
 }
 
-func (c *Coordinator) ref(name string) regional.Ref {
-	return regional.Ref{Tenant: c.Tenant, Fabric: c.Fabric, Region: name}
+func (c *Coordinator) ref(name string) call.Ref {
+	return call.Ref{Tenant: c.Tenant, Fabric: c.Fabric, Region: name}
 }
 
 // checkRights refuses a forbidden query before its text is sent to other locations. Members check again.
@@ -222,11 +229,11 @@ func (c *Coordinator) config(r *query.Request, definitions rows.Reader) distribu
 }
 
 // region returns the zero Info for an unknown name.
-func (c *Coordinator) region(name string) regional.Info {
-	if i := slices.IndexFunc(c.Regions, func(info regional.Info) bool { return info.Name == name }); i >= 0 {
+func (c *Coordinator) region(name string) call.Info {
+	if i := slices.IndexFunc(c.Regions, func(info call.Info) bool { return info.Name == name }); i >= 0 {
 		return c.Regions[i]
 	}
-	return regional.Info{}
+	return call.Info{}
 }
 
 // queryError wraps an error of package distribute in a *query.Error. That type marks errors about a query's text, which a client

@@ -3,16 +3,15 @@ package query
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"maps"
 	"slices"
 	"sync"
 	"time"
 
-	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/scope/call"
 	"github.com/selvedge-db/selvedge/query"
 	"github.com/selvedge-db/selvedge/query/distribute"
 	"github.com/selvedge-db/selvedge/region"
@@ -46,7 +45,7 @@ type Gather struct {
 
 // regionStream is the rows of one part in one region.
 type regionStream struct {
-	ref       regional.Ref
+	ref       call.Ref
 	part      int
 	request   Request
 	refusal   error // the region's data residency policy forbids the request, so it is not sent
@@ -213,10 +212,10 @@ func (g *Gather) fetchFirstPages(ctx context.Context) (failures map[string]*errc
 func (g *Gather) fetchFirstPage(ctx context.Context, s *regionStream) error {
 	if name := s.ref.Region; g.IsLocal == nil || !g.region(name).Member || !g.IsLocal(name) { // a local reply cannot be lost
 		var cancel context.CancelFunc
-		ctx, cancel = regional.WithCancelGrace(ctx)
+		ctx, cancel = call.WithCancelGrace(ctx)
 		defer cancel()
 	}
-	return s.setPage(g.Directory.Call(ctx, s.ref, Method, s.request.encode()))
+	return s.setPage(PartCall.Send(ctx, g.Directory, s.ref, s.request))
 }
 
 // openingContext returns the context for the first pages. If partial results are allowed, it reserves a fifth of the remaining
@@ -257,7 +256,7 @@ func (c *Coordinator) clientError(ctx context.Context, name string, needed []str
 	e.URLs = c.Directory.URLs(c.ref(name))
 	common := slices.Clone(e.URLs)
 	for _, other := range needed {
-		if urls := c.Directory.URLs(c.ref(other)); c.region(other).Outside != region.Forward {
+		if urls := c.Directory.URLs(c.ref(other)); !c.region(other).Releases(region.RowData) {
 			common = slices.DeleteFunc(common, func(url string) bool { return !slices.Contains(urls, url) })
 		}
 	}
@@ -279,15 +278,9 @@ func isOverdue(ctx context.Context) bool {
 	return errors.Is(ctx.Err(), context.DeadlineExceeded) || limited && deadline.UnixMilli() <= env.RealClock().WallMs()
 }
 
-func (r *Request) encode() []byte {
-	body, _ := json.Marshal(r) // Bind is valid JSON
-	return body
-}
-
-func (s *regionStream) setPage(reply []byte, err error) error {
+func (s *regionStream) setPage(p Page, err error) error {
 	if err == nil {
-		s.page, s.items, err = decodePage(reply)
-		s.pageBytes = max(s.pageBytes, len(reply))
+		s.page, s.items, s.pageBytes = p, value.Lazy(p.array).Items(), max(s.pageBytes, len(p.array))
 	}
 	return err
 }
@@ -297,7 +290,7 @@ func (g *Gather) Next(ctx context.Context, part int) ([]value.Value, error) {
 	return g.merges[part].next(func(s *regionStream) error {
 		for len(s.items) == 0 && s.page.Cursor != "" {
 			request := Request{Caller: s.request.Caller, Cursor: s.page.Cursor, Aggregates: s.request.Aggregates}
-			if err := s.setPage(g.Directory.CallAt(ctx, s.page.Location, s.ref, Method, request.encode())); err != nil {
+			if err := s.setPage(PartCall.SendAt(ctx, g.Directory, s.page.Location, s.ref, request)); err != nil {
 				return g.clientError(ctx, s.ref.Region, g.regions, err)
 			}
 		}
@@ -355,6 +348,6 @@ func (g *Gather) release(s *regionStream) {
 	go func() {
 		ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
 		defer cancel()
-		_, _ = g.Directory.CallAt(ctx, location, s.ref, Method, request.encode()) // otherwise the cursor expires
+		_, _ = PartCall.SendAt(ctx, g.Directory, location, s.ref, request) // otherwise the cursor expires
 	}()
 }

@@ -4,10 +4,12 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"io"
 	"slices"
 	"time"
 
 	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/internal/scope/call"
 	"github.com/selvedge-db/selvedge/query"
 	"github.com/selvedge-db/selvedge/query/distribute"
 	"github.com/selvedge-db/selvedge/region"
@@ -18,8 +20,12 @@ import (
 // members, may store. The location that runs a query (Coordinator) sends a subquery, the "regional part", to a member of each region
 // that it needs, and reads the result in pages.
 
-// Method is the RPC method under which a regional.Directory delivers a Request.
-const Method = "query"
+// PartCall runs a subquery in a region.
+var PartCall = call.Call[Request, Page]{
+	Method: "query", From: call.AnyLocation, To: call.Region, Shows: region.RowData, ShowsFor: (*Request).shows,
+	As:    func(r *Request) (*call.Caller, error) { return call.DecodeCaller(r.Caller) },
+	Reply: call.Codec[Page]{Encode: encodePage, Decode: decodePage},
+}
 
 // PageRows limits the rows per page, because a decoded row takes more memory than its text.
 const PageRows = 16384
@@ -42,16 +48,24 @@ type Request struct {
 	Moves      *Hint           `json:",omitempty"` // set if the query reads rows that can move in several regions
 }
 
-// DecodeRequest returns a request with its parameters.
-func DecodeRequest(body []byte) (r *Request, bind value.Value, err error) {
-	r = &Request{}
-	if err = json.Unmarshal(body, r); err == nil && r.Bind != nil {
-		bind, err = value.Parse(r.Bind, value.Limits{Bytes: len(r.Bind)})
+func (r *Request) shows() region.Data {
+	switch {
+	case r.Close:
+		return region.NoData
+	case r.Aggregates: // Member.Prepare checks that the text has nothing else
+		return region.AggregateData
 	}
-	if err != nil {
-		return nil, bind, errcode.Fail(errcode.BadParameter, "the regional part of a query is malformed")
+	return region.RowData
+}
+
+// Parameters returns the bind parameters of the subquery.
+func (r *Request) Parameters() (bind value.Value, err error) {
+	if r.Bind != nil {
+		if bind, err = value.Parse(r.Bind, value.Limits{Bytes: len(r.Bind)}); err != nil {
+			return bind, errcode.Fail(errcode.BadParameter, "the regional part of a query is malformed")
+		}
 	}
-	return r, bind, nil
+	return bind, nil
 }
 
 // Page is a member's reply. Its statistics and warnings include those of earlier pages.
@@ -63,24 +77,28 @@ type Page struct {
 	Warnings []query.Warning `json:",omitempty"`
 	Moves    Mark            `json:",omitzero"` // on the first page
 	Session  Session         `json:",omitzero"`
+
+	array []byte // Rows in brackets, in a page that has arrived
 }
 
-// encode writes a line of JSON, then the rows as an array.
-func (p *Page) encode() []byte {
-	head, _ := json.Marshal(p) // strings and finite numbers always encode
-	return slices.Concat(head, []byte("\n["), p.Rows, []byte("]"))
+// encodePage writes a line of JSON, then the rows as an array.
+func encodePage(p Page) ([]byte, error) {
+	head, err := json.Marshal(p)
+	return slices.Concat(head, []byte("\n["), p.Rows, []byte("]")), err
 }
 
-func decodePage(reply []byte) (p Page, items []value.Value, err error) {
+func decodePage(reply []byte) (p Page, err error) {
 	head, array, found := bytes.Cut(reply, []byte("\n"))
-	if !found || json.Unmarshal(head, &p) != nil {
-		return p, nil, errcode.Fail(errcode.Internal, "the reply to the regional part of a query is malformed")
+	if !found {
+		return p, io.ErrUnexpectedEOF
 	}
-	return p, value.Lazy(array).Items(), nil
+	err = json.Unmarshal(head, &p)
+	p.array = array
+	return p, err
 }
 
-// Member enforces a region's data residency policy (Region.Outside) on one request. The policy says what may leave the region's
-// locations: rows (Forward), only aggregates grouped by the fields in Region.Public (Aggregates), or nothing.
+// Member keeps a subquery within what its request has declared, if the region's policy lets only aggregates leave. Those are grouped by
+// the fields in Region.Public.
 type Member struct {
 	*Request
 	Region   region.Region
@@ -88,18 +106,17 @@ type Member struct {
 	Mark     Mark // of the snapshot that the subquery reads
 }
 
-func (m *Member) isRestricted() bool { return m.Outsider && m.Region.Outside != region.Forward }
+func (m *Member) isRestricted() bool { return m.Outsider && !m.Region.Releases(region.RowData) }
 
-// Admit refuses a request that the policy forbids regardless of its text. It runs for each page, because the policy can change.
+// Admit tells a sender whether the region will refuse the request regardless of its text, so that the text need not travel.
 func (m *Member) Admit() error {
 	switch {
-	case !m.isRestricted() || m.Close:
-	case m.Region.Outside != region.Aggregates:
-		return errcode.Fail(errcode.OutsideRegion, "region %s lets nothing leave its locations", m.Region.Name)
-	case !m.Aggregates:
+	case !m.Outsider || m.Region.Releases(m.shows()):
+		return nil
+	case m.Region.Releases(region.AggregateData):
 		return m.aggregatesOnlyError("the query needs its rows")
 	}
-	return nil
+	return errcode.Fail(errcode.OutsideRegion, "region %s lets nothing leave its locations", m.Region.Name)
 }
 
 func (m *Member) aggregatesOnlyError(reason string) error {
@@ -134,21 +151,21 @@ func (m *Member) Prepare(ctx context.Context, r *query.Request) error {
 
 const redactedMessage = "the details stay in the region; run the query at a member to see them"
 
-// Reply encodes a page or an error. Error and warning texts can quote values, so they are redacted unless rows may leave the region.
-func (m *Member) Reply(p *Page, err error) ([]byte, error) {
+// Reply returns what may leave of a page or an error. Error and warning texts can quote values, so they are redacted unless rows may leave the region.
+func (m *Member) Reply(p Page, err error) (Page, error) {
 	if err != nil {
 		e := errcode.From(err)
 		if !m.isRestricted() || e.Code == errcode.OutsideRegion {
-			return nil, e
+			return Page{}, e
 		}
 		redacted := errcode.Fail(e.Code, redactedMessage)
 		redacted.Num = e.Num
-		return nil, redacted
+		return Page{}, redacted
 	}
 	if m.isRestricted() {
 		for i := range p.Warnings {
 			p.Warnings[i].Message = redactedMessage
 		}
 	}
-	return p.encode(), nil
+	return p, nil
 }

@@ -5,7 +5,6 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
-	"fmt"
 	"maps"
 	"slices"
 	"sync"
@@ -19,6 +18,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/fabric/rowset"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/scope/call"
 	"github.com/selvedge-db/selvedge/query/union"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/rows"
@@ -236,14 +236,19 @@ const (
 	promptMoveAttempts = 4 // enough to learn of a move and of its import
 	maxMoveAttempts    = 40
 
-	// pauseMethod is served by package cluster/subject. 0.4.0 does not know it, and goes on with its moves.
-	pauseMethod = "subject.pause.1"
-	minPause    = 50 * time.Millisecond
+	minPause = 50 * time.Millisecond
 	// pauseRoundTrips covers the request for a pause, maxProbes probes and the read.
 	pauseRoundTrips = 6
 	maxProbes       = 3
 	maxPauseGrowth  = 32
 )
+
+// pauseCall is served by package cluster/subject. 0.4.0 does not know it, and goes on with its moves.
+var pauseCall = call.Call[pauseRequest, struct{}]{Method: "subject.pause.1"}
+
+type pauseRequest struct {
+	Ms int64 `json:"ms"`
+}
 
 // prepareRetry runs after a read of some regions whose forecast was wrong. It fails if there is to be no further attempt.
 func (c *Coordinator) prepareRetry(ctx context.Context, names []string, attempt int) error {
@@ -274,11 +279,11 @@ func (c *Coordinator) prepareRetry(ctx context.Context, names []string, attempt 
 func (c *Coordinator) pauseMoves(ctx context.Context, names []string, length time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, min(length/3, closeTimeout)) // a silent member must not use up the pause of the others
 	defer cancel()
-	body := fmt.Appendf(nil, `{"ms":%d}`, length.Milliseconds())
+	request := pauseRequest{length.Milliseconds()}
 	var all sync.WaitGroup
 	for _, name := range names {
 		for _, location := range c.region(name).Locations {
-			all.Go(func() { _, _ = c.Directory.CallAt(ctx, location, c.ref(name), pauseMethod, body) }) // the marks decide
+			all.Go(func() { _, _ = pauseCall.SendAt(ctx, c.Directory, location, c.ref(name), request) }) // the marks decide
 		}
 	}
 	all.Wait()

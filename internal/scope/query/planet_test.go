@@ -12,9 +12,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/scope/call"
 	scopequery "github.com/selvedge-db/selvedge/internal/scope/query"
 	"github.com/selvedge-db/selvedge/query"
 	"github.com/selvedge-db/selvedge/query/querytest"
@@ -24,15 +24,15 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// fakeRegions is an in-memory regional.Directory. A region is a geo-partition of a fabric, and its members are the locations
+// fakeRegions is an in-memory Directory. A region is a geo-partition of a fabric, and its members are the locations
 // that store it. The union of all rows serves as the reference for scatter-gather queries.
 type fakeRegions struct {
 	incomplete string // REGION/COLLECTION, which counts as a failed materialized query
 
-	regional.Directory                        // the methods that no test calls
+	endpoints                                 map[string]call.Endpoint
 	t                                         testing.TB
 	engine                                    *query.Engine
-	regions                                   []regional.Info
+	regions                                   []call.Info
 	data                                      map[string]*memory.Data // by region; "" is the parent fabric, which has the global collections
 	union                                     *memory.Data
 	pageRows                                  int
@@ -75,7 +75,7 @@ func newFakeRegions(t testing.TB, policy region.Policy) *fakeRegions {
 		data: map[string]*memory.Data{"": memory.New()}, cursors: map[string]*query.Execution{}}
 	for _, name := range regionNames {
 		p.data[name] = memory.New()
-		p.regions = append(p.regions, regional.Info{Region: region.Region{Name: name, Outside: policy, Public: []string{"orders.kind", "readings.at"}}})
+		p.regions = append(p.regions, call.Info{Region: region.Region{Name: name, Outside: policy, Public: []string{"orders.kind", "readings.at"}}})
 	}
 	for _, c := range collections() {
 		p.union.Create(c)
@@ -83,6 +83,10 @@ func newFakeRegions(t testing.TB, policy region.Policy) *fakeRegions {
 			d.Create(c)
 		}
 	}
+	p.endpoints = map[string]call.Endpoint{}
+	resume := func(context.Context, call.Inbound, *call.Caller) (call.None, error) { return call.None{}, nil }
+	call.HandleAs(scopequery.PartCall, p, resume, p.servePart)
+	call.HandleAs(scopequery.RowsCall, p, resume, p.serveRows)
 	p.fill(rand.New(rand.NewPCG(1, 2)))
 	return p
 }
@@ -142,65 +146,70 @@ func (p *fakeRegions) put(name, collection, doc string) {
 	}
 }
 
-func (p *fakeRegions) URLs(ref regional.Ref) []string { return []string{ref.Region} }
+func (p *fakeRegions) URLs(ref call.Ref) []string { return []string{ref.Region} }
 
-func (p *fakeRegions) Call(ctx context.Context, ref regional.Ref, method string, body []byte) ([]byte, error) {
-	return p.CallAt(ctx, "", ref, method, body)
+func (p *fakeRegions) Register(e call.Endpoint) { p.endpoints[e.Declaration().Method] = e }
+
+// List returns the regions as their members know them.
+func (p *fakeRegions) List(_, _ string) ([]call.Info, error) {
+	all := slices.Clone(p.regions)
+	for i := range all {
+		all[i].Member, all[i].Outside = true, cmp.Or(p.enforced, all[i].Outside)
+	}
+	return all, nil
 }
 
-func (p *fakeRegions) CallAt(ctx context.Context, _ string, ref regional.Ref, method string, body []byte) ([]byte, error) {
+func (p *fakeRegions) CallAt(ctx context.Context, _ string, ref call.Ref, method string, body []byte) ([]byte, error) {
 	if ref.Region == p.slowRegion {
 		_ = env.Sleep(ctx, env.RealClock(), breakAfter)
 		unanswered := errcode.Fail(errcode.RegionUnreachable, "region %s has not answered", ref.Region)
 		unanswered.InDoubt = true
 		return nil, unanswered
 	}
-	if method == scopequery.RowsMethod {
-		return p.serveRows(ctx, ref.Region, body)
-	}
-	request, bind, err := scopequery.DecodeRequest(body)
-	if err != nil {
-		return nil, err
-	}
+	outsider := !p.regions[slices.Index(regionNames, ref.Region)].Member
+	return p.endpoints[method].Serve(ctx, call.Inbound{Ref: ref, Outsider: outsider, Body: body})
+}
+
+func (p *fakeRegions) servePart(ctx context.Context, _ call.None, in call.Inbound, request scopequery.Request) (none scopequery.Page, _ error) {
 	if request.Close {
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		defer delete(p.cursors, request.Cursor)
-		return nil, p.cursors[request.Cursor].Close()
+		return none, p.cursors[request.Cursor].Close()
 	}
-	if <-time.After(p.latency); ref.Region == p.hangingRegion {
+	if <-time.After(p.latency); in.Region == p.hangingRegion {
 		<-ctx.Done()
 	}
-	if ref.Region == p.downRegion || ref.Region == p.hangingRegion {
-		return nil, errcode.Fail(errcode.RegionUnreachable, "no member of region %s answers", ref.Region)
+	if in.Region == p.downRegion || in.Region == p.hangingRegion {
+		return none, errcode.Fail(errcode.RegionUnreachable, "no member of region %s answers", in.Region)
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	info := p.regions[slices.Index(regionNames, ref.Region)]
-	info.Outside = cmp.Or(p.enforced, info.Outside)
-	m := &scopequery.Member{Request: request, Region: info.Region, Outsider: !info.Member}
-	reply, err := m.Reply(p.page(ctx, m, bind))
-	p.received[ref.Region] += request.Text + string(request.Bind)
-	p.replied[ref.Region] += fmt.Sprint(string(reply), err)
-	return reply, err
+	m := &scopequery.Member{Request: &request, Region: in.Info.Region, Outsider: in.Leaves}
+	page, err := m.Reply(p.page(ctx, m))
+	reply, _ := scopequery.PartCall.Reply.Encode(page)
+	p.received[in.Region] += request.Text + string(request.Bind)
+	p.replied[in.Region] += fmt.Sprint(string(reply), err)
+	return page, err
 }
 
-func (p *fakeRegions) page(ctx context.Context, m *scopequery.Member, bind value.Value) (_ *scopequery.Page, err error) {
-	if err := m.Admit(); err != nil {
-		return nil, err
+func (p *fakeRegions) page(ctx context.Context, m *scopequery.Member) (none scopequery.Page, _ error) {
+	bind, err := m.Parameters()
+	if err != nil {
+		return none, err
 	}
 	run := p.cursors[m.Cursor]
 	if run == nil {
 		r := query.Request{Text: m.Text, Bind: bind, Options: m.Options, Store: p.data[m.Region.Name], Region: m.Region.Name, Forwarded: m.Outsider, Paged: true, Tenant: "t"}
 		if err := m.Prepare(ctx, &r); err != nil {
-			return nil, err
+			return none, err
 		}
 		if run, err = p.engine.Start(ctx, r); err != nil {
-			return nil, err
+			return none, err
 		}
 	}
 	text, _, more, err := run.Next(ctx, nil, p.pageRows)
-	page := &scopequery.Page{Rows: text, Stats: run.Stats(), Warnings: run.Warnings()}
+	page := scopequery.Page{Rows: text, Location: "far", Stats: run.Stats(), Warnings: run.Warnings()}
 	if more {
 		page.Cursor, p.cursors[run.ID()] = run.ID(), run
 	} else if err == nil {
@@ -226,8 +235,8 @@ func (p *fakeRegions) request(text string, o query.Options) (*scopequery.Coordin
 		bind = bind.With(name, v)
 	}
 	p.received, p.replied, o.NoCache = map[string]string{}, map[string]string{}, true
-	return &scopequery.Coordinator{Directory: p, Moves: &scopequery.Moves{}, Regions: p.regions, SelectedRegion: p.selectedRegion, Clock: env.RealClock(), Caller: func() []byte { return nil },
-			OutsideRegionError: func(info regional.Info) error { return errcode.Fail(errcode.OutsideRegion, "region %s", info.Name) }},
+	return &scopequery.Coordinator{Directory: p, Moves: &scopequery.Moves{}, Regions: p.regions, SelectedRegion: p.selectedRegion, Clock: env.RealClock(), Caller: call.Caller{}.Encode,
+			OutsideRegionError: func(info call.Info) error { return errcode.Fail(errcode.OutsideRegion, "region %s", info.Name) }},
 		query.Request{Text: text, Bind: bind, Options: o, Store: p.data[""], Tenant: "t"}
 }
 

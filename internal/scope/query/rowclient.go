@@ -3,7 +3,6 @@ package query
 import (
 	"bytes"
 	"context"
-	"encoding/json"
 	"math"
 	"slices"
 	"sync"
@@ -52,20 +51,8 @@ type rowCopy struct {
 }
 
 // callRows sends a request to a region, at any member if location is empty.
-func (c *Coordinator) callRows(ctx context.Context, location, name string, r RowsRequest) (reply RowsReply, err error) {
-	body, _ := json.Marshal(r) // strings and finite numbers always encode
-	if location == "" {
-		body, err = c.Directory.Call(ctx, c.ref(name), RowsMethod, body)
-	} else {
-		body, err = c.Directory.CallAt(ctx, location, c.ref(name), RowsMethod, body)
-	}
-	if err != nil {
-		return reply, err
-	}
-	if json.Unmarshal(body, &reply) != nil {
-		return reply, errcode.Fail(errcode.Internal, "the rows that region %s has sent are malformed", name)
-	}
-	return reply, nil
+func (c *Coordinator) callRows(ctx context.Context, location, name string, r RowsRequest) (RowsReply, error) {
+	return RowsCall.SendAt(ctx, c.Directory, location, c.ref(name), r)
 }
 
 func (r *remoteSnapshot) call(request RowsRequest) (RowsReply, error) {

@@ -4,21 +4,27 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"encoding/json"
 	"math"
 	"reflect"
 
-	"github.com/selvedge-db/selvedge/api/searchcall"
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/internal/scope/call"
+	"github.com/selvedge-db/selvedge/internal/scope/searchcall"
 	"github.com/selvedge-db/selvedge/query/union"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/rows"
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// RowsMethod is the RPC method of a RowsRequest. Its number is the version of the format, which is JSON.
-const RowsMethod = "rows.1"
+// RowsCall reads a snapshot of a region. The number in its method is the version of the format, which is JSON.
+var RowsCall = call.Call[RowsRequest, RowsReply]{
+	Method: "rows.1", From: call.AnyLocation, To: call.Region, Shows: region.RowData, ShowsFor: (*RowsRequest).shows,
+	As: func(r *RowsRequest) (*call.Caller, error) { return call.DecodeCaller(r.Caller) },
+	Valid: func(r *RowsRequest) bool {
+		return (r.Op != opSeries || r.Series != nil) && (r.Op != opSearch || r.Search != nil)
+	},
+}
 
 // RowsOp says what a RowsRequest asks for.
 type RowsOp string
@@ -107,18 +113,11 @@ type block struct {
 	Values [][]uint64 // as bits, because JSON has no NaN
 }
 
-// DecodeRowsRequest reads the body of a call of RowsMethod.
-func DecodeRowsRequest(body []byte) (*RowsRequest, error) {
-	r := &RowsRequest{}
-	if json.Unmarshal(body, r) != nil || r.Op == opSeries && r.Series == nil || r.Op == opSearch && r.Search == nil {
-		return nil, errcode.Fail(errcode.BadParameter, "the request for the rows of a region is malformed")
+func (r *RowsRequest) shows() region.Data {
+	if r.Op == OpProbe { // a mark tells that subjects have moved
+		return region.AggregateData
 	}
-	return r, nil
-}
-
-// Admit refuses a request that a region's policy forbids. A mark may go where aggregates may.
-func (r *RowsRequest) Admit(of region.Region, outsider bool) error {
-	return (&Member{Request: &Request{Close: r.Op == OpClose, Aggregates: r.Op == OpProbe}, Region: of, Outsider: outsider}).Admit()
+	return call.Unless(r.Op == OpClose, region.RowData)
 }
 
 // Scope is an open snapshot of one region, as a caller may see it.

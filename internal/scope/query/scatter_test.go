@@ -127,8 +127,8 @@ func TestMembersEnforceThePolicy(t *testing.T) {
 		p.must(p.compareWithNaive(text, true, false))
 	}
 	for text, words := range map[string]string{
-		allKeys: "needs its rows",
-		`FOR o IN orders COLLECT k = o.kind INTO g RETURN g`:                               "needs its rows",
+		allKeys: "its policy for other locations is aggregates",
+		`FOR o IN orders COLLECT k = o.kind INTO g RETURN g`:                               "its policy for other locations is aggregates",
 		`FOR o IN orders COLLECT AGGREGATE m = MAX(o._key) RETURN m`:                       "MAX()",
 		`FOR c IN customers COLLECT k = c.kind RETURN k`:                                   "public fields alone",
 		`FOR o IN orders LET x = {kind: o._key} COLLECT k = x.kind RETURN k`:               "public fields alone",
@@ -145,14 +145,14 @@ func TestMembersEnforceThePolicy(t *testing.T) {
 		}
 	}
 	p.enforced = region.Refuse
-	p.wantRefused(byKind, query.Options{}, errcode.OutsideRegion, "lets nothing leave")
+	p.wantRefused(byKind, query.Options{}, errcode.OutsideRegion, "its policy for other locations is refuse")
 }
 
 // A coordinator outside a region does not send it a query that the region's policy would refuse.
 func TestCoordinatorChecksPolicyBeforeSending(t *testing.T) {
 	t.Parallel()
 	p := newFakeRegions(t, region.Aggregates)
-	if p.wantRefused(allKeys, query.Options{}, errcode.OutsideRegion, "region ap"); len(p.received) > 0 {
+	if p.wantRefused(allKeys, query.Options{}, errcode.OutsideRegion, "region ap lets only COUNT"); len(p.received) > 0 {
 		t.Errorf("sent %v", p.received)
 	}
 	p.selectedRegion = "us"

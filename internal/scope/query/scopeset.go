@@ -8,8 +8,8 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/internal/scope/call"
 	"github.com/selvedge-db/selvedge/internal/waitlock"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/rows"
@@ -20,12 +20,12 @@ type scopeSet struct {
 	*Union
 	own     rows.Snapshot
 	ownErr  error
-	remotes sync.Map                        // the open *remoteSnapshot by region
-	copied  atomic.Int64                    // bytes, see rowCopy
-	secrets atomic.Pointer[[]regional.Info] // the open regions whose values may not leave them
+	remotes sync.Map                    // the open *remoteSnapshot by region
+	copied  atomic.Int64                // bytes, see rowCopy
+	secrets atomic.Pointer[[]call.Info] // the open regions whose values may not leave them
 
 	namedOnce sync.Once
-	named     []regional.Info // such regions whose keys the query's text or parameters may contain
+	named     []call.Info // such regions whose keys the query's text or parameters may contain
 
 	opening  waitlock.Mutex // guards the rest
 	opened   []*openScope
@@ -223,7 +223,7 @@ func (s *scopeSet) openAll(names, needed, collections []string) ([]*openScope, e
 			s.noSpill.Store(true)
 		}
 		info := s.region(name)
-		added[i], failures[i] = &openScope{name: name}, (&RowsRequest{Op: OpOpen}).Admit(info.Region, !info.Member)
+		added[i], failures[i] = &openScope{name: name}, (&Member{Request: &Request{}, Region: info.Region, Outsider: !info.Member}).Admit()
 		if failures[i] != nil && !mayOmit(&s.options, failures[i]) {
 			return nil, s.clientError(s.context(), name, s.withOpened(needed), failures[i])
 		}
@@ -269,7 +269,7 @@ func (s *scopeSet) openOne(ctx context.Context, name string, collections []strin
 	if scope, err := s.Machine.Open(ctx, name, collections, s.forecast.hint); scope != nil || err != nil {
 		return scope, err
 	}
-	opening, cancel := regional.WithCancelGrace(ctx)
+	opening, cancel := call.WithCancelGrace(ctx)
 	defer cancel()
 	reply, err := s.callRows(opening, "", name, RowsRequest{Op: OpOpen, Caller: s.Caller(), Collections: collections, Moves: s.forecast.hint})
 	if err != nil {
@@ -305,12 +305,12 @@ func (s *scopeSet) keep(added []*openScope) {
 }
 
 func (s *scopeSet) noteSecret(name string) {
-	if info := s.region(name); info.Outside != region.Forward {
+	if info := s.region(name); !info.Releases(region.RowData) {
 		s.secrets.Store(new(append(slices.Clip(s.openSecrets()), info)))
 	}
 }
 
-func (s *scopeSet) openSecrets() []regional.Info {
+func (s *scopeSet) openSecrets() []call.Info {
 	if list := s.secrets.Load(); list != nil {
 		return *list
 	}
@@ -322,7 +322,7 @@ func (s *scopeSet) secretFrom(location string) string {
 	s.namedOnce.Do(func() {
 		constants := s.text + s.bind.String()
 		for _, info := range s.Regions {
-			if info.Outside != region.Forward && strings.Contains(constants, info.Name+":") {
+			if !info.Releases(region.RowData) && strings.Contains(constants, info.Name+":") {
 				s.named = append(s.named, info)
 			}
 		}

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/selvedge-db/selvedge/api/searchcall"
 	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/internal/scope/searchcall"
 	"github.com/selvedge-db/selvedge/query/distribute"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/rows"

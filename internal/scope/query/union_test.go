@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/internal/scope/call"
 	scopequery "github.com/selvedge-db/selvedge/internal/scope/query"
 	"github.com/selvedge-db/selvedge/query"
 	"github.com/selvedge-db/selvedge/region"
@@ -39,10 +40,10 @@ func (m fakeMachine) Open(ctx context.Context, name string, _ []string, _ scopeq
 func (fakeMachine) Restrict(_ context.Context, s rows.Snapshot) (rows.Snapshot, error) { return s, nil }
 
 // serveRows answers with pages of one or two rows.
-func (p *fakeRegions) serveRows(ctx context.Context, name string, body []byte) ([]byte, error) {
-	r, err := scopequery.DecodeRowsRequest(body)
-	if err != nil || r.Collection == "" {
-		return []byte(`{"Location":"far"}`), err
+func (p *fakeRegions) serveRows(ctx context.Context, _ call.None, in call.Inbound, r scopequery.RowsRequest) (none scopequery.RowsReply, _ error) {
+	name := in.Region
+	if r.Collection == "" {
+		return scopequery.RowsReply{Location: "far"}, nil
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -51,16 +52,12 @@ func (p *fakeRegions) serveRows(ctx context.Context, name string, body []byte) (
 	}
 	snapshot, err := p.data[name].Snapshot(ctx)
 	if err != nil {
-		return nil, err
+		return none, err
 	}
 	scope := scopequery.Scope{Snapshot: snapshot, Check: p.checkIn(name)}
 	defer func() { _ = scope.Close() }()
 	r.PageBytes = 100
-	reply, err := scope.Read(ctx, r)
-	if err != nil {
-		return nil, err
-	}
-	return json.Marshal(reply)
+	return scope.Read(ctx, &r)
 }
 
 func TestAnyShapeRunsOverTheUnion(t *testing.T) {
@@ -154,7 +151,9 @@ func TestRowsFormat(t *testing.T) {
 	t.Parallel()
 	p := newFakeRegions(t, region.Forward)
 	p.received = map[string]string{}
-	reply, err := p.serveRows(t.Context(), "us", []byte(`{"Op":"scan","Lease":"1","Collection":"customers","Bounds":{"Lower":"dXM6Yw=="}}`))
+	caller, _ := json.Marshal(call.Caller{}.Encode())
+	reply, err := p.CallAt(t.Context(), "", call.Ref{Region: "us"}, "rows.1",
+		fmt.Appendf(nil, `{"Op":"scan","Caller":%s,"Lease":"1","Collection":"customers","Bounds":{"Lower":"dXM6Yw=="}}`, caller))
 	if p.must(err); !strings.HasPrefix(string(reply), `{"Items":[{"p":"dXM6am9l","c":"ey`) {
 		t.Errorf("got %s", reply)
 	}

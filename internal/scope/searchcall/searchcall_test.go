@@ -7,7 +7,7 @@ import (
 	"reflect"
 	"testing"
 
-	"github.com/selvedge-db/selvedge/api/searchcall"
+	"github.com/selvedge-db/selvedge/internal/scope/searchcall"
 	"github.com/selvedge-db/selvedge/rows"
 	"github.com/selvedge-db/selvedge/search"
 	"github.com/selvedge-db/selvedge/text"
