@@ -342,7 +342,12 @@ func (f *Fabric) SetWatermark(t clock.Time) {
 
 // OpenSnapshot opens a snapshot and waits until what it shows is durable.
 func (f *Fabric) OpenSnapshot(ctx context.Context) (s *Snapshot, err error) {
-	f.pipeline.betweenGroups(func(core *Core) { s, err = core.OpenSnapshot(fmt.Sprintf("%016x", f.cfg.Env.Rand.Uint64())) })
+	withHistory := !feature.Lacks(f.FeatureLevel(), feature.Repairs) // it is unknown only above the floor, as while the receiver is new
+	f.pipeline.betweenGroups(func(core *Core) {
+		if s, err = core.OpenSnapshot(fmt.Sprintf("%016x", f.cfg.Env.Rand.Uint64())); err == nil && withHistory {
+			s.includeHistory()
+		}
+	})
 	if err != nil {
 		return nil, err
 	}

@@ -153,11 +153,15 @@ func openFeed(c *Core, f *Feed, since Token) (*Feed, error) {
 	if oldest > 0 {
 		first = oldest - 1
 	}
+	start, err := historyStart(c.db, c.keys)
+	if err != nil {
+		return nil, err
+	}
 	switch {
 	case since.kind == tokenNow:
 		f.order, f.vector, f.expired = newest, durable.Clone(), c.state.Load().now.Millis()
 	case since.kind == tokenStart:
-		f.order, f.vector, f.expired = first, c.trimmedVector(), 1 // 0 is for tokens that do not say
+		f.order, f.vector, f.expired = first, start, 1 // 0 is for tokens that do not say
 	case since.self == c.state.Load().self && since.line == c.line && since.self != 0:
 		// order names the last record begun; when part of it is unread it must still be there.
 		needed := since.order + 1
@@ -174,7 +178,7 @@ func openFeed(c *Core, f *Feed, since Token) (*Feed, error) {
 	default:
 		// Rows of incarnations that closed meanwhile are in no vector that was taken after that.
 		seen := withClosed(since.vector, c.state.Load().members, false)
-		f.order, f.vector, f.expired = first, c.trimmedVector(), since.expired
+		f.order, f.vector, f.expired = first, start, since.expired
 		if !seen.Dominates(f.vector) {
 			return nil, historyGone()
 		}

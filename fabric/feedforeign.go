@@ -90,6 +90,18 @@ func (f *Feed) checkAhead() (changed <-chan struct{}, err error) {
 	return changed, nil
 }
 
+// Lacks reports whether the reader of a token has seen transactions that have yet to arrive here. It fails if they are lost.
+func (f *Fabric) Lacks(t Token) (bool, error) {
+	r := f.Core().Recall(t.vector)
+	return r.missing.Origin != 0, checkNotLost(t.vector, r)
+}
+
+// WithClosed returns a vector with the rows of the former members whose whole logs it implies.
+func (f *Fabric) WithClosed(v clock.Vector) clock.Vector {
+	_, members := f.Membership()
+	return withClosed(v, members, false)
+}
+
 // checkNotLost fails if some writes in the reader's version vector no longer exist. r is the result of Core.Recall, which
 // reports the part of a vector that still exists.
 func checkNotLost(seen clock.Vector, r RecallResult) error {

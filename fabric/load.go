@@ -121,6 +121,9 @@ func (c *Core) loadStable() error {
 }
 
 func (c *Core) loadTrimmed() error {
+	if err := c.inherited.load(c.db, c.keys); err != nil {
+		return err
+	}
 	data, found, err := c.db.Get(c.keys.State(layout.StateTrim))
 	if err != nil || !found {
 		return err

@@ -260,6 +260,7 @@ func (p *Purge) truncateLogs() error {
 		c.seq.DeleteRange(c.keys.LogSpace(row.Origin), c.keys.LogRecord(nil, row.Origin, row.Time))
 	}
 	c.seq.DeleteRange(c.keys.OrderRecord(0), c.keys.OrderRecord(s.truncateAt.order+1)) // the changelog
+	c.inherited.cut(c.keys, s.truncateAt.vector, &s.work)
 	// Store how far the logs are truncated, and note that the open group commit deletes log entries.
 	c.trimmed, c.cut = c.trimmed.Max(s.truncateAt.vector), true
 	s.put(c.keys.State(layout.StateTrim), codec.AppendVector(nil, c.trimmed))

@@ -20,7 +20,7 @@ import (
 )
 
 // A snapshot is the store's keys of one fabric at one vector, in key order, less what belongs to this location
-// alone (local collections, the order of its changelog, its identity), and less log entries that every member has:
+// alone (local collections, its changelog unless it is a region, its identity), and less log entries that every member has:
 // nobody will ask for them. Numbers are those of the sender; who takes it moves them out of the way of his own local
 // collections. A chunk is pairs of (key behind the fabric's prefix, value), each with its length. In a fabric that may have replicated
 // cells, the first pair is an empty key with the version, which earlier programs refuse.
@@ -56,6 +56,7 @@ type Snapshot struct {
 	starts [][]byte        // first key of each chunk, as far as known; nil key = end
 
 	hasSearchIndex bool // those of local collections stay here
+	hasHistory     bool // see includeHistory
 }
 
 // keyRange is the keys in [lower, upper).
@@ -69,7 +70,7 @@ func (c *Core) OpenSnapshot(id string) (*Snapshot, error) {
 	s.hasSearchIndex = hasReplicatedSearchIndex(c.pub.schema)
 	s.leave(c.keys.Space(nil, layout.Order))
 	s.leave(c.keys.Space(nil, layout.Redo))
-	for _, name := range []byte{layout.StateIdentity, layout.StatePartial, layout.StateLine, layout.StateBase} {
+	for _, name := range []byte{layout.StateIdentity, layout.StatePartial, layout.StateLine, layout.StateBase, layout.StateHistory} {
 		s.leave(c.keys.State(name))
 	}
 	for _, prefix := range append(localSpaces(c.keys, c.schema), c.truncations.droppedSpaces()...) {
@@ -225,7 +226,11 @@ func (s *Snapshot) appendPair(dst, key, data []byte) ([]byte, error) {
 		// would move its clock ahead, and with every join the fabric's.
 		head.Ceiling = head.Mark
 		head.NoDowngrade = s.hasSearchIndex
-		return codec.AppendBytes(dst, sequencer.AppendStoredHead(nil, head)), nil
+		return s.appendHistoryStart(codec.AppendBytes(dst, sequencer.AppendStoredHead(nil, head)))
+	}
+	if key[layout.PrefixLen] == layout.Order {
+		record, err := s.sharedRecord(key, data)
+		return codec.AppendBytes(dst, record), err
 	}
 	if key[layout.PrefixLen] == layout.State && key[layout.PrefixLen+1] == layout.StateIndex {
 		return codec.AppendBytes(dst, withVersion(data, index.ToSnapshot)), nil
@@ -393,6 +398,9 @@ func (t *taking) fill(batch kv.Batch, prefix, data []byte) error {
 		}
 		if r.Err() != nil {
 			break
+		}
+		if t.shift != 0 && isHistory(key) { // its records have the sender's numbers
+			continue
 		}
 		key = append(bytes.Clone(prefix), key...)
 		value, err := t.adapt(key[len(prefix):], value)

@@ -10,7 +10,7 @@ import (
 	"github.com/selvedge-db/selvedge/internal/testnet"
 )
 
-// A token is valid while one location that had the rows remains, in a plain fabric as in a shard.
+// A token outlasts all members of a shard. In a plain fabric it is valid while one location that had the rows remains.
 func TestFeedAfterMove(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
 		plain, sites := startSites(t, selectLayouts(t, "spread"), nil)
@@ -43,7 +43,9 @@ func TestFeedAfterMove(t *testing.T) {
 		heal()
 		readCustomers(ctx, t, u, waiting)
 		must(u.require(moveRegion("s1of2", "tok")))
-		expectGone(u, token)
+		expectCustomers(t, u, token)
+		must(u.require(moveRegion("s1of2", "syd")))
+		expectCustomers(t, u, token)
 
 		u = plain.newUser(false)
 		token = tokenBeforeCustomers(t, u)

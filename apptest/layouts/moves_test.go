@@ -119,9 +119,9 @@ func (u *user) moveSubject(k key, to string) (name string, err error) {
 
 func regionMovesArea() area {
 	return area{name: "region-moves", period: 50, turns: 1, next: func(p *program) {
-		which, hasFeed := p.IntN(2), len(p.watched[feedsArea().name]) > 0
+		which := p.IntN(2)
 		p.add("start", step{auxiliary: true, run: func(u *user) answer {
-			return u.startMove(func(operator *user) error { return operator.moveAndReturn(which, hasFeed) })
+			return u.startMove(func(operator *user) error { return operator.moveAndReturn(which) })
 		}})
 		for range 8 {
 			p.add("write during the move", step{request: raiseOne(p.key('o')), run: func(u *user) answer {
@@ -136,10 +136,7 @@ func regionMovesArea() area {
 }
 
 // moveAndReturn takes a region or shard to the locations or the machine of another one, and back.
-//
-// The history of a feed stays with the locations that recorded it. The plain fabric keeps its location, so with keepsHistory the region
-// keeps one too. TestFeedAfterMove compares them when both lose all.
-func (u *user) moveAndReturn(which int, keepsHistory bool) error {
+func (u *user) moveAndReturn(which int) error {
 	if u.sets > 1 {
 		return errors.Join(u.moveToNextSet(u.scopes()[which+1]), u.moveToNextSet(u.name))
 	}
@@ -151,9 +148,6 @@ func (u *user) moveAndReturn(which int, keepsHistory bool) error {
 		return nil
 	}
 	home, away := u.members[names[which]], u.members[names[1-which]]
-	if keepsHistory && !slices.Contains(away, home[0]) {
-		away = slices.Concat(home[:1], away)
-	}
 	return u.require(moveRegion(names[which], away...), moveRegion(names[which], home...))
 }
 

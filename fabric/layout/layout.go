@@ -82,6 +82,7 @@ const (
 	StateWatermark  = 'w' // hybrid time up to which expired documents may be gone
 	StateTaken      = 'v' // ends of the logs that came with a snapshot and were not cut since
 	StateLine       = 'f' // which run of order records: a snapshot begins another
+	StateHistory    = 'H' // the transactions before the oldest order record, if order records came with a snapshot
 	StatePositions  = 'u' // + identity of a stream, 0 and a name: how far the one with that name has come
 	StateSkipped    = 'U' // likewise: how many messages went before the reader had passed them
 	StateRecords    = 'R' // + a key of the caller: a record of this location, see fabric.RecordWrite
