@@ -276,11 +276,8 @@ func regionsReplacedMembers(t *testing.T, p *testplanet.Planet) {
 	s.expect(`fra POST /document/people {"_key":"us:b"}`, 202, "")
 	feed.expect("us:b")
 
-	if reason := device.read(); reason[0] < 0x80 {
-		t.Errorf("the connection ends with %q", reason)
-	}
 	s.expect(`fra POST /streams/clicks/messages [{"key":"us:a","value":1}]`, 202, "")
-	if message := s.connectSession("fra", s.name, true, "\xc0").read(); !strings.Contains(message, "clicks/us:a") {
-		t.Errorf("the session resumes with %q", message)
+	if message := device.read(); !strings.Contains(message, "clicks/us:a") {
+		t.Errorf("the session continues with %q", message)
 	}
 }

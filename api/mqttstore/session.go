@@ -44,6 +44,9 @@ type Part struct {
 	Member string `json:"member,omitempty"` // the location that stores it
 	Slot   byte   `json:"slot,omitempty"`   // the high byte of its packet ids
 	LeftAt int64  `json:"left,omitempty"`   // when it last delivered, in Unix milliseconds
+	// Handover is the part's progress at the end of the last connection that has read it. A member of 0.4.0 gives none.
+	Handover *Handover `json:"handover,omitempty"`
+	Crashed  bool      `json:"crashed,omitempty"` // a later connection has not stored its end, so LeftAt and Handover are outdated
 }
 
 // head is the part of a session that rarely changes.
@@ -194,6 +197,9 @@ func (s *Store) load(name string) (*Session, error) {
 	}
 	n.Present = true
 	if err = json.Unmarshal(data, &n.head); err == nil {
+		for i := range n.head.Parts {
+			n.head.Parts[i].Crashed = n.head.Parts[i].Crashed || n.head.DisconnectedAt == 0
+		}
 		n.progress, err = s.read(progressPrefix + name)
 	}
 	if err == nil && n.progress != nil {

@@ -2,8 +2,11 @@ package mqtt
 
 import (
 	"encoding/json"
+	"errors"
+	"reflect"
 	"testing"
 
+	"github.com/selvedge-db/selvedge/api/mqttstore"
 	"github.com/selvedge-db/selvedge/api/regionfeed"
 )
 
@@ -16,6 +19,44 @@ func TestRecheckOfVersion1(t *testing.T) {
 	var out partOutput
 	if err != nil || regionfeed.Decode(data, &out) != nil || len(out.Gone) != 1 || out.Gone[0] != 9 {
 		t.Errorf("%+v, %v", out, err)
+	}
+}
+
+func TestHandoverOfVersion1(t *testing.T) {
+	t.Parallel()
+	const stored = `{"region":"us","handover":{"replica":2,"progress":"AQAAAAAAAA==","done":"AQ==","received":"Ag=="},"crashed":true}`
+	var part mqttstore.Part
+	err := json.Unmarshal([]byte(stored), &part)
+	if part.Handover = part.Handover.WithoutKeys(); err != nil {
+		t.Fatal(err)
+	}
+	if again, _ := json.Marshal(part); string(again) != stored {
+		t.Errorf("read %s", again)
+	}
+	type handover struct { // gob matches fields by name
+		Replica                  uint32
+		Progress, Done, Received []byte
+	}
+	type progress struct {
+		Handover handover
+		Relayed  []byte
+	}
+	sent := handover{2, part.Handover.Progress, []byte{1}, []byte{2}}
+	data, err := regionfeed.Encode(struct {
+		Handover      handover
+		Held          []byte
+		Crashed       bool
+		Progress      progress
+		Subscriptions []struct{ Filter string }
+	}{sent, []byte{3}, true, progress{sent, []byte{4}}, []struct{ Filter string }{{"a/#"}}})
+	var r partRequest
+	var out partOutput
+	if err := errors.Join(err, regionfeed.Decode(data, &r), regionfeed.Decode(data, &out)); err != nil {
+		t.Fatal(err)
+	}
+	if !reflect.DeepEqual(r, partRequest{Handover: part.Handover, Held: []byte{3}, Crashed: true}) ||
+		!reflect.DeepEqual(out, partOutput{Progress: &partProgress{part.Handover, []byte{4}}, Subscriptions: []mqttstore.Subscription{{Filter: "a/#"}}}) {
+		t.Errorf("read %+v and %+v", r, out)
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
+	"errors"
 	"maps"
 	"slices"
 	"strings"
@@ -30,7 +31,7 @@ const (
 	lastSlot  = 255
 	// partWindow leaves half of a slot for the flights that get their ids ahead of the window.
 	partWindow = slotSize / 2
-	// breakMargin is how long the break of a part may go unnoticed. A part that is lost afterwards repeats the messages of that time.
+	// breakMargin is how long the break of a part may go unnoticed. Without a handover, a part that is lost afterwards repeats the messages of that time.
 	breakMargin = 30 * time.Second
 )
 
@@ -117,11 +118,15 @@ func (s *sources) partIn(regionName string) (*part, error) {
 	return nil, packets.ErrQuotaExceeded
 }
 
+func (s *sources) partRequest(p *part) partRequest {
+	n := s.session
+	return partRequest{Tag: n.tag, Bridge: n.bridge, Clean: !p.established, Window: s.window, Expiry: s.expiry, Handover: p.Handover, Crashed: p.Crashed}
+}
+
 // syncPart starts a part, or sends it the subscriptions if it is open and may lack them.
 func (s *sources) syncPart(p *part) {
-	n := s.session
 	if p.stop == nil {
-		p.start(partRequest{Tag: n.tag, Bridge: n.bridge, Clean: !p.established, Window: s.window, Expiry: s.expiry}, s.wakeup)
+		p.start(s.partRequest(p), s.wakeup)
 	}
 	state := p.state()
 	if !p.stale || state.source == nil {
@@ -134,7 +139,12 @@ func (s *sources) syncPart(p *part) {
 	wanted := &partSync{LeftAt: p.LeftAt}
 	for _, sub := range s.subscriptions {
 		if sub.Region != "" {
-			wanted.Keep, wanted.OnlyCopy = append(wanted.Keep, sub.Filter), wanted.OnlyCopy || sub.Region == p.Region
+			wanted.Keep = append(wanted.Keep, sub.Filter)
+			if i := slices.IndexFunc(state.subscriptions, func(own mqttstore.Subscription) bool { return digestOf(own.Filter) == sub.Filter }); i >= 0 {
+				wanted.Add = append(wanted.Add, state.subscriptions[i])
+			} else if sub.Region == p.Region {
+				wanted.OnlyCopy = true
+			}
 		} else if wanted.Keep = append(wanted.Keep, digestOf(sub.Filter)); slices.Contains(sub.regions, p.Region) {
 			stored := sub.Subscription
 			stored.Joined = nil // these are streams of the parent
@@ -177,6 +187,7 @@ func (s *sources) subscribeInParts(ctx context.Context, regions []string, stored
 		if list[i], refusal = s.partIn(name); refusal != nil {
 			return refusal
 		}
+		s.reopen(list[i])
 		attempts[i] = list[i].state().attempts
 		s.syncPart(list[i])
 		signal(list[i].retry)
@@ -232,7 +243,7 @@ func (s *sources) markPartsStale() {
 }
 
 // settleParts waits until the open parts have the subscriptions of the session, and drops those that a refused one has left behind.
-func (s *sources) settleParts(ctx context.Context) (err error) {
+func (s *sources) settleParts(ctx context.Context) error {
 	for slot, p := range s.parts {
 		if !p.established && !slices.ContainsFunc(s.subscriptions, func(sub *subscription) bool { return slices.Contains(sub.regions, p.Region) }) {
 			p.abandon()
@@ -241,11 +252,11 @@ func (s *sources) settleParts(ctx context.Context) (err error) {
 	}
 	s.syncParts()
 	for _, p := range s.parts {
-		if err == nil {
-			_, err = p.awaitAnswer(ctx)
+		if _, err := p.awaitAnswer(ctx); err != nil && !errors.Is(err, errPartInterrupted) {
+			return err
 		}
 	}
-	return err
+	return nil
 }
 
 // takeReleased queues the PUBREL packets of the parts.
@@ -317,7 +328,11 @@ func (s *sources) closeParts(expiry uint32) uint32 {
 			}
 		})
 	}
-	if closing.Wait(); len(s.parts) > 0 {
+	closing.Wait()
+	for _, p := range s.parts {
+		s.session.sender.flights.storeHandover(p)
+	}
+	if len(s.parts) > 0 {
 		s.storeParts()
 	}
 	return expiry

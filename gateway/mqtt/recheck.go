@@ -1,6 +1,7 @@
 package mqtt
 
 import (
+	"errors"
 	"time"
 
 	"github.com/selvedge-db/selvedge/api/mqttstore"
@@ -23,7 +24,10 @@ func (s *sender) recheck(p *part) error {
 	asked := clock.Monotonic()
 	p.input.Recheck = true
 	p.flush()
-	if _, err := p.awaitAnswer(ctx); err != nil {
+	if _, err := p.awaitAnswer(ctx); errors.Is(err, errPartInterrupted) {
+		s.sources.reopen(p)
+		return nil
+	} else if err != nil {
 		return err
 	}
 	p.gone, p.recheckedAt = p.state().lastGone, regionfeed.AnsweredAt(asked, clock.Monotonic())

@@ -1,6 +1,7 @@
 package mqtt
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -29,6 +30,9 @@ type partRequest struct {
 	Clean        bool
 	Window       int
 	Expiry       uint32
+	Handover     *mqttstore.Handover
+	Held         []byte // see flights.takeBack
+	Crashed      bool   // see mqttstore.Part
 }
 
 // partInput is a message to a part, as JSON. It has at most one of Sync, Subscribe, Recheck and Close.
@@ -65,6 +69,9 @@ type partOutput struct {
 	Answered uint64   // partInput.Call
 	Refusal  byte     // its reason code
 	Gone     []uint64 // the answer to a Recheck; see findGone
+
+	Progress      *partProgress            // nil from a member of 0.4.0
+	Subscriptions []mqttstore.Subscription // with an answer, because the connection knows some only by their digests
 }
 
 type relayedMessage struct {
@@ -89,6 +96,8 @@ type relay struct {
 	calls   chan partInput
 	out     chan partOutput
 	written atomic.Int64
+	adopted bool // it continues from a handover
+	crashed bool // see mqttstore.Part
 
 	// The fields below are guarded by sender.lock.
 	unwritten      []unwrittenFlight
@@ -106,13 +115,18 @@ type unwrittenFlight struct {
 func (s *Server) servePart(ctx context.Context, c *api.Call, r partRequest) (regionfeed.Source[partOutput], error) {
 	n := &session{server: s, version: 5, name: r.Name + r.Suffix, tag: r.Tag, expirySeconds: r.Expiry, call: *c, done: make(chan struct{})}
 	n.key, n.bridge, n.envelope.Region = c.Tenant+"\x00"+c.FabricName+"\x00\x00"+n.name, r.Bridge, c.Fabric.Scope.Region
-	n.relay = &relay{session: n, suffix: r.Suffix, calls: make(chan partInput, 1), out: make(chan partOutput)}
+	n.relay = &relay{session: n, suffix: r.Suffix, adopted: r.Handover != nil, crashed: r.Crashed, calls: make(chan partInput, 1), out: make(chan partOutput)}
 	n.ctx, n.stop = context.WithCancelCause(context.Background())
 	if !n.takeOver(ctx) {
 		n.stop(nil)
 		return nil, regionfeed.Interruption(n.envelope.Region)
 	}
 	stored, err := n.hub.store.OpenNamed(&n.call, n.name, r.Clean, r.Expiry)
+	if err == nil && r.Handover != nil {
+		if err = stored.Adopt(ctx, r.Handover, r.Crashed); err != nil {
+			err = cmp.Or(stored.Close(r.Expiry, nil), err)
+		}
+	}
 	if err != nil {
 		n.stop(err)
 		n.unregister()
@@ -120,6 +134,8 @@ func (s *Server) servePart(ctx context.Context, c *api.Call, r partRequest) (reg
 	}
 	n.sender = newSender(n, stored, min(r.Window, partWindow))
 	n.sender.flights.maxID = slotSize - 1
+	n.sender.flights.mustSave = n.sender.flights.mustSave || r.Handover != nil
+	n.sender.flights.hold(r.Held)
 	go n.relay.run() // Close waits for it
 	return n.relay, nil
 }
@@ -179,8 +195,10 @@ func (r *relay) sync(ctx context.Context, wanted *partSync) error {
 	n := r.session
 	s := &n.sender.sources
 	var notBefore int64
-	if len(s.record.Parts()) == 0 { // the part is new, has expired, or was at a member that has left
-		if wanted.OnlyCopy {
+	isNew := len(s.record.Parts()) == 0 // or it is not persistent, has expired, or was at a member that has left
+	if isNew {
+		// After a crash nothing says what the client has received, and QoS 2 forbids to repeat it.
+		if wanted.OnlyCopy || r.crashed && slices.ContainsFunc(wanted.Add, func(sub mqttstore.Subscription) bool { return sub.QoS == 2 }) {
 			return errSessionLost()
 		}
 		s.record.SetParts([]mqttstore.Part{{Region: n.envelope.Region}})
@@ -192,13 +210,22 @@ func (r *relay) sync(ctx context.Context, wanted *partSync) error {
 			s.remove(sub)
 		}
 	}
-	err := s.refresh(ctx)
+	var err error
+	if !isNew { // it would drop the cursors of a handover, which have no subscriptions yet
+		err = s.refresh(ctx)
+	}
 	for _, stored := range wanted.Add {
-		if stored.Since = max(stored.Since, notBefore); err == nil && s.find(stored.Filter) == nil {
+		if group, _, _ := splitShared(stored.Filter); group != "" || !r.adopted {
+			stored.Since = max(stored.Since, notBefore)
+		}
+		if err == nil && s.find(stored.Filter) == nil {
 			err = s.addLate(ctx, stored)
 		}
 	}
-	return err
+	if err != nil {
+		return err
+	}
+	return s.refresh(ctx)
 }
 
 // addLate adds a subscription that the client has made before its part had it. It gets the messages since then.
@@ -224,6 +251,9 @@ func (s *sources) addLate(ctx context.Context, stored mqttstore.Subscription) er
 }
 
 func (r *relay) emit(out partOutput) error {
+	if out.Progress = r.progress(); out.Answered != 0 && out.Progress != nil {
+		out.Subscriptions = r.session.sender.sources.subscriptionsToStore()
+	}
 	select {
 	case r.out <- out:
 		return nil
@@ -253,7 +283,8 @@ func (r *relay) send(s *sender) (err error) {
 			r.unwritten, r.unwrittenBytes = append(r.unwritten, unwrittenFlight{f, f.message.size, f.message}), r.unwrittenBytes+f.message.size
 			f.message, f.Sent = nil, true
 		}
-		s.flights.pubrels, err = nil, r.emit(out)
+		s.flights.pubrels = nil
+		err = r.emit(out)
 	}
 	return err
 }
@@ -323,6 +354,9 @@ func (r *relay) Next(ctx context.Context) (partOutput, error) {
 	r.Close()
 	if e, ok := errors.AsType[*api.Error](context.Cause(n.ctx)); ok {
 		return partOutput{}, e
+	}
+	if errors.Is(context.Cause(n.ctx), packets.ErrSessionTakenOver) { // after an interruption the connection would take the part back
+		return partOutput{}, api.Fail(api.Refused, "another connection has taken over the MQTT session")
 	}
 	return partOutput{}, regionfeed.Interruption(n.envelope.Region)
 }

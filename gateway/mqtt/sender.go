@@ -195,6 +195,7 @@ func (s *sender) step() error {
 	if err == nil {
 		err = s.send()
 	}
+	s.sources.reopenParts()
 	if s.sources.flushParts(); err == nil && d.hasPendingWork() {
 		signal(s.wakeup)
 	}

@@ -1,0 +1,191 @@
+package node_test
+
+import (
+	"bufio"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
+)
+
+const (
+	mqttPublish, mqttPubrec, mqttPubrel, mqttPubcomp = 0x34, 0x50, 0x62, 0x70 // the first is with QoS 2
+	mqttDuplicate, mqttDisconnect                    = 0x08, 0xe0
+
+	cleanSession, newSession, resumedSession = "\xc2\x00\x00\x00", "\xc2\x00\x00\x05\x11\x00\x00\x10\x00", "\xc0\x00\x00\x05\x11\x00\x00\x10\x00"
+)
+
+// connectSubscriber connects an MQTT 5 client. session is the flags, the keep-alive and the properties of CONNECT.
+func (f regionFabric) connectSubscriber(url, id, session string) regionDevice {
+	f.t.Helper()
+	conn, err := testnet.Dial(testplanet.Ctx(f.t), "tcp", strings.TrimPrefix(url, "http://"))
+	f.must(err)
+	f.t.Cleanup(func() { _ = conn.Close() })
+	d := regionDevice{f, conn, bufio.NewReader(conn)}
+	d.exchange(0x10, "\x00\x04MQTT\x05"+session+mqttString(id)+mqttString(f.name+":apikey")+mqttString(key), 1, true)
+	return d
+}
+
+func (d regionDevice) subscribeExactlyOnce(filter string) {
+	d.t.Helper()
+	d.exchange(0x82, "\x00\x02\x00"+mqttString(filter)+"\x02", 3, true)
+}
+
+func (d regionDevice) write(kind byte, body string) {
+	d.t.Helper()
+	_, err := d.conn.Write(append(binary.AppendUvarint([]byte{kind}, uint64(len(body))), body...))
+	d.must(err)
+}
+
+// expectMessage requires that the next packet is a message with QoS 2, and returns its packet id.
+func (d regionDevice) expectMessage(n int) (id string) {
+	d.t.Helper()
+	kind, body := d.readPacket()
+	if kind&^mqttDuplicate != mqttPublish || !strings.HasSuffix(body, fmt.Sprint(n)) {
+		d.t.Fatalf("got the packet %#x %q, want message %d", kind, body, n)
+	}
+	return body[2+body[1]:][:2]
+}
+
+func (d regionDevice) expectRelease(id string) {
+	d.t.Helper()
+	if kind, body := d.readPacket(); kind != mqttPubrel || body[:2] != id {
+		d.t.Fatalf("got the packet %#x %q, want PUBREL for %q", kind, body, id)
+	}
+}
+
+func (d regionDevice) complete(id string) {
+	d.t.Helper()
+	d.write(mqttPubrec, id)
+	d.expectRelease(id)
+	d.write(mqttPubcomp, id)
+}
+
+// publishExactlyOnce publishes numbers with QoS 2.
+func (f regionFabric) publishExactlyOnce(url, topic string, numbers ...int) {
+	f.t.Helper()
+	d := f.connectSubscriber(url, "producer", cleanSession)
+	for _, n := range numbers {
+		d.exchange(mqttPublish, mqttString(topic)+"\x00\x01\x00"+fmt.Sprint(n), 2, true)
+		d.exchange(mqttPubrel, "\x00\x01", 2, true)
+	}
+	d.write(mqttDisconnect, "")
+}
+
+// checkSubscribersStay moves a scope twice under deliveries in each phase of QoS 2. A disconnect or a repeat is an unexpected packet.
+func (f regionFabric) checkSubscribersStay(url, topic string, move func(round int)) {
+	f.t.Helper()
+	stream, _, _ := strings.Cut(topic, "/")
+	var devices []regionDevice
+	for round := range 2 {
+		for i, session := range []string{cleanSession, newSession} {
+			for j, filter := range []string{stream + "/#", topic} {
+				d := f.connectSubscriber(url, fmt.Sprint("d", round, i, j), session)
+				d.subscribeExactlyOnce(filter)
+				devices = append(devices, d)
+			}
+		}
+		first := 10 * (round + 1)
+		f.publishExactlyOnce(url, topic, first, first+1, first+2)
+		released, sent := make([]string, len(devices)), make([]string, len(devices))
+		for i, d := range devices {
+			done := d.expectMessage(first)
+			released[i], sent[i] = d.expectMessage(first+1), d.expectMessage(first+2)
+			d.complete(done)
+			d.write(mqttPubrec, released[i])
+			d.expectRelease(released[i])
+		}
+		move(round)
+		f.publishExactlyOnce(url, topic, first+3)
+		for i, d := range devices {
+			id := d.expectMessage(first + 3)
+			if id == released[i] || id == sent[i] {
+				f.t.Fatalf("the packet id %q is in use twice", id)
+			}
+			d.write(mqttPubcomp, released[i])
+			d.complete(sent[i])
+			d.complete(id)
+		}
+	}
+}
+
+func movedClicks(t *testing.T) (_ *spreadSession, url string, move func(round int)) {
+	p := startRegionPlanet(t)
+	s := &spreadSession{regionFabric: createRegionFabric(p, "moved", euAndUS("forward")...)}
+	s.expect(`fra POST /streams/clicks {"placement":{"by":"_key"}}`, 202, "")
+	s.awaitReplication()
+	return s, p.Node("fra").URL(), func(round int) {
+		s.expect(fmt.Sprintf(`fra PATCH /regions/us {"locations":[%q],"force":true}`, []string{"lon", "nyc"}[round]), 200, "")
+		p.Await("the old member has left", func() bool {
+			_, err := p.Node([]string{"nyc", "lon"}[round]).Fabric("demo", "moved.us")
+			return err != nil
+		})
+		s.awaitReplication()
+	}
+}
+
+func TestSubscribersStayWhileARegionChangesItsMembers(t *testing.T) {
+	testnet.Run(t, func(t *testing.T) {
+		s, url, move := movedClicks(t)
+		s.checkSubscribersStay(url, "clicks/us:a", move)
+	})
+}
+
+func TestSubscribersStayWhileShardsChangeMachines(t *testing.T) {
+	testnet.Run(t, func(t *testing.T) {
+		p, _ := withOtherLocation(t, "fra/a1", "fra/a2")
+		owner := p.Owner("fra")
+		p.Call(owner, "shop", `POST /streams/clicks {"placement":{"shardBy":"_key","shards":2}}`)
+		regionFabric{t, p, "shop"}.checkSubscribersStay(p.URL(owner), "clicks/a", func(round int) {
+			for _, shard := range []string{"shop.s1of2", "shop.s2of2"} {
+				moveFabric(p, shard, []string{p.Peers(owner)[0], owner}[round])
+			}
+		})
+	})
+}
+
+func TestSessionResumesAtANewMember(t *testing.T) {
+	testnet.Run(t, func(t *testing.T) {
+		s, url, move := movedClicks(t)
+		d := s.connectSubscriber(url, "d", newSession)
+		d.subscribeExactlyOnce("clicks/#")
+		s.publishExactlyOnce(url, "clicks/us:a", 1, 2, 3)
+		done, released, sent := d.expectMessage(1), d.expectMessage(2), d.expectMessage(3)
+		d.complete(done)
+		d.write(mqttPubrec, released)
+		d.expectRelease(released)
+		d.write(mqttDisconnect, "")
+		s.planet.Pass(time.Second)
+		s.publishExactlyOnce(url, "clicks/us:a", 4)
+		move(0)
+
+		d = s.connectSubscriber(url, "d", resumedSession)
+		d.expectRelease(released)
+		again, next := d.expectMessage(3), d.expectMessage(4)
+		if again != sent {
+			t.Errorf("the message comes again with the packet id %q, want %q", again, sent)
+		}
+		d.write(mqttPubcomp, released)
+		d.complete(again)
+		d.complete(next)
+
+		// After a crash only the member knows what the client has received.
+		data, whileConnected := s.planet.Machine("fra").Config.Data, t.TempDir()
+		synctest.Wait()
+		s.must(os.CopyFS(whileConnected, os.DirFS(data))) // Crash cuts the connection first, which stores its end
+		s.planet.Crash("fra")
+		s.must(errors.Join(os.RemoveAll(data), os.Rename(whileConnected, data)))
+		s.planet.Start("fra")
+		move(1)
+		if kind, body := s.connectSubscriber(url, "d", resumedSession).readPacket(); kind != mqttDisconnect {
+			t.Errorf("a session whose progress is lost gets the packet %#x %q", kind, body)
+		}
+	})
+}
