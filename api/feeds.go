@@ -197,6 +197,7 @@ type Feed struct {
 	names       map[clock.Origin]string
 	meshState   func() (MeshState, error) // has the names
 	audit       bool                      // of the audit log, which other feeds do not tell
+	forgets     bool                      // it reads one page, and leaves Change.verdict to the reader's feedfilter.Memory
 }
 
 // Message is one transaction of a feed: in the order applied here, or at the level stable in that of all locations.
@@ -219,6 +220,8 @@ type Change struct {
 	Operations                         []fabric.Operation // at the level stable
 	Effect                             feedfilter.Effect  // after Feed.ReportInserts: whether the document is new to the reader
 	At                                 int64              // after Feed.ReportInserts: the time of Rev in Unix milliseconds
+
+	verdict *feedfilter.Verdict // nil if it is complete; see Feed.forgets
 }
 
 // PointSpan says how many points came, and of what times in Unix milliseconds.
@@ -230,16 +233,20 @@ type PointSpan struct {
 // Changes follows a fabric, or one collection of it. Since is "start", "now"
 // (also when empty) or a token of an earlier message. The caller must close a feed that it has read.
 func (s *Service) Changes(ctx context.Context, c *Call, collection, since string) (*Feed, error) {
-	out := &Feed{names: map[clock.Origin]string{}, audit: collection == audit.Collection}
+	out := s.newFeed(c, collection)
 	if err := c.follows(collection); err != nil {
 		return nil, err
 	}
 	if err := s.Scopes.openFeed(ctx, c, out, collection, since); err != nil {
 		return nil, err
 	}
-	tenant, fabricName := c.Tenant, c.FabricName
-	out.meshState = func() (MeshState, error) { return s.planet.MeshState(tenant, fabricName) }
 	return out, nil
+}
+
+func (s *Service) newFeed(c *Call, collection string) *Feed {
+	tenant, fabricName := c.Tenant, c.FabricName
+	return &Feed{names: map[clock.Origin]string{}, audit: collection == audit.Collection,
+		meshState: func() (MeshState, error) { return s.planet.MeshState(tenant, fabricName) }}
 }
 
 // nameOf returns the location of a replica. It looks again for an unknown one, because a location that rejoins after a restore or an
@@ -304,6 +311,9 @@ func (f *Feed) open(c *Call, collection, since string) (err error) {
 		return AsError(err)
 	}
 	f.follower, f.opened, f.part = feed, feed.Opened().String(), feedfilter.New(c.Rights, since == "start")
+	if f.forgets { // a later page fails only at a change that it cannot decide, like a feed that has stayed open
+		return nil
+	}
 	return f.part.CheckResume(feed)
 }
 
@@ -370,13 +380,23 @@ func (f *Feed) ReportInserts(c *Call, collection string) {
 }
 
 // filter applies the reader's roles to a change.
-func (f *Feed) filter(ch *fabric.FeedChange) (visible bool, effect feedfilter.Effect, at int64) {
-	if f.inserts == nil {
-		return f.part.Apply(ch), feedfilter.Update, 0
+func (f *Feed) filter(ch *fabric.FeedChange) (visible bool, effect feedfilter.Effect, _ *feedfilter.Verdict) {
+	var v feedfilter.Verdict
+	switch {
+	case f.forgets && f.inserts != nil:
+		v = f.inserts.Judge(ch)
+	case f.forgets:
+		v = f.part.Judge(ch)
+	case f.inserts != nil:
+		visible, effect = f.inserts.Apply(ch)
+		return visible, effect, nil
+	default:
+		return f.part.Apply(ch), feedfilter.Update, nil
 	}
-	visible, effect = f.inserts.Apply(ch)
-	stamp, _, _ := fabric.ParseRev(ch.Rev)
-	return visible, effect, stamp.Time.Millis()
+	if v.NeedsMemory() {
+		return v.Visible, v.Effect, new(v)
+	}
+	return v.Visible, v.Effect, nil
 }
 
 // nextInScope is Next without the regions.
@@ -403,12 +423,20 @@ func (f *Feed) nextInScope(ctx context.Context) (Message, error) {
 		if reserved.Hidden(ch.Collection) && !f.audit {
 			continue
 		}
-		visible, effect, at := f.filter(ch)
+		visible, effect, verdict := f.filter(ch)
 		if !visible {
+			if verdict != nil {
+				out.Changes = append(out.Changes, Change{verdict: verdict})
+			}
 			continue
 		}
+		var at int64
+		if f.inserts != nil {
+			stamp, _, _ := fabric.ParseRev(ch.Rev)
+			at = stamp.Time.Millis()
+		}
 		out.Changes = append(out.Changes, Change{Type: ch.Type, Collection: ch.Collection, Key: ch.Key, Rev: ch.Rev,
-			Origin: f.nameOf(ch.Origin), Document: ch.Document, Operations: ch.Operations, Effect: effect, At: at})
+			Origin: f.nameOf(ch.Origin), Document: ch.Document, Operations: ch.Operations, Effect: effect, At: at, verdict: verdict})
 		if ch.Points.Count > 0 {
 			out.Changes[len(out.Changes)-1].Points = &PointSpan{ch.Points.Count, ch.Points.From, ch.Points.To}
 		}

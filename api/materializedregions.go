@@ -3,7 +3,6 @@ package api
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"slices"
 	"strings"
 	"time"
@@ -16,6 +15,7 @@ import (
 	"github.com/selvedge-db/selvedge/compute/scope"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/scope/call"
 	scopequery "github.com/selvedge-db/selvedge/internal/scope/query"
 	"github.com/selvedge-db/selvedge/query"
 	"github.com/selvedge-db/selvedge/region"
@@ -178,8 +178,8 @@ func awaitViewsOfQuery(ctx context.Context, s *Service, c *Call, names []string)
 	return awaitViews(ctx, s, c, own)
 }
 
-// awaitViewsMethod is the call of a viewWait, from a region's machine to that of its parent in the same location.
-const awaitViewsMethod = "await-views.1"
+// awaitViewsCall goes from a region's machine to that of its parent.
+var awaitViewsCall = call.Call[viewWait, call.None]{Method: "await-views.1", From: call.ThisLocation, To: call.Parent, Shows: region.NoData, Reply: call.Empty()}
 
 // viewWaitRetry is the pause before that call is repeated, as while the parent changes its machine.
 const viewWaitRetry = 50 * time.Millisecond
@@ -196,7 +196,6 @@ func awaitGlobalViews(ctx context.Context, s *Service, parent *Call, names []str
 		parent.seen, _, _ = session.Parse(parent.token, parent.Tenant, parent.FabricName) // the request has parsed it before
 		return awaitViews(ctx, s, parent, names)
 	}
-	body, _ := json.Marshal(viewWait{names, parent.token, parent.consistency}) // strings always encode
 	isOptional := parent.token == "" && !parent.level.bounded
 	if isOptional {
 		var cancel context.CancelFunc
@@ -204,7 +203,7 @@ func awaitGlobalViews(ctx context.Context, s *Service, parent *Call, names []str
 		defer cancel()
 	}
 	for {
-		_, err := s.Regions.CallAt(ctx, s.Scopes.location, s.Scopes.ref(parent, ""), awaitViewsMethod, body)
+		_, err := awaitViewsCall.SendAt(ctx, s.Regions, s.Scopes.location, s.Scopes.ref(parent, ""), viewWait{names, parent.token, parent.consistency})
 		if err == nil {
 			err = s.Routes.Sync(ctx)
 		}
@@ -222,18 +221,14 @@ func awaitGlobalViews(ctx context.Context, s *Service, parent *Call, names []str
 	}
 }
 
-// serveViewWait answers awaitViewsMethod. It needs no rights, because it returns no data.
-func (s *Scopes) serveViewWait(ctx context.Context, in regional.Inbound) (_ []byte, err error) {
-	var r viewWait
-	if json.Unmarshal(in.Body, &r) != nil {
-		return nil, Fail(BadParameter, "the request to wait for materialized queries is malformed")
-	}
+// serveViewWait answers awaitViewsCall. It needs no rights, because it returns no data.
+func (s *Scopes) serveViewWait(ctx context.Context, in call.Inbound, r viewWait) (none call.None, err error) {
 	c := &Call{Tenant: in.Tenant, FabricName: in.Ref.Fabric, Fabric: in.Fabric, InFunction: true, token: r.Session, consistency: r.Consistency}
 	if c.level, err = parseLevel(r.Consistency); err != nil {
-		return nil, err
+		return none, err
 	}
 	c.seen, _, _ = session.Parse(c.token, c.Tenant, c.FabricName) // the sender has parsed it before
-	return nil, awaitViews(ctx, s.service, c, r.Names)
+	return none, awaitViews(ctx, s.service, c, r.Names)
 }
 
 // awaitSpanningViews prepares a streamed query, which may be unable to restart. A view over other scopes is never known to be current,

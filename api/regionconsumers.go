@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/api/regionfeed"
+	"github.com/selvedge-db/selvedge/internal/scope/tail"
 	"github.com/selvedge-db/selvedge/stream"
 )
 
@@ -114,7 +115,7 @@ func (s Consumers) Connect(ctx context.Context, c *Call, r ConsumerRequest) (Con
 // active.
 func (k *spanningConsumer) join(ctx context.Context) error {
 	r := &k.request
-	k.refreshAt = k.service.realClock.Monotonic() + regionfeed.RefreshInterval
+	k.refreshAt = k.service.realClock.Monotonic() + tail.RefreshInterval
 	regions := slices.DeleteFunc(slices.Clone(k.regions), func(name string) bool { return k.joined[name] != nil })
 	if len(regions) == 0 && len(k.joined) > 0 {
 		return nil
@@ -175,7 +176,7 @@ func (k *spanningConsumer) Next(ctx context.Context) (none StreamMessage, _ erro
 				return none, err
 			}
 		}
-		name, m, due, err := k.merge.NextWithin(ctx, regionfeed.RefreshInterval)
+		name, m, due, err := k.merge.NextWithin(ctx, tail.RefreshInterval)
 		if err != nil {
 			return none, err
 		}

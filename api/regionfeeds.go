@@ -12,6 +12,7 @@ import (
 	"github.com/selvedge-db/selvedge/api/regionfeed"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/scope/call"
+	"github.com/selvedge-db/selvedge/internal/scope/tail"
 	"github.com/selvedge-db/selvedge/region"
 )
 
@@ -21,6 +22,7 @@ import (
 // regionHandlers has the handlers of a service.
 type regionHandlers struct {
 	hub       *regionfeed.Hub
+	waits     tail.Waits
 	purges    *purgewatch.Watch
 	local     sync.Map // the typed handlers, by name
 	producers sync.Map // a producerFunc for each RegionFeed
@@ -222,7 +224,7 @@ func (q RegionCall[R, T]) Call(ctx context.Context, rc *RegionCaller, name strin
 	var out regionReply[T]
 	v, member, err := rc.locate(ctx, name)
 	if v != nil {
-		out, err = q.run(ctx, v, &r)
+		out, err = q.run(v.Enclosing(ctx), v, &r)
 	} else if err == nil {
 		out, err = q.send(ctx, rc, name, member, &r)
 	}

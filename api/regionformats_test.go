@@ -62,7 +62,7 @@ func TestCallsToRegionsOfVersion1(t *testing.T) {
 		name, wantName string
 		sample, want   any
 	}{
-		{awaitSessionMethod, "await-session", sent, read},
+		{awaitSessionCall.Method, "await-session", sent, read},
 		{string(hasReplyCall), "has-reply.1", replySearch{sent, "reply 0a"}, regionRequest[string]{Caller: read, Request: "reply 0a"}},
 		{
 			string(exportFeed), "export-rows/1", request{"export-rows/1", sent, 2, export{"points", page{1, 2, true, "a", "g"}}},

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"maps"
+	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/api/regionfeed"
 	"github.com/selvedge-db/selvedge/compute/trigger"
+	"github.com/selvedge-db/selvedge/internal/scope/tail"
 	"github.com/selvedge-db/selvedge/stream"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -18,8 +20,9 @@ import (
 // A reader of a stream in several regions keeps the order of each region, and so of each key.
 
 const (
-	readCall     RegionCall[readRequest, messagePage]                   = "read-messages/1"
-	messagesFeed RegionFeed[readRequest, regionfeed.Entry[wireMessage]] = "messages/1"
+	readCall     RegionCall[readRequest, messagePage]             = "read-messages/1"
+	messagesFeed RegionFeed[readRequest, tail.Entry[wireMessage]] = "messages/1" // of 0.4.0
+	messagesTail regionTail[string, wireMessage]                  = "tail-messages/1"
 )
 
 // maxMergedIDs bounds the ids that latest-N collects from all regions.
@@ -86,22 +89,56 @@ func (s Streams) servePage(ctx context.Context, c *Call, r readRequest) (out mes
 	return out, nil
 }
 
-// positionInScope leaves out the region of an id, which a regionfeed.Position has already.
+// positionInScope leaves out the region of an id, which a tail.Position has already.
 func positionInScope(id string) string {
 	own, _ := stream.SplitID(id)
 	return own
 }
 
+// readMessages returns a page of a stream in the scope of a call. Its hints are offsets, because an id is not exact once its batch is gone.
+func (s Streams) readMessages(ctx context.Context, c *Call, name string, at tail.Request) (page tail.Page[wireMessage], _ error) {
+	reader, err := s.readInScope(ctx, c, name, at.Position)
+	if err != nil {
+		return page, err
+	}
+	reader.reader.SetOffset(at.Hint)
+	first := reader.reader.Offset()
+	m, found, err := reader.tryNext(ctx)
+	if err == nil && !found && at.Wait && reader.reader.Offset() == first {
+		waiting, cancel := tailWait(ctx)
+		reader.reader.Wait(waiting)
+		cancel()
+		m, found, err = reader.tryNext(ctx)
+	}
+	for size := 0; found; m, found, err = reader.tryNext(ctx) {
+		w := toWire(&m)
+		page.Entries = append(page.Entries, tail.Entry[wireMessage]{Position: positionInScope(m.ID), Hint: reader.reader.Offset(), Item: w})
+		if size += len(w.Payload) + len(w.Key) + len(w.Properties); size >= tail.PageBytes || len(page.Entries) >= at.Limit {
+			page.More = true
+			break
+		}
+	}
+	if err != nil {
+		return page, AsError(err)
+	}
+	page.Position, page.Hint, page.Mark = at.Position, reader.reader.Offset(), reader.reader.NextBatch()
+	if page.Quiet = page.Hint == first; !page.Quiet || !isMessageID(at.Position) {
+		page.Position = positionInScope(reader.position)
+	}
+	return page, nil
+}
+
+// messageSource is a stream of a region for a pipe.
 type messageSource struct{ reader *StreamReader }
 
-func (s messageSource) Next(ctx context.Context) (regionfeed.Entry[wireMessage], error) {
+func (s messageSource) Next(ctx context.Context) (tail.Entry[wireMessage], error) {
 	m, err := s.reader.Next(ctx)
-	return regionfeed.Entry[wireMessage]{Position: positionInScope(m.ID), Item: toWire(&m)}, err
+	return tail.Entry[wireMessage]{Position: positionInScope(m.ID), Item: toWire(&m)}, err
 }
 
 func (messageSource) Close() {}
 
-func (s Streams) serveMessages(ctx context.Context, c *Call, r readRequest) (regionfeed.Source[regionfeed.Entry[wireMessage]], error) {
+func (s Streams) serveMessages(ctx context.Context, c *Call, r readRequest) (regionfeed.Source[tail.Entry[wireMessage]], error) {
 	reader, err := s.readInScope(ctx, c, r.Stream, r.After)
 	return messageSource{reader}, err
 }
@@ -110,8 +147,8 @@ func (s Streams) serveMessages(ctx context.Context, c *Call, r readRequest) (reg
 type spanningReader struct {
 	*streamSpan
 	withParent bool // the parent has messages of the stream too
-	position   regionfeed.Position
-	follower   *regionfeed.Follower[wireMessage] // nil before the first next
+	position   tail.Position
+	follower   *tail.Follower[wireMessage] // nil before the first next
 }
 
 // Read begins to read at a position in a stream; stream.Seek lists the accepted forms. The caller must close the reader.
@@ -126,7 +163,7 @@ func (s Streams) Read(ctx context.Context, c *Call, name, from string) (*StreamR
 		return nil, err
 	}
 	if span == nil {
-		return s.readInScope(ctx, c, name, cmp.Or(regionfeed.ParsePosition(from)[""], from))
+		return s.readInScope(ctx, c, name, cmp.Or(tail.ParsePosition(from)[""], from))
 	}
 	span.caller.pinned = span.placement == nil // only one member has the dead letters of a local subscription
 	r := &spanningReader{streamSpan: span, withParent: withParent}
@@ -163,11 +200,11 @@ func (r *spanningReader) pages(ctx context.Context, request readRequest) (scopes
 
 // seek sets the position. A scope that it lacks begins with its oldest message.
 func (r *spanningReader) seek(ctx context.Context, from string) error {
-	if r.position = regionfeed.ParsePosition(from); r.position != nil {
+	if r.position = tail.ParsePosition(from); r.position != nil {
 		_, err := r.caller.cover(r.call, r.placement, r.position)
 		return err
 	}
-	r.position = regionfeed.Position{}
+	r.position = tail.Position{}
 	if isMessageID(from) {
 		return Fail(BadParameter, "%s is the id of a message in one shard or region, and no position in all of %s: use the member next of a read, or a time", quote(from), quote(r.stream))
 	}
@@ -247,38 +284,37 @@ func (r *spanningReader) await(ctx context.Context, wait time.Duration) (arrived
 // next waits for a message. Its id is the position in all scopes, because the reader of a WebSocket resumes with the last id.
 func (r *spanningReader) next(ctx context.Context) (StreamMessage, error) {
 	if r.follower == nil {
-		if err := r.follow(ctx); err != nil {
-			return StreamMessage{}, err
-		}
+		r.follower = r.follow()
 	}
 	_, m, err := r.follower.Next(ctx)
 	m.ID = r.position.String()
 	return m.message(), err
 }
 
-func (r *spanningReader) follow(ctx context.Context) error {
-	f := &regionfeed.Follower[wireMessage]{Clock: r.service.realClock, Position: r.position, Oldest: FromEarliest}
-	var caller atomic.Pointer[RegionCaller] // a copy, because Open runs while refresh finds members
-	f.Regions = func(ctx context.Context) ([]string, error) {
-		regions, err := r.refresh(ctx)
+func (r *spanningReader) follow() *tail.Follower[wireMessage] {
+	c := r.call
+	f := &tail.Follower[wireMessage]{Clock: r.service.realClock, Position: r.position, Oldest: FromEarliest,
+		Waits: &r.service.Scopes.handlers.waits, Source: "messages/" + c.Tenant + "/" + c.FabricName + "/" + r.stream}
+	var caller atomic.Pointer[RegionCaller] // a copy, because tails run while refresh finds members
+	f.Scopes = func(ctx context.Context) ([]string, error) {
+		scopes, err := r.refresh(ctx)
 		rc := *r.caller
 		rc.members, rc.observe = maps.Clone(rc.members), nil
-		caller.Store(&rc)
-		return regions, err
-	}
-	f.Open = func(ctx context.Context, name, after string) (regionfeed.Source[regionfeed.Entry[wireMessage]], error) {
-		return messagesFeed.Open(ctx, caller.Load(), name, readRequest{Stream: r.stream, After: after})
-	}
-	if c := r.call; r.withParent {
-		own := &Call{Identity: c.Identity, Rights: c.Rights, Tenant: c.Tenant, FabricName: c.FabricName, Fabric: c.Fabric} // for another goroutine
-		parent, err := StreamsOf(r.service).serveMessages(ctx, own, readRequest{Stream: r.stream, After: r.position[""]})
-		if err != nil {
-			return err
+		if caller.Store(&rc); r.withParent {
+			scopes = append(slices.Clip(scopes), "")
 		}
-		f.Parent = regionfeed.NewLocal(parent, f.Clock, purgesOf(c.Fabric))
+		return scopes, err
 	}
-	r.follower = f
-	return nil
+	f.Open = func(lifetime context.Context, name string) tail.Tail[wireMessage] {
+		switch {
+		case name == "":
+			return parentTail(c, r.stream, StreamsOf(r.service).readMessages)
+		case needsPipes(c):
+			return pipeTail(lifetime, messagesFeed, caller.Load, name, func(after string) readRequest { return readRequest{Stream: r.stream, After: after} })
+		}
+		return messagesTail.open(caller.Load, name, r.stream)
+	}
+	return f
 }
 
 func (r *spanningReader) close() {

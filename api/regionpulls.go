@@ -11,6 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/api/regionfeed"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/scope/tail"
 	"github.com/selvedge-db/selvedge/stream"
 	"github.com/selvedge-db/selvedge/stream/subscription"
 )
@@ -113,10 +114,10 @@ type spanningPull struct {
 	*streamSpan
 	request     PullRequest
 	result      PullResult
-	latest      regionfeed.Position // the end of each region
-	pending     []string            // the regions with a backlog
-	silent      error               // of a region that does not answer; it fails the pull only if the others have nothing
-	unreachable []string            // those regions
+	latest      tail.Position // the end of each region
+	pending     []string      // the regions with a backlog
+	silent      error         // of a region that does not answer; it fails the pull only if the others have nothing
+	unreachable []string      // those regions
 }
 
 func (p *streamSpan) pull(ctx context.Context, r PullRequest) (PullResult, error) {
@@ -137,7 +138,7 @@ func (p *streamSpan) pull(ctx context.Context, r PullRequest) (PullResult, error
 		if len(round.pending) > 0 {
 			left = min(left, backlogPollInterval)
 		}
-		if _, err := watcher.await(ctx, min(left, regionfeed.RefreshInterval)); err != nil {
+		if _, err := watcher.await(ctx, min(left, tail.RefreshInterval)); err != nil {
 			return round.result, err
 		}
 	}
@@ -188,7 +189,7 @@ func (p *spanningPull) goOnWithout(name string, err error) {
 func (p *streamSpan) pullOnce(ctx context.Context, r PullRequest, patience time.Duration, leftOut []string) (*spanningPull, error) {
 	asked := *p
 	asked.regions = slices.DeleteFunc(slices.Clone(p.regions), func(name string) bool { return slices.Contains(leftOut, name) })
-	round := &spanningPull{streamSpan: &asked, request: r, latest: regionfeed.Position{}}
+	round := &spanningPull{streamSpan: &asked, request: r, latest: tail.Position{}}
 	for _, name := range leftOut {
 		round.goOnWithout(name, regionfeed.Interruption(name))
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/selvedge-db/selvedge/api/regionfeed"
 	"github.com/selvedge-db/selvedge/compute/trigger"
 	"github.com/selvedge-db/selvedge/internal/scope/call"
+	"github.com/selvedge-db/selvedge/internal/scope/tail"
 	"github.com/selvedge-db/selvedge/region"
 )
 
@@ -110,7 +111,7 @@ func hasCode(err error, code Code) bool { return err != nil && AsError(err).Code
 
 // cover lists the readable regions of a placement, or all for nil. It refuses a placement whose regions are all hidden, and a position
 // in a hidden region, because its reader would miss items that it has had so far.
-func (rc *RegionCaller) cover(c *Call, p *region.Placement, from regionfeed.Position) ([]string, error) {
+func (rc *RegionCaller) cover(c *Call, p *region.Placement, from tail.Position) ([]string, error) {
 	regions, hidden, err := rc.Regions(p)
 	if err != nil {
 		return nil, err
@@ -208,6 +209,8 @@ func handleSpans(s *Service, purges *PurgeNotes) {
 	subscriptionCall.Handle(s, streams.serveSubscription)
 	consumerFeed.Handle(s, ConsumersOf(s).serveConsumer)
 	exportFeed.Handle(s, s.Scopes.serveExport)
+	messagesTail.handle(s, streams.readMessages)
+	changesTail.handle(s, s.Scopes.readChanges)
 	changesFeed.Handle(s, s.Scopes.serveChanges)
 	changesStartCall.Handle(s, s.Scopes.serveChangesStart)
 	sourceCall.handle(s, region.NoData, watchPurges(s, purges).serve)

@@ -10,6 +10,7 @@ import (
 	"github.com/selvedge-db/selvedge/api/regionfeed"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/edition"
+	"github.com/selvedge-db/selvedge/internal/scope/tail"
 	"github.com/selvedge-db/selvedge/stream"
 )
 
@@ -130,7 +131,7 @@ func ownSubscriptions(all []SubscriptionInfo, suffix string, named bool) (out []
 }
 
 // ask sends a request to regions, each with its own position.
-func (p *streamSpan) ask(ctx context.Context, regions []string, r subscriptionRequest, after regionfeed.Position) ([]subscriptionReply, []error) {
+func (p *streamSpan) ask(ctx context.Context, regions []string, r subscriptionRequest, after tail.Position) ([]subscriptionReply, []error) {
 	r.Stream, r.Location = p.stream, p.service.Scopes.location
 	return subscriptionCall.Each(ctx, p.caller, regions, func(name string) subscriptionRequest {
 		own := r
@@ -292,8 +293,8 @@ func (p *streamSpan) edit(ctx context.Context, name string, change func(*spanned
 
 // run sends a change to regions. A failure leaves it in effect in the others, and a repeat completes it.
 func (s *spannedSubscription) run(ctx context.Context, regions []string, r subscriptionRequest, after string) (info SubscriptionInfo, _ error) {
-	reader := &spanningReader{streamSpan: s.streamSpan, position: regionfeed.Position{}}
-	if regionfeed.ParsePosition(after) != nil || strings.Contains(after, "-") && !strings.Contains(after, ":") { // latest-N or an id, but no time
+	reader := &spanningReader{streamSpan: s.streamSpan, position: tail.Position{}}
+	if tail.ParsePosition(after) != nil || strings.Contains(after, "-") && !strings.Contains(after, ":") { // latest-N or an id, but no time
 		if err := reader.seek(ctx, after); err != nil {
 			return info, err
 		}

@@ -6,9 +6,9 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/selvedge-db/selvedge/api/regionfeed"
 	"github.com/selvedge-db/selvedge/compute/faults"
 	deadlines "github.com/selvedge-db/selvedge/internal/deadline"
+	"github.com/selvedge-db/selvedge/internal/scope/tail"
 )
 
 // A function or pipeline leaves faults and sends requests in each scope in which it runs.
@@ -58,7 +58,7 @@ func (w Worker) Deliveries(ctx context.Context) ([]RequestDelivery, error) {
 
 // RetryFaults runs faults.Retry in each scope that has faults. If several have, Result.Until has a position for each that has more.
 func (w Worker) RetryFaults(ctx context.Context, bounds FaultRange) (total faults.Result, err error) {
-	until := regionfeed.ParsePosition(bounds.Until)
+	until := tail.ParsePosition(bounds.Until)
 	if !w.service.Scopes.Spans(w.call) || bounds.Until != "" && until == nil {
 		return w.retryInScope(ctx, bounds)
 	}
@@ -79,7 +79,7 @@ func (w Worker) RetryFaults(ctx context.Context, bounds FaultRange) (total fault
 	replies, errs := w.kind.Each(ctx, span.caller, regions, func(name string) workerRequest {
 		return workerRequest{w.name, true, FaultRange{Since: bounds.Since, Until: until[name]}}
 	})
-	more := regionfeed.Position{"": total.Until}
+	more := tail.Position{"": total.Until}
 	for i, reply := range replies {
 		r := reply.Result
 		total.Retried, total.Failed, total.Skipped, total.Unmarked = total.Retried+r.Retried, total.Failed+r.Failed, total.Skipped+r.Skipped, total.Unmarked+r.Unmarked

@@ -8,17 +8,19 @@ import (
 	"github.com/selvedge-db/selvedge/api/locationroute"
 	"github.com/selvedge-db/selvedge/api/machineroute"
 	"github.com/selvedge-db/selvedge/api/regional"
+	"github.com/selvedge-db/selvedge/api/regionfeed"
 	"github.com/selvedge-db/selvedge/api/session"
 	"github.com/selvedge-db/selvedge/compute/scope"
 	"github.com/selvedge-db/selvedge/compute/scopelog"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
-	scopequery "github.com/selvedge-db/selvedge/internal/scope/query"
+	"github.com/selvedge-db/selvedge/internal/scope/call"
 	"github.com/selvedge-db/selvedge/region"
 )
 
-// awaitSessionMethod is the RPC that returns when a member has what a session has seen of its region. Its body is from EncodeCaller.
-const awaitSessionMethod = "await-session"
+// awaitSessionCall returns when a member has what a session has seen of its region.
+var awaitSessionCall = call.Call[call.Caller, call.None]{Method: "await-session", From: call.AnyLocation, To: call.Region, Shows: region.NoData,
+	As: func(caller *call.Caller) (*call.Caller, error) { return caller, nil }, Request: call.Gob[call.Caller](), Reply: call.Empty()}
 
 // scopeLogs finds the change logs that a live or materialized query follows besides that of its own scope.
 type scopeLogs struct {
@@ -27,26 +29,21 @@ type scopeLogs struct {
 }
 
 func handleScopeLogs(s *Service) {
-	s.Regions.Handle(scopelog.Method, func(ctx context.Context, in regional.Inbound) ([]byte, error) {
-		info, err := s.Scopes.Find(&Call{Tenant: in.Tenant, FabricName: in.Ref.Fabric}, in.Region)
-		if err != nil {
-			return nil, err
-		}
+	scopelog.Call.Handle(s.Regions, func(ctx context.Context, in call.Inbound, q scopelog.Query) (scopelog.Page, error) {
 		// A move would otherwise hold the region's requests until this call has stopped waiting for a change.
 		untilMove := machineroute.UntilMove(ctx)
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
 		defer context.AfterFunc(untilMove, cancel)()
-		reply, err := scopelog.Serve(ctx, in.Fabric, info.Region, in.Outsider, in.Body)
+		page, err := scopelog.Serve(ctx, in, q)
 		if err != nil && untilMove.Err() != nil {
-			return nil, locationroute.ErrMoving
+			err = locationroute.ErrMoving
 		}
-		return reply, err
+		return page, err
 	})
-	s.Regions.Handle(awaitViewsMethod, s.Scopes.serveViewWait)
-	s.Regions.Handle(awaitSessionMethod, func(ctx context.Context, in regional.Inbound) ([]byte, error) {
-		_, err := s.Scopes.Resume(ctx, in, in.Body)
-		return nil, err
+	awaitViewsCall.Handle(s.Regions, s.Scopes.serveViewWait)
+	call.HandleAs(awaitSessionCall, s.Regions, s.Scopes.ResumeCaller, func(context.Context, *Call, call.Inbound, call.Caller) (call.None, error) {
+		return call.None{}, nil
 	})
 }
 
@@ -57,7 +54,7 @@ func (l scopeLogs) regionsOf(collections []string) ([]regional.Info, error) {
 }
 
 func (l scopeLogs) follows(info regional.Info, collections []string) bool {
-	return (info.Member || scopelog.TellsOutsiders(info.Region)) && (collections == nil || l.placedIn(info.Name, collections) != nil)
+	return (info.Member || info.Releases(region.AggregateData)) && (collections == nil || l.placedIn(info.Name, collections) != nil)
 }
 
 func (l scopeLogs) placedIn(regionName string, collections []string) (placed []string) {
@@ -76,7 +73,7 @@ func (l scopeLogs) inRegions(regions []regional.Info, collections []string) (inp
 		ref := l.service.Scopes.ref(l.call, info.Name)
 		in := scopelog.Input{ID: ref.Tenant + "/" + ref.FabricName(), Collections: l.placedIn(info.Name, collections)}
 		in.Call = func(ctx context.Context, body []byte) ([]byte, error) {
-			return directory.Call(ctx, ref, scopelog.Method, body)
+			return directory.CallAt(ctx, "", ref, scopelog.Call.Method, body)
 		}
 		if info.Member {
 			in.Open = func(ctx context.Context) (*fabric.Fabric, error) { return directory.Open(ctx, ref) }
@@ -125,7 +122,7 @@ func (l scopeLogs) awaitSession(ctx context.Context, regions []regional.Info) (r
 	if !c.level.bounded && (c.token == "" || !c.level.session) {
 		return false, nil
 	}
-	var lagging []regional.Ref
+	var lagging []string
 	for _, info := range regions {
 		ref := s.Scopes.ref(c, info.Name)
 		seen, others, _ := session.Parse(c.token, c.Tenant, ref.FabricName()) // the request has parsed it before
@@ -137,13 +134,17 @@ func (l scopeLogs) awaitSession(ctx context.Context, regions []regional.Info) (r
 				continue
 			}
 		}
-		lagging = append(lagging, ref)
+		lagging = append(lagging, info.Name)
 	}
 	if len(lagging) == 0 {
 		return required, nil
 	}
 	c.work.Wait(ctx, func() {
-		err = scopequery.Broadcast(ctx, s.Regions, lagging, awaitSessionMethod, s.Scopes.EncodeCaller(c))
+		caller := s.Scopes.callerOf(c)
+		_, errs := regionfeed.Each(lagging, func(name string) (call.None, error) {
+			return awaitSessionCall.Send(ctx, s.Regions, s.Scopes.ref(c, name), caller)
+		})
+		err = cmp.Or(errs...)
 	})
 	if err := cmp.Or(err, s.Routes.Sync(ctx)); err != nil { // this machine may have only a read replica
 		e := *AsError(err)

@@ -59,7 +59,7 @@ func regionsGatheredTotals(t *testing.T, p *testplanet.Planet) {
 	deploy(400, "other", program, "policy aggregates")
 	add("nyc", "us:c")
 	p.Await("the member that runs the pipeline reports the policy", func() bool {
-		return strings.Contains(f.send("fra", "GET", "/pipelines/count", "").body+f.send("lon", "GET", "/pipelines/count", "").body, "only under forward")
+		return strings.Contains(f.send("fra", "GET", "/pipelines/count", "").body+f.send("lon", "GET", "/pipelines/count", "").body, "policy for other locations is aggregates")
 	})
 	change("us", client.RegionChange{Outside: "forward"})
 	awaitCount("5")

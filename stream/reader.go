@@ -2,6 +2,9 @@ package stream
 
 import (
 	"context"
+	"fmt"
+	"strconv"
+	"strings"
 
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric"
@@ -11,11 +14,12 @@ import (
 
 // Reader reads a stream without a subscription. It belongs to one goroutine.
 type Reader struct {
-	log      Log
-	after    subscription.ID // the last message that was returned
-	buffered []delivery.Message
-	purges   uint64          // Log.Purges before buffered was read
-	changed  <-chan struct{} // closed when the stream changes; nil if more messages may already be available
+	log       Log
+	numbering string          // names the copy of the stream whose batch numbers after has
+	after     subscription.ID // the last message that was returned
+	buffered  []delivery.Message
+	purges    uint64          // Log.Purges before buffered was read
+	changed   <-chan struct{} // closed when the stream changes; nil if more messages may already be available
 }
 
 // A Reader stops reading ahead at the end of the batch that reaches one of these limits.
@@ -31,7 +35,8 @@ func NewReader(l Log, v *fabric.View, coll *fabric.Collection, from string) (r *
 	if err != nil {
 		return nil, "", err
 	}
-	r = &Reader{log: l, after: after}
+	self, _ := l.Fabric.Membership()
+	r = &Reader{log: l, after: after, numbering: fmt.Sprintf("%s/%d/%d/", coll.Identity().Text(), self, l.Core.Streams().NumberingEpoch(coll))}
 	if after == (subscription.ID{}) {
 		return r, FromEarliest, nil
 	}
@@ -51,13 +56,37 @@ func (r *Reader) Next(ctx context.Context) (*delivery.Message, error) {
 		if m, err := r.TryNext(); m != nil || err != nil {
 			return m, err
 		}
-		select {
-		case <-r.changed:
-		case <-ctx.Done():
+		if r.Wait(ctx); ctx.Err() != nil {
 			return nil, ctx.Err()
 		}
 	}
 }
+
+// Wait follows a TryNext without a message. It returns when the stream has changed, or the context has ended.
+func (r *Reader) Wait(ctx context.Context) {
+	select {
+	case <-r.changed:
+	case <-ctx.Done():
+	}
+}
+
+// Offset returns the position in a form that stays exact when its batch is deleted. It is valid only in this copy of the stream.
+func (r *Reader) Offset() string {
+	return r.numbering + strconv.FormatUint(r.after.Number, 10) + " " + strconv.FormatUint(uint64(r.after.Index), 10)
+}
+
+// SetOffset moves a new reader to a result of Offset, unless that is from another copy.
+func (r *Reader) SetOffset(offset string) {
+	var after subscription.ID
+	if text, ok := strings.CutPrefix(offset, r.numbering); ok {
+		if _, err := fmt.Sscan(text, &after.Number, &after.Index); err == nil {
+			r.after = after
+		}
+	}
+}
+
+// NextBatch returns a number above those of all batches from which the reader has returned messages.
+func (r *Reader) NextBatch() uint64 { return r.after.Number + 1 }
 
 // TryNext returns the next message, or nil if there is none yet.
 func (r *Reader) TryNext() (*delivery.Message, error) {

@@ -18,27 +18,21 @@ import (
 type Filter struct {
 	rights *policy.Rights
 	// replay is set for a feed that starts at the beginning, so that its reader has seen only what it delivers. If the previous
-	// state of a document is no longer known, such a feed uses shown instead.
+	// state of a document is no longer known, such a feed uses its Memory instead.
 	replay      bool
-	shown       map[uint64]struct{} // for a replay: hashes of the collection and the key
-	undecidable bool                // the filter lacked the history to decide on a change, so the feed must end
+	memory      Memory
+	undecidable bool // the filter lacked the history to decide on a change, so the feed must end
 }
-
-// maxShownDocuments limits the documents that a feed remembers having shown.
-const maxShownDocuments = 1_000_000
 
 // New returns a filter for a reader's rights; nil rights allow everything. replay says that the reader knows only what the feed delivers.
 func New(rights *policy.Rights, replay bool) *Filter { return &Filter{rights: rights, replay: replay} }
 
 // Err returns the error that ends a feed that can no longer tell which documents have left the caller's view.
 func (f *Filter) Err() error {
-	switch {
-	case f.undecidable:
+	if f.undecidable {
 		return errHistoryGone()
-	case len(f.shown) > maxShownDocuments:
-		return errcode.Fail(errcode.ResourceLimit, "the feed has reached its limit of %d documents from collections with row restrictions: read the collections again, then follow from now", maxShownDocuments)
 	}
-	return nil
+	return f.memory.Err()
 }
 
 func errHistoryGone() error {
@@ -67,6 +61,19 @@ func (f *Filter) CheckResume(feed *fabric.Feed) error {
 
 // Apply removes the hidden fields of a change, and reports whether the caller sees the change at all.
 func (f *Filter) Apply(ch *fabric.FeedChange) bool {
+	visible, _ := f.memory.Apply(f.Judge(ch))
+	return visible
+}
+
+// Judge is Apply without the Memory.
+func (f *Filter) Judge(ch *fabric.FeedChange) (v Verdict) {
+	if v.Visible = f.judge(ch, &v); v.NeedsMemory() {
+		v.Document = documentHash(ch)
+	}
+	return v
+}
+
+func (f *Filter) judge(ch *fabric.FeedChange, v *Verdict) bool {
 	if f.rights == nil {
 		return true
 	}
@@ -90,11 +97,8 @@ func (f *Filter) Apply(ch *fabric.FeedChange) bool {
 	}
 	ch.Operations = nil // they may name hidden fields
 	visible := ch.Document != nil && filterDocument(rights, ch)
-	wasVisible := !visible && f.wasVisible(rights, ch)
-	if f.replay {
-		f.remember(ch, visible)
-	}
-	if visible {
+	wasVisible := !visible && f.wasVisible(rights, ch, v)
+	if v.Tracked, v.Shows = f.replay, visible; visible {
 		return true
 	}
 	if ch.Document != nil { // the document has left the caller's view
@@ -106,16 +110,16 @@ func (f *Filter) Apply(ch *fabric.FeedChange) bool {
 	return wasVisible
 }
 
-// wasVisible reports whether the caller could see a document before a change.
-func (f *Filter) wasVisible(rights *policy.Collection, ch *fabric.FeedChange) bool {
+// wasVisible reports whether the caller could see a document before a change. If only the Memory knows, it assumes so.
+func (f *Filter) wasVisible(rights *policy.Collection, ch *fabric.FeedChange, v *Verdict) bool {
 	switch {
 	case rights.SeesAllRows():
 		return true
 	case ch.Before != nil:
 		return isStateVisible(rights, ch, ch.Before)
 	case f.replay:
-		_, shown := f.shown[documentHash(ch)]
-		return shown
+		v.Assumed = true
+		return true
 	}
 	f.undecidable = true
 	return false
@@ -128,19 +132,6 @@ func isStateVisible(rights *policy.Collection, ch *fabric.FeedChange, text []byt
 	}
 	_, seen := rights.RedactStored(&rows.Row{Collection: &rows.Collection{Name: ch.Collection}, Key: []byte(ch.Key), Text: text})
 	return seen
-}
-
-// remember records whether the caller sees a document after a change.
-func (f *Filter) remember(ch *fabric.FeedChange, visible bool) {
-	switch {
-	case !visible:
-		delete(f.shown, documentHash(ch))
-	case f.shown == nil:
-		f.shown = map[uint64]struct{}{}
-		fallthrough
-	default:
-		f.shown[documentHash(ch)] = struct{}{}
-	}
 }
 
 func documentHash(ch *fabric.FeedChange) uint64 {

@@ -48,8 +48,8 @@ func TestInsertsFollowTheViewOfTheReader(t *testing.T) {
 				t.Errorf("%s, step %d: %q, want %q", name, i, got, s.want)
 			}
 		}
-		if err := c.filter.Err(); err != nil || len(inserts.pending) > 0 {
-			t.Errorf("%s: %v, and %d inserts are pending", name, err, len(inserts.pending))
+		if err := c.filter.Err(); err != nil || len(inserts.filter.memory.pending) > 0 {
+			t.Errorf("%s: %v, and %d inserts are pending", name, err, len(inserts.filter.memory.pending))
 		}
 	}
 }
@@ -80,8 +80,8 @@ func TestInsertsOfAnOrderedFeedWithoutStates(t *testing.T) {
 				got = append(got, effect)
 			}
 		}
-		if !slices.Equal(got, c.want) || len(inserts.pending) > 0 {
-			t.Errorf("%s: %v, want %v; %d are pending", name, got, c.want, len(inserts.pending))
+		if !slices.Equal(got, c.want) || len(inserts.filter.memory.pending) > 0 {
+			t.Errorf("%s: %v, want %v; %d are pending", name, got, c.want, len(inserts.filter.memory.pending))
 		}
 	}
 }

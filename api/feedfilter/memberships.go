@@ -73,6 +73,12 @@ func (m *Memberships) Mark(token string) string {
 	return token
 }
 
+// Unmarked is the inverse of Mark.
+func Unmarked(token string) string {
+	token, _, _ = strings.Cut(token, digestSeparator)
+	return token
+}
+
 // Next returns the result of next, or fails as soon as the memberships change.
 func (m *Memberships) Next(ctx context.Context, next func(context.Context) (fabric.Message, error)) (fabric.Message, error) {
 	if m.digest == "" {

@@ -49,7 +49,7 @@ func New(directory regional.Directory, location string, awaitCopy AwaitCopy) *Ex
 		directory.Handle(exportMethod, e.handle)
 		directory.Handle(takeOverMethod, e.handleTakeOver)
 		directory.Handle(shardMethod, e.handleForShard)
-		directory.Handle(gather.Method, e.handleGather)
+		gather.Call.Handle(directory, e.handleGather)
 	}
 	return e
 }
@@ -160,18 +160,15 @@ func (e *Exporter) copyWaiter(in regional.Inbound) func(context.Context, clock.V
 // Gather sends the request of a pipeline that reads all shards or regions to one of them.
 func (e *Exporter) Gather(ctx context.Context, env *compute.Env, shard string, request []byte) ([]byte, error) {
 	parent, _ := region.SplitFabric(env.Name)
-	return e.directory.Call(ctx, regional.Ref{Tenant: env.Tenant, Fabric: parent, Region: shard}, gather.Method, request)
+	return e.directory.CallAt(ctx, "", regional.Ref{Tenant: env.Tenant, Fabric: parent, Region: shard}, gather.Call.Method, request)
 }
 
-func (e *Exporter) handleGather(ctx context.Context, in regional.Inbound) ([]byte, error) {
-	r, err := e.Region(in.Tenant, in.Ref.FabricName())
-	if err != nil {
-		return nil, err
+// handleGather refuses members too, because the gatherer keeps the messages in another region.
+func (e *Exporter) handleGather(ctx context.Context, in regional.Inbound, q gather.Request) (gather.Reply, error) {
+	if !in.Info.Releases(region.RowData) {
+		return gather.Reply{}, errcode.Fail(errcode.OutsideRegion, "region %s has the policy %s, and sends its messages only under forward", in.Region, in.Info.Outside)
 	}
-	if r.Outside != region.Forward {
-		return nil, errcode.Fail(errcode.OutsideRegion, "region %s has the policy %s, and sends its messages only under forward", in.Region, r.Outside)
-	}
-	return pipelinerunner.ServeGatherer(ctx, in.Fabric, e.copyWaiter(in), in.Body)
+	return pipelinerunner.ServeGatherer(ctx, in.Fabric, e.copyWaiter(in), q)
 }
 
 // TakeOver lets this location send the rows of a region without the members that have left it.

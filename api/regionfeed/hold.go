@@ -3,29 +3,22 @@ package regionfeed
 import (
 	"context"
 	"encoding/gob"
-	"errors"
 	"io"
 	"time"
 
 	"github.com/selvedge-db/selvedge/errcode"
-	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/scope/tail"
 )
 
-// An item can wait for a slow client long after its region has erased it. So each item is dated, and is good for MaxHold. A reader that
+// An item can wait for a slow client long after its region has erased it. So each item is dated, and is good for tail.MaxHold. A reader that
 // holds it for longer asks the region whether an erasure has deleted anything since. A prompt reader never asks.
-
-// MaxHold is how long a reader may pass on what it has from a region, without asking that again.
-const MaxHold = fabric.MaxHold
 
 // Holder is a source whose items are dated.
 type Holder interface {
 	// Confirm returns how much longer the last item of Next may wait. After an error the item must not be used.
 	Confirm(context.Context) (time.Duration, error)
 }
-
-// errReadAgain is the error of a Holder whose Next returns what takes the place of the item.
-var errReadAgain = errors.New("the item is read again")
 
 // date says when an item was read.
 type date struct {
@@ -41,7 +34,7 @@ func (d *date) advance(next date) {
 }
 
 func (d *date) confirm(clock env.Clock, purges func() (uint64, error)) (time.Duration, error) {
-	if left := d.At + MaxHold - clock.Monotonic(); left > 0 {
+	if left := d.At + tail.MaxHold - clock.Monotonic(); left > 0 {
 		return left, nil
 	}
 	asked := clock.Monotonic()
@@ -53,13 +46,9 @@ func (d *date) confirm(clock env.Clock, purges func() (uint64, error)) (time.Dur
 		return 0, err
 	}
 	received := clock.Monotonic()
-	d.At = AnsweredAt(asked, received)
-	return d.At + MaxHold - received, nil
+	d.At = tail.AnsweredAt(asked, received)
+	return d.At + tail.MaxHold - received, nil
 }
-
-// AnsweredAt returns the time from which the answer of a region is good for MaxHold. An erasure may have run while the answer travelled,
-// so that is the time of the question. Half of MaxHold always remains, or a reader on a slow link would do nothing but ask.
-func AnsweredAt(asked, received time.Duration) time.Duration { return max(asked, received-MaxHold/2) }
 
 // Local dates the items of a source on this machine. It is a Holder and a Producer.
 type Local[T any] struct {
@@ -139,7 +128,7 @@ func (s *remoteSource[T]) Next(ctx context.Context) (item T, err error) {
 
 func (s *remoteSource[T]) Confirm(ctx context.Context) (time.Duration, error) {
 	if !s.dated {
-		return MaxHold, nil
+		return tail.MaxHold, nil
 	}
 	return s.last.confirm(s.link.hub.clock, func() (uint64, error) {
 		out, err := s.link.call(ctx, request{Step: stepPurges, Pipe: s.id})

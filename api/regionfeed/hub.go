@@ -1,5 +1,6 @@
 // Package regionfeed carries a stream of items from the machine that runs a region to a reader elsewhere, and merges the streams of
-// several regions.
+// several regions. It is for readers that hold something at the member: consumers and MQTT sessions their leases, and a long export its
+// snapshot. All others use package tail, unless a location runs 0.4.0.
 //
 // Regions are reached by calls that have one reply. A Hub builds byte streams, its pipes, from them. A reader fetches from its pipe
 // until that is empty. The next bytes then come with a long poll, which all pipes between two machines for one region share, so that
@@ -11,7 +12,6 @@ import (
 	"context"
 	"encoding/gob"
 	"io"
-	"net/http"
 	"sync"
 	"time"
 
@@ -19,10 +19,12 @@ import (
 	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/scope/call"
+	"github.com/selvedge-db/selvedge/internal/scope/tail"
 )
 
-// method has the version of request and reply in its name.
-const method = "pipe/1"
+// pipeCall has the version of request and reply in its name. The owner of a Hub admits the opening of each pipe.
+var pipeCall = call.Call[request, reply]{Method: "pipe/1", From: call.AnyLocation, To: call.Region, Tunnel: true, Request: call.Gob[request](), Reply: call.Gob[reply]()}
 
 const (
 	pollWait    = 2 * time.Second
@@ -73,15 +75,15 @@ type Producer interface {
 // Receiver takes messages from a reader, such as acknowledgements. Receive may be called while the reader waits for an item.
 type Receiver interface{ Receive(message []byte) }
 
-// Caller is the part of regional.Directory that a Hub uses. An empty location means any member.
-type Caller interface {
-	CallAt(ctx context.Context, location string, ref regional.Ref, method string, body []byte) ([]byte, error)
-	Handle(method string, h regional.Handler)
+// Directory is the part of regional.Directory that a Hub uses.
+type Directory interface {
+	call.Registry
+	call.Transport
 }
 
 // Hub has both ends of the pipes of one machine. It is safe for concurrent use.
 type Hub struct {
-	directory Caller
+	directory Directory
 	clock     env.Clock
 	location  string
 	open      func(context.Context, regional.Inbound) (Producer, error)
@@ -95,11 +97,11 @@ type Hub struct {
 }
 
 // NewHub registers a hub with a directory. clock dates the items, and open gets the body of each Dial.
-func NewHub(machine env.Env, clock env.Clock, directory Caller, location string, open func(context.Context, regional.Inbound) (Producer, error)) *Hub {
+func NewHub(machine env.Env, clock env.Clock, directory Directory, location string, open func(context.Context, regional.Inbound) (Producer, error)) *Hub {
 	h := &Hub{directory: directory, clock: clock, location: location, open: open, links: map[destination]*link{}}
 	h.sessions = lease.New(machine, 0, func(s *session) { s.cancel() })
 	h.ctx, h.cancel = context.WithCancel(context.Background())
-	directory.Handle(method, h.serve)
+	pipeCall.Handle(directory, h.serve)
 	return h
 }
 
@@ -136,13 +138,7 @@ func Interruption(region string) error {
 }
 
 // Interrupted reports whether opening a source again may overcome its error.
-func Interrupted(err error) bool {
-	if err == nil {
-		return false
-	}
-	e := errcode.From(err)
-	return e.Status == http.StatusServiceUnavailable || e.Code == errcode.DeadlineExceeded
-}
+func Interrupted(err error) bool { return tail.Interrupted(err) }
 
 // Encode returns the wire form of a request or a reply.
 func Encode(v any) ([]byte, error) {

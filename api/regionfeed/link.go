@@ -52,14 +52,7 @@ func (l *link) call(ctx context.Context, r request) (out reply, err error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	r.Session = l.session
-	body, err := Encode(r)
-	if err == nil {
-		body, err = l.hub.directory.CallAt(ctx, l.member, l.to.Ref, method, body)
-	}
-	if err != nil {
-		return out, err
-	}
-	if err = Decode(body, &out); err == nil {
+	if out, err = pipeCall.SendAt(ctx, l.hub.directory, l.member, l.to.Ref, r); err == nil {
 		l.offset.Store(int64(l.hub.clock.Monotonic() - out.Now))
 	}
 	return out, err

@@ -2,12 +2,13 @@ package regionfeed
 
 import (
 	"context"
-	"errors"
+	"strings"
 	"sync"
 	"time"
 
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/scope/tail"
 )
 
 // Source is a stream of items. Every error of Next is final, also that of its context. Close is called once, and not during Next.
@@ -43,10 +44,10 @@ func NewMerge[T any]() *Merge[T] {
 func (m *Merge[T]) Add(region string, source Source[T]) {
 	m.readers.Go(func() {
 		defer source.Close()
-		expiry := env.RealClock().Timer(MaxHold)
+		expiry := env.RealClock().Timer(tail.MaxHold)
 		defer expiry.Stop()
 		var err error
-		for err == nil || errors.Is(err, errReadAgain) {
+		for err == nil {
 			var item T
 			if item, err = source.Next(m.ctx); err == nil {
 				err = m.offer(result[T]{region: region, item: item}, source.(Holder), expiry)
@@ -131,4 +132,15 @@ func Background(ctx context.Context, call func(context.Context) error) (running 
 		work.Wait()
 		return err
 	}
+}
+
+// Qualify adds the name of its region to a lease or a partition.
+func Qualify(region, id string) string { return region + "/" + id }
+
+// Unqualify is the inverse of Qualify. The region is empty for any other id.
+func Unqualify(text string) (region, id string) {
+	if region, id, ok := strings.Cut(text, "/"); ok {
+		return region, id
+	}
+	return "", text
 }

@@ -37,17 +37,10 @@ type buffer struct {
 	awaited bool // a fetch has found nothing, so the reader waits for a poll
 }
 
-func (h *Hub) serve(ctx context.Context, in regional.Inbound) ([]byte, error) {
-	var r request
-	if err := Decode(in.Body, &r); err != nil {
-		return nil, err
-	}
+func (h *Hub) serve(ctx context.Context, in regional.Inbound, r request) (reply, error) {
 	out, err := h.answer(ctx, in, &r)
-	if err != nil {
-		return nil, err
-	}
 	out.Now = max(h.clock.Monotonic(), 1)
-	return Encode(out)
+	return out, err
 }
 
 func (h *Hub) answer(ctx context.Context, in regional.Inbound, r *request) (reply, error) {

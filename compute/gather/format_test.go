@@ -8,11 +8,12 @@ import (
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/codec"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/scope/call"
 )
 
 type exchange struct {
-	Request request
-	Reply   reply
+	Request Request
+	Reply   Reply
 }
 
 // sample is a call of gather.1. Gob would drop a renamed field without an error.
@@ -22,12 +23,12 @@ func TestSampleOfVersion1(t *testing.T) {
 	t.Parallel()
 	at := fabric.Checkpoint{Done: clock.Vector{{Origin: 1, Time: 2}}, Pending: []fabric.MessageRun{{Stamp: clock.Stamp{Time: 2, Origin: 1}, First: 3, Last: 4}}}
 	m := message{codec.Message{Key: []byte("k"), EventTime: 5, Due: 6, Properties: []byte("{}"), Payload: []byte("7"), JSON: true}, 2, 3, 4}
-	want := exchange{request{Source{"in", "p", "s1of2", 0}, opAcknowledge, &at, []clock.Origin{8}, 9, AdvanceClock, tail{1, 10}},
-		reply{true, at, 11, []page{{1, "fra", []message{m}, position{2, 4, 4}, true, true}}, tail{1, 12}}}
+	want := exchange{Request{Source{"in", "p", "s1of2", 0}, opAcknowledge, &at, []clock.Origin{8}, 9, AdvanceClock, streamEnd{1, 10}},
+		Reply{true, at, 11, []page{{1, "fra", []message{m}, position{2, 4, 4}, true, true}}, streamEnd{1, 12}}}
 	var got exchange
 	data, err := base64.StdEncoding.DecodeString(sample)
 	if err == nil {
-		err = decode(data, &got)
+		got, err = call.Gob[exchange]().Decode(data)
 	}
 	if err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v, want %+v: %v", got, want, err)

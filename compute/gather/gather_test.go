@@ -42,8 +42,13 @@ func withShards(t *testing.T, test func(*shards)) {
 		s := &shards{T: t, fabrics: map[string]*fabric.Fabric{}}
 		s.config = gather.Config{Source: gather.Source{Stream: "in", Subscription: "p", Gatherer: "s1of3"}, Shards: region.ShardsWith("s1of3"),
 			Call: func(ctx context.Context, shard string, request []byte) ([]byte, error) {
-				return gather.Server{Fabric: s.fabrics[shard], AwaitCopy: func(context.Context, clock.Vector) error { return nil },
-					Wanted: func(properties []byte) bool { return len(properties) == 0 }}.Serve(ctx, request)
+				q, _ := gather.Call.Request.Decode(request) // the reader has encoded it
+				reply, err := gather.Server{Fabric: s.fabrics[shard], AwaitCopy: func(context.Context, clock.Vector) error { return nil },
+					Wanted: func(properties []byte) bool { return len(properties) == 0 }}.Serve(ctx, q)
+				if err != nil {
+					return nil, err
+				}
+				return gather.Call.Reply.Encode(reply)
 			}}
 		for _, name := range s.config.Shards {
 			f, err := fabric.Open(fabric.Config{Name: name, DB: memory.New(memory.Options{}), Env: env.Real(), Options: fabric.Options{Number: 1}})

@@ -12,7 +12,9 @@ import (
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/backoff"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/scope/tail"
 	"github.com/selvedge-db/selvedge/stream/delivery"
 	"github.com/selvedge-db/selvedge/stream/subscription"
 )
@@ -134,20 +136,17 @@ func (s *shard) checkpoint(of func(*lane) position) (c fabric.Checkpoint) {
 	return c
 }
 
-func (r *Reader) call(ctx context.Context, shard string, q request) (answer reply, err error) {
+func (r *Reader) call(ctx context.Context, shard string, q Request) (answer Reply, err error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	q.Source = r.Source
-	body, err := encode(&q)
-	if err == nil {
-		body, err = r.Call(ctx, shard, body)
-	}
+	answer, err = Call.Over(q, func(_ string, body []byte) ([]byte, error) { return r.Call(ctx, shard, body) })
 	if err != nil {
 		named := *errcode.From(err)
 		named.Message = "the pipeline waits for the messages of " + shard + ": " + named.Message
 		return answer, &named
 	}
-	return answer, decode(body, &answer)
+	return answer, nil
 }
 
 // Fetch refills the lanes. All messages of the last Take must be handled. omitted reports that positions have passed messages which
@@ -158,10 +157,10 @@ func (r *Reader) Fetch(ctx context.Context, c Clock) (omitted bool, err error) {
 	}
 	r.taken = nil
 	laneBytes := readBytes / len(r.shards)
-	replies, errs := make([]*reply, len(r.shards)), make([]error, len(r.shards))
+	replies, errs := make([]*Reply, len(r.shards)), make([]error, len(r.shards))
 	var calls sync.WaitGroup
 	for i, s := range r.shards {
-		q, due := request{Bytes: laneBytes, Clock: c}, s.changed.Swap(false) || !s.started || c != NoClock
+		q, due := Request{Bytes: laneBytes, Clock: c}, s.changed.Swap(false) || !s.started || c != NoClock
 		for _, l := range s.lanes {
 			due = due || l.more && l.bytes <= laneBytes/2
 		}
@@ -193,7 +192,7 @@ func (r *Reader) Fetch(ctx context.Context, c Clock) (omitted bool, err error) {
 	return omitted, nil
 }
 
-func (r *Reader) enqueue(s *shard, answer *reply) (omitted bool) {
+func (r *Reader) enqueue(s *shard, answer *Reply) (omitted bool) {
 	if s.upto = answer.Upto; !s.started {
 		s.start(&answer.Start)
 	}
@@ -323,25 +322,37 @@ func signal(c chan<- struct{}) {
 	}
 }
 
-// Watch signals wake whenever a shard may have new messages, or cannot be asked. It returns when the context ends.
-func (r *Reader) Watch(ctx context.Context, timers env.Clock, wake chan<- struct{}) {
+// Watch signals wake whenever a shard may have new messages, or cannot be asked. The readers of a stream share
+// their waits. It returns when the context ends.
+func (r *Reader) Watch(ctx context.Context, timers env.Clock, waits *tail.Waits, wake chan<- struct{}) {
 	var watchers sync.WaitGroup
 	defer watchers.Wait()
 	for _, s := range r.shards {
+		w := tail.Watcher[struct{}]{Clock: timers, Waits: waits, Source: r.Stream, Scope: s.name, Tail: r.tailOf(s.name), Pause: busyInterval,
+			Retry: backoff.Policy{Min: retryInterval, Max: retryInterval}}
 		watchers.Go(func() {
-			for seen := (tail{}); ctx.Err() == nil; {
-				answer, err := r.call(ctx, s.name, request{Op: opAwait, Tail: seen})
-				if err != nil || answer.Tail != seen {
-					s.changed.Store(true)
-					signal(wake)
-				}
-				pause := busyInterval
-				if seen = answer.Tail; err != nil {
-					pause = retryInterval
-				}
-				_ = env.Sleep(ctx, timers, pause) // the loop checks the context
-			}
+			w.Run(ctx, func([]tail.Entry[struct{}], bool) {
+				s.changed.Store(true)
+				signal(wake)
+			})
 		})
+	}
+}
+
+// tailOf returns a tail with one entry whenever the end of the stream in a shard has moved.
+func (r *Reader) tailOf(shard string) tail.Tail[struct{}] {
+	var seen streamEnd
+	return func(ctx context.Context, at tail.Request) (tail.Page[struct{}], error) {
+		if at.Position == "" {
+			seen = streamEnd{}
+		}
+		answer, err := r.call(ctx, shard, Request{Op: opAwait, Tail: seen})
+		member := answer.Tail.Member.String()
+		page := tail.Page[struct{}]{Position: member, Quiet: answer.Tail == seen, Member: member, Mark: answer.Tail.Next}
+		if seen = answer.Tail; !page.Quiet {
+			page.Entries = make([]tail.Entry[struct{}], 1)
+		}
+		return page, err
 	}
 }
 
@@ -365,7 +376,7 @@ func (r *Reader) Acknowledge(ctx context.Context, timers env.Clock, awaitCopy fu
 			}
 			calls.Go(func() {
 				if copyErr == nil {
-					if _, err := r.call(ctx, p.StreamID, request{Op: opAcknowledge, Position: &p.Checkpoint}); err == nil {
+					if _, err := r.call(ctx, p.StreamID, Request{Op: opAcknowledge, Position: &p.Checkpoint}); err == nil {
 						sent[i] = text
 						return
 					}

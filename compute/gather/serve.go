@@ -15,12 +15,9 @@
 package gather
 
 import (
-	"bytes"
 	"cmp"
 	"context"
-	"encoding/gob"
 	"slices"
-	"time"
 
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/codec"
@@ -28,18 +25,21 @@ import (
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
+	"github.com/selvedge-db/selvedge/internal/scope/call"
+	"github.com/selvedge-db/selvedge/internal/scope/tail"
+	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/stream"
 	"github.com/selvedge-db/selvedge/stream/delivery"
 	"github.com/selvedge-db/selvedge/stream/partition"
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Method is the RPC method that Server answers. Its number is the version of the gob in requests and replies.
-const Method = "gather.1"
+// Call reaches a Server. The number in its method is the version of the gob.
+var Call = call.Call[Request, Reply]{Method: "gather.1", From: call.AnyLocation, To: call.Region, Shows: region.RowData,
+	Valid:   func(q *Request) bool { return q.Op != opAcknowledge || q.Position != nil },
+	Request: call.Gob[Request](), Reply: call.Gob[Reply]()}
 
 const (
-	// maxWait is shorter than the time for which a move between machines waits for a running call.
-	maxWait = time.Second
 	// messageOverheadBytes is the approximate memory of a message, excluding its contents.
 	messageOverheadBytes = 192
 )
@@ -59,14 +59,15 @@ const (
 	opAcknowledge
 )
 
-type request struct {
+// Request is the request of Call.
+type Request struct {
 	Source
 	Op       operation
 	Position *fabric.Checkpoint // nil in the first read, which begins at the start of the subscription
 	Skip     []clock.Origin     // the lanes that need no more messages
 	Bytes    int                // a lane ends with the message that reaches this size
 	Clock    Clock
-	Tail     tail // opAwait returns when it differs
+	Tail     streamEnd // opAwait returns when it differs
 }
 
 // Clock says whether a read must find out up to what time the shards are complete.
@@ -79,18 +80,19 @@ const (
 	AdvanceClock       // something waits for the time
 )
 
-// tail identifies the end of a stream at one member.
-type tail struct {
+// streamEnd identifies the end of a stream at one member.
+type streamEnd struct {
 	Member clock.Origin
 	Next   uint64
 }
 
-type reply struct {
+// Reply is the reply of Call.
+type Reply struct {
 	Subscribed bool // false until the shard has learnt of the pipeline
 	Start      fabric.Checkpoint
 	Upto       int64 // the member had all messages up to this time, in Unix milliseconds
 	Lanes      []page
-	Tail       tail
+	Tail       streamEnd
 }
 
 // page has the next messages of a lane.
@@ -133,14 +135,6 @@ func positionIn(c *fabric.Checkpoint, origin clock.Origin) position {
 	return position{Time: c.Done.At(origin)}
 }
 
-func encode(content any) ([]byte, error) {
-	var b bytes.Buffer
-	err := gob.NewEncoder(&b).Encode(content)
-	return b.Bytes(), err
-}
-
-func decode(data []byte, into any) error { return gob.NewDecoder(bytes.NewReader(data)).Decode(into) }
-
 // Server answers a Reader at a member of a shard.
 type Server struct {
 	Fabric    *fabric.Fabric
@@ -149,13 +143,7 @@ type Server struct {
 }
 
 // Serve answers one call.
-func (s Server) Serve(ctx context.Context, body []byte) ([]byte, error) {
-	var q request
-	if decode(body, &q) != nil || q.Op == opAcknowledge && q.Position == nil {
-		return nil, errcode.Fail(errcode.BadParameter, "the request for the messages of a shard is malformed")
-	}
-	var r reply
-	var err error
+func (s Server) Serve(ctx context.Context, q Request) (r Reply, err error) {
 	switch q.Op {
 	case opAwait:
 		r.Tail, err = s.await(ctx, &q)
@@ -164,32 +152,29 @@ func (s Server) Serve(ctx context.Context, body []byte) ([]byte, error) {
 	default:
 		r, err = s.read(ctx, &q)
 	}
-	if err != nil {
-		return nil, stream.Translate(err)
-	}
-	return encode(&r)
+	return r, stream.Translate(err)
 }
 
-// await returns the end of the stream once it differs from the caller's, or after maxWait.
-func (s Server) await(ctx context.Context, q *request) (tail, error) {
+// await returns the end of the stream once it differs from the caller's, or after tail.MaxWait.
+func (s Server) await(ctx context.Context, q *Request) (streamEnd, error) {
 	coll, exists := s.Fabric.Collection(q.Stream)
 	if !exists {
-		return tail{}, errcode.Fail(errcode.CollectionNotFound, "the stream %s does not exist", errcode.Quote(q.Stream))
+		return streamEnd{}, errcode.Fail(errcode.CollectionNotFound, "the stream %s does not exist", errcode.Quote(q.Stream))
 	}
 	changed := s.Fabric.Streams().Watch(coll)
-	if t, err := s.tail(coll); err != nil || t != q.Tail {
+	if t, err := s.end(coll); err != nil || t != q.Tail {
 		return t, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, maxWait)
+	ctx, cancel := context.WithTimeout(ctx, tail.MaxWait)
 	defer cancel()
 	select {
 	case <-changed:
 	case <-ctx.Done():
 	}
-	return s.tail(coll)
+	return s.end(coll)
 }
 
-func (s Server) tail(coll *fabric.Collection) (t tail, err error) {
+func (s Server) end(coll *fabric.Collection) (t streamEnd, err error) {
 	t.Member, _ = s.Fabric.Membership()
 	v := s.Fabric.View()
 	_, t.Next, err = v.Bounds(coll)
@@ -197,7 +182,7 @@ func (s Server) tail(coll *fabric.Collection) (t tail, err error) {
 }
 
 // acknowledge moves the start of the subscription. No consumer in the shard owns a partition of it, so the start is its position.
-func (s Server) acknowledge(ctx context.Context, q *request) error {
+func (s Server) acknowledge(ctx context.Context, q *Request) error {
 	sub, err := partition.Lookup(stream.NewLog(s.Fabric, q.Stream, ""), q.Subscription)
 	if err != nil || sub == nil || fabric.CheckpointText(&sub.Start) == fabric.CheckpointText(q.Position) || !q.Position.Done.Dominates(sub.Start.Done) {
 		return err
@@ -212,7 +197,7 @@ func (s Server) acknowledge(ctx context.Context, q *request) error {
 
 // register records the gatherer. It repeats that if the gatherer waits for the watermark, which advances slowly or not at all while a shard
 // is idle.
-func (s Server) register(ctx context.Context, q *request) error {
+func (s Server) register(ctx context.Context, q *Request) error {
 	f := s.Fabric
 	if err := reserved.Ensure(ctx, f, reserved.Gatherers); err != nil {
 		return err
@@ -226,7 +211,7 @@ func (s Server) register(ctx context.Context, q *request) error {
 	return err
 }
 
-func (s Server) read(ctx context.Context, q *request) (r reply, err error) {
+func (s Server) read(ctx context.Context, q *Request) (r Reply, err error) {
 	f, log := s.Fabric, stream.NewLog(s.Fabric, q.Stream, "")
 	if _, exists := f.Collection(q.Stream); !exists {
 		return r, nil

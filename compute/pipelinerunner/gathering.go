@@ -24,8 +24,8 @@ import (
 // others. The state, faults and queued rows know a data subject of another shard by its region.Alias, which an erasure covers too.
 
 // ServeGatherer answers the call of a gathering pipeline at a member of the shard f.
-func ServeGatherer(ctx context.Context, f *fabric.Fabric, awaitCopy func(context.Context, clock.Vector) error, body []byte) ([]byte, error) {
-	return gather.Server{Fabric: f, AwaitCopy: awaitCopy, Wanted: isFinal}.Serve(ctx, body)
+func ServeGatherer(ctx context.Context, f *fabric.Fabric, awaitCopy func(context.Context, clock.Vector) error, q gather.Request) (gather.Reply, error) {
+	return gather.Server{Fabric: f, AwaitCopy: awaitCopy, Wanted: isFinal}.Serve(ctx, q)
 }
 
 // listGathered returns the shards or regions that the pipeline reads, its own first, or nil unless it gathers.
@@ -81,7 +81,7 @@ func (r *pipelineRun) watchShards(ctx context.Context, reader *gather.Reader) {
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	var work sync.WaitGroup
-	work.Go(func() { reader.Watch(ctx, r.Clock, r.wake) })
+	work.Go(func() { reader.Watch(ctx, r.Clock, r.waits, r.wake) })
 	work.Go(func() {
 		reader.Acknowledge(ctx, r.Clock, func(ctx context.Context) error { return r.DB.AwaitSecondCopy(ctx, r.Fabric.Seen()) })
 	})

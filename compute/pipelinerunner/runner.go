@@ -17,6 +17,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/internal/backoff"
+	"github.com/selvedge-db/selvedge/internal/scope/tail"
 	"github.com/selvedge-db/selvedge/internal/waitlock"
 	"github.com/selvedge-db/selvedge/region"
 )
@@ -45,6 +46,7 @@ type Config struct {
 
 	// failures has the errors of the work that runs beside a pipeline's steps, by the pipeline's name and OutboxSuffix, expiredSuffix or unacknowledgedSuffix.
 	failures *sync.Map
+	waits    *tail.Waits // of the pipelines that gather
 }
 
 // retryPolicy returns the delays after which a failed pipeline, or the sender of its sinks' calls, starts again.
@@ -62,7 +64,7 @@ type Runner struct {
 
 // New returns a runner that has not started.
 func New(cfg Config) *Runner {
-	cfg.failures = &sync.Map{}
+	cfg.failures, cfg.waits = &sync.Map{}, new(tail.Waits)
 	r := &Runner{cfg: cfg}
 	r.supervisor = compute.NewSupervisor(compute.SupervisorConfig{Fabric: cfg.Fabric, Definitions: Collection, Tasks: r.tasks, Backoff: retryPolicy(),
 		Clock: cfg.Clock, Log: cfg.Log, Kind: "pipeline"})

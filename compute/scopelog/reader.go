@@ -20,6 +20,7 @@ import (
 	"sync"
 
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/scope/tail"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -38,7 +39,7 @@ type Input struct {
 	Collections []string // nil for all but the system's
 	// Open returns the copy on this machine. It is nil at an outsider.
 	Open func(context.Context) (*fabric.Fabric, error)
-	// Call sends a request to Serve at a member. It is nil for the global collections.
+	// Call carries a request of Call to a member. It is nil for the global collections.
 	Call func(ctx context.Context, request []byte) ([]byte, error)
 }
 
@@ -53,7 +54,7 @@ func (in Input) includes(collection string) bool {
 
 // Request says what the next page should have.
 type Request struct {
-	Wait        bool   // for a change; a member gives up after maxWait
+	Wait        bool   // for a change, for up to tail.MaxWait
 	Documents   bool   // a change has the document, or nil if that is gone. Otherwise it is only good for live.Matcher
 	Scan, After string // the page also has the documents of this collection after this key
 	Estimate    bool   `json:",omitempty"` // fills in Page.Size, except for an outsider
@@ -83,9 +84,8 @@ type Reader struct {
 	Input
 	Position string // empty to begin with the next change
 
-	served bool         // it answers a call
-	core   *fabric.Core // that feed reads
-	feed   *fabric.Feed
+	core *fabric.Core // that feed reads
+	feed *fabric.Feed
 }
 
 // Read returns the next page. After an error, the position is unchanged.
@@ -193,10 +193,7 @@ func (r *Reader) poll(page *Page) error {
 }
 
 func (r *Reader) wait(ctx context.Context, page *Page) (err error) {
-	waiting, cancel := ctx, func() {}
-	if r.served {
-		waiting, cancel = context.WithTimeout(ctx, maxWait)
-	}
+	waiting, cancel := context.WithTimeout(ctx, tail.MaxWait)
 	defer cancel()
 	for err == nil && len(page.Changes) == 0 {
 		if err = r.feed.Wait(waiting); waiting.Err() != nil {

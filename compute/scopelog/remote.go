@@ -9,22 +9,36 @@ import (
 
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/scope/call"
 	"github.com/selvedge-db/selvedge/region"
 )
 
-// Method is the RPC method that Serve answers. Its number is the version of the JSON in calls and pages.
-const Method = "scopelog.1"
+// Call asks a member for a page. The number in its method is the version of the JSON. Without documents, an outsider that may not have
+// rows learns only which collections have changed.
+var Call = call.Call[Query, Page]{Method: "scopelog.1", From: call.AnyLocation, To: call.Region, Shows: region.RowData,
+	ShowsFor: func(q *Query) region.Data {
+		if q.Documents {
+			return region.RowData
+		}
+		return region.AggregateData
+	},
+	Reply: call.Codec[Page]{Encode: func(page Page) ([]byte, error) {
+		reply, err := json.Marshal(page)
+		if len(reply) > maxReplyBytes {
+			return json.Marshal(Page{Gap: true})
+		}
+		return reply, err
+	}},
+}
 
 const (
 	callTimeout = 10 * time.Second
-	// maxWait is how long a member waits for a change.
-	maxWait = time.Second
 	// maxReplyBytes keeps a reply within what the mesh carries. A reader scans again instead of getting a larger transaction.
 	maxReplyBytes = 24 << 20
 )
 
-// call is a Request with the state of its Reader.
-type call struct {
+// Query is a Request with the state of its Reader.
+type Query struct {
 	Request
 	Collections []string
 	Position    string
@@ -33,49 +47,33 @@ type call struct {
 func (r *Reader) ask(ctx context.Context, q Request) (page Page, err error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	body, _ := json.Marshal(call{q, r.Collections, r.Position}) // strings and booleans always encode
-	if body, err = r.Call(ctx, body); err == nil {
-		err = json.Unmarshal(body, &page)
-	}
+	page, err = Call.Over(Query{q, r.Collections, r.Position}, func(_ string, body []byte) ([]byte, error) { return r.Call(ctx, body) })
 	if page.Gap {
 		return Page{}, ErrGap
 	}
 	return page, err
 }
 
-// Serve answers a Reader at another location or replica set. f is this member's copy of the region.
-func Serve(ctx context.Context, f *fabric.Fabric, of region.Region, outsider bool, body []byte) ([]byte, error) {
-	var c call
-	if json.Unmarshal(body, &c) != nil {
-		return nil, errcode.Fail(errcode.BadParameter, "the request for the changes of a region is malformed")
+// Serve answers a Reader at another location or replica set.
+func Serve(ctx context.Context, in call.Inbound, q Query) (Page, error) {
+	rest, isShard := region.CutShard(in.Region)
+	sendsRows := !in.Outsider || isShard && rest == "" && in.MayShow(region.RowData)
+	if !sendsRows && q.Documents {
+		return Page{}, errcode.Fail(errcode.OutsideRegion, "the changes of region %s stay at its locations", in.Region)
 	}
-	rest, isShard := region.CutShard(of.Name)
-	sendsRows := !outsider || isShard && rest == "" && of.Outside == region.Forward
-	if !sendsRows && (c.Documents || !TellsOutsiders(of)) {
-		return nil, errcode.Fail(errcode.OutsideRegion, "the changes of region %s stay at its locations", of.Name)
-	}
-	c.Estimate = c.Estimate && !outsider
-	open := func(context.Context) (*fabric.Fabric, error) { return f, nil }
-	r := Reader{Input: Input{Collections: c.Collections, Open: open}, Position: c.Position, served: true}
-	page, err := r.Read(ctx, c.Request)
+	q.Estimate = q.Estimate && !in.Outsider
+	open := func(context.Context) (*fabric.Fabric, error) { return in.Fabric, nil }
+	r := Reader{Input: Input{Collections: q.Collections, Open: open}, Position: q.Position}
+	page, err := r.Read(ctx, q.Request)
 	switch {
 	case errors.Is(err, ErrGap):
 		page = Page{Gap: true}
 	case err != nil: // its text may quote a key
-		return nil, errcode.Fail(errcode.RegionUnreachable, "a member cannot read the changes of region %s: %s", of.Name, errcode.From(err).Code)
+		return Page{}, errcode.Fail(errcode.RegionUnreachable, "a member cannot read the changes of region %s: %s", in.Region, errcode.From(err).Code)
 	case !sendsRows:
 		page.Changes = collectionsOf(page.Changes)
 	}
-	reply, err := json.Marshal(page)
-	if len(reply) > maxReplyBytes {
-		return json.Marshal(Page{Gap: true})
-	}
-	return reply, err
-}
-
-// TellsOutsiders reports whether other locations may learn that a collection has changed in a region.
-func TellsOutsiders(r region.Region) bool {
-	return r.Outside == region.Forward || r.Outside == region.Aggregates
+	return page, nil
 }
 
 // collectionsOf returns one change without key and contents for each changed collection.

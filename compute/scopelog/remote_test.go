@@ -11,10 +11,21 @@ import (
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/scope/call"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/store/kv/memory"
 	"github.com/selvedge-db/selvedge/value"
 )
+
+// registry is a location with one region and one call.
+type registry struct {
+	call.Endpoint
+	info call.Info
+}
+
+func (r *registry) Register(e call.Endpoint)              { r.Endpoint = e }
+func (r *registry) List(_, _ string) ([]call.Info, error) { return []call.Info{r.info}, nil }
+func (r *registry) URLs(call.Ref) []string                { return nil }
 
 func TestOnlyShardsSendRowsToOutsiders(t *testing.T) {
 	t.Parallel()
@@ -49,7 +60,9 @@ func TestOnlyShardsSendRowsToOutsiders(t *testing.T) {
 		{"eu", region.Forward, `{"Position":"?"}`, `"Gap":true`},
 		{"eu", region.Forward, `[`, string(errcode.BadParameter)},
 	} {
-		reply, err := scopelog.Serve(t.Context(), f, region.Region{Name: c.name, Outside: c.policy}, true, []byte(c.call))
+		member := &registry{info: call.Info{Region: region.Region{Name: c.name, Outside: c.policy}, Member: true}}
+		scopelog.Call.Handle(member, scopelog.Serve)
+		reply, err := member.Serve(t.Context(), call.Inbound{Ref: call.Ref{Region: c.name}, Fabric: f, From: "syd", Outsider: true, Body: []byte(c.call)})
 		if err != nil {
 			reply = []byte(errcode.From(err).Code)
 		}

@@ -8,6 +8,7 @@ import (
 	"github.com/selvedge-db/selvedge/compute/live"
 	"github.com/selvedge-db/selvedge/internal/backoff"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/scope/tail"
 )
 
 // batchInterval is the pause between the pages of a busy scope. It is far below the cooldown of a live query, and saves a wake-up per commit.
@@ -111,30 +112,28 @@ func (w *Watch) signal() {
 
 func (f *follower) run(ctx context.Context, clock env.Clock, in Input) {
 	reader := &Reader{Input: in}
-	for failures := 0; ctx.Err() == nil; {
-		begins, askedAt := reader.Position == "", clock.Monotonic()
-		page, err := reader.Read(ctx, Request{Wait: !begins})
-		f.dispatch(page.Changes, begins || err != nil)
-		pause := batchInterval
-		if err != nil {
-			failures++
-			reader, pause = &Reader{Input: in}, backoff.Policy{Min: 50 * time.Millisecond, Max: 5 * time.Second}.Delay(failures)
-		} else if !begins {
-			failures = 0
+	read := func(ctx context.Context, at tail.Request) (tail.Page[Change], error) {
+		if at.Position == "" {
+			reader = &Reader{Input: in}
 		}
-		if err != nil || len(page.Changes) > 0 && page.Order >= page.Newest && clock.Monotonic()-askedAt < batchInterval {
-			_ = env.Sleep(ctx, clock, pause) // the loop checks the context
+		page, err := reader.Read(ctx, Request{Wait: at.Wait})
+		out := tail.Page[Change]{Position: page.Position, More: page.Order < page.Newest && len(page.Changes) > 0}
+		for _, c := range page.Changes {
+			out.Entries = append(out.Entries, tail.Entry[Change]{Item: c})
 		}
+		return out, err
 	}
+	tail.Watcher[Change]{Clock: clock, Tail: read, Pause: batchInterval, Retry: backoff.Policy{Min: 50 * time.Millisecond, Max: 5 * time.Second}}.Run(ctx, f.dispatch)
 }
 
-func (f *follower) dispatch(changes []Change, missed bool) {
+func (f *follower) dispatch(changes []tail.Entry[Change], missed bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if missed {
 		f.matcher.ForEach((*Watch).signal)
 	}
-	for _, c := range changes {
+	for i := range changes {
+		c := &changes[i].Item
 		f.matcher.Match(&live.Change{Collection: c.Collection, Key: c.Key, Before: c.Before, After: c.Document, BeforeUnknown: c.Before == nil}, (*Watch).signal)
 	}
 }

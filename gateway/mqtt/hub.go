@@ -8,8 +8,8 @@ import (
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/mqttstore"
-	"github.com/selvedge-db/selvedge/api/regionfeed"
 	"github.com/selvedge-db/selvedge/internal/env"
+	scopetail "github.com/selvedge-db/selvedge/internal/scope/tail"
 )
 
 // hub holds the state that the connections to one fabric share. It stops when the last of them closes.
@@ -78,7 +78,7 @@ func (h *hub) watchStreams(clock env.Clock, regions *api.RegionCaller) {
 			h.wakeSenders()
 		}
 		if placed { // regions announce no change
-			waitFor(h.ctx, clock, regionfeed.RefreshInterval, changed)
+			waitFor(h.ctx, clock, scopetail.RefreshInterval, changed)
 			continue
 		}
 		select {

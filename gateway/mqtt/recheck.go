@@ -5,15 +5,15 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/api/mqttstore"
-	"github.com/selvedge-db/selvedge/api/regionfeed"
+	scopetail "github.com/selvedge-db/selvedge/internal/scope/tail"
 )
 
 // The messages of a part can wait at the connection while their region erases them. So before the connection writes one that it has
-// held for regionfeed.MaxHold, it asks the part which are gone. Both ends number the messages of a part from 1.
+// held for scopetail.MaxHold, it asks the part which are gone. Both ends number the messages of a part from 1.
 
 // isOverdue reports whether the part must confirm the message of a flight before it is written.
 func (f *flight) isOverdue(now time.Duration) bool {
-	return f.part != nil && now > max(f.arrivedAt, f.part.recheckedAt)+regionfeed.MaxHold
+	return f.part != nil && now > max(f.arrivedAt, f.part.recheckedAt)+scopetail.MaxHold
 }
 
 // recheck asks a part which of its unwritten messages are gone.
@@ -30,7 +30,7 @@ func (s *sender) recheck(p *part) error {
 	} else if err != nil {
 		return err
 	}
-	p.gone, p.recheckedAt = p.state().lastGone, regionfeed.AnsweredAt(asked, clock.Monotonic())
+	p.gone, p.recheckedAt = p.state().lastGone, scopetail.AnsweredAt(asked, clock.Monotonic())
 	return nil
 }
 

@@ -1,6 +1,7 @@
 package settest
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -11,9 +12,9 @@ import (
 
 	"github.com/selvedge-db/selvedge/compute/scopelog"
 	"github.com/selvedge-db/selvedge/fabric/regionschema"
+	"github.com/selvedge-db/selvedge/internal/scope/call"
 	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/internal/testplanet"
-	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -70,10 +71,12 @@ func (s spreadShop) repeatRemovals() {
 func (s spreadShop) estimateShard() {
 	shard, err := s.Fixture.Owner("fra").Fabric(tenant, "shop.s2of2")
 	s.Must(err)
+	var q scopelog.Query
+	s.Must(json.Unmarshal([]byte(`{"Estimate": true, "Collections": ["calls"]}`), &q))
 	for _, outsider := range []bool{false, true} {
-		page, err := scopelog.Serve(s.Ctx(), shard, region.Region{Name: "s2of2", Outside: region.Forward}, outsider, []byte(`{"Estimate": true, "Collections": ["calls"]}`))
-		if err != nil || strings.Contains(string(page), `"Size":`) == outsider {
-			s.Errorf("outsider %t: %s, %v", outsider, page, err)
+		page, err := scopelog.Serve(s.Ctx(), call.Inbound{Ref: call.Ref{Region: "s2of2"}, Fabric: shard, Outsider: outsider}, q)
+		if reply, _ := scopelog.Call.Reply.Encode(page); err != nil || strings.Contains(string(reply), `"Size":`) == outsider {
+			s.Errorf("outsider %t: %s, %v", outsider, reply, err)
 		}
 	}
 }

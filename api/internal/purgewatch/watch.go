@@ -15,10 +15,10 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/api/regional"
-	"github.com/selvedge-db/selvedge/api/regionfeed"
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/scope/tail"
 )
 
 // ErrPurged says that a scope was purged or dropped after a result had begun.
@@ -130,5 +130,5 @@ func (r *regionState) record(a Answer, now time.Duration) {
 			r.endedAt = max(r.endedAt, r.answeredAt)
 		}
 	}
-	r.last, r.answeredAt = a, regionfeed.AnsweredAt(r.askedAt, now)
+	r.last, r.answeredAt = a, tail.AnsweredAt(r.askedAt, now)
 }

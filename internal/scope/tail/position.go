@@ -1,4 +1,4 @@
-package regionfeed
+package tail
 
 import (
 	"maps"
@@ -42,15 +42,4 @@ func (p Position) String() string {
 		text = append(append(append(text, name...), ':'), p[name]...)
 	}
 	return string(text)
-}
-
-// Qualify adds the name of its region to a lease or a partition.
-func Qualify(region, id string) string { return region + "/" + id }
-
-// Unqualify is the inverse of Qualify. The region is empty for any other id.
-func Unqualify(text string) (region, id string) {
-	if region, id, ok := strings.Cut(text, "/"); ok {
-		return region, id
-	}
-	return "", text
 }
