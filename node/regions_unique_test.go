@@ -239,3 +239,22 @@ func TestSpanningPromisesOnMachines(t *testing.T) {
 		}
 	})
 }
+
+func TestShardTellsNoKeyAgainstItsPolicy(t *testing.T) {
+	testnet.Run(t, func(t *testing.T) {
+		f := createRegionFabric(startRegionPlanet(t), "closedshard",
+			client.Region{Name: "s1of2", Locations: []string{"fra"}, Outside: "forward"}, client.Region{Name: "s2of2", Locations: []string{"lon"}, Outside: "forward"})
+		sendAtFra(f, "POST", "/collection", `{"name":"users",`+twoShards+`,`+uniqueEmail+`}`)
+		awaitRead(f, "fra", "/collection/users/properties", activeState)
+		holder := keyInShard(1, "ana")
+		sendAtFra(f, "POST", "/document/users", `{"_key":"`+holder+`","email":"a"}`)
+		for _, policy := range []string{"forward", "refuse"} {
+			sendAtFra(f, "PATCH", "/regions/s1of2", `{"outside":"`+policy+`"}`)
+			f.awaitReplication()
+			refusal := f.expectStatus(409, "lon", "POST", "/document/users", `{"_key":"`+keyInShard(2, "bob")+`","email":"a"}`).body
+			if strings.Contains(refusal, holder) != (policy == "forward") {
+				t.Errorf("under %s: %s", policy, refusal)
+			}
+		}
+	})
+}

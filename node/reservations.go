@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 
 	"github.com/selvedge-db/selvedge/api"
@@ -51,23 +52,37 @@ func (p scopePeers) Schema() *schema.Schema {
 	return parent.fabric.Schema()
 }
 
-// reservationCall carries hashes of values, and says which keys exist. The sender of a key checks that it may leave its region.
+// reservationCall carries hashes of values, and says which keys exist. Keys themselves travel only if the policy of their region releases rows.
 var reservationCall = call.Call[spanning.Request, spanning.Reply]{Method: spanning.Method, From: call.AnyLocation, To: call.Region | call.Parent, Shows: region.HashData}
 
 // Call implements fabric.Peers.
-func (p scopePeers) Call(ctx context.Context, c *spanning.Call) spanning.Reply {
+func (p scopePeers) Call(ctx context.Context, c *spanning.Call) (reply spanning.Reply) {
 	n, ref, location := p.directory.node, p.own, c.Location
 	if ref.Region = c.Target; ref.Region == "" && location == "" {
 		location = n.cfg.Location.Name // every location has the parent
 	}
+	var err error
 	if f := p.local(ctx, ref); f != nil && c.Location == "" {
-		reply, err := fabric.Reservations{Fabric: f}.Serve(ctx, &c.Request)
-		reply.Err = err
-		return reply
+		if reply, err = (fabric.Reservations{Fabric: f}).Serve(ctx, &c.Request); hasKeys(reply) {
+			policy, _ := p.Policy(ref.Region) // an unknown one releases no rows
+			hideKeys(reply, policy)
+		}
+	} else {
+		reply, err = reservationCall.SendAt(ctx, p.directory, location, ref, c.Request)
 	}
-	reply, err := reservationCall.SendAt(ctx, p.directory, location, ref, c.Request)
 	reply.Err = err
 	return reply
+}
+
+func hasKeys(reply spanning.Reply) bool {
+	return slices.ContainsFunc(reply.Items, func(item spanning.Item) bool { return item.Key != "" })
+}
+
+// hideKeys also applies to a member's call, because the key goes into an error, whose client may be at any location.
+func hideKeys(reply spanning.Reply, policy region.Policy) {
+	for i := 0; i < len(reply.Items) && !policy.Releases(region.RowData); i++ {
+		reply.Items[i].Key = ""
+	}
 }
 
 // local returns a scope that this location holds on its only machine, or nil. A call to it needs no encoding.
@@ -86,7 +101,9 @@ func (p scopePeers) local(ctx context.Context, ref regional.Ref) *fabric.Fabric 
 }
 
 func serveReservations(ctx context.Context, in call.Inbound, request spanning.Request) (spanning.Reply, error) {
-	return fabric.Reservations{Fabric: in.Fabric}.Serve(ctx, &request)
+	reply, err := fabric.Reservations{Fabric: in.Fabric}.Serve(ctx, &request)
+	hideKeys(reply, in.Info.Outside)
+	return reply, err
 }
 
 func startReservations(h *hosted) (stop func()) {
