@@ -178,7 +178,7 @@ func (b BatchedQueries) regionsOf(ctx context.Context, placed *PlacedRows, t *ba
 			return nil, err
 		}
 		info, _ := s.Scopes.Find(c, name) // CheckPolicy has found it
-		if len(names) > 1 && info.Outside != region.Forward && (strings.Contains(t.Text, `'`+name+":") || strings.Contains(t.Text+t.Bind, `"`+name+":")) {
+		if len(names) > 1 && !info.Releases(region.RowData) && (strings.Contains(t.Text, `'`+name+":") || strings.Contains(t.Text+t.Bind, `"`+name+":")) {
 			return nil, batched.Refuse("it would take keys of region %s to other regions: run it in each region, with the header %s", name, region.Header)
 		}
 	}

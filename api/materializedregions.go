@@ -77,7 +77,7 @@ func checkViewPolicies(ctx context.Context, s *Service, c *Call, text string) er
 	named, _ = scope.ResolveViews(c.Fabric, named)
 	for _, info := range coordinator.Regions {
 		placed := scopeLogs{s, c}.placedIn(info.Name, named)
-		if err == nil && route != nil && !info.Member && info.Outside != region.Forward && routeAsks(route, info.Name, placed) {
+		if err == nil && route != nil && !info.Member && !info.Releases(region.RowData) && routeAsks(route, info.Name, placed) {
 			err = checkOutsiderParts(ctx, route, info, request)
 		}
 	}

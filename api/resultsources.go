@@ -93,7 +93,7 @@ func (r resultSources) check(ctx context.Context, s *Service, c *Call, secretIDs
 	rc := s.Scopes.Caller(c)
 	for _, name := range r.names {
 		info, err := s.Scopes.Find(rc.call, name)
-		if err == nil && !rc.mayRead(info) && (info.Outside != region.Aggregates || !slices.Contains(r.aggregated, name)) {
+		if err == nil && !rc.mayRead(info) && (!info.Releases(region.AggregateData) || !slices.Contains(r.aggregated, name)) {
 			return nil, resultNotKept("the policy of region " + name + " keeps it from this location")
 		}
 	}

@@ -48,7 +48,7 @@ func (k Continuations) CheckPolicy(c *Call, scope string) error {
 	}
 	s := &k.service.Scopes
 	info, err := s.Find(c, scope)
-	if err == nil && info.Outside != region.Forward && s.leavesRegion(c, info) {
+	if err == nil && !info.Releases(region.RowData) && s.leavesRegion(c, info) {
 		return s.OutsideError(c, info)
 	}
 	return err

@@ -215,7 +215,7 @@ func (s scopeRouter) readObject() (value.Value, error) {
 
 // mayLeaveRegion reports whether a policy lets the reply to an operation pass through a location outside the region.
 func mayLeaveRegion(policy region.Policy, op *operation.Spec) bool {
-	return policy == region.Forward || policy == region.Aggregates && op.Regional == operation.ByHeaderCount
+	return policy.Releases(region.RowData) || policy.Releases(region.AggregateData) && op.Regional == operation.ByHeaderCount
 }
 
 // applyPolicy decides where a request for Envelope.Region runs. A member decides again for a forwarded request, by its own copy of the policy.
@@ -228,13 +228,13 @@ func (s scopeRouter) applyPolicy() error {
 	}
 	r.scope.region, r.scope.global = info.Name, false
 	alreadyForwarded, replyLeaves := e.Routing.RegionChosen, e.Routing.Outsider || s.leavesRegion(c, info)
-	if replyLeaves && r.Operation.Regional == operation.ByLiveQuery && (info.Outside == region.Forward || info.Outside == region.Aggregates) {
+	if replyLeaves && r.Operation.Regional == operation.ByLiveQuery && info.Releases(region.AggregateData) {
 		c.onlyRegion, e.Region = info.Name, ""
 		return nil
 	}
 	if replyLeaves && !mayLeaveRegion(info.Outside, r.Operation) {
 		isNewQuery := r.Operation.Regional == operation.ByQuery && !alreadyForwarded && r.Target.Lease == "" && r.Envelope.Routing.Redirect == ""
-		if info.Outside != region.Aggregates || !isNewQuery {
+		if !info.Releases(region.AggregateData) || !isNewQuery {
 			return s.OutsideError(c, info)
 		}
 		c.onlyRegion, e.Region = info.Name, "" // coordinate the query here, so that only aggregates leave the region
@@ -332,7 +332,7 @@ func (s scopeRouter) mayRelay() bool {
 	c := s.request.Call
 	regions, err := s.list(c.Tenant, c.FabricName)
 	return s.request.Operation.Regional == operation.InParent || parentName(c.FabricName) != c.FabricName || // the fabric is itself a region
-		err == nil && !slices.ContainsFunc(regions, func(info regional.Info) bool { return info.Outside != region.Forward })
+		err == nil && !slices.ContainsFunc(regions, func(info regional.Info) bool { return !info.Releases(region.RowData) })
 }
 
 // toMember returns the *Elsewhere for the request's region, or its refusal.

@@ -313,7 +313,7 @@ func (s *Scopes) checkNoEdgesElsewhere(ctx context.Context, c *Call, collection 
 		u.Scanned = map[string][]string{collection: nil}
 		var unreadable []string
 		for _, info := range u.Regions {
-			if info.Member || info.Outside == region.Forward && own.Outside == region.Forward {
+			if info.Member || info.Releases(region.RowData) && own.Releases(region.RowData) {
 				u.Scanned[collection] = append(u.Scanned[collection], info.Name)
 			} else {
 				unreadable = append(unreadable, info.Name)

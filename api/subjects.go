@@ -40,7 +40,7 @@ func (s Subjects) move(ctx context.Context, method, subject, to, id string) (val
 	if err == nil {
 		err = s.check(subject)
 	}
-	if err == nil && source.Outside != region.Forward {
+	if err == nil && !source.Releases(region.RowData) {
 		err = s.requireAdmin("the region's policy restricts moving data out of it")
 	}
 	if err == nil {

@@ -107,7 +107,7 @@ func (ts *regionTables) load(ctx context.Context, c *Client) (*regionTable, erro
 		urls := slices.DeleteFunc(r.URLs, func(u string) bool { return !isUsableFrom(k.at, u) })
 		members, err := parseLocations(strings.Join(urls, ","))
 		// A region needs no route if the answering location stores it, or forwards its requests and Config.Regional is off.
-		if err != nil || r.Member || r.Outside == region.Forward && !c.cfg.Regional {
+		if err != nil || r.Member || r.Outside.Releases(region.RowData) && !c.cfg.Regional {
 			continue
 		}
 		if before != nil && before.members[r.Name].sameAs(members) {

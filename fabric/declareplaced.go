@@ -176,7 +176,7 @@ func keepsAllRows(peers Peers, p *region.Placement) bool {
 	names = slices.DeleteFunc(names, func(name string) bool { return !p.Includes(name) || region.ShardsWith(name) != nil })
 	return len(names) > 0 && !slices.ContainsFunc(names, func(name string) bool {
 		policy, _ := peers.Policy(name)
-		return policy == region.Forward
+		return policy.Releases(region.RowData)
 	})
 }
 

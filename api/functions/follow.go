@@ -66,7 +66,7 @@ func (f Verbs) follow(ctx context.Context, c *api.Call, j *job) (out outcome, er
 		if err := f.move(c, j.Routing); err != nil {
 			return out, err
 		}
-		if info, err := f.service.Scopes.Find(c, scope); out.Restart.ForScan || err == nil && info.Outside != region.Forward {
+		if info, err := f.service.Scopes.Find(c, scope); out.Restart.ForScan || err == nil && !info.Releases(region.RowData) {
 			needsOthers = true
 		}
 		scope = out.Restart.Scope

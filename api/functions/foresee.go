@@ -149,7 +149,7 @@ func (f Verbs) checkGlobalWrite(c *api.Call, d *DeployRequest, collection string
 	}
 	if p := scope.Placement(c.Fabric, d.Stream); p != nil {
 		for _, info := range f.service.Scopes.Resolver(c).Regions {
-			if p.Includes(info.Name) && info.Outside != region.Forward {
+			if p.Includes(info.Name) && !info.Releases(region.RowData) {
 				return policyError(info.Name, describeWrite(collection, ""))
 			}
 		}

@@ -71,13 +71,13 @@ func (f Verbs) serveMigration(ctx context.Context, in regional.Inbound) ([]byte,
 		reply.Progress, err = Migrations{f.service, c}.runner(nil).Serve(ctx, r.Task)
 		return false, err
 	})
-	if err != nil && in.Outsider && info.Outside != region.Forward {
+	if err != nil && in.Outsider && !info.Releases(region.RowData) {
 		return nil, api.Fail(api.AsError(err).Code, "the details may show rows, which the region's policy forbids here: apply at %s to see them", f.service.Local().Name)
 	}
 	if err != nil {
 		return nil, api.AsError(err)
 	}
-	if in.Outsider && cmp.Or(info.Outside, region.Refuse) == region.Refuse {
+	if in.Outsider && !info.Releases(region.AggregateData) {
 		reply.Progress.Rows = 0
 	}
 	return json.Marshal(reply)
@@ -97,7 +97,7 @@ func (m Migrations) CheckScopes(ctx context.Context, text string) error {
 		return nil
 	}
 	for _, name := range plan.Regions {
-		if info, err := m.Service.Scopes.Find(m.Call, name); err == nil && info.Outside != region.Forward {
+		if info, err := m.Service.Scopes.Find(m.Call, name); err == nil && !info.Releases(region.RowData) {
 			return api.Fail(api.BadParameter, "it reads region %s, whose policy forbids it to write the global %q", name, f.WritesGlobal)
 		}
 	}

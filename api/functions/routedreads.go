@@ -228,7 +228,7 @@ func (r *router) runQuery(q *api.QueryRequest, f api.QueryFootprint) (b api.Batc
 // firstRestrictedRegion stands in for the region of a refusal that concerns several.
 func (r *router) firstRestrictedRegion() string {
 	for _, info := range r.host.service.Scopes.Resolver(r.parent()).Regions {
-		if info.Name != r.here && info.Outside != region.Forward {
+		if info.Name != r.here && !info.Releases(region.RowData) {
 			return info.Name
 		}
 	}

@@ -301,7 +301,7 @@ func (r *router) write(target, collection string, p *region.Placement) error {
 		if err != nil {
 			return err
 		}
-		if info.Outside != region.Forward {
+		if !info.Releases(region.RowData) {
 			return r.refuse(policyError(info.Name, describeWrite(collection, target)))
 		}
 	}
@@ -358,7 +358,7 @@ func (r *router) restrictedEarlierRead(target string) (string, error) {
 		if err != nil {
 			return "", err
 		}
-		if name != target && info.Outside != region.Forward {
+		if name != target && !info.Releases(region.RowData) {
 			return name, nil
 		}
 	}

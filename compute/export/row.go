@@ -98,11 +98,11 @@ func (c Content) Check(r region.Region, target string) error {
 	var advice string
 	firstPrivate := slices.IndexFunc(c.GroupBy, func(field string) bool { return !slices.Contains(r.Public, field) })
 	switch {
-	case r.Outside == region.Forward:
+	case r.Releases(region.RowData):
 		return nil
 	case !c.AggregatesOnly:
 		advice = "set the policy forward; under aggregates only a pipeline's count, sum and avg leave, from tumbling or hopping windows of time that are grouped by public fields"
-	case r.Outside != region.Aggregates:
+	case !r.Releases(region.AggregateData):
 		advice = "set the policy aggregates"
 	case firstPrivate >= 0:
 		advice = fmt.Sprintf("declare the field %s public: `selvedge region update %s --public %s`", c.GroupBy[firstPrivate], r.Name,

@@ -53,7 +53,7 @@ func (sc Scope) checkAcrossRegions(f *fabric.Fabric, regions []region.Region, in
 		return refuse("of a pipeline cannot change: %s", redeploy)
 	}
 	for _, r := range regions {
-		if input.Includes(r.Name) && r.Outside != region.Forward {
+		if input.Includes(r.Name) && !r.Releases(region.RowData) {
 			return errcode.Fail(errcode.WrongScope, "region %s has the policy %s, and @App:acrossRegions takes its events to another region: set the policy forward; under aggregates, %s",
 				r.Name, r.Outside, addUpAdvice)
 		}

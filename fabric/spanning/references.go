@@ -190,7 +190,7 @@ func (a Asker) locate(r Reference, op Op) (home string, v Verdict, err error) {
 	policy, err := a.Directory.Policy(home)
 	if policy == "" {
 		v.Refusal = NoSuchParent
-	} else if policy != region.Forward {
+	} else if !policy.Releases(region.RowData) {
 		v.Closed = home
 		v.Refusal = "which belongs to region " + home + ", whose policy forbids references from outside: store both documents there, or set its policy to forward"
 	}
@@ -261,7 +261,7 @@ func (a Asker) ask(r Request, searches []*Search, then func() Step) Step {
 	}
 	for _, s := range searches {
 		item := Item{Key: s.Key}
-		if s.Key != "" && policyOf(a.Scope) != region.Forward { // the policy has changed, and keys may no longer leave
+		if s.Key != "" && !policyOf(a.Scope).Releases(region.RowData) { // the policy has changed, and keys may no longer leave
 			item = Item{Token: RowToken(s.Collection.Name, s.Key)}
 		}
 		for _, scope := range s.Scopes {

@@ -43,7 +43,7 @@ const goodTable = `
 | folder | may import |
 |---|---|
 | value, clock, store | nothing |
-| crdt | value clock |
+| crdt | value clock region |
 | a1, a2, a3, a4, a5, a6, a7 | value |
 
 | library | where | why |
@@ -94,6 +94,9 @@ func TestEachRuleBites(t *testing.T) {
 		{"disk", "store/x.go", `import "os"` + "\nfunc f() { os.Open(\"\") }", "calls"},
 		{"panic", "store/x.go", "func f() { panic(1) }", "calls"},
 		{"init", "store/x.go", "func init() {}", "calls"},
+		{"policy compared", "crdt/x.go", `import "` + Module + `/region"` + "\nfunc f(p region.Policy) bool { return p != region.Forward }", "policy"},
+		{"policy in a case", "crdt/x.go", `import "` + Module + `/region"` + "\nfunc f(p region.Policy) { switch p { case region.Refuse: } }", "policy"},
+		{"policy as a value", "crdt/x.go", `import "` + Module + `/region"` + "\nfunc f() region.Policy { return region.Forward }", ""},
 		{"leftover", "store/x.go", "// TO" + "DO later.\nfunc f() {}", "comments"},
 		{"unfinished", "store/x.go", `var s = "not ` + `implemented"`, "comments"},
 		{"goroutine", "value/x.go", "func f() { go f() }", "state"},
