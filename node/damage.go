@@ -9,6 +9,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/location/datafolder"
 	"github.com/selvedge-db/selvedge/store/kv"
 	"github.com/selvedge-db/selvedge/store/kv/pebble"
 )
@@ -17,8 +18,7 @@ const (
 	// scrubInterval is the time between two checks of all SSTables. The first check runs at startup.
 	scrubInterval = 24 * time.Hour
 
-	damageAdvice = "restore a backup, or replace the location with one that copies the data from the others"
-	damageReason = "a file of the store is damaged, and requests that need it fail: " + damageAdvice
+	damageReason = "a file of the store is damaged, and requests that need it fail: " + datafolder.DamageAdvice
 )
 
 // damageWatch finds and reports damage in the store of a location.
@@ -28,7 +28,7 @@ type damageWatch struct{ node *Node }
 func (w damageWatch) report(damage pebble.Damage) {
 	n := w.node
 	n.log.Error(damageReason, "file", damage.File, "error", damage.Err.Error()) // the error itself would print its stack
-	n.note(api.EventError, "corruption", "", "file %s of the store is damaged: %s", damage.File, damageAdvice)
+	n.note(api.EventError, "corruption", "", "file %s of the store is damaged: %s", damage.File, datafolder.DamageAdvice)
 }
 
 // reportDiscarded reports what opening the store has dropped.
@@ -61,9 +61,9 @@ func scrub(ctx context.Context, db *pebble.DB, clock env.Clock, log *slog.Logger
 func adviseOnDamage(err error, data string) error {
 	switch {
 	case errors.Is(err, pebble.ErrLogDamaged):
-		return fmt.Errorf("%w; starting would lose acknowledged writes: %s, or accept the loss with `selvedge restore %s --data NEW --discard-damaged-log`", err, damageAdvice, data)
+		return fmt.Errorf("%w; starting would lose acknowledged writes: %s, or accept the loss with `selvedge restore %s --data NEW --discard-damaged-log`", err, datafolder.DamageAdvice, data)
 	case errors.Is(err, kv.ErrCorrupt):
-		return fmt.Errorf("%w; %s", err, damageAdvice)
+		return fmt.Errorf("%w; %s", err, datafolder.DamageAdvice)
 	}
 	return err
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/state"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/env/disk"
+	"github.com/selvedge-db/selvedge/internal/location/membership"
 	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/replication"
@@ -347,7 +348,7 @@ func (d *Dev) startOthers(ctx context.Context) error {
 func (d *Dev) anchor() int {
 	if first := d.Node(d.cfg.Places[0].ID); first != nil {
 		if system := first.fabricByID(registry.SystemID); system != nil {
-			name := anchorOf(system.fabric.Status().Members)
+			name := membership.AnchorOf(system.fabric.Status().Members)
 			return max(0, slices.IndexFunc(d.cfg.Places, func(p mesh.Place) bool { return p.ID == name }))
 		}
 	}

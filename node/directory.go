@@ -3,8 +3,6 @@ package node
 import (
 	"context"
 	"fmt"
-	"slices"
-	"sync/atomic"
 
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/cluster/listing"
@@ -135,7 +133,7 @@ func (n *Node) unlisted(ctx context.Context, old listing.Listing) (listing.Listi
 func (n *Node) toList(l *listing.Listing, old listing.Listing) (self clock.Origin, writes []fabric.Write, err error) {
 	status := n.fabricByID(registry.SystemID).fabric.Status()
 	if old.Generation() > 0 {
-		last, err := n.lastIdentityOfDropped(old)
+		last, err := n.members.LastIdentityOfDropped(old)
 		if err != nil {
 			return 0, nil, err
 		}
@@ -176,82 +174,6 @@ func relist(l, old listing.Listing, known bool) []fabric.Write {
 	metadata := fabric.NewWrite(fabric.Update, directory.FabricsCollection, l.Key, value.Object(value.Member{Name: "metadata", Value: l.Metadata}))
 	metadata.MergeObjects = false
 	return []fabric.Write{add, metadata}
-}
-
-// founding is the time after a fabric's creation in which other locations may turn out to have created it, too.
-type founding struct {
-	creating atomic.Bool // not listed in the directory yet
-	known    atomic.Pointer[[]clock.Origin]
-	since    clock.Stamp // of the listing, when it was first seen; only reconciling uses it
-}
-
-// founders are the locations whose creation of the fabric is taken in here, nil once there can be no others.
-func (f *founding) founders() []clock.Origin {
-	if known := f.known.Load(); known != nil {
-		return *known
-	}
-	return nil
-}
-
-// found lets a fabric take in what other locations have that created it, too. It is false when what is here belongs to
-// none of the creations that still stand.
-//
-// A location that has the listing does not create the fabric. So when every location of the planet has it, and said so after all
-// that it had written to the directory before, there is no creation that is not known here.
-// stable is of the system fabric, from before the listing was read.
-func (h *hosted) found(l listing.Listing, stable clock.Vector) bool {
-	n := h.node
-	reg := *h.registered.Load()
-	members, standing := h.fabric.Status().Members, l.LiveFounders()
-	if h.founding.creating.Load() || len(standing) == 0 { // an earlier version made it, and noted no founders
-		return true
-	}
-	if members.IsZero() { // nobody may be left who could give its data
-		stands := func(o clock.Origin) bool { return slices.Contains(standing, o) }
-		return !l.Dropped[reg.Join.Origin] && (len(reg.Founders) == 0 || slices.ContainsFunc(reg.Founders, stands))
-	}
-	joined := func(o clock.Origin) bool { return members.StateOf(o) != 0 }
-	if !slices.ContainsFunc(standing, joined) {
-		return false
-	}
-	if !reg.Founding {
-		return true
-	}
-	h.meet(l)
-	h.founding.known.Store(&standing)
-	if h.founding.since.IsZero() {
-		h.founding.since = l.Stamp
-	}
-	for o := range l.Founders {
-		if !joined(o) {
-			return true
-		}
-	}
-	if !reg.Joining && (l.HasSoleFounder() || stable.Covers(h.founding.since)) {
-		reg.Founding = false
-		if err := n.registry.Set(reg); err != nil {
-			n.storeFailed(err)
-			return true
-		}
-		h.registered.Store(&reg)
-		h.founding.known.Store(nil)
-		h.runner().Durable()
-	}
-	return true
-}
-
-// meet lets the fabric talk to the locations that have created it, too: they are not among its members yet.
-func (h *hosted) meet(l listing.Listing) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	for _, name := range l.Founders {
-		h.known[name] = true
-	}
-}
-
-// wasDropped tells whether all creations of what a fabric holds here were dropped.
-func (h *hosted) wasDropped() (bool, error) {
-	return h.node.regions.reader().WasDropped(h.reg, h.fabric.Status().Members)
 }
 
 // systemListing has the metadata of the system fabric, when somebody has given it some.

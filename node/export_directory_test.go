@@ -37,7 +37,7 @@ func (n *Node) DamageListing(id string) (repair func() error, err error) {
 
 // EmptySystemFabric leaves the location as it is before the system fabric is copied to it again.
 func (n *Node) EmptySystemFabric() error {
-	return (&replacing{hosted: n.fabricByID(registry.SystemID)}).empty()
+	return n.fabricByID(registry.SystemID).membership.Empty()
 }
 
 // mustRead unwraps a read of the directory, which fails only in a test that damages it.

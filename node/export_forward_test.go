@@ -14,11 +14,11 @@ func HoldCopy(n *Node, tenant, name string) (join func(context.Context) error) {
 	_, allowJoin := n.HoldJoin(tenant, name)
 	return func(ctx context.Context) error {
 		defer allowJoin()
-		regs, err := n.register(nil, registry.Registration{ID: id, Tenant: tenant, Name: name})
+		regs, err := n.members.Register(nil, registry.Registration{ID: id, Tenant: tenant, Name: name})
 		if err != nil {
 			return err
 		}
-		reply, err := n.askToJoin(ctx, regs[0])
+		reply, err := n.members.AskToJoin(ctx, regs[0])
 		if err != nil {
 			return err
 		}

@@ -7,12 +7,13 @@ import (
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/cluster/eviction"
+	"github.com/selvedge-db/selvedge/internal/location/membership"
 	"github.com/selvedge-db/selvedge/internal/location/registry"
 )
 
 // ProbeInterval returns how often the location currently probes the founder, the location that created the cluster.
 func (n *Node) ProbeInterval() time.Duration {
-	_, interval := n.founder.probeTarget()
+	_, interval := n.members.Founder.ProbeTarget()
 	return interval
 }
 
@@ -27,34 +28,36 @@ func (n *Node) EvictUnchecked(ctx context.Context, tenant, name, location string
 	if err != nil {
 		return err
 	}
-	step := evictionStep{eviction.Step{Outcome: eviction.Evicted, Executor: anchorOf(h.fabric.Status().Members)}, mustRead(n.listings())[h.reg.ID]}
-	return (&evictor{node: n, tenant: tenant, request: api.Eviction{Locations: []string{location}}, steps: []evictionStep{step}}).run(ctx)
+	step := membership.EvictionStep{Step: eviction.Step{Outcome: eviction.Evicted, Executor: membership.AnchorOf(h.fabric.Status().Members)}, Fabric: mustRead(n.listings())[h.reg.ID]}
+	e := n.members.NewEvictor(tenant, api.Eviction{Locations: []string{location}})
+	e.Steps = []membership.EvictionStep{step}
+	return e.Run(ctx)
 }
 
 // ReplacePartly begins to evict dead locations so that new ones can take their names. It stops after the first fabric, as a crash would.
 func (n *Node) ReplacePartly(ctx context.Context, locations ...string) error {
-	e := evictor{node: n, request: api.Eviction{Locations: locations, Replace: true}}
-	if err := e.plan(ctx); err != nil {
+	e := n.members.NewEvictor("", api.Eviction{Locations: locations, Replace: true})
+	if err := e.Plan(ctx); err != nil {
 		return err
 	}
-	e.steps = e.steps[:1]
-	return e.run(ctx)
+	e.Steps = e.Steps[:1]
+	return e.Run(ctx)
 }
 
 // EvictWithPause evicts a location from all fabrics, and calls pause before the last step, which is for the system fabric.
 func (n *Node) EvictWithPause(ctx context.Context, location string, pause func()) error {
-	e := evictor{node: n, request: api.Eviction{Locations: []string{location}}}
-	if err := e.plan(ctx); err != nil {
+	e := n.members.NewEvictor("", api.Eviction{Locations: []string{location}})
+	if err := e.Plan(ctx); err != nil {
 		return err
 	}
-	steps, last := e.steps, len(e.steps)-1
-	e.steps = steps[:last]
-	if err := e.run(ctx); err != nil {
+	steps, last := e.Steps, len(e.Steps)-1
+	e.Steps = steps[:last]
+	if err := e.Run(ctx); err != nil {
 		return err
 	}
 	pause()
-	e.steps = steps[last:]
-	return e.run(ctx)
+	e.Steps = steps[last:]
+	return e.Run(ctx)
 }
 
 // PauseDrop blocks the drop of a fabric until resume is called, at the point where the fabric is no longer served but still registered.
@@ -70,6 +73,6 @@ func (n *Node) PauseDrop(tenant, name string) (resume func()) {
 // TryAdopt joins a fabric that the directory assigns to this location, as reconciliation would, and waits for the outcome.
 func (n *Node) TryAdopt(ctx context.Context, tenant, name string) error {
 	l := mustRead(n.latest())[registry.FabricName{Tenant: tenant, Name: name}]
-	comparison{node: n}.adopt(ctx, l)
-	return n.awaitAdopted(ctx, l.ID)
+	n.members.Adopt(ctx, l)
+	return n.members.AwaitAdopted(ctx, l.ID)
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/location/erasure"
 	"github.com/selvedge-db/selvedge/internal/location/local"
+	"github.com/selvedge-db/selvedge/internal/location/membership"
 	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/replication"
@@ -118,15 +119,10 @@ func (n *Node) Hears(location string) bool {
 }
 
 // Reconcile compares what is here with the directory, once, and tells whether nothing was left to do.
-func (n *Node) Reconcile() (settled bool) { return n.reconcileOnce(n.ctx) }
+func (n *Node) Reconcile() (settled bool) { return n.members.ReconcileOnce(n.ctx) }
 
 // Changed counts the changes of fabrics here after which they are compared with the directory.
 func (n *Node) Changed() uint64 { return n.changed.Load() }
-
-// AwaitComparison waits as a location does between two comparisons.
-func AwaitComparison(ctx context.Context, c env.Clock, fabrics int, settled bool, random uint64, hint <-chan struct{}, changed func() bool) bool {
-	return awaitChange(ctx, c, pollsBetween(fabrics, settled, random), hint, changed)
-}
 
 // Measure keeps the figures of what happens while work runs.
 func (n *Node) Measure(work func()) {
@@ -138,8 +134,8 @@ func (n *Node) Measure(work func()) {
 
 // Compare looks at what is here and at the directory, as a round of reconciling begins; act goes on with the round.
 func (n *Node) Compare() (act func()) {
-	c, _ := compare(n)
-	return func() { c.follow(n.ctx) }
+	c, _ := n.members.Compare()
+	return func() { c.Follow(n.ctx) }
 }
 
 // Numbers gives numbers to fabrics of a store.
@@ -179,8 +175,8 @@ func (n *Node) AdoptLate(ctx context.Context, tenant, name string) (twice bool, 
 	if err := n.registry.Set(reg); err != nil {
 		return false, err
 	}
-	comparison{node: n}.adopt(n.ctx, mustRead(n.listings())[h.reg.ID])
-	err = n.awaitAdopted(ctx, h.reg.ID)
+	n.members.Adopt(n.ctx, mustRead(n.listings())[h.reg.ID])
+	err = n.members.AwaitAdopted(ctx, h.reg.ID)
 	return n.fabricByID(h.reg.ID) != h, err
 }
 
@@ -192,7 +188,7 @@ func (n *Node) Crash(tenant, name string) error {
 		return err
 	}
 	// Reconciliation would find the closed fabric missing and open it too. After a real crash it starts only when all fabrics are open.
-	if err := n.awaitAdopted(n.ctx, h.reg.ID); err != nil {
+	if err := n.members.AwaitAdopted(n.ctx, h.reg.ID); err != nil {
 		return err
 	}
 	_, allowJoin := n.HoldJoin(tenant, name)
@@ -211,8 +207,8 @@ func (n *Node) AskOut(ctx context.Context, tenant, name string) error {
 	if err != nil {
 		return err
 	}
-	h.departure.sent.Store(true)
-	return n.evict(ctx, h, n.cfg.Location.Name, 0)
+	h.membership.MarkHandedOver()
+	return n.members.EndMembership(ctx, h.membership, n.cfg.Location.Name, 0)
 }
 
 // Replace replaces this location's incarnation in a fabric, as when it was evicted, and tells when that is over.
@@ -222,7 +218,9 @@ func (n *Node) Replace(tenant, name string) (over <-chan error) {
 		panic(err)
 	}
 	ended := make(chan error, 1)
-	n.go_(func(context.Context) { ended <- n.replaceNow(h, replication.Rejected{Reason: replication.Evicted}) })
+	n.go_(func(context.Context) {
+		ended <- n.members.ReplaceNow(h.membership, replication.Rejected{Reason: replication.Evicted})
+	})
 	return ended
 }
 
@@ -232,7 +230,7 @@ func (n *Node) LetIn(tenant, name string) (answer func(context.Context, cluster.
 	if err != nil {
 		panic(err)
 	}
-	return h.letIn
+	return h.membership.LetIn
 }
 
 // Founding tells whether other locations may turn out to have created a fabric, too.
@@ -244,21 +242,15 @@ func (n *Node) Founding(tenant, name string) bool {
 // HoldJoin makes this location join a fabric no further than ask does, which loses the answer; end lets it go on.
 func (n *Node) HoldJoin(tenant, name string) (ask func(context.Context) error, end func()) {
 	id := listing.Key(tenant, name, 1)
-	n.mu.Lock()
-	n.adopting[id] = func() {}
-	n.mu.Unlock()
+	end = n.members.ReserveJoin(id)
 	ask = func(ctx context.Context) error {
-		regs, err := n.register(nil, registry.Registration{ID: id, Tenant: tenant, Name: name})
+		regs, err := n.members.Register(nil, registry.Registration{ID: id, Tenant: tenant, Name: name})
 		if err == nil {
-			_, err = n.askToJoin(ctx, regs[0])
+			_, err = n.members.AskToJoin(ctx, regs[0])
 		}
 		return err
 	}
-	return ask, func() {
-		n.mu.Lock()
-		delete(n.adopting, id)
-		n.mu.Unlock()
-	}
+	return ask, end
 }
 
 // Delist takes a location off a fabric's list and does nothing else.
@@ -267,7 +259,7 @@ func (n *Node) Delist(ctx context.Context, tenant, name, location string) error 
 	if err != nil {
 		return err
 	}
-	return n.placement().delist(ctx, mustRead(n.listings())[h.reg.ID], location)
+	return n.members.Placement().Delist(ctx, mustRead(n.listings())[h.reg.ID], location)
 }
 
 // Answer answers a call as if another location had made it.
@@ -291,13 +283,13 @@ func (n *Node) Owner(tenant, name string) (interface {
 
 // Probe calls another location over the mesh.
 func (n *Node) Probe(ctx context.Context, other *Node) error {
-	_, err := n.transport.Call(ctx, other.cfg.Mesh.Advertise, methodProbe, []byte(other.cfg.Location.Name))
+	_, err := n.transport.Call(ctx, other.cfg.Mesh.Advertise, membership.MethodProbe, []byte(other.cfg.Location.Name))
 	return err
 }
 
 // ProbeFounder calls an address as a member calls a founder that is down.
 func (n *Node) ProbeFounder(ctx context.Context, address, name string) error {
-	_, err := n.transport.Call(ctx, address, methodProbe, []byte(name))
+	_, err := n.transport.Call(ctx, address, membership.MethodProbe, []byte(name))
 	return err
 }
 

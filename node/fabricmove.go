@@ -190,7 +190,7 @@ func (d *delegator) reopen(closed *hosted) error {
 	// Other locations may have rejected this replica while it was delegated, for example because they had evicted it. The new handle
 	// must then refuse writes and act on the rejection.
 	if r := closed.rejection.Load(); r != nil {
-		h.mustEnd(*r)
+		h.membership.MustEnd(*r)
 	}
 	d.finishMove(h, "")
 	return nil
@@ -258,9 +258,9 @@ func (d *delegator) reasonToStay(h *hosted) string {
 		return "writes, cursors or transactions that this location forwarded before it had its copy still need another location"
 	// The membership is about to change, or the directory does not agree with it yet.
 	case !l.Locations[localName], // this location should no longer hold the fabric
-		!directory.FoundedBy(l.LiveFounders(), h.fabric), // this copy is left over from a dropped fabric with the same id
-		h.evicted(), h.rejection.Load() != nil, // the other locations no longer accept this replica
-		h.departure.inProgress.Load(), h.departure.sent.Load(), // this location is leaving, or has handed over its data
+		!directory.FoundedBy(l.LiveFounders(), h.fabric),  // this copy is left over from a dropped fabric with the same id
+		h.membership.Evicted(), h.rejection.Load() != nil, // the other locations no longer accept this replica
+		h.membership.IsLeaving(), h.membership.HasHandedOver(), // this location is leaving, or has handed over its data
 		status.Self == status.Members.Anchor() && l.Anchor != localName: // it coordinates the membership, but is not listed as doing so
 		return locationsChanging
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/internal/location/directory"
+	"github.com/selvedge-db/selvedge/internal/location/membership"
 	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/value"
@@ -53,10 +54,9 @@ func (n *Node) updateFloor(ctx context.Context) {
 	if system == nil || !system.holdsAll() {
 		return
 	}
-	system.joins.Lock()
-	defer system.joins.Unlock()
+	defer system.membership.HoldAdmissions()()
 	floor, err := listedFloor(system.fabric)
-	if err == nil && floor < n.level && !n.sets.IsFurther() && anchorOf(system.fabric.Status().Members) == n.cfg.Location.Name {
+	if err == nil && floor < n.level && !n.sets.IsFurther() && membership.AnchorOf(system.fabric.Status().Members) == n.cfg.Location.Name {
 		floor, err = raiseFloor(ctx, system, floor)
 	}
 	if err = cmp.Or(err, n.adoptFloor(min(floor, n.level))); err != nil {

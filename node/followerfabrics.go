@@ -109,6 +109,7 @@ func (r *remoteRunner) follow(n *Node, reg registry.Registration, cfg fabric.Con
 		return nil, fmt.Errorf("following fabric %s: %w", reg.ID, err)
 	}
 	h.lasts, h.end = context.WithCancel(n.ctx)
+	h.membership = n.members.NewReplica(setScope{openCopy{h}})
 	_, h.members = h.fabric.Known()
 	h.serve() // marks it ready, and does not block
 	n.regions.opened(h)

@@ -66,7 +66,7 @@ func (n *Node) Health() api.Health {
 		if err := f.fabric.Unmarked(); err != nil {
 			because("a fabric takes writes that do not say what this location knows of users and permissions, because the system fabric takes no note: " + err.Error())
 		}
-		if f.reg.ID == registry.SystemID && f.rejectedFor.Load() != 0 {
+		if f.reg.ID == registry.SystemID && f.membership.RejectedFor() != 0 {
 			h.Ready = false // it is out of the planet, and says why below
 		}
 		if err := f.fabric.WritesRefused(); err != nil && h.ReadOnly == "" && !forwards {

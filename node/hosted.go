@@ -17,6 +17,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/internal/location/erasure"
 	"github.com/selvedge-db/selvedge/internal/location/local"
+	"github.com/selvedge-db/selvedge/internal/location/membership"
 	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/internal/location/sets"
 	"github.com/selvedge-db/selvedge/internal/waitlock"
@@ -40,20 +41,14 @@ type hosted struct {
 	sources     []string                 // those that a newcomer takes the data from
 	wanted      atomic.Pointer[[]string] // to whom replication wants links, nil as long as it has not said so
 	told        map[string]bool          // peers that the runner knows to be up
-	joins       waitlock.Mutex           // one join at a time, at the anchor
 	ready       chan struct{}            // closed when the fabric can serve
 	once        sync.Once
 	forwarder   atomic.Pointer[locationroute.Forwarder] // nil unless the fabric was copied here since the start
-	founding    founding
-	rejectedFor atomic.Uint32                        // replication.Reason, when this incarnation must not go on
+	creating    atomic.Bool                             // this location creates the fabric, and has not listed it yet
+	membership  *membership.Replica
 	rejection   atomic.Pointer[replication.Rejected] // of a delegated fabric
-	rejoining   atomic.Bool                          // as a new incarnation, from before that is asked for until the fabric's data is here
 	copyStopped atomic.Bool                          // the disk has no room for the rest of the fabric's data
-	departure   departure
-	purger      erasure.Purger // zero if another machine runs the fabric
-	salvaging   waitlock.Mutex
-	again       waitlock.Mutex // held while transactions of an ended incarnation are committed again
-	salvaged    bool           // what only this incarnation had is in a file; guarded by salvaging
+	purger      erasure.Purger                       // zero if another machine runs the fabric
 	filterCheck erasure.FilterCheckQueue
 	witnessed   witnessed
 	watched     watched
@@ -104,6 +99,7 @@ func (n *Node) host(reg registry.Registration, joining bool, known []string, fir
 	if err != nil {
 		return nil, fmt.Errorf("fabric %s: %w", reg.ID, err)
 	}
+	h.membership = n.members.NewReplica(setScope{openCopy{h}})
 	h.purger = n.erasure.NewPurger(h.asCopy())
 	for _, do := range first {
 		if err := do(h); err != nil {
@@ -120,17 +116,17 @@ func (n *Node) host(reg registry.Registration, joining bool, known []string, fir
 		h.serve()
 	}
 	if l, listed, err := n.regions.reader().Find(h.reg); listed && !l.Locations[n.cfg.Location.Name] {
-		h.fabric.RefuseWrites(delistedGate, delistedText) // before the restart it may have asked to be evicted
+		h.fabric.RefuseWrites(membership.DelistedGate, membership.DelistedText) // before the restart it may have asked to be evicted
 	} else if err != nil && h.reg.ID != registry.SystemID && len(h.fabric.Status().Members.Counted()) > 1 {
 		n.log.Error("a fabric refuses writes until its entry in the directory can be read", "fabric", h.reg.ID, "error", err)
-		h.fabric.RefuseWrites(delistedGate, "this location cannot read whether it still belongs to the fabric; its log says why")
+		h.fabric.RefuseWrites(membership.DelistedGate, "this location cannot read whether it still belongs to the fabric; its log says why")
 	}
 	if h.isOldCopy() {
 		h.fabric.RefuseWrites(fabric.RejectedGate, oldCopyText)
 	}
 	refusals := n.guard.apply(h.fabric, nil)
 	h.lasts, h.end = context.WithCancel(n.ctx)
-	h.refuseUntilListed(reg.Directory)
+	h.membership.RefuseUntilListed(reg.Directory)
 	_, h.members = h.fabric.Known()
 	n.regions.opened(h)
 	h.Promote()
@@ -144,7 +140,7 @@ func (n *Node) host(reg registry.Registration, joining bool, known []string, fir
 	n.guard.apply(h.fabric, refusals) // the guard could not find the fabric until now
 	h.introduce()
 	if !joining {
-		n.go_(func(context.Context) { h.commitAgain() })
+		n.go_(func(context.Context) { h.membership.CommitAgain() })
 	}
 	return h, nil
 }
@@ -179,10 +175,7 @@ func (h *hosted) drive() {
 	if reg.ID != registry.SystemID { // revoked permissions and dropped fabrics must still arrive
 		config.Paused, config.AdmitCopy = n.guard.disk.pausesReplication.Load, h.admitCopy
 	}
-	if reg.Founding {
-		h.founding.known.CompareAndSwap(nil, &[]clock.Origin{}) // nobody is let in before the directory was looked at
-	}
-	config.Founders = h.founding.founders
+	config.Founders = h.membership.Founders()
 	if system := n.systemFor(reg.ID); system != nil {
 		h.witnessed = witnessed{system: system}
 		config.System, config.Machine.GateSystem = h.witnessed.of, true
@@ -301,17 +294,7 @@ func (h *hosted) rejected(r replication.Rejected) {
 		h.rejection.Store(&r)
 		return
 	}
-	if h.departure.sent.Load() {
-		h.node.log.Info("this location has left", "fabric", h.reg.ID)
-	} else {
-		h.node.log.Error("this incarnation must not go on", "fabric", h.reg.ID, "peer", r.Peer, "reason", r.Reason.String(), "text", r.Text)
-		title, tenant := h.titled()
-		h.node.note(api.EventError, "evict", tenant, "this incarnation must not go on in %s: %s", title, r.Text)
-	}
-	defer h.node.changed.Add(1)
-	if h.rejectedFor.CompareAndSwap(0, uint32(r.Reason)) && h.node.db.ReadOnly() == nil {
-		h.node.replace(h, r)
-	}
+	h.membership.Reject(r)
 }
 
 // close stops the owner services and closes the fabric.
@@ -363,7 +346,7 @@ func (n *Node) OnUp(peer mesh.PeerInfo) {
 
 // OnFrame takes a frame of a peer.
 func (n *Node) OnFrame(peer string, frame mesh.Frame) {
-	if !n.founder.contact(mesh.LocationOf(peer)) {
+	if !n.members.Founder.Contact(mesh.LocationOf(peer)) {
 		return
 	}
 	id, tag := mesh.CutTag(strings.TrimPrefix(frame.Fabric, roomsPrefix))
@@ -378,7 +361,7 @@ func (n *Node) OnFrame(peer string, frame mesh.Frame) {
 
 // OnDown tells that the stream to a peer is gone.
 func (n *Node) OnDown(peer string, err error) {
-	n.founder.wake()
+	n.members.Founder.Wake()
 	needed := peer == mesh.LocationOf(peer) && !n.sets.IsFurther() // other streams end when their last scope has moved
 	for _, h := range n.all() {
 		needed = h.lose(peer) || needed
@@ -410,18 +393,18 @@ func (h *hosted) installed() {
 		return
 	}
 	h.registered.Store(&reg)
-	h.salvaging.Lock()
-	h.salvaged = false
-	h.salvaging.Unlock()
-	h.fabric.AllowWrites(fabric.RejectedGate)
-	h.fabric.AllowWrites("joining")
-	h.rejectedFor.Store(0)
-	h.rejoining.Store(false)
+	h.membership.Installed()
 	h.copyStopped.Store(false)
 	h.node.changed.Add(1)
 	h.serve()
 	if f := h.forwarder.Load(); f != nil {
 		f.Installed()
 	}
-	h.node.go_(func(context.Context) { h.commitAgain() })
+	h.node.go_(func(context.Context) { h.membership.CommitAgain() })
+}
+
+// holdsAll says that the fabric's data is here, and not being copied to this location.
+func (h *hosted) holdsAll() bool {
+	p := h.fabric.Progress()
+	return !h.registered.Load().Joining && !p.Members.IsZero() && p.Partial.ID == ""
 }

@@ -2,27 +2,18 @@ package node
 
 import (
 	"context"
-	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 
 	"github.com/selvedge-db/selvedge/access"
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/cluster"
-	"github.com/selvedge-db/selvedge/cluster/listing"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/member"
-	"github.com/selvedge-db/selvedge/internal/location/local"
 	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/internal/location/sets"
 	"github.com/selvedge-db/selvedge/mesh"
-)
-
-// Joining a fabric is a call to its anchor, which commits the join entry. Whoever is called and is not the anchor
-// says who is. Joining the planet is joining the system fabric.
-
-const (
-	codeLocal = "local"
 )
 
 // openPlanet opens the fabrics that live here. A new location first creates the planet or joins it.
@@ -42,13 +33,13 @@ func (n *Node) openPlanet(ctx context.Context) error {
 		if err := n.createPlanet(ctx); err != nil {
 			return err
 		}
-		return n.founder.start()
+		return n.members.Founder.Start()
 	}
 	if fresh {
 		if err := sets.EnsureID(n.local, ""); err != nil {
 			return err
 		}
-		if fabrics, err = n.register(fabrics, registry.Registration{ID: registry.SystemID, Name: registry.SystemID}); err != nil {
+		if fabrics, err = n.members.Register(fabrics, registry.Registration{ID: registry.SystemID, Name: registry.SystemID}); err != nil {
 			return err
 		}
 	}
@@ -83,20 +74,10 @@ func (n *Node) openPlanet(ctx context.Context) error {
 		}
 	}
 	n.introducePeers()
-	if err := n.founder.start(); err != nil {
+	if err := n.members.Founder.Start(); err != nil {
 		return err
 	}
 	return n.fabricByID(registry.SystemID).awaitReady(ctx)
-}
-
-// register gives a fabric a number and a nonce, and writes both down.
-func (n *Node) register(fabrics []registry.Registration, reg registry.Registration) ([]registry.Registration, error) {
-	var err error
-	if reg.Number, err = n.registry.NextNumber(); err != nil {
-		return nil, err
-	}
-	reg.Nonce = fmt.Sprintf("%016x", n.env.Rand.Uint64())
-	return append(fabrics, reg), n.registry.Set(reg)
 }
 
 // resume opens a registered fabric, after joining it when that has not happened yet.
@@ -122,15 +103,15 @@ func (n *Node) resume(ctx context.Context, reg registry.Registration) error {
 }
 
 func (n *Node) createPlanet(ctx context.Context) error {
-	if err := n.founder.beforeCreate(ctx); err != nil {
+	if err := n.members.Founder.BeforeCreate(ctx); err != nil {
 		return err
 	}
-	n.founder.createdAt.Store(new(n.env.Clock.Monotonic()))
+	n.members.Founder.Created()
 	n.guard.release() // there is nobody whose clock could be heard
 	if err := n.wantRootKey(); err != nil {
 		return err
 	}
-	regs, err := n.register(nil, registry.Registration{ID: registry.SystemID, Name: registry.SystemID, Self: clock.OriginOf(0, 1)})
+	regs, err := n.members.Register(nil, registry.Registration{ID: registry.SystemID, Name: registry.SystemID, Self: clock.OriginOf(0, 1)})
 	if err != nil {
 		return err
 	}
@@ -163,7 +144,7 @@ func (n *Node) remember(tenant string) error {
 // createFabric makes a registered fabric with this location as its first member.
 func (n *Node) createFabric(ctx context.Context, reg registry.Registration) error {
 	_, err := n.host(reg, false, nil, func(h *hosted) error {
-		h.founding.creating.Store(reg.ID != registry.SystemID)
+		h.creating.Store(reg.ID != registry.SystemID)
 		return h.fabric.Create(ctx, n.memberChange(member.Create, reg.Self, reg.ID))
 	})
 	return err
@@ -176,7 +157,7 @@ func (n *Node) memberChange(kind member.Kind, origin clock.Origin, id string) me
 
 // join asks for the identity of this location in a fabric until it gets one, and opens the fabric.
 func (n *Node) join(ctx context.Context, reg registry.Registration) error {
-	reply, err := n.askToJoin(ctx, reg)
+	reply, err := n.members.AskToJoin(ctx, reg)
 	if err == nil && reg.ID == registry.SystemID {
 		err = mustered(ctx, n)
 	}
@@ -237,37 +218,11 @@ func (n *Node) destroy(number uint32) error {
 	return err
 }
 
-// askToJoin calls one location after another until the anchor has answered.
-func (n *Node) askToJoin(ctx context.Context, reg registry.Registration) (cluster.JoinReply, error) {
-	j := n.joinAs(reg)
-	_, err := n.local.Run(ctx, j.Next, nil)
-	return j.Reply, err
-}
-
-// joinAs asks for the identity of this location in a registered fabric.
-func (n *Node) joinAs(reg registry.Registration) *cluster.Join {
-	j := &cluster.Join{Targets: func() []string { return n.joinTargets(reg) }, Waits: func(through string, err error) {
-		n.log.Warn("not joined yet, trying again", "fabric", reg.ID, "through", through, "error", err)
-	}}
-	j.Request = cluster.JoinRequest{Fabric: reg.ID, Name: n.cfg.Location.Name, Address: n.cfg.Mesh.Advertise, Nonce: reg.Nonce,
-		Latitude: n.cfg.Location.Latitude, Longitude: n.cfg.Location.Longitude, Replaces: reg.Replaces, Feature: n.level}
-	if reg.ID != registry.SystemID {
-		j.Request.Origin = listing.Identity(n.fabricByID(registry.SystemID).fabric.Status().Self, reg.Replaces)
-	}
-	return j
-}
-
-// joinTargets are the addresses to ask: the configured ones, and for a fabric other than the system's the
+// addressesToJoin are the addresses to ask: the configured ones, and for a fabric other than the system's the
 // locations that have it. This location is not among them: it lets nobody in while it is not in itself.
-func (n *Node) joinTargets(reg registry.Registration) []string {
+func (n *Node) addressesToJoin(reg registry.Registration) []string {
 	var targets []string
 	if reg.ID != registry.SystemID {
-		if n.fabricByID(registry.SystemID).departure.sent.Load() {
-			return nil // this location is leaving the planet, and the fabrics _system of tenants list it until it is out
-		}
-		if !n.sets.MayJoin() {
-			return nil
-		}
 		for _, l := range n.directoryOf(reg) {
 			targets = append(targets, l.Address)
 		}
@@ -286,65 +241,23 @@ func (n *Node) joinTargets(reg registry.Registration) []string {
 	return slices.DeleteFunc(targets, func(address string) bool { return address == "" || address == n.cfg.Mesh.Advertise })
 }
 
-// letJoin lets a location join at the anchor, or says who the anchor is.
-func (n *Node) letJoin(ctx context.Context, from string, body []byte) ([]byte, error) {
-	var request cluster.JoinRequest
-	if err := json.Unmarshal(body, &request); err != nil {
-		return nil, &mesh.CallError{Code: "malformed", Message: err.Error()}
+func (n *Node) reincarnate(ctx context.Context, reg registry.Registration) error {
+	if err := n.elections.ApplyDeferred(ctx, reg); err != nil {
+		return fmt.Errorf("apply the erasures of %s: %w", reg.ID, err)
 	}
-	if from != request.Name {
-		return nil, &mesh.CallError{Code: cluster.CodeRefused, Message: fmt.Sprintf("location %s cannot ask for %s", from, request.Name)}
-	}
-	if h := n.fabricByID(request.Fabric); h != nil && anchorOf(h.fabric.Status().Members) == n.cfg.Location.Name { // other members only redirect
-		defer n.delegator.pinID(request.Fabric)()
-	}
-	h, err := n.requestedFabric(request.Fabric)
+	reg.Erasures, reg.Backup, reg.Admitted = nil, nil, 0
+	f, err := fabric.Open(fabric.Config{Name: reg.Name, Scope: n.regions.scope(newHosted(reg, nil)), DB: n.db, Env: n.env, Options: fabric.Options{Number: reg.Number}})
 	if err != nil {
-		return nil, err
+		return err
 	}
-	if h.reg.ID == registry.SystemID && len(h.fabric.Status().Members.Members()) == 1 {
-		// A copy from before the end of the first start would lack the root user and its key.
-		select {
-		case <-n.serving:
-		case <-n.ctx.Done():
-			return nil, local.NoFabric(registry.SystemID)
-		case <-ctx.Done():
-			return nil, local.NoFabric(registry.SystemID)
-		}
+	fresh, join, err := f.Reincarnate(ctx, n.memberChange(member.Join, 0, ""))
+	if err = errors.Join(err, f.Close()); err != nil {
+		return fmt.Errorf("a new incarnation in %s: %w", reg.ID, err)
 	}
-	if n.founder.fenced.Load() {
-		return nil, local.NoFabric(request.Fabric) // the caller tries its other addresses
+	reg.Self, reg.Join, reg.Restored, reg.Alone = fresh, cluster.Stamp{Time: join.Time, Origin: join.Origin}, false, false
+	if err := n.registry.Set(reg); err != nil {
+		return err
 	}
-	if err := n.placement().checkJoin(request); err != nil {
-		return nil, err
-	}
-	return h.letIn(ctx, request)
-}
-
-// letIn answers a location that asks to join the fabric.
-func (h *hosted) letIn(ctx context.Context, request cluster.JoinRequest) ([]byte, error) {
-	n := h.node
-	h.joins.Lock()
-	defer h.joins.Unlock()
-	l, lives, err := n.regions.reader().Find(h.reg)
-	if err != nil && h.reg.ID != registry.SystemID { // the system fabric needs no listing
-		return nil, err
-	}
-	isRegion := h.reg.Ref().Region != ""
-	a := cluster.Admit{Fabric: fabricView{h}, Request: request, Listed: !lives && !isRegion || l.Locations[request.Name], Region: isRegion, Floor: n.floorLevel(),
-		Reply: cluster.JoinReply{Tenant: h.reg.Tenant, Founding: h.registered.Load().Founding, Restore: h.registered.Load().Planet}}
-	if !a.Listed {
-		for _, row := range n.fabricByID(registry.SystemID).fabric.Seen() {
-			a.Reply.Directory = append(a.Reply.Directory, cluster.Stamp{Time: row.Time, Origin: row.Origin})
-		}
-	}
-	reply, err := h.run(ctx, a.Next)
-	if err != nil || a.Reply.Origin == 0 {
-		return reply, h.orGone(err)
-	}
-	n.addPeers([]mesh.Peer{{Name: request.Name, Address: request.Address}})
-	h.mu.Lock()
-	h.known[request.Name] = true
-	h.mu.Unlock()
-	return reply, nil
+	_, err = n.host(reg, false, nil)
+	return err
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/internal/location/local"
 	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/node/machine"
+	"github.com/selvedge-db/selvedge/replication"
 )
 
 // locationHost implements local.Host.
@@ -70,3 +71,45 @@ func (c openCopy) HoldsAll() bool                       { return c.hosted.holdsA
 func (c openCopy) Parent() local.Copy                   { return c.hosted.parent.resolve().asCopy() }
 func (c openCopy) Views() *matview.Views                { return c.hosted.views.Load() }
 func (c openCopy) HeardLevel() uint32                   { return c.hosted.heardLevel() }
+
+// The following methods complete membership.Copy.
+
+func (c openCopy) Titled() (text, tenant string)              { return c.hosted.titled() }
+func (c openCopy) AwaitReady(ctx context.Context) error       { return c.hosted.awaitReady(ctx) }
+func (c openCopy) SetRegistration(reg *registry.Registration) { c.hosted.registered.Store(reg) }
+func (c openCopy) Heard() map[string]bool                     { return c.hosted.heard() }
+func (c openCopy) StopReplication()                           { c.hosted.runner().Close() }
+func (c openCopy) OnRejected(r replication.Rejected)          { c.hosted.rejected(r) }
+func (c openCopy) MarkOldCopy()                               { c.hosted.markOldCopy() }
+func (c openCopy) Drop()                                      { c.hosted.node.drop(c.hosted) }
+
+func (c openCopy) Meet(locations ...string) {
+	h := c.hosted
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for _, name := range locations {
+		h.known[name] = true
+	}
+}
+
+func (c openCopy) Replicate(reg *registry.Registration, known []string) {
+	h := c.hosted
+	h.startForwarding()
+	h.mu.Lock()
+	h.registered.Store(reg)
+	h.told = map[string]bool{}
+	for _, name := range known {
+		h.known[name] = true
+	}
+	h.drive()
+	h.mu.Unlock()
+	h.introduce()
+}
+
+func (c openCopy) PurgeMissedErasures() {
+	if h := c.hosted; h.fabric.Scope.Region != "" {
+		h.node.go_(func(context.Context) { h.purger.PurgeAfterRejoin(h.lasts) })
+	} else {
+		h.startFilterCheck()
+	}
+}

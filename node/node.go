@@ -38,6 +38,7 @@ import (
 	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/internal/location/erasure"
 	"github.com/selvedge-db/selvedge/internal/location/local"
+	"github.com/selvedge-db/selvedge/internal/location/membership"
 	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/internal/location/restore"
 	"github.com/selvedge-db/selvedge/internal/location/sets"
@@ -132,7 +133,7 @@ type Node struct {
 	purges      api.PurgeNotes
 	catalog     atomic.Uint64 // grows when a name may stand for another fabric, or for one that is being copied
 	guard       *guard
-	founder     *founderCheck
+	members     *membership.Service
 	local       *local.Location
 	files       *erasure.Files
 	erasure     *erasure.Service
@@ -147,13 +148,11 @@ type Node struct {
 	meter       *meter
 	usage       usage
 	traces      traces
-	hint        chan struct{} // something in the directory may have changed
 	serving     chan struct{} // closed when the start is complete
-	changed     atomic.Uint64 // grows when a fabric here changes in what the directory is compared with: see reconcilepoll.go
+	changed     atomic.Uint64 // grows when a fabric here changes in what the directory is compared with
 	mu          waitlock.Mutex
-	extra       map[string]string             // addresses of peers beside those that members tell
-	adopting    map[string]context.CancelFunc // fabrics being joined now
-	dropping    sync.Map                      // ids of the fabrics being dropped now
+	extra       map[string]string // addresses of peers beside those that members tell
+	dropping    sync.Map          // ids of the fabrics being dropped now
 	hosted      map[string]*hosted
 	byName      map[registry.FabricName]*hosted
 	copied      sync.Map       // registry.FabricName to *hosted: fabrics that were copied to this location since its start
@@ -177,9 +176,8 @@ type lifetime struct {
 	started atomic.Bool
 	since   time.Duration // monotonic, of the start
 	ending  sync.Once
-	broken  sync.Once      // the store
-	ended   error          // what Close returned
-	parting waitlock.Mutex // held while Leave runs: only then may the location end
+	broken  sync.Once // the store
+	ended   error     // what Close returned
 }
 
 // Start starts a location of its own process and returns when it serves, writes included.
@@ -226,14 +224,14 @@ const streamPings = 4
 
 func newNode(cfg Config, s shared) *Node {
 	n := &Node{cfg: cfg, shared: s, env: s.env, log: cfg.Logger, level: cfg.Machine.featureLevel(), hosted: map[string]*hosted{}, byName: map[registry.FabricName]*hosted{},
-		hint: make(chan struct{}, 1), serving: make(chan struct{}), extra: map[string]string{}, adopting: map[string]context.CancelFunc{}}
+		serving: make(chan struct{}), extra: map[string]string{}}
 	if n.log == nil {
 		n.log = slog.New(slog.DiscardHandler)
 	}
 	n.log = n.log.With("location", cfg.Location.Name)
 	n.tooOld.Clock, n.tooOld.Log = n.env.Clock, n.log
 	n.lifetime.ctx, n.lifetime.stop = context.WithCancel(context.Background())
-	n.failed, n.founder = make(chan error, 1), newFounderCheck(n)
+	n.failed = make(chan error, 1)
 	n.local = &local.Location{Host: locationHost{n}, Name: cfg.Location.Name, Folder: cfg.Data, Env: n.env, Log: n.log}
 	n.elections = newElections(n)
 	n.regions = &regionDirectory{node: n, absent: sync.OnceValue(func() *fabric.Fabric { return emptyFabric(s.env) })}
@@ -248,6 +246,7 @@ func newNode(cfg Config, s shared) *Node {
 	n.guard = newGuard(n.env.Clock, cfg.Limits.ClockOffset, n.all)
 	n.guard.tell = func(level, kind, text string) { n.note(level, kind, "", "%s", text) }
 	n.guard.report, n.guard.stampMs, n.guard.follows = n.reportClock, n.systemStampMs, s.follower != nil
+	n.members = newMembers(n)
 	n.renewal = renewal.New(renewal.Config{Clock: n.env.Clock, Log: n.log, Read: readPEM,
 		Note: func(text string) { n.note(api.EventWarn, "certificate", "", "%s", text) }})
 	n.upkeep, n.whole = upkeepEngine(n), make(chan struct{}, matview.MaxRefreshes)
@@ -303,7 +302,9 @@ func start(ctx context.Context, cfg Config, s shared) (_ *Node, err error) {
 		return nil, err
 	}
 	n.startUpkeep()
-	n.placement().awaitFabrics(ctx)
+	if hasJustJoined := len(n.fabricByID(registry.SystemID).sources) > 0; hasJustJoined {
+		n.members.Placement().AwaitFabrics(ctx)
+	}
 	n.sets.AwaitPassives(ctx)
 	if s.awaitsClocks { // reads depend on the time too
 		if err := n.guard.held(ctx); err != nil {
@@ -333,7 +334,9 @@ func (n *Node) startUpkeep() {
 	n.go_(n.watchDisk)
 	n.go_(n.watchFloor)
 	if n.db.ReadOnly() == nil {
-		n.go_(n.reconcile)
+		if s.isolatedTenant == "" { // the fabrics of an IsolatedCopy stay as the backup has them
+			n.go_(n.members.Reconcile)
+		}
 		n.go_(n.files.PurgeDeparted)
 		n.go_(func(context.Context) { forgetDropped(n.db.DB, n.log) })
 	}
@@ -434,7 +437,7 @@ func (n *Node) openTransport() error {
 	}
 	n.transport, err = mesh.New(mesh.Config{Name: n.cfg.endpoint(), Identity: identity, Env: env.Env{Clock: n.env.Clock, Rand: n.env.Rand, Net: &n.meshNet}, Handler: n,
 		Level: n.level, Floor: n.floorLevel, OnTooOld: n.tooOld.Add,
-		OnCall: n.cfg.Fixture.callHandler(n), Planet: n.planetID, Foreign: n.predatesPlanet, Links: n.shared.links, Exchange: n.shared.exchange, Ping: n.shared.ping, Timeout: streamPings * n.shared.ping})
+		OnCall: n.cfg.Fixture.callHandler(n), Planet: n.members.Founder.PlanetID, Foreign: n.members.Founder.PredatesPlanet, Links: n.shared.links, Exchange: n.shared.exchange, Ping: n.shared.ping, Timeout: streamPings * n.shared.ping})
 	if err != nil {
 		return err
 	}

@@ -11,7 +11,6 @@ import (
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/clock"
-	"github.com/selvedge-db/selvedge/cluster"
 	"github.com/selvedge-db/selvedge/cluster/listing"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/member"
@@ -19,8 +18,8 @@ import (
 	"github.com/selvedge-db/selvedge/internal/edition"
 	"github.com/selvedge-db/selvedge/internal/env/disk"
 	"github.com/selvedge-db/selvedge/internal/location/directory"
+	"github.com/selvedge-db/selvedge/internal/location/membership"
 	"github.com/selvedge-db/selvedge/internal/location/registry"
-	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/node/backup/s3"
 	"github.com/selvedge-db/selvedge/replication"
 	"github.com/selvedge-db/selvedge/store/kv"
@@ -117,7 +116,7 @@ func (n *Node) CreateFabric(ctx context.Context, tenant string, spec api.FabricS
 	}
 	here := n.cfg.Location.Name
 	l := listing.Listing{Tenant: tenant, Name: spec.Name, Anchor: here, Metadata: spec.Metadata}
-	if err := n.placement().choose(&l, spec.Locations); err != nil {
+	if err := n.members.Placement().Choose(&l, spec.Locations); err != nil {
 		return err
 	}
 	if !l.Locations[here] {
@@ -130,6 +129,14 @@ func (n *Node) CreateFabric(ctx context.Context, tenant string, spec api.FabricS
 		return reserved.Ensure(ctx, f, spec.Edition.Marker())
 	}, nil)
 }
+
+// placement creates and drops fabrics.
+type placement struct {
+	node   *Node
+	system *hosted // the local replica of the system fabric
+}
+
+func (n *Node) placement() placement { return placement{n, n.fabricByID(registry.SystemID)} }
 
 // create opens a new fabric, lets prepare write to it, and lists it.
 // amend, unless nil, returns a patch that is committed together with the listing.
@@ -157,7 +164,7 @@ func (p placement) createHere(ctx context.Context, l listing.Listing, prepare fu
 	if old.Lives() || name == registry.SystemID && tenant == n.fabricByID(registry.SystemID).reg.Tenant {
 		return existing(name)
 	}
-	if err := cmp.Or(n.awaitAdopted(ctx, old.ID), n.sets.AwaitRemoval(ctx, key)); err != nil {
+	if err := cmp.Or(n.members.AwaitAdopted(ctx, old.ID), n.sets.AwaitRemoval(ctx, key)); err != nil {
 		return err
 	}
 	if h := n.fabricByID(old.ID); h != nil {
@@ -179,7 +186,7 @@ func (p placement) createHere(ctx context.Context, l listing.Listing, prepare fu
 	if writes = append(writes, n.sets.AssignNew(l, old, self)...); amend != nil {
 		writes = append(writes, directory.ListingPatch(l.Key, amend(self, old)))
 	}
-	regs, err := n.register(nil, registry.Registration{ID: l.ID, Tenant: tenant, Name: name, Self: self, Founding: true})
+	regs, err := n.members.Register(nil, registry.Registration{ID: l.ID, Tenant: tenant, Name: name, Self: self, Founding: true})
 	if err != nil {
 		return err
 	}
@@ -198,7 +205,7 @@ func (p placement) createHere(ctx context.Context, l listing.Listing, prepare fu
 		return taken(name, readErr == nil && rival.Lives(), err)
 	}
 	n.regions.version.Add(1) // the observer may not have run yet, and an unlisted fabric counts as dropped
-	h.founding.creating.Store(false)
+	h.creating.Store(false)
 	if l.IsRegion() { // the shards of a collection share the next poll
 		n.changed.Add(1)
 	} else {
@@ -246,7 +253,7 @@ func (n *Node) DropFabric(ctx context.Context, tenant, name string) error {
 	}
 	h, err := n.find(tenant, name)
 	if err != nil {
-		if lost, err := n.placement().dropLost(ctx, tenant, name); lost || err != nil {
+		if lost, err := n.members.Placement().DropLost(ctx, tenant, name); lost || err != nil {
 			return err
 		}
 		return err
@@ -279,7 +286,7 @@ func dropAll(ctx context.Context, n *Node, tenant string) error {
 		if l.Tenant != tenant {
 			continue
 		}
-		if err := n.writeListing(ctx, l, l.Drop(), true); err != nil {
+		if err := n.members.WriteListing(ctx, l, l.Drop(), true); err != nil {
 			return err
 		}
 		unpin := n.delegator.pinID(l.ID)
@@ -318,21 +325,7 @@ func (n *Node) writeMetadata(ctx context.Context, tenant, name string, metadata 
 	if !ok {
 		return api.Fail(api.FabricNotFound, "fabric %q was dropped", name)
 	}
-	return n.writeListing(ctx, l, value.Object().With("metadata", metadata), merge)
-}
-
-func (n *Node) patchListing(ctx context.Context, l listing.Listing, member value.Member) error {
-	return n.writeListing(ctx, l, value.Object(member), member.Name == "locations")
-}
-
-// writeListing patches what the directory says of a fabric. deep says that objects in it merge, where null takes out a
-// member; else they are replaced.
-func (n *Node) writeListing(ctx context.Context, l listing.Listing, patch value.Value, deep bool) error {
-	write := fabric.NewWrite(fabric.Update, directory.FabricsCollection, l.Key, patch)
-	write.KeepNull, write.MergeObjects = false, deep
-	_, err := n.fabricByID(registry.SystemID).fabric.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{write}})
-	n.nudge()
-	return err
+	return n.members.WriteListing(ctx, l, value.Object().With("metadata", metadata), merge)
 }
 
 // Local describes this location.
@@ -396,7 +389,7 @@ func (n *Node) MeshState(tenant, name string) (api.MeshState, error) {
 	status := h.fabric.Status()
 	self, _ := status.Members.ByOrigin(status.Self)
 	out := api.MeshState{Location: n.cfg.Location.Name, Incarnation: self.Incarnation, Locations: n.locationsOf(h),
-		Anchor: anchorOf(status.Members), Vector: status.Vector, Stable: status.Stable, Watermark: status.Watermark, Names: map[clock.Origin]string{}}
+		Anchor: membership.AnchorOf(status.Members), Vector: status.Vector, Stable: status.Stable, Watermark: status.Watermark, Names: map[clock.Origin]string{}}
 	l, _, _ := n.regions.reader().Find(h.reg) // the status must stay available on a damaged store
 	for name := range l.Locations {
 		if _, joined := status.Members.ByName(name); !joined && (!status.Members.IsZero() || name == out.Location) {
@@ -477,24 +470,6 @@ func (h *hosted) age(applied clock.Time) float64 {
 		return 0
 	}
 	return float64(max(h.node.env.Clock.WallMs()-oldest.Millis(), 1))
-}
-
-func (n *Node) refusal(err error) error {
-	if err == nil {
-		return nil
-	}
-	var call *mesh.CallError
-	if errors.As(err, &call) {
-		switch call.Code {
-		case cluster.CodeNoMember:
-			return api.Fail(api.LocationNotFound, "%s", call.Message)
-		case cluster.CodeRefused:
-			return api.Fail(api.Refused, "%s", call.Message)
-		case cluster.CodeLate:
-			return api.Fail(api.DeadlineExceeded, "%s", call.Message)
-		}
-	}
-	return api.Fail(api.Refused, "%v", err)
 }
 
 // Backup writes a consistent copy of the store to a folder or an object store, and verifies it. That may take longer than the deadline of a request.

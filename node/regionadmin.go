@@ -18,6 +18,7 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/location/directory"
 	"github.com/selvedge-db/selvedge/internal/location/local"
+	"github.com/selvedge-db/selvedge/internal/location/membership"
 	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/internal/scope/call"
 	"github.com/selvedge-db/selvedge/mesh"
@@ -166,7 +167,7 @@ func (c regionChange) create(ctx context.Context) error {
 		c.Locations = slices.Collect(maps.Keys(parent.Locations))
 		return c.callNearest(ctx, foundRegionCall, c.Locations...)
 	}
-	if err := c.callNearest(ctx, claimRegionCall, anchorOf(h.fabric.Status().Members)); err != nil {
+	if err := c.callNearest(ctx, claimRegionCall, membership.AnchorOf(h.fabric.Status().Members)); err != nil {
 		return err
 	}
 	c.startJoins()
@@ -253,7 +254,7 @@ func (d *regionDirectory) Update(ctx context.Context, ref regional.Ref, change r
 		_, err = c.checkedParent()
 	}
 	if err == nil && c.Locations != nil && !c.Force {
-		err = n.checkDepartures(ctx, r.Listing, locationSet(c.Locations))
+		err = n.members.CheckDepartures(ctx, r.Listing, locationSet(c.Locations))
 	}
 	if err != nil {
 		return err
@@ -266,7 +267,7 @@ func (d *regionDirectory) Update(ctx context.Context, ref regional.Ref, change r
 	for _, name := range c.Locations {
 		listed = listed.With(name, value.Bool(true))
 	}
-	if err := n.writeListing(ctx, r.Listing, patch.With("locations", listed), true); err != nil || c.Locations == nil {
+	if err := n.members.WriteListing(ctx, r.Listing, patch.With("locations", listed), true); err != nil || c.Locations == nil {
 		return err
 	}
 	c.awaitJoins(ctx, slices.DeleteFunc(slices.Clone(c.Locations), func(name string) bool { return r.Locations[name] }))
@@ -274,7 +275,7 @@ func (d *regionDirectory) Update(ctx context.Context, ref regional.Ref, change r
 	for {
 		err := c.callNearest(ctx, shrinkRegionCall, c.Locations...)
 		if err == nil || api.AsError(err).Code != api.RegionUnreachable || api.AsError(err).InDoubt {
-			return partlyMoved(err)
+			return membership.PartlyMoved(err)
 		}
 		if env.Sleep(ctx, n.env.Clock, local.JoinRetry) != nil {
 			return api.Fail(api.RegionUnreachable, "region %q lists %s now, but keeps its other locations until one of these answers with a complete copy", ref.Region, strings.Join(c.Locations, ", ")).
@@ -291,7 +292,7 @@ func (c regionChange) shrink(ctx context.Context) error {
 		return regioncall.Declined("has no complete copy yet")
 	}
 	// The region has an anchor of its own. If that location is to be removed, take over its role first.
-	if !slices.Contains(c.Locations, anchorOf(h.fabric.Status().Members)) {
+	if !slices.Contains(c.Locations, membership.AnchorOf(h.fabric.Status().Members)) {
 		if err := n.SetAnchor(ctx, h.reg.Tenant, h.reg.Name, n.cfg.Location.Name, c.Force); err != nil {
 			return err
 		}
@@ -301,7 +302,7 @@ func (c regionChange) shrink(ctx context.Context) error {
 		return err
 	}
 	// The move has succeeded even if this fails. The next batch of output then takes the cursor over.
-	ctx, cancel := context.WithTimeout(ctx, min(departTimeout, mesh.TimeLeft(ctx, realClock())/2))
+	ctx, cancel := context.WithTimeout(ctx, min(membership.DepartTimeout, mesh.TimeLeft(ctx, realClock())/2))
 	defer cancel()
 	if err := n.web.service.Exports.TakeOver(ctx, c.ref, h.reg.ID); err != nil {
 		n.log.Info("global output of a region may wait for another location", "fabric", h.reg.ID, "error", err)

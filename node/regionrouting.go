@@ -103,10 +103,10 @@ func (d *regionDirectory) Handover(ref regional.Ref) *locationroute.Handover {
 
 // holdWrites makes clients' writes to the regions among leaving wait until release, which may be called twice. By then this location
 // must be off their listings, or take writes again.
-func (d *regionDirectory) holdWrites(ctx context.Context, leaving ...*hosted) (release func()) {
+func (d *regionDirectory) holdWrites(ctx context.Context, leaving ...regional.Ref) (release func()) {
 	var handovers []*locationroute.Handover
-	for _, h := range leaving {
-		if ref := h.reg.Ref(); ref.Region != "" {
+	for _, ref := range leaving {
+		if ref.Region != "" {
 			handovers = append(handovers, d.Handover(ref))
 		}
 	}

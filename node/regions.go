@@ -174,7 +174,7 @@ func (d *regionDirectory) catalog() *regionCatalog {
 // hasSystemData is false while the system fabric is being copied to this location, when its collections read as empty.
 func (d *regionDirectory) hasSystemData() bool {
 	system := d.node.fabricByID(registry.SystemID)
-	return system != nil && system.fabric.Here() && !system.rejoining.Load()
+	return system != nil && system.fabric.Here() && !system.membership.IsRejoining()
 }
 
 // clientError returns the catalog's error in a retryable form. It omits the cause, which may name another tenant's fabric.

@@ -13,6 +13,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/fabric/spanning"
+	"github.com/selvedge-db/selvedge/internal/location/membership"
 	"github.com/selvedge-db/selvedge/internal/scope/call"
 	"github.com/selvedge-db/selvedge/region"
 )
@@ -119,7 +120,7 @@ func startReservations(h *hosted) (stop func()) {
 func (h *hosted) reportBrokenReference(collection, reference string, documents int64) {
 	title, tenant := h.titled()
 	text := fmt.Sprintf("in %s, the reference %s has no parent for %s: "+
-		"insert the parents again, for example from a salvage file, or change those documents of %s", title, reference, formatCount(documents, "document"), collection)
+		"insert the parents again, for example from a salvage file, or change those documents of %s", title, reference, membership.FormatCount(documents, "document"), collection)
 	h.node.log.Warn(text)
 	h.node.note(api.EventWarn, "alarm", tenant, "%s", text)
 }
@@ -128,7 +129,7 @@ func (h *hosted) reportUncheckedReference(u fabric.UncheckedReference) {
 	title, tenant := h.titled()
 	text := fmt.Sprintf("in %s, the reference %s could not be checked for %s whose parents in %s belong to %s: the policy of that region forbids it, "+
 		"and an eviction or a restore may have lost parents. Compare those documents with their parents, and insert missing ones again, "+
-		"for example from a salvage file", title, u.Reference, formatCount(u.Documents, "document"), u.Parents, u.Region)
+		"for example from a salvage file", title, u.Reference, membership.FormatCount(u.Documents, "document"), u.Parents, u.Region)
 	h.node.log.Warn(text)
 	h.node.note(api.EventWarn, "alarm", tenant, "%s", text)
 }

@@ -64,9 +64,11 @@ func newElections(n *Node) *restore.Elections {
 // restoreJoiner implements restore.Joiner.
 type restoreJoiner struct{ node *Node }
 
-func (j restoreJoiner) JoinAs(reg registry.Registration) *cluster.Join { return j.node.joinAs(reg) }
+func (j restoreJoiner) JoinAs(reg registry.Registration) *cluster.Join {
+	return j.node.members.JoinAs(reg)
+}
 func (j restoreJoiner) JoinTargets(reg registry.Registration) []string {
-	return j.node.joinTargets(reg)
+	return j.node.members.JoinTargets(reg)
 }
 func (j restoreJoiner) ReleaseClock()               { j.node.guard.release() }
 func (j restoreJoiner) Destroy(number uint32) error { return j.node.destroy(number) }

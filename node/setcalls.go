@@ -3,14 +3,12 @@ package node
 import (
 	"context"
 	"encoding/json"
-	"errors"
-	"slices"
 
-	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/locationroute"
 	"github.com/selvedge-db/selvedge/api/machineroute"
 	"github.com/selvedge-db/selvedge/cluster"
 	"github.com/selvedge-db/selvedge/internal/location/local"
+	"github.com/selvedge-db/selvedge/internal/location/membership"
 	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/internal/location/restore"
 	"github.com/selvedge-db/selvedge/internal/location/sets"
@@ -34,7 +32,7 @@ func (m meshCalls) Answer(ctx context.Context, c *sets.RelayedCall) ([]byte, err
 
 // MayHaveMissedScope reports whether the outcome could be that of a scope which has just moved away. A leave succeeds without its scope.
 func (meshCalls) MayHaveMissedScope(method string, err error) bool {
-	return hasCode(err, cluster.CodeNoFabric) || method == methodLeaveCheck || method == methodLeave || method == methodLeaveForced
+	return membership.HasCode(err, cluster.CodeNoFabric) || method == membership.MethodLeaveCheck || method == membership.MethodLeave || method == membership.MethodLeaveForced
 }
 
 // Decline tells the caller that the call has not run.
@@ -56,7 +54,7 @@ func (m meshCalls) SetFor(ctx context.Context, c *sets.RelayedCall) (scope machi
 		return m.setForRegion(ctx, c)
 	case cluster.MethodJoin, cluster.MethodEvict, cluster.MethodAnchor, restore.MethodPoll, restore.MethodLog, restore.MethodErasures:
 		_ = json.Unmarshal(c.Body, &request)
-	case methodLeave, methodLeaveForced, methodLeaveCheck:
+	case membership.MethodLeave, membership.MethodLeaveForced, membership.MethodLeaveCheck:
 		request.Fabric = string(c.Body)
 	case locationroute.Method:
 		request.Fabric = locationroute.FabricOfCall(c.Body)
@@ -137,22 +135,4 @@ func answerIsReplaced(ctx context.Context, n *Node, location string, body []byte
 		return nil, err
 	}
 	return json.Marshal(replaced)
-}
-
-func answerSurveySet(ctx context.Context, n *Node, from string) ([]byte, error) {
-	if !n.started.Load() || n.sets == nil || !everJoined(n.fabricByID(registry.SystemID).fabric.Status().Members, from) {
-		return nil, &mesh.CallError{Code: cluster.CodeNotYet, Message: "it is starting, or does not know " + from}
-	}
-	reply, _ := n.sets.ServeSurvey(ctx, sets.SurveyRequest{}) // it never fails
-	return json.Marshal(reply)
-}
-
-func (n *Node) answerReplaceSet(ctx context.Context, body []byte) ([]byte, error) {
-	var request api.Eviction
-	if err := json.Unmarshal(body, &request); err != nil || !n.started.Load() || n.sets.IsFurther() || !slices.Equal(request.Locations, []string{n.cfg.Location.Name}) {
-		return nil, errors.New("its first set is starting, or has another address")
-	}
-	fabrics, err := n.EvictFromPlanet(ctx, request)
-	reply, _ := json.Marshal(fabrics) // it always encodes
-	return regioncall.EncodeReply(reply, err), nil
 }

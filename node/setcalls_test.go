@@ -1,11 +1,15 @@
 package node
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/selvedge-db/selvedge/internal/location/membership"
+)
 
 // Sets and locations may run different versions.
 func TestNamesOfCallsAboutSets(t *testing.T) {
 	t.Parallel()
-	for got, want := range map[string]string{methodEnableSets: "enable-sets", methodReplaceSet: "replace-set", callNotesVersion: "dropped.version",
+	for got, want := range map[string]string{methodEnableSets: "enable-sets", membership.MethodReplaceSet: "replace-set", callNotesVersion: "dropped.version",
 		callDroppedRemains: "dropped.remains", callDroppedKept: "dropped.kept", callDroppedSalvage: "dropped.salvage", callDroppedNotes: "dropped.notes"} {
 		if got != want {
 			t.Errorf("the call %s is now named %s", want, got)

@@ -45,19 +45,19 @@ func (s setScope) Replication() sets.Replication { return s.hosted.runner() }
 func (s setScope) FeatureLevel() uint32          { return s.hosted.feature() }
 func (s setScope) IsPassive() bool               { return s.hosted.passive.Load() }
 func (s setScope) RunsHere() bool                { return s.hosted.remote == nil }
-func (s setScope) IsCreating() bool              { return s.hosted.founding.creating.Load() }
+func (s setScope) IsCreating() bool              { return s.hosted.creating.Load() }
 func (s setScope) Close() error                  { return s.hosted.close() }
 
 func (s setScope) Lasts() context.Context               { return s.hosted.lasts }
 func (s setScope) SetStatus(status *replication.Status) { s.hosted.remote.status.Store(status) }
 func (s setScope) HasStatus() bool                      { return s.hosted.remote.status.Load() != nil }
-func (s setScope) SaveUnsent(after clock.Time)          { s.hosted.saveUnsent(after) }
+func (s setScope) SaveUnsent(after clock.Time)          { s.hosted.membership.SaveUnsent(after) }
 func (s setScope) KeepErasures() error                  { return s.hosted.node.erasure.KeepErasures(s.openCopy) }
 func (s setScope) Retire() error                        { return s.hosted.retireReplica() }
 
 func (s setScope) Salvage(extent salvage.Extent) error {
-	name, err := s.hosted.node.writeSalvage(s.hosted.reg, s.hosted.fabric, extent)
-	s.hosted.reportSalvage(name)
+	name, err := s.hosted.node.members.WriteSalvage(s.hosted.reg, s.hosted.fabric, extent)
+	s.hosted.membership.ReportSalvage(name)
 	return err
 }
 

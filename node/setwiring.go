@@ -26,14 +26,14 @@ func openReplicaSet(n *Node) error {
 		FS: n.shared.fs, Store: n.db, Machine: owned.Machine, Routes: n.routes,
 		OnMoveStep: func(step string) { n.cfg.Fixture.reachMoveStep(n, step) },
 		Owner:      setOwner{n}, Scopes: openScopes{n}, Directory: setDirectory{n.regions}, Opener: setOpener{n}, Mover: setMover{n.delegator},
-		Members: setMembers{n}, Network: setNetwork{n}, Clocks: setClocks{n.guard}, Reporter: setReporter{n}}
+		Members: n.members.ForSets(), Network: setNetwork{n}, Clocks: setClocks{n.guard}, Reporter: setReporter{n}}
 	if f := n.cfg.Fixture; f != nil {
 		cfg.ImbalanceDelay = f.ImbalanceDelay
 	}
 	n.setAccounts.divertAudit(n)
 	s, err := sets.Open(n.ctx, cfg, n.db.writer)
 	if err == nil {
-		n.sets, n.db.writer = s, s.Copies()
+		n.sets, n.members.Sets, n.db.writer = s, s, s.Copies()
 	}
 	return err
 }
@@ -62,7 +62,7 @@ func (n *Node) resumeAtStart(ctx context.Context, reg registry.Registration) err
 
 // openFurtherSet is openPlanet for a set other than the first.
 func (n *Node) openFurtherSet(ctx context.Context) error {
-	n.founder.hasPeers.Store(true) // only the first set can found a planet
+	n.members.Founder.HasPeers.Store(true) // only the first set can found a planet
 	err := n.sets.OpenFurther(ctx, func(tenant string) { n.tenant = tenant })
 	if err == nil {
 		n.introducePeers()

@@ -124,3 +124,6 @@ func KeyGroupOf(key []byte) (group string, end []byte) {
 	}
 	return "", nil
 }
+
+// DamageAdvice says what to do about a damaged store.
+const DamageAdvice = "restore a backup, or replace the location with one that copies the data from the others"

@@ -106,7 +106,7 @@ var (
 	DroppedKeys  = []byte("nd")
 	joinedSpace  = []byte("nj")
 	JournalSpace = []byte("ni") // see node/keyjournal.go
-	UnsentSpace  = []byte("ns") // see node/recommit.go
+	UnsentSpace  = []byte("ns") // see membership/recommit.go
 	FabricSpace  = []byte("nf")
 	FabricEnd    = []byte("ng")
 )

@@ -1,4 +1,4 @@
-package node
+package membership
 
 import (
 	"cmp"
@@ -36,9 +36,9 @@ import (
 //    data.
 
 const (
-	methodLeave           = "leave"
-	methodLeaveForced     = "leave-forced" // leave even if that deletes local (unreplicated) collections
-	departTimeout         = 10 * time.Second
+	MethodLeave           = "leave"
+	MethodLeaveForced     = "leave-forced" // leave even if that deletes local (unreplicated) collections
+	DepartTimeout         = 10 * time.Second
 	forcedHandoverTimeout = 3 * time.Second // for the handover of a location that is removed by force
 	replyMargin           = time.Second     // reserved from a caller's deadline for the reply
 )
@@ -57,32 +57,32 @@ func (d *departure) applyWriteGate(f *fabric.Fabric, e cluster.Gate) {
 		d.sent.Store(true)
 	case e.Open:
 		d.sent.Store(false)
-		f.AllowWrites(delistedGate)
+		f.AllowWrites(DelistedGate)
 	default:
-		f.RefuseWrites(delistedGate, delistedText)
+		f.RefuseWrites(DelistedGate, DelistedText)
 	}
 }
 
 // leaveIfUnlisted starts leaving the open fabric h if its listing does not name this location. It returns true if the location is a
 // member and stays.
-func (h *hosted) leaveIfUnlisted(l listing.Listing) (stays bool) {
-	n := h.node
+func (h *Replica) leaveIfUnlisted(l listing.Listing) (stays bool) {
+	s := h.service
 	// Do nothing while the location is already leaving, has been rejected by the other members, or is still copying the fabric.
-	if h.departure.inProgress.Load() || h.rejectedFor.Load() != 0 || !h.holdsAll() {
+	if h.departure.inProgress.Load() || h.rejectedFor.Load() != 0 || !h.HoldsAll() {
 		return false
 	}
-	if l.Locations[n.cfg.Location.Name] && !h.departure.sent.Load() {
-		h.fabric.AllowWrites(delistedGate)
+	if l.Locations[s.Name] && !h.departure.sent.Load() {
+		h.fabric.AllowWrites(DelistedGate)
 		return true
 	}
-	if n.regions.holdsRegionOf(h) {
+	if s.holdsRegionOf(h) {
 		return false // the location leaves the child fabrics (regions) first
 	}
-	n.go_(func(ctx context.Context) {
-		ctx, cancel := context.WithTimeout(ctx, departTimeout)
+	s.Go(func(ctx context.Context) {
+		ctx, cancel := context.WithTimeout(ctx, DepartTimeout)
 		defer cancel()
 		if err := h.depart(ctx); err != nil {
-			n.log.Info("leaving a fabric has not succeeded yet", "fabric", h.reg.ID, "error", err)
+			s.Log.Info("leaving a fabric has not succeeded yet", "fabric", h.reg.ID, "error", err)
 		}
 	})
 	return false
@@ -91,18 +91,18 @@ func (h *hosted) leaveIfUnlisted(l listing.Listing) (stays bool) {
 // unlistedGate names the reason for refusing writes at a location that rejoined because its directory was stale.
 const unlistedGate = "unlisted"
 
-// refuseUntilListed protects the unreplicated transactions that a location saved from an earlier membership, and replays after it
+// RefuseUntilListed protects the unreplicated transactions that a location saved from an earlier membership, and replays after it
 // rejoins. One that fails in the replay is kept only as a local conflict record, which is lost if the location has to leave again.
 //
 // That is likely if the anchor admitted the location although its own directory did not list it. directory is then the version vector
 // of the anchor's copy. If saved transactions exist, the fabric refuses writes, and so delays the replay, until the directory here has
 // reached that version and lists this location.
-func (h *hosted) refuseUntilListed(directory []cluster.Stamp) {
+func (h *Replica) RefuseUntilListed(directory []cluster.Stamp) {
 	if len(directory) == 0 {
 		return
 	}
-	n := h.node
-	if key, _, err := registry.FirstUnsent(n.db, h.reg.ID); err == nil && key == nil {
+	s := h.service
+	if key, _, err := registry.FirstUnsent(s.Registry.DB, h.reg.ID); err == nil && key == nil {
 		return // there are no old transactions
 	}
 	var anchorVersion clock.Vector
@@ -111,16 +111,16 @@ func (h *hosted) refuseUntilListed(directory []cluster.Stamp) {
 	}
 	// listed waits for the directory here to catch up, or for the fabric to close, and then looks for this location in the listing.
 	listed := func() bool {
-		if system := n.fabricByID(registry.SystemID); system == nil || system.fabric.Await(h.lasts, anchorVersion) != nil {
+		if system := s.Replicas.ByID(registry.SystemID); system == nil || system.fabric.Await(h.Lasts(), anchorVersion) != nil {
 			return false
 		}
-		found, err := n.regions.reader().ListsLocation(h.reg, n.cfg.Location.Name)
+		found, err := s.Directory().ListsLocation(h.reg, s.Name)
 		return err == nil && found
 	}
-	h.fabric.RefuseWrites(unlistedGate, delistedText)
-	n.go_(func(context.Context) {
+	h.fabric.RefuseWrites(unlistedGate, DelistedText)
+	s.Go(func(context.Context) {
 		for !listed() {
-			if env.Sleep(h.lasts, n.env.Clock, recommitRetryInterval) != nil {
+			if env.Sleep(h.Lasts(), s.Env.Clock, recommitRetryInterval) != nil {
 				return
 			}
 		}
@@ -131,18 +131,18 @@ func (h *hosted) refuseUntilListed(directory []cluster.Stamp) {
 // depart hands over all data and asks the anchor to end this location's membership. That
 // request cannot be undone: the location refuses writes until it is out, and rejoins if it
 // is listed again.
-func (h *hosted) depart(ctx context.Context) error {
-	n := h.node
+func (h *Replica) depart(ctx context.Context) error {
+	s := h.service
 	if !h.departure.inProgress.CompareAndSwap(false, true) {
 		return nil
 	}
 	defer func() {
 		h.departure.inProgress.Store(false)
 		// Have the listings checked again: if the location stays, leaveIfUnlisted must allow writes again.
-		n.changed.Add(1)
+		s.Changed.Add(1)
 	}()
-	l := cluster.Leave{Fabric: fabricView{h}, Location: n.cfg.Location.Name, Cancelled: func() bool {
-		listed, err := n.regions.reader().ListsLocation(h.reg, n.cfg.Location.Name)
+	l := cluster.Leave{Fabric: fabricView{h}, Location: s.Name, Cancelled: func() bool {
+		listed, err := s.Directory().ListsLocation(h.reg, s.Name)
 		return err == nil && listed && !h.departure.sent.Load() // it was listed again during the handover
 	}}
 	_, err := h.run(ctx, l.Next)
@@ -152,12 +152,12 @@ func (h *hosted) depart(ctx context.Context) error {
 // setFabricLocations changes where a fabric lives. Removed locations hand over their data
 // first. One that cannot do so stays, and the error says what would be lost. force removes
 // it anyway.
-func (n *Node) setFabricLocations(ctx context.Context, tenant, name string, locations []string, force bool) error {
-	h, err := n.find(tenant, name)
+func (s *Service) setFabricLocations(ctx context.Context, tenant, name string, locations []string, force bool) error {
+	h, err := s.Replicas.Find(tenant, name)
 	if err != nil {
 		return err
 	}
-	l, ok, err := n.regions.reader().Find(h.reg)
+	l, ok, err := s.Directory().Find(h.reg)
 	if err != nil {
 		return err
 	}
@@ -165,27 +165,27 @@ func (n *Node) setFabricLocations(ctx context.Context, tenant, name string, loca
 		return api.Fail(api.BadParameter, "fabric %q lives at every location", name)
 	}
 	old, before := l, l.Locations
-	if err := n.placement().choose(&l, locations); err != nil {
+	if err := s.Placement().Choose(&l, locations); err != nil {
 		return err
 	}
 	if l.Everywhere {
-		return n.writeListing(ctx, l, l.PlacementPatch(), true)
+		return s.WriteListing(ctx, l, l.PlacementPatch(), true)
 	}
 	// Each region (child fabric) must keep at least one location.
-	if err := n.regions.checkRemaining(h.reg, func(location string) bool { return l.Locations[location] }); err != nil {
+	if err := s.Regions.CheckRemaining(h.reg, func(location string) bool { return l.Locations[location] }); err != nil {
 		return err
 	}
 	members := h.fabric.Status().Members
-	if anchor := anchorOf(members); !l.Locations[anchor] {
+	if anchor := AnchorOf(members); !l.Locations[anchor] {
 		return api.Fail(api.BadParameter, "location %q is the anchor of fabric %q: it decides on its members and cannot be dropped; first let another one take over: selvedge location anchor NAME --fabric %s", anchor, name, name)
 	}
 	if !force {
-		if err := n.checkDepartures(ctx, old, l.Locations); err != nil {
+		if err := s.CheckDepartures(ctx, old, l.Locations); err != nil {
 			return err
 		}
 	}
 	if old.Everywhere {
-		if err := n.placement().freezeLocations(ctx, old); err != nil { // replaces "everywhere" by an explicit list
+		if err := s.Placement().freezeLocations(ctx, old); err != nil { // replaces "everywhere" by an explicit list
 			return err
 		}
 	}
@@ -197,13 +197,13 @@ func (n *Node) setFabricLocations(ctx context.Context, tenant, name string, loca
 		}
 	}
 	if len(added) > 0 {
-		if err := n.patchListing(ctx, l, value.Member{Name: "locations", Value: value.Object(added...)}); err != nil {
+		if err := s.patchListing(ctx, l, value.Member{Name: "locations", Value: value.Object(added...)}); err != nil {
 			return err
 		}
 	}
-	for _, location := range n.locationsToRemove(before, l.Locations, members) {
+	for _, location := range s.locationsToRemove(before, l.Locations, members) {
 		if err := h.removeLocation(ctx, location, force); err != nil {
-			return partlyMoved(err)
+			return PartlyMoved(err)
 		}
 	}
 	return nil
@@ -211,7 +211,7 @@ func (n *Node) setFabricLocations(ctx context.Context, tenant, name string, loca
 
 // locationsToRemove returns the locations that a fabric loses, with this one last. It
 // includes members that are already off the list.
-func (n *Node) locationsToRemove(listed, wanted map[string]bool, members member.Table) []string {
+func (s *Service) locationsToRemove(listed, wanted map[string]bool, members member.Table) []string {
 	var out []string
 	for name := range listed {
 		out = append(out, name)
@@ -220,8 +220,8 @@ func (n *Node) locationsToRemove(listed, wanted map[string]bool, members member.
 		out = append(out, m.Name)
 	}
 	slices.Sort(out)
-	out = slices.DeleteFunc(slices.Compact(out), func(name string) bool { return wanted[name] || name == n.cfg.Location.Name })
-	if self := n.cfg.Location.Name; !wanted[self] {
+	out = slices.DeleteFunc(slices.Compact(out), func(name string) bool { return wanted[name] || name == s.Name })
+	if self := s.Name; !wanted[self] {
 		out = append(out, self)
 	}
 	return out
@@ -229,68 +229,68 @@ func (n *Node) locationsToRemove(listed, wanted map[string]bool, members member.
 
 // tryHandover gives a reachable location a short time to leave gracefully, even if it has
 // local collections.
-func (h *hosted) tryHandover(ctx context.Context, location string) bool {
-	n := h.node
-	if location != n.cfg.Location.Name && !h.heard()[location] { // the location is down
+func (h *Replica) tryHandover(ctx context.Context, location string) bool {
+	s := h.service
+	if location != s.Name && !h.Heard()[location] { // the location is down
 		return false
 	}
 	ctx, cancel := context.WithTimeout(ctx, forcedHandoverTimeout)
 	defer cancel()
-	err := h.requestLeave(ctx, location, methodLeaveForced)
+	err := h.requestLeave(ctx, location, MethodLeaveForced)
 	if err != nil {
-		n.log.Info("taken off a fabric's list without handing over", "fabric", h.reg.ID, "location", location, "error", err)
+		s.Log.Info("taken off a fabric's list without handing over", "fabric", h.reg.ID, "location", location, "error", err)
 		return false
 	}
-	listed, err := n.regions.reader().ListsLocation(h.reg, location)
+	listed, err := s.Directory().ListsLocation(h.reg, location)
 	return err == nil && !listed
 }
 
 // removeLocation takes a location off a fabric's list after its handover. With force, it
 // evicts a location whose handover fails.
-func (h *hosted) removeLocation(ctx context.Context, location string, force bool) error {
-	n := h.node
+func (h *Replica) removeLocation(ctx context.Context, location string, force bool) error {
+	s := h.service
 	_, joined := h.fabric.Status().Members.ByName(location)
 	if force && joined {
 		if h.tryHandover(ctx, location) {
 			return nil
 		}
-		return n.Evict(ctx, h.reg.Tenant, h.reg.Name, location)
+		return s.Evict(ctx, h.reg.Tenant, h.reg.Name, location)
 	}
 	// Ask for the handover if the location is a member of the fabric, or at least of the system fabric. One that is neither, such as one
 	// that awaits its replacement, has nothing to hand over.
-	if !force && (joined || everywhere(n)[location]) {
-		if err := h.requestLeave(ctx, location, methodLeave); err != nil {
+	if !force && (joined || s.Directory().Everywhere()[location]) {
+		if err := h.requestLeave(ctx, location, MethodLeave); err != nil {
 			return staysError(h, h.reg.Name, location, err)
 		}
 	}
-	regions, err := n.regions.regionsOf(h.reg.Tenant, h.reg.Name)
+	regions, err := s.Regions.Of(h.reg.Tenant, h.reg.Name)
 	if err != nil && !joined {
 		return err
 	}
 	for _, r := range regions {
 		// A location that is gone, or runs an old version, never removes itself from the listing of a child fabric.
 		if !joined && r.Locations[location] {
-			if err := n.placement().delist(ctx, r.Listing, location); err != nil {
+			if err := s.Placement().Delist(ctx, r, location); err != nil {
 				return err
 			}
 		}
 	}
-	l, _, err := n.regions.reader().Find(h.reg)
+	l, _, err := s.Directory().Find(h.reg)
 	if err != nil || !l.Locations[location] {
 		return err
 	}
-	return n.placement().delist(ctx, l, location)
+	return s.Placement().Delist(ctx, l, location)
 }
 
 // describeUnsent describes, for an error message, the acknowledged writes that may exist
 // only at a location.
-func (h *hosted) describeUnsent(location string) string {
-	for _, p := range h.runner().Status().Peers {
+func (h *Replica) describeUnsent(location string) string {
+	for _, p := range h.Replication().Status().Peers {
 		if p.Name == location && p.Silent >= 0 { // Silent is the time since it was last heard, or -1
 			return fmt.Sprintf("What it has acknowledged since it was last heard, %s ago,", time.Duration(p.Silent)*time.Millisecond)
 		}
 	}
-	for _, m := range h.runner().Status().Members {
+	for _, m := range h.Replication().Status().Members {
 		if m.Name == location && m.Silent >= 0 {
 			return fmt.Sprintf("What it has acknowledged since it was last heard, %s ago,", time.Duration(m.Silent)*time.Millisecond)
 		}
@@ -301,12 +301,12 @@ func (h *hosted) describeUnsent(location string) string {
 const unknownUnsent = "What it has acknowledged and not sent"
 
 // requestLeave asks a location to leave the fabric, and returns when it has handed over its data and is off the fabric's list.
-func (h *hosted) requestLeave(ctx context.Context, location, method string) error {
-	n := h.node
-	if location == n.cfg.Location.Name {
-		return h.leave(ctx, method == methodLeaveForced)
+func (h *Replica) requestLeave(ctx context.Context, location, method string) error {
+	s := h.service
+	if location == s.Name {
+		return h.leave(ctx, method == MethodLeaveForced)
 	}
-	data, err := n.transport.Call(ctx, n.addressAmong(h.fabric.Status().Members, location), method, []byte(h.reg.ID))
+	data, err := s.Call(ctx, s.addressAmong(h.fabric.Status().Members, location), method, []byte(h.reg.ID))
 	if err != nil {
 		return err
 	}
@@ -315,26 +315,26 @@ func (h *hosted) requestLeave(ctx context.Context, location, method string) erro
 		return fmt.Errorf("answer of %s: %w", location, err)
 	}
 	// Without this wait, the leaving location's write to the list could win over a later one made here.
-	return n.fabricByID(registry.SystemID).fabric.Await(ctx, clock.VectorOf(clock.Row{Origin: stamp.Origin, Time: stamp.Time}))
+	return s.Replicas.ByID(registry.SystemID).fabric.Await(ctx, clock.VectorOf(clock.Row{Origin: stamp.Origin, Time: stamp.Time}))
 }
 
 // leave takes this location out of the fabric gracefully. Losing local collections requires force.
-func (h *hosted) leave(ctx context.Context, force bool) error {
+func (h *Replica) leave(ctx context.Context, force bool) error {
 	// A location can be a Raft group of several machines, of which only the leader can change membership. Pin the fabric to the leader
 	// for this call. That reopens a fabric that ran on another machine, so look it up again.
-	unpin := h.node.delegator.pinID(h.reg.ID)
+	unpin := h.service.Machines.PinID(h.reg.ID)
 	defer unpin()
-	h = cmp.Or(h.node.fabricByID(h.reg.ID), h)
+	h = cmp.Or(h.service.Replicas.ByID(h.reg.ID), h)
 	if err := h.checkLeave(ctx); err != nil && !force {
 		return err
 	}
-	return h.node.Leave(ctx, h.reg.Tenant, h.reg.Name, true)
+	return h.service.Leave(ctx, h.reg.Tenant, h.reg.Name, true)
 }
 
 // awaitCopied waits until this location has all of the fabric's data.
-func (h *hosted) awaitCopied(ctx context.Context) error {
-	for !h.holdsAll() {
-		if err := env.Sleep(ctx, h.node.env.Clock, directory.CopyPollInterval); err != nil {
+func (h *Replica) awaitCopied(ctx context.Context) error {
+	for !h.HoldsAll() {
+		if err := env.Sleep(ctx, h.service.Env.Clock, directory.CopyPollInterval); err != nil {
 			return fmt.Errorf("fabric %s is still being copied to this location: %w", h.reg.ID, err)
 		}
 	}
@@ -343,17 +343,17 @@ func (h *hosted) awaitCopied(ctx context.Context) error {
 
 // answerLeave takes this location out of a fabric gracefully, and replies with the position
 // in the system fabric that includes the change.
-func (n *Node) answerLeave(ctx context.Context, id string, force bool) ([]byte, error) {
+func (s *Service) answerLeave(ctx context.Context, id string, force bool) ([]byte, error) {
 	if end, ok := ctx.Deadline(); ok {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithDeadline(ctx, end.Add(-replyMargin))
 		defer cancel()
 	}
-	if err := n.awaitAdopted(ctx, id); err != nil { // waits for a join or withdrawal in progress
+	if err := s.AwaitAdopted(ctx, id); err != nil { // waits for a join or withdrawal in progress
 		return nil, &mesh.CallError{Code: cluster.CodeRefused, Message: err.Error()}
 	}
 	// Without the fabric there is nothing to hand over. If it arrives later, leaveIfUnlisted makes this location leave it.
-	if h := n.fabricByID(id); h != nil {
+	if h := s.Replicas.ByID(id); h != nil {
 		err := h.awaitCopied(ctx)
 		if err == nil {
 			err = h.leave(ctx, force)
@@ -366,7 +366,7 @@ func (n *Node) answerLeave(ctx context.Context, id string, force bool) ([]byte, 
 			return nil, &mesh.CallError{Code: cluster.CodeRefused, Message: err.Error()}
 		}
 	}
-	system := n.fabricByID(registry.SystemID).fabric
+	system := s.Replicas.ByID(registry.SystemID).fabric
 	self := system.Status().Self
 	return json.Marshal(cluster.Stamp{Time: system.Seen().At(self), Origin: self})
 }

@@ -1,14 +1,16 @@
-package node
+package membership
 
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/cluster"
 	"github.com/selvedge-db/selvedge/cluster/eviction"
 	"github.com/selvedge-db/selvedge/cluster/listing"
 	"github.com/selvedge-db/selvedge/fabric"
@@ -19,13 +21,13 @@ import (
 	"github.com/selvedge-db/selvedge/node/regioncall"
 )
 
-// methodReplaceSet passes an api.Eviction to the location of the set, which knows best whether it runs and what it has served.
-const methodReplaceSet = "replace-set"
+// MethodReplaceSet passes an api.Eviction to the location of the set, which knows best whether it runs and what it has served.
+const MethodReplaceSet = "replace-set"
 
 // replaceSet is EvictFromPlanet for one set.
-func (e *evictor) replaceSet(ctx context.Context) (fabrics []api.EvictedFabric, err error) {
-	n, location, set := e.node, e.request.Locations[0], e.request.Set
-	isHere, system := location == n.cfg.Location.Name, n.fabricByID(registry.SystemID).fabric
+func (e *Evictor) replaceSet(ctx context.Context) (fabrics []api.EvictedFabric, err error) {
+	s, location, set := e.service, e.request.Locations[0], e.request.Set
+	isHere, system := location == s.Name, s.Replicas.ByID(registry.SystemID).fabric
 	if !isHere && set != registry.FirstSet {
 		return e.askLocation(ctx, location)
 	}
@@ -36,7 +38,7 @@ func (e *evictor) replaceSet(ctx context.Context) (fabrics []api.EvictedFabric, 
 	if _, exists := catalog.Sets[set]; !exists {
 		return nil, api.Fail(api.BadParameter, "location %s has no set %.64q, or only one set: correct the name, or leave it out to replace the location", location, set)
 	}
-	if isHere && (set == registry.FirstSet || n.sets != nil && n.shared.owned.Machine.Sets().IsUp(set)) {
+	if isHere && (set == registry.FirstSet || s.Sets != nil && s.Machines.IsSetUp(set)) {
 		return nil, api.Fail(api.Refused, "set %s of location %s is running: only a set that is lost for good can be replaced", set, location)
 	}
 	writes, err := e.planSet(ctx, catalog)
@@ -48,16 +50,16 @@ func (e *evictor) replaceSet(ctx context.Context) (fabrics []api.EvictedFabric, 
 		if _, err := system.Commit(ctx, fabric.Transaction{Writes: writes}); err != nil {
 			return nil, err
 		}
-		return e.result(), e.run(ctx)
+		return e.result(), e.Run(ctx)
 	}
-	if err := e.run(ctx); err != nil {
+	if err := e.Run(ctx); err != nil {
 		return nil, err
 	}
 	return e.result(), sets.Retire(ctx, system, location, map[string]sets.Record{set: catalog.Sets[set]}, writes)
 }
 
-func (e *evictor) askLocation(ctx context.Context, location string) (fabrics []api.EvictedFabric, err error) {
-	reply, err := e.call(ctx, location, methodReplaceSet, e.request)
+func (e *Evictor) askLocation(ctx context.Context, location string) (fabrics []api.EvictedFabric, err error) {
+	reply, err := e.call(ctx, location, MethodReplaceSet, e.request)
 	if err != nil {
 		return nil, api.Fail(api.Refused, "location %s has not confirmed the replacement of its set %s: %v", location, e.request.Set, err).
 			WithHelp("Repeat the request when its first set runs. If that is lost too, replace it first.")
@@ -69,9 +71,9 @@ func (e *evictor) askLocation(ctx context.Context, location string) (fabrics []a
 }
 
 // planSet is plan for the scopes of one set. It returns the writes that take them from the set.
-func (e *evictor) planSet(ctx context.Context, catalog *sets.Catalog) (writes []fabric.Write, err error) {
+func (e *Evictor) planSet(ctx context.Context, catalog *sets.Catalog) (writes []fabric.Write, err error) {
 	remaining := e.surveySurvivors(ctx, catalog) // first, because a source forgets a handover once it is listed
-	listings, err := e.node.listings()
+	listings, err := e.service.Directory().Listings()
 	if err != nil {
 		return nil, err
 	}
@@ -104,19 +106,19 @@ func (e *evictor) planSet(ctx context.Context, catalog *sets.Catalog) (writes []
 			writes = append(writes, sets.Reassign(l, catalog.Location, sets.Unassigned))
 		}
 		if step.Outcome != "" {
-			e.steps = append(e.steps, evictionStep{step, l})
+			e.Steps = append(e.Steps, EvictionStep{step, l})
 			e.localLosses[l.ID] = e.describeLocalLoss(l, remaining.Copies[l.ID])
 			refused = refused || step.Outcome == eviction.Blocked
 		}
 	}
 	if refused {
-		return nil, api.Fail(api.Refused, "%s", strings.Join(append(reasons, e.warnings(e.steps)...), "; "))
+		return nil, api.Fail(api.Refused, "%s", strings.Join(append(reasons, e.warnings(e.Steps)...), "; "))
 	}
 	return writes, nil
 }
 
 // describeLocalLoss says what other locations cannot bring back of a scope. They do not even have the names of local data.
-func (e *evictor) describeLocalLoss(l listing.Listing, hasCopy bool) string {
+func (e *Evictor) describeLocalLoss(l listing.Listing, hasCopy bool) string {
 	const advice = "To keep them, restore the set from a backup instead of replacing it"
 	const ifCutOff = "A set that is only cut off goes on acknowledging writes, and saves them in salvage files when it returns"
 	title := e.describeFabric(l) + " at " + e.request.Locations[0]
@@ -136,22 +138,40 @@ func (e *evictor) describeLocalLoss(l listing.Listing, hasCopy bool) string {
 }
 
 // runningTargets returns the targets of an eviction that this location hears from. If set is not empty, only that set counts.
-func (n *Node) runningTargets(targets []string, set string) []string {
+func (s *Service) runningTargets(targets []string, set string) []string {
 	if set == "" {
-		return filterUp(targets, n.fabricByID(registry.SystemID).heard())
+		return filterUp(targets, s.Replicas.ByID(registry.SystemID).Heard())
 	}
 	endpoint := registry.EndpointOf(targets[0], set)
-	if slices.ContainsFunc(n.transport.Peers(), func(p mesh.PeerStatus) bool { return p.Name == endpoint && p.State == "up" }) {
+	if slices.ContainsFunc(s.Network.Peers(), func(p mesh.PeerStatus) bool { return p.Name == endpoint && p.State == "up" }) {
 		return []string{endpoint}
 	}
 	return nil
 }
 
-func (e *evictor) surveySurvivors(ctx context.Context, catalog *sets.Catalog) sets.Survivors {
+func (e *Evictor) surveySurvivors(ctx context.Context, catalog *sets.Catalog) sets.Survivors {
 	ctx, cancel := context.WithTimeout(ctx, local.SurveyTimeout)
 	defer cancel()
-	if catalog.Location != e.node.cfg.Location.Name {
-		return sets.SurvivorsAt(ctx, e.node.local, setNetwork{e.node}, catalog, e.request.Set)
+	if catalog.Location != e.service.Name {
+		return sets.SurvivorsAt(ctx, e.service.Location, e.service.Network, catalog, e.request.Set)
 	}
-	return e.node.sets.Survivors(ctx, catalog, e.request.Set)
+	return e.service.Sets.Survivors(ctx, catalog, e.request.Set)
+}
+
+func (s *Service) answerReplaceSet(ctx context.Context, body []byte) ([]byte, error) {
+	var request api.Eviction
+	if err := json.Unmarshal(body, &request); err != nil || !s.Process.HasStarted() || s.Sets.IsFurther() || !slices.Equal(request.Locations, []string{s.Name}) {
+		return nil, errors.New("its first set is starting, or has another address")
+	}
+	fabrics, err := s.EvictFromPlanet(ctx, request)
+	reply, _ := json.Marshal(fabrics) // it always encodes
+	return regioncall.EncodeReply(reply, err), nil
+}
+
+func answerSurveySet(ctx context.Context, s *Service, from string) ([]byte, error) {
+	if !s.Process.HasStarted() || s.Sets == nil || !everJoined(s.Replicas.ByID(registry.SystemID).fabric.Status().Members, from) {
+		return nil, &mesh.CallError{Code: cluster.CodeNotYet, Message: "it is starting, or does not know " + from}
+	}
+	reply, _ := s.Sets.ServeSurvey(ctx, sets.SurveyRequest{}) // it never fails
+	return json.Marshal(reply)
 }

@@ -1,4 +1,4 @@
-package node
+package membership
 
 import (
 	"context"
@@ -11,6 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/cluster"
 	"github.com/selvedge-db/selvedge/cluster/eviction"
 	"github.com/selvedge-db/selvedge/cluster/listing"
+	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/location/directory"
@@ -18,6 +19,7 @@ import (
 	"github.com/selvedge-db/selvedge/internal/location/sets"
 	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/replication"
+	"github.com/selvedge-db/selvedge/value"
 )
 
 // Locations join and leave an installation (the "planet"), and each fabric must follow: a new location needs its replicas, and an
@@ -30,17 +32,15 @@ import (
 // fabricJoinTimeout bounds how long a new location delays its start to be admitted to its fabrics.
 const fabricJoinTimeout = 10 * time.Second
 
-// placement keeps the catalog consistent with the installation's membership.
-type placement struct {
-	node   *Node
-	system *hosted // the local replica of the system fabric
+// Placement keeps the catalog consistent with the installation's membership.
+type Placement struct {
+	service *Service
+	system  *Replica // the local replica of the system fabric
 }
 
-func (n *Node) placement() placement { return placement{n, n.fabricByID(registry.SystemID)} }
-
-// choose sets the locations of a listing to names, or to all current locations if names is empty or "*".
-func (p placement) choose(l *listing.Listing, names []string) error {
-	allLocations := everywhere(p.node)
+// Choose sets the locations of a listing to names, or to all current locations if names is empty or "*".
+func (p Placement) Choose(l *listing.Listing, names []string) error {
+	allLocations := p.service.Directory().Everywhere()
 	l.Everywhere = api.IsEverywhere(names)
 	if l.Everywhere || len(names) == 0 {
 		l.Locations = allLocations
@@ -56,31 +56,31 @@ func (p placement) choose(l *listing.Listing, names []string) error {
 	return nil
 }
 
-// delist takes a location off the list of a fabric. Fabrics named _system have no list: all locations hold them.
-func (p placement) delist(ctx context.Context, l listing.Listing, location string) error {
+// Delist takes a location off the list of a fabric. Fabrics named _system have no list: all locations hold them.
+func (p Placement) Delist(ctx context.Context, l listing.Listing, location string) error {
 	if l.Name == registry.SystemID {
 		return nil
 	}
 	m, _ := p.system.fabric.Status().Members.ByName(location)
-	return p.node.writeListing(ctx, l, l.RemovalPatch(location, m.Origin), true)
+	return p.service.WriteListing(ctx, l, l.RemovalPatch(location, m.Origin), true)
 }
 
 // freezeLocations turns a fabric that lives everywhere into one that lists its current locations.
-func (p placement) freezeLocations(ctx context.Context, l listing.Listing) error {
+func (p Placement) freezeLocations(ctx context.Context, l listing.Listing) error {
 	l.Everywhere = false
-	if err := p.node.writeListing(ctx, l, l.PlacementPatch(), true); err != nil {
+	if err := p.service.WriteListing(ctx, l, l.PlacementPatch(), true); err != nil {
 		return err
 	}
 	// Wait briefly for the new list to reach all locations, because a location needs it to remove itself. The caller's next step
 	// handles unreachable locations.
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
-	_ = p.system.runner().Await(ctx, replication.Want{Held: p.system.fabric.Seen(), Copies: replication.Everywhere})
+	_ = p.system.Replication().Await(ctx, replication.Want{Held: p.system.fabric.Seen(), Copies: replication.Everywhere})
 	return nil
 }
 
 // checkJoin refuses an evicted location that would join a fabric before it has rejoined the installation.
-func (p placement) checkJoin(r cluster.JoinRequest) error {
+func (p Placement) checkJoin(r cluster.JoinRequest) error {
 	members := p.system.fabric.Status().Members
 	// A replaced location stays listed. If its old process returns, it must not take the place of the new one.
 	if _, joined := members.ByName(r.Name); r.Fabric != registry.SystemID && !joined && everJoined(members, r.Name) {
@@ -92,7 +92,7 @@ func (p placement) checkJoin(r cluster.JoinRequest) error {
 // completeEvictions evicts from h, if it is a tenant's _system fabric, the locations that the installation has evicted. Such a
 // fabric has no list of locations to keep them out, so a running location can rejoin it while being evicted. This runs at h's
 // membership coordinator (its anchor). The result is true if there was nobody to evict.
-func (p placement) completeEvictions(ctx context.Context, h *hosted) (done bool) {
+func (p Placement) completeEvictions(ctx context.Context, h *Replica) (done bool) {
 	if h.reg.Name != registry.SystemID {
 		return true
 	}
@@ -107,7 +107,7 @@ func (p placement) completeEvictions(ctx context.Context, h *hosted) (done bool)
 	waiting, cancel := context.WithTimeout(ctx, standingTimeout)
 	defer cancel()
 	caughtUp := replication.Want{Fresh: true, Now: true, Whole: true, Of: []clock.Origin{anchor}}
-	if anchor != systemBefore.Self && p.system.runner().Await(waiting, caughtUp) != nil {
+	if anchor != systemBefore.Self && p.system.Replication().Await(waiting, caughtUp) != nil {
 		return false
 	}
 	planet := p.system.fabric.Status().Members
@@ -115,25 +115,25 @@ func (p placement) completeEvictions(ctx context.Context, h *hosted) (done bool)
 		return false
 	}
 	for _, m := range evictedMembers(status.Members, status.Self, planet) {
-		err := p.node.evict(ctx, h, m.Name, m.Origin)
-		p.node.log.Info("evicting a location that has left the planet", "fabric", h.reg.ID, "other", m.Name, "error", err)
+		err := p.service.EndMembership(ctx, h, m.Name, m.Origin)
+		p.service.Log.Info("evicting a location that has left the planet", "fabric", h.reg.ID, "other", m.Name, "error", err)
 	}
 	return false
 }
 
 // awaitListsOf precedes an eviction from regions that another location asks for. That location has changed their lists, and an anchor
 // with the older ones would admit the evicted location again.
-func (p placement) awaitListsOf(ctx context.Context, caller string, fabricIDs ...string) error {
-	if p.system == nil || p.node.sets.IsFurther() { // only the first set replicates the system fabric
+func (p Placement) awaitListsOf(ctx context.Context, caller string, fabricIDs ...string) error {
+	if p.system == nil || p.service.Sets.IsFurther() { // only the first set replicates the system fabric
 		return nil
 	}
-	listings, _ := p.node.listings() // without them the anchor admits nobody
+	listings, _ := p.service.Directory().Listings() // without them the anchor admits nobody
 	status := p.system.fabric.Status()
 	m, joined := status.Members.ByName(mesh.LocationOf(caller))
 	if !joined || m.Origin == status.Self || !slices.ContainsFunc(fabricIDs, func(id string) bool { return listings[id].IsRegion() }) {
 		return nil
 	}
-	if err := p.system.runner().Await(ctx, replication.Want{Fresh: true, Now: true, Whole: true, Of: []clock.Origin{m.Origin}}); err != nil {
+	if err := p.system.Replication().Await(ctx, replication.Want{Fresh: true, Now: true, Whole: true, Of: []clock.Origin{m.Origin}}); err != nil {
 		return &mesh.CallError{Code: cluster.CodeNotYet, Message: fmt.Sprintf("the list of locations has not arrived from %s: %v", m.Name, err)}
 	}
 	return nil
@@ -151,44 +151,57 @@ func evictedMembers(members member.Table, self clock.Origin, planet member.Table
 	return evicted
 }
 
-// awaitFabrics delays the start of a location that has just joined the planet until it has joined its fabrics too.
+// AwaitFabrics delays the start of a location that has just joined the planet until it has joined its fabrics too.
 // Otherwise requests for them would get a 404.
-func (p placement) awaitFabrics(ctx context.Context) {
-	n := p.node
-	// A location that had no members to copy the system fabric from has not just joined.
-	if len(p.system.sources) == 0 {
-		return
-	}
+func (p Placement) AwaitFabrics(ctx context.Context) {
+	s := p.service
 	ctx, cancel := context.WithTimeout(ctx, fabricJoinTimeout)
 	defer cancel()
-	listings, _ := n.listings() // the background reconciliation loop reports the error, and joins the fabrics later
+	listings, _ := s.Directory().Listings() // the background reconciliation loop reports the error, and joins the fabrics later
 	for id, l := range listings {
-		if sets.IsOrphaned(l, n.cfg.Location.Name) { // the set with its copy needs this one to have started
+		if sets.IsOrphaned(l, s.Name) { // the set with its copy needs this one to have started
 			continue
 		}
-		for l.Locations[n.cfg.Location.Name] && len(l.Locations) > 1 && n.fabricByID(id) == nil && n.sets.MayAdopt(l) {
-			if env.Sleep(ctx, n.env.Clock, directory.CopyPollInterval) != nil {
-				n.log.Warn("the location starts without a fabric that it has not joined yet", "fabric", id)
+		for l.Locations[s.Name] && len(l.Locations) > 1 && s.Replicas.ByID(id) == nil && s.Sets.MayAdopt(l) {
+			if env.Sleep(ctx, s.Env.Clock, directory.CopyPollInterval) != nil {
+				s.Log.Warn("the location starts without a fabric that it has not joined yet", "fabric", id)
 				break
 			}
 		}
 	}
 }
 
-// dropLost drops a fabric that lists this location but of which no location has a copy. It reports whether that was the case.
-func (p placement) dropLost(ctx context.Context, tenant, name string) (lost bool, err error) {
-	n := p.node
-	l, err := n.regions.reader().ByName(registry.FabricName{Tenant: tenant, Name: name})
+// DropLost drops a fabric that lists this location but of which no location has a copy. It reports whether that was the case.
+func (p Placement) DropLost(ctx context.Context, tenant, name string) (lost bool, err error) {
+	s := p.service
+	l, err := s.Directory().ByName(registry.FabricName{Tenant: tenant, Name: name})
 	if err != nil {
 		return false, err
 	}
-	if !l.Lives() || !l.Locations[n.cfg.Location.Name] { // Lives is false for a dropped or unknown fabric
+	if !l.Lives() || !l.Locations[s.Name] { // Lives is false for a dropped or unknown fabric
 		return false, nil
 	}
 	// Plan an eviction of this location, without running it. Its outcome is Lost if no other location has a complete copy.
-	e := evictor{node: n, request: api.Eviction{Locations: []string{n.cfg.Location.Name}}, fabricID: l.ID}
+	e := Evictor{service: s, request: api.Eviction{Locations: []string{s.Name}}, fabricID: l.ID}
 	if e.survey(ctx, []listing.Listing{l}).Plan(l.ID, l.Locations).Outcome != eviction.Lost {
 		return false, nil
 	}
-	return true, n.writeListing(ctx, l, l.Drop(), true)
+	return true, s.WriteListing(ctx, l, l.Drop(), true)
 }
+
+func (s *Service) patchListing(ctx context.Context, l listing.Listing, member value.Member) error {
+	return s.WriteListing(ctx, l, value.Object(member), member.Name == "locations")
+}
+
+// WriteListing patches what the directory says of a fabric. deep says that objects in it merge, where null takes out a
+// member; else they are replaced.
+func (s *Service) WriteListing(ctx context.Context, l listing.Listing, patch value.Value, deep bool) error {
+	write := fabric.NewWrite(fabric.Update, directory.FabricsCollection, l.Key, patch)
+	write.KeepNull, write.MergeObjects = false, deep
+	_, err := s.Replicas.ByID(registry.SystemID).fabric.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{write}})
+	s.Nudge()
+	return err
+}
+
+// Placement returns the rules for the lists of locations.
+func (s *Service) Placement() Placement { return Placement{s, s.Replicas.ByID(registry.SystemID)} }

@@ -1,4 +1,4 @@
-package node
+package membership
 
 import (
 	"cmp"
@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/cluster"
 	"github.com/selvedge-db/selvedge/cluster/listing"
@@ -26,73 +25,83 @@ import (
 // therefore stores a local record (registration) before it asks. If the join is abandoned, that record reminds it to withdraw, that
 // is, to ask for its own eviction.
 
-// adopt starts to join a fabric whose listing includes this location.
-func (c comparison) adopt(ctx context.Context, l listing.Listing) {
-	c.startJoinOrWithdrawal(ctx, l.ID, true, func(ctx context.Context) error { return c.node.registerAndJoin(ctx, l) })
+// Adopt starts to join a fabric whose listing includes this location.
+func (s *Service) Adopt(ctx context.Context, l listing.Listing) {
+	s.startJoinOrWithdrawal(ctx, l.ID, true, func(ctx context.Context) error { return s.registerAndJoin(ctx, l) })
 }
 
 // startJoinOrWithdrawal runs a join or a withdrawal in the background, at most one per fabric.
-func (c comparison) startJoinOrWithdrawal(ctx context.Context, id string, isJoin bool, work func(context.Context) error) {
-	n := c.node
+func (s *Service) startJoinOrWithdrawal(ctx context.Context, id string, isJoin bool, work func(context.Context) error) {
 	ctx, cancel := context.WithTimeout(ctx, adoptTimeout)
-	n.mu.Lock()
-	defer n.mu.Unlock()
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	// An earlier join may have finished since the caller checked, and a fabric that is opened twice would have two writers. A
 	// fabric that is being dropped is still registered, so a join would reopen it under the membership that has just ended. A later
 	// round of reconciliation tries again.
-	_, dropping := n.dropping.Load(id)
-	if n.adopting[id] != nil || isJoin && (n.hosted[id] != nil || dropping) {
+	if s.adopting[id] != nil || isJoin && s.Opener.IsOpenOrDropping(id) {
 		cancel()
 		return
 	}
-	n.adopting[id] = cancel
+	s.adopting[id] = cancel
 	if !isJoin {
-		n.adopting[id] = func() {} // stopAdopting must not cancel a withdrawal
+		s.adopting[id] = func() {} // stopAdopting must not cancel a withdrawal
 	}
-	n.go_(func(context.Context) {
+	s.Go(func(context.Context) {
 		err := work(ctx)
 		cancel()
-		n.mu.Lock()
-		delete(n.adopting, id)
-		n.mu.Unlock()
-		if err != nil && n.ctx.Err() == nil {
-			n.log.Warn("joining or withdrawing from a fabric has not succeeded yet", "fabric", id, "error", err)
+		s.mu.Lock()
+		delete(s.adopting, id)
+		s.mu.Unlock()
+		if err != nil && s.Context.Err() == nil {
+			s.Log.Warn("joining or withdrawing from a fabric has not succeeded yet", "fabric", id, "error", err)
 		}
 	})
 }
 
+// ReserveJoin keeps the reconciliation from joining a fabric until release is called. Tests use it to take the steps of a join themselves.
+func (s *Service) ReserveJoin(id string) (release func()) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.adopting[id] = func() {}
+	return func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		delete(s.adopting, id)
+	}
+}
+
 // stopAdopting cancels the joins of fabrics that were dropped or no longer list this location.
-func (c comparison) stopAdopting() {
-	n := c.node
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	for id, cancel := range n.adopting {
-		if !c.listings[id].Locations[n.cfg.Location.Name] {
+func (c Comparison) stopAdopting() {
+	s := c.service
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for id, cancel := range s.adopting {
+		if !c.listings[id].Locations[s.Name] {
 			cancel()
 		}
 	}
 }
 
 // withdrawJoins starts a withdrawal for each abandoned join. It returns true if no such join is left.
-func (c comparison) withdrawJoins(ctx context.Context) (done bool) {
-	n := c.node
-	regs, err := n.registry.Fabrics()
+func (c Comparison) withdrawJoins(ctx context.Context) (done bool) {
+	s := c.service
+	regs, err := s.Registry.Fabrics()
 	if err != nil {
-		n.log.Error("cannot read the local registry of fabrics", "error", err)
+		s.Log.Error("cannot read the local registry of fabrics", "error", err)
 		return false
 	}
 	done = true
 	for _, reg := range regs {
 		l, exists := c.listings[reg.ID]
 		hasReplicaID := reg.Self != 0
-		assignedHere := l.Locations[n.cfg.Location.Name]
+		assignedHere := l.Locations[s.Name]
 		// A join is abandoned if it was never confirmed, is no longer wanted, and the fabric is not open here.
-		if reg.ID == registry.SystemID || reg.Passive || hasReplicaID || assignedHere || n.fabricByID(reg.ID) != nil {
+		if reg.ID == registry.SystemID || reg.Passive || hasReplicaID || assignedHere || s.Replicas.ByID(reg.ID) != nil {
 			continue
 		}
 		done = false
-		c.startJoinOrWithdrawal(ctx, reg.ID, false, func(ctx context.Context) error {
-			if n.fabricByID(reg.ID) != nil {
+		s.startJoinOrWithdrawal(ctx, reg.ID, false, func(ctx context.Context) error {
+			if s.Replicas.ByID(reg.ID) != nil {
 				return nil // the join reply arrived after all
 			}
 			if exists {
@@ -100,48 +109,48 @@ func (c comparison) withdrawJoins(ctx context.Context) (done bool) {
 					return err
 				}
 			}
-			// A fabric of the same id may be created here concurrently. Its creation holds n.making and waits for this withdrawal, which
+			// A fabric of the same id may be created here concurrently. Its creation holds Making and waits for this withdrawal, which
 			// therefore must not block.
-			if !n.making.TryLock() {
+			if !s.Making.TryLock() {
 				return nil // the next round tries again
 			}
-			defer n.making.Unlock()
-			if n.fabricByID(reg.ID) != nil {
+			defer s.Making.Unlock()
+			if s.Replicas.ByID(reg.ID) != nil {
 				return nil
 			}
-			if n.sets != nil && reg.KeepLocal { // see prepareRejoin
-				if err := n.sets.DeleteCopy(reg); err != nil {
+			if s.Sets != nil && reg.KeepLocal { // see prepareRejoin
+				if err := s.Sets.DeleteCopy(reg); err != nil {
 					return err
 				}
 			}
-			return n.registry.Drop(reg.ID, n.identityIn(reg))
+			return s.Registry.Drop(reg.ID, s.IdentityIn(reg))
 		})
 	}
 	return done
 }
 
-// identityIn returns this location's replica id in a fabric, which is new for each join. If the join is unconfirmed, it computes the id
+// IdentityIn returns this location's replica id in a fabric, which is new for each join. If the join is unconfirmed, it computes the id
 // that may have been granted. If none can be derived, it returns the id of the previous membership.
-func (n *Node) identityIn(reg registry.Registration) clock.Origin {
+func (s *Service) IdentityIn(reg registry.Registration) clock.Origin {
 	if reg.Self != 0 {
 		return reg.Self
 	}
-	idInSystemFabric := n.fabricByID(registry.SystemID).fabric.Status().Self
+	idInSystemFabric := s.Replicas.ByID(registry.SystemID).fabric.Status().Self
 	previousID := reg.Replaces
 	return cmp.Or(listing.Identity(idInSystemFabric, previousID), previousID)
 }
 
 // requestEviction ends a membership that this location may have been granted without knowing it.
-func (c comparison) requestEviction(ctx context.Context, reg registry.Registration) error {
-	n := c.node
-	body, err := json.Marshal(cluster.EvictRequest{Fabric: reg.ID, Location: n.cfg.Location.Name})
+func (c Comparison) requestEviction(ctx context.Context, reg registry.Registration) error {
+	s := c.service
+	body, err := json.Marshal(cluster.EvictRequest{Fabric: reg.ID, Location: s.Name})
 	if err != nil {
 		return err
 	}
 	err = cluster.ErrNoAddress
 	// Try the other locations that should hold the fabric, beginning with the one that decides on membership.
-	for _, p := range n.directoryOf(reg) {
-		_, err = n.transport.Call(ctx, p.Address, cluster.MethodEvict, body)
+	for _, p := range s.Network.Holders(reg) {
+		_, err = s.Call(ctx, p.Address, cluster.MethodEvict, body)
 		var answer *mesh.CallError
 		if err == nil || errors.As(err, &answer) && answer.Code == cluster.CodeNoMember {
 			return nil
@@ -150,16 +159,16 @@ func (c comparison) requestEviction(ctx context.Context, reg registry.Registrati
 	return err
 }
 
-// awaitAdopted waits until no join or withdrawal of a fabric is running.
-func (n *Node) awaitAdopted(ctx context.Context, id string) error {
+// AwaitAdopted waits until no join or withdrawal of a fabric is running.
+func (s *Service) AwaitAdopted(ctx context.Context, id string) error {
 	for {
-		n.mu.Lock()
-		busy := n.adopting[id] != nil
-		n.mu.Unlock()
+		s.mu.Lock()
+		busy := s.adopting[id] != nil
+		s.mu.Unlock()
 		if !busy {
 			return nil
 		}
-		if err := env.Sleep(ctx, n.env.Clock, local.JoinRetry); err != nil {
+		if err := env.Sleep(ctx, s.Env.Clock, local.JoinRetry); err != nil {
 			return fmt.Errorf("an earlier fabric of that name is still being joined here: %w", err)
 		}
 	}
@@ -168,18 +177,18 @@ func (n *Node) awaitAdopted(ctx context.Context, id string) error {
 const adoptTimeout = 30 * time.Second
 
 // registerAndJoin registers a fabric, unless an earlier attempt has done so, and joins it.
-func (n *Node) registerAndJoin(ctx context.Context, l listing.Listing) error {
-	reg, registered, err := n.registry.Fabric(l.ID)
-	if err != nil || !n.sets.MayAdopt(l) { // the fabric may have moved to another set since the directory was read
+func (s *Service) registerAndJoin(ctx context.Context, l listing.Listing) error {
+	reg, registered, err := s.Registry.Fabric(l.ID)
+	if err != nil || !s.Sets.MayAdopt(l) { // the fabric may have moved to another set since the directory was read
 		return err
 	}
-	if yielded, err := n.sets.YieldToHolder(ctx, l); yielded || err != nil {
+	if yielded, err := s.Sets.YieldToHolder(ctx, l); yielded || err != nil {
 		return err
 	}
-	if err := n.setRouters().Import(ctx, l); err != nil {
+	if err := s.Regions.ImportRouter(ctx, l); err != nil {
 		return err
 	}
-	last, err := n.lastIdentity(l.ID, l)
+	last, err := s.lastIdentity(l.ID, l)
 	if err != nil {
 		return err
 	}
@@ -192,15 +201,15 @@ func (n *Node) registerAndJoin(ctx context.Context, l listing.Listing) error {
 	reg.Founders = l.LiveFounders()
 	// A new registration has no number for the fabric's storage keys yet. register assigns one, and saves the record.
 	if reg.Number == 0 {
-		regs, err := n.register(nil, reg)
+		regs, err := s.Register(nil, reg)
 		if err != nil {
 			return err
 		}
 		reg = regs[0]
 	}
-	if err := n.resume(ctx, reg); err != nil { // joins the fabric if necessary, and opens it
+	if err := s.Opener.Resume(ctx, reg); err != nil { // joins the fabric if necessary, and opens it
 		return err
 	}
-	n.note(api.EventInfo, "fabric", l.Tenant, "fabric %q came to this location", l.Name)
+	s.Note(local.Info, "fabric", l.Tenant, "fabric %q came to this location", l.Name)
 	return nil
 }

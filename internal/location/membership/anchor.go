@@ -1,4 +1,4 @@
-package node
+package membership
 
 import (
 	"context"
@@ -8,25 +8,25 @@ import (
 )
 
 // setAnchor makes a location the anchor of a fabric.
-func (n *Node) setAnchor(ctx context.Context, tenant, name, location string, force bool) error {
-	if h, err := n.find(tenant, name); err == nil { // a refused request must not recall the fabric from its machine
+func (s *Service) setAnchor(ctx context.Context, tenant, name, location string, force bool) error {
+	if h, err := s.Replicas.Find(tenant, name); err == nil { // a refused request must not recall the fabric from its machine
 		a := cluster.MoveAnchor{Fabric: fabricView{h}, Request: cluster.AnchorRequest{Location: location}, Force: force}
 		if err := a.Check(); err != nil {
-			return n.refusal(err)
+			return refusal(err)
 		}
 	}
-	defer n.delegator.pin(tenant, name)()
-	h, err := n.find(tenant, name)
+	defer s.Machines.Pin(tenant, name)()
+	h, err := s.Replicas.Find(tenant, name)
 	if err != nil {
 		return err
 	}
 	a := cluster.MoveAnchor{Fabric: fabricView{h}, Request: cluster.AnchorRequest{Fabric: h.reg.ID, Location: location}, Force: force}
 	_, err = h.run(ctx, a.Next)
-	return n.refusal(err)
+	return refusal(err)
 }
 
-// anchorOf is the name of a fabric's anchor, empty while it is not known.
-func anchorOf(members member.Table) string {
+// AnchorOf is the name of a fabric's anchor, empty while it is not known.
+func AnchorOf(members member.Table) string {
 	m, _ := members.ByOrigin(members.Anchor())
 	return m.Name
 }

@@ -1,4 +1,4 @@
-package node
+package membership
 
 import (
 	"context"
@@ -9,18 +9,19 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/env/disk"
+	"github.com/selvedge-db/selvedge/internal/location/datafolder"
+	"github.com/selvedge-db/selvedge/internal/location/local"
 	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/replication"
 )
 
 const (
-	methodProbe = "probe" // the body is the name of the location that the caller expects
+	MethodProbe = "probe" // the body is the name of the location that the caller expects
 	// creationDelay is how long a first start listens for an existing installation. It covers one probe timeout, a pause
 	// and a handshake with a distant peer.
 	creationDelay = 5 * time.Second
@@ -32,20 +33,29 @@ const (
 	probeAfterEviction = 24 * time.Hour
 )
 
-// founderCheck prevents a second bootstrap. One location, the founder, has the setting mesh.create: when it starts with an empty
+// FounderSettings has the keys of the section mesh that concern the creation of a planet.
+type FounderSettings struct {
+	Create                      bool
+	CreateUntil, Marker, Listen string
+	ClockOffset                 time.Duration // limits.clock-offset
+	InProcess                   bool          // all locations run in this process
+}
+
+// FounderCheck prevents a second bootstrap. One location, the founder, has the setting mesh.create: when it starts with an empty
 // data folder, it creates a new installation ("planet" in messages), which the others join. If the founder later loses its disk, its
 // next start looks like the first, and it would create a second installation at the same address. There are three defences:
 //   - The settings can rule out a creation, by a deadline or a marker file outside the data folder (checkCreation).
 //   - The other members keep calling a founder that is down (probe), and the founder listens for a moment before it creates
-//     anything (beforeCreate). A peer that treats it as a member before it has admitted anyone proves that an installation exists.
+//     anything (BeforeCreate). A peer that treats it as a member before it has admitted anyone proves that an installation exists.
 //   - If such a call arrives only after the creation, the founder refuses all writes (fence).
 //
 // The members of an installation are those of its system fabric, the metadata database that every location replicates.
-type founderCheck struct {
-	node     *Node
+type FounderCheck struct {
+	FounderSettings
+	service  *Service
 	contacts chan string   // receives the name of a peer that belongs to an existing installation
 	linkDown chan struct{} // wakes probe
-	hasPeers atomic.Bool   // the local installation has had other members, so contacts are expected
+	HasPeers atomic.Bool   // the local installation has had other members, so contacts are expected
 	creates  bool          // this start creates the installation
 	fenced   atomic.Bool   // the local installation is a duplicate, and refuses writes
 	warned   atomic.Bool   // the call of a younger installation was reported
@@ -53,30 +63,31 @@ type founderCheck struct {
 	createdAt atomic.Pointer[time.Duration] // monotonic; nil unless this start has created the installation
 }
 
-func newFounderCheck(n *Node) *founderCheck {
-	return &founderCheck{node: n, contacts: make(chan string, 1), linkDown: make(chan struct{}, 1)}
+func newFounderCheck(s *Service, settings FounderSettings) *FounderCheck {
+	return &FounderCheck{FounderSettings: settings, service: s, contacts: make(chan string, 1), linkDown: make(chan struct{}, 1)}
 }
 
 // expectsPeers reports whether the local installation has ever had another member.
-func (c *founderCheck) expectsPeers() bool {
-	if c.hasPeers.Load() {
+func (c *FounderCheck) expectsPeers() bool {
+	if c.HasPeers.Load() {
 		return true
 	}
-	system := c.node.fabricByID(registry.SystemID)
+	system := c.service.Replicas.ByID(registry.SystemID)
 	// A location that is joining expects peers, although its member table is still empty.
-	if system == nil || len(system.fabric.Status().Members.Members()) == 1 && !system.registered.Load().Joining {
+	if system == nil || len(system.fabric.Status().Members.Members()) == 1 && !system.Registration().Joining {
 		return false
 	}
-	if !c.hasPeers.Swap(true) {
+	if !c.HasPeers.Swap(true) {
 		c.writeMarker()
 	}
 	return true
 }
 
-// planetID identifies the installation by its first commit. It is empty until there has been a second member, because a founder on
+// PlanetID identifies the installation by its first commit. It is empty until there has been a second member, because a founder on
 // its own must hear from the installation that it may have belonged to.
-func (n *Node) planetID() string {
-	system := n.fabricByID(registry.SystemID)
+func (c *FounderCheck) PlanetID() string {
+	s := c.service
+	system := s.Replicas.ByID(registry.SystemID)
 	if system == nil {
 		return ""
 	}
@@ -87,67 +98,68 @@ func (n *Node) planetID() string {
 	return fmt.Sprintf("%x-%x", uint32(members.Created().Origin), uint64(members.Created().Time))
 }
 
-// predatesPlanet reports whether this installation is older than the one with a planetID. It then is no duplicate of that one.
-func (n *Node) predatesPlanet(id string) bool {
+// PredatesPlanet reports whether this installation is older than the one with a PlanetID. It then is no duplicate of that one.
+func (c *FounderCheck) PredatesPlanet(id string) bool {
+	s := c.service
 	var origin, created uint64
-	system := n.fabricByID(registry.SystemID)
-	if _, err := fmt.Sscanf(id, "%x-%x", &origin, &created); err != nil || system == nil || system.registered.Load().Joining {
+	system := s.Replicas.ByID(registry.SystemID)
+	if _, err := fmt.Sscanf(id, "%x-%x", &origin, &created); err != nil || system == nil || system.Registration().Joining {
 		return false
 	}
 	_, members := system.fabric.Membership()
-	if len(members.Members()) != 1 || uint64(members.Created().Time) >= created || !n.founder.predatesByClock(clock.Time(created)) {
+	if len(members.Members()) != 1 || uint64(members.Created().Time) >= created || !c.predatesByClock(clock.Time(created)) {
 		return false
 	}
-	if !n.founder.warned.Swap(true) {
+	if !c.warned.Swap(true) {
 		const text = "a planet with the same mesh key calls this location, and is refused because it is younger: correct the address there. " +
 			"If this location was its member and has lost its disk, it runs a second planet: export what was written here, and replace the location"
-		n.log.Error(text)
-		n.note(api.EventError, "alarm", "", "%s", text)
+		s.Log.Error(text)
+		s.Note(local.Error, "alarm", "", "%s", text)
 	}
 	return true
 }
 
 // predatesByClock reports whether the clock, as it is now, confirms that this installation is older than one that was created at a
 // time. A machine can start with a clock that is far behind, and correct it later.
-func (c *founderCheck) predatesByClock(other clock.Time) bool {
-	now := c.node.env.Clock.WallMs()
-	if other.Millis() > now+c.node.cfg.Limits.ClockOffset.Milliseconds() {
+func (c *FounderCheck) predatesByClock(other clock.Time) bool {
+	now := c.service.Env.Clock.WallMs()
+	if other.Millis() > now+c.ClockOffset.Milliseconds() {
 		return false // the clock is still behind
 	}
 	began := c.createdAt.Load()
-	return began == nil || now-(c.node.env.Clock.Monotonic()-*began).Milliseconds() < other.Millis()
+	return began == nil || now-(c.service.Env.Clock.Monotonic()-*began).Milliseconds() < other.Millis()
 }
 
 // writeMarker records outside the data folder that the installation has other members.
-func (c *founderCheck) writeMarker() {
-	n, file := c.node, c.node.cfg.Mesh.Marker
+func (c *FounderCheck) writeMarker() {
+	s, file := c.service, c.Marker
 	if file == "" {
-		if n.cfg.Mesh.Create && n.cfg.Mesh.CreateUntil == "" && n.shared.node == nil {
-			n.log.Warn("mesh.create is still set, so a start on an empty disk during a network partition would create a second planet: " +
+		if c.Create && c.CreateUntil == "" && !c.InProcess {
+			s.Log.Warn("mesh.create is still set, so a start on an empty disk during a network partition would create a second planet: " +
 				"replace it by mesh.join, or set mesh.create-until or mesh.marker")
 		}
 		return
 	}
 	if err := disk.WritePrivate(file, []byte("This location belongs to a planet with other members. While this file exists, it creates no new planet.\n")); err != nil {
-		n.log.Error("mesh.marker was not written, and does not protect against a second planet", "error", err)
+		s.Log.Error("mesh.marker was not written, and does not protect against a second planet", "error", err)
 	}
 }
 
 // checkCreation returns an error if the settings rule out a new installation.
-func (m MeshConfig) checkCreation(now time.Time) error {
+func (m FounderSettings) checkCreation(now time.Time) error {
 	const advice = "Start with the right data folder, or run `selvedge location replace` at another location and replace mesh.create by mesh.join"
 	if m.CreateUntil != "" && now.UTC().Format(time.DateOnly) > m.CreateUntil {
-		return fmt.Errorf("%w: mesh.create-until: the data folder has no planet, and %s has passed. %s. For a new planet, set today's date", ErrConfiguration, m.CreateUntil, advice)
+		return fmt.Errorf("%w: mesh.create-until: the data folder has no planet, and %s has passed. %s. For a new planet, set today's date", datafolder.ErrConfiguration, m.CreateUntil, advice)
 	}
 	if m.Marker == "" {
 		return nil
 	}
 	marked, err := disk.Exists(disk.Real(), m.Marker)
 	if err != nil {
-		return fmt.Errorf("%w: mesh.marker: %w", ErrConfiguration, err)
+		return fmt.Errorf("%w: mesh.marker: %w", datafolder.ErrConfiguration, err)
 	}
 	if marked {
-		return fmt.Errorf("%w: mesh.create: the planet exists already, but the data folder has none of its data. %s. For a new planet, delete %s", ErrConfiguration, advice, m.Marker)
+		return fmt.Errorf("%w: mesh.create: the planet exists already, but the data folder has none of its data. %s. For a new planet, delete %s", datafolder.ErrConfiguration, advice, m.Marker)
 	}
 	return nil
 }
@@ -159,8 +171,8 @@ func isLocalAddress(address string) bool {
 	return host == "" || host == "localhost" || ip.IsLoopback() || ip.IsUnspecified()
 }
 
-// contact records that a peer treats this location as a member of its installation. It returns false if the two cannot belong to the same one.
-func (c *founderCheck) contact(peer string) (expected bool) {
+// Contact records that a peer treats this location as a member of its installation. It returns false if the two cannot belong to the same one.
+func (c *FounderCheck) Contact(peer string) (expected bool) {
 	if c.expectsPeers() {
 		return true
 	}
@@ -171,27 +183,27 @@ func (c *founderCheck) contact(peer string) (expected bool) {
 	return false
 }
 
-// beforeCreate returns an error if this location belongs to an existing installation.
-func (c *founderCheck) beforeCreate(ctx context.Context) error {
-	n := c.node
+// BeforeCreate returns an error if this location belongs to an existing installation.
+func (c *FounderCheck) BeforeCreate(ctx context.Context) error {
+	s := c.service
 	c.creates = true
-	if err := n.cfg.Mesh.checkCreation(time.UnixMilli(n.env.Clock.WallMs())); err != nil {
+	if err := c.checkCreation(time.UnixMilli(s.Env.Clock.WallMs())); err != nil {
 		return err
 	}
-	id, _, err := n.registry.Identity()
+	id, _, err := s.Registry.Identity()
 	if err != nil {
 		return err
 	}
 	if id.KnownTo == "" { // no earlier start was contacted by an existing installation
-		if strings.HasSuffix(n.cfg.Mesh.Listen, ":0") {
+		if strings.HasSuffix(c.Listen, ":0") {
 			return nil // no member can know a port that was just chosen
 		}
 		delay := localCreationDelay
-		if !isLocalAddress(n.cfg.Mesh.Advertise) && n.shared.node == nil { // shared.node is set if all locations run in one process
+		if !isLocalAddress(s.Address) && !c.InProcess {
 			delay = creationDelay
-			n.log.Info("the data folder is empty: listening for an existing planet before creating one", "for", delay)
+			s.Log.Info("the data folder is empty: listening for an existing planet before creating one", "for", delay)
 		}
-		timer := n.env.Clock.Timer(delay)
+		timer := s.Env.Clock.Timer(delay)
 		defer timer.Stop()
 		select {
 		case <-timer.C():
@@ -201,26 +213,26 @@ func (c *founderCheck) beforeCreate(ctx context.Context) error {
 		case id.KnownTo = <-c.contacts:
 		}
 		// Persist the evidence: a supervisor will restart the process, and no peer may reach it during the next start.
-		if err := n.registry.SetIdentity(id); err != nil {
+		if err := s.Registry.SetIdentity(id); err != nil {
 			return err
 		}
 	}
 	return fmt.Errorf("%w: mesh.create: the planet exists already: %s knows %s as a member, but data folder %s has none of its data. "+
 		"Start with the right folder, or run `selvedge location replace` at another location and replace mesh.create by mesh.join. "+
-		"For a new planet, stop the old locations and delete the folder", ErrConfiguration, id.KnownTo, id.Location, n.cfg.Data)
+		"For a new planet, stop the old locations and delete the folder", datafolder.ErrConfiguration, id.KnownTo, id.Location, s.Folder)
 }
 
-// start runs once the system fabric is open. If the installation has had other members, this location watches for a founder that is
+// Start runs once the system fabric is open. If the installation has had other members, this location watches for a founder that is
 // down. Otherwise it is a founder on its own, and fences itself if a peer has treated it as a member, or does so later.
-func (c *founderCheck) start() error {
-	n := c.node
+func (c *FounderCheck) Start() error {
+	s := c.service
 	if c.expectsPeers() {
-		if n.shared.node == nil { // the locations of one process do not restart alone
-			n.go_(c.probe)
+		if !c.InProcess { // the locations of one process do not restart alone
+			s.Go(c.probe)
 		}
 		return nil
 	}
-	id, _, err := n.registry.Identity()
+	id, _, err := s.Registry.Identity()
 	if err != nil {
 		return err
 	}
@@ -229,15 +241,15 @@ func (c *founderCheck) start() error {
 		return nil
 	}
 	if !c.creates && len(c.contacts) > 0 {
-		<-c.contacts // it may have come before predatesPlanet could tell, and a member calls again
+		<-c.contacts // it may have come before PredatesPlanet could tell, and a member calls again
 	}
-	n.go_(func(ctx context.Context) {
+	s.Go(func(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 		case peer := <-c.contacts:
 			c.fence(peer)
-			if err := n.registry.UpdateIdentity(func(id *registry.Identity) { id.KnownTo = peer }); err != nil {
-				n.log.Error("the refusal of writes was not stored, and ends with a restart", "error", err)
+			if err := s.Registry.UpdateIdentity(func(id *registry.Identity) { id.KnownTo = peer }); err != nil {
+				s.Log.Error("the refusal of writes was not stored, and ends with a restart", "error", err)
 			}
 		}
 	})
@@ -245,19 +257,19 @@ func (c *founderCheck) start() error {
 }
 
 // fence stops all writes to a duplicate installation. Reads continue, so that its data can be exported.
-func (c *founderCheck) fence(peer string) {
-	n := c.node
+func (c *FounderCheck) fence(peer string) {
+	s := c.service
 	const text = "this location runs a second planet, apart from the one that it is a member of: export what was written here, " +
 		"stop it, run `selvedge location replace` at another location, and start it with an empty data folder and mesh.join"
-	n.log.Error(text, "peer", peer)
+	s.Log.Error(text, "peer", peer)
 	c.fenced.Store(true)
 	// Refuse writes in all fabrics, and mark the system fabric as diverged from the other members.
-	n.guard.refuse("join", text)
-	n.fabricByID(registry.SystemID).rejectedFor.Store(uint32(replication.Forked))
+	s.Process.RefuseWrites("join", text)
+	s.Replicas.ByID(registry.SystemID).rejectedFor.Store(uint32(replication.Forked))
 }
 
-// wake tells probe that a link has gone down.
-func (c *founderCheck) wake() {
+// Wake tells probe that a link has gone down.
+func (c *FounderCheck) Wake() {
 	select {
 	case c.linkDown <- struct{}{}:
 	default:
@@ -265,20 +277,20 @@ func (c *founderCheck) wake() {
 }
 
 // probe calls the founder while it is down. The transport redials too rarely to reach it within creationDelay.
-func (c *founderCheck) probe(ctx context.Context) {
-	n := c.node
-	for env.Sleep(ctx, n.env.Clock, localProbeInterval) == nil {
+func (c *FounderCheck) probe(ctx context.Context) {
+	s := c.service
+	for env.Sleep(ctx, s.Env.Clock, localProbeInterval) == nil {
 		pause := standingEvery // the normal interval of membership checks
-		if founder, interval := c.probeTarget(); interval > 0 {
+		if founder, interval := c.ProbeTarget(); interval > 0 {
 			call, cancel := context.WithTimeout(ctx, standingTimeout)
-			_, err := n.transport.Call(call, founder.Address, methodProbe, []byte(founder.Name))
+			_, err := s.Call(call, founder.Address, MethodProbe, []byte(founder.Name))
 			cancel()
 			// An "unknown method" reply also shows that the call has arrived.
-			if err != nil && !hasCode(err, codeUnknownMethod) {
+			if err != nil && !HasCode(err, codeUnknownMethod) {
 				pause = interval - localProbeInterval // the loop condition sleeps the rest
 			}
 		}
-		timer := n.env.Clock.Timer(pause)
+		timer := s.Env.Clock.Timer(pause)
 		select {
 		case <-c.linkDown:
 		case <-timer.C():
@@ -288,12 +300,12 @@ func (c *founderCheck) probe(ctx context.Context) {
 	}
 }
 
-// probeTarget returns the founder and how often this location probes it now, zero for never. A founder that is still a member is
+// ProbeTarget returns the founder and how often this location probes it now, zero for never. A founder that is still a member is
 // probed by the locations that have a direct link to it, and an evicted one only by the first member that is up. So the cost does
 // not grow with the installation.
-func (c *founderCheck) probeTarget() (target mesh.Peer, interval time.Duration) {
-	n := c.node
-	system := n.fabricByID(registry.SystemID)
+func (c *FounderCheck) ProbeTarget() (target mesh.Peer, interval time.Duration) {
+	s := c.service
+	system := s.Replicas.ByID(registry.SystemID)
 	if system == nil {
 		return target, 0
 	}
@@ -308,20 +320,20 @@ func (c *founderCheck) probeTarget() (target mesh.Peer, interval time.Duration) 
 	}
 	// Probe a current founder while the link to it is down, and an evicted one for a limited time.
 	evicted := founder.State != member.Joined
-	needsProbe := slices.ContainsFunc(n.transport.Peers(), func(p mesh.PeerStatus) bool { return p.Name == founder.Name && p.State == "down" })
+	needsProbe := slices.ContainsFunc(s.Network.Peers(), func(p mesh.PeerStatus) bool { return p.Name == founder.Name && p.State == "down" })
 	if evicted {
-		needsProbe = n.env.Clock.WallMs()-founder.Evict.Time.Millis() < probeAfterEviction.Milliseconds()
+		needsProbe = s.Env.Clock.WallMs()-founder.Evict.Time.Millis() < probeAfterEviction.Milliseconds()
 	}
-	if !known || !needsProbe || founder.Name == n.cfg.Location.Name {
+	if !known || !needsProbe || founder.Name == s.Name {
 		return target, 0
 	}
 	// Find out whether this location is the first member, apart from the founder, that is up.
-	up, remaining := system.heard(), members.Remaining()
+	up, remaining := system.Heard(), members.Remaining()
 	i := slices.IndexFunc(remaining, func(m member.Member) bool {
-		return m.Name == n.cfg.Location.Name || m.Name != founder.Name && up[m.Name]
+		return m.Name == s.Name || m.Name != founder.Name && up[m.Name]
 	})
-	first := i >= 0 && remaining[i].Name == n.cfg.Location.Name
-	target = mesh.Peer{Name: founder.Name, Address: n.addressOf(founder)}
+	first := i >= 0 && remaining[i].Name == s.Name
+	target = mesh.Peer{Name: founder.Name, Address: s.Network.AddressOf(founder)}
 	switch {
 	case first && isLocalAddress(target.Address):
 		return target, localProbeInterval
@@ -330,3 +342,6 @@ func (c *founderCheck) probeTarget() (target mesh.Peer, interval time.Duration) 
 	}
 	return target, 0
 }
+
+// Created records that this start has created the installation.
+func (c *FounderCheck) Created() { c.createdAt.Store(new(c.service.Env.Clock.Monotonic())) }

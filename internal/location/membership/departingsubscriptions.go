@@ -1,4 +1,4 @@
-package node
+package membership
 
 import (
 	"context"
@@ -17,7 +17,7 @@ const maxNamedSubscriptions = 20
 
 // describeSubscriptions names the local subscriptions and MQTT sessions whose consumers would miss messages if this location left the
 // fabric, or returns "". In a region that includes subscriptions without a backlog, because clients continue at another member by themselves.
-func (h *hosted) describeSubscriptions(ctx context.Context) (string, error) {
+func (h *Replica) describeSubscriptions(ctx context.Context) (string, error) {
 	v := h.fabric.View()
 	defer func() { _ = v.Close() }()
 	var named []string
@@ -26,7 +26,7 @@ func (h *hosted) describeSubscriptions(ctx context.Context) (string, error) {
 			continue
 		}
 		add := func(name string, backlog int64) {
-			named = append(named, fmt.Sprintf("%s of stream %s, %s", name, c.Name, formatCount(backlog, "unacknowledged message")))
+			named = append(named, fmt.Sprintf("%s of stream %s, %s", name, c.Name, FormatCount(backlog, "unacknowledged message")))
 		}
 		if err := h.eachNeededSubscription(v, &c, add); err != nil {
 			return "", err
@@ -38,12 +38,12 @@ func (h *hosted) describeSubscriptions(ctx context.Context) (string, error) {
 	if len(named) == 0 {
 		return "", nil
 	}
-	title, _ := h.titled()
-	return fmt.Sprintf("%s has %s of %s (%s) that no other location has", h.node.cfg.Location.Name, formatCount(int64(len(named)), "subscription"), title,
+	title, _ := h.Titled()
+	return fmt.Sprintf("%s has %s of %s (%s) that no other location has", h.service.Name, FormatCount(int64(len(named)), "subscription"), title,
 		strings.Join(named[:min(len(named), maxNamedSubscriptions)], "; ")), nil
 }
 
-func (h *hosted) eachNeededSubscription(v *fabric.View, c *fabric.Collection, visit func(name string, backlog int64)) error {
+func (h *Replica) eachNeededSubscription(v *fabric.View, c *fabric.Collection, visit func(name string, backlog int64)) error {
 	var positions []fabric.Position
 	if err := v.Positions(c, func(p fabric.Position) bool { positions = append(positions, p); return true }); err != nil {
 		return err
@@ -65,9 +65,9 @@ func (h *hosted) eachNeededSubscription(v *fabric.View, c *fabric.Collection, vi
 }
 
 // withRegions returns the fabric and those of its regions that this location holds, which it would leave too.
-func (h *hosted) withRegions() []*hosted {
-	all := []*hosted{h}
-	for _, other := range h.node.all() {
+func (h *Replica) withRegions() []*Replica {
+	all := []*Replica{h}
+	for _, other := range h.service.Replicas.All() {
 		if ref := other.reg.Ref(); ref.Region != "" && ref.Tenant == h.reg.Tenant && ref.Fabric == h.reg.Name {
 			all = append(all, other)
 		}

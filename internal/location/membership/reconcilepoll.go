@@ -1,4 +1,4 @@
-package node
+package membership
 
 import (
 	"context"
@@ -28,13 +28,13 @@ const (
 // reconcileInputs identifies the state that a reconciliation read. Equal inputs give the same result.
 type reconcileInputs struct {
 	directory clock.Vector // the version vector of the system fabric
-	fabrics   uint64       // counts the changes of local fabrics; see Node.changed
+	fabrics   uint64       // counts the changes of local fabrics; see Config.Changed
 	level     uint32       // the feature level of the system fabric
 }
 
-func currentReconcileInputs(n *Node) (inputs reconcileInputs) {
-	inputs.fabrics = n.changed.Load()
-	if system := n.fabricByID(registry.SystemID); system != nil {
+func currentReconcileInputs(s *Service) (inputs reconcileInputs) {
+	inputs.fabrics = s.Changed.Load()
+	if system := s.Replicas.ByID(registry.SystemID); system != nil {
 		inputs.directory, inputs.level = system.fabric.Seen(), system.fabric.FeatureLevel()
 	}
 	return inputs

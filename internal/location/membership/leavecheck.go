@@ -1,4 +1,4 @@
-package node
+package membership
 
 import (
 	"cmp"
@@ -13,24 +13,24 @@ import (
 	"github.com/selvedge-db/selvedge/mesh"
 )
 
-// methodLeaveCheck asks whether a location would refuse methodLeave, and changes nothing. The body is the id of the fabric.
-const methodLeaveCheck = "leave-check"
+// MethodLeaveCheck asks whether a location would refuse MethodLeave, and changes nothing. The body is the id of the fabric.
+const MethodLeaveCheck = "leave-check"
 
-// checkDepartures asks each location that a fabric or region would lose, so that a refusal comes before the first change.
-func (n *Node) checkDepartures(ctx context.Context, l listing.Listing, wanted map[string]bool) error {
+// CheckDepartures asks each location that a fabric or region would lose, so that a refusal comes before the first change.
+func (s *Service) CheckDepartures(ctx context.Context, l listing.Listing, wanted map[string]bool) error {
 	var members member.Table
-	h := n.fabricByID(l.ID) // nil at an outsider of a region
+	h := s.Replicas.ByID(l.ID) // nil at an outsider of a region
 	if h != nil {
 		members = h.fabric.Status().Members
 	}
-	inPlanet := everywhere(n)
-	for _, location := range n.locationsToRemove(l.Locations, wanted, members) {
+	inPlanet := s.Directory().Everywhere()
+	for _, location := range s.locationsToRemove(l.Locations, wanted, members) {
 		var err error
 		switch _, joined := members.ByName(location); {
-		case location == n.cfg.Location.Name:
-			err = n.runOrder(ctx, sets.Order{Action: sets.ActionCheckLeave, Scope: sets.ScopeOfListing(l)})
+		case location == s.Name:
+			err = s.RunOrder(ctx, sets.Order{Action: sets.ActionCheckLeave, Scope: sets.ScopeOfListing(l)})
 		case joined || inPlanet[location]:
-			_, err = n.transport.Call(ctx, n.addressAmong(members, location), methodLeaveCheck, []byte(l.ID))
+			_, err = s.Call(ctx, s.addressAmong(members, location), MethodLeaveCheck, []byte(l.ID))
 		}
 		if err != nil {
 			return staysError(h, l.Name, location, err)
@@ -40,37 +40,37 @@ func (n *Node) checkDepartures(ctx context.Context, l listing.Listing, wanted ma
 }
 
 // checkLeave fails if this location would lose local data by leaving a fabric.
-func (n *Node) checkLeave(ctx context.Context, id string) error {
-	h := n.fabricByID(id)
-	if h == nil || !h.holdsAll() {
+func (s *Service) checkLeave(ctx context.Context, id string) error {
+	h := s.Replicas.ByID(id)
+	if h == nil || !h.HoldsAll() {
 		return nil
 	}
-	defer n.delegator.pinID(id)() // this may reopen the fabric
-	return cmp.Or(n.fabricByID(id), h).checkLeave(ctx)
+	defer s.Machines.PinID(id)() // this may reopen the fabric
+	return cmp.Or(s.Replicas.ByID(id), h).checkLeave(ctx)
 }
 
-func (h *hosted) checkLeave(ctx context.Context) error {
-	if err := cmp.Or(checkNoLocalData(ctx, h.withRegions()), h.node.checkOtherSets(ctx, h)); err != nil {
+func (h *Replica) checkLeave(ctx context.Context) error {
+	if err := cmp.Or(checkNoLocalData(ctx, h.withRegions()), h.service.checkOtherSets(ctx, h)); err != nil {
 		return &mesh.CallError{Code: codeLocal, Message: api.AsError(err).Message}
 	}
 	return nil
 }
 
 // addressAmong returns the address of a location, from the planet if it is not among the members.
-func (n *Node) addressAmong(members member.Table, location string) string {
+func (s *Service) addressAmong(members member.Table, location string) string {
 	if m, ok := members.ByName(location); ok {
-		return n.addressOf(m)
+		return s.Network.AddressOf(m)
 	}
-	if system := n.fabricByID(registry.SystemID); system != nil { // its entry in the directory may not have arrived
+	if system := s.Replicas.ByID(registry.SystemID); system != nil { // its entry in the directory may not have arrived
 		if m, ok := system.fabric.Status().Members.ByName(location); ok {
-			return n.addressOf(m)
+			return s.Network.AddressOf(m)
 		}
 	}
-	return n.address(location, n.places()[location].Address)
+	return s.Network.ListedAddress(location)
 }
 
 // staysError explains why a location does not leave a fabric. h is the copy here, or nil.
-func staysError(h *hosted, fabricName, location string, err error) error {
+func staysError(h *Replica, fabricName, location string, err error) error {
 	var answer *mesh.CallError
 	if errors.As(err, &answer) && answer.Code == codeLocal {
 		return api.Fail(api.Refused, "%s", answer.Message)
@@ -83,11 +83,14 @@ func staysError(h *hosted, fabricName, location string, err error) error {
 		location, fabricName, err, unsent)
 }
 
-// partlyMoved tells of the completed steps if a location refuses after checkDepartures has passed.
-func partlyMoved(err error) error {
+// PartlyMoved tells of the completed steps if a location refuses after CheckDepartures has passed.
+func PartlyMoved(err error) error {
 	if err == nil || api.AsError(err).Code != api.Refused {
 		return err
 	}
 	return api.Fail(api.Refused, "%s", api.AsError(err).Message).
 		WithHelp("The change had begun, so other locations may have been added or removed. Remove the cause and repeat it, or set the former list.")
 }
+
+// codeLocal is the code of a refusal to lose local data.
+const codeLocal = "local"

@@ -1,4 +1,4 @@
-package node
+package membership
 
 import (
 	"context"
@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/access"
-	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/compute/pipelinerunner"
 	"github.com/selvedge-db/selvedge/compute/scope"
@@ -16,13 +15,14 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/location/directory"
+	"github.com/selvedge-db/selvedge/internal/location/local"
 	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/store/kv"
 )
 
 // A location that is evicted from a fabric during a network partition may have committed transactions that no other location has. To
 // rejoin, it must replace its copy of the fabric, and becomes a new replica: a new incarnation. This file carries those transactions
-// across the gap. saveUnsent stores them outside the copy before that is deleted. After the rejoin, commitAgain passes them to
+// across the gap. SaveUnsent stores them outside the copy before that is deleted. After the rejoin, CommitAgain passes them to
 // fabric.Recommit, which commits each on the current data or records it as a conflict. A restore also begins a new incarnation.
 //
 // The key and value of a saved transaction are
@@ -38,15 +38,15 @@ const (
 	unsentBatchBytes      = 4 << 20          // bytes per write to the store
 )
 
-// saveUnsent saves the transactions that this replica committed after the given time. They are also exported for the operator, to the
+// SaveUnsent saves the transactions that this replica committed after the given time. They are also exported for the operator, to the
 // "salvage file", so a failure is only logged and does not stop the rejoin.
-func (h *hosted) saveUnsent(after clock.Time) {
+func (h *Replica) SaveUnsent(after clock.Time) {
 	if h.departure.sent.Load() { // after a graceful leave, the other members have everything
 		return
 	}
 	status := h.fabric.Status()
 	incarnation, _ := status.Members.ByOrigin(status.Self)
-	db := h.node.db
+	db := h.service.Registry.DB
 	batch, size := db.NewBatch(), 0
 	err := h.fabric.EachUnsent(after, func(stamp clock.Stamp, record []byte) error {
 		key := registry.UnsentBy(h.reg.ID, stamp.Origin)
@@ -57,28 +57,28 @@ func (h *hosted) saveUnsent(after clock.Time) {
 		}
 		full := batch
 		batch, size = db.NewBatch(), 0
-		return h.node.registry.Apply(full)
+		return h.service.Registry.Apply(full)
 	})
-	if err = errors.Join(err, h.node.registry.Apply(batch)); err != nil {
-		h.node.log.Error("unreplicated writes could not be saved for replay: write them again from the salvage file", "fabric", h.reg.ID, "error", err)
+	if err = errors.Join(err, h.service.Registry.Apply(batch)); err != nil {
+		h.service.Log.Error("unreplicated writes could not be saved for replay: write them again from the salvage file", "fabric", h.reg.ID, "error", err)
 	}
 }
 
-// commitAgain commits the stored transactions of earlier incarnations in order, until none is left or the fabric is closed. It waits
+// CommitAgain commits the stored transactions of earlier incarnations in order, until none is left or the fabric is closed. It waits
 // while the fabric refuses writes. Only one call runs at a time.
-func (h *hosted) commitAgain() {
+func (h *Replica) CommitAgain() {
 	h.again.Lock()
 	defer h.again.Unlock()
-	n, ctx := h.node, h.lasts // ctx ends when the fabric is closed
+	s, ctx := h.service, h.Lasts() // ctx ends when the fabric is closed
 	recommit := fabric.Recommit{Fabric: h.fabric, IsSystemCollection: skipsRecommit, EnsureCollection: reserved.Ensure, OnRecreated: scope.NoteRecreated,
 		BeforeMessages: func(ctx context.Context, f *fabric.Fabric, stream *fabric.Collection) error {
-			return pipelinerunner.NoteRecommit(ctx, f, stream, n.agreedEnv().Clock.WallMs()+recommitTimeout.Milliseconds())
+			return pipelinerunner.NoteRecommit(ctx, f, stream, s.AgreedClock.WallMs()+recommitTimeout.Milliseconds())
 		}}
 	count := map[fabric.RecommitOutcome]int{}
 	lastError := ""
 	for ctx.Err() == nil {
-		key, value, err := registry.FirstUnsent(n.db, h.reg.ID)
-		if owned := n.shared.owned; err != nil && (ctx.Err() != nil || owned != nil && owned.Store.Err() != nil) {
+		key, value, err := registry.FirstUnsent(s.Registry.DB, h.reg.ID)
+		if err != nil && (ctx.Err() != nil || s.Process.IsDeposed()) {
 			return // the next owner can read them
 		}
 		// Nothing more can be committed, so report the results.
@@ -86,14 +86,10 @@ func (h *hosted) commitAgain() {
 			h.reportRecommitted(count, err)
 			// A region stores personal data that only certain locations may hold. While this location was away, a person (data subject)
 			// may have been erased or moved to another region. The replay has dropped their writes, and erased data must now leave the disk.
-			if h.fabric.Scope.Region != "" {
-				n.go_(func(context.Context) { h.purger.PurgeAfterRejoin(ctx) })
-			} else {
-				h.startFilterCheck()
-			}
-			if title, tenant := h.titled(); recommit.Dropped > 0 {
-				n.note(api.EventWarn, "salvage", tenant, "unreplicated writes to %s: %s dropped, because their data subjects have moved or were erased",
-					title, formatCount(int64(recommit.Dropped), "write"))
+			h.PurgeMissedErasures()
+			if title, tenant := h.Titled(); recommit.Dropped > 0 {
+				s.Note(local.Warn, "salvage", tenant, "unreplicated writes to %s: %s dropped, because their data subjects have moved or were erased",
+					title, FormatCount(int64(recommit.Dropped), "write"))
 			}
 			return
 		}
@@ -103,28 +99,28 @@ func (h *hosted) commitAgain() {
 		}
 		if err == nil {
 			count[outcome]++
-			batch := n.db.NewBatch()
+			batch := s.Registry.DB.NewBatch()
 			batch.Delete(key)
-			err = n.registry.Apply(batch)
+			err = s.Registry.Apply(batch)
 		}
 		if err == nil {
 			continue
 		}
 		if text := err.Error(); text != lastError && ctx.Err() == nil {
-			n.log.Info("waiting to recommit this location's unreplicated transactions", "fabric", h.reg.ID, "for", text)
+			s.Log.Info("waiting to recommit this location's unreplicated transactions", "fabric", h.reg.ID, "for", text)
 			lastError = text
 		}
-		_ = env.Sleep(ctx, n.env.Clock, recommitRetryInterval)
+		_ = env.Sleep(ctx, s.Env.Clock, recommitRetryInterval)
 	}
 }
 
 // recommitEntry handles one transaction. ended is false if its incarnation is still the current one.
-func (h *hosted) recommitEntry(ctx context.Context, recommit *fabric.Recommit, key, value []byte) (outcome fabric.RecommitOutcome, ended bool, err error) {
+func (h *Replica) recommitEntry(ctx context.Context, recommit *fabric.Recommit, key, value []byte) (outcome fabric.RecommitOutcome, ended bool, err error) {
 	stamp, joinTime, record, err := decodeUnsent(key, value)
 	if err != nil {
 		return outcome, true, err
 	}
-	if err := h.awaitReady(ctx); err != nil {
+	if err := h.AwaitReady(ctx); err != nil {
 		return outcome, true, err
 	}
 	status := h.fabric.Status()
@@ -158,23 +154,23 @@ func decodeUnsent(key, value []byte) (stamp clock.Stamp, joinTime clock.Time, re
 }
 
 // reportRecommitted tells the operator the outcome.
-func (h *hosted) reportRecommitted(count map[fabric.RecommitOutcome]int, err error) {
-	n := h.node
+func (h *Replica) reportRecommitted(count map[fabric.RecommitOutcome]int, err error) {
+	s := h.service
 	if err != nil {
-		n.log.Error("this location's unreplicated transactions cannot be read: write them again from the salvage file", "fabric", h.reg.ID, "error", err)
+		s.Log.Error("this location's unreplicated transactions cannot be read: write them again from the salvage file", "fabric", h.reg.ID, "error", err)
 	}
 	committed, refused := count[fabric.RecommitDone], count[fabric.RecommitRefused]
 	if committed+refused == 0 {
 		return
 	}
-	n.log.Info("transactions that only an ended incarnation of this location had", "fabric", h.reg.ID, "committed again", committed, "among the conflicts", refused)
-	title, tenant := h.titled()
-	level := api.EventInfo
+	s.Log.Info("transactions that only an ended incarnation of this location had", "fabric", h.reg.ID, "committed again", committed, "among the conflicts", refused)
+	title, tenant := h.Titled()
+	level := local.Info
 	if refused > 0 {
-		level = api.EventWarn
+		level = local.Warn
 	}
-	n.note(level, "salvage", tenant, "unreplicated writes to %s: %s committed again and %d refused; see the conflicts at this location",
-		title, formatCount(int64(committed), "transaction"), refused)
+	s.Note(level, "salvage", tenant, "unreplicated writes to %s: %s committed again and %d refused; see the conflicts at this location",
+		title, FormatCount(int64(committed), "transaction"), refused)
 }
 
 // skipsRecommit reports whether writes to a collection are not committed again. The

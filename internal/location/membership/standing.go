@@ -1,4 +1,4 @@
-package node
+package membership
 
 import (
 	"cmp"
@@ -24,7 +24,7 @@ import (
 // name, and it is theirs. So a location without a stream asks, over a call, how its incarnations stand.
 
 const (
-	methodStanding  = "standing"
+	MethodStanding  = "standing"
 	standingEvery   = 2 * time.Second
 	standingTimeout = 2 * time.Second
 	fewAsked        = 3 // at a time, on a planet with links to few: all know of an eviction
@@ -44,22 +44,22 @@ type standingReply struct {
 }
 
 // watchStanding asks those peers that there is no stream to, and at the start all.
-func (n *Node) watchStanding(ctx context.Context) {
+func (s *Service) watchStanding(ctx context.Context) {
 	rivals := map[string]int{} // rounds in a row
 	silent := map[string]int{} // the last round in which a peer did not answer
 	for round := 1; ; round++ {
 		var asking sync.WaitGroup
 		var mu sync.Mutex
-		peers := n.transport.Peers()
+		peers := s.Network.Peers()
 		most := len(peers)
-		if system := n.fabricByID(registry.SystemID); system != nil && len(system.fabric.Status().Members.Remaining()) > n.shared.plans.Mesh() {
+		if system := s.Replicas.ByID(registry.SystemID); system != nil && len(system.fabric.Status().Members.Remaining()) > s.Plans.Mesh() {
 			most = fewAsked
 		}
 		asked := toAsk(peers, silent, round == 1, most)
 		maps.DeleteFunc(rivals, func(name string, _ int) bool { return !slices.Contains(asked, name) })
 		for _, name := range asked {
 			asking.Go(func() {
-				reply, err := n.askStanding(ctx, name)
+				reply, err := s.askStanding(ctx, name)
 				mu.Lock()
 				defer mu.Unlock()
 				if delete(silent, name); err != nil {
@@ -73,13 +73,11 @@ func (n *Node) watchStanding(ctx context.Context) {
 		asking.Wait()
 		for name, rounds := range rivals {
 			if rounds == rivalRounds {
-				n.rivalled(mesh.LocationOf(name))
+				s.rivalled(mesh.LocationOf(name))
 			}
 		}
-		if n.linkGrace.due(n.env.Clock.Monotonic()) {
-			n.introducePeers()
-		}
-		if env.Sleep(ctx, n.env.Clock, standingEvery) != nil {
+		s.Network.CloseSurplusLinks()
+		if env.Sleep(ctx, s.Env.Clock, standingEvery) != nil {
 			return
 		}
 	}
@@ -98,9 +96,9 @@ func toAsk(peers []mesh.PeerStatus, silent map[string]int, all bool, most int) (
 }
 
 // askStanding asks one peer, and ends what it says must not go on.
-func (n *Node) askStanding(ctx context.Context, peer string) (reply standingReply, err error) {
-	request := standingRequest{Start: n.transport.Start(), Origins: map[string]clock.Origin{}}
-	for _, h := range n.all() {
+func (s *Service) askStanding(ctx context.Context, peer string) (reply standingReply, err error) {
+	request := standingRequest{Start: s.Network.Start(), Origins: map[string]clock.Origin{}}
+	for _, h := range s.Replicas.All() {
 		if self := h.fabric.Status().Self; self != 0 && h.rejectedFor.Load() == 0 {
 			request.Origins[h.reg.ID] = self
 		}
@@ -114,7 +112,7 @@ func (n *Node) askStanding(ctx context.Context, peer string) (reply standingRepl
 	}
 	ctx, cancel := context.WithTimeout(ctx, standingTimeout)
 	defer cancel()
-	data, err := n.transport.Call(ctx, peer, methodStanding, body)
+	data, err := s.Call(ctx, peer, MethodStanding, body)
 	if err == nil {
 		err = json.Unmarshal(data, &reply)
 	}
@@ -123,8 +121,8 @@ func (n *Node) askStanding(ctx context.Context, peer string) (reply standingRepl
 	}
 	peer = mesh.LocationOf(peer)
 	for _, id := range reply.Evicted {
-		if h := n.fabricByID(id); h != nil && !h.passive.Load() && h.fabric.Status().Self == request.Origins[id] {
-			h.mustEnd(replication.Rejected{Reason: replication.Evicted, Peer: peer,
+		if h := s.Replicas.ByID(id); h != nil && !h.IsPassive() && h.fabric.Status().Self == request.Origins[id] {
+			h.MustEnd(replication.Rejected{Reason: replication.Evicted, Peer: peer,
 				Text: peer + " says: this incarnation was evicted; come back as a new one"})
 		}
 	}
@@ -132,46 +130,46 @@ func (n *Node) askStanding(ctx context.Context, peer string) (reply standingRepl
 }
 
 // rivalled ends this process's part: another one lives under the same name and incarnation.
-func (n *Node) rivalled(peer string) {
-	for _, h := range n.all() {
+func (s *Service) rivalled(peer string) {
+	for _, h := range s.Replicas.All() {
 		if h.rejectedFor.Load() != 0 {
 			continue
 		}
-		h.mustEnd(replication.Rejected{Reason: replication.TwoLive, Peer: peer,
-			Text: fmt.Sprintf("%s is connected to another process that is location %s too", peer, n.cfg.Location.Name)})
+		h.MustEnd(replication.Rejected{Reason: replication.TwoLive, Peer: peer,
+			Text: fmt.Sprintf("%s is connected to another process that is location %s too", peer, s.Name)})
 	}
 }
 
-// mustEnd does what replication does when it learns the same.
-func (h *hosted) mustEnd(r replication.Rejected) {
+// MustEnd does what replication does when it learns the same.
+func (h *Replica) MustEnd(r replication.Rejected) {
 	h.fabric.RefuseWrites(fabric.RejectedGate, r.Text)
-	h.rejected(r)
+	h.OnRejected(r)
 }
 
-// answerStanding tells a location how its incarnations stand.
-func (n *Node) answerStanding(ctx context.Context, from string, body []byte) ([]byte, error) {
+// AnswerStanding tells a location how its incarnations stand.
+func (s *Service) AnswerStanding(ctx context.Context, from string, body []byte) ([]byte, error) {
 	var request standingRequest
 	if err := json.Unmarshal(body, &request); err != nil {
 		return nil, &mesh.CallError{Code: "malformed", Message: err.Error()}
 	}
-	reply := standingReply{Evicted: evictedAmong(n, request.Origins)}
-	if n.sets != nil {
-		reply.Evicted = append(reply.Evicted, n.sets.EvictedElsewhere(ctx, request.Origins)...)
+	reply := standingReply{Evicted: evictedAmong(s, request.Origins)}
+	if s.Sets != nil {
+		reply.Evicted = append(reply.Evicted, s.Sets.EvictedElsewhere(ctx, request.Origins)...)
 	}
 	for _, id := range reply.Evicted {
-		n.log.Warn("an evicted incarnation is alive and was told so", "fabric", id, "location", from, "origin", request.Origins[id].String())
+		s.Log.Warn("an evicted incarnation is alive and was told so", "fabric", id, "location", from, "origin", request.Origins[id].String())
 	}
-	if start := n.transport.StartOf(from); start != 0 && start != request.Start {
+	if start := s.Network.StartOf(from); start != 0 && start != request.Start {
 		reply.Rival = true
-		n.log.Warn("two processes are one location", "location", from, "connected", fmt.Sprintf("%016x", start), "other", fmt.Sprintf("%016x", request.Start))
+		s.Log.Warn("two processes are one location", "location", from, "connected", fmt.Sprintf("%016x", start), "other", fmt.Sprintf("%016x", request.Start))
 	}
 	return json.Marshal(reply)
 }
 
 // evictedAmong returns the ids of the open fabrics from which the given incarnations were evicted.
-func evictedAmong(n *Node, origins map[string]clock.Origin) (ids []string) {
+func evictedAmong(s *Service, origins map[string]clock.Origin) (ids []string) {
 	for id, origin := range origins {
-		if h := n.fabricByID(id); h != nil && h.fabric.Status().Members.StateOf(origin) >= member.Evicting {
+		if h := s.Replicas.ByID(id); h != nil && h.fabric.Status().Members.StateOf(origin) >= member.Evicting {
 			ids = append(ids, id)
 		}
 	}

@@ -1,4 +1,4 @@
-package node
+package membership
 
 import (
 	"context"
@@ -16,7 +16,7 @@ import (
 )
 
 // replayWithdrawals repeats the withdrawals of access in an unreplicated transaction that fabric.Recommit has skipped or refused.
-func (h *hosted) replayWithdrawals(ctx context.Context, stamp clock.Stamp, record []byte, outcome fabric.RecommitOutcome) error {
+func (h *Replica) replayWithdrawals(ctx context.Context, stamp clock.Stamp, record []byte, outcome fabric.RecommitOutcome) error {
 	refused, isSystem := outcome == fabric.RecommitRefused, h.reg.ID == registry.SystemID
 	_, members := h.fabric.Membership()
 	if writer, _ := members.ByOrigin(stamp.Origin); stamp.Time <= writer.End || !refused && !isSystem {
@@ -36,10 +36,10 @@ func (h *hosted) replayWithdrawals(ctx context.Context, stamp clock.Stamp, recor
 		case refused && (c.Collection == reserved.EndUsers || c.Collection == reserved.Revocations):
 			err = enduser.ReplayWithdrawals(ctx, h.fabric, c.Collection, c.Key, topLevelPatch(c.Ops))
 		case isSystem && access.Reserved(c.Collection):
-			if !h.node.started.Load() {
+			if !h.service.Process.HasStarted() {
 				return errors.New("the location is starting")
 			}
-			err = h.node.access.ReplayWithdrawals(ctx, stamp.Origin, c.Collection, c.Key, withChangedObjects(topLevelPatch(c.Ops), c.Ops))
+			err = h.service.Process.Access().ReplayWithdrawals(ctx, stamp.Origin, c.Collection, c.Key, withChangedObjects(topLevelPatch(c.Ops), c.Ops))
 		}
 		if err != nil {
 			return err

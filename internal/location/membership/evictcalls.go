@@ -1,4 +1,4 @@
-package node
+package membership
 
 import (
 	"context"
@@ -37,20 +37,20 @@ const (
 )
 
 // survey collects reports on the membership of the fabrics from the locations that know it.
-func (e *evictor) survey(ctx context.Context, fabrics []listing.Listing) eviction.Survey {
-	n, request := e.node, surveyRequest{Targets: e.request.Locations, Fabric: e.fabricID, Set: e.request.Set}
+func (e *Evictor) survey(ctx context.Context, fabrics []listing.Listing) eviction.Survey {
+	s, request := e.service, surveyRequest{Targets: e.request.Locations, Fabric: e.fabricID, Set: e.request.Set}
 	if len(fabrics) > 1 { // as for a fabric with geo-partitions; a survey covers one fabric or all
 		request.Fabric = ""
 	}
-	allLocations := everywhere(n)
-	s := eviction.Survey{Targets: request.Targets, Replace: e.request.Replace, Planet: allLocations, Reports: map[string]eviction.Report{}}
-	own := request.buildReport(n)
-	s.Reports[n.cfg.Location.Name] = own
+	allLocations := s.Directory().Everywhere()
+	survey := eviction.Survey{Targets: request.Targets, Replace: e.request.Replace, Planet: allLocations, Reports: map[string]eviction.Report{}}
+	own := request.buildReport(s)
+	survey.Reports[s.Name] = own
 	// If this location has a copy of a fabric, it knows the anchor, and asks only that. Otherwise, or if new locations will replace
 	// the targets, it asks all locations that should hold the fabric.
 	toSurvey := map[string]bool{}
 	for _, l := range fabrics {
-		if r, local := own.Replicas[l.ID]; local && !s.Replace {
+		if r, local := own.Replicas[l.ID]; local && !survey.Replace {
 			toSurvey[r.Anchor] = true
 		} else {
 			maps.Copy(toSurvey, l.Locations)
@@ -60,7 +60,7 @@ func (e *evictor) survey(ctx context.Context, fabrics []listing.Listing) evictio
 	var mu sync.Mutex
 	slots := make(chan struct{}, local.MaxParallelSurveys)
 	for name := range toSurvey {
-		if !allLocations[name] || name == n.cfg.Location.Name || slices.Contains(s.Targets, name) {
+		if !allLocations[name] || name == s.Name || slices.Contains(survey.Targets, name) {
 			continue
 		}
 		slots <- struct{}{}
@@ -69,14 +69,14 @@ func (e *evictor) survey(ctx context.Context, fabrics []listing.Listing) evictio
 			<-slots
 			mu.Lock()
 			defer mu.Unlock()
-			s.Reports[name] = report
+			survey.Reports[name] = report
 		})
 	}
 	calls.Wait()
-	return s
+	return survey
 }
 
-func (e *evictor) fetchReport(ctx context.Context, location string, request surveyRequest) (report eviction.Report) {
+func (e *Evictor) fetchReport(ctx context.Context, location string, request surveyRequest) (report eviction.Report) {
 	ctx, cancel := context.WithTimeout(ctx, local.SurveyTimeout)
 	defer cancel()
 	reply, err := e.call(ctx, location, methodSurvey, request)
@@ -88,60 +88,60 @@ func (e *evictor) fetchReport(ctx context.Context, location string, request surv
 }
 
 // sendOrder carries out steps that have the same executor.
-func (e *evictor) sendOrder(ctx context.Context, steps []evictionStep) error {
+func (e *Evictor) sendOrder(ctx context.Context, steps []EvictionStep) error {
 	ctx, cancel := context.WithTimeout(ctx, orderTimeout)
 	defer cancel()
 	order := evictionOrder{Targets: e.request.Locations, Set: e.request.Set, Replace: e.request.Replace, Fabrics: map[string]bool{}}
 	for _, s := range steps {
-		order.Fabrics[s.fabric.ID] = s.TakeOver
+		order.Fabrics[s.Fabric.ID] = s.TakeOver
 	}
-	if steps[0].Executor == e.node.cfg.Location.Name {
-		return order.execute(ctx, e.node)
+	if steps[0].Executor == e.service.Name {
+		return order.execute(ctx, e.service)
 	}
 	_, err := e.call(ctx, steps[0].Executor, methodEvictionOrder, order)
 	return err
 }
 
-func (e *evictor) call(ctx context.Context, location, method string, request any) ([]byte, error) {
+func (e *Evictor) call(ctx context.Context, location, method string, request any) ([]byte, error) {
 	body, err := json.Marshal(request)
 	if err != nil {
 		return nil, err
 	}
 	// The system fabric holds the cluster's metadata. Every location is a member of it, so it serves as the address book.
-	m, joined := e.node.fabricByID(registry.SystemID).fabric.Status().Members.ByName(location)
+	m, joined := e.service.Replicas.ByID(registry.SystemID).fabric.Status().Members.ByName(location)
 	if !joined {
 		return nil, notMember(location, registry.SystemID)
 	}
-	return e.node.transport.Call(ctx, e.node.addressOf(m), method, body)
+	return e.service.Call(ctx, e.service.Network.AddressOf(m), method, body)
 }
 
-func hasCode(err error, code string) bool {
+func HasCode(err error, code string) bool {
 	var call *mesh.CallError
 	return errors.As(err, &call) && call.Code == code
 }
 
 // serve answers the survey of another location.
-func (r *surveyRequest) serve(n *Node, from string, body []byte) ([]byte, error) {
+func (r *surveyRequest) serve(s *Service, from string, body []byte) ([]byte, error) {
 	if err := json.Unmarshal(body, r); err != nil {
 		return nil, &mesh.CallError{Code: "malformed", Message: err.Error()}
 	}
 	// Fabrics that are not open yet would be reported as lost.
-	if !n.started.Load() || !everJoined(n.fabricByID(registry.SystemID).fabric.Status().Members, from) {
+	if !s.Process.HasStarted() || !everJoined(s.Replicas.ByID(registry.SystemID).fabric.Status().Members, from) {
 		return nil, &mesh.CallError{Code: cluster.CodeNotYet, Message: "it is starting, or does not know " + from}
 	}
-	return json.Marshal(r.buildReport(n))
+	return json.Marshal(r.buildReport(s))
 }
 
 // describe reports which targets this location sees as up, and the membership of each fabric of which it has a complete copy.
-func (r *surveyRequest) describe(n *Node, served []*hosted) eviction.Report {
-	report := eviction.Report{Up: n.runningTargets(r.Targets, r.Set), Replicas: map[string]eviction.Replica{}}
+func (r *surveyRequest) describe(s *Service, served []*Replica) eviction.Report {
+	report := eviction.Report{Up: s.runningTargets(r.Targets, r.Set), Replicas: map[string]eviction.Replica{}}
 	for _, h := range served {
 		requested := r.Fabric == "" || r.Fabric == h.reg.ID
-		if !requested || !h.holdsAll() || h.evicted() { // skip a partial copy, and a fabric that has evicted this location
+		if !requested || !h.HoldsAll() || h.Evicted() { // skip a partial copy, and a fabric that has evicted this location
 			continue
 		}
 		members := h.fabric.Status().Members
-		replica := eviction.Replica{Anchor: anchorOf(members), Epoch: members.Epoch(), ReadOnly: h.fabric.WritesRefused() != nil}
+		replica := eviction.Replica{Anchor: AnchorOf(members), Epoch: members.Epoch(), ReadOnly: h.fabric.WritesRefused() != nil}
 		for _, name := range r.Targets {
 			if _, joined := members.ByName(name); joined {
 				replica.Targets = append(replica.Targets, name)
@@ -166,33 +166,33 @@ type evictionOrder struct {
 }
 
 // serve executes the order of another location.
-func (o *evictionOrder) serve(ctx context.Context, n *Node, from string, body []byte) error {
+func (o *evictionOrder) serve(ctx context.Context, s *Service, from string, body []byte) error {
 	if err := json.Unmarshal(body, o); err != nil {
 		return &mesh.CallError{Code: "malformed", Message: err.Error()}
 	}
-	if err := n.placement().awaitListsOf(ctx, from, slices.Collect(maps.Keys(o.Fabrics))...); err != nil {
+	if err := s.Placement().awaitListsOf(ctx, from, slices.Collect(maps.Keys(o.Fabrics))...); err != nil {
 		return err
 	}
-	return o.execute(ctx, n)
+	return o.execute(ctx, s)
 }
 
-func (o *evictionOrder) execute(ctx context.Context, n *Node) error {
-	if n.fabricByID(registry.SystemID) == nil {
+func (o *evictionOrder) execute(ctx context.Context, s *Service) error {
+	if s.Replicas.ByID(registry.SystemID) == nil {
 		return local.NoFabric(registry.SystemID)
 	}
 	// A target may have returned since the survey, and a delayed order must not evict the replacement.
-	if up := n.runningTargets(o.Targets, o.Set); o.Replace && len(up) > 0 {
+	if up := s.runningTargets(o.Targets, o.Set); o.Replace && len(up) > 0 {
 		return fmt.Errorf("location %q is running", up[0])
 	}
 	scopes := map[string]registry.FabricName{} // empty without further sets
-	for name, l := range n.regions.setCatalog().Listings {
+	for name, l := range s.Regions.SetCatalog().Listings {
 		scopes[l.ID] = name
 	}
 	for id, takeOver := range o.Fabrics {
-		err := n.runOrder(ctx, sets.Order{Action: sets.ActionEvictionStep, Scope: sets.ScopeID{ID: id, Tenant: scopes[id].Tenant, Name: scopes[id].Name}, Locations: o.Targets, Force: takeOver})
+		err := s.RunOrder(ctx, sets.Order{Action: sets.ActionEvictionStep, Scope: sets.ScopeID{ID: id, Tenant: scopes[id].Tenant, Name: scopes[id].Name}, Locations: o.Targets, Force: takeOver})
 		// This location may itself be a target. Once it is off the fabric's list of locations, it may have left voluntarily. The fabric is
 		// then missing here, which counts as success unless the node is shutting down.
-		left := hasCode(err, cluster.CodeNoFabric) && slices.Contains(o.Targets, n.cfg.Location.Name) && n.ctx.Err() == nil
+		left := HasCode(err, cluster.CodeNoFabric) && slices.Contains(o.Targets, s.Name) && s.Context.Err() == nil
 		if err != nil && !left {
 			return err
 		}
@@ -200,10 +200,10 @@ func (o *evictionOrder) execute(ctx context.Context, n *Node) error {
 	return nil
 }
 
-func (o *evictionOrder) executeIn(ctx context.Context, n *Node, id string) error {
+func (o *evictionOrder) executeIn(ctx context.Context, s *Service, id string) error {
 	// A location may spread its fabrics over several machines, but membership changes run on the leading one. Keep the fabric there.
-	defer n.delegator.pinID(id)()
-	h, err := n.requestedFabric(id)
+	defer s.Machines.PinID(id)()
+	h, err := s.requestedFabric(id)
 	if err != nil {
 		return err
 	}
@@ -211,20 +211,20 @@ func (o *evictionOrder) executeIn(ctx context.Context, n *Node, id string) error
 }
 
 // evictFrom evicts the targets from one fabric. If the order says so and the anchor is a target, this location first takes over as the anchor.
-func (o *evictionOrder) evictFrom(ctx context.Context, h *hosted) error {
-	n := h.node
-	if o.Fabrics[h.reg.ID] && slices.Contains(o.Targets, anchorOf(h.fabric.Status().Members)) {
-		move := cluster.MoveAnchor{Fabric: fabricView{h}, Request: cluster.AnchorRequest{Fabric: h.reg.ID, Location: n.cfg.Location.Name}, Gone: true}
+func (o *evictionOrder) evictFrom(ctx context.Context, h *Replica) error {
+	s := h.service
+	if o.Fabrics[h.reg.ID] && slices.Contains(o.Targets, AnchorOf(h.fabric.Status().Members)) {
+		move := cluster.MoveAnchor{Fabric: fabricView{h}, Request: cluster.AnchorRequest{Fabric: h.reg.ID, Location: s.Name}, Gone: true}
 		if _, err := h.run(ctx, move.Next); err != nil {
 			return fmt.Errorf("taking over as the anchor of %s: %w", h.reg.ID, err)
 		}
 	}
 	for _, location := range o.Targets {
-		err := n.evict(ctx, h, location, 0)
-		if hasCode(err, cluster.CodeRefused) {
-			err = n.evict(ctx, h, location, 0) // the first attempt may have lost to the target's own request to leave
+		err := s.EndMembership(ctx, h, location, 0)
+		if HasCode(err, cluster.CodeRefused) {
+			err = s.EndMembership(ctx, h, location, 0) // the first attempt may have lost to the target's own request to leave
 		}
-		if err != nil && !hasCode(err, cluster.CodeNoMember) {
+		if err != nil && !HasCode(err, cluster.CodeNoMember) {
 			return err
 		}
 	}
