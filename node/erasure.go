@@ -157,7 +157,7 @@ func (r erasureReaders) StopCircuits(ctx context.Context, ref call.Ref) error {
 type erasureSets struct{ node *Node }
 
 func (s erasureSets) Purge(ctx context.Context, of local.Copy, what erasure.CopyPurge, further ...pebble.Range) error {
-	return purgeScope(ctx, of.(openCopy).hosted, scopePurge{Spaces: what.Spaces, Subjects: what.Subjects, NoSalvage: what.NoSalvage}, further...)
+	return s.node.setPurger().Purge(ctx, of, what, further...)
 }
 
 func (s erasureSets) AwaitParent(ctx context.Context, of local.Copy) error {
@@ -165,31 +165,30 @@ func (s erasureSets) AwaitParent(ctx context.Context, of local.Copy) error {
 }
 
 func (s erasureSets) RemovedMachines(ctx context.Context) ([]string, error) {
-	return setPurger(s).removedMachines(ctx)
+	return s.node.setPurger().RemovedMachines(ctx)
 }
 
 func (s erasureSets) SilentAt(ctx context.Context, ref call.Ref, locations []string) string {
-	return setPurger(s).silentSetAt(ctx, ref, locations)
+	return s.node.setPurger().SilentAt(ctx, ref, locations)
 }
 
-func (s erasureSets) Silent() string  { return setPurger(s).silentSet() }
+func (s erasureSets) Silent() string  { return s.node.setPurger().Silent() }
 func (s erasureSets) AreListed() bool { return len(s.node.regions.setCatalog().Sets) > 0 }
 func (s erasureSets) HasOthers() bool { return s.node.sets.HasOthers() }
 func (s erasureSets) Holds(name registry.FabricName) bool {
 	return s.node.regions.setCatalog().Holds(name)
 }
-func (s erasureSets) Changed()      { droppedStore(s).notesChanged() }
-func (s erasureSets) Expire() error { return droppedStore(s).expire() }
+func (s erasureSets) Changed()      { s.node.sets.NotesChanged() }
+func (s erasureSets) Expire() error { return s.node.sets.ExpireNotes() }
 
 func (s erasureSets) Remains(ctx context.Context, r erasure.DroppedRequest) ([]erasure.DroppedRemains, error) {
-	return gatherFromSets(ctx, s.node, callDroppedRemains, r, s.node.erasure.Remains)
+	return s.node.setPurger().Remains(ctx, r)
 }
 
 func (s erasureSets) Kept(ctx context.Context, r erasure.DroppedRequest) ([]erasure.KeptErasures, error) {
-	return gatherFromSets(ctx, s.node, callDroppedKept, r, s.node.erasure.KeptPage)
+	return s.node.setPurger().Kept(ctx, r)
 }
 
 func (s erasureSets) PurgeSalvage(ctx context.Context, r erasure.SalvagePurge) error {
-	_, err := gatherFromSets(ctx, s.node, callDroppedSalvage, r, s.node.erasure.PurgeSalvage)
-	return err
+	return s.node.setPurger().PurgeSalvage(ctx, r)
 }

@@ -56,7 +56,7 @@ func (l *followerLink) registerHandlers() {
 	l.conn.Handle(callReadIndex, l.readIndex)
 	l.conn.Handle(callApply, l.apply)
 	l.conn.Handle(methodRegion, n.regions.serveRelayedCall)
-	setPurger{n}.handleFollowerCalls(l.conn)
+	n.setPurger().HandleFollowerCalls(l.conn)
 	// A follower may need an entry in this location's log of the system fabric that is causally after all remote entries applied so far.
 	// Only the owner can write that log. Mark appends a no-op entry if necessary.
 	l.conn.Handle(callMark, func(ctx context.Context, _ []byte) ([]byte, error) {

@@ -125,7 +125,6 @@ type Node struct {
 	delegator   *delegator          // nil unless shared.owned is set
 	sets        *sets.Set           // likewise
 	setAccounts setAccounts
-	dropNotes   dropNoteState
 	directory   listingCache
 	regions     *regionDirectory
 	memories    streamMemories
@@ -239,7 +238,7 @@ func newNode(cfg Config, s shared) *Node {
 	n.erasure = newErasureService(n)
 	n.regions.registerChanges()
 	parentVectorCall.Handle(n.regions, serveParentVector)
-	silentSetCall.Handle(n.regions, setPurger{n}.serveSilentSet)
+	sets.HandleSilence(n.regions, n.setPurger)
 	copyToParentCall.Handle(n.regions, n.regions.serveDefinitions)
 	reservationCall.Handle(n.regions, serveReservations)
 	n.since = n.env.Clock.Monotonic()

@@ -9,8 +9,7 @@ import (
 // Sets and locations may run different versions.
 func TestNamesOfCallsAboutSets(t *testing.T) {
 	t.Parallel()
-	for got, want := range map[string]string{methodEnableSets: "enable-sets", membership.MethodReplaceSet: "replace-set", callNotesVersion: "dropped.version",
-		callDroppedRemains: "dropped.remains", callDroppedKept: "dropped.kept", callDroppedSalvage: "dropped.salvage", callDroppedNotes: "dropped.notes"} {
+	for got, want := range map[string]string{methodEnableSets: "enable-sets", membership.MethodReplaceSet: "replace-set"} {
 		if got != want {
 			t.Errorf("the call %s is now named %s", want, got)
 		}

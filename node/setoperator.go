@@ -55,10 +55,6 @@ func (m setMachines) Change(ctx context.Context, c web_.MachineChange) error {
 	return api.Fail(api.Refused, "set %s does not know the operation %s: upgrade it", n.sets.Name(), c.Operation)
 }
 
-func (m setMachines) Retire(ctx context.Context, set string) error {
-	return droppedStore(m).takeOver(ctx, set)
-}
-
 // setReporter implements sets.Reporter.
 type setReporter struct{ node *Node }
 

@@ -41,15 +41,13 @@ func openReplicaSet(n *Node) error {
 // startReplicaSet runs just before other sets can connect.
 func startReplicaSet(n *Node) {
 	n.sets.Start()
-	n.go_(droppedStore{n}.keepExpiring)
-	n.go_(droppedStore{n}.replicate)
 	n.setAccounts.start()
 }
 
 // serveSet answers the owner of another set until the connection ends.
 func (n *Node) serveSet(conn *rpc.Conn) {
 	n.sets.Serve(conn, n.setAdmin(), n.setBackup(), n.setRelay(), n.setRouters(), n.setDeparture(), sets.LocalData{Set: n.sets, Subscriptions: subscriptionImporter{n.web.service}},
-		sets.DropListener{Set: n.sets, Caches: dropForgetter{n}}, &n.setAccounts, setPurger{n}, setRegionCalls{n})
+		sets.DropListener{Set: n.sets, Caches: dropForgetter{n}}, &n.setAccounts, n.setPurger(), setRegionCalls{n})
 }
 
 // resumeAtStart is resume for a store that may be older than those of the other sets.
@@ -132,6 +130,15 @@ func (c setClocks) WallOf(location string, agoMs int64) (wallMs int64, known boo
 	offset, known := g.clock.Offset(location)
 	mono := g.env.Monotonic().Milliseconds()
 	return mono + g.seen + offset, known && (g.moved == 0 || mono-agoMs > g.moved+clockEvery.Milliseconds())
+}
+
+func (n *Node) setPurger() sets.Purger {
+	p := sets.Purger{Set: n.sets, SetName: n.cfg.Machine.setName(), Location: n.local, Directory: setDirectory{n.regions}, Regions: n.regions,
+		Files: n.files, Erasure: n.erasure}
+	if f := n.shared.follower; f != nil {
+		p.Owner = f.Owner
+	}
+	return p
 }
 
 func (n *Node) setBackup() sets.Backup { return sets.Backup{Set: n.sets, Snapshots: storeBackup{n}} }

@@ -41,8 +41,6 @@ type Admin struct {
 // Machines carries out the changes of this set's machines.
 type Machines interface {
 	Change(context.Context, web_.MachineChange) error
-	// Retire precedes the removal of another set.
-	Retire(ctx context.Context, set string) error
 }
 
 // HandleCalls implements Handler.
@@ -63,7 +61,7 @@ func (a Admin) MoveTo(ctx context.Context, tenant, name, set string, force bool)
 	err := a.move(ctx, moveOrder{web_.SetMove{Tenant: tenant, Fabric: name, To: set, Force: force}, true})
 	for ; err == nil; err = env.Sleep(ctx, s.env.Clock, directory.CopyPollInterval) {
 		catalog := s.catalog()
-		if wasListed && (catalog.HasDropped(scope, l.ID, l.LiveFounders()) || !catalog.Listings[scope].Locations[catalog.Location]) {
+		if wasListed && (catalog.hasDropped(scope, l.ID, l.LiveFounders()) || !catalog.Listings[scope].Locations[catalog.Location]) {
 			return scopeGoneError(name)
 		}
 		if catalog.Listed(scope).Set == set {

@@ -209,7 +209,7 @@ func (c *Catalog) Holds(name registry.FabricName) bool {
 	return c.Listings[name].Locations[c.Location]
 }
 
-func (c *Catalog) HasDropped(name registry.FabricName, id string, founders []clock.Origin) bool {
+func (c *Catalog) hasDropped(name registry.FabricName, id string, founders []clock.Origin) bool {
 	l, exists := c.Listings[name]
 	isLive := func(o clock.Origin) bool { return l.Founders[o] != "" && !l.Dropped[o] }
 	return !exists || l.ID != id || len(founders) > 0 && !slices.ContainsFunc(founders, isLive)

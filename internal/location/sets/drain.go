@@ -92,7 +92,7 @@ func (a Admin) Remove(ctx context.Context, set string) error {
 	if err := checkEmpty(set, append(reports, listed)); err != nil {
 		return err
 	}
-	if err := a.Machines.Retire(ctx, set); err != nil {
+	if err := s.takeOverNotes(ctx, set); err != nil {
 		return err
 	}
 	if err := s.registry.Put(removedSetKey(record.ID), s.env.Clock.WallMs()); err != nil {

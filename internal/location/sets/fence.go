@@ -146,7 +146,7 @@ func (s *Set) askIfReplaced(ctx context.Context) error {
 		return err
 	}
 	addresses := s.otherLocations()
-	for _, set := range s.OtherNames() {
+	for _, set := range s.otherNames() {
 		addresses = append(addresses, s.network.AddressOfSet(s.location.Name, set))
 	}
 	ctx, cancel := context.WithTimeout(ctx, witnessTimeout)

@@ -110,14 +110,14 @@ func (s *Set) AwaitsInitialSets(ctx context.Context) bool {
 	if s == nil || s.IsFurther() || s.cfg.InitialSets < 2 {
 		return false
 	}
-	others := s.OtherNames()
+	others := s.otherNames()
 	if id, _, err := s.registry.Identity(); err != nil || id.HadInitialSets {
 		return err != nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, PlaceTimeout)
 	defer cancel()
 	if int64(len(others))+1 >= s.cfg.InitialSets {
-		if _, errs := CallEach[setCapacity](ctx, s, others, callCapacity, nil); cmp.Or(errs...) == nil {
+		if _, errs := callEach[setCapacity](ctx, s, others, callCapacity, nil); cmp.Or(errs...) == nil {
 			return s.registry.UpdateIdentity(func(id *registry.Identity) { id.HadInitialSets = true }) != nil
 		}
 	}

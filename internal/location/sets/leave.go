@@ -25,7 +25,7 @@ const (
 
 // CheckDepartures is Leaver.Check in the other sets.
 func (s *Set) CheckDepartures(ctx context.Context) error {
-	_, errs := CallEach[any](ctx, s, s.OtherNames(), callCheckDeparture, nil)
+	_, errs := callEach[any](ctx, s, s.otherNames(), callCheckDeparture, nil)
 	return cmp.Or(errs...)
 }
 
@@ -34,7 +34,7 @@ func (s *Set) BeginDepartures(ctx context.Context, own []Scope) (held map[string
 	if !s.HasOthers() {
 		return nil, nil
 	}
-	inventories, errs := CallEach[map[string]bool](ctx, s, s.OtherNames(), callBeginDeparture, s.timeForSet(ctx))
+	inventories, errs := callEach[map[string]bool](ctx, s, s.otherNames(), callBeginDeparture, s.timeForSet(ctx))
 	if err := cmp.Or(errs...); err != nil {
 		return nil, err
 	}
@@ -51,7 +51,7 @@ func (s *Set) BeginDepartures(ctx context.Context, own []Scope) (held map[string
 func (s *Set) EndDepartures(ctx context.Context, delisted bool) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), setWaitTimeout)
 	defer cancel()
-	_, errs := CallEach[any](ctx, s, s.OtherNames(), callEndDeparture, delisted)
+	_, errs := callEach[any](ctx, s, s.otherNames(), callEndDeparture, delisted)
 	return cmp.Or(errs...)
 }
 
@@ -131,7 +131,7 @@ func (s *Set) StopOthers(left bool) {
 		return
 	}
 	id, _, _ := s.registry.Identity() // without it they go on, and other locations reject them
-	CallEach[any](ctx, s, s.OtherNames(), callStop, stopOrder{id.SetID, left})
+	callEach[any](ctx, s, s.otherNames(), callStop, stopOrder{id.SetID, left})
 }
 
 func (d Departure) serveStop(_ context.Context, o stopOrder) (any, error) {

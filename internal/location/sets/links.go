@@ -145,6 +145,7 @@ func (s *Set) Serve(conn *rpc.Conn, others ...Handler) {
 	source.handleCalls(conn)
 	s.handleSystemCalls(conn)
 	s.handleMemberCalls(conn)
+	s.handleNoteCalls(conn)
 	Handle(conn, callAttachSet, s.admit)
 	Handle(conn, callOffer, s.accept)
 	Handle(conn, callCapacity, s.serveCapacity)
@@ -179,7 +180,7 @@ func runInSet[Request, Reply any](ctx context.Context, s *Set, set, method strin
 	return Call[Reply](ctx, s, set, method, request)
 }
 
-// CallEach calls several sets at once.
-func CallEach[Reply any](ctx context.Context, s *Set, sets []string, method string, request any) ([]Reply, []error) {
+// callEach calls several sets at once.
+func callEach[Reply any](ctx context.Context, s *Set, sets []string, method string, request any) ([]Reply, []error) {
 	return regionfeed.Each(sets, func(set string) (Reply, error) { return Call[Reply](ctx, s, set, method, request) })
 }

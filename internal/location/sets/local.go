@@ -69,7 +69,7 @@ func (p *passiveCopy) returnLocalData(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	from, v := localSource{cmp.Or(reg.FirstSetID, firstSetID), ScopeIDOf(p.reg.Named())}, h.Fabric().View()
+	from, v := localSource{cmp.Or(reg.FirstSetID, firstSetID), scopeIDOf(p.reg.Named())}, h.Fabric().View()
 	defer func() { _ = v.Close() }()
 	for _, c := range v.Collections() {
 		if salvage.HoldsLocalUserData(&c) && c.HoldsDocuments() {

@@ -85,13 +85,13 @@ func (s *Set) reportLost(ctx context.Context, reported map[registry.FabricName]b
 
 // mayHaveCopy reports whether a set could continue a lost scope, or does not answer.
 func (s *Set) mayHaveCopy(ctx context.Context, id string) bool {
-	if slices.ContainsFunc(s.OtherNames(), func(set string) bool { return !s.monitor.isUp(set) }) {
+	if slices.ContainsFunc(s.otherNames(), func(set string) bool { return !s.monitor.isUp(set) }) {
 		return true
 	}
 	ctx, cancel := context.WithTimeout(ctx, PlaceTimeout)
 	defer cancel()
 	own, err := s.traces(ctx, id)
-	traces, errs := CallEach[scopeTraces](ctx, s, s.OtherNames(), callTraces, id)
+	traces, errs := callEach[scopeTraces](ctx, s, s.otherNames(), callTraces, id)
 	return cmp.Or(err, cmp.Or(errs...)) != nil || slices.ContainsFunc(append(traces, own), scopeTraces.hasCopy)
 }
 

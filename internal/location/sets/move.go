@@ -137,7 +137,7 @@ func (s *Set) continueMove(scope registry.Named) *setMove {
 		m.err = m.run(ctx)
 		if failure := m.failure.Load(); failure != nil && m.err != nil {
 			m.err = *failure
-			_, _ = s.offer(ownership, m.target, moveOffer{Scope: ScopeIDOf(scope), Withdrawn: true}) // the lease of the copy ends in any case
+			_, _ = s.offer(ownership, m.target, moveOffer{Scope: scopeIDOf(scope), Withdrawn: true}) // the lease of the copy ends in any case
 		}
 		s.moving.Lock()
 		defer s.moving.Unlock()
@@ -278,7 +278,7 @@ func (m *setMove) attempt(ctx context.Context, status *physical.Status) error {
 	if !status.MayOffer(listed) {
 		return api.Fail(api.Overloaded, "the directory does not have the last move yet")
 	}
-	offer := moveOffer{Scope: ScopeIDOf(m.scope), TargetID: status.TargetID, Epoch: status.NextEpoch(listed), Bytes: s.storedBytes(m.scope.Number)}
+	offer := moveOffer{Scope: scopeIDOf(m.scope), TargetID: status.TargetID, Epoch: status.NextEpoch(listed), Bytes: s.storedBytes(m.scope.Number)}
 	if ref := registry.RefOf(m.scope.Tenant, m.scope.Name); ref.Region != "" {
 		if parent := s.scopes.ByName(registry.FabricName{Tenant: ref.Tenant, Name: ref.Fabric}); parent != nil {
 			offer.ParentBytes = s.storedBytes(parent.Named().Number)

@@ -105,8 +105,8 @@ func (s *Set) runIfServed(ctx context.Context, o Order) (moved bool, err error) 
 	return false, s.members.Execute(ctx, o)
 }
 
-// OtherNames returns the location's other sets.
-func (s *Set) OtherNames() []string {
+// otherNames returns the location's other sets.
+func (s *Set) otherNames() []string {
 	if s == nil {
 		return nil
 	}

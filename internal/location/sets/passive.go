@@ -169,7 +169,7 @@ func (p *passiveCopy) wasDropped(catalog *Catalog) bool {
 	if p.reg.ID == registry.SystemID || len(catalog.Sets) == 0 {
 		return false
 	}
-	return catalog.HasDropped(p.reg.FabricName(), p.reg.ID, p.reg.Founders)
+	return catalog.hasDropped(p.reg.FabricName(), p.reg.ID, p.reg.Founders)
 }
 
 var errIdle = errors.New("the copy has nothing to do")
@@ -220,7 +220,7 @@ func (p *passiveCopy) step(ctx context.Context) error {
 		if _, exists := catalog.Sets[target]; !exists && len(catalog.Sets) > 0 {
 			return p.set.reportStranded(ctx, target)
 		}
-		reply, err := p.set.offer(ctx, target, moveOffer{Scope: ScopeIDOf(p.reg.Named()), TargetID: status.TargetID, Epoch: status.Epoch, HandedOver: true})
+		reply, err := p.set.offer(ctx, target, moveOffer{Scope: scopeIDOf(p.reg.Named()), TargetID: status.TargetID, Epoch: status.Epoch, HandedOver: true})
 		if err != nil {
 			return err
 		}
@@ -260,7 +260,7 @@ func (p *passiveCopy) follow(ctx context.Context, status *physical.Status, liste
 }
 
 func (p *passiveCopy) pull(ctx context.Context, source string) error {
-	r := pullRequest{Scope: ScopeIDOf(p.reg.Named()), Request: p.copy.Request()}
+	r := pullRequest{Scope: scopeIDOf(p.reg.Named()), Request: p.copy.Request()}
 	if r.Synchronous = p.open.Load() != nil && p.now() >= p.slowUntil; p.caughtUp.Load() {
 		r.Wait = pullWait
 	}
@@ -334,7 +334,7 @@ func (p *passiveCopy) release(ctx context.Context, source string) error {
 	p.closeFabric()
 	ctx, cancel := context.WithTimeout(ctx, p.set.ackTimeout())
 	defer cancel()
-	_, _ = p.set.CallRaw(ctx, source, callUnfollow, pullRequest{Scope: ScopeIDOf(p.reg.Named()), Request: p.copy.Request()})
+	_, _ = p.set.CallRaw(ctx, source, callUnfollow, pullRequest{Scope: scopeIDOf(p.reg.Named()), Request: p.copy.Request()})
 	return p.remove()
 }
 
@@ -400,7 +400,7 @@ func (p *passiveCopy) ServingSet() string {
 // followState copies what the source has only in memory.
 func (p *passiveCopy) followState(h Replica) {
 	for attempt := 0; h.Lasts().Err() == nil; attempt++ {
-		if state, err := Call[scopeState](h.Lasts(), p.set, p.ServingSet(), callCopyState, ScopeIDOf(p.reg.Named())); err == nil {
+		if state, err := Call[scopeState](h.Lasts(), p.set, p.ServingSet(), callCopyState, scopeIDOf(p.reg.Named())); err == nil {
 			state.Replication.Feature = state.Level
 			fabric.Mirror(h.Fabric(), state.Fabric)
 			h.SetStatus(&state.Replication)
@@ -413,7 +413,7 @@ func (p *passiveCopy) followState(h Replica) {
 // Await implements Source. It waits for the replication of the scope with other locations, which the serving set runs.
 func (p *passiveCopy) Await(ctx context.Context, w replication.Want) error {
 	timeout := mesh.TimeLeft(ctx, p.set.wall) * 9 / 10 // the names of the silent locations must arrive in time
-	silent, err := Call[[]string](ctx, p.set, p.ServingSet(), callCopyAwait, setAwaitRequest{ScopeIDOf(p.reg.Named()), w, timeout})
+	silent, err := Call[[]string](ctx, p.set, p.ServingSet(), callCopyAwait, setAwaitRequest{scopeIDOf(p.reg.Named()), w, timeout})
 	if len(silent) > 0 {
 		return replication.TimedOut(silent)
 	}

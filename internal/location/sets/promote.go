@@ -44,9 +44,9 @@ func (p *passiveCopy) promoteIfBest(ctx context.Context, listedEpoch uint64) err
 	if err != nil {
 		return err
 	}
-	own, others := copyRank{status.Epoch, uint64(core.VisibleVector().Newest()), status.Position.Offset}, s.OtherNames()
+	own, others := copyRank{status.Epoch, uint64(core.VisibleVector().Newest()), status.Position.Offset}, s.otherNames()
 	p.rank.Store(&own)
-	traces, errs := CallEach[scopeTraces](ctx, s, others, callTraces, p.reg.ID)
+	traces, errs := callEach[scopeTraces](ctx, s, others, callTraces, p.reg.ID)
 	for i, t := range traces {
 		if errs[i] != nil || t.Member || t.Follows || cmp.Or(slices.Compare(t.Rank[:], own[:]), cmp.Compare(s.name, others[i])) > 0 {
 			return cmp.Or(errs[i], errIdle)

@@ -105,9 +105,9 @@ func EnsureID(here *local.Location, given string) error {
 	})
 }
 
-// FormerKey is in the directory for each name of a removed or replaced set. No store of a set could keep that, as each can be lost.
-func FormerKey(location, set string) string { return location + ":former:" + set }
+// formerKey is in the directory for each name of a removed or replaced set. No store of a set could keep that, as each can be lost.
+func formerKey(location, set string) string { return location + ":former:" + set }
 
 func recordFormerSet(location, set string) fabric.Write {
-	return fabric.NewWrite(fabric.Upsert, directory.LocationsCollection, FormerKey(location, set), value.Object())
+	return fabric.NewWrite(fabric.Upsert, directory.LocationsCollection, formerKey(location, set), value.Object())
 }

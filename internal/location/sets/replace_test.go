@@ -22,7 +22,8 @@ import (
 func TestMessagesAboutReplacedSets(t *testing.T) {
 	t.Parallel()
 	for got, want := range map[string]string{MethodIsReplaced: "is-set-replaced",
-		MethodSurveySet: "survey-set", callTraces: "members.traces", callStranded: "members.stranded",
+		MethodSurveySet: "survey-set", callTraces: "members.traces", callStranded: "members.stranded", callNotesVersion: "dropped.version",
+		callDroppedRemains: "dropped.remains", callDroppedKept: "dropped.kept", callDroppedSalvage: "dropped.salvage", callDroppedNotes: "dropped.notes",
 		callCreateLocal: "system.create-local", callFillLocal: "system.fill-local", callReturnSubscription: "system.return-subscription"} {
 		if got != want {
 			t.Errorf("the call %s is now named %s", want, got)

@@ -41,7 +41,7 @@ func (p *passiveCopy) salvageIfAhead(ctx context.Context) error {
 	if h == nil {
 		return nil
 	}
-	state, err := Call[scopeState](ctx, p.set, p.ServingSet(), callCopyState, ScopeIDOf(p.reg.Named()))
+	state, err := Call[scopeState](ctx, p.set, p.ServingSet(), callCopyState, scopeIDOf(p.reg.Named()))
 	if err != nil {
 		return err
 	}

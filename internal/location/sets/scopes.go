@@ -59,7 +59,7 @@ func (s *Set) AnnounceDrop(ctx context.Context, dropped []listing.Listing) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, PlaceTimeout)
 	defer cancel()
-	CallEach[any](ctx, s, s.OtherNames(), callDropped, request)
+	callEach[any](ctx, s, s.otherNames(), callDropped, request)
 	s.awaitDeleted(ctx, request)
 }
 
@@ -147,7 +147,7 @@ func (s *Set) YieldToHolder(ctx context.Context, l listing.Listing) (yielded boo
 	if s == nil {
 		return false, nil
 	}
-	sets, orphaned := s.OtherNames(), IsOrphaned(l, s.location.Name)
+	sets, orphaned := s.otherNames(), IsOrphaned(l, s.location.Name)
 	if len(sets) == 0 && !orphaned {
 		return false, nil
 	}
@@ -156,7 +156,7 @@ func (s *Set) YieldToHolder(ctx context.Context, l listing.Listing) (yielded boo
 	}
 	asking, cancel := context.WithTimeout(ctx, PlaceTimeout)
 	defer cancel()
-	traces, errs := CallEach[scopeTraces](asking, s, sets, callTraces, l.ID)
+	traces, errs := callEach[scopeTraces](asking, s, sets, callTraces, l.ID)
 	if orphaned {
 		if err := cmp.Or(errs...); err != nil {
 			return true, err

@@ -28,6 +28,9 @@
 //	tenure.go      frames to and from those
 //	passive.go     passive copies
 //	source.go      the serving side of those
+//	purge.go       the purge of erased data in all sets
+//	dropnotes.go   what dropped regions have left in them
+//	notecopies.go  the copies of that in each set
 //	move.go        moves, at their source
 //	offer.go       moves, at their target
 //	placement.go   the set of a new scope
@@ -94,6 +97,9 @@ type Set struct {
 	network   Network
 
 	tenures atomic.Uint64 // the number of the last tenure
+
+	notesVersion atomic.Uint64  // see callNotesVersion
+	expiring     waitlock.Mutex // held by ExpireNotes
 
 	holds    handoverHolds
 	recovery setRecovery
@@ -204,12 +210,16 @@ func (s *Set) Start() {
 	s.location.Go(s.run)
 	s.fence.awakeAt.Store(int64(s.env.Clock.Monotonic()))
 	s.location.Go(s.watchPauses)
+	s.location.Go(s.replicateNotes)
 	s.location.Go(s.monitor.run)
 }
 
 // run continues interrupted moves, and trims the redo logs.
 func (s *Set) run(ctx context.Context) {
 	for ; ctx.Err() == nil; _ = env.Sleep(ctx, s.env.Clock, trimInterval) {
+		if err := s.ExpireNotes(); err != nil {
+			s.log.Debug("the notes of dropped fabrics were not deleted", "error", err)
+		}
 		for _, h := range s.scopes.All() {
 			c := s.copies.Copy(h.Named().Number)
 			if status := c.Status(); status.Target != "" {

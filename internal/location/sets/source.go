@@ -32,7 +32,7 @@ func (id ScopeID) FabricName() registry.FabricName {
 	return registry.FabricName{Tenant: id.Tenant, Name: id.Name}
 }
 
-func ScopeIDOf(n registry.Named) ScopeID { return ScopeID{n.ID, n.Tenant, n.Name} }
+func scopeIDOf(n registry.Named) ScopeID { return ScopeID{n.ID, n.Tenant, n.Name} }
 
 type pullRequest struct {
 	Scope ScopeID
@@ -157,9 +157,9 @@ func (c *copySource) close() {
 	}
 }
 
-// AwaitDeletions waits until this set has no copy of the scope, or returns one that has applied the log up to a position.
+// awaitDeletions waits until this set has no copy of the scope, or returns one that has applied the log up to a position.
 // target is that of the scope's move.
-func (s *Set) AwaitDeletions(ctx context.Context, scope ScopeID, upTo physical.Position, target string) (*registry.Named, error) {
+func (s *Set) awaitDeletions(ctx context.Context, scope ScopeID, upTo physical.Position, target string) (*registry.Named, error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*passiveLease)
 	defer cancel()
 	if passive := s.passive(scope.FabricName()); passive != nil && target != s.name {
@@ -179,8 +179,8 @@ func (s *Set) AwaitDeletions(ctx context.Context, scope ScopeID, upTo physical.P
 	}
 }
 
-// ServedCopy returns the copy of a scope that this set serves.
-func (s *Set) ServedCopy(id ScopeID) (*physical.Copy, error) {
+// servedCopy returns the copy of a scope that this set serves.
+func (s *Set) servedCopy(id ScopeID) (*physical.Copy, error) {
 	h, err := s.find(id)
 	if err != nil {
 		return nil, err

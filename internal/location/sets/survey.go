@@ -86,7 +86,7 @@ func (s *Set) BuildReport(ctx context.Context, r SurveyRequest) eviction.Report 
 }
 
 func (s *Set) survey(ctx context.Context, r SurveyRequest) eviction.Report {
-	parts, _ := CallEach[Survey](ctx, s, s.OtherNames(), callSurveySet, r) // the scopes of a silent set are in no inventory
+	parts, _ := callEach[Survey](ctx, s, s.otherNames(), callSurveySet, r) // the scopes of a silent set are in no inventory
 	all, _ := s.ServeSurvey(ctx, r)
 	for _, part := range parts {
 		maps.Copy(all.Report.Replicas, part.Report.Replicas)

@@ -88,7 +88,7 @@ func (s *Set) reportStranded(ctx context.Context, target string) error {
 // finishReplacement runs on the first set. It repeats a replacement for the scopes that it has overlooked.
 func (s *Set) finishReplacement(ctx context.Context, set string) (any, error) {
 	catalog := s.catalog()
-	key := FormerKey(catalog.Location, set)
+	key := formerKey(catalog.Location, set)
 	if _, id, hasSuccessor := strings.Cut(set, formerTargetSeparator); hasSuccessor {
 		key = replacedSetKey(catalog.Location, id)
 	}
