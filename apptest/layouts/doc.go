@@ -8,6 +8,8 @@
 // repeated at a member. A transaction that writes two scopes is repeated as one transaction for each row. So the layouts keep the same
 // data, and a refused write that took effect shows as a difference.
 //
+// Some layouts have edition 1 and some edition 2, unless -edition chooses one for all. A program has the same answers in both.
+//
 // The layouts with several replica sets send no session token, and move their scopes between the steps.
 //
 // Each layout plays the seeds at its own pace. With -v the test prints differences and progress as they happen, and at the end its

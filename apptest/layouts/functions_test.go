@@ -107,7 +107,7 @@ func schedulesArea() area {
 		next: func(p *program) {
 			keys, name := p.most(p.keys('j', everybody)), fmt.Sprint("job", p.seed)
 			p.load("jobs", keys, func(k key) string { return fmt.Sprintf(`{"_key":"#%s",%s,"runs":[]}`, k, owned(k)) })
-			p.add("deploy", step{request: deploy(name, `"schedule":"every 1s",`, job), pick: "error", auxiliary: true})
+			p.add("deploy", step{request: deploy(name, `"schedule":"every 1s",EDITION2("scheduleIn":"regions",)`, job), pick: "error", auxiliary: true})
 			p.read("runs", step{request: cursor(`FOR j IN jobs FILTER COUNT_DISTINCT(j.runs) == 2 RETURN j._key`), scans: true, unordered: true, oracle: constant(keys)})
 			p.add("drop", step{request: "DELETE /functions/" + name, pick: "error", auxiliary: true})
 		},

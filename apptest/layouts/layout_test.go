@@ -1,6 +1,7 @@
 package layouts
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
@@ -14,6 +15,7 @@ const hub = "fra"
 // layout says where a fabric keeps the rows of its application.
 type layout struct {
 	name      string
+	edition   int
 	locations []string
 	machines  int                 // of each location, if it has several
 	sets      int                 // of each location, if it has several
@@ -23,22 +25,29 @@ type layout struct {
 	members   map[string][]string // of the regions, and of shards that have their own locations
 }
 
-func plainLayout() layout { return layout{name: "plain", locations: []string{hub}} }
+func plainLayout() layout { return layout{name: "plain", edition: 1, locations: []string{hub}} }
 
+// allLayouts gives each kind of layout both editions between them, so that a few seeds cover both.
 func allLayouts() []layout {
 	three := []string{hub, "syd", "tok"}
 	regions := map[string][]string{"eu": {hub, "syd"}, "us": {hub, "tok"}}
 	return []layout{
-		{name: "by-key", locations: three[:1], shards: 4, shardBy: "_key"},
-		{name: "by-field", locations: three[:2], shards: 2, shardBy: "team"},
-		{name: "spread", locations: three, shards: 2, shardBy: "_key", members: map[string][]string{"s1of2": {"syd"}, "s2of2": {"tok"}}},
-		{name: "refuse", locations: three, outside: region.Refuse, members: regions},
-		{name: "aggregates", locations: three, outside: region.Aggregates, members: regions},
-		{name: "forward", locations: three, outside: region.Forward, members: regions},
-		{name: "machines", locations: three[:1], machines: 3, shards: 3, shardBy: "_key"},
-		{name: "sets", locations: three[:1], sets: 3, shards: 4, shardBy: "_key"},
-		{name: "sets-refuse", locations: three[:1], sets: 3, outside: region.Refuse, members: map[string][]string{"eu": {hub}, "us": {hub}}},
+		{name: "by-key", edition: 2, locations: three[:1], shards: 4, shardBy: "_key"},
+		{name: "by-field", edition: 1, locations: three[:2], shards: 2, shardBy: "team"},
+		{name: "spread", edition: 2, locations: three, shards: 2, shardBy: "_key", members: map[string][]string{"s1of2": {"syd"}, "s2of2": {"tok"}}},
+		{name: "refuse", edition: 2, locations: three, outside: region.Refuse, members: regions},
+		{name: "aggregates", edition: 1, locations: three, outside: region.Aggregates, members: regions},
+		{name: "forward", edition: 1, locations: three, outside: region.Forward, members: regions},
+		{name: "machines", edition: 1, locations: three[:1], machines: 3, shards: 3, shardBy: "_key"},
+		{name: "sets", edition: 2, locations: three[:1], sets: 3, shards: 4, shardBy: "_key"},
+		{name: "sets-refuse", edition: 1, locations: three[:1], sets: 3, outside: region.Refuse, members: map[string][]string{"eu": {hub}, "us": {hub}}},
 	}
+}
+
+// inEdition returns the layout in an edition. With 0 it keeps its own.
+func (l layout) inEdition(edition int) layout {
+	l.edition = cmp.Or(edition, l.edition)
+	return l
 }
 
 // size returns the number of machines in a location.

@@ -20,6 +20,7 @@ var (
 	firstSeed   = flag.Int("seed", 1, "the first seed")
 	seedCount   = flag.Int("seeds", testsize.Of(shortSeeds, 50), "the number of seeds")
 	layoutNames = flag.String("layouts", "", "the layouts to compare with a plain fabric, with commas; all by default")
+	onlyEdition = flag.Int("edition", 0, "the edition of all fabrics; by default each layout has its own")
 	areaNames   = flag.String("areas", "", "the areas of every program, with commas; by default each seed chooses some")
 	showSteps   = flag.Bool("steps", false, "print each step with the answer of the plain fabric")
 	patience    = flag.Duration("patience", time.Minute, "how long a step waits for what must happen")
@@ -28,7 +29,7 @@ var (
 func TestSameAnswers(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
 		layouts, areas := selectLayouts(t, *layoutNames), selectAreas(t, *areaNames)
-		plain, sites := startSites(t, layouts, areas)
+		plain, sites := startSitesWith(t, nil, *onlyEdition, layouts, areas)
 		for _, s := range append(sites, plain) {
 			checkDefinitions(t, s, areas)
 		}

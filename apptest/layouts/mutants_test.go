@@ -71,7 +71,7 @@ func TestMutantsAreCaught(t *testing.T) {
 func (m mutant) checkCaught(t *testing.T) {
 	const maxSeeds = 40
 	seams := new(seams)
-	plain, sites := startSitesWith(t, seams, selectLayouts(t, "forward"), nil)
+	plain, sites := startSitesWith(t, seams, 1, selectLayouts(t, "forward"), nil)
 	for seed := 1; seed <= maxSeeds; seed++ {
 		p := generate(seed, selectAreas(t, m.area))
 		seams.planted.Store(&m)

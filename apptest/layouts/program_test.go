@@ -100,7 +100,7 @@ func generate(seed int, areas []area) *program {
 	for _, a := range areas {
 		for _, name := range slices.Concat(a.scratch, a.collections) {
 			p.area = a.name
-			p.add("truncate "+name, step{request: "PUT /collection/" + name + "/truncate", pick: "name", scans: name != a.global, auxiliary: true})
+			p.add("truncate "+name, step{request: "PUT /collection/" + name + "/truncateEDITION2(?atomic=false)", pick: "name", scans: name != a.global, auxiliary: true})
 		}
 	}
 	return p

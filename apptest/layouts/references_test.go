@@ -32,7 +32,7 @@ func referencesArea() area {
 			case 5:
 				p.send("remove a global parent", `DELETE /document/crates/%s`, crate)
 			case 6:
-				p.add("truncate the parents", step{request: "PUT /collection/addresses/truncate", pick: "name", scans: true})
+				p.add("truncate the parents", step{request: "PUT /collection/addresses/truncateEDITION2(?atomic=false)", pick: "name", scans: true})
 			}
 		},
 	}

@@ -133,7 +133,7 @@ func keyValuesArea() area {
 			case 8:
 				p.send("rename a group", `PUT /kv/carts/groupID {"oldGroupID":%q,"newGroupID":%q}`, p.city(), p.city()).scans = true
 			case 9:
-				p.add("remove a group", step{request: "DELETE /kv/carts/groups?groupID=" + p.city(), pick: "name", scans: true}) // several scopes add a warning
+				p.add("remove a group", step{request: "DELETE /kv/carts/groups?groupID=" + p.city() + "EDITION2(&atomic=false)", pick: "name", scans: true}) // several scopes add a warning
 			case 10:
 				p.read("query", step{request: cursor(`FOR e IN carts FILTER e._key IN %s RETURN e`, array(p.few('v'), lookup)), unordered: true})
 			}

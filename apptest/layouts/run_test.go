@@ -33,8 +33,8 @@ func (s *site) playAll(t *testing.T, runs []*seedRun) {
 		for _, d := range found {
 			text := fmt.Sprintf("seed %d, layout %s, step %d (%s) differs", r.seed, d.layout, d.index, d.step.kind())
 			if !explained[d.step.kind()] {
-				text += fmt.Sprintf("\n%s\nreplay: go test ./apptest/layouts -run SameAnswers -steps -seeds 1 -seed %d -layouts %s -areas '%s'",
-					d.detail, r.seed, d.layout, strings.Join(r.areas, ","))
+				text += fmt.Sprintf("\n%s\nreplay: go test ./apptest/layouts -run SameAnswers -steps -seeds 1 -seed %d -edition %d -layouts %s -areas '%s'",
+					d.detail, r.seed, s.edition, d.layout, strings.Join(r.areas, ","))
 			}
 			explained[d.step.kind()] = true
 			t.Error(text)

@@ -39,13 +39,13 @@ type tally struct{ successes, errors, policyRefusals, scopeRefusals int }
 
 func TestMain(m *testing.M) { testnet.Main(m) }
 
-// startSites creates a plain fabric and one for each layout, with the definitions of the areas.
+// startSites creates a plain fabric and one for each layout, all in edition 1, with the definitions of the areas.
 func startSites(t *testing.T, layouts []layout, areas []area) (plain *site, others []*site) {
-	return startSitesWith(t, nil, layouts, areas)
+	return startSitesWith(t, nil, 1, layouts, areas)
 }
 
-// startSitesWith also gives the locations seams. Layouts with the same machines share a planet.
-func startSitesWith(t *testing.T, seams node.Seams, layouts []layout, areas []area) (plain *site, others []*site) {
+// startSitesWith also gives the locations seams, and takes the argument of inEdition. Layouts with the same machines share a planet.
+func startSitesWith(t *testing.T, seams node.Seams, edition int, layouts []layout, areas []area) (plain *site, others []*site) {
 	planets := map[[2]int]*testplanet.Planet{}
 	var sites []*site
 	for _, l := range append([]layout{plainLayout()}, layouts...) {
@@ -57,7 +57,7 @@ func startSitesWith(t *testing.T, seams node.Seams, layouts []layout, areas []ar
 			p.Settle("_system")
 			planets[shape] = p
 		}
-		s := &site{layout: l, planet: planets[shape], undefined: map[string]error{}, tallies: map[string]*tally{}, timings: map[string]timing{}, http: &http.Client{
+		s := &site{layout: l.inEdition(edition), planet: planets[shape], undefined: map[string]error{}, tallies: map[string]*tally{}, timings: map[string]timing{}, http: &http.Client{
 			Transport:     &http.Transport{DialContext: testnet.Dial, DisableCompression: true},
 			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 		}}
@@ -77,7 +77,7 @@ func startSitesWith(t *testing.T, seams node.Seams, layouts []layout, areas []ar
 }
 
 func (s *site) create(areas []area) error {
-	err := s.administrator().require(fmt.Sprintf(`POST /_fabric/_system/_api/database {"name":%q,"options":{"dcList":%s}}`, s.name, encode(s.locations)))
+	err := s.administrator().require(fmt.Sprintf(`POST /_fabric/_system/_api/database {"name":%q,"edition":%d,"options":{"dcList":%s}}`, s.name, s.edition, encode(s.locations)))
 	if err != nil {
 		return err
 	}
@@ -138,8 +138,15 @@ func (s *site) entrance(n int) (url, location string) {
 
 var placementMarker = regexp.MustCompile(`PLACED\(\w+\)`)
 
-// place fills in the only part of a definition that depends on the layout.
+var laterEditionMarker = regexp.MustCompile(`EDITION2\((.*?)\)`)
+
+// place fills in the only parts of a request that depend on the layout: placements, and the options that edition 2 demands.
 func (s *site) place(definition string) string {
+	options := ""
+	if s.edition >= 2 {
+		options = "$1"
+	}
+	definition = laterEditionMarker.ReplaceAllString(definition, options)
 	return placementMarker.ReplaceAllStringFunc(definition, func(marker string) string {
 		return s.placement(marker[len("PLACED(") : len(marker)-1])
 	})
