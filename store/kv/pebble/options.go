@@ -169,8 +169,12 @@ func (o Options) listener(d *DB) *pebble.EventListener {
 			d.reportDamage(Damage{o.FS.PathBase(i.Path), i.Details})
 			d.backoff.pauseIn(compactionFrame, d.guard.clock)
 		},
-		WriteStallBegin: func(pebble.WriteStallBeginInfo) { d.stalls.Add(1) },
-		WALCreated:      func(pebble.WALCreateInfo) { d.rotated.Store(true) },
+		WriteStallBegin: func(pebble.WriteStallBeginInfo) {
+			d.stalls.Add(1)
+			d.guard.load.beginStall()
+		},
+		WriteStallEnd: func() { d.guard.load.endStall() },
+		WALCreated:    func(pebble.WALCreateInfo) { d.rotated.Store(true) },
 		FlushEnd: func(i pebble.FlushInfo) {
 			d.guard.load.flushBacklog.Add(1)
 			d.flushes.Add(1)

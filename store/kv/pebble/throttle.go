@@ -1,6 +1,7 @@
 package pebble
 
 import (
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -24,6 +25,28 @@ type writeLoad struct {
 	lastCommit   atomic.Int64 // monotonic
 	flushBacklog atomic.Int64
 	flushWaiters atomic.Int32
+
+	stallMu sync.Mutex
+	stall   chan struct{} // closed while Pebble stalls writes; nil until it is needed
+}
+
+// stalled returns a channel that is closed once writes wait for a flush or a compaction.
+func (l *writeLoad) stalled() chan struct{} {
+	l.stallMu.Lock()
+	defer l.stallMu.Unlock()
+	if l.stall == nil {
+		l.stall = make(chan struct{})
+	}
+	return l.stall
+}
+
+// beginStall ends all sleeps until endStall. Pebble calls the two in turn, under its commit mutex.
+func (l *writeLoad) beginStall() { close(l.stalled()) }
+
+func (l *writeLoad) endStall() {
+	l.stallMu.Lock()
+	defer l.stallMu.Unlock()
+	l.stall = nil
 }
 
 // logged records a write to the write-ahead log.
@@ -67,6 +90,14 @@ func (f *file) giveWay() {
 		f.pacer.pace(clock, env.Yield)
 		return
 	}
-	<-clock.Timer(burstPause).C()
+	f.g.load.pause(clock.Timer(burstPause).C())
 	f.throttle.resume(clock.Monotonic())
+}
+
+// pause waits for a timer, unless writes stall. A stalled writer holds a mutex of Pebble, which stops virtual time if another waits for it.
+func (l *writeLoad) pause(timer <-chan time.Time) {
+	select {
+	case <-timer:
+	case <-l.stalled():
+	}
 }

@@ -52,6 +52,24 @@ func TestAwaitedFlushDoesNotSleep(t *testing.T) {
 	}
 }
 
+func TestStallEndsTheSleep(t *testing.T) {
+	t.Parallel()
+	var load writeLoad
+	woken := make(chan struct{})
+	go func() {
+		load.pause(nil)
+		close(woken)
+	}()
+	load.beginStall()
+	<-woken
+	load.endStall()
+	select {
+	case <-load.stalled():
+		t.Error("writers do not sleep after the stall")
+	default:
+	}
+}
+
 func TestFlushesAreABacklogUntilTheyAreCompacted(t *testing.T) {
 	t.Parallel()
 	d, err := Open("store", Options{FS: disk.Memory()})
