@@ -30,7 +30,7 @@ type Deployment struct {
 	Tickets []string       `json:"tickets,omitempty"` // the roles for which it may issue a short-lived bearer token (Ticket)
 	Limits  FunctionLimits `json:"limits,omitzero"`   // of a public function
 
-	ScheduleIn string `json:"scheduleIn,omitempty"` // "once", or "regions" for a run in each region and shard; empty for once if possible
+	ScheduleIn string `json:"scheduleIn,omitempty"` // "once", or "regions" for a run in each region and shard; empty leaves it to the edition
 
 	// These only apply to a deployment.
 	NotStrict   bool `json:"-"` // it is not Strict, although that is the default of the edition

@@ -216,11 +216,18 @@ func (p *plan) planPipelines() {
 		}
 		s.setRun(phasePipelines, "deployPipeline", func(ctx context.Context, t *target) error {
 			// While the dry run copies existing pipelines, Stored skips the checks that apply only to new programs.
-			r := pipelines.DeployRequest{Name: s.Name, Text: want.Program, Active: trueIfNil(want.Active), Restart: new(s.Destructive != ""), Stored: t.copying, HasDefaults: true}
+			r := pipelines.DeployRequest{Name: s.Name, Text: want.Program, Active: trueIfNil(want.Active), Restart: new(s.Destructive != ""), Stored: t.copying != nil, HasDefaults: true}
 			if !t.isDryRun { // the dry run's copy has only one location
 				r.Locations = orEmpty(want.Locations)
 			}
-			return errorOf(pipelines.Of(t.service).Deploy(ctx, t.call, r))
+			if r.Stored {
+				r.Original, _ = pipelinerunner.Find(t.copying, s.Name) // without it, the copy chooses its scope anew
+			}
+			info, err := pipelines.Of(t.service).Deploy(ctx, t.call, r)
+			for _, warning := range info.ScopeWarnings {
+				s.warnf("%s", warning)
+			}
+			return err
 		})
 	}
 	for _, s := range planRemovals(p, kindPipeline, "pipelines", p.have.Pipelines, p.want.Pipelines) {

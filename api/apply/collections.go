@@ -94,7 +94,7 @@ func (p *plan) createCollection(name string, created map[string]bool) {
 	s := p.add(definition.Create, object(kindCollection, name), []string{"collections", name}, placementDetails(want.Placement))
 	s.setRun(phaseCollections, operationFor(want, "createCollection", "createKeyValueCollection"), func(ctx context.Context, t *target) error {
 		r := collectionRequest(name, initial)
-		r.RestoreSchema = t.copying
+		r.RestoreSchema = t.copying != nil
 		return errorOf(t.service.CreateCollection(ctx, t.call, r))
 	})
 	created[name] = true

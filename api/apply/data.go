@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 	"strconv"
 
 	"github.com/selvedge-db/selvedge/api"
@@ -14,6 +15,7 @@ import (
 	"github.com/selvedge-db/selvedge/api/migration"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/schema"
+	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -31,6 +33,11 @@ func (p *plan) planData(ctx context.Context) error {
 	for i, m := range p.want.Migrations {
 		list[i], positions[m.Name] = migration.Migration(m), i
 	}
+	if slices.ContainsFunc(list, func(m migration.Migration) bool { return m.RunIn != "" }) { // an older location could not read the history
+		if err := p.target.call.Fabric.Require(ctx, feature.Editions); err != nil {
+			return api.AsError(err)
+		}
+	}
 	pending, found, err := p.target.migrations().Pending(ctx, list)
 	if err != nil {
 		return err
@@ -40,7 +47,7 @@ func (p *plan) planData(ctx context.Context) error {
 	for _, m := range pending {
 		s := p.add(definition.Run, object(kindMigration, m.Name), []string{"migrations", strconv.Itoa(positions[m.Name])}, nil)
 		// The step is authorised as the API operation runQuery.
-		s.setRun(phaseData, "runQuery", func(ctx context.Context, t *target) error { return p.migrate(ctx, t, m) })
+		s.setRun(phaseData, "runQuery", func(ctx context.Context, t *target) error { return p.migrate(ctx, t, s, m) })
 	}
 	return p.planSeed()
 }
@@ -53,15 +60,18 @@ func (p *plan) addProblems(found []migration.Problem) {
 
 // migrate runs batches of a migration until it is done or the request's time is used up. A dry run skips scripts, and only checks the
 // names in a migration that is a query (C8QL is the query language).
-func (p *plan) migrate(ctx context.Context, t *target, m migration.Migration) error {
+func (p *plan) migrate(ctx context.Context, t *target, s *step, m migration.Migration) error {
 	if err := p.checkMayMigrate(); err != nil {
 		return err
 	}
 	if t.isDryRun {
+		if m.RunIn == "" && m.MaySplit(t.call.Fabric.Edition()) && t.migrations().SplitsOver(&m) != "" {
+			s.warnf("%s", migration.SplitWarning)
+		}
 		if m.Language != "c8ql" {
 			return nil
 		}
-		if err := t.migrations().CheckScopes(ctx, m.Code); err != nil {
+		if err := t.migrations().CheckScopes(ctx, &m); err != nil {
 			return err
 		}
 		err := checkQueryNames(ctx, t, definition.Query{Query: m.Code})
@@ -75,6 +85,9 @@ func (p *plan) migrate(ctx context.Context, t *target, m migration.Migration) er
 	}
 	progress, err := t.migrations().Migrate(ctx, p.run.lock, m, p.run.timeLeft())
 	p.run.progress = &Progress{Migration: m.Name, Batches: progress.Batches, Rows: progress.Rows}
+	if progress.Split && m.RunIn == "" {
+		s.warnf("%s", migration.SplitWarning)
+	}
 	if err == nil && !progress.Done {
 		return errUnfinished
 	}

@@ -85,8 +85,8 @@ func (p *plan) checkByDryRun(ctx context.Context) error {
 // copyObjects gives the empty copy the objects of the real fabric.
 func (r *dryRun) copyObjects(ctx context.Context) {
 	p, t := r.plan, r.copy
-	t.copying = true
-	defer func() { t.copying = false }()
+	t.copying = p.target.call.Fabric
+	defer func() { t.copying = nil }()
 	createBare := func(name string) {
 		if coll, ok := p.target.call.Fabric.Collection(name); ok { // without it, the steps that need it report a problem
 			_, _ = t.service.CreateCollection(ctx, t.call, api.CollectionRequest{Name: name, Type: uint8(coll.Type), Local: coll.Local, System: coll.System, Events: coll.Events, Placement: coll.Placement})

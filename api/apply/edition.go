@@ -9,6 +9,7 @@ import (
 	"github.com/selvedge-db/selvedge/api/editions"
 	"github.com/selvedge-db/selvedge/api/functions"
 	"github.com/selvedge-db/selvedge/api/pipelines"
+	"github.com/selvedge-db/selvedge/compute/function"
 	"github.com/selvedge-db/selvedge/internal/edition"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -34,6 +35,7 @@ func resolveDefaults(d *definition.Definition) {
 	e := editionOf(d)
 	for name, f := range d.Functions {
 		f.Strict = cmp.Or(f.Strict, new(functions.StrictByDefault(e, f.Language)))
+		f.ScheduleIn = cmp.Or(f.ScheduleIn, functions.DefaultScheduleIn(e, f.Schedule))
 		d.Functions[name] = f
 	}
 	for name, p := range d.Pipelines {
@@ -59,6 +61,11 @@ func omitDefaults(d *definition.Definition, e edition.Edition) {
 	}
 	for name, f := range d.Functions {
 		f.Strict = explicit(f.Strict, functions.StrictByDefault(e, f.Language))
+		if byDefault := functions.DefaultScheduleIn(e, f.Schedule); f.ScheduleIn == byDefault {
+			f.ScheduleIn = ""
+		} else {
+			f.ScheduleIn = cmp.Or(f.ScheduleIn, function.Auto)
+		}
 		d.Functions[name] = f
 	}
 	for name, p := range d.Pipelines {

@@ -16,7 +16,9 @@ import (
 // difference. This file adds warnings to steps that are valid, but may not do what the author meant.
 
 func (s *step) warnf(format string, args ...any) {
-	s.Details = append(s.Details, "warning: "+fmt.Sprintf(format, args...))
+	if text := "warning: " + fmt.Sprintf(format, args...); !slices.Contains(s.Details, text) { // a step runs on the copy too
+		s.Details = append(s.Details, text)
+	}
 }
 
 // warnAboutLocalSteps warns of steps that change unreplicated objects, and so take effect only here. It does nothing unless the

@@ -226,7 +226,7 @@ type Function struct {
 	Action    bool     `json:"action,omitempty" doc:"It is not one transaction, and may await fetch."`
 	Strict    *bool    `json:"strict,omitempty" doc:"Fail on unhandled rejections and unsupported locale options. That is the default of edition 2."`
 
-	ScheduleIn string `json:"scheduleIn,omitempty" enum:"once regions" doc:"Whether the schedule runs once, or in each region and shard. By default it runs once if it can."`
+	ScheduleIn string `json:"scheduleIn,omitempty" enum:"once regions auto" doc:"Whether the schedule runs once, or in each region and shard. In edition 1 the default is auto: once if it can."`
 }
 
 // Module declares code that several functions share.
@@ -270,5 +270,6 @@ type Migration struct {
 	Name      string `json:"name" doc:"Identifies it, so that it runs once."`
 	Language  string `json:"language" enum:"c8ql js ts" doc:"The language of the code."`
 	Code      string `json:"code" doc:"A query, or a module that exports (cursor, db) => next."`
+	RunIn     string `json:"runIn,omitempty" enum:"once regions" doc:"Whether a loop over a placed collection runs once, or in each region and shard."`
 	SourceMap string `json:"sourceMap,omitempty" doc:"The source map of bundled code."`
 }

@@ -99,6 +99,9 @@ func ofFunctions(ctx context.Context, s *api.Service, c *api.Call) (changes []Ch
 		if fn := &list[i]; !fn.Strict && fn.Language != function.WebAssembly {
 			changes = append(changes, Change{edition.StrictFunctions, "function", fn.Name, "it becomes strict, unless it has `strict: false`"})
 		}
+		if fn := &list[i]; fn.Schedule != "" && fn.ScheduleIn == "" && c.Fabric.Schema().HasPlaced() {
+			changes = append(changes, Change{edition.ScheduleSplit, "function", fn.Name, "it runs once and writes one region or shard, unless it has `scheduleIn: regions`"})
+		}
 	}
 	return changes, err
 }
@@ -108,6 +111,9 @@ func ofPipelines(_ context.Context, _ *api.Service, c *api.Call) (changes []Chan
 	for i := range list {
 		for _, open := range pipelines.OpenDefaults(list[i].Text) {
 			changes = append(changes, Change{open.Default, "pipeline", list[i].Name, open.Effect})
+		}
+		if list[i].UpdatesOwnShard(c.Fabric) {
+			changes = append(changes, Change{edition.PipelineShards, "pipeline", list[i].Name, "it goes on updating only the shard of each event, until it is dropped and deployed again"})
 		}
 	}
 	return changes, errcode.OrNil(err)

@@ -55,7 +55,7 @@ func (h *functionHost) actionTransaction(do func(action.Tx) error) (revise func(
 		return h.transactHere(nil, new(txResult), do)
 	}
 	routing := *a.job.Routing
-	routing.MaySplit = routing.MaySplit && !a.hasEffects
+	routing.MaySplit, routing.MayRunOnce = routing.MaySplit && !a.hasEffects, routing.MayRunOnce && !a.hasEffects
 	for scope := here; ; {
 		routing.Read, routing.Scanned = a.read, a.scanned
 		var result txResult

@@ -118,8 +118,11 @@ func (d *DeployRequest) checkLimits() error {
 // checkSchedule validates a schedule, and sets the function's trigger to the
 // stream that receives the schedule's ticks.
 func checkSchedule(c *api.Call, d *DeployRequest) error {
-	if d.ScheduleIn != "" && (d.Schedule == "" || d.ScheduleIn != function.Once && d.ScheduleIn != function.InRegions) {
-		return api.Fail(api.BadParameter, "scheduleIn is %s: want once or regions, together with a schedule", errcode.Quote(d.ScheduleIn))
+	if d.ScheduleIn != "" && (d.Schedule == "" || !slices.Contains([]string{function.Once, function.InRegions, function.Auto}, d.ScheduleIn)) {
+		return api.Fail(api.BadParameter, "scheduleIn is %s: want once, regions or auto, together with a schedule", errcode.Quote(d.ScheduleIn))
+	}
+	if d.ScheduleIn == function.Auto {
+		d.ScheduleIn = ""
 	}
 	if d.Schedule == "" {
 		return nil

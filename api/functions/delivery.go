@@ -79,6 +79,12 @@ func (d *delivery) run(ctx context.Context) error {
 	} else {
 		j.Routing.Moves++
 	}
+	return d.runFrom(ctx, at, found)
+}
+
+// runFrom follows the job from a scope until it has taken effect. found says that an earlier delivery has stored at.
+func (d *delivery) runFrom(ctx context.Context, at pointer, found bool) (err error) {
+	c, j, here := d.call, d.job, d.call.Fabric.Scope.Region
 	for !at.Split {
 		var out outcome
 		if at.Scope == here {
@@ -102,17 +108,20 @@ func (d *delivery) run(ctx context.Context) error {
 			return err
 		}
 		if out.Restart.Split {
-			if err := d.checkScheduleSplit(ctx, c, j); err != nil {
-				return err
-			}
+			d.service.Compute.Log(c.Tenant, c.FabricName).Warn(j.Function, d.service.Now(), splitWarning(j.Function.Name))
 		}
 		at = pointer{Scope: out.Restart.Scope, Split: out.Restart.Split}
 	}
-	if err := d.runInEachRegion(ctx); err != nil {
+	if err := d.runInEachRegion(ctx); errors.Is(err, errNotPlaced) {
+		return d.runFrom(ctx, pointer{Scope: here}, false)
+	} else if err != nil {
 		return err
 	}
 	return d.acknowledge(ctx)
 }
+
+// errNotPlaced says that a schedule which asks for a run in each region has had none, because no region has its rows.
+var errNotPlaced = errors.New("the schedule works on plain collections")
 
 // runInEachRegion goes on after a failure, so that one region does not hold up the others. It prefers to report an outage, which
 // counts as no attempt.
@@ -121,15 +130,22 @@ func (d *delivery) runInEachRegion(ctx context.Context) (failure error) {
 	if resolver.ListErr != nil {
 		return resolver.ListErr
 	}
+	declared := d.job.Function.ScheduleIn == function.InRegions
+	if declared && len(resolver.Regions) == 0 {
+		return errNotPlaced
+	}
 	if err := d.point(ctx, d.job, pointer{Split: true}); err != nil {
 		return err
 	}
-	for _, info := range resolver.Regions {
+	for i, info := range resolver.Regions {
 		part := *d.job
-		part.ID, part.Marker, part.Routing = part.ID+"/"+info.Name, part.Marker+"-"+info.Name, &Routing{Confined: true}
+		part.ID, part.Marker, part.Routing = part.ID+"/"+info.Name, part.Marker+"-"+info.Name, &Routing{Confined: true, MayRunOnce: declared && i == 0}
 		at, _, err := readPointer(ctx, d.call.Fabric, function.Replies, part.Marker)
 		if at.Scope = info.Name; err == nil {
-			_, err = d.sendTo(ctx, &part, at)
+			var out outcome
+			if out, err = d.sendTo(ctx, &part, at); out.Restart != nil && out.Restart.Plain {
+				return errNotPlaced
+			}
 		}
 		if err != nil && (failure == nil || api.AsError(err).RetryAfter > 0) {
 			e := *api.AsError(err)

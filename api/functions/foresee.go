@@ -9,6 +9,7 @@ import (
 	"github.com/selvedge-db/selvedge/compute/function"
 	"github.com/selvedge-db/selvedge/compute/scope"
 	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/region"
 )
 
@@ -110,12 +111,18 @@ func checkOneScope(c *api.Call, group []string) (global string, err error) {
 
 // ScopeWarnings names what shards and regions are likely to refuse or change in a function. The text alone cannot tell whether a call gets there.
 func (f Verbs) ScopeWarnings(c *api.Call, d DeployRequest) (warnings []string) {
-	if !c.Fabric.Schema().HasPlaced() || d.Language == function.WebAssembly {
+	if !c.Fabric.Schema().HasPlaced() {
 		return nil
 	}
+	if d.Schedule != "" && (d.ScheduleIn == "" || d.ScheduleIn == function.Auto) {
+		warnings = append(warnings, splitWarning(d.Name))
+	}
+	if d.Language == function.WebAssembly {
+		return warnings
+	}
 	d.Source = d.databaseCode()
-	if d.Schedule != "" && d.ScheduleIn == "" && limitsPlacedRows(c, d.Source) {
-		warnings = append(warnings, d.Name+" runs in each region or shard if it writes several, and LIMIT then applies to each: set scheduleIn to regions or once")
+	if d.ScheduleIn == function.Once && !d.Action && writesScannedRows(c, d.Source) {
+		warnings = append(warnings, d.Name+" may fail, because it runs once and can write only one region or shard: set scheduleIn to regions to run it in each")
 	}
 	for _, group := range literalWrites(d.Source) {
 		global, err := checkOneScope(c, group)
@@ -134,16 +141,23 @@ func (f Verbs) ScopeWarnings(c *api.Call, d DeployRequest) (warnings []string) {
 
 var queryLoop = regexp.MustCompile(`(?is)\bFOR\s+\w+\s+IN\s+(\w+)`)
 
-func limitsPlacedRows(c *api.Call, source string) bool {
-	return strings.Contains(strings.ToUpper(source), "LIMIT ") && slices.ContainsFunc(queryLoop.FindAllStringSubmatch(source, -1), func(match []string) bool {
-		coll, ok := c.Fabric.Collection(match[1])
-		return ok && coll.Placement != nil
+// writesScannedRows reports whether code loops over a placed collection, and changes its rows.
+func writesScannedRows(c *api.Call, source string) bool {
+	return slices.ContainsFunc(queryLoop.FindAllStringSubmatch(source, -1), func(match []string) bool {
+		if coll, ok := c.Fabric.Collection(match[1]); !ok || coll.Placement == nil {
+			return false
+		}
+		inQuery := regexp.MustCompile(`(?i:\b(UPDATE|REPLACE|REMOVE)\s[^;]*?\bIN)\s+` + match[1] + `\b`)
+		return inQuery.MatchString(source) || slices.Contains(slices.Concat(literalWrites(source)...), match[1])
 	})
 }
 
 // checkGlobalWrite refuses a function whose trigger keeps it from writing a global collection.
 func (f Verbs) checkGlobalWrite(c *api.Call, d *DeployRequest, collection string) error {
-	if d.ScheduleIn == function.InRegions {
+	isUsedPlaced := func(coll *fabric.Collection) bool {
+		return coll.Placement != nil && strings.Contains(d.Source, coll.Name)
+	}
+	if d.ScheduleIn == function.InRegions && slices.ContainsFunc(c.Fabric.Schema().All(), isUsedPlaced) {
 		return api.Fail(api.WrongScope, "the schedule runs in each region, so it cannot write %s", describeWrite(collection, "")).
 			WithHelp("Write to a placed collection, or write the global one in another function.")
 	}

@@ -46,7 +46,6 @@ type functionHost struct {
 	origin string        // the fabric or region in which the call began; empty for that of call
 	router *router       // nil if the transaction stays in the scope of call
 	scopes *actionScopes // of the action that the host serves; nil for others
-	dryRun *dryRun       // answers the host calls during a splitCheck; otherwise nil
 }
 
 // noteCause passes the length of a chain of triggered calls on to the events of the transaction.
@@ -71,9 +70,6 @@ func (h *functionHost) Ask(method string, arguments []byte) []byte {
 	}
 	start := h.call.Work().Now()
 	defer func() { h.hostTime += h.call.Work().Now() - start }()
-	if h.dryRun != nil {
-		return h.dryRun.ask(method, arguments)
-	}
 	if h.action != nil {
 		return h.askInAction(method, arguments)
 	}

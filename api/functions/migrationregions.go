@@ -24,8 +24,8 @@ type migrateRequest struct {
 }
 
 // RegionsOf implements migration.Database.
-func (d *migrationDatabase) RegionsOf(collection string) ([]string, error) {
-	if rows := d.Service.Scopes.Placed(d.Call, collection); rows != nil {
+func (m Migrations) RegionsOf(collection string) ([]string, error) {
+	if rows := m.Service.Scopes.Placed(m.Call, collection); rows != nil {
 		return rows.Regions()
 	}
 	return nil, nil
@@ -83,10 +83,34 @@ func (f Verbs) serveMigration(ctx context.Context, in regional.Inbound) ([]byte,
 	return json.Marshal(reply)
 }
 
-// CheckScopes refuses a query that no scope can run as a migration.
-func (m Migrations) CheckScopes(ctx context.Context, text string) error {
+// SplitsOver returns a placed collection in each of whose regions a migration without RunIn would run, or "". For a script it is a guess.
+func (m Migrations) SplitsOver(one *migration.Migration) string {
+	var candidates []string
+	if one.Language != migration.C8QL {
+		for _, c := range m.Call.Fabric.Schema().All() {
+			if c.Placement != nil && one.Names(c.Name) {
+				candidates = append(candidates, c.Name)
+			}
+		}
+	} else if f := migration.FootprintOf(m.Call.Fabric, one.Code, value.Null()); f.WritesPlaced {
+		candidates = []string{f.SharedLoop(migration.FirstParameters(one.Code))}
+	}
+	for _, name := range candidates {
+		if regions, _ := m.RegionsOf(name); len(regions) > 1 { // the run reports an error
+			return name
+		}
+	}
+	return ""
+}
+
+// CheckScopes refuses a query that no scope can run as a migration, or that the edition does not let run in each.
+func (m Migrations) CheckScopes(ctx context.Context, one *migration.Migration) error {
+	text := one.Code
 	f := migration.FootprintOf(m.Call.Fabric, text, value.Null())
 	if f.WritesGlobal == "" {
+		if over := m.SplitsOver(one); over != "" && one.RunIn == "" && !one.MaySplit(m.Call.Fabric.Edition()) {
+			return migration.SplitError(over)
+		}
 		return nil
 	}
 	if f.WritesPlaced {
@@ -107,6 +131,8 @@ func (m Migrations) CheckScopes(ctx context.Context, text string) error {
 // batchScopes is what a batch has done with placed collections.
 type batchScopes struct {
 	over     string // see migration.Relocation
+	once     bool   // it has no loop that regions could share
+	maySplit bool   // see migration.Migration.MaySplit
 	hasShare bool   // a query has returned the region's share of the rows, so later queries are lookups for them
 	needs    string // the region of a row that the batch could not use from the fabric
 	refusal  error  // fails the batch even if a script catches it, which would skip rows and count as done
@@ -123,7 +149,7 @@ func (t *migrationTx) queryScopes(q *api.QueryRequest) (b api.Batch, err error) 
 		return t.atomicQuery(q)
 	}
 	f := migration.FootprintOf(parent.Fabric, q.Text, q.Bind)
-	if f.NeedsAllOfOver || f.HasLimit && q.Bind.IsNull() { // only a migration that is one unpaged query has no parameters
+	if f.Over = f.SharedLoop(q.Bind); t.batch.once {
 		f.Over = ""
 	}
 	var own []string
@@ -170,7 +196,7 @@ func (t *migrationTx) relocation() (*migration.Relocation, error) {
 	case rows == nil && needs != "":
 		return &migration.Relocation{Regions: []string{needs}}, nil
 	case rows == nil:
-	case needs != "", t.batch.refusal != nil, rows.Placement.Shards == 0 && t.written == 0: // the fabric must not store a regional key as the cursor
+	case needs != "", t.batch.refusal != nil, t.batch.maySplit && rows.Placement.Shards == 0 && t.written == 0: // a regional key as the cursor stays in its region
 		names, err := rows.Regions()
 		return &migration.Relocation{Regions: names, Over: t.batch.over}, err
 	}

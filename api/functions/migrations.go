@@ -170,7 +170,7 @@ func (t *migrationTx) Storage() *fabric.Tx { return t.call.Tx() }
 func (t *migrationTx) Written() int64 { return t.written }
 
 func (t *migrationTx) BeginBatch(m *migration.Migration, rows *migration.Selection) (err error) {
-	t.rows, t.batch = rows, batchScopes{over: rows.Over}
+	t.rows, t.batch = rows, batchScopes{over: rows.Over, once: m.RunIn == migration.Once && rows.Over == "", maySplit: m.MaySplit(t.call.Fabric.Edition())}
 	if m.Language == migration.C8QL {
 		return nil
 	}

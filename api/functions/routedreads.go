@@ -161,6 +161,8 @@ func (r *router) beforeQuery(f api.QueryFootprint) error {
 		all := slices.Concat(f.Reads, f.Writes)
 		if i := slices.IndexFunc(all, isPlaced); i >= 0 {
 			return r.skipUnlessStored(all[i].Placement)
+		} else if len(f.Writes) > 0 {
+			return r.runOnceIfPlain()
 		}
 		return nil
 	}

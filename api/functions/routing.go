@@ -22,6 +22,8 @@ type Routing struct {
 	Moves    int  // how often it has begun again
 	Confined bool // it is one of a schedule's runs in each region, and sees no other
 	MaySplit bool // it belongs to a schedule that may run in each region instead
+	// MayRunOnce lets a confined run end with restart.Plain.
+	MayRunOnce bool `json:",omitempty"`
 	// EventRegion is the region of the message that has triggered it. The policy of that region decides whether it may run elsewhere.
 	EventRegion string
 	// RegionalQueries keeps its queries to EventRegion while it runs there.
@@ -38,6 +40,7 @@ type restart struct {
 	ForScan bool   // Scope is only one of the regions that a query reads
 	Split   bool   // it runs in each region instead
 	Skip    bool   // a confined run has found that its collection is not placed in this region
+	Plain   bool   `json:",omitempty"` // with Skip: its collection has no placement, so the schedule runs once
 }
 
 // router checks the host calls of one attempt against its scope.
@@ -117,6 +120,7 @@ func (r *router) restartWith(next restart) error {
 
 // refuse fails the attempt. A trigger in its own region can catch the error, as can a call that names its region.
 func (r *router) refuse(err error) error {
+	err = withScheduleAdvice(err, r.host.function)
 	if r.here == "" || r.Moves > 0 {
 		r.refusal = err
 	}
@@ -163,6 +167,8 @@ func (r *router) beforeRow(m *binding.Method, args []value.Value) ([]byte, error
 	switch {
 	case !exists || r.host.call.CheckVisible(name) != nil: // the method reports that
 		return nil, nil
+	case r.Confined && coll.Placement == nil && !m.ReadOnly && m.Name != "publish":
+		return nil, r.runOnceIfPlain()
 	case r.Confined:
 		return nil, r.skipUnlessStored(coll.Placement)
 	case coll.Placement == nil && m.ReadOnly:
@@ -393,6 +399,14 @@ func (r *router) skipUnlessStored(p *region.Placement) error {
 		return r.restartWith(restart{Skip: true})
 	}
 	return nil
+}
+
+// runOnceIfPlain ends a confined run that writes a global collection before it has used a placed one.
+func (r *router) runOnceIfPlain() error {
+	if !r.MayRunOnce || r.usedPlaced {
+		return nil // the write is refused
+	}
+	return r.restartWith(restart{Skip: true, Plain: true})
 }
 
 func describeWrite(collection, regionName string) string {

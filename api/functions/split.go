@@ -4,9 +4,33 @@ import (
 	"slices"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/compute/function"
+	"github.com/selvedge-db/selvedge/internal/edition"
 	"github.com/selvedge-db/selvedge/query/ast"
 	"github.com/selvedge-db/selvedge/rows"
 )
+
+// DefaultScheduleIn returns the ScheduleIn of a deployment that leaves it open.
+func DefaultScheduleIn(e edition.Edition, schedule string) string {
+	if schedule != "" && e.Has(edition.ScheduleSplit) {
+		return function.Once
+	}
+	return ""
+}
+
+func splitWarning(name string) string {
+	return name + " runs in each region or shard if it needs several, and its totals, ranks and LIMIT then cover one each: set scheduleIn to regions or once"
+}
+
+// withScheduleAdvice adds to the refusal of a scope how a schedule can run in each. A fault has only the message.
+func withScheduleAdvice(err error, fn *Deployment) error {
+	if fn.ScheduleIn != function.Once {
+		return err
+	}
+	e := *api.AsError(err)
+	e.Message += "; to run the schedule in each region or shard, set scheduleIn to regions"
+	return &e
+}
 
 const runOnceHelp = "Otherwise deploy it as an action with `scheduleIn: once`, and write each row in a transaction of its own. That needs shards or the policy `forward`."
 

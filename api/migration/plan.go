@@ -32,8 +32,16 @@ const C8QL = "c8ql"
 
 // Migration is one step in the history of an application's data.
 type Migration struct {
-	Name, Language, Code, SourceMap string
+	Name, Language, Code string
+	RunIn                string `json:",omitempty"` // Once, InRegions, or empty to leave it to the edition
+	SourceMap            string
 }
+
+// The values of Migration.RunIn. The digest omits it, so that a migration which has run in one fabric can get it for the next.
+const (
+	Once      = "once"    // it sees all rows, and writes one scope
+	InRegions = "regions" // a loop over a placed collection runs in each region and shard, and sees the rows there
+)
 
 // Problem is a reason to refuse a definition.
 type Problem struct {

@@ -12,6 +12,7 @@ import (
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
+	"github.com/selvedge-db/selvedge/internal/edition"
 	"github.com/selvedge-db/selvedge/query/ast"
 	"github.com/selvedge-db/selvedge/query/check"
 	"github.com/selvedge-db/selvedge/query/parse"
@@ -42,15 +43,27 @@ type Task struct {
 	CatchUp   *chain                       `json:"catchUp,omitempty"`
 }
 
+// MaySplit reports whether a migration may run in each region or shard.
+func (m *Migration) MaySplit(e edition.Edition) bool {
+	return m.RunIn == InRegions || m.RunIn == "" && !e.Has(edition.MigrationSplit)
+}
+
+// SplitError refuses a migration that does not say whether it runs in each region of a collection.
+func SplitError(over string) error {
+	return errcode.Fail(errcode.MigrationFailed, "it loops over %s, which is in several regions or shards: set runIn to regions if it treats each row by itself, or to once if it writes only one of them",
+		errcode.Quote(over)).WithHelp("Set it under `migrations` in selvedge.yaml. In each region, the migration would total, rank and number only the rows there.")
+}
+
+// SplitWarning is for a migration that runs in each region without having asked for that.
+const SplitWarning = "it runs in each region or shard if it loops over a placed collection, and its totals, ranks and numbers then cover one each: set runIn to regions or once"
+
 // relocate records the regions of a migration. Once every location has that record, no data subject begins to move between them.
 func (r *Runner) relocate(ctx context.Context, m *Migration, c *applylock.Checkpoint, to *Relocation) error {
 	if c.Rows == 0 { // a cursor that counts rows would not fit a region
 		c.Cursor, c.Earlier = "", ""
 	}
-	if m.Language != C8QL && len(to.Regions) > 1 {
-		if err := r.DB.CheckSplit(ctx, m, cmp.Or(c.Cursor, "null"), to); err != nil {
-			return prefixError("migration "+c.Name, err)
-		}
+	if len(to.Regions) > 1 && !m.MaySplit(r.Fabric.Edition()) {
+		return prefixError("migration "+c.Name, SplitError(to.Over))
 	}
 	c.Over, c.Done = to.Over, len(to.Regions) == 0
 	for _, name := range to.Regions {
@@ -160,6 +173,14 @@ type Footprint struct {
 	ReadsViews     bool     // it searches a view, so the other fields may miss collections
 	FollowsIDs     bool     // it calls DOCUMENT or walks a graph
 	NeedsAllOfOver bool     // it names Over again, groups its rows or computes a value of them, so that the result of a part differs from its share of the whole
+}
+
+// SharedLoop returns the collection of which each region can handle its own rows, or "". bind has the parameters of the query.
+func (f *Footprint) SharedLoop(bind value.Value) string {
+	if f.NeedsAllOfOver || f.HasLimit && bind.IsNull() { // only a migration that is one unpaged query has no parameters
+		return ""
+	}
+	return f.Over
 }
 
 func checkQuery(text string, bind value.Value) (*check.Checked, error) {

@@ -26,9 +26,6 @@ type Database interface {
 	Transact(ctx context.Context, do func(Tx) error) error
 	// Synchronize waits until every location has this location's commits, and then until this location has theirs.
 	Synchronize(ctx context.Context) error
-	// CheckSplit fails if a script that begins at a cursor would write other values in each region than over all. If it writes
-	// only one region, CheckSplit changes to instead.
-	CheckSplit(ctx context.Context, m *Migration, cursor string, to *Relocation) error
 	// RegionsOf names the regions or shards of a placed collection.
 	RegionsOf(collection string) ([]string, error)
 	// RunIn calls Runner.Serve at a member of a region.
@@ -66,6 +63,7 @@ type Progress struct {
 	Batches, Rows int64
 	Done          bool
 	Skipped       []Skip `json:",omitempty"` // only from CatchUp
+	Split         bool   `json:"-"`          // it runs in each of several regions
 }
 
 const (
@@ -123,14 +121,14 @@ func (r *Runner) runBatches(ctx context.Context, m *Migration, c *applylock.Chec
 		case limit > 1 && m.canShrink(err):
 			limit /= 10
 		default:
-			return batchError(c, err)
+			return m.batchError(c, err)
 		}
 	}
 	return nil
 }
 
 func progressOf(c *applylock.Checkpoint) Progress {
-	return Progress{Migration: c.Name, Batches: c.Batches, Rows: c.Rows, Done: c.Done}
+	return Progress{Migration: c.Name, Batches: c.Batches, Rows: c.Rows, Done: c.Done, Split: len(c.Regions) > 1}
 }
 
 // transact runs a transaction with the lock's renewals paused. They would conflict with it, so a long transaction could never commit.
@@ -165,7 +163,7 @@ func isTransactionFull(err error) bool {
 const OneScopeHint = "a batch is one transaction, which writes one region or shard, or only global collections: split the migration"
 
 // batchError names the migration and the batch in an error. A transient error keeps its code.
-func batchError(c *applylock.Checkpoint, err error) error {
+func (m *Migration) batchError(c *applylock.Checkpoint, err error) error {
 	e := errcode.From(err)
 	if isTransient(e) {
 		return prefixError("migration "+c.Name, e)
@@ -175,7 +173,10 @@ func batchError(c *applylock.Checkpoint, err error) error {
 	case errcode.CollectionNotFound:
 		hint = "; if the application no longer has that collection, delete the migration"
 	case errcode.WrongScope: // its own message recommends a header, which does not help here
-		return errcode.Fail(errcode.MigrationFailed, "%s, batch %d: it needs two scopes, and %s", c.Name, c.Batches+1, OneScopeHint)
+		if m.RunIn == Once {
+			hint = "; to run the rest in each region or shard, set runIn to regions and add a comment to its code"
+		}
+		return errcode.Fail(errcode.MigrationFailed, "%s, batch %d: it needs two scopes, and %s%s", c.Name, c.Batches+1, OneScopeHint, hint)
 	}
 	if isTransactionFull(err) {
 		hint = "; work in smaller batches"

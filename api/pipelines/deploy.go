@@ -48,6 +48,8 @@ type DeployRequest struct {
 	Restart    *bool    // whether changed queries may lose their windows and aggregates; nil leaves that to the edition
 	Stored     bool     // Text is copied from a stored pipeline, so the checks of new programs do not apply
 
+	Original *pipelinerunner.Definition // of a Stored text, whose scope the copy gets; may be nil
+
 	HasDefaults bool // Text has the defaults of its edition, which need not be that of the fabric
 	Worker      bool // it is sent in the form of the reference system, whose rules a new program with @App:qlVersion('2') then has
 	KeepStopped bool // a stopped pipeline stays stopped, even if Active is set
@@ -114,7 +116,8 @@ func (p Verbs) Deploy(ctx context.Context, c *api.Call, r DeployRequest) (info I
 		}
 		return err
 	})
-	info.Created, info.Warnings = created, slices.Concat(warnings, advice, localInputWarnings(c.Fabric, &d), d.Scope.ShardWarnings(c.Fabric, plan), d.Scope.RegionWarnings(c.Fabric, plan))
+	info.ScopeWarnings = append(d.Scope.ShardWarnings(c.Fabric, plan), d.Scope.RegionWarnings(c.Fabric, plan)...)
+	info.Created, info.Warnings = created, slices.Concat(warnings, advice, localInputWarnings(c.Fabric, &d), info.ScopeWarnings)
 	return info, err
 }
 
@@ -149,7 +152,7 @@ func (p Verbs) prepare(ctx context.Context, c *api.Call, r *DeployRequest, plan 
 		}
 	}
 	// A pipeline with a geo-partitioned input runs separately in each geo-partition (region). Scope records that.
-	d.Scope, err = p.chooseScope(c, &d, previous, plan)
+	d.Scope, err = p.chooseScope(c, &d, cmp.Or(previous, r.Original), plan)
 	if err := cmp.Or(err, d.CheckLocations()); err != nil {
 		return nil, err
 	}

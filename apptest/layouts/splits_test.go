@@ -8,92 +8,169 @@ import (
 	"github.com/selvedge-db/selvedge/internal/testnet"
 )
 
-// TestSplitCodeKeepsItsAnswer runs migrations and schedules that scan and write twelve rows in four shards.
-func TestSplitCodeKeepsItsAnswer(t *testing.T) {
+// withItems runs a test on a layout of four shards, or on the plain fabric. The collection items has twelve rows.
+// The fabric has a sharded collection in any case.
+func withItems(t *testing.T, edition int, layout string, test func(pipelineUser)) {
+	t.Run(layout, func(t *testing.T) {
+		testnet.Run(t, func(t *testing.T) {
+			plain, sites := startSitesWith(t, nil, edition, selectLayouts(t, layout), nil)
+			p := pipelineUser{append(sites, plain)[0].newUser(false), t}
+			p.must(`POST /collection {"name":"items","placement":PLACED(team)}`, `POST /collection {"name":"others","placement":{"shardBy":"_key","shards":4}}`)
+			for n := range 12 {
+				p.must(fmt.Sprintf(`POST /document/items {"_key":"i%d","n":%[1]d}`, n))
+			}
+			test(p)
+		})
+	})
+}
+
+// Code that sets the member FIELD of items.
+const (
+	numberRows = `(_, db) => { db.query('FOR d IN items RETURN d').forEach((d, i) => db.update('items', d._key, {FIELD: i + 1})) }`
+	markRows   = `(_, db) => { for (const d of db.query('FOR d IN items RETURN d')) db.update('items', d._key, {FIELD: 1}) }`
+	markLast   = `(_, db) => { db.update('items', db.query('FOR d IN items RETURN d').sort((a, b) => b.n - a.n)[0]._key, {FIELD: 1}) }`
+	markQuery  = `FOR d IN items FILTER d._key > @after SORT d._key LIMIT @limit UPDATE d WITH {FIELD: 1} IN items RETURN d._key`
+	markInCall = `(_, db) => { db.query('FOR d IN items UPDATE d WITH {FIELD: 1} IN items') }`
+)
+
+// migrate sends a migration to diff or apply, and checks the reply with wantReply.
+func (p pipelineUser) migrate(verb, name, runIn, code string, ok bool, text string) {
+	p.t.Helper()
+	language, code := "c8ql", strings.ReplaceAll(code, "FIELD", name)
+	if code[0] == '(' {
+		language, code = "js", "export default "+code
+	}
+	if runIn != "" {
+		runIn = fmt.Sprintf(`"runIn":%q,`, runIn)
+	}
+	p.wantReply(p.send(fmt.Sprintf(`POST /application/%s {"definition":{"collections":{"items":{"placement":PLACED(team)}},
+		"migrations":[{"name":%q,%s"language":%q,"code":%q}]}}`, verb, name, runIn, language, code)), ok, text)
+}
+
+// wantReply checks the outcome of a request, and that its reply has a text. Without a text, the reply must not mention shards.
+func (p pipelineUser) wantReply(a answer, ok bool, text string) {
+	p.t.Helper()
+	if body := encode(a.body); a.ok() != ok || !strings.Contains(body, text) || text == "" && strings.Contains(body, "or shard") {
+		p.t.Errorf("want success %t and %q, got %d %s", ok, text, a.status, body)
+	}
+}
+
+func (p pipelineUser) schedule(name, options, code, warning string) {
+	p.t.Helper()
+	p.wantReply(p.send(deploy(name, `"schedule":"every 1s","attempts":1,`+options, strings.ReplaceAll(code, "FIELD", name))), true, warning)
+}
+
+func (p pipelineUser) awaitMarked(field string, rows int) {
+	p.t.Helper()
+	p.await(`RETURN COUNT(FOR d IN items FILTER d.`+field+` != null RETURN 1)`, fmt.Sprintf("[%d]", rows))
+}
+
+func TestDeclaredCodeRunsInEveryLayout(t *testing.T) {
 	t.Parallel()
-	for _, l := range selectLayouts(t, "by-key,sets") {
-		t.Run(l.name, func(t *testing.T) {
-			testnet.Run(t, func(t *testing.T) {
-				_, sites := startSites(t, []layout{l}, nil)
-				checkSplitCode(t, sites[0])
-			})
+	for _, layout := range []string{"plain", "by-key", "sets"} {
+		withItems(t, 2, layout, func(p pipelineUser) {
+			p.migrate("apply", "a", "regions", markRows, true, "")
+			p.migrate("apply", "b", "regions", markQuery, true, "")
+			p.migrate("apply", "c", "once", markLast, true, "")
+			p.schedule("d", `"scheduleIn":"regions",`, markRows, "")
+			p.schedule("e", `"scheduleIn":"regions",`, markInCall, "")
+			p.schedule("f", `"scheduleIn":"regions","action":true,`, markRows, "")
+			p.awaitMarked("c", 1)
+			for _, field := range "abdef" {
+				p.awaitMarked(string(field), 12)
+			}
 		})
 	}
 }
 
-func checkSplitCode(t *testing.T, s *site) {
-	p := pipelineUser{s.newUser(false), t}
-	p.must(`POST /collection {"name":"items","placement":PLACED(team)}`)
-	for n := range 12 {
-		p.must(fmt.Sprintf(`POST /document/items {"_key":"i%d","n":%[1]d}`, n))
-	}
-	for i, c := range splitCases() {
-		name := fmt.Sprintf("case%02d", i)
-		code := strings.NewReplacer("FIELD", name, "ALL", `db.query('FOR d IN items RETURN d')`).Replace(`(cursor, db) => {
-			const set = (d, v) => db.update('items', d._key, {FIELD: v})
-			const page = after => db.query('FOR d IN items FILTER d._key > @after SORT d._key LIMIT 4 RETURN d', {after: after ?? ''})
-			` + c.code + `}`)
-		if c.schedule {
-			p.must(deploy(name, fmt.Sprintf(`"schedule":"every 1s","attempts":1,"action":%t,`, strings.Contains(code, "db.transaction")), code))
-			continue
+func TestUndeclaredCodeIsNotSplitInEdition2(t *testing.T) {
+	t.Parallel()
+	withItems(t, 2, "by-key", func(p pipelineUser) {
+		p.migrate("diff", "a", "", markQuery, true, "set runIn to regions if")
+		p.migrate("apply", "a", "", markQuery, false, "set runIn to regions if")
+		p.migrate("apply", "b", "", numberRows, false, "set runIn to regions if")
+		p.schedule("c", "", numberRows, "c may fail")
+		p.schedule("d", "", markInCall, "d may fail")
+		for _, name := range []string{"c", "d"} {
+			p.awaitText("GET /streams/"+name+"-faults/messages?after=earliest", "set scheduleIn to regions")
 		}
-		p.current = &step{request: fmt.Sprintf(`POST /application/apply {"definition":{"collections":{"items":{"placement":PLACED(team)}},
-			"migrations":[{"name":%q,"language":"js","code":%q}]}}`, name, "export default "+code)}
-		if a := apply(p.user); a.ok() != (c.written > 0) || !a.ok() && !strings.Contains(encode(a.body), "other values") {
-			t.Errorf("%s: %d %s", c.code, a.status, encode(a.body))
+		for _, field := range "abcd" {
+			p.awaitMarked(string(field), 0)
 		}
-	}
-	for i, c := range splitCases() {
-		name := fmt.Sprintf("case%02d", i)
-		if c.schedule && c.written == 0 {
-			p.awaitText("GET /streams/"+name+"-faults/messages?after=earliest", "other values")
-		}
-		p.await(`RETURN COUNT(FOR d IN items FILTER d.`+name+` != null RETURN 1)`, fmt.Sprintf("[%d]", c.written))
-		if c.schedule {
-			p.must("DELETE /functions/" + name)
-		}
-	}
+		p.migrate("apply", "b", "once", numberRows, false, "it needs two scopes")
+		p.awaitMarked("b", 0)
+	})
+	withItems(t, 2, "plain", func(p pipelineUser) {
+		p.migrate("apply", "a", "", numberRows, true, "")
+		p.await(`RETURN MAX(FOR d IN items RETURN d.a)`, "[12]")
+	})
 }
 
-type splitCase struct {
-	schedule bool
-	written  int // rows; 0 if it is refused
-	code     string
+func TestEdition1WarnsOfEverySplit(t *testing.T) {
+	t.Parallel()
+	withItems(t, 1, "by-key", func(p pipelineUser) {
+		const warning = "runs in each region or shard if"
+		for name, code := range map[string]string{"a": markQuery, "b": markRows} {
+			p.migrate("diff", name, "", code, true, warning)
+		}
+		p.migrate("apply", "a", "", markQuery, true, warning)
+		p.migrate("apply", "b", "", strings.ReplaceAll(strings.Replace(markRows, "items RETURN", "ite' + 'ms RETURN", 1), "'items'", "'ite' + 'ms'"), true, warning)
+		p.migrate("apply", "c", "regions", markRows, true, "")
+		// This one reads its own writes.
+		p.schedule("d", "", `(_, db) => { for (let rows; (rows = db.query('FOR d IN items FILTER d.d == null LIMIT 5 RETURN d')).length;)
+			for (const d of rows) db.update('items', d._key, {d: 1}) }`, warning)
+		for _, field := range "abcd" {
+			p.awaitMarked(string(field), 12)
+		}
+		p.awaitText("GET /functions/d/logs", warning)
+	})
 }
 
-func splitCases() []splitCase {
-	const (
-		total  = `const rows = ALL; for (const d of rows) set(d, rows.length)`
-		first  = `for (const d of ALL.slice(0, 10)) set(d, 1)`
-		random = `for (const d of ALL) set(d, [Math.random(), crypto.randomUUID(), new Date(), Date.now(), db.query('RETURN RAND()')`
-		bulk   = `db.query('FOR u IN @all UPDATE u IN items', {all: ALL.map((d, i) => ({_key: d._key, FIELD: %s}))})`
-		undone = `db.query('FOR d IN items FILTER d.FIELD == null LIMIT 5 RETURN d')`
-	)
-	return []splitCase{
-		{false, 0, total},
-		{false, 0, first},
-		{false, 0, random + `, cursor++])`},
-		{false, 0, fmt.Sprintf(bulk, "i")},
-		{false, 0, `let [key, n] = JSON.parse(cursor ?? '["", 0]'); const rows = page(key); for (const d of rows) set(d, n++)
-			if (rows.length) return JSON.stringify([rows.at(-1)._key, n])`},
-		{false, 0, `for (const d of db.query('FOR d IN items SORT d.n LIMIT 10 RETURN d')) set(d, 1)`},
-		{false, 0, `db.query('FOR d IN items SORT d.n LIMIT 10 UPDATE d WITH {FIELD: @v} IN items', {v: 1})`},
-		{false, 0, `const [sum] = db.query('RETURN SUM(FOR d IN items RETURN d.n)'); for (const d of ALL) db.update('items', d._key, {n: d.n / sum, FIELD: 1})`},
-		{false, 12, `if (db.query('RETURN COUNT(FOR d IN items FILTER !d.FIELD RETURN 1)')[0]) for (const d of ALL) set(d, 1)`},
-		{false, 1, `for (const d of ALL.sort((a, b) => b.n - a.n).slice(0, 1)) set(d, 1)`},
-		{false, 12, random + `])`},
-		{false, 12, fmt.Sprintf(bulk, "d.n")},
-		{false, 12, `const rows = page(cursor); for (const d of rows.slice(0, 3)) set(d, d.n); if (rows.length > 3) return rows[2]._key`},
-		{false, 12, `const rows = ALL.slice(+cursor, cursor + 2); for (const d of rows) set(d, d.n); if (rows.length) return cursor + 2`},
-		{false, 12, `const rows = ` + undone + `; for (const d of rows) set(d, d.n); if (rows.length) return cursor + 1`},
-		{false, 12, `const [sum] = db.query('RETURN SUM(FOR d IN items RETURN d.n)'); for (const d of ALL) set(d, d.n / sum)`},
-		{false, 12, `const rows = page(cursor); for (const d of rows) db.upsert('items', {parent: db.get('items', 'i9')._key, _key: d._key, n: d.n, FIELD: 1, ...d})
-			return rows.at(-1)?._key`},
-		{false, 12, `for (const d of ALL) db.query('UPDATE @row WITH {FIELD: @parent} IN items', {parent: db.get('items', 'i9')._key, row: d._key})`},
-		{true, 0, total},
-		{true, 0, `db.transaction(() => { ` + total + ` })`},
-		{true, 0, first},
-		{true, 12, random + `, d._rev])`},
-		{true, 12, `for (let rows; (rows = ` + undone + `).length;) for (const d of rows) set(d, d.n)`},
-	}
+// Under the policy forward, the last batch of this migration reads regions and writes nothing.
+func TestUndeclaredMigrationCopiesFromRegions(t *testing.T) {
+	testnet.Run(t, func(t *testing.T) {
+		_, sites := startSitesWith(t, nil, 2, selectLayouts(t, "forward"), nil)
+		p := pipelineUser{sites[0].newUser(false), t}
+		p.must(`POST /collection {"name":"items","placement":PLACED(team)}`, `POST /document/items [{"team":"eu"},{"team":"us"}]`)
+		p.migrate("apply", "a", "", `FOR d IN items FILTER d._key > @after SORT d._key LIMIT @limit INSERT {team: d.team} INTO products RETURN d._key`, true, `"done":true`)
+		p.await(`FOR d IN products FILTER d.team SORT d.team RETURN d.team`, `["eu","us"]`)
+	})
+}
+
+const addToItems = `CREATE STREAM hits (item STRING); CREATE TABLE TARGET (_key STRING, n LONG);
+	UPDATE TARGET SET n = TARGET.n + 100 ON TARGET._key == item SELECT item FROM hits;`
+
+func (p pipelineUser) applyPipeline(verb, text string) answer {
+	return p.send(fmt.Sprintf(`POST /application/%s {"definition":{"collections":{"items":{"placement":PLACED(team)}},"streams":{"hits":{"placement":PLACED(_key)}},
+		"pipelines":{"p":{"program":%q}}},"allowDestructive":true}`, verb, text))
+}
+
+func TestPipelineUpdatesAllShardsInEdition2(t *testing.T) {
+	t.Parallel()
+	const one = `@App:placement('one') `
+	onItems, onChecked := strings.ReplaceAll(addToItems, "TARGET", "items"), strings.ReplaceAll(addToItems, "TARGET", "checked")
+	withItems(t, 2, "by-key", func(p pipelineUser) {
+		p.wantReply(p.applyPipeline("apply", one+onItems), true, `"done":true`)
+		for n := range 12 {
+			p.must(fmt.Sprintf(`POST /streams/hits/messages [{"key":"m","value":{"item":"i%d"}}]`, n))
+		}
+		p.await(`RETURN COUNT(FOR d IN items FILTER d.n >= 100 RETURN 1)`, "[12]")
+		// The copy on which an apply is tried must gather too.
+		a := p.applyPipeline("diff", one+`CREATE STREAM hits (item STRING); INSERT INTO totals SELECT count() AS n FROM hits;`)
+		p.wantReply(a, true, `"problems":[]`)
+
+		p.must(`POST /collection {"name":"checked","placement":PLACED(team),"invariants":{"increasing":["n"]}}`)
+		p.wantReply(p.deploy("q", one+onChecked), false, "@App:placement('key')")
+		p.wantReply(p.deploy("q", `@App:placement('key') `+onChecked), true, "each shard updates only its own part")
+		p.must(fmt.Sprintf(`PUT /pipelines/r {"text":%q}`, one+`CREATE STREAM hits (item STRING); INSERT INTO copies SELECT item FROM hits;`))
+		p.wantReply(p.deploy("r", one+onChecked), false, "@App:placement('key')")
+		p.wantReply(p.deploy("r", one+onItems), false, "drop it first")
+	})
+	withItems(t, 1, "sets", func(p pipelineUser) {
+		const warning = "each shard updates only its own part"
+		p.wantReply(p.applyPipeline("diff", one+onItems), true, warning)
+		p.wantReply(p.applyPipeline("apply", one+onItems), true, warning)
+		p.wantReply(p.send(`PUT /database/edition {"edition":2}`), true, "it goes on updating only the shard")
+		p.wantReply(p.applyPipeline("apply", one+onItems), true, warning)
+	})
 }

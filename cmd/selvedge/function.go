@@ -103,7 +103,7 @@ func (o *functionFlags) bind(c *cobra.Command) *cobra.Command {
 	f.StringVar(&o.name, "name", "", "name of the function (default: the file's name)")
 	f.StringVar(&o.stream, "stream", "", "call the function for each message of this stream")
 	f.StringVar(&o.schedule, "schedule", "", "call the function on a schedule: 'every 10m', '@daily', or five fields as in cron; in UTC unless 'CRON_TZ=ZONE' comes first")
-	f.StringVar(&o.scheduleIn, "schedule-in", "", "'once', or 'regions' to run the schedule in each region and shard (default: once if it can)")
+	f.StringVar(&o.scheduleIn, "schedule-in", "", "'once', or 'regions' to run the schedule in each region and shard (default: 'once', or 'auto' in edition 1)")
 	f.IntVar(&o.attempts, "attempts", 0, "with --stream or --schedule, the number of attempts per call before its event goes to the stream FUNCTION-faults; 0 for 5")
 	f.StringArrayVar(&o.hosts, "host", nil, "let the function send requests to this host, as in api.example.org or localhost:8080; can be repeated")
 	f.BoolVar(&o.public, "public", false, "let the function answer requests without credentials, as browsers and webhooks send them")

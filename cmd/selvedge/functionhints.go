@@ -33,7 +33,7 @@ func (a *app) deployFunction(ctx context.Context, c *client.Client, f client.Dep
 	if err != nil || lookupErr != nil { // a new function has no earlier settings
 		return deployed, err
 	}
-	f.Strict = deployed.Strict // the edition may have chosen it
+	f.Strict, f.ScheduleIn = deployed.Strict, deployed.ScheduleIn // the edition may have chosen them
 	removed := removedSettings(&current, &f)
 	for _, setting := range plain(removed) { // plain replaces control characters
 		fmt.Fprintf(a.err, "warning: %s %s\n", deployed.Name, setting)
@@ -119,6 +119,7 @@ func removedOptions(current, next *client.Deployment) (out []string) {
 		}
 	}
 	note(current.ScheduleIn != "" && next.ScheduleIn == "", "no longer states where its schedule runs (--schedule-in %s)", current.ScheduleIn)
+	note(current.ScheduleIn == "regions" && next.ScheduleIn == "once", "no longer runs in each region and shard (--schedule-in regions)")
 	note(current.RunAs != "" && next.RunAs == "", "no longer runs with the rights of its caller, but with its own (--run-as %s)", current.RunAs)
 	note(current.Action && !next.Action, "is no longer an action (--action)")
 	note(current.Strict && !next.Strict, "is no longer strict (--strict)")

@@ -46,4 +46,6 @@ func SetLastFired(name string, at int64) fabric.Write {
 const (
 	Once      = "once"    // one run, which reads all scopes and writes one
 	InRegions = "regions" // a run in each region and shard, which sees only that
+	// Auto lets each run decide, as the first edition does. It is stored as the empty string.
+	Auto = "auto"
 )

@@ -15,7 +15,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Without @App:acrossRegions, a pipeline that updates a sharded table runs in each shard, and commits its changes with the step.
+// A pipeline that updates a sharded table and does not gather (see gathersUpdates) runs in each shard, and commits its changes with the step.
 // An event that matches a document of another shard becomes a fault. A pipeline without such events must not depend on the other
 // shards, so it goes on if it cannot search them, and reports that.
 

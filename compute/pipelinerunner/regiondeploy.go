@@ -82,8 +82,10 @@ func ChooseScope(f *fabric.Fabric, regions []region.Region, d, previous *Definit
 	case sc.Regional() && len(d.Name) > maxRegionalName:
 		return sc, sc.refuse("needs a name of at most %d bytes", maxRegionalName)
 	}
-	if previous != nil && previous.Text != d.Text {
-		err = sc.checkReplacement(f, plan.Program)
+	if previous == nil {
+		err = sc.checkSameAnswers(f, plan.Program)
+	} else if previous.Text != d.Text {
+		err = sc.checkReplacement(f, previous, plan.Program)
 	}
 	if sc.Regional() && err == nil {
 		err = sc.checkAcrossRegions(f, regions, placement, plan.Program)

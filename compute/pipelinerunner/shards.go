@@ -10,6 +10,7 @@ import (
 	"github.com/selvedge-db/selvedge/compute/scope"
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/edition"
 	"github.com/selvedge-db/selvedge/region"
 )
 
@@ -55,22 +56,28 @@ func shardBound(f *fabric.Fabric, program *pipeline.Program) string {
 	for _, s := range program.Streams {
 		switch sharded := isSharded(f, s.Target); {
 		case s.Sink.Kind != "" || scope.Placement(f, s.Target) == nil:
-		case s.Output && (!sharded || joinsOrUpdates(program, s.Target) && (!asksToGather(program) || checksWrites(f, s.Target))), s.Table && !sharded:
+		case s.Output && (!sharded || joinsOrUpdates(program, s.Target) && (!gathersUpdates(f, program) || checksWrites(f, s.Target))), s.Table && !sharded:
 			return s.Target
 		}
 	}
 	return ""
 }
 
-// asksToGather reports whether a program accepts that its updates of sharded tables commit after their step.
-func asksToGather(program *pipeline.Program) bool {
-	return program.AcrossRegions && program.Placement != pipeline.ByKey
+// gathersUpdates reports whether a program accepts that its updates of sharded tables commit after their step.
+func gathersUpdates(f *fabric.Fabric, program *pipeline.Program) bool {
+	return (program.AcrossRegions || f.Edition().Has(edition.PipelineShards)) && program.Placement != pipeline.ByKey
+}
+
+// dependsOnShards reports whether the results of a program in each shard can differ from those over a plain input.
+func dependsOnShards(f *fabric.Fabric, program *pipeline.Program) bool {
+	return len(updatedShardedTables(f, program)) > 0 || combinesEvents(program)
 }
 
 func twoShardsError(bound string) error {
 	return errcode.Fail(errcode.PipelineInvalid, "the pipeline needs the events of all shards, and using %s would then take a transaction over two: "+
 		"it is placed without shards, or is updated and has promises, merge rules or a schema", errcode.Quote(bound)).
-		WithHelp("Insert the results into a stream, and let a function on that stream write them. If the key of each message decides its group and the shard of its row, leave out `@App:acrossRegions`.")
+		WithHelp("Insert the results into a stream, and let a function on that stream write them. If the key of each message decides its group and the shard of its row, " +
+			"write `@App:placement('key')`, and no `@App:acrossRegions`.")
 }
 
 // combineAdvice says how the totals of a pipeline that runs in each shard can cover all.
@@ -85,15 +92,33 @@ func combineAdvice(f *fabric.Fabric, program *pipeline.Program) string {
 }
 
 // checkReplacement refuses a changed program that would give wrong results where the pipeline runs.
-func (sc Scope) checkReplacement(f *fabric.Fabric, program *pipeline.Program) error {
+func (sc Scope) checkReplacement(f *fabric.Fabric, previous *Definition, program *pipeline.Program) error {
 	const advice = "drop it first; this discards its backlog and window state"
 	switch bound := shardBound(f, program); {
 	case sc.shards == gatheredShards && bound != "":
 		return errcode.Fail(errcode.BadParameter, "the pipeline runs once for all shards, and the new program can use %s only in each shard: %s", errcode.Quote(bound), advice)
-	case sc.shards == hiddenShards && needsGathering(f, program):
+	case sc.shards != hiddenShards:
+	case !program.AcrossRegions && len(updatedShardedTables(f, program)) > 0 && previous.UpdatesOwnShard(f): // a later edition does not change it
+	case needsGathering(f, program):
 		return errcode.Fail(errcode.BadParameter, "the pipeline runs in each shard, and the new program needs the events or rows of all: %s", advice)
+	default:
+		return sc.checkSameAnswers(f, program)
 	}
 	return nil
+}
+
+// UpdatesOwnShard reports whether a stored pipeline runs in each shard, and updates a sharded table there.
+func (d *Definition) UpdatesOwnShard(f *fabric.Fabric) bool {
+	plan, err := Compile(d.Text)
+	return err == nil && d.Scope.shards == hiddenShards && len(updatedShardedTables(f, plan.Program)) > 0
+}
+
+// checkSameAnswers refuses, in a later edition, a program that cannot gather and has not asked to run in each shard.
+func (sc Scope) checkSameAnswers(f *fabric.Fabric, program *pipeline.Program) error {
+	if sc.shards != hiddenShards || program.Placement == pipeline.ByKey || !f.Edition().Has(edition.PipelineShards) || !dependsOnShards(f, program) {
+		return nil
+	}
+	return twoShardsError(shardBound(f, program))
 }
 
 // routedOutputs returns the sharded outputs that get rows from all shards.

@@ -14,7 +14,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// With @App:acrossRegions, a pipeline that updates a sharded table, or joins and writes one, gathers. It reads the table in all shards,
+// A pipeline that updates a sharded table, or joins and writes one, can gather (see gathersUpdates). It then reads the table in all shards,
 // and sends its changes through the outbox, each with the values that it overwrites. To read its own writes, a step begins only when
 // the outbox has delivered them, and takes a fresh snapshot.
 

@@ -105,6 +105,14 @@ func (l *Log) RecordUnpublished(fn *function.Function, now int64, r *quickjs.Res
 	l.record(fn, now, r, err, recordOptions{skipPublish: true})
 }
 
+// Warn adds a line that belongs to no call.
+func (l *Log) Warn(fn *function.Function, now int64, text string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.add(LogLine{At: now, Function: fn.Name, Version: fn.Version, Level: "warn", Text: text, skipPublish: consumesLogs(fn)})
+	l.trim()
+}
+
 // ErrorText returns the line for the error that has ended a call.
 func ErrorText(err error) string {
 	text := errcode.From(err).Message

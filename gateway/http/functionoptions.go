@@ -1,6 +1,7 @@
 package http
 
 import (
+	"cmp"
 	"math"
 
 	"github.com/selvedge-db/selvedge/api/functions"
@@ -18,6 +19,7 @@ func functionOptions() []string {
 func (q *request) readFunctionOptions(f *fields, d *functions.DeployRequest) {
 	strict := functions.StrictByDefault(q.call.Fabric.Edition(), d.Language)
 	d.Strict, d.Action, d.Tickets, d.SourceMap = f.flag("strict", strict), f.flag("action", false), readNames(f, "tickets"), f.text("sourceMap")
+	d.ScheduleIn = cmp.Or(d.ScheduleIn, functions.DefaultScheduleIn(q.call.Fabric.Edition(), d.Schedule))
 	runAs := f.text("runAs")
 	if d.RunAsCaller = runAs == "caller"; runAs != "" && !d.RunAsCaller {
 		f.fail(`runAs is %s: want "caller", or omit it to run the function with its own roles`, quote(runAs))

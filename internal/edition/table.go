@@ -7,6 +7,9 @@ const (
 	PipelineIdle
 	PipelineLate
 	PrivateSubscriptions
+	ScheduleSplit
+	PipelineShards
+	MigrationSplit
 	PipelineRestart
 	TriggerBacklog
 	AtomicTruncation
@@ -50,6 +53,18 @@ var table = [...]Row{
 		Before:  "every reader of a stream can take the messages of a new subscription",
 		After:   "only its creator and administrators of the stream can take the messages of a new subscription",
 		Instead: "`private: false`, `--private=false`"},
+	ScheduleSplit: {Name: "schedule-split", Since: 2, Stored: true,
+		Before:  "a schedule without `scheduleIn` runs in each region or shard if it needs several, with a warning",
+		After:   "a schedule without `scheduleIn` runs once, and fails if it writes several regions or shards",
+		Instead: "`scheduleIn: regions`, or `auto` for the earlier behaviour"},
+	PipelineShards: {Name: "pipeline-shards", Since: 2, Stored: true,
+		Before:  "a pipeline that updates a sharded table runs in each shard, with a warning",
+		After:   "a new pipeline that updates a sharded table reaches all shards, or is refused",
+		Instead: "`@App:placement('key')`"},
+	MigrationSplit: {Name: "migration-split", Since: 2,
+		Before:  "a migration without `runIn` that loops over several regions or shards runs in each, with a warning",
+		After:   "a migration without `runIn` is refused if it would run in each region or shard",
+		Instead: "`runIn: regions`"},
 	PipelineRestart: {Name: "pipeline-restart", Since: 2,
 		Before:  "a deployment that drops the windows or totals of a pipeline warns",
 		After:   "a deployment that would drop the windows or totals of a pipeline is refused",

@@ -177,6 +177,19 @@ func TestLoadReportsAllProblemsAtOnce(t *testing.T) {
 		"must begin with its number", "link: symbolic links are not published", "queries: cannot list", "seed/c.jsonl:2: ", `did you mean "greet"?`)
 }
 
+func TestDeclaringRunInMovesNoMigration(t *testing.T) {
+	t.Parallel()
+	p, err := Load(writeProject(t, texts{ManifestFile: "migrations:\n  - name: 2-b\n    runIn: regions\n",
+		"migrations/1-a.c8ql": "RETURN 1", "migrations/2-b.c8ql": "RETURN 2", "migrations/3-c.c8ql": "RETURN 3"}))
+	must(t, err)
+	for path, want := range (texts{"0 code": "migrations/1-a.c8ql: wrong", "1 code": "migrations/2-b.c8ql: wrong", "2 code": "migrations/3-c.c8ql: wrong",
+		"0 name": "migrations/1-a.c8ql: wrong", "1 runIn": "selvedge.yaml:3: migrations.1.runIn: wrong"}) {
+		if got := p.Locate(strings.Fields("migrations "+path), "wrong").String(); got != filepath.Join(p.Dir, want) {
+			t.Errorf("%s: got %s, want %s", path, got, want)
+		}
+	}
+}
+
 func TestLocate(t *testing.T) {
 	t.Parallel()
 	p, err := Load(writeProject(t, texts{ManifestFile: "collections:\n  a:\n    indexes:\n      - fields: [x]\n      - fields: [y]\nqueries:\n  q:\n",

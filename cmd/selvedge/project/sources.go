@@ -3,6 +3,7 @@ package project
 import (
 	"cmp"
 	"encoding/base64"
+	"maps"
 	"regexp"
 	"slices"
 	"strconv"
@@ -169,12 +170,15 @@ func migrationNumber(name string) int64 {
 }
 
 // loadMigrations takes the migrations that the manifest lists, and then the other files in the order of their numbers.
+// A list that only declares runIn, in the order of the numbers, moves no migration.
 func (l *loader) loadMigrations() {
 	kind := migrationSource()
 	list, found := asList(l.definition[kind.section]), l.discover(kind.section, kind.extensions)
-	listed := map[string]bool{}
+	listed, inNumberOrder, last := map[string]bool{}, len(list) > 0, int64(-1)
 	for _, options := range list {
-		listed[asString(asObject(options)["name"])] = true
+		name := asString(asObject(options)["name"])
+		inNumberOrder = inNumberOrder && asObject(options)["runIn"] != nil && migrationNumber(name) > last
+		listed[name], last = true, migrationNumber(name)
 	}
 	names := slices.DeleteFunc(sortedKeys(found), func(name string) bool { return listed[name] })
 	slices.SortStableFunc(names, func(a, b string) int { return cmp.Compare(migrationNumber(a), migrationNumber(b)) })
@@ -188,6 +192,9 @@ func (l *loader) loadMigrations() {
 		l.positions[pathKey(kind.section, strconv.Itoa(len(list)))] = at
 		list = append(list, object{"name": name})
 	}
+	if inNumberOrder {
+		list = l.sortMigrations(list)
+	}
 	for i, item := range list {
 		options, index := asObject(item), strconv.Itoa(i)
 		if name := asString(options["name"]); name != "" {
@@ -197,4 +204,26 @@ func (l *loader) loadMigrations() {
 		}
 	}
 	l.definition[kind.section] = list
+}
+
+// sortMigrations orders migrations by their numbers. Their positions follow them.
+func (l *loader) sortMigrations(list []any) []any {
+	order := make([]int, len(list))
+	for i := range order {
+		order[i] = i
+	}
+	number := func(i int) int64 { return migrationNumber(asString(asObject(list[i])["name"])) }
+	slices.SortStableFunc(order, func(a, b int) int { return cmp.Compare(number(a), number(b)) })
+	sorted, moved := make([]any, len(list)), map[string]Position{}
+	for to, from := range order {
+		sorted[to] = list[from]
+		for key, at := range l.positions {
+			if rest, ok := strings.CutPrefix(key, pathKey("migrations", strconv.Itoa(from))); ok && (rest == "" || strings.HasPrefix(rest, pathKey("", ""))) {
+				moved[pathKey("migrations", strconv.Itoa(to))+rest] = at
+				delete(l.positions, key)
+			}
+		}
+	}
+	maps.Copy(l.positions, moved)
+	return sorted
 }

@@ -158,6 +158,9 @@ func rowCases() map[edition.Default]rowCase {
 	for d, c := range settingCases() {
 		cases[d] = c
 	}
+	for d, c := range splitCases() {
+		cases[d] = c
+	}
 	return cases
 }
 

@@ -126,6 +126,9 @@ functions:
     secrets: [payment-key, webhook-url, webhook-key]
     limits: {requestsPerSecond: 100}
 
+migrations:
+  - {name: 001-quantity, runIn: regions}
+
 secrets:
   payment-url: {default: "${SELVEDGE_API}/web/testPayments"}
   payment-key: {generate: true}

@@ -1,0 +1,58 @@
+package editiontest
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/selvedge-db/selvedge/internal/edition"
+	"github.com/selvedge-db/selvedge/internal/testnet"
+)
+
+const (
+	twoShards   = `"placement": {"shardBy": "_key", "shards": 2}`
+	markAll     = `FOR d IN c UPDATE d WITH {n: 1} IN c`
+	markingJob  = `"schedule": "every 1s", "code": "export default (e, db) => { db.query('` + markAll + `') }"`
+	countMarked = `POST /cursor {"query": "RETURN SUM(FOR d IN c RETURN d.n)"}`
+)
+
+func splitCases() map[edition.Default]rowCase {
+	given := []string{`POST /collection {"name": "c", ` + twoShards + `}`, `POST /document/c [{"_key": "a"}, {"_key": "b"}, {"_key": "c"}, {"_key": "d"}]`}
+	return map[edition.Default]rowCase{
+		edition.ScheduleSplit: {given: given, observe: func(l location, option string) string {
+			defer l.Pass(3 * time.Second)
+			return l.outcome(`PUT /functions/f {` + markingJob + option + `}`)
+		}, probe: countMarked, before: "runs in each region*then*[4]", after: `"once"*may fail*then*[0]`, earlier: `, "scheduleIn": "auto"`, later: `, "scheduleIn": "once"`},
+		edition.MigrationSplit: {given: given, probe: countMarked,
+			request: `POST /application/apply {"definition": {"collections": {"c": {` + twoShards + `}}, "migrations": [{"name": "m", "language": "c8ql", "code": "` + markAll + `"$}]}}`,
+			before:  "runs in each region*then*[4]", after: "refused*set runIn to regions*then*[0]", earlier: `, "runIn": "regions"`, chosen: "then*[4]"},
+		edition.PipelineShards: {given: append(given, `POST /streams/s {`+twoShards+`}`), observe: updateFromOneShard, probe: countMarked,
+			before: "only its own part*another shard", after: "then*[4]", earlier: "@App:placement('key')", later: "@App:acrossRegions('true')"},
+	}
+}
+
+func updateFromOneShard(l location, option string) string {
+	text := option + " CREATE STREAM s (k STRING); CREATE TABLE c (_key STRING, n LONG); UPDATE c SET n = 1 ON c._key == k SELECT k FROM s;"
+	reply := l.outcome(fmt.Sprintf(`PUT /pipelines/p {"text": %q}`, text))
+	for _, key := range "abcd" {
+		l.call(fmt.Sprintf(`POST /streams/s/messages [{"key": "m", "value": {"k": "%c"}}]`, key))
+	}
+	l.Pass(5 * time.Second)
+	return reply + l.outcome(`GET /streams/p-faults/messages`)
+}
+
+func TestRaisingKeepsSplitSchedules(t *testing.T) {
+	testnet.Run(t, inShop(func(l location) {
+		l.call(`POST /collection {"name": "c", `+twoShards+`}`, `PUT /functions/f {`+markingJob+`}`)
+		l.want(l.outcome(raise), `"name":"f"*scheduleIn: regions`)
+		l.call(`POST /document/c [{"_key": "a"}, {"_key": "b"}, {"_key": "c"}, {"_key": "d"}]`, `PUT /functions/g {`+markingJob+`}`)
+		l.Pass(3 * time.Second)
+		l.want(l.outcome(countMarked), "[4]")
+		pulled, _ := l.call(`GET /application/definition`).Get("result")
+		if l.want(pulled.String(), `"scheduleIn":"auto"`); strings.Contains(pulled.String(), `"once"`) {
+			l.Fatal(pulled)
+		}
+		l.want(l.outcome(`POST /application/diff {"definition": `+pulled.String()+`}`), `"changes":[]*"problems":[]`)
+	}, "fra"))
+}
