@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/selvedge-db/selvedge/client"
 	"github.com/selvedge-db/selvedge/internal/testnet"
@@ -24,6 +25,36 @@ func TestMovesTakeMoreThanDocuments(t *testing.T) {
 		s.checkMoveWaitsForConsumers()
 		s.checkMoveBesidePipelines()
 		s.checkPartialCopyIsHidden()
+	})
+}
+
+func TestMoveWaitsForWindowsOfChangeEvents(t *testing.T) {
+	testnet.Run(t, func(t *testing.T) {
+		s := &spreadSession{regionFabric: createRegionFabric(startRegionPlanet(t), "windowmoves", euAndUS("forward")...)}
+		s.expect(`fra POST /collection {"name":"orders","events":true,"placement":{"by":"customer"}}`, 200, "")
+		s.expect(`fra POST /collection {"name":"bills","placement":{"by":"customer"}}`, 200, "")
+		const program = `@App:placement('one') CREATE SOURCE orders WITH (type = 'database') (customer STRING, amount LONG); CREATE TABLE bills (customer STRING, total LONG);
+			INSERT INTO bills SELECT customer, sum(amount) AS total FROM orders WINDOW TUMBLING_LENGTH(2) GROUP BY customer;`
+		deploy := func(options string) {
+			s.expect("fra PUT /pipelines/bill "+bodyWithText("text", program, options), 200, "")
+		}
+		move := func() error {
+			s.awaitReplication()
+			_, err := client.Subjects{Client: s.client("fra")}.Move(testplanet.Ctx(t), "eu:ana", "us")
+			return err
+		}
+		deploy(`,"active":false`)
+		s.awaitReplication()
+		s.expect(`fra POST /document/orders {"customer":"eu:ana","amount":10}`, 202, "")
+		s.wantError(move(), "pipeline bill has not finished")
+		deploy("")
+		awaitRead(s.regionFabric, "fra", "/pipelines/bill", `"backlog":0,`)
+		s.planet.Pass(5 * time.Second)
+		s.wantError(move(), "pipeline bill has not finished")
+		s.expect(`fra POST /document/orders {"customer":"eu:ana","amount":20}`, 202, "")
+		awaitRead(s.regionFabric, "fra", "FOR b IN bills RETURN b.total", "[30]")
+		s.must(move())
+		awaitRead(s.regionFabric, "nyc", "FOR b IN bills RETURN b.total", "[30]", region.Header, "us")
 	})
 }
 

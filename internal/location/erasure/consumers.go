@@ -6,6 +6,7 @@ import (
 	"errors"
 	"strings"
 
+	"github.com/selvedge-db/selvedge/compute/pipelinerunner"
 	"github.com/selvedge-db/selvedge/compute/trigger"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/region"
@@ -28,17 +29,17 @@ func busyConsumer(ctx context.Context, f *fabric.Fabric, subject string, withEve
 	}
 	for _, coll := range v.Ground().Schema.All() {
 		isEvents := coll.Publisher.Name != ""
-		if coll.Stream == nil || isEvents && !withEvents {
+		if coll.Stream == nil {
 			continue
 		}
 		err = partition.Each(stream.NewLog(f, coll.Name, coll.ID()), func(s *partition.Subscription) error {
 			consumer := serverConsumer(s)
-			if consumer == "" || reason != "" {
+			if consumer == "" || reason != "" || isEvents && !withEvents && s.Spec.Pipeline == "" {
 				return nil
 			}
 			found, unhandled, err := s.Search(ctx, v, coll, isOfSubject)
-			if err == nil && found && !unhandled && !isEvents {
-				unhandled, err = s.Stores(v, subject)
+			if err == nil && !unhandled {
+				unhandled, err = awaitsState(f, v, s, subject, found, isEvents)
 			}
 			if unhandled {
 				reason = consumer + " has not finished with its messages"
@@ -50,6 +51,22 @@ func busyConsumer(ctx context.Context, f *fabric.Fabric, subject string, withEve
 		}
 	}
 	return reason, err
+}
+
+// awaitsState reports whether a move must wait for what a consumer has stored. found says that its stream still has messages of the subject.
+func awaitsState(f *fabric.Fabric, v *fabric.View, s *partition.Subscription, subject string, found, isEvents bool) (bool, error) {
+	matters := found && !isEvents
+	if !matters && s.Spec.Pipeline != "" {
+		holding, err := pipelinerunner.HoldingOf(f, s.Spec.Pipeline)
+		if err != nil {
+			return false, err
+		}
+		matters = holding.Delays && (found || !holding.Forever) // a running total must not keep a subject for good
+	}
+	if !matters {
+		return false, nil
+	}
+	return s.Stores(v, subject)
 }
 
 // serverConsumer names the function or pipeline that reads a subscription, or returns "".
