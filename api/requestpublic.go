@@ -41,7 +41,26 @@ func (r *Request) OpenPublic(ctx context.Context, name string) (fn function.Func
 	if err := r.admitTenant(ctx); err != nil {
 		return fn, err
 	}
+	if e.Session != "" { // after the limits, like the next wait
+		if err := r.awaitPublicSession(ctx); err != nil {
+			return fn, err
+		}
+	}
 	return fn, r.router().holdWrite() // last, so that the limits bound how many anonymous calls wait
+}
+
+// awaitPublicSession waits for what the sender of a public call has seen.
+func (r *Request) awaitPublicSession(ctx context.Context) (err error) {
+	s, c, e := r.service, r.Call, r.Envelope
+	c.work.Wait(ctx, func() {
+		if c.parent != nil {
+			err = s.Scopes.awaitParent(ctx, s.Scopes.Parent(c), e)
+		}
+		if err == nil {
+			err = s.await(ctx, c, e)
+		}
+	})
+	return err
 }
 
 // findPublic begins a call without rights and finds the function. A private function gets the same error as a missing one.

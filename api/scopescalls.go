@@ -14,6 +14,7 @@ import (
 	"github.com/selvedge-db/selvedge/api/lease"
 	"github.com/selvedge-db/selvedge/api/locationroute"
 	"github.com/selvedge-db/selvedge/api/regional"
+	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/internal/scope/call"
 	"github.com/selvedge-db/selvedge/region"
 )
@@ -34,7 +35,7 @@ type ContinuationReceipt struct {
 	LacksFiles    bool          `json:",omitempty"` // see Call.LacksFiles
 }
 
-// Of describes a call for Resume.
+// Of describes a call for Scopes.ResumeCaller.
 func (k Continuations) Of(c *Call) Continuation {
 	s := k.service
 	return Continuation{Identity: c.Identity, Session: string(s.AppendSession(nil, c)), Consistency: c.consistency, Copies: c.copies,
@@ -72,14 +73,7 @@ func (k Continuations) Carrier(ctx context.Context, c *Call, scope string, to lo
 	return func(method string, body []byte) ([]byte, error) { return k.Send(ctx, c, scope, to, method, body) }
 }
 
-// Resume returns the call in the scope that has received it. It has no rights yet.
-func (k Continuations) Resume(ctx context.Context, in regional.Inbound, from *Continuation) (*Call, error) {
-	if err := call.CheckPolicy(k.service.Regions, &in, from.Caller(), call.Unless(from.ReplyVia == "", region.RowData)); err != nil {
-		return nil, err
-	}
-	return k.service.Scopes.ResumeCaller(ctx, in, from.Caller())
-}
-
+// resume returns the call in the scope that has received it. It has no rights yet.
 func (k Continuations) resume(ctx context.Context, in regional.Inbound, from *call.Caller) (*Call, error) {
 	s := k.service
 	c := &Call{Identity: from.Identity, Rights: new(policy.Rights), Tenant: in.Tenant, FabricName: in.Ref.FabricName(), Fabric: in.Fabric,
@@ -127,8 +121,8 @@ const (
 	loneCopyTimeout   = 5 * time.Millisecond
 )
 
-// AwaitSecondCopy waits until the commits of the call's scope would outlive this location, if the scope has another.
-func (k Continuations) AwaitSecondCopy(ctx context.Context, c *Call) (err error) {
+// AwaitSecondCopy waits until commits of the call's scope would outlive this location, if the scope has another.
+func (k Continuations) AwaitSecondCopy(ctx context.Context, c *Call, commits clock.Vector) (err error) {
 	s, timeout := k.service, loneCopyTimeout
 	_, members := c.Fabric.Membership()
 	if len(members.Remaining()) < 2 {
@@ -142,9 +136,9 @@ func (k Continuations) AwaitSecondCopy(ctx context.Context, c *Call) (err error)
 	}
 	limited, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	c.work.Wait(ctx, func() { err = s.awaitSecondCopy(limited, c.Tenant, c.FabricName, c.Fabric, c.Fabric.Seen()) })
+	c.work.Wait(ctx, func() { err = s.awaitSecondCopy(limited, c.Tenant, c.FabricName, c.Fabric, commits) })
 	if err != nil {
-		return Fail(RegionUnreachable, "the function has committed at %s, and its message waits until a second location of %s has the writes", s.Scopes.location, quote(c.FabricName)).
+		return Fail(RegionUnreachable, "the message of the function waits until a second location of %s has the commits of %s", quote(c.FabricName), s.Scopes.location).
 			WithHelp("Bring another location back, or evict it.")
 	}
 	return nil

@@ -81,6 +81,8 @@ type Invocation struct {
 	Subject string      // the person whom the message is about, so that their data can be erased on request; may be empty
 	// KeySubject is the person whom the key of the message names in a shard, even if it is bare. Subject can then be another one.
 	KeySubject string
+	Stamp      clock.Stamp // of the commit that has published the message
+	Local      bool        // the stream is not replicated, so no other location gets the message
 }
 
 // Env holds the dependencies of the runners of one fabric.

@@ -144,6 +144,34 @@ func TestExportSurvivesLostRepliesAndCompetingSenders(t *testing.T) {
 	})
 }
 
+// A sole member that is cut off goes on sending. If the parent then loses those commits, the rows are sent again.
+func TestExportKeepsRowsUntilTheParentHasASecondCopy(t *testing.T) {
+	t.Parallel()
+	withOutbox(t, func(o *outboxTest) {
+		drainAlone := func() {
+			s := o.sender()
+			s.Send = func(ctx context.Context, b *export.Batch) (export.Position, error) {
+				return export.Receive(ctx, o.parent, b, func(ctx context.Context, _ clock.Vector) error { <-ctx.Done(); return ctx.Err() })
+			}
+			o.run(s, 10*time.Second)
+		}
+		for i, owner := range []string{"p", "q", "p"} {
+			o.enqueue(owner, export.Content{}, `{}`, `{}`)
+			drainAlone()
+			o.wantRowCount(o.parent, "totals", int64(2*i+2))
+			o.wantRowCount(o.eu, reserved.Exports, int64(2*i+2))
+		}
+		o.parent = o.open(fabric.Scope{})
+		_, err := o.parent.CreateCollection(o.Context(), fabric.CollectionSpec{Name: "totals", Type: fabric.DocumentCollection}, nil)
+		o.must(err)
+		o.enqueue("p", export.Content{}, `{"_key":"not/valid"}`, `{}`)
+		drainAlone()
+		o.drain()
+		o.wantRowCount(o.parent, "totals", 7)
+		o.wantRowCount(o.eu, reserved.Exports, 0)
+	})
+}
+
 // Rows that the region's policy forbids wait in the outbox until it allows them. The waiting rows of a dropped pipeline, and a
 // row that the parent refuses, go to the pipeline's dead-letter stream, NAME-faults.
 func TestExportHoldsRowsAndReportsRefusals(t *testing.T) {

@@ -84,21 +84,18 @@ func journalKey(period int64, hash uint64) []byte {
 }
 
 // Save implements locationroute.Journal.
-func (j *keyJournal) Save(ctx context.Context, hash uint64, member string, ttl time.Duration) (saved bool, err error) {
+func (j *keyJournal) Save(ctx context.Context, hash uint64, member string, ttl time.Duration) error {
 	group := j.enqueue(hash, member, j.clock.WallMs()+ttl.Milliseconds())
 	if group == nil {
-		return false, errJournalBacklog
+		return errJournalBacklog
 	}
 	select {
 	case <-group.done:
-		if errors.Is(group.err, replicated.ErrDeposed) { // the repeat will reach a machine that does not know the key
-			return false, group.err
-		}
-		return group.err == nil, nil
+		return group.err
 	case <-j.stopped:
-		return false, kv.ErrClosed
+		return kv.ErrClosed
 	case <-ctx.Done(): // without a majority of machines a write can outlast the deadline
-		return false, ctx.Err()
+		return ctx.Err()
 	}
 }
 
@@ -160,7 +157,7 @@ func (j *keyJournal) flush() {
 	}
 	group.err = j.write(group.records)
 	if group.err != nil && !j.failing && !errors.Is(group.err, replicated.ErrDeposed) {
-		j.log.Warn("cannot store forwarded idempotency keys: after a restart their repeats may reach another member", "error", group.err)
+		j.log.Warn("cannot store forwarded idempotency keys: such requests to regions are refused", "error", group.err)
 	}
 	j.failing = group.err != nil
 	close(group.done)

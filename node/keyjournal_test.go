@@ -38,7 +38,7 @@ func TestKeyJournalRecallsLiveRecordsOfEarlierProcesses(t *testing.T) {
 		if step.save == "" {
 			continue
 		}
-		if saved, err := j.Save(t.Context(), 1, step.save, 15*time.Minute); !saved {
+		if err := j.Save(t.Context(), 1, step.save, 15*time.Minute); err != nil {
 			t.Fatal(err)
 		}
 		if got, _, err := j.Recall(1); got != "" || err != nil {
@@ -88,7 +88,7 @@ func TestKeyJournalFormatAndDeletionWhileIdle(t *testing.T) {
 			}
 		}
 		j.process = 7
-		_, _ = j.Save(t.Context(), 1, "fra", time.Millisecond)
+		_ = j.Save(t.Context(), 1, "fra", time.Millisecond)
 		expect(process + "\x00\x00\x00\xdc\x6a\xcf\xac\x01fra")
 		j.Forget(1)
 		expect(process + "\x00\x00\x00\x00\x00\x00\x00\x00")
@@ -106,18 +106,18 @@ func TestKeyJournalOnAFaultyStore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		db := faultyJournalStore{memory.New(memory.Options{}), make(chan error, 1)}
 		j, stop := startKeyJournal(t, db, env.Real())
-		for fault, want := range map[error]error{kv.ErrFull: nil, replicated.ErrDeposed: replicated.ErrDeposed} {
+		for _, fault := range []error{kv.ErrFull, replicated.ErrDeposed} {
 			db.results <- fault
-			if saved, err := j.Save(t.Context(), 1, "fra", time.Minute); saved || !errors.Is(err, want) {
-				t.Errorf("%v: got %t, %v", fault, saved, err)
+			if err := j.Save(t.Context(), 1, "fra", time.Minute); !errors.Is(err, fault) {
+				t.Errorf("%v: got %v", fault, err)
 			}
 		}
 		abandoned, cancel := context.WithCancel(t.Context())
 		cancel()
-		_, err := j.Save(abandoned, 1, "fra", time.Minute)
+		err := j.Save(abandoned, 1, "fra", time.Minute)
 		synctest.Wait() // the store has stalled
 		for hash := uint64(0); hash <= journalBacklog && errors.Is(err, context.Canceled); hash++ {
-			_, err = j.Save(abandoned, hash, "lon", time.Minute)
+			err = j.Save(abandoned, hash, "lon", time.Minute)
 		}
 		if !errors.Is(err, errJournalBacklog) {
 			t.Errorf("beyond the backlog: %v", err)

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/api"
-	"github.com/selvedge-db/selvedge/api/functions"
 	"github.com/selvedge-db/selvedge/api/locationroute"
 	"github.com/selvedge-db/selvedge/api/machineroute"
 	"github.com/selvedge-db/selvedge/api/regional"
@@ -258,7 +257,7 @@ func (c regionCall) handle(ctx context.Context) ([]byte, error) {
 		in.Fabric = parent
 		return handler.(regional.Handler)(ctx, in)
 	}
-	if d.declared(c.Method).To&call.Machine != 0 || c.Method == functions.FindResultMethod { // the region only names the set or machine, and may still be joining
+	if d.declared(c.Method).To&call.Machine != 0 { // the region only names the set or machine, and may still be joining
 		return handler.(regional.Handler)(ctx, in)
 	}
 	r, err := d.find(c.ref())

@@ -57,6 +57,7 @@ type Config struct {
 const (
 	definitionWorkload = "definitions"
 	subjectWorkload    = "subjects"
+	effectWorkload     = "effects"
 	referenceWorkload  = "references"
 	uniqueWorkload     = "unique" // includes that of subjects
 )

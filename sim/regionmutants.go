@@ -32,7 +32,7 @@ import (
 func RegionMutants() []Mutant {
 	moves := []check.Property{check.Relocation, check.Session, check.Erasure, check.Convergence}
 	erasure, session := []check.Property{check.Erasure}, []check.Property{check.Session}
-	invariants := []check.Property{check.Invariants}
+	invariants, once := []check.Property{check.Invariants}, []check.Property{check.Delivery}
 	return []Mutant{
 		{"export-before-stable", "a move reads the documents before its fence is stable", moves},
 		{"no-report-rule", "a report counts before its author's log is applied", moves},
@@ -69,6 +69,10 @@ func RegionMutants() []Mutant {
 		{"reference-no-cancel", "a parent is confirmed to a writer while its removal goes on", invariants},
 		{"reference-early-look", "children are looked for before all members have the fence", invariants},
 		{"reference-early-mark", "a removal goes on before all members have its mark", invariants},
+		// A message has one effect in another scope; see package effect.
+		{"effect-unstored-target", "an effect is committed while only one location knows its target", once},
+		{"effect-without-id", "the target does not store the id with the write", once},
+		{"effect-early-release", "a message is acknowledged before its write has a second copy", once},
 	}
 }
 

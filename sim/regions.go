@@ -32,6 +32,7 @@ type planet struct {
 	people           *population             // the workload that moves and erases the data of persons (subjects)
 	uniques          *uniqueDriver           // the workload of unique keys across scopes; nil if the run has none
 	references       *referenceDriver        // likewise for references
+	effects          *effectDriver           // likewise for writes that happen once in another scope
 	members          map[*site]*regionMember // each region replica's background work for those moves and erasures
 }
 
@@ -57,6 +58,9 @@ func runRegions(cfg Config) (Result, error) {
 	if cfg.only == referenceWorkload || cfg.only == "" && !p.hasFault("evict") {
 		p.references = &referenceDriver{p: p}
 	}
+	if cfg.only == "" || cfg.only == effectWorkload {
+		p.effects = &effectDriver{p: p}
+	}
 	// The regions overlap, and every location is outside one of them.
 	err := cmp.Or(p.addScope("", 0, 1, 2, 3, 4), p.addScope("eu", 0, 1, 2), p.addScope("us", 3, 4, 2), p.addScope("ap", 0, 4))
 	if err == nil && (p.uniques != nil || p.references != nil) {
@@ -71,12 +75,15 @@ func runRegions(cfg Config) (Result, error) {
 	if p.references != nil {
 		p.references.plan()
 	}
+	if p.effects != nil {
+		p.effects.plan()
+	}
 	p.planFaults()
 	if cfg.only == "" || cfg.only == definitionWorkload {
 		p.definitions.plan()
 		p.creations.plan()
 	}
-	if cfg.only != definitionWorkload && cfg.only != referenceWorkload {
+	if cfg.only == "" || cfg.only == subjectWorkload || cfg.only == uniqueWorkload {
 		p.people.plan()
 	}
 	p.until(cfg.Duration.Microseconds(), p.parent.stop)
@@ -144,6 +151,9 @@ func (p *planet) initialSchema(w *world, defaultWriter clock.Origin) (changes []
 		records := fabric.PartitionsSpec(defaultWriter) // borrows the spec of another system collection with single-writer documents
 		records.Name = reserved.Subjects
 		specs = []fabric.CollectionSpec{records, {Name: reserved.Confirmations, Type: fabric.DocumentCollection, System: true}}
+	}
+	if p.effects != nil {
+		specs = append(specs, fabric.CollectionSpec{Name: effectRecords, Type: fabric.DocumentCollection, System: true})
 	}
 	for _, spec := range specs {
 		changes = append(changes, fabric.CreateCollection(spec, nil))
@@ -244,6 +254,9 @@ func (p *planet) finish() {
 	p.people.checkFinal()
 	p.definitions.checkFinal()
 	p.creations.checkFinal()
+	if p.effects != nil {
+		p.effects.checkFinal()
+	}
 	for _, w := range p.scopes {
 		w.checkLeft() // checks the commits of locations that left or were evicted
 		for _, s := range w.live() {
@@ -268,6 +281,11 @@ func (p *planet) pendingWork() string {
 			if why := cmp.Or(p.definitions.pendingWork(s), p.members[s].pendingWork()); why != "" {
 				return fmt.Sprintf("%s at %s: %s", w.scope.region, s.name, why)
 			}
+		}
+	}
+	if p.effects != nil {
+		if why := p.effects.pendingWork(); why != "" {
+			return why
 		}
 	}
 	if why := p.people.pendingWork(); why != "" || p.uniques == nil {

@@ -43,7 +43,27 @@ func regionProfile(mutant string) Config {
 	if strings.HasPrefix(mutant, "reference-") {
 		cfg.only, cfg.Faults = referenceWorkload, "cut,slow"
 	}
+	if strings.HasPrefix(mutant, "effect-") {
+		cfg.only, cfg.Duration, cfg.Faults = effectWorkload, 15*time.Second, "evict"
+	}
 	return cfg
+}
+
+func TestEffectsHappenOnce(t *testing.T) {
+	long(t)
+	t.Parallel()
+	var total Counters
+	for seed := range uint64(testsize.Of(6, 100)) {
+		r, err := Run(Config{Regions: true, Seed: seed + 1, Duration: 20 * time.Second, only: effectWorkload})
+		if err != nil || r.Count > 0 {
+			t.Fatalf("seed %d: %v %v", r.Seed, r.Violations, err)
+		}
+		total.add(r.Counters)
+	}
+	t.Log(total.Effects, "effects,", total.EffectsTakenOver, "taken over,", total.DiscardedEffects, "discarded")
+	if total.Effects == 0 || total.EffectsTakenOver == 0 || total.DiscardedEffects == 0 {
+		t.Error("the faults have not hit the effects")
+	}
 }
 
 func TestReferencesHoldAcrossScopes(t *testing.T) {

@@ -146,6 +146,10 @@ type Regional struct {
 	SpanningReads   uint64 `json:"spanningReads" sim:"rare"`   // checks of a unique key that was active across scopes
 	CheckedChildren uint64 `json:"checkedChildren" sim:"rare"` // rows whose parents were looked up at the end
 	TakenValues     uint64 `json:"takenValues" sim:"rare"`     // writes that were refused for a row of another scope
+
+	Effects          uint64 `json:"effects" sim:"regions"`       // messages that have written a row in a region
+	EffectsTakenOver uint64 `json:"effectsTakenOver" sim:"rare"` // from an evicted location
+	DiscardedEffects uint64 `json:"discardedEffects" sim:"rare"` // writes that a location brought back from its eviction
 }
 
 // Sets is what happened in a run with replica sets.

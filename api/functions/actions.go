@@ -55,7 +55,7 @@ func (f Verbs) attemptAction(ctx context.Context, c *api.Call, j *job) (out outc
 	if out.Superseded, err = h.isSuperseded(); out.Superseded || err != nil {
 		return out, err
 	}
-	out.Result, err = h.runAction(j)
+	out.Result, err = h.runActionOnce(j)
 	switch a := h.scopes; {
 	case a.restart != nil:
 		return outcome{Restart: a.restart}, nil
@@ -69,7 +69,8 @@ func (f Verbs) attemptAction(ctx context.Context, c *api.Call, j *job) (out outc
 	return out, err
 }
 
-func (h *functionHost) runAction(j *job) (result []byte, err error) {
+// runAction ignores the marker of the job's message if again is set.
+func (h *functionHost) runAction(j *job, again bool) (result []byte, err error) {
 	// In a region (a child fabric), create the collections and streams that the deployment made in the parent.
 	if err := trigger.Provision(h.ctx, h.service.Compute.Clock, h.call.Fabric, h.function); err != nil {
 		return nil, api.AsError(err)
@@ -86,13 +87,16 @@ func (h *functionHost) runAction(j *job) (result []byte, err error) {
 	if result, err := j.idempotentIn(c).storedResult(h.ctx, s, c); err != nil || result != nil {
 		return result, err
 	}
-	if handled, err := isHandled(h.ctx, c, j); handled || err != nil {
+	if handled, err := isHandled(h.ctx, c, j); handled && !again || err != nil {
 		return nil, err
 	}
 	beganMs := s.Now()
 	r, err := Of(s).invoke(h.action.Context(), c, fn, j.Event, h)
 	if h.scopes.restart != nil {
 		return nil, nil
+	}
+	if err == nil && (again || len(h.scopes.uncopied) > 0) { // before the marker, which alone would let the message go
+		err = h.storeUncopied(j)
 	}
 	end := &report{Result: r, Sources: h.scopes.sources, BeganMs: beganMs}
 	if err != nil {
@@ -162,6 +166,9 @@ func (f Verbs) storeActionResult(ctx context.Context, c *api.Call, j *job, end *
 	}
 	_, err := f.service.RunTx(ctx, c, stream.Acks{}, func() error {
 		if marks { // a failure in another region, or the wait for a second copy, must not repeat this run
+			if handled, err := isHandled(ctx, c, j); handled || err != nil { // by a run whose writes were lost
+				return err
+			}
 			return f.markHandled(c, j)
 		}
 		if stored, err := idempotent.storedResult(ctx, f.service, c); err != nil || stored != nil { // a repeat at another location has finished first

@@ -32,6 +32,9 @@ type actionScopes struct {
 	scanned     bool     // see Routing.Scanned
 	foreignRows bool     // a transaction has read a region other than its own
 	rowQuery    string   // see checkSplit
+
+	transactions int
+	uncopied     []uncopiedWrite
 }
 
 // txResult describes how a transaction of an action has ended in one scope.
@@ -41,6 +44,7 @@ type txResult struct {
 	Read               []string `json:",omitempty"` // see router.regionsRead
 	Sources            []string `json:",omitempty"` // see router.sources
 	Scanned            bool     `json:",omitempty"` // see Routing.Scanned
+	Uncopied           string   `json:",omitempty"` // for a message: the commit as a version vector, if it has no second copy yet
 }
 
 // withRegions returns the sorted union of some names.
@@ -54,6 +58,7 @@ func (h *functionHost) actionTransaction(do func(action.Tx) error) (revise func(
 	if a.job.Routing == nil {
 		return h.transactHere(nil, new(txResult), do)
 	}
+	a.transactions++
 	routing := *a.job.Routing
 	routing.MaySplit, routing.MayRunOnce = routing.MaySplit && !a.hasEffects, routing.MayRunOnce && !a.hasEffects
 	for scope := here; ; {
@@ -66,6 +71,9 @@ func (h *functionHost) actionTransaction(do func(action.Tx) error) (revise func(
 		}
 		if hasResidency(scope) && !slices.Contains(a.regions, scope) {
 			a.regions = append(a.regions, scope)
+		}
+		if result.Uncopied != "" {
+			a.uncopied = append(a.uncopied, uncopiedWrite{scope, result.Uncopied})
 		}
 		a.foreignRows = a.foreignRows || result.ForeignRows
 		// The variables of an action outlive an attempt that is rolled back.
@@ -149,10 +157,8 @@ func (t *remoteTx) send(ctx context.Context, method string, arguments []byte) er
 		ctx, cancel = call.WithCancelGrace(ctx)
 		defer cancel()
 	}
-	if h.scopes.job.Marker == "" { // a client has called the action
-		r.order = locationroute.Destination{Publishes: method == "publish", Commits: method == quickjs.AskCommit && t.hasMessages}
-		t.hasMessages = t.hasMessages || r.order.Publishes
-	}
+	r.order = locationroute.Destination{Publishes: method == "publish", Commits: method == quickjs.AskCommit && t.hasMessages}
+	t.hasMessages = t.hasMessages || r.order.Publishes
 	answer, err := Of(h.service).send(ctx, h.call, t.scope, t.location, r)
 	if err == nil {
 		t.location, t.last = answer.Location, answer.Step
@@ -235,11 +241,7 @@ func (t *servedTx) Close() error {
 	return nil
 }
 
-func (f Verbs) beginServedTx(ctx context.Context, in regional.Inbound, r *request) (string, error) {
-	c, err := f.resume(ctx, in, r)
-	if err != nil {
-		return "", err
-	}
+func (f Verbs) beginServedTx(ctx context.Context, c *api.Call, in call.Inbound, r *request) (string, error) {
 	leave, err := api.ContinuationsOf(f.service).AwaitHandover(ctx, c)
 	if err != nil {
 		return "", err
@@ -259,10 +261,10 @@ func (f Verbs) beginServedTx(ctx context.Context, in regional.Inbound, r *reques
 	return id, err
 }
 
-func (f Verbs) serveStep(ctx context.Context, in regional.Inbound, r *request) (answer response, err error) {
+func (f Verbs) serveStep(ctx context.Context, c *api.Call, in call.Inbound, r *request) (answer response, err error) {
 	continuations, id := api.ContinuationsOf(f.service), r.Step.Transaction
 	if id == "" {
-		if id, err = f.beginServedTx(ctx, in, r); err != nil {
+		if id, err = f.beginServedTx(ctx, c, in, r); err != nil {
 			return answer, err
 		}
 	}
@@ -279,7 +281,7 @@ func (f Verbs) serveStep(ctx context.Context, in regional.Inbound, r *request) (
 				return false, nil
 			}
 			if err == nil && t.forMessage && t.result.Wrote {
-				_ = continuations.AwaitSecondCopy(ctx, t.call) // an error would repeat the action for as long as the outage lasts
+				answer.Step.End.Uncopied = f.uncopiedCommits(ctx, t.call)
 			}
 			return true, err
 		})

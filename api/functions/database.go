@@ -67,7 +67,7 @@ func (d *database) Transact(ctx context.Context, options compute.TxOptions, do f
 func (d *database) CallAction(ctx context.Context, options compute.TxOptions, call compute.Invocation) error {
 	defer d.service.Compute.RunningActions.Add(d.tenant, d.name, options.As)() // it has the message while it waits for admission
 	return d.Admit(ctx, options, func(ctx context.Context, c *api.Call, acks stream.Acks) error {
-		return (&delivery{Of(d.service), c, jobOfMessage(c, options.As, call), acks}).run(ctx)
+		return (&delivery{Of(d.service), c, jobOfMessage(c, options.As, call), acks, call.Stamp}).run(ctx)
 	})
 }
 

@@ -3,36 +3,36 @@ package functions
 import (
 	"context"
 	"errors"
-	"slices"
 	"strconv"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/locationroute"
+	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/compute"
 	"github.com/selvedge-db/selvedge/compute/action"
 	"github.com/selvedge-db/selvedge/compute/function"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/scope/effect"
 	"github.com/selvedge-db/selvedge/stream"
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// delivery handles one message whose function may commit in another scope than its acknowledgement. It takes effect once:
-//
-//  1. The message's scope stores a pointer to a scope and one of its members.
-//  2. That member commits the effects with a marker, unless it has the marker. If it names another scope instead, step 1 follows.
-//  3. The message is acknowledged when a second member has them.
-//
-// After a crash or a lost reply, the next delivery continues with step 2.
+// delivery handles one message whose function may commit in another scope than its acknowledgement. It is the source of an effect:
+// it stores the target as a pointer, has that member commit with a marker, and acknowledges the message.
 type delivery struct {
 	Verbs
-	call *api.Call
-	job  *job
-	acks stream.Acks
+	call  *api.Call
+	job   *job
+	acks  stream.Acks
+	cause clock.Stamp // of the message
 }
 
 // jobOfMessage describes the call for a message in the scope of c.
 func jobOfMessage(c *api.Call, fn *Deployment, call compute.Invocation) *job {
+	_, members := c.Fabric.Membership()
 	return &job{Function: fn, Event: call.Event, Trigger: value.AppendJSON(nil, call.Trigger), Subject: call.Subject, KeySubject: call.KeySubject, Depth: call.Depth,
-		Origin: c.FabricName, ID: call.Message, MayRead: true, Routing: routingOfMessage(c, fn, call), Marker: markerOf(c, fn, call)}
+		Origin: c.FabricName, ID: call.Message, MayRead: true, Routing: routingOfMessage(c, fn, call), Marker: markerOf(c, fn, call),
+		Shared: !call.Local && len(members.Counted()) > 1}
 }
 
 func markerOf(c *api.Call, fn *Deployment, call compute.Invocation) string {
@@ -75,7 +75,7 @@ func (d *delivery) run(ctx context.Context) error {
 		return err
 	}
 	if !found || j.Routing == nil {
-		at = pointer{Scope: here, Split: j.Routing != nil && runsInEachRegion(j.Function, value.Lazy(j.Trigger))}
+		at = effect.Target{Scope: here, Split: j.Routing != nil && runsInEachRegion(j.Function, value.Lazy(j.Trigger))}
 	} else {
 		j.Routing.Moves++
 	}
@@ -83,15 +83,15 @@ func (d *delivery) run(ctx context.Context) error {
 }
 
 // runFrom follows the job from a scope until it has taken effect. found says that an earlier delivery has stored at.
-func (d *delivery) runFrom(ctx context.Context, at pointer, found bool) (err error) {
+func (d *delivery) runFrom(ctx context.Context, at effect.Target, found bool) (err error) {
 	c, j, here := d.call, d.job, d.call.Fabric.Scope.Region
-	for !at.Split {
+	for followsFromID := false; !at.Split; {
 		var out outcome
 		if at.Scope == here {
 			local := *j
 			local.acks = d.acks
 			out, err = d.attempt(ctx, c, &local)
-		} else if out, err = d.sendTo(ctx, j, at); hasCode(err, api.RegionNotFound) && found { // it was dropped since
+		} else if out, err = d.sendTo(ctx, j, at, followsFromID); hasCode(err, api.RegionNotFound) && found { // it was dropped since
 			out, err = outcome{Restart: &restart{Scope: here}}, nil
 		}
 		switch found = false; {
@@ -99,21 +99,22 @@ func (d *delivery) runFrom(ctx context.Context, at pointer, found bool) (err err
 			return err
 		case out.Superseded:
 			return supersededError(j.Function)
-		case out.Restart == nil && at.Scope == here && !j.Function.Action:
+		case out.Restart == nil && (at.Scope != here || !j.Function.Action):
 			return nil
 		case out.Restart == nil:
 			return d.acknowledge(ctx)
 		}
+		followsFromID = out.followsFromID && j.Routing.Moves == 0
 		if err := d.move(c, j.Routing); err != nil {
 			return err
 		}
 		if out.Restart.Split {
 			d.service.Compute.Log(c.Tenant, c.FabricName).Warn(j.Function, d.service.Now(), splitWarning(j.Function.Name))
 		}
-		at = pointer{Scope: out.Restart.Scope, Split: out.Restart.Split}
+		at = effect.Target{Scope: out.Restart.Scope, Split: out.Restart.Split}
 	}
 	if err := d.runInEachRegion(ctx); errors.Is(err, errNotPlaced) {
-		return d.runFrom(ctx, pointer{Scope: here}, false)
+		return d.runFrom(ctx, effect.Target{Scope: here}, false)
 	} else if err != nil {
 		return err
 	}
@@ -134,7 +135,7 @@ func (d *delivery) runInEachRegion(ctx context.Context) (failure error) {
 	if declared && len(resolver.Regions) == 0 {
 		return errNotPlaced
 	}
-	if err := d.point(ctx, d.job, pointer{Split: true}); err != nil {
+	if err := d.point(ctx, d.job, effect.Target{Split: true}); err != nil {
 		return err
 	}
 	for i, info := range resolver.Regions {
@@ -143,7 +144,7 @@ func (d *delivery) runInEachRegion(ctx context.Context) (failure error) {
 		at, _, err := readPointer(ctx, d.call.Fabric, function.Replies, part.Marker)
 		if at.Scope = info.Name; err == nil {
 			var out outcome
-			if out, err = d.sendTo(ctx, &part, at); out.Restart != nil && out.Restart.Plain {
+			if out, err = d.sendTo(ctx, &part, at, runsInEachRegion(part.Function, value.Lazy(part.Trigger))); out.Restart != nil && out.Restart.Plain {
 				return errNotPlaced
 			}
 		}
@@ -156,38 +157,62 @@ func (d *delivery) runInEachRegion(ctx context.Context) (failure error) {
 	return failure
 }
 
-// sendTo runs a job at the member that at names. If that is none, it chooses one and stores the pointer.
-func (d *delivery) sendTo(ctx context.Context, j *job, at pointer) (outcome, error) {
+// sendTo runs a job in another scope. It acknowledges the message, unless the job names a further scope or is one of several.
+func (d *delivery) sendTo(ctx context.Context, j *job, at effect.Target, followsFromID bool) (outcome, error) {
 	sent := *j
 	sent.Subject, sent.KeySubject = "", "" // they belong to the origin
-	r, through := &request{Kind: kindRun, Job: &sent}, at.Scope
+	run, through := &request{Kind: kindRun, Job: &sent, order: locationroute.Destination{MayPublish: true}}, at.Scope
 	if at.Scope == "" { // only a region of the same location can call a parent
-		r.Kind, through = kindRunInParent, d.call.Fabric.Scope.Region
+		run, through = &request{Kind: kindRunInParent, Job: &sent}, d.call.Fabric.Scope.Region
 	}
 	info, err := d.service.Scopes.Find(d.call, through)
 	if err != nil {
 		return outcome{}, err
 	}
-	if !slices.Contains(info.Locations, at.Location) {
-		answer, err := d.send(ctx, d.call, through, "", &request{Kind: kindLocate})
-		if at.Location = answer.Location; err == nil {
-			err = d.point(ctx, j, at)
+	// An action may run twice anyway, so its target needs no second copy.
+	m := effect.Begin(effect.Effect{Target: at, Members: info.Locations, Location: d.service.Local().Name, Shared: j.Shared && !j.Function.Action,
+		FromParent: d.call.Fabric.Scope.Region == "", FollowsFromID: followsFromID})
+	var answer response
+	err = m.Run(func(step effect.Step) (r effect.Reply, err error) {
+		switch step {
+		case effect.Choose:
+			answer, err = d.send(ctx, d.call, through, "", &request{Kind: kindLocate, Former: at.Member})
+			r.Member = answer.Location
+		case effect.Store:
+			err = d.point(ctx, j, m.Target)
+		case effect.AwaitCause:
+			err = d.awaitMessageCopy(ctx)
+		case effect.AwaitStored:
+			err = api.ContinuationsOf(d.service).AwaitSecondCopy(ctx, d.call, d.call.Fabric.Seen())
+		case effect.Commit: // the member answers with an error while the write lacks a second copy
+			if answer, err = d.send(ctx, d.call, through, m.Target.Member, run); answer.Outcome.Superseded {
+				err = supersededError(j.Function)
+			}
+			if r.Fate = effect.Copied; answer.Outcome.Restart != nil {
+				r.Fate = effect.Elsewhere
+			}
+		case effect.Release:
+			if j == d.job {
+				err = d.acknowledge(ctx)
+			}
 		}
-		if err != nil {
-			return outcome{}, err
-		}
-	}
-	answer, err := d.send(ctx, d.call, through, at.Location, r)
-	if answer.Outcome.Superseded {
-		return outcome{}, supersededError(j.Function)
-	}
+		return r, err
+	})
 	return answer.Outcome, err
+}
+
+// awaitMessageCopy waits for a second copy of a message that was published here. If an eviction discarded it, it would return with another id.
+func (d *delivery) awaitMessageCopy(ctx context.Context) error {
+	if self, _ := d.call.Fabric.Membership(); d.cause.Origin != self {
+		return nil
+	}
+	return api.ContinuationsOf(d.service).AwaitSecondCopy(ctx, d.call, clock.VectorOf(clock.Row{Origin: d.cause.Origin, Time: d.cause.Time}))
 }
 
 var errStillLeased = errors.New("the message is still leased")
 
 // point stores a pointer, and then checks that the message is still this location's. A later owner therefore sees the pointer.
-func (d *delivery) point(ctx context.Context, j *job, at pointer) error {
+func (d *delivery) point(ctx context.Context, j *job, at effect.Target) error {
 	if err := d.writePointer(ctx, d.call, function.Replies, j.Marker, at, markerRetentionMs); err != nil {
 		return err
 	}

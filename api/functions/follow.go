@@ -18,6 +18,8 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/scope/call"
+	"github.com/selvedge-db/selvedge/internal/scope/effect"
 	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/region"
 )
@@ -87,7 +89,7 @@ func (f Verbs) sendForClient(ctx context.Context, c *api.Call, scope string, r *
 		return outcome{}, err
 	}
 	if id := r.Job.Key.ID; id != "" && (f.service.Sets.Several() || f.localCopy(ctx, c, scope) == nil) {
-		if err := f.writePointer(ctx, c, reserved.LocalReplies, id, pointer{Scope: scope}, pointerRetentionMs); err != nil {
+		if err := f.writePointer(ctx, c, reserved.LocalReplies, id, effect.Target{Scope: scope}, pointerRetentionMs); err != nil {
 			return outcome{}, err
 		}
 	}
@@ -185,8 +187,22 @@ func (f Verbs) findResult(ctx context.Context, c *api.Call, regions []string, id
 	return "", nil
 }
 
-// FindResultMethod runs findResult in another replica set. The body is a line of regions and the key.
+// FindResultMethod runs findResult in another replica set.
 const FindResultMethod = "function-result.1"
+
+// resultSearch travels as a line of regions and the key.
+type resultSearch struct {
+	Regions []string
+	Key     string
+}
+
+var findResultCall = call.Call[resultSearch, string]{Method: FindResultMethod, From: call.ThisLocation, To: call.Machine, Shows: region.NoData, Reply: call.Text(),
+	Request: call.Codec[resultSearch]{
+		Encode: func(s resultSearch) ([]byte, error) { return []byte(strings.Join(s.Regions, " ") + "\n" + s.Key), nil },
+		Decode: func(body []byte) (resultSearch, error) {
+			regions, key, _ := strings.Cut(string(body), "\n")
+			return resultSearch{strings.Fields(regions), key}, nil
+		}}}
 
 // findResultInSets asks each set once.
 func (f Verbs) findResultInSets(ctx context.Context, c *api.Call, bySet map[string][]string, id string, timeout time.Duration) (string, error) {
@@ -198,11 +214,11 @@ func (f Verbs) findResultInSets(ctx context.Context, c *api.Call, bySet map[stri
 	c.Work().Wait(ctx, func() {
 		found, errs = regionfeed.Each(slices.Collect(maps.Keys(bySet)), func(set string) (string, error) {
 			ref := regional.Ref{Tenant: c.Tenant, Fabric: c.FabricName, Region: bySet[set][0]}
-			name, err := f.service.Regions.CallAt(limited, location, ref, FindResultMethod, []byte(strings.Join(bySet[set], " ")+"\n"+id))
+			name, err := findResultCall.SendAt(limited, f.service.Regions, location, ref, resultSearch{bySet[set], id})
 			if err != nil {
 				return "", notSearchedError(set, ref.Region)
 			}
-			return string(name), nil
+			return name, nil
 		})
 	})
 	if name := cmp.Or(found...); name != "" {
@@ -211,13 +227,8 @@ func (f Verbs) findResultInSets(ctx context.Context, c *api.Call, bySet map[stri
 	return "", cmp.Or(errs...)
 }
 
-func (f Verbs) serveFindResult(ctx context.Context, in regional.Inbound) ([]byte, error) {
-	if in.From != f.service.Local().Name {
-		return nil, nil
-	}
-	regions, id, _ := strings.Cut(string(in.Body), "\n")
-	name, err := f.findResult(ctx, &api.Call{Tenant: in.Tenant, FabricName: in.Ref.Fabric}, strings.Fields(regions), id)
-	return []byte(name), err
+func (f Verbs) serveFindResult(ctx context.Context, in call.Inbound, s resultSearch) (string, error) {
+	return f.findResult(ctx, &api.Call{Tenant: in.Tenant, FabricName: in.Ref.Fabric}, s.Regions, s.Key)
 }
 
 // openTimeout limits how long a region that is still being copied, or whose set is down, delays calls that may not concern it.

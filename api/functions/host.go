@@ -76,6 +76,7 @@ func (h *functionHost) Ask(method string, arguments []byte) []byte {
 	if err := h.router.stopped(); err != nil {
 		return failureOf(err)
 	}
+	defer h.router.noteAnswer(method)
 	list, err := value.Parse(arguments, value.Limits{Bytes: len(arguments)})
 	if err == nil {
 		var answer []byte

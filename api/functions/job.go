@@ -34,6 +34,7 @@ type job struct {
 	Public  bool           // see idempotentCall
 	MayRead bool           // the caller may read the function, and so its errors
 	Marker  string         `json:",omitempty"` // for a message: the key of the document which says that it is handled
+	Shared  bool           `json:",omitempty"` // another location gets the message if that of the origin is evicted
 	Trial   *function.Code `json:",omitempty"` // for a dry run
 
 	reply         action.Reply // for an attempt in the origin
@@ -49,6 +50,8 @@ type outcome struct {
 	Trial   *Trial          `json:",omitempty"`
 	// Superseded says that the application has switched to another version of the function, and that nothing was written.
 	Superseded bool `json:",omitempty"`
+
+	followsFromID bool // each attempt in this scope ends with this Restart
 }
 
 // newJob describes the call of a client.
@@ -151,7 +154,7 @@ func (f Verbs) attemptFunction(ctx context.Context, c *api.Call, j *job) (outcom
 		return nil
 	})
 	if next := routed.next(); next != nil {
-		return outcome{Restart: next}, nil
+		return outcome{Restart: next, followsFromID: r.Repeatable && !routed.informed}, nil
 	}
 	if errors.Is(err, errSuperseded) {
 		return outcome{Superseded: true}, nil

@@ -1,7 +1,6 @@
 package functions
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -9,21 +8,30 @@ import (
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/locationroute"
-	"github.com/selvedge-db/selvedge/api/regional"
+	"github.com/selvedge-db/selvedge/compute/scope"
 	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/scope/call"
+	"github.com/selvedge-db/selvedge/internal/scope/effect"
+	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// scopeMethod is the call of regional.Directory that carries a request. Its name has the version of the format.
-const scopeMethod = "function.1"
+// scopeCall carries a function to another scope.
+var scopeCall = call.Call[request, response]{Method: "function.1", From: call.AnyLocation, To: call.Region | call.Parent, Shows: region.RowData,
+	ShowsFor: func(r *request) region.Data { return call.Unless(!r.returnsRows(), region.RowData) },
+	As:       func(r *request) (*call.Caller, error) { return r.From.Caller(), nil },
+	Valid:    (*request).isComplete,
+	Request:  call.VerbatimJSON[request](), Reply: call.VerbatimJSON[response]()}
 
 // The kinds of requests.
 const (
-	kindLocate      = "locate" // asks for the name of the member
-	kindRun         = "run"    // one attempt of a job
-	kindRunInParent = "parent" // the same in the parent of the region that gets it
-	kindStep        = "step"   // one host call in a transaction of an action
-	kindReport      = "report" // logs an action, and stores its result
+	kindLocate      = "locate"  // asks for the name of the member
+	kindRun         = "run"     // one attempt of a job
+	kindRunInParent = "parent"  // the same in the parent of the region that gets it
+	kindStep        = "step"    // one host call in a transaction of an action
+	kindReport      = "report"  // logs an action, and stores its result
+	kindConfirm     = "confirm" // asks for the effect.Fate of an action's writes
 )
 
 // request is what a function sends to another scope.
@@ -33,6 +41,8 @@ type request struct {
 	Job    *job              `json:",omitempty"`
 	Step   *step             `json:",omitempty"`
 	Report *report           `json:",omitempty"`
+	Former string            `json:",omitempty"` // for kindLocate: the member that the pointer has named so far
+	Commit string            `json:",omitempty"` // for kindConfirm: a version vector
 
 	order locationroute.Destination // only its fields about the order of messages are set
 }
@@ -41,8 +51,9 @@ type response struct {
 	Location string
 	Receipt  api.ContinuationReceipt
 	Outcome  outcome
-	Step     stepResult `json:",omitzero"`
-	Failure  *failure   `json:",omitempty"`
+	Step     stepResult  `json:",omitzero"`
+	Failure  *failure    `json:",omitempty"`
+	Fate     effect.Fate `json:",omitempty"`
 }
 
 // failure is an error of the function's code. Unlike other errors it travels with a receipt, so that its time counts against the
@@ -70,25 +81,26 @@ func (f *failure) err() error {
 func (f Verbs) ServeScopes() {
 	handleFileReads(f.service)
 	f.service.Regions.Handle(migrateMethod, f.serveMigration)
-	f.service.Regions.Handle(FindResultMethod, f.serveFindResult)
-	f.service.Regions.Handle(scopeMethod, func(ctx context.Context, in regional.Inbound) ([]byte, error) {
-		var r request
-		if json.Unmarshal(in.Body, &r) != nil || !r.isComplete() {
-			return nil, api.Fail(api.BadParameter, "the forwarded call of a function is malformed")
+	findResultCall.Handle(f.service.Regions, f.serveFindResult)
+	call.HandleAs(scopeCall, f.service.Regions, f.service.Scopes.ResumeCaller, func(ctx context.Context, c *api.Call, in call.Inbound, r request) (response, error) {
+		if in.Region == "" && !in.Local {
+			return response{}, api.Fail(api.Forbidden, "only a region at this location may continue a function in its parent")
 		}
-		answer, err := f.serve(ctx, in, &r)
-		if errors.Is(err, locationroute.ErrNotMember) {
-			return nil, locationroute.ErrNotMember
+		answer, err := f.serve(ctx, c, in, &r)
+		if errors.Is(err, call.ErrNotMember) {
+			return answer, call.ErrNotMember
 		}
 		if hasCode(err, api.FunctionFailed) || hasCode(err, errcode.FunctionError) {
 			answer.Failure, err = newFailure(api.AsError(err))
 		}
-		if err != nil {
-			return nil, api.AsError(err)
-		}
 		answer.Location = f.service.Local().Name
-		return encodeMessage(&answer)
+		return answer, errcode.OrNil(err)
 	})
+}
+
+// returnsRows is false for the job of a message, whose result nobody reads.
+func (r *request) returnsRows() bool {
+	return r.Kind == kindStep || r.From != nil && r.From.ReplyVia != ""
 }
 
 func (r *request) isComplete() bool {
@@ -100,16 +112,10 @@ func (r *request) isComplete() bool {
 		return r.Step != nil && (hasJob || r.Step.Transaction != "")
 	case kindReport:
 		return hasJob && r.Report != nil
+	case kindConfirm:
+		return r.Commit != ""
 	}
 	return r.Kind == kindLocate
-}
-
-func encodeMessage(message any) ([]byte, error) {
-	var b bytes.Buffer
-	encoder := json.NewEncoder(&b)
-	encoder.SetEscapeHTML(false) // results keep their bytes
-	err := encoder.Encode(message)
-	return b.Bytes(), err
 }
 
 // send runs a request in a scope, at the given member or else at the nearest.
@@ -123,14 +129,8 @@ func (f Verbs) send(ctx context.Context, c *api.Call, scope, location string, r 
 		}
 		r.From, to.Key = &from, r.Job.Key.ID
 	}
-	body, err := encodeMessage(r)
-	if err == nil {
-		body, err = continuations.Send(ctx, c, scope, to, scopeMethod, body)
-	}
-	if err == nil {
-		err = json.Unmarshal(body, &answer)
-	}
-	if err == nil && r.Kind != kindLocate {
+	answer, err = scopeCall.Over(*r, continuations.Carrier(ctx, c, scope, to))
+	if err == nil && r.Kind != kindLocate && r.Kind != kindConfirm {
 		continuations.Merge(c, answer.Receipt)
 	}
 	if answer.Failure != nil {
@@ -139,24 +139,21 @@ func (f Verbs) send(ctx context.Context, c *api.Call, scope, location string, r 
 	return answer, err
 }
 
-func (f Verbs) resume(ctx context.Context, in regional.Inbound, r *request) (*api.Call, error) {
-	c, err := api.ContinuationsOf(f.service).Resume(ctx, in, r.From)
-	if err == nil && r.Job.Function.RunAsCaller {
-		err = f.service.LoadRights(c)
+// serve answers a request. c is nil unless it has a job.
+func (f Verbs) serve(ctx context.Context, c *api.Call, in call.Inbound, r *request) (answer response, err error) {
+	if c != nil && r.Job != nil && r.Job.Function != nil && r.Job.Function.RunAsCaller {
+		if err := f.service.LoadRights(c); err != nil {
+			return answer, err
+		}
 	}
-	return c, err
-}
-
-func (f Verbs) serve(ctx context.Context, in regional.Inbound, r *request) (answer response, err error) {
 	switch r.Kind {
 	case kindLocate:
-		return answer, nil
-	case kindStep:
-		return f.serveStep(ctx, in, r)
-	}
-	c, err := f.resume(ctx, in, r)
-	if err != nil {
+		return answer, checkSettled(in.Fabric, r.Former)
+	case kindConfirm:
+		answer.Fate, err = f.fateOf(ctx, in, r.Commit)
 		return answer, err
+	case kindStep:
+		return f.serveStep(ctx, c, in, r)
 	}
 	if r.Kind != kindRunInParent {
 		leave, err := api.ContinuationsOf(f.service).AwaitHandover(ctx, c)
@@ -179,6 +176,20 @@ func (f Verbs) serve(ctx context.Context, in regional.Inbound, r *request) (answ
 	return answer, err
 }
 
+// checkSettled refuses to become the target of a message whose marker may still arrive.
+func checkSettled(f *fabric.Fabric, former string) error {
+	parent, err := scope.DefiningFabric(f)
+	if err != nil {
+		return err
+	}
+	_, members := f.Membership()
+	_, ofParent := parent.Membership()
+	if name := effect.Unsettled(members, ofParent, former); name != "" {
+		return locationroute.RegionError(f.Scope.Region, "the message of the function waits until %s has left region %q", name, f.Scope.Region)
+	}
+	return nil
+}
+
 func (f Verbs) serveRun(ctx context.Context, c *api.Call, j *job) (outcome, error) {
 	// An attempt whose reply was lost may still commit, so its repeat must not name another scope before it has ended.
 	if id := cmp.Or(j.Marker, j.Key.ID); id != "" {
@@ -192,7 +203,7 @@ func (f Verbs) serveRun(ctx context.Context, c *api.Call, j *job) (outcome, erro
 	if j.Marker != "" {
 		out.Result = nil                      // nobody reads it, and the sender may be an outsider
 		if err == nil && out.Restart == nil { // the acknowledgement must not outlive the effects
-			err = api.ContinuationsOf(f.service).AwaitSecondCopy(ctx, c)
+			err = api.ContinuationsOf(f.service).AwaitSecondCopy(ctx, c, c.Fabric.Seen())
 		}
 	}
 	return out, err

@@ -3,6 +3,7 @@ package functions
 import (
 	"cmp"
 	"slices"
+	"strconv"
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/regional"
@@ -11,6 +12,7 @@ import (
 	"github.com/selvedge-db/selvedge/compute/scope"
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/scope/effect"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/rows"
 	"github.com/selvedge-db/selvedge/value"
@@ -56,6 +58,7 @@ type router struct {
 	queryTarget  *rows.Collection   // a placed collection that a query may write, whether or not it has found rows
 	scanned      []*rows.Collection // placed collections that queries have read in all regions
 	usedPlaced   bool
+	informed     bool   // the code or the choice of its scope may depend on stored data or on this location
 	readsHere    bool   // it may have read rows of its own region
 	rowQuery     string // see checkSplit
 	readsRegions bool   // it may have read rows of a region other than its own, apart from shards
@@ -99,6 +102,13 @@ func (r *router) next() *restart {
 		return nil
 	}
 	return r.restart
+}
+
+// noteAnswer follows a host call. Only the choice of a scope by the first one, unless that is a query, needs no stored data.
+func (r *router) noteAnswer(method string) {
+	if r != nil && method != binding.ID && method != binding.Trigger && (r.restart == nil || method == "query") {
+		r.informed = true
+	}
 }
 
 // hasForeignRows reports whether results and logs may show rows that this scope must not store.
@@ -238,6 +248,7 @@ func (r *router) regionOfKey(resolver regional.Resolver, p *region.Placement, ar
 		return "", nil
 	}
 	// The key lacks its shard, which another field has chosen.
+	r.informed = true
 	doc, found, err := r.scopes().Get(r.host.ctx, args[0].Str(), args[1].Str())
 	if !found {
 		return "", err
@@ -246,14 +257,19 @@ func (r *router) regionOfKey(resolver regional.Resolver, p *region.Placement, ar
 	return resolver.OfExistingRow(p, doc.Key)
 }
 
-// anyRegion returns a region of a collection: this one, or else preferably one at this location.
+// anyRegion returns a region of a collection: this one, the shard that follows from the call's id, or preferably a region at this location.
 func (r *router) anyRegion(p *region.Placement) (string, error) {
 	if r.stores(p) {
 		return r.here, nil
 	}
 	if p.Shards > 0 {
-		return region.ShardName(1+int(r.host.service.Compute.Rand.Uint64()%uint64(p.Shards)), p.Shards), nil
+		id := r.host.id()
+		if a := r.host.scopes; a != nil { // the rows of a long action must not fill one shard
+			id += strconv.Itoa(a.transactions)
+		}
+		return region.ShardName(effect.Shard(id, p.Shards), p.Shards), nil
 	}
+	r.informed = true
 	resolver, best := r.host.service.Scopes.Resolver(r.parent()), regional.Info{}
 	for _, info := range resolver.Regions {
 		if p.Includes(info.Name) && (best.Name == "" || info.Member && !best.Member) {

@@ -1,11 +1,21 @@
 package functions
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"testing"
 
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/compute/function"
 	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/member"
+	"github.com/selvedge-db/selvedge/fabric/reserved"
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/scope/effect"
+	"github.com/selvedge-db/selvedge/store/kv/memory"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -31,15 +41,59 @@ func TestLiteralWrites(t *testing.T) {
 func TestReadsVersion1(t *testing.T) {
 	t.Parallel()
 	doc := value.Lazy([]byte(`{"expireAt":1,"location":"fra","scope":"eu","split":true,"version":1}`))
-	if p, err := decodePointer(doc); err != nil || p != (pointer{"eu", "fra", true}) {
+	if p, err := decodePointer(doc); err != nil || p != (effect.Target{Scope: "eu", Member: "fra", Split: true}) {
 		t.Errorf("the pointer is %+v, %v", p, err)
 	}
 	if _, err := decodePointer(doc.With("version", value.Int(2))); !hasCode(err, errcode.UpgradeNeeded) {
 		t.Errorf("a newer pointer: %v", err)
 	}
+	uncopied, err := decodeUncopied(value.Lazy([]byte(`{"commits":[{"commit":"v","scope":"eu"}],"expireAt":1,"version":1}`)))
+	if err != nil || len(uncopied) != 1 || uncopied[0] != (uncopiedWrite{"eu", "v"}) {
+		t.Errorf("the uncopied writes are %+v, %v", uncopied, err)
+	}
+	var confirm struct {
+		request
+		response
+	}
+	err = json.Unmarshal([]byte(`{"Kind":"confirm","Commit":"v","Former":"fra","Fate":2}`), &confirm)
+	if err != nil || !confirm.isComplete() || confirm.Former != "fra" || confirm.Fate != effect.Lost {
+		t.Errorf("the question about a write and its answer are %+v, %v", confirm, err)
+	}
 	var r request
-	err := json.Unmarshal([]byte(`{"Kind":"run","From":{"ReplyVia":"nyc"},"Job":{"Function":{"Name":"f","Roles":[]},"Event":{"a":1},"Routing":{"Moves":1},"Key":"ab cd","Visitor":{"User":"ann"}}}`), &r)
+	err = json.Unmarshal([]byte(`{"Kind":"run","From":{"ReplyVia":"nyc"},"Job":{"Function":{"Name":"f","Roles":[]},"Event":{"a":1},"Routing":{"Moves":1},"Key":"ab cd","Visitor":{"User":"ann"}}}`), &r)
 	if err != nil || !r.isComplete() || r.From.ReplyVia != "nyc" || r.Job.Function.Roles == nil || r.Job.Key.ID != "ab" || r.Job.Visitor.User != "ann" || string(r.Job.Event) != `{"a":1}` {
 		t.Errorf("the request is %+v, %v", r, err)
+	}
+}
+
+func TestSalvageLeavesOutWhatOthersRedo(t *testing.T) {
+	t.Parallel()
+	f, err := fabric.Open(fabric.Config{Name: "shop", DB: memory.New(memory.Options{}), Env: env.Real(), Options: fabric.Options{Number: 1}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
+	err = cmp.Or(f.Create(t.Context(), member.Change{Kind: member.Create, Origin: 1, Fabric: "shop", Name: "fra"}), reserved.Ensure(t.Context(), f, function.Replies))
+	want, before := map[clock.Stamp]bool{}, f.Seen().At(1)
+	for _, record := range []struct {
+		key, doc string
+		redone   bool
+	}{
+		{"a", `{"expireAt":9999999999,"shared":true,"version":1}`, true},
+		{"b", `{"expireAt":9999999999,"version":1}`, false},
+		{"a-at", `{"expireAt":9999999999,"location":"fra","scope":"eu","split":false,"version":1}`, true},
+		{"c", `{"expireAt":9999999999,"event":"ab","result":{"shared":true}}`, false},
+	} {
+		receipt, commitErr := f.Commit(t.Context(), fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.Insert, function.Replies, record.key, value.Lazy([]byte(record.doc)))}})
+		want[receipt.Stamp], err = record.redone, cmp.Or(err, commitErr)
+	}
+	_, members := f.Membership()
+	got := map[clock.Stamp]bool{}
+	err = cmp.Or(err, f.EachUnsent(before, func(stamp clock.Stamp, record []byte) (err error) {
+		got[stamp], err = IsRedone(members, stamp, record)
+		return err
+	}))
+	if err != nil || !maps.Equal(got, want) {
+		t.Errorf("got %v, %v; want %v", got, err, want)
 	}
 }

@@ -21,7 +21,7 @@
 //
 // # What is not guaranteed
 //
-// Only the keys of a Router outlast a restart (Journal), and only if the store took writes. After one, cursors and transactions are not found,
+// Only the keys of a Router outlast a restart (Journal). After one, cursors and transactions are not found,
 // and a caller is sure to read its own writes only if it sends the session token from an earlier reply.
 // A repeat that runs in a local copy is then like one at another location.
 //

@@ -2,28 +2,32 @@ package locationroute
 
 import (
 	"context"
+	"errors"
 	"testing"
 	"time"
 )
 
 type scriptedJournal struct {
 	records map[uint64]string
+	earlier map[uint64]string // the records of an earlier process
 	saves   int
 	full    bool
 	err     error
 }
 
-func (j *scriptedJournal) Save(_ context.Context, hash uint64, member string, _ time.Duration) (bool, error) {
+func (j *scriptedJournal) Save(_ context.Context, hash uint64, member string, _ time.Duration) error {
 	if j.saves++; j.full {
-		return false, nil
+		return errors.New("the disk is full")
 	}
 	j.records[hash] = member
-	return j.err == nil, j.err
+	return j.err
 }
 
 func (j *scriptedJournal) Forget(hash uint64) { delete(j.records, hash) }
 
-func (*scriptedJournal) Recall(uint64) (string, time.Duration, error) { return "", 0, nil }
+func (j *scriptedJournal) Recall(hash uint64) (string, time.Duration, error) {
+	return j.earlier[hash], keyTTL, nil
+}
 
 func TestJournalHasTheKeysThatMayHaveRun(t *testing.T) {
 	t.Parallel()
@@ -47,8 +51,26 @@ func TestJournalHasTheKeysThatMayHaveRun(t *testing.T) {
 		s.pass(saveMargin)
 		expect("first", "in doubt", 1)
 		j.full = true
-		expect("unsaved", "fra", 1)
-		s.cutOff = "fra"
-		expect("unsaved", "in doubt", 1)
+		expect("unsaved", "", 1) // after a restart its repeat could go to lon
+	})
+}
+
+func TestKeysOfASoleMemberOutlastARestart(t *testing.T) {
+	t.Parallel()
+	inScriptedRegion(t, func(s *scriptedRegion) {
+		j := &scriptedJournal{records: map[uint64]string{}}
+		s.router.bindings.table.journal = j
+		for _, key := range []string{"a", "b"} {
+			if _, err := s.router.Call(s.t.Context(), s, []string{"lon"}, key); err != nil || j.saves != 1 {
+				s.t.Fatalf("key %q: %d saves, %v", key, j.saves, err)
+			}
+		}
+		s = newScriptedRegion(s.t, s.router.clock) // the region has gained fra, which is nearer
+		s.router.bindings.table.journal = &scriptedJournal{records: map[uint64]string{}, earlier: j.records}
+		s.expect("a", "lon")
+		s.cutOff = "lon"
+		s.expect("b", "in doubt")
+		s.pass(keyTTL)
+		s.expect("c", "fra")
 	})
 }

@@ -78,6 +78,8 @@ func (d *Destination) routerKey() string {
 		return d.Key
 	case d.Publishes:
 		return publishMark
+	case d.MayPublish:
+		return mayPublishMark
 	case d.Commits:
 		return commitMark
 	}

@@ -133,6 +133,9 @@ type Router struct {
 	stranded  bool          // calls have stopped waiting for seen, and no member is known to have published
 	forwarder *Forwarder    // of the latest copy of the region to this location, or nil
 
+	sole, inherited soleRecord // that this process has saved, and that an earlier one has
+	hasInherited    bool       // the Journal was read
+
 	lacking      string        // a member that was found to lack the stranded messages, or empty
 	lackingUntil time.Duration // when functions ask it for them again
 }
@@ -142,7 +145,7 @@ type routedCall struct {
 	MemberCall
 	key        string // the idempotency key, qualified by its caller, or empty
 	publishes  bool
-	soleMember bool // the region has one member, which a repeat finds without the Journal
+	soleMember bool // the region has one member, so one record in the Journal stands for all its keys
 
 	mayPublish bool
 	guard      *MessageGuard // of the current attempt, if mayPublish
@@ -152,7 +155,7 @@ type routedCall struct {
 func (r *Router) Call(ctx context.Context, call MemberCall, members []string, key string) ([]byte, error) {
 	key, publishes := strings.CutPrefix(key, publishMark)
 	key, mayPublish := strings.CutPrefix(key, mayPublishMark)
-	if err := r.recallKey(key); err != nil {
+	if err := r.recallKey(key, members); err != nil {
 		return nil, err
 	}
 	return r.call(ctx, routedCall{MemberCall: call, key: key, publishes: publishes, mayPublish: mayPublish, soleMember: len(members) == 1}, members)
@@ -242,7 +245,7 @@ func (r *Router) CallAt(ctx context.Context, call MemberCall, member, key string
 		r.mu.Unlock()
 	}
 	for {
-		reply, _, err := r.run(ctx, routedCall{MemberCall: call, publishes: key != ""}, member, after)
+		reply, _, err := r.run(ctx, routedCall{MemberCall: call, publishes: key != "" && key != mayPublishMark, mayPublish: key == mayPublishMark}, member, after)
 		switch {
 		case !isDeclined(err):
 			return reply, err
@@ -358,9 +361,9 @@ func (r *Router) runKeyed(ctx context.Context, call routedCall, wanted mesh.Peer
 		return nil, Declined("was not asked, because " + err.Error())
 	}
 	if err := r.saveKey(ctx, call, peer); err != nil { // not Declined, because the member is not at fault
-		e := RegionError(r.region, "the request was not sent to region %q, because %s could not store its idempotency key in time", r.region, r.location)
+		e := RegionError(r.region, "the request was not sent to region %q, because %s could not store its idempotency key", r.region, r.location)
 		e.InDoubt = r.releaseKey(call, peer, notRun)
-		return nil, e.WithHelp("Repeat the request with the same key.")
+		return nil, e.WithHelp("Repeat the request with the same key. If the disk of this location is full, send it to a member.")
 	}
 	reply, how, err := r.run(ctx, call, peer.Name, after)
 	r.releaseKey(call, peer, how)

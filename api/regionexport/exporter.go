@@ -9,7 +9,6 @@ package regionexport
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"sync"
 
@@ -22,13 +21,16 @@ import (
 	"github.com/selvedge-db/selvedge/compute/pipelinerunner"
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/scope/call"
 	"github.com/selvedge-db/selvedge/region"
 )
 
-const (
-	exportMethod   = "export"
-	shardMethod    = "export.shard"    // a batch from one shard to another
-	takeOverMethod = "export.takeover" // the body is the id of the region
+// The calls carry rows into their target, and return only a cursor.
+var (
+	parentCall   = call.Call[export.Batch, export.Position]{Method: "export", From: call.ThisLocation, To: call.Parent, Shows: region.NoData}
+	shardCall    = call.Call[export.Batch, export.Position]{Method: "export.shard", From: call.AnyLocation, To: call.Region, Shows: region.NoData}
+	takeOverCall = call.Call[string, call.None]{Method: "export.takeover", From: call.ThisLocation, To: call.Parent, Shows: region.NoData,
+		Request: call.Text(), Reply: call.Empty()} // the request is the id of the region
 )
 
 // AwaitCopy waits until commits of a fabric are durable at a second location, if it has one.
@@ -46,9 +48,9 @@ type Exporter struct {
 func New(directory regional.Directory, location string, awaitCopy AwaitCopy) *Exporter {
 	e := &Exporter{directory: directory, location: location, awaitCopy: awaitCopy}
 	if directory != nil {
-		directory.Handle(exportMethod, e.handle)
-		directory.Handle(takeOverMethod, e.handleTakeOver)
-		directory.Handle(shardMethod, e.handleForShard)
+		parentCall.Handle(directory, e.receive)
+		takeOverCall.Handle(directory, e.handleTakeOver)
+		shardCall.Handle(directory, e.receive)
 		gather.Call.Handle(directory, e.handleGather)
 	}
 	return e
@@ -102,58 +104,25 @@ func ownerExists(ctx context.Context, f *fabric.Fabric, owner export.Owner) (boo
 }
 
 // send passes a batch to the machine of this location that runs the parent, or to a member of its shard, and returns the delivery cursor there.
-func (e *Exporter) send(ctx context.Context, env *compute.Env, b *export.Batch) (p export.Position, err error) {
-	body, err := json.Marshal(b)
-	if err != nil {
-		return p, err
-	}
+func (e *Exporter) send(ctx context.Context, env *compute.Env, b *export.Batch) (export.Position, error) {
 	parent, _ := region.SplitFabric(env.Name)
-	location, method := env.Location, exportMethod
+	ref := call.Ref{Tenant: env.Tenant, Fabric: parent, Region: b.Shard}
 	if b.Shard != "" {
-		location, method = "", shardMethod
+		return shardCall.Send(ctx, e.directory, ref, *b)
 	}
-	reply, err := e.directory.CallAt(ctx, location, regional.Ref{Tenant: env.Tenant, Fabric: parent, Region: b.Shard}, method, body)
-	if err == nil {
-		err = json.Unmarshal(reply, &p)
-	}
-	return p, err
+	return parentCall.SendAt(ctx, e.directory, env.Location, ref, *b)
 }
 
-// handle is the receiving end of send, at the parent.
-func (e *Exporter) handle(ctx context.Context, in regional.Inbound) ([]byte, error) {
-	if in.Region != "" || in.From != e.location {
-		return nil, errcode.Fail(errcode.Forbidden, "only a region at this location may send rows to its parent")
+func (e *Exporter) receive(ctx context.Context, in call.Inbound, b export.Batch) (export.Position, error) {
+	if in.Region != "" && region.ShardsWith(in.Region) == nil {
+		return export.Position{}, errcode.Fail(errcode.Forbidden, "only a shard takes rows from other shards")
 	}
-	return e.receive(ctx, in)
-}
-
-// handleForShard is the receiving end of send, at a shard.
-func (e *Exporter) handleForShard(ctx context.Context, in regional.Inbound) ([]byte, error) {
-	if region.ShardsWith(in.Region) == nil {
-		return nil, errcode.Fail(errcode.Forbidden, "only a shard takes rows from other shards")
-	}
-	return e.receive(ctx, in)
-}
-
-func (e *Exporter) receive(ctx context.Context, in regional.Inbound) ([]byte, error) {
-	var b export.Batch
-	if err := json.Unmarshal(in.Body, &b); err != nil {
-		return nil, err
-	}
-	p, err := export.Receive(ctx, in.Fabric, &b, e.copyWaiter(in))
-	if err != nil {
-		return nil, err
-	}
-	return json.Marshal(p)
+	return export.Receive(ctx, in.Fabric, &b, e.copyWaiter(in))
 }
 
 func (e *Exporter) copyWaiter(in regional.Inbound) func(context.Context, clock.Vector) error {
-	name := in.Ref.Fabric
-	if in.Region != "" {
-		name = in.Ref.FabricName()
-	}
 	return func(ctx context.Context, commits clock.Vector) error {
-		return e.awaitCopy(ctx, in.Tenant, name, in.Fabric, commits)
+		return e.awaitCopy(ctx, in.Tenant, in.FabricName(), in.Fabric, commits)
 	}
 }
 
@@ -174,15 +143,12 @@ func (e *Exporter) handleGather(ctx context.Context, in regional.Inbound, q gath
 // TakeOver lets this location send the rows of a region without the members that have left it.
 func (e *Exporter) TakeOver(ctx context.Context, ref regional.Ref, id string) error {
 	ref.Region = ""
-	_, err := e.directory.CallAt(ctx, e.location, ref, takeOverMethod, []byte(id))
+	_, err := takeOverCall.SendAt(ctx, e.directory, e.location, ref, id)
 	return err
 }
 
-func (e *Exporter) handleTakeOver(ctx context.Context, in regional.Inbound) ([]byte, error) {
-	if in.Region != "" || in.From != e.location {
-		return nil, errcode.Fail(errcode.Forbidden, "only a region at this location may take its cursor over")
-	}
-	return nil, export.TakeOver(ctx, in.Fabric, string(in.Body), e.location)
+func (e *Exporter) handleTakeOver(ctx context.Context, in call.Inbound, id string) (call.None, error) {
+	return call.None{}, export.TakeOver(ctx, in.Fabric, id, e.location)
 }
 
 // BlockedReason returns the reason why the rows of a function or pipeline are stuck in the outbox of a region, or "".

@@ -1,12 +1,9 @@
 package layouts
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
-
-	"github.com/selvedge-db/selvedge/region"
 )
 
 // deploy returns the request that deploys a function. Each option ends with a comma.
@@ -55,30 +52,7 @@ func functionsArea() area {
 	}
 }
 
-// callWebhook waits for replication before and after the call, because a public function neither takes nor returns a session token.
-func callWebhook(u *user) answer {
-	before := u.awaitScopes()
-	a := u.send(u.current.request, "Authorization", "")
-	if err := errors.Join(before, u.awaitScopes()); err != nil {
-		return failure(err)
-	}
-	return a
-}
-
-// awaitScopes waits until the members of each region or shard have each other's writes.
-func (s *site) awaitScopes() (err error) {
-	scopes := s.members
-	if scopes == nil && len(s.locations) > 1 {
-		scopes = map[string][]string{}
-		for i := range s.shards {
-			scopes[region.ShardName(i+1, s.shards)] = s.locations
-		}
-	}
-	for name, members := range scopes {
-		err = errors.Join(err, s.planet.CatchUp(region.FabricName(s.name, name), members...))
-	}
-	return err
-}
+func callWebhook(u *user) answer { return u.send(u.current.request, "Authorization", "") }
 
 // raiseEach calls the action once for each key where a policy keeps it from writing one region with rows of another in hand.
 func raiseEach(keys []key) func(*user) answer {

@@ -6,12 +6,14 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/codec"
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
+	"github.com/selvedge-db/selvedge/internal/scope/effect"
 	"github.com/selvedge-db/selvedge/stream"
 	"github.com/selvedge-db/selvedge/stream/consumer"
 	"github.com/selvedge-db/selvedge/value"
@@ -27,8 +29,8 @@ import (
 // Cursor records the last batch that a region has sent. The parent stores it, so it holds none of the region's data.
 type Cursor struct {
 	Version int      `json:"version"`
-	Keys    []string `json:"keys"` // the outbox keys of the batch's rows
-	// ReadVector is the region's version vector when the rows were read. It includes the removal of all earlier batches from the outbox.
+	Keys    []string `json:"keys"` // the outbox keys of the batch's rows, after those of earlier batches that were Uncopied
+	// ReadVector is the region's version vector when the rows were read. It includes the removal of all other batches from the outbox.
 	ReadVector string       `json:"read"`
 	Refused    errcode.Code `json:"refused,omitempty"` // why the rows were not written; only a shard refuses several at once
 	Sender     string       `json:"sender"`            // the location that sent the batch
@@ -38,6 +40,15 @@ type Cursor struct {
 type Position struct {
 	Cursor Cursor
 	Rev    string
+	// Uncopied says that no second location has the cursor yet. Only a SoleMember gets such an answer.
+	Uncopied bool `json:",omitempty"`
+}
+
+func (p *Position) fate() effect.Fate {
+	if p.Uncopied {
+		return effect.Uncopied
+	}
+	return effect.Copied
 }
 
 // Batch is a request to the parent. Without keys in its cursor it only asks for the position.
@@ -46,7 +57,7 @@ type Batch struct {
 	Position          // the new cursor, and the revision that it replaces
 	Rows       []Row
 	Shard      string `json:",omitempty"` // gets the batch instead of the parent
-	// SoleMember says that the region would be lost with this location, so the batch need not wait for a second one.
+	// SoleMember says that no other member can send rows, so the next batch need not wait until a second location has this one.
 	SoleMember bool
 }
 
@@ -63,7 +74,8 @@ func readPosition(ctx context.Context, parent *fabric.Fabric, id string) (p Posi
 	return p, clock.VectorOf(clock.Row{Origin: d.Stamp.Origin, Time: d.Stamp.Time}), err
 }
 
-// Receive commits a batch on the machine that runs the parent. It returns the position once awaitCopy has confirmed that a second location has it.
+// Receive commits a batch on the machine that runs the parent. It returns the position once awaitCopy has confirmed that a second
+// location has it, or marks it as Uncopied.
 func Receive(ctx context.Context, parent *fabric.Fabric, b *Batch, awaitCopy func(context.Context, clock.Vector) error) (Position, error) {
 	if len(b.Cursor.Keys) > 0 {
 		if err := b.commit(ctx, parent); err != nil {
@@ -71,11 +83,20 @@ func Receive(ctx context.Context, parent *fabric.Fabric, b *Batch, awaitCopy fun
 		}
 	}
 	p, commit, err := readPosition(ctx, parent, b.ID)
-	if err == nil && commit != nil && !b.SoleMember {
+	switch {
+	case err != nil || commit == nil:
+	case b.SoleMember:
+		limited, cancel := context.WithTimeout(ctx, soleCopyTimeout)
+		defer cancel()
+		p.Uncopied = awaitCopy(limited, commit) != nil
+	default:
 		err = awaitCopy(ctx, commit)
 	}
 	return p, err
 }
+
+// soleCopyTimeout is how long the lack of a second copy delays the next batch of a sole member.
+const soleCopyTimeout = 200 * time.Millisecond
 
 // TakeOver makes a location the home of a region's cursor, so that the next batch needs no former member.
 func TakeOver(ctx context.Context, parent *fabric.Fabric, id, location string) error {

@@ -11,8 +11,8 @@
 //
 //   - Each row takes effect once, because each batch updates the cursor with a linearizable compare-and-swap.
 //   - Losing one location for good loses and repeats no row. Where a region has a second location, rows are replicated there
-//     before they are sent, and so is the parent's commit before they leave the outbox. Rows that a sole member has sent
-//     replicate like any other write of the parent, also if the region gains a member afterwards.
+//     before they are sent, and so is the parent's commit before they leave the outbox. A sole member that is cut off goes
+//     on sending, but keeps the rows (up to maxUncopiedRows) until a second location of the parent has them.
 //   - The rows of one job (Owner) arrive in causal order.
 //   - The region's policy on what may leave it applies at the time of sending. A row that it forbids waits with the later rows
 //     of its job, and never expires.

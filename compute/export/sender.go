@@ -17,18 +17,20 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/scope/effect"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/stream"
 	"github.com/selvedge-db/selvedge/value"
 )
 
 const (
-	maxBatchRows  = 1000
-	maxBatchBytes = 1 << 20
-	stepTimeout   = 30 * time.Second
-	pollInterval  = time.Second      // while rows wait, because nothing signals a change of what may leave the region
-	slowBatch     = time.Second      // after this time, other destinations no longer wait for a batch
-	takeoverDelay = 10 * time.Second // how long rows may wait for the last sender before another member sends them
+	maxBatchRows    = 1000
+	maxBatchBytes   = 1 << 20
+	maxUncopiedRows = 4000 // limits the size of a cursor
+	stepTimeout     = 30 * time.Second
+	pollInterval    = time.Second      // while rows wait, because nothing signals a change of what may leave the region
+	slowBatch       = time.Second      // after this time, other destinations no longer wait for a batch
+	takeoverDelay   = 10 * time.Second // how long rows may wait for the last sender before another member sends them
 )
 
 // Sender is the relay of a transactional outbox. Suppose that orders may be stored only in the EU, but a job computes totals from
@@ -36,12 +38,8 @@ const (
 // members, store. The shared collection is in the region's parent fabric. No transaction spans both, so the job commits its rows to
 // the region's outbox (reserved.Exports). The outbox has one queue for each such job, the Owner of the rows.
 //
-// Every member runs a Sender, yet each row must arrive once. So the parent stores a cursor with the keys of the last batch, and a
-// Sender repeats these steps:
-//  1. Fetch the cursor, and delete the rows that it names from the outbox, in case the last sender did not get that far.
-//  2. Read the next rows of one owner, and wait until a second member, if there is one, has them too.
-//  3. Have the parent commit them together with a compare-and-swap of the cursor. Of two concurrent senders, one fails.
-//  4. Delete them from the outbox.
+// Every member runs a Sender, yet each row must arrive once. So a batch is an effect (package effect) whose id is the keys of its
+// rows. The parent stores them in a cursor, with a compare-and-swap, so that one of two concurrent senders fails.
 type Sender struct {
 	Fabric      *fabric.Fabric // the local replica of the region
 	ID          string         // the ID of the region's fabric; it changes if the region is recreated
@@ -237,26 +235,59 @@ func (s *Sender) sendNext(ctx context.Context, owner Owner) error {
 	_, members := s.Fabric.Membership()
 	b := &Batch{Region: s.Fabric.Scope.Region, ID: s.ID, Shard: owner.shard, SoleMember: len(members.Remaining()) == 1 && owner.shard == ""}
 	core := s.Fabric.Core()
-	previous, err := s.Send(ctx, b) // an empty batch only fetches the cursor
-	if err == nil {
-		err = s.removeSent(ctx, &previous.Cursor)
-	} else if owner.shard != "" && errcode.From(err).Code == errcode.RegionNotFound {
-		err = cmp.Or(s.deadLetterWithoutShard(ctx, b, owner), err)
-	}
-	if err != nil {
+	if err := s.settleLastBatch(ctx, b); err != nil {
+		if owner.shard != "" && errcode.From(err).Code == errcode.RegionNotFound {
+			err = cmp.Or(s.deadLetterWithoutShard(ctx, b, owner), err)
+		}
 		return err
 	}
-	b.Rev = previous.Rev
 	readVector, err := s.fillBatch(b, owner)
-	// Start over if another member's snapshot has replaced the local replica (the Core): it may have brought back rows that were
-	// sent.
-	if err != nil || len(b.Rows) == 0 || s.Fabric.Core() != core {
+	switch {
+	case err != nil || s.Fabric.Core() != core: // another member's snapshot may have brought back rows that were sent
+		return err
+	case len(b.Rows) == 0 && len(b.Cursor.Keys) > 0:
+		return uncopiedError()
+	case len(b.Rows) == 0:
+		return nil
+	}
+	var p Position
+	return effect.At(effect.AwaitStored).Run(func(step effect.Step) (_ effect.Reply, err error) {
+		switch step {
+		case effect.AwaitStored:
+			err = cmp.Or(s.Fabric.Await(ctx, readVector), s.AwaitCopy(ctx, readVector))
+		case effect.Commit:
+			p, err = s.sendBatch(ctx, b)
+		case effect.Release:
+			err = s.removeSent(ctx, &p.Cursor)
+		}
+		return effect.Reply{Fate: p.fate()}, err
+	})
+}
+
+// settleLastBatch takes the rows that the cursor names out of the outbox, in case the last sender did not get that far. It makes the
+// empty batch b follow that cursor, and take over its keys if the rows must stay.
+func (s *Sender) settleLastBatch(ctx context.Context, b *Batch) error {
+	var last Position
+	err := effect.At(effect.Confirm).Run(func(step effect.Step) (_ effect.Reply, err error) {
+		if step == effect.Confirm {
+			last, err = s.Send(ctx, b)
+		} else {
+			err = s.removeSent(ctx, &last.Cursor)
+		}
+		return effect.Reply{Fate: last.fate()}, err
+	})
+	if b.Rev = last.Rev; err != nil || !last.Uncopied {
 		return err
 	}
-	if err := cmp.Or(s.Fabric.Await(ctx, readVector), s.AwaitCopy(ctx, readVector)); err != nil {
-		return err
+	if last.Cursor.Refused != "" || len(last.Cursor.Keys) >= maxUncopiedRows {
+		return uncopiedError()
 	}
-	return s.sendBatch(ctx, b)
+	b.Cursor.Keys = last.Cursor.Keys
+	return nil
+}
+
+func uncopiedError() error {
+	return errcode.Fail(errcode.RegionUnreachable, "no second location of the fabric has the rows that were sent last")
 }
 
 // nextHead returns the oldest row of the next owner in round-robin order that is not blocked, or nil if there is none.
@@ -380,21 +411,28 @@ func (s *Sender) fillBatch(b *Batch, owner Owner) (clock.Vector, error) {
 	}
 	v, size, maxRows := s.Fabric.View(), 0, maxBatchRows>>s.laneTo(owner.shard).halvings
 	defer closeView(v)
-	b.Cursor = Cursor{Version: formatVersion, ReadVector: v.Vector().String(), Sender: s.Location}
+	sent := make(map[string]bool, len(b.Cursor.Keys))
+	for _, key := range b.Cursor.Keys {
+		sent[key] = true
+	}
+	b.Cursor = Cursor{Version: formatVersion, Keys: b.Cursor.Keys, ReadVector: v.Vector().String(), Sender: s.Location}
 	return v.Vector(), v.Each(reserved.Exports, owner.prefix(), false, func(d fabric.Document) bool {
+		if sent[d.Key] {
+			return true
+		}
 		r, blockedErr := s.decodeSendable(&d, policy)
 		if blockedErr != nil || ownerOf(d.Key) != owner || len(b.Rows) > 0 && r.misplaced != b.Rows[0].misplaced {
 			return false
 		}
 		b.Rows, b.Cursor.Keys, size = append(b.Rows, r), append(b.Cursor.Keys, strings.Clone(d.Key)), size+len(d.Text)
-		return len(b.Rows) < maxRows && size < maxBatchBytes
+		return len(b.Rows) < maxRows && len(b.Cursor.Keys) < maxUncopiedRows && size < maxBatchBytes
 	})
 }
 
 // sendBatch has the parent commit a batch. If the parent refuses a row, it retries with the first half of the batch, until that
 // succeeds or only the refused row is left.
-func (s *Sender) sendBatch(ctx context.Context, b *Batch) error {
-	lane := s.laneTo(b.Shard)
+func (s *Sender) sendBatch(ctx context.Context, b *Batch) (Position, error) {
+	lane, earlier := s.laneTo(b.Shard), len(b.Cursor.Keys)-len(b.Rows)
 	lane.halvings = max(0, lane.halvings-1)
 	if b.Rows[0].misplaced { // the cursor records the refusal, so that no other member sends them
 		b.Rows, b.Cursor.Refused = nil, errcode.WrongScope
@@ -403,23 +441,23 @@ func (s *Sender) sendBatch(ctx context.Context, b *Batch) error {
 		policy, err := s.Region() // it may have changed during the wait for a second member
 		// A member that is leaving must not take the cursor back.
 		if err := cmp.Or(err, s.Fabric.WritesRefused()); err != nil {
-			return err
+			return Position{}, err
 		}
 		for i := range b.Rows {
 			if err := b.Rows[i].Check(policy, b.Rows[i].Target); err != nil {
-				return err
+				return Position{}, err
 			}
 		}
 		p, err := s.Send(ctx, b)
 		switch half := len(b.Rows) / 2; {
-		case err == nil:
-			return s.removeSent(ctx, &p.Cursor)
-		case len(b.Rows) == 0 || ctx.Err() != nil || !causedByRow(err):
-			return err
+		case err == nil || len(b.Rows) == 0 || ctx.Err() != nil || !causedByRow(err):
+			return p, err
+		case half == 0 && earlier > 0: // a refusal would apply to all keys of the cursor
+			return p, uncopiedError()
 		case half == 0: // the refused row is isolated; the cursor records that, and removeSent then dead-letters it
 			b.Rows, b.Cursor.Refused = nil, errcode.From(err).Code
 		default:
-			b.Rows, b.Cursor.Keys, lane.halvings = b.Rows[:half], b.Cursor.Keys[:half], lane.halvings+1
+			b.Rows, b.Cursor.Keys, lane.halvings = b.Rows[:half], b.Cursor.Keys[:earlier+half], lane.halvings+1
 		}
 	}
 }

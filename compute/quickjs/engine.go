@@ -107,7 +107,7 @@ func (e *Engine) dateNow(ctx context.Context, _ api.Module, stack []uint64) {
 	if i := instanceOf(ctx); i != nil && i.seeding {
 		now = seedMarkerMs
 	} else if i != nil {
-		i.impure = true
+		i.impure, i.current.varies = true, true
 	}
 	stack[0] = api.EncodeF64(float64(now))
 }

@@ -115,7 +115,9 @@ func (b *globalsBridge) run(argc, argv uint32) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	b.instance.impure = b.instance.impure || !isPureOperation(string(operation))
+	if !isPureOperation(string(operation)) {
+		b.instance.impure, b.instance.current.varies = true, true
+	}
 	options, err := b.readString(argv + valueBytes)
 	if err != nil {
 		return nil, err

@@ -49,6 +49,8 @@ type Result struct {
 	Value []byte // JSON
 	Logs  []Line
 	Time  time.Duration // compute time
+	// Repeatable says that the call has thrown before it used the clock or a random value.
+	Repeatable bool `json:"-"`
 }
 
 // Instance is a loaded function. It is not safe for concurrent use.
@@ -80,6 +82,7 @@ type Instance struct {
 
 // callState is the state of one call.
 type callState struct {
+	varies        bool // the code has read the clock or random bytes
 	callerCtx     context.Context
 	host          Host
 	loading       bool          // the module's top level is running
@@ -381,6 +384,7 @@ func (i *Instance) Apply(ctx context.Context, name string, arguments []byte, hos
 func (i *Instance) invoke(ctx context.Context, method string, input []byte, host Host) (Result, error) {
 	input = annotateLargeIntegers(input)
 	i.beginCall(ctx, host)
+	seed := i.randomState()
 	out, err := i.runToCompletion(method, input)
 	unhandled := !i.broken && i.rejections.hasUnhandled()
 	if unhandled {
@@ -397,6 +401,7 @@ func (i *Instance) invoke(ctx context.Context, method string, input []byte, host
 	i.globals.native.Release()
 	i.pause()
 	r := Result{Value: out, Logs: i.current.logs.lines, Time: i.current.used}
+	r.Repeatable = err != nil && !i.current.varies && !i.module.IsClosed() && i.randomState() == seed
 	i.current.callerCtx, i.current.host = nil, nil
 	return r, err
 }

@@ -120,12 +120,14 @@ type diagnostics struct {
 	Logs   []quickjs.Line `json:"logs,omitempty"`
 	Error  *quickjs.Error `json:"error,omitempty"`
 	Failed string         `json:"failed,omitempty"` // the text of any other error
+
+	Repeatable bool `json:"repeatable,omitempty"`
 }
 
 // encodeDone returns the content of kindDone: the compute time, the diagnostics as JSON, and
 // the value.
 func encodeDone(r *quickjs.Result, err error) (rest []byte, texts []string) {
-	diag := diagnostics{Logs: r.Logs}
+	diag := diagnostics{Logs: r.Logs, Repeatable: r.Repeatable}
 	if err != nil && !errors.As(err, &diag.Error) {
 		diag.Failed = err.Error()
 	}
@@ -155,7 +157,7 @@ func decodeDone(content []byte) (r quickjs.Result, err error) {
 	if err := json.Unmarshal([]byte(diagJSON), &diag); err != nil {
 		return r, fmt.Errorf("sandbox process: %w", err)
 	}
-	r.Logs = diag.Logs
+	r.Logs, r.Repeatable = diag.Logs, diag.Repeatable
 	switch {
 	case diag.Error != nil:
 		return r, diag.Error

@@ -265,8 +265,9 @@ func (h handler) invocation(fn *function.Function, m *stream.LeasedMessage) (com
 		return compute.Invocation{}, errcode.Fail(errcode.FunctionFailed, "%s: the message comes from a chain of more than %d functions and pipelines: end the loop", fn.Name, consumer.MaxDepth)
 	}
 	subject, keySubject, m := h.cutSubject(fn, m)
+	coll, found := h.env.Fabric.FindStream(h.consumer.Stream)
 	return compute.Invocation{Message: name + "/" + stream.MessageID(&m.Message), Event: value.AppendJSON(nil, consumer.Event(h.env.Fabric, name, m)),
-		Trigger: describe(fn, name, m), Depth: depth, Subject: subject, KeySubject: keySubject}, nil
+		Trigger: describe(fn, name, m), Depth: depth, Subject: subject, KeySubject: keySubject, Stamp: m.Stamp, Local: found && coll.Local}, nil
 }
 
 // Failed schedules a retry of the message, or moves it to the dead-letter stream after the last attempt.

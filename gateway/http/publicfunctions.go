@@ -27,7 +27,7 @@ func (q *request) callPublicFunction() error {
 		return err
 	}
 	q.envelope = api.Envelope{Tenant: q.path.tenant, Fabric: q.path.fabric, Region: region, Durability: q.header(durabilityHeader), Routing: q.routing(),
-		Idempotency: q.header("Idempotency-Key")}
+		Idempotency: q.header("Idempotency-Key"), Session: q.header(sessionHeader)}
 	if q.mount.function != "" {
 		if region != "" {
 			return api.Fail(api.WrongScope, "a handler of a site finds its regions by itself: leave out the header Selvedge-Region")
@@ -62,7 +62,9 @@ func (q *request) callPublicFunction() error {
 
 func (q *request) writePublicHead(reply functions.PublicReply) {
 	h, own := q.headers(), http.Header{}
-	delete(h, "Selvedge-Session") // the read-your-writes token of API clients
+	if q.envelope.Session == "" { // only a client of the API has a use for the token, and it has sent one
+		delete(h, sessionHeader)
+	}
 	if q.stream {
 		h.Set("Content-Type", "application/octet-stream")
 		h.Set("X-Accel-Buffering", "no")

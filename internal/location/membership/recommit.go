@@ -8,10 +8,12 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/access"
+	"github.com/selvedge-db/selvedge/api/functions"
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/compute/pipelinerunner"
 	"github.com/selvedge-db/selvedge/compute/scope"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/location/directory"
@@ -134,6 +136,11 @@ func (h *Replica) recommitEntry(ctx context.Context, recommit *fabric.Recommit, 
 	}
 	if err := h.fabric.WritesRefused(); err != nil {
 		return outcome, true, err // do not even record a conflict: this location may be about to give up its copy
+	}
+	if status.Members.StateOf(stamp.Origin) == member.Closed { // otherwise ReplayEntry fails
+		if redone, err := functions.IsRedone(status.Members, stamp, record); redone || err != nil {
+			return fabric.RecommitSkipped, true, err
+		}
 	}
 	ctx, cancel := context.WithTimeout(ctx, recommitTimeout)
 	defer cancel()
