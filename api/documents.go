@@ -321,19 +321,21 @@ func (c *Call) get(ctx context.Context, collection, key string) (Document, bool,
 	if c.joined != nil {
 		return c.joined.get(collection, key)
 	}
-	if c.Rights.Memberships() != nil || c.Fabric.Scope.Region != "" {
-		read, done, err := c.reader()
-		if err != nil {
-			return Document{}, false, err
+	if inRegion := c.Fabric.Scope.Region != ""; c.Rights.Memberships() == nil && (!inRegion || c.isPlainKey(key)) {
+		doc, found, err := c.Fabric.Get(ctx, collection, key)
+		if err == nil {
+			c.saw(c.Fabric.Seen())
 		}
-		doc, found, err := read(collection, key)
-		return doc, found, cmp.Or(err, done(ctx))
+		if !inRegion || !c.Fabric.HasSubjectMarkers() { // otherwise the first marker may have come before the read
+			return doc, found && filterDocument(c.Rights, &doc), err
+		}
 	}
-	doc, found, err := c.Fabric.Get(ctx, collection, key)
-	if err == nil {
-		c.saw(c.Fabric.Seen())
+	read, done, err := c.reader()
+	if err != nil {
+		return Document{}, false, err
 	}
-	return doc, found && filterDocument(c.Rights, &doc), err
+	doc, found, err := read(collection, key)
+	return doc, found, cmp.Or(err, done(ctx))
 }
 
 // keyable tells whether a document could have this key at all.

@@ -52,8 +52,10 @@ func (q regionQueries) coordinator(ttl time.Duration) (*scopequery.Coordinator, 
 	parent := parentName(c.FabricName)
 	return &scopequery.Coordinator{
 		Directory: s.Regions, Tenant: c.Tenant, Fabric: parent, Regions: regions, ListErr: err, SelectedRegion: c.onlyRegion, Clock: s.clock, TTL: ttl,
-		Moves:              s.states.of(c).moves,
-		IsLocal:            func(name string) bool { return s.Routes.Runs(c.Tenant, region.FabricName(parent, name)) },
+		Moves: s.states.of(c).moves,
+		IsLocal: func(name string) bool {
+			return s.Routes == nil || s.Routes.Runs(c.Tenant, region.FabricName(parent, name))
+		},
 		Caller:             func() []byte { return s.Scopes.EncodeCaller(c) },
 		OutsideRegionError: func(info regional.Info) error { return s.Scopes.OutsideError(c, info) },
 		IsFieldHidden:      func(collection, field string) bool { return c.Rights.Collection(collection).Hides(value.Path{field}) },

@@ -41,9 +41,14 @@ func (s scopeRouter) runHandler(verb Verb) error {
 			return err
 		}
 	}
-	for end := s.service.Monotonic() + subjectMoveTimeout; ; {
+	for end := time.Duration(0); ; {
 		err := s.runWithSubjectCheck(verb)
-		again := err != nil && AsError(err).Code == SubjectMoving && s.canRetry() && s.service.Monotonic() < end
+		again := hasCode(err, SubjectMoving) && s.canRetry()
+		if again {
+			now := s.service.Monotonic()
+			end = cmp.Or(end, now+subjectMoveTimeout)
+			again = now < end
+		}
 		if again {
 			r.Call.work.Wait(r.context(), func() { again = s.sleepBeforeRetry(r.context()) }) // frees the request's CPU slot meanwhile
 		}
@@ -93,7 +98,7 @@ func (s scopeRouter) checkSubject() error {
 	if ofVertex {
 		key = vertex
 	}
-	if key == "" || c.joined != nil || !c.exists(t.Collection) {
+	if key == "" || c.joined != nil || c.isPlainKey(key) || !c.exists(t.Collection) {
 		return nil
 	}
 	v := c.Fabric.View()
@@ -106,6 +111,12 @@ func (s scopeRouter) checkSubject() error {
 		return err
 	}
 	return unlessHidden(err, c.Rights, v, vertices, key)
+}
+
+// isPlainKey reports whether checkReadKey cannot refuse a key in the call's region, which is known without a snapshot.
+func (c *Call) isPlainKey(key string) bool {
+	name, _ := region.OfKey(key)
+	return name != "" && name == c.Fabric.Scope.Region && !c.Fabric.HasSubjectMarkers()
 }
 
 // unlessHidden returns err, or nil if that would reveal a move or an erasure to a caller from whom row rules may have hidden the

@@ -176,13 +176,14 @@ func (p *commitPipeline) submit(ctx context.Context, r *request, turn rows.Turn)
 		defer p.admission.bulkLane.release()
 	}
 	p.arbiter.Queued()
-	length, open := p.queue.put(r)
-	if !open {
+	p.delay.queued.Add(1)
+	if !p.queue.put(r) {
+		p.delay.queued.Add(-1)
 		p.arbiter.Answered(1)
 		p.admission.queueSlots.release()
 		return clock.Stamp{}, p.gate.check()
 	}
-	p.delay.onQueued(length)
+	p.delay.onQueued()
 	select {
 	case a := <-r.reply:
 		return a.stamp, a.err

@@ -53,7 +53,7 @@ type commitPipeline struct {
 	queue      requestQueue
 	admission  *Admission
 	arbiter    *priority.Arbiter
-	delay      groupCommitDelay
+	delay      *GroupDelay
 	locks      lockqueue.Queue        // orders the transactions that are retried after a conflict
 	slots      chan struct{}          // holds one element for each group between begin and durable
 	groups     chan inFlightGroup     // sealed, in order
@@ -112,6 +112,9 @@ func newPipeline(cfg Config, core *Core, commitDependencies func(context.Context
 	p := &commitPipeline{cfg: cfg, commitDependencies: commitDependencies, slots: make(chan struct{}, slots), groups: make(chan inFlightGroup, maxGroupsInFlight),
 		resumed: make(chan struct{}, 1), sequenced: make(chan struct{}), persisted: make(chan struct{})}
 	p.admission, p.arbiter = newAdmission(cfg.QueueLimit), priority.NewArbiter()
+	if p.delay = cfg.Scope.Delay; p.delay == nil {
+		p.delay = new(GroupDelay)
+	}
 	p.core.Store(core)
 	p.queue.wake = make(chan struct{}, 1)
 	p.changed.init()
@@ -170,16 +173,16 @@ type requestQueue struct {
 	wake   chan struct{} // signals a new request or the close; capacity 1
 }
 
-// put adds a request, and returns the new length. It refuses the request if the queue is closed.
-func (q *requestQueue) put(r *request) (length int, open bool) {
+// put adds a request. It refuses the request if the queue is closed.
+func (q *requestQueue) put(r *request) (open bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.closed {
-		return 0, false
+		return false
 	}
 	q.list = append(q.list, r)
 	q.notify()
-	return len(q.list), true
+	return true
 }
 
 func (q *requestQueue) notify() {
@@ -221,17 +224,18 @@ func (q *requestQueue) close() {
 // sequence is the sequencing goroutine. Each group takes all requests that queued during its delay and its wait for a slot.
 func (p *commitPipeline) sequence() {
 	defer close(p.sequenced)
-	defer p.delay.napper.Close()
+	defer p.delay.napper.Close() // a fabric that shares it makes a new one
 	var spare []*request
 	for open := true; open; {
 		<-p.queue.wake
 		if p.queue.isDrained() {
 			continue // the previous group took the request that sent this signal
 		}
-		p.delay.wait(&p.queue, p.cfg.Env.Clock.Monotonic)
+		p.delay.wait(p.cfg.Env.Clock.Monotonic)
 		err := p.group(func(core *Core, wall int64) []ack {
 			var list []*request
 			list, open = p.queue.take(spare)
+			p.delay.onTaken(len(list))
 			acks := p.sequenceRequests(core, wall, list)
 			clear(list) // or the buffer would keep the transactions of its largest group in memory
 			spare = list

@@ -1,6 +1,7 @@
 package fabric
 
 import (
+	"sync"
 	"testing"
 	"time"
 )
@@ -22,7 +23,7 @@ func TestGroupCommitDelayShouldStart(t *testing.T) {
 		{"half of many", 48, 24, 0, true},
 		{"enough of very many", 500, 2 * fullGroupSize, 0, true},
 	} {
-		g := groupCommitDelay{peakCallers: c.busy}
+		g := GroupDelay{peakCallers: c.busy}
 		if got := g.shouldStart(c.queued, c.since); got != c.wantStart {
 			t.Errorf("%s: the group begins: %v", c.name, got)
 		}
@@ -32,20 +33,53 @@ func TestGroupCommitDelayShouldStart(t *testing.T) {
 // The estimate of concurrent callers rises with the requests in flight, and decays when the load drops.
 func TestGroupCommitDelayTracksPeakCallers(t *testing.T) {
 	t.Parallel()
-	var g groupCommitDelay
+	var g GroupDelay
 	var now time.Duration
 	monotonic := func() time.Duration { now += time.Second; return now }
-	q := requestQueue{list: make([]*request, 12)}
+	g.queued.Store(12)
 	g.unanswered.Store(30)
-	if g.wait(&q, monotonic); g.peakCallers != 42 {
+	if g.wait(monotonic); g.peakCallers != 42 {
 		t.Fatalf("%d callers are taken to be busy, not 42", g.peakCallers)
 	}
 	g.unanswered.Store(0)
-	q.list = q.list[:1]
+	g.onTaken(11)
 	for range 200 {
-		g.wait(&q, monotonic)
+		g.wait(monotonic)
 	}
 	if g.peakCallers != 1 {
 		t.Errorf("%d callers are taken to be busy, not 1", g.peakCallers)
+	}
+}
+
+// Each of several fabrics has too few callers for a delay of its own. Together they wait, and requests that were released count no more.
+func TestGroupDelayIsShared(t *testing.T) {
+	t.Parallel()
+	g := GroupDelay{peakCallers: 20}
+	defer g.napper.Close()
+	asleep, resume := make(chan struct{}), make(chan struct{})
+	readings := 0
+	var sequencers sync.WaitGroup
+	g.queued.Store(3)
+	sequencers.Go(func() {
+		g.wait(func() time.Duration {
+			if readings++; readings == 1 {
+				return 0
+			}
+			close(asleep)
+			<-resume
+			return maxGroupDelay
+		})
+	})
+	<-asleep
+	round := g.round
+	sequencers.Go(func() { g.wait(func() time.Duration { return time.Hour }) })
+	close(resume)
+	sequencers.Wait()
+	if _, open := <-round; open || g.waiting() != 0 {
+		t.Errorf("%d requests still wait", g.waiting())
+	}
+	g.queued.Add(2)
+	if g.onTaken(1); g.waiting() != 2 {
+		t.Errorf("%d requests wait for the next groups, not 2", g.waiting())
 	}
 }

@@ -31,6 +31,14 @@ type Scope struct {
 	Region string
 	// Parent returns this machine's copy of the parent fabric, which may be a read-only replica, or nil while there is none.
 	Parent func() *Fabric
+	// Delay is shared by the shards of one parent on this machine. It may be nil.
+	Delay *GroupDelay
+}
+
+// HasSubjectMarkers reports whether a data subject of this region has ever been moved or erased. If not, CheckSubject refuses no key.
+func (f *Fabric) HasSubjectMarkers() bool {
+	_, exists := f.Schema().Collection(SubjectsCollection)
+	return exists
 }
 
 // CheckSubject fails if v, a view of the region, shows that the data subject of a key is moving, has moved or was erased.

@@ -49,6 +49,7 @@ type regionDirectory struct {
 	claiming     regionLocks    // held by the parent's anchor during a creation
 	founding     regionLocks    // held while this location creates the first copy
 	joining      regionLocks    // held while the members of a new region get a moment to copy it
+	shardDelays  sync.Map       // Ref of a parent to the *fabric.GroupDelay of its shards
 	peerSets     sets.Peers
 	// absent returns an empty stand-in for a parent that this machine does not have yet.
 	absent func() *fabric.Fabric

@@ -14,6 +14,7 @@ import (
 	"github.com/selvedge-db/selvedge/internal/invariant"
 	"github.com/selvedge-db/selvedge/internal/location/directory"
 	"github.com/selvedge-db/selvedge/internal/location/registry"
+	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/store/kv/memory"
 )
 
@@ -41,7 +42,14 @@ func (d *regionDirectory) scope(h *hosted) fabric.Scope {
 		return fabric.Scope{}
 	}
 	h.parent = &parentLink{directory: d, openedAt: d.node.env.Clock.Monotonic()}
-	return fabric.Scope{Region: name, Parent: h.parent.fabric}
+	scope := fabric.Scope{Region: name, Parent: h.parent.fabric}
+	if _, isShard := region.CutShard(name); isShard {
+		parent := h.reg.Ref()
+		parent.Region = ""
+		delay, _ := d.shardDelays.LoadOrStore(parent, new(fabric.GroupDelay))
+		scope.Delay = delay.(*fabric.GroupDelay)
+	}
+	return scope
 }
 
 // fabric returns the parent, or an empty stand-in while this machine does not have it.

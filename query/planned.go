@@ -15,10 +15,12 @@ type Planned struct {
 	prepared *prepared
 	key      cacheKey
 	cached   bool
+	stale    bool // see cache.find
 }
 
-// Plan returns the plan that Start would use over a store, from the cache if possible. It checks no rights.
-func (e *Engine) Plan(ctx context.Context, r *Request, store rows.Store) (_ Planned, err error) {
+// Plan returns the plan that Start would use over a store which has the definitions of r.Store. It asks for that store only if no plan
+// is cached. It checks no rights.
+func (e *Engine) Plan(ctx context.Context, r *Request, store func() rows.Store) (_ Planned, err error) {
 	defer func() {
 		if p := recover(); p != nil {
 			err = panicked(p)
@@ -27,26 +29,31 @@ func (e *Engine) Plan(ctx context.Context, r *Request, store rows.Store) (_ Plan
 			err = fault(r.Text, err)
 		}
 	}()
-	in, err := store.Snapshot(ctx)
+	definitions, err := r.Store.Snapshot(ctx)
+	if err != nil {
+		return Planned{}, err
+	}
+	defer func() { _ = definitions.Close() }() // it was only read
+	if p := e.kept(r, r.keyIn(definitions), definitions, e.clock.Monotonic()); p.prepared != nil {
+		return p, nil
+	}
+	in, err := store().Snapshot(ctx)
 	if err != nil {
 		return Planned{}, err
 	}
 	defer func() { _ = in.Close() }() // it was only read
-	key, now := r.keyIn(in), e.clock.Monotonic()
-	p := e.kept(r, key, in, now)
-	cached := p != nil
-	if !cached {
-		x := &Execution{e: e, r: *r}
-		x.about.begun = now
-		if p, err = e.prepare(ctx, x, in); err != nil {
-			return Planned{}, err
-		}
-		if r.Options.Profile != 0 { // Start plans again, so that the profile has those phases
-			return Planned{Plan: p.program.Plan(), Reads: p.reads}, nil
-		}
-		if !r.Options.NoCache {
-			e.plans.put(key, r.Bind, p, now)
-		}
+	x := &Execution{e: e, r: *r}
+	x.about.begun = e.clock.Monotonic()
+	p, err := e.prepare(ctx, x, in)
+	if err != nil {
+		return Planned{}, err
 	}
-	return Planned{p.program.Plan(), p.reads, p, key, cached}, nil
+	planned := Planned{Plan: p.program.Plan(), Reads: p.reads}
+	if r.Options.Profile != 0 { // Start plans again, so that the profile has those phases
+		return planned, nil
+	}
+	if planned.prepared, planned.key = p, r.keyIn(in); !r.Options.NoCache {
+		e.plans.put(planned.key, r.Bind, p, x.about.begun)
+	}
+	return planned, nil
 }

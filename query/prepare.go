@@ -168,26 +168,27 @@ func (r *Request) keyIn(in rows.Snapshot) cacheKey {
 	return key
 }
 
-// kept returns a cached plan that still holds, or nil.
-func (e *Engine) kept(r *Request, key cacheKey, in rows.Snapshot, now time.Duration) *prepared {
-	if r.Options.NoCache || r.Part != nil {
-		return nil
+// kept returns a cached plan that fits the definitions, or the zero value.
+func (e *Engine) kept(r *Request, key cacheKey, in rows.Reader, now time.Duration) Planned {
+	if !r.Options.NoCache && r.Part == nil {
+		if p, stale := e.plans.find(key, r.Bind, now); p != nil && p.valid(in) {
+			return Planned{p.program.Plan(), p.reads, p, key, true, stale}
+		}
 	}
-	if p, stale := e.plans.find(key, r.Bind, now); p != nil && p.valid(in) && (!stale || p.timely(estimates(in))) {
-		return p
-	}
-	return nil
+	return Planned{}
 }
 
 // ready gives the plan of a request, a kept one if there is one that still holds.
 func (e *Engine) ready(ctx context.Context, x *Execution, in rows.Snapshot) (p *prepared, cached bool, err error) {
 	r := &x.r
 	key, now := r.keyIn(in), x.about.begun
-	if given := r.Planned; given != nil && given.prepared != nil && given.key == key && given.prepared.valid(in) {
-		return given.prepared, given.cached, nil
+	known := r.Planned
+	if known == nil || known.prepared == nil || known.key != key || !known.prepared.valid(in) {
+		found := e.kept(r, key, in, now)
+		known = &found
 	}
-	if p := e.kept(r, key, in, now); p != nil {
-		return p, true, nil
+	if known.prepared != nil && (!known.stale || known.prepared.timely(estimates(in))) {
+		return known.prepared, known.cached, nil
 	}
 	if p, err = e.prepare(ctx, x, in); err != nil {
 		return nil, false, err

@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/selvedge-db/selvedge/value"
@@ -100,9 +99,9 @@ func (p *Placement) Includes(region string) bool {
 		}
 	}
 	if p.ShardBy != "" {
-		number, _, _ := strings.Cut(strings.TrimPrefix(region, "s"), "of")
-		i, err := strconv.Atoi(number)
-		return err == nil && i >= 1 && i <= p.Shards && region == ShardName(i, p.Shards)
+		number, rest := cutNumber(region, "s")
+		count, rest := cutNumber(rest, "of")
+		return rest == "" && number >= 1 && number <= count && count == p.Shards
 	}
 	return p.By != "" || slices.Contains(p.Here, region)
 }
@@ -147,7 +146,8 @@ func (p *Placement) shardOf(v value.Value) (string, error) {
 			v = value.String(v.Str()[len(region)+1:])
 		}
 	}
-	sum := sha256.Sum256(value.AppendKey(nil, v)) // stored keys depend on this hash, so it never changes
+	var room [96]byte
+	sum := sha256.Sum256(value.AppendKey(room[:0], v)) // stored keys depend on this hash, so it never changes
 	return ShardName(1+int(binary.BigEndian.Uint64(sum[:])%uint64(p.Shards)), p.Shards), nil
 }
 
@@ -217,4 +217,16 @@ func (p *Placement) CheckDocument(key string, doc value.Value) error {
 		return fmt.Errorf("the key's region or subject does not match the field %s: leave that part of the key out", p.Field())
 	}
 	return nil
+}
+
+// cutNumber cuts a word and a number of up to nine digits, without a leading zero, off a text. The number is 0 if there is none.
+func cutNumber(text, word string) (n int, rest string) {
+	rest, ok := strings.CutPrefix(text, word)
+	if !ok || strings.HasPrefix(rest, "0") {
+		return 0, text
+	}
+	for digits := 0; digits < 9 && rest != "" && rest[0] >= '0' && rest[0] <= '9'; digits++ {
+		n, rest = 10*n+int(rest[0]-'0'), rest[1:]
+	}
+	return n, rest
 }

@@ -78,3 +78,14 @@ func FuzzRoutingAgreesWithKeys(f *testing.F) {
 		}
 	})
 }
+
+func TestIncludesOnlyTheNamesOfShards(t *testing.T) {
+	t.Parallel()
+	p := &Placement{ShardBy: KeyField, Shards: 16}
+	for name, want := range map[string]bool{"s1of16": true, "s16of16": true, "s0of16": false, "s17of16": false, "s01of16": false, "s1of016": false,
+		"s1of2": false, "s1of16x": false, "s+1of16": false, "sof16": false, "of16": false, "s1": false, "": false, "s4294967297of16": false} {
+		if p.Includes(name) != want {
+			t.Errorf("%q: want %v", name, want)
+		}
+	}
+}

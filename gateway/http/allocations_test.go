@@ -5,9 +5,12 @@ package http_test
 import (
 	"context"
 	"math"
+	"math/rand/v2"
 	"net/http"
 	"net/http/httptest"
+	"strconv"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -19,7 +22,7 @@ import (
 type hotRoute struct {
 	name               string
 	maxAllocations     float64
-	method, path, body string // a # in the body stands for a number that changes
+	method, path, body string // a # in the body stands for a number that changes, and a % for one that never repeats
 }
 
 var hotRoutes = []hotRoute{
@@ -34,6 +37,10 @@ var hotRoutes = []hotRoute{
 	{"set value", 75, "PUT", "/kv/pairs/value", `{"_key":"a","value":#}`},
 	{"publish", 100, "POST", "/streams/sales/publish", `{"sum":7}`},
 	{"call function", 97, "POST", "/functions/echo/call", `{"sum":7}`},
+	{"sharded read", 11, "GET", "/document/orders/a", ""},
+	{"sharded query by key", 24, "POST", "/cursor", `{"query":"FOR d IN orders FILTER d._key == @k RETURN d","bindVars":{"k":"a"}}`},
+	{"sharded insert", 75, "POST", "/document/orders", `{"_key":"k%","count":1}`},
+	{"sharded insert with a unique key", 75, "POST", "/document/accounts", `{"_key":"k%","email":"%@example.org"}`},
 }
 
 // discardedReply is a ResponseWriter that allocates nothing.
@@ -60,6 +67,27 @@ func hotWorld(t testing.TB) *world {
 	return w
 }
 
+// shardedWorld is apart from hotWorld, because any placed collection makes all requests of its fabric look for their region.
+func shardedWorld(t testing.TB) *world {
+	w := newWorld(t)
+	const placement = `"placement":{"shardBy":"_key","shards":2}`
+	w.good(200, "POST", base+"/collection", `{"name":"orders",`+placement+`}`)
+	w.good(200, "POST", base+"/collection", `{"name":"accounts","invariants":{"unique":[["email"]]},`+placement+`}`)
+	w.good(202, "POST", base+"/document/orders", `{"_key":"a"}`)
+	return w
+}
+
+// hotWorlds returns a function that gives the world of a route.
+func hotWorlds(t testing.TB) func(hotRoute) *world {
+	plain, sharded := hotWorld(t), sync.OnceValue(func() *world { return shardedWorld(t) })
+	return func(r hotRoute) *world {
+		if strings.HasPrefix(r.name, "sharded") {
+			return sharded()
+		}
+		return plain
+	}
+}
+
 // sender returns a function that sends the request.
 func (r hotRoute) sender(t testing.TB, w *world) func() {
 	body, reply := strings.NewReader(r.body), &discardedReply{header: http.Header{}}
@@ -80,7 +108,9 @@ func (r hotRoute) sender(t testing.TB, w *world) func() {
 	text, next := strings.ReplaceAll(r.body, "#", "2"), strings.ReplaceAll(r.body, "#", "3")
 	return func() {
 		text, next = next, text
-		body.Reset(text)
+		if body.Reset(text); strings.Contains(text, "%") {
+			body.Reset(strings.ReplaceAll(text, "%", strconv.FormatUint(rand.Uint64(), 36)))
+		}
 		clear(reply.header)
 		if w.server.ServeHTTP(reply, hr); reply.status/100 != 2 {
 			t.Fatalf("%s: status %d", r.name, reply.status)
@@ -92,9 +122,9 @@ func (r hotRoute) sender(t testing.TB, w *world) func() {
 func TestHotRouteAllocations(t *testing.T) {
 	const minSamples, maxSamples = 20, 300
 	t.Cleanup(waitlock.WaitPlainly())
-	w := hotWorld(t)
+	worldOf := hotWorlds(t)
 	for _, r := range hotRoutes {
-		lowest := math.Inf(1)
+		w, lowest := worldOf(r), math.Inf(1)
 		for i := 0; i < minSamples || lowest > r.maxAllocations && i < maxSamples; i++ {
 			// Each sample gets a new session token. One that a background commit has outdated costs an allocation in every request.
 			lowest = min(lowest, testing.AllocsPerRun(1, r.sender(t, w)))
@@ -106,8 +136,9 @@ func TestHotRouteAllocations(t *testing.T) {
 }
 
 func BenchmarkHotRoutes(b *testing.B) {
-	w := hotWorld(b)
+	worldOf := hotWorlds(b)
 	for _, r := range hotRoutes {
+		w := worldOf(r)
 		b.Run(r.name, func(b *testing.B) {
 			send := r.sender(b, w)
 			b.ReportAllocs()

@@ -21,7 +21,7 @@ func (u *Union) PlanLocal(ctx context.Context, engine *query.Engine, r *query.Re
 	if r.Options.Stream || r.Options.Partial || !u.StoresAll() {
 		return false, nil
 	}
-	p, err := engine.Plan(ctx, r, union.Store{Own: r.Store, Extend: u.Extend})
+	p, err := engine.Plan(ctx, r, func() rows.Store { return union.Store{Own: r.Store, Extend: u.Extend} })
 	if err != nil || p.Plan.Writes {
 		return false, err
 	}
@@ -30,7 +30,7 @@ func (u *Union) PlanLocal(ctx context.Context, engine *query.Engine, r *query.Re
 			return false, nil
 		}
 	}
-	if anyNode(p.Plan, followsReferences) && !u.runsAll(nil) {
+	if !u.runsAll(nil) && anyNode(p.Plan, followsReferences) {
 		return false, nil
 	}
 	u.planned = p
