@@ -416,7 +416,7 @@ func (p *PropertiesChange) same(c *fabric.Collection) error {
 	switch {
 	case p.Type != nil && *p.Type != int64(c.Type):
 		return fail("type", c.Type)
-	case p.Placement != nil && p.Placement.String() != c.Placement.String():
+	case p.Placement != nil && !hasPlacement(c.Placement, p.Placement):
 		return fail("placement", c.Placement.String())
 	case p.Local != nil && *p.Local != c.Local:
 		return fail("isLocal", c.Local)

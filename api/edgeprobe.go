@@ -48,8 +48,8 @@ func edgesElsewhereError() error {
 		WithHelp("Remove the edges first.")
 }
 
-// probeEdges refuses if one of the regions reports an edge. It does without those that do not answer, so that a region which shares
-// no rows with the others does not depend on them.
+// probeEdges refuses if one of the regions reports an edge. It also refuses if one does not answer, because nothing would remove its
+// edges later.
 func (s *Scopes) probeEdges(ctx context.Context, c *Call, own regional.Info, regions []string, probe edgeProbe) error {
 	parent := parentOf(c.Fabric)
 	if len(regions) == 0 || parent == nil {
@@ -87,13 +87,13 @@ func (s *Scopes) probeEdges(ctx context.Context, c *Call, own regional.Info, reg
 	return cmp.Or(errs...)
 }
 
-// probeRegion reports whether a region answers true to all steps. Silence counts as false only at the first.
+// probeRegion reports whether a region answers true to all steps.
 func probeRegion(name string, steps []edgeProbe, ask func(edgeProbe) (bool, error)) (bool, error) {
-	for i, step := range steps {
+	for _, step := range steps {
 		found, err := ask(step)
 		if err != nil {
 			e := *AsError(err)
-			if e.Code == CollectionNotFound || i == 0 && (e.Code == RegionUnreachable || e.Code == DeadlineExceeded) {
+			if e.Code == CollectionNotFound {
 				return false, nil
 			}
 			e.InDoubt, e.Region, e.URLs = false, "", nil // nothing was written, and the removal must not be redirected

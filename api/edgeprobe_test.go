@@ -9,8 +9,8 @@ func TestEdgeProbeErrors(t *testing.T) {
 	t.Parallel()
 	for cause, failsAt := range map[error][2]bool{
 		Fail(CollectionNotFound, ""): {false, false},
-		Fail(RegionUnreachable, ""):  {false, true},
-		context.DeadlineExceeded:     {false, true},
+		Fail(RegionUnreachable, ""):  {true, true},
+		context.DeadlineExceeded:     {true, true},
 		Fail(BadParameter, ""):       {true, true},
 	} {
 		for step, fails := range failsAt {

@@ -1,8 +1,8 @@
 package api
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"slices"
 	"time"
 
@@ -12,6 +12,8 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/fabric/schema"
 	suspendable "github.com/selvedge-db/selvedge/internal/deadline"
+	"github.com/selvedge-db/selvedge/internal/edition"
+	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/replication"
 	"github.com/selvedge-db/selvedge/value"
@@ -25,9 +27,16 @@ func place(ctx context.Context, spec *fabric.CollectionSpec, p *region.Placement
 	if spec.Extra == nil {
 		spec.Extra = map[string]string{}
 	}
-	spec.Extra[schema.ExtraPlacement] = p.String()
-	if p.ShardBy != "" {
+	spec.Extra[schema.ExtraPlacement] = storedPlacement(p)
+	if p.ShardBy != "" && c.Has(edition.ShardOrder) {
+		spec.Extra[schema.ExtraBareKeys] = schema.SortedBareKeys
+	} else if p.ShardBy != "" {
 		spec.Extra[schema.ExtraBareKeys] = "true"
+	}
+	if p.Keys == region.PrefixedKeys && !c.Has(edition.ShardKeys) { // a later edition has had this check
+		if err := c.Fabric.Require(ctx, feature.Editions); err != nil {
+			return AsError(err)
+		}
 	}
 	if _, err := fabric.CreateCollection(*spec, nil)(c.Fabric.Schema()); err != nil {
 		return AsError(err) // a dry run, so that an invalid spec leaves no shards behind
@@ -50,7 +59,33 @@ func place(ctx context.Context, spec *fabric.CollectionSpec, p *region.Placement
 	return nil
 }
 
-// commitCreation creates a collection or stream. A placed one first reserves its name at all locations; see fabric.NameReservation.
+// storedPlacement omits AnyKeys, which version 0.4.0 cannot read.
+func storedPlacement(p *region.Placement) string {
+	stored := *p
+	if stored.Keys == region.AnyKeys {
+		stored.Keys = ""
+	}
+	return stored.String()
+}
+
+// hasPlacement reports whether a collection has the placement that a request states. The request may leave out Keys.
+func hasPlacement(actual, stated *region.Placement) bool {
+	if actual == nil {
+		return false
+	}
+	completed := *stated
+	completed.Keys = cmp.Or(stated.Keys, actual.Keys)
+	return storedPlacement(&completed) == actual.String()
+}
+
+// DefaultKeys completes the placement of a request for a new collection with the default of the edition.
+func (r *CollectionRequest) DefaultKeys(e edition.Edition) {
+	if p := r.Placement; p.ShardsByField() && p.Keys == "" && r.TimeSeries.IsNull() && e.Has(edition.ShardKeys) {
+		p.Keys = region.PrefixedKeys
+	}
+}
+
+// commitCreation creates a collection or stream. A placed one first reserves its name at the locations that answer; see fabric.NameReservation.
 func commitCreation(ctx context.Context, s *Service, c *Call, spec fabric.CollectionSpec, declared map[string]value.Value) error {
 	f := c.Fabric
 	if err := SearchCatalog(s, c).PrepareCollection(ctx, spec.Name); err != nil {
@@ -68,10 +103,8 @@ func commitCreation(ctx context.Context, s *Service, c *Call, spec fabric.Collec
 	}
 	r := fabric.NewNameReservation(f.Schema(), &spec, s.rand.Uint64())
 	err := f.SchemaUpdate(ctx, r.Reserve)
-	if err == nil && fabric.NeedsReservation(&spec) {
-		err = awaitReservation(ctx, s, c, spec.Name)
-	} else if err == nil {
-		offerReservation(ctx, s, c)
+	if err == nil {
+		err = offerReservation(ctx, s, c, fabric.NeedsReservation(&spec))
 	}
 	if err == nil {
 		_, err = f.CreateCollectionBy(ctx, spec, r.Redeem(fabric.CreateCollection(spec, declared)))
@@ -96,49 +129,40 @@ func reservesNames(s *Service, f *fabric.Fabric) bool {
 	return hasReserved || len(s.planet.AllLocations()) > 1
 }
 
-// reservationTimePerLocation is added to the default deadline, because confirmations take several hops in a large fabric.
-const reservationTimePerLocation = 250 * time.Millisecond
+// A creation waits for reservationTimeout. One with regions adds reservationTimePerLocation, because confirmations take several hops in a
+// large fabric.
+const (
+	reservationTimeout         = 2 * time.Second
+	reservationTimePerLocation = 250 * time.Millisecond
+)
 
-// awaitReservation waits until all locations have the reservation, and the members of new regions are ready for the collection's rows.
-func awaitReservation(ctx context.Context, s *Service, c *Call, name string) error {
-	reachable, stop := c.Fabric.Promises().WithHomesReachable(ctx, nil) // nil watches all locations
-	defer stop()
-	want := replication.Want{Held: c.Fabric.Seen(), Copies: replication.Everywhere}
-	_, members := c.Fabric.Membership()
-	allowance, cancel := context.WithTimeout(reachable, time.Duration(len(members.Counted()))*reservationTimePerLocation)
-	defer cancel()
+// offerReservation gives all locations a moment to get a reservation. The creation must not need them, so it goes on afterwards. With
+// regions it also waits until the members of new ones are ready for rows.
+func offerReservation(ctx context.Context, s *Service, c *Call, withRegions bool) error {
+	timeout := reservationTimeout
+	if _, members := c.Fabric.Membership(); withRegions {
+		timeout += time.Duration(len(members.Counted())) * reservationTimePerLocation
+	}
 	resume := suspendable.Suspend(ctx)
-	err := awaitLocations(allowance, s, c, want)
-	if resume(); err != nil && reachable.Err() == nil {
-		err = awaitLocations(reachable, s, c, want)
+	if deadline, ok := ctx.Deadline(); ok {
+		timeout = min(timeout, deadline.Sub(time.UnixMilli(s.realClock.WallMs()))/4)
 	}
-	if unmet, ok := errors.AsType[*replication.Unmet](err); ok {
-		return Fail(RegionUnreachable, "%s was not created: a placement needs every location of the fabric, and the request waited for %s", quote(name), locationNames(unmet)).
-			WithHelp("Repeat the request when that location is back, or evict it.")
+	limited, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	if !withRegions {
+		limited = fabric.FailFast(limited)
 	}
+	reachable, stop := c.Fabric.Promises().WithHomesReachable(limited, nil) // nil watches all locations
+	defer stop()
+	_ = awaitLocations(reachable, s, c, replication.Want{Held: c.Fabric.Seen(), Copies: replication.Everywhere})
+	resume()
 	directory, ok := s.Regions.(NewRegions)
-	if err != nil || !ok {
-		return err
+	if !ok || !withRegions {
+		return nil
 	}
 	regions, err := Regions{s, c}.List()
 	for i := range regions {
 		directory.AwaitJoins(ctx, s.Scopes.ref(c, regions[i].Name))
 	}
 	return err
-}
-
-const shardReservationTimeout = 2 * time.Second
-
-// offerReservation gives all locations a moment to get the reservation of a sharded collection, whose creation must not need them.
-func offerReservation(ctx context.Context, s *Service, c *Call) {
-	timeout := shardReservationTimeout
-	if deadline, ok := ctx.Deadline(); ok {
-		timeout = min(timeout, deadline.Sub(time.UnixMilli(s.realClock.WallMs()))/4)
-	}
-	limited, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
-	reachable, stop := c.Fabric.Promises().WithHomesReachable(fabric.FailFast(limited), nil)
-	defer stop()
-	want := replication.Want{Held: c.Fabric.Seen(), Copies: replication.Everywhere}
-	c.work.Wait(ctx, func() { _ = s.planet.Await(reachable, c.Tenant, c.FabricName, want) }) // the creation goes on without them
 }

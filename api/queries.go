@@ -78,6 +78,7 @@ func (s *Service) asked(c *Call, r *QueryRequest, access func(collection string,
 	state := s.states.of(c)
 	out := query.Request{Text: r.Text, Bind: r.Bind, Fabric: state.area, Options: r.Options, Unknown: r.Unknown, Defaults: c.Fabric, Store: state.store, Access: access, User: c.Identity.Name(), Bearer: c.Identity.Bearer(),
 		Tenant: c.Tenant, Worker: r.worker, TiesByKey: r.tiesByKey, Region: c.Fabric.Scope.Region, Forwarded: c.forwarded, ExactKeys: c.Fabric.Scope.Region == "" && !c.Fabric.Schema().HasPlaced()}
+	out.OwnRows = c.joined != nil && c.joined.confined != nil
 	if c.level.strong {
 		out.Store = strongStore{state.store}
 	}

@@ -193,7 +193,7 @@ func (r Regions) Drop(ctx context.Context, name string, force bool) error {
 	}
 	admin, err := r.admin()
 	if err == nil {
-		err = admin.Drop(ctx, r.ref(name))
+		err = admin.Drop(ctx, r.ref(name), force)
 	}
 	if err == nil {
 		r.Forget(r.ref(name).FabricName())

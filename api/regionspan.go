@@ -220,5 +220,6 @@ func handleSpans(s *Service, purges *PurgeNotes) {
 	serveOutlines(s)
 	call.HandleAs(edgeProbeCall, s.Regions, s.Scopes.ResumeCaller, s.Scopes.serveEdgeProbe)
 	call.HandleAs(successorCall, s.Regions, s.Scopes.ResumeCaller, successors{s}.serve)
+	placeCall.Handle(s.Regions, s.Scopes.servePlacing)
 	handleBatchedQueries(s)
 }

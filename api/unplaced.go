@@ -11,7 +11,7 @@ import (
 const maxUnplacedBytes = 16 << 20
 
 // UnplacedRows are rows that belong in regions (geo-partitions) but are stored in the parent fabric, because another location concurrently created their
-// collection without a placement rule. No other operation reads them.
+// collection without a placement rule. No other operation reads them; placing.go moves them.
 type UnplacedRows struct {
 	Service    *Service
 	Call       *Call

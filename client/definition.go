@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"github.com/selvedge-db/selvedge/region"
 	"net/http"
 	"net/url"
 	"slices"
@@ -138,6 +139,15 @@ func (c *Client) CreateFromDefinition(ctx context.Context, d Definition) error {
 	}
 	for name, v := range d.Properties {
 		body[name] = v
+	}
+	var p Placement
+	if json.Unmarshal(d.Properties["placement"], &p) == nil && p.ShardsByField() && p.Keys == "" && d.Properties["timeseries"] == nil {
+		// The described collection takes any key. Later editions must be told so, and versions without editions would refuse that.
+		if e, err := c.describedEdition(ctx); err != nil {
+			return err
+		} else if e > 1 {
+			p.Keys, body["placement"] = region.AnyKeys, &p
+		}
 	}
 	return c.do(ctx, &call{method: http.MethodPost, path: "/collection", body: body}, nil)
 }

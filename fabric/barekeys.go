@@ -19,7 +19,7 @@ import (
 // least one sees the other. The one in the shard with the later name then gives up its claims, and tries again.
 //
 // The shards answer from their copies at this location, if it has them. As in a plain collection, an insert thus waits for no other
-// location, and does not notice a concurrent one there.
+// location, and does not notice a concurrent one there. Prefixed keys prevent that, and keytwins.go reports it for the others.
 
 // bareKey is a key without its shard.
 type bareKey struct{ collection, key string }
@@ -61,7 +61,8 @@ func (d *writing) newBareKey() (bareKey, bool) {
 	if !d.exists || d.existed || d.generated || !d.collection.SharesBareKeys() {
 		return bareKey{}, false
 	}
-	return bareKey{d.collection.Name, region.BareKey(d.key)}, true
+	key := region.BareKey(d.key)
+	return bareKey{d.collection.Name, key}, d.collection.Placement.Keys != region.PrefixedKeys || d.collection.Placement.HidesShard(key)
 }
 
 func keyInOtherShard(d *writing) error {

@@ -16,6 +16,8 @@ type Crossings struct {
 	OnBroken func(collection, reference string, documents int64)
 	// OnUnchecked, if set, is called when Run may not check references again, after an eviction or a restore.
 	OnUnchecked func(UncheckedReference)
+	// OnTwins, if set, is called when Run finds that concurrent inserts have put keys of a collection into this shard and another.
+	OnTwins func(collection string, keys int64)
 }
 
 // UncheckedReference counts the documents whose parents are in a region that no longer answers references from outside.
@@ -154,12 +156,17 @@ func (x Crossings) DetachSelf(ctx context.Context, coll *Collection, scopes []st
 	return true, err
 }
 
-// CheckRegionDrop refuses to drop a region that another scope refers to. It ignores scopes that do not answer, because a region must
-// be droppable after a disaster.
+// CheckRegionDrop refuses to drop a region that another scope refers to. It needs all members of the scopes that may.
+// It fails with HomeUnreachable if it has found no reference, and lacks an answer.
 func (x Crossings) CheckRegionDrop(ctx context.Context, name string) error {
 	asker := spanning.Asker{Directory: x.Fabric.cfg.Peers, Scope: name}
 	byScope := map[string][]*spanning.Search{}
 	for _, parents := range x.Fabric.Schema().All() {
+		if len(parents.ReferencedBy) > 0 && x.isConnected() {
+			if _, err := x.Fabric.cfg.Peers.Regions(); err != nil {
+				return err
+			}
+		}
 		for _, scope := range x.scopesOf(parents.ReferencedBy, (*schema.ForeignKey).MayCross) {
 			if scope != name && parents.Placement != nil && parents.Placement.Includes(name) {
 				byScope[scope] = append(byScope[scope], searchOf(parents, scope))
@@ -168,19 +175,24 @@ func (x Crossings) CheckRegionDrop(ctx context.Context, name string) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, ownershipTimeout/2)
 	defer cancel()
-	children := make(chan string, len(byScope))
-	for _, searches := range byScope {
+	refusals := make(chan error, len(byScope))
+	for scope, searches := range byScope {
 		go func() {
-			child, _ := x.search(ctx, asker.Find, searches...)
-			children <- child
+			child, err := x.search(ctx, asker.Fence, searches...)
+			if child != "" {
+				err = failure(StillReferenced, "%s refers to a document of region %s: remove or change what refers to it first", child, name)
+			} else if err != nil {
+				err = failure(HomeUnreachable, "rows in %s may refer to %s in region %s, and not all members there answer",
+					cmp.Or(scope, "the global data"), searches[0].Collection.Name, name)
+			}
+			refusals <- err
 		}()
 	}
-	found := ""
+	var refusal error
 	for range byScope {
-		found = max(found, <-children)
+		if err := <-refusals; refusal == nil || CodeOf(err) == StillReferenced {
+			refusal = err
+		}
 	}
-	if found != "" {
-		return failure(StillReferenced, "%s refers to a document of region %s: remove or change what refers to it first", found, name)
-	}
-	return nil
+	return refusal
 }

@@ -146,6 +146,7 @@ func (x Crossings) Run(ctx context.Context) {
 	defer sweeps.Wait()
 	sweeps.Go(func() { x.sweep(ctx) })
 	sweeps.Go(func() { x.announceLosses(ctx) })
+	sweeps.Go(func() { x.reportTwins(ctx) })
 	registered := map[string]bool{}
 	for retry := stablePollInterval; ctx.Err() == nil; retry = min(retry+retry/2, auditInterval) {
 		began := clock.Monotonic()

@@ -14,7 +14,8 @@ import (
 // A plain creation must work during a partition, so the placed one coordinates:
 //
 //  1. It reserves the name. A location that has the reservation refuses plain creations of that name.
-//  2. It waits until the reservation is stable. Every creation that has not seen the reservation has then arrived.
+//  2. It waits until the reservation is stable. Every creation that has not seen the reservation has then arrived. It goes on without
+//     a location that is cut off. If that has created the name too, its rows end up unplaced until they are moved to their regions.
 //  3. It creates the collection unless that exists, and removes the reservations of the name in the same commit.
 //
 // A reservation never expires, because step 3 may have happened beyond a partition. One that a crash has left goes with the next step 3.
@@ -26,7 +27,7 @@ const ReservationsCollection = "_system.reservednames"
 // NameReservation is one attempt to create a placed collection.
 type NameReservation struct{ name, option, placement string }
 
-// NeedsReservation reports whether a collection restricts where its rows are stored. A sharded one may skip step 2 during a partition.
+// NeedsReservation reports whether a collection restricts where its rows are stored. A sharded one waits only briefly in step 2.
 func NeedsReservation(spec *CollectionSpec) bool {
 	p := schema.PlacementOf(spec.Extra)
 	return p != nil && p.Shards == 0

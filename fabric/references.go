@@ -12,7 +12,6 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/fabric/sequencer"
 	"github.com/selvedge-db/selvedge/fabric/spanning"
-	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -146,7 +145,7 @@ func missingParentReason(fk *schema.ForeignKey, child value.Value, scope string)
 			return spanning.UnknownShard
 		case err == nil && home != scope:
 			return "which belongs to " + home + ", and " + childRuleHelp
-		case fk.OmitsShard(child) && placement.ShardBy != region.KeyField:
+		case fk.OmitsShard(child):
 			return "which does not exist in this shard: insert that document first or, if it has another value of " + placement.ShardBy + ", use the key that its insert returned"
 		}
 	}

@@ -58,7 +58,7 @@ func (n *Node) Health() api.Health {
 			because(err.Error())
 		}
 		if regionschema.HasUnplaced(f.fabric) {
-			because("a placed collection has rows outside its regions, because a location created it concurrently without placement: GET /collection/NAME/unplaced lists them")
+			because("a placed collection has rows outside its regions, because a location created it concurrently without placement: GET /collection/NAME/unplaced lists them, and selvedge collection place NAME moves them")
 		}
 		if f.fabric.MayHaveDiverged() {
 			because("locations may show different documents of a collection that the events and the log name: " + fabric.DivergenceAdvice)

@@ -36,7 +36,7 @@ func ownerServices() []ownerService {
 		return h.startRunner(h.purger.Run)
 	}
 	return []ownerService{startReplication, startDelivery, startViews, startSearchRepair, startTriggers, startPipelines, startPresence, startSubjects, startReservations, startFileReclaimer,
-		startWills}
+		startPlacing, startWills}
 }
 
 // Promote makes this process the owner of the fabric: it starts the owner services in their order, unless they are running.

@@ -3,6 +3,7 @@ package node
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -246,6 +247,7 @@ func (c regionChange) probe(ctx context.Context) error {
 }
 
 // Update implements regional.Admin. It adds the new locations first, and removes the others only when one that stays has a complete copy.
+// The rules for outsiders come last, so that a failed request opens the region to nobody.
 func (d *regionDirectory) Update(ctx context.Context, ref regional.Ref, change regional.Change) error {
 	n, c := d.node, regionChange{Change: change, ref: ref, node: d.node}
 	d.AwaitJoins(ctx, ref)
@@ -259,29 +261,59 @@ func (d *regionDirectory) Update(ctx context.Context, ref regional.Ref, change r
 	if err != nil {
 		return err
 	}
-	// Store the new access rules, and add the requested locations to the listing without removing any.
-	patch, listed := value.Object(), value.Object()
-	if c.Outside != nil || c.Public != nil {
-		patch = r.ExposurePatch(c.applyTo(r.Exposure()), n.env.Rand.Uint64())
+	if c.Locations != nil {
+		if err := c.relocate(ctx, r.Listing); err != nil {
+			return c.unfinished(r.Listing, err)
+		}
 	}
+	if c.Outside == nil && c.Public == nil {
+		return nil
+	}
+	current, err := d.find(ref)
+	if err == nil {
+		err = n.members.WriteListing(ctx, current.Listing, current.ExposurePatch(c.applyTo(current.Exposure()), n.env.Rand.Uint64()), true)
+	}
+	if err != nil && c.Locations != nil {
+		return c.unfinished(r.Listing, err)
+	}
+	return err
+}
+
+// relocate adds the requested locations to the listing, and then has one of them remove the others.
+func (c regionChange) relocate(ctx context.Context, before listing.Listing) error {
+	listed := value.Object()
 	for _, name := range c.Locations {
 		listed = listed.With(name, value.Bool(true))
 	}
-	if err := n.members.WriteListing(ctx, r.Listing, patch.With("locations", listed), true); err != nil || c.Locations == nil {
+	if err := c.node.members.WriteListing(ctx, before, value.Object().With("locations", listed), true); err != nil {
 		return err
 	}
-	c.awaitJoins(ctx, slices.DeleteFunc(slices.Clone(c.Locations), func(name string) bool { return r.Locations[name] }))
-	// A location that stays removes the others. Each declines until its copy is complete, so retry until the deadline.
-	for {
+	c.awaitJoins(ctx, slices.DeleteFunc(slices.Clone(c.Locations), func(name string) bool { return before.Locations[name] }))
+	for { // each declines until its copy is complete
 		err := c.callNearest(ctx, shrinkRegionCall, c.Locations...)
 		if err == nil || api.AsError(err).Code != api.RegionUnreachable || api.AsError(err).InDoubt {
-			return membership.PartlyMoved(err)
+			return err
 		}
-		if env.Sleep(ctx, n.env.Clock, local.JoinRetry) != nil {
-			return api.Fail(api.RegionUnreachable, "region %q lists %s now, but keeps its other locations until one of these answers with a complete copy", ref.Region, strings.Join(c.Locations, ", ")).
-				WithHelp("The copy continues in the background. Repeat the request to remove the other locations.")
+		if env.Sleep(ctx, c.node.env.Clock, local.JoinRetry) != nil {
+			return api.Fail(api.RegionUnreachable, "region %q keeps its other locations until one of %s answers with a complete copy", c.ref.Region, strings.Join(c.Locations, ", "))
 		}
 	}
+}
+
+// unfinished tells the caller which steps of a failed change stay. They are not undone: a copy may only be slow, and a cut that has
+// stopped the change would stop that too.
+func (c regionChange) unfinished(before listing.Listing, err error) error {
+	names := func(l listing.Listing) string {
+		return strings.Join(slices.DeleteFunc(slices.Sorted(maps.Keys(l.Locations)), func(name string) bool { return !l.Locations[name] }), ", ")
+	}
+	now := before
+	if r, err := c.node.regions.find(c.ref); err == nil {
+		now = r.Listing
+	}
+	e := *api.AsError(err)
+	e.Message += fmt.Sprintf("; the change had begun: the region had the locations %s, and now lists %s", names(before), names(now))
+	e.InDoubt = true // the client must not take the request for one without effect
+	return e.WithHelp("A copy continues in the background. Repeat the request to finish it, or set the former list to undo it.")
 }
 
 // shrink removes the locations that the change leaves out. This location stays and has a complete copy, so the last copy is never removed.
@@ -311,17 +343,24 @@ func (c regionChange) shrink(ctx context.Context) error {
 }
 
 // Drop implements regional.Admin.
-func (d *regionDirectory) Drop(ctx context.Context, ref regional.Ref) error {
+func (d *regionDirectory) Drop(ctx context.Context, ref regional.Ref, force bool) error {
 	r, err := d.find(ref)
 	if err != nil {
 		return err
 	}
+	var doubt error
 	if parent, _ := d.node.find(ref.Tenant, ref.Fabric); parent != nil {
-		if err := (fabric.Crossings{Fabric: parent.fabric}).CheckRegionDrop(ctx, ref.Region); err != nil {
-			return api.AsError(err)
-		}
+		doubt = fabric.Crossings{Fabric: parent.fabric}.CheckRegionDrop(ctx, ref.Region)
 	}
-	return d.node.placement().drop(ctx, r.Listing)
+	if doubt != nil && (!force || fabric.CodeOf(doubt) != fabric.HomeUnreachable) {
+		return api.AsError(doubt).WithHelp("Remove the references, or repeat the request when all members answer. With force, the drop ignores those that do not.")
+	}
+	if err = d.node.placement().drop(ctx, r.Listing); err == nil && doubt != nil {
+		text := fmt.Sprintf("in fabric %q, region %s was dropped by force, although %v: those rows have no parents until you restore them", ref.Fabric, ref.Region, doubt)
+		d.node.log.Warn(text)
+		d.node.note(api.EventWarn, "alarm", ref.Tenant, "%s", text)
+	}
+	return err
 }
 
 // drop takes a fabric and its regions out of the directory in one commit, and deletes their copies here.

@@ -161,9 +161,7 @@ func (f cutFabric) collectionIsPlacedOrPlain() {
 	f.isolate("nyc")
 	f.expect(200, "", `nyc POST /collection {"name":"orders"}`)
 	f.expect(202, "", `nyc POST /document/orders {"_key":"eu:ana"}`)
-	f.expect(503, "nyc", fmt.Sprintf(placed, "orders"), "Selvedge-Deadline", "")
-	f.expect(503, "nyc", `fra POST /streams/clicks {"placement":{"by":"_key"}}`, "Selvedge-Deadline", "")
-	f.expect(202, "", "fra POST /streams/clicks?global=true") // the failed creation has freed the name
+	f.expect(202, "", `fra POST /streams/clicks {"placement":{"by":"_key"}}`, "Selvedge-Deadline", "")
 	f.heal()
 	f.expect(409, "", fmt.Sprintf(placed, "orders"))
 	f.expect(200, "", "fra GET /document/orders/eu:ana")

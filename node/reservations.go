@@ -111,7 +111,7 @@ func startReservations(h *hosted) (stop func()) {
 	return h.startRunner(func(ctx context.Context, e compute.Env) {
 		var crossings sync.WaitGroup
 		defer crossings.Wait()
-		references := fabric.Crossings{Fabric: e.Fabric, OnBroken: h.reportBrokenReference, OnUnchecked: h.reportUncheckedReference}
+		references := fabric.Crossings{Fabric: e.Fabric, OnBroken: h.reportBrokenReference, OnUnchecked: h.reportUncheckedReference, OnTwins: h.reportTwinKeys}
 		crossings.Go(func() { references.Run(ctx) })
 		fabric.Reservations{Fabric: e.Fabric}.Run(ctx)
 	})
@@ -130,6 +130,16 @@ func (h *hosted) reportUncheckedReference(u fabric.UncheckedReference) {
 	text := fmt.Sprintf("in %s, the reference %s could not be checked for %s whose parents in %s belong to %s: the policy of that region forbids it, "+
 		"and an eviction or a restore may have lost parents. Compare those documents with their parents, and insert missing ones again, "+
 		"for example from a salvage file", title, u.Reference, membership.FormatCount(u.Documents, "document"), u.Parents, u.Region)
+	h.node.log.Warn(text)
+	h.node.note(api.EventWarn, "alarm", tenant, "%s", text)
+}
+
+// reportTwinKeys names no key, because no erasure reaches the log.
+func (h *hosted) reportTwinKeys(collection string, keys int64) {
+	title, tenant := h.titled()
+	text := fmt.Sprintf("in %s, concurrent inserts have put %s of %s into another shard too: list them with "+
+		"FOR d IN `%[3]s` COLLECT key = BARE_KEY(d._key) INTO twins = d._key FILTER LENGTH(twins) > 1 RETURN twins, and remove one row of each by its whole key",
+		title, membership.FormatCount(keys, "key"), collection)
 	h.node.log.Warn(text)
 	h.node.note(api.EventWarn, "alarm", tenant, "%s", text)
 }

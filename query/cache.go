@@ -25,13 +25,14 @@ type prepared struct {
 	shape         []string // parameters whose values the plan depends on
 	counts        []int64  // documents in each of the collections when it was planned
 	keep          bool     // it may be used again
+	sortsByShard  bool     // see check.Checked
 	untold        bool     // the caller sees a part of what it reads
 }
 
 // cacheKey is what finds plans without reading the text. Its shape is that of a Limited.
 type cacheKey struct {
-	fabric, text, flags, shape string
-	exactKeys                  bool
+	fabric, text, flags, shape  string
+	exactKeys, ownRows, inShard bool
 }
 
 // variant is the plan for some values of the parameters of its shape.
@@ -147,7 +148,7 @@ func (c *cache) put(key cacheKey, bind value.Value, p *prepared, now time.Durati
 	if c.most <= 0 || !p.keep {
 		return
 	}
-	key = cacheKey{strings.Clone(key.fabric), strings.Clone(key.text), strings.Clone(key.flags), strings.Clone(key.shape), key.exactKeys}
+	key = cacheKey{strings.Clone(key.fabric), strings.Clone(key.text), strings.Clone(key.flags), strings.Clone(key.shape), key.exactKeys, key.ownRows, key.inShard}
 	v := &variant{shape: shapeOf(p.shape, bind), plan: p, checked: now}
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -556,18 +556,22 @@ func (x *Execution) Warnings() []Warning {
 	if x.r.Scopes != nil {
 		out = x.r.Scopes.Warnings()
 	}
-	run := x.run.Load()
-	if run == nil {
-		return out
+	if run := x.run.Load(); run != nil {
+		if remote := x.r.remote(); remote != nil {
+			out = remote.Warnings()
+		}
+		for _, w := range run.Warnings() {
+			out = append(out, Warning{Number: w.Number, Message: w.Text})
+		}
 	}
-	if remote := x.r.remote(); remote != nil {
-		out = remote.Warnings()
-	}
-	for _, w := range run.Warnings() {
-		out = append(out, Warning{Number: w.Number, Message: w.Text})
+	if x.plan != nil && x.plan.sortsByShard && x.r.Options.MaxWarnings >= 0 {
+		out = append(out, shardOrderWarning)
 	}
 	return out
 }
+
+// shardOrderWarning has the number of a bad key. It does not count for FailOnWarning, because released programs rely on that order.
+var shardOrderWarning = Warning{Number: 1221, Message: "SORT by _key orders this collection by shard first: write BARE_KEY(d._key) to sort and page by the keys that it was given"}
 
 // Close frees what the execution holds. It may be called twice.
 func (x *Execution) Close() error {

@@ -11,13 +11,14 @@ import (
 	"github.com/selvedge-db/selvedge/query/exec"
 	"github.com/selvedge-db/selvedge/query/parse"
 	"github.com/selvedge-db/selvedge/query/plan"
+	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/rows"
 	"github.com/selvedge-db/selvedge/value"
 )
 
 // key finds the plans of a request.
 func (r *Request) key() cacheKey {
-	k := cacheKey{fabric: r.Fabric, text: r.Text, exactKeys: r.ExactKeys}
+	k := cacheKey{fabric: r.Fabric, text: r.Text, exactKeys: r.ExactKeys, ownRows: r.OwnRows, inShard: r.seesOneShard()}
 	if r.Options.FullCount {
 		k.flags = "full "
 	}
@@ -31,6 +32,12 @@ func (r *Request) key() cacheKey {
 		k.flags += strings.Join(r.Options.Rules, " ")
 	}
 	return k
+}
+
+// seesOneShard reports whether all sharded rows that the request can read are those of Region.
+func (r *Request) seesOneShard() bool {
+	rest, isShard := region.CutShard(r.Region)
+	return isShard && rest == "" && r.Scopes == nil && r.remote() == nil
 }
 
 // check reads and checks the query, and returns its parameters by name.
@@ -49,7 +56,7 @@ func (r *Request) check(ctx context.Context, in rows.Reader, phase func(name str
 	if err != nil {
 		return nil, nil, err
 	}
-	env := check.Env{Reader: in, Bind: bind, ExactKeys: r.ExactKeys}
+	env := check.Env{Reader: in, Bind: bind, ExactKeys: r.ExactKeys, WholeKeyOrder: r.OwnRows}
 	if r.Scripts != nil {
 		env.Script = func(name string) error { return r.Scripts.Find(ctx, name) }
 	}
@@ -65,6 +72,9 @@ func (e *Engine) prepare(ctx context.Context, x *Execution, in rows.Snapshot) (*
 		return nil, err
 	}
 	x.phase("planning")
+	if r.seesOneShard() {
+		checked.Query, checked.SortsByShard = check.InShard(checked, r.Region), false
+	}
 	config := e.planning(ctx, x, in, bind)
 	p, err := buildPlan(checked, in, &config, r.Options.Profile != 0)
 	if err != nil {
@@ -73,7 +83,7 @@ func (e *Engine) prepare(ctx context.Context, x *Execution, in rows.Snapshot) (*
 	x.phase("compiling")
 	out := &prepared{
 		reads: checked.Reads, writes: checked.Writes, graphs: checked.Graphs, params: checked.Params, shape: checked.Shape,
-		keep: r.Part == nil, untold: config.Untold, shardings: checked.Shardings, views: checked.Views,
+		keep: r.Part == nil, untold: config.Untold, shardings: checked.Shardings, views: checked.Views, sortsByShard: checked.SortsByShard,
 	}
 	if out.program, err = exec.Compile(p); err != nil {
 		return nil, err

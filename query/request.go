@@ -27,6 +27,7 @@ type Request struct {
 	Region      string   // that they are of, if any: references into other regions then fail
 	Forwarded   bool     // by another location: in a region, references to unknown collections then fail
 	ExactKeys   bool     // keys have one form, as in a fabric without shards
+	OwnRows     bool     // its scans see only the rows of Region, although it has Scopes
 	TiesByKey   bool     // see plan.Config
 	Part        *Part    // nil unless the request is a part of a query over regions
 	Planned     *Planned // from Engine.Plan for this request; may be nil

@@ -34,6 +34,7 @@ type Placement struct {
 	Here    []string `json:"here,omitempty"`    // regions; a row goes to the first that includes the location that receives the write
 	ShardBy string   `json:"shardBy,omitempty"` // the field whose hash chooses a shard
 	Shards  int      `json:"shards,omitempty"`
+	Keys    string   `json:"keys,omitempty"` // PrefixedKeys or AnyKeys, if a field chooses the shard
 
 	// Concurrent has the placements with which other locations created the collection at the same time. Their rows stay reachable.
 	Concurrent []*Placement `json:"-"`
@@ -65,6 +66,8 @@ func (p *Placement) Validate() error {
 		return fmt.Errorf("a sharded collection has 2 to %d shards, not %d", MaxShards, p.Shards)
 	case field == "_id", field == "_rev", strings.ContainsAny(field, ".[`"):
 		return fmt.Errorf("%q cannot place rows: name a top-level field, or _key", field)
+	case p.Keys != "" && (!p.ShardsByField() || p.Keys != PrefixedKeys && p.Keys != AnyKeys):
+		return fmt.Errorf("keys is %s or %s, and needs a shardBy other than _key", PrefixedKeys, AnyKeys)
 	}
 	for i, name := range p.Here {
 		if err := CheckName(name); err != nil {
@@ -216,7 +219,7 @@ func (p *Placement) CheckDocument(key string, doc value.Value) error {
 	if rest, ok := strings.CutPrefix(key, prefix); !ok || rest != "" && rest[0] != ':' {
 		return fmt.Errorf("the key's region or subject does not match the field %s: leave that part of the key out", p.Field())
 	}
-	return nil
+	return p.checkPrefix(BareKey(key), doc)
 }
 
 // cutNumber cuts a word and a number of up to nine digits, without a leading zero, off a text. The number is 0 if there is none.

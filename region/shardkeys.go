@@ -61,14 +61,17 @@ func (p *Placement) IsBare(key string) bool {
 	return !whole
 }
 
-// WholeKeys returns the stored keys that a key can mean. Only a bare key of a collection that is sharded by a field has several, one
-// in each shard. p may be nil.
+// WholeKeys returns the stored keys that a key can mean. Only one that HidesShard has several, one in each shard. p may be nil.
 func (p *Placement) WholeKeys(key string) []string {
 	if !p.IsBare(key) {
 		return []string{key}
 	}
-	if p.ShardBy == KeyField {
-		shard, _ := p.shardOf(value.String(key)) // every string has a shard
+	if !p.HidesShard(key) {
+		placing := value.String(key)
+		if p.ShardBy != KeyField {
+			placing = valueOfPrefix(key)
+		}
+		shard, _ := p.shardOf(placing) // every string and number has a shard
 		return []string{shard + ":" + key}
 	}
 	keys := make([]string, p.Shards)
@@ -76,4 +79,13 @@ func (p *Placement) WholeKeys(key string) []string {
 		keys[i] = ShardName(i+1, p.Shards) + ":" + key
 	}
 	return keys
+}
+
+// Reshard returns the key under which a copy of a row is written. It removes a shard that was right for another collection, so that the
+// row's own key or field places it. p may be nil.
+func (p *Placement) Reshard(key string) string {
+	if bare := BareKey(key); p.IsBare(bare) {
+		return bare
+	}
+	return key
 }

@@ -70,6 +70,8 @@ type Collection struct {
 	Placement *region.Placement
 	// ChosenKeys is set if the rows of a sharded collection are known by bare keys that are unique.
 	ChosenKeys bool
+	// BareOrder is set if queries also sort by those keys.
+	BareOrder bool
 }
 
 // Index is one index that can be used now.

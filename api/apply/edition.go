@@ -10,7 +10,9 @@ import (
 	"github.com/selvedge-db/selvedge/api/functions"
 	"github.com/selvedge-db/selvedge/api/pipelines"
 	"github.com/selvedge-db/selvedge/compute/function"
+	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/edition"
+	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -50,6 +52,35 @@ func resolveDefaults(d *definition.Definition) {
 	}
 }
 
+// resolveKeys fills in the Keys of placements. They cannot change, so a collection that exists keeps its own in every edition.
+func resolveKeys(d *definition.Definition, f *fabric.Fabric) {
+	for name, c := range d.Collections {
+		if !choosesKeys(&c) {
+			continue
+		}
+		keys := c.Placement.Keys
+		if existing, ok := f.Collection(name); keys == "" && ok && existing.Placement != nil {
+			keys = existing.Placement.Keys
+		} else if keys == "" && editionOf(d).Has(edition.ShardKeys) {
+			keys = region.PrefixedKeys
+		} else if keys == region.AnyKeys {
+			keys = ""
+		}
+		d.Collections[name] = withKeys(c, keys)
+	}
+}
+
+// choosesKeys reports whether the placement of a collection can have Keys.
+func choosesKeys(c *definition.Collection) bool {
+	return placementRequest(c.Placement).ShardsByField() && c.TimeSeries.IsNull()
+}
+
+func withKeys(c definition.Collection, keys string) definition.Collection {
+	c.Placement = new(*c.Placement)
+	c.Placement.Keys = keys
+	return c
+}
+
 // omitDefaults turns the normal form into a definition of an edition.
 func omitDefaults(d *definition.Definition, e edition.Edition) {
 	d.Edition = omitDefault(int(e), int(edition.First))
@@ -72,6 +103,11 @@ func omitDefaults(d *definition.Definition, e edition.Edition) {
 		if pipelines.WithDefaults(p.Program, e) != p.Program {
 			p.Program = pipelines.WithFirstDefaults(p.Program)
 			d.Pipelines[name] = p
+		}
+	}
+	for name, c := range d.Collections {
+		if choosesKeys(&c) && e.Has(edition.ShardKeys) {
+			d.Collections[name] = withKeys(c, map[string]string{"": region.AnyKeys}[c.Placement.Keys])
 		}
 	}
 	for _, stream := range d.Streams {

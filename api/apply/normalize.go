@@ -63,6 +63,7 @@ func withPath(err error, path ...string) error {
 func normalize(c *api.Call, d *definition.Definition, existing search.Analyzers) (*contents, []definition.Problem) {
 	var found problems
 	resolveDefaults(d)
+	resolveKeys(d, c.Fabric)
 	normalizeAll(&found, "regions", d.Regions, normalizeRegion)
 	analyzers := normalizeAnalyzers(&found, d, existing)
 	normalizeAll(&found, "collections", d.Collections, func(_ string, coll definition.Collection) (definition.Collection, error) {

@@ -23,14 +23,14 @@ func placementOf(p *region.Placement) *definition.Placement {
 	if p == nil {
 		return nil
 	}
-	return &definition.Placement{By: p.By, Here: p.Here, ShardBy: p.ShardBy, Shards: p.Shards}
+	return &definition.Placement{By: p.By, Here: p.Here, ShardBy: p.ShardBy, Shards: p.Shards, Keys: p.Keys}
 }
 
 func placementRequest(p *definition.Placement) *region.Placement {
 	if p == nil {
 		return nil
 	}
-	return &region.Placement{By: p.By, Here: p.Here, ShardBy: p.ShardBy, Shards: p.Shards}
+	return &region.Placement{By: p.By, Here: p.Here, ShardBy: p.ShardBy, Shards: p.Shards, Keys: p.Keys}
 }
 
 func checkPlacement(p *definition.Placement) error {

@@ -113,7 +113,7 @@ func (d *scratchRegions) Update(_ context.Context, ref regional.Ref, change regi
 }
 
 // Drop implements regional.Admin.
-func (d *scratchRegions) Drop(_ context.Context, ref regional.Ref) error {
+func (d *scratchRegions) Drop(_ context.Context, ref regional.Ref, _ bool) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.list = slices.DeleteFunc(slices.Clone(d.list), func(r regional.Info) bool { return r.Name == ref.Region })

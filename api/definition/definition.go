@@ -52,6 +52,7 @@ type Placement struct {
 	Here    []string `json:"here,omitempty" doc:"Regions; a row goes to the first one that has the receiving location."`
 	ShardBy string   `json:"shardBy,omitempty" doc:"The field whose hash chooses a shard."`
 	Shards  int      `json:"shards,omitempty" doc:"The number of shards, with shardBy."`
+	Keys    string   `json:"keys,omitempty" enum:"prefixed any" doc:"Where a field chooses the shard: whether a chosen key must begin with its value, as it must by default in edition 2."`
 }
 
 // The types of collections.

@@ -20,7 +20,7 @@ func (l *limit) sharded(name string) []*rows.Collection {
 	if !ok || !isSharded(own) && (own.Type != fabric.EdgeCollection || !f.Schema().HasPlaced()) {
 		return nil
 	}
-	list := []*rows.Collection{{Name: name, Type: uint8(own.Type), Placement: own.Placement, ChosenKeys: own.HasChosenKeys()}}
+	list := []*rows.Collection{{Name: name, Type: uint8(own.Type), Placement: own.Placement, ChosenKeys: own.HasChosenKeys(), BareOrder: own.SortsByBareKeys()}}
 	if own.Type == fabric.EdgeCollection {
 		for _, c := range f.Schema().All() {
 			if c.Name != name && isSharded(c) {

@@ -10,7 +10,6 @@ import (
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/locationroute"
-	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/compute/action"
 	"github.com/selvedge-db/selvedge/compute/quickjs"
 	"github.com/selvedge-db/selvedge/internal/scope/call"

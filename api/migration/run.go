@@ -12,6 +12,7 @@ import (
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -238,7 +239,7 @@ func queryBatch(tx Tx, text, cursor string, limit int) (string, error) {
 		return "", err
 	}
 	for _, row := range rows {
-		if row.Kind() != value.KindString || value.Compare(row, after) <= 0 {
+		if row.Kind() != value.KindString || value.Compare(row, after) <= 0 && region.BareKey(row.Str()) <= region.BareKey(after.Str()) { // shards sort by either form
 			return "", errcode.Fail(errcode.BadParameter, "the cursor does not advance: the query has returned %.100s after %.100s; return distinct strings in "+
 				"ascending order, as with FILTER d._key > @after SORT d._key LIMIT @limit ... RETURN d._key", row, after)
 		}

@@ -143,6 +143,7 @@ var groups = []group{
 		{ID: "getCollectionMetadata", Retry: Safe, Right: Read, Scope: OfCollection, FineGrainedAccess: true, Regional: ByHeaderMetadata},
 		{ID: "setCollectionMetadata", Retry: Safe, Right: Admin, Scope: OfCollection, Audit: AuditAlways, Regional: InParent},
 		{ID: "listUnplacedRows", Retry: Safe, Right: Admin, Scope: OfCollection, Regional: InParent}, // rows of a regional collection that are in no region
+		{ID: "placeUnplacedRows", Retry: Safe, Right: Admin, Scope: OfCollection, Audit: AuditAlways, Regional: InParent},
 		{ID: "removeUnplacedRows", Retry: Safe, Right: Admin, Scope: OfCollection, Audit: AuditAlways, Regional: InParent},
 		{ID: "getHomes", Retry: Safe, Right: Read, Scope: OfCollection, Regional: ByHeader}, // counts single-writer documents by their owning location
 		{ID: "truncateCollection", Retry: Keyed, ClaimsKey: true, Resumable: true, Right: Admin, Scope: OfCollection, Transaction: TxJoined, Audit: AuditAlways, Splits: true, LongRunning: true, Command: true, Regional: ByHeader},

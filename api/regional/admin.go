@@ -19,7 +19,8 @@ type Admin interface {
 	Create(context.Context, Ref, Change) error
 	// Update must run on the leader of the location's machines, like Drop.
 	Update(context.Context, Ref, Change) error
-	Drop(context.Context, Ref) error
+	// Drop goes on with force if it cannot tell whether rows refer to the region, and then warns in an event.
+	Drop(ctx context.Context, ref Ref, force bool) error
 }
 
 // Change holds new settings of a region. A nil field leaves its setting unchanged.

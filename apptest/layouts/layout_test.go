@@ -80,6 +80,9 @@ func (l layout) placement(field string) string {
 	case field != "_key" && field != "meter": // key-values, messages and points have no choice
 		field = l.shardBy
 	}
+	if field == "team" {
+		return fmt.Sprintf(`{"shardBy":"team","shards":%d,"keys":"any"}`, l.shards)
+	}
 	return fmt.Sprintf(`{"shardBy":%q,"shards":%d}`, field, l.shards)
 }
 

@@ -25,7 +25,7 @@ func (a *app) collectionCommand() *cobra.Command {
 		RunE:    help,
 	}
 	c.AddCommand(a.collectionListCommand(), a.collectionShowCommand(), a.collectionCreateCommand(), a.collectionEventsCommand(), a.collectionPromiseCommand(),
-		collectionCopyCommand(a), collectionReadOnlyCommand(a), a.collectionTruncateCommand(), a.collectionDropCommand())
+		collectionCopyCommand(a), collectionPlaceCommand(a), collectionReadOnlyCommand(a), a.collectionTruncateCommand(), a.collectionDropCommand())
 	return c
 }
 

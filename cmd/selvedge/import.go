@@ -251,6 +251,7 @@ func (a *app) importFile(ctx context.Context, file string, o importFlags) error 
 	}
 	report := a.beginReport(in, source, "imported", o.quiet)
 	r := &importRun{client: c, flags: o, in: in, source: source, state: state, report: report, collectionMissing: missing, restore: restore,
+		placement:       coll.Placement,
 		timeSeries:      !missing && coll.Timeseries != nil,
 		rejectsUserKeys: !missing && (coll.Timeseries != nil || !coll.KeyOptions.UserKeys) || missing && restore != nil && restore.rejectsUserKeys()}
 	err = r.run(ctx)

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"hash/maphash"
 
+	"github.com/selvedge-db/selvedge/client"
 	"github.com/selvedge-db/selvedge/rowfile"
 )
 
@@ -103,6 +104,7 @@ func (r *importRun) readBatch(first int64) batch {
 			if _, keyed := leadingKey(row.Document); !keyed && r.generatesKeys() {
 				indexed.Document, indexed.generatedKey = rowfile.WithKey(row.Document, r.keys.of(indexed.index))
 			}
+			indexed.Document = withoutOldShard(indexed.Document, r.placement)
 			b.good = append(b.good, indexed)
 			b.bodyBytes += len(indexed.Document) + 1
 			for _, file := range files { // they count too, so that a resumed import uploads little again
@@ -122,6 +124,24 @@ func leadingKey(document []byte) (key []byte, found bool) {
 	}
 	key, _, found = bytes.Cut(rest, []byte(`"`))
 	return key, found && bytes.IndexByte(key, '\\') < 0
+}
+
+// withoutOldShard lets a sharded collection place an exported document by its own key or field.
+func withoutOldShard(document []byte, p *client.Placement) []byte {
+	if p == nil || p.ShardBy == "" {
+		return document
+	}
+	if key, found := leadingKey(document); found {
+		return bytes.Replace(document, []byte(`:"`+string(key)), []byte(`:"`+p.Reshard(string(key))), 1)
+	}
+	var members map[string]json.RawMessage
+	var key string
+	if json.Unmarshal(document, &members) != nil || json.Unmarshal(members["_key"], &key) != nil || p.Reshard(key) == key {
+		return document
+	}
+	members["_key"], _ = json.Marshal(p.Reshard(key)) // a string always encodes
+	document, _ = json.Marshal(members)               // they were decoded
+	return document
 }
 
 // keyHistory has the hashes of the keys in the previous batch.

@@ -20,12 +20,17 @@ func addPlacementFlags(c *cobra.Command, placement **client.Placement) {
 	flags.StringSliceVar(&p.Here, "place-here", nil, "store each row in the first of these regions that has the receiving location")
 	flags.StringVar(&p.ShardBy, "shard-by", "", "spread the rows over --shards by a hash of this field")
 	flags.IntVar(&p.Shards, "shards", 0, "the number of shards, from 2 to 64; without it, --shard-by makes 16")
+	if !strings.Contains(c.Use, "STREAM") {
+		flags.StringVar(&p.Keys, "keys", "", "with --shard-by FIELD: prefixed, if a chosen key must begin with the field's value, or any")
+	}
 	c.MarkFlagsMutuallyExclusive("place-by", "place-here", "shard-by")
 	run := c.RunE
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		switch sharded, counted := flags.Changed("shard-by"), flags.Changed("shards"); {
 		case counted && !sharded:
 			return usagef("--shards needs --shard-by")
+		case p.Keys != "" && !sharded:
+			return usagef("--keys needs --shard-by")
 		case sharded && !counted:
 			p.Shards = reshard.DefaultShards
 		}
@@ -46,6 +51,8 @@ func describePlacement(p *client.Placement) string {
 		return ""
 	case p.By != "":
 		return "by " + p.By
+	case p.Keys != "":
+		return fmt.Sprintf("in %d shards by %s, with %s keys", p.Shards, p.ShardBy, p.Keys)
 	case p.ShardBy != "":
 		return fmt.Sprintf("in %d shards by %s", p.Shards, p.ShardBy)
 	}

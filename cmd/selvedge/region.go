@@ -40,7 +40,7 @@ func (r *regionCommands) command() *cobra.Command {
 	}
 	create.Flags().BoolVar(&r.keepErasures, "keep-erasures", false, "keep the names closed that a dropped region of this name has erased")
 	update.Flags().BoolVar(&r.change.Force, "force", false, "remove locations that cannot hand over; writes that only they have will be missing")
-	drop.Flags().BoolVar(&r.change.Force, "force", false, "drop it although the placement of a collection names it")
+	drop.Flags().BoolVar(&r.change.Force, "force", false, "drop it although a placement names it, or rows at silent locations may refer to it")
 	return holding("region", "Keep rows of a fabric in some of its locations", createExample+"\n  selvedge region list",
 		list, show, create, update, r.confirm.flag(drop))
 }

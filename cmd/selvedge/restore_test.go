@@ -112,6 +112,24 @@ func TestRegionRestoreOmitsErasedAndMovedSubjects(t *testing.T) {
 	})
 }
 
+func TestRestoreIntoOtherShards(t *testing.T) {
+	testnet.Run(t, func(t *testing.T) {
+		l := atFra(testplanet.New(t, "fra"))
+		l.send(t, `POST /collection {"name":"small","placement":{"shardBy":"team","shards":2}}`, `POST /collection {"name":"large","placement":{"shardBy":"_key","shards":3}}`,
+			`POST /document/small [{"_key":"a","team":1},{"_key":"b","team":2},{"_key":"c","team":3},{"_key":"d","team":4}]`, `PUT /database/edition {"edition":2}`)
+		folder := filepath.Join(t.TempDir(), "backup")
+		l.command(t, "backup", folder).want(t, exitDone)
+		for _, shard := range []string{"s1of2", "s2of2"} {
+			restore := []string{"restore", folder, "--collection", "small", "--data-region", shard, "--overwrite", "--as"}
+			l.command(t, append(restore, "large", "--rows-only")...).want(t, exitDone)
+			l.command(t, append(restore, "copy")...).want(t, exitDone) // it takes any key, as its original
+		}
+		for _, key := range []string{"a", "b", "c", "d"} {
+			l.send(t, "GET /document/large/"+key, "GET /document/copy/"+key)
+		}
+	})
+}
+
 func TestRestoreEndsReferencesToSubjectsErasedElsewhere(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
 		l := atFra(testplanet.New(t, "fra"))

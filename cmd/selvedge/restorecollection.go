@@ -36,6 +36,7 @@ type collectionRestoreFlags struct {
 	atomic                        bool
 	confirmation                  confirmation
 	region                        string // --data-region; empty for an ordinary collection
+	resharded                     bool   // the target has other shards than the backup, so keys lose theirs
 	omittedSubjects               int    // the number of persons whose rows are left out; see addLiveErasures
 }
 
@@ -299,6 +300,9 @@ func (o *collectionRestoreFlags) importExtracted(ctx context.Context, a *app, cl
 	}
 	defer func() { _ = documents.Close() }()
 	a.in = documents
+	if target, err := cluster.InRegion("").Collection(ctx, o.target); err == nil && isResharded(o.region, definition, target.Placement) {
+		o.resharded, a.flags.region, cluster = true, "", cluster.InRegion("") // the rows of the old shard belong in several new ones
+	}
 	err = a.importFile(ctx, "-", importFlags{to: o.target, onError: o.onError, overwrite: o.overwrite, batch: 1000, edges: isEdgeCollection(&definition.Collection),
 		files:       fileFolderFlags{folder: file + filesSuffix},
 		readOptions: rowfile.Options{Format: rowfile.JSONL}, definition: definitionFlags{name: "the backup", file: definition, rowsOnly: o.rowsOnly, withSeals: true}})
@@ -306,6 +310,13 @@ func (o *collectionRestoreFlags) importExtracted(ctx context.Context, a *app, cl
 		err = o.restoreSeals(ctx, a, cluster, file) // freezes the increase-only fields that were frozen in the backup
 	}
 	return err
+}
+
+// isResharded reports whether the rows of a shard are restored into a collection with other shards.
+func isResharded(shard string, backup *definitionFile, target *client.Placement) bool {
+	source, err := region.ParsePlacement(backup.Collection.Properties["placement"])
+	return err == nil && source.ShardBy != "" && source.Includes(shard) && target != nil && target.ShardBy != "" &&
+		(target.ShardBy != source.ShardBy || target.Shards != source.Shards)
 }
 
 // load writes an extracted collection into the cluster.

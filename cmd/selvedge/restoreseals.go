@@ -11,6 +11,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/client"
 	"github.com/selvedge-db/selvedge/cmd/selvedge/progress"
+	"github.com/selvedge-db/selvedge/region"
 )
 
 const (
@@ -73,6 +74,9 @@ func (o *collectionRestoreFlags) restoreSeals(ctx context.Context, a *app, clust
 	defer bar.Close()
 	var warningMu sync.Mutex
 	return visitJSONLines(ctx, file+sealsSuffix, func(ctx context.Context, want sealedField) error {
+		if o.resharded {
+			want.Key = region.BareKey(want.Key)
+		}
 		checkValue := func(seal client.Seal, err error) error {
 			if err == nil && canonicalJSON(seal.Value) != canonicalJSON(want.Value) {
 				return errValueChanged

@@ -123,7 +123,7 @@ func keepIndexes(fresh, old *rows.Collection) {
 
 func convertCollection(from *schema.Collection) *rows.Collection {
 	c := &rows.Collection{Name: from.Name, Number: from.Number, Type: uint8(from.Type), Local: from.Local, Placement: from.Placement, ChosenKeys: from.HasChosenKeys(),
-		Expires: from.Expiring(), Series: convertSeries(from), Stream: from.Stream != nil,
+		BareOrder: from.SortsByBareKeys(), Expires: from.Expiring(), Series: convertSeries(from), Stream: from.Stream != nil,
 		Schema: from.Extra[schema.ExtraSchema]}
 	for i := range from.Indexes {
 		// Two locations that make one name at once may leave a time series with indexes of documents.

@@ -47,7 +47,7 @@ func (f *ForeignKey) RemoteTarget(doc value.Value, scope string) (key string, ok
 	if key, ok = f.Target(doc); !ok || f.To.Placement == nil {
 		return key, ok && f.Remote
 	}
-	if f.To.Placement.ShardBy != region.KeyField && f.OmitsShard(doc) { // such a key means a row of the same shard
+	if f.OmitsShard(doc) { // such a key means a row of the same shard
 		return key, false
 	}
 	home, err := f.To.Placement.RegionOfKey(key)

@@ -78,7 +78,7 @@ func (s setting) time() clock.Time {
 type Definition struct {
 	Identity
 	Dropped   bool
-	Placement *region.Placement // assigns rows to regions; if locations created the collection concurrently, the latest rule
+	Placement *region.Placement // assigns rows to regions; see placements for concurrent creations
 
 	doc      value.Value
 	settings map[string]setting // the highest version of each name
@@ -98,16 +98,28 @@ func ReadDefinition(doc value.Value) *Definition {
 			d.settings[name] = setting{name, version, m.Value.Str()}
 		}
 	}
-	for _, s := range slices.Backward(d.oldestFirst()) {
-		if text, ok := strings.CutPrefix(s.name, placementPrefix); ok {
-			if p := readPlacement(text); d.Placement == nil {
-				d.Placement = p
-			} else {
-				d.Placement.Concurrent = append(d.Placement.Concurrent, p)
-			}
+	for _, text := range d.placements() {
+		if p := readPlacement(text); d.Placement == nil {
+			d.Placement = p
+		} else {
+			d.Placement.Concurrent = append(d.Placement.Concurrent, p)
 		}
 	}
 	return d
+}
+
+// placements lists the placements of concurrent creations. The first applies to new rows. It is the latest one, except that regions
+// outrank shards, which would take rows to all locations.
+func (d *Definition) placements() []string {
+	var regional, sharded []string
+	for _, s := range slices.Backward(d.oldestFirst()) {
+		if text, ok := strings.CutPrefix(s.name, placementPrefix); ok && readPlacement(text).ShardBy != "" {
+			sharded = append(sharded, text)
+		} else if ok {
+			regional = append(regional, text)
+		}
+	}
+	return append(regional, sharded...)
 }
 
 func (d *Definition) oldestFirst() []setting {
@@ -135,7 +147,7 @@ func (d *Definition) ordinary() value.Value {
 	for _, s := range d.oldestFirst() {
 		switch group, name, nested := strings.Cut(s.name, "/"); {
 		case strings.HasPrefix(s.name, placementPrefix):
-			doc = withNested(doc, "extra", ExtraPlacement, value.String(name))
+			doc = withNested(doc, "extra", ExtraPlacement, value.String(d.placements()[0]))
 		case nested:
 			doc = withNested(doc, group, name, s.value())
 		default:

@@ -60,7 +60,7 @@ func (f *ForeignKey) Target(doc value.Value) (key string, ok bool) {
 	if key, ok = f.written(doc); !ok || !f.To.Placement.IsBare(key) {
 		return key, ok
 	}
-	if f.To.Placement.ShardBy == region.KeyField {
+	if !f.To.Placement.HidesShard(key) {
 		return f.To.Placement.WholeKeys(key)[0], true
 	}
 	// The key does not tell the shard, so it is that of the referring document.
@@ -73,10 +73,10 @@ func (f *ForeignKey) Target(doc value.Value) (key string, ok bool) {
 	return key, true
 }
 
-// OmitsShard reports whether a document refers to a sharded one by a key without its shard.
+// OmitsShard reports whether a document refers to a sharded one by a key that does not tell its shard.
 func (f *ForeignKey) OmitsShard(doc value.Value) bool {
 	key, ok := f.written(doc)
-	return ok && f.To.Placement.IsBare(key)
+	return ok && f.To.Placement.HidesShard(key)
 }
 
 func (f *ForeignKey) written(doc value.Value) (key string, ok bool) {

@@ -39,3 +39,11 @@ func (c *Collection) HasChosenKeys() bool {
 func (c *Collection) SharesBareKeys() bool {
 	return c.HasChosenKeys() && c.Placement.ShardBy != region.KeyField && c.HoldsDocuments()
 }
+
+// SortedBareKeys is the value of ExtraBareKeys with which queries also sort by bare keys.
+const SortedBareKeys = "sorted"
+
+// SortsByBareKeys reports whether queries order the rows of a sharded collection as those of a plain one.
+func (c *Collection) SortsByBareKeys() bool {
+	return c.HasChosenKeys() && c.Extra[ExtraBareKeys] == SortedBareKeys
+}

@@ -182,6 +182,7 @@ func (q *request) createCollection() error {
 	if err != nil {
 		return err
 	}
+	r.DefaultKeys(q.call.Fabric.Edition())
 	c, err := q.server.service.CreateCollection(q.ctx, &q.call, r)
 	return q.collection(c, err, warningsMember(warnings)...)
 }

@@ -59,6 +59,7 @@ var samples = map[string]sample{
 	"getCollectionMetadata":    {},
 	"setCollectionMetadata":    {body: `{}`},
 	"listUnplacedRows":         {},
+	"placeUnplacedRows":        {},
 	"removeUnplacedRows":       {},
 	"getHomes":                 {},
 	"truncateCollection":       {},

@@ -33,6 +33,14 @@ func (u unplacedRequest) list() error {
 	return u.q.result(http.StatusOK, value.Array(page...))
 }
 
+func (u unplacedRequest) place() error {
+	done, err := u.rows.Place(u.q.ctx, u.q.query.get("in"))
+	if err != nil {
+		return err
+	}
+	return u.q.result(http.StatusOK, value.Object(member("placed", value.Int(done.Placed)), member("left", value.Int(done.Left)), member("reasons", textArray(done.Reasons))))
+}
+
 func (u unplacedRequest) remove() error {
 	if err := u.rows.Remove(u.q.ctx); err != nil {
 		return err

@@ -70,7 +70,7 @@ var shapes = map[string]string{
 	"AuditEntry": `{_key: string, time: string, location: string, operation?: string, outcome: string, status: integer, tenant?: string, user?: string, key?: string,
 		ticket?: boolean, subject?: string, of?: string, fabric?: string, collection?: string, name?: string, address?: string, count?: integer, last?: string, expireAt: integer}`,
 	"Stream":      `{_key: string, topic: string, db: string, tenant: string, local: boolean, type: integer, retention: string, compact: boolean, placement?: Placement}`,
-	"Placement":   `{by?: string, here?: [string], shardBy?: string, shards?: integer}`,
+	"Placement":   `{by?: string, here?: [string], shardBy?: string, shards?: integer, keys?: string}`,
 	"Publication": `{value?: any, payload?: string, key?: string | number, properties?: <string>, eventTime?: integer, due?: integer}`,
 	"Message":     `{id: string, publishedAt: string, value?: any, payload?: string, key?: string, properties?: <string>, eventTime?: integer, due?: integer, failed?: integer}`,
 	"Subscription": `{name: string, type: string, ackTimeout: integer, retryDelay: integer, attempts: integer, deadLetter?: string, private?: boolean, worker?: boolean, consumers: integer, backlog: integer,

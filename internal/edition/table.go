@@ -30,6 +30,8 @@ const (
 	FabricUsers
 	TenantLocations
 	NewFabrics
+	ShardKeys
+	ShardOrder
 )
 
 var table = [...]Row{
@@ -145,4 +147,12 @@ var table = [...]Row{
 		Before:  "new fabrics and tenants have edition 1",
 		After:   "new fabrics and tenants have the edition of the `_system` that creates them",
 		Instead: "`edition: 1`, `--edition 1`"},
+	ShardKeys: {Name: "shard-keys", Since: 2, Stored: true,
+		Before:  "a new collection that is sharded by a field takes any key, and an event warns if two locations put one into two shards",
+		After:   "a new collection that is sharded by a field takes generated keys, and keys that begin with the field's value",
+		Instead: "`keys: any` in the placement, `--keys any`"},
+	ShardOrder: {Name: "shard-order", Since: 2, Stored: true,
+		Before:  "`SORT` by the `_key` of a new sharded collection orders by shard first, with a warning",
+		After:   "`SORT` by the `_key` of a new sharded collection orders by the key without its shard",
+		Instead: "`SORT d._id`"},
 }

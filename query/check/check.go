@@ -58,6 +58,8 @@ type Env struct {
 	Script func(name string) error
 	// ExactKeys leaves comparisons of keys as they are; see AlignKeys.
 	ExactKeys bool
+	// WholeKeyOrder orders all sharded rows by their whole keys; see keyorder.go.
+	WholeKeyOrder bool
 }
 
 // Checked is a query that makes sense.
@@ -83,6 +85,8 @@ type Checked struct {
 	Deterministic bool
 	// Shardings is the result of the function Shardings if the tree depends on it, and otherwise null.
 	Shardings value.Value
+	// SortsByShard is set if the query sorts by keys that a program has chosen, and gets them shard by shard.
+	SortsByShard bool
 
 	callsReader bool // it calls a function that reads documents
 }
@@ -102,7 +106,7 @@ func Query(q *ast.Query, env Env) (*Checked, error) {
 	}
 	c.out.Query = out
 	if env.Reader != nil && !env.ExactKeys {
-		alignKeys(&c.out, env.Reader)
+		alignKeys(&c.out, env.Reader, env.WholeKeyOrder)
 	}
 	return &c.out, nil
 }

@@ -210,13 +210,16 @@ func (a *keyAligner) ordered(l ast.Expr, op ast.Op, bound ast.Expr) ast.Expr {
 	if !key.mayBeWhole() {
 		key, op, bound = a.operand(bound, false), op.Turned(), l
 	}
+	if a.hasBareOrder(key) {
+		return binaryOf(callOf(fn.BareKey, key.expr), op, callOf(fn.BareKey, bound))
+	}
 	converted := a.inFormOf(key, bound)
 	if converted == nil || !key.mayBeWhole() {
 		return nil
 	}
 	if descending, sorted := a.pagedBy[rowOf(key.expr)]; sorted && key.isStoredKey() && isParameter(bound) &&
 		(op == ast.OpGreater && !descending || op == ast.OpLess && descending) {
-		converted = callOf(fn.KeyInPage, key.expr, bound, literalAt(bound, value.Bool(descending)))
+		converted, a.pagesByWholeKey = callOf(fn.KeyInPage, key.expr, bound, literalAt(bound, value.Bool(descending))), true
 	}
 	out := binaryOf(converted, op, bound)
 	if !key.isStoredKey() || a.isRule || !isRepeatable(bound) {

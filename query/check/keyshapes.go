@@ -57,17 +57,18 @@ func Shardings(catalog Catalog) value.Value {
 }
 
 // AlignKeys makes the comparisons of a query accept both forms of sharded keys. Query does that itself if it has a Reader.
-func AlignKeys(q *Checked, collections []*rows.Collection) { alignKeys(q, Listed(collections)) }
+func AlignKeys(q *Checked, collections []*rows.Collection) { alignKeys(q, Listed(collections), false) }
 
-func alignKeys(q *Checked, catalog Catalog) {
+func alignKeys(q *Checked, catalog Catalog, wholeKeyOrder bool) {
 	a := newKeyAligner(catalog)
+	a.wholeKeyOrder = wholeKeyOrder
 	mayReachShards := len(q.Graphs) > 0 || slices.ContainsFunc(q.Collections, func(name string) bool {
 		c, ok := catalog.Collection(name)
 		return ok && (HasBareKeys(c) || c.Type == rows.Edges)
 	})
 	if mayReachShards || q.callsReader {
 		q.Query = &ast.Query{Text: q.Query.Text, With: q.Query.With, Body: a.block(q.Query.Body)}
-		q.Shardings = a.shardings
+		q.Shardings, q.SortsByShard = a.shardings, a.sortsByShard && !a.pagesByWholeKey && !wholeKeyOrder
 	}
 }
 
@@ -77,7 +78,7 @@ func AlignCondition(cond ast.Expr, document *ast.Variable, c *rows.Collection, c
 		return cond
 	}
 	a := newKeyAligner(catalog)
-	a.isRule = isRule
+	a.isRule, a.wholeKeyOrder = isRule, isRule
 	a.shapes.setShape(document, a.documentShape(c.Name))
 	return a.expr(cond)
 }
@@ -88,6 +89,10 @@ type keyAligner struct {
 	shardings value.Value // null until hasShards needs it
 	isRule    bool
 	pagedBy   map[int]bool // the variables by whose keys a block sorts before a LIMIT, and whether it descends
+
+	wholeKeyOrder   bool // see Env
+	sortsByShard    bool // see Checked
+	pagesByWholeKey bool // the query passes returned keys as bounds, for which any order serves
 }
 
 func newKeyAligner(catalog Catalog) *keyAligner {
@@ -141,6 +146,9 @@ func (a *keyAligner) block(b *ast.Block) *ast.Block {
 	a.notePaging(b)
 	for i, o := range b.Ops {
 		out.Ops[i] = ast.MapExpressions(o, a.expr)
+		if sort, ok := out.Ops[i].(*ast.Sort); ok {
+			out.Ops[i] = a.sort(sort)
+		}
 		a.declare(out.Ops[i])
 	}
 	return out

@@ -2,7 +2,7 @@ import { Locations, usable } from './locations.js'
 import { SetRoute, shardOf } from './sets.js'
 
 /** Placement says in which regions the rows of a collection or stream are stored. */
-export type Placement = { by: string } | { here: string[] } | { shardBy: string, shards: number }
+export type Placement = { by: string } | { here: string[] } | { shardBy: string, shards: number, keys?: 'prefixed' | 'any' }
 
 /** Region is a part of a database that only some locations store. */
 export interface Region {

@@ -45,7 +45,7 @@ func (c *copier) readSource(ctx context.Context) (err error) {
 // choosePlacement completes the options from the existing collections. target is nil unless a placed one exists.
 func (c *copier) choosePlacement(target *client.Placement) error {
 	from, to := cmp.Or(c.source.Placement, &client.Placement{}), cmp.Or(target, &client.Placement{})
-	c.placement = client.Placement{ShardBy: cmp.Or(c.ShardBy, to.ShardBy, from.ShardBy), Shards: cmp.Or(c.Shards, to.Shards, DefaultShards)}
+	c.placement = client.Placement{ShardBy: cmp.Or(c.ShardBy, to.ShardBy, from.ShardBy), Shards: cmp.Or(c.Shards, to.Shards, DefaultShards), Keys: cmp.Or(target, from).Keys}
 	switch {
 	case c.placement.ShardBy == "":
 		return errors.New("name the field that chooses the shard with --shard-by; _key suits most collections")

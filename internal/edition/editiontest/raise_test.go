@@ -197,6 +197,23 @@ func TestEditionNeedsUpgradedLocations(t *testing.T) {
 	})
 }
 
+func TestApplyKeepsTheKeysOfAShardedCollection(t *testing.T) {
+	testnet.Run(t, inShop(func(l location) {
+		const sharded = `{"placement": {"shardBy": "team", "shards": 2}}`
+		const later = `{"definition": {"edition": 2, "collections": {"old": ` + sharded + `, "young": ` + sharded + `}}}`
+		l.want(l.outcome(`POST /application/apply {"definition": {"collections": {"old": `+sharded+`}}}`), `"done":true`)
+		l.want(l.outcome(`POST /application/apply `+later), `"done":true`)
+		l.call(`POST /document/old {"_key": "a", "team": "red"}`, `PUT /collection/young/properties `+sharded)
+		l.want(l.outcome(`POST /document/young {"_key": "a", "team": "red"}`), "refused*begins with that value")
+		pulled, _ := l.call(`GET /application/definition`).Get("result")
+		l.want(pulled.String(), `"old":*"keys":"any"*"young":{"placement":{"shardBy":"team","shards":2}}`)
+		for _, body := range []string{later, `{"definition": ` + pulled.String() + `}`} {
+			l.want(l.outcome(`POST /application/diff `+body), `"changes":[]*"problems":[]`)
+		}
+		l.want(l.outcome(`GET /application`), `"drift":[]`)
+	}, "fra"))
+}
+
 func TestApplyRaisesAndRollsBack(t *testing.T) {
 	testnet.Run(t, inShop(func(l location) {
 		request := func(members string) string {

@@ -213,6 +213,13 @@ func dataCases() map[edition.Default]rowCase {
 		edition.AtomicTruncation: {given: []string{`POST /collection {"name": "c", "placement": {"shardBy": "_key", "shards": 2}}`, `POST /document/c [{"_key": "a"}, {"_key": "b"}]`},
 			request: `PUT /collection/c/truncate$`, probe: count,
 			before: `emptied by itself*then*"count":0`, after: `refused*nothing was removed*then*"count":2`, earlier: "?atomic=false", later: "-atomically"},
+		edition.ShardKeys: {observe: func(l location, option string) string {
+			l.call(`POST /collection {"name": "c", "placement": {"shardBy": "team", "shards": 2` + option + `}}`)
+			return l.outcome(`POST /document/c {"_key": "a", "team": "red"}`)
+		}, before: `of2:a"`, after: "refused*begins with that value", earlier: `, "keys": "any"`, later: `, "keys": "prefixed"`},
+		edition.ShardOrder: {given: []string{`POST /collection {"name": "c", "placement": {"shardBy": "_key", "shards": 2}}`,
+			`POST /document/c [{"_key": "a", "n": 1}, {"_key": "b", "n": 2}, {"_key": "c", "n": 3}, {"_key": "d", "n": 4}, {"_key": "e", "n": 5}, {"_key": "f", "n": 6}]`},
+			request: `POST /cursor {"query": "FOR d IN c SORT d._key RETURN d.n"}`, before: "by shard first", after: `"warnings":[]*[1,2,3,4,5,6]`},
 		edition.FileCopies: {given: []string{collection, `POST /collection {"name": "old"}`, `POST /document/old {"_key": "a"}`, `PUT /files/old/a/note some text`},
 			request: `POST /cursor {"query": "FOR d IN old INSERT UNSET(d, '$') INTO c"}`, probe: count,
 			before: `without the bytes*then*"count":1`, after: `refused*lacks the bytes*then*"count":0`, earlier: "_files", chosen: `"warnings":[]*then*"count":1`},

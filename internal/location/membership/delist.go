@@ -203,7 +203,7 @@ func (s *Service) setFabricLocations(ctx context.Context, tenant, name string, l
 	}
 	for _, location := range s.locationsToRemove(before, l.Locations, members) {
 		if err := h.removeLocation(ctx, location, force); err != nil {
-			return PartlyMoved(err)
+			return partlyMoved(err)
 		}
 	}
 	return nil

@@ -83,8 +83,8 @@ func staysError(h *Replica, fabricName, location string, err error) error {
 		location, fabricName, err, unsent)
 }
 
-// PartlyMoved tells of the completed steps if a location refuses after CheckDepartures has passed.
-func PartlyMoved(err error) error {
+// partlyMoved tells of the completed steps if a location refuses after CheckDepartures has passed.
+func partlyMoved(err error) error {
 	if err == nil || api.AsError(err).Code != api.Refused {
 		return err
 	}
