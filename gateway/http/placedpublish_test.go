@@ -32,6 +32,7 @@ import (
 	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/node"
+	"github.com/selvedge-db/selvedge/node/regioncall"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -44,7 +45,7 @@ type publishWorld struct {
 	authorities []*credential.Authority
 }
 
-// lastRelease makes the locations send no copies of wills, so that a member gets nothing but commands.
+// lastRelease gives the locations the level of 0.4.0. Its members decline the copies of wills, so they run nothing but commands.
 var lastRelease = with(func(c *node.Config) { c.Fixture.SetFeatureLevel(c, feature.Oldest) })
 
 func newPublishWorld(t *testing.T) *publishWorld {
@@ -53,6 +54,9 @@ func newPublishWorld(t *testing.T) *publishWorld {
 	w.good(202, "POST", base+"/streams/news", "")
 	w.writer = w.caller("writer", `{"collections":{"orders":["read","write"],"news":["read","write"]}}`)
 	w.interceptAll(func(ctx context.Context, method string, in regional.Inbound, serve regional.Handler) ([]byte, error) {
+		if method == "mqtt-will.1" {
+			return nil, regioncall.Declined("does not know the method " + method)
+		}
 		if method != "command" {
 			t.Errorf("a member gets the call %s", method)
 		}
