@@ -42,15 +42,11 @@ type regionCall struct {
 	node *Node
 }
 
-// Handle implements regional.Directory: it registers the handler of a method.
-func (d *regionDirectory) Handle(method string, h regional.Handler) {
-	d.handlers.Store(method, d.node.cfg.Fixture.regionHandler(method, h))
-}
-
 // Register implements call.Registry.
 func (d *regionDirectory) Register(e call.Endpoint) {
-	d.declarations.Store(e.Declaration().Method, *showPart(d.node, new(e.Declaration())))
-	d.Handle(e.Declaration().Method, e.Serve)
+	method := e.Declaration().Method
+	d.declarations.Store(method, *showPart(d.node, new(e.Declaration())))
+	d.handlers.Store(method, d.node.cfg.Fixture.regionHandler(method, e.Serve))
 }
 
 // declared returns the declaration of a method, which is zero if there is none.

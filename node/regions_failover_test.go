@@ -276,7 +276,7 @@ func TestErrorsOfASilentRegion(t *testing.T) {
 		const query = `nyc POST /cursor?region=eu {"query":"FOR p IN people RETURN p","batchSize":1}`
 		cursor := f.expect(201, "", query).field("id").Str()
 		for _, method := range []string{"command", "request", "rows.1"} {
-			f.directory("fra").Handle(method, func(context.Context, regional.Inbound) ([]byte, error) {
+			rawCall(method).Handle(f.directory("fra"), func(context.Context, regional.Inbound, []byte) ([]byte, error) {
 				<-t.Context().Done()
 				return nil, nil
 			})

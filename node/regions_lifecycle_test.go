@@ -11,6 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/client"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/scope/call"
 	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/internal/testplanet"
 	"github.com/selvedge-db/selvedge/node"
@@ -80,13 +81,18 @@ func regionsSettings(t *testing.T, p *testplanet.Planet) {
 	f.awaitHolders("eu")
 }
 
+// rawCall declares a call to a region that any location may send under any policy.
+func rawCall(method string) call.Call[[]byte, []byte] {
+	return call.Call[[]byte, []byte]{Method: method, From: call.AnyLocation, To: call.Region, Tunnel: true, Request: call.Wrapped(), Reply: call.Wrapped()}
+}
+
 // registerWhoMethod registers the regional RPC method "who", which replies with the location that ran it, the parent fabric,
 // the caller, and whether the caller is outside the region. A non-empty body is inserted as a document key.
 func registerWhoMethod(n *node.Node, name string) {
-	n.Service().Regions.Handle("who", func(ctx context.Context, in regional.Inbound) ([]byte, error) {
+	rawCall("who").Handle(n.Service().Regions, func(ctx context.Context, in regional.Inbound, key []byte) ([]byte, error) {
 		var err error
-		if len(in.Body) > 0 {
-			_, err = in.Fabric.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.Insert, "people", string(in.Body), value.Object())}})
+		if len(key) > 0 {
+			_, err = in.Fabric.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.Insert, "people", string(key), value.Object())}})
 		}
 		return fmt.Appendf(nil, "%s %s %s %t", name, in.Fabric.Scope.Parent().Name(), in.From, in.Outsider), err
 	})

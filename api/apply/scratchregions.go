@@ -79,9 +79,6 @@ func (d *scratchRegions) CallAt(ctx context.Context, _ string, ref regional.Ref,
 // Register implements regional.Directory.
 func (*scratchRegions) Register(call.Endpoint) {}
 
-// Handle implements regional.Directory.
-func (*scratchRegions) Handle(string, regional.Handler) {}
-
 // Create implements regional.Admin.
 func (d *scratchRegions) Create(ctx context.Context, ref regional.Ref, settings regional.Change) error {
 	return d.Update(ctx, ref, settings)

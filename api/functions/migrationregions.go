@@ -3,20 +3,21 @@ package functions
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/locationroute"
 	"github.com/selvedge-db/selvedge/api/migration"
-	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/compute/scope"
 	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/internal/scope/call"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// migrateMethod is the RPC from RunIn to serveMigration. Its name has the version of its format.
-const migrateMethod = "migrate.1"
+// migrateCall runs a task of a migration in a region. Every policy allows that, because the reply has no rows.
+var migrateCall = call.Call[migrateRequest, migrateReply]{Method: "migrate.1", From: call.AnyLocation, To: call.Region, Shows: region.NoData,
+	As:    func(r *migrateRequest) (*call.Caller, error) { return call.DecodeCaller(r.Caller) },
+	Valid: func(r *migrateRequest) bool { return r.Task != nil }}
 
 type migrateRequest struct {
 	Caller []byte          `json:"caller"`
@@ -33,14 +34,9 @@ func (m Migrations) RegionsOf(collection string) ([]string, error) {
 
 // RunIn implements migration.Database.
 func (d *migrationDatabase) RunIn(ctx context.Context, name string, t *migration.Task) (migration.Progress, error) {
-	var reply migrateReply
 	k := api.ContinuationsOf(d.Service)
-	body, err := json.Marshal(migrateRequest{d.Service.Scopes.EncodeCaller(d.Call), t})
+	reply, err := migrateCall.Over(migrateRequest{d.Service.Scopes.EncodeCaller(d.Call), t}, k.Carrier(ctx, d.Call, name, locationroute.Destination{}))
 	if err == nil {
-		body, err = k.Send(ctx, d.Call, name, locationroute.Destination{}, migrateMethod, body)
-	}
-	if err == nil {
-		err = json.Unmarshal(body, &reply)
 		k.Merge(d.Call, reply.Receipt)
 	}
 	return reply.Progress, err
@@ -51,36 +47,22 @@ type migrateReply struct {
 	Receipt  api.ContinuationReceipt
 }
 
-// serveMigration runs a task under every policy, because its reply has no rows.
-func (f Verbs) serveMigration(ctx context.Context, in regional.Inbound) ([]byte, error) {
-	var r migrateRequest
-	if json.Unmarshal(in.Body, &r) != nil || r.Task == nil {
-		return nil, api.Fail(api.BadParameter, "the forwarded migration is malformed")
-	}
-	c, err := f.service.Scopes.Resume(ctx, in, r.Caller)
-	if err != nil {
-		return nil, err
-	}
-	info, err := f.service.Scopes.Find(c, in.Region)
-	if err = cmp.Or(err, c.RequireAdmin()); err != nil {
-		return nil, err
+func (f Verbs) serveMigration(ctx context.Context, c *api.Call, in call.Inbound, r migrateRequest) (reply migrateReply, err error) {
+	if err := c.RequireAdmin(); err != nil {
+		return reply, err
 	}
 	c.Idempotency = "" // the checkpoint recognises a repeat
-	var reply migrateReply
 	reply.Receipt, err = api.ContinuationsOf(f.service).Run(ctx, c, func() (_ bool, err error) {
 		reply.Progress, err = Migrations{f.service, c}.runner(nil).Serve(ctx, r.Task)
 		return false, err
 	})
-	if err != nil && in.Outsider && !info.Releases(region.RowData) {
-		return nil, api.Fail(api.AsError(err).Code, "the details may show rows, which the region's policy forbids here: apply at %s to see them", f.service.Local().Name)
+	if err != nil && !in.MayShow(region.RowData) {
+		return reply, api.Fail(api.AsError(err).Code, "the details may show rows, which the region's policy forbids here: apply at %s to see them", f.service.Local().Name)
 	}
-	if err != nil {
-		return nil, api.AsError(err)
-	}
-	if in.Outsider && !info.Releases(region.AggregateData) {
+	if !in.MayShow(region.AggregateData) {
 		reply.Progress.Rows = 0
 	}
-	return json.Marshal(reply)
+	return reply, errcode.OrNil(err)
 }
 
 // SplitsOver returns a placed collection in each of whose regions a migration without RunIn would run, or "". For a script it is a guess.

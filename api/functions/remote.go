@@ -80,7 +80,7 @@ func (f *failure) err() error {
 // ServeScopes lets the functions of other scopes, machines and locations continue here.
 func (f Verbs) ServeScopes() {
 	handleFileReads(f.service)
-	f.service.Regions.Handle(migrateMethod, f.serveMigration)
+	call.HandleAs(migrateCall, f.service.Regions, f.service.Scopes.ResumeCaller, f.serveMigration)
 	findResultCall.Handle(f.service.Regions, f.serveFindResult)
 	call.HandleAs(scopeCall, f.service.Regions, f.service.Scopes.ResumeCaller, func(ctx context.Context, c *api.Call, in call.Inbound, r request) (response, error) {
 		if in.Region == "" && !in.Local {

@@ -29,8 +29,6 @@ type Directory interface {
 	Open(context.Context, Ref) (*fabric.Fabric, error)
 	// Call runs a handler at the nearest reachable member, which may be this location. A call whose outcome is unknown is not repeated.
 	Call(ctx context.Context, ref Ref, method string, body []byte) ([]byte, error)
-	// Handle registers the handler of a method.
-	Handle(method string, h Handler)
 }
 
 // SetDirectory is implemented by the Directory of a location that can have several replica sets.
