@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"reflect"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -144,17 +145,48 @@ func TestExportSurvivesLostRepliesAndCompetingSenders(t *testing.T) {
 	})
 }
 
+// cutOffSender returns a sender whose batches get no second copy.
+func (o *outboxTest) cutOffSender() *export.Sender {
+	s := o.sender()
+	s.Send = func(ctx context.Context, b *export.Batch) (export.Position, error) {
+		return export.Receive(ctx, o.parent, b, func(ctx context.Context, _ clock.Vector) error { <-ctx.Done(); return ctx.Err() })
+	}
+	return s
+}
+
+// A row that only awaits a second copy has arrived, so a retry of its fault would write it twice.
+func TestExportMakesNoFaultOfASentRow(t *testing.T) {
+	t.Parallel()
+	withOutbox(t, func(o *outboxTest) {
+		o.enqueue("dropped", export.Content{}, `{}`, `{}`)
+		o.run(o.cutOffSender(), 5*time.Second)
+		o.outside = region.Refuse
+		o.enqueue("dropped", export.Content{}, `{}`)
+		o.run(o.cutOffSender(), 5*time.Second)
+		o.drain()
+		o.wantRowCount(o.parent, "totals", 2)
+		o.wantRowCount(o.eu, "dropped-faults", 1)
+		o.wantRowCount(o.eu, reserved.Exports, 0)
+	})
+}
+
+func TestExportLimitsTheRowsWithoutASecondCopy(t *testing.T) {
+	t.Parallel()
+	withOutbox(t, func(o *outboxTest) {
+		o.enqueue("p", export.Content{}, slices.Repeat([]string{`{}`}, 4001)...)
+		o.run(o.cutOffSender(), 10*time.Second)
+		o.wantRowCount(o.parent, "totals", 4000)
+		o.drain()
+		o.wantRowCount(o.parent, "totals", 4001)
+		o.wantRowCount(o.eu, reserved.Exports, 0)
+	})
+}
+
 // A sole member that is cut off goes on sending. If the parent then loses those commits, the rows are sent again.
 func TestExportKeepsRowsUntilTheParentHasASecondCopy(t *testing.T) {
 	t.Parallel()
 	withOutbox(t, func(o *outboxTest) {
-		drainAlone := func() {
-			s := o.sender()
-			s.Send = func(ctx context.Context, b *export.Batch) (export.Position, error) {
-				return export.Receive(ctx, o.parent, b, func(ctx context.Context, _ clock.Vector) error { <-ctx.Done(); return ctx.Err() })
-			}
-			o.run(s, 10*time.Second)
-		}
+		drainAlone := func() { o.run(o.cutOffSender(), 10*time.Second) }
 		for i, owner := range []string{"p", "q", "p"} {
 			o.enqueue(owner, export.Content{}, `{}`, `{}`)
 			drainAlone()
@@ -209,6 +241,10 @@ func TestExportReadsVersion1(t *testing.T) {
 		o.run(o.sender(), 15*time.Second)
 		o.wantRowCount(o.parent, "totals", 1)
 		o.wantRowCount(o.eu, reserved.Exports, 0)
+		var p export.Position
+		if err := json.Unmarshal([]byte(`{"Cursor":`+cursor+`,"Rev":"r","Uncopied":true}`), &p); err != nil || !p.Uncopied {
+			o.Errorf("the position is %+v, %v", p, err)
+		}
 	})
 }
 

@@ -232,9 +232,7 @@ func (s *Sender) nextOwner(ctx context.Context) (owner Owner, due bool, err erro
 func (s *Sender) sendNext(ctx context.Context, owner Owner) error {
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
-	_, members := s.Fabric.Membership()
-	b := &Batch{Region: s.Fabric.Scope.Region, ID: s.ID, Shard: owner.shard, SoleMember: len(members.Remaining()) == 1 && owner.shard == ""}
-	core := s.Fabric.Core()
+	b, core := s.newBatch(owner), s.Fabric.Core()
 	if err := s.settleLastBatch(ctx, b); err != nil {
 		if owner.shard != "" && errcode.From(err).Code == errcode.RegionNotFound {
 			err = cmp.Or(s.deadLetterWithoutShard(ctx, b, owner), err)
@@ -262,6 +260,11 @@ func (s *Sender) sendNext(ctx context.Context, owner Owner) error {
 		}
 		return effect.Reply{Fate: p.fate()}, err
 	})
+}
+
+func (s *Sender) newBatch(owner Owner) *Batch {
+	_, members := s.Fabric.Membership()
+	return &Batch{Region: s.Fabric.Scope.Region, ID: s.ID, Shard: owner.shard, SoleMember: len(members.Remaining()) == 1 && owner.shard == ""}
 }
 
 // settleLastBatch takes the rows that the cursor names out of the outbox, in case the last sender did not get that far. It makes the
@@ -341,11 +344,14 @@ func (s *Sender) mayRefuse(row *fabric.Document) bool {
 
 // deadLetterOrphans moves up to one batch of a dropped owner's rows to its dead-letter stream.
 func (s *Sender) deadLetterOrphans(ctx context.Context, owner Owner) error {
-	v := s.Fabric.View()
-	defer closeView(v)
 	if exists, err := s.OwnerExists(owner); exists || err != nil {
 		return err
 	}
+	if b := s.newBatch(owner); b.SoleMember && (s.settleLastBatch(ctx, b) != nil || len(b.Cursor.Keys) > 0) {
+		return nil // rows that were sent and await a second copy are no faults
+	}
+	v := s.Fabric.View()
+	defer closeView(v)
 	var keys []string
 	size := 0
 	err := v.Each(reserved.Exports, owner.prefix(), false, func(d fabric.Document) bool {
