@@ -83,6 +83,7 @@ var optionalFields = []string{"Session", "Consistency", "Cursor", "Position", "A
 // filler sets the fields of a request without knowing its type.
 type filler struct {
 	name   string // of a collection or stream; if it is empty, only the caller is set
+	kind   string // for a field Kind, which must be one of a few words
 	flags  bool
 	caller call.Caller
 	depth  int
@@ -115,6 +116,8 @@ func (f filler) fillByKind(field string, v reflect.Value) {
 			f.fill(v.Type().Field(i).Name, v.Field(i))
 		}
 	case f.name == "", slices.Contains(optionalFields, field):
+	case field == "Kind" && kind == reflect.String && f.kind != "":
+		v.SetString(f.kind)
 	case field == "Text" && kind == reflect.String:
 		v.SetString("FOR p IN people RETURN p")
 	case kind == reflect.String:
@@ -160,7 +163,7 @@ func attemptsOf(d call.Declaration) (all []*attempt) {
 	}
 	for _, from := range origins {
 		sent := map[string]bool{}
-		for _, f := range []filler{{}, {name: "people"}, {name: "people", flags: true}, {name: "orders"}} {
+		for _, f := range []filler{{}, {name: "people"}, {name: "people", flags: true}, {name: "orders"}, {name: "people", kind: "run"}, {name: "people", kind: "step"}} {
 			f.caller = call.Caller{Identity: root, Via: from.via}
 			body, shows, ok := d.Example(func(request reflect.Value) { f.fill("", request) })
 			namesVia := false
