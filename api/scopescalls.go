@@ -15,8 +15,10 @@ import (
 	"github.com/selvedge-db/selvedge/api/locationroute"
 	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/internal/scope/call"
 	"github.com/selvedge-db/selvedge/region"
+	"github.com/selvedge-db/selvedge/replication"
 )
 
 // Continuations carries an admitted call on in another scope. The call is counted, limited and audited only where it began.
@@ -115,14 +117,19 @@ func (k Continuations) Run(ctx context.Context, c *Call, work func() (finished b
 	return ContinuationReceipt{string(s.AppendSession(nil, c)), strings.Join(c.lost, ", "), time.Duration(used.Load()), c.LacksFiles}, err
 }
 
-// How long AwaitSecondCopy waits while another member is up, and while none is.
+// How long AwaitSecondCopyOf waits while another member is up, and while none is.
 const (
 	secondCopyTimeout = 5 * time.Second
 	loneCopyTimeout   = 5 * time.Millisecond
 )
 
-// AwaitSecondCopy waits until commits of the call's scope would outlive this location, if the scope has another.
-func (k Continuations) AwaitSecondCopy(ctx context.Context, c *Call, commits clock.Vector) (err error) {
+// AwaitSecondCopy waits until the commits of the call's scope would outlive this location, if the scope has another.
+func (k Continuations) AwaitSecondCopy(ctx context.Context, c *Call) error {
+	return k.AwaitSecondCopyOf(ctx, c, c.Fabric.Seen())
+}
+
+// AwaitSecondCopyOf is AwaitSecondCopy for some of the commits.
+func (k Continuations) AwaitSecondCopyOf(ctx context.Context, c *Call, commits clock.Vector) (err error) {
 	s, timeout := k.service, loneCopyTimeout
 	_, members := c.Fabric.Membership()
 	if len(members.Remaining()) < 2 {
@@ -140,6 +147,21 @@ func (k Continuations) AwaitSecondCopy(ctx context.Context, c *Call, commits clo
 	if err != nil {
 		return Fail(RegionUnreachable, "the message of the function waits until a second location of %s has the commits of %s", quote(c.FabricName), s.Scopes.location).
 			WithHelp("Bring another location back, or evict it.")
+	}
+	return nil
+}
+
+// AwaitCommitsOf waits until the call's scope has all that a location has committed in it so far, unless its log has ended.
+func (k Continuations) AwaitCommitsOf(ctx context.Context, c *Call, location string) error {
+	_, members := c.Fabric.Membership()
+	limited, cancel := context.WithTimeout(ctx, secondCopyTimeout)
+	defer cancel()
+	for _, m := range members.Counted() {
+		want := replication.Want{Fresh: true, Now: true, Of: []clock.Origin{m.Origin}}
+		if m.Name == location && (m.State == member.Evicting || awaitLocations(limited, k.service, c, want) != nil) {
+			return Fail(RegionUnreachable, "the message of the function waits for %s, which may have handled it in %s", location, quote(c.FabricName)).
+				WithHelp("Bring that location back, or evict it from the fabric.")
+		}
 	}
 	return nil
 }

@@ -82,7 +82,10 @@ func (h *functionHost) confirm(doc value.Value) (effect.Fate, uncopiedWrite, err
 	writes, err := decodeUncopied(doc)
 	for _, w := range writes {
 		answer, err := Of(h.service).send(h.ctx, h.call, w.Scope, "", &request{Kind: kindConfirm, Commit: w.Commit})
-		if !hasCode(err, api.RegionNotFound) && (err != nil || answer.Fate != effect.Copied) { // a dropped region needs no copy
+		switch {
+		case hasCode(err, api.RegionNotFound): // a dropped region needs no copy
+		case hasCode(err, api.BadParameter): // a member that runs 0.4.0 cannot tell, and an error would make the finished action a fault
+		case err != nil || answer.Fate != effect.Copied:
 			return answer.Fate, w, err
 		}
 	}
@@ -93,7 +96,7 @@ func (h *functionHost) confirm(doc value.Value) (effect.Fate, uncopiedWrite, err
 func (f Verbs) uncopiedCommits(ctx context.Context, c *api.Call) string {
 	self, _ := c.Fabric.Membership()
 	own := clock.VectorOf(clock.Row{Origin: self, Time: c.Fabric.Seen().At(self)})
-	if api.ContinuationsOf(f.service).AwaitSecondCopy(ctx, c, own) == nil {
+	if api.ContinuationsOf(f.service).AwaitSecondCopyOf(ctx, c, own) == nil {
 		return ""
 	}
 	return own.String()
@@ -107,11 +110,10 @@ func (f Verbs) fateOf(ctx context.Context, in call.Inbound, commit string) (effe
 	}
 	limited, cancel := context.WithTimeout(ctx, arrivalTimeout)
 	defer cancel()
-	c := &api.Call{Tenant: in.Tenant, FabricName: in.FabricName(), Fabric: in.Fabric}
 	switch recalled, err := in.Fabric.Resume(limited, commits); {
 	case err == nil && len(recalled.Lost) > 0:
 		return effect.Lost, nil
-	case err != nil || api.ContinuationsOf(f.service).AwaitSecondCopy(ctx, c, in.Fabric.Seen()) != nil:
+	case err != nil || api.ContinuationsOf(f.service).AwaitSecondCopy(ctx, systemCall(in)) != nil:
 		return effect.Uncopied, nil
 	}
 	return effect.Copied, nil

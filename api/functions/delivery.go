@@ -12,6 +12,7 @@ import (
 	"github.com/selvedge-db/selvedge/compute/action"
 	"github.com/selvedge-db/selvedge/compute/function"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/internal/scope/effect"
 	"github.com/selvedge-db/selvedge/stream"
 	"github.com/selvedge-db/selvedge/value"
@@ -169,6 +170,8 @@ func (d *delivery) sendTo(ctx context.Context, j *job, at effect.Target, follows
 	if err != nil {
 		return outcome{}, err
 	}
+	// A location that runs 0.4.0 and takes the message over chooses a shard by chance, and awaits no marker.
+	followsFromID = followsFromID && !feature.Lacks(d.call.Fabric.FeatureLevel(), feature.Repairs)
 	// An action may run twice anyway, so its target needs no second copy.
 	m := effect.Begin(effect.Effect{Target: at, Members: info.Locations, Location: d.service.Local().Name, Shared: j.Shared && !j.Function.Action,
 		FromParent: d.call.Fabric.Scope.Region == "", FollowsFromID: followsFromID})
@@ -176,14 +179,13 @@ func (d *delivery) sendTo(ctx context.Context, j *job, at effect.Target, follows
 	err = m.Run(func(step effect.Step) (r effect.Reply, err error) {
 		switch step {
 		case effect.Choose:
-			answer, err = d.send(ctx, d.call, through, "", &request{Kind: kindLocate, Former: at.Member})
-			r.Member = answer.Location
+			r.Member, err = d.chooseMember(ctx, at, through)
 		case effect.Store:
 			err = d.point(ctx, j, m.Target)
 		case effect.AwaitCause:
 			err = d.awaitMessageCopy(ctx)
 		case effect.AwaitStored:
-			err = api.ContinuationsOf(d.service).AwaitSecondCopy(ctx, d.call, d.call.Fabric.Seen())
+			err = api.ContinuationsOf(d.service).AwaitSecondCopy(ctx, d.call)
 		case effect.Commit: // the member answers with an error while the write lacks a second copy
 			if answer, err = d.send(ctx, d.call, through, m.Target.Member, run); answer.Outcome.Superseded {
 				err = supersededError(j.Function)
@@ -201,12 +203,21 @@ func (d *delivery) sendTo(ctx context.Context, j *job, at effect.Target, follows
 	return answer.Outcome, err
 }
 
+// chooseMember returns a member of the region through, which has the marker if the former member of a target has committed one.
+func (d *delivery) chooseMember(ctx context.Context, former effect.Target, through string) (string, error) {
+	if former.Scope == "" && former.Member != "" { // the marker would be in the parent
+		through = ""
+	}
+	answer, err := d.send(ctx, d.call, through, "", &request{Kind: kindLocate, Former: former.Member})
+	return answer.Location, err
+}
+
 // awaitMessageCopy waits for a second copy of a message that was published here. If an eviction discarded it, it would return with another id.
 func (d *delivery) awaitMessageCopy(ctx context.Context) error {
 	if self, _ := d.call.Fabric.Membership(); d.cause.Origin != self {
 		return nil
 	}
-	return api.ContinuationsOf(d.service).AwaitSecondCopy(ctx, d.call, clock.VectorOf(clock.Row{Origin: d.cause.Origin, Time: d.cause.Time}))
+	return api.ContinuationsOf(d.service).AwaitSecondCopyOf(ctx, d.call, clock.VectorOf(clock.Row{Origin: d.cause.Origin, Time: d.cause.Time}))
 }
 
 var errStillLeased = errors.New("the message is still leased")

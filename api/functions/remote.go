@@ -10,7 +10,6 @@ import (
 	"github.com/selvedge-db/selvedge/api/locationroute"
 	"github.com/selvedge-db/selvedge/compute/scope"
 	"github.com/selvedge-db/selvedge/errcode"
-	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/scope/call"
 	"github.com/selvedge-db/selvedge/internal/scope/effect"
 	"github.com/selvedge-db/selvedge/region"
@@ -148,7 +147,7 @@ func (f Verbs) serve(ctx context.Context, c *api.Call, in call.Inbound, r *reque
 	}
 	switch r.Kind {
 	case kindLocate:
-		return answer, checkSettled(in.Fabric, r.Former)
+		return answer, f.checkSettled(ctx, in, r.Former)
 	case kindConfirm:
 		answer.Fate, err = f.fateOf(ctx, in, r.Commit)
 		return answer, err
@@ -176,16 +175,24 @@ func (f Verbs) serve(ctx context.Context, c *api.Call, in call.Inbound, r *reque
 	return answer, err
 }
 
+// systemCall returns a call without a caller in the scope that has received a request.
+func systemCall(in call.Inbound) *api.Call {
+	return &api.Call{Tenant: in.Tenant, FabricName: in.FabricName(), Fabric: in.Fabric}
+}
+
 // checkSettled refuses to become the target of a message whose marker may still arrive.
-func checkSettled(f *fabric.Fabric, former string) error {
-	parent, err := scope.DefiningFabric(f)
+func (f Verbs) checkSettled(ctx context.Context, in call.Inbound, former string) error {
+	if in.Region == "" { // the former member has left only the message's region, so its log here goes on
+		return api.ContinuationsOf(f.service).AwaitCommitsOf(ctx, systemCall(in), former)
+	}
+	parent, err := scope.DefiningFabric(in.Fabric)
 	if err != nil {
 		return err
 	}
-	_, members := f.Membership()
+	_, members := in.Fabric.Membership()
 	_, ofParent := parent.Membership()
 	if name := effect.Unsettled(members, ofParent, former); name != "" {
-		return locationroute.RegionError(f.Scope.Region, "the message of the function waits until %s has left region %q", name, f.Scope.Region)
+		return locationroute.RegionError(in.Region, "the message of the function waits until %s has left region %q", name, in.Region)
 	}
 	return nil
 }
@@ -203,7 +210,7 @@ func (f Verbs) serveRun(ctx context.Context, c *api.Call, j *job) (outcome, erro
 	if j.Marker != "" {
 		out.Result = nil                      // nobody reads it, and the sender may be an outsider
 		if err == nil && out.Restart == nil { // the acknowledgement must not outlive the effects
-			err = api.ContinuationsOf(f.service).AwaitSecondCopy(ctx, c, c.Fabric.Seen())
+			err = api.ContinuationsOf(f.service).AwaitSecondCopy(ctx, c)
 		}
 	}
 	return out, err

@@ -59,6 +59,13 @@ func TestReadsVersion1(t *testing.T) {
 	if err != nil || !confirm.isComplete() || confirm.Former != "fra" || confirm.Fate != effect.Lost {
 		t.Errorf("the question about a write and its answer are %+v, %v", confirm, err)
 	}
+	var sent struct {
+		Job job
+		End txResult
+	}
+	if err = json.Unmarshal([]byte(`{"Job":{"Shared":true},"End":{"Uncopied":"v"}}`), &sent); err != nil || !sent.Job.Shared || sent.End.Uncopied != "v" {
+		t.Errorf("the job and the end of a transaction are %+v, %v", sent, err)
+	}
 	var r request
 	err = json.Unmarshal([]byte(`{"Kind":"run","From":{"ReplyVia":"nyc"},"Job":{"Function":{"Name":"f","Roles":[]},"Event":{"a":1},"Routing":{"Moves":1},"Key":"ab cd","Visitor":{"User":"ann"}}}`), &r)
 	if err != nil || !r.isComplete() || r.From.ReplyVia != "nyc" || r.Job.Function.Roles == nil || r.Job.Key.ID != "ab" || r.Job.Visitor.User != "ann" || string(r.Job.Event) != `{"a":1}` {

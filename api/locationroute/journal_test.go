@@ -65,6 +65,9 @@ func TestKeysOfASoleMemberOutlastARestart(t *testing.T) {
 				s.t.Fatalf("key %q: %d saves, %v", key, j.saves, err)
 			}
 		}
+		if prefix := s.router.journalPrefix; j.records[keyHash(prefix)] != "lon" { // later versions read it
+			s.t.Fatalf("the empty key of %q has no record: %v", prefix, j.records)
+		}
 		s = newScriptedRegion(s.t, s.router.clock) // the region has gained fra, which is nearer
 		s.router.bindings.table.journal = &scriptedJournal{records: map[uint64]string{}, earlier: j.records}
 		s.expect("a", "lon")
