@@ -28,33 +28,92 @@ func TestMovesTakeMoreThanDocuments(t *testing.T) {
 	})
 }
 
+// billingSession has a pipeline that adds up the change events of orders.
+type billingSession struct{ *spreadSession }
+
+const (
+	billingTables = `CREATE SOURCE orders WITH (type = 'database') (customer STRING, amount LONG);
+		CREATE TABLE bills (customer STRING, total LONG); CREATE TABLE sums (customer STRING, total LONG);`
+	billPairs = `INSERT INTO bills SELECT customer, sum(amount) AS total FROM orders WINDOW TUMBLING_LENGTH(2) GROUP BY customer;`
+	sumAll    = `INSERT INTO sums SELECT customer, sum(amount) AS total FROM orders GROUP BY customer;`
+)
+
+func newBillingSession(t *testing.T) billingSession {
+	s := billingSession{&spreadSession{regionFabric: createRegionFabric(startRegionPlanet(t), "windowmoves", euAndUS("forward")...)}}
+	s.expect(`fra POST /collection {"name":"orders","events":true,"placement":{"by":"customer"}}`, 200, "")
+	for _, name := range []string{"bills", "sums"} {
+		s.expect(`fra POST /collection {"name":"`+name+`","placement":{"by":"customer"}}`, 200, "")
+	}
+	return s
+}
+
+func (s billingSession) deployBill(program, options string) {
+	s.expect("fra PUT /pipelines/bill "+bodyWithText("text", program, options), 200, "")
+	s.awaitReplication()
+}
+
+func (s billingSession) order(location, customer string, amount int) {
+	s.expect(fmt.Sprintf(`%s POST /document/orders {"customer":%q,"amount":%d}`, location, customer, amount), 202, "")
+}
+
+func (s billingSession) move(customer string) error {
+	s.awaitReplication()
+	_, err := client.Subjects{Client: s.client("fra")}.Move(s.planet.Ctx(), customer, "us")
+	return err
+}
+
 func TestMoveWaitsForWindowsOfChangeEvents(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		s := &spreadSession{regionFabric: createRegionFabric(startRegionPlanet(t), "windowmoves", euAndUS("forward")...)}
-		s.expect(`fra POST /collection {"name":"orders","events":true,"placement":{"by":"customer"}}`, 200, "")
-		s.expect(`fra POST /collection {"name":"bills","placement":{"by":"customer"}}`, 200, "")
-		const program = `@App:placement('one') CREATE SOURCE orders WITH (type = 'database') (customer STRING, amount LONG); CREATE TABLE bills (customer STRING, total LONG);
-			INSERT INTO bills SELECT customer, sum(amount) AS total FROM orders WINDOW TUMBLING_LENGTH(2) GROUP BY customer;`
-		deploy := func(options string) {
-			s.expect("fra PUT /pipelines/bill "+bodyWithText("text", program, options), 200, "")
-		}
-		move := func() error {
-			s.awaitReplication()
-			_, err := client.Subjects{Client: s.client("fra")}.Move(testplanet.Ctx(t), "eu:ana", "us")
-			return err
-		}
-		deploy(`,"active":false`)
-		s.awaitReplication()
-		s.expect(`fra POST /document/orders {"customer":"eu:ana","amount":10}`, 202, "")
-		s.wantError(move(), "pipeline bill has not finished")
-		deploy("")
+		s, program := newBillingSession(t), `@App:placement('one') `+billingTables+billPairs
+		s.deployBill(program, `,"active":false`)
+		s.order("fra", "eu:ana", 10)
+		s.wantError(s.move("eu:ana"), "pipeline bill has not finished")
+		s.deployBill(program, "")
 		awaitRead(s.regionFabric, "fra", "/pipelines/bill", `"backlog":0,`)
 		s.planet.Pass(5 * time.Second)
-		s.wantError(move(), "pipeline bill has not finished")
-		s.expect(`fra POST /document/orders {"customer":"eu:ana","amount":20}`, 202, "")
+		s.wantError(s.move("eu:ana"), "pipeline bill has not finished")
+		s.order("fra", "eu:ana", 20)
 		awaitRead(s.regionFabric, "fra", "FOR b IN bills RETURN b.total", "[30]")
-		s.must(move())
+		s.must(s.move("eu:ana"))
 		awaitRead(s.regionFabric, "nyc", "FOR b IN bills RETURN b.total", "[30]", region.Header, "us")
+	})
+}
+
+// The window outlasts the events in their stream. The running total beside it must neither hide it nor keep the subject.
+func TestMoveTellsWindowsFromRunningTotals(t *testing.T) {
+	testnet.Run(t, func(t *testing.T) {
+		s := newBillingSession(t)
+		s.expect("fra PUT /streams/orders:events?retention=10s", 200, "")
+		s.deployBill(`@App:placement('one') `+billingTables+sumAll+billPairs, "")
+		s.order("fra", "eu:ana", 10)
+		awaitRead(s.regionFabric, "fra", "FOR b IN sums RETURN b.total", "[10]")
+		for _, location := range []string{"fra", "lon"} {
+			awaitRead(s.regionFabric, location, "/streams/orders:events/messages?after=earliest", `"result":[]`, region.Header, "eu")
+		}
+		s.wantError(s.move("eu:ana"), "pipeline bill has not finished")
+		s.order("fra", "eu:ana", 20)
+		awaitRead(s.regionFabric, "fra", "FOR b IN bills RETURN b.total", "[30]")
+		s.must(s.move("eu:ana"))
+	})
+}
+
+// Each member has one of the windows, so one of the two moves is checked by the member that lacks it.
+func TestMoveWaitsForWindowsInLocalState(t *testing.T) {
+	testnet.Run(t, func(t *testing.T) {
+		s := newBillingSession(t)
+		s.deployBill(`@App:state('local') `+billingTables+sumAll+billPairs, "")
+		s.order("fra", "eu:ana", 10)
+		s.order("lon", "eu:ben", 10)
+		awaitRead(s.regionFabric, "fra", "FOR b IN sums RETURN b.total", "[10,10]")
+		for _, customer := range []string{"eu:ana", "eu:ben"} {
+			s.wantError(s.move(customer), "pipeline bill has not finished")
+		}
+		s.order("fra", "eu:ana", 20)
+		s.order("lon", "eu:ben", 20)
+		awaitRead(s.regionFabric, "fra", "FOR b IN bills RETURN b.total", "[30,30]")
+		s.must(s.move("eu:ana"))
+		s.must(s.move("eu:ben"))
+		awaitRead(s.regionFabric, "nyc", "FOR b IN bills RETURN b.total", "[30,30]", region.Header, "us")
 	})
 }
 

@@ -82,7 +82,7 @@ func (p *Processor) openTable(v *fabric.View, info tableInfo, empty bool) (err e
 	case p.cursor == nil:
 		c.id = localTable(p.program.def.id)
 	case info.localAt != 0:
-		c.id = fabric.LocalSubscriptionTable(p.cursor.Declaration, p.cursor.SubscriptionID, localPrefix(info.localAt)+info.name)
+		c.id = fabric.LocalSubscriptionTable(p.cursor.Declaration, p.cursor.SubscriptionID, info.storedName())
 	default:
 		c.id = fabric.SubscriptionTable(p.cursor.Declaration, p.cursor.SubscriptionID, info.name)
 	}

@@ -1,30 +1,47 @@
 package pipelinerunner
 
 import (
-	"github.com/selvedge-db/selvedge/compute/pipeline"
+	"github.com/selvedge-db/selvedge/compute/pipeline/flow"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/stream/partition"
 )
 
-// Holding says how the state of a pipeline keeps the values of its events.
-type Holding struct {
-	Delays  bool // it can emit a row for an event later, as a window does when it closes
-	Forever bool // it keeps some without an end, as a running total does
+// MayEmit reports whether the state of a subscription's pipeline at this location has a data subject in a place that can still emit
+// a row for it, such as an open window. Running totals do not count, because they would keep the subject for good.
+func MayEmit(f *fabric.Fabric, v *fabric.View, s *partition.Subscription, subject string) (bool, error) {
+	plan, err := planOf(f, s.Spec.Pipeline)
+	if err != nil {
+		return false, err
+	}
+	passive := map[string][][]byte{} // by table; without a plan all cells count
+	for _, part := range s.Partitions() {
+		stored, err := s.Record(v, part)
+		if err != nil {
+			return false, err
+		}
+		r, err := decodeRecord(stored.State)
+		if err != nil || plan == nil || stored.Final && passive[r.table.storedName()] != nil { // the successor has the newer header
+			continue
+		}
+		passive[r.table.storedName()] = plan.PassivePrefixes(r.flow)
+	}
+	return s.Stores(v, subject, passive)
 }
 
-// HoldingOf describes a stored pipeline. A program that this release cannot read may do both.
-func HoldingOf(f *fabric.Fabric, name string) (h Holding, _ error) {
+// HasLocalState reports whether each location may keep state of a pipeline that the others do not have.
+func HasLocalState(f *fabric.Fabric, name string) (bool, error) {
+	plan, err := planOf(f, name)
+	return plan == nil || plan.Program.LocalState, err
+}
+
+// planOf returns nil if a pipeline does not exist, or if this release cannot read its program.
+func planOf(f *fabric.Fabric, name string) (*flow.Plan, error) {
 	d, err := Find(f, name)
 	if d == nil {
-		return h, err
+		return nil, err
 	}
-	plan, err := Compile(d.Text)
-	if err != nil {
-		return Holding{Delays: true, Forever: true}, nil
+	if plan, err := Compile(d.Text); err == nil {
+		return plan, nil
 	}
-	for _, q := range plan.Program.Queries {
-		w := q.Window
-		h.Delays = h.Delays || w != nil && w.Kind != pipeline.Running || q.Pattern != nil || q.StreamJoin != nil || q.Rate != nil
-		h.Forever = h.Forever || w != nil && (w.Kind == pipeline.Running || w.Kind == pipeline.LastRows)
-	}
-	return h, nil
+	return nil, nil
 }

@@ -36,6 +36,14 @@ type tableInfo struct {
 	lost    bool   // the partition lost its unreplicated table and restarted empty
 }
 
+// storedName returns the name in the table's fabric.TableID.
+func (t tableInfo) storedName() string {
+	if t.localAt != 0 {
+		return localPrefix(t.localAt) + t.name
+	}
+	return t.name
+}
+
 func (r *record) hasTable() bool { return r.table.name != "" }
 
 func (r *record) encode() []byte {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/codec"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/state"
 	"github.com/selvedge-db/selvedge/stream"
 	"github.com/selvedge-db/selvedge/stream/delivery"
 )
@@ -72,18 +73,30 @@ func (s *Subscription) EachUnhandled(v *fabric.View, coll *fabric.Collection, vi
 	return nil
 }
 
-// Stores reports whether a name occurs in the subscription's parked messages, or in the state of its pipeline.
-func (s *Subscription) Stores(v *fabric.View, name string) (found bool, _ error) {
+// Stores reports whether a name occurs in the subscription's parked messages, or in the state of its pipeline at this location.
+// skipped has, by the name of a table, the sorted prefixes of the keys that do not count. It may be nil.
+func (s *Subscription) Stores(v *fabric.View, name string, skipped map[string][][]byte) (found bool, err error) {
 	tables, text := s.Log.Core.Streams().Tables(), []byte(name)
-	var scanErr error
-	err := tables.Each(v, fabric.SubscriptionTable(s.key, s.ID, ""), func(id fabric.TableID, _ int64) bool {
-		scanErr = tables.Reader(v, id).Scan(nil, nil, false, func(key, data []byte) bool {
-			found = containsName(key, text) || containsName(data, text)
-			return !found
-		})
-		return !found && scanErr == nil
-	})
-	return found, errors.Join(err, scanErr)
+	search := func(id fabric.TableID, from, to []byte) {
+		if !found && err == nil {
+			err = tables.Reader(v, id).Scan(from, to, false, func(key, data []byte) bool {
+				found = containsName(key, text) || containsName(data, text)
+				return !found
+			})
+		}
+	}
+	visit := func(id fabric.TableID, _ int64) bool {
+		var from []byte
+		for _, prefix := range skipped[id.Name] {
+			search(id, from, prefix)
+			from = state.PrefixEnd(prefix)
+		}
+		search(id, from, nil)
+		return !found && err == nil
+	}
+	replicatedErr := tables.Each(v, fabric.SubscriptionTable(s.key, s.ID, ""), visit)
+	localErr := tables.Each(v, fabric.LocalSubscriptionTable(s.key, s.ID, ""), visit)
+	return found, errors.Join(err, replicatedErr, localErr)
 }
 
 // containsName looks for a name that follows its length, or that is not the start of a longer one.

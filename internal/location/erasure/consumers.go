@@ -2,20 +2,56 @@ package erasure
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"strings"
+	"time"
 
+	"github.com/selvedge-db/selvedge/api/regionfeed"
 	"github.com/selvedge-db/selvedge/compute/pipelinerunner"
 	"github.com/selvedge-db/selvedge/compute/trigger"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/location/directory"
+	"github.com/selvedge-db/selvedge/internal/scope/call"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/stream"
 	"github.com/selvedge-db/selvedge/stream/partition"
 )
 
+// busyPipelineCall asks a member what keeps a subject from moving. The request is its name, and the reply a reason or "".
+var busyPipelineCall = call.Call[string, string]{Method: "busy-pipeline.1", From: call.Members, To: call.Region, Shows: region.RowData, Request: call.Text()}
+
+const busyPipelineTimeout = 2 * time.Second
+
+func serveBusyPipeline(ctx context.Context, in call.Inbound, subject string) (string, error) {
+	reason, _, err := busyConsumerHere(ctx, in.Fabric, subject, false)
+	return reason, err
+}
+
 // busyConsumer implements subject.Member.BusyConsumer. After a move, a trigger or pipeline in the source could not write the subject's rows.
-func busyConsumer(ctx context.Context, f *fabric.Fabric, subject string, withEvents bool) (reason string, err error) {
+func (s *Service) busyConsumer(ctx context.Context, ref call.Ref, f *fabric.Fabric, subject string, withEvents bool) (string, error) {
+	reason, unreplicated, err := busyConsumerHere(ctx, f, subject, withEvents)
+	if reason != "" || unreplicated == "" || err != nil {
+		return reason, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, busyPipelineTimeout)
+	defer cancel()
+	others := slices.DeleteFunc(directory.NamesOfMembers(f.Status().Members.Remaining()), func(name string) bool { return name == s.Name })
+	reasons, errs := regionfeed.Each(others, func(location string) (string, error) {
+		return busyPipelineCall.SendAt(ctx, s.Regions, location, ref, subject)
+	})
+	for i, location := range others {
+		if errs[i] != nil {
+			return "pipeline " + unreplicated + " may have its messages in the local state at " + location + ", which must be up and upgraded to tell", nil
+		}
+	}
+	return cmp.Or(reasons...), nil
+}
+
+// busyConsumerHere searches this member's copy. unreplicated names a pipeline whose state at other members it cannot see.
+func busyConsumerHere(ctx context.Context, f *fabric.Fabric, subject string, withEvents bool) (reason, unreplicated string, err error) {
 	v := f.View()
 	defer func() { err = errors.Join(err, v.Close()) }()
 	name := []byte(subject)
@@ -38,11 +74,22 @@ func busyConsumer(ctx context.Context, f *fabric.Fabric, subject string, withEve
 				return nil
 			}
 			found, unhandled, err := s.Search(ctx, v, coll, isOfSubject)
-			if err == nil && !unhandled {
-				unhandled, err = awaitsState(f, v, s, subject, found, isEvents)
+			switch {
+			case err != nil || unhandled:
+			case found && !isEvents:
+				unhandled, err = s.Stores(v, subject, nil)
+			case s.Spec.Pipeline != "":
+				unhandled, err = pipelinerunner.MayEmit(f, v, s, subject)
 			}
 			if unhandled {
 				reason = consumer + " has not finished with its messages"
+			}
+			if err != nil || s.Spec.Pipeline == "" {
+				return err
+			}
+			isLocal, err := pipelinerunner.HasLocalState(f, s.Spec.Pipeline)
+			if isLocal {
+				unreplicated = s.Spec.Pipeline
 			}
 			return err
 		})
@@ -50,23 +97,7 @@ func busyConsumer(ctx context.Context, f *fabric.Fabric, subject string, withEve
 			break
 		}
 	}
-	return reason, err
-}
-
-// awaitsState reports whether a move must wait for what a consumer has stored. found says that its stream still has messages of the subject.
-func awaitsState(f *fabric.Fabric, v *fabric.View, s *partition.Subscription, subject string, found, isEvents bool) (bool, error) {
-	matters := found && !isEvents
-	if !matters && s.Spec.Pipeline != "" {
-		holding, err := pipelinerunner.HoldingOf(f, s.Spec.Pipeline)
-		if err != nil {
-			return false, err
-		}
-		matters = holding.Delays && (found || !holding.Forever) // a running total must not keep a subject for good
-	}
-	if !matters {
-		return false, nil
-	}
-	return s.Stores(v, subject)
+	return reason, unreplicated, err
 }
 
 // serverConsumer names the function or pipeline that reads a subscription, or returns "".

@@ -137,6 +137,7 @@ func (s *Service) Register() {
 	purgeViewsCall.Handle(s.Regions, s.serveViewPurge)
 	purgeFiltersCall.Handle(s.Regions, s.serveFilterPurge)
 	erasedAmongCall.Handle(s.Regions, serveErasedAmong)
+	busyPipelineCall.Handle(s.Regions, serveBusyPipeline)
 	membersLevelCall.Handle(s.Regions, s.serveMembersLevel)
 	originsCall.Handle(s.Regions, s.serveOrigins)
 	bareKeysCall.Handle(s.Regions, func(ctx context.Context, in call.Inbound, query bareKeyQuery) (map[string]string, error) {

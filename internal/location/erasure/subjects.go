@@ -33,7 +33,7 @@ func (s *Service) member(tenant, parent string, f *fabric.Fabric) subject.Member
 		return names, err
 	}
 	m.BusyConsumer = func(ctx context.Context, name string, withEvents bool) (string, error) {
-		return busyConsumer(ctx, f, name, withEvents)
+		return s.busyConsumer(ctx, ref, f, name, withEvents)
 	}
 	m.BusyJob = func() (string, error) { return busyJob(f.Scope.Parent()) }
 	m.AbsentOutsiders = func() ([]string, error) { return s.absentOutsiders(f.Scope.Parent(), f.Scope.Region) }
