@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import http from 'node:http'
 import { after, test as plain } from 'node:test'
-import { deploy } from '../../console/pages/compute/deploying.js'
+import { deploy, draftOf } from '../../console/pages/compute/deploying.js'
 import { tryFunction, tryPipeline } from '../../console/pages/compute/trying.js'
 import { samples } from '../../console/pages/compute/samples.js'
 import { start, test, until } from './harness.mjs'
@@ -92,6 +92,18 @@ plain('a deployment asks before it drops waiting messages', async () => {
   assert.deepEqual(await deployOn({ on: 'call' }, true), { name: 'f', warnings: [] })
   assert.equal(asked.length, 2)
   assert.match(asked[0], /orders that are waiting \(3\)/)
+})
+
+plain('an edited schedule runs where it did', async () => {
+  for (const [stored, sent] of [[undefined, 'auto'], ['regions', 'regions']]) {
+    let body
+    const call = async (method, _, options) => {
+      if (method === 'PUT') body = options.body
+      return { result: [] }
+    }
+    await deploy({ call }, draftOf({ name: 'f', code: '', schedule: '@daily', scheduleIn: stored }))
+    assert.equal(body.scheduleIn, sent)
+  }
 })
 
 const received = []

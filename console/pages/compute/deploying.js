@@ -13,7 +13,7 @@ export function draftOf(f) {
     : f.stream?.endsWith(changesEnd) ? { on: 'changes', of: f.stream.slice(0, -changesEnd.length) }
       : f.stream ? { on: 'stream', of: f.stream } : { on: 'call' }
   return { kind: 'function', name: f.name, code: f.code, trigger, needs: [], attempts: f.attempts ?? null, hosts: f.hosts ?? [], secrets: f.secrets ?? [], roles: f.roles ?? null, public: f.public ?? false, language: f.language,
-    options: { strict: f.strict, action: f.action, runAs: f.runAs, tickets: f.tickets, limits: f.limits, scheduleIn: f.scheduleIn }, bundle: f.sourceMap && { code: f.code, sourceMap: f.sourceMap, sources: f.sources ?? [] } }
+    options: { strict: f.strict, action: f.action, runAs: f.runAs, tickets: f.tickets, limits: f.limits, scheduleIn: f.schedule && (f.scheduleIn ?? 'auto') }, bundle: f.sourceMap && { code: f.code, sourceMap: f.sourceMap, sources: f.sources ?? [] } }
 }
 
 // sourceMapOf returns the source map of a bundle, which fits only the unchanged code. A location takes large code only with its map.

@@ -1,4 +1,4 @@
-// The deployment options of a function that its draft holds as the REST API has them: strict, action, runAs, tickets and limits.
+// The deployment options of a function that its draft holds as the REST API has them: strict, action, runAs, tickets, limits and scheduleIn.
 
 import { h } from '../../app/dom.js'
 import { field, input, listOf } from './parts.js'
@@ -22,6 +22,16 @@ export function optionFields(options, onChange) {
     flag('runAs', 'Run with the rights of the caller', 'caller'),
     field('Ticket roles', tickets, 'Roles for which it may issue tickets.'),
   ]
+}
+
+const scheduleIn = [['', 'Default of the edition'], ['once', 'Once'], ['regions', 'In each region and shard'], ['auto', 'Once if it can']]
+
+/** Where a schedule runs. @param {Record<string, any>} options @param {() => void} onChange @returns {HTMLElement} */
+export function scheduleInField(options, onChange) {
+  return field('Runs', h('select', { value: options.scheduleIn ?? '', data: { testid: 'compute-schedule-in' }, onchange: (event) => {
+    options.scheduleIn = event.target.value || undefined
+    onChange()
+  } }, scheduleIn.map(([value, words]) => h('option', { value }, words))))
 }
 
 /** The limits of a public function. @param {Record<string, any>} options @returns {HTMLElement} */

@@ -5,7 +5,7 @@ import { segment } from '../../app/api.js'
 import { h, replace } from '../../app/dom.js'
 import { short, visible } from '../../app/text.js'
 import { hostsOf } from './deploying.js'
-import { limitFields, optionFields } from './options.js'
+import { limitFields, optionFields, scheduleInField } from './options.js'
 import { field, input, listOf } from './parts.js'
 
 const triggers = [['call', 'HTTP call'], ['stream', 'Stream message'], ['changes', 'Collection change'], ['schedule', 'Schedule']]
@@ -49,7 +49,7 @@ export function settingsForm(context, draft, isNew, onChange) {
       draft.trigger.of = text.value.trim()
       onChange()
     } })
-    replace(of, field(kind.label, text, kind.hint))
+    replace(of, field(kind.label, text, kind.hint), draft.trigger.on === 'schedule' ? scheduleInField(draft.options, onChange) : null)
   }
   ask()
   const hosts = input('compute-hosts', { value: hostsOf(draft).join(', '), placeholder: 'api.example.org', oninput: () => { draft.hosts = listOf(hosts.value) } })
