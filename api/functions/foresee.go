@@ -124,6 +124,9 @@ func (f Verbs) ScopeWarnings(c *api.Call, d DeployRequest) (warnings []string) {
 	if d.ScheduleIn == function.Once && !d.Action && writesScannedRows(c, d.Source) {
 		warnings = append(warnings, d.Name+" may fail, because it runs once and can write only one region or shard: set scheduleIn to regions to run it in each")
 	}
+	if d.ScheduleIn == function.InRegions && sendsOut.MatchString(d.Source) && !namesPlacedCollection(c, d.Source) {
+		warnings = append(warnings, d.Name+" names no placed collection, so every region and shard may send the same messages and requests: set scheduleIn to once unless each should")
+	}
 	for _, group := range literalWrites(d.Source) {
 		global, err := checkOneScope(c, group)
 		if d.Action {
@@ -139,7 +142,16 @@ func (f Verbs) ScopeWarnings(c *api.Call, d DeployRequest) (warnings []string) {
 	return warnings
 }
 
-var queryLoop = regexp.MustCompile(`(?is)\bFOR\s+\w+\s+IN\s+(\w+)`)
+var (
+	queryLoop = regexp.MustCompile(`(?is)\bFOR\s+\w+\s+IN\s+(\w+)`)
+	sendsOut  = regexp.MustCompile(`\b(publish|request|fetch)\(`)
+)
+
+func namesPlacedCollection(c *api.Call, source string) bool {
+	return slices.ContainsFunc(c.Fabric.Schema().All(), func(coll *fabric.Collection) bool {
+		return coll.Placement != nil && strings.Contains(source, coll.Name)
+	})
+}
 
 // writesScannedRows reports whether code loops over a placed collection, and changes its rows.
 func writesScannedRows(c *api.Call, source string) bool {
@@ -154,10 +166,7 @@ func writesScannedRows(c *api.Call, source string) bool {
 
 // checkGlobalWrite refuses a function whose trigger keeps it from writing a global collection.
 func (f Verbs) checkGlobalWrite(c *api.Call, d *DeployRequest, collection string) error {
-	isUsedPlaced := func(coll *fabric.Collection) bool {
-		return coll.Placement != nil && strings.Contains(d.Source, coll.Name)
-	}
-	if d.ScheduleIn == function.InRegions && slices.ContainsFunc(c.Fabric.Schema().All(), isUsedPlaced) {
+	if d.ScheduleIn == function.InRegions && namesPlacedCollection(c, d.Source) {
 		return api.Fail(api.WrongScope, "the schedule runs in each region, so it cannot write %s", describeWrite(collection, "")).
 			WithHelp("Write to a placed collection, or write the global one in another function.")
 	}

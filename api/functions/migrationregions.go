@@ -90,10 +90,7 @@ func (m Migrations) CheckScopes(ctx context.Context, one *migration.Migration) e
 	text := one.Code
 	f := migration.FootprintOf(m.Call.Fabric, text, value.Null())
 	if f.WritesGlobal == "" {
-		if over := m.SplitsOver(one); over != "" && one.RunIn == "" && !one.MaySplit(m.Call.Fabric.Edition()) {
-			return migration.SplitError(over)
-		}
-		return nil
+		return m.checkDeclared(one, &f)
 	}
 	if f.WritesPlaced {
 		return api.Fail(api.BadParameter, "it writes placed rows and the global %q, and %s", f.WritesGlobal, migration.OneScopeHint)
@@ -106,6 +103,22 @@ func (m Migrations) CheckScopes(ctx context.Context, one *migration.Migration) e
 		if info, err := m.Service.Scopes.Find(m.Call, name); err == nil && !info.Releases(region.RowData) {
 			return api.Fail(api.BadParameter, "it reads region %s, whose policy forbids it to write the global %q", name, f.WritesGlobal)
 		}
+	}
+	return nil
+}
+
+// checkDeclared refuses a query without RunIn that loops over several regions and writes placed rows, unless it is one transaction
+// that no region could share. A paged one could otherwise commit the batches of one region, and fail at the next.
+func (m Migrations) checkDeclared(one *migration.Migration, f *migration.Footprint) error {
+	if one.RunIn != "" || one.MaySplit(m.Call.Fabric.Edition()) || !f.WritesPlaced {
+		return nil
+	}
+	over := f.Over
+	if bind := migration.FirstParameters(one.Code); bind.IsNull() {
+		over = f.SharedLoop(bind)
+	}
+	if regions, _ := m.RegionsOf(over); len(regions) > 1 { // the run reports an error
+		return migration.SplitError(over)
 	}
 	return nil
 }

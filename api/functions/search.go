@@ -9,7 +9,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// askSearch answers db.search by a call of db.query, so that routing, dry runs and migrations treat both alike.
+// askSearch answers db.search by a call of db.query, so that routing and migrations treat both alike.
 func askSearch(ask func(method string, arguments []byte) []byte, arguments []byte) []byte {
 	query, err := searchAsQuery(arguments)
 	if err != nil {

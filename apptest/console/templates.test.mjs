@@ -23,6 +23,7 @@ async function selvedge(project, command) {
 /** Makes the second version of `dispatch`, whose orders require a fee. Its migration throws. @param {string} project */
 function addFee(project) {
   editFile(join(project, 'selvedge.yaml'), 'cents, state, at]', 'cents, state, at, fee]')
+  editFile(join(project, 'selvedge.yaml'), 'runIn: regions}', 'runIn: regions}\n  - {name: 002-fee, runIn: regions}')
   editFile(join(project, 'functions/placeOrder.ts'), "state: 'unpaid'", "fee: 200, state: 'unpaid'")
   editFile(join(project, 'functions/api.ts'), 'Join a team first.', 'Members only.')
   editFile(join(project, 'public/index.html'), '<title>Dispatch', '<title>Fees')

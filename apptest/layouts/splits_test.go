@@ -89,6 +89,8 @@ func TestUndeclaredCodeIsNotSplitInEdition2(t *testing.T) {
 		p.migrate("diff", "a", "", markQuery, true, "set runIn to regions if")
 		p.migrate("apply", "a", "", markQuery, false, "set runIn to regions if")
 		p.migrate("apply", "b", "", numberRows, false, "set runIn to regions if")
+		// No shard can share this loop, but its first batches could commit before one needs a second shard.
+		p.migrate("diff", "a", "", "LET most = MAX(FOR o IN items RETURN o.n) "+strings.Replace(markQuery, ": 1", ": most", 1), true, "set runIn to regions if")
 		p.schedule("c", "", numberRows, "c may fail")
 		p.schedule("d", "", markInCall, "d may fail")
 		for _, name := range []string{"c", "d"} {
@@ -103,6 +105,8 @@ func TestUndeclaredCodeIsNotSplitInEdition2(t *testing.T) {
 	withItems(t, 2, "plain", func(p pipelineUser) {
 		p.migrate("apply", "a", "", numberRows, true, "")
 		p.await(`RETURN MAX(FOR d IN items RETURN d.a)`, "[12]")
+		p.must(`POST /streams/notes`)
+		p.schedule("b", `"scheduleIn":"regions",`, `(_, db) => { db.publish('notes', db.get('items', 'i0').n) }`, "b names no placed collection")
 	})
 }
 
@@ -137,6 +141,59 @@ func TestUndeclaredMigrationCopiesFromRegions(t *testing.T) {
 	})
 }
 
+// Under the default policy no location may compare the regions, so only the declaration can tell whether a split is right.
+func TestMigrationOverRestrictedRegions(t *testing.T) {
+	const numberEach = `(_, db) => { const rows = db.query('FOR d IN items RETURN d')
+		if (new Set(rows.map(d => d.team)).size > 1) throw new Error('one run has seen two regions')
+		rows.forEach((d, i) => db.update('items', d._key, {FIELD: i + 1})) }`
+	for edition := 1; edition <= 2; edition++ {
+		t.Run(fmt.Sprint(edition), func(t *testing.T) {
+			testnet.Run(t, func(t *testing.T) {
+				_, sites := startSitesWith(t, nil, edition, selectLayouts(t, "sets-refuse"), nil)
+				p := pipelineUser{sites[0].newUser(false), t}
+				p.must(`POST /collection {"name":"items","placement":PLACED(team)}`, `POST /document/items [{"team":"eu"},{"team":"us"}]`)
+				if edition == 1 {
+					p.migrate("apply", "a", "", numberEach, true, "runs in each region or shard if")
+				} else {
+					p.migrate("apply", "a", "", numberEach, false, "set runIn to regions if")
+					p.awaitMarked("a", 0)
+					p.migrate("apply", "a", "regions", numberEach, true, "")
+				}
+				p.await(`FOR d IN items RETURN d.a`, "[1,1]")
+			})
+		})
+	}
+}
+
+// The program has no annotation for shards, and each event is in another shard than most of the rows that it uses.
+func TestPipelinesGiveThePlainAnswersInEdition2(t *testing.T) {
+	t.Parallel()
+	const program = `@App:placement('one') CREATE STREAM hits (item STRING, amount LONG); CREATE TABLE items (_key STRING, n LONG, sum LONG);
+		CREATE TABLE counts (_key STRING, hits LONG); CREATE TABLE batches (amount LONG); CREATE TABLE found (item STRING); CREATE TABLE stale (_key STRING);
+		INSERT INTO batches SELECT sum(amount) AS amount FROM hits WINDOW TUMBLING_LENGTH(6);
+		UPDATE items SET sum = total ON items._key == 'i0' SELECT sum(amount) AS total FROM hits;
+		INSERT INTO found SELECT h.item AS item FROM hits AS h JOIN items AS i ON i._key == h.item;
+		UPDATE OR INSERT INTO counts SET hits = counts.hits + 1 ON counts._key == _key SELECT item AS _key, 1 AS hits FROM hits;
+		DELETE stale ON stale._key == item SELECT item FROM hits;`
+	for _, layout := range []string{"plain", "by-key", "spread"} {
+		withItems(t, 2, layout, func(p pipelineUser) {
+			p.must(placedStream("hits"), `POST /collection {"name":"counts","placement":PLACED(_key)}`, `POST /collection {"name":"stale","placement":PLACED(_key)}`,
+				`POST /document/stale [{"_key":"i0"},{"_key":"i1"},{"_key":"i2"},{"_key":"i3"}]`)
+			if a := p.deploy("p", program); !a.ok() || strings.Contains(encode(a.body), "shard") {
+				p.t.Fatalf("%d %s", a.status, encode(a.body))
+			}
+			for n := range 12 {
+				p.must(fmt.Sprintf(`POST /streams/hits/messages [{"key":"m%d","value":{"item":"i%d","amount":2}}]`, n, n%3))
+			}
+			p.await(`FOR b IN batches RETURN b.amount`, "[12,12]")
+			p.await(`FOR d IN items FILTER d.sum RETURN [d.n, d.sum]`, "[[0,24]]")
+			p.await(`FOR d IN found COLLECT item = d.item WITH COUNT INTO n RETURN n`, "[4,4,4]")
+			p.await(`FOR d IN counts RETURN d.hits`, "[4,4,4]")
+			p.await(`RETURN COUNT(stale)`, "[1]")
+		})
+	}
+}
+
 const addToItems = `CREATE STREAM hits (item STRING); CREATE TABLE TARGET (_key STRING, n LONG);
 	UPDATE TARGET SET n = TARGET.n + 100 ON TARGET._key == item SELECT item FROM hits;`
 
@@ -162,6 +219,7 @@ func TestPipelineUpdatesAllShardsInEdition2(t *testing.T) {
 		p.must(`POST /collection {"name":"checked","placement":PLACED(team),"invariants":{"increasing":["n"]}}`)
 		p.wantReply(p.deploy("q", one+onChecked), false, "@App:placement('key')")
 		p.wantReply(p.deploy("q", `@App:placement('key') `+onChecked), true, "each shard updates only its own part")
+		p.wantReply(p.deploy("q", `@App:placement('key') `+strings.Replace(onChecked, "100", "200", 1)), true, "each shard updates only its own part")
 		p.must(fmt.Sprintf(`PUT /pipelines/r {"text":%q}`, one+`CREATE STREAM hits (item STRING); INSERT INTO copies SELECT item FROM hits;`))
 		p.wantReply(p.deploy("r", one+onChecked), false, "@App:placement('key')")
 		p.wantReply(p.deploy("r", one+onItems), false, "drop it first")
@@ -170,7 +228,11 @@ func TestPipelineUpdatesAllShardsInEdition2(t *testing.T) {
 		const warning = "each shard updates only its own part"
 		p.wantReply(p.applyPipeline("diff", one+onItems), true, warning)
 		p.wantReply(p.applyPipeline("apply", one+onItems), true, warning)
-		p.wantReply(p.send(`PUT /database/edition {"edition":2}`), true, "it goes on updating only the shard")
+		p.wantReply(p.deploy("keyed", `@App:placement('key') `+onItems), true, warning)
+		raised := p.send(`PUT /database/edition {"edition":2}`)
+		if p.wantReply(raised, true, "it goes on updating only the shard"); strings.Count(encode(raised.body), "it goes on updating") != 1 {
+			p.t.Errorf("the edition does not concern a pipeline that asks to run in each shard: %s", encode(raised.body))
+		}
 		p.wantReply(p.applyPipeline("apply", one+onItems), true, warning)
 	})
 }

@@ -61,7 +61,7 @@ var annotations = []Annotation{
 	{"idle", "@App:idle('30 sec')", "How long an input without messages holds back the watermark, or `never`. The default is 10 seconds if its events can have times of their own, and otherwise 0."},
 	{"provisional", "@App:provisional('10 sec')", "After how long a window that waits only for unreachable locations emits provisional rows."},
 	{"state", "@App:state('local')", "The state of a pipeline that runs at the `origin` is not replicated, and is lost with its location. The default is `replicated`."},
-	{"acrossRegions", "@App:acrossRegions('true')", "Windows and totals cover [all regions](../regions/compute.md#windows-and-totals) of a placed input, and updates reach [all shards](../regions/compute.md#updating-a-sharded-table) of a table."},
+	{"acrossRegions", "@App:acrossRegions('true')", "Windows and totals cover [all regions](../regions/compute.md#windows-and-totals) of a placed input."},
 }
 
 func knownAnnotations() string {

@@ -107,10 +107,10 @@ func (sc Scope) checkReplacement(f *fabric.Fabric, previous *Definition, program
 	return nil
 }
 
-// UpdatesOwnShard reports whether a stored pipeline runs in each shard, and updates a sharded table there.
+// UpdatesOwnShard reports whether a stored pipeline updates a sharded table in each shard, without having asked for that.
 func (d *Definition) UpdatesOwnShard(f *fabric.Fabric) bool {
 	plan, err := Compile(d.Text)
-	return err == nil && d.Scope.shards == hiddenShards && len(updatedShardedTables(f, plan.Program)) > 0
+	return err == nil && d.Scope.shards == hiddenShards && plan.Program.Placement != pipeline.ByKey && len(updatedShardedTables(f, plan.Program)) > 0
 }
 
 // checkSameAnswers refuses, in a later edition, a program that cannot gather and has not asked to run in each shard.

@@ -187,6 +187,9 @@ func TestEditionNeedsUpgradedLocations(t *testing.T) {
 		l.AwaitContact()
 		l.want(l.outcome(raise), "refused*upgrade-needed")
 		l.want(l.outcome(fmt.Sprintf(`PUT /pipelines/p {"text": %q}`, "@App:onLate('fault') "+windows)), "refused*upgrade-needed")
+		const migrate = `POST /application/apply {"definition": {"migrations": [{"name": "m", "language": "c8ql", "code": "RETURN 1"%s}]}}`
+		l.want(l.outcome(fmt.Sprintf(migrate, `, "runIn": "regions"`)), "refused*upgrade-needed")
+		l.want(l.outcome(fmt.Sprintf(migrate, "")), `"done":true`)
 		l.WantError(l.Client("fra", "_system").CreateFabricWith(l.Ctx(), "shop", client.FabricOptions{Edition: 2}), "upgrade")
 		l.SetLevel("syd", feature.Current)
 		l.Restart("syd")

@@ -126,6 +126,7 @@ functions:
     secrets: [payment-key, webhook-url, webhook-key]
     limits: {requestsPerSecond: 100}
 
+# A migration that loops over a placed collection says where it runs.
 migrations:
   - {name: 001-quantity, runIn: regions}
 
