@@ -30,7 +30,8 @@ func TestRegions(t *testing.T) {
 
 // regionSeeds maps each mutant (a deliberately injected bug) to a seed that catches it. The default is 1.
 var regionSeeds = map[string]uint64{"no-report-rule": 7, "import-without-record": 7, "receipt-ignores-refusals": 7, "keep-name": 3, "remove-before-stable": 3,
-	"import-anywhere": 3, "schema-last-writer": 4, "schema-one-way": 4, "schema-active-at-once": 4, "unique-early-release": 4, "unique-any-version": 5, "unique-unlisted-rows": 6, "reference-early-mark": 3}
+	"import-anywhere": 3, "schema-last-writer": 4, "schema-one-way": 4, "schema-active-at-once": 4, "unique-early-release": 4, "unique-any-version": 5, "unique-unlisted-rows": 6, "reference-early-mark": 3,
+	"effect-unstored-target": 13, "effect-early-release": 34}
 
 func regionProfile(mutant string) Config {
 	cfg := Config{Regions: true, Mutant: mutant, Duration: 10 * time.Second, failFast: true, only: subjectWorkload}
