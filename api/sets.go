@@ -1,9 +1,7 @@
 package api
 
 import (
-	"bytes"
 	"context"
-	"encoding/gob"
 	"errors"
 	"sync"
 	"sync/atomic"
@@ -17,6 +15,8 @@ import (
 	"github.com/selvedge-db/selvedge/api/throttle"
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/rpc"
+	"github.com/selvedge-db/selvedge/internal/scope/call"
 )
 
 // SetTransport reaches the other replica sets of the location.
@@ -110,19 +110,14 @@ func (s *Sets) ask(ctx context.Context, set string, r setRequest) (reply setRepl
 	return r.send(func(message []byte) ([]byte, error) { return s.Transport.Call(ctx, set, message) })
 }
 
-func (r *setRequest) send(call func(message []byte) ([]byte, error)) (reply setReply, err error) {
-	var message bytes.Buffer
-	if err := gob.NewEncoder(&message).Encode(r); err != nil {
-		return reply, err
-	}
-	body, err := call(message.Bytes())
+var setMethod = rpc.Method[setRequest, setReply]{Name: "service", Request: call.Gob[setRequest](), Reply: call.Gob[setReply]()}
+
+func (r *setRequest) send(carry func(message []byte) ([]byte, error)) (setReply, error) {
+	reply, err := setMethod.Over(*r, carry)
 	if hasCode(err, ShuttingDown) { // the request that asks has written nothing, so it is not in doubt
 		e := *AsError(err)
 		e.InDoubt = false
 		return reply, &e
-	}
-	if err == nil {
-		err = gob.NewDecoder(bytes.NewReader(body)).Decode(&reply)
 	}
 	return reply, err
 }
@@ -161,17 +156,11 @@ func (s *Sets) askServing(ctx context.Context, r setRequest) (reply setReply, er
 
 // Serve answers a message of another set.
 func (s *Sets) Serve(ctx context.Context, message []byte) ([]byte, error) {
-	var r setRequest
-	if err := gob.NewDecoder(bytes.NewReader(message)).Decode(&r); err != nil {
-		return nil, err
-	}
-	reply, err := s.answer(ctx, r)
+	reply, err := setMethod.Serve(ctx, message, s.answer)
 	if err != nil {
 		return nil, AsError(err)
 	}
-	var body bytes.Buffer
-	err = gob.NewEncoder(&body).Encode(reply)
-	return body.Bytes(), err
+	return reply, nil
 }
 
 func (s *Sets) answer(ctx context.Context, r setRequest) (reply setReply, err error) {

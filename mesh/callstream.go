@@ -96,7 +96,7 @@ func (t *Transport) acceptCalls(stream grpc.ServerStream) error {
 		return err
 	}
 	calls := t.newCallConn(stream.Context(), s)
-	calls.Handle(streamedCall, t.answerStreamed)
+	rpc.Method[[]byte, []byte]{Name: streamedCall, Request: rpc.Opaque(), Reply: rpc.Opaque()}.Handle(calls, t.answerStreamed)
 	calls.Start()
 	t.wg.Go(calls.Wait) // its reader ends only after this function has returned
 	<-calls.Context().Done()

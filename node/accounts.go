@@ -15,8 +15,8 @@ import (
 	web_ "github.com/selvedge-db/selvedge/gateway/http"
 	"github.com/selvedge-db/selvedge/gateway/mqtt"
 	"github.com/selvedge-db/selvedge/internal/env"
-	"github.com/selvedge-db/selvedge/internal/location/sets"
 	"github.com/selvedge-db/selvedge/internal/rpc"
+	"github.com/selvedge-db/selvedge/internal/scope/call"
 	"github.com/selvedge-db/selvedge/node/regioncall"
 )
 
@@ -85,7 +85,7 @@ func (t *followerTally) set(http web_.Tally, mqttTally mqtt.Tally) {
 func collectAccounting(n *Node, conn *rpc.Conn) {
 	c := newAccountCollector(n.web, conn)
 	handleReports(n.web, conn, func() *accountCollector { return c })
-	sets.HandleRaw(conn, callService, n.web.service.Sets.Serve)
+	serviceCall.Handle(conn, n.web.service.Sets.Serve)
 	if totals, err := json.Marshal(c.tenants.Exchange(metering.Report{})); err != nil || conn.Notify(topicTotals, totals) != nil {
 		conn.Close()
 	}
@@ -138,7 +138,7 @@ func (w *web) flushFollowers() {
 			conn := key.(*rpc.Conn)
 			ctx, cancel := context.WithTimeout(conn.Context(), accountingTimeout)
 			defer cancel()
-			_, _ = conn.Call(ctx, callFlushAccounts, nil) // a late report still counts
+			_, _ = emptyMethod(callFlushAccounts).Call(ctx, conn, call.None{}) // a late report still counts
 		})
 	}
 	calls.Wait()
@@ -161,9 +161,9 @@ func newAccountReporter(w *web, conn *rpc.Conn, relay *audit.Relay) *accountRepo
 	r := &accountReporter{web: w, owner: conn, meter: meter, relay: relay, callers: w.service.SubjectLimits.Link()}
 	context.AfterFunc(conn.Context(), r.callers.Close)
 	r.usage, r.audit = rpc.NewBatcher(conn.Context(), r.sendUsage), rpc.NewBatcher(conn.Context(), r.sendAudit)
-	conn.Handle(callFlushAccounts, func(ctx context.Context, _ []byte) ([]byte, error) {
+	emptyMethod(callFlushAccounts).Handle(conn, func(ctx context.Context, none call.None) (call.None, error) {
 		w.flushFollowers()
-		return nil, r.flush(ctx)
+		return none, r.flush(ctx)
 	})
 	return r
 }
@@ -188,8 +188,7 @@ func reportAccounting(n *Node, conn *rpc.Conn) (flush func(context.Context)) {
 
 // callService implements api.Sets.CallOwner.
 func (r *accountReporter) callService(ctx context.Context, message []byte) ([]byte, error) {
-	body, _ := json.Marshal(message) // it always encodes
-	reply, err := r.owner.Call(ctx, callService, body)
+	reply, err := rpc.Method[[]byte, []byte](serviceCall).Call(ctx, r.owner, message)
 	if _, isUnknown := errors.AsType[rpc.RemoteError](err); isUnknown { // the errors of the service are in the reply
 		return nil, api.Fail(errcode.UpgradeNeeded, "the owner runs an older version: upgrade it")
 	}

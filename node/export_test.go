@@ -17,6 +17,7 @@ import (
 	"github.com/selvedge-db/selvedge/internal/location/erasure"
 	"github.com/selvedge-db/selvedge/internal/location/local"
 	"github.com/selvedge-db/selvedge/internal/location/membership"
+	"github.com/selvedge-db/selvedge/internal/location/meshcall"
 	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/replication"
@@ -266,6 +267,9 @@ func (n *Node) Delist(ctx context.Context, tenant, name, location string) error 
 func (n *Node) Answer(ctx context.Context, from, method string, body []byte) ([]byte, error) {
 	return n.answer(ctx, from, method, body)
 }
+
+// MeshCalls returns the calls that other locations can make.
+func (n *Node) MeshCalls() []meshcall.Declaration { return n.meshCalls.Declarations() }
 
 // Renew looks at the files of certificates, as the location does every few seconds.
 func (n *Node) Renew() { n.renewal.Poll() }

@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"encoding/binary"
 	"encoding/json"
 	"errors"
 	"sync"
@@ -12,6 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/api/machineroute"
 	"github.com/selvedge-db/selvedge/dispatch"
 	"github.com/selvedge-db/selvedge/internal/rpc"
+	"github.com/selvedge-db/selvedge/internal/scope/call"
 	"github.com/selvedge-db/selvedge/node/machine"
 	"github.com/selvedge-db/selvedge/store/replicated"
 )
@@ -112,7 +112,7 @@ func (f *follower) registerOwnerHandlers() {
 		}
 		return nil, errNotDelegated
 	})
-	f.Owner.Handle(methodRegion, f.node.regions.serveRelayedCall)
+	relayedRegionCall.Handle(f.Owner, f.node.regions.serveRelayedCall)
 	f.Owner.Listen(topicOwnerStopping, func([]byte) { f.dismiss() })
 	f.Owner.Listen(topicMesh, f.queueEvent)
 	f.Owner.Listen(topicRoute, func(body []byte) {
@@ -128,17 +128,12 @@ func (f *follower) registerOwnerHandlers() {
 // catchUp is a read-index barrier: it waits until this machine has applied every write acknowledged before the call. It fails if the
 // owner has dropped the connection, and so may have taken this machine's fabrics back.
 func (f *follower) catchUp(ctx context.Context) error {
-	reply, err := f.Owner.Call(ctx, callReadIndex, nil)
+	index, err := readIndexCall.Call(ctx, f.Owner, call.None{})
 	if err != nil {
 		return err
 	}
-	// The reply has 8 bytes for the version of the owner's list of fabrics, and then the commit to wait for.
-	commit, err := replicated.DecodeCommit(reply[min(8, len(reply)):])
-	if err != nil {
-		return err
-	}
-	f.fabrics.catalogVersion.Store(binary.BigEndian.Uint64(reply))
-	return f.awaitApplied(commit)
+	f.fabrics.catalogVersion.Store(index.catalogVersion)
+	return f.awaitApplied(index.commit)
 }
 
 // maxFollowerLag is how long a follower waits for the shared (Raft) log. Beyond that, the owner serves its clients better.
@@ -238,7 +233,7 @@ func (f *follower) Err() error { return f.Owner.Context().Err() }
 
 // Resign implements machine.Follower.
 func (f *follower) Resign(ctx context.Context) {
-	_, _ = f.Owner.Call(ctx, callResign, nil) // otherwise the owner takes the fabrics when the connection ends
+	_, _ = resignCall.Call(ctx, f.Owner, call.None{}) // otherwise the owner takes the fabrics when the connection ends
 }
 
 // Close implements machine.Follower.

@@ -1,10 +1,14 @@
 package node
 
 import (
+	"encoding/binary"
+
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/machineroute"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/location/registry"
+	"github.com/selvedge-db/selvedge/internal/rpc"
+	"github.com/selvedge-db/selvedge/internal/scope/call"
 	"github.com/selvedge-db/selvedge/replication"
 	"github.com/selvedge-db/selvedge/store/replicated"
 )
@@ -16,18 +20,68 @@ import (
 // This file is the protocol between a follower (follower.go) and the owner (followerlink.go). Its version is part of followStream in
 // package machine. The trailing comment on a call gives "request; reply".
 
-// The calls that a follower makes to the owner.
+// The calls that a follower makes to the owner in JSON.
 const (
 	callAttach    = "attach"     // attachRequest; attachReply
-	callReadIndex = "read-index" // nothing; the version of the fabric catalog (8 bytes) and the replicated.Commit that a read must wait for
 	callClock     = "clock"      // nothing; clockState, see agreedClock.forFollower
 	callLookUp    = "look-up"    // machineroute.Fabric; its catalog entry (registration), or null if only the owner can answer for it
-	callApply     = "apply"      // a batch and the fabric's number (4 bytes); its replicated.Commit
-	callMark      = "mark"       // nothing; runs fabric.Mark, which orders later commits after the applied changes of users and roles
 	callMeshState = "mesh-state" // machineroute.Fabric; api.MeshState
-	callSendRooms = "send-rooms" // a meshEvent; not a notification, because presence channels (rooms) must know whether it was queued
-	callResign    = "resign"     // nothing; returns when the follower runs no fabric
 )
+
+// Its other calls.
+var (
+	readIndexCall = rpc.Method[call.None, readIndex]{Name: "read-index", Request: call.Empty(), Reply: rpc.Codec[readIndex]{Encode: readIndex.encode, Decode: decodeReadIndex}}
+	applyCall     = rpc.Method[fabricBatch, replicated.Commit]{Name: "apply", Request: rpc.Codec[fabricBatch]{Encode: fabricBatch.encode, Decode: decodeFabricBatch},
+		Reply: rpc.Codec[replicated.Commit]{Encode: func(c replicated.Commit) ([]byte, error) { return c.Encode(), nil }, Decode: replicated.DecodeCommit}}
+	// markCall runs fabric.Mark, which orders later commits after the applied changes of users and roles.
+	markCall = emptyMethod("mark")
+	// resignCall returns when the follower runs no fabric.
+	resignCall = emptyMethod("resign")
+	// sendRoomsCall is not a notification, because presence channels (rooms) must know whether their frame was queued.
+	sendRoomsCall = rpc.Method[meshEvent, call.None]{Name: "send-rooms", Reply: call.Empty(), Request: rpc.Codec[meshEvent]{
+		Encode: func(e meshEvent) ([]byte, error) { return e.encode(), nil },
+		Decode: func(body []byte) (meshEvent, error) { return decodeMeshEvent(body), nil },
+	}}
+)
+
+func emptyMethod(name string) rpc.Method[call.None, call.None] {
+	return rpc.Method[call.None, call.None]{Name: name, Request: call.Empty(), Reply: call.Empty()}
+}
+
+// readIndex is what a read on a follower must wait for. It is encoded as the version in 8 bytes, and the commit.
+type readIndex struct {
+	catalogVersion uint64 // of the owner's list of fabrics
+	commit         replicated.Commit
+}
+
+func (r readIndex) encode() ([]byte, error) {
+	return append(binary.BigEndian.AppendUint64(nil, r.catalogVersion), r.commit.Encode()...), nil
+}
+
+func decodeReadIndex(body []byte) (r readIndex, err error) {
+	if r.commit, err = replicated.DecodeCommit(body[min(8, len(body)):]); err == nil {
+		r.catalogVersion = binary.BigEndian.Uint64(body)
+	}
+	return r, err
+}
+
+// fabricBatch is a write batch of a delegated fabric. The number follows the batch in 4 bytes, so that encoding need not copy it.
+type fabricBatch struct {
+	number uint32
+	batch  []byte
+}
+
+func (b fabricBatch) encode() ([]byte, error) {
+	return binary.BigEndian.AppendUint32(b.batch, b.number), nil
+}
+
+func decodeFabricBatch(body []byte) (fabricBatch, error) {
+	end := len(body) - 4
+	if end < 0 {
+		return fabricBatch{}, errNotDelegated
+	}
+	return fabricBatch{binary.BigEndian.Uint32(body[end:]), body[:end]}, nil
+}
 
 // The calls that the owner makes to a follower.
 const (

@@ -3,7 +3,6 @@ package node
 import (
 	"cmp"
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"sync"
@@ -16,6 +15,7 @@ import (
 	"github.com/selvedge-db/selvedge/internal/location/local"
 	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/internal/rpc"
+	"github.com/selvedge-db/selvedge/internal/scope/call"
 	"github.com/selvedge-db/selvedge/internal/waitlock"
 	"github.com/selvedge-db/selvedge/store/replicated"
 )
@@ -80,7 +80,7 @@ func (f *followerFabrics) followSystem(reg registry.Registration) error {
 	// To express that dependency, this location's log of the system fabric may need a no-op entry (a mark) that follows
 	// everything applied so far. Only the leader can write it, so ask the leader, and wait for the entry to arrive.
 	marks := rpc.NewBatcher(f.owner.Context(), func(ctx context.Context) error {
-		if _, err := f.owner.Call(ctx, callMark, nil); err != nil {
+		if _, err := markCall.Call(ctx, f.owner, call.None{}); err != nil {
 			return err
 		}
 		return f.catchUp(ctx)
@@ -252,11 +252,7 @@ func (f *followerFabrics) adopt(ctx context.Context, r adoptRequest) (any, error
 // commitFunc returns the function that commits a fabric's batch through the leader, and waits until it is applied here.
 func (f *followerFabrics) commitFunc(number uint32) func(context.Context, []byte) (replicated.Commit, error) {
 	return func(ctx context.Context, batch []byte) (replicated.Commit, error) {
-		reply, err := f.owner.Call(ctx, callApply, binary.BigEndian.AppendUint32(batch, number))
-		if err != nil {
-			return replicated.Commit{}, err
-		}
-		commit, err := replicated.DecodeCommit(reply)
+		commit, err := applyCall.Call(ctx, f.owner, fabricBatch{number, batch})
 		if err != nil {
 			return commit, err
 		}

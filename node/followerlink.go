@@ -3,7 +3,6 @@ package node
 import (
 	"cmp"
 	"context"
-	"encoding/binary"
 	"encoding/json"
 	"errors"
 	"math"
@@ -18,6 +17,7 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/internal/rpc"
+	"github.com/selvedge-db/selvedge/internal/scope/call"
 	"github.com/selvedge-db/selvedge/store/replicated"
 )
 
@@ -53,24 +53,26 @@ func (l *followerLink) registerHandlers() {
 	rpc.HandleJSON(l.conn, callMeshState, func(_ context.Context, f machineroute.Fabric) (api.MeshState, error) {
 		return n.MeshState(f.Tenant, f.Name)
 	})
-	l.conn.Handle(callReadIndex, l.readIndex)
-	l.conn.Handle(callApply, l.apply)
-	l.conn.Handle(methodRegion, n.regions.serveRelayedCall)
+	readIndexCall.Handle(l.conn, l.readIndex)
+	applyCall.Handle(l.conn, l.apply)
+	relayedRegionCall.Handle(l.conn, n.regions.serveRelayedCall)
 	n.setPurger().HandleFollowerCalls(l.conn)
 	// A follower may need an entry in this location's log of the system fabric that is causally after all remote entries applied so far.
 	// Only the owner can write that log. Mark appends a no-op entry if necessary.
-	l.conn.Handle(callMark, func(ctx context.Context, _ []byte) ([]byte, error) {
-		return nil, n.sets.MarkSystem(ctx)
+	markCall.Handle(l.conn, func(ctx context.Context, none call.None) (call.None, error) {
+		return none, n.sets.MarkSystem(ctx)
 	})
-	l.conn.Handle(callResign, func(context.Context, []byte) ([]byte, error) {
+	resignCall.Handle(l.conn, func(_ context.Context, none call.None) (call.None, error) {
 		l.resigned.Store(true)
 		n.delegator.recallAll(l)
-		return nil, nil
+		return none, nil
 	})
 	// Frames for other locations. The sender of a presence update (who is online in a room) must learn whether its frame was queued.
 	// Replication frames need no reply, because replication repairs a loss.
-	l.conn.Handle(callSendRooms, func(_ context.Context, body []byte) ([]byte, error) { return nil, l.send(body, maxQueuedControlBytes) })
-	l.conn.Listen(topicMesh, func(body []byte) { _ = l.send(body, math.MaxInt) })
+	sendRoomsCall.Handle(l.conn, func(_ context.Context, e meshEvent) (call.None, error) {
+		return call.None{}, l.send(e, maxQueuedControlBytes)
+	})
+	l.conn.Listen(topicMesh, func(body []byte) { _ = l.send(decodeMeshEvent(body), math.MaxInt) })
 }
 
 // attach handles the follower's handshake.
@@ -85,10 +87,10 @@ func (l *followerLink) attach(_ context.Context, r attachRequest) (attachReply, 
 }
 
 // readIndex returns the version of the fabric catalog, and the Raft commit that a read on the follower must wait for.
-func (l *followerLink) readIndex(context.Context, []byte) ([]byte, error) {
+func (l *followerLink) readIndex(context.Context, call.None) (readIndex, error) {
 	commit, err := l.node.shared.owned.Store.ReadIndex()
 	// Fail once the connection is closed, because the owner may have taken the follower's fabrics back.
-	return append(binary.BigEndian.AppendUint64(nil, l.node.catalog.Load()), commit.Encode()...), cmp.Or(err, l.conn.Context().Err())
+	return readIndex{l.node.catalog.Load(), commit}, cmp.Or(err, l.conn.Context().Err())
 }
 
 // readableFabric returns this location's catalog entry for a fabric, or nil if the fabric is missing, an old copy, or still being copied here.
@@ -102,24 +104,18 @@ func (l *followerLink) readableFabric(_ context.Context, f machineroute.Fabric) 
 	return &reg, nil
 }
 
-// apply commits a write batch of a delegated fabric, if the follower still holds the grant. The last 4 bytes of body are the fabric's number.
-func (l *followerLink) apply(_ context.Context, body []byte) ([]byte, error) {
-	end := len(body) - 4
-	if end < 0 {
-		return nil, errNotDelegated
-	}
-	grant, ok := l.grants.Load(binary.BigEndian.Uint32(body[end:]))
+// apply commits a write batch of a delegated fabric, if the follower still holds the grant.
+func (l *followerLink) apply(_ context.Context, b fabricBatch) (replicated.Commit, error) {
+	grant, ok := l.grants.Load(b.number)
 	if !ok {
-		return nil, errNotDelegated
+		return replicated.Commit{}, errNotDelegated
 	}
-	commit, err := grant.(*replicated.Grant).Apply(l.node.db, body[:end])
-	return commit.Encode(), err
+	return grant.(*replicated.Grant).Apply(l.node.db, b.batch)
 }
 
 // send passes a frame on to another location, if its fabric still runs on this follower. It fails if more than maxWaiting bytes are
 // already queued for that location.
-func (l *followerLink) send(body []byte, maxWaiting int) error {
-	e := decodeMeshEvent(body)
+func (l *followerLink) send(e meshEvent, maxWaiting int) error {
 	h := l.node.fabricByID(e.fabric)
 	if !l.isDelegateOf(h) || l.conn.Context().Err() != nil {
 		return errNotDelegated

@@ -4,41 +4,44 @@ import (
 	"context"
 
 	"github.com/selvedge-db/selvedge/api/locationroute"
-	"github.com/selvedge-db/selvedge/internal/location/membership"
-	"github.com/selvedge-db/selvedge/internal/location/restore"
+	"github.com/selvedge-db/selvedge/fabric/member"
+	"github.com/selvedge-db/selvedge/internal/location/meshcall"
+	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/internal/location/sets"
+	"github.com/selvedge-db/selvedge/internal/rpc"
+	"github.com/selvedge-db/selvedge/internal/scope/call"
 	"github.com/selvedge-db/selvedge/mesh"
+	"github.com/selvedge-db/selvedge/node/regioncall"
 )
+
+// The calls that carry a request to this location's copy of a fabric or region.
+var (
+	forwardedCall = meshcall.Call[locationroute.HolderCall, *locationroute.Reply]{Method: locationroute.Method, From: meshcall.Tunnel,
+		Fabric: func(c *locationroute.HolderCall) string { return c.Fabric }, MalformedCode: locationroute.CodeDeclined,
+		Request: call.Gob[locationroute.HolderCall](), Reply: call.Gob[*locationroute.Reply]()}
+	regionCallOfLocation = meshcall.Call[regioncall.Request, []byte]{Method: methodRegion, From: meshcall.Tunnel, Request: regioncall.RequestCodec(), Reply: rpc.Opaque()}
+)
+
+// newMeshCalls registers all calls that other locations can make.
+func newMeshCalls(n *Node) *meshcall.Table {
+	t := meshcall.NewTable(func() (planet member.Table) {
+		if system := n.fabricByID(registry.SystemID); system != nil {
+			_, planet = system.fabric.Known()
+		}
+		return planet
+	}, n.env.Clock)
+	forwardedCall.Handle(t, forwardedHandler(n).Answer)
+	regionCallOfLocation.Handle(t, n.regions.serveLocationCall)
+	n.members.HandleCalls(t)
+	n.elections.HandleCalls(t)
+	sets.Witness{Location: n.local, Catalog: setDirectory{n.regions}, SetName: n.cfg.Machine.setName(), HasStarted: n.started.Load}.HandleCalls(t)
+	return t
+}
 
 // answer serves an RPC from a location, or from one of its replica sets.
 func (n *Node) answer(ctx context.Context, endpoint, method string, body []byte) ([]byte, error) {
-	from := mesh.LocationOf(endpoint)
-	switch {
-	case method == membership.MethodStanding: // asks for the membership status of the caller's replicas
-		return n.members.AnswerStanding(ctx, endpoint, body)
-	case n.sets != nil && n.regions.hasSystemData() && len(n.regions.setCatalog().Sets) > 0:
-		return n.setRelay().Answer(ctx, sets.RelayedCall{From: from, Method: method, Body: body})
+	if n.sets != nil && n.regions.hasSystemData() && len(n.regions.setCatalog().Sets) > 0 {
+		return n.setRelay(endpoint).Answer(ctx, sets.RelayedCall{From: mesh.LocationOf(endpoint), Method: method, Body: body})
 	}
-	return n.answerHere(ctx, from, method, body)
-}
-
-// answerHere dispatches an RPC from the location named from.
-func (n *Node) answerHere(ctx context.Context, from, method string, body []byte) ([]byte, error) {
-	switch method {
-	case locationroute.Method: // a client's request that another location has passed on
-		return forwardedHandler(n).Answer(ctx, from, body)
-	case methodRegion: // a request for a geo-partition of a fabric
-		return n.regions.serveLocationCall(ctx, from, body)
-	case restore.MethodPoll:
-		return n.elections.Serve(from, body)
-	case restore.MethodLog, restore.MethodErasures:
-		return n.elections.ServeBackup(from, method, body)
-	case sets.MethodScopeSizes:
-		return serveScopeSizes(ctx, n, from, body)
-	case methodEnableSets:
-		return nil, nil
-	case sets.MethodIsReplaced:
-		return answerIsReplaced(ctx, n, from, body)
-	}
-	return n.members.Answer(ctx, from, method, body)
+	return n.meshCalls.Answer(ctx, endpoint, method, body)
 }

@@ -121,7 +121,7 @@ func (s relayedStreams) Send(peer string, f mesh.Frame) error {
 
 // SendBehind implements meshStreams for the frames of presence rooms. The owner applies the backlog limit.
 func (s relayedStreams) SendBehind(peer string, f mesh.Frame, _ int) error {
-	_, err := s.owner.Call(s.owner.Context(), callSendRooms, meshEvent{roomFrame, f.Class, peer, strings.TrimPrefix(f.Fabric, roomsPrefix), f.Payload}.encode())
+	_, err := sendRoomsCall.Call(s.owner.Context(), s.owner, meshEvent{roomFrame, f.Class, peer, strings.TrimPrefix(f.Fabric, roomsPrefix), f.Payload})
 	return err
 }
 

@@ -39,6 +39,7 @@ import (
 	"github.com/selvedge-db/selvedge/internal/location/erasure"
 	"github.com/selvedge-db/selvedge/internal/location/local"
 	"github.com/selvedge-db/selvedge/internal/location/membership"
+	"github.com/selvedge-db/selvedge/internal/location/meshcall"
 	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/internal/location/restore"
 	"github.com/selvedge-db/selvedge/internal/location/sets"
@@ -118,6 +119,7 @@ type Node struct {
 	transport   *mesh.Transport
 	streams     meshStreams // the transport, or on a follower its way through the owner
 	meshNet     fallbackNet
+	meshCalls   *meshcall.Table
 	level       uint32        // of features, which all machines of the location have
 	floor       atomic.Uint32 // see floorLevel
 	tooOld      feature.Refusals
@@ -246,6 +248,7 @@ func newNode(cfg Config, s shared) *Node {
 	n.guard.tell = func(level, kind, text string) { n.note(level, kind, "", "%s", text) }
 	n.guard.report, n.guard.stampMs, n.guard.follows = n.reportClock, n.systemStampMs, s.follower != nil
 	n.members = newMembers(n)
+	n.meshCalls = newMeshCalls(n)
 	n.renewal = renewal.New(renewal.Config{Clock: n.env.Clock, Log: n.log, Read: readPEM,
 		Note: func(text string) { n.note(api.EventWarn, "certificate", "", "%s", text) }})
 	n.upkeep, n.whole = upkeepEngine(n), make(chan struct{}, matview.MaxRefreshes)

@@ -12,6 +12,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/location/directory"
+	"github.com/selvedge-db/selvedge/internal/location/meshcall"
 	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/internal/rpc"
 	"github.com/selvedge-db/selvedge/internal/scope/call"
@@ -73,7 +74,8 @@ func (c *regionCall) callLocation(ctx context.Context, to mesh.Peer) ([]byte, er
 	return c.node.transport.CallPooled(ctx, to, methodRegion, c.AppendHead(room[:0]), c.Body)
 }
 
-const codeMalformedCall = "malformed"
+// relayedRegionCall passes a call to another machine or set. Its reply is a message of package regioncall.
+var relayedRegionCall = rpc.Method[regioncall.Request, []byte]{Name: methodRegion, Request: regioncall.RequestCodec(), Reply: rpc.Opaque()}
 
 // cachedAddress is the address of a location at one version of the system fabric.
 type cachedAddress struct {
@@ -103,7 +105,7 @@ func (c regionCall) relay(ctx context.Context, to *rpc.Conn) ([]byte, error) {
 // relayTo is relay with the name of the receiver for errors.
 func (c regionCall) relayTo(ctx context.Context, to *rpc.Conn, receiver string) ([]byte, error) {
 	c.Timeout = mesh.TimeLeft(ctx, realClock())
-	reply, err := to.Call(ctx, methodRegion, c.Encode())
+	reply, err := relayedRegionCall.Call(ctx, to, c.Request)
 	if err != nil {
 		return nil, c.inDoubt(receiver)
 	}
@@ -118,11 +120,7 @@ func (c regionCall) inDoubt(receiver string) error {
 }
 
 // serveRelayedCall serves a call that another machine has relayed.
-func (d *regionDirectory) serveRelayedCall(ctx context.Context, message []byte) ([]byte, error) {
-	request, err := regioncall.Decode(message)
-	if err != nil {
-		return nil, err
-	}
+func (d *regionDirectory) serveRelayedCall(ctx context.Context, request regioncall.Request) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, request.Timeout)
 	defer cancel()
 	c := regionCall{request, d.node}
@@ -134,10 +132,9 @@ func (d *regionDirectory) serveRelayedCall(ctx context.Context, message []byte) 
 }
 
 // serveLocationCall serves the call of another location.
-func (d *regionDirectory) serveLocationCall(ctx context.Context, from string, message []byte) ([]byte, error) {
-	request, err := regioncall.Decode(message)
-	if err != nil || request.Region == "" && d.declared(request.Method).To&call.Parent == 0 {
-		return nil, &mesh.CallError{Code: codeMalformedCall, Message: "the call names no region"}
+func (d *regionDirectory) serveLocationCall(ctx context.Context, from string, request regioncall.Request) ([]byte, error) {
+	if request.Region == "" && d.declared(request.Method).To&call.Parent == 0 {
+		return nil, &mesh.CallError{Code: meshcall.CodeMalformed, Message: "the call names no region"}
 	}
 	c := regionCall{request, d.node}
 	c.From = from // the transport has checked this name against the certificate

@@ -18,9 +18,10 @@ import (
 // The owner of a further replica set reports to that of the first as a follower does (accounts.go). Unlike a follower it outlives the
 // connection: it goes on with its last totals, and sends what it has collected on the next one.
 
-const (
-	callService = "service" // a message of api.Sets
+// serviceCall relays the messages of api.Sets, which declares their types. A request travels as a string in JSON.
+var serviceCall = sets.Method[[]byte, []byte]{Name: "service", Reply: rpc.Opaque()}
 
+const (
 	reportRedialInterval = 100 * time.Millisecond
 	auditSpoolInterval   = time.Second
 )
@@ -36,7 +37,7 @@ type setAccounts struct {
 // HandleCalls implements sets.Handler.
 func (a *setAccounts) HandleCalls(conn *rpc.Conn) {
 	w := a.node.web
-	sets.HandleRaw(conn, callService, w.service.Sets.Serve)
+	serviceCall.Handle(conn, w.service.Sets.Serve)
 	handleReports(w, conn, sync.OnceValue(func() *accountCollector { return newAccountCollector(w, conn) })) // most connections carry no reports
 }
 
@@ -160,7 +161,7 @@ func (t setTransport) EachOther(call func(set string)) {
 }
 
 func (t setTransport) Call(ctx context.Context, set string, message []byte) ([]byte, error) {
-	return t.node.sets.CallRaw(ctx, set, callService, message)
+	return serviceCall.Call(ctx, t.node.sets, set, message)
 }
 
 // reportUsage implements api.Sets.ReportUsage.

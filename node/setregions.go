@@ -68,11 +68,7 @@ func (c regionCall) retriesMove(ctx context.Context, err error) bool {
 }
 
 // serveRegionCall serves a call that another set has relayed.
-func (s setRegionCalls) serveRegionCall(ctx context.Context, message []byte) ([]byte, error) {
-	request, err := regioncall.Decode(message)
-	if err != nil {
-		return nil, err
-	}
+func (s setRegionCalls) serveRegionCall(ctx context.Context, request regioncall.Request) ([]byte, error) {
 	c := regionCall{request, s.node}
 	ctx, cancel := context.WithTimeout(context.WithValue(ctx, fromSetKey{}, c.scope()), request.Timeout)
 	defer cancel()
@@ -132,7 +128,7 @@ func (c regionCall) routeAtSet(ctx context.Context, set string, r *listedRegion)
 		return nil, false, err
 	}
 	c.Timeout = mesh.TimeLeft(ctx, realClock())
-	if reply, err = conn.Call(ctx, callRouteRegion, c.Encode()); err != nil {
+	if reply, err = routeRegionCall.Call(ctx, conn, c.Request); err != nil {
 		return nil, false, c.inDoubt("set " + set)
 	}
 	if reply, err = regioncall.DecodeReply(reply); !isDeclined(err) {
@@ -143,11 +139,7 @@ func (c regionCall) routeAtSet(ctx context.Context, set string, r *listedRegion)
 }
 
 // serveRoute does not pass a call on, because two sets would send it to each other during a handover.
-func (s setRegionCalls) serveRoute(ctx context.Context, message []byte) ([]byte, error) {
-	request, err := regioncall.Decode(message)
-	if err != nil {
-		return nil, err
-	}
+func (s setRegionCalls) serveRoute(ctx context.Context, request regioncall.Request) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, request.Timeout)
 	defer cancel()
 	c := regionCall{request, s.node}
@@ -183,18 +175,17 @@ func (c regionCall) servingVector(ctx context.Context, local func() clock.Vector
 	}
 }
 
-const (
-	callRouteRegion = "region.route"
-	callVector      = "mesh.vector"
-)
+const callVector = "mesh.vector"
+
+var routeRegionCall = rpc.Method[regioncall.Request, []byte]{Name: "region.route", Request: regioncall.RequestCodec(), Reply: rpc.Opaque()}
 
 // setRegionCalls serves the calls to regions that other sets pass on.
 type setRegionCalls struct{ node *Node }
 
 // HandleCalls implements sets.Handler.
 func (s setRegionCalls) HandleCalls(conn *rpc.Conn) {
-	conn.Handle(methodRegion, s.serveRegionCall)
-	conn.Handle(callRouteRegion, s.serveRoute)
+	relayedRegionCall.Handle(conn, s.serveRegionCall)
+	routeRegionCall.Handle(conn, s.serveRoute)
 	sets.Handle(conn, callVector, func(_ context.Context, r regioncall.Request) (clock.Vector, error) {
 		c := regionCall{r, s.node}
 		if vector := c.ownCopyVector(); s.node.routes.OtherSet(c.scope()) == "" {

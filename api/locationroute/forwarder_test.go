@@ -34,7 +34,7 @@ type rig struct {
 	holderErrors  map[string]error
 	seen          clock.Vector // the version vector in each reply
 	calledHolders []string
-	lastCall      holderCall
+	lastCall      HolderCall
 	departed      string // the holder that has left the fabric
 }
 
@@ -58,7 +58,7 @@ func newRig(t *testing.T) *rig {
 }
 
 func (r *rig) call(_ context.Context, to mesh.Peer, body []byte) ([]byte, error) {
-	r.calledHolders, r.lastCall = append(r.calledHolders, to.Name), holderCall{}
+	r.calledHolders, r.lastCall = append(r.calledHolders, to.Name), HolderCall{}
 	if err := errors.Join(decode(body, &r.lastCall), r.holderErrors[to.Name]); err != nil {
 		return nil, err
 	}
@@ -200,26 +200,20 @@ func TestHolderDeclines(t *testing.T) {
 	cancel()
 	for _, c := range []struct {
 		from       string
-		call       holderCall
+		call       HolderCall
 		wantReason string
 	}{
-		{"tok", holderCall{Fabric: "shop", Request: &Request{ReadOnly: true}}, ""},
-		{"tok", holderCall{Fabric: "shop", Request: &Request{}}, "no writes"},
-		{"tok", holderCall{Fabric: "other"}, "no complete copy"},
-		{"syd", holderCall{Fabric: "shop"}, "as a member"},
-		{"tok", holderCall{Fabric: "shop", Seen: ahead}, "lacks entries"},
-		{"tok", holderCall{Fabric: "shop", System: ahead}, "lacks entries"},
+		{"tok", HolderCall{Fabric: "shop", Request: &Request{ReadOnly: true}}, ""},
+		{"tok", HolderCall{Fabric: "shop", Request: &Request{}}, "no writes"},
+		{"tok", HolderCall{Fabric: "other"}, "no complete copy"},
+		{"syd", HolderCall{Fabric: "shop"}, "as a member"},
+		{"tok", HolderCall{Fabric: "shop", Seen: ahead}, "lacks entries"},
+		{"tok", HolderCall{Fabric: "shop", System: ahead}, "lacks entries"},
 	} {
-		body, err := encode(&c.call)
-		if err == nil {
-			_, err = h.Answer(cancelled, c.from, body)
-		}
+		_, err := h.Answer(cancelled, c.from, c.call)
 		if (err == nil) != (c.wantReason == "") || err != nil && (!isNotExecuted(err) || !strings.Contains(failureReason(err), c.wantReason)) {
 			t.Errorf("%+v from %s: %v, want %q", c.call, c.from, err, c.wantReason)
 		}
-	}
-	if _, err := h.Answer(cancelled, "tok", []byte("noise")); !isNotExecuted(err) {
-		t.Errorf("a malformed call: %v", err)
 	}
 }
 

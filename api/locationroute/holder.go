@@ -14,7 +14,7 @@ import (
 
 // These error codes mean that the holder has not run the request.
 const (
-	codeDeclined = "declined"
+	CodeDeclined = "declined"
 	codeUnknown  = "unknown-method" // sent by earlier versions
 )
 
@@ -31,11 +31,7 @@ type Holder struct {
 }
 
 // Answer handles the forwarding RPC (Method). from is the name of the calling location.
-func (h Holder) Answer(ctx context.Context, from string, body []byte) ([]byte, error) {
-	var c holderCall
-	if err := decode(body, &c); err != nil {
-		return nil, decline("the call is malformed: %v", err)
-	}
+func (h Holder) Answer(ctx context.Context, from string, c HolderCall) (*Reply, error) {
 	local, system := h.Find(c.Fabric)
 	if local == nil {
 		return nil, decline("it has no complete copy")
@@ -50,7 +46,7 @@ func (h Holder) Answer(ctx context.Context, from string, body []byte) ([]byte, e
 		return nil, decline("it does not know %s as a member", from)
 	}
 	if c.Request == nil { // the caller only asks whether this location can answer
-		return encode(&Reply{})
+		return &Reply{}, nil
 	}
 	if !c.Request.ReadOnly && local.WritesRefused() != nil {
 		return nil, decline("it takes no writes")
@@ -64,18 +60,11 @@ func (h Holder) Answer(ctx context.Context, from string, body []byte) ([]byte, e
 		return nil, decline("it %v", err)
 	}
 	reply.Seen = reply.Seen.Max(local.Seen())
-	return encode(reply)
+	return reply, nil
 }
 
 func decline(format string, args ...any) error {
-	return &mesh.CallError{Code: codeDeclined, Message: fmt.Sprintf(format, args...)}
-}
-
-// FabricOfCall returns the id of the fabric that a forwarding RPC names, or "" if it is malformed.
-func FabricOfCall(body []byte) string {
-	var c struct{ Fabric string }
-	_ = decode(body, &c) // Answer reports the error
-	return c.Fabric
+	return &mesh.CallError{Code: CodeDeclined, Message: fmt.Sprintf(format, args...)}
 }
 
 // DeclineCall returns the error of a forwarding RPC that has not run, so that the caller asks another holder.

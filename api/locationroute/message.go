@@ -95,8 +95,8 @@ func (r *Reply) Err() error {
 	return nil
 }
 
-// holderCall is what a holder receives.
-type holderCall struct {
+// HolderCall is what a holder receives.
+type HolderCall struct {
 	Fabric  string       // the fabric's id
 	Request *Request     // nil for a probe of whether the holder would serve
 	Seen    clock.Vector // the holder must have applied the fabric up to this vector

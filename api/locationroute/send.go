@@ -107,14 +107,14 @@ func (f *Forwarder) runAt(ctx context.Context, holder mesh.Peer, r *Request) (*R
 // isNotExecuted reports whether the holder has certainly not run the request.
 func isNotExecuted(err error) bool {
 	var refused *mesh.CallError
-	return errors.Is(err, mesh.ErrUnsent) || errors.As(err, &refused) && (refused.Code == codeDeclined || refused.Code == codeUnknown)
+	return errors.Is(err, mesh.ErrUnsent) || errors.As(err, &refused) && (refused.Code == CodeDeclined || refused.Code == codeUnknown)
 }
 
 // failureReason explains to a client why a holder has not served it. It omits the internal addresses of locations.
 func failureReason(err error) string {
 	var refused *mesh.CallError
 	switch {
-	case errors.As(err, &refused) && refused.Code == codeDeclined:
+	case errors.As(err, &refused) && refused.Code == CodeDeclined:
 		return refused.Message
 	case errors.As(err, &refused) && refused.Code == codeUnknown:
 		return "it runs an earlier version"
@@ -124,7 +124,7 @@ func failureReason(err error) string {
 
 // callHolder makes one call and records whether the holder serves.
 func (f *Forwarder) callHolder(ctx context.Context, holder mesh.Peer, r *Request) (*Reply, error) {
-	c := holderCall{Fabric: f.cfg.ID, Request: r}
+	c := HolderCall{Fabric: f.cfg.ID, Request: r}
 	// The holder must first apply this location's own changes to users and rights, which are in the System fabric.
 	if self, _ := f.cfg.System.Membership(); f.cfg.System.Seen().At(self) != 0 {
 		c.System = clock.VectorOf(clock.Row{Origin: self, Time: f.cfg.System.Seen().At(self)})
@@ -152,7 +152,7 @@ func (f *Forwarder) callHolder(ctx context.Context, holder mesh.Peer, r *Request
 	if f.lastHolder == holder {
 		f.lastHolder = mesh.Peer{}
 	}
-	if refused := (*mesh.CallError)(nil); !errors.As(err, &refused) || refused.Code != codeDeclined {
+	if refused := (*mesh.CallError)(nil); !errors.As(err, &refused) || refused.Code != CodeDeclined {
 		f.holders = slices.DeleteFunc(f.holders, func(p mesh.Peer) bool { return p == holder })
 	}
 	return nil, err

@@ -238,7 +238,7 @@ func (t *Tree) Check() []Finding {
 	var out []Finding
 	for _, rule := range []func(*Tree) []Finding{
 		checkImports, checkRoutingImports, checkLibraries, checkDocs, checkNames,
-		checkSizes, checkCalls, checkPolicies, checkRequestPath, checkComments, checkState, checkTests, checkScripts, checkSystemNames,
+		checkSizes, checkCalls, checkPolicies, checkHandlers, checkRequestPath, checkComments, checkState, checkTests, checkScripts, checkSystemNames,
 	} {
 		out = append(out, rule(t)...)
 	}

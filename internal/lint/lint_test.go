@@ -97,6 +97,8 @@ func TestEachRuleBites(t *testing.T) {
 		{"policy compared", "crdt/x.go", `import "` + Module + `/region"` + "\nfunc f(p region.Policy) bool { return p != region.Forward }", "policy"},
 		{"policy in a case", "crdt/x.go", `import "` + Module + `/region"` + "\nfunc f(p region.Policy) { switch p { case region.Refuse: } }", "policy"},
 		{"policy as a value", "crdt/x.go", `import "` + Module + `/region"` + "\nfunc f() region.Policy { return region.Forward }", ""},
+		{"handler of bytes", "crdt/x.go", `import "` + Module + `/internal/rpc"` + "\nvar _ rpc.Method[[]byte, int]", "handlers"},
+		{"typed handler", "crdt/x.go", `import "` + Module + `/internal/rpc"` + "\nvar _ rpc.Method[int, []byte]", ""},
 		{"leftover", "store/x.go", "// TO" + "DO later.\nfunc f() {}", "comments"},
 		{"unfinished", "store/x.go", `var s = "not ` + `implemented"`, "comments"},
 		{"goroutine", "value/x.go", "func f() { go f() }", "state"},

@@ -31,7 +31,7 @@ type RemoteError string
 
 func (e RemoteError) Error() string { return string(e) }
 
-// Conn is one end of a connection. Call Handle, Listen and Limit before Start; the other methods are safe for concurrent use.
+// Conn is one end of a connection. Call Method.Handle, Listen and Limit before Start; the other methods are safe for concurrent use.
 type Conn struct {
 	netConn     io.ReadWriteCloser
 	clock       env.Clock
@@ -81,8 +81,7 @@ func New(ctx context.Context, network io.ReadWriteCloser, clock env.Clock, idleT
 	return c
 }
 
-// Handle registers a method. Calls run concurrently, and each owns its body. A handler must not change its reply after returning.
-func (c *Conn) Handle(method string, handler func(ctx context.Context, body []byte) ([]byte, error)) {
+func (c *Conn) handle(method string, handler func(ctx context.Context, body []byte) ([]byte, error)) {
 	c.handlers[method] = handler
 }
 

@@ -16,8 +16,8 @@ func TestLingerSparesALoneCallerBesideLongPolls(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		near, far := net.Pipe()
 		caller, server := New(t.Context(), near, env.RealClock(), time.Hour), New(t.Context(), far, env.RealClock(), time.Hour)
-		server.Handle("echo", func(_ context.Context, body []byte) ([]byte, error) { return body, nil })
-		server.Handle("poll", func(ctx context.Context, _ []byte) ([]byte, error) { <-ctx.Done(); return nil, nil })
+		server.handle("echo", func(_ context.Context, body []byte) ([]byte, error) { return body, nil })
+		server.handle("poll", func(ctx context.Context, _ []byte) ([]byte, error) { <-ctx.Done(); return nil, nil })
 		var polls sync.WaitGroup
 		defer polls.Wait()
 		for range 4 * fullBatch {

@@ -31,7 +31,7 @@ func withPair(t *testing.T, test func(t *testing.T, a, b *Conn)) {
 		left, right := net.Pipe()
 		a, b := New(t.Context(), slowConn{left}, env.RealClock(), time.Second), New(t.Context(), slowConn{right}, env.RealClock(), time.Second)
 		for _, c := range []*Conn{a, b} {
-			c.Handle("echo", echo)
+			c.handle("echo", echo)
 			t.Cleanup(c.Wait)
 		}
 		test(t, a, b)
@@ -171,7 +171,7 @@ func TestHandlerEndsWithItsCall(t *testing.T) {
 	t.Parallel()
 	withPair(t, func(t *testing.T, a, b *Conn) {
 		ended := make(chan error, 1)
-		b.Handle("wait", func(ctx context.Context, _ []byte) ([]byte, error) {
+		b.handle("wait", func(ctx context.Context, _ []byte) ([]byte, error) {
 			<-ctx.Done()
 			time.Sleep(time.Second)
 			ended <- ctx.Err()
@@ -277,7 +277,7 @@ func FuzzFrameReader(f *testing.F) {
 func BenchmarkBatchedCall(b *testing.B) {
 	left, right := net.Pipe()
 	caller, server := New(b.Context(), left, env.RealClock(), time.Minute), New(b.Context(), right, env.RealClock(), time.Minute)
-	server.Handle("echo", echo)
+	server.handle("echo", echo)
 	caller.Start()
 	server.Start()
 	batcher := NewBatcher(b.Context(), func(ctx context.Context) error {

@@ -83,7 +83,7 @@ func (m *Machine) serveCommands(ctx context.Context, stream net.Conn) {
 	m.commandConns.Add(1)
 	defer m.commandConns.Add(-1)
 	conn := rpc.New(ctx, stream, m.cfg.Env.Clock, commandIdleTimeout)
-	conn.Handle(commandMethod, func(ctx context.Context, message []byte) ([]byte, error) {
+	rpc.Method[[]byte, []byte]{Name: commandMethod, Request: rpc.Opaque(), Reply: rpc.Opaque()}.Handle(conn, func(ctx context.Context, message []byte) ([]byte, error) {
 		return m.dispatcher.Receive(ctx, message), nil
 	})
 	conn.Start()

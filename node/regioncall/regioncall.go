@@ -23,6 +23,7 @@ import (
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/codec"
 	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/internal/rpc"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -107,6 +108,35 @@ func decodeJSON(message []byte) (r Request, err error) {
 	body, err := decode(message, &r)
 	r.Body = body
 	return r, err
+}
+
+// RequestCodec is Request.Encode and Decode.
+func RequestCodec() rpc.Codec[Request] {
+	return rpc.Codec[Request]{Encode: func(r Request) ([]byte, error) { return r.Encode(), nil }, Decode: Decode}
+}
+
+// Result is the reply of a call whose errors keep their codes.
+type Result[T any] struct {
+	Value T
+	Err   error
+}
+
+// ResultCodec is EncodeReply and DecodeReply around the codec of a value.
+func ResultCodec[T any](inner rpc.Codec[T]) rpc.Codec[Result[T]] {
+	return rpc.Codec[Result[T]]{
+		Encode: func(r Result[T]) ([]byte, error) {
+			if r.Err != nil {
+				return EncodeReply(nil, r.Err), nil
+			}
+			return EncodeReply(inner.Marshal(r.Value)), nil
+		},
+		Decode: func(message []byte) (r Result[T], err error) {
+			if message, r.Err = DecodeReply(message); r.Err == nil {
+				r.Value, err = inner.Unmarshal(message)
+			}
+			return r, err
+		},
+	}
 }
 
 // EncodeReply returns the message for the result of a call.

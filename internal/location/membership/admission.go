@@ -2,7 +2,6 @@ package membership
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 
 	"github.com/selvedge-db/selvedge/cluster"
@@ -46,14 +45,7 @@ func (s *Service) JoinAs(reg registry.Registration) *cluster.Join {
 }
 
 // letJoin lets a location join at the anchor, or says who the anchor is.
-func (s *Service) letJoin(ctx context.Context, from string, body []byte) ([]byte, error) {
-	var request cluster.JoinRequest
-	if err := json.Unmarshal(body, &request); err != nil {
-		return nil, &mesh.CallError{Code: "malformed", Message: err.Error()}
-	}
-	if from != request.Name {
-		return nil, &mesh.CallError{Code: cluster.CodeRefused, Message: fmt.Sprintf("location %s cannot ask for %s", from, request.Name)}
-	}
+func (s *Service) letJoin(ctx context.Context, _ string, request cluster.JoinRequest) ([]byte, error) {
 	if h := s.Replicas.ByID(request.Fabric); h != nil && AnchorOf(h.fabric.Status().Members) == s.Name { // other members only redirect
 		defer s.Machines.PinID(request.Fabric)()
 	}

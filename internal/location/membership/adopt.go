@@ -3,7 +3,6 @@ package membership
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"time"
@@ -143,14 +142,10 @@ func (s *Service) IdentityIn(reg registry.Registration) clock.Origin {
 // requestEviction ends a membership that this location may have been granted without knowing it.
 func (c Comparison) requestEviction(ctx context.Context, reg registry.Registration) error {
 	s := c.service
-	body, err := json.Marshal(cluster.EvictRequest{Fabric: reg.ID, Location: s.Name})
-	if err != nil {
-		return err
-	}
-	err = cluster.ErrNoAddress
+	err := cluster.ErrNoAddress
 	// Try the other locations that should hold the fabric, beginning with the one that decides on membership.
 	for _, p := range s.Network.Holders(reg) {
-		_, err = s.Call(ctx, p.Address, cluster.MethodEvict, body)
+		_, err = evictCall.Send(ctx, s.Location, p.Address, cluster.EvictRequest{Fabric: reg.ID, Location: s.Name})
 		var answer *mesh.CallError
 		if err == nil || errors.As(err, &answer) && answer.Code == cluster.CodeNoMember {
 			return nil

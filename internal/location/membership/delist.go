@@ -3,7 +3,6 @@ package membership
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -18,6 +17,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/location/directory"
+	"github.com/selvedge-db/selvedge/internal/location/meshcall"
 	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/value"
@@ -36,8 +36,6 @@ import (
 //    data.
 
 const (
-	MethodLeave           = "leave"
-	MethodLeaveForced     = "leave-forced" // leave even if that deletes local (unreplicated) collections
 	DepartTimeout         = 10 * time.Second
 	forcedHandoverTimeout = 3 * time.Second // for the handover of a location that is removed by force
 	replyMargin           = time.Second     // reserved from a caller's deadline for the reply
@@ -236,7 +234,7 @@ func (h *Replica) tryHandover(ctx context.Context, location string) bool {
 	}
 	ctx, cancel := context.WithTimeout(ctx, forcedHandoverTimeout)
 	defer cancel()
-	err := h.requestLeave(ctx, location, MethodLeaveForced)
+	err := h.requestLeave(ctx, location, leaveForcedCall)
 	if err != nil {
 		s.Log.Info("taken off a fabric's list without handing over", "fabric", h.reg.ID, "location", location, "error", err)
 		return false
@@ -259,7 +257,7 @@ func (h *Replica) removeLocation(ctx context.Context, location string, force boo
 	// Ask for the handover if the location is a member of the fabric, or at least of the system fabric. One that is neither, such as one
 	// that awaits its replacement, has nothing to hand over.
 	if !force && (joined || s.Directory().Everywhere()[location]) {
-		if err := h.requestLeave(ctx, location, MethodLeave); err != nil {
+		if err := h.requestLeave(ctx, location, leaveCall); err != nil {
 			return staysError(h, h.reg.Name, location, err)
 		}
 	}
@@ -301,18 +299,15 @@ func (h *Replica) describeUnsent(location string) string {
 const unknownUnsent = "What it has acknowledged and not sent"
 
 // requestLeave asks a location to leave the fabric, and returns when it has handed over its data and is off the fabric's list.
-func (h *Replica) requestLeave(ctx context.Context, location, method string) error {
+func (h *Replica) requestLeave(ctx context.Context, location string, request meshcall.Call[string, cluster.Stamp]) error {
 	s := h.service
 	if location == s.Name {
-		return h.leave(ctx, method == MethodLeaveForced)
+		return h.leave(ctx, request.Method == MethodLeaveForced)
 	}
-	data, err := s.Call(ctx, s.addressAmong(h.fabric.Status().Members, location), method, []byte(h.reg.ID))
+	// The stamp is the end of that location's log in the system fabric.
+	stamp, err := request.Send(ctx, s.Location, s.addressAmong(h.fabric.Status().Members, location), h.reg.ID)
 	if err != nil {
 		return err
-	}
-	var stamp cluster.Stamp // the end of that location's log in the system fabric
-	if err := json.Unmarshal(data, &stamp); err != nil {
-		return fmt.Errorf("answer of %s: %w", location, err)
 	}
 	// Without this wait, the leaving location's write to the list could win over a later one made here.
 	return s.Replicas.ByID(registry.SystemID).fabric.Await(ctx, clock.VectorOf(clock.Row{Origin: stamp.Origin, Time: stamp.Time}))
@@ -343,14 +338,14 @@ func (h *Replica) awaitCopied(ctx context.Context) error {
 
 // answerLeave takes this location out of a fabric gracefully, and replies with the position
 // in the system fabric that includes the change.
-func (s *Service) answerLeave(ctx context.Context, id string, force bool) ([]byte, error) {
+func (s *Service) answerLeave(ctx context.Context, id string, force bool) (none cluster.Stamp, _ error) {
 	if end, ok := ctx.Deadline(); ok {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithDeadline(ctx, end.Add(-replyMargin))
 		defer cancel()
 	}
 	if err := s.AwaitAdopted(ctx, id); err != nil { // waits for a join or withdrawal in progress
-		return nil, &mesh.CallError{Code: cluster.CodeRefused, Message: err.Error()}
+		return none, &mesh.CallError{Code: cluster.CodeRefused, Message: err.Error()}
 	}
 	// Without the fabric there is nothing to hand over. If it arrives later, leaveIfUnlisted makes this location leave it.
 	if h := s.Replicas.ByID(id); h != nil {
@@ -360,13 +355,13 @@ func (s *Service) answerLeave(ctx context.Context, id string, force bool) ([]byt
 		}
 		var callErr *mesh.CallError
 		if errors.As(err, &callErr) {
-			return nil, callErr
+			return none, callErr
 		}
 		if failure := api.AsError(err); err != nil && failure.Code != api.FabricNotFound {
-			return nil, &mesh.CallError{Code: cluster.CodeRefused, Message: err.Error()}
+			return none, &mesh.CallError{Code: cluster.CodeRefused, Message: err.Error()}
 		}
 	}
 	system := s.Replicas.ByID(registry.SystemID).fabric
 	self := system.Status().Self
-	return json.Marshal(cluster.Stamp{Time: system.Seen().At(self), Origin: self})
+	return cluster.Stamp{Time: system.Seen().At(self), Origin: self}, nil
 }

@@ -2,7 +2,6 @@ package membership
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -16,6 +15,7 @@ import (
 	"github.com/selvedge-db/selvedge/internal/location/local"
 	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/internal/location/sets"
+	"github.com/selvedge-db/selvedge/internal/scope/call"
 	"github.com/selvedge-db/selvedge/mesh"
 )
 
@@ -28,10 +28,6 @@ import (
 // necessary to take over as the anchor first.
 
 const (
-	methodSurvey        = "eviction-survey"
-	methodEvictionOrder = "eviction-order"
-	codeUnknownMethod   = "unknown-method"
-
 	orderTimeout       = time.Minute
 	maxFabricsPerOrder = 32
 )
@@ -76,13 +72,10 @@ func (e *Evictor) survey(ctx context.Context, fabrics []listing.Listing) evictio
 	return survey
 }
 
-func (e *Evictor) fetchReport(ctx context.Context, location string, request surveyRequest) (report eviction.Report) {
+func (e *Evictor) fetchReport(ctx context.Context, location string, request surveyRequest) eviction.Report {
 	ctx, cancel := context.WithTimeout(ctx, local.SurveyTimeout)
 	defer cancel()
-	reply, err := e.call(ctx, location, methodSurvey, request)
-	if err == nil {
-		err = json.Unmarshal(reply, &report)
-	}
+	report, err := surveyCall.Send(ctx, planetMembers{e.service}, location, request)
 	report.Err = err
 	return report
 }
@@ -98,21 +91,20 @@ func (e *Evictor) sendOrder(ctx context.Context, steps []EvictionStep) error {
 	if steps[0].Executor == e.service.Name {
 		return order.execute(ctx, e.service)
 	}
-	_, err := e.call(ctx, steps[0].Executor, methodEvictionOrder, order)
+	_, err := orderCall.Send(ctx, planetMembers{e.service}, steps[0].Executor, order)
 	return err
 }
 
-func (e *Evictor) call(ctx context.Context, location, method string, request any) ([]byte, error) {
-	body, err := json.Marshal(request)
-	if err != nil {
-		return nil, err
-	}
+// planetMembers is a meshcall.Transport that takes the name of a location.
+type planetMembers struct{ service *Service }
+
+func (p planetMembers) Call(ctx context.Context, location, method string, body []byte) ([]byte, error) {
 	// The system fabric holds the cluster's metadata. Every location is a member of it, so it serves as the address book.
-	m, joined := e.service.Replicas.ByID(registry.SystemID).fabric.Status().Members.ByName(location)
+	m, joined := p.service.Replicas.ByID(registry.SystemID).fabric.Status().Members.ByName(location)
 	if !joined {
 		return nil, notMember(location, registry.SystemID)
 	}
-	return e.service.Call(ctx, e.service.Network.AddressOf(m), method, body)
+	return p.service.Call(ctx, p.service.Network.AddressOf(m), method, body)
 }
 
 func HasCode(err error, code string) bool {
@@ -120,16 +112,11 @@ func HasCode(err error, code string) bool {
 	return errors.As(err, &call) && call.Code == code
 }
 
-// serve answers the survey of another location.
-func (r *surveyRequest) serve(s *Service, from string, body []byte) ([]byte, error) {
-	if err := json.Unmarshal(body, r); err != nil {
-		return nil, &mesh.CallError{Code: "malformed", Message: err.Error()}
+func (s *Service) answerSurvey(_ context.Context, _ string, r surveyRequest) (eviction.Report, error) {
+	if !s.Process.HasStarted() { // fabrics that are not open yet would be reported as lost
+		return eviction.Report{}, errStarting()
 	}
-	// Fabrics that are not open yet would be reported as lost.
-	if !s.Process.HasStarted() || !everJoined(s.Replicas.ByID(registry.SystemID).fabric.Status().Members, from) {
-		return nil, &mesh.CallError{Code: cluster.CodeNotYet, Message: "it is starting, or does not know " + from}
-	}
-	return json.Marshal(r.buildReport(s))
+	return r.buildReport(s), nil
 }
 
 // describe reports which targets this location sees as up, and the membership of each fabric of which it has a complete copy.
@@ -165,15 +152,11 @@ type evictionOrder struct {
 	Set     string          `json:"set,omitempty"` // see api.Eviction
 }
 
-// serve executes the order of another location.
-func (o *evictionOrder) serve(ctx context.Context, s *Service, from string, body []byte) error {
-	if err := json.Unmarshal(body, o); err != nil {
-		return &mesh.CallError{Code: "malformed", Message: err.Error()}
-	}
+func (s *Service) answerOrder(ctx context.Context, from string, o evictionOrder) (none call.None, _ error) {
 	if err := s.Placement().awaitListsOf(ctx, from, slices.Collect(maps.Keys(o.Fabrics))...); err != nil {
-		return err
+		return none, err
 	}
-	return o.execute(ctx, s)
+	return none, o.execute(ctx, s)
 }
 
 func (o *evictionOrder) execute(ctx context.Context, s *Service) error {

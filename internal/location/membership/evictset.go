@@ -2,7 +2,6 @@ package membership
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -10,19 +9,16 @@ import (
 	"strings"
 
 	"github.com/selvedge-db/selvedge/api"
-	"github.com/selvedge-db/selvedge/cluster"
 	"github.com/selvedge-db/selvedge/cluster/eviction"
 	"github.com/selvedge-db/selvedge/cluster/listing"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/location/local"
 	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/internal/location/sets"
+	"github.com/selvedge-db/selvedge/internal/scope/call"
 	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/node/regioncall"
 )
-
-// MethodReplaceSet passes an api.Eviction to the location of the set, which knows best whether it runs and what it has served.
-const MethodReplaceSet = "replace-set"
 
 // replaceSet is EvictFromPlanet for one set.
 func (e *Evictor) replaceSet(ctx context.Context) (fabrics []api.EvictedFabric, err error) {
@@ -58,16 +54,13 @@ func (e *Evictor) replaceSet(ctx context.Context) (fabrics []api.EvictedFabric, 
 	return e.result(), sets.Retire(ctx, system, location, map[string]sets.Record{set: catalog.Sets[set]}, writes)
 }
 
-func (e *Evictor) askLocation(ctx context.Context, location string) (fabrics []api.EvictedFabric, err error) {
-	reply, err := e.call(ctx, location, MethodReplaceSet, e.request)
+func (e *Evictor) askLocation(ctx context.Context, location string) ([]api.EvictedFabric, error) {
+	reply, err := replaceSetCall.Send(ctx, planetMembers{e.service}, location, e.request)
 	if err != nil {
 		return nil, api.Fail(api.Refused, "location %s has not confirmed the replacement of its set %s: %v", location, e.request.Set, err).
 			WithHelp("Repeat the request when its first set runs. If that is lost too, replace it first.")
 	}
-	if reply, err = regioncall.DecodeReply(reply); err == nil {
-		err = json.Unmarshal(reply, &fabrics)
-	}
-	return fabrics, err
+	return reply.Value, reply.Err
 }
 
 // planSet is plan for the scopes of one set. It returns the writes that take them from the set.
@@ -139,7 +132,7 @@ func (e *Evictor) describeLocalLoss(l listing.Listing, hasCopy bool) string {
 
 // runningTargets returns the targets of an eviction that this location hears from. If set is not empty, only that set counts.
 func (s *Service) runningTargets(targets []string, set string) []string {
-	if set == "" {
+	if set == "" || len(targets) == 0 {
 		return filterUp(targets, s.Replicas.ByID(registry.SystemID).Heard())
 	}
 	endpoint := registry.EndpointOf(targets[0], set)
@@ -158,20 +151,17 @@ func (e *Evictor) surveySurvivors(ctx context.Context, catalog *sets.Catalog) se
 	return e.service.Sets.Survivors(ctx, catalog, e.request.Set)
 }
 
-func (s *Service) answerReplaceSet(ctx context.Context, body []byte) ([]byte, error) {
-	var request api.Eviction
-	if err := json.Unmarshal(body, &request); err != nil || !s.Process.HasStarted() || s.Sets.IsFurther() || !slices.Equal(request.Locations, []string{s.Name}) {
-		return nil, errors.New("its first set is starting, or has another address")
+func (s *Service) answerReplaceSet(ctx context.Context, _ string, request api.Eviction) (r regioncall.Result[[]api.EvictedFabric], _ error) {
+	if !s.Process.HasStarted() || s.Sets.IsFurther() || !slices.Equal(request.Locations, []string{s.Name}) {
+		return r, errors.New("its first set is starting, or has another address")
 	}
-	fabrics, err := s.EvictFromPlanet(ctx, request)
-	reply, _ := json.Marshal(fabrics) // it always encodes
-	return regioncall.EncodeReply(reply, err), nil
+	r.Value, r.Err = s.EvictFromPlanet(ctx, request)
+	return r, nil
 }
 
-func answerSurveySet(ctx context.Context, s *Service, from string) ([]byte, error) {
-	if !s.Process.HasStarted() || s.Sets == nil || !everJoined(s.Replicas.ByID(registry.SystemID).fabric.Status().Members, from) {
-		return nil, &mesh.CallError{Code: cluster.CodeNotYet, Message: "it is starting, or does not know " + from}
+func (s *Service) answerSurveySet(ctx context.Context, _ string, _ call.None) (sets.Survey, error) {
+	if !s.Process.HasStarted() || s.Sets == nil {
+		return sets.Survey{}, errStarting()
 	}
-	reply, _ := s.Sets.ServeSurvey(ctx, sets.SurveyRequest{}) // it never fails
-	return json.Marshal(reply)
+	return s.Sets.ServeSurvey(ctx, sets.SurveyRequest{})
 }

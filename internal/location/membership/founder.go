@@ -15,13 +15,13 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env/disk"
 	"github.com/selvedge-db/selvedge/internal/location/datafolder"
 	"github.com/selvedge-db/selvedge/internal/location/local"
+	"github.com/selvedge-db/selvedge/internal/location/meshcall"
 	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/replication"
 )
 
 const (
-	MethodProbe = "probe" // the body is the name of the location that the caller expects
 	// creationDelay is how long a first start listens for an existing installation. It covers one probe timeout, a pause
 	// and a handshake with a distant peer.
 	creationDelay = 5 * time.Second
@@ -283,10 +283,10 @@ func (c *FounderCheck) probe(ctx context.Context) {
 		pause := standingEvery // the normal interval of membership checks
 		if founder, interval := c.ProbeTarget(); interval > 0 {
 			call, cancel := context.WithTimeout(ctx, standingTimeout)
-			_, err := s.Call(call, founder.Address, MethodProbe, []byte(founder.Name))
+			_, err := probeCall.Send(call, s.Location, founder.Address, founder.Name)
 			cancel()
 			// An "unknown method" reply also shows that the call has arrived.
-			if err != nil && !HasCode(err, codeUnknownMethod) {
+			if err != nil && !HasCode(err, meshcall.CodeUnknownMethod) {
 				pause = interval - localProbeInterval // the loop condition sleeps the rest
 			}
 		}

@@ -13,9 +13,6 @@ import (
 	"github.com/selvedge-db/selvedge/mesh"
 )
 
-// MethodLeaveCheck asks whether a location would refuse MethodLeave, and changes nothing. The body is the id of the fabric.
-const MethodLeaveCheck = "leave-check"
-
 // CheckDepartures asks each location that a fabric or region would lose, so that a refusal comes before the first change.
 func (s *Service) CheckDepartures(ctx context.Context, l listing.Listing, wanted map[string]bool) error {
 	var members member.Table
@@ -30,7 +27,7 @@ func (s *Service) CheckDepartures(ctx context.Context, l listing.Listing, wanted
 		case location == s.Name:
 			err = s.RunOrder(ctx, sets.Order{Action: sets.ActionCheckLeave, Scope: sets.ScopeOfListing(l)})
 		case joined || inPlanet[location]:
-			_, err = s.Call(ctx, s.addressAmong(members, location), MethodLeaveCheck, []byte(l.ID))
+			_, err = leaveCheckCall.Send(ctx, s.Location, s.addressAmong(members, location), l.ID)
 		}
 		if err != nil {
 			return staysError(h, l.Name, location, err)

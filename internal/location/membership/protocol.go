@@ -2,22 +2,19 @@ package membership
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
-	"fmt"
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/cluster"
 	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/internal/location/local"
-	"github.com/selvedge-db/selvedge/internal/location/sets"
 	"github.com/selvedge-db/selvedge/mesh"
 )
 
 // A membership change, such as adding a location to a fabric or evicting one, takes several RPCs and commits. Package cluster has each
 // such protocol as a state machine without I/O, which only returns effects: "call this peer", "sleep", "commit this change". This file
-// performs the effects on the replica of a fabric, and local.Location.Run the others. It also dispatches incoming RPCs.
+// performs the effects on the replica of a fabric, and local.Location.Run the others.
 
 // run drives a membership protocol of this fabric to completion.
 func (h *Replica) run(ctx context.Context, next local.Step) ([]byte, error) {
@@ -56,21 +53,16 @@ func (h *Replica) appendMember(ctx context.Context, e cluster.Append) error {
 	return err
 }
 
-// serveProtocol answers an RPC by running a protocol. The three pointers are fields of the state machine behind next: it decodes body
-// into request, which also sets *fabricID, and stores that fabric in *view before the first step.
-func (s *Service) serveProtocol(ctx context.Context, body []byte, request any, fabricID *string, view *cluster.Fabric, next local.Step) ([]byte, error) {
-	if err := json.Unmarshal(body, request); err != nil {
-		return nil, &mesh.CallError{Code: "malformed", Message: err.Error()}
-	}
+// serveProtocol answers an RPC by running the protocol that start returns for a fabric.
+func (s *Service) serveProtocol(ctx context.Context, fabricID string, start func(cluster.Fabric) local.Step) ([]byte, error) {
 	// A location with several machines may have delegated the fabric to another one. Run it on this machine until the protocol ends.
-	unpin := s.Machines.PinID(*fabricID)
+	unpin := s.Machines.PinID(fabricID)
 	defer unpin()
-	h, err := s.requestedFabric(*fabricID)
+	h, err := s.requestedFabric(fabricID)
 	if err != nil {
 		return nil, err
 	}
-	*view = fabricView{h}
-	reply, err := h.run(ctx, next)
+	reply, err := h.run(ctx, start(fabricView{h}))
 	return reply, h.orGone(err)
 }
 
@@ -129,42 +121,6 @@ func (v fabricView) End() clock.Time { return v.fabric.Seen().At(v.fabric.Status
 
 // WritesRefused implements cluster.Fabric.
 func (v fabricView) WritesRefused() error { return v.fabric.WritesRefused() }
-
-// Answer dispatches an RPC from the location named from. It refuses a method that it does not know.
-func (s *Service) Answer(ctx context.Context, from, method string, body []byte) ([]byte, error) {
-	switch method {
-	case cluster.MethodJoin:
-		return s.letJoin(ctx, from, body)
-	case cluster.MethodEvict:
-		e := &cluster.Evict{}
-		_ = json.Unmarshal(body, &e.Request) // serveProtocol reports the error
-		if err := s.Placement().awaitListsOf(ctx, from, e.Request.Fabric); err != nil {
-			return nil, err
-		}
-		return s.serveProtocol(ctx, body, &e.Request, &e.Request.Fabric, &e.Fabric, e.Next)
-	case cluster.MethodAnchor: // moves the role of membership coordinator
-		p := &cluster.PassAnchor{}
-		return s.serveProtocol(ctx, body, &p.Request, &p.Request.Fabric, &p.Fabric, p.Next)
-	case MethodProbe: // the body names the location that the caller expects at this address
-		if string(body) == s.Name {
-			s.Founder.Contact(from) // records that the caller takes this location for a member of its cluster
-		}
-		return nil, nil
-	case methodSurvey: // asks for this location's view of its peers, to decide on evictions
-		return new(surveyRequest).serve(s, from, body)
-	case sets.MethodSurveySet:
-		return answerSurveySet(ctx, s, from)
-	case MethodReplaceSet:
-		return s.answerReplaceSet(ctx, body)
-	case methodEvictionOrder:
-		return nil, new(evictionOrder).serve(ctx, s, from, body)
-	case MethodLeaveCheck:
-		return nil, s.checkLeave(ctx, string(body))
-	case MethodLeave, MethodLeaveForced:
-		return s.answerLeave(ctx, string(body), method == MethodLeaveForced)
-	}
-	return nil, &mesh.CallError{Code: codeUnknownMethod, Message: fmt.Sprintf("method %q is not known", method)}
-}
 
 func refusal(err error) error {
 	if err == nil {

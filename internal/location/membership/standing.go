@@ -3,7 +3,6 @@ package membership
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
@@ -24,7 +23,6 @@ import (
 // name, and it is theirs. So a location without a stream asks, over a call, how its incarnations stand.
 
 const (
-	MethodStanding  = "standing"
 	standingEvery   = 2 * time.Second
 	standingTimeout = 2 * time.Second
 	fewAsked        = 3 // at a time, on a planet with links to few: all know of an eviction
@@ -106,17 +104,9 @@ func (s *Service) askStanding(ctx context.Context, peer string) (reply standingR
 	if len(request.Origins) == 0 {
 		return reply, nil // nothing here is in doubt
 	}
-	body, err := json.Marshal(request)
-	if err != nil {
-		return reply, err
-	}
 	ctx, cancel := context.WithTimeout(ctx, standingTimeout)
 	defer cancel()
-	data, err := s.Call(ctx, peer, MethodStanding, body)
-	if err == nil {
-		err = json.Unmarshal(data, &reply)
-	}
-	if err != nil {
+	if reply, err = standingCall.Send(ctx, s.Location, peer, request); err != nil {
 		return reply, err
 	}
 	peer = mesh.LocationOf(peer)
@@ -146,12 +136,8 @@ func (h *Replica) MustEnd(r replication.Rejected) {
 	h.OnRejected(r)
 }
 
-// AnswerStanding tells a location how its incarnations stand.
-func (s *Service) AnswerStanding(ctx context.Context, from string, body []byte) ([]byte, error) {
-	var request standingRequest
-	if err := json.Unmarshal(body, &request); err != nil {
-		return nil, &mesh.CallError{Code: "malformed", Message: err.Error()}
-	}
+// answerStanding tells a location how its incarnations stand.
+func (s *Service) answerStanding(ctx context.Context, from string, request standingRequest) (standingReply, error) {
 	reply := standingReply{Evicted: evictedAmong(s, request.Origins)}
 	if s.Sets != nil {
 		reply.Evicted = append(reply.Evicted, s.Sets.EvictedElsewhere(ctx, request.Origins)...)
@@ -163,7 +149,7 @@ func (s *Service) AnswerStanding(ctx context.Context, from string, body []byte) 
 		reply.Rival = true
 		s.Log.Warn("two processes are one location", "location", from, "connected", fmt.Sprintf("%016x", start), "other", fmt.Sprintf("%016x", request.Start))
 	}
-	return json.Marshal(reply)
+	return reply, nil
 }
 
 // evictedAmong returns the ids of the open fabrics from which the given incarnations were evicted.

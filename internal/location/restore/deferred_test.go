@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/cluster/election"
+	"github.com/selvedge-db/selvedge/internal/location/meshcall"
 	"github.com/selvedge-db/selvedge/internal/location/registry"
 )
 
@@ -43,10 +44,12 @@ func TestOnlyMembersReadTheBackupOfARegion(t *testing.T) {
 	}
 	e := Elections{candidate: c}
 	c.reg.Erasures = &registry.DeferredErasures{Subjects: []string{"ab"}}
-	if list, err := e.ServeBackup("nyc", MethodErasures, []byte(`{"fabric":"f"}`)); string(list) != `{"subjects":null,"unknown":true}` || err != nil {
+	calls := meshcall.NewTable(nil, nil)
+	e.HandleCalls(calls)
+	if list, err := calls.Answer(t.Context(), "nyc", "restore-erasures", []byte(`{"fabric":"f"}`)); string(list) != `{"subjects":null,"unknown":true}` || err != nil {
 		t.Errorf("nyc got %s, %v", list, err)
 	}
-	if batch, err := e.ServeBackup("nyc", MethodLog, []byte(`{"fabric":"f","origin":1}`)); batch != nil || err != nil {
+	if batch, err := calls.Answer(t.Context(), "nyc", "restore-log", []byte(`{"fabric":"f","origin":1}`)); batch != nil || err != nil {
 		t.Errorf("nyc got %q, %v", batch, err)
 	}
 }

@@ -2,7 +2,6 @@ package restore
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -19,10 +18,7 @@ import (
 	"github.com/selvedge-db/selvedge/internal/location/directory"
 	"github.com/selvedge-db/selvedge/internal/location/local"
 	"github.com/selvedge-db/selvedge/internal/location/registry"
-	"github.com/selvedge-db/selvedge/mesh"
 )
-
-const MethodPoll = "restore-poll"
 
 // Settings is what the configuration says about an election.
 type Settings struct {
@@ -185,15 +181,11 @@ func (e *Elections) emptyReport(id string) election.Report {
 	return election.Report{Fabric: id, Location: e.Name, Pollers: map[string]string{}}
 }
 
-// Serve answers the poll of another location.
-func (e *Elections) Serve(from string, body []byte) ([]byte, error) {
-	var caller election.Report
-	if err := json.Unmarshal(body, &caller); err != nil {
-		return nil, &mesh.CallError{Code: "malformed", Message: err.Error()}
-	}
+// servePoll answers the poll of another location.
+func (e *Elections) servePoll(_ context.Context, from string, caller election.Report) (election.Report, error) {
 	own := e.emptyReport(caller.Fabric)
 	if own.Pending = caller.Fabric != registry.SystemID && e.Joiner.SetsUndecided(); own.Pending { // any set may have the backup
-		return json.Marshal(own)
+		return own, nil
 	}
 	if h := e.ByID(caller.Fabric); h != nil {
 		own.Copy = election.CopyOf(h.Fabric().Known())
@@ -202,16 +194,18 @@ func (e *Elections) Serve(from string, body []byte) ([]byte, error) {
 	defer e.mu.Unlock()
 	if c := e.candidate; c != nil && c.reg.ID == caller.Fabric {
 		c.report.Pollers[from] = caller.Address
-		return json.Marshal(c.report)
+		own = c.report
+		own.Pollers = maps.Clone(own.Pollers) // the reply is encoded without the lock
+		return own, nil
 	}
 	reg, _, err := e.Registry.Fabric(caller.Fabric)
 	if err != nil {
-		return nil, err
+		return own, err
 	}
 	if own.Member, own.Pending = reg.Self != 0 && !reg.Restored, reg.Self != 0 && reg.Restored; !own.Member {
 		own.Copy = election.Copy{}
 	}
-	return json.Marshal(own)
+	return own, nil
 }
 
 // joinOrElect asks to join as reg, and polls between the attempts. The reply is valid if the outcome is election.Join and c has no successor.
@@ -363,7 +357,6 @@ func (e *Elections) setReason(what string) (changed bool) {
 func (e *Elections) ask(ctx context.Context, id string, addresses []string) (replies []election.Report, unanswered []string) {
 	request := e.emptyReport(id)
 	request.Address = e.Address
-	body, _ := json.Marshal(request) // these types cannot fail
 	var calls sync.WaitGroup
 	var mu sync.Mutex
 	slots := make(chan struct{}, local.MaxParallelSurveys)
@@ -373,12 +366,11 @@ func (e *Elections) ask(ctx context.Context, id string, addresses []string) (rep
 		calls.Go(func() {
 			ctx, cancel := context.WithTimeout(ctx, local.SurveyTimeout)
 			defer cancel()
-			reply, err := e.Call(ctx, address, MethodPoll, body)
+			r, err := pollCall.Send(ctx, e.Location, address, request)
 			<-slots
-			var r election.Report
 			mu.Lock()
 			defer mu.Unlock()
-			if err != nil || json.Unmarshal(reply, &r) != nil {
+			if err != nil {
 				unanswered = append(unanswered, address)
 			} else if r.Address = address; r.Location != request.Location { // it may have several addresses
 				replies = append(replies, r)

@@ -152,7 +152,7 @@ func (s Backup) orderBackup(ctx context.Context, o backupOrder, sets []string) e
 				if o.Step == backupHold {
 					s.awaitContact(ctx, set)
 				}
-				_, err = s.CallRaw(ctx, set, callBackup, o)
+				_, err = Call[any](ctx, s.Set, set, callBackup, o)
 			}
 			if err != nil {
 				failures[i] = api.Fail(api.Refused, "set %s cannot be backed up: %s", set, api.AsError(err).Message).WithCause(err).

@@ -2,7 +2,6 @@ package sets
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"sync/atomic"
@@ -21,9 +20,6 @@ import (
 // The store of a set cannot know that the set was replaced while it was down. So the set asks before it opens its scopes. It asks over
 // the mesh, on which a set answers during its own start. It also asks after a pause of its process, before it acknowledges another write.
 // A set that is cut off cannot ask, and salvages its writes once it hears of the replacement.
-
-// MethodIsReplaced takes a Identity, and replies with a boolean.
-const MethodIsReplaced = "is-set-replaced"
 
 // witnessTimeout is how long a set waits for those that know whether it was replaced or evicted.
 const witnessTimeout = 2 * time.Second
@@ -152,7 +148,7 @@ func (s *Set) askIfReplaced(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, witnessTimeout)
 	defer cancel()
 	replaced, errs := regionfeed.Each(addresses, func(address string) (bool, error) {
-		return callAddress[bool](ctx, s.location, address, MethodIsReplaced, Identity{s.name, id.SetID})
+		return isReplacedCall.Send(ctx, s.location, address, Identity{s.name, id.SetID})
 	})
 	err = errNoWitness
 	for i := range addresses {
@@ -166,16 +162,7 @@ func (s *Set) askIfReplaced(ctx context.Context) error {
 	return err
 }
 
-// callAddress makes a call over the mesh whose request and reply are JSON.
-func callAddress[Reply any](ctx context.Context, here local.Host, address, method string, request any) (reply Reply, err error) {
-	body, _ := json.Marshal(request) // it always encodes
-	if body, err = here.Call(ctx, address, method, body); err == nil {
-		err = json.Unmarshal(body, &reply)
-	}
-	return reply, err
-}
-
-// IsReplaced answers MethodIsReplaced for a set of a location.
+// IsReplaced reports whether a set of a location was replaced.
 func IsReplaced(ctx context.Context, system *fabric.Fabric, location string, asker Identity) (bool, error) {
 	sets, setsErr := Read(system, location)
 	_, replaced, err := system.Get(ctx, directory.LocationsCollection, replacedSetKey(location, asker.ID))

@@ -2,7 +2,6 @@ package sets
 
 import (
 	"context"
-	"encoding/json"
 	"maps"
 	"slices"
 	"time"
@@ -17,9 +16,7 @@ import (
 // The first set assigns joins long before their data arrives, so free disk alone would send too many to one set. It asks a member for
 // the size of each scope, and counts that against the chosen set until the copy is complete.
 
-// MethodScopeSizes takes a SizesRequest to another location. The reply has the bytes on disk by id.
-const MethodScopeSizes = "scope-sizes"
-
+// SizesRequest asks another location for the sizes of scopes.
 type SizesRequest struct {
 	IDs    []string
 	System clock.Vector // covers the listings that name the caller
@@ -74,13 +71,12 @@ func (s *Set) measureJoin(ctx context.Context, l listing.Listing) pendingJoin {
 }
 
 // askSizes returns nil if the source does not answer. Its scopes are then placed by their number.
-func (s *Set) askSizes(ctx context.Context, source mesh.Peer, ids []string) (sizes map[string]int64) {
+func (s *Set) askSizes(ctx context.Context, source mesh.Peer, ids []string) map[string]int64 {
 	ctx, cancel := context.WithTimeout(ctx, PlaceTimeout)
 	defer cancel()
-	request, _ := json.Marshal(SizesRequest{ids, s.directory.System().Seen()}) // strings and numbers always encode
-	if reply, err := s.network.CallPooled(ctx, source, MethodScopeSizes, request); err != nil || json.Unmarshal(reply, &sizes) != nil {
-		return nil
-	}
+	sizes, _ := sizesCall.Over(SizesRequest{ids, s.directory.System().Seen()}, func(body []byte) ([]byte, error) {
+		return s.network.CallPooled(ctx, source, sizesCall.Method, body)
+	})
 	return sizes
 }
 

@@ -2,7 +2,6 @@ package sets
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"sync"
 	"time"
@@ -75,53 +74,43 @@ func (s *Set) Await(ctx context.Context, set, scope string) (*rpc.Conn, error) {
 	}
 }
 
-// CallRaw runs a method on the owner of another set. Errors of the catalogue keep their codes.
-func (s *Set) CallRaw(ctx context.Context, set, method string, request any) ([]byte, error) {
-	body, err := json.Marshal(request)
-	if err != nil {
-		return nil, err
-	}
-	conn, err := s.Connect(ctx, set)
-	if err != nil {
-		return nil, api.Fail(api.ShuttingDown, "set %s does not answer: it is starting, or a majority of its machines is down or cut off", set).WithCause(ErrUnreachable)
-	}
-	reply, err := conn.Call(ctx, method, body)
-	if err != nil {
-		e := api.Fail(api.ShuttingDown, "set %s has not answered", set)
-		e.InDoubt = true
-		return nil, e.WithCause(err)
-	}
-	return regioncall.DecodeReply(reply)
+// Method is a call between the owners of two sets. Errors of the catalogue keep their codes.
+type Method[R, T any] rpc.Method[R, T]
+
+// Call runs the method on the owner of another set.
+func (m Method[R, T]) Call(ctx context.Context, s *Set, set string, request R) (T, error) {
+	return rpc.Method[R, T](m).Over(request, func(body []byte) ([]byte, error) {
+		conn, err := s.Connect(ctx, set)
+		if err != nil {
+			return nil, api.Fail(api.ShuttingDown, "set %s does not answer: it is starting, or a majority of its machines is down or cut off", set).WithCause(ErrUnreachable)
+		}
+		reply, err := conn.Call(ctx, m.Name, body)
+		if err != nil {
+			e := api.Fail(api.ShuttingDown, "set %s has not answered", set)
+			e.InDoubt = true
+			return nil, e.WithCause(err)
+		}
+		return regioncall.DecodeReply(reply)
+	})
 }
 
-// Call is call for a method of Handle.
-func Call[Reply any](ctx context.Context, s *Set, set, method string, request any) (reply Reply, err error) {
-	body, err := s.CallRaw(ctx, set, method, request)
-	if err == nil {
-		err = json.Unmarshal(body, &reply)
-	}
-	return reply, err
+// Handle serves the method.
+func (m Method[R, T]) Handle(conn *rpc.Conn, handler func(context.Context, R) (T, error)) {
+	coded := rpc.Method[R, regioncall.Result[T]]{Name: m.Name, Request: m.Request, Reply: regioncall.ResultCodec(m.Reply)}
+	coded.Handle(conn, func(ctx context.Context, request R) (r regioncall.Result[T], _ error) {
+		r.Value, r.Err = handler(ctx, request)
+		return r, nil
+	})
+}
+
+// Call runs a method whose request and reply are JSON.
+func Call[Reply any](ctx context.Context, s *Set, set, method string, request any) (Reply, error) {
+	return Method[any, Reply]{Name: method}.Call(ctx, s, set, request)
 }
 
 // Handle serves a method whose request and reply are JSON.
 func Handle[Request, Reply any](conn *rpc.Conn, method string, handler func(context.Context, Request) (Reply, error)) {
-	HandleRaw(conn, method, func(ctx context.Context, request Request) ([]byte, error) {
-		reply, err := handler(ctx, request)
-		if err != nil {
-			return nil, err
-		}
-		return json.Marshal(reply)
-	})
-}
-
-func HandleRaw[Request any](conn *rpc.Conn, method string, handler func(context.Context, Request) ([]byte, error)) {
-	conn.Handle(method, func(ctx context.Context, body []byte) ([]byte, error) {
-		var request Request
-		if err := json.Unmarshal(body, &request); err != nil {
-			return nil, err
-		}
-		return regioncall.EncodeReply(handler(ctx, request)), nil
-	})
+	Method[Request, Reply]{Name: method}.Handle(conn, handler)
 }
 
 // Handler has calls between sets that the Set does not answer alone.

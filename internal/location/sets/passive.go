@@ -270,11 +270,7 @@ func (p *passiveCopy) pull(ctx context.Context, source string) error {
 		}
 	}
 	began := p.now()
-	message, err := p.set.CallRaw(ctx, source, callPull, r)
-	if err != nil {
-		return err
-	}
-	reply, err := physical.DecodeReply(message)
+	reply, err := pullMethod.Call(ctx, p.set, source, r)
 	if err == nil && !reply.IsEmpty() {
 		lateAt := p.now() + p.set.ackTimeout()
 		if p.slowUntil, err = 0, p.copy.Ingest(r.Request, reply); err != nil || p.now() > lateAt {
@@ -334,7 +330,7 @@ func (p *passiveCopy) release(ctx context.Context, source string) error {
 	p.closeFabric()
 	ctx, cancel := context.WithTimeout(ctx, p.set.ackTimeout())
 	defer cancel()
-	_, _ = p.set.CallRaw(ctx, source, callUnfollow, pullRequest{Scope: scopeIDOf(p.reg.Named()), Request: p.copy.Request()})
+	_, _ = Call[any](ctx, p.set, source, callUnfollow, pullRequest{Scope: scopeIDOf(p.reg.Named()), Request: p.copy.Request()})
 	return p.remove()
 }
 

@@ -34,9 +34,31 @@ type RelayedCall struct {
 	Body         []byte `json:"-"`
 }
 
-func joinHead(head any, body []byte) []byte {
-	line, _ := json.Marshal(head) // strings and numbers always encode
-	return slices.Concat(line, []byte{'\n'}, body)
+type relayedReply struct {
+	refusal *mesh.CallError
+	body    []byte
+}
+
+var relayMethod = rpc.Method[RelayedCall, relayedReply]{Name: callRelay,
+	Request: rpc.Codec[RelayedCall]{
+		Encode: func(c RelayedCall) ([]byte, error) { return joinHead(c, c.Body) },
+		Decode: func(message []byte) (c RelayedCall, err error) {
+			c.Body, err = cutHead(message, &c)
+			return c, err
+		},
+	},
+	Reply: rpc.Codec[relayedReply]{
+		Encode: func(r relayedReply) ([]byte, error) { return joinHead(r.refusal, r.body) },
+		Decode: func(message []byte) (r relayedReply, err error) {
+			r.body, err = cutHead(message, &r.refusal)
+			return r, err
+		},
+	},
+}
+
+func joinHead(head any, body []byte) ([]byte, error) {
+	line, err := json.Marshal(head)
+	return slices.Concat(line, []byte{'\n'}, body), err
 }
 
 func cutHead(message []byte, head any) (body []byte, err error) {
@@ -62,21 +84,17 @@ type Calls interface {
 }
 
 // HandleCalls implements Handler.
-func (s Relay) HandleCalls(conn *rpc.Conn) { conn.Handle(callRelay, s.serveRelayed) }
+func (s Relay) HandleCalls(conn *rpc.Conn) { relayMethod.Handle(conn, s.serveRelayed) }
 
-func (s Relay) serveRelayed(ctx context.Context, message []byte) (_ []byte, err error) {
-	var c RelayedCall
-	if c.Body, err = cutHead(message, &c); err != nil {
-		return nil, err
-	}
+func (s Relay) serveRelayed(ctx context.Context, c RelayedCall) (relayedReply, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
 	reply, err := s.Answer(ctx, c)
 	refusal, isRefusal := errors.AsType[*mesh.CallError](err)
 	if err != nil && !isRefusal {
-		return nil, err
+		return relayedReply{}, err
 	}
-	return joinHead(refusal, reply), nil
+	return relayedReply{refusal, reply}, nil
 }
 
 // Answer serves the call here, or relays it.
@@ -103,15 +121,11 @@ func (s Relay) Answer(ctx context.Context, c RelayedCall) ([]byte, error) {
 			return s.Calls.Decline(c.Method, dispatch.SetUnavailable(set, scope.Name))
 		}
 		c.Timeout, c.Hops = mesh.TimeLeft(ctx, s.wall), c.Hops+1
-		reply, err := conn.Call(ctx, callRelay, joinHead(c, c.Body))
-		if err != nil {
-			return nil, err
+		reply, err := relayMethod.Call(ctx, conn, c)
+		if reply.refusal != nil {
+			return nil, reply.refusal
 		}
-		var refusal *mesh.CallError
-		if reply, err = cutHead(reply, &refusal); refusal != nil {
-			return nil, refusal
-		}
-		return reply, err
+		return reply.body, err
 	}
 }
 

@@ -21,8 +21,8 @@ import (
 // Sets and locations may run different versions.
 func TestMessagesAboutReplacedSets(t *testing.T) {
 	t.Parallel()
-	for got, want := range map[string]string{MethodIsReplaced: "is-set-replaced",
-		MethodSurveySet: "survey-set", callTraces: "members.traces", callStranded: "members.stranded", callNotesVersion: "dropped.version",
+	for got, want := range map[string]string{isReplacedCall.Method: "is-set-replaced",
+		SurveySetCall.Method: "survey-set", callTraces: "members.traces", callStranded: "members.stranded", callNotesVersion: "dropped.version",
 		callDroppedRemains: "dropped.remains", callDroppedKept: "dropped.kept", callDroppedSalvage: "dropped.salvage", callDroppedNotes: "dropped.notes",
 		callCreateLocal: "system.create-local", callFillLocal: "system.fill-local", callReturnSubscription: "system.return-subscription"} {
 		if got != want {

@@ -23,6 +23,7 @@
 //	system.go      writes of a further set to the system fabric
 //	router.go      the routers of regions, which follow those from set to set
 //	relay.go       calls of other locations
+//	meshcalls.go   their questions about sets
 //	clocks.go      their clocks
 //	peers.go       their sets
 //	tenure.go      frames to and from those

@@ -54,6 +54,9 @@ type setAwaitRequest struct {
 	Timeout time.Duration
 }
 
+var pullMethod = Method[pullRequest, *physical.Reply]{Name: callPull, Reply: rpc.Codec[*physical.Reply]{
+	Encode: func(r *physical.Reply) ([]byte, error) { return r.Encode(), nil }, Decode: physical.DecodeReply}}
+
 // copySource answers the passive copies of one other set, over one connection.
 type copySource struct {
 	set     *Set
@@ -62,7 +65,7 @@ type copySource struct {
 
 func (c *copySource) handleCalls(conn *rpc.Conn) {
 	s := c.set
-	HandleRaw(conn, callPull, c.pull)
+	pullMethod.Handle(conn, c.pull)
 	Handle(conn, callUnfollow, func(_ context.Context, r pullRequest) (any, error) {
 		h, err := s.find(r.Scope)
 		if err != nil {
@@ -112,7 +115,7 @@ func (s *Set) copyOf(id ScopeID) (*physical.Copy, error) {
 	return nil, api.Fail(api.FabricNotFound, "set %s has no copy of %s", s.name, id.Name)
 }
 
-func (c *copySource) pull(ctx context.Context, r pullRequest) ([]byte, error) {
+func (c *copySource) pull(ctx context.Context, r pullRequest) (*physical.Reply, error) {
 	source, err := c.set.copyOf(r.Scope)
 	if err != nil {
 		return nil, err
@@ -145,7 +148,7 @@ func (c *copySource) pull(ctx context.Context, r pullRequest) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	return reply.Encode(), nil
+	return reply, nil
 }
 
 // close lets writes go on without a set whose connection has ended, unless it already pulls over another.

@@ -15,13 +15,11 @@ import (
 	"github.com/selvedge-db/selvedge/internal/location/directory"
 	"github.com/selvedge-db/selvedge/internal/location/local"
 	"github.com/selvedge-db/selvedge/internal/location/registry"
+	"github.com/selvedge-db/selvedge/internal/scope/call"
 )
 
 // The directory lacks the passive copies and the last handovers of a location, so a replacement asks its remaining sets.
-const (
-	MethodSurveySet = "survey-set"       // callSurveySet for another location; it has no request
-	callStranded    = "members.stranded" // a replaced set, as setCatalog.targetOf names it
-)
+const callStranded = "members.stranded" // a replaced set, as setCatalog.targetOf names it
 
 // Survivors is the union of what the remaining sets have.
 type Survivors struct {
@@ -43,7 +41,7 @@ func (all *Survivors) Lack(l listing.Listing, catalog *Catalog, lost string) boo
 // SurvivorsAt asks the sets of another location, except for a lost one.
 func SurvivorsAt(ctx context.Context, here local.Host, network Network, catalog *Catalog, lost string) Survivors {
 	return surveyRemaining(catalog, lost, func(set string) (Survey, error) {
-		return callAddress[Survey](ctx, here, network.AddressOfSet(catalog.Location, set), MethodSurveySet, nil)
+		return SurveySetCall.Send(ctx, here, network.AddressOfSet(catalog.Location, set), call.None{})
 	})
 }
 

@@ -68,14 +68,14 @@ func (q Call[R, T]) SendAt(ctx context.Context, t Transport, location string, re
 
 // Over runs the call through a function that carries its bytes.
 func (q Call[R, T]) Over(request R, carry func(method string, body []byte) ([]byte, error)) (none T, _ error) {
-	body, err := q.Request.encode(request)
+	body, err := q.Request.Marshal(request)
 	if err == nil {
 		body, err = carry(q.Method, body)
 	}
 	if err != nil {
 		return none, err
 	}
-	reply, err := q.Reply.decode(body)
+	reply, err := q.Reply.Unmarshal(body)
 	if err != nil {
 		return none, errcode.Fail(errcode.Internal, "the reply to the call %s is malformed", q.Method)
 	}
@@ -108,7 +108,7 @@ func register[C, R, T any](q Call[R, T], registry Registry, resume Resumer[C], h
 		if err != nil {
 			return nil, err
 		}
-		return q.Reply.encode(reply)
+		return q.Reply.Marshal(reply)
 	}})
 }
 
@@ -138,7 +138,7 @@ func admit[C, R, T any](ctx context.Context, q *Call[R, T], regions Regions, res
 }
 
 func (q *Call[R, T]) decode(body []byte) (request R, caller *Caller, err error) {
-	request, err = q.Request.decode(body)
+	request, err = q.Request.Unmarshal(body)
 	valid := err == nil && (q.Valid == nil || q.Valid(&request))
 	if valid && q.As != nil {
 		caller, err = q.As(&request)

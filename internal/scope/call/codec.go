@@ -4,28 +4,12 @@ import (
 	"bytes"
 	"encoding/gob"
 	"encoding/json"
+
+	"github.com/selvedge-db/selvedge/internal/rpc"
 )
 
 // Codec is the wire form of a request or a reply. A nil function uses encoding/json.
-type Codec[V any] struct {
-	Encode func(V) ([]byte, error)
-	Decode func([]byte) (V, error)
-}
-
-func (c Codec[V]) encode(v V) ([]byte, error) {
-	if c.Encode != nil {
-		return c.Encode(v)
-	}
-	return json.Marshal(&v)
-}
-
-func (c Codec[V]) decode(body []byte) (v V, err error) {
-	if c.Decode != nil {
-		return c.Decode(body)
-	}
-	err = json.Unmarshal(body, &v)
-	return v, err
-}
+type Codec[V any] = rpc.Codec[V]
 
 // VerbatimJSON is JSON without the escapes for HTML, so that embedded documents keep their bytes and their size.
 func VerbatimJSON[V any]() Codec[V] {
@@ -41,12 +25,12 @@ func VerbatimJSON[V any]() Codec[V] {
 // Gob is encoding/gob, which keeps strings that are not UTF-8.
 func Gob[V any]() Codec[V] {
 	return Codec[V]{
-		func(v V) ([]byte, error) {
+		Encode: func(v V) ([]byte, error) {
 			var b bytes.Buffer
 			err := gob.NewEncoder(&b).Encode(&v)
 			return b.Bytes(), err
 		},
-		func(body []byte) (v V, err error) {
+		Decode: func(body []byte) (v V, err error) {
 			err = gob.NewDecoder(bytes.NewReader(body)).Decode(&v)
 			return v, err
 		},
@@ -56,16 +40,13 @@ func Gob[V any]() Codec[V] {
 // Text is a string as it is.
 func Text() Codec[string] {
 	return Codec[string]{
-		func(s string) ([]byte, error) { return []byte(s), nil },
-		func(body []byte) (string, error) { return string(body), nil },
+		Encode: func(s string) ([]byte, error) { return []byte(s), nil },
+		Decode: func(body []byte) (string, error) { return string(body), nil },
 	}
 }
 
 // Wrapped is the message inside a Tunnel, as it is.
-func Wrapped() Codec[[]byte] {
-	same := func(body []byte) ([]byte, error) { return body, nil }
-	return Codec[[]byte]{same, same}
-}
+func Wrapped() Codec[[]byte] { return rpc.Opaque() }
 
 // None is a request or a reply without content.
 type None struct{}
@@ -73,7 +54,7 @@ type None struct{}
 // Empty sends None as no bytes, and ignores what arrives.
 func Empty() Codec[None] {
 	return Codec[None]{
-		func(None) ([]byte, error) { return nil, nil },
-		func([]byte) (None, error) { return None{}, nil },
+		Encode: func(None) ([]byte, error) { return nil, nil },
+		Decode: func([]byte) (None, error) { return None{}, nil },
 	}
 }

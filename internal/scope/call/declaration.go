@@ -28,7 +28,7 @@ func (q Call[R, T]) declaration() Declaration {
 	return Declaration{q.Method, q.From, q.To, q.Shows, q.As != nil, q.Tunnel, func(fill func(reflect.Value)) ([]byte, region.Data, bool) {
 		var request R
 		fill(reflect.ValueOf(&request).Elem())
-		body, err := q.Request.encode(request)
+		body, err := q.Request.Marshal(request)
 		if err == nil {
 			request, _, err = q.decode(body)
 		}

@@ -39,6 +39,8 @@
 // that the policy forbids errcode.OutsideRegion. Declined means that the call has not run, and that another member may be asked. The
 // errors of a handler pass unchanged. No call is repeated after an unknown outcome.
 //
+// Package internal/location/meshcall declares the calls that concern a location and not a scope.
+//
 // # Imports
 //
 // The packages of internal/scope lie below api, compute, cluster and internal/location. Those of internal/location lie below node.
