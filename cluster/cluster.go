@@ -11,8 +11,8 @@
 //
 // A run of a protocol is a state machine at one location. Next takes the Outcome of the
 // previous Effect, zero at first, and returns the next Effect. Done is the last. The caller
-// performs the effects: package node over the network and on disk, and package sim in
-// virtual time.
+// performs the effects: package internal/location/membership over the network and on disk,
+// and package sim in virtual time.
 //
 //	        Next(now, Outcome)
 //	runner ────────────────────► Join, Admit, Evict, MoveAnchor, …

@@ -22,7 +22,7 @@ func HoldCopy(n *Node, tenant, name string) (join func(context.Context) error) {
 		if err != nil {
 			return err
 		}
-		known, err := n.admitted(&regs[0], reply)
+		known, err := n.members.Admitted(&regs[0], reply)
 		if err != nil {
 			return err
 		}

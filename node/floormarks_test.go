@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"testing"
 
+	"github.com/selvedge-db/selvedge/internal/location/membership"
 	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/internal/location/sets"
 	"github.com/selvedge-db/selvedge/store/kv/memory"
@@ -26,7 +27,7 @@ func TestStoredFormsOfTheFloor(t *testing.T) {
 			t.Errorf("%s: %+v, %v", stored, id, err)
 		}
 	}
-	if set := sets.RecordOf(value.Lazy(`{"level":37}`)); set.Level != 37 || floorKey != "planet:floor" {
-		t.Errorf("%+v, %s", set, floorKey)
+	if set := sets.RecordOf(value.Lazy(`{"level":37}`)); set.Level != 37 || membership.FloorKey != "planet:floor" {
+		t.Errorf("%+v, %s", set, membership.FloorKey)
 	}
 }

@@ -13,7 +13,6 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/internal/location/sets"
-	"github.com/selvedge-db/selvedge/mesh"
 )
 
 // openPlanet opens the fabrics that live here. A new location first creates the planet or joins it.
@@ -43,7 +42,7 @@ func (n *Node) openPlanet(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := separateSharedNumbers(n, fabrics); err != nil {
+	if err := n.members.SeparateSharedNumbers(fabrics); err != nil {
 		return err
 	}
 	// The system fabric first: the others look at it.
@@ -119,7 +118,6 @@ func (n *Node) createPlanet(ctx context.Context) error {
 	if !ok {
 		return fmt.Errorf("%w: root-key: %w", ErrConfiguration, CheckAPIKey(n.cfg.RootKey))
 	}
-	n.tenant = tenant
 	regs[0].Tenant = tenant
 	if err := n.registry.Set(regs[0]); err != nil {
 		return err
@@ -138,6 +136,7 @@ func (n *Node) createPlanet(ctx context.Context) error {
 
 // remember writes the planet's tenant down.
 func (n *Node) remember(tenant string) error {
+	n.tenant = tenant
 	return n.registry.UpdateIdentity(func(id *registry.Identity) { id.Tenant = tenant })
 }
 
@@ -177,33 +176,12 @@ func mustered(ctx context.Context, n *Node) error {
 
 // joined writes down who this location is and opens the fabric, whose data is yet to come.
 func (n *Node) joined(reg registry.Registration, reply cluster.JoinReply) error {
-	known, err := n.admitted(&reg, reply)
+	known, err := n.members.Admitted(&reg, reply)
 	if err != nil {
 		return err
 	}
 	_, err = n.host(reg, true, known)
 	return err
-}
-
-// admitted writes down who this location is in a fabric, and returns who else takes part, and is dialled.
-func (n *Node) admitted(reg *registry.Registration, reply cluster.JoinReply) (known []string, err error) {
-	reg.Self, reg.Join, reg.Tenant, reg.Joining, reg.Peers = reply.Origin, reply.Join, reply.Tenant, true, nil
-	reg.Founding, reg.Directory, reg.KeepLocal, reg.Planet = reply.Founding, reply.Directory, false, reply.Restore
-	if err := n.registry.Set(*reg); err != nil {
-		return nil, err
-	}
-	if reg.ID == registry.SystemID {
-		n.tenant = reply.Tenant
-		if err := n.remember(reply.Tenant); err != nil {
-			return nil, err
-		}
-	}
-	peers := sourcesOf(n, append([]mesh.Peer{{Name: reply.Anchor, Address: reply.Address}}, reply.Members...))
-	for _, p := range peers {
-		known = append(known, p.Name)
-	}
-	n.addPeers(peers)
-	return known, nil
 }
 
 // destroy deletes what a fabric number holds in the store.

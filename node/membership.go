@@ -5,7 +5,6 @@ import (
 
 	"github.com/selvedge-db/selvedge/access"
 	"github.com/selvedge-db/selvedge/api"
-	"github.com/selvedge-db/selvedge/cluster"
 	"github.com/selvedge-db/selvedge/cluster/listing"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/location/lifecycle"
@@ -77,6 +76,8 @@ func (p memberProcess) Tenant() string                   { return p.node.tenant 
 func (p memberProcess) Access() *access.Access           { return p.node.access }
 func (p memberProcess) Level() uint32                    { return p.node.level }
 func (p memberProcess) Floor() uint32                    { return p.node.floorLevel() }
+func (p memberProcess) AdoptFloor(floor uint32) error    { return p.node.adoptFloor(floor) }
+func (p memberProcess) SetTenant(tenant string) error    { return p.node.remember(tenant) }
 func (p memberProcess) RefuseWrites(gate, reason string) { p.node.guard.refuse(gate, reason) }
 func (p memberProcess) StoreFailed(err error)            { p.node.storeFailed(err) }
 func (p memberProcess) Fail(err error)                   { p.node.fail(err) }
@@ -118,10 +119,6 @@ func (o memberOpener) Announce(ctx context.Context) error { return o.node.announ
 
 func (o memberOpener) Resume(ctx context.Context, reg registry.Registration) error {
 	return o.node.resume(ctx, reg)
-}
-
-func (o memberOpener) Admitted(reg *registry.Registration, reply cluster.JoinReply) ([]string, error) {
-	return o.node.admitted(reg, reply)
 }
 
 func (o memberOpener) OpenReadOnly(reg registry.Registration) (*fabric.Fabric, error) {
@@ -171,6 +168,7 @@ func (m memberNetwork) Peers() []mesh.PeerStatus                      { return m
 func (m memberNetwork) Start() uint64                                 { return m.node.transport.Start() }
 func (m memberNetwork) StartOf(peer string) uint64                    { return m.node.transport.StartOf(peer) }
 func (m memberNetwork) AddPeers(peers []mesh.Peer)                    { m.node.addPeers(peers) }
+func (m memberNetwork) Sources(members []mesh.Peer) []mesh.Peer       { return sourcesOf(m.node, members) }
 func (m memberNetwork) Others() []mesh.Peer                           { return m.node.peers() }
 func (m memberNetwork) Holders(reg registry.Registration) []mesh.Peer { return m.node.directoryOf(reg) }
 func (m memberNetwork) Targets(reg registry.Registration) []string {
@@ -201,12 +199,11 @@ func (r memberRegions) Of(tenant, parent string) (listings []listing.Listing, _ 
 	return listings, err
 }
 
-func (r memberRegions) CheckRemaining(parent registry.Named, stays func(location string) bool) error {
-	return r.directory.checkRemaining(parent, stays)
-}
-
-func (r memberRegions) FollowParent(ctx context.Context, l listing.Listing) bool {
-	return r.directory.followParent(ctx, l)
+func (r memberRegions) WithParent(l listing.Listing) (listing.Listing, func(string) bool) {
+	if listed := r.directory.catalog().regions[registry.RefOf(l.Tenant, l.Name)]; listed != nil {
+		return listed.Listing, listed.inParent
+	}
+	return listing.Listing{}, func(string) bool { return false }
 }
 
 func (r memberRegions) HoldWrites(ctx context.Context, leaving ...call.Ref) func() {

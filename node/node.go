@@ -294,7 +294,7 @@ func start(ctx context.Context, cfg Config, s shared) (_ *Node, err error) {
 		return nil, err
 	}
 	n.limitHold()
-	n.updateFloor(ctx)
+	n.members.UpdateFloor(ctx)
 	if err := n.openAccess(ctx); err != nil {
 		return nil, err
 	}
@@ -334,7 +334,7 @@ func (n *Node) startUpkeep() {
 	}
 	n.warnOfTestDisk()
 	n.go_(n.watchDisk)
-	n.go_(n.watchFloor)
+	n.go_(n.members.WatchFloor)
 	if n.db.ReadOnly() == nil {
 		if s.isolatedTenant == "" { // the fabrics of an IsolatedCopy stay as the backup has them
 			n.go_(n.members.Reconcile)

@@ -44,6 +44,26 @@ func (s *Service) JoinAs(reg registry.Registration) *cluster.Join {
 	return j
 }
 
+// Admitted writes down who this location is in a fabric, and returns who else takes part, and is dialled.
+func (s *Service) Admitted(reg *registry.Registration, reply cluster.JoinReply) (known []string, err error) {
+	reg.Self, reg.Join, reg.Tenant, reg.Joining, reg.Peers = reply.Origin, reply.Join, reply.Tenant, true, nil
+	reg.Founding, reg.Directory, reg.KeepLocal, reg.Planet = reply.Founding, reply.Directory, false, reply.Restore
+	if err := s.Registry.Set(*reg); err != nil {
+		return nil, err
+	}
+	if reg.ID == registry.SystemID {
+		if err := s.Process.SetTenant(reply.Tenant); err != nil {
+			return nil, err
+		}
+	}
+	peers := s.Network.Sources(append([]mesh.Peer{{Name: reply.Anchor, Address: reply.Address}}, reply.Members...))
+	for _, p := range peers {
+		known = append(known, p.Name)
+	}
+	s.Network.AddPeers(peers)
+	return known, nil
+}
+
 // letJoin lets a location join at the anchor, or says who the anchor is.
 func (s *Service) letJoin(ctx context.Context, _ string, request cluster.JoinRequest) ([]byte, error) {
 	if h := s.Replicas.ByID(request.Fabric); h != nil && AnchorOf(h.fabric.Status().Members) == s.Name { // other members only redirect

@@ -170,7 +170,7 @@ func (s *Service) setFabricLocations(ctx context.Context, tenant, name string, l
 		return s.WriteListing(ctx, l, l.PlacementPatch(), true)
 	}
 	// Each region (child fabric) must keep at least one location.
-	if err := s.Regions.CheckRemaining(h.reg, func(location string) bool { return l.Locations[location] }); err != nil {
+	if err := s.checkRemaining(h.reg, func(location string) bool { return l.Locations[location] }); err != nil {
 		return err
 	}
 	members := h.fabric.Status().Members

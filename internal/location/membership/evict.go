@@ -40,7 +40,7 @@ func (s *Service) evictLocation(ctx context.Context, tenant, name, location stri
 	if _, member := h.fabric.Status().Members.ByName(location); !member {
 		return notMember(location, h.reg.Name)
 	}
-	if err := s.Regions.CheckRemaining(h.reg, func(other string) bool { return other != location }); err != nil {
+	if err := s.checkRemaining(h.reg, func(other string) bool { return other != location }); err != nil {
 		return err
 	}
 	e := Evictor{service: s, request: request, tenant: tenant, fabricID: h.reg.ID}

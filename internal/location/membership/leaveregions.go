@@ -2,8 +2,12 @@ package membership
 
 import (
 	"context"
+	"fmt"
+	"maps"
 	"slices"
+	"strings"
 
+	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/cluster/listing"
 	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/internal/location/sets"
@@ -34,7 +38,7 @@ func (s *Service) leaveRegions(ctx context.Context, parent registry.Named) error
 	if parent.ID == registry.SystemID {
 		return nil // the location is leaving the whole cluster, and hands over all its fabrics together
 	}
-	if err := s.Regions.CheckRemaining(parent, func(location string) bool { return location != here }); err != nil {
+	if err := s.checkRemaining(parent, func(location string) bool { return location != here }); err != nil {
 		return err
 	}
 	for _, r := range regions {
@@ -57,4 +61,34 @@ func (s *Service) leaveRegion(ctx context.Context, region sets.ScopeID) error {
 		return err
 	}
 	return s.Placement().Delist(ctx, l, here)
+}
+
+// followParent repairs a race: one change adds this location to a region while another removes it from the parent. It takes the location
+// off the region's listing too, unless no other can hold the region. The result is false if the caller should try again.
+func (s *Service) followParent(ctx context.Context, l listing.Listing) (done bool) {
+	if !l.IsRegion() || !l.Locations[s.Name] {
+		return true
+	}
+	current, inParent := s.Regions.WithParent(l)
+	// Stay if the parent still lists this location, or lists none of the region's locations.
+	if inParent(s.Name) || !slices.ContainsFunc(slices.Collect(maps.Keys(current.Locations)), inParent) {
+		return true
+	}
+	return s.Placement().Delist(ctx, current, s.Name) == nil
+}
+
+// checkRemaining refuses a change of a fabric's locations that leaves a region without any.
+func (s *Service) checkRemaining(parent registry.Named, stays func(location string) bool) error {
+	regions, err := s.Regions.Of(parent.Tenant, parent.Name)
+	if err != nil {
+		return err
+	}
+	for _, r := range regions {
+		locations, name := slices.Sorted(maps.Keys(r.Locations)), registry.RefOf(r.Tenant, r.Name).Region
+		if _, inParent := s.Regions.WithParent(r); !slices.ContainsFunc(locations, stays) && slices.ContainsFunc(locations, inParent) {
+			return api.Fail(api.Refused, "region %q of fabric %q lives only at %s, and would lose its last copy", name, parent.Name, strings.Join(locations, " and ")).
+				WithHelp(fmt.Sprintf("Move it first with `selvedge region update %s --locations`, or drop it.", name))
+		}
+	}
+	return nil
 }

@@ -127,7 +127,7 @@ func (c Comparison) Follow(ctx context.Context) (settled bool) {
 			inPlace = succeeded && governed && kept && !h.Registration().Founding
 		}
 		unpin()
-		settled = s.Regions.FollowParent(ctx, l) && settled && inPlace
+		settled = s.followParent(ctx, l) && settled && inPlace
 	}
 	for id, h := range c.replicas {
 		if _, listed := c.listings[id]; !listed {

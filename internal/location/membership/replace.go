@@ -59,7 +59,7 @@ func (s *Service) ReplaceNow(h *Replica, r replication.Rejected) (err error) {
 // rejoin goes on as the incarnation that was let in.
 func (x *replacing) rejoin() error {
 	h := x.Replica
-	known, err := h.service.Opener.Admitted(&x.reg, x.join.Reply)
+	known, err := h.service.Admitted(&x.reg, x.join.Reply)
 	if err != nil {
 		return err
 	}

@@ -94,11 +94,5 @@ func refsOf(replicas []*Replica) (refs []call.Ref) {
 	return refs
 }
 
-// HoldAdmissions keeps the anchor from admitting locations until release is called.
-func (h *Replica) HoldAdmissions() (release func()) {
-	h.joins.Lock()
-	return h.joins.Unlock
-}
-
 // MarkHandedOver records that the other members have all commits of this location, so that its eviction counts as a departure.
 func (h *Replica) MarkHandedOver() { h.departure.sent.Store(true) }

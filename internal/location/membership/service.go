@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/access"
-	"github.com/selvedge-db/selvedge/cluster"
 	"github.com/selvedge-db/selvedge/cluster/listing"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/env"
@@ -89,6 +88,10 @@ type Process interface {
 	// Level is the feature level of the location, and Floor that of the planet.
 	Level() uint32
 	Floor() uint32
+	// AdoptFloor raises Floor, after marking the store.
+	AdoptFloor(uint32) error
+	// SetTenant records the tenant that the location has learned by joining the planet.
+	SetTenant(string) error
 	// IsDeposed reports whether another machine has taken the store over.
 	IsDeposed() bool
 	// RefuseWrites closes a gate in all fabrics for good.
@@ -112,8 +115,6 @@ type Replicas interface {
 type Opener interface {
 	// Resume opens a registered fabric, after joining it if that has not happened yet.
 	Resume(context.Context, registry.Registration) error
-	// Admitted stores who this location is in a fabric, and returns the members from which it copies the data.
-	Admitted(*registry.Registration, cluster.JoinReply) (known []string, _ error)
 	OpenReadOnly(registry.Registration) (*fabric.Fabric, error)
 	IsOpenOrDropping(id string) bool
 	// Announce writes this location into the directory, unless it is there as it is now.
@@ -144,6 +145,8 @@ type Network interface {
 	// AddPeers links to locations that the directory may not have yet.
 	AddPeers([]mesh.Peer)
 	CloseSurplusLinks()
+	// Sources chooses the members from which a new replica copies its data. The anchor is the first.
+	Sources(members []mesh.Peer) []mesh.Peer
 	ListedAddress(location string) string
 	// Others lists the other locations of the planet, and Holders those that should have a fabric, its anchor first.
 	Others() []mesh.Peer
@@ -155,12 +158,10 @@ type Network interface {
 // Regions relates regions to their parents.
 type Regions interface {
 	Of(tenant, parent string) ([]listing.Listing, error)
-	// CheckRemaining refuses a change of a fabric's locations that leaves a region without any.
-	CheckRemaining(parent registry.Named, stays func(location string) bool) error
+	// WithParent returns the current listing of a region, and whether its parent lists a location. Both are empty after a drop.
+	WithParent(listing.Listing) (_ listing.Listing, inParent func(location string) bool)
 	// HasParent reports whether a region's parent is here whole. It is true for other fabrics.
 	HasParent(listing.Listing) bool
-	// FollowParent takes this location off the list of a region whose parent it has left. False means that it has to be repeated.
-	FollowParent(context.Context, listing.Listing) (done bool)
 	// HoldWrites lets the writes to regions that are being left wait. It ignores parents.
 	HoldWrites(context.Context, ...call.Ref) (release func())
 	// ImportRouter fetches what another set knows of the calls to a region that is about to be joined.
