@@ -26,6 +26,8 @@ type evictions struct {
 	toldAt  int64
 	lookAt  int64 // with planned links: when reports are next looked at
 	endedAt int64 // at the anchor: when the ends were last asked for
+	// ending is one of the members whose ends were asked for then. Once it is closed, the next request is no repeat.
+	ending clock.Origin
 	// doubled are joined members whose location has joined again since.
 	doubled     []clock.Origin
 	undoubledAt int64 // at the anchor: when their eviction was last asked for
@@ -290,10 +292,11 @@ func (m *Machine) endEvictions() {
 	if m.progress.Founders != nil {
 		return // a founder that is not known here may hold more, and is to be asked
 	}
-	if m.evict.endedAt != 0 && m.now.Mono-m.evict.endedAt < endEvery || awaited(m) != 0 {
+	isRepeat := m.evict.ending != 0 && m.progress.Members.StateOf(m.evict.ending) == member.Evicting
+	if isRepeat && m.now.Mono-m.evict.endedAt < endEvery || awaited(m) != 0 {
 		return
 	}
-	m.evict.endedAt = m.now.Mono
+	m.evict.endedAt, m.evict.ending = m.now.Mono, m.evict.leaving[0].Origin
 	for _, gone := range m.evict.leaving {
 		m.emit(AppendMember{member.Change{
 			Kind: member.End, Origin: gone.Origin, Epoch: m.progress.Members.Epoch(), End: m.progress.Vector.At(gone.Origin),

@@ -85,6 +85,22 @@ func TestMarkCoversOnlyKnownEvictions(t *testing.T) {
 	}
 }
 
+// The anchor pauses before it proposes an End again. That pause must not delay the End of the next member that leaves.
+func TestNextEvictionEndsWithoutPause(t *testing.T) {
+	t.Parallel()
+	table := applyChanges(t, member.Table{}, 1, 1, member.Change{Kind: member.Create, Origin: 1, Fabric: "f", Name: "a"},
+		member.Change{Kind: member.Join, Origin: 2, Name: "b"}, member.Change{Kind: member.Evict, Origin: 2})
+	anchor := newMembershipProbe(1, table, clock.Vector{{Origin: 1, Time: 20}})
+	ends := anchor.proposedChanges(table, member.End)
+	if again := anchor.proposedChanges(table, member.End); len(ends) != 1 || len(again) > 0 {
+		t.Fatalf("the anchor proposes %+v, and then %+v", ends, again)
+	}
+	table = applyChanges(t, table, 10, 1, ends[0], member.Change{Kind: member.Join, Origin: 3, Name: "c"}, member.Change{Kind: member.Evict, Origin: 3})
+	if ends = anchor.proposedChanges(table, member.End); len(ends) != 1 || ends[0].Origin != 3 {
+		t.Errorf("after the next eviction the anchor proposes %+v", ends)
+	}
+}
+
 // hourOldTable returns a membership table with the anchor and four members that joined an hour ago.
 func hourOldTable(t *testing.T) member.Table {
 	return applyChanges(t, member.Table{}, clock.TimeOf(wallStart-3_600_000), 1, member.Change{Kind: member.Create, Origin: 1, Fabric: "f", Name: "a"},
