@@ -9,6 +9,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/fabric/spanning"
 	"github.com/selvedge-db/selvedge/internal/env"
@@ -138,11 +140,13 @@ func (r Reservations) awaitStable(ctx context.Context, call *SpanningCall) error
 	for waited := time.Duration(0); !call.Stable(); {
 		p.markActive()
 		pause := min(stablePollInterval+waited/4, outagePollInterval)
-		silent, unreachable := "a member", p.outage().Unreachable
-		if len(unreachable) > 0 {
-			silent = nameOf(call.Core.state.Load().members, unreachable[0])
+		silent, unreachable, members := "a member", p.outage().Unreachable, call.Core.state.Load().members
+		// A member that has left or was evicted need not answer: the others end its log.
+		i := slices.IndexFunc(unreachable, func(o clock.Origin) bool { return members.StateOf(o) == member.Joined })
+		if i >= 0 {
+			silent = nameOf(members, unreachable[i])
 		}
-		if len(unreachable) > 0 && waited > outageGrace || env.Sleep(ctx, p.cfg.Env.Clock, pause) != nil {
+		if i >= 0 && waited > outageGrace || env.Sleep(ctx, p.cfg.Env.Clock, pause) != nil {
 			return failure(HomeUnreachable, "all members of %s must confirm it, and %s does not answer", p.cfg.Name, silent)
 		}
 		waited += pause
