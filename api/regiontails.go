@@ -64,7 +64,8 @@ func (q regionTail[S, T]) open(caller func() *RegionCaller, name string, source 
 		rc := staying
 		if rc != nil {
 			page, err = read(rc)
-		} else {
+		}
+		if rc == nil || lacksHistory(err) { // the member may have left and returned with a new copy
 			rc = caller()
 			page, err = atMemberWithHistory(rc, name, read)
 		}
@@ -83,7 +84,7 @@ func (q regionTail[S, T]) open(caller func() *RegionCaller, name string, source 
 // history of a member may begin with its copy, and the reader cannot choose the member. The history is gone only if all have answered.
 func atMemberWithHistory[T any](rc *RegionCaller, name string, resume func(*RegionCaller) (T, error)) (T, error) {
 	result, refusal := resume(rc)
-	if !hasCode(refusal, HistoryGone) || feedfilter.IsMembershipChange(refusal) { // only a member with stale rights would accept that token
+	if !lacksHistory(refusal) {
 		return result, refusal
 	}
 	info, _ := rc.scopes.Find(rc.call, name) // a dropped region has no members
@@ -98,6 +99,12 @@ func atMemberWithHistory[T any](rc *RegionCaller, name string, resume func(*Regi
 		}
 	}
 	return result, refusal
+}
+
+// lacksHistory reports whether another member may resume a token that one has refused. After a change of the reader's memberships, only
+// a member with stale rights would.
+func lacksHistory(err error) bool {
+	return hasCode(err, HistoryGone) && !feedfilter.IsMembershipChange(err)
 }
 
 // parentTail returns the tail of a source in the parent, which this machine runs.

@@ -2,6 +2,7 @@ package layouts
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"net/url"
 	"testing"
@@ -56,6 +57,26 @@ func TestFeedAfterMove(t *testing.T) {
 		plain.locations = []string{"tok"}
 		must(u.require(`POST /mesh/anchor {"location":"tok"}`, move+`{"locations":["tok"]}`))
 		expectGone(u, token)
+	})
+}
+
+// A member that is listed again before it hears of its removal empties its copy, which ends the reads that wait there.
+func TestFeedOutlastsTheCopyOfItsMember(t *testing.T) {
+	testnet.Run(t, func(t *testing.T) {
+		_, sites := startSites(t, selectLayouts(t, "forward"), nil)
+		u, p := sites[0].newUser(false), sites[0].planet
+		ctx, cancel := context.WithTimeout(t.Context(), u.patience)
+		defer cancel()
+		u.at = 1 // syd
+		feed := openCustomers(ctx, t, u, client.FromNow)
+		u.at = 0
+		heal := p.Cut("syd", "")
+		err := u.require(`PATCH /regions/eu {"locations":["fra"],"force":true}`, moveRegion("eu", hub, "syd"))
+		heal()
+		p.Must(errors.Join(err, p.CatchUp("forward", hub, "syd"), p.CatchUp("forward.eu", hub, "syd")))
+		program := generate(1, nil)
+		p.Must(u.require("POST /document/customers " + array(program.customers(everybody), program.customer)))
+		readCustomers(ctx, t, u, feed)
 	})
 }
 
