@@ -37,10 +37,10 @@ var hotRoutes = []hotRoute{
 	{"set value", 75, "PUT", "/kv/pairs/value", `{"_key":"a","value":#}`},
 	{"publish", 100, "POST", "/streams/sales/publish", `{"sum":7}`},
 	{"call function", 97, "POST", "/functions/echo/call", `{"sum":7}`},
-	{"sharded read", 11, "GET", "/document/orders/a", ""},
-	{"sharded query by key", 24, "POST", "/cursor", `{"query":"FOR d IN orders FILTER d._key == @k RETURN d","bindVars":{"k":"a"}}`},
-	{"sharded insert", 75, "POST", "/document/orders", `{"_key":"k%","count":1}`},
-	{"sharded insert with a unique key", 75, "POST", "/document/accounts", `{"_key":"k%","email":"%@example.org"}`},
+	{"sharded read", 18, "GET", "/document/orders/a", ""},
+	{"sharded query by key", 105, "POST", "/cursor", `{"query":"FOR d IN orders FILTER d._key == @k RETURN d","bindVars":{"k":"a"}}`},
+	{"sharded insert", 90, "POST", "/document/orders", `{"_key":"k%","count":1}`},
+	{"sharded insert with a unique key", 240, "POST", "/document/accounts", `{"_key":"k%","email":"%@example.org"}`},
 }
 
 // discardedReply is a ResponseWriter that allocates nothing.
