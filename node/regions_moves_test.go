@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/client"
+	"github.com/selvedge-db/selvedge/internal/scope/call"
 	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/internal/testplanet"
 	"github.com/selvedge-db/selvedge/region"
@@ -107,6 +108,12 @@ func TestMoveWaitsForWindowsInLocalState(t *testing.T) {
 		awaitRead(s.regionFabric, "fra", "FOR b IN sums RETURN b.total", "[10,10]")
 		for _, customer := range []string{"eu:ana", "eu:ben"} {
 			s.wantError(s.move(customer), "pipeline bill has not finished")
+		}
+		ref := call.Ref{Tenant: testplanet.Tenant, Fabric: s.name, Region: "eu"}
+		for customer, want := range map[string]string{"eu:ana": `""`, "eu:ben": `"pipeline bill has not finished with its messages"`} {
+			if reply, err := s.planet.Node("fra").Service().Regions.CallAt(s.planet.Ctx(), "lon", ref, "busy-pipeline.1", []byte(customer)); string(reply) != want {
+				t.Errorf("lon answers for %s: %s, %v", customer, reply, err)
+			}
 		}
 		s.order("fra", "eu:ana", 20)
 		s.order("lon", "eu:ben", 20)

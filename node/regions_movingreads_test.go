@@ -9,7 +9,9 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/client"
+	"github.com/selvedge-db/selvedge/internal/scope/call"
 	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 	"github.com/selvedge-db/selvedge/region"
 )
 
@@ -24,6 +26,10 @@ func TestReadsFinishDuringASeriesOfMoves(t *testing.T) {
 		f.expectRows("nyc", `INSERT {_key: 'stays', region: 'us', n: 0} INTO people`, `[]`)
 		f.expectRows("fra", `INSERT {_key: 'stays', region: 'eu', n: -1} INTO people`, `[]`)
 		f.awaitReplication()
+		eu := call.Ref{Tenant: testplanet.Tenant, Fabric: f.name, Region: "eu"}
+		if _, err := p.Node("nyc").Service().Regions.CallAt(p.Ctx(), "fra", eu, "subject.pause.1", []byte(`{"ms":1}`)); err != nil {
+			t.Errorf("a pause of version 1: %v", err)
+		}
 		p.Delay("nyc", "fra", 40*time.Millisecond)
 		p.Delay("nyc", "lon", 35*time.Millisecond)
 
