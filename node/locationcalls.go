@@ -41,7 +41,7 @@ func newMeshCalls(n *Node) *meshcall.Table {
 // answer serves an RPC from a location, or from one of its replica sets.
 func (n *Node) answer(ctx context.Context, endpoint, method string, body []byte) ([]byte, error) {
 	if n.sets != nil && n.regions.hasSystemData() && len(n.regions.setCatalog().Sets) > 0 {
-		return n.setRelay(endpoint).Answer(ctx, sets.RelayedCall{From: mesh.LocationOf(endpoint), Method: method, Body: body})
+		return n.setRelay().Answer(ctx, sets.RelayedCall{From: mesh.LocationOf(endpoint), Endpoint: endpoint, Method: method, Body: body})
 	}
 	return n.meshCalls.Answer(ctx, endpoint, method, body)
 }

@@ -19,19 +19,13 @@ import (
 // codeSetUnavailable refuses a call that has not reached the serving set.
 const codeSetUnavailable = "set-unavailable"
 
-// setRelay takes the calling set, or "" for calls that another set has relayed.
-func (n *Node) setRelay(endpoint string) sets.Relay {
-	return sets.Relay{Set: n.sets, Calls: meshCalls{n, endpoint}}
-}
+func (n *Node) setRelay() sets.Relay { return sets.Relay{Set: n.sets, Calls: meshCalls{n}} }
 
 // meshCalls implements sets.Calls.
-type meshCalls struct {
-	node     *Node
-	endpoint string
-}
+type meshCalls struct{ node *Node }
 
 func (m meshCalls) Answer(ctx context.Context, c *sets.RelayedCall) ([]byte, error) {
-	return m.node.meshCalls.Answer(ctx, cmp.Or(m.endpoint, c.From), c.Method, c.Body)
+	return m.node.meshCalls.Answer(ctx, cmp.Or(c.Endpoint, c.From), c.Method, c.Body)
 }
 
 // MayHaveMissedScope reports whether the outcome could be that of a scope which has just moved away. A leave succeeds without its scope.

@@ -46,7 +46,7 @@ func startReplicaSet(n *Node) {
 
 // serveSet answers the owner of another set until the connection ends.
 func (n *Node) serveSet(conn *rpc.Conn) {
-	n.sets.Serve(conn, n.setAdmin(), n.setBackup(), n.setRelay(""), n.setRouters(), n.setDeparture(), sets.LocalData{Set: n.sets, Subscriptions: subscriptionImporter{n.web.service}},
+	n.sets.Serve(conn, n.setAdmin(), n.setBackup(), n.setRelay(), n.setRouters(), n.setDeparture(), sets.LocalData{Set: n.sets, Subscriptions: subscriptionImporter{n.web.service}},
 		sets.DropListener{Set: n.sets, Caches: dropForgetter{n}}, &n.setAccounts, n.setPurger(), setRegionCalls{n})
 }
 

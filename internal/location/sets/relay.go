@@ -32,6 +32,7 @@ type RelayedCall struct {
 	Timeout      time.Duration
 	Hops         int
 	Body         []byte `json:"-"`
+	Endpoint     string `json:"-"` // the calling set; empty once the call is relayed
 }
 
 type relayedReply struct {
