@@ -189,3 +189,36 @@ func TestSessionResumesAtANewMember(t *testing.T) {
 		}
 	})
 }
+
+// A local group goes with its member, and the next member cannot know what the group has delivered.
+func TestSharedSubscriptionRepeatsNothingAtANewMember(t *testing.T) {
+	const filter, topic = "$share/g/clicks/#", "clicks/us:a"
+	for _, c := range []struct {
+		name, session string
+		global        bool
+	}{{"clean", cleanSession, false}, {"persistent", newSession, false}, {"global", newSession, true}} {
+		t.Run(c.name, func(t *testing.T) {
+			testnet.Run(t, func(t *testing.T) {
+				s, url, move := movedClicks(t)
+				if c.global {
+					s.expect(`fra PUT /streams/clicks/subscriptions/g {"type":"shared","scope":"global"}`, 200, "")
+					s.awaitReplication()
+				}
+				d := s.connectSubscriber(url, "d", c.session)
+				d.subscribeExactlyOnce(filter)
+				s.publishExactlyOnce(url, topic, 1)
+				d.complete(d.expectMessage(1))
+				s.planet.Pass(time.Second)
+				if move(0); !c.global {
+					if kind, body := d.readPacket(); kind != mqttDisconnect {
+						t.Fatalf("a member of a group that is lost gets the packet %#x %q", kind, body)
+					}
+					d = s.connectSubscriber(url, "d", c.session)
+					d.subscribeExactlyOnce(filter)
+				}
+				s.publishExactlyOnce(url, topic, 2)
+				d.complete(d.expectMessage(2))
+			})
+		})
+	}
+}

@@ -191,6 +191,9 @@ func (s *Store) declareGlobal(ctx context.Context, c *api.Call, r *GroupRequest,
 	return err
 }
 
+// IsLocal reports whether only this location stores the position of the group.
+func (g *Group) IsLocal() bool { return g.local != nil }
+
 // GroupMessage is a message that a member holds until it calls Done, passes it to Session.TransferFromGroups, or leaves.
 type GroupMessage struct {
 	Message

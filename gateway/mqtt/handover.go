@@ -1,6 +1,7 @@
 package mqtt
 
 import (
+	"context"
 	"slices"
 
 	"github.com/selvedge-db/selvedge/api/mqttstore"
@@ -31,6 +32,22 @@ func (r *relay) progress() *partProgress {
 		}
 	}
 	return out
+}
+
+// rejoinExactlyOnce continues a shared subscription with QoS 2 in a part that has no record of it. Only a global group is sure to know what a
+// persistent session has taken from it. Otherwise the session ends, and a group that went with its member begins again without a repeat.
+func (r *relay) rejoinExactlyOnce(ctx context.Context, stored mqttstore.Subscription) error {
+	n := r.session
+	s := &n.sender.sources
+	stored.Since, stored.Joined = n.server.clock.WallMs(), nil
+	if err := s.addLate(ctx, stored); err != nil {
+		return err
+	}
+	isLocal := func(m *membership) bool { return m.subscription.Filter == stored.Filter && m.group.IsLocal() }
+	if !n.sender.stored.Persistent || slices.ContainsFunc(s.members, isLocal) {
+		return errSessionLost()
+	}
+	return nil
 }
 
 // hold keeps restored flights from being sent again, because the connection waits for their acknowledgements.

@@ -215,10 +215,15 @@ func (r *relay) sync(ctx context.Context, wanted *partSync) error {
 		err = s.refresh(ctx)
 	}
 	for _, stored := range wanted.Add {
-		if group, _, _ := splitShared(stored.Filter); group != "" || !r.adopted {
+		group, _, _ := splitShared(stored.Filter)
+		if group != "" || !r.adopted {
 			stored.Since = max(stored.Since, notBefore)
 		}
-		if err == nil && s.find(stored.Filter) == nil {
+		switch {
+		case err != nil || s.find(stored.Filter) != nil:
+		case notBefore != 0 && group != "" && stored.QoS == 2:
+			err = r.rejoinExactlyOnce(ctx, stored)
+		default:
 			err = s.addLate(ctx, stored)
 		}
 	}
