@@ -64,7 +64,7 @@ func (x *replacing) rejoin() error {
 		return err
 	}
 	h.RefuseUntilListed(x.reg.Directory)
-	h.departure.sent.Store(false) // that was the incarnation before
+	h.departure.applyWriteGate(h.fabric, cluster.Gate{Open: true}) // the departure was that of the incarnation before
 	h.Replicate(&x.reg, known)
 	return nil
 }
