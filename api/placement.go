@@ -24,6 +24,9 @@ func place(ctx context.Context, spec *fabric.CollectionSpec, p *region.Placement
 	if p == nil {
 		return nil
 	}
+	if spec.Series != nil && p.Keys != "" {
+		return Fail(BadParameter, "points have no keys: leave keys out of the placement of a time series")
+	}
 	if spec.Extra == nil {
 		spec.Extra = map[string]string{}
 	}
@@ -152,10 +155,15 @@ func offerReservation(ctx context.Context, s *Service, c *Call, withRegions bool
 	if !withRegions {
 		limited = fabric.FailFast(limited)
 	}
-	reachable, stop := c.Fabric.Promises().WithHomesReachable(limited, nil) // nil watches all locations
-	defer stop()
-	_ = awaitLocations(reachable, s, c, replication.Want{Held: c.Fabric.Seen(), Copies: replication.Everywhere})
+	err := awaitEverywhere(limited, s, c)
 	resume()
+	// Version 0.4.0 lets later shards outrank regions, so the locations could disagree on where a row belongs.
+	if err != nil && withRegions && feature.Lacks(c.Fabric.FeatureLevel(), feature.Repairs) {
+		if err := awaitEverywhere(ctx, s, c); err != nil {
+			return Fail(RegionUnreachable, "nothing was created, because a placement needs every location until all are upgraded: %v", err).
+				WithHelp("Repeat the request when that location is back, or evict it.")
+		}
+	}
 	directory, ok := s.Regions.(NewRegions)
 	if !ok || !withRegions {
 		return nil
@@ -165,4 +173,11 @@ func offerReservation(ctx context.Context, s *Service, c *Call, withRegions bool
 		directory.AwaitJoins(ctx, s.Scopes.ref(c, regions[i].Name))
 	}
 	return err
+}
+
+// awaitEverywhere waits until all locations have what this one has, or one of them is known to be unreachable.
+func awaitEverywhere(ctx context.Context, s *Service, c *Call) error {
+	reachable, stop := c.Fabric.Promises().WithHomesReachable(ctx, nil) // nil watches all locations
+	defer stop()
+	return awaitLocations(reachable, s, c, replication.Want{Held: c.Fabric.Seen(), Copies: replication.Everywhere})
 }

@@ -4,32 +4,53 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"crypto/sha256"
+	"encoding/hex"
 	"encoding/json"
+	"maps"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/blob"
+	"github.com/selvedge-db/selvedge/fabric/regionschema"
+	"github.com/selvedge-db/selvedge/fabric/reserved"
 	suspendable "github.com/selvedge-db/selvedge/internal/deadline"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/internal/scope/call"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/replication"
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Unplaced documents are moved once every location has the placement, and so writes no more of them. Each is inserted into its region,
-// and leaves the parent when all members there have it. A repeat finds the rows that it has inserted by their content.
+// Unplaced documents are moved once every location has the placement, and so writes no more of them. Each move is an effect: one member
+// of the region stores its id with the row, and the row leaves the parent when all members have it. So a repeat neither writes the row
+// twice, nor brings it back after its removal.
 
 // placeCall shows nothing of the region but the names of errors: every location has the rows that it brings.
 var placeCall = call.Call[placeRequest, []string]{Method: "place-rows.1", From: call.AnyLocation, To: call.Region, Shows: region.HashData,
 	Request: call.VerbatimJSON[placeRequest]()}
 
-// placeRequest has documents with whole keys. The reply has the name of an error for each, or "".
+// placeRequest has a page of rows. The reply has the name of an error for each, or "".
 type placeRequest struct {
 	Collection string
-	Rows       []json.RawMessage
+	Rows       []movedRow
+}
+
+// movedRow is a document on its way to a region.
+type movedRow struct {
+	ID       string // of the move; a hash, because no erasure removes it
+	Key      string // in the region
+	Document json.RawMessage
+
+	unplacedKey string
+}
+
+func moveID(collectionKey string, d fabric.Document) string {
+	sum := sha256.Sum256([]byte(collectionKey + " " + d.Key + " " + d.Rev()))
+	return hex.EncodeToString(sum[:16])
 }
 
 const (
@@ -92,7 +113,7 @@ func PlaceShardedRows(ctx context.Context, s *Service, c *Call, report func(coll
 			attempt, cancel := suspendable.After(ctx, s.realClock, placeTimeout)
 			done, err := (&placer{UnplacedRows: UnplacedRows{s, c, coll.Name}}).run(attempt)
 			if cancel(); err == nil { // otherwise health goes on reporting the rows, and the next round tries again
-				left[coll.Key()] = done.Left
+				left[coll.Key()] = countUnplaced(c.Fabric, coll)
 				report(coll.Name, done)
 			}
 		}
@@ -106,19 +127,26 @@ func countUnplaced(f *fabric.Fabric, coll *fabric.Collection) int64 {
 	return n
 }
 
+func hasUnplaced(f *fabric.Fabric, coll *fabric.Collection) bool {
+	v := f.View()
+	defer shut(v)
+	has, err := regionschema.HasRows(v, regionschema.UnplacedHolder(f.Schema(), coll))
+	return has || err != nil
+}
+
 // placer moves the rows of one collection.
 type placer struct {
 	UnplacedRows
 	fallback     string
 	addsPrefixes bool // a key may change to fit a collection with prefixed keys
-	placement    *region.Placement
+	coll         *fabric.Collection
 }
 
 func (p *placer) run(ctx context.Context) (done Placing, _ error) {
 	f := p.Call.Fabric
 	coll, exists := f.Collection(p.Collection)
 	switch {
-	case !exists || countUnplaced(f, coll) == 0:
+	case !exists || !hasUnplaced(f, coll):
 		return done, nil
 	case !coll.HoldsDocuments():
 		return done, Fail(Refused, "points and messages have no keys, so a repeated move could double them").
@@ -130,7 +158,10 @@ func (p *placer) run(ctx context.Context) (done Placing, _ error) {
 				WithHelp("Repeat the request when all locations answer.")
 		}
 	}
-	p.placement = coll.Placement
+	if err := f.Require(ctx, feature.Repairs); err != nil {
+		return done, AsError(err)
+	}
+	p.coll = coll
 	for { // a row may refer to a later one
 		placed := done.Placed
 		done = Placing{Placed: placed}
@@ -143,7 +174,7 @@ func (p *placer) run(ctx context.Context) (done Placing, _ error) {
 // pass tries each row once.
 func (p *placer) pass(ctx context.Context, done *Placing) error {
 	for after, more := "", true; more; suspendable.Restart(ctx) {
-		keys, rows, count, size := map[string][]string{}, map[string][]json.RawMessage{}, 0, 0
+		byRegion, count, size := map[string][]movedRow{}, 0, 0
 		v := p.Call.Fabric.View()
 		more = false
 		err := v.Each(p.Collection, after, false, func(d fabric.Document) bool {
@@ -151,16 +182,17 @@ func (p *placer) pass(ctx context.Context, done *Placing) error {
 			if name, row, reason := p.destination(after, value.Lazy(bytes.Clone(d.Text))); reason != "" {
 				done.leave(after, reason)
 			} else {
-				keys[name], rows[name] = append(keys[name], after), append(rows[name], value.AppendJSON(nil, row))
+				row.ID, row.unplacedKey = moveID(p.coll.Key(), d), after
+				byRegion[name] = append(byRegion[name], row)
 			}
 			count, size = count+1, size+len(d.Text)
 			more = count >= placePageRows || size >= placePageBytes
 			return !more
 		})
 		shut(v)
-		for name := range keys {
+		for _, name := range slices.Sorted(maps.Keys(byRegion)) {
 			if err == nil {
-				err = p.move(ctx, name, keys[name], rows[name], done)
+				err = p.move(ctx, name, byRegion[name], done)
 			}
 		}
 		if err != nil {
@@ -170,12 +202,12 @@ func (p *placer) pass(ctx context.Context, done *Placing) error {
 	return nil
 }
 
-// destination returns the region of a document, and the document with its key there, or else why it has none.
-func (p *placer) destination(key string, doc value.Value) (name string, row value.Value, reason string) {
-	if _, has := doc.Get(blob.Member); has {
-		return "", doc, "it has files"
+// destination returns the region of a document and its form there, or else why it has none.
+func (p *placer) destination(key string, doc value.Value) (name string, row movedRow, reason string) {
+	if blob.HasFiles(doc) {
+		return "", row, "it has files: download them from GET /collection/NAME/unplaced/KEY/FILE, and write it again"
 	}
-	placement := p.placement
+	placement := p.coll.Placement
 	if placing, _ := doc.Get(placement.By); placement.By != "" && placement.By != region.KeyField && placing.IsNull() && p.fallback != "" {
 		doc = doc.With(placement.By, value.String(p.fallback))
 	}
@@ -195,29 +227,36 @@ func (p *placer) destination(key string, doc value.Value) (name string, row valu
 		err = placement.CheckDocument(key, doc)
 	}
 	if err != nil {
-		return "", doc, err.Error()
+		return "", row, err.Error()
 	}
-	if _, err := p.Service.Scopes.Find(p.Call, name); err != nil {
-		return "", doc, "it names no region of the fabric"
+	if _, err := p.Service.Scopes.Find(p.Call, name); err != nil || !placement.Includes(name) {
+		return "", row, "it names no region of the collection"
 	}
-	return name, doc.With(region.KeyField, value.String(key)), ""
+	return name, movedRow{Key: key, Document: value.AppendJSON(nil, doc)}, ""
 }
 
 // move inserts rows into a region, and removes those that it has taken from the parent.
-func (p *placer) move(ctx context.Context, name string, keys []string, rows []json.RawMessage, done *Placing) (err error) {
+func (p *placer) move(ctx context.Context, name string, rows []movedRow, done *Placing) error {
+	target, err := p.Service.Scopes.Find(p.Call, name)
+	if err != nil {
+		return err
+	}
+	if len(target.Locations) == 0 {
+		return Fail(RegionUnreachable, "region %s has no locations", name)
+	}
 	var refusals []string
-	p.Call.work.Wait(ctx, func() {
-		refusals, err = placeCall.Send(ctx, p.Service.Regions, p.Service.Scopes.ref(p.Call, name), placeRequest{p.Collection, rows})
+	p.Call.work.Wait(ctx, func() { // all locations choose this member, because two that both lack an id would both commit
+		refusals, err = placeCall.SendAt(ctx, p.Service.Regions, slices.Min(target.Locations), p.Service.Scopes.ref(p.Call, name), placeRequest{p.Collection, rows})
 	})
 	if err != nil {
 		return err
 	}
 	var removals []fabric.Write
-	for i, refusal := range refusals[:min(len(refusals), len(keys))] {
+	for i, refusal := range refusals[:min(len(refusals), len(rows))] {
 		if refusal != "" {
-			done.leave(keys[i], name+" refuses it with "+refusal)
+			done.leave(rows[i].unplacedKey, name+" refuses it with "+refusal)
 		} else {
-			removals = append(removals, fabric.NewWrite(fabric.Expel, p.Collection, keys[i], value.Null()))
+			removals = append(removals, fabric.NewWrite(fabric.Expel, p.Collection, rows[i].unplacedKey, value.Null()))
 		}
 	}
 	if len(removals) > 0 {
@@ -229,30 +268,54 @@ func (p *placer) move(ctx context.Context, name string, keys []string, rows []js
 }
 
 // servePlacing answers placeCall. The sender has checked that its caller administers the collection.
-func (s *Scopes) servePlacing(ctx context.Context, in call.Inbound, r placeRequest) (refusals []string, _ error) {
-	c := &Call{Tenant: in.Tenant, FabricName: in.FabricName(), Fabric: in.Fabric}
-	docs := make([]value.Value, len(r.Rows))
-	for i, text := range r.Rows {
-		docs[i] = value.Lazy(text)
+func (s *Scopes) servePlacing(ctx context.Context, in call.Inbound, r placeRequest) ([]string, error) {
+	f, refusals := in.Fabric, make([]string, len(r.Rows))
+	if coll, ok := f.Collection(r.Collection); !ok || coll.Placement == nil {
+		return nil, Fail(RegionUnreachable, "region %s does not have %s yet", in.Region, quote(r.Collection))
 	}
-	items, err := s.service.WriteMany(ctx, c, OpInsert, r.Collection, docs, new(DefaultWriteOptions()))
-	if err != nil {
-		return nil, err
+	err := reserved.Ensure(ctx, f, reserved.PlacedRows)
+	if err == nil {
+		err = takeRows(ctx, f, r.Collection, r.Rows, refusals)
 	}
-	if i := slices.IndexFunc(items, func(item Item) bool { return item.Err != nil && item.Err.Undecided() }); i >= 0 {
-		return nil, Fail(RegionUnreachable, "region %s could not take a row: %s", in.Region, items[i].Err.Code)
+	if err == nil {
+		err = s.service.planet.Await(ctx, in.Tenant, in.FabricName(), replication.Want{Held: f.Seen(), Copies: replication.Everywhere})
+		if err != nil {
+			err = Fail(RegionUnreachable, "not all members of region %s have the rows yet: %v", in.Region, err)
+		}
 	}
-	v := in.Fabric.View()
+	return refusals, orNil(err)
+}
+
+// takeRows commits rows with the ids of their moves. It halves a refused page until it finds the rows that are the cause.
+func takeRows(ctx context.Context, f *fabric.Fabric, collection string, rows []movedRow, refusals []string) error {
+	var writes []fabric.Write
+	for _, row := range rows {
+		writes = append(writes, fabric.NewWrite(fabric.Insert, reserved.PlacedRows, row.ID, value.Object()),
+			fabric.NewWrite(fabric.Insert, collection, row.Key, value.Lazy(row.Document)))
+	}
+	_, err := f.Commit(ctx, fabric.Transaction{Writes: writes})
+	if err == nil {
+		return nil
+	}
+	switch refusal, half := AsError(err), len(rows)/2; {
+	case refusal.Undecided() || refusal.InDoubt || ctx.Err() != nil: // its message could quote a row of the region
+		return Fail(RegionUnreachable, "region %s could not take a row: %s", f.Scope.Region, refusal.Code)
+	case half > 0:
+		if err := takeRows(ctx, f, collection, rows[:half], refusals[:half]); err != nil {
+			return err
+		}
+		return takeRows(ctx, f, collection, rows[half:], refusals[half:])
+	case !hasTaken(f, collection, rows[0]):
+		refusals[0] = string(refusal.Code)
+	}
+	return nil
+}
+
+// hasTaken reports whether a region has taken a row before, or has got an equal one from a client.
+func hasTaken(f *fabric.Fabric, collection string, row movedRow) bool {
+	v := f.View()
 	defer shut(v)
-	refusals = make([]string, len(items))
-	for i, item := range items {
-		if item.Err == nil {
-			continue
-		}
-		key, _ := docs[i].Get(region.KeyField)
-		if stored, found, _ := v.Get(r.Collection, key.Str()); !found || !value.Equal(value.Lazy(stored.Text), docs[i].Without(region.KeyField)) {
-			refusals[i] = string(item.Err.Code)
-		}
-	}
-	return refusals, orNil(awaitLocations(ctx, s.service, c, replication.Want{Held: in.Fabric.Seen(), Copies: replication.Everywhere}))
+	_, taken, _ := v.Get(reserved.PlacedRows, row.ID) // after a failure of the store, the row stays unplaced
+	stored, found, _ := v.Get(collection, row.Key)
+	return taken || found && value.Equal(value.Lazy(stored.Text), value.Lazy(row.Document))
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
 	suspendable "github.com/selvedge-db/selvedge/internal/deadline"
+	"github.com/selvedge-db/selvedge/internal/edition"
 	"github.com/selvedge-db/selvedge/region"
 )
 
@@ -193,7 +194,7 @@ func (r Regions) Drop(ctx context.Context, name string, force bool) error {
 	}
 	admin, err := r.admin()
 	if err == nil {
-		err = admin.Drop(ctx, r.ref(name), force)
+		err = admin.Drop(ctx, r.ref(name), force || !r.Call.Has(edition.RegionDrops))
 	}
 	if err == nil {
 		r.Forget(r.ref(name).FabricName())

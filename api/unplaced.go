@@ -1,9 +1,11 @@
 package api
 
 import (
+	"bytes"
 	"context"
 
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/regionschema"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -29,6 +31,15 @@ func (u UnplacedRows) canExist() (bool, error) {
 	return coll.DefinitionOnly(), u.Call.requireFullRead(u.Collection) // only a collection whose rows belong in regions can have them
 }
 
+// holder returns the name under which the parent stores the rows.
+func (u UnplacedRows) holder() string {
+	s := u.Call.Fabric.Schema()
+	if coll, ok := s.Collection(u.Collection); ok {
+		return regionschema.UnplacedHolder(s, coll).Name
+	}
+	return u.Collection
+}
+
 // List returns a page of rows, after skipping offset rows. The last page is empty.
 func (u UnplacedRows) List(ctx context.Context, offset int) (page []value.Value, err error) {
 	if possible, err := u.canExist(); err != nil || !possible {
@@ -37,7 +48,7 @@ func (u UnplacedRows) List(ctx context.Context, offset int) (page []value.Value,
 	v := u.Call.Fabric.View()
 	defer shut(v)
 	size := 0
-	err = v.Each(u.Collection, "", false, func(d fabric.Document) bool {
+	err = v.Each(u.holder(), "", false, func(d fabric.Document) bool {
 		if offset--; offset >= 0 {
 			return true
 		}
@@ -54,6 +65,22 @@ func (u UnplacedRows) List(ctx context.Context, offset int) (page []value.Value,
 	return page, u.Call.settle(ctx, v) // waits until the snapshot is durable
 }
 
+// Get returns one document, so that its files can be read.
+func (u UnplacedRows) Get(key string) (Document, error) {
+	possible, err := u.canExist()
+	if err != nil {
+		return Document{}, err
+	}
+	v := u.Call.Fabric.View()
+	defer shut(v)
+	d, found, err := v.Get(u.Collection, key)
+	if err == nil && (!possible || !found) {
+		err = Fail(DocumentNotFound, "%s is not unplaced", quote(u.Collection+"/"+key))
+	}
+	d.Text = bytes.Clone(d.Text)
+	return d, orNil(err)
+}
+
 // Remove removes the rows. Those in regions stay.
 func (u UnplacedRows) Remove(ctx context.Context) error {
 	if possible, err := u.canExist(); err != nil || !possible {
@@ -62,5 +89,5 @@ func (u UnplacedRows) Remove(ctx context.Context) error {
 	if err := requireUnrestricted(u.Call, u.Collection); err != nil {
 		return err
 	}
-	return u.Service.after(u.Call, u.Call.Fabric.Truncate(ctx, u.Collection))
+	return u.Service.after(u.Call, u.Call.Fabric.Truncate(ctx, u.holder()))
 }

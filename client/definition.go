@@ -4,12 +4,13 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"github.com/selvedge-db/selvedge/region"
 	"net/http"
 	"net/url"
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/selvedge-db/selvedge/region"
 )
 
 // Definition has the options, indexes and metadata of a collection: what is needed to create an empty copy of it.

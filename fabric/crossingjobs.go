@@ -178,9 +178,9 @@ func (x Crossings) CheckRegionDrop(ctx context.Context, name string) error {
 	refusals := make(chan error, len(byScope))
 	for scope, searches := range byScope {
 		go func() {
-			child, err := x.search(ctx, asker.Fence, searches...)
-			if child != "" {
-				err = failure(StillReferenced, "%s refers to a document of region %s: remove or change what refers to it first", child, name)
+			_, err := x.search(ctx, asker.Fence, searches...)
+			if i := slices.IndexFunc(searches, func(s *spanning.Search) bool { return s.Child != "" }); i >= 0 { // also if another search has failed
+				err = failure(StillReferenced, "%s refers to a document of region %s: remove or change what refers to it first", searches[i].Child, name)
 			} else if err != nil {
 				err = failure(HomeUnreachable, "rows in %s may refer to %s in region %s, and not all members there answer",
 					cmp.Or(scope, "the global data"), searches[0].Collection.Name, name)

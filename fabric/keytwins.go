@@ -2,6 +2,7 @@ package fabric
 
 import (
 	"context"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -53,13 +54,22 @@ func (a *arrivedKeys) note(f *Fabric, r *changelog.Record) (found bool) {
 				continue
 			}
 			key := region.BareKey(c.Key)
-			if coll, ok := f.Collection(c.Name); ok && coll.SharesBareKeys() && coll.Placement.HidesShard(key) && !region.LooksGenerated(key) {
+			if coll, ok := f.Collection(c.Name); ok && coll.SharesBareKeys() && coll.Placement.HidesShard(key) && !wasGeneratedAt(key, t.Stamp.Time.Millis()) {
 				a.add(coll.Name, strings.Clone(key)) // the record owns the memory of its keys
 				found = true
 			}
 		}
 	}
 	return found
+}
+
+// wasGeneratedAt reports whether a key is one that generateKey has made shortly before a commit. Programs can choose a UUID twice.
+func wasGeneratedAt(key string, commitMs int64) bool {
+	if len(key) != keyTimeDigits+keyOrderDigits+keyRandomDigits {
+		return false
+	}
+	ms, err := strconv.ParseInt(key[:keyTimeDigits], 32, 64)
+	return err == nil && max(commitMs-ms, ms-commitMs) < time.Minute.Milliseconds()
 }
 
 // reportTwins calls OnTwins until ctx ends. It sets no timer while no keys arrive.

@@ -125,8 +125,6 @@ func checkNewPlacement(spec *CollectionSpec, declarations map[string]value.Value
 		refusal = "a time series is placed by one of the fields that name its series"
 	case (spec.Stream != nil || spec.Model == keyValueModel) && field != region.KeyField:
 		refusal = "the placing field of key-values and of streams is _key"
-	case spec.Series != nil && p.Keys != "":
-		refusal = "points have no keys, so the placement of a time series cannot have keys"
 	}
 	if refusal != "" {
 		return failure(BadArgument, "%s", refusal).in(spec.Name, "")

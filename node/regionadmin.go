@@ -352,11 +352,13 @@ func (d *regionDirectory) Drop(ctx context.Context, ref regional.Ref, force bool
 	if parent, _ := d.node.find(ref.Tenant, ref.Fabric); parent != nil {
 		doubt = fabric.Crossings{Fabric: parent.fabric}.CheckRegionDrop(ctx, ref.Region)
 	}
-	if doubt != nil && (!force || fabric.CodeOf(doubt) != fabric.HomeUnreachable) {
-		return api.AsError(doubt).WithHelp("Remove the references, or repeat the request when all members answer. With force, the drop ignores those that do not.")
+	if doubt != nil && fabric.CodeOf(doubt) != fabric.HomeUnreachable {
+		return api.AsError(doubt)
+	} else if doubt != nil && !force {
+		return api.AsError(doubt).WithHelp("Repeat the request when all members answer. With force, the drop ignores those that do not.")
 	}
 	if err = d.node.placement().drop(ctx, r.Listing); err == nil && doubt != nil {
-		text := fmt.Sprintf("in fabric %q, region %s was dropped by force, although %v: those rows have no parents until you restore them", ref.Fabric, ref.Region, doubt)
+		text := fmt.Sprintf("in fabric %q, region %s was dropped, although %v: those rows have no parents until you restore them", ref.Fabric, ref.Region, doubt)
 		d.node.log.Warn(text)
 		d.node.note(api.EventWarn, "alarm", ref.Tenant, "%s", text)
 	}

@@ -92,6 +92,7 @@ func TestRegionsOutrankConcurrentShards(t *testing.T) {
 		f.expect(202, `"eu:ana"`, `fra POST /document/people {"_key":"ana","area":"eu"}`)
 		f.expect(200, `"placement":{"by":"area"}`, "nyc GET /collection/people/properties")
 		f.expect(200, "", "fra GET /document/people/"+sharded)
+		f.awaitAlarm("have created people with different placements")
 	}))
 }
 
@@ -150,6 +151,19 @@ func TestOneKeyInTwoShards(t *testing.T) {
 		f.expect(200, `"count":3`, "lon GET /collection/rows/count")
 		f.expect(202, "", "lon DELETE /document/rows/red:a")
 	})
+}
+
+func TestOneUUIDInTwoShardsIsReported(t *testing.T) {
+	testnet.Run(t, inCutFabric(2, func(f cutFabric) {
+		const uuid = "3f2b8c1e-9a4d-4e7f-8b21-0c5d6e7f8a9b"
+		f.expect(200, "", `fra POST /collection {"name":"rows","placement":`+twoShardsByTeam+`}`)
+		f.awaitReplication()
+		f.isolate("nyc")
+		f.expect(202, "", "fra POST /document/rows "+rowInShard(1, uuid))
+		f.expect(202, "", "nyc POST /document/rows "+rowInShard(2, uuid))
+		f.heal()
+		f.awaitAlarm("have put 1 key of rows into another shard")
+	}))
 }
 
 func TestReferenceByAPrefixedKey(t *testing.T) {
@@ -231,19 +245,24 @@ func TestVertexStaysWhileARegionIsSilent(t *testing.T) {
 	}))
 }
 
-func TestRegionStaysWhileAReferringScopeIsSilent(t *testing.T) {
-	testnet.Run(t, inCutFabric(1, func(f cutFabric) {
+func TestDropOfARegionWhileAReferringScopeIsSilent(t *testing.T) {
+	t.Parallel()
+	inBothEditions(t, func(f cutFabric, edition int) {
 		f.expect(200, "", `fra PATCH /regions/eu {"outside":"forward"}`)
 		f.expect(200, "", `fra POST /collection {"name":"people","placement":{"by":"_key"},"invariants":{"reference":{"boss":"people"}}}`)
 		f.expect(202, "", `fra POST /document/people {"_key":"eu:ana"}`)
 		f.awaitReplication()
 		f.expect(202, "", `nyc POST /document/people {"_key":"us:bob","boss":"eu:ana"}`)
 		f.isolate("nyc")
-		f.expect(503, "rows in us may refer to people", "fra DELETE /regions/eu")
-		f.expect(200, "", "fra GET /document/people/eu:ana")
-		f.expect(200, "", "fra DELETE /regions/eu?force=true")
+		drop := "fra DELETE /regions/eu"
+		if edition == 2 {
+			f.expect(503, "rows in us may refer to people", drop)
+			f.expect(200, "", "fra GET /document/people/eu:ana")
+			drop += "?force=true"
+		}
+		f.expect(200, "", drop)
 		f.awaitAlarm("rows in us may refer to people in region eu")
-	}))
+	})
 }
 
 func TestFailedChangeOfARegionSaysWhatStays(t *testing.T) {

@@ -107,7 +107,7 @@ func omitDefaults(d *definition.Definition, e edition.Edition) {
 	}
 	for name, c := range d.Collections {
 		if choosesKeys(&c) && e.Has(edition.ShardKeys) {
-			d.Collections[name] = withKeys(c, map[string]string{"": region.AnyKeys}[c.Placement.Keys])
+			d.Collections[name] = withKeys(c, omitDefault(cmp.Or(c.Placement.Keys, region.AnyKeys), region.PrefixedKeys))
 		}
 	}
 	for _, stream := range d.Streams {

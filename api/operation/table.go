@@ -143,6 +143,7 @@ var groups = []group{
 		{ID: "getCollectionMetadata", Retry: Safe, Right: Read, Scope: OfCollection, FineGrainedAccess: true, Regional: ByHeaderMetadata},
 		{ID: "setCollectionMetadata", Retry: Safe, Right: Admin, Scope: OfCollection, Audit: AuditAlways, Regional: InParent},
 		{ID: "listUnplacedRows", Retry: Safe, Right: Admin, Scope: OfCollection, Regional: InParent}, // rows of a regional collection that are in no region
+		{ID: "getUnplacedFile", Retry: Safe, Right: Admin, Scope: OfCollection, LongRunning: true, Regional: InParent},
 		{ID: "placeUnplacedRows", Retry: Safe, Right: Admin, Scope: OfCollection, Audit: AuditAlways, Regional: InParent},
 		{ID: "removeUnplacedRows", Retry: Safe, Right: Admin, Scope: OfCollection, Audit: AuditAlways, Regional: InParent},
 		{ID: "getHomes", Retry: Safe, Right: Read, Scope: OfCollection, Regional: ByHeader}, // counts single-writer documents by their owning location

@@ -8,25 +8,40 @@ import (
 	"github.com/selvedge-db/selvedge/codec"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/layout"
+	"github.com/selvedge-db/selvedge/fabric/regionschema"
+	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/region"
 )
 
 // The parent can hold the data of a shard's subjects too: in the collection from which they were copied, and in pipelines that join
 // the shard. This file has what the purge needs to wait for those.
 
-// UnshardedSources describes the collections without shards that were copied into a shard.
+// UnshardedSources describes the collections whose rows went from the parent into a region: those without shards that were copied into
+// a shard, and placed ones that a location has also created without a placement.
 type UnshardedSources struct {
 	Existing []*fabric.Collection
 	Dropped  []string // their sorted keys; the parent's log can still have their rows
 }
 
-// SourcesOf returns the UnshardedSources of a shard. Other regions have none.
-func SourcesOf(parent *fabric.Fabric, shard string) UnshardedSources {
-	if _, isShard := region.CutShard(shard); !isShard {
-		return UnshardedSources{}
+// SourcesOf returns the UnshardedSources of a region.
+func SourcesOf(parent *fabric.Fabric, name string) (u UnshardedSources) {
+	s := parent.Schema()
+	if _, isShard := region.CutShard(name); isShard {
+		l := lineageOf(s, name)
+		u = UnshardedSources{l.unsharded, l.droppedUnsharded}
 	}
-	l := lineageOf(parent.Schema(), shard)
-	return UnshardedSources{l.unsharded, slices.Compact(slices.Sorted(slices.Values(l.droppedUnsharded)))}
+	for key, d := range s.Definitions() {
+		if d.Placement == nil || !d.Placement.Includes(name) {
+			continue
+		}
+		if c, live := s.Described(schema.Replicated, key); !live && d.WasCreatedPlain() {
+			u.Dropped = append(u.Dropped, key)
+		} else if live && (d.WasCreatedPlain() || regionschema.UnplacedHolder(s, c) != c) {
+			u.Existing = append(u.Existing, regionschema.UnplacedHolder(s, c))
+		}
+	}
+	u.Dropped = slices.Compact(slices.Sorted(slices.Values(u.Dropped)))
+	return u
 }
 
 // Holding returns, for those of some subjects that still have rows in a source, what the operator must do. It reads all keys of the sources.
@@ -34,6 +49,15 @@ func (u UnshardedSources) Holding(v *fabric.View, shard string, hashes []string)
 	held, hashes := map[string]string{}, slices.Sorted(slices.Values(hashes))
 	var err error
 	for _, c := range u.Existing {
+		if c.Placement != nil || c.Stream != nil { // an unplaced row has no region, so it may be that of any subject
+			has, failure := regionschema.HasRows(v, c)
+			stored, _ := v.Estimate(c) // truncated messages are deleted later
+			for i := 0; (has || stored > 0) && i < len(hashes); i++ {
+				held[hashes[i]] = c.StoredName() + " has unplaced rows, which may be the data subject's: run selvedge collection place, and remove those that it leaves"
+			}
+			err = errors.Join(err, failure)
+			continue
+		}
 		space := v.Ground().Keys.DocumentSpace(c.Number)
 		err = errors.Join(err, scan(v, space, layout.End(space), func(key, record []byte) error {
 			id, _, _ := strings.Cut(string(key[len(space):]), ":")

@@ -119,15 +119,22 @@ func newBlob(v *fabric.View, o Owner, id string) (b storedBlob, err error) {
 			return b, wrong
 		}
 	}
-	b.Owner = c.FileOwner(o.Key)
-	b.key = b.Owner.RecordKey(here, id)
+	return blobOf(c, here, o.Key, id), nil
+}
+
+func blobOf(c *fabric.Collection, region, key, id string) (b storedBlob) {
+	b.Owner = c.FileOwner(key)
+	b.key = b.Owner.RecordKey(region, id)
 	b.records, b.chunks = blob.Collections(c.Local)
-	return b, nil
+	return b
 }
 
 // loadWhole returns the blob of a descriptor, or NotFound.
 func loadWhole(v *fabric.View, o Owner, d Descriptor) (storedBlob, error) {
 	b, err := newBlob(v, o, d.ID)
+	if c, ok := v.Collection(o.Collection); ok && c.DefinitionOnly() && c.Definition.WasCreatedPlain() { // the document may be unplaced
+		b, err = blobOf(c, "", o.Key, d.ID), nil
+	}
 	if err != nil {
 		return b, err
 	}

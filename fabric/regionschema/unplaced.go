@@ -3,6 +3,7 @@ package regionschema
 import (
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/schema"
+	"github.com/selvedge-db/selvedge/internal/streamname"
 )
 
 // HasUnplaced reports whether rows of a geo-partitioned ("placed") collection are stored outside its partitions.
@@ -19,10 +20,34 @@ func HasUnplaced(parent *fabric.Fabric) bool {
 	defer func() { _ = v.Close() }()
 	for key := range s.Definitions() {
 		if c, live := s.Described(schema.Replicated, key); live {
-			if n, _ := v.Estimate(c); n > 0 { // a failure of the store is reported elsewhere
+			if has, _ := HasRows(v, UnplacedHolder(s, c)); has { // a failure of the store is reported elsewhere
 				return true
 			}
 		}
 	}
 	return false
+}
+
+// UnplacedHolder returns what has the unplaced rows of a placed collection in the parent. That is the collection itself, except that a
+// stream without a placement has an identity of its own, and only loses its name to a placed one.
+func UnplacedHolder(s *schema.Schema, placed *schema.Collection) *schema.Collection {
+	if placed.Stream != nil {
+		if plain, ok := s.FindStream(streamname.Prefixed(placed.Name, false)); ok && plain.Stream != nil && plain.Placement == nil {
+			return plain
+		}
+	}
+	return placed
+}
+
+// HasRows reports whether a view shows a row of a collection. The estimate omits recent points, and includes truncated messages.
+func HasRows(v *fabric.View, c *schema.Collection) (has bool, err error) {
+	if c.HoldsDocuments() {
+		n, err := v.Estimate(c)
+		return n > 0, err
+	}
+	err = v.Each(c.Name, "", false, func(fabric.Document) bool {
+		has = true
+		return false
+	})
+	return has, err
 }

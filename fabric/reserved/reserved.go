@@ -93,6 +93,7 @@ const (
 	ExportCursors = "_system.exportcursors" // in a parent or shard: the last batch of rows from each region
 	Gatherers     = "_system.gatherers"     // in a shard or region: the others whose pipelines have read its messages; in a parent: the joins with shards
 	ReservedNames = "_system.reservednames" // in a parent: the placed collections that are being created
+	PlacedRows    = "_system.placedrows"    // in a shard or region: the unplaced rows that it has taken from the parent
 )
 
 // collection is one row of the table.
@@ -113,6 +114,7 @@ var table = []collection{
 	{name: TenantNames, strong: true},
 	{name: RegionClaims},
 	{name: ReservedNames},
+	{name: PlacedRows},
 	{name: Users},
 	{name: APIKeys},
 	{name: Roles},

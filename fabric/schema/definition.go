@@ -122,6 +122,12 @@ func (d *Definition) placements() []string {
 	return append(regional, sharded...)
 }
 
+// WasCreatedPlain reports whether a location has also created the collection without a placement, so that the parent may have had rows.
+func (d *Definition) WasCreatedPlain() bool {
+	_, has := d.doc.Get("type") // a placed creation stores it among the settings
+	return has
+}
+
 func (d *Definition) oldestFirst() []setting {
 	return slices.SortedFunc(maps.Values(d.settings), func(a, b setting) int {
 		return cmp.Or(strings.Compare(a.version, b.version), strings.Compare(a.name, b.name))

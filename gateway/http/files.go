@@ -141,6 +141,10 @@ func (q fileRequest) get() error {
 	if err != nil {
 		return err
 	}
+	return q.sendFile(info, download)
+}
+
+func (q fileRequest) sendFile(info files.Info, download bool) error {
 	status, part, err := selectRange(q.hr, info)
 	if status == http.StatusRequestedRangeNotSatisfiable {
 		q.w.Header().Set("Content-Range", contentRange(part))

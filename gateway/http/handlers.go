@@ -123,6 +123,7 @@ var handlers = map[string]func(*request) error{
 	"getCollectionMetadata":   (*request).getCollectionMetadata,
 	"setCollectionMetadata":   (*request).setCollectionMetadata,
 	"listUnplacedRows":        forUnplaced(unplacedRequest.list), // rows of a geo-partitioned collection that are in no region
+	"getUnplacedFile":         forUnplaced(unplacedRequest.file),
 	"placeUnplacedRows":       forUnplaced(unplacedRequest.place),
 	"removeUnplacedRows":      forUnplaced(unplacedRequest.remove),
 	"getHomes":                (*request).getHomes, // a home is the one location that may write a document of a strong collection

@@ -59,6 +59,7 @@ var samples = map[string]sample{
 	"getCollectionMetadata":    {},
 	"setCollectionMetadata":    {body: `{}`},
 	"listUnplacedRows":         {},
+	"getUnplacedFile":          {fails: true}, // the fixture has no unplaced rows
 	"placeUnplacedRows":        {},
 	"removeUnplacedRows":       {},
 	"getHomes":                 {},

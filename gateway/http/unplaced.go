@@ -5,6 +5,7 @@ import (
 	"net/http"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/files"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -31,6 +32,19 @@ func (u unplacedRequest) list() error {
 		return err
 	}
 	return u.q.result(http.StatusOK, value.Array(page...))
+}
+
+func (u unplacedRequest) file() error {
+	ref := files.Ref{Collection: u.rows.Collection, Key: u.q.path.at(3), Name: u.q.path.at(4)}
+	doc, err := u.rows.Get(ref.Key)
+	if err != nil {
+		return err
+	}
+	info, err := files.Find(&doc, ref.Name)
+	if err != nil {
+		return err
+	}
+	return fileRequest{u.q, files.Of(u.rows.Service, u.rows.Call), ref}.sendFile(info, true)
 }
 
 func (u unplacedRequest) place() error {

@@ -32,6 +32,7 @@ const (
 	NewFabrics
 	ShardKeys
 	ShardOrder
+	RegionDrops
 )
 
 var table = [...]Row{
@@ -155,4 +156,8 @@ var table = [...]Row{
 		Before:  "`SORT` by the `_key` of a new sharded collection orders by shard first, with a warning",
 		After:   "`SORT` by the `_key` of a new sharded collection orders by the key without its shard",
 		Instead: "`SORT d._id`"},
+	RegionDrops: {Name: "region-drops", Since: 2,
+		Before:  "a region is dropped although rows at a silent location may refer to it, and an event warns",
+		After:   "that drop is refused",
+		Instead: "`force=true`, `--force`"},
 }

@@ -220,6 +220,12 @@ func dataCases() map[edition.Default]rowCase {
 		edition.ShardOrder: {given: []string{`POST /collection {"name": "c", "placement": {"shardBy": "_key", "shards": 2}}`,
 			`POST /document/c [{"_key": "a", "n": 1}, {"_key": "b", "n": 2}, {"_key": "c", "n": 3}, {"_key": "d", "n": 4}, {"_key": "e", "n": 5}, {"_key": "f", "n": 6}]`},
 			request: `POST /cursor {"query": "FOR d IN c SORT d._key RETURN d.n"}`, before: "by shard first", after: `"warnings":[]*[1,2,3,4,5,6]`},
+		edition.RegionDrops: {locations: []string{"syd"}, observe: func(l location, option string) string {
+			l.call(`POST /regions {"name": "eu", "locations": ["fra"], "outside": "forward"}`, `POST /regions {"name": "au", "locations": ["syd"]}`,
+				`POST /collection {"name": "c", "placement": {"by": "_key"}, "invariants": {"reference": {"boss": "c"}}}`)
+			defer l.Cut("fra", "syd")()
+			return l.outcome(`DELETE /regions/eu` + option)
+		}, before: `"error":false`, after: "refused*may refer to c", earlier: "?force=true"},
 		edition.FileCopies: {given: []string{collection, `POST /collection {"name": "old"}`, `POST /document/old {"_key": "a"}`, `PUT /files/old/a/note some text`},
 			request: `POST /cursor {"query": "FOR d IN old INSERT UNSET(d, '$') INTO c"}`, probe: count,
 			before: `without the bytes*then*"count":1`, after: `refused*lacks the bytes*then*"count":0`, earlier: "_files", chosen: `"warnings":[]*then*"count":1`},

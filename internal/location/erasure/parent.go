@@ -59,7 +59,7 @@ func (c parentCopies) origin() string {
 	case c.joins.InParent():
 		return "a pipeline that has joined the shard"
 	case len(c.sources.Existing) > 0 || c.dropped != "":
-		return "a collection that was copied into shards"
+		return "a collection that was copied into shards or had unplaced rows"
 	case c.views:
 		return "global materialized queries"
 	}
