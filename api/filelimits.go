@@ -124,9 +124,14 @@ func CheckFileLimits(s *Service, c *Call, collection string, size int64, mediaTy
 	return nil
 }
 
-// CheckRoom refuses bytes that would take the tenant beyond its limit of storage.
-func CheckRoom(s *Service, c *Call, bytes int64) error {
+// CheckMeasuredRoom is CheckRoom, and first measures a tenant whose storage is not known yet.
+func CheckMeasuredRoom(s *Service, c *Call, bytes int64) error {
 	c.work.MeasureIfUnknown(s.Sets.storedBytes)
+	return CheckRoom(c, bytes)
+}
+
+// CheckRoom refuses bytes that would take the tenant beyond its limit of storage.
+func CheckRoom(c *Call, bytes int64) error {
 	err := limitError(c, c.work.CheckRoom(bytes))
 	if err != nil && bytes > 0 {
 		AsError(err).Message += fmt.Sprintf(", and the file needs %d more", bytes)

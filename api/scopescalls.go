@@ -75,6 +75,17 @@ func (k Continuations) Carrier(ctx context.Context, c *Call, scope string, to lo
 	return func(method string, body []byte) ([]byte, error) { return k.Send(ctx, c, scope, to, method, body) }
 }
 
+// Resume returns the call in the scope that has received it, unless the policy keeps rows from its caller.
+//
+// Deprecated: A declared call is resumed before its handler runs.
+func (k Continuations) Resume(ctx context.Context, in regional.Inbound, from *Continuation) (*Call, error) {
+	caller := from.Caller()
+	if err := call.CheckPolicy(k.service.Regions, &in, caller, call.Unless(from.ReplyVia == "", region.RowData)); err != nil {
+		return nil, err
+	}
+	return k.resume(ctx, in, caller)
+}
+
 // resume returns the call in the scope that has received it. It has no rights yet.
 func (k Continuations) resume(ctx context.Context, in regional.Inbound, from *call.Caller) (*Call, error) {
 	s := k.service

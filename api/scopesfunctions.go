@@ -121,3 +121,10 @@ func (j *joined) noteQueryWrite(err error) {
 		j.refusedRegion = cmp.Or(j.refusedRegion, e.Region)
 	}
 }
+
+// ScanOnly keeps the scans of a placed collection to some regions, if the query runs in a transaction.
+//
+// Deprecated: Nothing uses it any more.
+func (r *QueryRequest) ScanOnly(collection string, regions []string) {
+	r.scanned = map[string][]string{collection: regions}
+}

@@ -18,9 +18,19 @@ type Visit struct {
 	fingerprint string // of the visitor's roles when the request arrived
 }
 
-// IdentifyVisitor identifies who calls a public function, after Request.OpenPublic. It returns nil unless authorization has a token
+// IdentifyVisitor returns the identity of BeginVisit, or nil.
+//
+// Deprecated: Use BeginVisit, whose result also tells when the credential has ended.
+func IdentifyVisitor(ctx context.Context, r *Request, authorization string) *access.Identity {
+	if v := BeginVisit(ctx, r, authorization); v != nil {
+		return &v.Identity
+	}
+	return nil
+}
+
+// BeginVisit identifies who calls a public function, after Request.OpenPublic. It returns nil unless authorization has a token
 // or API key that is valid in the fabric, because the header may be meant for the function itself. The call gains no rights.
-func IdentifyVisitor(ctx context.Context, r *Request, authorization string) *Visit {
+func BeginVisit(ctx context.Context, r *Request, authorization string) *Visit {
 	// Browsers send passwords by themselves, and checking them here would bypass the login throttle.
 	if scheme, _, _ := strings.Cut(authorization, " "); !strings.EqualFold(scheme, "bearer") && !strings.EqualFold(scheme, "apikey") {
 		return nil

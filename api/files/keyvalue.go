@@ -36,7 +36,7 @@ func (f Files) SetValue(ctx context.Context, collection string, meta value.Value
 			if u.request.Type, err = f.Check(u.request.Ref, size, mediaType); err == nil {
 				_, err = set(placeholder(size, u.request.Type))
 			}
-			return cmp.Or(exceptMissingBlob(err), api.CheckRoom(f.service, f.call, size))
+			return cmp.Or(exceptMissingBlob(err), api.CheckMeasuredRoom(f.service, f.call, size))
 		})
 	}
 	if err == nil {

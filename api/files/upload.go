@@ -75,7 +75,7 @@ func (f Files) Prepare(ctx context.Context, r Request) (_ *Upload, err error) {
 	if u.request.Type, err = f.Check(r.Ref, size, r.Type); err != nil {
 		return nil, err
 	}
-	if err := api.CheckRoom(f.service, f.call, size-r.From); err != nil {
+	if err := api.CheckMeasuredRoom(f.service, f.call, size-r.From); err != nil {
 		return nil, api.AsError(err)
 	}
 	err = f.try(ctx, func() error {

@@ -165,7 +165,7 @@ func (h *functionHost) putFile(ref apifiles.Ref, doc, encoded, options value.Val
 	if err := files.CheckDocument(doc); err != nil {
 		return nil, err
 	}
-	if err := api.CheckRoom(h.service, h.call, int64(len(data))); err != nil {
+	if err := api.CheckMeasuredRoom(h.service, h.call, int64(len(data))); err != nil {
 		return nil, err
 	}
 	file, err := files.Store(h.ctx, h.call.Fabric, h.call.Tx(), ownerOf(ref), mediaType, data)

@@ -45,7 +45,7 @@ func invocationBy(c *api.Call) invocation {
 func publicInvocation(ctx context.Context, r *api.Request, event value.Value) (invocation, *api.Visit) {
 	headers, _ := event.Get("headers")
 	authorization, _ := headers.Get("authorization")
-	by, visit := invocation{trigger: trigger.Description("http")}, api.IdentifyVisitor(ctx, r, authorization.Str())
+	by, visit := invocation{trigger: trigger.Description("http")}, api.BeginVisit(ctx, r, authorization.Str())
 	if visit != nil {
 		by.visitor = new(visit.Identity)
 	}
