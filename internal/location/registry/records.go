@@ -118,7 +118,7 @@ func FirstUnsent(db kv.DB, id string) (key, value []byte, err error) {
 // in its files. Each key ends in a region's number.
 const DepartedPrefix = "np"
 
-// MarkDeparted lists a region whose data is deleted, so that purgeDeparted also finds it after a restart.
+// MarkDeparted lists a region whose data is deleted, so that erasure.Files.PurgeDeparted also finds it after a restart.
 func (r Registry) MarkDeparted(number uint32) error {
 	batch := r.DB.NewBatch()
 	batch.Set(binary.BigEndian.AppendUint32([]byte(DepartedPrefix), number), nil)

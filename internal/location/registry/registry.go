@@ -68,7 +68,7 @@ type Identity struct {
 	Location string `json:"location"`
 	Tenant   string `json:"tenant"`        // of the planet's root
 	Key      string `json:"key,omitempty"` // where earlier versions kept the root API key of a dev planet
-	// KnownTo names a location that has this one as a member of a planet that the store does not hold. See founderCheck.
+	// KnownTo names a location that has this one as a member of a planet that the store does not hold. See membership.FounderCheck.
 	KnownTo string `json:"knownTo,omitempty"`
 	// SetID tells a replica set from an earlier one of its name. Planet is for
 	// a further replica set, whose Location is its mesh.Endpoint. See attachSetRequest.
