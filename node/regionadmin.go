@@ -247,7 +247,7 @@ func (c regionChange) probe(ctx context.Context) error {
 }
 
 // Update implements regional.Admin. It adds the new locations first, and removes the others only when one that stays has a complete copy.
-// The rules for outsiders come last, so that a failed request opens the region to nobody.
+// Stricter rules for outsiders come first and looser ones last, so that a failed request opens the region to nobody.
 func (d *regionDirectory) Update(ctx context.Context, ref regional.Ref, change regional.Change) error {
 	n, c := d.node, regionChange{Change: change, ref: ref, node: d.node}
 	d.AwaitJoins(ctx, ref)
@@ -261,22 +261,31 @@ func (d *regionDirectory) Update(ctx context.Context, ref regional.Ref, change r
 	if err != nil {
 		return err
 	}
-	if c.Locations != nil {
-		if err := c.relocate(ctx, r.Listing); err != nil {
-			return c.unfinished(r.Listing, err)
-		}
+	if c.Locations == nil {
+		return c.expose(ctx, c.applyTo)
 	}
+	if err := c.expose(ctx, func(e listing.Exposure) listing.Exposure { return e.Intersect(c.applyTo(e)) }); err != nil {
+		return err
+	}
+	if err = c.relocate(ctx, r.Listing); err == nil {
+		err = c.expose(ctx, c.applyTo)
+	}
+	if err != nil {
+		return c.unfinished(r.Listing, err)
+	}
+	return nil
+}
+
+// expose changes the rules for outsiders, if the request has any.
+func (c regionChange) expose(ctx context.Context, change func(listing.Exposure) listing.Exposure) error {
 	if c.Outside == nil && c.Public == nil {
 		return nil
 	}
-	current, err := d.find(ref)
-	if err == nil {
-		err = n.members.WriteListing(ctx, current.Listing, current.ExposurePatch(c.applyTo(current.Exposure()), n.env.Rand.Uint64()), true)
+	r, err := c.node.regions.find(c.ref)
+	if err != nil {
+		return err
 	}
-	if err != nil && c.Locations != nil {
-		return c.unfinished(r.Listing, err)
-	}
-	return err
+	return c.node.members.WriteListing(ctx, r.Listing, r.ExposurePatch(change(r.Exposure()), c.node.env.Rand.Uint64()), true)
 }
 
 // relocate adds the requested locations to the listing, and then has one of them remove the others.

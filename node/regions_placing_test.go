@@ -276,3 +276,12 @@ func TestFailedChangeOfARegionSaysWhatStays(t *testing.T) {
 		f.expect(200, `"locations":["nyc"],"member":false,"name":"eu","outside":"forward"`, change, "Selvedge-Deadline", "60s")
 	}))
 }
+
+func TestStricterPolicyDoesNotWaitForNewLocations(t *testing.T) {
+	testnet.Run(t, inCutFabric(1, func(f cutFabric) {
+		f.expect(200, `"outside":"forward"`, `fra PATCH /regions/eu {"outside":"forward"}`)
+		f.isolate("nyc")
+		f.expect(503, "the change had begun", `fra PATCH /regions/eu {"locations":["nyc"],"outside":"refuse"}`, "Selvedge-Deadline", "20s")
+		f.expect(200, `"outside":"refuse"`, "fra GET /regions/eu")
+	}))
+}

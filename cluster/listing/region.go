@@ -37,19 +37,22 @@ func (l Listing) IsRegion() bool {
 
 // Exposure returns the strictest of the policies that were set concurrently, and the fields that all of them make public.
 func (l Listing) Exposure() Exposure {
-	strictestFirst := []region.Policy{region.Refuse, region.Aggregates, region.Forward}
-	var rank int
-	var public []string
+	strictest := Exposure{Outside: region.Refuse}
 	for i, m := range l.policies.Members() {
 		exposure := decodeExposure(m.Value)
-		exposureRank := max(0, slices.Index(strictestFirst, exposure.Outside))
 		if i == 0 {
-			rank, public = exposureRank, exposure.Public
-			continue
+			strictest = exposure
 		}
-		rank = min(rank, exposureRank)
-		public = slices.DeleteFunc(public, func(field string) bool { return !slices.Contains(exposure.Public, field) })
+		strictest = strictest.Intersect(exposure)
 	}
+	return strictest
+}
+
+// Intersect returns what both exposures allow. An unknown policy counts as Refuse.
+func (e Exposure) Intersect(other Exposure) Exposure {
+	strictestFirst := []region.Policy{region.Refuse, region.Aggregates, region.Forward}
+	rank := max(0, min(slices.Index(strictestFirst, e.Outside), slices.Index(strictestFirst, other.Outside)))
+	public := slices.DeleteFunc(slices.Clone(e.Public), func(field string) bool { return !slices.Contains(other.Public, field) })
 	return Exposure{strictestFirst[rank], public}
 }
 
