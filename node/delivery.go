@@ -8,5 +8,16 @@ func (n *Node) deliveryOf(tenant, name string) (*partition.Coordinator, error) {
 	if err != nil {
 		return nil, err
 	}
-	return h.delivery.Load(), nil
+	return h.coordinator(), nil
+}
+
+// coordinator returns a stopped one for a copy that this machine has never owned, as it does for one that it owns no longer. During a move,
+// the name of a fabric can lead a background task to such a copy.
+func (h *hosted) coordinator() *partition.Coordinator {
+	c := h.delivery.Load()
+	if c == nil {
+		c = partition.Start(partition.Config{Clock: h.node.env.Clock, Rand: h.node.env.Rand})
+		c.Stop()
+	}
+	return c
 }
