@@ -90,7 +90,8 @@ func (u UnplacedRows) Place(ctx context.Context, fallback string) (Placing, erro
 }
 
 // PlaceShardedRows moves the unplaced documents of sharded collections until ctx ends. Their keys keep their meaning, so that needs no
-// decision of a user. It runs in a parent fabric, and acts only at its first member.
+// decision of a user, unless the collection has events: a trigger may have handled the first insert, and would handle the second too.
+// It runs in a parent fabric, and acts only at its first member.
 func PlaceShardedRows(ctx context.Context, s *Service, c *Call, report func(collection string, p Placing)) {
 	changed := make(chan struct{}, 1)
 	defer c.Fabric.Observers().Watch(fabric.ReservationsCollection, changed)() // any change of the schema signals it
@@ -108,6 +109,11 @@ func PlaceShardedRows(ctx context.Context, s *Service, c *Call, report func(coll
 		}
 		for _, coll := range c.Fabric.Schema().All() {
 			if !coll.DefinitionOnly() || coll.Placement.ShardBy == "" || !coll.HoldsDocuments() || countUnplaced(c.Fabric, coll) == left[coll.Key()] {
+				continue
+			}
+			if coll.Events {
+				left[coll.Key()] = countUnplaced(c.Fabric, coll)
+				report(coll.Name, Placing{Left: left[coll.Key()]})
 				continue
 			}
 			attempt, cancel := suspendable.After(ctx, s.realClock, placeTimeout)
@@ -152,16 +158,16 @@ func (p *placer) run(ctx context.Context) (done Placing, _ error) {
 		return done, Fail(Refused, "points and messages have no keys, so a repeated move could double them").
 			WithHelp("Read them with GET /collection/NAME/unplaced, write them again, and remove them with DELETE on that route.")
 	}
-	for _, want := range []replication.Want{{Held: f.Seen(), Copies: replication.Everywhere}, {Fresh: true, Now: true}} {
-		if err := awaitLocations(ctx, p.Service, p.Call, want); err != nil {
-			return done, Fail(RegionUnreachable, "no row was placed, because a location may still write more: %v", err).
-				WithHelp("Repeat the request when all locations answer.")
-		}
+	if err := p.awaitAll(ctx); err != nil {
+		return done, err
 	}
 	if err := f.Require(ctx, feature.Repairs); err != nil {
 		return done, AsError(err)
 	}
 	p.coll = coll
+	if err := p.claimFallback(ctx); err != nil {
+		return done, err
+	}
 	for { // a row may refer to a later one
 		placed := done.Placed
 		done = Placing{Placed: placed}
@@ -169,6 +175,50 @@ func (p *placer) run(ctx context.Context) (done Placing, _ error) {
 			return done, orNil(err)
 		}
 	}
+}
+
+// claimFallback makes the first fallback of a collection its only one. A region knows only the rows that it has taken itself, so a
+// concurrent or repeated run with another fallback would write them to a second region.
+func (p *placer) claimFallback(ctx context.Context) error {
+	f, placement := p.Call.Fabric, p.coll.Placement
+	switch {
+	case p.fallback == "":
+		return nil
+	case placement.By == "" && !slices.Contains(placement.Here, p.fallback):
+		return Fail(BadParameter, "the placement of %s puts no rows into region %s", quote(p.Collection), p.fallback).WithHelp("Name one of its regions, or none.")
+	}
+	sum := sha256.Sum256([]byte(p.coll.Key()))
+	claim := fabric.NewWrite(fabric.Insert, reserved.Placings, hex.EncodeToString(sum[:16]), value.Object().With("region", value.String(p.fallback)))
+	claim.IgnoreExisting = true
+	err := reserved.Ensure(ctx, f, reserved.Placings)
+	if err == nil {
+		_, err = f.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{claim}})
+	}
+	if err == nil {
+		err = p.awaitAll(ctx) // no eviction can lose the claim afterwards
+	}
+	if err != nil {
+		return AsError(err)
+	}
+	v := f.View()
+	defer shut(v)
+	d, _, err := v.Get(reserved.Placings, claim.Key)
+	if first, _ := value.Lazy(d.Text).Get("region"); err == nil && first.Str() != p.fallback {
+		return Fail(Refused, "another request has chosen region %s for the documents that name none, and may have written them there", first.Str()).
+			WithHelp("Repeat the request with that region.")
+	}
+	return orNil(err)
+}
+
+// awaitAll waits until all locations have what this one has, and this one has all their writes.
+func (p *placer) awaitAll(ctx context.Context) error {
+	for _, want := range []replication.Want{{Held: p.Call.Fabric.Seen(), Copies: replication.Everywhere}, {Fresh: true, Now: true}} {
+		if err := awaitLocations(ctx, p.Service, p.Call, want); err != nil {
+			return Fail(RegionUnreachable, "no row was placed, because a location may still write more: %v", err).
+				WithHelp("Repeat the request when all locations answer.")
+		}
+	}
+	return nil
 }
 
 // pass tries each row once.

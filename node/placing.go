@@ -54,7 +54,7 @@ func (h *hosted) reportPlacing(collection string, p api.Placing) {
 	title, tenant := h.titled()
 	text := fmt.Sprintf("in %s, a location had created %s without shards: %s moved into the shards", title, collection, membership.FormatCount(p.Placed, "document"))
 	if p.Left > 0 {
-		text += fmt.Sprintf(", and no query shows the other %d: run selvedge collection place %s", p.Left, collection)
+		text += fmt.Sprintf(", and no query shows the other %d: run selvedge collection place %s, which inserts them again, also for triggers", p.Left, collection)
 	}
 	h.node.log.Warn(text)
 	h.node.note(api.EventWarn, "alarm", tenant, "%s", text)

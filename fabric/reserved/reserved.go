@@ -94,6 +94,7 @@ const (
 	Gatherers     = "_system.gatherers"     // in a shard or region: the others whose pipelines have read its messages; in a parent: the joins with shards
 	ReservedNames = "_system.reservednames" // in a parent: the placed collections that are being created
 	PlacedRows    = "_system.placedrows"    // in a shard or region: the unplaced rows that it has taken from the parent
+	Placings      = "_system.placings"      // in a parent: the region for the unplaced rows of a collection that name none
 )
 
 // collection is one row of the table.
@@ -115,6 +116,7 @@ var table = []collection{
 	{name: RegionClaims},
 	{name: ReservedNames},
 	{name: PlacedRows},
+	{name: Placings, strong: true},
 	{name: Users},
 	{name: APIKeys},
 	{name: Roles},
