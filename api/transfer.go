@@ -10,7 +10,6 @@ import (
 	"github.com/selvedge-db/selvedge/access/policy"
 	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/fabric"
-	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -206,10 +205,8 @@ type ImportRequest struct {
 	// Batch counts the calls before this one that wrote rows of the same request. Each has idempotency keys of its own.
 	Batch  int
 	Writer ImportWriter // nil unless the rows go to several regions
-	// Warnings gets those of the truncation, from Import or its Writer.
+	// Warnings gets those of the keys and the truncation, from Import or its Writer.
 	Warnings []string
-
-	placement *region.Placement // of the collection
 }
 
 // ImportWriter writes the documents of an import, after it has emptied the collection if the request says so.
@@ -314,10 +311,8 @@ func (s *Service) Import(ctx context.Context, c *Call, r ImportRequest) (ImportR
 	if err := c.CheckStorage(); r.Batch > 0 && err != nil { // the first batch was admitted with the request
 		return reply, err
 	}
-	if coll, ok := c.Fabric.Collection(r.Collection); ok {
-		r.placement = coll.Placement
-	}
 	rows, from := r.documents(&reply)
+	r.dropOldShards(c, rows)
 	if r.Complete && reply.Errors > 0 {
 		reply.Errs[0].Index = reply.Failed[0]
 		return ImportReply{}, reply.Errs[0]
@@ -403,11 +398,6 @@ func (r *ImportRequest) document(row value.Value) (value.Value, *Error) {
 				WithHelp("Give each row a string or number in that field, or take the key from another field.")
 		}
 		row = row.With("_key", value.String(text))
-	}
-	if r.placement != nil {
-		if key, _ := row.Get("_key"); r.placement.Reshard(key.Str()) != key.Str() {
-			row = row.With("_key", value.String(r.placement.Reshard(key.Str())))
-		}
 	}
 	row = prefixed(row, "_from", r.FromPrefix)
 	return prefixed(row, "_to", r.ToPrefix), nil

@@ -218,11 +218,14 @@ func TestSortByTheKeysOfShards(t *testing.T) {
 }
 
 func TestImportPlacesByTheOwnKey(t *testing.T) {
-	testnet.Run(t, inCutFabric(1, func(f cutFabric) {
-		for name, placement := range map[string]string{"keyed": `"_key"`, "teams": `"team"`} {
+	testnet.Run(t, inCutFabric(2, func(f cutFabric) {
+		for name, placement := range map[string]string{"keyed": `"_key"`, "teams": `"team","keys":"any"`} {
 			f.expect(200, "", `fra POST /collection {"name":"`+name+`","placement":{"shards":3,"shardBy":`+placement+`}}`)
-			f.expect(201, `"created":4`, `fra POST /import?collection=`+name+`&type=array `+
+			reply := f.expect(201, `"created":4`, `fra POST /import?collection=`+name+`&type=array `+
 				`[{"_key":"s1of2:ann","team":1},{"_key":"s1of3:b","team":1},{"_key":"s2of3:c","team":1},{"_key":"s3of3:d","team":1}]`)
+			if strings.Contains(reply.body, "got other shards") != (name == "teams") {
+				f.t.Errorf("%s: %s", name, reply.body)
+			}
 			for _, key := range []string{"ann", "b", "c", "d"} {
 				f.expect(200, "", "fra GET /document/"+name+"/"+key)
 			}

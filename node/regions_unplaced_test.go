@@ -204,3 +204,70 @@ func TestPlacementsBesideTheFormerRelease(t *testing.T) {
 		f.expect(200, "", `fra POST /collection {"name":"people"}`) // the failed creation has freed the name
 	})
 }
+
+func TestPlacingWithTwoFallbacksWritesToOneRegion(t *testing.T) {
+	testnet.Run(t, inCutFabric(1, func(f cutFabric) {
+		f.createPeopleTwice(`{"by":"area"}`)
+		f.expect(201, "", `nyc POST /cursor {"query":"FOR i IN 1..100 INSERT {_key: CONCAT('p', i)} INTO people"}`)
+		f.heal()
+		var placing sync.WaitGroup
+		for location, fallback := range map[string]string{"fra": "eu", "lon": "us", "nyc": "us"} {
+			placing.Go(func() { f.send(location, "POST", "/collection/people/unplaced?in="+fallback, "") })
+		}
+		placing.Wait()
+		f.expectNoneUnplaced()
+		count := func(location, name string) string {
+			return f.expect(200, "", location+" GET /collection/people/count", "Selvedge-Region", name).field("count").String()
+		}
+		if got := count("fra", "eu") + " " + count("nyc", "us"); got != "100 0" && got != "0 100" {
+			f.t.Errorf("eu and us have %s rows", got)
+		}
+	}))
+}
+
+func TestFallbackOfPlacingCannotChange(t *testing.T) {
+	testnet.Run(t, inCutFabric(1, func(f cutFabric) {
+		f.createPeopleTwice(`{"here":["eu","us"]}`)
+		f.expect(202, "", `fra POST /document/people {"_key":"ana","n":1}`)
+		f.expect(202, "", `nyc POST /document/people {"_key":"ana","n":2}`)
+		f.heal()
+		f.expect(200, `"left":1`, "nyc "+placePeople+"?in=eu")
+		f.expect(403, "has chosen region eu", "lon "+placePeople+"?in=us")
+		f.expect(202, "", "fra DELETE /document/people/eu:ana")
+		f.expect(200, `"placed":1`, "lon "+placePeople+"?in=eu")
+	}))
+}
+
+func TestRowsWithEventsAreNotPlacedUnasked(t *testing.T) {
+	testnet.Run(t, inCutFabric(1, func(f cutFabric) {
+		f.expect(200, "", `fra POST /collection {"name":"first",`+twoShards+`}`)
+		f.awaitReplication()
+		f.isolate("nyc")
+		f.expect(200, "", `fra POST /collection {"name":"people","events":true,"placement":{"shardBy":"_key","shards":2}}`)
+		f.expect(200, "", `nyc POST /collection {"name":"people","events":true}`)
+		f.expect(202, "", `nyc POST /document/people {"_key":"ana"}`)
+		f.heal()
+		f.awaitAlarm("inserts them again, also for triggers")
+		f.expect(400, "puts no rows into region eu", "lon "+placePeople+"?in=eu")
+		f.expect(200, `"left":0,"placed":1`, "lon "+placePeople)
+	}))
+}
+
+func TestImportIntoOtherShardsKeepsEdgesAndReferences(t *testing.T) {
+	t.Parallel()
+	inBothEditions(t, func(f cutFabric, edition int) {
+		const shards = `"placement":{"shardBy":"_key","shards":3}`
+		f.expect(200, "", `fra POST /collection {"name":"people",`+shards+`}`)
+		f.expect(200, "", `fra POST /collection {"name":"knows","type":3}`)
+		f.expect(200, "", `fra POST /collection {"name":"notes",`+shards+`,"invariants":{"reference":{"by.id":"people"}}}`)
+		f.awaitReplication()
+		for _, c := range [][2]string{{"people", `{"_key":"s1of2:ana","n":1},{"_key":"s2of2:bob","n":2}`},
+			{"knows", `{"_from":"people/s1of2:ana","_to":"people/s2of2:bob"}`}, {"notes", `{"_key":"s1of2:a","by":{"id":"s1of2:ana","at":7}}`}} {
+			f.expect(201, `"errors":0`, "fra POST /import?type=array&collection="+c[0]+" ["+c[1]+"]")
+			f.awaitReplication()
+		}
+		awaitRead(f.regionFabric, "fra", "FOR p IN people FOR v IN OUTBOUND p knows RETURN [p.n, v.n]", "[[1,2]]")
+		awaitRead(f.regionFabric, "fra", "FOR d IN notes RETURN [DOCUMENT(people, d.by.id).n, d.by.at]", "[[1,7]]")
+		f.expect(200, `"n":1`, "fra GET /document/people/"+[]string{"s1of2:ana", "ana"}[edition-1])
+	})
+}

@@ -1,6 +1,7 @@
 package region
 
 import (
+	"slices"
 	"strconv"
 	"strings"
 
@@ -81,11 +82,14 @@ func (p *Placement) WholeKeys(key string) []string {
 	return keys
 }
 
-// Reshard returns the key under which a copy of a row is written. It removes a shard that was right for another collection, so that the
-// row's own key or field places it. p may be nil.
-func (p *Placement) Reshard(key string) string {
-	if bare := BareKey(key); p.IsBare(bare) {
-		return bare
+// Reshard returns the key or _id by which a copy of a row is known. It removes a shard that the key cannot have in this collection, so
+// that the row's own key or field places it. The result depends on the text alone, so that references to the row change alike, and a
+// second call changes nothing. p may be nil.
+func (p *Placement) Reshard(id string) string {
+	key := id[strings.IndexByte(id, '/')+1:]
+	bare := BareKey(key)
+	if bare == key || !p.IsBare(bare) || BareKey(bare) != bare || slices.Contains(p.WholeKeys(bare), key) {
+		return id
 	}
-	return key
+	return BareKey(id)
 }

@@ -7,6 +7,7 @@ import (
 	"hash/maphash"
 
 	"github.com/selvedge-db/selvedge/client"
+	"github.com/selvedge-db/selvedge/internal/edition"
 	"github.com/selvedge-db/selvedge/rowfile"
 )
 
@@ -126,9 +127,21 @@ func leadingKey(document []byte) (key []byte, found bool) {
 	return key, found && bytes.IndexByte(key, '\\') < 0
 }
 
+// checkResharding forgets the placement unless imports into the collection drop old shards.
+func (r *importRun) checkResharding(ctx context.Context) (err error) {
+	drops := r.placement != nil && r.placement.ShardBy != ""
+	if drops {
+		drops, err = hasDefault(ctx, r.client, edition.ImportedShards)
+	}
+	if !drops {
+		r.placement = nil
+	}
+	return err
+}
+
 // withoutOldShard lets a sharded collection place an exported document by its own key or field.
 func withoutOldShard(document []byte, p *client.Placement) []byte {
-	if p == nil || p.ShardBy == "" {
+	if p == nil {
 		return document
 	}
 	if key, found := leadingKey(document); found {

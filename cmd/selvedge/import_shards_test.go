@@ -16,6 +16,7 @@ func TestImportDropsOldShards(t *testing.T) {
 		{sharded, `{"_key":"s1of2:ann","friend":"s1of2:ann"}`, `{"_key":"ann","friend":"s1of2:ann"}`},
 		{sharded, `{"n":1.50, "_key": "s1of3:ann"}`, `{"_key":"ann","n":1.50}`},
 		{sharded, `{"_key":"s2of3:s1of3:ann"}`, `{"_key":"s2of3:s1of3:ann"}`},
+		{sharded, `{"_key":"s2of3:s1of2:ann"}`, `{"_key":"s2of3:s1of2:ann"}`},
 		{sharded, `{"n":1}`, `{"n":1}`},
 		{nil, `{"_key":"s1of2:ann"}`, `{"_key":"s1of2:ann"}`},
 	} {

@@ -17,6 +17,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/client"
 	"github.com/selvedge-db/selvedge/cmd/selvedge/progress"
+	"github.com/selvedge-db/selvedge/internal/edition"
 	"github.com/selvedge-db/selvedge/node"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/rowfile"
@@ -301,7 +302,12 @@ func (o *collectionRestoreFlags) importExtracted(ctx context.Context, a *app, cl
 	defer func() { _ = documents.Close() }()
 	a.in = documents
 	if target, err := cluster.InRegion("").Collection(ctx, o.target); err == nil && isResharded(o.region, definition, target.Placement) {
-		o.resharded, a.flags.region, cluster = true, "", cluster.InRegion("") // the rows of the old shard belong in several new ones
+		if o.resharded, err = hasDefault(ctx, cluster, edition.ImportedShards); err != nil {
+			return err
+		}
+	}
+	if o.resharded {
+		a.flags.region, cluster = "", cluster.InRegion("") // the rows of the old shard belong in several new ones
 	}
 	err = a.importFile(ctx, "-", importFlags{to: o.target, onError: o.onError, overwrite: o.overwrite, batch: 1000, edges: isEdgeCollection(&definition.Collection),
 		files:       fileFolderFlags{folder: file + filesSuffix},

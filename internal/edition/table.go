@@ -33,6 +33,7 @@ const (
 	ShardKeys
 	ShardOrder
 	RegionDrops
+	ImportedShards
 )
 
 var table = [...]Row{
@@ -160,4 +161,8 @@ var table = [...]Row{
 		Before:  "a region is dropped although rows at a silent location may refer to it, and an event warns",
 		After:   "that drop is refused",
 		Instead: "`force=true`, `--force`"},
+	ImportedShards: {Name: "imported-shards", Since: 2,
+		Before:  "an import keeps the shard of another layout as a part of the key, with a warning",
+		After:   "an import drops the shard of another layout from keys, edges and references",
+		Instead: "`POST /document`"},
 }

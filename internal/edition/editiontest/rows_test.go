@@ -220,6 +220,8 @@ func dataCases() map[edition.Default]rowCase {
 		edition.ShardOrder: {given: []string{`POST /collection {"name": "c", "placement": {"shardBy": "_key", "shards": 2}}`,
 			`POST /document/c [{"_key": "a", "n": 1}, {"_key": "b", "n": 2}, {"_key": "c", "n": 3}, {"_key": "d", "n": 4}, {"_key": "e", "n": 5}, {"_key": "f", "n": 6}]`},
 			request: `POST /cursor {"query": "FOR d IN c SORT d._key RETURN d.n"}`, before: "by shard first", after: `"warnings":[]*[1,2,3,4,5,6]`},
+		edition.ImportedShards: {given: []string{`POST /collection {"name": "c", "placement": {"shardBy": "_key", "shards": 3}}`},
+			request: `POST /import?collection=c&type=array [{"_key": "s1of2:a"}]`, probe: "GET /document/c/a", before: "edition 2 drops it*then refused", after: `then {*of3:a"`},
 		edition.RegionDrops: {locations: []string{"syd"}, observe: func(l location, option string) string {
 			l.call(`POST /regions {"name": "eu", "locations": ["fra"], "outside": "forward"}`, `POST /regions {"name": "au", "locations": ["syd"]}`,
 				`POST /collection {"name": "c", "placement": {"by": "_key"}, "invariants": {"reference": {"boss": "c"}}}`)
