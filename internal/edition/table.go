@@ -159,7 +159,7 @@ var table = [...]Row{
 		Instead: "`SORT d._id`"},
 	RegionDrops: {Name: "region-drops", Since: 2,
 		Before:  "a region is dropped although rows at a silent location may refer to it, and an event warns",
-		After:   "that drop is refused",
+		After:   "a region is not dropped while rows at a silent location may refer to it",
 		Instead: "`force=true`, `--force`"},
 	ImportedShards: {Name: "imported-shards", Since: 2,
 		Before:  "an import keeps the shard of another layout as a part of the key, with a warning",
