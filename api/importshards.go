@@ -12,37 +12,49 @@ import (
 )
 
 const (
-	keptShardsWarning    = "keys that begin with the shard of another layout keep it, so their bare forms find nothing: edition 2 drops it"
-	changedShardsWarning = "documents got other shards than their keys name: give their edges and references the keys without a shard"
+	keptShardsWarning      = "keys that begin with the shard of another layout keep it, so their bare forms find nothing: edition 2 drops it"
+	missingVerticesWarning = "edges keep the shards of vertices whose collection does not exist: if it gets other shards, import them again"
 )
 
 // dropOldShards lets the documents of an export fit collections with other shards. Edition 1 only warns, because its collections and
-// edges may have such keys from earlier imports.
+// edges may have such keys from earlier imports. A shard that only the document's field contradicts stays, so the write is refused: an
+// edge could not tell from the key that it has changed.
 func (r *ImportRequest) dropOldShards(c *Call, documents []value.Value) {
 	f := c.Fabric
 	if f.Scope.Region != "" { // a shard lacks the collections of other shards
 		f = cmp.Or(f.Scope.Parent(), f)
 	}
 	coll, ok := f.Collection(r.Collection)
-	if !ok || !f.Schema().HasPlaced() {
+	if !ok {
 		return
 	}
 	p, drops := coll.Placement, c.Has(edition.ImportedShards)
 	for i, doc := range documents {
+		if drops && coll.Type == fabric.EdgeCollection && hasShardOfMissingVertices(f, doc) {
+			r.warnOnce(missingVerticesWarning)
+		}
+		if !f.Schema().HasPlaced() {
+			continue
+		}
 		if drops {
-			doc = withoutOldShards(f, coll, doc)
-		}
-		named, _ := doc.Get("_key")
-		key, bare := named.Str(), region.BareKey(named.Str())
-		switch {
-		case !drops && p.IsBare(key) && p.Reshard(key) != key:
+			documents[i] = withoutOldShards(f, coll, doc)
+		} else if key, _ := doc.Get("_key"); p.IsBare(key.Str()) && p.Reshard(key.Str()) != key.Str() {
 			r.warnOnce(keptShardsWarning)
-		case drops && !p.IsBare(key) && p.HidesShard(bare) && p.CheckDocument(key, doc) != nil: // an edge cannot tell this from the key
-			doc = doc.With("_key", value.String(bare))
-			r.warnOnce(changedShardsWarning)
 		}
-		documents[i] = doc
 	}
+}
+
+// hasShardOfMissingVertices reports whether an end of an edge names a shard of a collection that does not exist yet.
+func hasShardOfMissingVertices(f *fabric.Fabric, edge value.Value) bool {
+	for _, end := range [...]string{"_from", "_to"} {
+		id, _ := edge.Get(end)
+		if name, key, _ := strings.Cut(id.Str(), "/"); region.BareKey(key) != key {
+			if _, exists := f.Collection(name); !exists {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 func (r *ImportRequest) warnOnce(warning string) {

@@ -221,15 +221,25 @@ func TestImportPlacesByTheOwnKey(t *testing.T) {
 	testnet.Run(t, inCutFabric(2, func(f cutFabric) {
 		for name, placement := range map[string]string{"keyed": `"_key"`, "teams": `"team","keys":"any"`} {
 			f.expect(200, "", `fra POST /collection {"name":"`+name+`","placement":{"shards":3,"shardBy":`+placement+`}}`)
-			reply := f.expect(201, `"created":4`, `fra POST /import?collection=`+name+`&type=array `+
-				`[{"_key":"s1of2:ann","team":1},{"_key":"s1of3:b","team":1},{"_key":"s2of3:c","team":1},{"_key":"s3of3:d","team":1}]`)
-			if strings.Contains(reply.body, "got other shards") != (name == "teams") {
-				f.t.Errorf("%s: %s", name, reply.body)
-			}
-			for _, key := range []string{"ann", "b", "c", "d"} {
-				f.expect(200, "", "fra GET /document/"+name+"/"+key)
-			}
+			f.expect(201, `"created":2`, `fra POST /import?collection=`+name+`&type=array [{"_key":"s1of2:ann","team":1},{"_key":"s2of2:bob","team":1}]`)
+			f.expect(200, "", "fra GET /document/"+name+"/ann")
+			f.expect(200, "", "fra GET /document/"+name+"/bob")
 		}
+		const asMany = `&type=array&details=true [{"_key":"s1of3:b","team":1},{"_key":"s2of3:c","team":1},{"_key":"s3of3:d","team":1}]`
+		f.expect(201, `"created":3`, `fra POST /import?collection=keyed`+asMany)
+		for _, key := range []string{"b", "c", "d"} {
+			f.expect(200, "", "fra GET /document/keyed/"+key)
+		}
+		// An edge would keep these keys, so the import must not change them.
+		reply := f.expect(201, `"created":1`, `fra POST /import?collection=teams`+asMany)
+		expectContains(f.t, reply.body, "leave that part of the key out")
+	}))
+}
+
+func TestImportOfEdgesBeforeTheirVerticesWarns(t *testing.T) {
+	testnet.Run(t, inCutFabric(2, func(f cutFabric) {
+		f.expect(200, "", `fra POST /collection {"name":"likes","type":3}`)
+		f.expect(201, "import them again", `fra POST /import?collection=likes&type=array [{"_from":"fans/s1of2:ann","_to":"fans/s2of2:bob"}]`)
 	}))
 }
 
