@@ -187,9 +187,7 @@ func (p *placer) claimFallback(ctx context.Context) error {
 	case placement.By == "" && !slices.Contains(placement.Here, p.fallback):
 		return Fail(BadParameter, "the placement of %s puts no rows into region %s", quote(p.Collection), p.fallback).WithHelp("Name one of its regions, or none.")
 	}
-	sum := sha256.Sum256([]byte(p.coll.Key()))
-	claim := fabric.NewWrite(fabric.Insert, reserved.Placings, hex.EncodeToString(sum[:16]), value.Object().With("region", value.String(p.fallback)))
-	claim.IgnoreExisting = true
+	claim := fallbackClaim(p.coll.Key(), p.fallback)
 	err := reserved.Ensure(ctx, f, reserved.Placings)
 	if err == nil {
 		_, err = f.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{claim}})
@@ -208,6 +206,14 @@ func (p *placer) claimFallback(ctx context.Context) error {
 			WithHelp("Repeat the request with that region.")
 	}
 	return orNil(err)
+}
+
+// fallbackClaim returns the write that stores the fallback of a collection, unless it has one.
+func fallbackClaim(collectionKey, fallback string) fabric.Write {
+	sum := sha256.Sum256([]byte(collectionKey))
+	claim := fabric.NewWrite(fabric.Insert, reserved.Placings, hex.EncodeToString(sum[:16]), value.Object().With("region", value.String(fallback)))
+	claim.IgnoreExisting = true
+	return claim
 }
 
 // awaitAll waits until all locations have what this one has, and this one has all their writes.

@@ -23,3 +23,12 @@ func TestPlaceCallKeepsItsFormat(t *testing.T) {
 		t.Errorf("%q, %v", refusals, err)
 	}
 }
+
+func TestFallbackClaimKeepsItsFormat(t *testing.T) {
+	t.Parallel()
+	claim := fallbackClaim("people/1", "eu")
+	const want = `_system.placings 064dc8ad6505d44abf0cc32a19100add {"region":"eu"}`
+	if got := claim.Collection + " " + claim.Key + " " + claim.Document.String(); got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
