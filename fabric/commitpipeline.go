@@ -201,12 +201,6 @@ func (q *requestQueue) take(spare []*request) (list []*request, open bool) {
 	return list, !q.closed
 }
 
-func (q *requestQueue) len() int {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	return len(q.list)
-}
-
 // isDrained reports whether the queue is open and empty.
 func (q *requestQueue) isDrained() bool {
 	q.mu.Lock()
