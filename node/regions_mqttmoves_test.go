@@ -222,3 +222,72 @@ func TestSharedSubscriptionRepeatsNothingAtANewMember(t *testing.T) {
 		})
 	}
 }
+
+// holdSharedMessage returns a member of a group with a window of one. Message 2 has left its part, and waits for release to open the window.
+func (f regionFabric) holdSharedMessage(url, filter, topic string) (_ regionDevice, release func()) {
+	f.t.Helper()
+	d := f.connectSubscriber(url, "first", "\xc2\x00\x00\x03\x21\x00\x01")
+	d.subscribeExactlyOnce("other")
+	d.subscribeExactlyOnce(filter)
+	f.publishExactlyOnce(url, "other", 1)
+	id := d.expectMessage(1)
+	f.publishExactlyOnce(url, topic, 2)
+	f.planet.Pass(300 * time.Millisecond)
+	return d, func() { d.complete(id) }
+}
+
+// expectInGroup joins a group, publishes message 3, and requires that the new member gets these messages first.
+func (f regionFabric) expectInGroup(url, filter, topic string, numbers ...int) {
+	f.t.Helper()
+	d := f.connectSubscriber(url, "second", cleanSession)
+	d.subscribeExactlyOnce(filter)
+	f.publishExactlyOnce(url, topic, 3)
+	for _, n := range numbers {
+		d.expectMessage(n)
+	}
+}
+
+func TestSharedMessageInTransitGoesToOneMember(t *testing.T) {
+	const filter, topic = "$share/g/clicks/#", "clicks/us:a"
+	run := func(name string, test func(s *spreadSession, url string, d regionDevice, release func())) {
+		t.Run(name, func(t *testing.T) {
+			testnet.Run(t, func(t *testing.T) {
+				s, url, _ := movedClicks(t)
+				d, release := s.holdSharedMessage(url, filter, topic)
+				test(s, url, d, release)
+			})
+		})
+	}
+	run("the link fails", func(s *spreadSession, url string, d regionDevice, release func()) {
+		heal := s.planet.Cut("fra", "nyc")
+		release()
+		d.expectMessage(2)
+		s.planet.Pass(time.Minute)
+		heal()
+		s.awaitReplication()
+		s.expectInGroup(url, filter, topic, 3)
+	})
+	run("the client unsubscribes", func(s *spreadSession, url string, d regionDevice, release func()) {
+		d.exchange(0xa2, "\x00\x02\x00"+mqttString(filter), 3, true)
+		release()
+		d.expectMessage(2)
+		s.expectInGroup(url, filter, topic, 3)
+	})
+	run("the client leaves before it is sent", func(s *spreadSession, url string, d regionDevice, _ func()) {
+		d.write(mqttDisconnect, "")
+		s.planet.Pass(time.Second)
+		s.expectInGroup(url, filter, topic, 2, 3)
+	})
+	t.Run("the shard moves", func(t *testing.T) {
+		testnet.Run(t, func(t *testing.T) {
+			p, _ := withOtherLocation(t, "fra/a1", "fra/a2")
+			owner := p.Owner("fra")
+			p.Call(owner, "shop", `POST /streams/clicks {"placement":{"shardBy":"_key","shards":2}}`)
+			f, url := regionFabric{t, p, "shop"}, p.URL(owner)
+			f.holdSharedMessage(url, filter, topic)        // the part cannot know whether the connection has written it
+			moveFabric(p, "shop.s2of2", p.Peers(owner)[0]) // the shard of the topic
+			p.Pass(time.Second)
+			f.expectInGroup(url, filter, topic, 3)
+		})
+	})
+}

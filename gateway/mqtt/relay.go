@@ -98,6 +98,7 @@ type relay struct {
 	written atomic.Int64
 	adopted bool // it continues from a handover
 	crashed bool // see mqttstore.Part
+	closed  bool // by the connection, which has then reported all that it has written
 
 	// The fields below are guarded by sender.lock.
 	unwritten      []unwrittenFlight
@@ -154,7 +155,9 @@ func (r *relay) run() {
 		}
 	}
 	n.goroutines.Wait()
-	r.forgetWritten()
+	if r.forgetWritten(); !r.closed {
+		r.takeFromGroups()
+	}
 	if err := n.sender.close(); err != nil {
 		n.server.log.Warn("the end of an MQTT session was not stored", "region", n.envelope.Region, "error", api.AsError(err).Code)
 	}
@@ -163,7 +166,7 @@ func (r *relay) run() {
 func (r *relay) handle(in *partInput) error {
 	n := r.session
 	if in.Close != nil {
-		n.expirySeconds = *in.Close
+		n.expirySeconds, r.closed = *in.Close, true
 		return errDisconnected
 	}
 	return n.sender.withLock(func(ctx context.Context) (err error) {
@@ -207,7 +210,12 @@ func (r *relay) sync(ctx context.Context, wanted *partSync) error {
 	slices.Sort(wanted.Keep)
 	for _, sub := range slices.Clone(s.subscriptions) {
 		if _, kept := slices.BinarySearch(wanted.Keep, digestOf(sub.Filter)); !kept {
-			s.remove(sub)
+			if s.remove(sub); sub.group != "" {
+				r.takeFromGroups()
+				for _, f := range n.sender.flights.unsent { // the part goes on, and will relay them
+					f.leaveGroupOnceSent()
+				}
+			}
 		}
 	}
 	var err error
@@ -302,6 +310,13 @@ func (r *relay) forgetWritten() {
 		f.leaveGroupOnceSent()
 	}
 	r.unwritten, r.forgotten = slices.Delete(r.unwritten, 0, count), r.forgotten+uint64(count)
+}
+
+// takeFromGroups keeps the shared messages that the connection may write, or has written unreported, from going to another member.
+func (r *relay) takeFromGroups() {
+	for _, f := range r.unwritten {
+		f.leaveGroupOnceSent()
+	}
 }
 
 func toRelayed(f *flight, now int64) relayedMessage {
