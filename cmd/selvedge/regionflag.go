@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/selvedge-db/selvedge/client"
+	"github.com/selvedge-db/selvedge/region"
 )
 
 // A database can keep some rows, such as those of EU customers, at certain locations only. Such a geo-partition is a region, and the
@@ -46,7 +47,9 @@ func (a *app) noteOmittedRegions(ctx context.Context, c *client.Client, name str
 		return
 	}
 	regions, _ := c.Regions().List(ctx) // the command itself reports a location that does not answer
-	regions = slices.DeleteFunc(regions, func(r client.RegionInfo) bool { return r.Member || !local && r.Outside == "forward" })
+	regions = slices.DeleteFunc(regions, func(r client.RegionInfo) bool {
+		return r.Member || !local && region.Policy(r.Outside).Releases(region.RowData)
+	})
 	if len(regions) > 0 && name != "" {
 		if coll, err := c.Collection(ctx, name); err == nil && (coll.Placement == nil || coll.Placement.Shards > 0) {
 			return
