@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -17,6 +18,8 @@ import (
 	"github.com/selvedge-db/selvedge/compute/function"
 	"github.com/selvedge-db/selvedge/compute/pipelinerunner"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/changeset"
+	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/internal/env"
 )
@@ -286,6 +289,36 @@ func (v *versionSwitch) releaseHold(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), maxHold)
 	defer cancel()
 	_ = v.updateTransitions(ctx, func(_ *fabric.Collection, t *schema.Transition) { t.HoldUntil = 0 }) // otherwise it expires
+}
+
+// markSwitched is the schema change that dates the switch, and advances the transitions of the collections. As a change of options, it also
+// keeps an evicted location that returns from committing its switch again, over a later one.
+func (v *versionSwitch) markSwitched(s *schema.Schema) ([]fabric.Write, error) {
+	at := strconv.FormatInt(max(changeset.SwitchedAt(v.target.call.Fabric)+1, v.target.service.Now()), 10)
+	replacesAction := slices.ContainsFunc(v.members, func(s *step) bool { return s.Kind == kindFunction && v.have.Functions[s.Name].Action })
+	return setOptions(s, func(c *fabric.Collection) map[string]string {
+		t, changesSchema := transitionOf(c), v.changesSchema(c.Name)
+		switch {
+		case c.Name != reserved.AppliedData && !changesSchema && c.Transition == nil:
+			return nil
+		case t.State != "" && len(t.Migrations) > 0: // an earlier deploy still waits for a location
+			t.State, t.Inactive = schema.Drained, nil
+		case v.state.suspended && c.Transition != nil:
+		case !replacesAction:
+			t.State, t.Inactive, t.HoldUntil = schema.Drained, nil, 0
+		default:
+			if t.State, t.Inactive, t.HoldUntil = schema.Switched, nil, 0; changesSchema {
+				t.Inactive = new(c.Extra[schema.ExtraSchema])
+			}
+		}
+		return map[string]string{schema.ExtraSwitchedAt: at, schema.ExtraTransition: t.Text()}
+	})
+}
+
+func (p *plan) changesSchema(collection string) bool {
+	have, exists := p.have.Collections[collection]
+	want, declared := p.want.Collections[collection]
+	return exists && declared && !equalJSON(have.Schema, want.Schema)
 }
 
 // endEarlierTransition ends the transition of an apply that stopped after its switch. Only new data has to wait for that.
