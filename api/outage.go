@@ -3,7 +3,10 @@ package api
 import (
 	"context"
 	"errors"
+	"slices"
+	"time"
 
+	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/replication"
 )
@@ -47,4 +50,17 @@ func (s *Service) Synchronize(ctx context.Context, c *Call) (unreachable string,
 		unreachable = locationNames(unmet)
 	}
 	return unreachable, orNil(err)
+}
+
+// LocationsLacking names the members that are not known to have the entries of a vector. It waits for them up to patience, but only briefly
+// if one is unreachable.
+func LocationsLacking(ctx context.Context, s *Service, c *Call, held clock.Vector, patience time.Duration) []string {
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	ctx, stop := c.Fabric.Promises().WithHomesReachable(FailFast(ctx), nil)
+	defer stop()
+	if unmet := (*replication.Unmet)(nil); errors.As(awaitLocations(ctx, s, c, replication.Want{Held: held, Copies: replication.Everywhere}), &unmet) {
+		return slices.Sorted(slices.Values(unmet.Locations))
+	}
+	return nil
 }

@@ -76,6 +76,8 @@ type ApplyResult struct {
 	Progress *MigrationProgress  `json:"progress,omitempty"` // nil unless a migration is under way
 	Deploy   int64               `json:"deploy,omitempty"`   // its number in the history
 	Rollback *RollbackReport     `json:"rollback,omitempty"`
+	// NotSwitched names the locations that are not known to have the new version yet.
+	NotSwitched []string `json:"notSwitched,omitempty"`
 }
 
 // MigrationProgress counts the committed work of a running migration.
@@ -101,6 +103,20 @@ type ApplicationStatus struct {
 	Drift      []ApplicationChange `json:"drift"`
 	Unmanaged  []ApplicationObject `json:"unmanaged"`
 	Migrations []MigrationStatus   `json:"migrations"`
+	// NotSwitched names the locations that are not known to have the last switch. They run an earlier version until they have it.
+	NotSwitched []string `json:"notSwitched,omitempty"`
+	// Unmigrated lists the late rows that a migration has skipped or failed on.
+	Unmigrated []UnmigratedRows `json:"unmigrated,omitempty"`
+}
+
+// UnmigratedRows counts the rows of a collection that an earlier version has written, and that a migration has left for one reason.
+type UnmigratedRows struct {
+	Migration  string   `json:"migration"`
+	Collection string   `json:"collection"`
+	Region     string   `json:"region,omitempty"`
+	Reason     string   `json:"reason"`
+	Rows       int64    `json:"rows"`           // 0 if the region withholds the count
+	Keys       []string `json:"keys,omitempty"` // of the first few
 }
 
 // fetch sends a call and decodes the "result" field of its reply.
@@ -159,7 +175,7 @@ func (a Application) Apply(ctx context.Context, r ApplyRequest) (ApplyResult, er
 			return total, err
 		}
 		total.Changes, total.Version = append(total.Changes, step.Changes...), step.Version
-		total.Deploy, total.Rollback = step.Deploy, step.Rollback
+		total.Deploy, total.Rollback, total.NotSwitched = step.Deploy, step.Rollback, step.NotSwitched
 		if a.Progress != nil {
 			a.Progress(step.ApplyResult)
 		}

@@ -185,6 +185,8 @@ type Result struct {
 	Deploy   int64               `json:"deploy"` // its number in the history
 	Stored   bool                `json:"stored"` // the history has all blobs of the definition
 	Rollback *RollbackReport     `json:"rollback,omitempty"`
+	// NotSwitched is Status.NotSwitched, once the apply is done.
+	NotSwitched []string `json:"notSwitched,omitempty"`
 }
 
 // Progress reports how far the request's last migration has got.

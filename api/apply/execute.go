@@ -51,6 +51,9 @@ func (p *plan) execute(ctx context.Context, e *execution) (Result, error) {
 	if errors.Is(err, errUnfinished) {
 		err = nil
 	}
+	if out.Done {
+		out.NotSwitched = p.target.notSwitched(ctx, applyPatience)
+	}
 	return out, err
 }
 

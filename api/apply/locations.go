@@ -12,6 +12,9 @@ import (
 	"github.com/selvedge-db/selvedge/api/definition"
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/member"
+	"github.com/selvedge-db/selvedge/fabric/reserved"
+	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/rows"
 )
 
@@ -52,6 +55,27 @@ func (t *target) otherLocations() (out []string) {
 		}
 	}
 	return out
+}
+
+// How long a status and an apply wait for the locations that lack the last switch.
+const statusPatience, applyPatience = 100 * time.Millisecond, time.Second
+
+// notSwitched names the locations that are not known to have the last switch, which has changed the options of reserved.AppliedData.
+func (t *target) notSwitched(ctx context.Context, patience time.Duration) []string {
+	c, exists := t.call.Fabric.Collection(reserved.AppliedData)
+	if !exists || c.SwitchedAt == 0 || len(t.otherLocations()) == 0 {
+		return nil
+	}
+	options, found, err := t.call.Fabric.Get(ctx, schema.Replicated, c.Key())
+	if !found || err != nil {
+		return t.otherLocations()
+	}
+	_, members := t.call.Fabric.Membership()
+	at := options.Stamp
+	for m, _ := members.ByOrigin(at.Origin); m.State == member.Closed && m.Closed.Origin != at.Origin; m, _ = members.ByOrigin(at.Origin) {
+		at = m.Closed // vectors have no row for a location that has left
+	}
+	return api.LocationsLacking(ctx, t.service, t.call, clock.VectorOf(clock.Row{Origin: at.Origin, Time: at.Time}), patience)
 }
 
 // hasLinkDown reports whether another location may hold data that this one cannot see.

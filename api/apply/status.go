@@ -26,6 +26,20 @@ type Status struct {
 	Drift      []definition.Change `json:"drift"` // what applying the last definition again would change
 	Unmanaged  []definition.Object `json:"unmanaged"`
 	Migrations []MigrationStatus   `json:"migrations"`
+	// NotSwitched names the locations that are not known to have the last switch. They run an earlier version until they have it.
+	NotSwitched []string `json:"notSwitched,omitempty"`
+	// Unmigrated lists the late rows that a migration has skipped or failed on.
+	Unmigrated []UnmigratedRows `json:"unmigrated,omitempty"`
+}
+
+// UnmigratedRows counts the rows of a collection that an earlier version has written, and that a migration has left for one reason.
+type UnmigratedRows struct {
+	Migration  string   `json:"migration"`
+	Collection string   `json:"collection"`
+	Region     string   `json:"region,omitempty"`
+	Reason     string   `json:"reason"`
+	Rows       int64    `json:"rows"`           // 0 if the region withholds the count
+	Keys       []string `json:"keys,omitempty"` // of the first few
 }
 
 // MigrationStatus describes a migration that has begun.
@@ -53,7 +67,7 @@ func (a *Application) Status(ctx context.Context) (Status, error) {
 	p := newLivePlan(a.live, have.withCodeDigests(), &stored.Contents, &stored)
 	p.planObjects(ctx)
 	out := Status{Version: last.Version, AppliedAt: last.AppliedAt, User: last.User, State: last.State,
-		Drift: p.changes(), Unmanaged: orEmpty(p.unmanaged), Migrations: []MigrationStatus{}}
+		Drift: p.changes(), Unmanaged: orEmpty(p.unmanaged), Migrations: []MigrationStatus{}, NotSwitched: a.live.notSwitched(ctx, statusPatience)}
 	for _, m := range last.Migrations {
 		out.Migrations = append(out.Migrations, MigrationStatus{Name: m.Name, Done: m.Done, Batches: m.Batches})
 	}
