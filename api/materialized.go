@@ -11,6 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/compute/materialized"
 	"github.com/selvedge-db/selvedge/compute/matview"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/changeset"
 	"github.com/selvedge-db/selvedge/rows"
 )
 
@@ -104,11 +105,21 @@ func defineView(ctx context.Context, s *Service, c *Call, name string, d matview
 		return CollectionInfo{}, err
 	}
 	d.User = c.Identity.User
+	isNew := matview.Definitions(c.Fabric)[name].Query == ""
 	if err := define(ctx, c.Fabric, name, d); err != nil {
 		return CollectionInfo{}, AsError(err)
 	}
-	views.Notify()
-	if err := waitBriefly(ctx, c, func(ctx context.Context) error { return views.AwaitBuilt(ctx, name) }); err != nil {
+	awaitRows := func(ctx context.Context) error {
+		views.Notify()
+		return waitBriefly(ctx, c, func(ctx context.Context) error { return views.AwaitBuilt(ctx, name) })
+	}
+	var err error
+	if isNew {
+		err = awaitRows(ctx)
+	} else { // Redefine takes part in a changeset
+		err = changeset.Then(ctx, awaitRows)
+	}
+	if err != nil {
 		return CollectionInfo{}, err
 	}
 	return s.Collection(ctx, c, name)

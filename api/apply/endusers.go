@@ -13,6 +13,7 @@ import (
 	"github.com/selvedge-db/selvedge/api/roles"
 	"github.com/selvedge-db/selvedge/api/site"
 	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/fabric/changeset"
 	"github.com/selvedge-db/selvedge/internal/edition"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -127,11 +128,16 @@ func (p *plan) planIssuers() {
 		p.problems.add(api.RefuseIn(max(p.target.call.Fabric.Edition(), editionOf(&p.want.Definition)), edition.IssuerProvider, d.MissingProvider()...), s.path...)
 		s.check = func(context.Context) error { return checkIssuer(p.target, d) }
 		s.setRun(phaseEndUsers, "setIssuer", func(ctx context.Context, t *target) error {
-			_, warning, err := t.endUsers().SetIssuer(ctx, s.Name, d)
-			if warning != "" {
-				s.Details = append(s.Details, "warning: "+warning)
+			if _, _, err := t.endUsers().SetIssuer(ctx, s.Name, d); err != nil {
+				return err
 			}
-			return err
+			return changeset.Then(ctx, func(ctx context.Context) error {
+				warning, err := t.service.EndUserRegistry().FetchKeys(ctx, t.call.Fabric, s.Name)
+				if warning != "" {
+					s.warnf("%s", warning)
+				}
+				return err
+			})
 		})
 	}
 }

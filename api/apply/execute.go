@@ -39,7 +39,6 @@ func (p *plan) execute(ctx context.Context, e *execution) (Result, error) {
 		e.catchUpBeforeSwitch,
 		e.replaceSearchIndexes,
 		e.switchVersion,
-		e.stepsThrough(phaseEndUsers),
 		e.endTransition,
 		e.stepsThrough(phaseFinalRoles),
 	} {
@@ -83,7 +82,7 @@ func (e *execution) isOutOfTime() bool { return e.next > 0 && e.timeLeft() <= 0 
 func (e *execution) stepsThrough(last phase) func(context.Context) error {
 	return func(ctx context.Context) error {
 		for _, s := range e.pending(last) {
-			if e.isOutOfTime() && s.Kind != kindIssuer { // the new roles must not stay with the old issuers
+			if e.isOutOfTime() {
 				return errUnfinished
 			}
 			err := e.runStep(ctx, s)

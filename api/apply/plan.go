@@ -42,10 +42,10 @@ const (
 	phaseRoles
 	phaseFunctions
 	phaseRemoveFunctions
+	phaseRemoveIssuers
+	phaseEndUsers // trusted identity providers (issuers)
 	phaseFiles
 
-	phaseRemoveIssuers
-	phaseEndUsers      // trusted identity providers (issuers)
 	phaseChecks        // adds the checks that the old version could not meet during migrations
 	phaseFaultHandlers // functions that consume a stream of faults (dead letters), which must exist first
 	phaseRemovePipelines

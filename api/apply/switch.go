@@ -23,7 +23,7 @@ func (p *plan) hasSwitch() bool { return slices.ContainsFunc(p.steps, (*step).is
 
 // precedesCommit reports whether a step changes what the old version uses, and cannot be part of the commit. It runs last before it.
 func (s *step) precedesCommit() bool {
-	return s.Kind == kindLimits || s.Kind == kindIndex || s.Action == definition.Update && (s.Kind == kindRole || s.Kind == kindMaterialized)
+	return s.Action == definition.Update && s.Kind == kindRole
 }
 
 func (e *execution) switchVersion(ctx context.Context) error {

@@ -14,6 +14,7 @@ import (
 	"github.com/selvedge-db/selvedge/access/issuer"
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/changeset"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -138,11 +139,15 @@ func (r *Registry) loadIssuers(f *fabric.Fabric, old *issuerSnapshot) (list []*t
 }
 
 // SetIssuer stores an issuer that has passed Check, and fetches its keys so that they reach all locations. A failure to get them is only a
-// warning, because the first token tries again.
+// warning, because the first token tries again. In a changeset, the caller checks for conflicts with other issuers, which may be changing
+// too, and calls FetchKeys after the commit.
 func (r *Registry) SetIssuer(ctx context.Context, f *fabric.Fabric, name string, d issuer.Definition) (warning string, err error) {
 	all, err := Issuers(f)
 	if err != nil {
 		return "", err
+	}
+	if changeset.IsOpen(ctx) {
+		clear(all)
 	}
 	all[name] = d
 	if err := cmp.Or(issuer.CheckAll(all), r.CheckDevIssuer(d)); err != nil {
@@ -156,9 +161,14 @@ func (r *Registry) SetIssuer(ctx context.Context, f *fabric.Fabric, name string,
 	}
 	write := fabric.NewWrite(fabric.Upsert, reserved.EndUsers, issuerPrefix+name, versionedDocument("definition", value.String(encodeIssuer(d))))
 	write.Document = write.Document.With(revisionPrefix+revisionOf(encodeIssuer(d)), value.Bool(true))
-	if _, err := f.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{write}}); err != nil {
+	if _, err := changeset.Write(ctx, f, fabric.Transaction{Writes: []fabric.Write{write}}); err != nil || changeset.IsOpen(ctx) {
 		return "", err
 	}
+	return r.FetchKeys(ctx, f, name)
+}
+
+// FetchKeys stores the signing keys of an issuer. The warning says why it has none.
+func (r *Registry) FetchKeys(ctx context.Context, f *fabric.Fabric, name string) (warning string, err error) {
 	current, err := r.currentIssuers(f)
 	t := current.find(name)
 	if t == nil {
@@ -185,7 +195,7 @@ func DropIssuer(ctx context.Context, f *fabric.Fabric, name string) error {
 	if err != nil {
 		return err
 	}
-	return removeLeftovers(context.WithoutCancel(ctx), f)
+	return changeset.Then(ctx, func(ctx context.Context) error { return removeLeftovers(context.WithoutCancel(ctx), f) })
 }
 
 // keysRemoval returns the write that removes the stored keys of an issuer, if it has any.

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/changeset"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -37,7 +38,7 @@ func markRemoved(ctx context.Context, f *fabric.Fabric, name string) error {
 		return err
 	}
 	mark := fabric.NewWrite(fabric.Update, reserved.EndUsers, issuerPrefix+name, value.Object().With(removedMarker, value.String(revision)))
-	_, err = f.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{mark}})
+	_, err = changeset.Write(ctx, f, fabric.Transaction{Writes: []fabric.Write{mark}})
 	return err
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/changeset"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -96,7 +97,7 @@ func (l *Limiter) Put(ctx context.Context, f *fabric.Fabric, limits Limits) erro
 	}
 	defer l.settings.Store(nil)
 	doc := value.Object(limits.Members()...).With("version", value.Int(formatVersion))
-	_, err := f.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.Upsert, reserved.EndUsers, limitsKey, doc)}})
+	_, err := changeset.Write(ctx, f, fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.Upsert, reserved.EndUsers, limitsKey, doc)}})
 	return err
 }
 
@@ -106,10 +107,15 @@ const settingsTTL = time.Second
 // settings caches the limits of fabrics. It is replaced as a whole, which also forgets dropped fabrics.
 type settings struct {
 	expiresAt    time.Duration
-	byCollection sync.Map // Limits by *fabric.Collection, which does not keep its fabric in memory
+	byCollection sync.Map // cachedLimits by *fabric.Collection, which does not keep its fabric in memory
 }
 
-// ReadCached is like Read, but caches the result for settingsTTL. The request path uses it.
+type cachedLimits struct {
+	Limits
+	switchedAt int64
+}
+
+// ReadCached is like Read, but caches the result for settingsTTL, or until the next deploy. The request path uses it.
 func (l *Limiter) ReadCached(ctx context.Context, f *fabric.Fabric) (Limits, error) {
 	collection, exists := f.Collection(reserved.EndUsers)
 	if !exists {
@@ -120,12 +126,13 @@ func (l *Limiter) ReadCached(ctx context.Context, f *fabric.Fabric) (Limits, err
 		s = &settings{expiresAt: now + settingsTTL}
 		l.settings.Store(s)
 	}
-	if cached, ok := s.byCollection.Load(collection); ok {
-		return cached.(Limits), nil
+	switchedAt := changeset.SwitchedAt(f)
+	if cached, ok := s.byCollection.Load(collection); ok && cached.(cachedLimits).switchedAt == switchedAt {
+		return cached.(cachedLimits).Limits, nil
 	}
 	limits, err := Read(ctx, f)
 	if err == nil {
-		s.byCollection.Store(collection, limits)
+		s.byCollection.Store(collection, cachedLimits{limits, switchedAt})
 	}
 	return limits, err
 }

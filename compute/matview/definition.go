@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/changeset"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/region"
@@ -111,7 +112,7 @@ func Redefine(ctx context.Context, f *fabric.Fabric, name string, d Definition) 
 		return err
 	}
 	options := changeOptions(f, name, string(text), &d)
-	return f.SchemaUpdate(ctx, func(s *schema.Schema) ([]fabric.Write, error) {
+	return changeset.Update(ctx, f, func(s *schema.Schema) ([]fabric.Write, error) {
 		if catalogue, ok := s.Collection(Catalogue); !ok || catalogue.Extra[queryOption+name] == "" {
 			return nil, &fabric.Error{Code: fabric.CollectionNotFound, Collection: name, Index: -1, Message: "the materialized query was dropped: create it again"}
 		}

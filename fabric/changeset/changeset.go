@@ -44,6 +44,9 @@ func open(ctx context.Context) *Set {
 	return nil
 }
 
+// IsOpen reports whether ctx has a set that collects changes.
+func IsOpen(ctx context.Context) bool { return open(ctx) != nil }
+
 // Write commits the writes of t, now or with the set. In the latter case the receipt is empty.
 func Write(ctx context.Context, f *fabric.Fabric, t fabric.Transaction) (fabric.Receipt, error) {
 	s := open(ctx)
