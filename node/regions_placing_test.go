@@ -102,7 +102,7 @@ func TestRowsOfAConcurrentPlainCreationReachTheShards(t *testing.T) {
 		f.expect(200, "", `fra POST /collection {"name":"first",`+twoShards+`}`)
 		f.awaitReplication()
 		f.isolate("nyc")
-		f.expect(200, "", `fra POST /collection {"name":"pages","events":true,`+twoShards+`}`)
+		f.expect(200, "", `fra POST /collection {"name":"pages",`+twoShards+`}`)
 		f.expect(200, "", `fra POST /collection {"name":"orders","placement":{"shardBy":"customer","shards":2}}`)
 		f.expect(202, "", `fra POST /document/pages {"_key":"same","n":1}`)
 		f.expect(200, "", `nyc POST /collection {"name":"pages"}`)

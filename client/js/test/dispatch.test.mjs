@@ -20,6 +20,7 @@ const layouts = {
   placed: { placement: placed, key: /^(eu|us):/ },
 }
 const [fra, nyc] = [0, 1]
+const declaredMigration = '{name: 001-quantity, runIn: regions}'
 const webhookKey = 'a key that the test knows'
 
 const folder = mkdtempSync(join(tmpdir(), 'selvedge-dispatch-'))
@@ -85,6 +86,7 @@ for (const [fabric, layout] of Object.entries(layouts)) {
     const migrationFile = join(folder, fabric, 'migrations/001-quantity.c8ql')
     const migration = readFileSync(migrationFile)
     rmSync(migrationFile) // it comes with the second apply, when there are orders
+    editManifest(fabric, `migrations:\n  - ${declaredMigration}`, 'migrations: []')
     selvedge('apply', fabric)
 
     // Lee and Max use a location outside their team's region.
@@ -131,6 +133,7 @@ for (const [fabric, layout] of Object.entries(layouts)) {
     }
 
     writeFileSync(migrationFile, migration)
+    editManifest(fabric, 'migrations: []', `migrations: [${declaredMigration}]`)
     editManifest(fabric, '0 3 * * *', '@every 1s')
     selvedge('apply', fabric)
     for (const [page, couriers] of [[kim, 2], [lee, 2], [max, 1]]) {
