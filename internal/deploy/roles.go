@@ -1,6 +1,7 @@
 package deploy
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/selvedge-db/selvedge/clock"
@@ -12,7 +13,7 @@ type Role struct {
 	From int64 `json:"from"`
 	// Rules is JSON text, and empty if the switch has removed the role.
 	Rules string `json:"rules,omitempty"`
-	// Supersedes has the Edit.Count of each location, as far as the deploy had seen it.
+	// Supersedes has the Edit.Count of each location, as far as the deploy or an earlier one had seen it.
 	Supersedes map[clock.Origin]int64 `json:"supersedes,omitempty"`
 	// First says that the role has had no earlier version.
 	First bool `json:"first,omitempty"`
@@ -27,11 +28,12 @@ const KeptVersions = 32
 // Next returns the version for a switch that finds the given pointer and edits, and the versions that the switch deletes.
 func (h History) Next(pointer int64, rules string, seen Edits) (next Role, expired History) {
 	next = Role{From: pointer + 1, Rules: rules, First: len(h) == 0}
-	if len(seen) > 0 {
-		next.Supersedes = make(map[clock.Origin]int64, len(seen))
+	next.Supersedes = map[clock.Origin]int64{}
+	if len(h) > 0 { // the system fabric here may lack edits that an earlier deploy has replaced
+		maps.Copy(next.Supersedes, h[len(h)-1].Supersedes)
 	}
 	for origin, e := range seen {
-		next.Supersedes[origin] = e.Count
+		next.Supersedes[origin] = max(next.Supersedes[origin], e.Count)
 	}
 	return next, h[:max(0, len(h)+1-KeptVersions)]
 }

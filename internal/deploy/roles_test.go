@@ -27,6 +27,15 @@ func TestAnEditWinsUnlessTheVersionHasSeenIt(t *testing.T) {
 	}
 }
 
+func TestAReplacedEditDoesNotReturn(t *testing.T) {
+	edits := Edits{1: {Count: 2}, 2: {Count: 1}}
+	first, _ := History{}.Next(100, "{}", edits)
+	second, _ := History{first}.Next(200, "{}", Edits{1: {Count: 1}}) // at a location whose system fabric is behind
+	if got := Choose(&second, edits); got != Deployed {
+		t.Errorf("got source %d, want %d", got, Deployed)
+	}
+}
+
 func TestAPointerFindsItsVersionUntilThatExpires(t *testing.T) {
 	var h History
 	for pointer := int64(10); pointer <= 10*(KeptVersions+1); pointer += 10 {
