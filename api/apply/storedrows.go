@@ -11,12 +11,13 @@ import (
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/definition"
 	"github.com/selvedge-db/selvedge/internal/deadline"
+	"github.com/selvedge-db/selvedge/internal/edition"
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// A new schema is not enforced on stored rows until they are updated. This file warns of the rows that break it. It reads them
-// with ordinary queries, so the caller's roles, the policies of regions and the tenant's limits all apply.
-// The warnings must not be stored, because a row that they quote may be regional, or erased later.
+// A new schema is not enforced on stored rows until they are updated. This file warns of the rows that break it, and marks
+// a rollback as destructive for them. It reads them with ordinary queries, so the caller's roles, the policies of regions and the
+// tenant's limits all apply. The warnings must not be stored, because a row that they quote may be regional, or erased later.
 
 const (
 	scanQueryTime = 2 * time.Second // for one query
@@ -83,6 +84,9 @@ func (p *plan) scanStoredRows(ctx context.Context, name string, s *step) (obstac
 	count := cmp.Or(counts...)
 	if count.Invalid > 0 {
 		s.warnf("the new schema rejects %d of %d stored rows; %s", count.Invalid, count.Checked, p.consequenceOfInvalidRows(name))
+		if p.source.rollback != nil && p.checksUpdates(name) && p.target.call.Fabric.Edition().Has(edition.RollbackSchema) {
+			s.Destructive = fmt.Sprintf("its schema rejects %d of %d stored rows, whose updates would fail", count.Invalid, count.Checked)
+		}
 		examples, _, _ := p.queryStoredRows(ctx, name, limit+examplesClause, otherTime) // the count is useful without them
 		for _, row := range examples {
 			quoted := strconv.Quote(row.Reason) // names of fields can have control characters
@@ -101,10 +105,20 @@ func (p *plan) scanStoredRows(ctx context.Context, name string, s *step) (obstac
 	return ""
 }
 
+func (p *plan) schemaLevel(name string) string {
+	level, _ := longSchema(p.want.Collections[name].Schema).Get("level")
+	return level.Str()
+}
+
+// checksUpdates reports whether the new schema of a collection refuses the update of a row that already breaks it.
+func (p *plan) checksUpdates(name string) bool {
+	return p.schemaLevel(name) != "new" && p.schemaLevel(name) != "moderate"
+}
+
 func (p *plan) consequenceOfInvalidRows(name string) string {
-	switch level, _ := longSchema(p.want.Collections[name].Schema).Get("level"); {
-	case level.Str() == "new" || level.Str() == "moderate":
-		return "the level " + level.Str() + " still allows their updates"
+	switch {
+	case !p.checksUpdates(name):
+		return "the level " + p.schemaLevel(name) + " still allows their updates"
 	case p.source.rollback != nil:
 		return "their updates will fail unless they correct the row, so consider a new deploy with a migration instead"
 	case p.hasMigrations && p.run == nil:

@@ -120,7 +120,7 @@ func (p *projectCommands) rollbackCommand() *cobra.Command {
 	})
 	c.SuggestFor = []string{"revert", "undo"}
 	c.Flags().BoolVar(&p.dryRun, "dry-run", false, "only print what would change and what would stay")
-	c.Flags().BoolVar(&p.allowDestructive, "allow-destructive", false, "also drop the pending work of functions and the state of changed pipelines")
+	c.Flags().BoolVar(&p.allowDestructive, "allow-destructive", false, "also drop the pending work of functions and the state of changed pipelines, and restore a schema that rejects stored rows")
 	return c
 }
 

@@ -12,6 +12,7 @@ const (
 	MigrationSplit
 	PipelineRestart
 	TriggerBacklog
+	RollbackSchema
 	AtomicTruncation
 	FileCopies
 	CSVHeader
@@ -77,6 +78,10 @@ var table = [...]Row{
 		Before:  "a deployment or rollback that drops the unhandled messages of a function warns",
 		After:   "a deployment or rollback that would drop the unhandled messages of a function is refused",
 		Instead: "`dropBacklog: true`, `--drop-backlog`"},
+	RollbackSchema: {Name: "rollback-schema", Since: 2,
+		Before:  "a rollback to a schema that rejects stored rows warns",
+		After:   "a rollback to a schema that rejects stored rows is refused",
+		Instead: "`allowDestructive: true`, `--allow-destructive`"},
 	AtomicTruncation: {Name: "atomic-truncation", Since: 2,
 		Before:  "a truncation that takes several transactions, shards or regions warns",
 		After:   "a truncation that needs several transactions, shards or regions is refused",

@@ -198,6 +198,10 @@ func programCases() map[edition.Default]rowCase {
 				return l.outcome(`PUT /functions/f {"code": "export default () => 1"` + option + `}`)
 			}, probe: `GET /functions/f`,
 			before: "drops the messages*then*() => 0", after: "refused*would lose*then*not yet", earlier: `, "dropBacklog": true`, later: `, "dropBacklog": false`},
+		edition.RollbackSchema: {given: []string{`POST /application/apply {"definition": {"collections": {"c": {"schema": {"required": ["old"]}}}}}`,
+			`POST /application/apply {"definition": {"collections": {"c": {"schema": {"required": ["new"]}}}}}`, `POST /document/c {"new": 1}`},
+			request: `POST /application/apply {"rollback": 1$}`, probe: `GET /collection/c/properties`,
+			before: `rejects 1 of 1*then*["old"]`, after: `refused*allow-destructive*rejects 1 of 1*then*["new"]`, earlier: `, "allowDestructive": true`},
 		edition.ScriptCollections: {given: []string{`POST /collection {"name": "a"}`, `POST /collection {"name": "b"}`},
 			request: `POST /transaction {"collections": {"write": ["a"]}, "action": "function () { require('@arangodb').db.b.insert({}) }"$}`, probe: `GET /collection/b/count`,
 			before: `does not declare*then*"count":1`, after: `refused*not declared for writing*then*"count":0`, earlier: `, "allowImplicit": true`, later: `, "allowImplicit": false`},
