@@ -1,6 +1,7 @@
 package access
 
 import (
+	"context"
 	"errors"
 	"testing"
 )
@@ -119,4 +120,37 @@ func TestGrantsOfDroppedFabricsAllowNoSignIn(t *testing.T) {
 	if _, _, err := a.Admit(ctx, guest); err == nil || err.Error() != guest.errNoRole().Error() {
 		t.Errorf("got %v, want %v", err, guest.errNoRole())
 	}
+}
+
+// endsAfterCommit is the context of a caller that leaves as soon as the system fabric has changed.
+type endsAfterCommit struct {
+	context.Context
+	cancel  context.CancelFunc
+	changed func() bool
+}
+
+func (c endsAfterCommit) Err() error {
+	if c.changed() {
+		c.cancel()
+	}
+	return c.Context.Err()
+}
+
+func (c endsAfterCommit) Done() <-chan struct{} {
+	_ = c.Err()
+	return c.Context.Done()
+}
+
+func TestUnrestrictOfAKeyOutlastsItsCaller(t *testing.T) {
+	t.Parallel()
+	key := Holder{Tenant: "t", Name: "k", IsAPIKey: true}
+	a, _ := cutShop(t, func(a *Access) {
+		_, err := Assignment{}.CreateKey(t.Context(), a, "t", "ann", key.Name)
+		noError(t, errors.Join(err, a.SetRoles(t.Context(), key, "shop", []string{RoleRead})))
+	})
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	before := a.system.Seen()
+	noError(t, a.Unrestrict(endsAfterCommit{ctx, cancel, func() bool { return !a.system.Seen().Equal(before) }}, key))
+	expectOrders(t, key, "shop", ReadWrite, a)
 }

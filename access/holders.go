@@ -210,7 +210,11 @@ func (b *rolebook) Unrestrict(ctx context.Context, h Holder) error {
 	if err != nil {
 		return err
 	}
-	if h.IsAPIKey && stored.limited() {
+	if h.IsAPIKey && stored.limited() && !b.isAlone() {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		ctx = context.WithoutCancel(ctx) // between the two commits the key has no rights
 		if err := b.revokeKeyPrivileges(ctx, h); err != nil {
 			return err
 		}
@@ -226,7 +230,8 @@ func (b *rolebook) Unrestrict(ctx context.Context, h Holder) error {
 //
 // A key may have more rights than its user, unless that is root, so Unrestrict can take rights away. Removing only the objects would not
 // do that reliably: a concurrent write to one field, as by the drop of a fabric, brings the object back with all its other fields.
-// The two removals need separate commits, because a commit replicates only its net change.
+// The two removals need separate commits, because a commit replicates only its net change. A sole location has no concurrent writes,
+// and skips this one.
 func (b *rolebook) revokeKeyPrivileges(ctx context.Context, h Holder) error {
 	k, err := b.findKey(h.Tenant, h.Name)
 	if err != nil || k == nil || k.User == RootUser {
