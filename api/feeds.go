@@ -66,7 +66,8 @@ func (s *Service) Conflicts(ctx context.Context, c *Call, collection, since stri
 	if limit <= 0 {
 		limit = 100
 	}
-	records, next, err := c.Fabric.Conflicts(ctx, collection, since, min(limit, s.limits.Page))
+	limit = min(limit, s.limits.Page)
+	records, next, err := c.Fabric.Conflicts(ctx, collection, since, limit)
 	if err != nil {
 		return nil, "", AsError(err)
 	}
@@ -74,13 +75,18 @@ func (s *Service) Conflicts(ctx context.Context, c *Call, collection, since stri
 	if err != nil {
 		return nil, "", AsError(err)
 	}
-	out := make([]Conflict, 0, len(records))
+	page := conflictPage{next: next}
 	for _, r := range records {
-		if reserved.Hidden(r.Collection) || c.requireFullRead(r.Collection) != nil {
-			continue
+		if !reserved.Hidden(r.Collection) && c.requireFullRead(r.Collection) == nil {
+			page.add(r, state.Names)
 		}
-		out = append(out, conflictOf(r, state.Names))
 	}
+	if collection == "" {
+		if err := page.addMetadataConflicts(s.planet, c, since); err != nil {
+			return nil, "", AsError(err)
+		}
+	}
+	out, next := page.first(limit)
 	return out, next, findOriginals(ctx, s, c, out)
 }
 

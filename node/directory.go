@@ -186,10 +186,12 @@ func (n *Node) systemListing(tenant string) (l listing.Listing) {
 	return l
 }
 
+func systemMetadataKey(tenant string) string { return tenant + ":" + registry.SystemID }
+
 func (n *Node) setSystemMetadata(ctx context.Context, tenant string, metadata value.Value, merge bool) error {
 	doc := value.Object(value.Member{Name: "tenant", Value: value.String(tenant)}, value.Member{Name: "name", Value: value.String(registry.SystemID)},
 		value.Member{Name: "metadata", Value: metadata})
-	write := fabric.NewWrite(fabric.Upsert, directory.FabricsCollection, tenant+":"+registry.SystemID, doc)
+	write := fabric.NewWrite(fabric.Upsert, directory.FabricsCollection, systemMetadataKey(tenant), doc)
 	if merge {
 		write.Op, write.KeepNull = fabric.UpsertPatch, false
 	}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -181,7 +182,7 @@ func writeConflicts(w io.Writer, list []client.Conflict, next string) {
 		if x.Original != "" {
 			x.Reason += " from " + x.Original
 		}
-		t.add(x.Collection+"/"+x.Key, x.Path, short(sideText(x.Kept), 40), x.Kept.Location, short(sideText(x.Lost), 40), x.Lost.Location, x.Reason, whenText(x.At))
+		t.add(cmp.Or(x.Collection, "(fabric)")+"/"+x.Key, x.Path, short(sideText(x.Kept), 40), x.Kept.Location, short(sideText(x.Lost), 40), x.Lost.Location, x.Reason, whenText(x.At))
 	}
 	t.print(w)
 	if next != "" {

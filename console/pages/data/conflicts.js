@@ -139,7 +139,7 @@ const STATES = {
 }
 
 const COLUMNS = [
-  { name: 'document', title: 'Document', width: 'minmax(9rem, 1.2fr)', cell: c => h('span', { class: 'data-linklike mono', title: 'Compare the two values' }, visible(short(c.key === '' ? c.collection : `${c.collection}/${c.key}`, 120))) },
+  { name: 'document', title: 'Document', width: 'minmax(9rem, 1.2fr)', cell: c => h('span', { class: 'data-linklike mono', title: 'Compare the two values' }, visible(short(c.key === '' ? c.collection || 'The fabric' : `${c.collection}/${c.key}`, 120))) },
   { name: 'path', title: 'Field', width: 'minmax(6rem, 0.8fr)', cell: c => (c.path === '' ? h('em', null, 'whole document') : short(c.path, 60)) },
   { name: 'kept', title: 'Kept', width: 'minmax(10rem, 1.4fr)', cell: c => (c.reason === 'dropped' ? h('em', { class: 'muted' }, 'collection dropped') : sideCell(c.kept)) },
   { name: 'lost', title: 'Lost', width: 'minmax(10rem, 1.4fr)', cell: c => sideCell(c.lost) },
@@ -166,7 +166,7 @@ async function showConflict(host, c, signal, changed) {
     s.value === undefined ? h('p', { class: 'muted' }, c.path === '' ? 'Removed the document.' : 'Removed the field.') : jsonView(s.value, { label: title, text: true }), h('small', { class: 'muted mono' }, s.rev))
   if (c.key === '' && c.reason === 'concurrent') {
     showDialog({
-      title: visible(`${c.collection}, ${short(c.path, 200)}`), testid: 'data-conflict', wide: true, actions: [{ label: 'Close', kind: '', testid: 'data-conflict-cancel' }],
+      title: visible(`${c.collection || 'The fabric'}, ${short(c.path, 200)}`), testid: 'data-conflict', wide: true, actions: [{ label: 'Close', kind: '', testid: 'data-conflict-cancel' }],
       body: h('div', { class: 'col' }, h('p', { class: 'muted' }, `Two locations changed this setting at the same time. To use the lost value, declare it again. Found ${time(c.at)}.`),
         h('div', { class: 'data-sides' }, side('Kept', c.kept, 'good'), side('Lost', c.lost, 'warn'))),
     })
