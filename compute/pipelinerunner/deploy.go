@@ -190,10 +190,10 @@ func (d *Definition) SetStarts(v *fabric.View, previous *Definition, plan *flow.
 		if err != nil {
 			return err
 		}
-		if i := slices.IndexFunc(kept, func(p fabric.InputPosition) bool { return p.StreamID == start.StreamID }); i >= 0 {
+		if i := indexOfPosition(kept, start.StreamID); i >= 0 {
 			start = kept[i]
 		}
-		starts = append(starts, start)
+		starts = append(append(starts, start), partitionStarts(kept, start.StreamID)...)
 	}
 	d.starts = encodeStarts(starts)
 	return nil
@@ -252,10 +252,14 @@ func MoveLostStarts(f *fabric.Fabric, d *Definition, now int64) (patch value.Val
 		if err != nil {
 			return value.Null(), stream.Translate(err)
 		}
-		if i := slices.IndexFunc(old, func(p fabric.InputPosition) bool { return p.StreamID == start.StreamID }); i >= 0 && s.Connector != nil {
-			start = old[i] // the connector does not fetch the records again that it has put into its stream
+		resumed := []fabric.InputPosition{start}
+		// A connector does not fetch the records again that it has put into its stream, so none of them may be skipped.
+		if i := indexOfPosition(old, start.StreamID); i >= 0 && s.Connector != nil {
+			if resumed, err = d.recoverStarts(v, old[i]); err != nil {
+				return value.Null(), stream.Translate(err)
+			}
 		}
-		starts = append(starts, start)
+		starts = append(starts, resumed...)
 	}
 	var moved []value.Member
 	if encoded := encodeStarts(starts); len(starts) > 0 && encoded != d.starts {

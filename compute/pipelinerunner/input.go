@@ -90,7 +90,7 @@ func openInputs(v *fabric.View, program *Program, part partition.Partition, curs
 		if err != nil {
 			return nil, err
 		}
-		tracker, position, _, err := partition.Begin(v, c, part, checkpointIn(c.ID(), positions, program.starts))
+		tracker, position, _, err := partition.Begin(v, c, part, checkpointIn(c.ID(), part, positions, program.starts))
 		if err != nil {
 			return nil, err
 		}

@@ -120,7 +120,7 @@ func (d *Definition) backlog(v *fabric.View, plan *flow.Plan, part partition.Par
 		if err != nil {
 			return sum, byStream, err
 		}
-		resumeAt := checkpointIn(coll.ID(), positions, d.startPositions())
+		resumeAt := checkpointIn(coll.ID(), part, positions, d.startPositions())
 		backlog, err := partition.Backlog(v, coll, part, resumeAt)
 		byStream[input.Target] += backlog
 		sum += backlog

@@ -2,7 +2,6 @@ package pipelinerunner
 
 import (
 	"errors"
-	"slices"
 
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/codec"
@@ -72,11 +71,15 @@ func decodeRecord(data []byte) (r record, err error) {
 	return r, dec.Err()
 }
 
-// checkpointIn returns where a partition continues in a stream: at its stored position, or else where the pipeline starts.
-func checkpointIn(streamID string, stored, starts []fabric.InputPosition) partition.Checkpoint {
-	for _, p := range slices.Concat(stored, starts) {
-		if p.StreamID == streamID {
-			return p.Checkpoint
+// checkpointIn returns where a partition continues in a stream: at its stored position, or else at its own start, or else where the
+// pipeline starts.
+func checkpointIn(streamID string, part partition.Partition, stored, starts []fabric.InputPosition) partition.Checkpoint {
+	for _, i := range []struct {
+		positions []fabric.InputPosition
+		id        string
+	}{{stored, streamID}, {starts, partitionStartID(streamID, part.Name)}, {starts, streamID}} {
+		if at := indexOfPosition(i.positions, i.id); at >= 0 {
+			return i.positions[at].Checkpoint
 		}
 	}
 	return partition.Checkpoint{} // the stream was dropped and created again, so none of its messages has been read

@@ -261,7 +261,7 @@ func (s *subscriptionRun) pollInput(v *fabric.View, name string, now time.Durati
 		if err != nil {
 			return false, err
 		}
-		checkpoint := checkpointIn(coll.ID(), positions, s.program.starts)
+		checkpoint := checkpointIn(coll.ID(), part, positions, s.program.starts)
 		if watch.Due(part, checkpoint, now, s.partitionSet.Preferred(part) == self) {
 			s.partitionSet.RequestClaim(part, s.wake)
 			return true, nil
