@@ -188,6 +188,7 @@ bench-go: bench/peers/testdata/zod/$(INSTALLED)
 sim: build
 	$(BIN) sim --seeds $(SEEDS) --locations $(LOCATIONS)
 	$(BIN) sim --sets --seeds $(SEEDS) --duration 10s
+	$(BIN) sim --deploys --seeds $(SEEDS) --duration 30s
 
 # Kills locations while pipelines run, 20 times.
 pipeline-kills:

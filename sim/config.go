@@ -36,6 +36,7 @@ type Config struct {
 	Merging          bool          // write only what merges: no homes, unique values, counters with bounds and auctions
 	Regions          bool          // run a parent fabric and three regions at five locations, in place of all other workloads
 	Sets             bool          // move a fabric between the replica sets of one location, in place of all other workloads
+	Deploys          bool          // deploy an application from five locations, in place of all other workloads
 	Faults           string        // "all" (also when empty), "none", or a list of names: see FaultNames
 	Mutant           string        // a mistake to be made, see Mutants; none when empty
 	Trace            func(line string)
@@ -109,6 +110,11 @@ func (c *Config) check() error {
 		mutants = RegionMutants()
 	} else if c.Sets {
 		mutants = SetMutants()
+	} else if c.Deploys {
+		mutants = DeployMutants()
+	}
+	if c.Deploys && (c.Regions || c.Sets) {
+		return errors.New("sim: deploys, regions and sets are separate runs; choose one")
 	}
 	if c.Regions && c.Sets {
 		return errors.New("sim: regions and sets are separate runs; choose one")
@@ -130,6 +136,9 @@ func (c *Config) knownFaults() []string {
 	}
 	if c.Sets {
 		return setFaults()
+	}
+	if c.Deploys {
+		return append(regionalFaults(), "kill", "stall")
 	}
 	return FaultNames()
 }

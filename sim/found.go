@@ -147,6 +147,9 @@ type founding struct {
 
 func (f *founding) initialSchema() (changes []fabric.SchemaChange) {
 	w := f.w
+	if w.cfg.Deploys {
+		return deploySchema(w, f.s.self)
+	}
 	if w.cfg.Regions {
 		return w.scope.planet.initialSchema(w, f.s.self)
 	}

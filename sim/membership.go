@@ -154,7 +154,7 @@ func (s *site) joined(j *cluster.Join, err error) {
 		s.broke("starting", err)
 		return
 	}
-	if w.cfg.Regions {
+	if w.scope.planet != nil {
 		return
 	}
 	w.makeLocal(s)

@@ -36,10 +36,11 @@ type planet struct {
 	members          map[*site]*regionMember // each region replica's background work for those moves and erasures
 }
 
-// scope makes a world part of a planet. It is zero in a run without regions.
+// scope makes a world part of a planet. It is zero in a run of one fabric.
 type scope struct {
 	planet *planet
-	region string // empty for the parent
+	name   string // for traces and violations
+	region string // empty unless the world is a region
 }
 
 const (
@@ -90,30 +91,39 @@ func runRegions(cfg Config) (Result, error) {
 	if p.finish(); p.references != nil && p.parent.report.Count == 0 {
 		p.references.checkParents()
 	}
+	return p.result(Counters{Regional: p.count}), nil
+}
+
+// result adds the counters of all scopes to those of the workloads.
+func (p *planet) result(count Counters) Result {
 	report := p.parent.report
-	r := Result{Seed: cfg.Seed, Hash: p.parent.hash.Sum64(), Lasted: time.Duration(p.now) * time.Microsecond, Violations: report.Violations, Count: report.Count}
-	r.Counters.Regional = p.count
+	r := Result{Seed: p.cfg.Seed, Hash: p.parent.hash.Sum64(), Lasted: time.Duration(p.now) * time.Microsecond, Violations: report.Violations, Count: report.Count}
+	r.Counters = count
 	for _, w := range p.scopes {
 		w.total()
 		r.Counters.add(w.count)
 	}
 	if r.Count == 0 {
-		r.Missing = r.Counters.missing(&cfg) // the expected kinds of events that the run never exercised
+		r.Missing = r.Counters.missing(&p.cfg) // the expected kinds of events that the run never exercised
 	}
-	return r, nil
+	return r
 }
 
 // addScope creates the parent or a region at some locations.
 func (p *planet) addScope(region string, locations ...int) error {
+	return p.addFabric(scope{p, cmp.Or(region, "parent"), region}, locations...)
+}
+
+func (p *planet) addFabric(in scope, locations ...int) error {
 	cfg := p.cfg
 	cfg.Seed, cfg.Locations = p.rng.next(), len(locations)
 	if cfg.Trace != nil {
-		cfg.Trace = func(line string) { p.cfg.Trace(fmt.Sprintf("%-6s %s", cmp.Or(region, "parent"), line)) }
+		cfg.Trace = func(line string) { p.cfg.Trace(fmt.Sprintf("%-6s %s", in.name, line)) }
 	}
 	w := newWorld(cfg)
 	// The first world that is added is the parent.
 	p.parent, p.scopes = cmp.Or(p.parent, w), append(p.scopes, w)
-	w.scope, w.schedule, w.hash, w.report = scope{p, region}, p.schedule, p.parent.hash, p.parent.report
+	w.scope, w.schedule, w.hash, w.report = in, p.schedule, p.parent.hash, p.parent.report
 	// The ledger records all commits of this fabric. The checks compare each replica with it.
 	w.ledger = check.NewLedger(w.report)
 	w.ledger.Strong(reserved.Subjects) // these documents must have one writer at a time
@@ -123,7 +133,7 @@ func (p *planet) addScope(region string, locations ...int) error {
 		// The replicas of one location share its coordinates and clock skew, but each fabric assigns its own replica ids.
 		replicaID, clockSkew := clock.Origin(i+1), p.parent.siteNamed(s.name).timing.offset
 		s.place, s.self, s.timing = w.member.places[location], replicaID, timing{offset: clockSkew}
-		if region != "" {
+		if in.region != "" {
 			p.members[s] = newRegionMember(p, s)
 		}
 	}
@@ -220,7 +230,7 @@ func (l writeList) String() (text string) {
 }
 
 func (p *planet) fail(property check.Property, s *site, format string, args ...any) {
-	s.w.fail(property, s, "%s: %s", cmp.Or(s.w.scope.region, "parent"), fmt.Sprintf(format, args...))
+	s.w.fail(property, s, "%s: %s", s.w.scope.name, fmt.Sprintf(format, args...))
 }
 
 // ok reports whether err is nil, and fails the run otherwise.
@@ -231,8 +241,9 @@ func (p *planet) ok(s *site, err error) bool {
 	return err == nil
 }
 
-// finish ends the faults, waits until all work has ended, and checks the result. Evicted locations still rejoin during the wait.
-func (p *planet) finish() {
+// heal ends the faults, waits until all work has ended, and reports whether the run has no violation so far. Evicted locations still
+// rejoin during the wait.
+func (p *planet) heal(pendingWork func() string) bool {
 	p.healed = true
 	for _, w := range p.scopes {
 		w.net.quiet() // end the network faults
@@ -240,7 +251,10 @@ func (p *planet) finish() {
 	report := p.parent.report
 	for step := 0; report.Count == 0; step++ {
 		p.until(p.now+healStep, p.parent.stop)
-		why := p.pendingWork()
+		why := p.pendingReplication()
+		if why == "" {
+			why = pendingWork()
+		}
 		if why == "" {
 			break
 		}
@@ -248,7 +262,12 @@ func (p *planet) finish() {
 			p.fail(check.Convergence, p.parent.anchor(), "%d s after everything has healed: %s", healSteps*healStep/1_000_000, why)
 		}
 	}
-	if report.Count > 0 {
+	return report.Count == 0
+}
+
+// finish heals the planet and checks the result.
+func (p *planet) finish() {
+	if !p.heal(p.pendingWork) {
 		return
 	}
 	p.people.checkFinal()
@@ -257,6 +276,10 @@ func (p *planet) finish() {
 	if p.effects != nil {
 		p.effects.checkFinal()
 	}
+	p.checkReplicas()
+}
+
+func (p *planet) checkReplicas() {
 	for _, w := range p.scopes {
 		w.checkLeft() // checks the commits of locations that left or were evicted
 		for _, s := range w.live() {
@@ -266,16 +289,21 @@ func (p *planet) finish() {
 	}
 }
 
-// pendingWork describes some unfinished work, or returns "".
-func (p *planet) pendingWork() string {
+// pendingReplication describes why the replicas of some scope do not agree yet, or returns "".
+func (p *planet) pendingReplication() string {
 	if p.pendingEvictions > 0 {
 		return "an eviction is under way"
 	}
 	for _, w := range p.scopes {
 		if why := w.unsettled(); why != "" {
-			return w.scope.region + " " + why
+			return w.scope.name + " " + why
 		}
 	}
+	return ""
+}
+
+// pendingWork describes some unfinished work, or returns "".
+func (p *planet) pendingWork() string {
 	for _, w := range p.regions() {
 		for _, s := range w.live() {
 			if why := cmp.Or(p.definitions.pendingWork(s), p.members[s].pendingWork()); why != "" {

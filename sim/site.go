@@ -143,7 +143,7 @@ func (s *site) start() error {
 	s.timing.guard, s.timing.good, s.timing.bad = clock.NewGuard(0), s.timing.offset, false
 	moved := s.host.open(&s.rng, s.w.mutant)
 	config := replication.Config{Fabric: fabricName, Location: s.name, Self: s.self, Start: s.host.start, Generation: s.host.generation, Join: s.join, Feature: feature.Current,
-		PromptSnapshot: s.w.cfg.Regions,
+		PromptSnapshot: s.w.scope.planet != nil,
 		SuspendIdle:    true}
 	if config.Plans = s.w.net.topology.plans; config.Plans != nil {
 		config.InboxBytes = cmp.Or(s.w.cfg.inbox, inboxes/len(s.w.sites))

@@ -13,6 +13,7 @@ type Counters struct {
 	Membership
 	Regional
 	Sets
+	Deploys
 }
 
 // Work is what was written.
@@ -167,6 +168,26 @@ type Sets struct {
 	Scheduled      uint64 `json:"scheduledRuns" sim:"sets"`
 }
 
+// Deploys is what happened in a run with deploys.
+type Deploys struct {
+	Switches        uint64 `json:"switches" sim:"deploys"` // that were acknowledged
+	Rollbacks       uint64 `json:"rollbacks" sim:"rare"`
+	RefusedDeploys  uint64 `json:"refusedDeploys" sim:"deploys"` // because another one had the lock
+	KillsInPrepare  uint64 `json:"killsInPrepare" sim:"deploys"`
+	KillsInCommit   uint64 `json:"killsInCommit" sim:"deploys"`
+	KillsInPublish  uint64 `json:"killsInPublish" sim:"deploys"`
+	ExpiredLeases   uint64 `json:"expiredLeases" sim:"deploys"`
+	InheritedLeases uint64 `json:"inheritedLeases" sim:"rare"` // from an evicted location
+	DoubleLeases    uint64 `json:"doubleLeases" sim:"rare"`    // taken on one side of an eviction, unaware of one on the other
+	EvictedSwitches uint64 `json:"evictedSwitches" sim:"rare"` // that a location brought back unsent
+
+	RoleEdits        uint64 `json:"roleEdits" sim:"deploys"`
+	Contested        uint64 `json:"contestedRoles" sim:"rare"` // reads of a role that was deployed and edited concurrently
+	Calls            uint64 `json:"calls" sim:"deploys"`
+	RestartedCalls   uint64 `json:"restartedCalls" sim:"rare"`
+	OutlivedSwitches uint64 `json:"outlivedSwitches" sim:"deploys"` // requests of actions whose version had been replaced
+}
+
 func (c *Counters) add(more Counters) {
 	to, from := reflect.ValueOf(c).Elem(), reflect.ValueOf(more)
 	for g := range to.NumField() {
@@ -189,8 +210,8 @@ func (c Counters) missing(cfg *Config) []string {
 	full := len(asked) == len(cfg.knownFaults())+1 && cfg.Duration.Microseconds() >= longRun
 	asked["long"], asked["takeover"], asked["move"] = full, cfg.Takeovers, cfg.Moves
 	asked["large"] = cfg.Large() && cfg.Global && !cfg.Cells
-	if !full || cfg.Regions || cfg.Sets {
-		asked = map[string]bool{"regions": full && cfg.Regions, "sets": full && cfg.Sets}
+	if !full || cfg.Regions || cfg.Sets || cfg.Deploys {
+		asked = map[string]bool{"regions": full && cfg.Regions, "sets": full && cfg.Sets, "deploys": full && cfg.Deploys}
 	}
 	var out []string
 	groups := reflect.ValueOf(c)

@@ -60,6 +60,9 @@ func Run(cfg Config) (Result, error) {
 	if cfg.Regions {
 		return runRegions(cfg)
 	}
+	if cfg.Deploys {
+		return runDeploys(cfg)
+	}
 	if cfg.Sets {
 		return runSets(cfg)
 	}

@@ -29,12 +29,15 @@ const (
 	Relocation
 	Erasure
 	Handover
+	OneVersion
+	ManualRoles
+	DeployOrder
 )
 
 // String names the property.
 func (p Property) String() string {
 	names := [...]string{"none", "convergence", "causality", "atomicity", "session", "durability", "delivery", "metadata", "merge", "isolation", "feeds", "staleness", "ownership", "linearizability", "bounds", "invariants", "finality", "references",
-		"definitions", "residency", "relocation", "erasure", "handover"}
+		"definitions", "residency", "relocation", "erasure", "handover", "one version", "manual roles", "deploy order"}
 	if p < 0 || int(p) >= len(names) {
 		return fmt.Sprintf("property %d", int(p))
 	}
