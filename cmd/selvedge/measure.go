@@ -201,9 +201,11 @@ func (a *app) simCommand() *cobra.Command {
 	f.BoolVar(&cfg.Global, "workers", false, "run functions and pipelines at all locations; above 32 locations at five of them, and by default")
 	f.BoolVar(&cfg.Regions, "regions", false, "run three regions at five locations: definitions, moves and erasures of data subjects")
 	f.BoolVar(&cfg.Sets, "sets", false, "move a fabric between the replica sets of one location")
+	f.BoolVar(&cfg.Deploys, "deploys", false, "deploy and roll back an application at five locations, while calls run")
 	for _, other := range []string{"locations", "sparse", "events", "commits-per-second", "takeovers", "moves", "workers"} {
 		c.MarkFlagsMutuallyExclusive("regions", other)
 		c.MarkFlagsMutuallyExclusive("sets", other)
+		c.MarkFlagsMutuallyExclusive("deploys", other)
 	}
 	return c
 }
