@@ -4,7 +4,6 @@ import (
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
-	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -38,7 +37,7 @@ func (d *deployRun) readLease(s *site) lease {
 // write returns the write that stores l unless the document has changed since it was read.
 func (l lease) write() fabric.Write {
 	doc := value.Object().With("holder", value.Int(l.holder)).With("expires", value.Int(l.expires)).With("updates", value.Int(l.updates+1))
-	return unlessChanged(reserved.Application, leaseKey, l.rev, doc)
+	return unlessChanged(fabric.Replace, reserved.Application, leaseKey, l.rev, doc)
 }
 
 // updateLease commits a change of the lock, and calls then if change has agreed. A refusal writes the lock too, because a real one
@@ -93,18 +92,6 @@ func (a *deployAttempt) release() {
 		}
 		return l.holder == a.id
 	}, func() {})
-}
-
-// holdsLock is the part of a switch that writes the lock. The next holder thus has the switch before it plans.
-func (a *deployAttempt) holdsLock(*schema.Schema) ([]fabric.Write, error) {
-	if a.run.p.cfg.Mutant == "switch-without-lock" {
-		return nil, nil
-	}
-	l := a.run.readLease(a.app)
-	if l.holder != a.id {
-		return nil, &fabric.Error{Code: fabric.Conflict, Message: "the deploy has lost the lock"}
-	}
-	return []fabric.Write{l.write()}, nil
 }
 
 // fenced makes a commit in either fabric get its stamp during the lease, as fabric.WithFence does.

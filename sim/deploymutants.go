@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/internal/deploy"
 	"github.com/selvedge-db/selvedge/sim/check"
@@ -27,6 +28,13 @@ func (d *deployRun) tamperSteps(steps []deploy.Step) []deploy.Step {
 		return []deploy.Step{deploy.Prepare, deploy.Publish, deploy.Commit}
 	}
 	return steps
+}
+
+func (d *deployRun) tamperTouch(touch fabric.SchemaChange) fabric.SchemaChange {
+	if d.p.cfg.Mutant == "switch-without-lock" {
+		return writesChange()
+	}
+	return touch
 }
 
 func (d *deployRun) tamperVersion(version *deploy.Role, seen deploy.Edits) {

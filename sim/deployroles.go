@@ -68,7 +68,7 @@ func (d *deployRun) editRoleAt(app *site) {
 		prepare: func() (*fabric.Prepared, error) {
 			_, rev := d.read(system, reserved.Roles, editsPrefix+role)
 			next := d.encode(system, d.readEdits(system, role).Next(system.self, current))
-			count := unlessChanged(reserved.Roles, editsPrefix+role, rev, value.Object().With(fmt.Sprint(uint32(system.self)), value.String(next)))
+			count := unlessChanged(fabric.Update, reserved.Roles, editsPrefix+role, rev, value.Object().With(fmt.Sprint(uint32(system.self)), value.String(next)))
 			record := fabric.NewWrite(fabric.Upsert, reserved.Roles, recordPrefix+role, value.Object().With(edit.Rules, value.Bool(true)))
 			return system.core.Prepare(fabric.Transaction{Writes: []fabric.Write{count, record}}, system.wall())
 		},
@@ -82,12 +82,12 @@ func (d *deployRun) editRoleAt(app *site) {
 	})
 }
 
-// unlessChanged returns a patch that fails unless the document still has a revision, or is still absent.
-func unlessChanged(collection, key, rev string, patch value.Value) fabric.Write {
+// unlessChanged returns a write that fails unless the document still has a revision, or is still absent.
+func unlessChanged(op fabric.WriteOp, collection, key, rev string, doc value.Value) fabric.Write {
 	if rev == "" {
-		return fabric.NewWrite(fabric.Insert, collection, key, patch)
+		return fabric.NewWrite(fabric.Insert, collection, key, doc)
 	}
-	w := fabric.NewWrite(fabric.Update, collection, key, patch)
+	w := fabric.NewWrite(op, collection, key, doc)
 	w.IfRev = rev
 	return w
 }

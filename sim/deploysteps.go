@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/selvedge-db/selvedge/api/applylock"
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
@@ -130,7 +131,7 @@ func (a *deployAttempt) commitSwitch(then func()) {
 	d, s := a.run, a.app
 	pointer := strconv.FormatInt(max(pointerAt(s)+1, s.wall()), 10)
 	change := joinChanges(append(a.changes, fabric.SetProperties(reserved.AppliedData, fabric.Properties{Extra: map[string]string{schema.ExtraSwitchedAt: pointer}}))...)
-	a.commit(s, deploy.Commit, joinChanges(change, a.holdsLock), func(e *check.Entry) {
+	a.commit(s, deploy.Commit, joinChanges(change, d.tamperTouch(applylock.Touch)), func(e *check.Entry) {
 		d.model.Switches = append(d.model.Switches, &check.Deploy{Definition: a.want, ID: a.id, Switch: e, RolesSeen: a.rolesSeen})
 		d.unsent = append(d.unsent, unsentChange{s, e, change, true})
 	}, func() {
