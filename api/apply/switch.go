@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/selvedge-db/selvedge/api/applylock"
 	"github.com/selvedge-db/selvedge/api/definition"
 	"github.com/selvedge-db/selvedge/fabric/changeset"
 	"github.com/selvedge-db/selvedge/internal/deadline"
@@ -68,7 +69,7 @@ func (v *versionSwitch) run(ctx context.Context) (err error) {
 	if err := v.runMembers(collecting, false); err != nil {
 		return err
 	}
-	if err := changeset.Update(collecting, f, v.markSwitched); err != nil {
+	if err := cmp.Or(changeset.Update(collecting, f, v.markSwitched), changeset.Update(collecting, f, applylock.Touch)); err != nil {
 		return err
 	}
 	if v.state.open && len(v.state.migrations) > 0 && len(v.members) > 0 {
