@@ -52,6 +52,9 @@ type Identity struct {
 	Home         bool   // the tenant is the planet's own; set by Authenticate
 	Less         bool   // the credential may do less than its user: a ticket, or an API key with roles or grants of its own
 	Monitor      bool   // the API key has RoleMonitor, so it may only read metrics
+	// Before, unless 0, gives it the roles that were deployed before this pointer (changeset.SwitchedAt). An action keeps its version
+	// that way, also in other scopes. No credential has it.
+	Before int64 `json:",omitempty"`
 }
 
 // Root tells whether the identity is the first user of its tenant, with all rights of that.
@@ -86,7 +89,7 @@ func (i Identity) Name() string {
 
 // Same tells whether two identities are of one credential, whatever it may do by now.
 func (i Identity) Same(other Identity) bool {
-	i.Less = other.Less
+	i.Less, i.Before = other.Less, other.Before
 	return i == other
 }
 
@@ -110,6 +113,10 @@ type Config struct {
 	// FabricCreations identifies the fabric that has a name now, with one id for each location that created it. No earlier fabric had
 	// one of these ids. listed is true for a dropped fabric too. The result must depend only on the directory in System. It may be nil.
 	FabricCreations func(tenant, name string) (creations []string, listed bool, err error)
+	// Fabric returns this machine's copy of a fabric, which has the deployed roles, or nil. The field may be nil too.
+	Fabric func(tenant, name string) *fabric.Fabric
+	// Floor returns the feature level that all locations have had. If it is nil, they have the current one.
+	Floor func() uint32
 	// CheapHashes makes new password hashes at the lowest cost that Argon2 has. It is for tests that create many users.
 	CheapHashes bool
 }
@@ -118,6 +125,7 @@ type Config struct {
 type Access struct {
 	rolebook
 	clock  env.Clock
+	floor  func() uint32          // Config.Floor
 	open   string                 // tenant, or empty
 	known  atomic.Pointer[string] // what planet found
 	hasher *hasher
@@ -137,7 +145,11 @@ type Access struct {
 // Open starts following the system fabric. Close ends that.
 func Open(cfg Config) (*Access, error) {
 	fabrics := fabricDirectory{cfg.System, random{cfg.Rand}, cfg.FabricCreations}
-	a := &Access{rolebook: rolebook{records{system: cfg.System}, random{cfg.Rand}, fabrics, cfg.Operations}, clock: cfg.Clock, alarm: newChangeNotifier(), done: make(chan struct{})}
+	a := &Access{rolebook: rolebook{records: records{system: cfg.System}, random: random{cfg.Rand}, fabrics: fabrics, Operations: cfg.Operations, openFabric: cfg.Fabric},
+		clock: cfg.Clock, floor: cfg.Floor, alarm: newChangeNotifier(), done: make(chan struct{})}
+	if cfg.Fabric == nil {
+		a.openFabric = func(_, _ string) *fabric.Fabric { return nil }
+	}
 	a.hasher, a.NotifyChange = newHasher(a.random), a.alarm.set
 	if cfg.CheapHashes {
 		a.hasher.memory, a.hasher.passes = 8, 1

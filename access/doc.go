@@ -11,6 +11,7 @@
 //	_config   key "tokens"        secret (base64, 32 bytes; signs the JWTs)
 //	_config   key "plan:NAME"     plan (its name), limits ({NAME: number})
 //	_config   key "feature:withdrawals"  empty; see withdrawals.go
+//	_config   key "role:…"        see roleedits.go; deployed roles are in the application's fabric (deployedroles.go)
 //	_tenants  key "TENANT"        tenant, email, displayName, plan, active, createdAt, contact, metadata; not of the planet's own
 //	_roles    key "TENANT:FABRIC:ROLE"  tenant, fabric, role (its name), rules (as package policy reads them)
 //

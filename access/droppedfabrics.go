@@ -1,6 +1,7 @@
 package access
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -45,7 +46,8 @@ func (b *rolebook) ForgetFabric(ctx context.Context, tenant, fabricName string) 
 		w.KeepNull = false
 		writes = append(writes, w)
 	})
-	if err != nil {
+	states, statesErr := b.roleStateRemovals(roleKey(tenant, fabricName, ""))
+	if err := cmp.Or(err, statesErr); err != nil {
 		return err
 	}
 	for batch := range slices.Chunk(writes, 1000) {
@@ -56,7 +58,10 @@ func (b *rolebook) ForgetFabric(ctx context.Context, tenant, fabricName string) 
 			return err
 		}
 	}
-	return nil
+	if current, err := b.fabrics.current(tenant, fabricName); err != nil || len(current.creations) > 0 {
+		return err
+	}
+	return b.commitInBatches(ctx, states)
 }
 
 // hasLevels reports whether there is a grant other than the placeholder.

@@ -206,7 +206,8 @@ func (c *cache) drop(collection, key string) {
 	case collection == keysCollection:
 		delete(c.keys, key)
 		maps.DeleteFunc(c.rights, func(entry rightsKey, _ cachedRights) bool { return entry.id.Tenant+":"+entry.id.KeyID == key })
-	case collection == rolesCollection, collection == reserved.Fabrics: // a new fabric can make roles and grants stale
+	case collection == rolesCollection, collection == configCollection && strings.HasPrefix(key, roleStatePrefix),
+		collection == reserved.Fabrics: // a new fabric can make roles and grants stale
 		clear(c.rights)
 	case collection == tenantsCollection:
 		delete(c.tenants, key)

@@ -28,6 +28,11 @@ func (a *Access) ReplayWithdrawals(ctx context.Context, origin clock.Origin, col
 }
 
 func (a *Access) replayPatch(ctx context.Context, origin clock.Origin, collection, key string, patch value.Value) error {
+	if parts := strings.Split(key, ":"); collection == rolesCollection && len(parts) == 3 && withdrawsFromRole(origin, patch) {
+		if err := a.recordDeployedRole(ctx, parts[0], parts[1], parts[2]); err != nil {
+			return err
+		}
+	}
 	doc, found, err := a.read(collection, key)
 	if err != nil || !found || !isAccessRecord(collection) {
 		return err
@@ -59,6 +64,13 @@ func (a *Access) replayPatch(ctx context.Context, origin clock.Origin, collectio
 		}
 	}
 	return a.commitExisting(ctx, []fabric.Write{w})
+}
+
+// withdrawsFromRole reports whether a patch sets or removes a role.
+func withdrawsFromRole(origin clock.Origin, patch value.Value) bool {
+	return slices.ContainsFunc(patch.Members(), func(m value.Member) bool {
+		return !m.Value.IsNull() && (m.Name == removalMarker || strings.HasPrefix(m.Name, versionPrefixOf(origin)))
+	})
 }
 
 // inheritsLimits reports whether a record is a key with the rights of a restricted user, from which its first grant would free it.

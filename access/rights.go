@@ -9,6 +9,8 @@ import (
 	"strings"
 
 	"github.com/selvedge-db/selvedge/access/policy"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/waitlock"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -30,12 +32,15 @@ type rolebook struct {
 	records
 	random     random
 	fabrics    fabricDirectory
-	Operations policy.Operations // for each API operation, the operations that a role denies by naming it
+	Operations policy.Operations                        // for each API operation, the operations that a role denies by naming it
+	openFabric func(tenant, name string) *fabric.Fabric // Config.Fabric
+	editing    waitlock.Mutex                           // orders the changes of roles by hand
 }
 
 // entitlements are the inputs from which an identity's rights in a fabric are computed.
 type entitlements struct {
-	unrestricted bool // has all rights in all fabrics of the tenant
+	app          application // the version whose roles apply
+	unrestricted bool        // has all rights in all fabrics of the tenant
 	roles        []string
 	omittedRoles []string         // roles that a ticket omits, and contested ones; their denials still apply
 	levels       map[string]Level // by resource, such as "collection/orders", or "" for the fabric; nil if grants do not apply
@@ -47,8 +52,9 @@ type entitlements struct {
 
 // rightsKey is the key of the rights cache.
 type rightsKey struct {
-	id     Identity
-	fabric string
+	id      Identity
+	fabric  string
+	pointer int64 // of the application; a switch needs no invalidation
 }
 
 // cachedRights is an entry of that cache. Nil rights are unrestricted.
@@ -60,13 +66,22 @@ const maxCachedRights = 50_000
 
 // Rights returns what an identity may do in a fabric of its tenant; nil means everything.
 // The result reflects the changes that this location has applied.
-func (b *rolebook) Rights(id Identity, fabric string) (*policy.Rights, error) {
+func (b *rolebook) Rights(id Identity, fabricName string) (*policy.Rights, error) {
+	return b.RightsIn(id, fabricName, nil)
+}
+
+// RightsIn is Rights for a caller that has opened the fabric, or its parent if it is a region. If f is nil, it looks for a copy.
+func (b *rolebook) RightsIn(id Identity, fabricName string, f *fabric.Fabric) (*policy.Rights, error) {
 	if id.User == RootUser && id.KeyID == "" && id.Scope == "" {
 		return nil, nil
 	}
 	// A region, a child fabric that keeps rows at chosen locations, has the roles of its parent.
-	fabric, _ = region.SplitFabric(fabric)
-	cacheKey := rightsKey{id, fabric}
+	fabricName, _ = region.SplitFabric(fabricName)
+	if f == nil {
+		f = b.openFabric(id.Tenant, fabricName)
+	}
+	app := applicationIn(f, &id)
+	cacheKey := rightsKey{id, fabricName, app.pointer}
 	b.cache.mu.RLock()
 	r, cached := b.cache.rights[cacheKey]
 	generation := b.cache.generation
@@ -74,12 +89,12 @@ func (b *rolebook) Rights(id Identity, fabric string) (*policy.Rights, error) {
 	if cached {
 		return r.rights, nil
 	}
-	entitled, err := b.entitlementsOf(id, fabric)
+	entitled, err := b.entitlementsIn(app, id, fabricName)
 	if err != nil {
 		return nil, err
 	}
 	if !entitled.unrestricted {
-		if r.rights, err = b.buildRights(id.Tenant, fabric, entitled); err != nil {
+		if r.rights, err = b.buildRights(id.Tenant, fabricName, entitled); err != nil {
 			return nil, err
 		}
 	}
@@ -104,14 +119,21 @@ func (b *rolebook) isFabricAdmin(tenant, fabric string, entitled entitlements) (
 // entitlementsOf resolves the roles, levels and attributes of an identity in a fabric. They are empty if the user or key that supplies
 // them is missing or stale.
 func (b *rolebook) entitlementsOf(id Identity, fabric string) (entitlements, error) {
+	name, _ := region.SplitFabric(fabric)
+	return b.entitlementsIn(applicationIn(b.openFabric(id.Tenant, name), &id), id, fabric)
+}
+
+func (b *rolebook) entitlementsIn(app application, id Identity, fabric string) (entitlements, error) {
 	if id.User == EndUser {
-		return endUserEntitlements(id, fabric)
+		entitled, err := endUserEntitlements(id, fabric)
+		entitled.app = app
+		return entitled, err
 	}
 	u, err := b.findUser(id.Tenant, id.User)
 	if err != nil || u == nil {
 		return entitlements{}, err
 	}
-	entitled := entitlements{attributes: overlay(value.Object(field("user", value.String(id.User))), u.held.attributes)}
+	entitled := entitlements{app: app, attributes: overlay(value.Object(field("user", value.String(id.User))), u.held.attributes)}
 	effective := &u.held // held has the stored roles, grants and attributes
 	inheritsFromUser := true
 	if id.KeyID != "" {
@@ -165,7 +187,7 @@ func (b *rolebook) narrowToScope(id Identity, fabric string, issuerRights entitl
 	if !admin && s.Attributes.Len() > 0 { // only administrators set attributes, and the issuer is no longer one
 		return entitlements{}, nil
 	}
-	narrowed := entitlements{attributes: overlay(issuerRights.attributes, s.Attributes), omittedRoles: slices.Concat(issuerRights.roles, issuerRights.omittedRoles)}
+	narrowed := entitlements{app: issuerRights.app, attributes: overlay(issuerRights.attributes, s.Attributes), omittedRoles: slices.Concat(issuerRights.roles, issuerRights.omittedRoles)}
 	switch {
 	case s.Roles == nil && issuerRights.unrestricted:
 		narrowed.roles = []string{RoleAdmin}
@@ -194,7 +216,7 @@ func overlay(object, overrides value.Value) value.Value {
 func (b *rolebook) buildRights(tenant, fabric string, entitled entitlements) (*policy.Rights, error) {
 	roles := make([]policy.Role, 0, len(entitled.roles)+1)
 	for i, name := range slices.Concat(entitled.roles, entitled.omittedRoles) {
-		r, found, err := b.loadRole(tenant, fabric, name)
+		r, found, err := b.loadRole(entitled.app, tenant, fabric, name)
 		if errors.Is(err, errStaleRole) { // its denials are unknown, so the other roles and levels cannot apply either
 			return policy.Make(nil, value.Object())
 		}
@@ -242,11 +264,11 @@ func rightsWithLevels(roles []policy.Role, levels map[string]Level, attributes v
 }
 
 // loadRole reads and parses a role, and reports whether it exists.
-func (b *rolebook) loadRole(tenant, fabric, name string) (policy.Role, bool, error) {
+func (b *rolebook) loadRole(app application, tenant, fabric, name string) (policy.Role, bool, error) {
 	if r, builtin := policy.Builtin(name); builtin {
 		return r, true, nil
 	}
-	doc, found, err := b.read(rolesCollection, roleKey(tenant, fabric, name))
+	doc, found, err := b.effectiveRole(app, tenant, fabric, name)
 	if err != nil || !found {
 		return policy.Role{}, false, err
 	}

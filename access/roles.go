@@ -13,7 +13,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Roles are documents in the system fabric (b.system), the replicated database that holds users and API keys. They are keyed by fabric
+// Roles that were set by hand (for the others, see deployedroles.go) are documents in the system fabric. They are keyed by fabric
 // name, and a name can be reused: a location that is cut off may set a role for "shop" while another drops "shop" and creates it again.
 // That late write must grant nothing in the new fabric. So writes carry a marker with the creation ids of the fabric that they were
 // meant for, and a role with the marker of a dropped fabric is stale: it counts as missing.
@@ -55,17 +55,26 @@ func CheckRole(name string) error {
 
 func roleKey(tenant, fabric, name string) string { return tenant + ":" + fabric + ":" + name }
 
-// SetRole creates or replaces a role of a fabric.
-func (b *rolebook) SetRole(ctx context.Context, tenant, fabricName string, r Role) error {
+// parse validates a role that is to be stored.
+func (r Role) parse() (policy.Role, error) {
 	if err := CheckRole(r.Name); err != nil {
-		return err
+		return policy.Role{}, err
 	}
 	if IsBuiltInRole(r.Name) {
-		return fmt.Errorf("%w: the role %s is the same in every fabric; choose another name", ErrBadArgument, r.Name)
+		return policy.Role{}, fmt.Errorf("%w: the role %s is the same in every fabric; choose another name", ErrBadArgument, r.Name)
 	}
 	rules, err := policy.ParseRole(r.Rules)
 	if err != nil {
-		return fmt.Errorf("%w: %w", ErrBadArgument, err)
+		return rules, fmt.Errorf("%w: %w", ErrBadArgument, err)
+	}
+	return rules, nil
+}
+
+// SetRole creates or replaces a role of a fabric. It overrides the deployed rules until a deploy changes the role again.
+func (b *rolebook) SetRole(ctx context.Context, tenant, fabricName string, r Role) error {
+	rules, err := r.parse()
+	if err != nil {
+		return err
 	}
 	doc := value.Object(field("tenant", value.String(tenant)), field("fabric", value.String(fabricName)), field("role", value.String(r.Name)), field("rules", rules.Value()))
 	target, err := b.fabrics.current(tenant, fabricName)
@@ -77,11 +86,17 @@ func (b *rolebook) SetRole(ctx context.Context, tenant, fabricName string, r Rol
 		doc = doc.With(m.Name, m.Value)
 	}
 	w := fabric.NewWrite(fabric.Upsert, rolesCollection, roleKey(tenant, fabricName, r.Name), doc)
-	err = b.create(ctx, w)
-	if fabric.CodeOf(err) == fabric.CollectionNotFound { // the installation was created by a version without roles
-		if err = b.collections(ctx, rolesCollection); err == nil {
-			err = b.commit(ctx, w)
-		}
+	if err := b.collections(ctx, rolesCollection, configCollection); err != nil { // a version without roles may have created the planet
+		return err
+	}
+	b.editing.Lock()
+	defer b.editing.Unlock()
+	edit, replaced, err := b.newEdit(tenant, fabricName, r.Name)
+	if err == nil {
+		err = b.clearRemoved(ctx, w.Collection, w.Key)
+	}
+	if err == nil {
+		_, err = b.system.Commit(ctx, fabric.Transaction{Writes: append([]fabric.Write{w, edit}, replaced...)})
 	}
 	return err
 }
@@ -100,7 +115,7 @@ func (b *rolebook) Role(tenant, fabricName, name string) (Role, error) {
 	if IsBuiltInRole(name) {
 		return Role{Name: name, Rules: builtInRules(name)}, nil
 	}
-	doc, found, err := b.read(rolesCollection, roleKey(tenant, fabricName, name))
+	doc, found, err := b.effectiveRole(b.currentApplication(tenant, fabricName), tenant, fabricName, name)
 	if err != nil {
 		return Role{}, err
 	}
@@ -126,12 +141,25 @@ func (b *rolebook) Roles(tenant, fabricName string) ([]Role, error) {
 	if err != nil {
 		return nil, err
 	}
-	err = b.scanPrefix(rolesCollection, roleKey(tenant, fabricName, ""), func(doc value.Value) {
-		if !current.isStale(fabricMarkersOf(doc)) {
+	app := b.currentApplication(tenant, fabricName)
+	names, err := b.deployedNames(app, tenant, fabricName)
+	if err == nil {
+		err = b.scanPrefix(rolesCollection, roleKey(tenant, fabricName, ""), func(doc value.Value) { names = append(names, text(doc, "role")) })
+	}
+	if err != nil {
+		return nil, err
+	}
+	slices.Sort(names)
+	for _, name := range slices.Compact(names) {
+		doc, found, err := b.effectiveRole(app, tenant, fabricName, name)
+		if err != nil {
+			return nil, err
+		}
+		if found && !current.isStale(fabricMarkersOf(doc)) {
 			out = append(out, roleOf(doc))
 		}
-	})
-	return out, err
+	}
+	return out, nil
 }
 
 // CheckRoleUnused fails with ErrRoleInUse if a user or key holds a role.
@@ -165,10 +193,22 @@ func (b *rolebook) DropRole(ctx context.Context, tenant, fabricName, name string
 		return err
 	}
 	err := b.CheckRoleUnused(tenant, fabricName, name)
+	if err == nil {
+		err = b.recordDeployedRole(ctx, tenant, fabricName, name) // salvage finds a removal only in the record
+	}
 	if err != nil {
 		return err
 	}
-	return b.commitRemovals(ctx, []fabric.Write{removal(rolesCollection, roleKey(tenant, fabricName, name))})
+	b.editing.Lock()
+	defer b.editing.Unlock()
+	edit, replaced, err := b.newEdit(tenant, fabricName, name)
+	if err == nil {
+		err = b.commitRemovals(ctx, []fabric.Write{edit, removal(rolesCollection, roleKey(tenant, fabricName, name))})
+	}
+	if err != nil {
+		return err
+	}
+	return b.commitExisting(context.WithoutCancel(ctx), replaced)
 }
 
 // eachHolder visits the users and API keys of a tenant.

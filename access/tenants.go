@@ -323,6 +323,12 @@ func (y Tenancy) Drop(ctx context.Context, name string) error {
 	if err := y.commitRemovalBatches(ctx, writes); err != nil {
 		return err
 	}
+	if writes, err = y.access.roleStateRemovals(name + ":"); err == nil {
+		err = y.access.commitInBatches(ctx, writes)
+	}
+	if err != nil {
+		return err
+	}
 	return y.commitRemovalBatches(ctx, []fabric.Write{removal(tenantsCollection, name)}) // last, so that an interrupted removal can be retried
 }
 

@@ -88,19 +88,23 @@ func scriptsOf(s *Service, c *Call, text string) query.Scripts {
 
 // RunAs makes c run as root, limited to fn.Roles if set, until restore is called. With fn.RunAsCaller, c keeps its identity.
 func (s *Service) RunAs(c *Call, fn *function.Function) (restore func(), err error) {
+	admitted := c.admittedBefore
+	if c.request == nil || admitted == 0 { // it has no caller that Readmit could admit again
+		c.noteVersion()
+	}
 	if fn.RunAsCaller { // the function may have waited for other services since its caller's permissions were checked
 		return func() {}, s.CheckRightsUnchanged(c)
 	}
 	identity, rights := c.Identity, c.Rights
 	scope := access.Scope{Fabric: parentName(c.FabricName), Roles: fn.Roles, Attributes: value.Object(value.Member{Name: "user", Value: value.String(policy.FunctionPrefix + fn.Name)})}
-	c.Identity = access.Identity{Tenant: c.Tenant, User: access.RootUser, Scope: scope.String(), Less: true} // Less marks a restricted identity
+	c.Identity = access.Identity{Tenant: c.Tenant, User: access.RootUser, Scope: scope.String(), Less: true, Before: identity.Before} // Less marks a restricted identity
 	if c.Rights = nil; fn.Roles != nil {
-		if c.Rights, err = s.access.Rights(c.Identity, c.FabricName); err == nil {
+		if c.Rights, err = s.access.RightsIn(c.Identity, c.FabricName, parentOf(c.Fabric)); err == nil {
 			err = s.states.bindMemberships(c)
 		}
 	}
 	c.Rights = effectiveRights(s, c, c.Rights)
-	restore = func() { c.Identity, c.Rights = identity, rights }
+	restore = func() { c.Identity, c.Rights, c.admittedBefore = identity, rights, admitted }
 	if err != nil {
 		restore()
 		return nil, fmt.Errorf("roles of the function %s: %w", fn.Name, err)

@@ -62,8 +62,8 @@ func (u EndUsers) SetIssuer(ctx context.Context, name string, d Issuer) (stored 
 		return d, "", err
 	}
 	for _, role := range d.RoleNames() {
-		if _, err := s.access.Role(c.Tenant, c.FabricName, role); err != nil {
-			return d, "", AsError(err)
+		if err := s.CheckRoleExists(c, role); err != nil {
+			return d, "", err
 		}
 	}
 	warning, err = s.endUsers.SetIssuer(ctx, c.Fabric, name, d)

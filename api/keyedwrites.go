@@ -59,7 +59,7 @@ func (s *Service) startOnce(ctx context.Context, c *Call, r *QueryRequest, reque
 	if c.Idempotency == "" || c.joined != nil || r.member != nil {
 		return regionQueries{s, c}.start(ctx, r, request)
 	}
-	rights, err := s.access.Rights(c.Identity, c.FabricName) // unlike c.Rights, these are the same on every route
+	rights, err := s.access.RightsIn(c.Identity, c.FabricName, parentOf(c.Fabric)) // unlike c.Rights, these are the same on every route
 	if err != nil {
 		return nil, AsError(err)
 	}

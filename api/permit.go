@@ -141,7 +141,7 @@ func (s *Service) CheckRightsUnchanged(c *Call) error {
 	if err := (EndUsers{s, c}).checkRevocation(); err != nil {
 		return err
 	}
-	current, err := s.access.Rights(c.Identity, c.FabricName)
+	current, err := s.access.RightsIn(c.Identity, c.FabricName, parentOf(c.Fabric))
 	if err != nil {
 		return AsError(err)
 	}

@@ -135,9 +135,16 @@ func (s *Service) RunQuery(ctx context.Context, c *Call, name string, r *QueryRe
 	if err != nil {
 		return Batch{}, err
 	}
+	if c.request != nil && c.joined == nil && !c.InFunction && c.IsOutdated() { // the text may be of a later version than the rights
+		if err := c.Readmit(ctx); err != nil {
+			return Batch{}, err
+		}
+		return s.RunQuery(ctx, c, name, r)
+	}
 	if switchedAt == 0 || c.joined != nil {
 		return runSaved(ctx, s, c, &w, r)
 	}
+	c.AwaitSwitchedViews(ctx, s)
 	// The text must not commit under the schemas of a later version of its application.
 	errReplaced, first := Fail(Overloaded, "the query %s is being replaced", quote(name)), *r
 	b, err := runSaved(fabric.WithFence(ctx, func(context.Context) (int64, error) {

@@ -66,6 +66,7 @@ func (r *Request) awaitPublicSession(ctx context.Context) (err error) {
 // findPublic begins a call without rights and finds the function. A private function gets the same error as a missing one.
 func (s *Service) findPublic(ctx context.Context, c *Call, name string) (function.Function, error) {
 	c.Identity, c.Rights = access.Identity{Tenant: c.Tenant, Less: true}, new(policy.Rights) // no user; Less marks a restricted credential
+	c.admittedBefore = 0                                                                     // there is no caller to admit again
 	_, regionName := region.SplitFabric(c.FabricName)
 	target, err := s.Scopes.open(ctx, c, regionName)
 	if err != nil {

@@ -386,6 +386,10 @@ type Call struct {
 	work        metering.Work
 	billed      *metering.Tenant // pays for a reply that is sent after the work has ended
 
+	// For deploys:
+	admittedBefore int64    // one more than the pointer at which it got its rights; 0 if it has none
+	PendingRoles   []string // the roles of the switch that it is preparing
+
 	// For regions:
 	parent                  *fabric.Fabric // of the region that a request runs in
 	via                     string         // the location that has forwarded it
@@ -529,10 +533,11 @@ func (s *Service) entitle(c *Call) (err error) {
 	if err := s.Scopes.bindParent(c); err != nil {
 		return err
 	}
+	c.noteVersion()
 	if err := (EndUsers{s, c}).checkRevocation(); err != nil {
 		return err
 	}
-	if c.Rights, err = s.access.Rights(c.Identity, c.FabricName); err != nil {
+	if c.Rights, err = s.access.RightsIn(c.Identity, c.FabricName, parentOf(c.Fabric)); err != nil {
 		return AsError(err)
 	}
 	if err := s.states.bindMemberships(c); err != nil {

@@ -55,11 +55,15 @@ func (p *checkCache) canEvaluate(coll *Collection) bool {
 }
 
 // enforce refuses a write that leaves a document in violation of a check. d is the document after the write.
-func (p *checkCache) enforce(d *writing) error {
+func (p *checkCache) enforce(d *writing, writer schema.Writer) error {
 	if !d.exists {
 		return nil
 	}
-	for _, text := range d.collection.Promises.Check {
+	checks := d.collection.Promises.Check
+	if next := d.collection.NextChecks; len(next) > 0 && writer == schema.ActiveVersion {
+		checks = slices.Concat(checks, next)
+	}
+	for _, text := range checks {
 		reason, err := p.violation(text, d.value)
 		name := schema.NameOf(schema.Check, text)
 		if err != nil {

@@ -85,7 +85,7 @@ func checkWrite(t *Tx, d *writing, before *inTx) error {
 		}
 	}
 	// Evaluate the check constraints, then the unique keys.
-	if err := t.core.promises.checks.enforce(d); err != nil {
+	if err := t.core.promises.checks.enforce(d, t.state.writer); err != nil {
 		return err
 	}
 	if err := checkUnique(t, &change); err != nil {

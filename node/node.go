@@ -497,7 +497,7 @@ func (n *Node) openAccess(ctx context.Context) error {
 	}
 	n.access, err = access.Open(*showPart(n, &access.Config{System: system.fabric, Clock: &n.guard.agreed, Rand: n.env.Rand,
 		Open: n.shared.open, OpenTenant: cmp.Or(n.shared.isolatedTenant, n.tenant), Home: system.reg.Tenant, Operations: operation.Denials(),
-		FabricCreations: n.regions.reader().FabricCreations, CheapHashes: n.cfg.Fixture != nil}))
+		FabricCreations: n.regions.reader().FabricCreations, Fabric: n.regions.usableCopy, Floor: n.floorLevel, CheapHashes: n.cfg.Fixture != nil}))
 	if n.cfg.RootPassword != "" && !n.cfg.Mesh.Create {
 		n.log.Warn("root-password has no effect without mesh.create: change the password with `selvedge user password root`")
 	}

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/selvedge-db/selvedge/access"
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/locationroute"
 	"github.com/selvedge-db/selvedge/api/machineroute"
@@ -104,11 +105,28 @@ func (r *listedRegion) inParent(location string) bool {
 func (d *regionDirectory) opened(h *hosted) {
 	if h.parent != nil {
 		h.parent.start(h) // h is a region: keep its schema in step with that of its parent
+	} else {
+		h.fabric.Observers().Add(d.observeRoles)
 	}
 	if h.reg.ID == registry.SystemID {
 		h.fabric.Observers().Add(d.observe) // never removed: the observer is needed as long as the fabric is open
 		d.system.Store(h)
 	}
+}
+
+// observeRoles makes open feeds and connections check their rights after a deploy has switched a role.
+func (d *regionDirectory) observeRoles(r *changelog.Record) {
+	if access.ChangesDeployedRoles(r) && d.node.started.Load() {
+		d.node.access.NotifyChange()
+	}
+}
+
+// usableCopy returns this machine's copy of a fabric, or nil.
+func (d *regionDirectory) usableCopy(tenant, name string) *fabric.Fabric {
+	if h := d.node.named(registry.FabricName{Tenant: tenant, Name: name}); h != nil && h.lasts.Err() == nil && !h.isOldCopy() {
+		return h.fabric
+	}
+	return nil
 }
 
 // observe invalidates the cached catalog when a commit changes the directory. A nil record means that anything may have changed.

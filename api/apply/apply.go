@@ -48,7 +48,7 @@ func Of(s *api.Service, r *api.Request) (*Application, error) {
 	if r.Envelope.Routing.Forwarded || !r.Call.Fabric.Here() {
 		return nil, api.Fail(api.ReadOnly, "fabric %q is still being copied to this location: wait for the copy, or use another location", r.Call.FabricName)
 	}
-	t := &target{service: s, call: r.Call}
+	t := &target{service: s, call: r.Call, mixed: s.Access().MayHaveOlderLocation()}
 	t.runOperation = func(id, resource string, do func() error) error {
 		return r.DoNested(operation.Find(id), resource, func() error {
 			if err := t.admit(id); err != nil {

@@ -22,23 +22,18 @@ import (
 // for the differences, and runs them phase by phase. This file plans what concerns the application's end users: roles, trusted token
 // issuers, rate limits and the static website.
 
-// planRoles adds the steps that turn the existing roles into the declared ones. The steps are not one transaction. If a role may read
-// "*" and the apply adds a collection with a row filter for it, all rows would be readable until the new role is stored. So each role
-// changes in up to three steps.
+// planRoles adds the steps that turn the existing roles into the declared ones. Collections are created before the switch and removed
+// after it. If a role may read "*" and the apply adds a collection with a row filter for it, all rows would be readable until the switch.
+// So such a role changes in up to three steps.
 //
-// First the old role is denied the new collections. Then the declared role is stored, but denied the collections that are being
+// First the old role is denied the new collections. The switch stores the declared role, but denied the collections that are being
 // removed. After their removal, it is denied only the leftovers: unreplicated collections that are no longer declared, but that other
 // locations still have.
 func (p *plan) planRoles() {
-	store := func(name string, role definition.Role) func(context.Context, *target) error {
-		return func(ctx context.Context, t *target) error {
-			return errorOf(roles.Of(t.service).SetRole(ctx, t.call, name, valueOf(role)))
-		}
-	}
-	set := func(stepPhase phase, action, name string, role definition.Role, details []string) *step {
+	set := func(stepPhase phase, action, name string, role definition.Role, details []string) {
 		s := p.add(action, object(kindRole, name), []string{"roles", name}, details)
-		s.setRun(stepPhase, "setRole", store(name, role))
-		return s
+		s.role = &role
+		s.setRun(stepPhase, "setRole", func(ctx context.Context, t *target) error { return t.roles().Set(ctx, name, valueOf(role)) })
 	}
 	// A declared collection counts as new if this apply creates it geo-partitioned (newlyPlaced), or if it cannot have data yet.
 	isNew := func(name string) bool {
@@ -66,7 +61,7 @@ func (p *plan) planRoles() {
 			if stepPhase == phaseRoles && !hasKey(p.have.Roles, name) {
 				set(stepPhase, definition.Create, name, stages[i+1], nil)
 			} else if !equalJSON(stages[i], stages[i+1]) {
-				set(stepPhase, definition.Update, name, stages[i+1], differences(stages[i], stages[i+1])).undo = store(name, stages[i])
+				set(stepPhase, definition.Update, name, stages[i+1], differences(stages[i], stages[i+1]))
 			}
 		}
 	}
@@ -76,8 +71,23 @@ func (p *plan) planRoles() {
 			c := p.target.call
 			return errcode.OrNil(p.target.service.Access().CheckRoleUnused(c.Tenant, c.FabricName, s.Name))
 		}
-		s.setRun(phaseRemoveDerived, "removeRole", func(ctx context.Context, t *target) error { return roles.Of(t.service).DropRole(ctx, t.call, s.Name) })
+		s.setRun(phaseRemoveRoles, "removeRole", func(ctx context.Context, t *target) error { return t.roles().Remove(ctx, s.Name) })
 	}
+}
+
+func (t *target) roles() roles.Deployment {
+	return roles.Deployment{Verbs: roles.Of(t.service), Call: t.call, Mixed: t.mixed}
+}
+
+// publishRoles brings the system fabric's copies of the deployed roles up to date, and records what awaitRoles has to wait for.
+func (e *execution) publishRoles(ctx context.Context) error {
+	c := e.target.call
+	changed, err := e.target.service.Access().PublishRoles(ctx, c.Fabric, c.Tenant, c.FabricName)
+	setsByHand := e.target.mixed && slices.ContainsFunc(e.steps, func(s *step) bool { return s.Kind == kindRole })
+	if err != nil || !changed && !setsByHand {
+		return errcode.OrNil(err)
+	}
+	return e.target.storeRolesPosition(ctx, e.lock)
 }
 
 func coversAllCollections(r definition.Role) bool {

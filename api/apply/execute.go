@@ -32,6 +32,7 @@ func (p *plan) execute(ctx context.Context, e *execution) (Result, error) {
 	p.run, e.plan = e, p
 	var err error
 	for _, stage := range []func(context.Context) error{
+		e.publishRoles, // of an apply that stopped after its switch
 		e.endEarlierTransition,
 		e.stepsThrough(phaseStructure),
 		e.beginTransition,
@@ -41,6 +42,7 @@ func (p *plan) execute(ctx context.Context, e *execution) (Result, error) {
 		e.switchVersion,
 		e.endTransition,
 		e.stepsThrough(phaseFinalRoles),
+		e.clearNextChecks,
 	} {
 		if err = stage(ctx); err != nil {
 			break
@@ -101,8 +103,14 @@ func (e *execution) runStep(ctx context.Context, s *step) error {
 	if s.phase == phaseData { // each batch commits together with the lock
 		return e.target.perform(ctx, s)
 	}
+	if s.Kind == kindRole && !e.target.mixed {
+		return e.switchRole(ctx, s)
+	}
 	err := e.lock.Fenced(ctx, func(ctx context.Context) error { return e.target.perform(ctx, s) })
-	if err == nil && (s.Kind == kindRole || s.Kind == kindRegion || e.newlyPlaced[s.Name]) { // a placement may create shards
+	if err == nil && s.Kind == kindRole {
+		return e.publishRoles(ctx)
+	}
+	if err == nil && (s.Kind == kindRegion || e.newlyPlaced[s.Name]) { // a placement may create shards
 		err = e.target.storeRolesPosition(ctx, e.lock) // records what awaitRoles has to wait for
 	}
 	return err

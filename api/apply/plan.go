@@ -44,12 +44,13 @@ const (
 	phaseRemoveFunctions
 	phaseRemoveIssuers
 	phaseEndUsers // trusted identity providers (issuers)
+	phaseRemoveRoles
 	phaseFiles
 
 	phaseChecks        // adds the checks that the old version could not meet during migrations
 	phaseFaultHandlers // functions that consume a stream of faults (dead letters), which must exist first
 	phaseRemovePipelines
-	phaseRemoveDerived // saved and materialized queries, graphs, roles and subscriptions
+	phaseRemoveDerived // saved and materialized queries, graphs and subscriptions
 	phaseRemoveIndexes
 	phaseRemoveData
 	phaseRemoveRegions
@@ -63,7 +64,7 @@ type step struct {
 	phase     phase
 	operation string // the id under which run is authorised and audited; empty if run calls target.runOperation itself
 	run       func(context.Context, *target) error
-	undo      func(context.Context, *target) error // set for the update of a role
+	role      *definition.Role // the new rules, if the step sets a role
 	// liveOnly keeps the dry run from calling run, because the plan has checked the step in another way.
 	liveOnly bool
 	// check, unless nil, runs the checks that need the real fabric, because the dry run's copy has no data.

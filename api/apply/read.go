@@ -29,6 +29,7 @@ type target struct {
 	service  *api.Service
 	call     *api.Call
 	isDryRun bool
+	mixed    bool           // a location may run 0.4.0; fixed for a request, so that all steps of a switch agree
 	copying  *fabric.Fabric // the real fabric, while its objects are being copied for the dry run
 	// runOperation runs an API call under an operation id, so that role denials, limits and the audit log apply to it.
 	runOperation func(id, resource string, do func() error) error

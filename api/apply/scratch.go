@@ -47,7 +47,8 @@ func openScratch(ctx context.Context, tenant, name string, self api.Location, cf
 		return nil, err
 	}
 	l := &scratchLocation{tenant: tenant, name: name, self: self, fabric: f}
-	if l.access, err = access.Open(access.Config{System: f, Clock: cfg.Env.Clock, Rand: cfg.Env.Rand, Home: tenant, Operations: operation.Denials()}); err != nil {
+	if l.access, err = access.Open(access.Config{System: f, Clock: cfg.Env.Clock, Rand: cfg.Env.Rand, Home: tenant, Operations: operation.Denials(),
+		Fabric: func(_, _ string) *fabric.Fabric { return f }}); err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
 	l.views = matview.New(matview.Config{Fabric: f, Area: tenant + "/" + name, Hidden: reserved.Hidden, Clock: cfg.Env.Clock, Queries: cfg.Queries})

@@ -4,16 +4,24 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"strconv"
 	"time"
 
+	"github.com/selvedge-db/selvedge/access"
+	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/applylock"
 	"github.com/selvedge-db/selvedge/api/definition"
+	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/changeset"
+	"github.com/selvedge-db/selvedge/fabric/reserved"
+	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/internal/deadline"
+	"github.com/selvedge-db/selvedge/internal/deploy"
 )
 
-// The switch makes the new schemas, saved queries, pipelines, functions and static files active in one commit, which each location
-// applies as a whole. Its steps call the ordinary verbs, which leave their decisive writes to a changeset.
+// The switch makes the new schemas, queries, pipelines, functions, roles, issuers, limits and static files active in one commit, which
+// each location applies as a whole. Its steps call the ordinary verbs, which leave their decisive writes to a changeset. Package deploy
+// has the protocol.
 
 // switchTimeout bounds the part of a switch that goes on after the client has left.
 const switchTimeout = 2 * time.Minute
@@ -21,11 +29,6 @@ const switchTimeout = 2 * time.Minute
 func (s *step) isInSwitch() bool { return s.phase >= phaseSchemas && s.phase <= phaseFiles }
 
 func (p *plan) hasSwitch() bool { return slices.ContainsFunc(p.steps, (*step).isInSwitch) }
-
-// precedesCommit reports whether a step changes what the old version uses, and cannot be part of the commit. It runs last before it.
-func (s *step) precedesCommit() bool {
-	return s.Action == definition.Update && s.Kind == kindRole
-}
 
 func (e *execution) switchVersion(ctx context.Context) error {
 	steps := e.pending(phaseFiles)
@@ -63,68 +66,101 @@ type versionSwitch struct {
 }
 
 func (v *versionSwitch) run(ctx context.Context) (err error) {
-	f := v.target.call.Fabric
-	set, collecting := changeset.Begin(ctx, f)
+	set, collecting := changeset.Begin(ctx, v.target.call.Fabric)
 	defer set.Close()
-	if err := v.runMembers(collecting, false); err != nil {
-		return err
-	}
-	if err := cmp.Or(changeset.Update(collecting, f, v.markSwitched), changeset.Update(collecting, f, applylock.Touch)); err != nil {
-		return err
-	}
-	if v.state.open && len(v.state.migrations) > 0 && len(v.members) > 0 {
+	if v.holdsWrites() {
 		defer v.releaseHold(ctx)
-		if v.work, err = lateRowsWork, v.catchUpUnderHold(ctx); err != nil {
+	}
+	for _, next := range deploy.Steps(v.target.mixed) {
+		if next == deploy.Prepare {
+			err = v.prepare(ctx, collecting)
+		} else {
+			err = v.conclude(ctx, next, set)
+		}
+		if err != nil {
 			return err
 		}
 	}
-	// From the first changed role on, a client that leaves must not separate it from the commit.
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), switchTimeout)
-	defer cancel()
-	defer v.restoreRoles(ctx, changeset.SwitchedAt(f))
-	if err := v.runMembers(ctx, true); err != nil {
-		return err
-	}
-	v.work = "switch"
-	return v.lock.Fenced(ctx, func(ctx context.Context) error {
-		if err := set.Commit(ctx); err != nil {
-			return err
-		}
-		v.switched = true
-		v.target.call.Observe(f.Seen())
-		return set.Finish(ctx)
-	})
+	return nil
 }
 
-// restoreRoles gives the old version its roles back if the switch has failed. If that fails too, the next apply or rollback sets them.
-func (v *versionSwitch) restoreRoles(ctx context.Context, lastSwitch int64) {
-	if v.switched || changeset.SwitchedAt(v.target.call.Fabric) != lastSwitch {
-		return
-	}
-	for _, s := range v.members {
-		if s.undo != nil {
-			_ = v.lock.Fenced(ctx, func(ctx context.Context) error {
-				return cmp.Or(s.undo(ctx, v.target), v.target.storeRolesPosition(ctx, v.lock))
-			})
-		}
-	}
+func (v *versionSwitch) holdsWrites() bool {
+	return v.state.open && len(v.state.migrations) > 0 && len(v.members) > 0
 }
 
-// runMembers runs either the steps that directly precede the commit, or the others.
-func (v *versionSwitch) runMembers(ctx context.Context, last bool) error {
-	steps := slices.DeleteFunc(slices.Clone(v.members), func(s *step) bool { return s.precedesCommit() != last })
-	if len(steps) == 0 {
-		return nil
-	}
-	return v.lock.Fenced(ctx, func(ctx context.Context) (err error) {
-		for _, s := range steps {
-			if v.work, err = s.String(), s.run(ctx, v.target); err == nil && s.Kind == kindRole {
-				err = v.target.storeRolesPosition(ctx, v.lock)
-			}
-			if err != nil {
+// prepare runs the steps, which leave their decisive writes to the changeset in collecting.
+func (v *versionSwitch) prepare(ctx, collecting context.Context) error {
+	f := v.target.call.Fabric
+	err := v.lock.Fenced(collecting, func(ctx context.Context) (err error) {
+		for _, s := range v.members {
+			if v.work, err = s.String(), s.run(ctx, v.target); err != nil {
 				return err
 			}
 		}
 		return nil
+	})
+	if err == nil {
+		err = cmp.Or(changeset.Update(collecting, f, v.markSwitched), changeset.Update(collecting, f, v.setNextChecks(v.steps)),
+			changeset.Update(collecting, f, applylock.Touch))
+	}
+	if err == nil && v.holdsWrites() {
+		v.work, err = lateRowsWork, v.catchUpUnderHold(ctx)
+	}
+	return err
+}
+
+// conclude runs a step that follows the preparation. A client that leaves must not separate these steps.
+func (v *versionSwitch) conclude(ctx context.Context, next deploy.Step, set *changeset.Set) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), switchTimeout)
+	defer cancel()
+	v.work = "switch"
+	if next == deploy.Publish {
+		return cmp.Or(v.lock.Fenced(ctx, set.Finish), v.publishRoles(ctx))
+	}
+	return v.lock.Fenced(ctx, func(ctx context.Context) error {
+		if next == deploy.Narrow {
+			return v.narrowRoles(ctx)
+		}
+		if err := set.Commit(ctx); err != nil {
+			return err
+		}
+		v.switched = true
+		v.target.call.Observe(v.target.call.Fabric.Seen())
+		return nil
+	})
+}
+
+// narrowRoles takes from the roles what the new version withdraws.
+func (v *versionSwitch) narrowRoles(ctx context.Context) error {
+	c := v.target.call
+	for _, s := range v.members {
+		if s.role == nil || s.Action != definition.Update {
+			continue
+		}
+		if err := v.target.service.Access().NarrowRole(ctx, c.Tenant, c.FabricName, access.Role{Name: s.Name, Rules: valueOf(*s.role)}); err != nil {
+			return api.AsError(err)
+		}
+	}
+	return nil
+}
+
+// switchRole runs a step that changes a role before or after the switch. That moves the pointer too, and is tied to the lock like a switch.
+func (e *execution) switchRole(ctx context.Context, s *step) error {
+	f := e.target.call.Fabric
+	set, collecting := changeset.Begin(ctx, f)
+	defer set.Close()
+	movePointer := func(s *schema.Schema) ([]fabric.Write, error) {
+		at := strconv.FormatInt(max(changeset.SwitchedAt(f)+1, e.target.service.Now()), 10)
+		return fabric.SetProperties(reserved.AppliedData, fabric.Properties{Extra: map[string]string{schema.ExtraSwitchedAt: at}})(s)
+	}
+	return e.target.runOperation(s.operation, e.target.resourceOf(s), func() error {
+		if err := cmp.Or(s.run(collecting, e.target), changeset.Update(collecting, f, movePointer), changeset.Update(collecting, f, applylock.Touch)); err != nil {
+			return err
+		}
+		if err := e.lock.Fenced(ctx, set.Commit); err != nil {
+			return err
+		}
+		e.target.call.Observe(f.Seen())
+		return e.publishRoles(ctx)
 	})
 }

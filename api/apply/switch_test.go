@@ -276,7 +276,7 @@ func TestRemovedPipelineIsStoppedFirst(t *testing.T) {
 	}
 }
 
-func TestFailedSwitchRestoresRoles(t *testing.T) {
+func TestFailedSwitchKeepsRoles(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
 	w.deploy(`"collections":{"a":{}},"roles":{"r":{"fabric":["read"]}}`)

@@ -2,6 +2,7 @@ package apply
 
 import (
 	"context"
+	"net/http/httptest"
 	"net/netip"
 	"testing"
 	"time"
@@ -19,7 +20,8 @@ import (
 // fixture is an in-memory location whose dry-run function runner accepts any code. The tests of the gateway load real functions.
 type fixture struct {
 	*scratchLocation
-	t testing.TB
+	t        testing.TB
+	provider *httptest.Server // see providerURL
 }
 
 const rootKey = "demo.root.secret"
@@ -35,7 +37,7 @@ func newFixtureWith(t testing.TB, runner program.Runner) *fixture {
 		t.Fatal(err)
 	}
 	t.Cleanup(l.close)
-	w := &fixture{l, t}
+	w := &fixture{scratchLocation: l, t: t}
 	w.must(errorOf(l.access.Bootstrap(t.Context(), access.Root{APIKey: rootKey, NoPassword: true})))
 	return w
 }

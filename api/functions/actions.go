@@ -52,9 +52,11 @@ func (f Verbs) attemptAction(ctx context.Context, c *api.Call, j *job) (out outc
 	j.bind(h)
 	defer f.service.Compute.RunningActions.Add(c.Tenant, c.FabricName, j.Function)()
 	// A deploy does not wait for a call that it has not counted yet, and may already have removed the old schemas.
-	if out.Superseded, err = h.isSuperseded(); out.Superseded || err != nil {
-		return out, err
+	restore, superseded, err := h.keepVersion(j)
+	if superseded || err != nil {
+		return outcome{Superseded: superseded}, err
 	}
+	defer restore()
 	out.Result, err = h.runActionOnce(j)
 	switch a := h.scopes; {
 	case a.restart != nil:

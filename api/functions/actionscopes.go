@@ -99,6 +99,7 @@ func (h *functionHost) actionTransaction(do func(action.Tx) error) (revise func(
 
 // transactHere runs a transaction of an action in the scope of h.
 func (h *functionHost) transactHere(routing *Routing, result *txResult, do func(action.Tx) error) (func([]byte) []byte, error) {
+	defer h.call.KeepVersion(h.function.SwitchedAt)() // the action may run in another scope
 	return Of(h.service).transact(h.ctx, h.call, h.function, stream.Acks{}, func(inner *functionHost) error {
 		if err := inner.checkVersion(); err != nil {
 			return err

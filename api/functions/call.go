@@ -105,10 +105,14 @@ func (f Verbs) transact(ctx context.Context, c *api.Call, fn *Deployment, acks s
 		return nil, api.AsError(err)
 	}
 	restore, err := f.service.RunAs(c, fn)
+	if err != nil && !fn.Action && c.IsOutdated() { // the switch may have changed the caller's rights
+		return nil, supersededError(fn)
+	}
 	if err != nil {
 		return nil, api.AsError(err)
 	}
 	defer restore()
+	c.AwaitSwitchedViews(ctx, f.service)
 	revise, err = runFunctionTx(ctx, f.service, c, acks, func() error { return do(&functionHost{ctx: ctx, service: f.service, call: c, function: fn}) })
 	if err == nil {
 		return revise, nil

@@ -36,8 +36,8 @@ func (f Verbs) check(ctx context.Context, c *api.Call, d *DeployRequest) error {
 	}
 	// Tickets lists the roles for which the function may issue short-lived access tokens.
 	for _, role := range slices.Concat(d.Roles, d.Tickets) {
-		if _, err := f.service.Access().Role(c.Tenant, c.FabricName, role); err != nil {
-			return api.AsError(err)
+		if err := f.service.CheckRoleExists(c, role); err != nil {
+			return err
 		}
 	}
 	return cmp.Or(f.checkStream(ctx, c, d), trigger.CheckStreams(c.Fabric, d.Name), CheckSecrets(ctx, c, d.Secrets))

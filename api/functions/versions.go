@@ -15,8 +15,8 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
-// An application switches its code and its schemas in one commit, which can fall between the lookup of a function and its transaction.
-// This file keeps the code of one version from meeting the schemas of another.
+// An application switches its code, schemas and roles in one commit, which can fall between the lookup of a function and its transaction.
+// This file keeps the code of one version from meeting the schemas or the rights of another.
 
 const (
 	switchPollInterval = 5 * time.Millisecond
@@ -35,6 +35,12 @@ func supersededError(fn *Deployment) error {
 // callActive runs the call of a client, and begins again with the new version if fn is superseded.
 func (f Verbs) callActive(ctx context.Context, c *api.Call, fn *Deployment, by invocation, event []byte) ([]byte, error) {
 	for waited := time.Duration(0); waited < switchTimeout; {
+		if err := c.Readmit(ctx); err != nil {
+			return nil, err
+		}
+		if by.caller != nil {
+			*by.caller = c.Identity
+		}
 		out, err := f.follow(ctx, c, f.newJob(c, fn, by, event))
 		if err != nil || !out.Superseded {
 			return out.Result, err
@@ -46,7 +52,7 @@ func (f Verbs) callActive(ctx context.Context, c *api.Call, fn *Deployment, by i
 		if err != nil {
 			return nil, reply.Translate(err, fn.Name)
 		}
-		if next.Version == fn.Version { // only the location of its region has the switch
+		if next.Version == fn.Version && next.SwitchedAt == fn.SwitchedAt { // only the location of its region has the switch
 			waited += 20 * switchPollInterval
 			c.Work().Wait(ctx, func() { _ = env.Sleep(ctx, f.service.Compute.Clock, 20*switchPollInterval) }) // the next attempt notices the end of ctx
 		}
@@ -64,6 +70,9 @@ func (h *functionHost) checkVersion() error {
 	if f.Scope.Region != "" && h.isMidSwitch(tx.View().Ground().Schema) {
 		return h.awaitSwitch()
 	}
+	if !h.function.Action && h.call.IsOutdated() {
+		return supersededError(h.function)
+	}
 	if superseded, err := h.isSuperseded(); !superseded {
 		return err
 	}
@@ -72,6 +81,17 @@ func (h *functionHost) checkVersion() error {
 	}
 	tx.WriteAs(schema.OldVersion)
 	return nil
+}
+
+// keepVersion ties an action to the active version until restore is called, unless that has superseded it or its caller's rights.
+func (h *functionHost) keepVersion(j *job) (restore func(), superseded bool, err error) {
+	dated := *j.Function // a trigger keeps its function over the switches that do not replace it
+	dated.SwitchedAt = max(dated.SwitchedAt, changeset.SwitchedAt(h.call.Fabric))
+	if superseded, err = h.isSuperseded(); superseded || err != nil || j.Caller != nil && h.call.IsOutdated() {
+		return nil, err == nil, err
+	}
+	j.Function, h.function = &dated, &dated
+	return h.call.KeepVersion(dated.SwitchedAt), false, nil
 }
 
 // isSuperseded reports whether a switch has replaced or removed the function since its lookup.

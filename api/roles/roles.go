@@ -83,21 +83,29 @@ func (v Verbs) Role(_ context.Context, c *api.Call, name string) (Role, error) {
 
 // SetRole makes or replaces a role of the fabric. It refuses a role with a restriction that cannot work.
 func (v Verbs) SetRole(ctx context.Context, c *api.Call, name string, rules value.Value) (Role, error) {
-	if err := v.requireFabricAdmin(c, c.FabricName); err != nil {
-		return Role{}, err
-	}
 	role := access.Role{Name: name, Rules: rules}
-	reviewed, err := rolereview.Review(c.Fabric, v.service.Access().Operations, role)
-	if err != nil {
+	if err := v.checkRole(c, role); err != nil {
 		return Role{}, err
-	}
-	if defects := reviewed[0].Defects; len(defects) > 0 {
-		return Role{}, api.AsError(fmt.Errorf("%w: %s", access.ErrBadArgument, defects[0]))
 	}
 	if err := v.service.Access().SetRole(ctx, c.Tenant, c.FabricName, role); err != nil {
 		return Role{}, api.AsError(err)
 	}
 	return v.Role(ctx, c, name)
+}
+
+// checkRole refuses a caller who may not set roles, and a role with a restriction that cannot work.
+func (v Verbs) checkRole(c *api.Call, role access.Role) error {
+	if err := v.requireFabricAdmin(c, c.FabricName); err != nil {
+		return err
+	}
+	reviewed, err := rolereview.Review(c.Fabric, v.service.Access().Operations, role)
+	if err != nil {
+		return err
+	}
+	if defects := reviewed[0].Defects; len(defects) > 0 {
+		return api.AsError(fmt.Errorf("%w: %s", access.ErrBadArgument, defects[0]))
+	}
+	return nil
 }
 
 // DropRole removes a role of the fabric, unless a user or API key has it.

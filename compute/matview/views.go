@@ -77,16 +77,18 @@ type Views struct {
 	catalogue      atomic.Pointer[fabric.Collection] // holds the definitions; as of the last Notify
 	builtCatalogue atomic.Pointer[fabric.Collection] // the last catalogue whose queries had all finished their first build
 	commitGroups   atomic.Uint64                     // counts durable group commits
+	switchedAt     atomic.Int64                      // see HasSwitched
 	dirty          chan struct{}                     // holds an element when the catalogue has changed
 	ctx            context.Context
 	stop           context.CancelFunc
 	work           sync.WaitGroup
 
-	mu      sync.Mutex
-	running map[string]*view
-	changed chan struct{} // closed and replaced after each reconcile
-	started bool
-	closed  bool
+	mu        sync.Mutex
+	running   map[string]*view
+	redefined map[string]bool // the queries that have changed since the last AwaitSwitch
+	changed   chan struct{}   // closed and replaced after each reconcile
+	started   bool
+	closed    bool
 }
 
 // New returns the Views of a fabric. Maintenance begins with the first Notify.
@@ -103,7 +105,7 @@ func New(cfg Config) *Views {
 	if cfg.RefreshSlots == nil {
 		cfg.RefreshSlots = make(chan struct{}, MaxRefreshes)
 	}
-	v := &Views{cfg: cfg, dirty: make(chan struct{}, 1), running: map[string]*view{}, changed: make(chan struct{})}
+	v := &Views{cfg: cfg, dirty: make(chan struct{}, 1), running: map[string]*view{}, redefined: map[string]bool{}, changed: make(chan struct{})}
 	v.watches.Ignore = func(name string) bool {
 		// A view that watches all collections must not be woken by the Derived ones, which hold the rows of views.
 		coll, exists := cfg.Fabric.Collection(name)
@@ -196,7 +198,7 @@ func (v *Views) reconcile() (done bool) {
 	for name, w := range v.running {
 		if d, ok := defined[name]; !ok || !d.hasSameRows(&w.definition) {
 			w.stop()
-			ended = append(ended, w)
+			ended, v.redefined[name] = append(ended, w), ok
 			delete(v.running, name)
 		}
 	}

@@ -29,6 +29,7 @@ type Validator struct {
 func (c *Collection) readExtra() {
 	c.Validator = c.newValidator(c.Extra[ExtraSchema])
 	c.readTransition()
+	c.NextChecks = parseNextChecks(c.Extra[ExtraNextChecks])
 	c.GeneratesKeys = c.Extra[ExtraGeneratesKeys] != ""
 	c.ReadOnly = c.Extra[ExtraReadOnly] != ""
 	c.FormerShards = ParseFormerShards(c.Extra[ExtraFormerShards])

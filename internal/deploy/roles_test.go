@@ -6,6 +6,7 @@ import (
 )
 
 func TestAnEditWinsUnlessTheVersionHasSeenIt(t *testing.T) {
+	t.Parallel()
 	seen := Edits{1: {Count: 2}}
 	version, _ := History{}.Next(100, "{}", seen)
 	for name, c := range map[string]struct {
@@ -28,6 +29,7 @@ func TestAnEditWinsUnlessTheVersionHasSeenIt(t *testing.T) {
 }
 
 func TestAReplacedEditDoesNotReturn(t *testing.T) {
+	t.Parallel()
 	edits := Edits{1: {Count: 2}, 2: {Count: 1}}
 	first, _ := History{}.Next(100, "{}", edits)
 	second, _ := History{first}.Next(200, "{}", Edits{1: {Count: 1}}) // at a location whose system fabric is behind
@@ -37,6 +39,7 @@ func TestAReplacedEditDoesNotReturn(t *testing.T) {
 }
 
 func TestAPointerFindsItsVersionUntilThatExpires(t *testing.T) {
+	t.Parallel()
 	var h History
 	for pointer := int64(10); pointer <= 10*(KeptVersions+1); pointer += 10 {
 		if version, known := h.At(10); version != nil || !known {
@@ -54,6 +57,7 @@ func TestAPointerFindsItsVersionUntilThatExpires(t *testing.T) {
 }
 
 func TestStoredForms(t *testing.T) {
+	t.Parallel()
 	edits := Edits{7: {Count: 2, After: 5}}
 	version, _ := History{}.Next(9, `{"fabric":["read"]}`, edits)
 	const want = `[{"from":10,"rules":"{\"fabric\":[\"read\"]}","supersedes":{"7":2},"first":true},{"count":2,"after":5}]`

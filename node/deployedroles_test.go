@@ -1,0 +1,122 @@
+package node_test
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/selvedge-db/selvedge/access"
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/client"
+	"github.com/selvedge-db/selvedge/internal/feature"
+	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
+)
+
+// deployWriterOf deploys a function that writes one collection, and a role that allows only that.
+func deployWriterOf(p *testplanet.Planet, collection string) {
+	p.Helper()
+	definition := fmt.Sprintf(`{"collections":{"a":{},"b":{}},"roles":{"app":{"collections":{%q:["read","write"]}}},
+		"functions":{"order":{"roles":["app"],"code":"export default (e, db) => { db.insert('%[1]s', {}); return 'wrote %[1]s' }"}}}`, collection)
+	p.Eventually(func() error {
+		_, err := client.Application{Client: p.Client("fra", "shop")}.Apply(p.Ctx(), client.ApplyRequest{Definition: json.RawMessage(definition)})
+		return err
+	})
+}
+
+func awaitShop(p *testplanet.Planet, level uint32, locations ...string) {
+	p.Helper()
+	p.Eventually(func() error {
+		return p.Node("fra").CreateFabric(p.Ctx(), "demo", api.FabricSpec{Name: "shop", Locations: locations})
+	})
+	for _, location := range locations {
+		shop := p.Fabric(location, "shop")
+		p.Await("the feature level", func() bool { return shop.Here() && shop.FeatureLevel() == level })
+	}
+}
+
+func TestDeployedRolesReachMembersAndOutsiders(t *testing.T) {
+	testnet.Run(t, func(t *testing.T) {
+		p := testplanet.NewConnected(t, "fra", "syd", "tok")
+		awaitShop(p, feature.Current, "fra", "syd")
+		deployWriterOf(p, "a")
+		p.Must(p.CatchUp("shop", "fra", "syd"))
+		p.Must(p.CatchUp("_system"))
+		heal := p.Cut("fra", "syd")
+		healToo := p.Cut("tok", "syd")
+		deployWriterOf(p, "b")
+		expectContains(t, p.Call("fra", "shop", "POST /functions/order/call {}").String(), "wrote b")
+		expectContains(t, p.Call("syd", "shop", "POST /functions/order/call {}").String(), "wrote a")
+		p.Await("the copy at tok", func() bool {
+			role, _ := p.Node("tok").Access().Role("demo", "shop", "app")
+			return strings.Contains(role.Rules.String(), `"b"`)
+		})
+
+		p.Call("syd", "shop", `PUT /role/app {"collections":{"a":["read"],"b":["read"]}}`)
+		_, err := p.Try("syd", "shop", "POST /functions/order/call {}")
+		p.WantError(err, "write")
+		heal()
+		healToo()
+		for _, location := range []string{"fra", "syd", "tok"} {
+			p.Await("what both changes allow at "+location, func() bool {
+				role, _ := p.Node(location).Access().Role("demo", "shop", "app")
+				return strings.Contains(role.Rules.String(), `"b":["read"]`) && !strings.Contains(role.Rules.String(), `"a":["read"`)
+			})
+		}
+		deployWriterOf(p, "b")
+		p.Must(p.CatchUp("shop", "fra", "syd"))
+		expectContains(t, p.Call("syd", "shop", "POST /functions/order/call {}").String(), "wrote b")
+	})
+}
+
+// The copy in the system fabric would wake the feed too, so the role is deployed without one.
+func TestSwitchOfARoleEndsAFeed(t *testing.T) {
+	testnet.Run(t, func(t *testing.T) {
+		p := testplanet.New(t, "fra")
+		awaitShop(p, feature.Current, "fra")
+		deployWriterOf(p, "a")
+		a := p.Node("fra").Access()
+		ticket, _, err := a.Delegate(p.Ctx(), "apikey "+testplanet.Key, false, access.Scope{Fabric: "shop", Roles: []string{"app"}}, time.Hour)
+		p.Must(err)
+		request, err := http.NewRequestWithContext(p.Ctx(), "GET", p.URL("fra")+"/_fabric/shop/_api/changes?collection=a", nil)
+		p.Must(err)
+		request.Header = http.Header{"Authorization": {"bearer " + ticket}, "Accept": {"text/event-stream"}}
+		reply, err := http.DefaultClient.Do(request)
+		p.Must(err)
+		defer reply.Body.Close()
+		p.Pass(3 * time.Second)
+		changed := access.UntilChange(a)
+		p.Must(a.DeployRole(p.Ctx(), p.Fabric("fra", "shop"), "demo", "shop", access.Role{Name: "app"}))
+		p.Await("the notification", func() bool { return changed.Err() != nil })
+		if events, err := io.ReadAll(reply.Body); reply.StatusCode != http.StatusOK || err != nil {
+			t.Errorf("status %d, %s, %v", reply.StatusCode, events, err)
+		}
+	})
+}
+
+func TestDeployBesideTheOlderReleaseSetsTheRecords(t *testing.T) {
+	testnet.Run(t, func(t *testing.T) {
+		p := testplanet.New(t)
+		p.Define("fra")
+		p.Define("syd")
+		p.SetLevel("", feature.Oldest)
+		p.Start("fra")
+		p.Start("syd")
+		restartAtLevel(p, "fra", feature.Current)
+		awaitShop(p, feature.Oldest, "fra", "syd")
+		for _, collection := range []string{"a", "b"} {
+			deployWriterOf(p, collection)
+			record, _, err := p.Fabric("fra", "_system").Get(p.Ctx(), "_roles", "demo:shop:app")
+			p.Must(err)
+			expectContains(t, string(record.Text), `"rules":{"collections":{"`+collection+`":["read","write"]}}`)
+		}
+		restartAtLevel(p, "syd", feature.Current)
+		p.Await("the floor", func() bool { return !p.Node("fra").Access().MayHaveOlderLocation() })
+		deployWriterOf(p, "a")
+		expectContains(t, p.Call("fra", "shop", "POST /functions/order/call {}").String(), "wrote a")
+	})
+}
