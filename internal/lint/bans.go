@@ -129,7 +129,7 @@ func checkComments(t *Tree) (out []Finding) {
 
 // pure lists the packages without goroutines, locks and input or output.
 func pure() []string {
-	return []string{"value", "clock", "crdt", "codec", "rows", "region", "fabric/spanning", "query/ast", "query/parse", "query/check", "query/plan", "query/fn", "query/aggregate", "query/operator", "query/graph", "query/distribute", "query/searchexpr", "geo", "text", "search", "series", "validation", "redis", "access/policy", "replication/plan", "stream/subscription", "compute/circuit", "compute/live", "compute/materialized", "compute/room", "compute/pipeline", "compute/schedule", "placement"}
+	return []string{"value", "clock", "crdt", "codec", "rows", "region", "fabric/spanning", "query/ast", "query/parse", "query/check", "query/plan", "query/fn", "query/aggregate", "query/operator", "query/graph", "query/distribute", "query/searchexpr", "geo", "text", "search", "series", "validation", "redis", "access/policy", "replication/plan", "stream/subscription", "compute/circuit", "compute/live", "compute/materialized", "compute/room", "compute/pipeline", "compute/schedule", "placement", "internal/catalog"}
 }
 
 // impure lists what they must not import. A context is not among them: it only says how long to wait, and rows passes it on.
