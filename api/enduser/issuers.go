@@ -16,6 +16,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/changeset"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
+	"github.com/selvedge-db/selvedge/internal/catalog"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -66,7 +67,7 @@ func versionedField(doc fabric.Document, name string) (value.Value, error) {
 	return v, nil
 }
 
-// readAll decodes one JSON-encoded member of each document whose key has the prefix. The keys of the result lack that prefix.
+// readAll decodes one JSON-encoded member of each document whose key has the prefix. The result is by the name of the issuer.
 func readAll[T any](f *fabric.Fabric, prefix, member string) (map[string]T, error) {
 	all := map[string]T{}
 	if _, exists := f.Collection(reserved.EndUsers); !exists {
@@ -74,13 +75,18 @@ func readAll[T any](f *fabric.Fabric, prefix, member string) (map[string]T, erro
 	}
 	view := f.View()
 	defer func() { _ = view.Close() }()
+	entries, err := readEntries(view)
+	if err != nil {
+		return nil, err
+	}
 	var decodeErr error
-	err := view.Each(reserved.EndUsers, prefix, false, func(doc fabric.Document) bool {
-		name, ok := strings.CutPrefix(doc.Key, prefix)
+	err = view.Each(reserved.EndUsers, prefix, false, func(doc fabric.Document) bool {
+		rest, ok := strings.CutPrefix(doc.Key, prefix)
 		if !ok {
 			return false
 		}
-		if isRemoved(doc) {
+		name, n := catalog.SplitKey(rest)
+		if isRemoved(doc) || entries[name].HasEnded(n) {
 			return true
 		}
 		var item T
@@ -159,9 +165,8 @@ func (r *Registry) SetIssuer(ctx context.Context, f *fabric.Fabric, name string,
 	if err := removeLeftovers(ctx, f); err != nil {
 		return "", err
 	}
-	write := fabric.NewWrite(fabric.Upsert, reserved.EndUsers, issuerPrefix+name, versionedDocument("definition", value.String(encodeIssuer(d))))
-	write.Document = write.Document.With(revisionPrefix+revisionOf(encodeIssuer(d)), value.Bool(true))
-	if _, err := changeset.Write(ctx, f, fabric.Transaction{Writes: []fabric.Write{write}}); err != nil || changeset.IsOpen(ctx) {
+	doc := versionedDocument("definition", value.String(encodeIssuer(d))).With(revisionPrefix+revisionOf(encodeIssuer(d)), value.Bool(true))
+	if err := storeIssuer(ctx, f, name, doc, r.cfg.Clock.WallMs()); err != nil || changeset.IsOpen(ctx) {
 		return "", err
 	}
 	return r.FetchKeys(ctx, f, name)
@@ -188,17 +193,10 @@ func DropIssuer(ctx context.Context, f *fabric.Fabric, name string) error {
 	if err := removeLeftovers(ctx, f); err != nil {
 		return err
 	}
-	err := markRemoved(ctx, f, name)
-	if code := fabric.CodeOf(err); code == fabric.NotFound || code == fabric.CollectionNotFound || code == fabric.BadKey {
+	if found, err := withdrawIssuer(ctx, f, name); err != nil {
+		return err
+	} else if !found {
 		return errcode.Fail(errcode.IssuerNotFound, "%.80q", name)
 	}
-	if err != nil {
-		return err
-	}
 	return changeset.Then(ctx, func(ctx context.Context) error { return removeLeftovers(context.WithoutCancel(ctx), f) })
-}
-
-// keysRemoval returns the write that removes the stored keys of an issuer, if it has any.
-func keysRemoval(name string) fabric.Write {
-	return fabric.Write{Op: fabric.Remove, Collection: reserved.EndUsers, Key: keysPrefix + name, IgnoreAbsent: true}
 }

@@ -188,14 +188,19 @@ func (k *keyRing) save(ctx context.Context, f *fabric.Fabric, keys *issuer.Keys)
 	if t := current.find(k.name); !changed || t == nil || t.ring != k {
 		return
 	}
-	write := fabric.NewWrite(fabric.Upsert, reserved.EndUsers, keysPrefix+k.name, versionedDocument("cache", value.String(jsonText(record))))
+	s, err := scanIssuers(f)
+	if err != nil || !s.has(k.name) {
+		return
+	}
+	stored := s.entries[k.name].Latest.Key(k.name)
+	write := fabric.NewWrite(fabric.Upsert, reserved.EndUsers, keysPrefix+stored, versionedDocument("cache", value.String(jsonText(record))))
 	if _, err := f.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{write}}); err != nil {
 		cfg.Log.Debug("the keys of a token issuer were not stored", "fabric", f.Name(), "issuer", k.name, "error", err)
 		return
 	}
-	_, exists, err := f.Get(ctx, reserved.EndUsers, issuerPrefix+k.name)
+	_, exists, err := f.Get(ctx, reserved.EndUsers, issuerPrefix+stored)
 	if err == nil && !exists { // DropIssuer may have committed before the keys did
-		_, err = f.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{keysRemoval(k.name)}})
+		_, err = f.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{{Op: fabric.Remove, Collection: reserved.EndUsers, Key: write.Key, IgnoreAbsent: true}}})
 	}
 	if err != nil {
 		cfg.Log.Debug("the keys of a dropped token issuer may remain stored", "fabric", f.Name(), "issuer", k.name, "error", err)

@@ -11,6 +11,8 @@
 //	reserved.EndUsers     keys:NAME               cache (JSON text: source, fetched in Unix milliseconds, jwks)
 //	reserved.Revocations  SHA-256 of the subject  at (Unix milliseconds), expireAt
 //
+// NAME is the catalog.Incarnation.Key of the name, whose entry is :issuer:NAME.
+//
 // JSON is stored as text so that concurrent writes at two locations cannot merge into a mixture. withdrawals.go has further members.
 //
 // # Revocation

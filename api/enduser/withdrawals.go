@@ -9,13 +9,14 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/changeset"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
+	"github.com/selvedge-db/selvedge/internal/catalog"
 	"github.com/selvedge-db/selvedge/value"
 )
 
 // Of two concurrent writes to a field, the later one wins, and it also restores a removed document. These members, the markers, keep
 // such a write from undoing a withdrawal of access: it cannot overwrite them, while any write that has seen them removes them.
 const (
-	removedMarker  = "removed"   // in an issuer: it counts as absent. The value is the revision that was removed
+	removedMarker  = "removed"   // in an issuer without a catalogue entry: it counts as absent. The value is the revision that was removed
 	revisionPrefix = "revision:" // and the revision of an issuer's definition
 	revokedPrefix  = "at:"       // and the time of a revocation, which is also the value
 )
@@ -25,7 +26,7 @@ func isRemoved(doc fabric.Document) bool {
 	return removed
 }
 
-// markRemoved makes an issuer count as absent. That needs its own commit, because a transaction replicates only its net change.
+// markRemoved is withdrawIssuer in the form of 0.4.0. It needs its own commit, because a transaction replicates only its net change.
 func markRemoved(ctx context.Context, f *fabric.Fabric, name string) error {
 	view := f.View()
 	doc, found, err := view.Get(reserved.EndUsers, issuerPrefix+name)
@@ -67,6 +68,9 @@ func revisionOf(definition string) string { return hashOf(definition)[:24] }
 // ReplayWithdrawals stores the markers of a write that an evicted location could not commit again, as if the write had been concurrent.
 // patch has the top-level members that it assigned, and null for those that it removed.
 func ReplayWithdrawals(ctx context.Context, f *fabric.Fabric, collection, key string, patch value.Value) error {
+	if name, isEntry := strings.CutPrefix(key, catalog.EntryKey(issuerPrefix)); isEntry {
+		return replayRemoval(ctx, f, name, patch)
+	}
 	markers := slices.DeleteFunc(slices.Clone(patch.Members()), func(m value.Member) bool {
 		isMarker := m.Name == removedMarker || strings.HasPrefix(m.Name, revisionPrefix) || strings.HasPrefix(m.Name, revokedPrefix)
 		return !isMarker || m.Value.IsNull()
@@ -83,26 +87,37 @@ func ReplayWithdrawals(ctx context.Context, f *fabric.Fabric, collection, key st
 
 // issuerScan is what concurrent writes have left among the issuers of a fabric.
 type issuerScan struct {
-	conflicts map[string]error // by issuer
-	leftovers []fabric.Write   // the removals of restored issuers, and of keys without an issuer
-	removing  bool             // some location is removing an issuer
+	entries   map[string]catalog.Entry // by name
+	conflicts map[string]error         // by name, for each issuer
+	leftovers []fabric.Write           // the removals of restored issuers, and of keys without an issuer
+	removing  bool                     // some location is removing an issuer
 }
 
-func scanIssuers(f *fabric.Fabric) (issuerScan, error) {
-	s := issuerScan{conflicts: map[string]error{}}
+func (s *issuerScan) has(name string) bool {
+	_, found := s.conflicts[name]
+	return found
+}
+
+func scanIssuers(f *fabric.Fabric) (s issuerScan, err error) {
+	s.conflicts = map[string]error{}
 	if _, exists := f.Collection(reserved.EndUsers); !exists {
 		return s, nil
 	}
 	view := f.View()
 	defer func() { _ = view.Close() }()
-	err := view.Each(reserved.EndUsers, issuerPrefix, false, func(doc fabric.Document) bool { // issuerPrefix sorts before keysPrefix
+	if s.entries, err = readEntries(view); err != nil {
+		return s, err
+	}
+	err = view.Each(reserved.EndUsers, issuerPrefix, false, func(doc fabric.Document) bool { // issuerPrefix sorts before keysPrefix
 		key := strings.Clone(doc.Key)
-		_, name, _ := strings.Cut(key, ":")
-		switch _, hasIssuer := s.conflicts[name]; {
-		case isRemoved(doc), strings.HasPrefix(key, keysPrefix) && !hasIssuer:
+		_, rest, _ := strings.Cut(key, ":")
+		name, n := catalog.SplitKey(rest)
+		switch isKeys := strings.HasPrefix(key, keysPrefix); {
+		case !isKeys && !strings.HasPrefix(key, issuerPrefix):
+		case s.entries[name].HasEnded(n), isRemoved(doc), isKeys && !s.has(name):
 			s.removing = s.removing || isBeingRemoved(value.Lazy(doc.Text))
 			s.leftovers = append(s.leftovers, fabric.Write{Op: fabric.Remove, Collection: reserved.EndUsers, Key: key, IfRev: doc.Rev(), IgnoreAbsent: true})
-		case strings.HasPrefix(key, issuerPrefix):
+		case !isKeys:
 			s.conflicts[name] = checkOneRevision(name, value.Lazy(doc.Text))
 		}
 		return true

@@ -9,8 +9,10 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
+	"github.com/selvedge-db/selvedge/internal/catalog"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/store/kv/memory"
+	"github.com/selvedge-db/selvedge/value"
 )
 
 // replica returns a copy of the fabric at a second location, and a function that delivers its writes to the first.
@@ -81,6 +83,49 @@ func TestTokenDoesNotRepeatARemovalInProgress(t *testing.T) {
 		if _, found, err := l.fabric.Get(l.t.Context(), reserved.EndUsers, issuerPrefix+"a"); !found {
 			l.t.Errorf("the issuer was removed a second time; %v", err)
 		}
+	})
+}
+
+func TestLateChangeOfAnIssuerSparesItsSuccessor(t *testing.T) {
+	t.Parallel()
+	for _, removes := range []bool{true, false} {
+		inVirtualTime(t, func(l *location) {
+			ctx := l.t.Context()
+			other, deliver := l.replica()
+			all, err := Issuers(l.fabric)
+			l.must(err)
+			l.must(DropIssuer(ctx, l.fabric, "a"))
+			_, err = l.SetIssuer(ctx, l.fabric, "a", all["a"])
+			l.must(err)
+			if l.setRole(other, "write"); removes {
+				l.must(DropIssuer(ctx, other, "a"))
+			}
+			deliver()
+			l.expect(l.token(), "")
+			after, err := Issuers(l.fabric)
+			keys, _ := readAll[storedKeys](l.fabric, keysPrefix, "cache")
+			if err != nil || encodeIssuer(after["a"]) != encodeIssuer(all["a"]) || keys["a"].JWKS == "" {
+				l.t.Errorf("the issuers are %+v with the keys %+v: %v", after, keys, err)
+			}
+			if err := DropIssuer(ctx, l.fabric, "a@2"); err == nil {
+				l.t.Error("a key counts as a name")
+			}
+			l.must(DropIssuer(ctx, l.fabric, "a"))
+			l.expect(l.token(), "trusts the issuer")
+		})
+	}
+}
+
+func TestRefusedRemovalOfAnEvictedLocationIsReplayed(t *testing.T) {
+	t.Parallel()
+	inVirtualTime(t, func(l *location) {
+		replay := func(patch string) {
+			l.must(ReplayWithdrawals(l.t.Context(), l.fabric, reserved.EndUsers, catalog.EntryKey(issuerPrefix+"a"), value.Lazy(patch)))
+		}
+		replay(`{"created:2:5":true,"removed:1":null}`)
+		l.expect(l.token(), "")
+		replay(`{"created:1:5":null,"removed:1":true}`)
+		l.expect(l.token(), "trusts the issuer")
 	})
 }
 
