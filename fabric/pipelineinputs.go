@@ -8,6 +8,7 @@ import (
 	"github.com/selvedge-db/selvedge/codec"
 	"github.com/selvedge-db/selvedge/fabric/layout"
 	"github.com/selvedge-db/selvedge/fabric/schema"
+	"github.com/selvedge-db/selvedge/internal/catalog"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -80,7 +81,8 @@ func inputCheckpoint(doc value.Value, field string, stream *schema.Collection) (
 
 // loadPipelines adds the pipelines that read the stream without a subscription to k.subscriptions, so that they hold back retention.
 func (k *retentionRound) loadPipelines() error {
-	return k.eachDocumentIn(pipelinesCollection, "", func(name string, definition value.Value) (err error) {
+	return k.eachDocumentIn(pipelinesCollection, "", func(key string, definition value.Value) (err error) {
+		name, _ := catalog.SplitKey(key)
 		start, reads := inputCheckpoint(definition, "starts", k.coll)
 		if !reads {
 			return nil

@@ -8,6 +8,7 @@ import (
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
+	"github.com/selvedge-db/selvedge/internal/catalog"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -49,7 +50,11 @@ func (h *hosted) warnOfSystemConflict(records []fabric.ConflictRecord) {
 	if len(changes) == 0 {
 		return
 	}
-	warning := fmt.Sprintf("two locations have changed the %s %q at once (%s): check that it is now as you want", kind, records[0].Key, strings.Join(changes, "; "))
+	name := records[0].Key
+	if kind == "function" || kind == "pipeline" {
+		name, _ = catalog.SplitKey(name)
+	}
+	warning := fmt.Sprintf("two locations have changed the %s %q at once (%s): check that it is now as you want", kind, name, strings.Join(changes, "; "))
 	text, tenant := h.titled()
 	h.node.note(api.EventWarn, "alarm", tenant, "%s: %s", text, warning)
 	h.node.log.Warn(warning, "fabric", h.reg.ID)

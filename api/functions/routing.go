@@ -285,7 +285,7 @@ func (r *router) anyRegion(p *region.Placement) (string, error) {
 // beforeCancel takes the transaction to the scope that has a timer.
 func (r *router) beforeCancel(id string) error {
 	h := r.host
-	movedTo, err := function.MovedTimerRegion(h.ctx, h.call.Fabric, function.TimerPrefix(h.function.Name, h.function.Created), id)
+	movedTo, err := function.MovedTimerRegion(h.ctx, h.call.Fabric, function.TimerPrefix(h.function.Name, h.function.Tag()), id)
 	if err != nil {
 		return err
 	}
@@ -295,7 +295,7 @@ func (r *router) beforeCancel(id string) error {
 		}
 		return r.write(name, "timers", nil)
 	}
-	_, global, err := r.parent().Fabric.Get(h.ctx, function.Timers, function.TimerPrefix(h.function.Name, h.function.Created)+id)
+	_, global, err := r.parent().Fabric.Get(h.ctx, function.Timers, function.TimerPrefix(h.function.Name, h.function.Tag())+id)
 	if global {
 		return r.write("", "timers", nil)
 	}

@@ -30,7 +30,7 @@ func usesTimers(d *DeployRequest) bool {
 func (h *functionHost) serveTimers(method string, args []value.Value) ([]byte, error) {
 	tx := h.call.Tx()
 	if method == "cancel" {
-		_, err := tx.Write(function.DropTimer(function.TimerPrefix(h.function.Name, h.function.Created), args[0].Str()))
+		_, err := tx.Write(function.DropTimer(function.TimerPrefix(h.function.Name, h.function.Tag()), args[0].Str()))
 		if e := errcode.Ignore(err, api.DocumentNotFound); e != nil && api.AsError(e).Code != api.CollectionNotFound {
 			return nil, api.AsError(e)
 		}

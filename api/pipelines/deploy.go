@@ -92,7 +92,7 @@ func (p Verbs) Deploy(ctx context.Context, c *api.Call, r DeployRequest) (info I
 		p.service.Compute.Logger.Warn("the new program drops windows and totals of the previous deployment", "pipeline", r.Name, "fabric", c.FabricName, "warning", warnings[0])
 	}
 	// NotFound means that the pipeline was dropped concurrently. The deployment then creates it again.
-	if _, err := storeMovedStarts(ctx, c, r.Name, "", startsPatch); err != nil && fabric.CodeOf(err) != fabric.NotFound {
+	if _, err := storeMovedStarts(ctx, c, d.Key(), "", startsPatch); err != nil && fabric.CodeOf(err) != fabric.NotFound {
 		return Info{}, api.AsError(err)
 	}
 	warnings = append(warnings, skipWarnings(c, previous, startsPatch)...)
@@ -104,7 +104,7 @@ func (p Verbs) Deploy(ctx context.Context, c *api.Call, r DeployRequest) (info I
 		return Info{}, err
 	}
 	d.RecordTracing(ctx, c.Fabric, previous)
-	receipt, err := commitDefinition(ctx, c.Fabric, fabric.NewWrite(fabric.Upsert, pipelinerunner.Collection, r.Name, d.DeployedDocument()))
+	receipt, err := commitDefinition(ctx, c.Fabric, append(next.entry, fabric.NewWrite(fabric.Upsert, pipelinerunner.Collection, d.Key(), d.DeployedDocument()))...)
 	if err != nil {
 		return Info{}, api.AsError(err)
 	}
@@ -128,6 +128,7 @@ type deployment struct {
 	startsPatch     value.Value                // see replacedPipeline
 	abandonedStream string                     // see inheritState
 	warnings        []string                   // of lost state
+	entry           []fabric.Write             // of the catalogue, for a new pipeline
 }
 
 // prepare checks a request against the stored pipelines, and builds its definition. It changes nothing.
@@ -156,6 +157,10 @@ func (p Verbs) prepare(ctx context.Context, c *api.Call, r *DeployRequest, plan 
 	if err := cmp.Or(err, d.CheckLocations()); err != nil {
 		return nil, err
 	}
+	entry, err := d.Incarnate(c.Fabric, previous)
+	if err != nil {
+		return nil, api.AsError(err)
+	}
 	abandonedStream, err := inheritState(c.Fabric, &d, previous, plan, partition.NewID(p.service.Compute.Rand))
 	if err != nil {
 		return nil, err
@@ -165,7 +170,7 @@ func (p Verbs) prepare(ctx context.Context, c *api.Call, r *DeployRequest, plan 
 	if err != nil {
 		return nil, err
 	}
-	return &deployment{d, previous, startsPatch, abandonedStream, warnings}, nil
+	return &deployment{d, previous, startsPatch, abandonedStream, warnings, entry}, nil
 }
 
 // abandon removes the subscription that a deployment has given up, unless the runner does that later.
@@ -188,8 +193,8 @@ func inheritState(f *fabric.Fabric, d, previous *pipelinerunner.Definition, plan
 }
 
 // commitDefinition commits a change of a definition. Once the commit is queued, it waits for the outcome even if ctx ends.
-func commitDefinition(ctx context.Context, f *fabric.Fabric, change fabric.Write) (fabric.Receipt, error) {
-	return changeset.Write(ctx, f, fabric.Transaction{Writes: []fabric.Write{change}, Certain: true})
+func commitDefinition(ctx context.Context, f *fabric.Fabric, change ...fabric.Write) (fabric.Receipt, error) {
+	return changeset.Write(ctx, f, fabric.Transaction{Writes: change, Certain: true})
 }
 
 // Stop pauses a pipeline until it is resumed or deployed again.
@@ -197,15 +202,16 @@ func (p Verbs) Stop(ctx context.Context, c *api.Call, name string) (Info, error)
 	if err := c.RequireAdmin(); err != nil {
 		return Info{}, err
 	}
-	if _, err := findPipeline(c, name); err != nil {
-		return Info{}, err
-	}
 	return p.setField(ctx, c, name, value.Member{Name: "stopped", Value: value.Bool(true)})
 }
 
 // setField writes only one field of a stored definition, so it cannot revert the program of a concurrent deployment.
 func (p Verbs) setField(ctx context.Context, c *api.Call, name string, field value.Member) (Info, error) {
-	change := fabric.NewWrite(fabric.Update, pipelinerunner.Collection, name, value.Object(field))
+	d, err := findPipeline(c, name)
+	if err != nil {
+		return Info{}, err
+	}
+	change := fabric.NewWrite(fabric.Update, pipelinerunner.Collection, d.Key(), value.Object(field))
 	receipt, err := commitDefinition(ctx, c.Fabric, change)
 	if fabric.CodeOf(err) == fabric.NotFound {
 		return Info{}, api.Fail(api.PipelineNotFound, "%s", errcode.Quote(name))
@@ -286,11 +292,11 @@ func (p Verbs) replacedPipeline(c *api.Call, name string) (previous *pipelinerun
 // storeMovedStarts commits a patch of start positions if the definition has the revision rev, or if rev is empty. It
 // returns the new revision, or rev if it has written nothing. It has to precede provision, because the stored pipeline runs as
 // soon as it has its subscription again, even if the request then fails.
-func storeMovedStarts(ctx context.Context, c *api.Call, name, rev string, patch value.Value) (string, error) {
+func storeMovedStarts(ctx context.Context, c *api.Call, key, rev string, patch value.Value) (string, error) {
 	if patch.IsNull() {
 		return rev, nil
 	}
-	change := fabric.NewWrite(fabric.Update, pipelinerunner.Collection, name, patch)
+	change := fabric.NewWrite(fabric.Update, pipelinerunner.Collection, key, patch)
 	change.IfRev = rev
 	receipt, err := c.Fabric.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{change}})
 	if err != nil {

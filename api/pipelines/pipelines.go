@@ -18,7 +18,6 @@ import (
 	"github.com/selvedge-db/selvedge/compute/pipeline/flow"
 	"github.com/selvedge-db/selvedge/compute/pipelinerunner"
 	"github.com/selvedge-db/selvedge/errcode"
-	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/region"
@@ -282,14 +281,11 @@ func (p Verbs) Drop(ctx context.Context, c *api.Call, name string) error {
 	if err != nil {
 		return err
 	}
-	if err := d.MarkDropped(ctx, c.Fabric); err != nil {
+	seen, err := d.Remove(ctx, c.Fabric)
+	if err != nil {
 		return api.AsError(err)
 	}
-	receipt, err := c.Fabric.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.Remove, pipelinerunner.Collection, name, value.Null())}})
-	if err != nil && fabric.CodeOf(err) != fabric.NotFound {
-		return api.AsError(err)
-	}
-	c.Observe(receipt.Vector)
+	c.Observe(seen)
 	if plan, err := pipelinerunner.Compile(d.Text); err == nil { // otherwise a later version of Selvedge wrote the program
 		db := functions.CallEnv(p.service, c).DB
 		// ReleaseLinks removes the subscriptions of the pipeline's Kafka connectors.

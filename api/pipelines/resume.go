@@ -50,7 +50,7 @@ func (p Verbs) Resume(ctx context.Context, c *api.Call, name string) (Info, erro
 			return Info{}, err
 		}
 		warnings := skipWarnings(c, d, movedStarts)
-		rev, failure := storeMovedStarts(ctx, c, name, rev, movedStarts)
+		rev, failure := storeMovedStarts(ctx, c, d.Key(), rev, movedStarts)
 		if failure == nil {
 			failure = p.activate(ctx, c, d, rev, plan)
 		}
@@ -93,7 +93,7 @@ func (p Verbs) activate(ctx context.Context, c *api.Call, stored *pipelinerunner
 	if starts, found := next.Document().Get("starts"); found && starts.Str() != before.Str() { // it differs only if an input was recreated
 		patch = patch.With("starts", starts)
 	}
-	change := fabric.NewWrite(fabric.Update, pipelinerunner.Collection, stored.Name, patch)
+	change := fabric.NewWrite(fabric.Update, pipelinerunner.Collection, stored.Key(), patch)
 	change.IfRev, change.KeepNull = rev, false
 	// Certain makes the commit wait for its outcome even if ctx ends.
 	receipt, err := c.Fabric.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{change}, Certain: true})

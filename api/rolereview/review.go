@@ -14,6 +14,7 @@ import (
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
+	definitions "github.com/selvedge-db/selvedge/internal/catalog"
 	"github.com/selvedge-db/selvedge/stream"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -49,8 +50,9 @@ func Review(f *fabric.Fabric, operations policy.Operations, roles ...access.Role
 		}}
 	for _, workerCollection := range []string{queryworker.Collection, function.Collection, reserved.Pipelines} {
 		err := v.Each(workerCollection, "", false, func(d fabric.Document) bool {
-			if !strings.Contains(d.Key, ":") { // keys with a colon are stored versions
-				catalog.Workers = append(catalog.Workers, d.Key)
+			if !strings.Contains(d.Key, ":") { // keys with a colon are stored versions and catalogue entries
+				name, _ := definitions.SplitKey(d.Key)
+				catalog.Workers = append(catalog.Workers, name)
 			}
 			return true
 		})

@@ -38,9 +38,10 @@ func Copy(ctx context.Context, from, to *fabric.Fabric, modules map[string]*Modu
 			if err != nil {
 				return nil, err
 			}
-			t.Writes = append(t.Writes, fabric.NewWrite(fabric.Upsert, codeCollection, f.Key(), code.document()),
-				fabric.NewWrite(fabric.Upsert, Collection, f.Key(), f.document()),
-				fabric.NewWrite(fabric.Upsert, Collection, f.Name, activate(ctx, to, f.Deployed, f, &Function{})))
+			f.Incarnation = 0 // the copy has no catalogue entries
+			t.Writes = append(t.Writes, fabric.NewWrite(fabric.Upsert, codeCollection, f.storedKey(), code.document()),
+				fabric.NewWrite(fabric.Upsert, Collection, f.storedKey(), f.document()),
+				fabric.NewWrite(fabric.Upsert, Collection, f.Name, activeVersion{}.replace(ctx, to, f.Deployed, f, &Function{})))
 			if f.MapDigest != "" {
 				t.Writes = append(t.Writes, fabric.NewWrite(fabric.Upsert, codeCollection, f.mapKey(), singleField("map", value.String(code.SourceMap))))
 			}

@@ -7,15 +7,17 @@
 //   - A version is immutable: its id is a hash of all that is deployed. If a function is deployed at two locations at the
 //     same moment, all locations end up with one of the two versions, never a mixture.
 //   - A function keeps its last 10 versions. A rollback copies no code.
-//   - A drop wins over a concurrent deployment or rollback.
+//   - Concurrent first deployments are one function, with the timers and subscriptions of all.
+//   - A drop wins over a concurrent deployment or rollback, but spares a function that was created after another drop.
 //   - A geo-partition (region) is a child fabric without functions or secrets of its own: reads there return those of its parent.
 //
 // # Storage layout
 //
-// Two system collections hold five kinds of documents. A third collection holds the results of calls, which package api/functions
-// reads and writes:
+// Two system collections hold the documents below. A third collection holds the results of calls, which package api/functions
+// reads and writes. NAME is the catalog.Incarnation.Key of the name, except in the entry and in a secret:
 //
-//	_functions/NAME              {use: "VERSION SINCE CREATED"}
+//	_functions/:NAME             the entry of package catalog
+//	_functions/NAME              {use: "VERSION SINCE CREATED INCARNATION", streams}
 //	                             the head: the active version with its Function.Since and Created. They share one field,
 //	                             because concurrent writes merge field by field and could otherwise mix them
 //	_functions/NAME:VERSION      {deployed, user, ...}      the settings, which calls need
@@ -35,7 +37,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/selvedge-db/selvedge/clock"
@@ -43,6 +44,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/changeset"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
+	"github.com/selvedge-db/selvedge/internal/catalog"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -91,6 +93,9 @@ type Function struct {
 	// milliseconds. A new version with the same stream keeps it. Created is when the name was
 	// first deployed. Both are set only on the active version.
 	Since, Created int64
+	// Incarnation is that of the name, and Attachment that of the subscription of Stream; see Tag and StreamTag. They are zero if
+	// they date from before feature.Repairs. Only the active version has Attachment, or tells incarnation 1 from zero.
+	Incarnation, Attachment catalog.Incarnation `json:",omitempty"`
 	// globalStream says that Stream meant a global stream where the function was attached to it. It is set only on the active version.
 	globalStream bool
 	localStream  bool // likewise for a local stream
@@ -162,8 +167,11 @@ func (f *Function) VersionID(source string) string {
 	return hex.EncodeToString(h.Sum(nil)[:6])
 }
 
-// Key returns the document key of this version.
+// Key identifies the code and settings of this version.
 func (f *Function) Key() string { return f.Name + ":" + f.Version }
+
+// storedKey returns the document key of this version.
+func (f *Function) storedKey() string { return f.Incarnation.Key(f.Name) + ":" + f.Version }
 
 // FaultFields returns the JSON fields that identify the function in the dead-letter record of a failed message.
 func (f *Function) FaultFields() []value.Member {
@@ -212,6 +220,7 @@ func decode(key string, doc value.Value) Function {
 	f := Function{User: field("user").Str(), Stream: field("stream").Str(), Schedule: field("schedule").Str(),
 		Language: field("language").Str(), Public: field("public").Bool()}
 	f.Name, f.Version, _ = strings.Cut(key, ":")
+	f.Name, f.Incarnation = catalog.SplitKey(f.Name)
 	f.Deployed, _ = field("deployed").Int64()
 	attempts, _ := field("attempts").Int64()
 	f.Attempts = int(attempts)
@@ -235,25 +244,6 @@ func singleField(name string, v value.Value) value.Value {
 	return value.Object(value.Member{Name: name, Value: v})
 }
 
-// activate returns the head document (_functions/NAME) that makes next the active version. previous may be empty.
-func activate(ctx context.Context, fab *fabric.Fabric, now int64, next, previous *Function) value.Value {
-	next.Since, next.Created = max(now, previous.Since+1), now // Since names the subscription, so it must not repeat an earlier one
-	if previous.Created > 0 {
-		next.Created = previous.Created
-	}
-	if previous.Stream == next.Stream && previous.Since > 0 {
-		next.Since = previous.Since
-	}
-	head := singleField("use", value.String(fmt.Sprint(next.Version, " ", next.Since, " ", next.Created)))
-	if next.globalStream = attachesToGlobal(fab, next, previous); next.globalStream {
-		head = head.With(globalStreamField, value.String(next.Stream))
-	}
-	if next.localStream = !next.globalStream && attachesToLocal(fab, next); next.localStream {
-		head = head.With(localStreamField, value.String(next.Stream))
-	}
-	return markTraced(ctx, fab, head, next, previous).With(marksField, value.Bool(true))
-}
-
 // Deploy stores a version, whose id comes from VersionID, and activates it. It prunes the oldest versions beyond MaxVersions.
 // Like RollBack and Drop, it returns a version vector that covers the commit.
 func Deploy(ctx context.Context, fab *fabric.Fabric, f *Function, code *Code) (clock.Vector, error) {
@@ -268,22 +258,28 @@ func Deploy(ctx context.Context, fab *fabric.Fabric, f *Function, code *Code) (c
 	if err := checkCount(ctx, fab, f.Name); err != nil {
 		return nil, err
 	}
-	existing, err := History(fab, f.Name)
+	active, previous, err := findActive(ctx, fab, f.Name)
+	isNew := errors.Is(err, ErrNotFound)
+	if err != nil && !isNew && !errors.Is(err, ErrVersionNotFound) {
+		return nil, err
+	}
+	var t fabric.Transaction
+	if f.Incarnation = previous.Incarnation; isNew && usesCatalog(fab, active.entry) {
+		var patch value.Value
+		f.Incarnation, patch = active.entry.Create(f.Deployed)
+		t.Writes = append(t.Writes, entryWrite(f.Name, patch))
+	}
+	existing, err := versionsOf(fab, f.Name, f.Incarnation)
 	if err != nil && !errors.Is(err, ErrNotFound) {
 		return nil, err
 	}
 	if len(existing) > 0 { // the last deployment must sort newest even if the clock went back
 		f.Deployed = max(f.Deployed, existing[0].Deployed+1)
 	}
-	previous, err := Find(ctx, fab, f.Name)
-	if err != nil && !errors.Is(err, ErrNotFound) && !errors.Is(err, ErrVersionNotFound) {
-		return nil, err
-	}
-	t := fabric.Transaction{Writes: []fabric.Write{
-		fabric.NewWrite(fabric.Upsert, codeCollection, f.Key(), code.document()),
-		fabric.NewWrite(fabric.Upsert, Collection, f.Key(), f.document()),
-		fabric.NewWrite(fabric.Upsert, Collection, f.Name, activate(ctx, fab, f.Deployed, f, &previous)),
-	}}
+	t.Writes = append(t.Writes,
+		fabric.NewWrite(fabric.Upsert, codeCollection, f.storedKey(), code.document()),
+		fabric.NewWrite(fabric.Upsert, Collection, f.storedKey(), f.document()),
+		fabric.NewWrite(fabric.Upsert, Collection, f.Incarnation.Key(f.Name), active.replace(ctx, fab, f.Deployed, f, &previous)))
 	if f.MapDigest != "" {
 		t.Writes = append(t.Writes, fabric.NewWrite(fabric.Upsert, codeCollection, f.mapKey(), singleField("map", value.String(code.SourceMap))))
 	}
@@ -305,7 +301,7 @@ func Deploy(ctx context.Context, fab *fabric.Fabric, f *Function, code *Code) (c
 }
 
 func versionRemovals(f *Function) []fabric.Write {
-	writes := []fabric.Write{fabric.NewWrite(fabric.Remove, codeCollection, f.Key(), value.Null()), fabric.NewWrite(fabric.Remove, Collection, f.Key(), value.Null())}
+	writes := []fabric.Write{fabric.NewWrite(fabric.Remove, codeCollection, f.storedKey(), value.Null()), fabric.NewWrite(fabric.Remove, Collection, f.storedKey(), value.Null())}
 	if f.MapDigest != "" {
 		writes = append(writes, fabric.NewWrite(fabric.Remove, codeCollection, f.mapKey(), value.Null()))
 	}
@@ -331,57 +327,9 @@ func read(ctx context.Context, fab *fabric.Fabric, collection, key string) (_ va
 	return content, err == nil, err
 }
 
-// Find returns the active version of a function.
-func Find(ctx context.Context, fab *fabric.Fabric, name string) (Function, error) {
-	switchedAt := changeset.SwitchedAt(fab)
-	head, found, err := read(ctx, fab, Collection, name)
-	if err != nil || !found || strings.Contains(name, ":") {
-		return Function{}, cmp.Or(err, ErrNotFound)
-	}
-	active := decodeActive(head)
-	if active.dropped {
-		return Function{}, ErrNotFound
-	}
-	f, err := Version(ctx, fab, name, active.version)
-	active.setTimes(&f)
-	f.SwitchedAt = switchedAt
-	return f, err
-}
-
-// activeVersion is the decoded head document of a function.
-type activeVersion struct {
-	head           value.Value
-	version        string
-	since, created int64
-	dropped        bool // see droppedField
-}
-
-func decodeActive(head value.Value) (active activeVersion) {
-	v, _ := head.Get("use")
-	parts := strings.Fields(strings.Clone(v.Str()) + " 0 0 0") // missing parts read as 0
-	active.head, active.version = head, parts[0]
-	active.since, _ = strconv.ParseInt(parts[1], 10, 64)
-	active.created, _ = strconv.ParseInt(parts[2], 10, 64)
-	if mark, found := head.Get(droppedField); found {
-		created, _ := mark.Int64()
-		active.dropped = active.created <= created // an earlier function of that name was dropped too
-	}
-	return active
-}
-
-// Version returns one version of a function.
-func Version(ctx context.Context, fab *fabric.Fabric, name, version string) (Function, error) {
-	key := name + ":" + version
-	doc, found, err := read(ctx, fab, Collection, key)
-	if err != nil || !found {
-		return Function{}, cmp.Or(err, ErrVersionNotFound)
-	}
-	return decode(key, doc), nil
-}
-
 // Code returns the code of a version.
 func (f *Function) Code(ctx context.Context, fab *fabric.Fabric) (c Code, err error) {
-	doc, found, err := read(ctx, fab, codeCollection, f.Key())
+	doc, found, err := read(ctx, fab, codeCollection, f.storedKey())
 	if err != nil || !found {
 		return c, cmp.Or(err, ErrVersionNotFound)
 	}
@@ -422,24 +370,6 @@ func scan(fab *fabric.Fabric, collection, after string, visit func(key string, d
 	return errors.Join(err, decodeErr)
 }
 
-// All returns the active version of every function, sorted by name.
-func All(fab *fabric.Fabric) ([]Function, error) {
-	heads, out := map[string]activeVersion{}, []Function(nil)
-	err := scan(fab, Collection, "", func(key string, doc value.Value) bool {
-		name, version, isVersion := strings.Cut(key, ":")
-		if !isVersion {
-			heads[strings.Clone(name)] = decodeActive(doc.Clone())
-		} else if active := heads[name]; active.version == version && !active.dropped { // the head document sorts before its versions
-			f := decode(strings.Clone(key), doc.Clone())
-			active.setTimes(&f)
-			out = append(out, f)
-		}
-		return true
-	})
-	slices.SortFunc(out, func(a, b Function) int { return strings.Compare(a.Name, b.Name) })
-	return out, err
-}
-
 // checkCount fails if a function would be one too many. It lists the functions only near the limit.
 func checkCount(ctx context.Context, fab *fabric.Fabric, name string) error {
 	if _, err := Find(ctx, fab, name); err == nil {
@@ -459,9 +389,19 @@ func checkCount(ctx context.Context, fab *fabric.Fabric, name string) error {
 
 // History lists the versions of a function, the newest first.
 func History(fab *fabric.Fabric, name string) ([]Function, error) {
+	entry, err := findEntry(context.Background(), fab, name)
+	if err != nil {
+		return nil, err
+	}
+	return versionsOf(fab, name, entry.Latest)
+}
+
+// versionsOf is History for an incarnation.
+func versionsOf(fab *fabric.Fabric, name string, n catalog.Incarnation) ([]Function, error) {
 	var out []Function
-	err := scan(fab, Collection, name+":", func(key string, doc value.Value) bool {
-		if !strings.HasPrefix(key, name+":") {
+	prefix := n.Key(name) + ":"
+	err := scan(fab, Collection, prefix, func(key string, doc value.Value) bool {
+		if !strings.HasPrefix(key, prefix) {
 			return false
 		}
 		out = append(out, decode(strings.Clone(key), doc.Clone()))
@@ -476,7 +416,7 @@ func History(fab *fabric.Fabric, name string) ([]Function, error) {
 
 // RollBack rolls back to a version, or to the previous one if version is empty.
 func RollBack(ctx context.Context, fab *fabric.Fabric, name, version string, now int64) (Function, clock.Vector, error) {
-	previous, next, err := RollBackTarget(ctx, fab, name, version)
+	active, previous, next, err := rollBackTarget(ctx, fab, name, version)
 	if err != nil {
 		return previous, nil, err
 	}
@@ -484,7 +424,8 @@ func RollBack(ctx context.Context, fab *fabric.Fabric, name, version string, now
 	if err != nil {
 		return previous, nil, err
 	}
-	receipt, err := fab.Commit(ctx, fabric.Transaction{Writes: append(slices.Concat(modules, keepVersion(next, now)), fabric.NewWrite(fabric.Replace, Collection, name, activate(ctx, fab, now, next, &previous)))})
+	head := fabric.NewWrite(fabric.Replace, Collection, next.Incarnation.Key(name), active.replace(ctx, fab, now, next, &previous))
+	receipt, err := fab.Commit(ctx, fabric.Transaction{Writes: append(slices.Concat(modules, keepVersion(next, now)), head)})
 	if fabric.CodeOf(err) == fabric.NotFound {
 		err = ErrNotFound // another caller has just dropped it
 	}
@@ -493,50 +434,50 @@ func RollBack(ctx context.Context, fab *fabric.Fabric, name, version string, now
 
 // RollBackTarget returns the version in use, and the one that RollBack would activate.
 func RollBackTarget(ctx context.Context, fab *fabric.Fabric, name, version string) (Function, *Function, error) {
-	previous, err := Find(ctx, fab, name)
+	_, previous, next, err := rollBackTarget(ctx, fab, name, version)
+	return previous, next, err
+}
+
+func rollBackTarget(ctx context.Context, fab *fabric.Fabric, name, version string) (active activeVersion, previous Function, next *Function, err error) {
+	active, previous, err = findActive(ctx, fab, name)
 	// The head can name a missing version, if an older release rolled back to it while another pruned it.
 	if err != nil && !errors.Is(err, ErrVersionNotFound) {
-		return previous, nil, err
+		return active, previous, nil, err
 	}
-	all, err := History(fab, name)
+	all, err := versionsOf(fab, name, previous.Incarnation)
 	if err != nil {
-		return previous, nil, err
+		return active, previous, nil, err
 	}
 	at := slices.IndexFunc(all, func(f Function) bool { return f.Version == version })
 	if version == "" {
 		at = 1 + slices.IndexFunc(all, func(f Function) bool { return f.Version == previous.Version })
 	}
 	if version == "" && at == len(all) {
-		return previous, nil, ErrNoEarlierVersion
+		return active, previous, nil, ErrNoEarlierVersion
 	}
 	if at < 0 || at >= len(all) {
-		return previous, nil, ErrVersionNotFound
+		return active, previous, nil, ErrVersionNotFound
 	}
-	return previous, &all[at], nil
+	all[at].Incarnation = previous.Incarnation
+	return active, previous, &all[at], nil
 }
 
 // Drop removes a function with its versions.
-func Drop(ctx context.Context, fab *fabric.Fabric, name string) (seen clock.Vector, err error) {
-	all, err := History(fab, name)
+func Drop(ctx context.Context, fab *fabric.Fabric, name string) (clock.Vector, error) {
+	entry, err := findEntry(ctx, fab, name)
 	if err != nil {
 		return nil, err
 	}
-	if err := markDropped(ctx, fab, name); err != nil {
+	all, err := versionsOf(fab, name, entry.Latest)
+	if err != nil {
 		return nil, err
 	}
-	t := fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.Remove, Collection, name, value.Null())}}
-	for i := range all {
-		t.Writes = append(t.Writes, versionRemovals(&all[i])...)
+	if !usesCatalog(fab, entry) {
+		return dropWithoutEntry(ctx, fab, all)
 	}
-	if err := noteActions(ctx, fab, &t, all); err != nil {
+	receipt, err := changeset.Write(ctx, fab, fabric.Transaction{Writes: []fabric.Write{entryWrite(name, entry.Remove())}})
+	if err != nil {
 		return nil, err
 	}
-	err = changeset.Then(ctx, func(ctx context.Context) error {
-		receipt, err := fab.Commit(ctx, t)
-		if seen = receipt.Vector; fabric.CodeOf(err) == fabric.NotFound {
-			return ErrNotFound // another caller dropped it first
-		}
-		return err
-	})
-	return seen, err
+	return receipt.Vector, changeset.Then(ctx, func(ctx context.Context) error { return RemoveLeftovers(ctx, fab) })
 }

@@ -46,7 +46,7 @@ func DigestMap(sourceMap string) string {
 }
 
 // mapKey is the key of the source map, which has a document of its own so that it does not count against the size of the code.
-func (f *Function) mapKey() string { return f.Key() + ":map" }
+func (f *Function) mapKey() string { return f.storedKey() + ":map" }
 
 // ApplicationOptions returns, as JSON members, the options that are set, out of these:
 //   - strict: unhandled promise rejections and unsupported locale options fail the call.

@@ -15,7 +15,7 @@ import (
 // Timers are replicated, but only one location fires them: the single writer of the function's document in the collection Schedules. In one
 // transaction, it removes the timer and publishes the stream message that triggers the call.
 
-// Timers is the collection with a document {value, expireAt} per one-shot timer. The key is the function's name and creation time, the due
+// Timers is the collection with a document {value, expireAt} per one-shot timer. The key is the function's name and Tag, the due
 // time and random digits, so a function's next timer sorts first.
 const Timers = reserved.Timers
 
@@ -40,8 +40,13 @@ type Timer struct {
 }
 
 // TimerPrefix returns the key prefix of a function's timers.
-func TimerPrefix(name string, created int64) string {
-	return name + ":" + strconv.FormatInt(created, 36) + ":"
+func TimerPrefix(name, tag string) string { return name + ":" + tag + ":" }
+
+// TimerOwner returns the name and the Tag of the function in a timer's key.
+func TimerOwner(key string) (name, tag string) {
+	name, rest, _ := strings.Cut(key, ":")
+	tag, _, _ = strings.Cut(rest, ":")
+	return name, tag
 }
 
 // SetTimer assigns t.ID and returns the write that stores the timer. Its retention starts at the due time, or at nowMs if that is later.
@@ -54,7 +59,7 @@ func (f *Function) SetTimer(t *Timer, nowMs int64, random uint64) fabric.Write {
 	if t.Subject != "" {
 		doc = doc.With("subject", value.String(t.Subject))
 	}
-	return fabric.NewWrite(fabric.Insert, Timers, TimerPrefix(f.Name, f.Created)+t.ID, doc)
+	return fabric.NewWrite(fabric.Insert, Timers, TimerPrefix(f.Name, f.Tag())+t.ID, doc)
 }
 
 // IsTimerID reports whether id can belong to a timer with this due time.

@@ -1,6 +1,7 @@
 package pipelinerunner
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/selvedge-db/selvedge/compute/pipeline"
@@ -8,6 +9,7 @@ import (
 	"github.com/selvedge-db/selvedge/compute/scope"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
+	"github.com/selvedge-db/selvedge/internal/catalog"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -21,9 +23,10 @@ import (
 //	NAME  {"text": PROGRAM, "user": USER, "deployed": MS, "stopped": true, "stream": STREAM, "id": ID, "starts": STARTS, "locations": "NAME,NAME",
 //	      "earlier": [PROGRAM, ...], "sends": "HOST,query/NAME", "states": "named", "unnamed": FINGERPRINT, "created": "MS", "outbox": "MS",
 //	      "placed": STREAM, "placedSince": "MS", "shards": "hidden" or "gathered", "gatherer": REGION, "kinds": "c8globals.NAME,c8locals.NAME",
-//	      "traced": "MS", "joinsKnown": "MS MS"}
+//	      "traced": "MS", "joinsKnown": "MS MS", "incarnation": N}
 //
-// Empty members are omitted. Definition explains each of them, and merge.go adds those that resolve concurrent changes.
+// NAME is Definition.Key, and the collection also has the entries of package catalog. Empty members are omitted. Definition explains each of them,
+// and merge.go adds those that resolve concurrent changes.
 const Collection = reserved.Pipelines
 
 // SubscriptionPrefix precedes the name of a pipeline in the names of its subscriptions.
@@ -42,6 +45,8 @@ type Definition struct {
 	Stopped          bool   // the pipeline is paused, and its input accumulates
 	Locations        string // the comma-separated locations that may run it; empty for all
 	Scope            Scope  // whether it runs in the fabric itself or once in each geo-partition of its input
+
+	incarnation catalog.Incarnation // zero if the name was first deployed before feature.Repairs
 
 	stream              string // the stream of the subscription, when that is not the first input
 	id                  string // differs each time that the pipeline is created; empty when needsID is false
@@ -96,6 +101,9 @@ func (d *Definition) Document() value.Value {
 	if d.Stopped {
 		doc = doc.With("stopped", value.Bool(true))
 	}
+	if d.incarnation > 0 {
+		doc = doc.With("incarnation", value.Int(int64(d.incarnation)))
+	}
 	if !d.legacyStates {
 		doc = doc.With("states", value.String(namedStates))
 	}
@@ -123,6 +131,9 @@ func decodeFields(name string, doc value.Value) Definition {
 	for name, field := range d.optionalStrings() {
 		*field = text(name)
 	}
+	incarnation, _ := doc.Get("incarnation")
+	n, _ := incarnation.Int64()
+	d.setIncarnation(catalog.Incarnation(n))
 	if earlier, found := doc.Get("earlier"); found {
 		d.earlierProgramsJSON = earlier.String()
 	}
@@ -149,15 +160,13 @@ func ListInherited(f *fabric.Fabric) ([]Definition, error) {
 }
 
 func list(v *fabric.View) (all []Definition, err error) {
-	if _, exists := v.Collection(Collection); !exists {
-		return nil, nil
-	}
-	err = v.Each(Collection, "", false, func(stored fabric.Document) bool {
-		if d, dropped := decodeDefinition(&stored); !dropped {
+	err = eachDefinition(v, func(name string, stored *fabric.Document, entry catalog.Entry, ended bool) bool {
+		if d, dropped := decodeDefinition(name, stored, entry); !dropped && !ended {
 			all = append(all, d)
 		}
 		return true
 	})
+	slices.SortFunc(all, func(a, b Definition) int { return strings.Compare(a.Name, b.Name) })
 	return all, err
 }
 
@@ -180,23 +189,19 @@ func FindRevision(f *fabric.Fabric, name string) (*Definition, string, error) {
 	if d == nil {
 		return nil, "", err
 	}
-	stored, _, err := v.Get(Collection, name)
+	stored, _, err := v.Get(Collection, d.Key())
 	if err != nil {
 		return nil, "", err
 	}
 	return d, stored.Rev(), nil
 }
 
-func find(v *fabric.View, name string) (*Definition, error) {
-	if _, exists := v.Collection(Collection); !exists {
-		return nil, nil
-	}
-	var found *Definition
-	err := v.Each(Collection, "", false, func(stored fabric.Document) bool {
-		if stored.Key != name {
+func find(v *fabric.View, wanted string) (found *Definition, err error) {
+	err = eachDefinition(v, func(name string, stored *fabric.Document, entry catalog.Entry, ended bool) bool {
+		if name != wanted || ended {
 			return true
 		}
-		if d, dropped := decodeDefinition(&stored); !dropped {
+		if d, dropped := decodeDefinition(name, stored, entry); !dropped {
 			found = &d
 		}
 		return false

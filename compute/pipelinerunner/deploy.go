@@ -43,11 +43,14 @@ func (d *Definition) InheritFrom(previous *Definition, plan *flow.Plan, newID st
 	}
 	if previous == nil {
 		d.createdAt = strconv.FormatInt(d.DeployedAt, 10)
+		if d.id != "" && d.incarnation > 0 {
+			d.id = d.sharedID()
+		}
 		return "", nil
 	}
 	d.createdAt = previous.createdAt
 	if d.id != "" && previous.id == "" && plan.Program.Placement != pipeline.Everywhere {
-		d.id = shortHash(d.Name + ":" + d.createdAt) // concurrent deployments must agree on the subscription of the outbox
+		d.id = d.sharedID()
 	}
 	if abandonedStream, err = d.keepSubscription(previous, plan); err != nil {
 		return "", err
@@ -63,6 +66,9 @@ func (d *Definition) InheritFrom(previous *Definition, plan *flow.Plan, newID st
 	}
 	return abandonedStream, nil
 }
+
+// sharedID returns the id on which concurrent deployments agree, so that they share the subscription of the outbox and the local state.
+func (d *Definition) sharedID() string { return shortHash(d.Name + ":" + d.tag()) }
 
 // needsID reports whether a program stores anything outside the subscription of its only input. The pipeline then needs an id
 // that distinguishes it from a dropped one of the same name.

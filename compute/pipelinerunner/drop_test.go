@@ -79,7 +79,9 @@ func TestRecentSubscriptionOfAnotherLocationIsNoLeftover(t *testing.T) {
 
 // removeDefinition does the first half of a drop.
 func (l *location) removeDefinition() {
-	_, err := l.fabric.Commit(l.t.Context(), fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.Remove, pipelinerunner.Collection, "p", parse("null"))}})
+	d, err := pipelinerunner.Find(l.fabric, "p")
+	l.check(err)
+	_, err = l.fabric.Commit(l.t.Context(), fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.Remove, pipelinerunner.Collection, d.Key(), parse("null"))}})
 	l.check(err)
 }
 

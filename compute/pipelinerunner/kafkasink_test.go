@@ -17,8 +17,6 @@ import (
 	"github.com/selvedge-db/selvedge/api/pipelines"
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/compute"
-	"github.com/selvedge-db/selvedge/compute/pipelinerunner"
-	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/replication"
 	"github.com/selvedge-db/selvedge/stream"
 )
@@ -155,8 +153,7 @@ func TestKafkaStartRemovesObsoleteSubscriptions(t *testing.T) {
 		restart(time.Hour, true)
 		l.dropPipeline()
 		l.deploy(l.stalledSinkProgram())
-		_, err := l.fabric.Commit(l.t.Context(), fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.Remove, pipelinerunner.Collection, "p", parse("null"))}})
-		l.check(err)
+		l.removeDefinition()
 		restart(0, true) // the deployment may still be running
 		restart(time.Hour, false)
 	})

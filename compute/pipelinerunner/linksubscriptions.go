@@ -11,6 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/compute"
 	"github.com/selvedge-db/selvedge/compute/pipeline"
 	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/internal/catalog"
 	"github.com/selvedge-db/selvedge/stream"
 	"github.com/selvedge-db/selvedge/stream/partition"
 )
@@ -28,7 +29,7 @@ const maxDeploymentTime = 30 * time.Minute
 
 // linkSubscription names the subscriptions of the pipeline's links. A pipeline that is dropped and created again gets new ones.
 func (d *Definition) linkSubscription() string {
-	return SubscriptionPrefix + d.Name + linkInfix + d.createdAt
+	return SubscriptionPrefix + d.Name + linkInfix + d.tag()
 }
 
 // linkChange is the replacement of one definition by another, as it affects links. Either may be nil.
@@ -44,7 +45,7 @@ func (c linkChange) removed() []*pipeline.Stream {
 		return nil
 	}
 	links := slices.Concat(c.from.links())
-	if len(links) == 0 || c.to == nil || c.to.createdAt != c.from.createdAt {
+	if len(links) == 0 || c.to == nil || c.to.tag() != c.from.tag() {
 		return links
 	}
 	kept := slices.Concat(c.to.links())
@@ -120,11 +121,17 @@ func ReleaseUnusedLinks(ctx context.Context, env compute.Env, d *Definition) {
 // every definition that any location stored before upto, in Unix milliseconds.
 func (r *Runner) isObsoleteLink(s compute.SubscriptionID, all []Definition, upto int64) bool {
 	name, _ := pipeline.ConnectorOwner(s.Stream)
-	created, isLink := strings.CutPrefix(s.Name, SubscriptionPrefix+name+linkInfix)
-	since, _ := strconv.ParseInt(created, 10, 64) // 0 if an older release created the pipeline
-	if !isLink || upto < since+maxDeploymentTime.Milliseconds() || slices.ContainsFunc(all, func(d Definition) bool { return d.linkSubscription() == s.Name }) {
+	tag, isLink := strings.CutPrefix(s.Name, SubscriptionPrefix+name+linkInfix)
+	if !isLink || slices.ContainsFunc(all, func(d Definition) bool { return d.linkSubscription() == s.Name }) {
 		return false
 	}
 	declared, err := partition.Lookup(stream.NewLog(r.cfg.Fabric, s.Stream, ""), s.Name)
-	return err == nil && declared != nil && declared.Spec.Pipeline != "" // a user may have chosen such a name
+	if err != nil || declared == nil || declared.Spec.Pipeline == "" { // a user may have chosen such a name
+		return false
+	}
+	since, _ := strconv.ParseInt(tag, 10, 64) // 0 if an older release created the pipeline
+	if _, numbered := catalog.ParseTag(tag); numbered {
+		since = declared.StoredAt().Time.Millis()
+	}
+	return upto >= since+maxDeploymentTime.Milliseconds()
 }

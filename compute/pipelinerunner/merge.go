@@ -6,11 +6,13 @@ import (
 	"crypto/sha256"
 	"encoding/base64"
 	"fmt"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/catalog"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -23,8 +25,8 @@ import (
 // its earlier programs: their sinks get their queued rows, and the state of unchanged queries continues.
 const recordPrefix = "deployment:"
 
-// droppedField is set to Definition.createdAt before a drop removes the document. A later concurrent write brings the document back
-// with all its fields, and this one keeps the pipeline dropped.
+// droppedField is the mark of version 0.4.0, which has no catalogue. It is set to Definition.createdAt before a drop removes the document.
+// A later concurrent write brings the document back with all its fields, and this one keeps the pipeline dropped.
 const droppedField = "dropped"
 
 // DeployedDocument is Document with the record of the deployment.
@@ -52,8 +54,14 @@ func decodeRecords(name string, doc value.Value) (records []Definition) {
 			}
 		}
 	}
+	succession := func(d *Definition) int64 {
+		if d.incarnation > 0 { // a document has only one
+			return math.MaxInt64
+		}
+		return d.createdMs()
+	}
 	slices.SortStableFunc(records, func(a, b Definition) int {
-		return cmp.Or(cmp.Compare(b.createdMs(), a.createdMs()), cmp.Compare(b.DeployedAt, a.DeployedAt))
+		return cmp.Or(cmp.Compare(succession(&b), succession(&a)), cmp.Compare(b.DeployedAt, a.DeployedAt))
 	})
 	return records
 }
@@ -65,10 +73,10 @@ func (d *Definition) createdMs() int64 {
 }
 
 // decodeDefinition decodes a stored definition, and resolves concurrent changes.
-func decodeDefinition(stored *fabric.Document) (d Definition, dropped bool) {
+func decodeDefinition(name string, stored *fabric.Document, entry catalog.Entry) (d Definition, dropped bool) {
 	doc := value.Lazy(stored.Text)
-	d = decodeFields(stored.Key, doc)
-	records := decodeRecords(stored.Key, doc)
+	d = decodeFields(name, doc)
+	records := decodeRecords(name, doc)
 	// The latest deployment has no record if an older release made it.
 	if slices.ContainsFunc(records, func(r Definition) bool { return r.DeployedAt == d.DeployedAt }) {
 		d.adoptWinner(&records[0])
@@ -81,13 +89,15 @@ func decodeDefinition(stored *fabric.Document) (d Definition, dropped bool) {
 		d.adoptLoser(&records[i])
 	}
 	mark, found := doc.Get(droppedField)
-	return d, found && mark.Str() == d.createdAt
+	dropped = found && mark.Str() == d.createdAt
+	d.adoptCreation(entry)
+	return d, dropped
 }
 
 func (d *Definition) adoptWinner(winner *Definition) {
 	d.Text, d.User, d.DeployedAt, d.Scope = winner.Text, winner.User, winner.DeployedAt, winner.Scope
 	d.stream, d.streamKinds, d.createdAt, d.tracedFor = winner.stream, winner.streamKinds, winner.createdAt, winner.tracedFor
-	d.joinsKnown = winner.joinsKnown
+	d.joinsKnown, d.incarnation = winner.joinsKnown, winner.incarnation
 	d.id = cmp.Or(winner.id, d.id) // the outbox of a loser needs its id
 	starts := d.startPositions()   // a resume may have moved them since, or written those of another program
 	for _, start := range winner.startPositions() {
@@ -106,13 +116,13 @@ func (d *Definition) addFormerSinks(list string) {
 
 func (d *Definition) adoptLoser(loser *Definition) {
 	d.addFormerSinks(loser.formerSinks)
-	if loser.createdAt == d.createdAt {
+	if loser.tag() == d.tag() {
 		d.setEarlierPrograms(slices.Concat([]string{loser.Text}, d.earlierPrograms(), loser.earlierPrograms()))
 	}
 }
 
-// MarkDropped sets droppedField. It needs its own commit, because a transaction replicates only its net effect.
-func (d *Definition) MarkDropped(ctx context.Context, f *fabric.Fabric) error {
+// markDropped sets droppedField. It needs its own commit, because a transaction replicates only its net effect.
+func (d *Definition) markDropped(ctx context.Context, f *fabric.Fabric) error {
 	patch := value.Object(value.Member{Name: droppedField, Value: value.String(d.createdAt)}, value.Member{Name: "starts", Value: value.String("")})
 	_, err := f.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.Update, Collection, d.Name, patch)}})
 	if fabric.CodeOf(err) == fabric.NotFound {

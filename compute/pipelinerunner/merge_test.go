@@ -26,7 +26,7 @@ func TestDefinitionsKeepTheirFormWhileTheLevelIsUnknown(t *testing.T) {
 			l.check(err)
 			l.check(function.MarkSubscribed(ctx, l.fabric, &fn))
 		}
-		for collection, field := range map[string]string{pipelinerunner.Collection: "deployment:", queryworker.Collection: "version:", function.Collection: "subscribed:"} {
+		for collection, field := range map[string]string{pipelinerunner.Collection: "deployment:", queryworker.Collection: "version:", function.Collection: "created:1:"} {
 			doc, _, err := l.fabric.Get(ctx, collection, "p")
 			l.check(err)
 			if !strings.Contains(string(doc.Text), field) {

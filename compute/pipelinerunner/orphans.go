@@ -53,12 +53,12 @@ func (r *Runner) orphanTasks(d Definition) []compute.Task {
 		if !complete {
 			return cmp.Or(err, compute.ErrRestart)
 		}
-		if inputID() == listedID && slices.ContainsFunc(all, func(next Definition) bool { return next.Name == d.Name && next.createdAt == d.createdAt }) {
+		if inputID() == listedID && slices.ContainsFunc(all, func(next Definition) bool { return next.Name == d.Name && next.tag() == d.tag() }) {
 			return nil
 		}
 		return r.retractOrphans(ctx, &d, plan, seen)
 	})
-	return []compute.Task{{Name: d.Name + "/orphans", Version: [3]string{d.createdAt, d.Text, listedID}, Run: run, Cleanup: cleanup}}
+	return []compute.Task{{Name: d.Name + "/orphans", Version: [3]string{d.tag(), d.Text, listedID}, Run: run, Cleanup: cleanup}}
 }
 
 // retractOrphans retracts the open provisional rows among some commits. The anchor stands in for locations that have left.

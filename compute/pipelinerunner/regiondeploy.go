@@ -12,6 +12,7 @@ import (
 	"github.com/selvedge-db/selvedge/compute/scope"
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/catalog"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/stream"
 )
@@ -30,6 +31,8 @@ type Scope struct {
 	firstDeployedAt string // the first deployment, in Unix milliseconds
 	shards          string // hiddenShards, gatheredShards or empty
 	gatherer        string // the region that runs a program with @App:acrossRegions for all
+
+	incarnation catalog.Incarnation // that of the Definition
 }
 
 // Regional reports whether the pipeline runs in regions.
@@ -47,8 +50,12 @@ func (sc Scope) Includes(f *fabric.Fabric) bool {
 const maxRegionalName = 40
 
 // Subscription returns the name of a pipeline's subscription to its input. If a pipeline is dropped and deployed again, a region may
-// learn of both at once. To tell the two pipelines apart, a regional name includes the time of the first deployment.
+// learn of both at once. To tell the two pipelines apart, a regional name includes the incarnation or, without one, the time of
+// the first deployment.
 func (sc Scope) Subscription(pipelineName string) string {
+	if sc.incarnation > 0 {
+		return SubscriptionPrefix + pipelineName + ":" + sc.incarnation.Tag()
+	}
 	if sc.Regional() {
 		return SubscriptionPrefix + pipelineName + ":" + sc.firstDeployedAt
 	}

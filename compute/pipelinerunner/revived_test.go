@@ -11,6 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/api/pipelines"
 	"github.com/selvedge-db/selvedge/compute/pipelinerunner"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/catalog"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/stream"
 	"github.com/selvedge-db/selvedge/stream/partition"
@@ -22,9 +23,12 @@ func (l *location) dropAndRevive() {
 	l.t.Helper()
 	d, err := pipelinerunner.Find(l.fabric, "p")
 	l.check(err)
+	entry, _, err := l.fabric.Get(l.t.Context(), pipelinerunner.Collection, catalog.EntryKey("p"))
+	l.check(err)
 	l.dropPipeline()
 	l.advance(10 * time.Second)
-	_, err = l.fabric.Commit(l.t.Context(), fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.Insert, pipelinerunner.Collection, "p", d.Document())}})
+	unchanged := fabric.NewWrite(fabric.Replace, pipelinerunner.Collection, catalog.EntryKey("p"), parse(string(entry.Text))) // that release records no removal
+	_, err = l.fabric.Commit(l.t.Context(), fabric.Transaction{Writes: []fabric.Write{unchanged, fabric.NewWrite(fabric.Insert, pipelinerunner.Collection, "p", d.Document())}})
 	l.check(err)
 	l.advance(10 * time.Second)
 }

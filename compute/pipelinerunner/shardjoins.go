@@ -174,7 +174,7 @@ func (joins ShardJoins) Holdup(parent *fabric.Fabric, erasedMs int64) (string, e
 		}
 		if d, err := Find(parent, j.Pipeline); err != nil {
 			return "", err
-		} else if d != nil && d.createdMs() == j.CreatedMs {
+		} else if d != nil && d.createdMs() <= j.CreatedMs { // an earlier concurrent first deployment moves the time back
 			return "pipeline " + j.Pipeline + ": its state may have values of the data subject from a join with a sharded table; drop it and deploy it again", nil
 		}
 	}

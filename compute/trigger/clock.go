@@ -117,7 +117,7 @@ func (t *trigger) runTimers(ctx context.Context, clearFailure func()) error {
 
 // fireTimers publishes the timers that are due, and returns how long the caller may sleep.
 func (t *trigger) fireTimers(ctx context.Context) (time.Duration, error) {
-	prefix := function.TimerPrefix(t.function, t.consumer.Since)
+	prefix := function.TimerPrefix(t.function, t.tag)
 	v := t.env.Fabric.View()
 	next, err := function.NextTimers(v, prefix, 1)
 	_ = v.Close()

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"math"
-	"strconv"
 	"strings"
 
 	"github.com/selvedge-db/selvedge/compute/export"
@@ -114,14 +113,12 @@ func (s *olderSearch) timers() (removals []fabric.Write, err error) {
 		if strings.HasPrefix(d.Key, fabric.TimerArrivedPrefix) || strings.HasPrefix(d.Key, fabric.TimerLeftPrefix) {
 			return true
 		}
-		name, rest, _ := strings.Cut(d.Key, ":") // see function.TimerPrefix
-		digits, _, _ := strings.Cut(rest, ":")
-		created, parseErr := strconv.ParseInt(digits, 36, 64)
+		name, tag := function.TimerOwner(d.Key)
 		subject, _ := value.Lazy(d.Text).Get("subject")
 		s.holdUnnamed(name, subject.Str(), "a timer; let it fire, cancel it, or drop the function and deploy it again, which deletes its timers")
 		switch fn, known := s.sound[name]; {
-		case known && created >= fn.Created, !s.older && !scope.HasUnnamed(s.fabric.Scope.Region, []byte(subject.Str())):
-		case known && parseErr == nil && len(removals) < maxTimerRemovals:
+		case known && !fn.Succeeds(tag), !s.older && !scope.HasUnnamed(s.fabric.Scope.Region, []byte(subject.Str())):
+		case known && len(removals) < maxTimerRemovals:
 			removals = append(removals, function.DropTimer("", strings.Clone(d.Key)))
 		default:
 			s.hold(name, subject.Str(), "a timer; let its timers fire, cancel them, or drop the function and deploy it again"+scope.OnceUpgraded+", which deletes them")

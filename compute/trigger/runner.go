@@ -104,14 +104,22 @@ func (r *runner) tasks(context.Context) ([]compute.Task, error) {
 	sweep := compute.Task{Name: "obsolete subscriptions", Run: r.removeObsolete}
 	if r.inRegion() {
 		sweep.Version, sweep.Run = r.revision, r.removeObsoleteInRegion
+	} else if leftovers, err := function.FindLeftovers(r.env.Fabric); err != nil {
+		return nil, err
+	} else if len(leftovers) > 0 {
+		tasks = append(tasks, compute.Task{Name: "dropped functions", Version: fmt.Sprint(leftovers.Keys()), Run: r.removeLeftovers})
 	}
 	return append(tasks, sweep, compute.Task{Name: "sources of streams", Version: r.revision, Run: sources}), nil
 }
 
 // tasksOf returns the tasks of a trigger: its consumers, and for a schedule or timers the task that publishes the due messages.
 func (r *runner) tasksOf(t *trigger) (tasks []compute.Task) {
+	type version struct {
+		compute.SubscriptionID
+		since int64 // it moves back when an earlier concurrent deployment arrives
+	}
 	add := func(name string, run func(context.Context, func()) error) {
-		tasks = append(tasks, compute.Task{Name: t.function + name, Version: t.subscription(), Run: run})
+		tasks = append(tasks, compute.Task{Name: t.function + name, Version: version{t.subscription(), t.consumer.Since}, Run: run})
 	}
 	switch t.kind {
 	case kindStream:
@@ -194,6 +202,14 @@ func (r *runner) removeObsolete(ctx context.Context, _ func()) error {
 		err = errors.Join(err, r.removeUnlessNeeded(ctx, needed, id))
 	}
 	return err
+}
+
+// removeLeftovers removes the versions that a deployment has stored concurrently with the drop of its function.
+func (r *runner) removeLeftovers(ctx context.Context, _ func()) error {
+	if r.env.Fabric.WritesRefused() != nil {
+		return compute.ErrRestart
+	}
+	return function.RemoveLeftovers(ctx, r.env.Fabric)
 }
 
 // Sources returns the lineage of a function's request and timer streams. Their messages may reveal the function's code and any data

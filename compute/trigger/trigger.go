@@ -18,7 +18,6 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"strconv"
 	"time"
 
 	"github.com/selvedge-db/selvedge/clock"
@@ -49,12 +48,8 @@ const SubscriptionPrefix = "function:"
 // maxBatchSize is the number of messages that may share a transaction.
 const maxBatchSize = 100
 
-// Subscription returns the name of a function's subscription. The name changes each time the function is attached to a stream,
-// so that a location that learns of a change late removes only the obsolete subscription.
-// since is the time of the attachment.
-func Subscription(name string, since int64) string {
-	return SubscriptionPrefix + name + ":" + strconv.FormatInt(since, 36)
-}
+// Subscription returns the name of a function's subscription, given its function.Function.Tag or StreamTag.
+func Subscription(name, tag string) string { return SubscriptionPrefix + name + ":" + tag }
 
 // kind specifies which stream of a function a trigger consumes.
 type kind string
@@ -71,30 +66,31 @@ type trigger struct {
 	function string
 	kind     kind
 	stream   string // as the function has it; the consumer may need a prefix at this location
+	tag      string // see Subscription
 	consumer consumer.Consumer
 }
 
 // triggersOf returns the triggers that a function needs. Each has a subscription of its own.
 func triggersOf(env compute.Env, fn *function.Function) (out []*trigger) {
-	add := func(k kind, streamName string, since int64) {
-		c := env.Consumer(streamName, Subscription(fn.Name, since), fn.Name+FaultsSuffix, since)
+	add := func(k kind, streamName, tag string, since int64) {
+		c := env.Consumer(streamName, Subscription(fn.Name, tag), fn.Name+FaultsSuffix, since)
 		if k == kindStream {
 			c.Stream = fn.StreamName(env.Fabric)
 		}
-		out = append(out, &trigger{env: env, function: fn.Name, kind: k, stream: streamName, consumer: c})
+		out = append(out, &trigger{env: env, function: fn.Name, kind: k, stream: streamName, tag: tag, consumer: c})
 	}
 	exists := func(collection string) bool { _, ok := env.Fabric.Collection(collection); return ok }
 	requests, timers := fn.Name+RequestsSuffix, fn.Name+TimersSuffix
 	hasTimers := exists(function.Timers) && exists(timers) // without the collection, a stream of that name belongs to a user
 	// If the stream is geo-partitioned, its consumers run in each partition. RunsConsumers reports whether they run in this fabric.
 	if fn.Stream != "" && !(hasTimers && fn.Stream == timers) && scope.RunsConsumers(env.Fabric, fn.Stream) {
-		add(kindStream, fn.Stream, fn.Since)
+		add(kindStream, fn.Stream, fn.StreamTag(), fn.Since)
 	}
 	if exists(requests) && !(fn.Stream == requests && fn.Since == fn.Created) {
-		add(kindRequests, requests, fn.Created)
+		add(kindRequests, requests, fn.Tag(), fn.Created)
 	}
 	if hasTimers {
-		add(kindTimers, timers, fn.Created)
+		add(kindTimers, timers, fn.Tag(), fn.Created)
 	}
 	return out
 }
@@ -156,9 +152,9 @@ func (t *trigger) currentFunction(ctx context.Context) (*function.Function, erro
 // isNeededBy reports whether this version of the function still uses the trigger's subscription.
 func (t *trigger) isNeededBy(fn *function.Function) bool {
 	if t.kind == kindStream {
-		return t.stream == fn.Stream && t.consumer.Since == fn.Since
+		return t.stream == fn.Stream && t.tag == fn.StreamTag()
 	}
-	return t.consumer.Since == fn.Created
+	return t.tag == fn.Tag()
 }
 
 // consume runs the function for each message, until the context ends or an error occurs that is not caused by a message.

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/selvedge-db/selvedge/cluster/subject"
@@ -177,16 +176,14 @@ func (s *bareKeySearch) state() error {
 
 // timers searches the timers, and returns the removals of those from before their function was dropped and deployed again.
 func (s *bareKeySearch) timers(functions []function.Function) (removals []fabric.Write, err error) {
-	createdAt := map[string]int64{}
+	byName := map[string]*function.Function{}
 	for i := range functions {
-		createdAt[functions[i].Name] = functions[i].Created
+		byName[functions[i].Name] = &functions[i]
 	}
 	err = s.eachDocument(function.Timers, func(d fabric.Document) {
-		name, rest, _ := strings.Cut(d.Key, ":") // see function.TimerPrefix
-		digits, _, _ := strings.Cut(rest, ":")
-		created, parseErr := strconv.ParseInt(digits, 36, 64)
+		name, tag := function.TimerOwner(d.Key)
 		for bareName := range scope.PlaceholderNames(s.fabric.Scope.Region, d.Text) {
-			if parseErr == nil && created < createdAt[name] && len(removals) < maxRemovalsPerCommit {
+			if fn := byName[name]; fn != nil && fn.Succeeds(tag) && len(removals) < maxRemovalsPerCommit {
 				removals = append(removals, function.DropTimer("", strings.Clone(d.Key)))
 				return
 			}
