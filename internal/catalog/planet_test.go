@@ -191,7 +191,7 @@ func TestTriggerThatIsAddedOnBothSidesHandlesEverythingOnce(t *testing.T) {
 		s := newShop(t, placements()["placed"], feature.Current)
 		s.Call(fra, "shop", reminder)
 		s.Pass(5 * time.Second)
-		s.concurrently(true, fra, lon, func(string) string { return relay("input", "") })
+		s.concurrently(false, fra, lon, func(string) string { return relay("input", "") })
 		s.wantHandled("m-fra", "m-lon", "m-fra-later", "m-lon-later")
 	})
 }
