@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -8,6 +9,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/replication"
 )
 
@@ -63,4 +65,40 @@ func LocationsLacking(ctx context.Context, s *Service, c *Call, held clock.Vecto
 		return slices.Sorted(slices.Values(unmet.Locations))
 	}
 	return nil
+}
+
+// SynchronizeReachable is Service.Synchronize without the members that are known not to answer, which it returns.
+func SynchronizeReachable(ctx context.Context, s *Service, c *Call) (absent []member.Member, err error) {
+	const poll = 50 * time.Millisecond
+	held := c.Fabric.Seen()
+	for ctx.Err() == nil {
+		self, members := c.Fabric.Membership()
+		var present []clock.Origin
+		absent = nil
+		for _, m := range members.Counted() {
+			if m.State != member.Joined || slices.Contains(c.Fabric.Promises().Outage().Silent, m.Origin) {
+				absent = append(absent, m)
+			} else if m.Origin != self {
+				present = append(present, m.Origin)
+			}
+		}
+		if len(present) == 0 {
+			return absent, nil
+		}
+		waitCtx, stop := c.Fabric.Promises().WithHomesReachable(FailFast(ctx), present)
+		if err = awaitLocations(waitCtx, s, c, replication.Want{Held: held, Copies: len(present) + 1}); err == nil {
+			err = awaitLocations(waitCtx, s, c, replication.Want{Fresh: true, Now: true, Of: present})
+		}
+		isLost := waitCtx.Err() != nil
+		if stop(); err != nil && !isLost {
+			return nil, orNil(err)
+		}
+		isBehind := func(name string) bool { // a member that has just returned may have counted in its place
+			return !slices.ContainsFunc(absent, func(m member.Member) bool { return m.Name == name })
+		}
+		if err == nil && (len(absent) == 0 || !slices.ContainsFunc(LocationsLacking(ctx, s, c, held, poll), isBehind)) {
+			return absent, nil
+		}
+	}
+	return nil, orNil(cmp.Or(err, context.Cause(ctx)))
 }

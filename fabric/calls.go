@@ -255,7 +255,7 @@ func (f *Fabric) truncate(ctx context.Context, batches *batchedTruncation) error
 	defer deadline.Suspend(ctx)()
 	f.awaitReferencesTo(ctx, collection)
 	in, ok := f.Collection(collection)
-	if ok && !in.DefinitionOnly() && (in.Promises.Strong() || in.EventStream != nil) {
+	if ok && !in.DefinitionOnly() && (in.Promises.Strong() || in.EventStream != nil || in.Records(schema.ActiveVersion, schema.Author{})) {
 		return batches.run(ctx, in)
 	}
 	if err := f.markSystem(ctx); err != nil {

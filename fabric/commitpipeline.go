@@ -37,6 +37,8 @@ import (
 //   - A function that prepares a transaction may run several times, the last time under the sequencing lock.
 //   - Work under the sequencing lock (group, exclusive, betweenGroups) must not start other such work, which would deadlock.
 type commitPipeline struct {
+	recommittedMs atomic.Int64 // when a Recommit last began a transaction
+
 	cfg Config
 	// commitDependencies runs before a transaction first enters the queue. It logs which changes of the installation's metadata, such as
 	// revoked permissions, this location has seen, so that the transaction is causally ordered after them.

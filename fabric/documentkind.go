@@ -160,7 +160,7 @@ func (d *writing) assign(c *Core, p *Prepared, w *Write, content value.Value, ge
 		if err := d.checkPlacingField(next); err != nil {
 			return err
 		}
-		if err := admit(d, next, generated, p.writer); err != nil {
+		if err := admit(d, next, generated, p.writer, p.author); err != nil {
 			return err
 		}
 	}

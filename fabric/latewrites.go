@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
+	"encoding/json"
 	"fmt"
 	"strings"
 	"time"
@@ -19,7 +20,9 @@ import (
 //
 //	COLLECTION:ROW:new            {key, hash}   the document was inserted
 //	COLLECTION:ROW:ROUND:ORIGIN   {key, hash, round}   it was changed or removed
+//	COLLECTION:ROW:vLEVEL:ORIGIN  {key, hash}   the same, by a version below the active one
 //
+// In a collection with schema.Versions they also have the level of their writer, and fields, which is LateFields in JSON.
 // COLLECTION and ROW are hashes. hash is that of the content, so that each write changes its marker and both have the same stamp.
 
 // The collections of the markers, for replicated and for local collections. Nothing is recorded before they exist.
@@ -46,80 +49,137 @@ func hashedPart(text string, size int) string {
 	return hex.EncodeToString(sum[:size]) + ":"
 }
 
-func (l LateWrites) prefix() string { return hashedPart(l.Of.Key(), 8) }
+// Prefix begins the keys of the markers.
+func (l LateWrites) Prefix() string { return hashedPart(l.Of.Key(), 8) }
 
-func (l LateWrites) rowPrefix(key string) string { return l.prefix() + hashedPart(key, 16) }
+// RowPrefix begins the keys of the markers of one document.
+func (l LateWrites) RowPrefix(key string) string { return l.Prefix() + hashedPart(key, 16) }
+
+// Marker is the record of a late write.
+type Marker struct {
+	ID       string // its own key
+	Key      string // that of the document
+	Inserted bool
+	Level    int
+	Fields   *LateFields // nil if they are unknown
+	Stamp    clock.Stamp
+
+	hash  uint32
+	round *int64
+}
+
+// Encode returns the key and the content of a marker that an origin writes.
+func (l LateWrites) Encode(m Marker, by clock.Origin) (id string, content value.Value) {
+	content = value.Object(value.Member{Name: "key", Value: value.String(m.Key)}, value.Member{Name: "hash", Value: value.Int(int64(m.hash))})
+	suffix, v := insertedSuffix, l.Of.Versions
+	if t := l.Of.Transition; !m.Inserted && t != nil && (!v.Migrated || m.Level == max(v.Level, v.Base)) {
+		suffix, content = fmt.Sprintf("%x:%x", t.Round, uint32(by)), content.With("round", value.Int(t.Round))
+	} else if !m.Inserted {
+		suffix = fmt.Sprintf("v%x:%x", m.Level, uint32(by))
+	}
+	if v.Migrated {
+		content = content.With("level", value.Int(int64(m.Level)))
+	}
+	if v.Migrated && m.Fields != nil && len(m.Fields.Hashes) <= maxLateFields {
+		text, _ := json.Marshal(m.Fields) // it has only strings and numbers
+		content = content.With("fields", value.String(string(text)))
+	}
+	return l.RowPrefix(m.Key) + suffix, content
+}
+
+// IsInsertMarker reports whether the key of a marker is that of an insert.
+func IsInsertMarker(id string) bool { return strings.HasSuffix(id, insertedSuffix) }
+
+func (l LateWrites) decode(id string, content value.Value) Marker {
+	key, _ := content.Get("key")
+	stored, _ := content.Get("level")
+	level, _ := stored.Int64()
+	m := Marker{ID: strings.Clone(id), Key: strings.Clone(key.Str()), Inserted: IsInsertMarker(id), Level: max(int(level), l.Of.Versions.Base)}
+	stored, _ = content.Get("round")
+	if round, ok := stored.Int64(); ok {
+		m.round = &round
+	}
+	if stored, _ = content.Get("fields"); json.Unmarshal([]byte(stored.Str()), &m.Fields) != nil {
+		m.Fields = nil
+	}
+	return m
+}
 
 // markLate adds the marker of a changed document to its transaction, if it needs one.
 func (p *Prepared) markLate(c *Core, d *writing) error {
-	t, late := d.collection.Transition, LateWrites{d.collection}
-	if !t.Records(p.writer) || !d.changed || !d.exists && !d.existed || p.subjects.ignored {
+	if !d.changed {
 		return nil
 	}
+	p.noteAuthorship(d.collection)
+	if !d.collection.Records(p.writer, p.author) || !d.exists && !d.existed || p.subjects.ignored {
+		return nil
+	}
+	late := LateWrites{d.collection}
 	markers, ok := p.schema.Collection(late.Collection())
 	if !ok {
 		return nil
 	}
-	suffix := insertedSuffix
-	content := value.Object(value.Member{Name: "key", Value: value.String(d.key)}, value.Member{Name: "hash", Value: value.Int(int64(d.hash))})
-	if d.existed {
-		suffix, content = fmt.Sprintf("%x:%x", t.Round, uint32(p.seen.self)), content.With("round", value.Int(t.Round))
-	}
-	marker, err := c.document(p, markers, late.rowPrefix(d.key)+suffix, false)
-	if err != nil {
+	m := Marker{Key: d.key, Inserted: !d.existed, Level: d.collection.Versions.LevelOf(p.writer, p.author), hash: d.hash}
+	id, _ := late.Encode(m, p.seen.self)
+	marker, err := c.document(p, markers, id, false)
+	if err != nil || marker.dirty { // the transaction has described the write itself
 		return err
 	}
-	marker.value, marker.exists, marker.dirty = content, true, true
+	if d.exists && d.collection.Versions.Migrated {
+		if !marker.exists || m.Inserted {
+			m.Fields = lateFields(d, nil)
+		} else if earlier := late.decode(id, marker.value).Fields; earlier != nil {
+			m.Fields = lateFields(d, earlier)
+		}
+	}
+	_, marker.value = late.Encode(m, p.seen.self)
+	marker.exists, marker.dirty = true, true
 	return c.finish(p, marker)
 }
 
-// LateRow is a document with markers.
-type LateRow struct {
-	Key      string
-	Inserted bool
-	Markers  []string    // the keys of those that can be removed
-	Latest   clock.Stamp // of the old version's last write
+// IsOpen reports whether locations may still write a marker, because it belongs to the current round.
+func (l LateWrites) IsOpen(m *Marker) bool {
+	return m.round != nil && l.Of.Transition != nil && *m.round >= l.Of.Transition.Round
 }
 
-// Scan returns up to limit rows that have a marker of an earlier round, or were inserted. It continues after the row with the given key.
-func (l LateWrites) Scan(v *View, after string, limit int) (rows []LateRow, err error) {
+// Markers returns those of a document.
+func (l LateWrites) Markers(v *View, key string) (all []Marker, err error) {
+	prefix := l.RowPrefix(key)
+	err = v.EachBetween(l.Collection(), prefix, prefix+"~", func(d Document) bool {
+		m := l.decode(d.Key, value.Lazy(d.Text))
+		m.Stamp = d.Stamp
+		all = append(all, m)
+		return true
+	})
+	return all, err
+}
+
+// Scan returns the keys of up to limit documents with a marker that accept takes. It continues after the document with the given key.
+func (l LateWrites) Scan(v *View, after string, limit int, accept func(*Marker) bool) (keys []string, err error) {
 	if _, exists := v.Collection(l.Collection()); !exists {
 		return nil, nil
 	}
-	prefix := l.prefix()
+	prefix := l.Prefix()
 	from := prefix
 	if after != "" {
-		from = l.rowPrefix(after) + "~"
+		from = l.RowPrefix(after) + "~"
 	}
 	err = v.Each(l.Collection(), from, false, func(d Document) bool {
 		if !strings.HasPrefix(d.Key, prefix) {
 			return false
 		}
-		content := value.Lazy(d.Text)
-		key, _ := content.Get("key")
-		stored, _ := content.Get("round")
-		if round, changed := stored.Int64(); changed && round >= l.Of.Transition.Round {
-			return true
+		m := l.decode(d.Key, value.Lazy(d.Text))
+		if m.Stamp = d.Stamp; accept(&m) && (len(keys) == 0 || keys[len(keys)-1] != m.Key) {
+			keys = append(keys, m.Key)
 		}
-		if n := len(rows); n == 0 || rows[n-1].Key != key.Str() {
-			if n == limit {
-				return false
-			}
-			rows = append(rows, LateRow{Key: strings.Clone(key.Str())})
-		}
-		row := &rows[len(rows)-1]
-		row.Inserted, row.Markers = row.Inserted || strings.HasSuffix(d.Key, insertedSuffix), append(row.Markers, d.Key)
-		if d.Stamp.Time > row.Latest.Time {
-			row.Latest = d.Stamp
-		}
-		return true
+		return len(keys) < limit
 	})
-	return rows, err
+	return keys, err
 }
 
 // Has reports whether a document has any marker.
 func (l LateWrites) Has(v *View, key string) (found bool, err error) {
-	prefix := l.rowPrefix(key)
+	prefix := l.RowPrefix(key)
 	err = v.Each(l.Collection(), prefix, false, func(d Document) bool {
 		found = strings.HasPrefix(d.Key, prefix)
 		return false
@@ -144,7 +204,7 @@ func (l LateWrites) WithoutInserted(t *Tx, lookups bool) *RowFilter {
 		return nil
 	}
 	return &RowFilter{Collection: l.Of.Number, Lookups: lookups, Hides: func(key string) (bool, error) {
-		record, found, err := t.reader.Base().Get(t.core.keys.Document(nil, markers.Number, l.rowPrefix(key)+insertedSuffix))
+		record, found, err := t.reader.Base().Get(t.core.keys.Document(nil, markers.Number, l.RowPrefix(key)+insertedSuffix))
 		return found && !codec.RecordHidden(record), err
 	}}
 }
@@ -176,7 +236,7 @@ func (p *commitPipeline) requireSwitch(t *Prepared, _ *commitOptions) acquireFun
 }
 
 // WriteAs sets the version of the application to which the transaction belongs.
-func (t *Tx) WriteAs(w schema.Writer) { t.state.writer = w }
+func (t *Tx) WriteAs(w schema.Writer, a schema.Author) { t.state.writer, t.state.author = w, a }
 
 // TxChange is the net change of a document in an open transaction. An absent document is null.
 type TxChange struct {

@@ -59,6 +59,9 @@ func FailFast(ctx context.Context) context.Context { return &failFast{Context: c
 // SetOutage records which locations replication cannot reach.
 func (f *Fabric) SetOutage(o Outage) { f.pipeline.outages.Store(&o) }
 
+// Outage returns what SetOutage has recorded.
+func (ps *Promises) Outage() Outage { return ps.fabric.pipeline.outage() }
+
 func (p *commitPipeline) outage() Outage {
 	if o := p.outages.Load(); o != nil {
 		return *o

@@ -100,6 +100,7 @@ func (r *Recommit) commitOrRefuse(ctx context.Context, old *unsentTransaction, r
 		return RecommitSkipped, err
 	}
 	refusal = cmp.Or(refusal, old.refusal)
+	r.Fabric.pipeline.recommittedMs.Store(r.Fabric.pipeline.wall())
 	for attempt := 1; refusal == ""; attempt++ {
 		p, err := r.planOnce(old)
 		if err != nil || p.done {
@@ -109,7 +110,7 @@ func (r *Recommit) commitOrRefuse(ctx context.Context, old *unsentTransaction, r
 			break
 		}
 		receipt, err := r.Fabric.Commit(ctx, Transaction{Writes: p.writes, Messages: p.batches, Idempotency: old.idempotencyKey, resolved: p.resolved,
-			key: txKey{carried: old.carried, item: old.item}, overwrites: old.queued.overwrites})
+			key: txKey{carried: old.carried, item: old.item}, overwrites: old.queued.overwrites, replays: old.earlierAuthor(r.Fabric.Schema())})
 		switch code := CodeOf(err); {
 		case err == nil:
 			r.recordCommit(p, receipt.Stamp)
@@ -163,6 +164,7 @@ type unsentTransaction struct {
 	reads          []strongRead // of single-writer documents
 	queued         unsentEntries
 	shared         bool   // its documents were independent writes of a bulk request
+	level          int    // see Authorship
 	unstableMs     int64  // see Prepared.noteUnstableKey
 	refusal        string // why it is never committed again; usually empty
 }
@@ -192,9 +194,9 @@ func (r *Recommit) decodeEntry(stamp clock.Stamp, record []byte) (*unsentTransac
 	if err != nil {
 		return nil, err
 	}
-	// The other locations redo both kinds of work: consuming a stream for all locations, and moving or erasing a person's data.
-	consumedMessages := advancesPartition(changes)
-	if consumedMessages || WritesSubjectRecord(changes) {
+	// The other locations redo this work: consuming a stream for all locations, migrating late rows, and moving or erasing a person's data.
+	consumedMessages, by := advancesPartition(changes), AuthorshipOf(changes)
+	if consumedMessages || by.Writer == schema.LateMigration || WritesSubjectRecord(changes) {
 		return nil, nil
 	}
 	before, err := codec.DecodeChanges(e.Local) // the unreplicated part of the entry, which has the overwritten values and the reads
@@ -203,7 +205,7 @@ func (r *Recommit) decodeEntry(stamp clock.Stamp, record []byte) (*unsentTransac
 	}
 	// Version vectors omit the replicas that have left. Add the final log positions of those whose departure the entry had seen.
 	seen := withClosed(e.Deps, members, false)
-	old := &unsentTransaction{stamp: stamp, idempotencyKey: "salvaged " + stamp.String(), seen: seen, refusal: batchRefusal(changes)}
+	old := &unsentTransaction{stamp: stamp, idempotencyKey: "salvaged " + stamp.String(), seen: seen, refusal: cmp.Or(batchRefusal(changes), by.refusal()), level: by.Level}
 	for i := range changes {
 		switch ch := &changes[i]; {
 		case isSchemaChange(ch):

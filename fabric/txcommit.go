@@ -181,7 +181,7 @@ func (e *txEnding) prepare(core *Core, wall int64, inOrder, known bool) (*Prepar
 		return nil, replacedCore()
 	}
 	p := core.begin(wall, inOrder)
-	p.writer = e.tx.state.writer
+	p.writer, p.author = e.tx.state.writer, e.tx.state.author
 	if known && !slices.ContainsFunc(e.tx.state.docs, func(d *writing) bool { return len(d.blindWrites) > 0 }) {
 		p.known, p.Snapshot = &e.tx.state, e.tx.view.state.number
 	}
@@ -299,6 +299,9 @@ func (e *txEnding) standing(now *schema.Schema) error {
 	was := e.tx.view.state.schema
 	if now == was {
 		return nil
+	}
+	if w := e.tx.state.writer; w == schema.LateMigration || w == schema.Replay { // their markers follow from the transitions that they have read
+		return failure(Conflict, "the collections have changed since the transaction began")
 	}
 	if e.tx.listed && !sameList(was, now) {
 		return failure(Conflict, "the list of collections, which the transaction read, has changed since").in("_collections", "")

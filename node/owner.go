@@ -36,7 +36,7 @@ func ownerServices() []ownerService {
 		return h.startRunner(h.purger.Run)
 	}
 	return []ownerService{startReplication, startDelivery, startViews, startSearchRepair, startTriggers, startPipelines, startPresence, startSubjects, startReservations, startFileReclaimer,
-		startPlacing, startWills}
+		startPlacing, startWills, startLateRows}
 }
 
 // Promote makes this process the owner of the fabric: it starts the owner services in their order, unless they are running.
@@ -154,6 +154,11 @@ func startTriggers(h *hosted) (stop func()) {
 	return h.startRunner(func(ctx context.Context, e compute.Env) {
 		functions.Of(service).RunTriggers(ctx, *showPart(h.node, &e))
 	})
+}
+
+// startLateRows starts migrating the rows that earlier versions of the application write.
+func startLateRows(h *hosted) (stop func()) {
+	return h.startRunner(functions.Of(h.node.web.service).RunLateRows)
 }
 
 // startPipelines starts the stream processing jobs. In a region it also starts the outbox, through which jobs

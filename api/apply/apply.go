@@ -221,7 +221,7 @@ func (a *Application) Apply(ctx context.Context, r Request) (Result, error) {
 	if err == nil && r.Token == "" && (p.hasMigrations || len(p.seeds) > 0) && p.steps[0].phase < phaseData {
 		// Catch up with all locations first. Otherwise a network partition could stop the apply after it has loosened schemas and
 		// constraints.
-		err = t.migrations().Synchronize(ctx)
+		err = p.synchronize(ctx)
 	}
 	if err == nil {
 		err = p.beginDeploy(ctx, lock)

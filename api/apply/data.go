@@ -33,7 +33,8 @@ func (p *plan) planData(ctx context.Context) error {
 	for i, m := range p.want.Migrations {
 		list[i], positions[m.Name] = migration.Migration(m), i
 	}
-	if slices.ContainsFunc(list, func(m migration.Migration) bool { return m.RunIn != "" }) { // an older location could not read the history
+	hasRunIn := slices.ContainsFunc(list, func(m migration.Migration) bool { return m.RunIn != "" })
+	if hasRunIn && !migration.HasLevels(p.target.call.Fabric) { // an older location could not read the history
 		if err := p.target.call.Fabric.Require(ctx, feature.Editions); err != nil {
 			return api.AsError(err)
 		}
@@ -83,7 +84,7 @@ func (p *plan) migrate(ctx context.Context, t *target, s *step, m migration.Migr
 	if err := p.run.catchUpBefore(ctx, m.Name); err != nil {
 		return err
 	}
-	progress, err := t.migrations().Migrate(ctx, p.run.lock, m, p.run.timeLeft())
+	progress, err := p.migrator().Migrate(ctx, p.run.lock, m, p.run.timeLeft())
 	p.run.progress = &Progress{Migration: m.Name, Batches: progress.Batches, Rows: progress.Rows}
 	if progress.Split && m.RunIn == "" {
 		s.warnf("%s", migration.SplitWarning)

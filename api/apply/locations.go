@@ -5,6 +5,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/selvedge-db/selvedge/api"
@@ -12,9 +13,9 @@ import (
 	"github.com/selvedge-db/selvedge/api/definition"
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/changeset"
 	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
-	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/rows"
 )
 
@@ -60,22 +61,36 @@ func (t *target) otherLocations() (out []string) {
 // How long a status and an apply wait for the locations that lack the last switch.
 const statusPatience, applyPatience = 100 * time.Millisecond, time.Second
 
-// notSwitched names the locations that are not known to have the last switch, which has changed the options of reserved.AppliedData.
+// switchName is the key under which an apply stores the time of its switch. A location that has that document has the switch too.
+const switchName = "switch"
+
+func switchText(f *fabric.Fabric) []byte { return strconv.AppendInt(nil, changeset.SwitchedAt(f), 10) }
+
+func (t *target) noteSwitch(ctx context.Context, lock *applylock.Lock) error {
+	f := t.call.Fabric
+	if stored, err := applylock.Load(f, switchName); err != nil || changeset.SwitchedAt(f) == 0 || bytes.Equal(stored, switchText(f)) {
+		return err
+	}
+	return lock.Store(ctx, switchName, switchText(f))
+}
+
+// notSwitched names the locations that are not known to have the last switch.
 func (t *target) notSwitched(ctx context.Context, patience time.Duration) []string {
-	c, exists := t.call.Fabric.Collection(reserved.AppliedData)
-	if !exists || c.SwitchedAt == 0 || len(t.otherLocations()) == 0 {
+	f := t.call.Fabric
+	if changeset.SwitchedAt(f) == 0 || len(t.otherLocations()) == 0 {
 		return nil
 	}
-	options, found, err := t.call.Fabric.Get(ctx, schema.Replicated, c.Key())
-	if !found || err != nil {
-		return t.otherLocations()
+	held := f.Seen() // until the switch is noted
+	stored, _ := applylock.Load(f, switchName)
+	if note, found, _ := f.Get(ctx, reserved.AppliedData, "data:"+switchName+":0"); found && bytes.Equal(stored, switchText(f)) {
+		_, members := f.Membership()
+		at := note.Stamp
+		for m, _ := members.ByOrigin(at.Origin); m.State == member.Closed && m.Closed.Origin != at.Origin; m, _ = members.ByOrigin(at.Origin) {
+			at = m.Closed // vectors have no row for a location that has left
+		}
+		held = clock.VectorOf(clock.Row{Origin: at.Origin, Time: at.Time})
 	}
-	_, members := t.call.Fabric.Membership()
-	at := options.Stamp
-	for m, _ := members.ByOrigin(at.Origin); m.State == member.Closed && m.Closed.Origin != at.Origin; m, _ = members.ByOrigin(at.Origin) {
-		at = m.Closed // vectors have no row for a location that has left
-	}
-	return api.LocationsLacking(ctx, t.service, t.call, clock.VectorOf(clock.Row{Origin: at.Origin, Time: at.Time}), patience)
+	return api.LocationsLacking(ctx, t.service, t.call, held, patience)
 }
 
 // hasLinkDown reports whether another location may hold data that this one cannot see.

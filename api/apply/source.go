@@ -69,7 +69,7 @@ func (p *plan) reviewAgainstHistory(r Request) error {
 }
 
 // warnAboutReturningMigrations warns if the version that serves lacks a migration that had finished before it, as after a rollback.
-// Its rows are not recorded, because clients of both versions may have written them, and a later deploy may bring back only some migrations.
+// Its rows are recorded only if the migration is in the ledger.
 func (p *plan) warnAboutReturningMigrations() error {
 	h, first := p.source.history, slices.IndexFunc(p.steps, (*step).isInSwitch)
 	current := h.Current()

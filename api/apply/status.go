@@ -71,7 +71,8 @@ func (a *Application) Status(ctx context.Context) (Status, error) {
 	for _, m := range last.Migrations {
 		out.Migrations = append(out.Migrations, MigrationStatus{Name: m.Name, Done: m.Done, Batches: m.Batches})
 	}
-	return out, nil
+	out.Unmigrated, err = a.live.unmigrated(ctx)
+	return out, err
 }
 
 // Pull returns a definition of what the fabric holds. Applying it changes nothing.

@@ -11,6 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/applylock"
 	"github.com/selvedge-db/selvedge/api/definition"
+	"github.com/selvedge-db/selvedge/api/migration"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/changeset"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
@@ -33,7 +34,7 @@ func (p *plan) hasSwitch() bool { return slices.ContainsFunc(p.steps, (*step).is
 func (e *execution) switchVersion(ctx context.Context) error {
 	steps := e.pending(phaseFiles)
 	state, err := e.transitionState()
-	if err != nil || len(steps) == 0 && (!state.open || state.suspended) {
+	if err != nil || len(steps) == 0 && (!state.open || state.suspended) && state.level == migration.ActiveLevel(e.target.call.Fabric) {
 		return err
 	}
 	if e.isOutOfTime() {

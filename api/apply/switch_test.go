@@ -176,9 +176,11 @@ func TestClientsMeetOneVersion(t *testing.T) {
 						w.interrupt(next, point, after)
 					}
 				})
+				w.migrateOwn()
 				finished = w.status().Version != first
 				served[client.version]++
 				client.during(func() { w.must(errorOf(w.apply(next))) })
+				w.migrateOwn()
 				w.wantRows("FOR d IN orders COLLECT v = d.v WITH COUNT INTO n RETURN [v, n]", fmt.Sprintf("[2,%d]", client.orders+2))
 				w.wantNoTransition()
 				w.wantUnchanged(next)

@@ -24,14 +24,14 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
-// From its first migration until after its switch, a deploy keeps collections in a transition (schema.Transition): each version writes
+// From its first migration until its switch, a deploy keeps collections in a transition (schema.Transition): each version writes
 // under its own schema, and the writes of the old one are recorded and migrated. The transition outlasts a failed apply.
 
 const (
 	// maxHold is how long the old version's writes wait for the switch, if the apply is slow, killed or cut off.
 	maxHold = 5 * time.Second
-	// maxDrain is how long replaced actions may go on writing under the old schemas. Those at other locations cannot be seen, and get minDrain.
-	maxDrain, minDrain = 5 * time.Second, time.Second
+	// maxActionWait is how long new checks and removals of collections wait for the replaced actions on this machine.
+	maxActionWait = 5 * time.Second
 
 	lateRowsWork = "migrate the rows written during the deploy"
 )
@@ -44,10 +44,14 @@ type transitionState struct {
 	migrations []migration.Migration // the finished ones, as far as the definition has them
 	begun      map[string]bool
 	applied    bool // an apply has ever finished
+
+	hasLevels bool     // see migration.HasLevels
+	level     int      // of the new version
+	lacking   []string // the migrations from that level on
 }
 
-func (e *execution) transitionState() (s transitionState, err error) {
-	f, names := e.target.call.Fabric, map[string]bool{}
+func (p *plan) transitionState() (s transitionState, err error) {
+	f, names := p.target.call.Fabric, map[string]bool{}
 	for _, c := range f.Schema().All() {
 		if t := c.Transition; t != nil {
 			s.open, s.switched = s.open || t.State == "", s.switched || t.State != ""
@@ -55,17 +59,33 @@ func (e *execution) transitionState() (s transitionState, err error) {
 		}
 	}
 	status, err := applylock.Read(f, 0)
+	ledger, ledgerErr := migration.ReadLedger(f)
+	if err = cmp.Or(err, ledgerErr); err != nil {
+		return s, err
+	}
 	finished := map[string]bool{}
 	s.begun, s.applied = map[string]bool{}, status.AppliedAt != 0
 	for _, c := range status.Migrations {
 		s.begun[c.Name], finished[c.Name], s.suspended = true, c.Done, s.suspended || names[c.Name]
 	}
-	for _, m := range e.want.Migrations {
-		if names[m.Name] && finished[m.Name] {
+	for _, m := range p.want.Migrations {
+		if names[m.Name] && finished[m.Name] && !slices.Contains(ledger.Names, m.Name) { // it ran beside a member without levels
 			s.migrations, s.suspended = append(s.migrations, migration.Migration(m)), false
 		}
 	}
-	return s, err
+	s.hasLevels, s.level = migration.HasLevels(f), p.targetLevel(ledger)
+	if s.lacking = ledger.Names[min(s.level, len(ledger.Names)):]; len(s.lacking) > 0 && !p.hasMigrations {
+		return s, nil
+	}
+	for level, name := range ledger.Names {
+		if names[name] && finished[name] {
+			m, err := migration.StoredMigration(f, level)
+			if s.migrations, s.suspended = append(s.migrations, m), false; err != nil {
+				return s, err
+			}
+		}
+	}
+	return s, nil
 }
 
 func transitionOf(c *fabric.Collection) schema.Transition {
@@ -93,14 +113,16 @@ func setOptions(s *schema.Schema, optionsOf func(*fabric.Collection) map[string]
 
 // updateTransitions edits the transition of each collection, in one commit.
 func (e *execution) updateTransitions(ctx context.Context, edit func(*fabric.Collection, *schema.Transition)) error {
+	return e.updateOptions(ctx, func(c *fabric.Collection) map[string]string {
+		t := transitionOf(c)
+		edit(c, &t)
+		return map[string]string{schema.ExtraTransition: t.Text()}
+	})
+}
+
+func (e *execution) updateOptions(ctx context.Context, optionsOf func(*fabric.Collection) map[string]string) error {
 	f := e.target.call.Fabric
-	change := func(s *schema.Schema) ([]fabric.Write, error) {
-		return setOptions(s, func(c *fabric.Collection) map[string]string {
-			t := transitionOf(c)
-			edit(c, &t)
-			return map[string]string{schema.ExtraTransition: t.Text()}
-		})
-	}
+	change := func(s *schema.Schema) ([]fabric.Write, error) { return setOptions(s, optionsOf) }
 	if writes, err := change(f.Schema()); err != nil || len(writes) == 0 {
 		return err
 	}
@@ -120,7 +142,7 @@ func (e *execution) beginTransition(ctx context.Context) (err error) {
 	}
 	f, recorded, schemas := e.target.call.Fabric, e.migratedCollections(state.applied), map[string]*string{}
 	if len(recorded) > 0 && !state.open {
-		if err := e.target.migrations().Synchronize(ctx); err != nil {
+		if err := e.synchronize(ctx); err != nil {
 			return err
 		}
 	}
@@ -132,13 +154,19 @@ func (e *execution) beginTransition(ctx context.Context) (err error) {
 			}
 		}
 	}
-	err = e.updateTransitions(ctx, func(c *fabric.Collection, t *schema.Transition) {
+	now, level := e.target.service.Now(), migration.ActiveLevel(f)
+	err = e.updateOptions(ctx, func(c *fabric.Collection) map[string]string {
+		t, v := transitionOf(c), c.Versions
 		if t.Inactive = schemas[c.Name]; recorded[c.Name] || len(t.Migrations) > 0 {
-			t.Since = cmp.Or(t.Since, e.target.service.Now())
+			t.Since, t.Round = cmp.Or(t.Since, now), cmp.Or(t.Round, now)
 			for _, m := range e.migrations {
 				t.Migrations = sortedSet(append(slices.Clone(t.Migrations), m.Name))
 			}
+			if state.hasLevels && !v.Migrated {
+				v.Migrated, v.Base, v.Level = true, level, level
+			}
 		}
+		return map[string]string{schema.ExtraTransition: t.Text(), schema.ExtraVersions: v.Text()}
 	})
 	if err == nil {
 		err = migration.EnsureMarkers(ctx, f)
@@ -180,7 +208,7 @@ func (e *execution) pauseRemovedConsumers(ctx context.Context) error {
 	if changed, err := e.lock.Pause(ctx, names); !changed || err != nil {
 		return err
 	}
-	return e.target.migrations().Synchronize(ctx) // events in regions are not ordered after the lock
+	return e.synchronize(ctx) // events in regions are not ordered after the lock
 }
 
 // catchUp runs migrations on the rows that the old version has written so far. Its writes wait until holdUntil, if that is set.
@@ -199,7 +227,7 @@ func (e *execution) catchUp(ctx context.Context, finished []migration.Migration,
 			return err
 		}
 	}
-	p, err := e.target.migrations().CatchUp(ctx, e.lock, finished, budget)
+	p, err := e.migrator().CatchUp(ctx, e.lock, finished, budget)
 	if len(finished) > 0 { // the progress does not say which of them has written
 		e.warnOfCopies(object(kindMigration, finished[len(finished)-1].Name))
 	}
@@ -294,15 +322,21 @@ func (v *versionSwitch) releaseHold(ctx context.Context) {
 // markSwitched is the schema change that dates the switch, and advances the transitions of the collections. As a change of options, it also
 // keeps an evicted location that returns from committing its switch again, over a later one.
 func (v *versionSwitch) markSwitched(s *schema.Schema) ([]fabric.Write, error) {
-	at := strconv.FormatInt(max(changeset.SwitchedAt(v.target.call.Fabric)+1, v.target.service.Now()), 10)
+	at := max(changeset.SwitchedAt(v.target.call.Fabric)+1, v.target.service.Now())
 	replacesAction := slices.ContainsFunc(v.members, func(s *step) bool { return s.Kind == kindFunction && v.have.Functions[s.Name].Action })
 	return setOptions(s, func(c *fabric.Collection) map[string]string {
 		t, changesSchema := transitionOf(c), v.changesSchema(c.Name)
+		versions := c.Versions
+		if v.state.hasLevels {
+			versions = v.switchedVersions(c, at, replacesAction)
+		}
 		switch {
-		case c.Name != reserved.AppliedData && !changesSchema && c.Transition == nil:
+		case c.Name != reserved.AppliedData && !changesSchema && c.Transition == nil && versions.Level == c.Versions.Level && (!versions.Migrated || len(v.state.lacking) == 0):
 			return nil
 		case t.State != "" && len(t.Migrations) > 0: // an earlier deploy still waits for a location
 			t.State, t.Inactive = schema.Drained, nil
+		case v.state.hasLevels && !lacksLevels(c):
+			t = v.switchedTransition(c, at)
 		case v.state.suspended && c.Transition != nil:
 		case !replacesAction:
 			t.State, t.Inactive, t.HoldUntil = schema.Drained, nil, 0
@@ -311,7 +345,7 @@ func (v *versionSwitch) markSwitched(s *schema.Schema) ([]fabric.Write, error) {
 				t.Inactive = new(c.Extra[schema.ExtraSchema])
 			}
 		}
-		return map[string]string{schema.ExtraSwitchedAt: at, schema.ExtraTransition: t.Text()}
+		return map[string]string{schema.ExtraSwitchedAt: strconv.FormatInt(at, 10), schema.ExtraTransition: t.Text(), schema.ExtraVersions: versions.Text()}
 	})
 }
 
@@ -321,16 +355,35 @@ func (p *plan) changesSchema(collection string) bool {
 	return exists && declared && !equalJSON(have.Schema, want.Schema)
 }
 
-// endEarlierTransition ends the transition of an apply that stopped after its switch. Only new data has to wait for that.
+// endEarlierTransition ends a transition that has outlasted its switch. Only new data has to wait for that.
 func (e *execution) endEarlierTransition(ctx context.Context) error {
+	e.migrateOwn(ctx)
 	return e.finishTransition(ctx, e.hasMigrations || len(e.seeds) > 0)
 }
 
+// endTransition prepares the steps after the switch. Beside a member without levels, replaced actions keep their transition until the next apply.
 func (e *execution) endTransition(ctx context.Context) error {
-	if !e.switched {
-		return nil
+	if e.removesCollections() || slices.ContainsFunc(e.steps, func(s *step) bool { return s.phase == phaseChecks }) {
+		e.awaitReplacedActions(ctx)
 	}
-	return e.finishTransition(ctx, false)
+	e.migrateOwn(ctx)
+	state, err := e.transitionState()
+	switch err = cmp.Or(err, e.noteLevel(ctx), e.target.noteSwitch(ctx, e.lock)); {
+	case err != nil:
+		return err
+	case !state.switched || !e.switched:
+		return nil
+	case e.removesCollections() || !slices.ContainsFunc(e.target.call.Fabric.Schema().All(), awaitsActions):
+		return e.finishTransition(ctx, false)
+	}
+	for _, m := range state.migrations {
+		e.warnAboutMigration(m.Name, "a location runs an earlier release, so apply again in two minutes, to migrate the rows of the actions that are still running")
+	}
+	return nil
+}
+
+func awaitsActions(c *fabric.Collection) bool {
+	return transitionOf(c).State == schema.Switched
 }
 
 func (p *plan) removesCollections() bool {
@@ -344,7 +397,6 @@ func (e *execution) finishTransition(ctx context.Context, required bool) error {
 	if err != nil || !state.switched {
 		return err
 	}
-	e.drainActions(ctx)
 	err = e.updateTransitions(ctx, func(_ *fabric.Collection, t *schema.Transition) {
 		if t.State != "" {
 			t.State, t.Inactive = schema.Drained, nil
@@ -369,23 +421,18 @@ func (e *execution) finishTransition(ctx context.Context, required bool) error {
 	return e.stoppedAt(lateRowsWork, err)
 }
 
-// drainActions waits for the actions that the switch has replaced.
-func (e *execution) drainActions(ctx context.Context) {
+// awaitReplacedActions gives the actions that the switch has replaced some time, before a step that would make their writes fail.
+func (e *execution) awaitReplacedActions(ctx context.Context) {
 	const interval = 10 * time.Millisecond
 	c, runtime := e.target.call, e.target.service.Compute
-	if !slices.ContainsFunc(c.Fabric.Schema().All(), func(c *fabric.Collection) bool { return transitionOf(c).State == schema.Switched }) {
-		return
-	}
 	isReplaced := func(key string) bool {
 		name, _, _ := strings.Cut(key, ":")
 		active, _ := function.Find(ctx, c.Fabric, name) // a removed function has no version
 		return active.Key() != key
 	}
-	hasOthers := len(e.target.otherLocations()) > 0
 	c.Work().Wait(ctx, func() {
-		for waited := time.Duration(0); waited < maxDrain; waited += interval {
-			running := hasOthers && waited < minDrain || slices.ContainsFunc(runtime.RunningActions.Versions(c.Tenant, c.FabricName), isReplaced)
-			if !running || env.Sleep(ctx, runtime.Clock, interval) != nil {
+		for waited := time.Duration(0); waited < maxActionWait && slices.ContainsFunc(runtime.RunningActions.Versions(c.Tenant, c.FabricName), isReplaced); waited += interval {
+			if env.Sleep(ctx, runtime.Clock, interval) != nil {
 				return
 			}
 		}

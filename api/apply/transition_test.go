@@ -1,13 +1,19 @@
 package apply
 
 import (
+	"context"
 	"fmt"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/applylock"
+	"github.com/selvedge-db/selvedge/api/functions"
 	"github.com/selvedge-db/selvedge/api/migration"
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/codec"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/internal/env"
@@ -43,7 +49,9 @@ func TestRowsOfTheOldVersionAreMigrated(t *testing.T) {
 	for _, c := range []struct{ name, code, want, warning string }{
 		{"new field", "FOR d IN a UPDATE d WITH {m: d.n} IN a", "4/4 9/9 2/2 3/3", ""},
 		{"page in a subquery", "/* größe */ LET page = (FOR d IN a FILTER d._key > @after SORT d._key LIMIT @limit RETURN d) FOR p IN page UPDATE p WITH {m: p.n} IN a RETURN p._key", "4/4 9/9 2/2 3/3", ""},
-		{"in place", "FOR d IN a UPDATE d WITH {n: d.n * 100} IN a", "400/ 9/ 200/ 300/", again},
+		{"in place", "FOR d IN a UPDATE d WITH {n: d.n * 100} IN a", "400/ 900/ 200/ 300/", ""},
+		{"in place, and counted", "FOR d IN a UPDATE d WITH {n: d.n * 100, m: d.m + 1} IN a", "400/1 900/1 200/1 300/1", ""},
+		{"from a migrated field", "FOR d IN a UPDATE d WITH {m: d.m + d.n} IN a", "4/4 9/1 2/2 3/3", again},
 		{"rename", "FOR d IN a UPDATE d WITH {m: d.n, n: null} IN a", "/4 9/1 /2 /3", again},
 		{"guarded rename", "FOR d IN a FILTER d.n != null UPDATE d WITH {m: d.n, n: null} IN a", "/4 /9 /2 /3", ""},
 		{"rename in two", "FOR d IN a UPDATE d WITH {m: d.n} IN a|FOR d IN a UPDATE d WITH {n: null} IN a", "/4 9/1 /2 /3", again},
@@ -130,7 +138,7 @@ func (w *fixture) applyWithWarning(r Request, want string) {
 func TestRowsWrittenAfterARollback(t *testing.T) {
 	t.Parallel()
 	w := newFixtureWith(t, engine())
-	const collections, notAgain = `"collections":{"a":{}}`, "migration 0 ran in deploy 2 and does not run again"
+	const collections = `"collections":{"a":{}}`
 	w.deploy(collections)
 	corrected := w.afterMigrations(collections, copyField)
 	w.applyWithWarning(Request{Rollback: 1}, "")
@@ -142,8 +150,12 @@ func TestRowsWrittenAfterARollback(t *testing.T) {
 	w.wantNoTransition()
 	for _, forward := range []Request{corrected, {Rollback: 5}} {
 		w.applyWithWarning(Request{Rollback: 1}, "")
-		w.wantText(w.diff(forward), notAgain)
-		w.applyWithWarning(forward, notAgain)
+		w.rows("INSERT {n: 3} INTO a")
+		w.rows("FOR d IN a FILTER d.m UPDATE d WITH {n: d.n + 1} IN a")
+		w.wantRows("FOR d IN a FILTER d.n == d.m RETURN d", "")
+		w.applyWithWarning(forward, "")
+		w.wantRows("FOR d IN a FILTER d.n != d.m RETURN d", "")
+		w.wantNoTransition()
 	}
 }
 
@@ -191,6 +203,87 @@ func TestRemovalOfACopiedRowWarns(t *testing.T) {
 		w.rows("REMOVE '" + c.removed + "' IN a")
 		w.applyWithWarning(corrected, c.warning)
 		w.wantNoTransition()
+	}
+}
+
+func TestTruncationOfCopiedRowsWarns(t *testing.T) {
+	t.Parallel()
+	const collections = `"collections":{"a":{},"b":{}}`
+	w := newFixtureWith(t, engine())
+	w.deploy(collections + `,"seed":{"a":[{"_key":"x"}]}`)
+	corrected := w.afterMigrations(collections, "FOR d IN a INSERT {_key: d._key} INTO b")
+	w.must(w.fabric.Truncate(t.Context(), "a"))
+	w.applyWithWarning(corrected, "any copies")
+}
+
+func TestLocationMigratesItsLateRows(t *testing.T) {
+	t.Parallel()
+	w := newFixture(t)
+	w.deploy(`"collections":{"a":{}}`)
+	w.deploy(`"collections":{"a":{}},"migrations":[` + declareMigration("m", "FOR d IN a UPDATE d WITH {n: d.n > 0 ? d.n * 100 : FAIL('no')} IN a") + `]`)
+	w.rows("INSERT {_key: 'new', n: 1} INTO a")
+	tx, err := w.fabric.Begin(fabric.TxOptions{})
+	w.must(err)
+	tx.WriteAs(schema.Replay, schema.Author{})
+	w.must(errorOf(tx.Write(fabric.NewWrite(fabric.Insert, "a", "old", w.json(`{"n":2}`)))))
+	w.must(errorOf(tx.Write(fabric.NewWrite(fabric.Insert, "a", "wrong", w.json(`{"n":0}`)))))
+	w.must(errorOf(tx.Commit(t.Context(), fabric.TxCommit{})))
+	defer w.runLateRows()()
+	for waited := 0; len(w.status().Unmigrated) == 0 && waited < 300; waited++ {
+		_ = env.Sleep(t.Context(), w.service.Compute.Clock, 10*time.Millisecond)
+	}
+	w.migrateOwn()
+	w.wantRows("FOR d IN a SORT d._key RETURN d.n", "1,200,0")
+	w.wantText(w.status().Unmigrated, `[{"migration":"m","collection":"a","reason":"it fails on them","rows":1,"keys":["wrong"]}]`)
+}
+
+// runLateRows starts the background task of a location, which the fixture lacks.
+func (w *fixture) runLateRows() (stop func()) {
+	ctx, cancel := context.WithCancel(w.t.Context())
+	var running sync.WaitGroup
+	running.Go(func() {
+		functions.Of(w.service).RunLateRows(ctx, functions.RunnerEnv(w.service, w.tenant, w.name, w.fabric, w.delivery))
+	})
+	return func() { cancel(); running.Wait() }
+}
+
+// migrateOwn does the work of that task at once.
+func (w *fixture) migrateOwn() {
+	w.t.Helper()
+	w.must(functions.Migrations{Service: w.service, Call: w.rootCall()}.MigrateOwn(w.t.Context()))
+}
+
+func TestStoredLevels(t *testing.T) {
+	t.Parallel()
+	w := newFixture(t)
+	w.deploy(`"collections":{"a":{}}`)
+	w.deploy(`"collections":{"a":{}},"migrations":[` + declareMigration("m", copyField) + `]`)
+	const sample = `{"level":2,"migrated":true,"base":1,"earlier":[{"until":9,"level":1,"schema":""}],"deferred":[{"region":"eu","level":1}]}`
+	w.must(w.fabric.SchemaUpdate(t.Context(), fabric.SetProperties("a", fabric.Properties{Extra: map[string]string{schema.ExtraVersions: sample}})))
+	before := w.fabric.Seen()
+	tx, err := w.fabric.Begin(fabric.TxOptions{})
+	w.must(err)
+	tx.WriteAs(schema.OldVersion, schema.Author{SwitchedAt: 8})
+	w.must(errorOf(tx.Write(fabric.NewWrite(fabric.Insert, "a", "x", w.json(`{"o":{"n":1}}`)))))
+	w.must(errorOf(tx.Commit(t.Context(), fabric.TxCommit{})))
+	v := w.fabric.View()
+	defer func() { _ = v.Close() }()
+	c, _ := v.Collection("a")
+	got := c.Versions.Text()
+	w.must(v.Each(fabric.LateWritesCollection, "", false, func(d fabric.Document) bool { got += " " + string(d.Text); return true }))
+	self, _ := w.fabric.Membership()
+	w.must(errorOf(w.fabric.Core().EachEntry(self, before.At(self), func(_ clock.Stamp, changes []codec.Change) error {
+		got += fmt.Sprintf(" %x", codec.AppendChange(nil, changes[1]))
+		return nil
+	})))
+	for _, name := range []string{"migrations", "migration-0"} {
+		text, err := applylock.Load(w.fabric, name)
+		w.must(err)
+		got += " " + string(text)
+	}
+	if got != sample+` {"fields":"{\"hashes\":{\"o.n\":906323158}}","hash":3328137115,"key":"x","level":1} 05000000020001 {"names":["m"],"levels":[{"deploy":2,"level":1}]} `+
+		`{"Name":"m","Language":"c8ql","Code":"FOR d IN a UPDATE d WITH {m: d.n} IN a","SourceMap":""}` {
+		t.Error(got)
 	}
 }
 

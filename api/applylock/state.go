@@ -57,6 +57,9 @@ type Checkpoint struct {
 	// A migration that writes placed rows continues in Regions; see migration.Relocation. Batches and Rows include theirs.
 	Over    string           `json:"over,omitempty"`
 	Regions []RegionProgress `json:"regions,omitempty"`
+	// Pins has the regions that lacked a member when the migration began, and the member that runs it there. "" leaves it to the only one.
+	Pins      map[string]string `json:"pins,omitempty"`
+	Relocated bool              `json:"relocated,omitempty"` // an edit has cleared Regions
 }
 
 // RegionProgress is what a region has last reported of a migration.
@@ -123,18 +126,43 @@ func SaveRegionCheckpoint(tx *fabric.Tx, c *Checkpoint) error {
 	return SaveStrong(tx, checkpointPrefix+c.Name, c)
 }
 
+// PinnedCheckpoint is RegionCheckpoint for a region in Checkpoint.Pins. Only one member writes it, so it needs no home.
+func PinnedCheckpoint(tx *fabric.Tx, name string) (Checkpoint, error) {
+	return CheckpointIn(tx.View(), name)
+}
+
+// SavePinnedCheckpoint adds such a checkpoint to the transaction of its batch.
+func SavePinnedCheckpoint(tx *fabric.Tx, c *Checkpoint) error {
+	return put(tx, reserved.AppliedData, checkpointPrefix+c.Name, c)
+}
+
+// AnyCheckpointIn is CheckpointIn for the fabric or a region.
+func AnyCheckpointIn(v *fabric.View, name string) (Checkpoint, error) {
+	c, err := CheckpointIn(v, name)
+	if err == nil && c.Digest == "" {
+		_, err = get(v, reserved.Application, checkpointPrefix+name, &c)
+	}
+	return c, err
+}
+
 // MigrationsAt returns the unfinished migrations of a region whose cursors name data subjects, by the hash of each subject. Only a
 // migration's code knows what its cursor means, so an erasure must wait for it.
 func MigrationsAt(fab *fabric.Fabric, hashes []string) (map[string]string, error) {
 	names := map[string]string{}
-	err := EachStrong(fab, checkpointPrefix, func(c *Checkpoint) error {
+	visit := func(c *Checkpoint) error {
 		for _, hash := range hashes {
 			if !c.Done && (fabric.Erasure{Subjects: []string{hash}}).SubjectSet(fab.Scope.Region).NamedIn([]byte(c.Cursor+" "+c.Earlier)) != "" {
 				names[hash] = c.Name
 			}
 		}
 		return nil
-	})
+	}
+	err := EachStrong(fab, checkpointPrefix, visit)
+	v := fab.View()
+	defer func() { _ = v.Close() }()
+	if _, exists := v.Collection(reserved.AppliedData); exists && fab.Scope.Region != "" {
+		err = cmp.Or(err, each(v, reserved.AppliedData, checkpointPrefix, visit))
+	}
 	return names, err
 }
 
@@ -179,7 +207,8 @@ func RefuseMoves(fab *fabric.Fabric) error {
 	status, err := Read(fab, 0)
 	for _, c := range status.Migrations {
 		over, exists := fab.Collection(c.Over)
-		hasLateRows := exists && over.Transition != nil && slices.Contains(over.Transition.Migrations, c.Name)
+		hasLateRows := exists && over.Transition != nil && slices.Contains(over.Transition.Migrations, c.Name) &&
+			(status.State == "applying" || !over.Versions.Migrated) // otherwise the region looks for the markers of the subject
 		if (!c.Done || hasLateRows) && len(c.Regions) > 1 {
 			return errcode.Fail(errcode.ApplicationLocked, "the migration %s has not finished in all regions: finish the apply, and then move the data subject", c.Name)
 		}

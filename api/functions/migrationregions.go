@@ -32,10 +32,16 @@ func (m Migrations) RegionsOf(collection string) ([]string, error) {
 	return nil, nil
 }
 
+// MembersOf implements migration.Database.
+func (m Migrations) MembersOf(name string) ([]string, error) {
+	info, err := m.Service.Scopes.Find(m.Call, name)
+	return info.Locations, err
+}
+
 // RunIn implements migration.Database.
 func (d *migrationDatabase) RunIn(ctx context.Context, name string, t *migration.Task) (migration.Progress, error) {
 	k := api.ContinuationsOf(d.Service)
-	reply, err := migrateCall.Over(migrateRequest{d.Service.Scopes.EncodeCaller(d.Call), t}, k.Carrier(ctx, d.Call, name, locationroute.Destination{}))
+	reply, err := migrateCall.Over(migrateRequest{d.Service.Scopes.EncodeCaller(d.Call), t}, k.Carrier(ctx, d.Call, name, locationroute.Destination{Location: t.At}))
 	if err == nil {
 		k.Merge(d.Call, reply.Receipt)
 	}
@@ -53,7 +59,7 @@ func (f Verbs) serveMigration(ctx context.Context, c *api.Call, in call.Inbound,
 	}
 	c.Idempotency = "" // the checkpoint recognises a repeat
 	reply.Receipt, err = api.ContinuationsOf(f.service).Run(ctx, c, func() (_ bool, err error) {
-		reply.Progress, err = Migrations{f.service, c}.runner(nil).Serve(ctx, r.Task)
+		reply.Progress, err = Migrations{Service: f.service, Call: c}.runner(nil).Serve(ctx, r.Task)
 		return false, err
 	})
 	if err != nil && !in.MayShow(region.RowData) {
@@ -61,6 +67,15 @@ func (f Verbs) serveMigration(ctx context.Context, c *api.Call, in call.Inbound,
 	}
 	if !in.MayShow(region.AggregateData) {
 		reply.Progress.Rows = 0
+	}
+	for i := range reply.Progress.Reports {
+		report := &reply.Progress.Reports[i]
+		if !in.MayShow(region.RowData) {
+			report.Keys = nil
+		}
+		if !in.MayShow(region.AggregateData) {
+			report.Rows = 0
+		}
 	}
 	return reply, errcode.OrNil(err)
 }
@@ -128,6 +143,7 @@ type batchScopes struct {
 	over     string // see migration.Relocation
 	once     bool   // it has no loop that regions could share
 	maySplit bool   // see migration.Migration.MaySplit
+	byRow    bool   // it is declared to treat each row by itself
 	hasShare bool   // a query has returned the region's share of the rows, so later queries are lookups for them
 	needs    string // the region of a row that the batch could not use from the fabric
 	refusal  error  // fails the batch even if a script catches it, which would skip rows and count as done
@@ -161,6 +177,9 @@ func (t *migrationTx) queryScopes(q *api.QueryRequest) (b api.Batch, err error) 
 	})
 	if err != nil && isScopeRefusal(api.AsError(err).Code) {
 		t.batch.refusal, t.batch.needs = err, cmp.Or(t.batch.needs, api.AsError(err).Region)
+	}
+	if err != nil && parent == t.call && t.batch.byRow && f.Over != "" && api.AsError(err).Code == api.RegionUnreachable { // the other shards need not wait
+		t.batch.refusal = err
 	}
 	t.batch.hasShare = t.batch.hasShare || len(own) > 0 && len(b.Rows) > 0
 	return b, err

@@ -15,6 +15,7 @@ import (
 	"github.com/selvedge-db/selvedge/compute/quickjs"
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/stream"
@@ -26,6 +27,7 @@ import (
 type Migrations struct {
 	Service *api.Service
 	Call    *api.Call
+	Partial bool // see migration.Runner
 }
 
 // Lock takes the lock that keeps two applies from changing the fabric at once; see applylock.Acquire.
@@ -102,7 +104,7 @@ func (d *migrationDatabase) script(ctx context.Context, one *migration.Migration
 
 func (m Migrations) runner(lock *applylock.Lock) *migration.Runner {
 	db := &migrationDatabase{m, map[string]*program.Program{}}
-	return &migration.Runner{Fabric: m.Call.Fabric, DB: db, Lock: lock, Clock: m.Service.Compute.Clock, Rand: m.Service.Compute.Rand}
+	return &migration.Runner{Fabric: m.Call.Fabric, DB: db, Lock: lock, Clock: m.Service.Compute.Clock, Rand: m.Service.Compute.Rand, Partial: m.Partial}
 }
 
 // Transact runs do with all rights in the fabric, so that row-level security hides no documents from a migration.
@@ -111,7 +113,7 @@ func (d *migrationDatabase) Transact(ctx context.Context, do func(migration.Tx) 
 	var relocation *migration.Relocation
 	_, err := Of(d.Service).transact(ctx, d.Call, &Deployment{Name: "(migration)"}, stream.Acks{}, func(host *functionHost) error {
 		tx = migrationTx{functionHost: host, db: d}
-		tx.Storage().WriteAs(schema.NewVersion)
+		tx.Storage().WriteAs(schema.NewVersion, schema.Author{})
 		if findsScope(d.Call.Fabric) {
 			host.route(&Routing{Moves: 1}) // only a write decides its scope
 		}
@@ -151,7 +153,13 @@ func (m Migrations) Synchronize(ctx context.Context) error {
 	}
 	e := api.Fail(api.HomeUnreachable, "")
 	e.Message = "migrations and seed data need the documents of all locations, but there is no answer from " + unreachable
-	return e.WithHelp("Apply again when every location is reachable. Evict a location that is gone for good.")
+	return e.WithHelp("Apply again when every location is reachable. Evict a location that is gone for good. " +
+		"A migration that treats each row by itself needs only the reachable locations: set its runIn to regions in selvedge.yaml.")
+}
+
+// SynchronizeReachable implements migration.Database.
+func (m Migrations) SynchronizeReachable(ctx context.Context) ([]member.Member, error) {
+	return api.SynchronizeReachable(ctx, m.Service, m.Call)
 }
 
 // migrationTx implements migration.Tx. It also answers the database calls (host calls) that a migration's script makes from its sandbox.
@@ -170,7 +178,8 @@ func (t *migrationTx) Storage() *fabric.Tx { return t.call.Tx() }
 func (t *migrationTx) Written() int64 { return t.written }
 
 func (t *migrationTx) BeginBatch(m *migration.Migration, rows *migration.Selection) (err error) {
-	t.rows, t.batch = rows, batchScopes{over: rows.Over, once: m.RunIn == migration.Once && rows.Over == "", maySplit: m.MaySplit(t.call.Fabric.Edition())}
+	t.rows, t.batch = rows, batchScopes{over: rows.Over, once: m.RunIn == migration.Once && rows.Over == "", maySplit: m.MaySplit(t.call.Fabric.Edition()),
+		byRow: m.RunIn == migration.InRegions}
 	if m.Language == migration.C8QL {
 		return nil
 	}

@@ -79,7 +79,7 @@ func (h *functionHost) checkVersion() error {
 	if !h.function.Action {
 		return supersededError(h.function)
 	}
-	tx.WriteAs(schema.OldVersion)
+	tx.WriteAs(schema.OldVersion, schema.Author{SwitchedAt: h.function.SwitchedAt})
 	return nil
 }
 

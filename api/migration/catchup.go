@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"math"
 	"regexp"
 	"slices"
 	"time"
@@ -12,7 +13,9 @@ import (
 	"github.com/selvedge-db/selvedge/api/applylock"
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
+	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -20,8 +23,10 @@ import (
 // the finished migrations of the deploy on them, in a transaction that also removes their markers.
 //
 //   - Loops skip inserted rows, so the catch-up is their only visit.
-//   - A changed row may have been migrated already, so it is visited only if the migrations are idempotent.
+//   - A changed row may have been migrated already, so it is visited whole only if the migrations are idempotent; see changed.go.
 //   - A removed row cannot be visited, so its copies stay.
+//
+// An apply catches up before its switch. Rows that arrive later are left to the location that wrote them; see background.go.
 
 // Skip says that a migration has not run on some late rows of a collection.
 type Skip struct{ Migration, Collection, Reason string }
@@ -33,6 +38,8 @@ const (
 	overwritten   = "the new version has changed them since"
 	failed        = "it fails on them"
 	removed       = "they were removed; any copies that it has made of them remain"
+	truncated     = "a location that was away has truncated the collection; rows that the migration has changed or copied meanwhile remain"
+	logLost       = "the log of a location that was away is incomplete"
 	newRegion     = "their region %s was created after it had begun"
 )
 
@@ -41,9 +48,18 @@ type chain []link
 
 type link struct {
 	Migration Migration `json:"migration"`
-	Over      string    `json:"over,omitempty"` // see Relocation
+	Over      string    `json:"over,omitempty"`  // see Relocation
+	Below     int       `json:"below,omitempty"` // rows of lower levels need it; 0 if it is in no Ledger
 
 	loops []string
+}
+
+// from returns the migrations that a row of a level needs.
+func (c chain) from(level int) chain {
+	for len(c) > 0 && c[0].Below > 0 && c[0].Below <= level {
+		c = c[1:]
+	}
+	return c
 }
 
 // Names reports whether the code of a migration has the name of a collection.
@@ -89,27 +105,27 @@ func EraseMarkers(ctx context.Context, f *fabric.Fabric, subjects *fabric.Subjec
 	return err
 }
 
-// checkpoint returns this scope's copy of the checkpoint of a migration.
-func (r *Runner) checkpoint(name string) (applylock.Checkpoint, error) {
-	tx, err := r.Fabric.Begin(fabric.TxOptions{})
-	if err != nil {
-		return applylock.Checkpoint{}, err
+// setLoops returns this scope's checkpoint of a link. A region without one has not run the migration, which says itself if it loops.
+func (r *Runner) setLoops(l *link) (applylock.Checkpoint, error) {
+	c, err := checkpointOf(r.Fabric, l.Migration.Name)
+	if l.loops = c.Loops; c.Digest == "" && l.Over != "" && l.Migration.RunIn == InRegions {
+		l.loops = []string{l.Over}
 	}
-	defer func() { _ = tx.Rollback() }() // it has written nothing
-	if r.Lock == nil {
-		return applylock.RegionCheckpoint(tx, name)
-	}
-	return applylock.CheckpointIn(tx.View(), name)
+	return c, err
 }
 
 // CatchUp runs finished migrations on the late rows of earlier rounds, in the fabric and its regions. Each scope has the whole budget.
 func (r *Runner) CatchUp(ctx context.Context, finished []Migration, budget time.Duration) (total Progress, err error) {
-	if err := r.DB.Synchronize(ctx); err != nil {
+	ledger, err := ReadLedger(r.Fabric)
+	if r.level = len(ledger.Names) - 1; err != nil {
+		return total, err
+	}
+	if err := r.synchronize(ctx); err != nil {
 		return total, err
 	}
 	links, missed := chain{}, []Skip{}
 	for _, m := range finished {
-		c, err := r.checkpoint(m.Name)
+		c, err := checkpointOf(r.Fabric, m.Name)
 		if err != nil {
 			return total, err
 		}
@@ -117,7 +133,7 @@ func (r *Runner) CatchUp(ctx context.Context, finished []Migration, budget time.
 		if err != nil {
 			return total, err
 		}
-		links, missed = append(links, link{Migration: m, Over: c.Over}), append(missed, skips...)
+		links, missed = append(links, link{Migration: m, Over: c.Over, Below: slices.Index(ledger.Names, m.Name) + 1}), append(missed, skips...)
 	}
 	var regions []string
 	for _, c := range recorded(r.Fabric) {
@@ -136,13 +152,27 @@ func (r *Runner) CatchUp(ctx context.Context, finished []Migration, budget time.
 		if !total.Done {
 			break
 		}
-		p, err := r.DB.RunIn(ctx, name, &Task{CatchUp: &links, Budget: budget})
+		p, err := r.catchUpIn(ctx, name, &Task{CatchUp: &links, Budget: budget, Level: r.level})
 		if err != nil {
 			return total, prefixError("region "+name, err)
 		}
 		total.Done, total.Batches, total.Rows, total.Skipped = p.Done, total.Batches+p.Batches, total.Rows+p.Rows, append(total.Skipped, p.Skipped...)
 	}
 	return total, nil
+}
+
+// catchUpIn leaves a region without a reachable member to that member.
+func (r *Runner) catchUpIn(ctx context.Context, regionName string, t *Task) (Progress, error) {
+	if len(r.absent) > 0 {
+		at, _, complete, err := r.reachableMember(regionName)
+		if err != nil || at == "" {
+			return Progress{Done: true}, err
+		}
+		if !complete {
+			t.At = at
+		}
+	}
+	return r.DB.RunIn(ctx, regionName, t)
 }
 
 // missedRegions reports the regions in which a finished migration has not run. They have not recorded their first rows either.
@@ -163,51 +193,98 @@ func (r *Runner) missedRegions(c *applylock.Checkpoint) (skips []Skip, _ error) 
 type catchUp struct {
 	*Runner
 	chain      chain
+	background bool             // it follows the switch
 	checked    bool             // checkChain has run
 	idempotent map[string]proof // by collection
-	considered map[Skip]bool    // saves searching the code of the migrations again
+	considered map[Skip]bool    // whether each matters; saves searching the code of the migrations again
 	progress   Progress
 }
 
 func (r *Runner) catchUpHere(ctx context.Context, links chain, deadline time.Duration) (Progress, error) {
-	var order []string
 	for i := range links {
-		c, err := r.checkpoint(links[i].Migration.Name)
-		if err != nil {
+		if _, err := r.setLoops(&links[i]); err != nil {
 			return Progress{}, err
 		}
-		links[i].loops, order = c.Loops, append(order, c.Loops...)
+	}
+	pass := &catchUp{Runner: r, chain: links, idempotent: map[string]proof{}, considered: map[Skip]bool{}}
+	err := pass.all(ctx, recorded(r.Fabric), deadline)
+	return pass.progress, err
+}
+
+func (c *catchUp) all(ctx context.Context, collections []*fabric.Collection, deadline time.Duration) (err error) {
+	var order []string
+	for _, l := range c.chain {
+		order = append(order, l.loops...)
 	}
 	// A migration may look up what an earlier one has written.
-	collections := recorded(r.Fabric)
 	slices.SortStableFunc(collections, func(a, b *fabric.Collection) int { return slices.Index(order, a.Name) - slices.Index(order, b.Name) })
-	pass := &catchUp{Runner: r, chain: links, idempotent: map[string]proof{}, considered: map[Skip]bool{}}
+	c.progress.Done = true
 	for _, coll := range collections {
-		if done, err := pass.collection(ctx, coll, deadline); !done || err != nil {
-			return pass.progress, err
+		if c.progress.Done, err = c.collection(ctx, coll, deadline); !c.progress.Done || err != nil {
+			break
 		}
 	}
-	pass.progress.Done = true
-	return pass.progress, nil
+	return err
+}
+
+// takes reports whether a marker is for this pass. Those of a location that is away, or of a version before the active one, wait for their owner.
+func (c *catchUp) takes(coll *fabric.Collection, m *fabric.Marker) bool {
+	if isOverdue := coll.Versions.Migrated && m.Level < coll.Versions.Level; c.background || isOverdue {
+		return c.background && isOverdue && (coll.Local || c.owns(m.Stamp.Origin))
+	}
+	return !fabric.LateWrites{Of: coll}.IsOpen(m) && !slices.ContainsFunc(c.absent, func(away member.Member) bool { return away.Origin == m.Stamp.Origin })
+}
+
+// read returns a row with those of its markers for this pass that have the lowest level. It has none while its insert waits for another location.
+func (c *catchUp) read(v *fabric.View, coll *fabric.Collection, key string) (row lateRow, _ error) {
+	markers, err := fabric.LateWrites{Of: coll}.Markers(v, key)
+	row = lateRow{key: key, level: math.MaxInt}
+	for _, m := range markers {
+		if c.takes(coll, &m) {
+			row.markers, row.level = append(row.markers, m), min(row.level, m.Level)
+		}
+	}
+	if slices.ContainsFunc(markers, func(m fabric.Marker) bool { return m.Inserted && m.Level <= row.level && !c.takes(coll, &m) }) {
+		row.markers = nil
+	}
+	row.markers = slices.DeleteFunc(row.markers, func(m fabric.Marker) bool { return m.Level != row.level })
+	if coll.Transition != nil && coll.Transition.State != "" { // it has outlasted a switch without levels
+		row.level = 0
+	}
+	return row, err
 }
 
 func (c *catchUp) collection(ctx context.Context, coll *fabric.Collection, deadline time.Duration) (done bool, err error) {
+	type group struct {
+		level    int
+		inserted bool
+	}
 	for after := ""; ; {
-		v := c.Fabric.View()
-		rows, err := fabric.LateWrites{Of: coll}.Scan(v, after, selectionRows)
-		if err = cmp.Or(err, v.Close()); err != nil || len(rows) == 0 {
+		v, groups := c.Fabric.View(), map[group][]lateRow{}
+		keys, err := fabric.LateWrites{Of: coll}.Scan(v, after, selectionRows, func(m *fabric.Marker) bool { return c.takes(coll, m) })
+		var order []group
+		for _, key := range keys {
+			row, readErr := c.read(v, coll, key)
+			if g := (group{row.level, row.inserted()}); len(row.markers) > 0 {
+				if groups[g] = append(groups[g], row); len(groups[g]) == 1 {
+					order = append(order, g)
+				}
+			}
+			err = cmp.Or(err, readErr)
+		}
+		if err = cmp.Or(err, v.Close()); err != nil || len(keys) == 0 {
 			return true, err
 		}
 		if err := c.checkChain(ctx); err != nil {
 			return false, err
 		}
-		for _, inserted := range []bool{true, false} {
-			if err := c.migrate(ctx, coll, slices.DeleteFunc(slices.Clone(rows), func(r fabric.LateRow) bool { return r.Inserted != inserted })); err != nil {
+		for _, g := range order {
+			if err := c.migrate(ctx, coll, groups[g]); err != nil {
 				return false, err
 			}
 		}
-		if after = rows[len(rows)-1].Key; len(rows) < selectionRows || c.Clock.Monotonic() >= deadline {
-			return len(rows) < selectionRows, nil
+		if after = keys[len(keys)-1]; len(keys) < selectionRows || c.Clock.Monotonic() >= deadline {
+			return len(keys) < selectionRows, nil
 		}
 	}
 }
@@ -228,13 +305,12 @@ func (c *catchUp) checkChain(ctx context.Context) error {
 }
 
 // run runs the chain on some rows of a collection, and on those that it creates on the way.
-func (c *catchUp) run(tx Tx, collection string, keys []string) error {
-	for i := range c.chain {
-		l := &c.chain[i]
+func (c *catchUp) run(tx Tx, collection string, keys []string, level int) error {
+	for _, l := range c.chain.from(level) {
 		selected := map[string][]string{collection: slices.Clone(keys)}
 		changes, _ := tx.Storage().Changes()
 		for _, change := range changes {
-			if change.Before.IsNull() {
+			if change.Before.IsNull() && !reserved.Hidden(change.Collection) {
 				selected[change.Collection] = append(selected[change.Collection], change.Key)
 			}
 		}
@@ -249,99 +325,111 @@ func (c *catchUp) run(tx Tx, collection string, keys []string) error {
 }
 
 // skip reports the migrations for which it matters that rows of a collection are skipped for a reason.
-func (c *catchUp) skip(collection, reason string) {
-	for _, l := range c.chain {
-		s, matters := Skip{l.Migration.Name, collection, reason}, slices.Contains(l.loops, collection)
-		if c.considered[s] {
-			continue
+func (c *catchUp) skip(tx *fabric.Tx, coll *fabric.Collection, reason string, rows ...lateRow) (err error) {
+	for _, l := range c.chain.from(rows[0].level) {
+		s := Skip{l.Migration.Name, coll.Name, reason}
+		matters, known := c.considered[s]
+		if !known {
+			if matters = c.matters(&l, s); matters {
+				c.progress.Skipped = append(c.progress.Skipped, s)
+			}
+			c.considered[s] = matters
 		}
-		switch c.considered[s] = true; reason {
-		case notRowByRow:
-			matters = !matters && l.Migration.Names(collection)
-		case removed:
-			matters = matters && slices.ContainsFunc(c.Fabric.Schema().All(), func(other *fabric.Collection) bool {
-				return other.Name != collection && l.Migration.Names(other.Name)
-			})
-		}
-		if matters {
-			c.progress.Skipped = append(c.progress.Skipped, s)
+		for _, row := range rows {
+			if matters && c.background {
+				err = cmp.Or(err, putReport(tx, coll, row.key, coll.Versions.Level, s))
+			}
 		}
 	}
+	return err
 }
 
-// migrate handles rows that were all inserted, or all changed. After a failure it tries each half.
-func (c *catchUp) migrate(ctx context.Context, coll *fabric.Collection, rows []fabric.LateRow) error {
-	if len(rows) == 0 {
-		return nil
+func (c *catchUp) matters(l *link, s Skip) bool {
+	loops := slices.Contains(l.loops, s.Collection)
+	switch s.Reason {
+	case notRowByRow:
+		return !loops && l.Migration.Names(s.Collection)
+	case removed:
+		return loops && slices.ContainsFunc(c.Fabric.Schema().All(), func(other *fabric.Collection) bool {
+			return other.Name != s.Collection && l.Migration.Names(other.Name)
+		})
 	}
-	c.skip(coll.Name, notRowByRow)
-	run := func(tx Tx, keys []string) error { return c.run(tx, coll.Name, keys) }
-	if !rows[0].Inserted {
-		known, err := c.testIdempotence(ctx, coll)
-		if err != nil {
-			return err
-		} else if known == disproved {
-			return c.giveUp(ctx, coll, rows, notIdempotent)
-		}
-		run = func(tx Tx, keys []string) error { return c.repeat(tx, coll.Name, keys, known) }
-	}
-	err := c.commit(ctx, coll, rows, run)
+	return loops
+}
+
+// migrate handles rows of one level that were all inserted, or all changed. After a failure it tries each half.
+func (c *catchUp) migrate(ctx context.Context, coll *fabric.Collection, rows []lateRow) error {
+	err := c.migrateAtOnce(ctx, coll, rows)
 	switch {
 	case err == nil:
 		c.progress.Batches, c.progress.Rows = c.progress.Batches+1, c.progress.Rows+int64(len(rows))
 		return nil
-	case ctx.Err() != nil || isTransient(errcode.From(err)):
+	case ctx.Err() != nil || isTransient(errcode.From(err)) || len(rows) == 1 && c.background && isRepeatable(err):
 		return err
 	case len(rows) > 1:
 		if err := c.migrate(ctx, coll, rows[:len(rows)/2]); err != nil {
 			return err
 		}
 		return c.migrate(ctx, coll, rows[len(rows)/2:])
-	case !rows[0].Inserted:
+	case !rows[0].inserted():
 		return c.giveUp(ctx, coll, rows, notIdempotent)
-	case coll.Transition.State != "": // the new version already serves, so a failure would help nobody
+	case c.isSwitched(coll): // the new version already serves, so a failure would help nobody
 		return c.giveUp(ctx, coll, rows, failed)
 	}
 	return errcode.Fail(errcode.MigrationFailed, "%s, on %s/%s, which was inserted during the deploy: %s; correct or remove that document",
-		cmp.Or(c.progress.Migration, "a migration"), coll.Name, rows[0].Key, errcode.From(err).Message)
+		cmp.Or(c.progress.Migration, "a migration"), coll.Name, rows[0].key, errcode.From(err).Message)
 }
 
-func (c *catchUp) giveUp(ctx context.Context, coll *fabric.Collection, rows []fabric.LateRow, reason string) error {
-	return c.commit(ctx, coll, rows, func(Tx, []string) error {
-		c.skip(coll.Name, reason)
-		return nil
-	})
+func (c *catchUp) isSwitched(coll *fabric.Collection) bool {
+	return c.background || coll.Transition.State != ""
 }
 
-// commit runs a transaction that removes the markers of rows, and passes the keys of those that need migrating to run.
-func (c *catchUp) commit(ctx context.Context, coll *fabric.Collection, rows []fabric.LateRow, run func(Tx, []string) error) error {
-	markers := fabric.LateWrites{Of: coll}.Collection()
-	return c.transact(ctx, func(tx Tx) error {
-		var keys []string
-		for _, row := range rows {
-			marked := false // another request may have handled the row since the scan
-			for _, key := range row.Markers {
-				result, err := tx.Storage().Write(fabric.Write{Op: fabric.Remove, Collection: markers, Key: key, IgnoreAbsent: true})
-				if marked = result.Old != nil; err != nil {
-					return err
-				}
-			}
-			switch d, found, err := tx.Storage().View().Get(coll.Name, row.Key); {
-			case err != nil:
-				return err
-			case !marked, !found && row.Inserted:
-			case !found:
-				c.skip(coll.Name, removed)
-			case coll.Transition.State != "" && d.Stamp.Time > row.Latest.Time:
-				c.skip(coll.Name, overwritten)
-			default:
-				keys = append(keys, row.Key)
-			}
+func (c *catchUp) migrateAtOnce(ctx context.Context, coll *fabric.Collection, rows []lateRow) error {
+	if rows[0].inserted() {
+		return c.commit(ctx, coll, rows, func(tx Tx, rows []lateRow) error { return c.runInserted(tx, coll, rows) })
+	}
+	known, err := c.testIdempotence(ctx, coll)
+	if err != nil {
+		return err
+	}
+	isDescribed := rows[0].described()
+	if known == proved || known == unproved && !isDescribed {
+		err = c.commit(ctx, coll, rows, func(tx Tx, rows []lateRow) error { return c.repeat(tx, coll.Name, rows, known) })
+		if err == nil || !isDescribed || isRepeatable(err) {
+			return err
 		}
-		if len(keys) > 0 {
-			if err := run(tx, keys); err != nil {
+	}
+	switch {
+	case len(rows) > 1:
+		return errRollBack()
+	case isDescribed:
+		return c.migrateChanged(ctx, coll, rows[0])
+	}
+	return errRollBack()
+}
+
+func (c *catchUp) giveUp(ctx context.Context, coll *fabric.Collection, rows []lateRow, reason string) error {
+	err := c.commit(ctx, coll, rows, func(tx Tx, rows []lateRow) error { return c.skip(tx.Storage(), coll, reason, rows...) })
+	if err == nil && c.background {
+		c.progress.Rows += int64(len(rows))
+	}
+	return err
+}
+
+// commit runs a transaction that removes the markers of rows, and passes those that need migrating to run.
+func (c *catchUp) commit(ctx context.Context, coll *fabric.Collection, rows []lateRow, run func(Tx, []lateRow) error) error {
+	if c.background {
+		return c.transact(ctx, func(tx Tx) error {
+			tx.Storage().WriteAs(schema.LateMigration, schema.Author{Level: coll.Versions.Level})
+			if err := c.checkOwnTurn(tx.Storage().View(), coll); err != nil {
 				return err
 			}
+			return c.unmark(tx, coll, rows, run)
+		})
+	}
+	return c.transactMarked(ctx, func(tx Tx) error {
+		if err := c.unmark(tx, coll, rows, run); err != nil || c.Lock == nil && c.Partial {
+			return err
 		}
 		// This checkpoint orders the catch-ups at the members of a region. It also keeps an evicted location from committing the
 		// transaction again, which would migrate the rows and leave their markers.
@@ -351,6 +439,61 @@ func (c *catchUp) commit(ctx context.Context, coll *fabric.Collection, rows []fa
 		}
 		return c.Lock.Fence(tx.Storage())
 	})
+}
+
+func (c *catchUp) unmark(tx Tx, coll *fabric.Collection, scanned []lateRow, run func(Tx, []lateRow) error) error {
+	t, markers := tx.Storage(), fabric.LateWrites{Of: coll}
+	var rows, all []lateRow
+	for _, was := range scanned {
+		row, err := c.read(t.View(), coll, was.key)
+		if err != nil {
+			return err
+		}
+		if len(row.markers) == 0 || row.level != was.level || row.inserted() != was.inserted() { // another request has handled it since the scan
+			continue
+		}
+		switch d, found, readErr := t.View().Get(coll.Name, row.key); {
+		case readErr != nil, !found && row.inserted():
+			err = readErr
+		case !found:
+			err = c.skip(t, coll, removed, row)
+		case c.isSwitched(coll) && !row.described() && !slices.ContainsFunc(row.markers, func(m fabric.Marker) bool { return d.Stamp.Time <= m.Stamp.Time }):
+			err = c.skip(t, coll, overwritten, row)
+		default:
+			rows, err = append(rows, row), c.skip(t, coll, notRowByRow, row)
+		}
+		if all = append(all, row); err != nil {
+			return err
+		}
+	}
+	if len(rows) > 0 {
+		if err := run(tx, rows); err != nil {
+			return err
+		}
+	}
+	for _, row := range all {
+		for _, m := range row.markers {
+			if _, err := t.Write(fabric.Write{Op: fabric.Remove, Collection: markers.Collection(), Key: m.ID}); err != nil {
+				return err
+			}
+		}
+		if err := c.carryOver(t, markers, row); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// carryOver marks an inserted row for the migrations of an open transition, whose loops have skipped it.
+func (c *catchUp) carryOver(tx *fabric.Tx, markers fabric.LateWrites, row lateRow) error {
+	if !c.background || !row.inserted() || !isRecorded(markers.Of) {
+		return nil
+	}
+	doc, found, err := readRow(tx, markers.Of.Name, row.key)
+	if !found || err != nil {
+		return err
+	}
+	return c.writeMarker(tx, markers, fabric.Marker{Key: row.key, Inserted: true, Level: markers.Of.Versions.Level, Fields: &fabric.LateFields{Hashes: fabric.FieldHashes(doc)}})
 }
 
 // proof is what a trial has shown about the idempotence of the chain.
@@ -365,6 +508,9 @@ const (
 // testIdempotence runs the chain on rows that it has written and no client has changed since.
 func (c *catchUp) testIdempotence(ctx context.Context, coll *fabric.Collection) (proof, error) {
 	const maxScanned = 100_000
+	if c.background { // the new version has written since
+		return disproved, nil
+	}
 	if known := c.idempotent[coll.Name]; known != 0 {
 		return known, nil
 	}
@@ -385,7 +531,7 @@ func (c *catchUp) testIdempotence(ctx context.Context, coll *fabric.Collection) 
 		if err = cmp.Or(scanErr, err); err != nil || len(sample) == 0 {
 			return err
 		}
-		if known, err = proved, c.run(tx, coll.Name, sample); len(outcomesOf(tx)) > 0 {
+		if known, err = proved, c.run(tx, coll.Name, sample, coll.Versions.Level); len(outcomesOf(tx)) > 0 {
 			known = disproved
 		}
 		return err
@@ -398,8 +544,9 @@ func (c *catchUp) testIdempotence(ctx context.Context, coll *fabric.Collection) 
 }
 
 // repeat runs the chain on changed rows, and fails if another run would change more. Without proof it may only add fields to them.
-func (c *catchUp) repeat(tx Tx, collection string, keys []string, known proof) error {
-	if err := c.run(tx, collection, keys); err != nil {
+func (c *catchUp) repeat(tx Tx, collection string, rows []lateRow, known proof) error {
+	keys, level := keysOf(rows), rows[0].level
+	if err := c.run(tx, collection, keys, level); err != nil {
 		return err
 	}
 	changes, _ := tx.Storage().Changes()
@@ -411,7 +558,7 @@ func (c *catchUp) repeat(tx Tx, collection string, keys []string, known proof) e
 		}
 	}
 	once := outcomesOf(tx)
-	if err := c.run(tx, collection, keys); err != nil || maps.Equal(once, outcomesOf(tx)) {
+	if err := c.run(tx, collection, keys, level); err != nil || maps.Equal(once, outcomesOf(tx)) {
 		return err
 	}
 	return errRollBack()

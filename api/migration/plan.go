@@ -5,6 +5,7 @@
 //   - The writes of a batch commit together with its checkpoint and with a check of the lock (package applylock). Each batch
 //     therefore takes effect once across all locations, and a failed one not at all.
 //   - A migration begins only when every location has this location's definitions, and this location has all their earlier writes.
+//     One that treats each row by itself needs only the reachable locations; see gaps.go.
 //   - Each seed key is inserted at most once in the life of its collection.
 //   - A migration that works row by row handles a row that the old version inserts exactly once; see catchup.go.
 package migration

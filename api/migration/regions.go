@@ -21,7 +21,7 @@ import (
 
 // A migration begins in the fabric. When a batch needs to write placed rows, the migration continues in their regions, one after another.
 // Each region commits its own checkpoint with its batches, so cursors stay there. That checkpoint is a strong document, which orders
-// the batches of two applies without their lock.
+// the batches of two applies without their lock. Its home may be away, so a migration that begins without some members is pinned to one member.
 
 // Relocation is the error of a batch in the fabric that belongs in regions.
 type Relocation struct {
@@ -41,6 +41,11 @@ type Task struct {
 	Budget    time.Duration                `json:"budget,omitempty"`
 	Seed      map[string][]json.RawMessage `json:"seed,omitempty"`
 	CatchUp   *chain                       `json:"catchUp,omitempty"`
+	// At is the member that runs the task although others are away. Level is then that from which the latest migration leads up.
+	At    string `json:"at,omitempty"`
+	Level int    `json:"level,omitempty"`
+	// Report asks only for Progress.Reports.
+	Report bool `json:"report,omitempty"`
 }
 
 // MaySplit reports whether a migration may run in each region or shard.
@@ -65,14 +70,57 @@ func (r *Runner) relocate(ctx context.Context, m *Migration, c *applylock.Checkp
 	if len(to.Regions) > 1 && !m.MaySplit(r.Fabric.Edition()) {
 		return prefixError("migration "+c.Name, SplitError(to.Over))
 	}
-	c.Over, c.Done = to.Over, len(to.Regions) == 0
-	for _, name := range to.Regions {
-		c.Regions = append(c.Regions, applylock.RegionProgress{Name: name})
+	c.Over = to.Over
+	deferred, err := r.pin(c, to)
+	if err == nil {
+		err = r.deferRegions(ctx, to.Over, deferred)
 	}
+	if err != nil {
+		return err
+	}
+	for _, name := range to.Regions {
+		c.Regions = append(c.Regions, applylock.RegionProgress{Name: name, Done: slices.Contains(deferred, name)})
+	}
+	c.Done = len(deferred) == len(to.Regions)
 	if err := r.save(ctx, c); err != nil {
 		return err
 	}
-	return r.DB.Synchronize(ctx)
+	return r.synchronize(ctx)
+}
+
+// pin chooses members for the regions that lack one, unless batches may have run there. It returns the regions whose only member is away.
+func (r *Runner) pin(c *applylock.Checkpoint, to *Relocation) (deferred []string, _ error) {
+	for _, name := range to.Regions {
+		if len(r.absent) > 0 && !c.Relocated {
+			at, members, complete, err := r.reachableMember(name)
+			if err != nil {
+				return nil, err
+			}
+			if !complete && (at != "" || members == 1 && to.Over != "") {
+				if c.Pins == nil {
+					c.Pins = map[string]string{}
+				}
+				c.Pins[name] = at
+			}
+		}
+		if at, isPinned := c.Pins[name]; isPinned && at == "" {
+			deferred = append(deferred, name)
+		}
+	}
+	return deferred, nil
+}
+
+// pinnedMember returns the member that runs the batches in a region, or "" for any. Another one takes over after it has left.
+func (r *Runner) pinnedMember(c *applylock.Checkpoint, regionName string) (string, error) {
+	at := c.Pins[regionName]
+	if at == "" {
+		return "", nil
+	}
+	members, err := r.DB.MembersOf(regionName)
+	if err != nil || len(members) == 0 || slices.Contains(members, at) {
+		return at, err
+	}
+	return slices.Min(members), nil
 }
 
 func (r *Runner) save(ctx context.Context, c *applylock.Checkpoint) error {
@@ -84,7 +132,7 @@ func forgetRegions(c *applylock.Checkpoint) {
 	for _, p := range c.Regions {
 		c.Batches, c.Rows = c.Batches-p.Batches, c.Rows-p.Rows
 	}
-	c.Over, c.Regions = "", nil
+	c.Over, c.Regions, c.Relocated = "", nil, c.Relocated || len(c.Regions) > 0
 }
 
 func (r *Runner) runInRegions(ctx context.Context, m *Migration, c *applylock.Checkpoint, deadline time.Duration) error {
@@ -92,7 +140,11 @@ func (r *Runner) runInRegions(ctx context.Context, m *Migration, c *applylock.Ch
 		if before.Done {
 			continue
 		}
-		now, err := r.DB.RunIn(ctx, before.Name, &Task{Migration: m, Over: c.Over, Cursor: c.Cursor, Budget: deadline - r.Clock.Monotonic()})
+		var now Progress
+		at, err := r.pinnedMember(c, before.Name)
+		if err == nil {
+			now, err = r.DB.RunIn(ctx, before.Name, &Task{Migration: m, Over: c.Over, Cursor: c.Cursor, Budget: deadline - r.Clock.Monotonic(), At: at, Level: r.level})
+		}
 		if err != nil && c.Over != "" && errcode.From(err).Code == errcode.RegionNotFound { // it was dropped with its rows
 			now, err = Progress{Batches: before.Batches, Done: true}, nil
 		}
@@ -104,7 +156,8 @@ func (r *Runner) runInRegions(ctx context.Context, m *Migration, c *applylock.Ch
 		}
 		now.Rows = max(now.Rows, before.Rows) // a region may withhold its count
 		c.Regions[i] = applylock.RegionProgress{Name: before.Name, Batches: now.Batches, Rows: now.Rows, Done: now.Done}
-		c.Batches, c.Rows, c.Done = c.Batches+now.Batches-before.Batches, c.Rows+now.Rows-before.Rows, now.Done && i == len(c.Regions)-1
+		c.Batches, c.Rows = c.Batches+now.Batches-before.Batches, c.Rows+now.Rows-before.Rows
+		c.Done = !slices.ContainsFunc(c.Regions, func(p applylock.RegionProgress) bool { return !p.Done })
 		if err := r.save(ctx, c); err != nil || !now.Done || r.Clock.Monotonic() >= deadline {
 			return err
 		}
@@ -115,8 +168,13 @@ func (r *Runner) runInRegions(ctx context.Context, m *Migration, c *applylock.Ch
 // Serve runs a task in the region r.Fabric, where r has no Lock. It reports the end only when all members have the writes,
 // because the fabric does not ask again, even after an eviction.
 func (r *Runner) Serve(ctx context.Context, t *Task) (p Progress, err error) {
+	if t.Report {
+		p.Reports, err = Reports(r.Fabric)
+		return p, err
+	}
+	r.Partial, r.level = t.At != "", t.Level
 	err = cmp.Or(reserved.Ensure(ctx, r.Fabric, reserved.Application), reserved.Ensure(ctx, r.Fabric, reserved.AppliedData), EnsureMarkers(ctx, r.Fabric))
-	if err = cmp.Or(err, r.DB.Synchronize(ctx)); err != nil {
+	if err = cmp.Or(err, r.synchronize(ctx)); err != nil {
 		return p, err
 	}
 	if m := t.Migration; m != nil {
@@ -130,14 +188,18 @@ func (r *Runner) Serve(ctx context.Context, t *Task) (p Progress, err error) {
 		p.Done, err = true, r.seedRegion(ctx, t.Seed)
 	}
 	if err == nil && p.Done {
-		err = r.DB.Synchronize(ctx)
+		err = r.synchronize(ctx)
 	}
 	return p, err
 }
 
 // runRegionalBatch runs the batch after the region's stored checkpoint. An edited migration that has written nothing begins again.
-func (m *Migration) runRegionalBatch(tx Tx, c *applylock.Checkpoint, over string, limit int) error {
-	stored, err := applylock.RegionCheckpoint(tx.Storage(), m.Name)
+func (r *Runner) runRegionalBatch(tx Tx, m *Migration, c *applylock.Checkpoint, limit int) error {
+	load, save := applylock.RegionCheckpoint, applylock.SaveRegionCheckpoint
+	if r.Partial {
+		load, save = applylock.PinnedCheckpoint, applylock.SavePinnedCheckpoint
+	}
+	stored, err := load(tx.Storage(), m.Name)
 	if err != nil {
 		return err
 	}
@@ -148,10 +210,10 @@ func (m *Migration) runRegionalBatch(tx Tx, c *applylock.Checkpoint, over string
 	if c.Done {
 		return nil
 	}
-	if err := m.runBatch(tx, c, Selection{Over: over, loops: c.Loops}, limit); err != nil {
+	if err := m.runBatch(tx, c, Selection{Over: r.over, loops: c.Loops}, limit); err != nil {
 		return err
 	}
-	return applylock.SaveRegionCheckpoint(tx.Storage(), c)
+	return save(tx.Storage(), c)
 }
 
 // FirstParameters returns the parameters of a query's first batch, which are null unless it is paged.

@@ -11,6 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/api/applylock"
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/value"
@@ -27,6 +28,10 @@ type Database interface {
 	Transact(ctx context.Context, do func(Tx) error) error
 	// Synchronize waits until every location has this location's commits, and then until this location has theirs.
 	Synchronize(ctx context.Context) error
+	// SynchronizeReachable does so with the reachable members, and returns the others.
+	SynchronizeReachable(ctx context.Context) (absent []member.Member, err error)
+	// MembersOf names the locations of a region.
+	MembersOf(region string) ([]string, error)
 	// RegionsOf names the regions or shards of a placed collection.
 	RegionsOf(collection string) ([]string, error)
 	// RunIn calls Runner.Serve at a member of a region.
@@ -54,8 +59,13 @@ type Runner struct {
 	Lock   *applylock.Lock // nil in a region
 	Clock  env.Clock
 	Rand   env.Rand
+	// Partial lets migrations that treat each row by itself run while locations are away; see gaps.go.
+	Partial bool
 
-	over string // in a region: see Relocation
+	over   string          // in a region: see Relocation
+	level  int             // that from which the latest migration leads up
+	absent []member.Member // as of the last call of synchronize
+	parent *fabric.Fabric  // for MigrateOwn: the fabric with the ledger
 }
 
 // Progress counts the work of a migration over all applies.
@@ -63,8 +73,9 @@ type Progress struct {
 	Migration     string
 	Batches, Rows int64
 	Done          bool
-	Skipped       []Skip `json:",omitempty"` // only from CatchUp
-	Split         bool   `json:"-"`          // it runs in each of several regions
+	Skipped       []Skip   `json:",omitempty"` // only from CatchUp
+	Reports       []Report `json:",omitempty"` // only for Task.Report
+	Split         bool     `json:"-"`          // it runs in each of several regions
 }
 
 const (
@@ -77,8 +88,11 @@ func (r *Runner) Migrate(ctx context.Context, m *Migration, budget time.Duration
 	deadline := r.Clock.Monotonic() + budget
 	v := r.Fabric.View()
 	c, err := applylock.CheckpointIn(v, m.Name)
-	if err = cmp.Or(err, v.Close(), r.Lock.Check(ctx)); err == nil && c.Batches == 0 {
-		err = r.DB.Synchronize(ctx)
+	if err = cmp.Or(err, v.Close(), r.Lock.Check(ctx)); err == nil && HasLevels(r.Fabric) {
+		r.level, err = r.enter(ctx, m)
+	}
+	if err == nil && c.Batches == 0 {
+		err = r.synchronize(ctx)
 	}
 	if c.Digest != m.digest() {
 		c.Digest = m.digest()
@@ -103,9 +117,9 @@ func (r *Runner) runBatches(ctx context.Context, m *Migration, c *applylock.Chec
 	}
 	for limit := batchRows; !c.Done; {
 		var next applylock.Checkpoint
-		err := r.transact(ctx, func(tx Tx) error {
+		err := r.transactMarked(ctx, func(tx Tx) error {
 			if next = *c; r.Lock == nil {
-				return m.runRegionalBatch(tx, &next, r.over, limit)
+				return r.runRegionalBatch(tx, m, &next, limit)
 			}
 			if err := m.runBatch(tx, &next, Selection{loops: next.Loops}, limit); err != nil {
 				return err

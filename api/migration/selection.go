@@ -30,7 +30,7 @@ func (s *Selection) Restrict(tx *fabric.Tx, text string, bind value.Value) (stri
 	}
 	l := loopOf(text, bind)
 	coll, exists := tx.View().Collection(l.collection)
-	if !exists || !isRecorded(coll) || coll.DefinitionOnly() || s.found == nil && !slices.Contains(s.loops, coll.Name) {
+	if !exists || coll.DefinitionOnly() || s.found != nil && !isRecorded(coll) || s.found == nil && !slices.Contains(s.loops, coll.Name) {
 		return text, nil
 	}
 	if first, ok := s.texts[coll.Name]; ok && first != text {

@@ -74,7 +74,7 @@ func (r *Runner) chooseLoops(ctx context.Context, m *Migration, c *applylock.Che
 	if c.Batches > 0 || r.Lock == nil && r.over == "" || !slices.ContainsFunc(recorded(r.Fabric), func(c *fabric.Collection) bool { return !c.DefinitionOnly() }) {
 		return nil
 	}
-	if stored, err := r.checkpoint(m.Name); err != nil || stored.Rows > 0 || stored.Batches > 0 && stored.Digest == c.Digest {
+	if stored, err := checkpointOf(r.Fabric, m.Name); err != nil || stored.Rows > 0 || stored.Batches > 0 && stored.Digest == c.Digest {
 		return err
 	}
 	var loops []string
@@ -91,7 +91,7 @@ func (r *Runner) chooseLoops(ctx context.Context, m *Migration, c *applylock.Che
 			loops, i = others, i-1
 		}
 	}
-	if m.Language != C8QL { // the text of a query shows it
+	if m.Language != C8QL && m.RunIn != InRegions { // the text of a query shows it, and so does the declaration
 		if combines, err := r.combinesRows(ctx, m, loops); combines || err != nil {
 			return err
 		}

@@ -24,9 +24,11 @@ const (
 	ActiveVersion Writer = iota
 	NewVersion           // migrations and seed data
 	OldVersion           // actions that began before the switch
+	LateMigration        // migrations of late rows after the switch
+	Replay               // repeats a write that the schema of its version has accepted
 )
 
-// The values of Transition.State after the switch.
+// The values of Transition.State after a switch beside a member that lacks feature.Repairs. Otherwise Versions takes over at the switch.
 const (
 	Switched = "switched" // the old version may still write
 	Drained  = "drained"  // only its recorded writes remain to be migrated
@@ -49,6 +51,7 @@ type Transition struct {
 
 func (c *Collection) readTransition() {
 	c.SwitchedAt, _ = strconv.ParseInt(c.Extra[ExtraSwitchedAt], 10, 64) // 0 before the first switch
+	c.readVersions()
 	var t Transition
 	if text := c.Extra[ExtraTransition]; text == "" || json.Unmarshal([]byte(text), &t) != nil {
 		return
@@ -75,7 +78,19 @@ func (t *Transition) isOld(w Writer) bool {
 func (t *Transition) Records(w Writer) bool { return t != nil && len(t.Migrations) > 0 && t.isOld(w) }
 
 // Validate is Validator.Check with the schema of the writer's version.
-func (c *Collection) Validate(w Writer, before value.Value, existed bool, after value.Value) (violation string, err error) {
+func (c *Collection) Validate(w Writer, a Author, before value.Value, existed bool, after value.Value) (violation string, err error) {
+	switch w {
+	case Replay:
+		return "", nil
+	case LateMigration:
+		return c.Validator.check(before, existed, after, true)
+	case OldVersion:
+		for _, e := range c.Versions.since(a.SwitchedAt) {
+			if e.Schema != nil {
+				return checkOld(e.validator, c.Validator, before, existed, after)
+			}
+		}
+	}
 	t := c.Transition
 	if t == nil || t.Inactive == nil {
 		return c.Validator.Check(before, existed, after)
@@ -87,6 +102,10 @@ func (c *Collection) Validate(w Writer, before value.Value, existed bool, after 
 	if !t.isOld(w) {
 		return newSchema.check(before, existed, after, w == NewVersion) // a document may need several migrations to become valid
 	}
+	return checkOld(oldSchema, newSchema, before, existed, after)
+}
+
+func checkOld(oldSchema, newSchema *Validator, before value.Value, existed bool, after value.Value) (violation string, err error) {
 	if violation, err = oldSchema.Check(before, existed, after); violation == "" || !existed {
 		return violation, err
 	}

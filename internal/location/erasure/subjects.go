@@ -5,6 +5,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/selvedge-db/selvedge/api/migration"
 	"github.com/selvedge-db/selvedge/cluster/subject"
 	"github.com/selvedge-db/selvedge/compute"
 	"github.com/selvedge-db/selvedge/compute/pipelinerunner"
@@ -33,6 +34,9 @@ func (s *Service) member(tenant, parent string, f *fabric.Fabric) subject.Member
 		return names, err
 	}
 	m.BusyConsumer = func(ctx context.Context, name string, withEvents bool) (string, error) {
+		if late, err := migration.HasLateRows(f, name); late || err != nil {
+			return "an earlier version of the application has written rows that wait for a migration", err
+		}
 		return s.busyConsumer(ctx, ref, f, name, withEvents)
 	}
 	m.BusyJob = func() (string, error) { return busyJob(f.Scope.Parent()) }
