@@ -9,6 +9,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/client"
+	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/internal/testplanet"
 )
@@ -35,6 +36,12 @@ func newLateShop(t *testing.T, objects string, locations ...string) *lateShop {
 func (s *lateShop) migrate(collection, runIn, patch string) {
 	code := fmt.Sprintf("FOR d IN %s FILTER d._key > @after SORT d._key LIMIT @limit UPDATE d WITH %s IN %[1]s RETURN d._key", collection, patch)
 	s.migrations = append(s.migrations, fmt.Sprintf(`{"name":"m%02d",%s"language":"c8ql","code":%q}`, len(s.migrations), runIn, code))
+}
+
+// migrateByScript is migrate in JavaScript.
+func (s *lateShop) migrateByScript(collection, runIn, patch string) {
+	code := fmt.Sprintf("export default (_, db) => { for (const d of db.query('FOR d IN %s RETURN d', {})) db.update('%[1]s', d._key, %s) }", collection, patch)
+	s.migrations = append(s.migrations, fmt.Sprintf(`{"name":"m%02d",%s"language":"js","code":%q}`, len(s.migrations), runIn, code))
 }
 
 const byRow = `"runIn":"regions",`
@@ -115,7 +122,7 @@ func TestLocationAwayDuringTwoDeploys(t *testing.T) {
 			insert(fmt.Sprint("new", i))
 			s.Pass(time.Second)
 			for _, collection := range []string{"plain", "sharded", "placed"} {
-				s.migrate(collection, byRow, patch)
+				[]func(_, _, _ string){s.migrate, s.migrateByScript}[i](collection, byRow, patch)
 			}
 			s.deploy("syd")
 		}
@@ -218,5 +225,58 @@ func TestSlowActionOutlivesTwoDeploys(t *testing.T) {
 		s.await("fra", "FOR d IN plain RETURN d.v", "[]")
 		s.Must(<-failure)
 		s.await("fra", "FOR d IN plain RETURN d.v", "[2]")
+	})
+}
+
+func TestSlowActionBesideAnOlderRelease(t *testing.T) {
+	testnet.Run(t, func(t *testing.T) {
+		s := &lateShop{Planet: testplanet.New(t), objects: `"collections":{"plain":{}},"functions":{"pay":{"action":true,
+			"code":"export default async (e, db) => { await new Promise(r => setTimeout(r, 15000)); db.insert('plain', {v: VERSION}) }"}}`}
+		s.Define("fra")
+		s.Define("syd")
+		s.SetLevel("", feature.Oldest)
+		s.Start("fra")
+		s.Start("syd")
+		restartAtLevel(s.Planet, "fra", feature.Current)
+		s.Eventually(func() error { return s.Node("fra").CreateFabric(s.Ctx(), "demo", api.FabricSpec{Name: "shop"}) })
+		s.Eventually(func() error { _, err := s.apply(); return err })
+		failure := make(chan error)
+		go func() { _, err := s.Try("fra", "shop", "POST /functions/pay/call {}"); failure <- err }()
+		s.Pass(time.Second)
+		s.migrate("plain", "", "{v: d.v + 1}")
+		if result, err := s.apply(); !strings.Contains(fmt.Sprint(result), "apply again") {
+			t.Errorf("no warning: %+v, %v", result, err)
+		}
+		s.Must(<-failure)
+		s.deploy()
+		s.await("syd", "FOR d IN plain RETURN d.v", "[1]")
+	})
+}
+
+func TestSubjectWithLateRowsStays(t *testing.T) {
+	testnet.Run(t, func(t *testing.T) {
+		s := newLateShop(t, `"regions":{"eu":{"locations":["fra"]},"us":{"locations":["fra"]}},"collections":{"placed":{"placement":{"by":"region"}}}`, "fra")
+		insert := func(key string) {
+			s.Call("fra", "shop", `POST /document/placed {"_key":"`+key+`","region":"eu","price":1}`)
+		}
+		move := func(key string) error {
+			_, err := s.Try("fra", "shop", `POST /regions/eu/moves {"subject":"eu:`+key+`","to":"us"}`)
+			return err
+		}
+		insert("ana")
+		s.migrate("placed", byRow, "{price: d.price * 100}")
+		s.deploy()
+		_, err := s.app("fra").Apply(s.Ctx(), client.ApplyRequest{Rollback: 1})
+		s.Must(err)
+		insert("eva")
+		s.Must(move("ana"))
+		s.Eventually(func() error {
+			if err := move("eva"); !strings.Contains(fmt.Sprint(err), "wait for a migration") {
+				return fmt.Errorf("the move is not refused: %v", err)
+			}
+			return nil
+		})
+		s.deploy()
+		s.await("fra", "FOR d IN placed SORT d.region RETURN [d.region, d.price]", `[["eu",100],["us",100]]`)
 	})
 }
