@@ -173,6 +173,7 @@ type applyReport struct {
 	Site    string `json:"site,omitempty"`   // the URL of the application's static website
 	Origin  string `json:"origin,omitempty"` // its URL with an origin of its own
 	client.ApplicationDiff
+	deploy.Outstanding
 }
 
 func (r *applyReport) writeDiff(w io.Writer) {
@@ -243,6 +244,7 @@ func (p *projectCommands) apply(ctx context.Context, dir string) error {
 		return advise(err, "once the cause is removed, run selvedge apply again; --dry-run shows which changes are left")
 	}
 	report.Applied, report.Version, report.Changes, report.Site = true, result.Version, result.Changes, deployment.SiteURL(c.URL())
+	report.Outstanding = deploy.ReadOutstanding(ctx, c, result.NotSwitched, p.app.err)
 	if report.Site != "" {
 		report.Origin = deploy.SiteOrigin(ctx, c, c.URL())
 	}

@@ -60,7 +60,11 @@ func (p *projectCommands) deploys(ctx context.Context, c *client.Client, number 
 		if err != nil {
 			return err
 		}
-		return p.app.print(history, deployTable(history.Current, history.Deploys...).print)
+		report := struct {
+			client.DeployHistory
+			deploy.Outstanding
+		}{history, deploy.ReadOutstanding(ctx, c, nil, p.app.err)}
+		return p.app.print(report, deployTable(history.Current, history.Deploys...).print)
 	}
 	d, err := application.Deploy(ctx, number)
 	if err != nil {
@@ -161,6 +165,7 @@ func (p *projectCommands) rollback(ctx context.Context, c *client.Client, number
 		}
 	}
 	report.Applied, report.Version, report.Changes, report.Rollback = true, result.Version, result.Changes, result.Rollback
+	report.Outstanding = deploy.ReadOutstanding(ctx, c, result.NotSwitched, p.app.err)
 	return p.app.print(report, func(w io.Writer) {
 		fmt.Fprintf(w, "%s: fabric %s is back at deploy %d, version %s\n", deploy.FormatChangeCount(len(report.Changes)), report.Fabric, report.Rollback.To, report.Version)
 	})
