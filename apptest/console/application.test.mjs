@@ -172,6 +172,33 @@ test('a function shows its files and whether it is public, and an edit of its bu
   await source.waitFor()
 })
 
+test('the overview names the locations that have not switched, and unmigrated rows', still, async (given) => {
+  const { page, open } = given
+  for (const link of ['fra/ams', 'ams/fra']) await api('PUT', `/_api/mesh/links/${link}`, { state: 'cut' })
+  try {
+    await selvedge('rollback', '2', '--fabric', '_system')
+    const unmigrated = [
+      { migration: '001-totals', collection: 'orders', reason: 'it failed with <b>no total</b>', rows: 3, keys: ['o-17', 'o-18'] },
+      { migration: '001-totals', collection: 'customers', region: 'eu', reason: 'it failed', rows: 0 },
+    ]
+    await page.route(/\/_api\/application$/, async (route) => {
+      const reply = await (await route.fetch()).json()
+      await route.fulfill({ json: { ...reply, result: { ...reply.result, unmigrated } } })
+    })
+    await open('compute/application')
+    await region(page, 'Not switched').getByText('ams', { exact: true }).waitFor()
+    for (const text of ['3 rows', 'o-18', '<b>no total</b>', 'Some rows']) await region(page, 'Unmigrated rows').getByText(text).waitFor()
+    await inspect(given, 'application-outstanding')
+  } finally {
+    await api('DELETE', '/_api/mesh/links')
+  }
+  await until(async () => !(await api('GET', '/application')).result.notSwitched, 'ams has switched')
+  await page.unrouteAll()
+  await page.getByRole('button', { name: 'Refresh' }).click()
+  await region(page, 'Drift').waitFor()
+  for (const name of ['Not switched', 'Unmigrated rows']) assert.equal(await region(page, name).count(), 0)
+})
+
 test('a user without the right admin is told so on each tab', {}, async ({ page, open, shot }) => {
   await api('PUT', '/role/reader', { fabric: ['read'] })
   await api('POST', '/_api/user', { user: 'ada', passwd: 'a long password' })

@@ -7,7 +7,8 @@ import { bytes, plural, time, visible } from '../../app/text.js'
 import { badge, changeItem, code, codes, itemList, loaded, named, section } from './sections.js'
 
 /** @typedef {{name: string, done: boolean, batches: number}} Migration */
-/** @typedef {{version: string, appliedAt: number, user: string, state: string, drift?: import('./sections.js').Change[], unmanaged?: import('./sections.js').Named[], migrations?: Migration[]}} Status */
+/** @typedef {{migration: string, collection: string, region?: string, reason: string, rows: number, keys?: string[]}} Unmigrated */
+/** @typedef {{version: string, appliedAt: number, user: string, state: string, drift?: import('./sections.js').Change[], unmanaged?: import('./sections.js').Named[], migrations?: Migration[], notSwitched?: string[], unmigrated?: Unmigrated[]}} Status */
 
 const states = {
   applied: { label: 'Applied', colour: 'good' },
@@ -26,7 +27,7 @@ export function overview(context, signal) {
 }
 
 /** @param {Status} status */
-function statusView({ version, appliedAt, user, state, drift, unmanaged, migrations }) {
+function statusView({ version, appliedAt, user, state, drift, unmanaged, migrations, notSwitched, unmigrated }) {
   if (state === 'none') {
     return empty({ title: 'No application has been applied', text: 'Create a project with selvedge init, or write one from this fabric with selvedge pull. Then run selvedge apply.' })
   }
@@ -36,10 +37,21 @@ function statusView({ version, appliedAt, user, state, drift, unmanaged, migrati
       h('p', { role: 'status' }, badge(label, colour), version && appliedAt ? [' Version ', code(version), ` was applied at ${time(appliedAt)} by `, h('bdi', {}, visible(user))] : null),
       note ? h('p', { class: 'compute-note' }, note) : null,
     ]),
+    notSwitched?.length ? section('Not switched', 'These locations are not known to have the last deploy. Each runs its earlier version until the deploy reaches it.', h('p', {}, codes(notSwitched))) : null,
+    unmigrated?.length ? section('Unmigrated rows', 'An earlier version wrote these rows, and a migration has left them as they are.', itemList(unmigrated, unmigratedItem)) : null,
     section('Drift', 'What applying the same project again would change.', itemList(drift, changeItem)),
     section('Unmanaged objects', 'No apply has declared these, so an apply leaves them alone.', itemList(unmanaged, named)),
     section('Migrations', 'Each runs once on the planet, in this order.', itemList(migrations,
       ({ name, done, batches }) => [done ? badge('Done', 'good') : badge('Unfinished', 'warn'), ' ', code(name), ` ${plural(batches ?? 0, 'batch', 'batches')}`])),
+  ]
+}
+
+/** A region may withhold the count and the keys. @param {Unmigrated} item */
+function unmigratedItem({ migration, collection, region, reason, rows, keys }) {
+  return [
+    badge(rows > 0 ? plural(rows, 'row') : 'Some rows', 'warn'), ' of ', code(collection), region ? [' in ', code(region)] : null, ', left by ', code(migration),
+    h('p', { class: 'compute-note' }, 'Reason: ', visible(reason)),
+    keys?.length ? h('p', { class: 'muted' }, 'For example ', codes(keys), '.') : null,
   ]
 }
 
