@@ -17,6 +17,7 @@ var tappedLocations = []string{"fra", "lon", "nyc"}
 // tappedPlanet is a cluster with one process per location. Tests can search everything that the locations store, log and send to each other.
 type tappedPlanet struct {
 	t      *testing.T
+	names  []string
 	folder string // has LOCATION/data, LOCATION/log and LOCATION/backup
 	port   int    // client port of the first location
 	tap    *meshTap
@@ -35,12 +36,14 @@ mesh:
   %[6]s
 `
 
-func startTappedPlanet(t *testing.T) *tappedPlanet {
-	p := &tappedPlanet{t: t, folder: t.TempDir(), port: testport.Take(t, 2*len(tappedLocations)), runs: map[string][]*process{}}
-	p.tap = newMeshTap(t, p.folder, tappedLocations)
+func startTappedPlanet(t *testing.T) *tappedPlanet { return startTappedLocations(t, tappedLocations) }
+
+func startTappedLocations(t *testing.T, names []string) *tappedPlanet {
+	p := &tappedPlanet{t: t, names: names, folder: t.TempDir(), port: testport.Take(t, 2*len(names)), runs: map[string][]*process{}}
+	p.tap = newMeshTap(t, p.folder, names)
 	membership := "create: true\nroot-key: " + apiKey
-	for i, name := range tappedLocations {
-		meshPort := p.port + len(tappedLocations) + i
+	for i, name := range names {
+		meshPort := p.port + len(names) + i
 		address := p.tap.listen(name, meshPort)
 		config := fmt.Sprintf(tappedConfig, name, -10*i, p.port+i, meshPort, address, membership)
 		must(t, os.WriteFile(filepath.Join(p.folder, name+".yaml"), []byte(config), 0o600))
@@ -68,7 +71,7 @@ func (p *tappedPlanet) crash(location string) {
 }
 
 func (p *tappedPlanet) rest(location string) restClient {
-	return restClient{port: p.port + slices.Index(tappedLocations, location)}
+	return restClient{port: p.port + slices.Index(p.names, location)}
 }
 
 // send makes a request of the form "METHOD PATH BODY".
