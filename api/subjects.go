@@ -1,7 +1,6 @@
 package api
 
 import (
-	"cmp"
 	"context"
 
 	"github.com/selvedge-db/selvedge/access/policy"
@@ -46,12 +45,14 @@ func (s Subjects) move(ctx context.Context, method, subject, to, id string) (val
 	if err == nil {
 		_, err = s.Regions.Get(to)
 	}
-	if err == nil && id == "" && method == moveMethod {
-		parent := parentOf(s.Regions.Call.Fabric)
-		err = cmp.Or(applylock.RefuseMoves(parent), batched.RefuseMoves(parent))
-	}
 	if err == nil && to == s.Region {
 		err = Fail(BadParameter, "the data subject is in region %s already: name another region", to)
+	}
+	if err == nil && id == "" && method == moveMethod {
+		parent := parentOf(s.Regions.Call.Fabric)
+		if err = batched.RefuseMoves(parent); err == nil {
+			err = applylock.AllowMoves(ctx, parent, s.Regions.Service.Now())
+		}
 	}
 	if err != nil {
 		return value.Null(), err

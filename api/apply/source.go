@@ -60,6 +60,9 @@ func (p *plan) reviewAgainstHistory(r Request) error {
 			return api.AsError(err)
 		}
 	}
+	if err := p.reviewUnfinishedMigrations(); err != nil {
+		return err
+	}
 	if p.source.rollback != nil {
 		p.source.rollback.review(p)
 	} else if !r.AllowDestructive || len(p.problems) > 0 {

@@ -160,8 +160,8 @@ func TestStoredFormat(t *testing.T) {
 		}
 		store(reserved.Application, "lock", 1, `{"updates":4,"token":"t","holder":"h","holderUser":"bo","location":"fra","expires":0,"unfinished":true,"version":"v","appliedAt":5,"user":"ada"}`)
 		store(reserved.AppliedData, "migration:a", 1, `{"name":"a","digest":"d","done":false,"batches":3,"rows":7,"cursor":"3","earlier":"2"}`)
-		store(reserved.AppliedData, "migration:b", 1, `{"name":"b","batches":1,"rows":2,"over":"c","regions":[{"name":"eu","done":true,"batches":1,"rows":2}],"pins":{"eu":"fra"},"relocated":true}`)
-		inRegions := Checkpoint{Name: "b", Batches: 1, Rows: 2, Over: "c", Regions: []RegionProgress{{"eu", true, 1, 2}}, Pins: map[string]string{"eu": "fra"}, Relocated: true}
+		store(reserved.AppliedData, "migration:b", 1, `{"name":"b","batches":1,"rows":2,"over":"c","regions":[{"name":"eu","done":true,"batches":1,"rows":2}],"pins":{"eu":"fra"},"relocated":true,"abandoned":true}`)
+		inRegions := Checkpoint{Name: "b", Batches: 1, Rows: 2, Over: "c", Regions: []RegionProgress{{"eu", true, 1, 2}}, Pins: map[string]string{"eu": "fra"}, Relocated: true, Abandoned: true}
 		want := Status{"v", 5, "ada", "interrupted", []Checkpoint{{Name: "a", Digest: "d", Batches: 3, Rows: 7, Cursor: "3", Earlier: "2"}, inRegions}}
 		if got := l.wantState("interrupted"); !reflect.DeepEqual(got, want) {
 			l.Errorf("got %+v, want %+v", got, want)

@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/selvedge-db/selvedge/errcode"
@@ -53,6 +52,8 @@ type Checkpoint struct {
 	Earlier string `json:"earlier,omitempty"` // an earlier cursor, for finding cycles
 	// Loops names the collections that the migration handles row by row. It skips their late inserts, and returns to them afterwards.
 	Loops []string `json:"loops,omitempty"`
+	// Abandoned says that data subjects may have moved since the last batch, so that the migration must not continue; see AllowMoves.
+	Abandoned bool `json:"abandoned,omitempty"`
 
 	// A migration that writes placed rows continues in Regions; see migration.Relocation. Batches and Rows include theirs.
 	Over    string           `json:"over,omitempty"`
@@ -200,20 +201,6 @@ func each[T any](v *fabric.View, collection, prefix string, visit func(*T) error
 		return err == nil
 	})
 	return cmp.Or(scanErr, err)
-}
-
-// RefuseMoves fails while a migration is under way in several regions. It would skip a data subject that moves, or change it twice.
-func RefuseMoves(fab *fabric.Fabric) error {
-	status, err := Read(fab, 0)
-	for _, c := range status.Migrations {
-		over, exists := fab.Collection(c.Over)
-		hasLateRows := exists && over.Transition != nil && slices.Contains(over.Transition.Migrations, c.Name) &&
-			(status.State == "applying" || !over.Versions.Migrated) // otherwise the region looks for the markers of the subject
-		if (!c.Done || hasLateRows) && len(c.Regions) > 1 {
-			return errcode.Fail(errcode.ApplicationLocked, "the migration %s has not finished in all regions: finish the apply, and then move the data subject", c.Name)
-		}
-	}
-	return err
 }
 
 func partKey(name string, n int) string { return fmt.Sprintf("data:%s:%d", name, n) }
