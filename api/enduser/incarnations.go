@@ -21,7 +21,7 @@ func readEntries(view *fabric.View) (map[string]catalog.Entry, error) {
 	return entries, view.Each(reserved.EndUsers, prefix, false, func(doc fabric.Document) bool {
 		name, ok := strings.CutPrefix(doc.Key, prefix)
 		if ok {
-			entries[strings.Clone(name)] = catalog.Read(value.Lazy(doc.Text))
+			entries[strings.Clone(name)] = catalog.Read(value.Lazy(string(doc.Text)))
 		}
 		return ok
 	})

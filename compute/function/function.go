@@ -309,22 +309,28 @@ func versionRemovals(f *Function) []fabric.Write {
 }
 
 // read returns a document. A missing collection counts as a missing document.
-func read(ctx context.Context, fab *fabric.Fabric, collection, key string) (_ value.Value, _ bool, err error) {
-	// A geo-partition reads functions and secrets from its parent fabric, but has its own Schedules, for its timers.
-	if collection != Schedules {
-		if fab, err = scope.DefiningFabric(fab); err != nil {
-			return value.Null(), false, err
-		}
-	}
-	doc, found, err := fab.Get(ctx, collection, key)
-	if fabric.CodeOf(err) == fabric.CollectionNotFound || err == nil && !found {
-		return value.Null(), false, nil
-	}
-	if err != nil {
+func read(ctx context.Context, fab *fabric.Fabric, collection, key string) (value.Value, bool, error) {
+	doc, found, err := readStored(ctx, fab, collection, key)
+	if !found {
 		return value.Null(), false, err
 	}
 	content, err := doc.Value()
 	return content, err == nil, err
+}
+
+// readStored is read without parsing.
+func readStored(ctx context.Context, fab *fabric.Fabric, collection, key string) (_ fabric.Document, _ bool, err error) {
+	// A geo-partition reads functions and secrets from its parent fabric, but has its own Schedules, for its timers.
+	if collection != Schedules {
+		if fab, err = scope.DefiningFabric(fab); err != nil {
+			return fabric.Document{}, false, err
+		}
+	}
+	doc, found, err := fab.Get(ctx, collection, key)
+	if err != nil && fabric.CodeOf(err) == fabric.CollectionNotFound { // CodeOf allocates, and each call of a function comes here
+		return doc, false, nil
+	}
+	return doc, found && err == nil, err
 }
 
 // Code returns the code of a version.

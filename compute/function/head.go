@@ -28,12 +28,15 @@ type activeVersion struct {
 
 func decodeActive(head value.Value) (active activeVersion) {
 	v, _ := head.Get("use")
-	parts := strings.Fields(strings.Clone(v.Str()) + " 0 0 0 0") // missing parts read as 0
-	active.head, active.version = head, parts[0]
-	active.since, _ = strconv.ParseInt(parts[1], 10, 64)
-	active.created, _ = strconv.ParseInt(parts[2], 10, 64)
-	n, _ := strconv.ParseInt(parts[3], 10, 64)
-	active.incarnation, active.dropped = catalog.Incarnation(n), isMarkedDropped(head, active.created)
+	version, rest, _ := strings.Cut(v.Str(), " ")
+	var numbers [3]int64 // missing ones read as 0
+	for i := 0; i < len(numbers) && rest != ""; i++ {
+		var digits string
+		digits, rest, _ = strings.Cut(rest, " ")
+		numbers[i], _ = strconv.ParseInt(digits, 10, 64)
+	}
+	active.head, active.version, active.since, active.created = head, version, numbers[0], numbers[1]
+	active.incarnation, active.dropped = catalog.Incarnation(numbers[2]), isMarkedDropped(head, active.created)
 	return active
 }
 
@@ -87,9 +90,12 @@ func findEntry(ctx context.Context, fab *fabric.Fabric, name string) (catalog.En
 	if name == "" || strings.ContainsAny(name, ":@") { // it would be the key of another document
 		return catalog.Entry{}, ErrNotFound
 	}
-	doc, _, err := read(ctx, fab, Collection, catalog.EntryKey(name))
-	entry := catalog.Read(doc)
-	if err == nil && entry.Removed {
+	stored, found, err := readStored(ctx, fab, Collection, catalog.EntryKey(name))
+	if !found {
+		return catalog.Entry{}, err
+	}
+	entry := catalog.Read(value.Lazy(stored.Text))
+	if entry.Removed {
 		err = ErrNotFound
 	}
 	return entry, err
@@ -145,7 +151,7 @@ func All(fab *fabric.Fabric) ([]Function, error) {
 	err := scan(fab, Collection, "", func(key string, doc value.Value) bool {
 		headKey, version, isVersion := strings.Cut(key, ":")
 		if name, isEntry := catalog.CutEntryKey(key); isEntry {
-			entries[strings.Clone(name)] = catalog.Read(doc)
+			entries[strings.Clone(name)] = catalog.Read(doc.Clone())
 		} else if !isVersion {
 			heads[strings.Clone(key)] = decodeActive(doc.Clone())
 		} else if active := heads[headKey]; active.version == version && !active.dropped { // the head document sorts before its versions

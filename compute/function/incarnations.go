@@ -97,7 +97,7 @@ func readEntries(fab *fabric.Fabric) (map[string]catalog.Entry, error) {
 	return entries, scan(fab, Collection, catalog.EntryKey(""), func(key string, doc value.Value) bool {
 		name, isEntry := catalog.CutEntryKey(key)
 		if isEntry {
-			entries[strings.Clone(name)] = catalog.Read(doc)
+			entries[strings.Clone(name)] = catalog.Read(doc.Clone())
 		}
 		return isEntry
 	})

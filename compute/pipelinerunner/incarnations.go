@@ -42,7 +42,7 @@ func readEntry(v *fabric.View, name string) (catalog.Entry, error) {
 	if err != nil || !found {
 		return catalog.Entry{}, err
 	}
-	return catalog.Read(value.Lazy(stored.Text)), nil
+	return catalog.Read(value.Lazy(string(stored.Text))), nil
 }
 
 func entryWrite(name string, patch value.Value) fabric.Write {
@@ -104,7 +104,7 @@ func eachDefinition(v *fabric.View, visit func(name string, stored *fabric.Docum
 	entries := map[string]catalog.Entry{}
 	return v.Each(Collection, "", false, func(stored fabric.Document) bool {
 		if name, isEntry := catalog.CutEntryKey(stored.Key); isEntry { // entries sort first, because a name begins with a letter
-			entries[strings.Clone(name)] = catalog.Read(value.Lazy(stored.Text))
+			entries[strings.Clone(name)] = catalog.Read(value.Lazy(string(stored.Text)))
 			return true
 		}
 		name, n := catalog.SplitKey(stored.Key)

@@ -49,8 +49,11 @@ func (n Incarnation) Key(name string) string {
 
 // SplitKey is the inverse of Incarnation.Key. The incarnation is zero for a plain name.
 func SplitKey(key string) (name string, n Incarnation) {
-	name, digits, _ := strings.Cut(key, keyInfix)
-	number, _ := strconv.ParseInt(digits, 10, 64) // 0 if there are none
+	name, digits, numbered := strings.Cut(key, keyInfix)
+	if !numbered {
+		return name, 0
+	}
+	number, _ := strconv.ParseInt(digits, 10, 64) // only Key writes them
 	return name, Incarnation(number)
 }
 
@@ -80,22 +83,15 @@ type Entry struct {
 	Removed   bool        // Latest was removed
 	CreatedMs int64       // the earliest creation of Latest, in Unix milliseconds; 0 if it is removed
 
-	members []string // those that were read, which the next patch replaces
+	doc value.Value // the next patch replaces its members
 }
 
-// Read decodes an entry. doc is null if there is none.
-func Read(doc value.Value) (e Entry) {
+// Read decodes an entry. doc is null if there is none. Create and Remove read it again, so it must stay valid until then.
+func Read(doc value.Value) Entry {
+	e := Entry{doc: doc}
 	for _, m := range doc.Members() {
-		rest, created := strings.CutPrefix(m.Name, createdPrefix)
-		rest, removed := strings.CutPrefix(rest, removedPrefix)
-		digits, at, _ := strings.Cut(rest, ":")
-		number, err := strconv.ParseInt(digits, 10, 64)
-		if err != nil || !created && !removed || m.Value.IsNull() {
-			continue
-		}
-		ms, _ := strconv.ParseInt(at, 10, 64) // a removal has no time
-		e.members = append(e.members, strings.Clone(m.Name))
-		switch n := Incarnation(number); {
+		switch n, removed, ms := parseMember(m); {
+		case n == 0:
 		case n > e.Latest, n == e.Latest && removed:
 			e.Latest, e.Removed, e.CreatedMs = n, removed, ms
 		case n == e.Latest:
@@ -103,6 +99,21 @@ func Read(doc value.Value) (e Entry) {
 		}
 	}
 	return e
+}
+
+// parseMember decodes a creation or removal. The incarnation is zero for any other member.
+func parseMember(m value.Member) (n Incarnation, removed bool, ms int64) {
+	rest, created := strings.CutPrefix(m.Name, createdPrefix)
+	rest, removed = strings.CutPrefix(rest, removedPrefix)
+	digits, at, _ := strings.Cut(rest, ":")
+	number, err := strconv.ParseInt(digits, 10, 64)
+	if err != nil || !created && !removed || m.Value.IsNull() {
+		return 0, false, 0
+	}
+	if created {
+		ms, _ = strconv.ParseInt(at, 10, 64) // only Create writes it
+	}
+	return Incarnation(number), removed, ms
 }
 
 // Exists reports whether the name has an entry. All later changes of the name must then use it, whatever the feature level.
@@ -129,8 +140,10 @@ func (e Entry) Remove() value.Value {
 // no concurrent patch can take the entry back.
 func (e Entry) replaceWith(member string) value.Value {
 	patch := value.Object()
-	for _, name := range e.members {
-		patch = patch.With(name, value.Null())
+	for _, m := range e.doc.Members() {
+		if n, _, _ := parseMember(m); n != 0 {
+			patch = patch.With(m.Name, value.Null())
+		}
 	}
 	return patch.With(member, value.Bool(true))
 }
