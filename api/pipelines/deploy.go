@@ -91,7 +91,7 @@ func (p Verbs) Deploy(ctx context.Context, c *api.Call, r DeployRequest) (info I
 	if len(warnings) > 0 {
 		p.service.Compute.Logger.Warn("the new program drops windows and totals of the previous deployment", "pipeline", r.Name, "fabric", c.FabricName, "warning", warnings[0])
 	}
-	// NotFound means that the pipeline was dropped concurrently. The deployment then creates it again.
+	// NotFound means that the pipeline was dropped concurrently, so it has no positions to move.
 	if _, err := storeMovedStarts(ctx, c, d.Key(), "", startsPatch); err != nil && fabric.CodeOf(err) != fabric.NotFound {
 		return Info{}, api.AsError(err)
 	}

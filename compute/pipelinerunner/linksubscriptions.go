@@ -109,6 +109,8 @@ func ReleaseUnusedLinks(ctx context.Context, env compute.Env, d *Definition) {
 		var stored *Definition
 		if i := slices.IndexFunc(all, func(other Definition) bool { return other.Name == d.Name }); i >= 0 {
 			stored = &all[i]
+		} else if d.incarnation > 0 && !isSoleWriter(env.Fabric) {
+			return // a concurrent first deployment shares the subscriptions; if there is none, removeObsoleteLinks removes them
 		}
 		err = ReleaseLinks(ctx, env.DB, d, stored)
 	}

@@ -43,7 +43,7 @@ func (r *Runner) regionTasks() (tasks []compute.Task, err error) {
 		if !d.Scope.Includes(r.cfg.Fabric) {
 			continue
 		}
-		version.WriteString(d.Scope.Subscription(d.Name) + " ")
+		version.WriteString(d.Scope.Subscription(d.Name) + " " + d.Scope.input + " ")
 		if !d.Scope.RunsIn(r.cfg.Fabric) {
 			tasks = append(tasks, r.sourcesTask(d), r.provisionTask(d))
 			continue
@@ -105,12 +105,18 @@ func (r *Runner) removeObsoleteInRegion(ctx context.Context, _ func()) error {
 		stored, storedErr := r.cfg.StoredSubscriptions(SubscriptionPrefix)
 		all, err := ListInherited(r.cfg.Fabric)
 		return slices.DeleteFunc(stored, func(id compute.SubscriptionID) bool {
-			return !r.isPipelineSubscription(id) || slices.ContainsFunc(all, func(d Definition) bool { return d.Scope.Subscription(d.Name) == id.Name || d.needsOutbox(id.Name) })
+			return !r.isPipelineSubscription(id) || slices.ContainsFunc(all, func(d Definition) bool { return d.readsThrough(r.cfg.Fabric, id) || d.needsOutbox(id.Name) })
 		}), errors.Join(storedErr, err)
 	}
 	return r.cfg.SweepRegion(ctx, obsolete, func(ctx context.Context, id compute.SubscriptionID) error {
 		return r.cfg.DB.Unsubscribe(ctx, id.Stream, id.Name)
 	})
+}
+
+// readsThrough reports whether a subscription in a region is that of the pipeline's input. A concurrent first deployment with another
+// input leaves one of the same name.
+func (d *Definition) readsThrough(f *fabric.Fabric, id compute.SubscriptionID) bool {
+	return d.Scope.Subscription(d.Name) == id.Name && (d.Scope.incarnation == 0 || f.Schema().SameStream(d.StreamName(f, d.Scope.input), id.Stream))
 }
 
 // isPipelineSubscription reports whether a pipeline owns a subscription. The name is not enough, because clients may use the same prefix.

@@ -13,6 +13,8 @@ import (
 	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/internal/testplanet"
 	"github.com/selvedge-db/selvedge/node"
+	"github.com/selvedge-db/selvedge/stream"
+	"github.com/selvedge-db/selvedge/stream/partition"
 )
 
 func TestMain(m *testing.M) { testnet.Main(m) }
@@ -182,6 +184,31 @@ func TestConcurrentFirstPipelinesKeepTheirLocalState(t *testing.T) {
 			if got := s.Query(machine, "shop", "FOR s IN seen RETURN s.id"); got != `["m-fra"]` {
 				t.Errorf("%s has %s", machine, got)
 			}
+		}
+	})
+}
+
+// Its subscription would hold back the retention of that stream, and erasures.
+func TestRegionsUnsubscribeFromTheInputOfALosingPipeline(t *testing.T) {
+	testnet.Run(t, func(t *testing.T) {
+		placed := placements()["placed"]
+		s := newShop(t, placed, feature.Current)
+		s.await(fra, `POST /streams/other?global=true {`+placed+`}`, "")
+		s.Call(fra, "shop", strings.Replace(pipeline(""), "/f", "/earlier", 1)) // it creates the system collections
+		s.Pass(5 * time.Second)
+		isSubscribed := func(name string) bool {
+			found, err := partition.Lookup(stream.NewLog(s.Fabric("fra", "shop.eu"), name, ""), "pipeline-f:_1")
+			s.Must(err)
+			return found != nil
+		}
+		undo := s.Delay("fra", "lon", 2*time.Second)
+		s.Call(fra, "shop", strings.ReplaceAll(pipeline(""), "input", "other"))
+		s.Pass(100 * time.Millisecond)
+		s.Call(lon, "shop", pipeline(""))
+		s.Await("the subscription of the loser", func() bool { return isSubscribed("other") })
+		undo()
+		if s.Pass(2 * time.Minute); isSubscribed("other") || !isSubscribed("input") {
+			t.Errorf("the subscription of the loser exists: %t, and that of the winner: %t", isSubscribed("other"), isSubscribed("input"))
 		}
 	})
 }
