@@ -6,7 +6,7 @@ import (
 )
 
 // switchWait bounds the wait of calls for the rows of a changed query. A longer build shows partial rows, like any first build.
-const switchWait = time.Second
+const switchWait = 2 * time.Second
 
 // HasSwitched reports whether AwaitSwitch has ended for the pointer of an application (changeset.SwitchedAt).
 func (v *Views) HasSwitched(pointer int64) bool { return v.switchedAt.Load() >= pointer }
