@@ -255,3 +255,28 @@ func TestNewChecksHoldFromTheSwitchOn(t *testing.T) {
 	w.deploy(`"collections":{"a":{}},"queries":{"q":{"query":"RETURN 2"}}` + migrationOf("FOR d IN a UPDATE d WITH {n: 1} IN a"))
 	w.must(insert())
 }
+
+// The next holder of the lock has only the commits that have written it.
+func TestEachSwitchWritesTheLock(t *testing.T) {
+	t.Parallel()
+	w := newFixture(t)
+	w.deploy(`"roles":{"r":{"fabric":["read"]}}`)
+	var writesLock []bool
+	stop := w.fabric.Observers().Add(func(r *changelog.Record) {
+		for _, tx := range r.Transactions {
+			var hasRole, hasLock bool
+			for _, c := range tx.Changes {
+				hasRole = hasRole || c.Name == reserved.AppliedData && strings.HasPrefix(c.Key, "role:")
+				hasLock = hasLock || c.Name == reserved.Application && c.Key == "lock"
+			}
+			if hasRole {
+				writesLock = append(writesLock, hasLock)
+			}
+		}
+	})
+	w.deploy(`"collections":{"a":{}},"roles":{"r":{"fabric":["read"],"fields":{"a":{"hide":["pin"]}}}}`) // the role is first denied the new collection
+	stop()
+	if !slices.Equal(writesLock, []bool{true, true}) {
+		t.Errorf("got %v, want two switches that write the lock", writesLock)
+	}
+}

@@ -35,3 +35,11 @@ func TestEachTouchWritesTheLockAndKeepsItsHolder(t *testing.T) {
 		}
 	})
 }
+
+func TestStoredFormOfATouch(t *testing.T) {
+	t.Parallel()
+	writes, err := Touch(nil)
+	if err != nil || len(writes) != 1 || writes[0].Key != "lock" || writes[0].Document.String() != `{"touched":true}` {
+		t.Errorf("got %+v, %v", writes, err)
+	}
+}
