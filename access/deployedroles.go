@@ -142,6 +142,29 @@ func (b *rolebook) effectiveRole(app application, tenant, fabricName, name strin
 	return withVersionsApplied(doc), err == nil, err
 }
 
+// denialsAhead returns the denials of a role whose switch the fabric lacks. The assignment of a role can arrive before that switch, and
+// the holder's other roles must not apply without them.
+func (b *rolebook) denialsAhead(app application, tenant, fabricName, name string) (policy.Role, bool, error) {
+	if app.fabric == nil {
+		return policy.Role{}, false, nil
+	}
+	states, err := b.roleStates(tenant, fabricName, name+":")
+	published := states[name].version
+	if err != nil || published == nil || published.From <= app.pointer || published.Rules == "" {
+		return policy.Role{}, false, err
+	}
+	rules, err := value.Parse([]byte(published.Rules), value.DefaultLimits)
+	if err != nil {
+		return policy.Role{}, false, err
+	}
+	r, err := parseStoredRole(value.Object(field(rulesMember, rules)))
+	if err != nil {
+		return policy.Role{}, false, fmt.Errorf("the role %s: %w", name, err)
+	}
+	denials, denies := b.Operations.Expand(r).Denials()
+	return denials, denies, nil
+}
+
 // deployedNames returns the roles that a deploy has stored or removed.
 func (b *rolebook) deployedNames(app application, tenant, fabricName string) ([]string, error) {
 	if app.fabric == nil {

@@ -3,9 +3,12 @@ package access
 import (
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
+	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -97,5 +100,51 @@ func TestStoredFormsOfDeployedRoles(t *testing.T) {
 	}
 	if doc, _, err := shop.Get(t.Context(), reserved.AppliedData, "role:clerk:0000000000000001"); err != nil || string(doc.Text) != version {
 		t.Errorf("got %s, %v", doc.Text, err)
+	}
+}
+
+func TestDenialsOfARoleHoldBeforeItsSwitchArrives(t *testing.T) {
+	t.Parallel()
+	current, shop := system(t), system(t)
+	deployer, withOldShop := openWith(t, current, shop), openWith(t, current, system(t))
+	deployClerk(t, deployer, `{"collections":{"a":["read"]},"operations":{"deny":["dropCollection"]}}`)
+	if _, err := deployer.PublishRoles(t.Context(), shop, "demo", "shop"); err != nil {
+		t.Fatal(err)
+	}
+	wantClerkReads(t, "before the switch arrives", withOldShop, "")
+	holder := Identity{Tenant: "demo", User: EndUser, Scope: Scope{Fabric: "shop", Roles: []string{RoleAdmin, "clerk"}}.String()}
+	if rights, err := withOldShop.Rights(holder, "shop"); err != nil || rights.AllowsOperation("dropCollection") {
+		t.Errorf("the holder's other role applies without the denial: %v", err)
+	}
+}
+
+func TestASwitchNotifiesTwice(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		a := &Access{alarm: newChangeNotifier()}
+		go a.alarm.run(t.Context(), env.RealClock())
+		NotifySwitch(a)
+		synctest.Wait()
+		second := UntilChange(a)
+		time.Sleep(2 * minNotifyInterval)
+		third := UntilChange(a)
+		time.Sleep(2 * minNotifyInterval)
+		if second.Err() == nil || third.Err() != nil {
+			t.Errorf("second notification: %v; third: %v", second.Err(), third.Err())
+		}
+	})
+}
+
+// An error would hold up all later withdrawals of the location.
+func TestSalvagedRemovalOfARoleThatADeployHasRemoved(t *testing.T) {
+	t.Parallel()
+	a := openWith(t, system(t), system(t))
+	if err := a.SetRole(t.Context(), "demo", "shop", Role{Name: "clerk", Rules: value.Lazy([]byte(readsA))}); err != nil {
+		t.Fatal(err)
+	}
+	deployClerk(t, a, "null")
+	patch := value.Object(field(removalMarker, value.String("")))
+	if err := a.ReplayWithdrawals(t.Context(), 7, rolesCollection, roleKey("demo", "shop", "clerk"), patch); err != nil {
+		t.Error(err)
 	}
 }

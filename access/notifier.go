@@ -3,6 +3,7 @@ package access
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/selvedge-db/selvedge/internal/env"
@@ -15,6 +16,7 @@ const minNotifyInterval = time.Second
 // changeNotifier wakes long-lived requests when users, keys, roles or fabrics change at this location.
 type changeNotifier struct {
 	changed chan struct{} // buffered, so that changes coalesce
+	repeat  atomic.Bool   // the next notification is sent twice
 	mu      sync.Mutex
 	next    context.Context // cancelled by the next notification
 	notify  context.CancelFunc
@@ -42,6 +44,9 @@ func (a *changeNotifier) run(ctx context.Context, clock env.Clock) {
 		case <-ctx.Done():
 			return
 		}
+		if a.repeat.Swap(false) {
+			a.set()
+		}
 		a.mu.Lock()
 		a.notify()
 		a.next, a.notify = context.WithCancel(context.Background())
@@ -67,3 +72,10 @@ func UntilChange(a *Access) context.Context {
 
 // NotifyChange ends the contexts of UntilChange, for a reason outside this package.
 func NotifyChange(a *Access) { a.alarm.set() }
+
+// NotifySwitch is NotifyChange for the observer of a switch. Observers run before the fabric shows its new pointer, so a feed that
+// checks at once can still get the old roles. A second notification therefore follows.
+func NotifySwitch(a *Access) {
+	a.alarm.repeat.Store(true)
+	a.alarm.set()
+}

@@ -17,6 +17,9 @@ import (
 // locked out (see rootrotation.go). patch has the top-level members that origin assigned in the record, null for those that it removed,
 // and an object for those in which it changed something. A repeated call is harmless.
 func (a *Access) ReplayWithdrawals(ctx context.Context, origin clock.Origin, collection, key string, patch value.Value) error {
+	if collection == configCollection && strings.HasPrefix(key, roleStatePrefix) {
+		return a.replayPublishedRole(ctx, origin, key, patch)
+	}
 	rotation, err := a.noteRotation(ctx, origin, collection, key, patch)
 	if err == nil {
 		err = a.replayPatch(ctx, origin, collection, key, patch)
@@ -146,6 +149,9 @@ func (a *Access) replayRemoval(ctx context.Context, collection, key string, doc 
 	case collection == rolesCollection:
 		role := roleOf(doc)
 		err := a.DropRole(ctx, text(doc, "tenant"), text(doc, "fabric"), role.Name)
+		if errors.Is(err, ErrRoleNotFound) { // a deploy has removed it, which leaves the record
+			return nil
+		}
 		if !errors.Is(err, ErrRoleInUse) {
 			return err
 		}

@@ -263,14 +263,17 @@ func rightsWithLevels(roles []policy.Role, levels map[string]Level, attributes v
 	return policy.Make(roles, attributes)
 }
 
-// loadRole reads and parses a role, and reports whether it exists.
+// loadRole reads and parses a role, and reports whether it has any effect here.
 func (b *rolebook) loadRole(app application, tenant, fabric, name string) (policy.Role, bool, error) {
 	if r, builtin := policy.Builtin(name); builtin {
 		return r, true, nil
 	}
 	doc, found, err := b.effectiveRole(app, tenant, fabric, name)
-	if err != nil || !found {
+	if err != nil {
 		return policy.Role{}, false, err
+	}
+	if !found {
+		return b.denialsAhead(app, tenant, fabric, name)
 	}
 	if stale, err := b.fabrics.isStale(tenant, fabric, fabricMarkersOf(doc)); stale || err != nil {
 		return policy.Role{}, false, cmp.Or(err, errStaleRole)

@@ -120,3 +120,74 @@ func TestDeployBesideTheOlderReleaseSetsTheRecords(t *testing.T) {
 		expectContains(t, p.Call("fra", "shop", "POST /functions/order/call {}").String(), "wrote a")
 	})
 }
+
+// deployRolesAt deploys the collections a and b, and the given roles.
+func deployRolesAt(p *testplanet.Planet, location, roles string) {
+	p.Helper()
+	p.Eventually(func() error {
+		_, err := p.Try(location, "shop", `POST /application/apply {"definition":{"collections":{"a":{},"b":{}},"roles":{`+roles+`}}}`)
+		return err
+	})
+}
+
+// awaitRole waits until a role has these rules at a location. "null" stands for a missing role.
+func awaitRole(p *testplanet.Planet, location, name, rules string) {
+	p.Helper()
+	p.Eventually(func() error {
+		if role, _ := p.Node(location).Access().Role("demo", "shop", name); role.Rules.String() != rules {
+			return fmt.Errorf("the role %s at %s is %s, want %s", name, location, role.Rules, rules)
+		}
+		return nil
+	})
+}
+
+const readerOfA, readerOfBoth = `{"collections":{"a":["read"]}}`, `{"collections":{"a":["read"],"b":["read"]}}`
+
+func TestLostSwitchOfAnEvictedLocationStillWithdraws(t *testing.T) {
+	for _, evictedFrom := range []string{"_system", "shop"} {
+		t.Run(evictedFrom, func(t *testing.T) {
+			testnet.Run(t, func(t *testing.T) {
+				p := testplanet.NewConnected(t, "fra", "tok")
+				awaitShop(p, feature.Current, "fra", "tok")
+				first := `"narrowed":` + readerOfBoth + `,"removed":` + readerOfA
+				deployRolesAt(p, "tok", first)
+				p.Settle("shop", "_system")
+				p.Cut("fra", "tok")
+				deployRolesAt(p, "tok", `"narrowed":`+readerOfA+`,"added":`+readerOfA)
+				p.Must(p.Node("fra").Evict(p.Ctx(), "demo", evictedFrom, "tok"))
+				p.Network.HealAll()
+				if evictedFrom == "_system" {
+					stopEvicted(p, "tok")
+					p.Restart("")
+				} else {
+					p.Await("the fabric gone from tok", func() bool { _, err := p.Node("tok").Fabric("demo", "shop"); return err != nil })
+					p.Must(p.Node("fra").SetFabricLocations(p.Ctx(), "demo", "shop", []string{"fra", "tok"}, false))
+				}
+				awaitRole(p, "fra", "narrowed", `{"collections":{"*":[],"a":["read"],"b":[]},"fabric":[],"workers":{"*":[]}}`) // what both versions allow
+				awaitRole(p, "fra", "removed", "null")
+				awaitRole(p, "fra", "added", "null")
+				deployRolesAt(p, "fra", first)
+				awaitRole(p, "fra", "narrowed", readerOfBoth)
+			})
+		})
+	}
+}
+
+func TestRestoreBringsTheRolesOfItsCodeAndKeepsChangesByHand(t *testing.T) {
+	testnet.Run(t, func(t *testing.T) {
+		p := testplanet.NewConnected(t, "syd", "fra")
+		awaitShop(p, feature.Current, "fra")
+		deployRolesAt(p, "fra", `"deployed":`+readerOfBoth+`,"edited":`+readerOfBoth)
+		backup := backUp(p, "fra")
+		second := `"deployed":` + readerOfA + `,"edited":` + readerOfBoth
+		deployRolesAt(p, "fra", second)
+		p.Call("fra", "shop", "PUT /role/edited "+readerOfA)
+		p.Must(p.CatchUp("_system"))
+		restoreFrom(p, backup, "fra", false)
+		awaitRole(p, "fra", "edited", readerOfA)
+		awaitRole(p, "fra", "deployed", readerOfBoth)
+		deployRolesAt(p, "fra", second)
+		awaitRole(p, "fra", "deployed", readerOfA)
+		awaitRole(p, "syd", "deployed", readerOfA)
+	})
+}

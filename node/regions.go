@@ -117,7 +117,7 @@ func (d *regionDirectory) opened(h *hosted) {
 // observeRoles makes open feeds and connections check their rights after a deploy has switched a role.
 func (d *regionDirectory) observeRoles(r *changelog.Record) {
 	if access.ChangesDeployedRoles(r) && d.node.started.Load() {
-		d.node.access.NotifyChange()
+		access.NotifySwitch(d.node.access)
 	}
 }
 

@@ -15,14 +15,15 @@
 //	application's fabric  History  the rules that each switch has given it
 //	system fabric         record   the rules that were last set by hand; absent after a removal. A deploy never writes it
 //	system fabric         Edits    how often each location has set or removed it by hand; committed with the record
-//	system fabric         Role     a copy of the newest version, read only where the application's fabric is absent
+//	system fabric         Role     a copy of the newest version, for the machines that lack the application's fabric
 //
 // History.At finds the version for a pointer, and Choose decides between that version and the record.
 //
 // # Invariants
 //
 //   - Nothing that the old version uses changes before Commit, so a failure needs no undo.
-//   - Where the fabric is present, the rights of a call do not depend on Publish, nor on which of the two fabrics is ahead.
+//   - Where the fabric is present, the rules of a role do not depend on Publish, nor on which of the two fabrics is ahead. A role that
+//     it lacks has the denials of the copy, because assignments can arrive first.
 //   - An edit that a version has not seen takes effect wherever it arrives. If neither has seen the other, both restrict.
 //
 // A location with 0.4.0 reads only the record. While the planet may have one, a deploy sets roles as if by hand: see Steps.
@@ -44,7 +45,8 @@ const (
 )
 
 // Steps returns the steps of a switch in order. mixed says that a location may run 0.4.0. Then Commit has no roles and Publish sets
-// their records, so calls may be refused between Narrow and Publish, but no version gets a right of the other.
+// their records, so calls may be refused between Narrow and Publish. No location gets Commit before Narrow, but another location can get
+// Publish before Commit, and then runs the old code with the new roles.
 func Steps(mixed bool) []Step {
 	if mixed {
 		return []Step{Prepare, Narrow, Commit, Publish}

@@ -35,6 +35,11 @@ func (h *Replica) replayWithdrawals(ctx context.Context, stamp clock.Stamp, reco
 		case c.Kind != codec.Document:
 		case refused && (c.Collection == reserved.EndUsers || c.Collection == reserved.Revocations):
 			err = enduser.ReplayWithdrawals(ctx, h.fabric, c.Collection, c.Key, topLevelPatch(c.Ops))
+		case refused && c.Collection == reserved.AppliedData:
+			if !h.service.Process.HasStarted() {
+				return errors.New("the location is starting")
+			}
+			err = h.service.Process.Access().ReplayDeployedRole(ctx, stamp.Origin, h.reg.Tenant, h.reg.Name, c.Key, topLevelPatch(c.Ops))
 		case isSystem && access.Reserved(c.Collection):
 			if !h.service.Process.HasStarted() {
 				return errors.New("the location is starting")
