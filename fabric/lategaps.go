@@ -52,8 +52,10 @@ func AuthorshipOf(changes []codec.Change) Authorship {
 }
 
 // logsHaveLateWrites reports whether markers have yet to be made from the logs. It belongs to the sequencing side.
+// Nobody closes the gaps of a dropped collection, so they do not count.
 func logsHaveLateWrites(c *Core) (bool, error) {
 	markers, exists := c.schema.Collection(LateWritesCollection)
+	found := errors.New("found")
 	for _, coll := range c.schema.All() {
 		for _, d := range coll.Versions.Deferred {
 			if f := c.promises.fabric; f == nil || d.Region != f.Scope.Region {
@@ -66,21 +68,23 @@ func logsHaveLateWrites(c *Core) (bool, error) {
 				return true, err
 			}
 		}
-	}
-	if !exists {
-		return false, nil
-	}
-	gaps, found := c.keys.Document(nil, markers.Number, GapPrefix), errors.New("found")
-	err := each(c.db, gaps, layout.End(gaps), func(_, record []byte) error {
-		if codec.RecordHidden(record) {
-			return nil
+		if !exists || !coll.Versions.Migrated {
+			continue
 		}
-		return found
-	})
-	if errors.Is(err, found) {
-		return true, nil
+		gaps := c.keys.Document(nil, markers.Number, GapPrefix+LateWrites{coll}.Prefix())
+		err := each(c.db, gaps, layout.End(gaps), func(_, record []byte) error {
+			if codec.RecordHidden(record) {
+				return nil
+			}
+			return found
+		})
+		if errors.Is(err, found) {
+			return true, nil
+		} else if err != nil {
+			return false, err
+		}
 	}
-	return false, err
+	return false, nil
 }
 
 // refusal says why an unsent transaction is not committed again, or is empty.
