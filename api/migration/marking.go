@@ -76,6 +76,12 @@ func (m *marking) step(ctx context.Context, level int, do func(*fabric.Tx) error
 			return errcode.Fail(errcode.Overloaded, "the collection %s was replaced", m.name)
 		}
 		m.markers.Of = coll
+		// An apply and the background task may close the same gap. The slower one would mark rows that are migrated already.
+		if open, err := openGaps(t.View(), coll, m.Fabric.Scope.Region); err != nil {
+			return err
+		} else if !slices.ContainsFunc(open, func(g gap) bool { return g.id == m.id }) {
+			return errcode.Fail(errcode.Overloaded, "another task has listed the late rows of %s", m.name).WithCause(ErrNotYet)
+		}
 		t.WriteAs(schema.Replay, schema.Author{Level: level})
 		if err := m.advance(m.Fabric, t.View()); err != nil {
 			return err
