@@ -28,6 +28,19 @@ func (p *plan) targetLevel(ledger migration.Ledger) int {
 	return level
 }
 
+// warnAboutOmittedMigrations warns that the recorded rows will not get the migrations that the definition has dropped.
+func (p *plan) warnAboutOmittedMigrations() error {
+	first := slices.IndexFunc(p.steps, func(s *step) bool { return s.Kind == kindMigration || s.isInSwitch() })
+	if first < 0 || len(p.want.Migrations) == 0 {
+		return nil
+	}
+	state, err := p.transitionState()
+	for _, name := range state.omitted {
+		p.steps[first].warnf("migration %s was deleted, so it does not run on the rows that the old version has written since it ran", name)
+	}
+	return err
+}
+
 // migrator returns the runner of the plan's migrations, which goes on without unreachable locations if it may.
 func (p *plan) migrator() functions.Migrations {
 	m := p.target.migrations()

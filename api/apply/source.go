@@ -68,6 +68,9 @@ func (p *plan) reviewAgainstHistory(r Request) error {
 	} else if !r.AllowDestructive || len(p.problems) > 0 {
 		p.suggestRollback()
 	}
+	if err := p.warnAboutOmittedMigrations(); err != nil {
+		return err
+	}
 	return p.warnAboutReturningMigrations()
 }
 

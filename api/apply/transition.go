@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"maps"
 	"slices"
 	"strconv"
@@ -48,6 +47,7 @@ type transitionState struct {
 	hasLevels bool     // see migration.HasLevels
 	level     int      // of the new version
 	lacking   []string // the migrations from that level on
+	omitted   []string // finished migrations that recorded rows lack, and that the definition no longer has
 }
 
 func (p *plan) transitionState() (s transitionState, err error) {
@@ -78,12 +78,20 @@ func (p *plan) transitionState() (s transitionState, err error) {
 		return s, nil
 	}
 	for level, name := range ledger.Names {
-		if names[name] && finished[name] {
-			m, err := migration.StoredMigration(f, level)
-			if s.migrations, s.suspended = append(s.migrations, m), false; err != nil {
-				return s, err
-			}
+		if !names[name] || !finished[name] {
+			continue
 		}
+		s.suspended = false
+		// A finished migration cannot be edited, so deleting it is the only way to keep a harmful one from further rows.
+		if p.source.rollback == nil && !slices.ContainsFunc(p.want.Migrations, func(m definition.Migration) bool { return m.Name == name }) {
+			s.omitted = append(s.omitted, name)
+			continue
+		}
+		m, err := migration.StoredMigration(f, level)
+		if err != nil {
+			return s, err
+		}
+		s.migrations = append(s.migrations, m)
 	}
 	return s, nil
 }
@@ -232,7 +240,7 @@ func (e *execution) catchUp(ctx context.Context, finished []migration.Migration,
 		e.warnOfCopies(object(kindMigration, finished[len(finished)-1].Name))
 	}
 	for _, s := range p.Skipped {
-		e.warnAboutMigration(s.Migration, fmt.Sprintf("it has skipped rows of %s that were written during the deploy, because %s", s.Collection, s.Reason))
+		e.warnAboutMigration(s.Migration, s.Warning())
 	}
 	if err == nil && !p.Done {
 		e.progress = &Progress{Migration: "of the rows written during the deploy", Batches: p.Batches, Rows: p.Rows}

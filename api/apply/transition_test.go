@@ -15,6 +15,7 @@ import (
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/codec"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/changeset"
 	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/testrace"
@@ -159,6 +160,32 @@ func TestRowsWrittenAfterARollback(t *testing.T) {
 	}
 }
 
+func TestDeletedMigrationSparesRowsWrittenAfterARollback(t *testing.T) {
+	t.Parallel()
+	w := newFixture(t)
+	const collections = `"collections":{"a":{}}`
+	w.deploy(collections)
+	w.deploy(collections + `,"migrations":[` + declareMigration("1", "FOR d IN a UPDATE d WITH {n: 0} IN a") + `]`)
+	w.applyWithWarning(Request{Rollback: 1}, "")
+	w.rows("INSERT {n: 7} INTO a")
+	w.applyWithWarning(w.declare(`{`+collections+`,"migrations":[`+declareMigration("2", copyField)+`]}`), "migration 1 was deleted")
+	w.migrateOwn()
+	w.wantRows("FOR d IN a RETURN [d.n, d.m]", "[7,7]")
+	w.wantNoTransition()
+}
+
+func TestSecondRunOnAnAssignedFieldWarns(t *testing.T) {
+	t.Parallel()
+	const collections = `"collections":{"a":{}}`
+	for patch, warning := range map[string]string{"{n: d.n * 100}": "migrated twice", "{n: TO_STRING(d.n)}": ""} {
+		w := newFixtureWith(t, engine())
+		w.deploy(collections + `,"seed":{"a":[{"_key":"x","n":1},{"_key":"y","n":1}]}`)
+		corrected := w.afterMigrations(collections, "FOR d IN a UPDATE d WITH "+patch+" IN a")
+		w.rows("UPDATE 'x' WITH {n: 101} IN a")
+		w.applyWithWarning(corrected, warning)
+	}
+}
+
 // A deploy succeeds with markers left if a location is cut off after its switch.
 func TestRollbackMigratesTheLastRowsOfItsTarget(t *testing.T) {
 	t.Parallel()
@@ -280,6 +307,9 @@ func TestStoredLevels(t *testing.T) {
 		text, err := applylock.Load(w.fabric, name)
 		w.must(err)
 		got += " " + string(text)
+	}
+	if text, err := applylock.Load(w.fabric, "switch"); err != nil || string(text) != fmt.Sprint(changeset.SwitchedAt(w.fabric)) {
+		t.Errorf("the switch is stored as %q: %v", text, err)
 	}
 	if got != sample+` {"fields":"{\"hashes\":{\"o.n\":906323158}}","hash":3328137115,"key":"x","level":1} 05000000020001 {"names":["m"],"levels":[{"deploy":2,"level":1}]} `+
 		`{"Name":"m","Language":"c8ql","Code":"FOR d IN a UPDATE d WITH {m: d.n} IN a","SourceMap":""}` {

@@ -41,7 +41,17 @@ const (
 	truncated     = "a location that was away has truncated the collection; rows that the migration has changed or copied meanwhile remain"
 	logLost       = "the log of a location that was away is incomplete"
 	newRegion     = "their region %s was created after it had begun"
+	// mayRepeat is only a warning: the rows are migrated.
+	mayRepeat = "a value that the old version has computed from a migrated one is now migrated twice"
 )
+
+// Warning returns the text for the reply of an apply.
+func (s Skip) Warning() string {
+	if s.Reason == mayRepeat {
+		return fmt.Sprintf("it has run on fields of %s that the old version has assigned since it began: check them, because %s", s.Collection, s.Reason)
+	}
+	return fmt.Sprintf("it has skipped rows of %s that were written during the deploy, because %s", s.Collection, s.Reason)
+}
 
 // chain is the finished migrations of a deploy, in order.
 type chain []link

@@ -117,6 +117,7 @@ func (c *catchUp) try(ctx context.Context, coll *fabric.Collection, row *lateRow
 type revision struct {
 	before, after value.Value
 	others        bool   // the migrations run again for their writes of other documents
+	mayRepeat     bool   // a second run would change an assigned field again
 	reason        string // if set, the row is skipped
 }
 
@@ -134,10 +135,16 @@ func (c *catchUp) revise(ctx context.Context, coll *fabric.Collection, row *late
 	}
 	fields := once.differences(&result{hashes: fabric.FieldHashes(doc)})
 	derived := slices.DeleteFunc(slices.Clone(fields), func(field string) bool { return slices.Contains(assigned, field) })
+	var twice *result
+	if len(derived) > 0 || len(fields) > 0 && !c.background {
+		if twice, err = c.try(ctx, coll, row, doc, 2); err != nil {
+			return r, err
+		}
+		r.mayRepeat = !c.background && twice != nil && slices.ContainsFunc(once.differences(twice), func(field string) bool { return slices.Contains(assigned, field) })
+	}
 	if len(derived) > 0 {
-		twice, err := c.try(ctx, coll, row, doc, 2)
-		independent, failure := c.independent(ctx, coll, row, doc, once, changed, derived)
-		if err = cmp.Or(err, failure); err != nil {
+		independent, err := c.independent(ctx, coll, row, doc, once, changed, derived)
+		if err != nil {
 			return r, err
 		}
 		for _, field := range derived {
@@ -265,6 +272,9 @@ func (c *catchUp) apply(tx Tx, coll *fabric.Collection, row *lateRow, r revision
 		}
 	}
 	_, err := t.Write(fabric.NewWrite(fabric.Replace, coll.Name, row.key, r.after))
+	if err == nil && r.mayRepeat {
+		err = c.skip(t, coll, mayRepeat, *row)
+	}
 	return err
 }
 
