@@ -207,6 +207,30 @@ func TestSalvagedRowsAreMigrated(t *testing.T) {
 	})
 }
 
+// The second rollback goes forward by one of two migrations, which leaves the marked rows to the background.
+func TestAnchorMigratesTheRowsOfAnEvictedLocation(t *testing.T) {
+	testnet.Run(t, func(t *testing.T) {
+		s := newLateShop(t, plainShop, "fra", "lon", "syd")
+		rollBack := func(to int64) {
+			s.Eventually(func() error { _, err := s.app("fra").Apply(s.Ctx(), client.ApplyRequest{Rollback: to}); return err })
+			s.Pass(5 * time.Second)
+		}
+		for _, patch := range []string{"{price: d.price * 10}", "{price: d.price + 5}"} {
+			s.migrate("plain", "", patch)
+			s.deploy()
+		}
+		rollBack(1)
+		s.Query("syd", "shop", "INSERT {price: 1} INTO plain")
+		s.Pass(time.Second)
+		s.isolate("syd")
+		s.Must(s.Node("fra").Evict(s.Ctx(), "demo", "shop", "syd"))
+		for i, want := range []string{"[1]", "[10]", "[15]"} {
+			rollBack(int64(i + 1))
+			s.await("lon", "FOR d IN plain RETURN d.price", want)
+		}
+	})
+}
+
 // Each schema accepts only the rows of its own version.
 func TestSlowActionOutlivesTwoDeploys(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
