@@ -304,3 +304,29 @@ func TestSubjectWithLateRowsStays(t *testing.T) {
 		s.await("fra", "FOR d IN placed SORT d.region RETURN [d.region, d.price]", `[["eu",100],["us",100]]`)
 	})
 }
+
+func TestErasureOfALateRowLeavesNoMarker(t *testing.T) {
+	testnet.Run(t, func(t *testing.T) {
+		s := newLateShop(t, `"regions":{"eu":{"locations":["fra","lon"]}},"collections":{"placed":{"placement":{"by":"region"}}}`, "fra", "lon")
+		s.Call("fra", "shop", `POST /document/placed {"_key":"ana","region":"eu","tags":[1]}`)
+		s.Pass(time.Second)
+		heal := s.Cut("fra", "lon")
+		s.Call("lon", "shop", `PATCH /document/placed/eu:ana {"tags":[1,2]}`)
+		s.migrate("placed", byRow, "{tags: PUSH(d.tags, 0)}")
+		s.deploy("lon")
+		heal()
+		s.Eventually(func() error {
+			receipt, err := s.Try("fra", "shop", `POST /regions/eu/erasures {"subject":"eu:ana","now":true}`)
+			if err != nil || !strings.Contains(receipt.String(), `"complete":true`) {
+				return fmt.Errorf("the receipt is %v: %v", receipt, err)
+			}
+			return nil
+		})
+		for _, location := range s.Locations() {
+			status := s.Call(location, "shop", "GET /application").String()
+			if strings.Contains(status, "eu:ana") {
+				t.Errorf("%s still names the data subject: %s", location, status)
+			}
+		}
+	})
+}

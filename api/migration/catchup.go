@@ -93,28 +93,6 @@ func EnsureMarkers(ctx context.Context, f *fabric.Fabric) (err error) {
 	return err
 }
 
-// EraseMarkers removes the markers that have the keys of erased data subjects.
-func EraseMarkers(ctx context.Context, f *fabric.Fabric, subjects *fabric.SubjectSet) error {
-	if _, exists := f.Collection(fabric.LateWritesCollection); !exists {
-		return nil
-	}
-	var removals []fabric.Write
-	v := f.View()
-	err := v.Each(fabric.LateWritesCollection, "", false, func(d fabric.Document) bool {
-		if subjects.NamedIn(d.Text) != "" {
-			removals = append(removals, fabric.Write{Op: fabric.Remove, Collection: d.Collection, Key: d.Key, IgnoreAbsent: true})
-		}
-		return true
-	})
-	err = cmp.Or(err, v.Close())
-	for batch := range slices.Chunk(removals, batchRows) {
-		if err == nil {
-			_, err = f.Commit(ctx, fabric.Transaction{Writes: batch})
-		}
-	}
-	return err
-}
-
 // setLoops returns this scope's checkpoint of a link. A region without one has not run the migration, which says itself if it loops.
 func (r *Runner) setLoops(l *link) (applylock.Checkpoint, error) {
 	c, err := checkpointOf(r.Fabric, l.Migration.Name)

@@ -10,6 +10,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/store/kv/memory"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -57,7 +58,12 @@ func TestGapIsClosedOnce(t *testing.T) {
 		Extra: map[string]string{schema.ExtraVersions: `{"migrated":true,"deferred":[{"region":"","level":0}]}`}}, nil))
 	coll, _ := f.Collection("a")
 	r, sweep := &Runner{Fabric: f, DB: plainDatabase{fabric: f}}, gap{Below: 1, id: fabric.LateWrites{Of: coll}.SweptKey(0), sweep: true}
+	erased := fabric.Erasure{Subjects: []string{region.RecordKey("eu:ana")}}.SubjectSet("eu")
+	if err := EraseMarkers(ctx, f, erased); !errors.Is(err, ErrNotYet) {
+		t.Errorf("an erasure does not wait for the gap: %v", err)
+	}
 	must(nil, r.closeGap(ctx, coll, sweep))
+	must(nil, EraseMarkers(ctx, f, erased))
 	must(f.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.Insert, "a", "migrated", value.Object())}}))
 	if err := r.closeGap(ctx, coll, sweep); !errors.Is(err, ErrNotYet) {
 		t.Errorf("the closed gap is closed again: %v", err)

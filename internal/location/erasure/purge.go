@@ -70,7 +70,9 @@ func (p Purger) purge(ctx context.Context, e fabric.Erasure) (done []string, wai
 	if e, waitsFor, err = withoutUndelivered(p.fabric, e, held); err != nil || len(e.Subjects) == 0 {
 		return nil, waitsFor, err
 	}
-	if err := migration.EraseMarkers(ctx, p.fabric, e.SubjectSet(p.fabric.Scope.Region)); err != nil {
+	if err := migration.EraseMarkers(ctx, p.fabric, e.SubjectSet(p.fabric.Scope.Region)); errors.Is(err, migration.ErrNotYet) {
+		return nil, "a location that was away during a migration to list the rows that it wrote", nil
+	} else if err != nil {
 		return nil, "", err
 	}
 	e.Records = mqttstore.Erasers() // also erases the subjects from stored MQTT sessions
