@@ -160,6 +160,19 @@ func (p *fakeRegions) List(_, _ string) ([]call.Info, error) {
 }
 
 func (p *fakeRegions) CallAt(ctx context.Context, _ string, ref call.Ref, method string, body []byte) ([]byte, error) {
+	// Snapshots and cursors close in the background, while a test may already change the regions. So those calls must not read them.
+	switch method {
+	case scopequery.RowsCall.Method:
+		if r, err := scopequery.RowsCall.Request.Unmarshal(body); err == nil && r.Op == scopequery.OpClose {
+			return scopequery.RowsCall.Reply.Marshal(scopequery.RowsReply{})
+		}
+	case scopequery.PartCall.Method:
+		if r, err := scopequery.PartCall.Request.Unmarshal(body); err == nil && r.Close {
+			page, err := p.servePart(ctx, call.None{}, call.Inbound{}, r)
+			reply, encodeErr := scopequery.PartCall.Reply.Marshal(page)
+			return reply, cmp.Or(err, encodeErr)
+		}
+	}
 	if ref.Region == p.slowRegion {
 		_ = env.Sleep(ctx, env.RealClock(), breakAfter)
 		unanswered := errcode.Fail(errcode.RegionUnreachable, "region %s has not answered", ref.Region)

@@ -32,10 +32,10 @@ func TestPartsSpill(t *testing.T) {
 
 func TestOutsidersDoNotSpill(t *testing.T) {
 	t.Parallel()
+	p := newFakeRegions(t, region.Forward)
+	p.engine = query.New(query.Config{Clock: env.RealClock(), SpillFolder: &spool.Folder{Path: t.TempDir()}})
 	const group = ` FOR i IN 1..20 COLLECT k = i % 10 INTO g = [c._key, REPEAT(i, 20000)] RETURN [k, g[*][0]]`
 	for _, member := range []bool{false, true} {
-		p := newFakeRegions(t, region.Forward) // the snapshots of an earlier round close in the background, and read its regions
-		p.engine = query.New(query.Config{Clock: env.RealClock(), SpillFolder: &spool.Folder{Path: t.TempDir()}})
 		for i := range p.regions {
 			p.regions[i].Member = member || p.regions[i].Name != "us"
 		}
