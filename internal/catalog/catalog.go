@@ -1,9 +1,9 @@
 // Package catalog gives named definitions, such as functions, pipelines and token issuers, an identity on which locations agree
 // without coordination.
 //
-// A name holds a sequence of incarnations, numbered from 1. A creation takes the number after the highest that its location has seen,
-// so concurrent first deployments are one incarnation, and name their timers and subscriptions alike. A removal takes the incarnation
-// that its location has seen, with all concurrent changes of it, and never a later one.
+// A name holds incarnations. Each creation begins one, which has the origin of its location and a generation: the number after the highest
+// that the location has seen. A removal ends only the incarnations that its location has seen, with all concurrent changes of them.
+// Concurrent creations leave several live incarnations, which their reader presents as one definition.
 //
 // # Storage layout
 //
@@ -11,9 +11,10 @@
 // over a concurrent creation:
 //
 //	:NAME    {"created:N:MS": true, "removed:N": true}
-//	NAME     the definition of incarnation 1, or of one from before the catalogue
-//	NAME@N   the definition of a later incarnation
+//	NAME     the definition from before the catalogue, or of incarnation 1
+//	NAME@N   the definition of any other incarnation
 //
+// The entry keeps only the last incarnation of each origin.
 // The documents of a removed incarnation never count again, so any location may delete them at any time.
 //
 // Version 0.4.0 misreads all this, so the first entry of a name needs feature.Repairs.
@@ -21,15 +22,24 @@ package catalog
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Incarnation is the number of an incarnation of a name. Zero stands for a definition that was created without an entry. It shares
-// the key and the removal of incarnation 1.
+// Incarnation identifies a creation of a name: the generation is in the low bits, and the origin above them. Zero stands for a definition
+// that was created without an entry. It shares the key and the removal of incarnation 1.
 type Incarnation int64
+
+const generationBits = 31
+
+// Generation returns the number that concurrent creations share if they follow the same removals.
+func (n Incarnation) Generation() Incarnation { return n & (1<<generationBits - 1) }
+
+// Origin returns the origin that was passed to Entry.CreateAt.
+func (n Incarnation) Origin() uint32 { return uint32(n >> generationBits) }
 
 const (
 	entryPrefix   = ":"
@@ -79,26 +89,55 @@ func CutEntryKey(key string) (name string, isEntry bool) { return strings.CutPre
 
 // Entry is the state of one name. The zero Entry is that of a name without a stored entry.
 type Entry struct {
-	Latest    Incarnation // the highest that was created or removed
-	Removed   bool        // Latest was removed
-	CreatedMs int64       // the earliest creation of Latest, in Unix milliseconds; 0 if it is removed
+	Live      []Incarnation // those that were created and not removed, in ascending order
+	Latest    Incarnation   // the last of Live, or else the highest that was removed
+	Removed   bool          // the entry exists, and Live is empty
+	CreatedMs int64         // the earliest creation of Live, in Unix milliseconds; 0 if that is empty
 
-	doc value.Value // the next patch replaces its members
+	origins []originState
+	doc     value.Value // the next patch replaces its members
 }
 
-// Read decodes an entry. doc is null if there is none. Create and Remove read it again, so it must stay valid until then.
+// originState is the last incarnation of an origin. A location creates a name only when its earlier incarnations have ended.
+type originState struct {
+	last      Incarnation
+	removed   bool
+	createdMs int64
+}
+
+// Read decodes an entry. doc is null if there is none. The methods that return a patch read it again, so it must stay valid until then.
 func Read(doc value.Value) Entry {
 	e := Entry{doc: doc}
 	for _, m := range doc.Members() {
-		switch n, removed, ms := parseMember(m); {
+		n, removed, ms := parseMember(m)
+		switch i := e.indexOf(n); {
 		case n == 0:
-		case n > e.Latest, n == e.Latest && removed:
-			e.Latest, e.Removed, e.CreatedMs = n, removed, ms
-		case n == e.Latest:
-			e.CreatedMs = min(e.CreatedMs, ms)
+		case i < 0:
+			e.origins = append(e.origins, originState{n, removed, ms})
+		case n > e.origins[i].last, n == e.origins[i].last && removed:
+			e.origins[i] = originState{n, removed, ms}
+		case n == e.origins[i].last:
+			e.origins[i].createdMs = min(e.origins[i].createdMs, ms)
 		}
 	}
+	for _, o := range e.origins {
+		if e.Latest = max(e.Latest, o.last); o.removed {
+			continue
+		}
+		if len(e.Live) == 0 || o.createdMs < e.CreatedMs {
+			e.CreatedMs = o.createdMs
+		}
+		e.Live = append(e.Live, o.last)
+	}
+	if slices.Sort(e.Live); len(e.Live) > 0 {
+		e.Latest = e.Live[len(e.Live)-1]
+	}
+	e.Removed = e.Exists() && len(e.Live) == 0
 	return e
+}
+
+func (e Entry) indexOf(n Incarnation) int {
+	return slices.IndexFunc(e.origins, func(o originState) bool { return o.last.Origin() == n.Origin() })
 }
 
 // parseMember decodes a creation or removal. The incarnation is zero for any other member.
@@ -121,31 +160,59 @@ func (e Entry) Exists() bool { return e.Latest > 0 }
 
 // HasEnded reports whether an incarnation is removed. That never changes back.
 func (e Entry) HasEnded(n Incarnation) bool {
-	return max(n, 1) < e.Latest || e.Removed && n <= e.Latest
+	i := e.indexOf(n)
+	return i >= 0 && (max(n, 1) < e.origins[i].last || e.origins[i].removed && n <= e.origins[i].last)
 }
 
-// Create begins the next incarnation, for a caller that has found no definition. The patch of the entry must commit together with the
+// CreateAt begins an incarnation, for a caller that has found no definition. The patch of the entry must commit together with the
 // definition. A null in a patch removes the member.
-func (e Entry) Create(nowMs int64) (n Incarnation, patch value.Value) {
-	n = e.Latest + 1
-	return n, e.replaceWith(fmt.Sprint(createdPrefix, int64(n), ":", nowMs))
+func (e Entry) CreateAt(origin uint32, nowMs int64) (n Incarnation, patch value.Value) {
+	for _, o := range e.origins {
+		n = max(n, o.last.Generation())
+	}
+	n = Incarnation(origin)<<generationBits | (n + 1)
+	return n, e.supersede(value.Object(), n, fmt.Sprint(createdPrefix, int64(n), ":", nowMs))
 }
 
-// Remove returns the patch that removes the latest incarnation.
+// Create is CreateAt with an origin that no location has. Concurrent creations are then one incarnation, and a removal takes them all.
+func (e Entry) Create(nowMs int64) (n Incarnation, patch value.Value) { return e.CreateAt(0, nowMs) }
+
+// Remove returns the patch that ends the live incarnations, or else the definition from before the catalogue.
 func (e Entry) Remove() value.Value {
-	return e.replaceWith(fmt.Sprint(removedPrefix, int64(max(e.Latest, 1))))
+	if len(e.Live) == 0 {
+		return e.End(0)
+	}
+	return e.End(e.Live...)
 }
 
-// replaceWith returns a patch that sets a member, and removes those that it supersedes. Only a later state removes a member, so
-// no concurrent patch can take the entry back.
-func (e Entry) replaceWith(member string) value.Value {
+// End returns the patch that ends some incarnations.
+func (e Entry) End(incarnations ...Incarnation) value.Value {
 	patch := value.Object()
+	for _, n := range incarnations {
+		if !e.HasEnded(n) {
+			patch = e.supersede(patch, n, fmt.Sprint(removedPrefix, int64(max(n, 1))))
+		}
+	}
+	return patch
+}
+
+// supersede adds a member to a patch, and removes the earlier ones of the same origin. Only a later state removes a member, so
+// no concurrent patch can take the entry back.
+func (e Entry) supersede(patch value.Value, n Incarnation, member string) value.Value {
 	for _, m := range e.doc.Members() {
-		if n, _, _ := parseMember(m); n != 0 {
+		if earlier, _, _ := parseMember(m); earlier != 0 && earlier.Origin() == n.Origin() {
 			patch = patch.With(m.Name, value.Null())
 		}
 	}
 	return patch.With(member, value.Bool(true))
+}
+
+// Removals returns the part of a patch that ends incarnations.
+func Removals(patch value.Value) value.Value {
+	return value.Object(slices.DeleteFunc(slices.Clone(patch.Members()), func(m value.Member) bool {
+		_, removed, _ := parseMember(m)
+		return !removed
+	})...)
 }
 
 // Apply returns an entry's document after a patch.

@@ -16,35 +16,24 @@ type change struct {
 	removes bool
 	atMs    int64
 	past    []*change
+	created catalog.Incarnation
 
 	stamp clock.Stamp
 	deps  clock.Vector
 	ops   []crdt.Op
 }
 
-// incarnation specifies to which incarnation a change belongs: the one after all whose removal it has seen.
-func (c *change) incarnation(known map[*change]catalog.Incarnation) catalog.Incarnation {
-	if known[c] == 0 {
-		known[c] = 1
-		for _, earlier := range c.past {
-			if earlier.removes {
-				known[c] = max(known[c], earlier.incarnation(known)+1)
+// specified returns the creations among some changes that no removal has seen.
+func specified(changes []*change) (live []catalog.Incarnation, earliestMs int64) {
+	for _, c := range changes {
+		if !c.removes && !slices.ContainsFunc(changes, func(r *change) bool { return r.removes && slices.Contains(r.past, c) }) {
+			if live = append(live, c.created); len(live) == 1 || c.atMs < earliestMs {
+				earliestMs = c.atMs
 			}
 		}
 	}
-	return known[c]
-}
-
-// specified returns the incarnations that are created and not removed among some changes, each with its earliest creation.
-func specified(changes []*change, known map[*change]catalog.Incarnation) map[catalog.Incarnation]int64 {
-	live := map[catalog.Incarnation]int64{}
-	for _, c := range changes {
-		n := c.incarnation(known)
-		if !slices.ContainsFunc(changes, func(r *change) bool { return r.removes && r.incarnation(known) == n }) && (live[n] == 0 || c.atMs < live[n]) {
-			live[n] = c.atMs
-		}
-	}
-	return live
+	slices.Sort(live)
+	return live, earliestMs
 }
 
 // replica is the entry at one location, merged as the database merges documents.
@@ -70,9 +59,9 @@ func (r *replica) toggle(origin clock.Origin, random *rand.Rand) {
 	entry := catalog.Read(doc)
 	c := &change{removes: exists && !entry.Removed, atMs: 1 + random.Int64N(20), past: slices.Clone(r.seen), deps: r.vector,
 		stamp: clock.Stamp{Origin: origin, Time: r.vector.Newest() + 1 + clock.Time(random.IntN(50))}}
-	_, patch := entry.Create(c.atMs)
-	if c.removes {
-		patch = entry.Remove()
+	patch := entry.Remove()
+	if !c.removes {
+		c.created, patch = entry.CreateAt(uint32(origin), c.atMs)
 	}
 	var err error
 	if c.ops, err = crdt.Difference(doc, exists, catalog.Apply(doc, patch), true, crdt.Declarations{}); err != nil {
@@ -84,7 +73,7 @@ func (r *replica) toggle(origin clock.Origin, random *rand.Rand) {
 func TestEntriesFollowTheSpecification(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(300) {
-		random, known := rand.New(rand.NewPCG(seed, 0)), map[*change]catalog.Incarnation{}
+		random := rand.New(rand.NewPCG(seed, 0))
 		replicas := []*replica{{T: t, doc: crdt.New()}, {T: t, doc: crdt.New()}, {T: t, doc: crdt.New()}}
 		for step := range 60 {
 			at := random.IntN(len(replicas))
@@ -100,13 +89,16 @@ func TestEntriesFollowTheSpecification(t *testing.T) {
 				}
 			}
 			doc, _ := r.doc.View(crdt.Declarations{})
-			entry, live := catalog.Read(doc), specified(r.seen, known)
-			if isLive := entry.Exists() && !entry.Removed; len(live) > 1 || isLive != (len(live) == 1) || live[entry.Latest] != entry.CreatedMs {
+			entry := catalog.Read(doc)
+			live, earliestMs := specified(r.seen)
+			if !slices.Equal(entry.Live, live) || entry.CreatedMs != earliestMs || entry.Removed != (len(r.seen) > 0 && len(live) == 0) {
 				t.Fatalf("seed %d, step %d: the entry is %s, want the creations %v", seed, step, doc, live)
 			}
-			for _, c := range r.seen {
-				if n := c.incarnation(known); entry.HasEnded(n) != (live[n] == 0) || entry.HasEnded(entry.Latest+1) {
-					t.Fatalf("seed %d, step %d: the entry %s is wrong about the end of incarnation %d", seed, step, doc, n)
+			for _, other := range replicas {
+				for _, c := range other.seen {
+					if !c.removes && entry.HasEnded(c.created) != (slices.Contains(r.seen, c) && !slices.Contains(live, c.created)) {
+						t.Fatalf("seed %d, step %d: the entry %s is wrong about the end of incarnation %d", seed, step, doc, c.created)
+					}
 				}
 			}
 		}
@@ -117,6 +109,7 @@ func TestStoredForms(t *testing.T) {
 	t.Parallel()
 	entry := catalog.Read(value.Lazy(`{"created:36:1800000000500":true,"created:36:1800000000000":true,"removed:35":true}`))
 	next, creation := entry.Create(7)
+	own, ownCreation := entry.CreateAt(2, 7)
 	name, n := catalog.SplitKey("f@36")
 	parsed, _ := catalog.ParseTag("_10")
 	if entry.Latest != 36 || entry.Removed || entry.CreatedMs != 1800000000000 || name != "f" || n != 36 || parsed != 36 {
@@ -126,6 +119,7 @@ func TestStoredForms(t *testing.T) {
 		{catalog.EntryKey("f"), ":f"}, {catalog.Incarnation(0).Key("f"), "f"}, {catalog.Incarnation(1).Key("f"), "f"}, {next.Key("f"), "f@37"}, {next.Tag(), "_11"},
 		{catalog.Apply(value.Null(), creation).String(), `{"created:37:7":true}`},
 		{catalog.Apply(value.Null(), entry.Remove()).String(), `{"removed:36":true}`},
+		{own.Key("f"), "f@4294967333"}, {own.Generation().Tag(), "_11"}, {ownCreation.String(), `{"created:4294967333:7":true}`},
 		{catalog.Entry{}.Remove().String(), `{"removed:1":true}`},
 	} {
 		if form[0] != form[1] {
