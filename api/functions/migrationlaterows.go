@@ -17,8 +17,9 @@ import (
 
 // RunLateRows migrates the rows that earlier versions write at this location, in one scope, until the context ends.
 func (f Verbs) RunLateRows(ctx context.Context, e compute.Env) {
-	// idleFactor bounds the work of passes that find nothing, as during a deploy, whose markers wake them.
-	const idleFactor = 10
+	// idleFactor bounds the work of passes that find nothing, as during a deploy, whose markers wake them. A pass that has waited
+	// for another location is long without being work, hence maxIdle.
+	const idleFactor, maxIdle = 10, time.Second
 	wake := make(chan struct{}, 1)
 	defer e.Fabric.Observers().Watch(fabric.LateWritesCollection, wake)()
 	defer e.Fabric.Observers().Watch(fabric.LocalLateWritesCollection, wake)()
@@ -28,7 +29,7 @@ func (f Verbs) RunLateRows(ctx context.Context, e compute.Env) {
 		runner.DB = admittedDatabase{runner.DB.(*migrationDatabase), verbs}
 		rows, err := runner.MigrateOwn(ctx)
 		if rows == 0 && err == nil {
-			_ = env.Sleep(ctx, e.Clock, idleFactor*(e.Clock.Monotonic()-began)) // the loop checks the context
+			_ = env.Sleep(ctx, e.Clock, min(idleFactor*(e.Clock.Monotonic()-began), maxIdle)) // the loop checks the context
 		}
 		return err
 	}
