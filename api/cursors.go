@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"strconv"
 	"time"
 
@@ -131,9 +132,10 @@ func (s *Service) Query(ctx context.Context, call *Call, r *QueryRequest) (Batch
 		return s.queryReplica(ctx, c, r, asked)
 	}
 	asked.Paged = true
-	views := watchIncompleteViews(s, c, &asked)
+	gated, gate := gateLateRows(ctx, s, c)
+	views := gate.watch(&asked, watchIncompleteViews(s, c, &asked))
 	held, untrack := holdQuery(s, c)
-	run, err := s.startOnce(ctx, c, r, asked)
+	run, err := s.startOnce(gated, c, r, asked)
 	tellJob(ctx, c, err)
 	if untrack(); err != nil {
 		return Batch{}, err
@@ -146,7 +148,7 @@ func (s *Service) Query(ctx context.Context, call *Call, r *QueryRequest) (Batch
 		cu.transaction = c.joined.id
 	}
 	b, err := s.fetch(ctx, c, &cu)
-	if err == nil && b.More {
+	if c.SawLateRows = c.SawLateRows || slices.ContainsFunc(b.Warnings, isLateRowsWarning); err == nil && b.More {
 		kept := cu // only a cursor that outlives the request is allocated
 		if r.Options.Stream && !c.stable {
 			kept.opener = c
@@ -168,12 +170,16 @@ func (s *Service) queryReplica(ctx context.Context, c *Call, r *QueryRequest, as
 	}
 	var b Batch
 	cu := &cursor{batch: r.BatchSize, count: r.Options.Count}
+	ctx, gate := gateLateRows(ctx, s, c)
 	err := s.Offload.Run(ctx, &replicaquery.Query{Request: asked, Followed: s.states.of(c).store, Rights: c.Rights,
 		Fetch: func(ctx context.Context, run *query.Execution) (more bool, err error) {
 			cu.run = run
 			b, err = s.fetch(ctx, c, cu)
 			return b.More, err
 		}})
+	if err == nil && gate.hasPassed() {
+		return Batch{}, Fail(ReadOnly, "a query that meets late rows needs the machine that runs the fabric")
+	}
 	return b, err
 }
 

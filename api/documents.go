@@ -300,7 +300,7 @@ func (s *Service) Read(ctx context.Context, c *Call, collection, key string) (Do
 	if err := s.awaitReadable(ctx, c, collection, key); err != nil {
 		return Document{}, err
 	}
-	doc, found, err := c.get(ctx, collection, key)
+	doc, found, err := c.get(ctx, s, collection, key)
 	if err != nil {
 		return Document{}, AsError(err)
 	}
@@ -314,14 +314,14 @@ func (s *Service) Read(ctx context.Context, c *Call, collection, key string) (Do
 }
 
 // get reads one document, in the transaction if there is one.
-func (c *Call) get(ctx context.Context, collection, key string) (Document, bool, error) {
+func (c *Call) get(ctx context.Context, s *Service, collection, key string) (Document, bool, error) {
 	if err := c.may(collection, policy.Read); err != nil {
 		return Document{}, false, err
 	}
 	if c.joined != nil {
 		return c.joined.get(collection, key)
 	}
-	if inRegion := c.Fabric.Scope.Region != ""; c.Rights.Memberships() == nil && (!inRegion || c.isPlainKey(key)) {
+	if inRegion := c.Fabric.Scope.Region != ""; c.Rights.Memberships() == nil && !isMigrated(c.Fabric, collection) && (!inRegion || c.isPlainKey(key)) {
 		doc, found, err := c.Fabric.Get(ctx, collection, key)
 		if err == nil {
 			c.saw(c.Fabric.Seen())
@@ -330,7 +330,7 @@ func (c *Call) get(ctx context.Context, collection, key string) (Document, bool,
 			return doc, found && filterDocument(c.Rights, &doc), err
 		}
 	}
-	read, done, err := c.reader()
+	read, done, err := c.reader(ctx, s, collection)
 	if err != nil {
 		return Document{}, false, err
 	}
@@ -393,7 +393,7 @@ func (s *Service) ReadMany(ctx context.Context, c *Call, collection string, keys
 	} else {
 		c.newest = true // reading nothing meets every level
 	}
-	read, done, err := c.reader()
+	read, done, err := c.reader(ctx, s, collection)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -421,11 +421,11 @@ func (s *Service) ReadMany(ctx context.Context, c *Call, collection string, keys
 
 // reader opens one state to read documents from, the transaction's if there is one. The end waits until what was read
 // may be told.
-func (c *Call) reader() (read func(collection, key string) (Document, bool, error), done func(context.Context) error, err error) {
+func (c *Call) reader(ctx context.Context, s *Service, of string) (read func(collection, key string) (Document, bool, error), done func(context.Context) error, err error) {
 	if c.joined != nil {
 		return c.joined.get, func(context.Context) error { return nil }, nil
 	}
-	v, rights, err := openView(c.Fabric, c.Rights)
+	v, rights, err := openMigratedView(ctx, s, c, of)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -36,6 +36,8 @@ func (s *Service) atomically(ctx context.Context, c *Call, o rows.CommitOptions,
 	if c.joined != nil {
 		return func(text []byte) []byte { return text }, f(c.joined)
 	}
+	ctx, gate := gateLateRows(ctx, s, c)
+	defer gate.warn()
 	state, err := s.states.of(c).store.BeginTx(ctx, fabric.TxOptions{MaxBytes: int(s.limits.Transactions.Size)})
 	for attempt := 1; err == nil; attempt++ {
 		err = f(&joined{transaction: &transaction{state: state}, rights: c.Rights, scope: c.Fabric.Scope})

@@ -8,7 +8,7 @@ import (
 	"github.com/selvedge-db/selvedge/query"
 )
 
-// incompleteViews notes whether a query reads a materialized query that has failed, or has left out documents or rows.
+// incompleteViews notes whether a query reads a materialized query that has failed or has left out documents or rows, or overdue rows.
 type incompleteViews struct {
 	first atomic.Pointer[query.Warning] // a query can open collections while it runs, on several goroutines
 }
@@ -30,14 +30,18 @@ func watchIncompleteViews(s *Service, c *Call, r *query.Request) *incompleteView
 		if !isIncomplete(views, collection) {
 			return nil
 		}
-		e := Fail(errcode.IncompleteRows, "%s", quote(collection))
-		if refuse {
-			return e
-		}
-		found.first.CompareAndSwap(nil, &query.Warning{Number: errcode.Lookup(e.Code).Num, Message: e.Message})
-		return nil
+		return found.note(Fail(errcode.IncompleteRows, "%s", quote(collection)), refuse)
 	}
 	return found
+}
+
+// note returns e if the query refuses warnings, and otherwise keeps it as one.
+func (v *incompleteViews) note(e *Error, refuse bool) error {
+	if refuse {
+		return e
+	}
+	v.first.CompareAndSwap(nil, &query.Warning{Number: errcode.Lookup(e.Code).Num, Message: e.Message})
+	return nil
 }
 
 func isIncomplete(views *matview.Views, name string) bool {

@@ -207,6 +207,8 @@ func (t *transaction) checkReadLevel(c *Call) error {
 // openTransaction opens the snapshot of a transaction, once this location is fresh enough for its level.
 func (s *Service) openTransaction(ctx context.Context, c *Call, t *transaction, maxBytes int) (*rowset.Transaction, error) {
 	names := slices.Sorted(maps.Keys(t.reads))
+	ctx, gate := gateLateRows(ctx, s, c)
+	defer gate.warn()
 	if t.newest = c.level.strong; t.newest && hasMultipleHomes(c, names) { // t.newest marks a transaction at the level strong
 		return beginMultiHome(ctx, s, c, t, names, maxBytes)
 	}

@@ -45,7 +45,7 @@ func redactRevisions(ctx context.Context, c *Call, collection string, r *fabric.
 		return
 	}
 	stamp, _, _ := fabric.ParseRev(r.Rev)
-	doc, found, err := c.get(ctx, collection, r.Key)
+	doc, found, err := c.get(ctx, nil, collection, r.Key)
 	if current := doc.Rev(); err == nil && found && (r.Rev == "" || doc.Stamp == stamp) {
 		r.Rev = current
 	} else if r.Rev != "" {

@@ -17,10 +17,12 @@ import (
 func (s *Service) RunTx(ctx context.Context, c *Call, acks stream.Acks, do func() error) (revise func([]byte) []byte, err error) {
 	options := fabric.TxOptions{MaxBytes: int(s.limits.Transactions.Size), Strong: c.level.strong, ConfirmReads: c.level.strong}
 	var wait buildWait
+	ctx, gate := gateLateRows(ctx, s, c)
 	state, err := s.states.of(c).store.BeginTx(ctx, options)
 	for attempt, sandboxLosses := 1, 0; err == nil; attempt++ {
 		t := &transaction{owner: c.owner(), state: state, newest: c.level.strong} // newest marks linearizable reads
 		c.joined = &joined{transaction: t, rights: c.Rights, scope: c.Fabric.Scope}
+		gate.warn()
 		err = do()
 		c.joined = nil
 		awaitsBuild := err != nil && t.needsBuild // not after a failed commit, which may have taken effect

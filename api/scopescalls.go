@@ -35,6 +35,7 @@ type ContinuationReceipt struct {
 	Session, Lost string
 	Time          time.Duration // processor time
 	LacksFiles    bool          `json:",omitempty"` // see Call.LacksFiles
+	SawLateRows   bool          `json:",omitempty"` // see LateRowsWarning
 }
 
 // Of describes a call for Scopes.ResumeCaller.
@@ -125,7 +126,7 @@ func (k Continuations) Run(ctx context.Context, c *Call, work func() (finished b
 		err = s.awaitDurability(ctx, c, true)
 	}
 	s.tenants.End(&c.work)
-	return ContinuationReceipt{string(s.AppendSession(nil, c)), strings.Join(c.lost, ", "), time.Duration(used.Load()), c.LacksFiles}, err
+	return ContinuationReceipt{string(s.AppendSession(nil, c)), strings.Join(c.lost, ", "), time.Duration(used.Load()), c.LacksFiles, c.SawLateRows}, err
 }
 
 // How long AwaitSecondCopyOf waits while another member is up, and while none is.
@@ -189,7 +190,7 @@ func (t *timeUsed) Charge(work time.Duration) time.Duration {
 // Merge extends the session of a call by a continuation, and charges its time to the limit of the end user or public function.
 func (k Continuations) Merge(c *Call, r ContinuationReceipt) {
 	k.service.Scopes.MergeSession(c, r.Session, r.Lost)
-	c.LacksFiles = c.LacksFiles || r.LacksFiles
+	c.LacksFiles, c.SawLateRows = c.LacksFiles || r.LacksFiles, c.SawLateRows || r.SawLateRows
 	c.saw(c.Fabric.Seen())
 	c.token = string(k.service.AppendSession(nil, c)) // the later reads of an action see its writes
 	if c.work.Budget != nil {

@@ -417,9 +417,9 @@ type Call struct {
 	// with it. It is never taken from a request.
 	OwnSubscription string
 	// Detach returns the context of the request in a form that a disconnect of the client does not cancel. It may be nil.
-	Detach func() context.Context
-	// LacksFiles is set when code that the call runs, in any scope, has committed a copy of a document without the bytes of its files.
-	LacksFiles bool
+	Detach      func() context.Context
+	LacksFiles  bool // code that the call runs, in any scope, has committed a copy of a document without the bytes of its files
+	SawLateRows bool // see LateRowsWarning
 }
 
 // saw notes what a reply shows.

@@ -57,7 +57,7 @@ func (s *Service) List(ctx context.Context, c *Call, collection string, p Page) 
 		_, err := c.joined.find(collection, false)
 		return &Listing{held: held, joined: c.joined, collection: collection, page: p, checkCopy: s.oldCopies.checker(c.Fabric)}, err
 	}
-	v, rights, err := openView(c.Fabric, c.Rights)
+	v, rights, err := openMigratedView(ctx, s, c, collection)
 	if err != nil {
 		return nil, err
 	}
@@ -158,7 +158,7 @@ func (s *Service) Edges(ctx context.Context, c *Call, collection, vertex, direct
 	if c.joined != nil {
 		return c.joined.edges(collection, ids, direction, s.limits.Items)
 	}
-	v, rights, err := openView(c.Fabric, c.Rights)
+	v, rights, err := openMigratedView(ctx, s, c, collection)
 	if err != nil {
 		return nil, err
 	}

@@ -119,7 +119,7 @@ func (s *Service) tryRestore(ctx context.Context, c *Call, l *fabric.LostWrite) 
 		return WriteReply{}, AsError(err)
 	}
 	o := DefaultWriteOptions()
-	current, found, err := c.get(ctx, l.Collection, l.Key)
+	current, found, err := c.get(ctx, s, l.Collection, l.Key)
 	switch {
 	case err != nil:
 		return WriteReply{}, AsError(err)

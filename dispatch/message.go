@@ -54,6 +54,7 @@ type Remote struct {
 	Tenant, User string // empty if the caller was not authenticated
 	Token        string // the new session token, or empty
 	Lost         string // see api.Call.LostSeen
+	SawLateRows  bool   // see api.LateRowsWarning
 
 	seen  clock.Vector // as in locationroute.Reply
 	lease string
@@ -72,7 +73,7 @@ func (h *replyHead) code(c *command.Coder) {
 		command.Int(c, &row.Origin)
 		command.Int(c, &row.Time)
 	})
-	c.Bools(&h.wantsFallback, &h.undecided)
+	c.Bools(&h.wantsFallback, &h.undecided, &h.SawLateRows) // older versions ignore the last
 	c.Failure(&h.err)
 }
 
@@ -109,7 +110,7 @@ func (s *Session) answerer() *Remote {
 		return new(Remote)
 	}
 	a := &Remote{Tenant: r.Call.Tenant, User: r.Call.Identity.User, Token: string(r.Service().AppendSession(nil, r.Call)),
-		Lost: strings.Join(r.Call.LostSeen(), ", ")}
+		Lost: strings.Join(r.Call.LostSeen(), ", "), SawLateRows: r.Call.SawLateRows}
 	if s.forCopy && (s.Routing.RegionChosen || r.Envelope.Region == "") { // the vector of a region means nothing in its parent
 		var progress locationroute.Reply
 		api.Report(r.Call, &progress)

@@ -168,6 +168,7 @@ const (
 
 	ApplicationLocked Code = "application-locked"
 	MigrationFailed   Code = "migration-failed"
+	LateRows          Code = "late-rows"
 	DeployNotFound    Code = "deploy-not-found"
 	DeploySuperseded  Code = "deploy-superseded"
 	BlobNotFound      Code = "blob-not-found"
@@ -356,6 +357,7 @@ func queryRows() []Row {
 		{ResourceLimit, 400, 32, "resource limit exceeded", "The message names the limit to stay within. If it is the memory of a query, read less or raise `memoryLimit` up to what the configuration allows.", 0},
 		{QueueFull, 503, 21003, "too many queries run", "Repeat the query after the time in `Retry-After`.", 1},
 		{QueryFailed, 400, 1599, "the query failed", "`errorNum` is the number that AQL databases use for this error, and the message gives the cause.", 0},
+		{LateRows, 409, 30240, "rows of an earlier version of the application are still being migrated, and may show their old form", "Repeat the query when GET /application no longer lists the collection under `unmigrated`.", 0},
 		{IncompleteRows, 409, 30170, "the materialized query fails on some documents, so its rows are incomplete or out of date", "GET /collection/NAME names the cause in `upkeep`. Correct those documents, or the query.", 0},
 	}
 }

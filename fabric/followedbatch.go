@@ -262,6 +262,7 @@ func (b *followedBatch) publish() {
 	}
 	for i := range b.records {
 		c.observers.notify(&b.records[i])
+		c.overdue.noteChanges(&b.records[i], c.pub.number+1, c.schema)
 	}
 	// Complete the draft, and show it under the next commit number.
 	c.pub.number++

@@ -92,9 +92,9 @@ func IsInsertMarker(id string) bool { return strings.HasSuffix(id, insertedSuffi
 
 func (l LateWrites) decode(id string, content value.Value) Marker {
 	key, _ := content.Get("key")
-	stored, _ := content.Get("level")
-	level, _ := stored.Int64()
-	m := Marker{ID: strings.Clone(id), Key: strings.Clone(key.Str()), Inserted: IsInsertMarker(id), Level: max(int(level), l.Of.Versions.Base)}
+	stored, _ := content.Get("hash")
+	hash, _ := stored.Int64()
+	m := Marker{ID: strings.Clone(id), Key: strings.Clone(key.Str()), Inserted: IsInsertMarker(id), Level: max(markerLevel(content), l.Of.Versions.Base), hash: uint32(hash)}
 	stored, _ = content.Get("round")
 	if round, ok := stored.Int64(); ok {
 		m.round = &round

@@ -57,11 +57,8 @@ func (n *Node) Health() api.Health {
 			h.Ready = false
 			because(err.Error())
 		}
-		if regionschema.HasUnplaced(f.fabric) {
-			because("a placed collection has rows outside its regions, because a location created it concurrently without placement: GET /collection/NAME/unplaced lists them, and selvedge collection place NAME moves them")
-		}
-		if f.fabric.MayHaveDiverged() {
-			because("locations may show different documents of a collection that the events and the log name: " + fabric.DivergenceAdvice)
+		for _, reason := range rowWarnings(f.fabric, n.env.Clock.WallMs()) {
+			because(reason)
 		}
 		if err := f.fabric.Unmarked(); err != nil {
 			because("a fabric takes writes that do not say what this location knows of users and permissions, because the system fabric takes no note: " + err.Error())
@@ -78,6 +75,20 @@ func (n *Node) Health() api.Health {
 		because(reason)
 	}
 	return h
+}
+
+// rowWarnings returns the problems with the rows of a fabric.
+func rowWarnings(f *fabric.Fabric, nowMs int64) (reasons []string) {
+	if regionschema.HasUnplaced(f) {
+		reasons = append(reasons, "a placed collection has rows outside its regions, because a location created it concurrently without placement: GET /collection/NAME/unplaced lists them, and selvedge collection place NAME moves them")
+	}
+	if api.HasLateRowBacklog(f, nowMs) {
+		reasons = append(reasons, "rows of an earlier version of an application are still being migrated, and reads may show their old form: GET /application lists them under unmigrated")
+	}
+	if f.MayHaveDiverged() {
+		reasons = append(reasons, "locations may show different documents of a collection that the events and the log name: "+fabric.DivergenceAdvice)
+	}
+	return reasons
 }
 
 // warnings returns the problems that concern no single fabric, and leave the location ready.

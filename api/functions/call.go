@@ -83,6 +83,9 @@ func (f Verbs) run(ctx context.Context, c *api.Call, code *program.Program, even
 	if c.LacksFiles || err == nil && host.action == nil && c.Tx().LacksFiles() { // an action has committed already
 		r.Logs = append(r.Logs, quickjs.Line{Level: "warn", Text: api.LacksFilesWarning})
 	}
+	if c.SawLateRows {
+		r.Logs = append(r.Logs, quickjs.Line{Level: "warn", Text: api.LateRowsWarning})
+	}
 	if len(r.Logs) > 0 || err != nil {
 		redactor, redactorErr := host.redactor()
 		if redactorErr != nil {

@@ -111,7 +111,7 @@ func (m Migrations) runner(lock *applylock.Lock) *migration.Runner {
 func (d *migrationDatabase) Transact(ctx context.Context, do func(migration.Tx) error) error {
 	var tx migrationTx
 	var relocation *migration.Relocation
-	_, err := Of(d.Service).transact(ctx, d.Call, &Deployment{Name: "(migration)"}, stream.Acks{}, func(host *functionHost) error {
+	_, err := Of(d.Service).transact(api.ForMigration(ctx), d.Call, &Deployment{Name: "(migration)"}, stream.Acks{}, func(host *functionHost) error {
 		tx = migrationTx{functionHost: host, db: d}
 		tx.Storage().WriteAs(schema.NewVersion, schema.Author{})
 		if findsScope(d.Call.Fabric) {

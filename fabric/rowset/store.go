@@ -40,13 +40,23 @@ func (s *Store) Snapshot(ctx context.Context) (rows.Snapshot, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
+	snapshot, err := s.newSnapshot()
+	if err == nil {
+		snapshot, err = passGate(ctx, snapshot, s.newSnapshot)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return snapshot, nil
+}
+
+func (s *Store) newSnapshot() (*Snapshot, error) {
 	v := s.fabric.View()
 	snapshot, err := s.open(v)
 	if err != nil {
 		_ = v.Close() // nothing was read
-		return nil, err
 	}
-	return snapshot, nil
+	return snapshot, err
 }
 
 // open makes the snapshot of a view.

@@ -12,7 +12,8 @@ import (
 // estimate (Estimates).
 type Transaction struct {
 	*Snapshot
-	tx *fabric.Tx
+	options fabric.TxOptions
+	tx      *fabric.Tx
 }
 
 // Begin implements rows.Store.
@@ -29,14 +30,26 @@ func (s *Store) BeginTx(ctx context.Context, o fabric.TxOptions) (*Transaction, 
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
-	tx, err := s.fabric.Begin(o)
+	t, err := s.openTx(s.fabric.Begin(o))
 	if err != nil {
 		return nil, err
 	}
-	return s.openTx(tx)
+	return t.passGate(ctx, o)
 }
 
-func (s *Store) openTx(tx *fabric.Tx) (*Transaction, error) {
+func (t *Transaction) passGate(ctx context.Context, o fabric.TxOptions) (*Transaction, error) {
+	s := t.store
+	t, err := passGate(ctx, t, func() (*Transaction, error) { return s.openTx(s.fabric.Begin(o)) })
+	if err == nil {
+		t.options = o
+	}
+	return t, err
+}
+
+func (s *Store) openTx(tx *fabric.Tx, err error) (*Transaction, error) {
+	if err != nil {
+		return nil, err
+	}
 	snapshot, err := s.open(tx.View())
 	if err != nil {
 		_ = tx.Rollback() // nothing was written
@@ -56,11 +69,11 @@ func (t *Transaction) Again(ctx context.Context) (rows.Transaction, error) {
 
 // AgainTx is Again for those who need the fabric's transaction.
 func (t *Transaction) AgainTx(ctx context.Context) (*Transaction, error) {
-	tx, err := t.tx.Again(ctx)
+	next, err := t.store.openTx(t.tx.Again(ctx))
 	if err != nil {
 		return nil, err
 	}
-	return t.store.openTx(tx)
+	return next.passGate(ctx, t.options)
 }
 
 // Tx is the fabric's transaction, for whoever writes to it in other ways than queries do. Both see the same.

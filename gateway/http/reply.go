@@ -89,6 +89,9 @@ func (q *request) headers() http.Header {
 			}
 		}
 	}
+	if q.call.SawLateRows || remote != nil && remote.SawLateRows {
+		h.Add(warningHeader, api.LateRowsWarning)
+	}
 	if lost != "" {
 		h[sessionLostHeader] = []string{lost}
 	}
