@@ -105,7 +105,7 @@ type ApplicationStatus struct {
 	Migrations []MigrationStatus   `json:"migrations"`
 	// NotSwitched names the locations that are not known to have the last switch. They run an earlier version until they have it.
 	NotSwitched []string `json:"notSwitched,omitempty"`
-	// Unmigrated lists the late rows that a migration has skipped or failed on.
+	// Unmigrated lists the late rows that wait for a migration, or that it has skipped or failed on.
 	Unmigrated []UnmigratedRows `json:"unmigrated,omitempty"`
 }
 

@@ -267,17 +267,19 @@ func (f *Fabric) truncate(ctx context.Context, batches *batchedTruncation) error
 		}
 	}
 	var referring []string // these scopes must allow each removal
+	recorded := false      // a deploy may have begun meanwhile
 	err := f.pipeline.exclusive(ctx, func(core *Core, wall int64) error {
 		err := f.pipeline.admitWith(true)
 		if in, ok = core.schema.Collection(collection); ok && err == nil {
 			referring, err = referringScopes(core, core.begin(wall, true), in)
+			recorded = !in.DefinitionOnly() && in.Records(schema.ActiveVersion, schema.Author{})
 		}
-		if err == nil && referring == nil {
+		if err == nil && referring == nil && !recorded {
 			_, err = core.Truncate(collection, wall)
 		}
 		return err
 	})
-	if ok && CodeOf(err) == TooLarge || err == nil && referring != nil {
+	if ok && CodeOf(err) == TooLarge || err == nil && (referring != nil || recorded) {
 		return batches.run(ctx, in)
 	}
 	return err

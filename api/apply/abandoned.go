@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/selvedge-db/selvedge/api/applylock"
 	"github.com/selvedge-db/selvedge/api/definition"
@@ -20,14 +19,10 @@ func (p *plan) reviewUnfinishedMigrations() error {
 		case c.Done:
 		case r != nil && len(c.Regions) > 1 && !c.Abandoned:
 			r.Warnings = append(r.Warnings, fmt.Sprintf("migration %s is unfinished in some regions: once a data subject has moved, it can only be replaced by a new one", c.Name))
-		case r == nil && c.Abandoned && i >= 0 && !doesNothing(p.want.Migrations[i]):
+		case r == nil && c.Abandoned && i >= 0 && !(*migration.Migration)(&p.want.Migrations[i]).DoesNothing():
 			p.problems.addf([]string{"migrations", strconv.Itoa(i)}, "it cannot continue, because a data subject has moved since the rollback, and would be skipped or migrated twice: "+
 				"replace it with the query RETURN null, and add a migration that changes only the rows in the earlier form")
 		}
 	}
 	return err
-}
-
-func doesNothing(m definition.Migration) bool {
-	return m.Language == migration.C8QL && strings.EqualFold(strings.Join(strings.Fields(m.Code), " "), "RETURN null")
 }

@@ -153,7 +153,7 @@ func (a *Application) compare(ctx context.Context, r Request) (*plan, error) {
 		source.rollback.amend(a.live, have, want, &stored)
 	}
 	p := newLivePlan(a.live, have, want, &stored)
-	p.secrets, p.version = r.Secrets, digest(encode(want.Definition))[:12]
+	p.secrets, p.version, p.allowsDestructive = r.Secrets, digest(encode(want.Definition))[:12], r.AllowDestructive
 	if p.source = source; source.rollback != nil {
 		p.version = source.rollback.to.Version
 	}

@@ -43,6 +43,9 @@ func (p *plan) planData(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if err := p.planWithdrawals(list, positions); err != nil {
+		return err
+	}
 	p.addProblems(found)
 	p.migrations, p.hasMigrations = pending, len(pending) > 0
 	for _, m := range pending {

@@ -35,6 +35,7 @@ func (p *plan) execute(ctx context.Context, e *execution) (Result, error) {
 		e.publishRoles, // of an apply that stopped after its switch
 		e.endEarlierTransition,
 		e.stepsThrough(phaseStructure),
+		e.keepCopiedRows,
 		e.beginTransition,
 		e.stepsThrough(phaseData),
 		e.catchUpBeforeSwitch,
@@ -51,6 +52,8 @@ func (p *plan) execute(ctx context.Context, e *execution) (Result, error) {
 	out := Result{Changes: orEmpty(e.done), Version: p.version, Progress: e.progress, Done: err == nil}
 	if errors.Is(err, errUnfinished) {
 		err = nil
+	} else {
+		e.releaseCopiedRows(ctx)
 	}
 	if out.Done {
 		out.NotSwitched = p.target.notSwitched(ctx, applyPatience)

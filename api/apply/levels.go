@@ -11,6 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/fabric/schema"
+	"github.com/selvedge-db/selvedge/internal/edition"
 )
 
 // A switch sets the level of the new version (schema.Versions), from which each location knows what its late rows need. So an apply
@@ -28,22 +29,10 @@ func (p *plan) targetLevel(ledger migration.Ledger) int {
 	return level
 }
 
-// warnAboutOmittedMigrations warns that the recorded rows will not get the migrations that the definition has dropped.
-func (p *plan) warnAboutOmittedMigrations() error {
-	first := slices.IndexFunc(p.steps, func(s *step) bool { return s.Kind == kindMigration || s.isInSwitch() })
-	if first < 0 || len(p.want.Migrations) == 0 {
-		return nil
-	}
-	state, err := p.transitionState()
-	for _, name := range state.omitted {
-		p.steps[first].warnf("migration %s was deleted, so it does not run on the rows that the old version has written since it ran", name)
-	}
-	return err
-}
-
 // migrator returns the runner of the plan's migrations, which goes on without unreachable locations if it may.
 func (p *plan) migrator() functions.Migrations {
 	m := p.target.migrations()
+	m.RefusesRemovals = m.Call.Fabric.Edition().Has(edition.CopiedRows) && !p.allowsDestructive
 	state, err := p.transitionState()
 	needsAll := func(m migration.Migration) bool { return m.RunIn != migration.InRegions }
 	m.Partial = err == nil && state.hasLevels && !slices.ContainsFunc(m.Call.Fabric.Schema().All(), lacksLevels) && len(p.seeds) == 0 &&
@@ -70,9 +59,10 @@ func (p *plan) synchronize(ctx context.Context) error {
 // switchedVersions returns the versions of a collection after the switch.
 func (v *versionSwitch) switchedVersions(c *fabric.Collection, at int64, replacesAction bool) schema.Versions {
 	next, old := c.Versions, schema.EarlierVersion{Until: at, Level: c.Versions.Level}
-	if next.Migrated || c.Name == reserved.AppliedData {
+	if next.KeepRowsUntil = 0; next.Migrated || c.Name == reserved.AppliedData {
 		next.Level = v.state.level
 	}
+	old.Copied = old.Level < next.Level && v.isCopied(c, v.state.migrations)
 	if v.changesSchema(c.Name) {
 		old.Schema = new(c.Extra[schema.ExtraSchema])
 	}
@@ -111,10 +101,14 @@ func (e *execution) noteLevel(ctx context.Context) error {
 // reportPatience is how long a status waits for all regions.
 const reportPatience = 2 * time.Second
 
-// unmigrated lists the late rows that locations have skipped, unless a later migration of their collection may have repaired them.
-// It leaves out the regions that do not answer.
-func (t *target) unmigrated(ctx context.Context) (all []UnmigratedRows, _ error) {
+// unmigrated lists the late rows that locations have yet to migrate, and those that they have skipped, unless a later migration of their
+// collection may have repaired them. It leaves out the regions that do not answer, and the locations that have not switched.
+func (t *target) unmigrated(ctx context.Context, notSwitched []string) (all []UnmigratedRows, _ error) {
 	f, m, scopes := t.call.Fabric, t.migrations(), []string{""}
+	ledger, err := migration.ReadLedger(f)
+	if err != nil {
+		return nil, err
+	}
 	for _, c := range f.Schema().All() {
 		if c.Versions.Migrated && c.Placement != nil {
 			regions, _ := m.RegionsOf(c.Name) // they are left out too
@@ -129,7 +123,10 @@ func (t *target) unmigrated(ctx context.Context) (all []UnmigratedRows, _ error)
 			return nil, err
 		}
 		for _, r := range reports {
-			if !t.isMigratedAgain(r) {
+			if r.IsWaiting() && r.Level < len(ledger.Names) {
+				r.Migration = ledger.Names[r.Level]
+			}
+			if r.IsWaiting() && !slices.Contains(notSwitched, r.Away) || !r.IsWaiting() && !t.isMigratedAgain(r) {
 				all = append(all, UnmigratedRows{Migration: r.Migration, Collection: r.Collection, Region: scope, Reason: r.Reason, Rows: r.Rows, Keys: r.Keys})
 			}
 		}

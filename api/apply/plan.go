@@ -85,6 +85,8 @@ type plan struct {
 	version    string // a hash of the declared definition
 	source     source // zero in a dry run
 
+	allowsDestructive bool // see Request
+
 	stored              *record                    // the record of the last apply; nil in a dry run
 	local               map[definition.Object]bool // the present and the declared objects that are not replicated
 	remoteLeftovers     map[string]bool            // unreplicated collections and streams that are no longer declared, and that other locations still have

@@ -68,7 +68,7 @@ func (p *plan) reviewAgainstHistory(r Request) error {
 	} else if !r.AllowDestructive || len(p.problems) > 0 {
 		p.suggestRollback()
 	}
-	if err := p.warnAboutOmittedMigrations(); err != nil {
+	if err := p.reviewDeletedMigrations(); err != nil {
 		return err
 	}
 	return p.warnAboutReturningMigrations()

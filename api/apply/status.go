@@ -28,7 +28,7 @@ type Status struct {
 	Migrations []MigrationStatus   `json:"migrations"`
 	// NotSwitched names the locations that are not known to have the last switch. They run an earlier version until they have it.
 	NotSwitched []string `json:"notSwitched,omitempty"`
-	// Unmigrated lists the late rows that a migration has skipped or failed on.
+	// Unmigrated lists the late rows that wait for a migration, or that it has skipped or failed on.
 	Unmigrated []UnmigratedRows `json:"unmigrated,omitempty"`
 }
 
@@ -71,7 +71,7 @@ func (a *Application) Status(ctx context.Context) (Status, error) {
 	for _, m := range last.Migrations {
 		out.Migrations = append(out.Migrations, MigrationStatus{Name: m.Name, Done: m.Done, Batches: m.Batches})
 	}
-	out.Unmigrated, err = a.live.unmigrated(ctx)
+	out.Unmigrated, err = a.live.unmigrated(ctx, out.NotSwitched)
 	return out, err
 }
 

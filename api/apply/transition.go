@@ -40,14 +40,14 @@ type transitionState struct {
 	open, switched bool // some collection is before, or after, the switch
 	// suspended says that the definition has none of the migrations that have begun, so it continues the old version.
 	suspended  bool
-	migrations []migration.Migration // the finished ones, as far as the definition has them
+	migrations []migration.Migration // the finished ones that recorded rows lack
 	begun      map[string]bool
 	applied    bool // an apply has ever finished
 
 	hasLevels bool     // see migration.HasLevels
 	level     int      // of the new version
 	lacking   []string // the migrations from that level on
-	omitted   []string // finished migrations that recorded rows lack, and that the definition no longer has
+	deleted   []string // those of migrations that the definition no longer has, and that are not withdrawn
 }
 
 func (p *plan) transitionState() (s transitionState, err error) {
@@ -82,10 +82,9 @@ func (p *plan) transitionState() (s transitionState, err error) {
 			continue
 		}
 		s.suspended = false
-		// A finished migration cannot be edited, so deleting it is the only way to keep a harmful one from further rows.
-		if p.source.rollback == nil && !slices.ContainsFunc(p.want.Migrations, func(m definition.Migration) bool { return m.Name == name }) {
-			s.omitted = append(s.omitted, name)
-			continue
+		isListed := slices.ContainsFunc(p.want.Migrations, func(m definition.Migration) bool { return m.Name == name })
+		if p.source.rollback == nil && !isListed && !slices.Contains(ledger.Withdrawn, name) {
+			s.deleted = append(s.deleted, name)
 		}
 		m, err := migration.StoredMigration(f, level)
 		if err != nil {

@@ -160,20 +160,6 @@ func TestRowsWrittenAfterARollback(t *testing.T) {
 	}
 }
 
-func TestDeletedMigrationSparesRowsWrittenAfterARollback(t *testing.T) {
-	t.Parallel()
-	w := newFixture(t)
-	const collections = `"collections":{"a":{}}`
-	w.deploy(collections)
-	w.deploy(collections + `,"migrations":[` + declareMigration("1", "FOR d IN a UPDATE d WITH {n: 0} IN a") + `]`)
-	w.applyWithWarning(Request{Rollback: 1}, "")
-	w.rows("INSERT {n: 7} INTO a")
-	w.applyWithWarning(w.declare(`{`+collections+`,"migrations":[`+declareMigration("2", copyField)+`]}`), "migration 1 was deleted")
-	w.migrateOwn()
-	w.wantRows("FOR d IN a RETURN [d.n, d.m]", "[7,7]")
-	w.wantNoTransition()
-}
-
 func TestSecondRunOnAnAssignedFieldWarns(t *testing.T) {
 	t.Parallel()
 	const collections = `"collections":{"a":{}}`
@@ -256,7 +242,7 @@ func TestLocationMigratesItsLateRows(t *testing.T) {
 	w.must(errorOf(tx.Write(fabric.NewWrite(fabric.Insert, "a", "wrong", w.json(`{"n":0}`)))))
 	w.must(errorOf(tx.Commit(t.Context(), fabric.TxCommit{})))
 	defer w.runLateRows()()
-	for waited := 0; len(w.status().Unmigrated) == 0 && waited < 300; waited++ {
+	for waited := 0; !strings.Contains(fmt.Sprint(w.status().Unmigrated), "it fails") && waited < 300; waited++ {
 		_ = env.Sleep(t.Context(), w.service.Compute.Clock, 10*time.Millisecond)
 	}
 	w.migrateOwn()

@@ -27,7 +27,8 @@ import (
 type Migrations struct {
 	Service *api.Service
 	Call    *api.Call
-	Partial bool // see migration.Runner
+
+	Partial, RefusesRemovals bool // see migration.Runner
 }
 
 // Lock takes the lock that keeps two applies from changing the fabric at once; see applylock.Acquire.
@@ -104,7 +105,8 @@ func (d *migrationDatabase) script(ctx context.Context, one *migration.Migration
 
 func (m Migrations) runner(lock *applylock.Lock) *migration.Runner {
 	db := &migrationDatabase{m, map[string]*program.Program{}}
-	return &migration.Runner{Fabric: m.Call.Fabric, DB: db, Lock: lock, Clock: m.Service.Compute.Clock, Rand: m.Service.Compute.Rand, Partial: m.Partial}
+	return &migration.Runner{Fabric: m.Call.Fabric, DB: db, Lock: lock, Clock: m.Service.Compute.Clock, Rand: m.Service.Compute.Rand, Partial: m.Partial,
+		RefusesRemovals: m.RefusesRemovals}
 }
 
 // Transact runs do with all rights in the fabric, so that row-level security hides no documents from a migration.

@@ -34,10 +34,8 @@ func (r *Runner) MigrateOwn(ctx context.Context) (rows int64, err error) {
 	if r.parent, err = scope.DefiningFabric(r.Fabric); err != nil {
 		return 0, err
 	}
-	for _, coll := range collections {
-		if err := r.closeOwnGaps(ctx, coll); err != nil {
-			return 0, err
-		}
+	if err := r.closeOwnGaps(ctx, collections); err != nil {
+		return 0, err
 	}
 	pass := &catchUp{Runner: r, background: true, considered: map[Skip]bool{}}
 	lowest, level := math.MaxInt, 0
@@ -69,40 +67,44 @@ func (r *Runner) MigrateOwn(ctx context.Context) (rows int64, err error) {
 	return pass.progress.Rows, err
 }
 
-func (r *Runner) closeOwnGaps(ctx context.Context, coll *fabric.Collection) error {
-	if err := reserved.Ensure(ctx, r.Fabric, fabric.LateWrites{Of: coll}.Collection()); err != nil {
-		return err
-	}
-	v := r.Fabric.View()
-	gaps, err := openGaps(v, coll, r.Fabric.Scope.Region)
-	if err = cmp.Or(err, v.Close()); err != nil {
-		return err
-	}
-	gaps = slices.DeleteFunc(gaps, func(g gap) bool { return !r.owns(g.Origin) }) // the anchor owns a sweep, which has no origin
-	for _, g := range gaps {
-		if err := r.awaitBatches(ctx, coll, &g); err != nil {
+// closeOwnGaps first waits for the batches that follow the gaps in the logs, because they may overwrite the writes of the gaps. Those
+// that begin later see that a gap's log has grown, and wait for the markers.
+func (r *Runner) closeOwnGaps(ctx context.Context, collections []*fabric.Collection) (err error) {
+	gaps, needsBatches := make([][]gap, len(collections)), false
+	for i, coll := range collections {
+		if gaps[i], err = r.ownGaps(ctx, coll); err != nil {
 			return err
 		}
-		if err := r.closeGap(ctx, coll, g); err != nil {
+		needsBatches = needsBatches || slices.ContainsFunc(gaps[i], func(g gap) bool { return !g.sweep })
+	}
+	var absent []member.Member
+	if needsBatches {
+		if absent, err = r.DB.SynchronizeReachable(ctx); err != nil {
 			return err
+		}
+	}
+	_, members := r.Fabric.Membership()
+	for i, coll := range collections {
+		for _, g := range gaps[i] {
+			isRelayed := coll.Versions.Level >= g.Below && len(absent)+1 < len(members.Counted())
+			if !g.sweep && !isRelayed && slices.ContainsFunc(absent, func(m member.Member) bool { return m.Origin == g.author }) {
+				return ErrNotYet
+			}
+			if err := r.closeGap(ctx, coll, g); err != nil {
+				return err
+			}
 		}
 	}
 	return nil
 }
 
-// awaitBatches waits for the batches that follow a gap in the logs, because they may overwrite its writes. Those that begin later see
-// that the gap's log has grown, and wait for the markers.
-func (r *Runner) awaitBatches(ctx context.Context, coll *fabric.Collection, g *gap) error {
-	if g.sweep {
-		return nil
+func (r *Runner) ownGaps(ctx context.Context, coll *fabric.Collection) ([]gap, error) {
+	if err := reserved.Ensure(ctx, r.Fabric, fabric.LateWrites{Of: coll}.Collection()); err != nil {
+		return nil, err
 	}
-	absent, err := r.DB.SynchronizeReachable(ctx)
-	_, members := r.Fabric.Membership()
-	isRelayed := coll.Versions.Level >= g.Below && len(absent)+1 < len(members.Counted())
-	if err == nil && !isRelayed && slices.ContainsFunc(absent, func(m member.Member) bool { return m.Origin == g.author }) {
-		return ErrNotYet
-	}
-	return err
+	v := r.Fabric.View()
+	gaps, err := openGaps(v, coll, r.Fabric.Scope.Region)
+	return slices.DeleteFunc(gaps, func(g gap) bool { return !r.owns(g.Origin) }), cmp.Or(err, v.Close()) // the anchor owns a sweep, which has no origin
 }
 
 // HasLateRows reports whether rows of a data subject may still need migrations in a region, which would not find them after a move.
@@ -125,23 +127,27 @@ func HasLateRows(f *fabric.Fabric, subject string) (found bool, err error) {
 
 // storedChain returns the migrations between two levels.
 func (r *Runner) storedChain(from, to int) (links chain, _ error) {
+	ledger, err := ReadLedger(r.parent)
+	if err != nil {
+		return nil, err
+	}
 	for level := from; level < to; level++ {
 		m, err := StoredMigration(r.parent, level)
 		if err != nil {
 			return nil, err
 		}
-		whole, err := checkpointOf(r.parent, m.Name)
+		l, whole, err := ledger.linkOf(r.parent, m)
 		if err != nil {
 			return nil, err
 		}
-		l := link{Migration: m, Over: whole.Over, Below: level + 1}
+		l.Below = level + 1 // the ledger may be from before the migration
 		here, err := r.setLoops(&l)
 		if err != nil {
 			return nil, err
 		}
 		// The switch may reach a region's member before the batches and gaps that the migration has left there.
 		hasRunHere := slices.ContainsFunc(whole.Regions, func(p applylock.RegionProgress) bool { return p.Name == r.Fabric.Scope.Region && p.Batches > 0 })
-		if !whole.Done || hasRunHere && !here.Done && !r.isNewerThan(&whole) {
+		if !whole.Done || hasRunHere && !here.Done && !r.isNewerThan(&l) {
 			return nil, ErrNotYet
 		}
 		links = append(links, l)
@@ -150,10 +156,9 @@ func (r *Runner) storedChain(from, to int) (links chain, _ error) {
 }
 
 // isNewerThan reports whether this region has replaced the one of its name in which a migration has run.
-func (r *Runner) isNewerThan(c *applylock.Checkpoint) bool {
+func (r *Runner) isNewerThan(l *link) bool {
 	_, members := r.Fabric.Membership()
-	d, found, err := r.parent.Get(context.Background(), reserved.AppliedData, fabric.MigrationCheckpointPrefix+c.Name)
-	return found && err == nil && members.Created().Time > d.Stamp.Time
+	return members.Created().Time > l.FinishedAt
 }
 
 // checkOwnTurn fails if a background pass began with other collections or gaps than a view has.

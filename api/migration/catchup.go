@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/api/applylock"
+	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/member"
@@ -24,34 +25,9 @@ import (
 //
 //   - Loops skip inserted rows, so the catch-up is their only visit.
 //   - A changed row may have been migrated already, so it is visited whole only if the migrations are idempotent; see changed.go.
-//   - A removed row cannot be visited, so its copies stay.
+//   - A removed row cannot be visited, so its copies stay; see copies.go.
 //
 // An apply catches up before its switch. Rows that arrive later are left to the location that wrote them; see background.go.
-
-// Skip says that a migration has not run on some late rows of a collection.
-type Skip struct{ Migration, Collection, Reason string }
-
-// The values of Skip.Reason.
-const (
-	notRowByRow   = "it does not loop over them one by one"
-	notIdempotent = "they may have been migrated before they were changed, and a second run might change them again"
-	overwritten   = "the new version has changed them since"
-	failed        = "it fails on them"
-	removed       = "they were removed; any copies that it has made of them remain"
-	truncated     = "a location that was away has truncated the collection; rows that the migration has changed or copied meanwhile remain"
-	logLost       = "the log of a location that was away is incomplete"
-	newRegion     = "their region %s was created after it had begun"
-	// mayRepeat is only a warning: the rows are migrated.
-	mayRepeat = "a value that the old version has computed from a migrated one is now migrated twice"
-)
-
-// Warning returns the text for the reply of an apply.
-func (s Skip) Warning() string {
-	if s.Reason == mayRepeat {
-		return fmt.Sprintf("it has run on fields of %s that the old version has assigned since it began: check them, because %s", s.Collection, s.Reason)
-	}
-	return fmt.Sprintf("it has skipped rows of %s that were written during the deploy, because %s", s.Collection, s.Reason)
-}
 
 // chain is the finished migrations of a deploy, in order.
 type chain []link
@@ -60,6 +36,10 @@ type link struct {
 	Migration Migration `json:"migration"`
 	Over      string    `json:"over,omitempty"`  // see Relocation
 	Below     int       `json:"below,omitempty"` // rows of lower levels need it; 0 if it is in no Ledger
+
+	FinishedAt      clock.Time `json:"finishedAt,omitempty"`
+	Withdrawn       bool       `json:"withdrawn,omitempty"`
+	RefusesRemovals bool       `json:"refusesRemovals,omitempty"` // see Runner
 
 	loops []string
 }
@@ -113,7 +93,7 @@ func (r *Runner) CatchUp(ctx context.Context, finished []Migration, budget time.
 	}
 	links, missed := chain{}, []Skip{}
 	for _, m := range finished {
-		c, err := checkpointOf(r.Fabric, m.Name)
+		l, c, err := ledger.linkOf(r.Fabric, m)
 		if err != nil {
 			return total, err
 		}
@@ -121,7 +101,13 @@ func (r *Runner) CatchUp(ctx context.Context, finished []Migration, budget time.
 		if err != nil {
 			return total, err
 		}
-		links, missed = append(links, link{Migration: m, Over: c.Over, Below: slices.Index(ledger.Names, m.Name) + 1}), append(missed, skips...)
+		l.RefusesRemovals = r.RefusesRemovals
+		links, missed = append(links, l), append(missed, skips...)
+	}
+	if len(finished) > 0 {
+		for _, away := range r.absent {
+			missed = append(missed, Skip{Migration: finished[len(finished)-1].Name, Reason: fmt.Sprintf(wentOn, away.Name)})
+		}
 	}
 	var regions []string
 	for _, c := range recorded(r.Fabric) {
@@ -183,6 +169,7 @@ type catchUp struct {
 	chain      chain
 	background bool             // it follows the switch
 	checked    bool             // checkChain has run
+	overwrites bool             // checkNotOverwritten has stopped the last attempt
 	idempotent map[string]proof // by collection
 	considered map[Skip]bool    // whether each matters; saves searching the code of the migrations again
 	progress   Progress
@@ -280,7 +267,7 @@ func (c *catchUp) collection(ctx context.Context, coll *fabric.Collection, deadl
 // checkChain leaves out the migrations that would now write without rows, as after an edit between two batches.
 func (c *catchUp) checkChain(ctx context.Context) error {
 	for i := range c.chain {
-		if l := &c.chain[i]; !c.checked && len(l.loops) > 0 {
+		if l := &c.chain[i]; !c.checked && len(l.loops) > 0 && !l.Withdrawn {
 			if ok, err := c.needsRows(ctx, &l.Migration, Selection{Over: l.Over, loops: l.loops}); err != nil {
 				return err
 			} else if !ok {
@@ -302,7 +289,7 @@ func (c *catchUp) run(tx Tx, collection string, keys []string, level int) error 
 				selected[change.Collection] = append(selected[change.Collection], change.Key)
 			}
 		}
-		if slices.ContainsFunc(l.loops, func(name string) bool { return len(selected[name]) > 0 }) {
+		if !l.Withdrawn && slices.ContainsFunc(l.loops, func(name string) bool { return len(selected[name]) > 0 }) {
 			if err := l.Migration.runSelected(tx, Selection{Over: l.Over, loops: l.loops, keys: selected}); err != nil {
 				c.progress.Migration = l.Migration.Name
 				return err
@@ -323,9 +310,12 @@ func (c *catchUp) skip(tx *fabric.Tx, coll *fabric.Collection, reason string, ro
 			}
 			c.considered[s] = matters
 		}
+		if matters && reason == removed && l.RefusesRemovals {
+			return removedRowError(s, rows[0].key)
+		}
 		for _, row := range rows {
-			if matters && c.background {
-				err = cmp.Or(err, putReport(tx, coll, row.key, coll.Versions.Level, s))
+			if matters && (c.background || reason == withdrawn) {
+				err = cmp.Or(err, putReport(tx, coll, row.key, max(coll.Versions.Level, l.Below), s))
 			}
 		}
 	}
@@ -334,19 +324,20 @@ func (c *catchUp) skip(tx *fabric.Tx, coll *fabric.Collection, reason string, ro
 
 func (c *catchUp) matters(l *link, s Skip) bool {
 	loops := slices.Contains(l.loops, s.Collection)
-	switch s.Reason {
-	case notRowByRow:
+	switch {
+	case s.Reason == removed:
+		return (loops || len(l.loops) == 0) && l.Migration.CopiesFrom(c.Fabric.Schema(), s.Collection)
+	case l.Withdrawn || s.Reason == withdrawn:
+		return l.Withdrawn && s.Reason == withdrawn && (loops || l.Migration.Names(s.Collection))
+	case s.Reason == notRowByRow:
 		return !loops && l.Migration.Names(s.Collection)
-	case removed:
-		return loops && slices.ContainsFunc(c.Fabric.Schema().All(), func(other *fabric.Collection) bool {
-			return other.Name != s.Collection && l.Migration.Names(other.Name)
-		})
 	}
 	return loops
 }
 
 // migrate handles rows of one level that were all inserted, or all changed. After a failure it tries each half.
 func (c *catchUp) migrate(ctx context.Context, coll *fabric.Collection, rows []lateRow) error {
+	c.overwrites = false
 	err := c.migrateAtOnce(ctx, coll, rows)
 	switch {
 	case err == nil:
@@ -359,12 +350,14 @@ func (c *catchUp) migrate(ctx context.Context, coll *fabric.Collection, rows []l
 			return err
 		}
 		return c.migrate(ctx, coll, rows[len(rows)/2:])
+	case c.overwrites:
+		return c.giveUp(ctx, coll, rows, overwrites)
 	case !rows[0].inserted():
 		return c.giveUp(ctx, coll, rows, notIdempotent)
 	case c.isSwitched(coll): // the new version already serves, so a failure would help nobody
 		return c.giveUp(ctx, coll, rows, failed)
 	}
-	return errcode.Fail(errcode.MigrationFailed, "%s, on %s/%s, which was inserted during the deploy: %s; correct or remove that document",
+	return errcode.Fail(errcode.MigrationFailed, "%s, on %s/%s, which was inserted during the deploy: %s; correct or remove that document, or withdraw the migration",
 		cmp.Or(c.progress.Migration, "a migration"), coll.Name, rows[0].key, errcode.From(err).Message)
 }
 
@@ -448,7 +441,7 @@ func (c *catchUp) unmark(tx Tx, coll *fabric.Collection, scanned []lateRow, run 
 		case c.isSwitched(coll) && !row.described() && !slices.ContainsFunc(row.markers, func(m fabric.Marker) bool { return d.Stamp.Time <= m.Stamp.Time }):
 			err = c.skip(t, coll, overwritten, row)
 		default:
-			rows, err = append(rows, row), c.skip(t, coll, notRowByRow, row)
+			rows, err = append(rows, row), cmp.Or(c.skip(t, coll, notRowByRow, row), c.skip(t, coll, withdrawn, row))
 		}
 		if all = append(all, row); err != nil {
 			return err
@@ -456,6 +449,9 @@ func (c *catchUp) unmark(tx Tx, coll *fabric.Collection, scanned []lateRow, run 
 	}
 	if len(rows) > 0 {
 		if err := run(tx, rows); err != nil {
+			return err
+		}
+		if err := c.checkNotOverwritten(t, coll, rows); err != nil {
 			return err
 		}
 	}

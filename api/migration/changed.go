@@ -9,7 +9,6 @@ import (
 
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric"
-	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -267,34 +266,12 @@ func (c *catchUp) apply(tx Tx, coll *fabric.Collection, row *lateRow, r revision
 		if err := c.run(tx, coll.Name, []string{row.key}, row.level); err != nil {
 			return err
 		}
-		if err := c.checkNotOverwritten(t, coll, row); err != nil {
-			return err
-		}
 	}
 	_, err := t.Write(fabric.NewWrite(fabric.Replace, coll.Name, row.key, r.after))
 	if err == nil && r.mayRepeat {
 		err = c.skip(t, coll, mayRepeat, *row)
 	}
 	return err
-}
-
-// checkNotOverwritten fails if the transaction changes another document that was written after the switch.
-func (c *catchUp) checkNotOverwritten(tx *fabric.Tx, coll *fabric.Collection, row *lateRow) error {
-	if !c.background {
-		return nil
-	}
-	changes, _ := tx.Changes()
-	v := c.Fabric.View()
-	defer func() { _ = v.Close() }()
-	for _, change := range changes {
-		if change.Before.IsNull() || change.Collection == coll.Name && change.Key == row.key || reserved.Hidden(change.Collection) {
-			continue
-		}
-		if d, _, err := v.Get(change.Collection, change.Key); err != nil || d.Stamp.Time.Millis() > coll.SwitchedAt {
-			return cmp.Or(err, errRollBack())
-		}
-	}
-	return nil
 }
 
 // runInserted migrates inserted rows. After the switch they keep what the new version has written since.

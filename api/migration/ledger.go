@@ -25,6 +25,8 @@ func codeName(level int) string { return fmt.Sprint("migration-", level) }
 type Ledger struct {
 	Names  []string      `json:"names"`
 	Levels []DeployLevel `json:"levels,omitempty"` // of the deploys that have changed it
+	// Withdrawn names the migrations that late rows do not get.
+	Withdrawn []string `json:"withdrawn,omitempty"`
 }
 
 // DeployLevel is the level of a deploy's version.
@@ -122,6 +124,20 @@ func checkpointOf(f *fabric.Fabric, name string) (applylock.Checkpoint, error) {
 	v := f.View()
 	defer func() { _ = v.Close() }()
 	return applylock.AnyCheckpointIn(v, name)
+}
+
+// linkOf returns a migration of a chain, with its checkpoint in the fabric f.
+func (l Ledger) linkOf(f *fabric.Fabric, m Migration) (link, applylock.Checkpoint, error) {
+	v := f.View()
+	defer func() { _ = v.Close() }()
+	c, err := applylock.AnyCheckpointIn(v, m.Name)
+	out := link{Migration: m, Over: c.Over, Below: slices.Index(l.Names, m.Name) + 1, Withdrawn: slices.Contains(l.Withdrawn, m.Name)}
+	if err == nil && c.Done {
+		var d fabric.Document
+		d, _, err = v.Get(reserved.AppliedData, fabric.MigrationCheckpointPrefix+m.Name)
+		out.FinishedAt = d.Stamp.Time
+	}
+	return out, c, err
 }
 
 // deferRegions leaves a migration to the members of regions that are away.

@@ -200,13 +200,24 @@ func (m *marking) markStored(tx *fabric.Tx, d fabric.Document) error {
 	return m.putMarker(tx, fabric.Marker{Key: d.Key, Inserted: true, Level: m.Lowest, Fields: fields})
 }
 
-// reportGap reports a reason that concerns no particular row.
+// reportGap reports a reason that concerns no particular row. The writes also lack the migrations of the location's later gaps, so it
+// names the last of all those that has the name of the collection.
 func (m *marking) reportGap(tx *fabric.Tx, reason string) error {
-	stored, err := StoredMigration(m.parent, m.Below-1)
+	gaps, err := openGaps(tx.View(), m.markers.Of, m.Fabric.Scope.Region)
+	below := m.Below
+	for _, g := range gaps {
+		if g.Origin == m.Origin {
+			below = max(below, g.Below)
+		}
+	}
+	var stored Migration
+	for level := below - 1; err == nil && level >= m.Lowest && !stored.Names(m.name); level-- {
+		stored, err = StoredMigration(m.parent, level)
+	}
 	if err != nil {
 		return err
 	}
-	return putReport(tx, m.markers.Of, "", m.Below, Skip{stored.Name, m.name, reason})
+	return putReport(tx, m.markers.Of, "", below, Skip{stored.Name, m.name, reason})
 }
 
 func readRow(tx *fabric.Tx, collection, key string) (row value.Value, found bool, err error) {

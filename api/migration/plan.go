@@ -89,7 +89,7 @@ func Pending(list []Migration, started []applylock.Checkpoint, load func(*Migrat
 			problem = errors.New("a name has 1 to 100 letters, digits, dots, hyphens and underscores")
 		case positions[m.Name] != i:
 			problem = errors.New("another migration has the same name")
-		case c.Done && c.Digest != digest:
+		case c.Done && c.Digest != digest && !m.DoesNothing():
 			problem = errors.New("it was edited after it had run: undo the edit, and put the change into a new migration")
 		case c.Done:
 		case c.Batches == 0 && removed[digest] != "":

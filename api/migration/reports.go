@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"fmt"
+	"math"
 	"slices"
 
 	"github.com/selvedge-db/selvedge/fabric"
@@ -23,7 +24,12 @@ type Report struct {
 	Level int      // that to which the rows were to be migrated
 	Rows  int64    `json:",omitempty"`
 	Keys  []string `json:",omitempty"` // of the first few
+	// Away names a location of which no late rows have arrived yet.
+	Away string `json:",omitempty"`
 }
+
+// IsWaiting reports whether the rows are yet to be migrated. Such a report names no migration, and its Level is that of the rows.
+func (r *Report) IsWaiting() bool { return r.Reason == waiting }
 
 // putReport stores the key in a field of its own, where an erasure finds it.
 func putReport(tx *fabric.Tx, coll *fabric.Collection, key string, level int, s Skip) error {
@@ -34,11 +40,13 @@ func putReport(tx *fabric.Tx, coll *fabric.Collection, key string, level int, s 
 	return err
 }
 
-// Reports sums up the skipped rows of a scope.
+// Reports sums up the skipped and the overdue rows of a scope.
 func Reports(f *fabric.Fabric) (all []Report, err error) {
 	v := f.View()
 	defer func() { _ = v.Close() }()
 	for _, coll := range migrated(f) {
+		overdue, overdueErr := overdueReports(f, v, coll)
+		all, err = append(all, overdue...), cmp.Or(err, overdueErr)
 		markers := fabric.LateWrites{Of: coll}
 		if _, exists := v.Collection(markers.Collection()); !exists {
 			continue
@@ -62,4 +70,27 @@ func Reports(f *fabric.Fabric) (all []Report, err error) {
 		}))
 	}
 	return all, err
+}
+
+// overdueReports counts the overdue rows of a collection. Those of a gap have no markers yet, and are not counted.
+func overdueReports(f *fabric.Fabric, v *fabric.View, coll *fabric.Collection) (all []Report, _ error) {
+	here := Report{Skip: Skip{Collection: coll.Name, Reason: waiting}, Level: coll.Versions.Level}
+	keys, err := fabric.LateWrites{Of: coll}.Scan(v, "", math.MaxInt, func(m *fabric.Marker) bool {
+		here.Level = min(here.Level, m.Level)
+		return m.Level < coll.Versions.Level
+	})
+	gaps, gapsErr := openGaps(v, coll, f.Scope.Region)
+	_, members := f.Membership()
+	for _, g := range gaps {
+		m, _ := members.ByOrigin(g.Origin)
+		if g.sweep || logEnd(v, members, g.Origin) > g.From {
+			here.Level = min(here.Level, max(g.Lowest, coll.Versions.Base))
+		} else if g.Lowest < coll.Versions.Level && !slices.ContainsFunc(all, func(r Report) bool { return r.Away == m.Name }) {
+			all = append(all, Report{Skip: here.Skip, Level: max(g.Lowest, coll.Versions.Base), Away: m.Name})
+		}
+	}
+	if here.Rows = int64(len(keys)); here.Level < coll.Versions.Level {
+		all = []Report{here}
+	}
+	return all, cmp.Or(err, gapsErr)
 }

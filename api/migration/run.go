@@ -61,6 +61,8 @@ type Runner struct {
 	Rand   env.Rand
 	// Partial lets migrations that treat each row by itself run while locations are away; see gaps.go.
 	Partial bool
+	// RefusesRemovals makes a catch-up fail on a removed row whose copies would stay.
+	RefusesRemovals bool
 
 	over   string          // in a region: see Relocation
 	level  int             // that from which the latest migration leads up

@@ -23,6 +23,8 @@ type Versions struct {
 	// Earlier has the versions whose actions may still run, the oldest first.
 	Earlier  []EarlierVersion `json:"earlier,omitempty"`
 	Deferred []Deferral       `json:"deferred,omitempty"`
+	// KeepRowsUntil is the time in Unix milliseconds until which a running deploy, whose migration copies the rows, refuses their removal.
+	KeepRowsUntil int64 `json:"keepRowsUntil,omitempty"`
 }
 
 // EarlierVersion is a version that a switch has replaced.
@@ -30,6 +32,7 @@ type EarlierVersion struct {
 	Until  int64   `json:"until"` // the time of that switch
 	Level  int     `json:"level,omitempty"`
 	Schema *string `json:"schema,omitempty"` // nil if the next version has the same
+	Copied bool    `json:"copied,omitempty"` // a migration to the next version has copied the rows, so its actions write no more
 
 	validator *Validator
 }
@@ -73,6 +76,11 @@ func (v Versions) since(switchedAt int64) []EarlierVersion {
 		return v.Earlier[i:]
 	}
 	return nil
+}
+
+// WasCopiedSince reports whether a migration that an OldVersion lacks has copied the rows.
+func (v Versions) WasCopiedSince(a Author) bool {
+	return slices.ContainsFunc(v.since(a.SwitchedAt), func(e EarlierVersion) bool { return e.Copied })
 }
 
 // Author says which version a Writer is.

@@ -10,6 +10,7 @@ const (
 	ScheduleSplit
 	PipelineShards
 	MigrationSplit
+	CopiedRows
 	PipelineRestart
 	TriggerBacklog
 	RollbackSchema
@@ -70,6 +71,10 @@ var table = [...]Row{
 		Before:  "a migration without `runIn` that loops over several regions or shards runs in each, with a warning",
 		After:   "a migration without `runIn` is refused if it would run in each region or shard",
 		Instead: "`runIn: regions`"},
+	CopiedRows: {Name: "copied-rows", Since: 2,
+		Before:  "a migration's copies of the rows that the old version removes stay, with a warning",
+		After:   "a deploy refuses removals from a collection that its migration copies, and stops if it finds earlier ones",
+		Instead: "`allowDestructive`, for the earlier ones"},
 	PipelineRestart: {Name: "pipeline-restart", Since: 2,
 		Before:  "a deployment that drops the windows or totals of a pipeline warns",
 		After:   "a deployment that would drop the windows or totals of a pipeline is refused",

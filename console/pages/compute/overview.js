@@ -38,7 +38,7 @@ function statusView({ version, appliedAt, user, state, drift, unmanaged, migrati
       note ? h('p', { class: 'compute-note' }, note) : null,
     ]),
     notSwitched?.length ? section('Not switched', 'These locations are not known to have the last deploy. Each runs its earlier version until the deploy reaches it.', h('p', {}, codes(notSwitched))) : null,
-    unmigrated?.length ? section('Unmigrated rows', 'An earlier version wrote these rows, and a migration has left them as they are.', itemList(unmigrated, unmigratedItem)) : null,
+    unmigrated?.length ? section('Unmigrated rows', 'An earlier version wrote these rows, and a migration has skipped them or not reached them yet.', itemList(unmigrated, unmigratedItem)) : null,
     section('Drift', 'What applying the same project again would change.', itemList(drift, changeItem)),
     section('Unmanaged objects', 'No apply has declared these, so an apply leaves them alone.', itemList(unmanaged, named)),
     section('Migrations', 'Each runs once on the planet, in this order.', itemList(migrations,

@@ -11,10 +11,11 @@ import (
 )
 
 const (
-	twoShards   = `"placement": {"shardBy": "_key", "shards": 2}`
-	markAll     = `FOR d IN c UPDATE d WITH {n: 1} IN c`
-	markingJob  = `"schedule": "every 1s", "code": "export default (e, db) => { db.query('` + markAll + `') }"`
-	countMarked = `POST /cursor {"query": "RETURN SUM(FOR d IN c RETURN d.n)"}`
+	twoShards      = `"placement": {"shardBy": "_key", "shards": 2}`
+	twoCollections = `"collections": {"a": {}, "b": {}}`
+	markAll        = `FOR d IN c UPDATE d WITH {n: 1} IN c`
+	markingJob     = `"schedule": "every 1s", "code": "export default (e, db) => { db.query('` + markAll + `') }"`
+	countMarked    = `POST /cursor {"query": "RETURN SUM(FOR d IN c RETURN d.n)"}`
 )
 
 func splitCases() map[edition.Default]rowCase {
@@ -27,9 +28,22 @@ func splitCases() map[edition.Default]rowCase {
 		edition.MigrationSplit: {given: given, probe: countMarked,
 			request: `POST /application/apply {"definition": {"collections": {"c": {` + twoShards + `}}, "migrations": [{"name": "m", "language": "c8ql", "code": "` + markAll + `"$}]}}`,
 			before:  "runs in each region*then*[4]", after: "refused*set runIn to regions*then*[0]", earlier: `, "runIn": "regions"`, chosen: "then*[4]"},
+		edition.CopiedRows: {given: []string{`POST /application/apply {"definition": {` + twoCollections + `}}`, `POST /document/a {"_key": "x"}`},
+			observe: removeCopiedRow, before: "any copies", after: "refused*their copies would stay", earlier: `, "allowDestructive": true`},
 		edition.PipelineShards: {given: append(given, `POST /streams/s {`+twoShards+`}`), observe: updateFromOneShard, probe: countMarked,
 			before: "only its own part*another shard", after: "then*[4]", earlier: "@App:placement('key')", later: "@App:acrossRegions('true')"},
 	}
+}
+
+// removeCopiedRow does so between a failed deploy and its correction.
+func removeCopiedRow(l location, option string) string {
+	apply := func(last string) string {
+		return l.outcome(`POST /application/apply {"definition": {` + twoCollections + `, "migrations": [{"name": "1", "language": "c8ql", "code": "FOR d IN a INSERT {} INTO b"}, ` +
+			`{"name": "2", "language": "c8ql", "code": "` + last + `"}]}` + option + `}`)
+	}
+	apply("FOR d IN b RETURN FAIL(d._key)")
+	l.call(`DELETE /document/a/x`)
+	return apply("RETURN 1")
 }
 
 func updateFromOneShard(l location, option string) string {
