@@ -87,7 +87,14 @@ func (c *Coordinator) Remove(ctx context.Context, s *Subscription) (fabric.Recei
 			return fabric.Receipt{}, err
 		}
 	}
-	receipt, err := s.Log.Fabric.Commit(ctx, removeTransaction(s.key))
+	t := removeTransaction(s.key)
+	if s.Spec.Pipeline != "" { // while the commit waits for the home, a successor of the pipeline may subscribe under the same name
+		t.Writes[0].IfRev = s.rev
+	}
+	receipt, err := s.Log.Fabric.Commit(ctx, t)
+	if code := fabric.CodeOf(err); code == fabric.RevConflict || code == fabric.NotFound { // another location has removed it
+		return fabric.Receipt{}, nil
+	}
 	if err == nil {
 		c.Purge(s)
 	}
