@@ -2,6 +2,7 @@ package node
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/selvedge-db/selvedge/access"
@@ -55,6 +56,9 @@ func (h *hosted) warnOfSystemConflict(records []fabric.ConflictRecord) {
 		name, _ = catalog.SplitKey(name)
 	}
 	warning := fmt.Sprintf("two locations have changed the %s %q at once (%s): check that it is now as you want", kind, name, strings.Join(changes, "; "))
+	if kind == "pipeline" && slices.Contains(changes, "created") {
+		warning += "; both have created it, so messages may have been skipped or handled twice. If one has also dropped it, deploy it again"
+	}
 	text, tenant := h.titled()
 	h.node.note(api.EventWarn, "alarm", tenant, "%s: %s", text, warning)
 	h.node.log.Warn(warning, "fabric", h.reg.ID)

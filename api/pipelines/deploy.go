@@ -78,11 +78,14 @@ func (p Verbs) Deploy(ctx context.Context, c *api.Call, r DeployRequest) (info I
 	if err != nil {
 		return Info{}, err
 	}
-	unlock, err := p.service.Compute.DeployLocks.Lock(ctx, c.Work(), c.Fabric, "pipeline", r.Name)
+	unlock, err := p.lockDeployment(ctx, c, r.Name, plan)
 	if err != nil {
-		return Info{}, api.AsError(err)
+		return Info{}, err
 	}
 	defer changeset.Release(ctx, unlock)
+	if err := p.awaitLastPositions(ctx, c, r.Name); err != nil {
+		return Info{}, err
+	}
 	next, err := p.prepare(ctx, c, &r, plan)
 	if err != nil {
 		return Info{}, err
@@ -103,7 +106,11 @@ func (p Verbs) Deploy(ctx context.Context, c *api.Call, r DeployRequest) (info I
 	} else if err := setStartPositions(ctx, c, &d, previous, plan); err != nil {
 		return Info{}, err
 	}
-	d.RecordTracing(ctx, c.Fabric, previous)
+	if d.RecordTracing(ctx, c.Fabric, previous); previous == nil {
+		if err := checkStillNew(c, &d, plan); err != nil {
+			return Info{}, err
+		}
+	}
 	receipt, err := commitDefinition(ctx, c.Fabric, append(next.entry, fabric.NewWrite(fabric.Upsert, pipelinerunner.Collection, d.Key(), d.DeployedDocument()))...)
 	if err != nil {
 		return Info{}, api.AsError(err)
@@ -178,7 +185,11 @@ func (p Verbs) abandon(ctx context.Context, c *api.Call, name, subscribed string
 	if pipelinerunner.KeepsAbandoned(c.Fabric) {
 		return nil
 	}
-	return p.unsubscribe(ctx, c, name, subscribed)
+	subscription, err := inputSubscription(c, name, subscribed)
+	if err != nil {
+		return err
+	}
+	return p.unsubscribe(ctx, c, subscription)
 }
 
 // inheritState lets d continue from the previous definition, if any. If d has to give up the old subscription, and with it all state, it

@@ -164,7 +164,7 @@ func (p Verbs) describe(c *api.Call, d *pipelinerunner.Definition) Info {
 	progress, err := p.progress(c, d, plan, &out)
 	out.Counts, out.State = progress.Counts, progress.Status
 	out.Backlog += progress.Backlog
-	out.Warnings = slices.Concat(plan.StatusWarnings(out.Counts), pipelinerunner.TargetMismatches(c.Fabric, d, plan.Program), d.Scope.ShardWarnings(c.Fabric, plan))
+	out.Warnings = slices.Concat(d.CollisionWarnings(), plan.StatusWarnings(out.Counts), pipelinerunner.TargetMismatches(c.Fabric, d, plan.Program), d.Scope.ShardWarnings(c.Fabric, plan))
 	if err == nil {
 		out.Missed, err = d.Missed(c.Fabric, plan)
 	}
@@ -281,17 +281,18 @@ func (p Verbs) Drop(ctx context.Context, c *api.Call, name string) error {
 	if err != nil {
 		return err
 	}
+	subscription, err := ownSubscription(c, d)
+	if err != nil {
+		return err
+	}
 	seen, err := d.Remove(ctx, c.Fabric)
 	if err != nil {
 		return api.AsError(err)
 	}
 	c.Observe(seen)
-	if plan, err := pipelinerunner.Compile(d.Text); err == nil { // otherwise a later version of Selvedge wrote the program
-		db := functions.CallEnv(p.service, c).DB
-		// ReleaseLinks removes the subscriptions of the pipeline's Kafka connectors.
-		if err := cmp.Or(p.unsubscribe(ctx, c, name, d.SubscribedName(c.Fabric, plan)), pipelinerunner.ReleaseLinks(ctx, db, d, nil)); err != nil {
-			return err
-		}
+	// ReleaseLinks removes the subscriptions of the pipeline's Kafka connectors.
+	if err := cmp.Or(p.unsubscribe(ctx, c, subscription), pipelinerunner.ReleaseLinks(ctx, functions.CallEnv(p.service, c).DB, d, nil)); err != nil {
+		return err
 	}
 	_, err = p.removeLeftovers(ctx, c, name, pipelinerunner.RemovalGrace)
 	return err
@@ -324,17 +325,39 @@ func (p Verbs) removeLeftovers(ctx context.Context, c *api.Call, name string, gr
 	return found, nil
 }
 
-// unsubscribe removes a pipeline's subscription to a stream, if it has one.
-func (p Verbs) unsubscribe(ctx context.Context, c *api.Call, name, subscribed string) error {
+// ownSubscription returns the subscription of a definition's input, or nil. That of a successor has the same name.
+func ownSubscription(c *api.Call, d *pipelinerunner.Definition) (*partition.Subscription, error) {
+	plan, err := pipelinerunner.Compile(d.Text)
+	if err != nil {
+		return nil, nil // a later version of Selvedge wrote the program
+	}
+	subscription, err := inputSubscription(c, d.Name, d.SubscribedName(c.Fabric, plan))
+	if err != nil {
+		return nil, err
+	}
+	// A successor subscribes after its location has removed d. After any other change, the subscription goes as a leftover.
+	if current, err := pipelinerunner.Find(c.Fabric, d.Name); err != nil || current == nil || *current != *d {
+		return nil, errcode.OrNil(err)
+	}
+	return subscription, nil
+}
+
+// inputSubscription returns the subscription of a pipeline outside regions to a stream, or nil. The stream may be "", or dropped.
+func inputSubscription(c *api.Call, name, subscribed string) (*partition.Subscription, error) {
 	if subscribed == "" {
-		return nil
+		return nil, nil
 	}
 	subscription, err := pipelineSubscription(c, pipelinerunner.SubscriptionPrefix+name, subscribed)
-	if errors.Is(err, delivery.ErrGone) || err == nil && subscription == nil {
-		return nil
+	if errors.Is(err, delivery.ErrGone) {
+		return nil, nil
 	}
-	if err != nil {
-		return stream.Translate(err)
+	return subscription, stream.Translate(err)
+}
+
+// unsubscribe removes a subscription, which may be nil.
+func (p Verbs) unsubscribe(ctx context.Context, c *api.Call, subscription *partition.Subscription) error {
+	if subscription == nil {
+		return nil
 	}
 	return api.StreamsOf(p.service).RemoveGlobal(ctx, c, subscription)
 }

@@ -30,6 +30,9 @@ func (p Verbs) Resume(ctx context.Context, c *api.Call, name string) (Info, erro
 		return Info{}, api.AsError(err)
 	}
 	defer unlock()
+	if err := p.awaitLastPositions(ctx, c, name); err != nil {
+		return Info{}, err
+	}
 	for range maxResumeAttempts { // other locations can still change the definition
 		d, rev, err := pipelinerunner.FindRevision(c.Fabric, name)
 		if err != nil {

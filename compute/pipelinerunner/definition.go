@@ -47,6 +47,7 @@ type Definition struct {
 	Scope            Scope  // whether it runs in the fabric itself or once in each geo-partition of its input
 
 	incarnation catalog.Incarnation // zero if the name was first deployed before feature.Repairs
+	collidedAt  int64               // not stored: the Unix millisecond since which concurrent deployments collide (see collisions.go), or 0
 
 	stream              string // the stream of the subscription, when that is not the first input
 	id                  string // differs each time that the pipeline is created; empty when needsID is false

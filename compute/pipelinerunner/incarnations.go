@@ -57,17 +57,12 @@ func usesCatalog(f *fabric.Fabric, entry catalog.Entry) bool {
 // Incarnate gives a new definition the incarnation of the previous one, or the next if that is nil. It precedes InheritFrom, and returns
 // the writes that must commit with the definition.
 func (d *Definition) Incarnate(f *fabric.Fabric, previous *Definition) (writes []fabric.Write, err error) {
-	v := f.View()
-	defer closeView(v)
-	if previous == nil { // a concurrent first deployment may have arrived since the caller has looked
-		if previous, err = find(v, d.Name); err != nil {
-			return nil, err
-		}
-	}
 	if previous != nil {
 		d.setIncarnation(previous.incarnation)
 		return nil, nil
 	}
+	v := f.View()
+	defer closeView(v)
 	entry, err := readEntry(v, d.Name)
 	if d.setIncarnation(0); err != nil || !usesCatalog(f, entry) {
 		return nil, err

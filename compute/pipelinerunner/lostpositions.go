@@ -6,13 +6,26 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/selvedge-db/selvedge/compute/pipeline"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/stream"
 	"github.com/selvedge-db/selvedge/stream/partition"
 	"github.com/selvedge-db/selvedge/value"
 )
 
 // The drop of a stream leaves the documents of its subscriptions in fabric.PartitionsCollection, and with them a pipeline's positions in
 // its other inputs. This file turns those into start positions. Each partition gets its own, because they advance independently.
+
+// HasLostSharedPositions reports whether a stored pipeline has lost its subscription, and other locations may have used that to advance
+// in further inputs.
+func (d *Definition) HasLostSharedPositions(f *fabric.Fabric) (bool, error) {
+	plan, err := Compile(d.Text)
+	if err != nil || isSoleWriter(f) || !slices.ContainsFunc(plan.Inputs, func(s *pipeline.Stream) bool { return s.Target != d.SubscribedStream(plan) }) {
+		return false, nil
+	}
+	lost, err := lostSubscription(f, d, plan)
+	return lost, stream.Translate(err)
+}
 
 // partitionStartID takes the place of InputPosition.StreamID in the start of one partition. Retention and older releases know no such
 // stream, and use the start of the pipeline, which is never later.

@@ -85,10 +85,12 @@ func decodeDefinition(name string, stored *fabric.Document, entry catalog.Entry)
 		}
 		records = records[1:]
 	}
-	for i := range records {
-		d.adoptLoser(&records[i])
-	}
 	mark, found := doc.Get(droppedField)
+	for i := range records {
+		if d.adoptLoser(&records[i]); !found || mark.Str() != records[i].createdAt { // otherwise it is a dropped predecessor
+			d.noteCollision(&records[i])
+		}
+	}
 	dropped = found && mark.Str() == d.createdAt
 	d.adoptCreation(entry)
 	return d, dropped

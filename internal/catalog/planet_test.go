@@ -201,7 +201,7 @@ func TestRegionsUnsubscribeFromTheInputOfALosingPipeline(t *testing.T) {
 			s.Must(err)
 			return found != nil
 		}
-		undo := s.Delay("fra", "lon", 2*time.Second)
+		undo := s.Cut("fra", "lon")
 		s.Call(fra, "shop", strings.ReplaceAll(pipeline(""), "input", "other"))
 		s.Pass(100 * time.Millisecond)
 		s.Call(lon, "shop", pipeline(""))
