@@ -34,7 +34,7 @@ var notSent = map[string]string{
 
 // addedLater has the fields that the released samples lack. Each has a test of its own.
 var addedLater = map[string]bool{"Stats.SpilledBytes": true, "Envelope.CopyRun": true, "Error.Reason": true, "WriteReply.LacksFiles": true,
-	"Truncate.InSteps": true, "TruncateAtomically.InSteps": true}
+	"Truncate.InSteps": true, "TruncateAtomically.InSteps": true, "Remote.SawLateRows": true}
 
 // filler gives every field a value of its own. Only the flag with the number onlyFlag is set, or all for 0.
 type filler struct {
@@ -162,6 +162,18 @@ func TestLacksFilesTravelsInAnUnusedBit(t *testing.T) {
 	command.Write{}.CodeResult(c, &command.WriteReply{LacksFiles: true})
 	command.Write{}.CodeResult(command.NewDecoder(c.Message()), &got)
 	if string(c.Message()) != "\x01\x00\x00\x00\x00\x00\x00\x00\x20" || !got.LacksFiles {
+		t.Errorf("encoded as %q, decoded as %+v", c.Message(), got)
+	}
+}
+
+func TestSawLateRowsTravelsInAnUnusedBit(t *testing.T) {
+	t.Parallel()
+	var sent, got replyHead
+	sent.SawLateRows = true
+	c := command.NewEncoder(nil)
+	sent.code(c)
+	got.code(command.NewDecoder(c.Message()))
+	if string(c.Message()) != "\x01\x00\x00\x00\x00\x00\x00\x00\x08\x00" || !got.SawLateRows {
 		t.Errorf("encoded as %q, decoded as %+v", c.Message(), got)
 	}
 }
