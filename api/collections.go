@@ -316,8 +316,10 @@ func (s *Service) Count(ctx context.Context, c *Call, name string) (CollectionIn
 	if err := c.open(name); err != nil {
 		return CollectionInfo{}, 0, err
 	}
-	if err := s.awaitReadable(ctx, c, name); err != nil {
-		return CollectionInfo{}, 0, err
+	if showsProgress := c.joined == nil && matview.IsUnbuilt(c.Fabric, name); !showsProgress { // `collection show` counts during a build
+		if err := s.awaitReadable(ctx, c, name); err != nil {
+			return CollectionInfo{}, 0, err
+		}
 	}
 	if c.joined != nil {
 		return s.countJoined(ctx, c, name)

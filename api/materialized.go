@@ -289,7 +289,7 @@ func addViewState(s *Service, c *Call, info *CollectionInfo) {
 const viewCatchUpTimeout = time.Second
 
 // awaitViews gives read-your-writes: it waits until the named views reflect every write applied here before the call. If the client's session token
-// lists no writes (c.seen), it waits at most viewCatchUpTimeout, and the read then gets possibly stale rows.
+// lists no writes (c.seen), it waits at most viewCatchUpTimeout, and the read then gets possibly stale rows, but not those of an unfinished first build.
 func awaitViews(ctx context.Context, s *Service, c *Call, names []string) (err error) {
 	views := viewsOf(s, c)
 	if len(names) == 0 || views == nil {
@@ -305,9 +305,9 @@ func awaitViews(ctx context.Context, s *Service, c *Call, names []string) (err e
 	}
 	defer cancel()
 	c.work.Wait(ctx, func() { err = views.Await(waitCtx, names) })
-	switch {
-	case err == nil || ctx.Err() == nil:
-		return nil
+	switch refusal := refuseUnbuiltViews(c.Fabric, views, names); {
+	case refusal != nil || err == nil || ctx.Err() == nil:
+		return refusal
 	case errors.Is(err, context.DeadlineExceeded):
 		return Fail(DeadlineExceeded, "the rows of %s have not caught up with the session yet; Selvedge-Consistency: eventual reads them without waiting", strings.Join(names, ", "))
 	}

@@ -64,6 +64,11 @@ func (s *Service) awaitReadable(ctx context.Context, c *Call, collection string,
 	if err := awaitViews(ctx, s, c, staleView(s, c, collection)); err != nil {
 		return err
 	}
+	if c.joined != nil {
+		if err := c.joined.checkViewsBuilt(collection); err != nil {
+			return err
+		}
+	}
 	if c.level.explicit && !c.level.strong {
 		return nil // Begin has waited
 	}
@@ -274,6 +279,11 @@ func (q *queryReads) checkReads(names []string) error {
 	if len(views) > 0 {
 		return &staleSnapshotError{name: quote(views[0]), views: views}
 	}
+	if c.joined != nil {
+		if err := c.joined.checkViewsBuilt(names...); err != nil {
+			return err
+		}
+	}
 	if c.level.explicit && !c.level.strong {
 		return nil
 	}
@@ -332,7 +342,7 @@ func (q *queryReads) checkLateRead(collection string, streamed bool) error {
 // their homes may differ. Collections that are not strong are read from the local copy.
 func (q *queryReads) checkLateReadByKey(collection string) error {
 	if q.call.joined != nil {
-		return nil
+		return q.call.joined.checkViewsBuilt(collection)
 	}
 	if slices.Contains(q.staleViews, collection) {
 		return &staleSnapshotError{name: quote(collection), views: []string{collection}}

@@ -12,7 +12,7 @@ import (
 )
 
 // RunTx runs do in a new transaction (c.joined), whose commit also acknowledges the stream messages in acks. It retries after a write conflict
-// or the loss of the sandbox process that runs user code, and while a search needs an index that is being built.
+// or the loss of the sandbox process that runs user code, and while it needs a search index or materialized query that is being built.
 // revise puts the committed revisions into JSON with the transaction's documents.
 func (s *Service) RunTx(ctx context.Context, c *Call, acks stream.Acks, do func() error) (revise func([]byte) []byte, err error) {
 	options := fabric.TxOptions{MaxBytes: int(s.limits.Transactions.Size), Strong: c.level.strong, ConfirmReads: c.level.strong}
@@ -88,7 +88,7 @@ func (c *Call) Tx() *fabric.Tx { return c.joined.state.Tx() }
 // RequiredRegion names the region (a store for rows that only some locations hold) that the transaction tried to use from outside, or "".
 func (c *Call) RequiredRegion() string { return c.joined.wanted }
 
-// NeedsSearchBuild reports whether a search of the joined transaction was refused because its index is being built.
+// NeedsSearchBuild reports whether a read of the joined transaction was refused because a search index or materialized query is being built.
 func (c *Call) NeedsSearchBuild() bool { return c.joined.needsBuild }
 
 // CheckWrites runs the commit-time checks on the joined transaction without committing it.

@@ -53,7 +53,7 @@ type transaction struct {
 	replies       txReplies
 	succession    *succession // nil unless it finds its region, or has found it
 	hasStaleReads bool        // what it read before that has changed
-	needsBuild    bool        // a search was refused because its index is being built
+	needsBuild    bool        // a read was refused because its search index or materialized query is being built
 
 	continuation io.Closer // set instead of all other fields by Continuations.Keep
 }

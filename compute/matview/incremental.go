@@ -62,7 +62,7 @@ func (v *view) runCircuit(ctx context.Context, id fabric.TableID) error {
 	if err != nil {
 		return err
 	}
-	v.status.update(func(s *State) { s.Fault, s.Complete = "", w.checkpoint.isComplete() })
+	v.status.update(func(s *State) { s.Fault, s.Complete = "", w.checkpoint.isComplete() && !IsUnbuilt(v.fabric, v.name) })
 	for !v.spans() { // a source may be created again with a placement
 		idle, err := v.step(ctx, w, runner)
 		if err == nil && runner.IsExact() {
@@ -105,8 +105,7 @@ func (v *view) step(ctx context.Context, w *writer, runner *circuitrunner.Runner
 		return false, circuitrunner.ErrRebuild // only a build finds out whether the unlisted ones are corrected too
 	}
 	v.fallback.count = 0
-	v.status.markCaughtUp(w.table.Core(), runner.Feed.LastOrder())
-	return idle, nil
+	return idle, v.markCaughtUp(ctx, w.table.Core(), runner.Feed.LastOrder())
 }
 
 // openWatch watches the sources. It must precede opening the feed, or a change between the two would not wake the view.

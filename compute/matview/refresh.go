@@ -90,8 +90,10 @@ func (v *view) runRefreshes(ctx context.Context) error {
 		if incremental, reason := v.mode(); incremental || reason != v.status.get().Because { // the reason for full refreshes has changed
 			return nil
 		}
+		if err := v.markCaughtUp(ctx, core, order); err != nil {
+			return err
+		}
 		v.status.finishRound(round)
-		v.status.markCaughtUp(core, order)
 		// The watch begins with all collections. Narrow it to those that the query has read, and update it when the query reads a new one.
 		wasNarrowed := watched != nil
 		if grown := slices.ContainsFunc(slices.Collect(maps.Keys(read)), func(name string) bool { return !watched[name] }); grown || !wasNarrowed {

@@ -287,34 +287,12 @@ func (v *Views) FollowParent(notify func()) {
 	})
 }
 
-// Unbuilt lists the materialized queries whose first build has not finished in this region. Creating a query waits only for the parent fabric.
-func (v *Views) Unbuilt() (names []string) {
-	if v.cfg.Fabric.Scope.Region == "" {
-		return nil
-	}
-	parent, err := scope.DefiningFabric(v.cfg.Fabric)
-	if err != nil {
-		return nil
-	}
-	catalogue, _ := parent.Collection(Catalogue)
-	if v.builtCatalogue.Load() == catalogue {
-		return nil
-	}
-	defined, err := v.definitions()
-	for name, d := range defined {
-		if w := v.find(name); w == nil || !w.definition.hasSameRows(&d) || !w.status.get().Complete {
-			names = append(names, name)
-		}
-	}
-	if names == nil && err == nil {
-		v.builtCatalogue.Store(catalogue)
-	}
-	return names
-}
-
 // runInParent creates the empty collection that routes reads of the view to the regions.
 func (v *view) runInParent(ctx context.Context) error {
 	if _, err := v.ensureCollection(ctx); err != nil {
+		return err
+	}
+	if err := v.markBuilt(ctx); err != nil {
 		return err
 	}
 	v.status.update(func(s *State) {

@@ -179,7 +179,9 @@ func (v *view) runSpanningRefreshes(ctx context.Context) error {
 			}
 		}
 		if !failed {
-			v.status.markCaughtUp(core, order)
+			if err := v.markCaughtUp(ctx, core, order); err != nil {
+				return err
+			}
 			v.status.finishRound(number)
 		} else if err := v.clearIfAsked(ctx); err != nil {
 			return err

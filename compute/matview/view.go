@@ -173,7 +173,7 @@ func (v *view) publishSkipped() {
 func (v *view) ensureCollection(ctx context.Context) (id fabric.TableID, err error) {
 	if _, exists := v.fabric.Collection(v.name); !exists {
 		spec := fabric.CollectionSpec{Name: v.name, Type: fabric.DocumentCollection, Model: "DOC", Local: true,
-			Extra: map[string]string{schema.ExtraMaterialized: v.definition.fingerprint()}}
+			Extra: map[string]string{schema.ExtraMaterialized: v.definition.fingerprint(), UnbuiltOption: "1"}}
 		if v.definition.Placement != nil {
 			spec.Extra[schema.ExtraPlacement] = v.definition.placement()
 		}

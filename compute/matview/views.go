@@ -293,15 +293,15 @@ func (v *Views) ListBehind() (names []string) {
 }
 
 // Await returns when the rows of the named queries include all that was durable here at the time of the call. It does not wait
-// for a query that needs full refreshes or has failed. It waits for a first build only in a region, because the creation of a query
-// waits only for the build in the parent fabric. For spanning views, see awaitRound.
+// for a query that needs full refreshes or has failed. It waits for the first build of any query.
+// For spanning views, see awaitRound.
 func (v *Views) Await(ctx context.Context, names []string) error {
 	// lastCommit is a local sequence number, valid only for this core. Installing a snapshot from another location replaces the core
 	// and restarts the numbers.
 	core := v.cfg.Fabric.Core()
 	lastCommit := v.cfg.Fabric.NewestOrder()
 	for _, name := range names {
-		if slices.Contains(v.Unbuilt(), name) { // in a region, the first build has not finished yet
+		if slices.Contains(v.Unbuilt(), name) {
 			if err := v.AwaitBuilt(ctx, name); err != nil {
 				return err
 			}

@@ -50,6 +50,14 @@ func (s *Snapshot) holder(name string) *Snapshot {
 	return s.parent
 }
 
+// Option returns an entry of a collection's Extra as of the snapshot, or "".
+func (s *Snapshot) Option(collection, key string) string {
+	if c, ok := s.holder(collection).Schema.Collection(collection); ok {
+		return c.Extra[key]
+	}
+	return ""
+}
+
 // rowsOf is like holder, for a read of rows. It refuses a placed collection outside its regions, where it would look empty.
 func (s *Snapshot) rowsOf(c *rows.Collection) (*Snapshot, error) {
 	s = s.holder(c.Name)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -211,5 +212,50 @@ func TestRedefinitionRefusesOtherProperties(t *testing.T) {
 		}
 		got := w.good(400, "PUT", path, `{"materialized":"FOR o IN orders RETURN {n: 1}","events":true}`)
 		wantMembers(t, got, map[string]string{"errorMessage": "events"})
+	})
+}
+
+func TestCallsNeverReadPartOfAChangedMaterializedQuery(t *testing.T) {
+	testnet.Run(t, func(t *testing.T) {
+		var upkeep atomic.Pointer[chan struct{}]
+		w := newWorld(t, with(func(c *matview.Config) {
+			turn := c.Turn
+			c.Turn = func(ctx context.Context) (rowstore.Turn, func(time.Duration)) {
+				if gate := upkeep.Load(); gate != nil {
+					<-*gate
+				}
+				return turn(ctx)
+			}
+		}))
+		deploy := func(factor int) {
+			definition := fmt.Sprintf(`{"collections":{"orders":{}},"seed":{"orders":[{"_key":"a","sum":1}]},
+				"materialized":{"sums":{"query":"FOR o IN orders RETURN {sum: o.sum * %d}"}},"queries":{"all":{"query":"FOR s IN sums RETURN s.sum"}},
+				"functions":{"scan":{"code":"export default (e, db) => db.query('FOR s IN sums RETURN s.sum')"},
+					"byKey":{"action":true,"code":"export default async (e, db) => [db.get('sums', 'a').sum]"}}}`, factor)
+			for token, done := "", false; !done; {
+				reply := w.good(200, "POST", base+"/application/apply", fmt.Sprintf(`{"definition":%s,"token":%q}`, definition, token))
+				token, done = field(t, reply, "result.token").Str(), field(t, reply, "result.done").Bool()
+			}
+		}
+		deploy(1)
+		gate := make(chan struct{})
+		finishBuild := sync.OnceFunc(func() { close(gate) })
+		defer finishBuild()
+		upkeep.Store(&gate)
+		deploy(2)
+		if coll, _ := w.fabric("_system").Collection("sums"); coll.Extra["unbuilt"] != "1" {
+			t.Errorf("stored options: %v", coll.Extra)
+		}
+		for _, read := range [][3]string{{"POST", "/functions/scan/call", "{}"}, {"POST", "/functions/byKey/call", "{}"}, {"POST", "/restql/execute/all", "{}"},
+			{"POST", "/cursor", `{"query":"FOR s IN sums RETURN s"}`}, {"GET", "/document/sums/a", ""}} {
+			if a := w.call(read[0], base+read[1], read[2], "Selvedge-Deadline", "5s"); a.status != 503 || !strings.Contains(a.body, "still being built") {
+				t.Errorf("%s during the build: %d %s", read[1], a.status, a.body)
+			}
+		}
+		w.good(200, "GET", base+"/collection/sums/count", "")
+		time.AfterFunc(3*time.Second, finishBuild)
+		if got := w.good(200, "POST", base+"/functions/scan/call", "{}"); !strings.Contains(got.String(), "[2]") {
+			t.Errorf("a call that waits for the build gets %s", got)
+		}
 	})
 }

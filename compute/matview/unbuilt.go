@@ -1,0 +1,61 @@
+package matview
+
+import (
+	"context"
+
+	"github.com/selvedge-db/selvedge/compute/scope"
+	"github.com/selvedge-db/selvedge/fabric"
+)
+
+// UnbuiltOption is in the options (Extra) of a view's collection until its first build has ended. Before that, the rows are no result of
+// the query. As an option it is part of each snapshot, and outlasts a restart.
+const UnbuiltOption = "unbuilt"
+
+// IsUnbuilt reports whether a collection of f has only some rows of a materialized query, because its first build has not ended.
+func IsUnbuilt(f *fabric.Fabric, name string) bool {
+	coll, exists := f.Collection(name)
+	return exists && coll.Derived && coll.Extra[UnbuiltOption] != ""
+}
+
+// markBuilt removes UnbuiltOption. The rows must be a result of the query.
+func (v *view) markBuilt(ctx context.Context) error {
+	if !IsUnbuilt(v.fabric, v.name) {
+		return nil
+	}
+	return v.fabric.SchemaUpdate(ctx, fabric.SetProperties(v.name, fabric.Properties{Extra: map[string]string{UnbuiltOption: ""}}))
+}
+
+// markCaughtUp is status.markCaughtUp after markBuilt.
+func (v *view) markCaughtUp(ctx context.Context, core *fabric.Core, order uint64) error {
+	err := v.markBuilt(ctx)
+	if err == nil {
+		v.status.markCaughtUp(core, order)
+	}
+	return err
+}
+
+// Unbuilt lists the materialized queries whose first build under their present definition has not ended here. In a region it also lists
+// those that have not caught up since the start.
+func (v *Views) Unbuilt() (names []string) {
+	f := v.cfg.Fabric
+	parent, err := scope.DefiningFabric(f)
+	if err != nil {
+		return nil
+	}
+	catalogue, _ := parent.Collection(Catalogue)
+	if v.builtCatalogue.Load() == catalogue {
+		return nil
+	}
+	defined, err := v.definitions()
+	for name, d := range defined {
+		coll, exists := f.Collection(name)
+		isUnbuilt := !exists || coll.Derived && !d.owns(coll) || IsUnbuilt(f, name)
+		if w := v.find(name); isUnbuilt || f != parent && (w == nil || !w.definition.hasSameRows(&d) || !w.status.get().Complete) {
+			names = append(names, name)
+		}
+	}
+	if names == nil && err == nil {
+		v.builtCatalogue.Store(catalogue)
+	}
+	return names
+}
