@@ -34,7 +34,7 @@ func (as Assignment) documentMembers(ctx context.Context, a *Access, h Holder) (
 	}
 	roles := map[string][]string{}
 	for fabricName, names := range as.Roles {
-		target, err := a.fabrics.current(h.Tenant, fabricName)
+		target, err := a.assignmentTarget(h.Tenant, fabricName)
 		if err != nil {
 			return nil, err
 		}

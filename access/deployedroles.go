@@ -12,9 +12,11 @@ import (
 	"strings"
 
 	"github.com/selvedge-db/selvedge/access/policy"
+	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/changelog"
 	"github.com/selvedge-db/selvedge/fabric/changeset"
+	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/internal/deploy"
@@ -37,8 +39,10 @@ func deployedKey(name string, from int64) string {
 
 // application is the version of a fabric's application whose roles apply.
 type application struct {
-	fabric  *fabric.Fabric // nil if this machine has no complete copy
-	pointer int64          // -1 without fabric
+	fabric   *fabric.Fabric // nil if this machine has no complete copy
+	pointer  int64          // -1 without fabric
+	evicted  uint64         // counts the members that have gone, whose switches can no longer arrive
+	assigned int64          // see deploy.Reader
 }
 
 // applicationIn returns the version that an identity meets in f, which may be nil.
@@ -50,7 +54,13 @@ func applicationIn(f *fabric.Fabric, id *Identity) application {
 	if id.Before != 0 {
 		pointer = min(pointer, id.Before-1)
 	}
-	return application{f, pointer}
+	_, members := f.Membership()
+	return application{fabric: f, pointer: pointer, evicted: members.Evicted()}
+}
+
+func (app application) isMember(deployer clock.Time) bool {
+	_, members := app.fabric.Membership()
+	return slices.ContainsFunc(members.Remaining(), func(m member.Member) bool { return m.Incarnation == deployer })
 }
 
 // currentApplication returns the active version of a fabric's application.
@@ -108,61 +118,91 @@ func (b *rolebook) stateOf(app application, tenant, fabricName, name string) (ro
 	all, err := b.roleStates(tenant, fabricName, name+":")
 	s := all[name]
 	if err != nil || app.fabric == nil {
+		s.version, s.ahead, s.limits = s.copies.Published, s.copies.Announced, s.copies.Announced
 		return s, err
 	}
-	h, err := app.history(name, app.pointer)
+	backTo := app.pointer
+	for _, version := range s.copies.All() {
+		backTo = min(backTo, version.From)
+	}
+	h, err := app.history(name, backTo)
 	var known bool
 	if s.version, known = h.At(app.pointer); err == nil && !known {
 		err = errRoleExpired
 	}
+	s.ahead, s.limits = deploy.Reader{Pointer: app.pointer, Assigned: app.assigned, IsMember: app.isMember}.Ahead(h, s.copies)
 	return s, err
 }
 
 // effectiveRole returns the rules in effect, in the form of a record with its versions applied.
 func (b *rolebook) effectiveRole(app application, tenant, fabricName, name string) (doc value.Value, found bool, err error) {
 	s, err := b.stateOf(app, tenant, fabricName, name)
-	if err != nil {
+	deployed, byHand := deploy.InEffect(s.version, s.limits, s.edits)
+	if err != nil || slices.Contains(deployed, "") {
 		return doc, false, err
 	}
-	source := deploy.Choose(s.version, s.edits)
-	if source != deploy.Deployed {
-		if doc, found, err = b.read(rolesCollection, roleKey(tenant, fabricName, name)); source == deploy.ByHand || !found {
+	var all []value.Value
+	if byHand {
+		if doc, found, err = b.read(rolesCollection, roleKey(tenant, fabricName, name)); len(deployed) == 0 || !found {
 			return doc, found, err
 		}
+		all = append(all, roleOf(doc).Rules)
 	}
-	if s.version.Rules == "" {
-		return value.Null(), false, nil
+	for _, text := range deployed {
+		rules, err := value.Parse([]byte(text), value.DefaultLimits)
+		if err != nil {
+			return doc, false, err
+		}
+		all = append(all, rules)
 	}
-	rules, err := value.Parse([]byte(s.version.Rules), value.DefaultLimits)
-	if source == deploy.Deployed {
-		return value.Object(field("role", value.String(name)), field(rulesMember, rules)), err == nil, err
+	if !byHand {
+		doc = value.Object(field("role", value.String(name)), field(rulesMember, all[0]))
 	}
-	path := stringArray([]string{rulesMember})
-	doc = doc.With(versionPrefix+"record", value.Array(path, roleOf(doc).Rules)).With(versionPrefix+deployedMember, value.Array(path, rules))
-	return withVersionsApplied(doc), err == nil, err
+	for i := 0; i < len(all) && len(all) > 1; i++ {
+		doc = doc.With(versionPrefix+strconv.Itoa(i), value.Array(stringArray([]string{rulesMember}), all[i]))
+	}
+	return withVersionsApplied(doc), true, nil
 }
 
-// denialsAhead returns the denials of a role whose switch the fabric lacks. The assignment of a role can arrive before that switch, and
-// the holder's other roles must not apply without them.
+// denialsAhead returns the denials of a role whose switch this machine lacks. The assignment of a role can arrive before that switch,
+// and the holder's other roles must not apply without them.
 func (b *rolebook) denialsAhead(app application, tenant, fabricName, name string) (policy.Role, bool, error) {
-	if app.fabric == nil {
-		return policy.Role{}, false, nil
-	}
-	states, err := b.roleStates(tenant, fabricName, name+":")
-	published := states[name].version
-	if err != nil || published == nil || published.From <= app.pointer || published.Rules == "" {
-		return policy.Role{}, false, err
-	}
-	rules, err := value.Parse([]byte(published.Rules), value.DefaultLimits)
+	s, err := b.stateOf(app, tenant, fabricName, name)
 	if err != nil {
 		return policy.Role{}, false, err
 	}
-	r, err := parseStoredRole(value.Object(field(rulesMember, rules)))
-	if err != nil {
-		return policy.Role{}, false, fmt.Errorf("the role %s: %w", name, err)
+	var all []policy.Role
+	for _, version := range s.ahead {
+		if version.Rules == "" {
+			continue
+		}
+		r, err := policy.ParseRole(value.Lazy([]byte(version.Rules)))
+		if err != nil {
+			return policy.Role{}, false, fmt.Errorf("the role %s: %w", name, err)
+		}
+		all = append(all, r)
 	}
-	denials, denies := b.Operations.Expand(r).Denials()
-	return denials, denies, nil
+	common, err := policy.ParseRole(policy.Intersect(all))
+	denials, denies := common.Denials()
+	return denials, denies, err
+}
+
+// assignmentTarget looks up a fabric for a change of a holder's permissions. Its marker then has the newest switch that this machine
+// knows of, so that a machine without that switch does not give the holder what the switch has withdrawn.
+func (b *rolebook) assignmentTarget(tenant, fabricName string) (currentFabric, error) {
+	app := b.currentApplication(tenant, fabricName)
+	states, statesErr := b.roleStates(tenant, fabricName, "")
+	target, err := b.fabrics.current(tenant, fabricName)
+	target.pointer = app.pointer
+	for _, s := range states {
+		if app.fabric != nil { // an announcement may be that of a switch that has failed
+			s.copies.Announced = nil
+		}
+		for _, version := range s.copies.All() {
+			target.pointer = max(target.pointer, version.From)
+		}
+	}
+	return target, cmp.Or(statesErr, err)
 }
 
 // deployedNames returns the roles that a deploy has stored or removed.
@@ -179,40 +219,47 @@ func (b *rolebook) deployedNames(app application, tenant, fabricName string) ([]
 func (a *Access) MayHaveOlderLocation() bool { return a.floor != nil && a.floor() < feature.Repairs }
 
 // DeployRole stores the rules of a role in the fabric f, or its removal if they are null. They take effect with the switch whose
-// changeset ctx has, or else with a switch of their own. The caller holds the lock of deploys, and calls PublishRoles afterwards.
+// changeset ctx has, or else with a switch of their own. The caller holds the lock of deploys. It calls AnnounceRoles before the switch,
+// and PublishRoles afterwards.
 func (a *Access) DeployRole(ctx context.Context, f *fabric.Fabric, tenant, fabricName string, r Role) error {
-	var rules string
-	if !r.Rules.IsNull() {
-		parsed, err := r.parse()
-		if err != nil {
-			return err
-		}
-		rules = parsed.Value().String()
+	next, expired, err := a.nextVersion(f, tenant, fabricName, r)
+	if err == nil {
+		err = reserved.Ensure(ctx, f, reserved.AppliedData)
 	}
-	if err := reserved.Ensure(ctx, f, reserved.AppliedData); err != nil {
-		return err
-	}
-	states, err := a.roleStates(tenant, fabricName, r.Name+":")
-	if err != nil {
-		return err
-	}
-	h, err := application{f, changeset.SwitchedAt(f)}.history(r.Name, 0)
 	if err != nil {
 		return err
 	}
 	switchesAlone := !changeset.IsOpen(ctx)
 	return changeset.Update(ctx, f, func(s *schema.Schema) (writes []fabric.Write, err error) {
-		applied, _ := s.Collection(reserved.AppliedData)
-		next, expired := h.Next(applied.SwitchedAt, rules, states[r.Name].edits)
 		if switchesAlone {
 			pointer := strconv.FormatInt(max(next.From, a.clock.WallMs()), 10)
-			writes, err = fabric.SetProperties(applied.Name, fabric.Properties{Extra: map[string]string{schema.ExtraSwitchedAt: pointer}})(s)
+			writes, err = fabric.SetProperties(reserved.AppliedData, fabric.Properties{Extra: map[string]string{schema.ExtraSwitchedAt: pointer}})(s)
 		}
 		for _, old := range expired {
-			writes = append(writes, removal(applied.Name, deployedKey(r.Name, old.From)))
+			writes = append(writes, removal(reserved.AppliedData, deployedKey(r.Name, old.From)))
 		}
-		return append(writes, fabric.NewWrite(fabric.Upsert, applied.Name, deployedKey(r.Name, next.From), value.Object(jsonField(deployedMember, next)))), err
+		return append(writes, fabric.NewWrite(fabric.Upsert, reserved.AppliedData, deployedKey(r.Name, next.From), value.Object(jsonField(deployedMember, next)))), err
 	})
+}
+
+// nextVersion returns the version of a role for the next switch of f, and the versions that this switch deletes.
+func (b *rolebook) nextVersion(f *fabric.Fabric, tenant, fabricName string, r Role) (next deploy.Role, expired deploy.History, err error) {
+	var rules string
+	if !r.Rules.IsNull() {
+		parsed, err := r.parse()
+		if err != nil {
+			return next, nil, err
+		}
+		rules = parsed.Value().String()
+	}
+	app := application{fabric: f, pointer: changeset.SwitchedAt(f)}
+	states, statesErr := b.roleStates(tenant, fabricName, r.Name+":")
+	h, err := app.history(r.Name, 0)
+	next, expired = h.Next(app.pointer, rules, states[r.Name].edits)
+	self, members := f.Membership()
+	deployer, _ := members.ByOrigin(self)
+	next.Deployer = deployer.Incarnation
+	return next, expired, cmp.Or(statesErr, err)
 }
 
 // NarrowRole sets a role to what both its present rules and those of r allow.

@@ -1,12 +1,14 @@
 package access
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/changeset"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/value"
@@ -42,32 +44,34 @@ func wantClerkReads(t *testing.T, when string, at *Access, want string) {
 
 func TestEachOfTheTwoFabricsMayBeAhead(t *testing.T) {
 	t.Parallel()
-	current, shop := system(t), system(t)
-	deployer, withOldShop, outsider := openWith(t, current, shop), openWith(t, current, system(t)), openWith(t, current, nil)
-	withOldSystem := openWith(t, system(t), shop)
-	if err := deployer.SetRole(t.Context(), "demo", "shop", Role{Name: "clerk", Rules: value.Lazy([]byte(readsA))}); err != nil {
-		t.Fatal(err)
-	}
-	wantClerkReads(t, "before the switch", deployer, "a")
-	deployClerk(t, deployer, readsB)
-	wantClerkReads(t, "after the switch", deployer, "b")
-	wantClerkReads(t, "without the fabric, before the copy", outsider, "a")
-	if _, err := deployer.PublishRoles(t.Context(), shop, "demo", "shop"); err != nil {
-		t.Fatal(err)
-	}
-	wantClerkReads(t, "without the fabric", outsider, "b")
-	wantClerkReads(t, "with only the system fabric's writes", withOldShop, "a")
-	wantClerkReads(t, "with only the switch", withOldSystem, "b")
+	synctest.Test(t, func(t *testing.T) { // fabrics that are created at one time have the same member
+		current, shop := system(t), system(t)
+		deployer, withOldShop, outsider := openWith(t, current, shop), openWith(t, current, system(t)), openWith(t, current, nil)
+		withOldSystem := openWith(t, system(t), shop)
+		if err := deployer.SetRole(t.Context(), "demo", "shop", Role{Name: "clerk", Rules: value.Lazy([]byte(readsA))}); err != nil {
+			t.Fatal(err)
+		}
+		wantClerkReads(t, "before the switch", deployer, "a")
+		deployClerk(t, deployer, readsB)
+		wantClerkReads(t, "after the switch", deployer, "b")
+		wantClerkReads(t, "without the fabric, before the copy", outsider, "a")
+		if _, err := deployer.PublishRoles(t.Context(), shop, "demo", "shop"); err != nil {
+			t.Fatal(err)
+		}
+		wantClerkReads(t, "without the fabric", outsider, "b")
+		wantClerkReads(t, "with only the system fabric's writes", withOldShop, "a")
+		wantClerkReads(t, "with only the switch", withOldSystem, "b")
 
-	if err := withOldShop.SetRole(t.Context(), "demo", "shop", Role{Name: "clerk", Rules: value.Lazy([]byte(readsBoth))}); err != nil {
-		t.Fatal(err)
-	}
-	wantClerkReads(t, "where it was set by hand", withOldShop, "ab")
-	wantClerkReads(t, "after a concurrent change by hand", deployer, "b")
-	if err := outsider.DropRole(t.Context(), "demo", "shop", "clerk"); err != nil {
-		t.Fatal(err)
-	}
-	wantClerkReads(t, "after a removal without the fabric", deployer, "")
+		if err := withOldShop.SetRole(t.Context(), "demo", "shop", Role{Name: "clerk", Rules: value.Lazy([]byte(readsBoth))}); err != nil {
+			t.Fatal(err)
+		}
+		wantClerkReads(t, "where it was set by hand", withOldShop, "ab")
+		wantClerkReads(t, "after a concurrent change by hand", deployer, "b")
+		if err := outsider.DropRole(t.Context(), "demo", "shop", "clerk"); err != nil {
+			t.Fatal(err)
+		}
+		wantClerkReads(t, "after a removal without the fabric", deployer, "")
+	})
 }
 
 func TestSalvagedWithdrawalNarrowsADeployedRole(t *testing.T) {
@@ -90,12 +94,19 @@ func TestStoredFormsOfDeployedRoles(t *testing.T) {
 	if err == nil {
 		err = a.SetRole(t.Context(), "demo", "shop", Role{Name: "clerk", Rules: value.Object()})
 	}
-	const version = `{"deployed":"{\"from\":1,\"rules\":\"{\\\"collections\\\":{\\\"a\\\":[\\\"read\\\"]}}\",\"first\":true}"}`
+	if err == nil {
+		err = a.AnnounceRoles(t.Context(), shop, "demo", "shop", []Role{{Name: "clerk"}})
+	}
+	self, members := shop.Membership()
+	deployer, _ := members.ByOrigin(self)
+	by := fmt.Sprintf(`,\"deployer\":%d}"}`, deployer.Incarnation)
+	announced := fmt.Sprintf(`{"deployed":"{\"from\":%d,\"supersedes\":{\"1\":1}`, changeset.SwitchedAt(shop)+1) + by
+	version := `{"deployed":"{\"from\":1,\"rules\":\"{\\\"collections\\\":{\\\"a\\\":[\\\"read\\\"]}}\",\"first\":true` + by
 	var stored []string
 	if err == nil {
 		err = a.eachConfig("role:demo:shop:clerk:", func(_ string, doc value.Value) error { stored = append(stored, doc.String()); return nil })
 	}
-	if want := version + `{"edit":"{\"count\":1,\"after\":1}","origin":1}`; err != nil || strings.Join(stored, "") != want {
+	if want := announced + version + `{"edit":"{\"count\":1,\"after\":1}","origin":1}`; err != nil || strings.Join(stored, "") != want {
 		t.Errorf("got %s, %v", stored, err)
 	}
 	if doc, _, err := shop.Get(t.Context(), reserved.AppliedData, "role:clerk:0000000000000001"); err != nil || string(doc.Text) != version {

@@ -22,7 +22,7 @@
 //	            streamlevels.go has two more kinds for streams
 //	attributes  {NAME: VALUE}, for the conditions of roles and for queries
 //	billing     LEVEL; it limits nothing here
-//	assigned:…  {fabric, creations}, also in roles: the fabric that a write was meant for; see lateassignments.go
+//	assigned:…  {fabric, creations, pointer}, also in roles: the fabric that a write was meant for; see lateassignments.go
 //	version:…   [PATH, VALUE], also in roles and tenants: what one write gave to a setting; see withdrawals.go
 //
 // A level is "rw", "ro", "wo" (streams alone) or "none"; "*" in place of a name is for all that have no level of their own.

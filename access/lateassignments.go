@@ -31,10 +31,13 @@ import (
 // markerPrefix begins the field names of these markers, "assigned:RANDOM".
 const markerPrefix = "assigned:"
 
+const pointerMember = "pointer"
+
 // fabricMarker is one marker in the document of a holder or role.
 type fabricMarker struct {
 	fieldName string
 	creations []string // the creation ids; empty if the write was made after the drop
+	pointer   int64    // of the application, as far as the author of an assignment knew it
 	// origin and droppedAt are set only in a tombstone: the marker that a drop leaves where it has removed permissions. A late removal
 	// is dangerous too, because it can delete an entry that restricts the holder in the new fabric.
 	origin    clock.Origin // the location that wrote the tombstone
@@ -56,10 +59,18 @@ func fabricMarkersOf(doc value.Value) map[string][]fabricMarker {
 			creations, _ := m.Value.Get(creationsMember)
 			origin, _ := m.Value.Get("origin")
 			droppedAt, _ := m.Value.Get("droppedAt")
-			markers[name] = append(markers[name], fabricMarker{m.Name, stringList(creations), clock.Origin(origin.Float64()), int64(droppedAt.Float64())})
+			markers[name] = append(markers[name], fabricMarker{m.Name, stringList(creations), int64(number(m.Value, pointerMember)), clock.Origin(origin.Float64()), int64(droppedAt.Float64())})
 		}
 	}
 	return markers
+}
+
+// assignedAt returns the newest pointer of a fabric's application that an author of the holder's permissions had seen.
+func (h *privileges) assignedAt(fabricName string) (pointer int64) {
+	for _, m := range h.markers[fabricName] {
+		pointer = max(pointer, m.pointer)
+	}
+	return pointer
 }
 
 // markerRemovals returns the patch that removes markers.
@@ -143,6 +154,7 @@ type currentFabric struct {
 	name      string
 	listed    bool     // a fabric has or had the name
 	creations []string // empty if no fabric has it now
+	pointer   int64    // for the marker, if positive; see assignmentTarget
 }
 
 // newMarker returns the marker of a write. A write for a name that was never used gets none, and applies to its first fabric.
@@ -150,7 +162,11 @@ func (f currentFabric) newMarker() []value.Member {
 	if !f.listed {
 		return nil
 	}
-	return []value.Member{f.directory.marker(f.name, field(creationsMember, stringArray(f.creations)))}
+	members := []value.Member{field(creationsMember, stringArray(f.creations))}
+	if f.pointer > 0 {
+		members = append(members, field(pointerMember, value.Int(f.pointer)))
+	}
+	return []value.Member{f.directory.marker(f.name, members...)}
 }
 
 // isStale reports whether a marker for this name has none of the current fabric's creation ids. Tombstones alone do not count:
@@ -184,6 +200,7 @@ func (f currentFabric) assignmentPatch(held *privileges, roles []string, levels 
 	}
 	maps.Copy(changes, levels)
 
+	f.pointer = max(f.pointer, held.assignedAt(f.name))
 	patch := append(markerRemovals(held.markers[f.name]), f.newMarker()...)
 	if roles != nil {
 		patch = append(patch, field(rolesMember, rolesValue(map[string][]string{f.name: roles})))
@@ -203,7 +220,7 @@ func (f currentFabric) assignmentPatch(held *privileges, roles []string, levels 
 
 // assign changes the roles and levels of a holder in one fabric; see assignmentPatch.
 func (b *rolebook) assign(ctx context.Context, h Holder, fabricName string, roles []string, levels map[string]Level) error {
-	target, err := b.fabrics.current(h.Tenant, fabricName)
+	target, err := b.assignmentTarget(h.Tenant, fabricName)
 	if err != nil {
 		return err
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/selvedge-db/selvedge/clock"
@@ -12,9 +11,30 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// The switch of a deploy is lost if only an evicted location has it. What it withdrew from a role is repeated as a change by hand, which
-// the next deploy replaces. The location can return to the planet without the application's fabric, or be evicted from that fabric
-// alone, so the versions are taken from the writes to both.
+// The switch of a deploy is lost if only an evicted location has it, or if the fabric goes back to a backup. What it withdrew from a role
+// is repeated as a change by hand, which the next deploy replaces. An evicted location can return to the planet without the
+// application's fabric, or be evicted from that fabric alone, so the versions are taken from the writes to both.
+
+// keepLostWithdrawals makes the copies of a role whose switches are lost needless, without changing what the role allows.
+func (b *rolebook) keepLostWithdrawals(ctx context.Context, app application, tenant, fabricName, name string) error {
+	if s, err := b.stateOf(app, tenant, fabricName, name); err != nil || len(s.limits) == 0 {
+		return err
+	}
+	if recorded, err := b.recordEffectiveRole(ctx, app, tenant, fabricName, name); recorded || err != nil {
+		return err
+	}
+	denials, denies, err := b.denialsAhead(app, tenant, fabricName, name)
+	if err != nil {
+		return err
+	}
+	if denies {
+		return b.SetRole(ctx, tenant, fabricName, Role{Name: name, Rules: denials.Value()})
+	}
+	if err := b.collections(ctx, rolesCollection); err != nil {
+		return err
+	}
+	return b.removeRole(ctx, tenant, fabricName, name)
+}
 
 // ReplayDeployedRole is ReplayWithdrawals for a write to reserved.AppliedData of an application's fabric.
 func (a *Access) ReplayDeployedRole(ctx context.Context, origin clock.Origin, tenant, fabricName, key string, patch value.Value) error {
@@ -28,7 +48,7 @@ func (a *Access) ReplayDeployedRole(ctx context.Context, origin clock.Origin, te
 
 func (a *Access) replayPublishedRole(ctx context.Context, origin clock.Origin, key string, patch value.Value) error {
 	parts := strings.Split(strings.TrimPrefix(key, roleStatePrefix), ":")
-	if len(parts) != 4 || parts[3] != deployedMember {
+	if len(parts) != 4 || parts[3] != deployedMember && !strings.HasPrefix(parts[3], announcedKind) {
 		return nil
 	}
 	return a.replayVersion(ctx, origin, parts[0], parts[1], parts[2], patch)
@@ -46,7 +66,7 @@ func (a *Access) replayVersion(ctx context.Context, origin clock.Origin, tenant,
 	}
 	if app := a.currentApplication(tenant, fabricName); app.fabric != nil {
 		h, err := app.history(name, 0)
-		if err != nil || slices.ContainsFunc(h, func(r deploy.Role) bool { return r.From == lost.From && r.Rules == lost.Rules }) {
+		if err != nil || h.Has(lost) {
 			return err
 		}
 	}

@@ -54,7 +54,8 @@ type entitlements struct {
 type rightsKey struct {
 	id      Identity
 	fabric  string
-	pointer int64 // of the application; a switch needs no invalidation
+	pointer int64  // of the application; a switch needs no invalidation
+	evicted uint64 // nor does the loss of one
 }
 
 // cachedRights is an entry of that cache. Nil rights are unrestricted.
@@ -81,7 +82,7 @@ func (b *rolebook) RightsIn(id Identity, fabricName string, f *fabric.Fabric) (*
 		f = b.openFabric(id.Tenant, fabricName)
 	}
 	app := applicationIn(f, &id)
-	cacheKey := rightsKey{id, fabricName, app.pointer}
+	cacheKey := rightsKey{id, fabricName, app.pointer, app.evicted}
 	b.cache.mu.RLock()
 	r, cached := b.cache.rights[cacheKey]
 	generation := b.cache.generation
@@ -163,6 +164,7 @@ func (b *rolebook) entitlementsIn(app application, id Identity, fabric string) (
 		entitled.unrestricted = true
 	default:
 		entitled.roles, entitled.omittedRoles = effective.roles[fabric], effective.contestedRoles(fabric)
+		entitled.app.assigned = effective.assignedAt(fabric)
 		if effective.roles == nil || len(effective.grants) > 0 {
 			entitled.levels = effective.grants.levelsIn(fabric, effective.roles == nil) // without roles, the default level is rw
 			entitled.caps = effective.grants.capsIn(fabric)
@@ -273,7 +275,8 @@ func (b *rolebook) loadRole(app application, tenant, fabric, name string) (polic
 		return policy.Role{}, false, err
 	}
 	if !found {
-		return b.denialsAhead(app, tenant, fabric, name)
+		denials, denies, err := b.denialsAhead(app, tenant, fabric, name)
+		return b.Operations.Expand(denials), denies, err
 	}
 	if stale, err := b.fabrics.isStale(tenant, fabric, fabricMarkersOf(doc)); stale || err != nil {
 		return policy.Role{}, false, cmp.Or(err, errStaleRole)

@@ -13,23 +13,30 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// The system fabric has two kinds of documents about a role besides its record, both in configCollection; see package deploy.
+// The system fabric has three kinds of documents about a role besides its record, all in configCollection; see package deploy.
 //
-//	role:TENANT:FABRIC:ROLE:deployed     deployed (a deploy.Role as JSON text)
-//	role:TENANT:FABRIC:ROLE:edit.RANDOM  origin, edit (a deploy.Edit as JSON text)
+//	role:TENANT:FABRIC:ROLE:deployed          deployed (a deploy.Role as JSON text)
+//	role:TENANT:FABRIC:ROLE:announced.RANDOM  the same
+//	role:TENANT:FABRIC:ROLE:edit.RANDOM       origin, edit (a deploy.Edit as JSON text)
 //
-// An edit is never overwritten, so the removal of an earlier one cannot take it along. Both kinds have the marker of their fabric.
+// An announcement or edit is never overwritten, so the removal of an earlier one cannot take it along. All have the marker of their fabric.
 
 const (
 	roleStatePrefix = "role:"
+	announcedKind   = "announced."
 	editMember      = "edit"
 )
 
 // roleState decides between the deployed rules of a role and those of its record.
 type roleState struct {
-	version  *deploy.Role // nil if no deploy has stored one
-	edits    deploy.Edits
-	editKeys map[clock.Origin][]string
+	copies        deploy.Copies
+	announcedKeys []string
+	edits         deploy.Edits
+	editKeys      map[clock.Origin][]string
+
+	// Only stateOf sets these.
+	version       *deploy.Role  // nil if no deploy has stored one
+	ahead, limits []deploy.Role // see deploy.Reader.Ahead
 }
 
 func (r *records) eachConfig(prefix string, visit func(key string, doc value.Value) error) (visitErr error) {
@@ -48,7 +55,7 @@ func (r *records) eachConfig(prefix string, visit func(key string, doc value.Val
 	return cmp.Or(err, visitErr)
 }
 
-// roleStates reads the edits and the published versions of a fabric's roles. only is a name and a colon, or empty for all roles.
+// roleStates reads the edits and the copies of a fabric's roles. only is a name and a colon, or empty for all roles.
 func (b *rolebook) roleStates(tenant, fabricName, only string) (map[string]roleState, error) {
 	all, prefix := map[string]roleState{}, roleStatePrefix+roleKey(tenant, fabricName, "")
 	err := b.eachConfig(prefix+only, func(key string, doc value.Value) error {
@@ -59,7 +66,13 @@ func (b *rolebook) roleStates(tenant, fabricName, only string) (map[string]roleS
 		s := all[name]
 		defer func() { all[name] = s }()
 		if kind == deployedMember {
-			return json.Unmarshal([]byte(text(doc, deployedMember)), &s.version)
+			return json.Unmarshal([]byte(text(doc, deployedMember)), &s.copies.Published)
+		}
+		if strings.HasPrefix(kind, announcedKind) {
+			var version deploy.Role
+			err := json.Unmarshal([]byte(text(doc, deployedMember)), &version)
+			s.copies.Announced, s.announcedKeys = append(s.copies.Announced, version), append(s.announcedKeys, key)
+			return err
 		}
 		var edit deploy.Edit
 		origin, err := clock.Origin(number(doc, "origin")), json.Unmarshal([]byte(text(doc, editMember)), &edit)
@@ -77,9 +90,15 @@ func (b *rolebook) roleStates(tenant, fabricName, only string) (map[string]roleS
 // newEdit returns the write that must commit with a change by hand, and the removals of the edits that it replaces. The caller holds
 // b.editing until that commit.
 func (b *rolebook) newEdit(tenant, fabricName, name string) (edit fabric.Write, replaced []fabric.Write, err error) {
-	s, err := b.stateOf(b.currentApplication(tenant, fabricName), tenant, fabricName, name)
+	app := b.currentApplication(tenant, fabricName)
+	s, err := b.stateOf(app, tenant, fabricName, name)
 	if err != nil {
 		return edit, nil, err
+	}
+	for _, lost := range s.limits { // the edit replaces these too, but not a switch that may be under way
+		if app.fabric != nil && (s.version == nil || lost.From > s.version.From) {
+			s.version = &lost
+		}
 	}
 	target, err := b.fabrics.current(tenant, fabricName)
 	self, _ := b.system.Membership()
@@ -91,16 +110,39 @@ func (b *rolebook) newEdit(tenant, fabricName, name string) (edit fabric.Write, 
 	return fabric.NewWrite(fabric.Insert, configCollection, key, value.Object(doc...)), replaced, err
 }
 
-// PublishRoles copies the deployed roles of f to the system fabric, for the machines that lack f. It reports whether it has written.
+// AnnounceRoles tells the system fabric of the roles that the next switch of f stores, as they are passed to DeployRole.
+func (a *Access) AnnounceRoles(ctx context.Context, f *fabric.Fabric, tenant, fabricName string, roles []Role) error {
+	target, err := a.fabrics.current(tenant, fabricName)
+	if err != nil || len(roles) == 0 {
+		return err
+	}
+	var writes []fabric.Write
+	for _, r := range roles {
+		next, _, err := a.nextVersion(f, tenant, fabricName, r)
+		if err != nil {
+			return err
+		}
+		key := roleStatePrefix + roleKey(tenant, fabricName, r.Name) + ":" + announcedKind + a.random.text(creationIDBytes)
+		writes = append(writes, fabric.NewWrite(fabric.Insert, configCollection, key, value.Object(append(target.newMarker(), jsonField(deployedMember, next))...)))
+	}
+	if err := a.collections(ctx, configCollection); err != nil {
+		return err
+	}
+	_, err = a.system.Commit(ctx, fabric.Transaction{Writes: writes})
+	return err
+}
+
+// PublishRoles replaces the copies in the system fabric by the deployed roles of f. It reports whether it has written. The caller holds
+// the lock of deploys, so no announced switch is under way.
 func (a *Access) PublishRoles(ctx context.Context, f *fabric.Fabric, tenant, fabricName string) (changed bool, err error) {
 	app := applicationIn(f, &Identity{})
 	if app.fabric == nil {
 		return false, nil
 	}
 	active, activeErr := app.activeVersions()
-	published, publishedErr := a.roleStates(tenant, fabricName, "")
+	states, statesErr := a.roleStates(tenant, fabricName, "")
 	target, err := a.fabrics.current(tenant, fabricName)
-	if err := cmp.Or(activeErr, publishedErr, err); err != nil {
+	if err := cmp.Or(activeErr, statesErr, err); err != nil {
 		return false, err
 	}
 	keyOf := func(name string) string {
@@ -108,13 +150,19 @@ func (a *Access) PublishRoles(ctx context.Context, f *fabric.Fabric, tenant, fab
 	}
 	var writes []fabric.Write
 	for name, version := range active {
-		if member := jsonField(deployedMember, version); !value.Equal(member.Value, jsonField(deployedMember, published[name].version).Value) {
+		if member := jsonField(deployedMember, version); !value.Equal(member.Value, jsonField(deployedMember, states[name].copies.Published).Value) {
 			writes = append(writes, fabric.NewWrite(fabric.Upsert, configCollection, keyOf(name), value.Object(append(target.newMarker(), member)...)))
 		}
 	}
-	for name, s := range published {
-		if _, isDeployed := active[name]; s.version != nil && !isDeployed { // its switch was lost with an evicted location
+	for name, s := range states {
+		if err := a.keepLostWithdrawals(ctx, app, tenant, fabricName, name); err != nil {
+			return false, err
+		}
+		if _, isDeployed := active[name]; s.copies.Published != nil && !isDeployed {
 			writes = append(writes, removal(configCollection, keyOf(name)))
+		}
+		for _, key := range s.announcedKeys {
+			writes = append(writes, removal(configCollection, key))
 		}
 	}
 	if len(writes) == 0 {
@@ -126,7 +174,7 @@ func (a *Access) PublishRoles(ctx context.Context, f *fabric.Fabric, tenant, fab
 	return true, a.commitExisting(ctx, writes)
 }
 
-// roleStateRemovals returns the writes that remove the edits and published versions whose role keys have a prefix.
+// roleStateRemovals returns the writes that remove the edits and copies whose role keys have a prefix.
 func (r *records) roleStateRemovals(prefix string) (writes []fabric.Write, err error) {
 	err = r.eachConfig(roleStatePrefix+prefix, func(key string, _ value.Value) error {
 		writes = append(writes, removal(configCollection, key))
@@ -147,13 +195,28 @@ func (r *records) commitInBatches(ctx context.Context, writes []fabric.Write) er
 
 // recordDeployedRole gives a role whose deployed rules are in effect a record with those rules, so that a withdrawal has one to change.
 func (b *rolebook) recordDeployedRole(ctx context.Context, tenant, fabricName, name string) error {
-	s, err := b.stateOf(b.currentApplication(tenant, fabricName), tenant, fabricName, name)
-	if err != nil || deploy.Choose(s.version, s.edits) != deploy.Deployed || s.version.Rules == "" {
+	app := b.currentApplication(tenant, fabricName)
+	s, err := b.stateOf(app, tenant, fabricName, name)
+	if err != nil || deploy.Choose(s.version, s.edits) != deploy.Deployed && len(s.limits) == 0 {
 		return err
 	}
-	rules, err := value.Parse([]byte(s.version.Rules), value.DefaultLimits)
-	if err != nil {
-		return err
+	_, err = b.recordEffectiveRole(ctx, app, tenant, fabricName, name)
+	return err
+}
+
+// recordEffectiveRole sets a role by hand to the rules that it has, unless it is missing or stale.
+func (b *rolebook) recordEffectiveRole(ctx context.Context, app application, tenant, fabricName, name string) (recorded bool, err error) {
+	doc, found, err := b.effectiveRole(app, tenant, fabricName, name)
+	if err != nil || !found {
+		return false, err
 	}
-	return b.SetRole(ctx, tenant, fabricName, Role{Name: name, Rules: rules})
+	if stale, err := b.fabrics.isStale(tenant, fabricName, fabricMarkersOf(doc)); stale || err != nil {
+		return false, err
+	}
+	self, _ := b.system.Membership()
+	var versions []value.Member // they close streams, which the common rules cannot say
+	for _, v := range versionsOf(doc) {
+		versions = append(versions, field(versionPrefixOf(self)+b.random.text(creationIDBytes), value.Array(stringArray(v.path), v.value)))
+	}
+	return true, b.setRole(ctx, tenant, fabricName, roleOf(doc), versions)
 }

@@ -72,6 +72,10 @@ func (r Role) parse() (policy.Role, error) {
 
 // SetRole creates or replaces a role of a fabric. It overrides the deployed rules until a deploy changes the role again.
 func (b *rolebook) SetRole(ctx context.Context, tenant, fabricName string, r Role) error {
+	return b.setRole(ctx, tenant, fabricName, r, nil)
+}
+
+func (b *rolebook) setRole(ctx context.Context, tenant, fabricName string, r Role, versions []value.Member) error {
 	rules, err := r.parse()
 	if err != nil {
 		return err
@@ -82,7 +86,7 @@ func (b *rolebook) SetRole(ctx context.Context, tenant, fabricName string, r Rol
 		return err
 	}
 	// The upsert removes earlier markers and versions, so setting a stale role again repairs it.
-	for _, m := range append(target.newMarker(), b.newVersion(value.Path{rulesMember}, rules.Value())...) {
+	for _, m := range slices.Concat(target.newMarker(), b.newVersion(value.Path{rulesMember}, rules.Value()), versions) {
 		doc = doc.With(m.Name, m.Value)
 	}
 	w := fabric.NewWrite(fabric.Upsert, rolesCollection, roleKey(tenant, fabricName, r.Name), doc)
@@ -199,6 +203,11 @@ func (b *rolebook) DropRole(ctx context.Context, tenant, fabricName, name string
 	if err != nil {
 		return err
 	}
+	return b.removeRole(ctx, tenant, fabricName, name)
+}
+
+// removeRole removes a role by hand, even if it has holders.
+func (b *rolebook) removeRole(ctx context.Context, tenant, fabricName, name string) error {
 	b.editing.Lock()
 	defer b.editing.Unlock()
 	edit, replaced, err := b.newEdit(tenant, fabricName, name)

@@ -5,13 +5,17 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
 	"github.com/selvedge-db/selvedge/access"
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/client"
+	"github.com/selvedge-db/selvedge/fabric/changelog"
+	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/internal/testplanet"
@@ -20,12 +24,14 @@ import (
 // deployWriterOf deploys a function that writes one collection, and a role that allows only that.
 func deployWriterOf(p *testplanet.Planet, collection string) {
 	p.Helper()
+	p.Eventually(func() error { return tryDeployWriterOf(p, collection) })
+}
+
+func tryDeployWriterOf(p *testplanet.Planet, collection string) error {
 	definition := fmt.Sprintf(`{"collections":{"a":{},"b":{}},"roles":{"app":{"collections":{%q:["read","write"]}}},
 		"functions":{"order":{"roles":["app"],"code":"export default (e, db) => { db.insert('%[1]s', {}); return 'wrote %[1]s' }"}}}`, collection)
-	p.Eventually(func() error {
-		_, err := client.Application{Client: p.Client("fra", "shop")}.Apply(p.Ctx(), client.ApplyRequest{Definition: json.RawMessage(definition)})
-		return err
-	})
+	_, err := client.Application{Client: p.Client("fra", "shop")}.Apply(p.Ctx(), client.ApplyRequest{Definition: json.RawMessage(definition)})
+	return err
 }
 
 func awaitShop(p *testplanet.Planet, level uint32, locations ...string) {
@@ -98,16 +104,66 @@ func TestSwitchOfARoleEndsAFeed(t *testing.T) {
 	})
 }
 
+// shopBesideTheOlderRelease starts fra, and syd at the level of the older release.
+func shopBesideTheOlderRelease(t *testing.T) *testplanet.Planet {
+	p := testplanet.New(t)
+	p.Define("fra")
+	p.Define("syd")
+	p.SetLevel("", feature.Oldest)
+	p.Start("fra")
+	p.Start("syd")
+	restartAtLevel(p, "fra", feature.Current)
+	awaitShop(p, feature.Oldest, "fra", "syd")
+	return p
+}
+
+func TestBesideTheOlderReleaseARoleGainsOnlyWhenAllHaveTheCode(t *testing.T) {
+	testnet.Run(t, func(t *testing.T) {
+		p := shopBesideTheOlderRelease(t)
+		deployWriterOf(p, "a")
+		p.Settle("shop", "_system")
+		heal := p.Cut("fra", "syd")
+		p.WantError(tryDeployWriterOf(p, "b"), "syd", "the roles are unchanged")
+		expectContains(t, p.Call("fra", "shop", "POST /functions/order/call {}").String(), "wrote a")
+		heal()
+		p.Settle("shop", "_system")
+
+		var cutOnce sync.Once
+		stop := p.Fabric("fra", "shop").Observers().Add(func(r *changelog.Record) {
+			for _, tx := range r.Transactions {
+				if slices.ContainsFunc(tx.Changes, func(c changelog.Change) bool { return c.Name == reserved.Functions && c.Key == "order" }) {
+					cutOnce.Do(func() { p.Cut("fra", "syd") })
+				}
+			}
+		})
+		p.WantError(tryDeployWriterOf(p, "b"), "syd", "what both versions allow", "after the switch")
+		stop()
+		p.WantError(tryDeployWriterOf(p, "b"), "syd", "the roles are unchanged")
+		_, err := p.Try("fra", "shop", "POST /functions/order/call {}")
+		p.WantError(err, "not found") // the role hides the collection
+		p.Network.HealAll()
+		deployWriterOf(p, "b")
+		p.Settle("shop", "_system")
+		expectContains(t, p.Call("syd", "shop", "POST /functions/order/call {}").String(), "wrote b")
+	})
+}
+
+func TestBesideTheOlderReleaseACutHoldsUpNeitherWithdrawalsNorRolesAlone(t *testing.T) {
+	testnet.Run(t, func(t *testing.T) {
+		p := shopBesideTheOlderRelease(t)
+		deployRolesAt(p, "fra", `"r":`+readerOfA)
+		p.Settle("shop", "_system")
+		p.Cut("fra", "syd")
+		for _, rules := range []string{readerOfBoth, readerOfA} {
+			deployRolesAt(p, "fra", `"r":`+rules)
+			awaitRole(p, "fra", "r", rules)
+		}
+	})
+}
+
 func TestDeployBesideTheOlderReleaseSetsTheRecords(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		p := testplanet.New(t)
-		p.Define("fra")
-		p.Define("syd")
-		p.SetLevel("", feature.Oldest)
-		p.Start("fra")
-		p.Start("syd")
-		restartAtLevel(p, "fra", feature.Current)
-		awaitShop(p, feature.Oldest, "fra", "syd")
+		p := shopBesideTheOlderRelease(t)
 		for _, collection := range []string{"a", "b"} {
 			deployWriterOf(p, collection)
 			record, _, err := p.Fabric("fra", "_system").Get(p.Ctx(), "_roles", "demo:shop:app")
@@ -142,6 +198,7 @@ func awaitRole(p *testplanet.Planet, location, name, rules string) {
 }
 
 const readerOfA, readerOfBoth = `{"collections":{"a":["read"]}}`, `{"collections":{"a":["read"],"b":["read"]}}`
+const commonToBothReaders = `{"collections":{"*":[],"a":["read"],"b":[]},"fabric":[],"workers":{"*":[]}}`
 
 func TestLostSwitchOfAnEvictedLocationStillWithdraws(t *testing.T) {
 	for _, evictedFrom := range []string{"_system", "shop"} {
@@ -163,7 +220,7 @@ func TestLostSwitchOfAnEvictedLocationStillWithdraws(t *testing.T) {
 					p.Await("the fabric gone from tok", func() bool { _, err := p.Node("tok").Fabric("demo", "shop"); return err != nil })
 					p.Must(p.Node("fra").SetFabricLocations(p.Ctx(), "demo", "shop", []string{"fra", "tok"}, false))
 				}
-				awaitRole(p, "fra", "narrowed", `{"collections":{"*":[],"a":["read"],"b":[]},"fabric":[],"workers":{"*":[]}}`) // what both versions allow
+				awaitRole(p, "fra", "narrowed", commonToBothReaders)
 				awaitRole(p, "fra", "removed", "null")
 				awaitRole(p, "fra", "added", "null")
 				deployRolesAt(p, "fra", first)
@@ -173,11 +230,11 @@ func TestLostSwitchOfAnEvictedLocationStillWithdraws(t *testing.T) {
 	}
 }
 
-func TestRestoreBringsTheRolesOfItsCodeAndKeepsChangesByHand(t *testing.T) {
+func TestRestoreKeepsWhatDeploysAndChangesByHandHaveWithdrawn(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
 		p := testplanet.NewConnected(t, "syd", "fra")
 		awaitShop(p, feature.Current, "fra")
-		deployRolesAt(p, "fra", `"deployed":`+readerOfBoth+`,"edited":`+readerOfBoth)
+		deployRolesAt(p, "fra", `"deployed":`+readerOfBoth+`,"edited":`+readerOfBoth+`,"removed":`+readerOfA)
 		backup := backUp(p, "fra")
 		second := `"deployed":` + readerOfA + `,"edited":` + readerOfBoth
 		deployRolesAt(p, "fra", second)
@@ -185,8 +242,10 @@ func TestRestoreBringsTheRolesOfItsCodeAndKeepsChangesByHand(t *testing.T) {
 		p.Must(p.CatchUp("_system"))
 		restoreFrom(p, backup, "fra", false)
 		awaitRole(p, "fra", "edited", readerOfA)
-		awaitRole(p, "fra", "deployed", readerOfBoth)
+		awaitRole(p, "fra", "deployed", commonToBothReaders)
+		awaitRole(p, "fra", "removed", "null")
 		deployRolesAt(p, "fra", second)
+		awaitRole(p, "fra", "removed", "null")
 		awaitRole(p, "fra", "deployed", readerOfA)
 		awaitRole(p, "syd", "deployed", readerOfA)
 	})

@@ -64,7 +64,8 @@ func (a *deployAttempt) kill(step deploy.Step) {
 }
 
 func (d *deployRun) kills(step deploy.Step) *uint64 {
-	return map[deploy.Step]*uint64{deploy.Prepare: &d.count.KillsInPrepare, deploy.Commit: &d.count.KillsInCommit, deploy.Publish: &d.count.KillsInPublish}[step]
+	return map[deploy.Step]*uint64{deploy.Prepare: &d.count.KillsInPrepare, deploy.Announce: &d.count.KillsInPrepare,
+		deploy.Commit: &d.count.KillsInCommit, deploy.Publish: &d.count.KillsInPublish}[step]
 }
 
 // countLease counts how a deploy has got the lock.

@@ -14,6 +14,7 @@ func DeployMutants() []Mutant {
 	return []Mutant{
 		{"roles-before-commit", "roles change in the system fabric before the switch, as in 0.4.0", mixed},
 		{"roles-after-commit", "calls read the copies of roles that follow the switch", mixed},
+		{"no-announcement", "the system fabric hears of a withdrawal only after the switch", mixed},
 		{"no-restart", "a call goes on although the pointer has moved before it had its code", mixed},
 		{"action-takes-new-roles", "an action reads its roles at the latest pointer", []check.Property{check.OneVersion, check.ManualRoles}},
 		{"switch-without-lock", "only the lease guards the switch, which does not write the lock", undone},
@@ -24,8 +25,11 @@ func DeployMutants() []Mutant {
 }
 
 func (d *deployRun) tamperSteps(steps []deploy.Step) []deploy.Step {
-	if d.p.cfg.Mutant == "roles-before-commit" {
-		return []deploy.Step{deploy.Prepare, deploy.Publish, deploy.Commit}
+	switch d.p.cfg.Mutant {
+	case "roles-before-commit":
+		return []deploy.Step{deploy.Prepare, deploy.Announce, deploy.Publish, deploy.Commit}
+	case "no-announcement":
+		return []deploy.Step{deploy.Prepare, deploy.Commit, deploy.Publish}
 	}
 	return steps
 }

@@ -16,10 +16,11 @@ import (
 
 // The prefixes of their keys.
 const (
-	historyPrefix = "role:"
-	recordPrefix  = "record:" // as in package access, each write adds a member and removes those that it has seen
-	editsPrefix   = "edits:"  // one member for each origin
-	copyPrefix    = "copy:"
+	historyPrefix   = "role:"
+	recordPrefix    = "record:" // as in package access, each write adds a member and removes those that it has seen
+	editsPrefix     = "edits:"  // one member for each origin
+	copyPrefix      = "copy:"
+	announcedPrefix = "announced:"
 )
 
 func (d *deployRun) readHistory(app *site, role string) (h deploy.History) {

@@ -25,8 +25,9 @@ type deployAttempt struct {
 	expires    int64        // its lease, in Unix milliseconds
 
 	// What Prepare has collected for Commit.
-	changes   []fabric.SchemaChange
-	rolesSeen clock.Vector
+	changes      []fabric.SchemaChange
+	rolesSeen    clock.Vector
+	systemOrigin clock.Origin // an eviction changes it, and can take the announcement along
 }
 
 func (d *deployRun) deployAt(app *site) {
@@ -57,7 +58,10 @@ func (a *deployAttempt) take(steps []deploy.Step) {
 			switch steps[0] {
 			case deploy.Prepare:
 				a.prepare(system, next)
+			case deploy.Announce:
+				a.announce(system, next)
 			case deploy.Commit:
+				a.checkAnnounced(system)
 				a.commitSwitch(next)
 			case deploy.Publish:
 				a.publish(system, next)
@@ -122,8 +126,23 @@ func (a *deployAttempt) prepare(system *site, then func()) {
 		a.changes = append(a.changes, fabric.SetProperties(name, fabric.Properties{Extra: options}))
 	}
 	a.changes, a.rolesSeen = append(a.changes, writesChange(append(writes, a.roleVersions(system)...)...)), heldVector(system)
+	a.systemOrigin = system.self
 	change := writesChange(code...)
 	a.commit(a.app, deploy.Prepare, change, func(e *check.Entry) { d.unsent = append(d.unsent, unsentChange{a.app, e, change, false}) }, then)
+}
+
+// announce tells the system fabric of the roles.
+func (a *deployAttempt) announce(system *site, then func()) {
+	a.commit(system, deploy.Announce, writesChange(textWrite(reserved.Roles, a.announcementKey(), a.run.encode(system, a.want.Roles))), nil, then)
+}
+
+func (a *deployAttempt) announcementKey() string { return fmt.Sprint(announcedPrefix, a.id) }
+
+// checkAnnounced checks that a crash after the switch would leave its roles in the system fabric.
+func (a *deployAttempt) checkAnnounced(system *site) {
+	if a.run.readText(system, reserved.Roles, a.announcementKey()) == "" && system.self == a.systemOrigin {
+		a.run.p.fail(check.OneVersion, system, "deploy %d switches, but machines without the fabric still give the roles their old rules", a.id)
+	}
 }
 
 // commitSwitch commits the collected changes, and raises the pointer.

@@ -106,13 +106,10 @@ func (e *execution) runStep(ctx context.Context, s *step) error {
 	if s.phase == phaseData { // each batch commits together with the lock
 		return e.target.perform(ctx, s)
 	}
-	if s.Kind == kindRole && !e.target.mixed {
+	if s.Kind == kindRole {
 		return e.switchRole(ctx, s)
 	}
 	err := e.lock.Fenced(ctx, func(ctx context.Context) error { return e.target.perform(ctx, s) })
-	if err == nil && s.Kind == kindRole {
-		return e.publishRoles(ctx)
-	}
 	if err == nil && (s.Kind == kindRegion || e.newlyPlaced[s.Name]) { // a placement may create shards
 		err = e.target.storeRolesPosition(ctx, e.lock) // records what awaitRoles has to wait for
 	}

@@ -280,3 +280,27 @@ func TestEachSwitchWritesTheLock(t *testing.T) {
 		t.Errorf("got %v, want two switches that write the lock", writesLock)
 	}
 }
+
+// A crash can follow each commit, and machines without the fabric have only the system fabric.
+func TestTheSystemFabricHasAWithdrawalBeforeItsSwitch(t *testing.T) {
+	t.Parallel()
+	w := newFixture(t)
+	w.deploy(`"roles":{"r":{"fabric":["read"]},"s":{}}`)
+	var order []string
+	stop := w.fabric.Observers().Add(func(r *changelog.Record) {
+		for _, tx := range r.Transactions {
+			for _, c := range tx.Changes {
+				if c.Name == reserved.AppliedData && strings.HasPrefix(c.Key, "role:") {
+					order = append(order, "switch")
+				} else if c.Name == reserved.Config && c.Type == changelog.Write && strings.Contains(c.Key, ":announced.") {
+					order = append(order, "announce")
+				}
+			}
+		}
+	})
+	w.deploy(`"collections":{"a":{}},"roles":{"r":{"fabric":["read"],"fields":{"a":{"hide":["pin"]}}}}`)
+	stop()
+	if want := []string{"announce", "switch", "announce", "announce", "switch", "switch"}; !slices.Equal(order, want) {
+		t.Errorf("got %v, want %v", order, want)
+	}
+}

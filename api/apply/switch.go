@@ -8,10 +8,9 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/access"
-	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/applylock"
-	"github.com/selvedge-db/selvedge/api/definition"
 	"github.com/selvedge-db/selvedge/api/migration"
+	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/changeset"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
@@ -64,6 +63,9 @@ type versionSwitch struct {
 	members []*step
 	state   transitionState
 	work    string // for the message of a failure
+	// waitsToWiden says that a member could run earlier code with the new roles; see mixedroles.go.
+	waitsToWiden bool
+	widenErr     error
 }
 
 func (v *versionSwitch) run(ctx context.Context) (err error) {
@@ -115,13 +117,18 @@ func (v *versionSwitch) conclude(ctx context.Context, next deploy.Step, set *cha
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), switchTimeout)
 	defer cancel()
 	v.work = "switch"
-	if next == deploy.Publish {
-		return cmp.Or(v.lock.Fenced(ctx, set.Finish), v.publishRoles(ctx))
+	switch next {
+	case deploy.Announce:
+		return v.announceRoles(ctx, v.members...)
+	case deploy.Narrow:
+		return v.narrowRoles(ctx)
+	case deploy.Widen:
+		v.widenErr = v.widenRoles(ctx) // the rest of the switch must not depend on other locations
+		return nil
+	case deploy.Publish:
+		return cmp.Or(v.lock.Fenced(ctx, set.Finish), v.publishRoles(ctx), v.widenErr)
 	}
 	return v.lock.Fenced(ctx, func(ctx context.Context) error {
-		if next == deploy.Narrow {
-			return v.narrowRoles(ctx)
-		}
 		if err := set.Commit(ctx); err != nil {
 			return err
 		}
@@ -131,22 +138,30 @@ func (v *versionSwitch) conclude(ctx context.Context, next deploy.Step, set *cha
 	})
 }
 
-// narrowRoles takes from the roles what the new version withdraws.
-func (v *versionSwitch) narrowRoles(ctx context.Context) error {
-	c := v.target.call
-	for _, s := range v.members {
-		if s.role == nil || s.Action != definition.Update {
-			continue
-		}
-		if err := v.target.service.Access().NarrowRole(ctx, c.Tenant, c.FabricName, access.Role{Name: s.Name, Rules: valueOf(*s.role)}); err != nil {
-			return api.AsError(err)
+// announceRoles precedes the commit of the steps that change roles.
+func (e *execution) announceRoles(ctx context.Context, steps ...*step) error {
+	var roles []access.Role
+	for _, s := range steps {
+		if s.role != nil {
+			roles = append(roles, access.Role{Name: s.Name, Rules: valueOf(*s.role)})
+		} else if s.Kind == kindRole {
+			roles = append(roles, access.Role{Name: s.Name})
 		}
 	}
-	return nil
+	if len(roles) == 0 {
+		return nil
+	}
+	c := e.target.call
+	return e.lock.Fenced(ctx, func(ctx context.Context) error {
+		return errcode.OrNil(e.target.service.Access().AnnounceRoles(ctx, c.Fabric, c.Tenant, c.FabricName, roles))
+	})
 }
 
 // switchRole runs a step that changes a role before or after the switch. That moves the pointer too, and is tied to the lock like a switch.
 func (e *execution) switchRole(ctx context.Context, s *step) error {
+	if e.target.mixed {
+		return e.changeRoleRecord(ctx, s)
+	}
 	f := e.target.call.Fabric
 	set, collecting := changeset.Begin(ctx, f)
 	defer set.Close()
@@ -156,6 +171,9 @@ func (e *execution) switchRole(ctx context.Context, s *step) error {
 	}
 	return e.target.runOperation(s.operation, e.target.resourceOf(s), func() error {
 		if err := cmp.Or(s.run(collecting, e.target), changeset.Update(collecting, f, movePointer), changeset.Update(collecting, f, applylock.Touch)); err != nil {
+			return err
+		}
+		if err := e.announceRoles(ctx, s); err != nil {
 			return err
 		}
 		if err := e.lock.Fenced(ctx, set.Commit); err != nil {

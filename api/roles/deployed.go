@@ -15,7 +15,8 @@ import (
 type Deployment struct {
 	Verbs
 	Call *api.Call
-	// Mixed says that a location may run 0.4.0. Roles are then set as if by hand, after the commit.
+	// Mixed says that a location may run 0.4.0. Roles are then set as if by hand. A removal, and with an open changeset any
+	// change of an existing role, is only checked. The caller makes it after the commit.
 	Mixed bool
 }
 
@@ -30,11 +31,10 @@ func (d Deployment) Set(ctx context.Context, name string, rules value.Value) err
 		changeset.Release(ctx, func() { c.PendingRoles = nil })
 		return errcode.OrNil(a.DeployRole(ctx, c.Fabric, c.Tenant, c.FabricName, role))
 	}
-	set := func(ctx context.Context) error { return errcode.OrNil(a.SetRole(ctx, c.Tenant, c.FabricName, role)) }
-	if d.service.CheckRoleExists(c, name) != nil { // the old version does not use a new role
-		return set(ctx)
+	if changeset.IsOpen(ctx) && d.service.CheckRoleExists(c, name) == nil { // the old version does not use a new role
+		return nil
 	}
-	return changeset.Then(ctx, set)
+	return errcode.OrNil(a.SetRole(ctx, c.Tenant, c.FabricName, role))
 }
 
 // Remove removes a role, unless a user or API key has it.
@@ -47,7 +47,7 @@ func (d Deployment) Remove(ctx context.Context, name string) error {
 		return api.AsError(err)
 	}
 	if d.Mixed {
-		return changeset.Then(ctx, func(ctx context.Context) error { return d.DropRole(ctx, c, name) })
+		return nil
 	}
 	return errcode.OrNil(a.DeployRole(ctx, c.Fabric, c.Tenant, c.FabricName, access.Role{Name: name}))
 }

@@ -15,15 +15,20 @@
 //	application's fabric  History  the rules that each switch has given it
 //	system fabric         record   the rules that were last set by hand; absent after a removal. A deploy never writes it
 //	system fabric         Edits    how often each location has set or removed it by hand; committed with the record
-//	system fabric         Role     a copy of the newest version, for the machines that lack the application's fabric
+//	system fabric         Copies   the newest version, and those that were announced before their switches
 //
-// History.At finds the version for a pointer, and Choose decides between that version and the record.
+// History.At finds the version for a pointer, and Choose decides between that version and the record. A copy also limits the role:
+//
+//   - at a machine that lacks the fabric, which cannot tell whether an announced switch was committed;
+//   - for a caller who got its roles after a switch that the machine lacks;
+//   - if its switch can no longer arrive, after a restore or an eviction. The next deploy turns that limit into a change by hand.
 //
 // # Invariants
 //
 //   - Nothing that the old version uses changes before Commit, so a failure needs no undo.
-//   - Where the fabric is present, the rules of a role do not depend on Publish, nor on which of the two fabrics is ahead. A role that
-//     it lacks has the denials of the copy, because assignments can arrive first.
+//   - Where the fabric is present, the rules of the old version's callers do not depend on Announce or Publish, nor on which of the
+//     two fabrics is ahead. A role that it lacks has the denials of the copies, because assignments can arrive first.
+//   - The system fabric has each version before its switch, so neither a crash nor a restore of the fabric undoes a withdrawal.
 //   - An edit that a version has not seen takes effect wherever it arrives. If neither has seen the other, both restrict.
 //
 // A location with 0.4.0 reads only the record. While the planet may have one, a deploy sets roles as if by hand: see Steps.
@@ -36,20 +41,23 @@ type Step uint8
 const (
 	// Prepare stores what nothing refers to yet, such as code, and collects the writes of Commit. It reads the Edits for History.Next.
 	Prepare Step = iota
+	// Announce copies the new roles to the system fabric, beside the published ones.
+	Announce
 	// Narrow sets the record of each changed role to what both versions allow.
 	Narrow
 	// Commit is the one commit of the application's fabric.
 	Commit
-	// Publish copies the new roles to the system fabric. The next deploy repeats it.
+	// Widen sets the records to the new rules. One that gains a permission waits until every member has Commit.
+	Widen
+	// Publish replaces the copies in the system fabric by the active versions. The next deploy repeats it.
 	Publish
 )
 
-// Steps returns the steps of a switch in order. mixed says that a location may run 0.4.0. Then Commit has no roles and Publish sets
-// their records, so calls may be refused between Narrow and Publish. No location gets Commit before Narrow, but another location can get
-// Publish before Commit, and then runs the old code with the new roles.
+// Steps returns the steps of a switch in order. mixed says that a location may run 0.4.0. Then Commit has no roles, so calls may be
+// refused between Narrow and Widen. No location gets Commit before Announce or Narrow.
 func Steps(mixed bool) []Step {
 	if mixed {
-		return []Step{Prepare, Narrow, Commit, Publish}
+		return []Step{Prepare, Narrow, Commit, Widen, Publish}
 	}
-	return []Step{Prepare, Commit, Publish}
+	return []Step{Prepare, Announce, Commit, Publish}
 }

@@ -17,6 +17,8 @@ type Role struct {
 	Supersedes map[clock.Origin]int64 `json:"supersedes,omitempty"`
 	// First says that the role has had no earlier version.
 	First bool `json:"first,omitempty"`
+	// Deployer identifies the member of the fabric that commits the switch, by the time of its join. A restore can use an origin again.
+	Deployer clock.Time `json:"deployer,omitempty"`
 }
 
 // History has the stored versions of a role, oldest first.
