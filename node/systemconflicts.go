@@ -7,6 +7,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/access"
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/compute/function"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/internal/catalog"
@@ -32,6 +33,10 @@ func (h *hosted) warnOfSystemConflict(records []fabric.ConflictRecord) {
 		kind, isAccess = "function", false
 	case reserved.Pipelines:
 		kind, isAccess = "pipeline", false
+	case reserved.EndUsers:
+		if kind, isAccess = "issuer", false; !strings.HasPrefix(records[0].Key, "issuer:") {
+			return
+		}
 	default:
 		return
 	}
@@ -40,8 +45,12 @@ func (h *hosted) warnOfSystemConflict(records []fabric.ConflictRecord) {
 		path, _ := value.ParsePath(r.Path)
 		switch {
 		case r.Kept.Present == r.Lost.Present && value.Equal(r.Kept.Value, r.Lost.Value):
+		case strings.HasPrefix(r.Key, catalog.EntryKey("")) && (r.Path != "version" || !r.Kept.Present || !r.Lost.Present): // the rest of an entry merges
 		case r.Path == "":
 			changes = append(changes, "a removal and a change")
+		case function.IsCollision(&r):
+			changes = append(changes, "its trigger or its first deployment beside version 0.4.0, so that messages of that time may be skipped or handled twice, "+
+				"and timers may be lost if 0.4.0 has deployed it")
 		case !isAccess: // the text of a program can have credentials
 			changes = append(changes, r.Path)
 		case access.IsSetting(path):
@@ -52,7 +61,8 @@ func (h *hosted) warnOfSystemConflict(records []fabric.ConflictRecord) {
 		return
 	}
 	name := records[0].Key
-	if kind == "function" || kind == "pipeline" {
+	if kind == "function" || kind == "pipeline" || kind == "issuer" {
+		name, _ = catalog.CutEntryKey(strings.TrimPrefix(name, "issuer:"))
 		name, _ = catalog.SplitKey(name)
 	}
 	warning := fmt.Sprintf("two locations have changed the %s %q at once (%s): check that it is now as you want", kind, name, strings.Join(changes, "; "))

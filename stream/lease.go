@@ -72,6 +72,13 @@ func (r Receipt) Release() {
 	}
 }
 
+// Done acknowledges the message. That becomes durable in the background.
+func (r Receipt) Done() {
+	if consumer := r.Consumer(); consumer != nil {
+		_ = consumer.Done(r.ID) // it fails only if the message is delivered again
+	}
+}
+
 // Fail counts a failed attempt. The message is delivered again after the backoff of its subscription, or after delay if that is longer.
 func (r Receipt) Fail(delay time.Duration) error {
 	if consumer := r.Consumer(); consumer != nil {
@@ -221,15 +228,22 @@ func (c *Cursor) checkAcknowledged(lease string, list []Acknowledgement) error {
 			return err
 		}
 		ref, _ := ParseRef(list[i].ID)
-		parked, err := parking.ReadCopy(c.parked, ref)
+		done, err := c.IsAcknowledged(id, ref)
 		if err != nil {
 			return Translate(err)
 		}
-		// The stored position acknowledges all messages through Upto, except those in Left.
-		pending := parked != nil || slices.ContainsFunc(c.Position.Left, func(l subscription.Unacked) bool { return l.ID == id })
-		if list[i].Failed || pending || c.Position.Upto.Less(id) {
+		if list[i].Failed || !done {
 			return AtIndex(i, LeaseExpired(lease, list[i].ID))
 		}
 	}
 	return nil
+}
+
+// IsAcknowledged reports whether the loaded position has passed a message, and has neither left nor parked it.
+func (c *Cursor) IsAcknowledged(id subscription.ID, ref parking.Ref) (bool, error) {
+	if c.Position.Upto.Less(id) || slices.ContainsFunc(c.Position.Left, func(l subscription.Unacked) bool { return l.ID == id }) {
+		return false, nil
+	}
+	parked, err := parking.ReadCopy(c.parked, ref)
+	return parked == nil, err
 }

@@ -68,7 +68,7 @@ func TestOneCommitSwitchesEverything(t *testing.T) {
 		for _, tx := range r.Transactions {
 			var switched []string
 			for _, c := range tx.Changes {
-				isActive := c.Name == reserved.EndUsers && (c.Key == "issuer:login-b" || c.Key == ":limits") || c.Name == reserved.QueryWorkers || c.Name == reserved.Roles
+				isActive := c.Name == reserved.EndUsers && (strings.HasPrefix(c.Key, "issuer:login-b") || c.Key == ":limits") || c.Name == reserved.QueryWorkers || c.Name == reserved.Roles
 				if isActive || c.Name == reserved.AppliedData && strings.HasPrefix(c.Key, "role:") {
 					switched = append(switched, c.Name)
 				}

@@ -269,7 +269,7 @@ func TestDropIssuerDuringAFetchLeavesNoKeys(t *testing.T) {
 		drop := sync.OnceFunc(func() { l.must(DropIssuer(ctx, l.fabric, "a")) })
 		ring.save(interruptedContext{ctx, drop}, l.fabric, keys)
 		drop()
-		if _, found, err := l.fabric.Get(ctx, reserved.EndUsers, keysPrefix+"a"); found || err != nil {
+		if _, found, err := l.fabric.Get(ctx, reserved.EndUsers, keysPrefix+first.Key("a")); found || err != nil {
 			l.t.Errorf("the keys remain: %t, %v", found, err)
 		}
 	})

@@ -13,7 +13,7 @@ import (
 )
 
 // The definition and the keys of an issuer belong to an incarnation of its name (see package catalog). So a removal wins over a
-// concurrent change, and spares an issuer that was created after another removal.
+// concurrent change, and spares an issuer that its location had not seen. Concurrent creations are one issuer with a document each.
 
 // readEntries returns the catalogue entries of the issuers by name.
 func readEntries(view *fabric.View) (map[string]catalog.Entry, error) {
@@ -43,14 +43,20 @@ func storeIssuer(ctx context.Context, f *fabric.Fabric, name string, doc value.V
 		return err
 	}
 	var t fabric.Transaction
-	entry := s.entries[name]
-	n := entry.Latest
-	if !s.has(name) && usesCatalog(f, entry) {
-		var patch value.Value
-		n, patch = entry.Create(nowMs)
-		t.Writes = append(t.Writes, entryWrite(name, patch))
+	entry, incarnations := s.entries[name], s.incarnations[name]
+	if !s.has(name) {
+		n := catalog.Incarnation(0)
+		if usesCatalog(f, entry) {
+			var patch value.Value
+			self, _ := f.Membership()
+			n, patch = entry.CreateAt(uint32(self), nowMs)
+			t.Writes = append(t.Writes, entryWrite(name, patch))
+		}
+		incarnations = append(incarnations, n)
 	}
-	t.Writes = append(t.Writes, fabric.NewWrite(fabric.Upsert, reserved.EndUsers, issuerPrefix+n.Key(name), doc))
+	for _, n := range incarnations {
+		t.Writes = append(t.Writes, fabric.NewWrite(fabric.Upsert, reserved.EndUsers, issuerPrefix+n.Key(name), doc))
+	}
 	_, err = changeset.Write(ctx, f, t)
 	return err
 }
@@ -62,7 +68,7 @@ func withdrawIssuer(ctx context.Context, f *fabric.Fabric, name string) (found b
 	case err != nil || !s.has(name):
 		return false, err
 	case usesCatalog(f, entry):
-		_, err = changeset.Write(ctx, f, fabric.Transaction{Writes: []fabric.Write{entryWrite(name, entry.Remove())}})
+		_, err = changeset.Write(ctx, f, fabric.Transaction{Writes: []fabric.Write{entryWrite(name, entry.End(s.incarnations[name]...))}})
 		return true, err
 	}
 	if err = markRemoved(ctx, f, name); fabric.CodeOf(err) == fabric.NotFound {
@@ -73,11 +79,11 @@ func withdrawIssuer(ctx context.Context, f *fabric.Fabric, name string) (found b
 
 // replayRemoval is ReplayWithdrawals for a patch of an issuer's entry.
 func replayRemoval(ctx context.Context, f *fabric.Fabric, name string, patch value.Value) error {
-	written := catalog.Read(patch)
-	if !written.Removed {
+	removals := catalog.Select(patch, func(_ catalog.Incarnation, removed bool) bool { return removed })
+	if len(removals.Members()) == 0 {
 		return nil
 	}
-	_, err := f.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{entryWrite(name, catalog.Entry{Latest: written.Latest}.Remove())}})
+	_, err := f.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{entryWrite(name, removals)}})
 	if fabric.CodeOf(err) == fabric.CollectionNotFound {
 		return nil
 	}

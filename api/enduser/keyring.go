@@ -192,7 +192,8 @@ func (k *keyRing) save(ctx context.Context, f *fabric.Fabric, keys *issuer.Keys)
 	if err != nil || !s.has(k.name) {
 		return
 	}
-	stored := s.entries[k.name].Latest.Key(k.name)
+	incarnations := s.incarnations[k.name]
+	stored := incarnations[len(incarnations)-1].Key(k.name) // readAll returns the last
 	write := fabric.NewWrite(fabric.Upsert, reserved.EndUsers, keysPrefix+stored, versionedDocument("cache", value.String(jsonText(record))))
 	if _, err := f.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{write}}); err != nil {
 		cfg.Log.Debug("the keys of a token issuer were not stored", "fabric", f.Name(), "issuer", k.name, "error", err)

@@ -1,6 +1,7 @@
 package enduser
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -55,9 +56,10 @@ func storedRevision(doc value.Value) string {
 }
 
 // checkOneRevision fails if an issuer was stored concurrently with another definition, which may have withdrawn what this one gives.
-func checkOneRevision(name string, doc value.Value) error {
-	own := revisionPrefix + storedRevision(doc)
-	if slices.ContainsFunc(doc.Members(), func(m value.Member) bool { return strings.HasPrefix(m.Name, revisionPrefix) && m.Name != own }) {
+// revision is that of the issuer's first document.
+func checkOneRevision(name, revision string, doc value.Value) error {
+	own := revisionPrefix + revision
+	if storedRevision(doc) != revision || slices.ContainsFunc(doc.Members(), func(m value.Member) bool { return strings.HasPrefix(m.Name, revisionPrefix) && m.Name != own }) {
 		return fmt.Errorf("two locations changed the issuer %s concurrently: check it, and store it again with PUT /issuers/%[1]s", name)
 	}
 	return nil
@@ -87,10 +89,11 @@ func ReplayWithdrawals(ctx context.Context, f *fabric.Fabric, collection, key st
 
 // issuerScan is what concurrent writes have left among the issuers of a fabric.
 type issuerScan struct {
-	entries   map[string]catalog.Entry // by name
-	conflicts map[string]error         // by name, for each issuer
-	leftovers []fabric.Write           // the removals of restored issuers, and of keys without an issuer
-	removing  bool                     // some location is removing an issuer
+	entries      map[string]catalog.Entry         // by name
+	incarnations map[string][]catalog.Incarnation // by name, those with a document, in the order of their keys
+	conflicts    map[string]error                 // by name, for each issuer
+	leftovers    []fabric.Write                   // the removals of restored issuers, and of keys without an issuer
+	removing     bool                             // some location is removing an issuer
 }
 
 func (s *issuerScan) has(name string) bool {
@@ -99,7 +102,8 @@ func (s *issuerScan) has(name string) bool {
 }
 
 func scanIssuers(f *fabric.Fabric) (s issuerScan, err error) {
-	s.conflicts = map[string]error{}
+	s.conflicts, s.incarnations = map[string]error{}, map[string][]catalog.Incarnation{}
+	revisions := map[string]string{}
 	if _, exists := f.Collection(reserved.EndUsers); !exists {
 		return s, nil
 	}
@@ -118,7 +122,9 @@ func scanIssuers(f *fabric.Fabric) (s issuerScan, err error) {
 			s.removing = s.removing || isBeingRemoved(value.Lazy(doc.Text))
 			s.leftovers = append(s.leftovers, fabric.Write{Op: fabric.Remove, Collection: reserved.EndUsers, Key: key, IfRev: doc.Rev(), IgnoreAbsent: true})
 		case !isKeys:
-			s.conflicts[name] = checkOneRevision(name, value.Lazy(doc.Text))
+			revisions[name] = cmp.Or(revisions[name], storedRevision(value.Lazy(doc.Text)))
+			s.conflicts[name] = cmp.Or(s.conflicts[name], checkOneRevision(name, revisions[name], value.Lazy(doc.Text)))
+			s.incarnations[name] = append(s.incarnations[name], n)
 		}
 		return true
 	})

@@ -1,6 +1,7 @@
 package enduser
 
 import (
+	"errors"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -14,6 +15,9 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv/memory"
 	"github.com/selvedge-db/selvedge/value"
 )
+
+// first is the incarnation of the issuer that a location begins with.
+const first catalog.Incarnation = 1<<31 | 1
 
 // replica returns a copy of the fabric at a second location, and a function that delivers its writes to the first.
 func (l *location) replica() (other *fabric.Fabric, deliver func()) {
@@ -63,7 +67,7 @@ func TestRemovalOfAnIssuerWinsAndLeavesNothing(t *testing.T) {
 		deliver()
 		l.expect(l.token(), "trusts the issuer")
 		synctest.Wait()
-		for _, key := range []string{issuerPrefix + "a", keysPrefix + "a"} {
+		for _, key := range []string{issuerPrefix + first.Key("a"), keysPrefix + first.Key("a")} {
 			if _, found, err := l.fabric.Get(l.t.Context(), reserved.EndUsers, key); found || err != nil {
 				l.t.Errorf("%s remains: %t, %v", key, found, err)
 			}
@@ -75,6 +79,9 @@ func TestRemovalOfAnIssuerWinsAndLeavesNothing(t *testing.T) {
 func TestTokenDoesNotRepeatARemovalInProgress(t *testing.T) {
 	t.Parallel()
 	inVirtualTime(t, func(l *location) {
+		all, err := Issuers(l.fabric)
+		l.must(errors.Join(err, DropIssuer(l.t.Context(), l.fabric, "a")))
+		l.store(reserved.EndUsers, issuerPrefix+"a", versionedDocument("definition", value.String(encodeIssuer(all["a"])))) // as 0.4.0 does
 		other, deliver := l.replica()
 		l.must(markRemoved(l.t.Context(), other, "a"))
 		deliver()
@@ -116,15 +123,45 @@ func TestLateChangeOfAnIssuerSparesItsSuccessor(t *testing.T) {
 	}
 }
 
+func TestRemovalSparesAnIssuerThatItHasNotSeen(t *testing.T) {
+	t.Parallel()
+	for removes, refusal := range map[bool]string{true: "", false: "concurrently"} {
+		inVirtualTime(t, func(l *location) {
+			ctx := l.t.Context()
+			all, err := Issuers(l.fabric)
+			l.must(errors.Join(err, DropIssuer(ctx, l.fabric, "a")))
+			other, deliver := l.replica()
+			kept, removed := all["a"], all["a"]
+			removed.Roles = []string{"write"}
+			_, err = l.SetIssuer(ctx, l.fabric, "a", kept)
+			l.must(err)
+			time.Sleep(time.Millisecond)
+			_, err = l.SetIssuer(ctx, other, "a", removed)
+			if l.must(err); removes {
+				l.must(DropIssuer(ctx, other, "a"))
+			}
+			deliver()
+			l.expect(l.token(), refusal)
+			if after, err := Issuers(l.fabric); removes && encodeIssuer(after["a"]) != encodeIssuer(kept) {
+				l.t.Errorf("the issuers are %+v: %v", after, err)
+			}
+			l.setRole(l.fabric, "guest")
+			l.expect(l.token(), "")
+			l.must(DropIssuer(ctx, l.fabric, "a"))
+			l.expect(l.token(), "trusts the issuer")
+		})
+	}
+}
+
 func TestRefusedRemovalOfAnEvictedLocationIsReplayed(t *testing.T) {
 	t.Parallel()
 	inVirtualTime(t, func(l *location) {
 		replay := func(patch string) {
 			l.must(ReplayWithdrawals(l.t.Context(), l.fabric, reserved.EndUsers, catalog.EntryKey(issuerPrefix+"a"), value.Lazy(patch)))
 		}
-		replay(`{"created:2:5":true,"removed:1":null}`)
+		replay(`{"created:2147483650:5":true,"removed:2147483649":null}`)
 		l.expect(l.token(), "")
-		replay(`{"created:1:5":null,"removed:1":true}`)
+		replay(`{"created:2147483649:5":null,"removed:2147483649":true}`)
 		l.expect(l.token(), "trusts the issuer")
 	})
 }

@@ -38,7 +38,7 @@ func jobOfMessage(c *api.Call, fn *Deployment, call compute.Invocation) *job {
 
 func markerOf(c *api.Call, fn *Deployment, call compute.Invocation) string {
 	if fn.Incarnation > 0 { // Created can still change, when a concurrent first deployment arrives
-		return action.ID(c.FabricName, fn.Name, fn.Tag(), call.Message)
+		return action.ID(c.FabricName, fn.Name, fn.Incarnation.Generation().Tag(), call.Message)
 	}
 	return action.ID(c.FabricName, fn.Name, strconv.FormatInt(fn.Created, 10), call.Message)
 }

@@ -85,7 +85,7 @@ func (f Verbs) Stats(ctx context.Context, c *api.Call, fn *Deployment, backlog b
 	if fn.Stream == "" || !backlog || !scope.RunsConsumers(c.Fabric, fn.Stream) {
 		return out, nil
 	}
-	info, err := api.StreamsOf(f.service).Subscription(ctx, c, fn.StreamName(c.Fabric), trigger.Subscription(fn.Name, fn.StreamTag()))
+	info, err := api.StreamsOf(f.service).Subscription(ctx, c, fn.StreamName(c.Fabric), trigger.Subscription(fn.Name, fn.StreamTag(c.Fabric)))
 	if err == nil {
 		out.Backlog, out.Partitions = info.Backlog, info.Partitions
 		return out, nil

@@ -285,9 +285,13 @@ func (r *router) anyRegion(p *region.Placement) (string, error) {
 // beforeCancel takes the transaction to the scope that has a timer.
 func (r *router) beforeCancel(id string) error {
 	h := r.host
-	movedTo, err := function.MovedTimerRegion(h.ctx, h.call.Fabric, function.TimerPrefix(h.function.Name, h.function.Tag()), id)
-	if err != nil {
-		return err
+	prefixes, movedTo := h.function.TimerPrefixes(), ""
+	for _, prefix := range prefixes {
+		to, err := function.MovedTimerRegion(h.ctx, h.call.Fabric, prefix, id)
+		if err != nil {
+			return err
+		}
+		movedTo = cmp.Or(movedTo, to)
 	}
 	if name := cmp.Or(movedTo, function.TimerRegion(id)); name != "" {
 		if _, err := h.service.Scopes.Find(h.call, name); err != nil {
@@ -295,11 +299,14 @@ func (r *router) beforeCancel(id string) error {
 		}
 		return r.write(name, "timers", nil)
 	}
-	_, global, err := r.parent().Fabric.Get(h.ctx, function.Timers, function.TimerPrefix(h.function.Name, h.function.Tag())+id)
-	if global {
-		return r.write("", "timers", nil)
+	for _, prefix := range prefixes {
+		if _, global, err := r.parent().Fabric.Get(h.ctx, function.Timers, prefix+id); global {
+			return r.write("", "timers", nil)
+		} else if err != nil {
+			return errcode.Ignore(err, api.CollectionNotFound)
+		}
 	}
-	return errcode.Ignore(err, api.CollectionNotFound)
+	return nil
 }
 
 // write admits a write to a collection in the scope target. p is its placement, or nil.

@@ -30,11 +30,16 @@ func usesTimers(d *DeployRequest) bool {
 func (h *functionHost) serveTimers(method string, args []value.Value) ([]byte, error) {
 	tx := h.call.Tx()
 	if method == "cancel" {
-		_, err := tx.Write(function.DropTimer(function.TimerPrefix(h.function.Name, h.function.Tag()), args[0].Str()))
-		if e := errcode.Ignore(err, api.DocumentNotFound); e != nil && api.AsError(e).Code != api.CollectionNotFound {
-			return nil, api.AsError(e)
+		for _, prefix := range h.function.TimerPrefixes() {
+			_, err := tx.Write(function.DropTimer(prefix, args[0].Str()))
+			if err == nil {
+				return value.AppendJSON(nil, value.Bool(true)), nil
+			}
+			if e := errcode.Ignore(err, api.DocumentNotFound); e != nil && api.AsError(e).Code != api.CollectionNotFound {
+				return nil, api.AsError(e)
+			}
 		}
-		return value.AppendJSON(nil, value.Bool(err == nil)), nil
+		return value.AppendJSON(nil, value.Bool(false)), nil
 	}
 	if h.function.RunAsCaller {
 		return nil, api.Fail(api.Forbidden, "timers.%s: the function runs with the rights of its caller, and a timer has none: publish a message for another function instead", method)

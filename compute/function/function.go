@@ -8,7 +8,7 @@
 //     same moment, all locations end up with one of the two versions, never a mixture.
 //   - A function keeps its last 10 versions. A rollback copies no code.
 //   - Concurrent first deployments are one function, with the timers and subscriptions of all.
-//   - A drop wins over a concurrent deployment or rollback, but spares a function that was created after another drop.
+//   - A drop wins over a concurrent deployment or rollback, but spares every first deployment that its location had not seen.
 //   - A geo-partition (region) is a child fabric without functions or secrets of its own: reads there return those of its parent.
 //
 // # Storage layout
@@ -17,7 +17,7 @@
 // reads and writes. NAME is the catalog.Incarnation.Key of the name, except in the entry and in a secret:
 //
 //	_functions/:NAME             the entry of package catalog
-//	_functions/NAME              {use: "VERSION SINCE CREATED INCARNATION", streams}
+//	_functions/NAME              {use: "VERSION SINCE CREATED ACTIVATED", streams}
 //	                             the head: the active version with its Function.Since and Created. They share one field,
 //	                             because concurrent writes merge field by field and could otherwise mix them
 //	_functions/NAME:VERSION      {deployed, user, ...}      the settings, which calls need
@@ -94,8 +94,13 @@ type Function struct {
 	// first deployed. Both are set only on the active version.
 	Since, Created int64
 	// Incarnation is that of the name, and Attachment that of the subscription of Stream; see Tag and StreamTag. They are zero if
-	// they date from before feature.Repairs. Only the active version has Attachment, or tells incarnation 1 from zero.
+	// they date from before feature.Repairs. Only the active version has Attachment.
 	Incarnation, Attachment catalog.Incarnation `json:",omitempty"`
+	// ConcurrentTags has the Tag of each other live incarnation. Their first deployments were concurrent, and their timers call this one.
+	ConcurrentTags []string `json:",omitempty"`
+	// contested says that Since is the earliest of several concurrent deployments, so that an existing subscription may start too late.
+	contested bool
+	entry     catalog.Entry // of the name
 	// globalStream says that Stream meant a global stream where the function was attached to it. It is set only on the active version.
 	globalStream bool
 	localStream  bool // likewise for a local stream
@@ -264,10 +269,11 @@ func Deploy(ctx context.Context, fab *fabric.Fabric, f *Function, code *Code) (c
 		return nil, err
 	}
 	var t fabric.Transaction
-	if f.Incarnation = previous.Incarnation; isNew && usesCatalog(fab, active.entry) {
+	self, _ := fab.Membership()
+	if f.Incarnation = active.target(uint32(self)); isNew && usesCatalog(fab, active.entry) {
 		var patch value.Value
-		f.Incarnation, patch = active.entry.Create(f.Deployed)
-		t.Writes = append(t.Writes, entryWrite(f.Name, patch))
+		f.Incarnation, patch = active.entry.CreateAt(uint32(self), f.Deployed)
+		t.Writes = append(t.Writes, entryWrite(f.Name, patch.With(firstVersionField, value.String(f.Version))))
 	}
 	existing, err := versionsOf(fab, f.Name, f.Incarnation)
 	if err != nil && !errors.Is(err, ErrNotFound) {
@@ -399,20 +405,27 @@ func History(fab *fabric.Fabric, name string) ([]Function, error) {
 	if err != nil {
 		return nil, err
 	}
-	return versionsOf(fab, name, entry.Latest)
+	all, err := versionsOf(fab, name, withVersions(entry)...)
+	listed := map[string]bool{} // concurrent first deployments can be equal
+	return slices.DeleteFunc(all, func(f Function) bool {
+		repeated := listed[f.Version]
+		listed[f.Version] = true
+		return repeated
+	}), err
 }
 
-// versionsOf is History for an incarnation.
-func versionsOf(fab *fabric.Fabric, name string, n catalog.Incarnation) ([]Function, error) {
-	var out []Function
-	prefix := n.Key(name) + ":"
-	err := scan(fab, Collection, prefix, func(key string, doc value.Value) bool {
-		if !strings.HasPrefix(key, prefix) {
-			return false
-		}
-		out = append(out, decode(strings.Clone(key), doc.Clone()))
-		return true
-	})
+// versionsOf lists the versions of some incarnations, the newest first.
+func versionsOf(fab *fabric.Fabric, name string, incarnations ...catalog.Incarnation) (out []Function, err error) {
+	for _, n := range incarnations {
+		prefix := n.Key(name) + ":"
+		err = errors.Join(err, scan(fab, Collection, prefix, func(key string, doc value.Value) bool {
+			if !strings.HasPrefix(key, prefix) {
+				return false
+			}
+			out = append(out, decode(strings.Clone(key), doc.Clone()))
+			return true
+		}))
+	}
 	if err == nil && len(out) == 0 {
 		err = ErrNotFound
 	}
@@ -450,7 +463,7 @@ func rollBackTarget(ctx context.Context, fab *fabric.Fabric, name, version strin
 	if err != nil && !errors.Is(err, ErrVersionNotFound) {
 		return active, previous, nil, err
 	}
-	all, err := versionsOf(fab, name, previous.Incarnation)
+	all, err := History(fab, name)
 	if err != nil {
 		return active, previous, nil, err
 	}
@@ -464,7 +477,6 @@ func rollBackTarget(ctx context.Context, fab *fabric.Fabric, name, version strin
 	if at < 0 || at >= len(all) {
 		return active, previous, nil, ErrVersionNotFound
 	}
-	all[at].Incarnation = previous.Incarnation
 	return active, previous, &all[at], nil
 }
 
@@ -474,14 +486,19 @@ func Drop(ctx context.Context, fab *fabric.Fabric, name string) (clock.Vector, e
 	if err != nil {
 		return nil, err
 	}
-	all, err := versionsOf(fab, name, entry.Latest)
+	all, err := versionsOf(fab, name, candidates(entry)...)
 	if err != nil {
 		return nil, err
 	}
 	if !usesCatalog(fab, entry) {
 		return dropWithoutEntry(ctx, fab, all)
 	}
-	receipt, err := changeset.Write(ctx, fab, fabric.Transaction{Writes: []fabric.Write{entryWrite(name, entry.Remove())}})
+	seen := slices.Clone(entry.Live)
+	if slices.ContainsFunc(all, func(f Function) bool { return f.Incarnation == 0 }) {
+		seen = append(seen, 0)
+	}
+	patch := entry.End(seen...).With(firstVersionField, value.Null())
+	receipt, err := changeset.Write(ctx, fab, fabric.Transaction{Writes: []fabric.Write{entryWrite(name, patch)}})
 	if err != nil {
 		return nil, err
 	}

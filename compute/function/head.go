@@ -18,15 +18,16 @@ import (
 
 // activeVersion is the decoded head document of a function, with the entry of its name.
 type activeVersion struct {
-	entry          catalog.Entry
-	head           value.Value // null if the function does not exist
-	version        string
-	since, created int64
-	incarnation    catalog.Incarnation
-	dropped        bool // see droppedField
+	entry                     catalog.Entry
+	head                      value.Value // null if the function does not exist
+	version                   string
+	since, created, activated int64
+	incarnation               catalog.Incarnation
+	dropped                   bool            // see droppedField
+	concurrent                []activeVersion // the heads of the other live incarnations
 }
 
-func decodeActive(head value.Value) (active activeVersion) {
+func decodeActive(head value.Value, n catalog.Incarnation) (active activeVersion) {
 	v, _ := head.Get("use")
 	version, rest, _ := strings.Cut(v.Str(), " ")
 	var numbers [3]int64 // missing ones read as 0
@@ -35,9 +36,27 @@ func decodeActive(head value.Value) (active activeVersion) {
 		digits, rest, _ = strings.Cut(rest, " ")
 		numbers[i], _ = strconv.ParseInt(digits, 10, 64)
 	}
-	active.head, active.version, active.since, active.created = head, version, numbers[0], numbers[1]
-	active.incarnation, active.dropped = catalog.Incarnation(numbers[2]), isMarkedDropped(head, active.created)
+	active.head, active.version, active.since, active.created, active.activated = head, version, numbers[0], numbers[1], numbers[2]
+	active.incarnation, active.dropped = n, isMarkedDropped(head, active.created)
 	return active
+}
+
+// add joins the head of another live incarnation. The one that was activated last is the active version.
+func (active *activeVersion) add(other activeVersion) {
+	if active.head.IsNull() || cmp.Or(cmp.Compare(other.activated, active.activated), cmp.Compare(other.incarnation, active.incarnation)) > 0 {
+		other.entry, other.concurrent, active.concurrent = active.entry, active.concurrent, nil
+		*active, other = other, *active
+	}
+	if !other.head.IsNull() {
+		active.concurrent = append(active.concurrent, other)
+	}
+}
+
+// own returns a Function with the identity and the times of this head alone.
+func (active activeVersion) own(stream string) Function {
+	f := Function{Stream: stream, Incarnation: active.incarnation, Since: active.since, Created: active.created}
+	adoptSubscribed(active.head, &f)
+	return f
 }
 
 // complete sets the fields that only the active version has.
@@ -46,34 +65,49 @@ func (active activeVersion) complete(f *Function) {
 	f.globalStream = f.Stream != "" && global.Str() == f.Stream
 	local, _ := active.head.Get(localStreamField)
 	f.localStream = f.Stream != "" && local.Str() == f.Stream
-	f.Incarnation, f.Since, f.Created = active.incarnation, active.since, active.created
-	adoptSubscribed(active.head, f)
-	if f.Incarnation > 0 && f.Incarnation == active.entry.Latest { // a concurrent first deployment may have been earlier
-		f.Created = active.entry.CreatedMs
+	own := active.own(f.Stream)
+	f.entry, f.Incarnation, f.Since, f.Created = active.entry, own.Incarnation, own.Since, own.Created
+	for _, n := range active.entry.Live {
+		if n != active.incarnation {
+			f.ConcurrentTags = append(f.ConcurrentTags, n.Tag())
+		}
 	}
-	if stored, attached := active.head.At(value.Path{streamsField, f.Stream}); attached {
-		attachment := catalog.Read(stored)
-		f.Attachment, f.Since = attachment.Latest, attachment.CreatedMs
+	for _, ms := range active.creations() {
+		if ms != own.Created {
+			f.ConcurrentTags = append(f.ConcurrentTags, timeTag(ms))
+		}
 	}
+	for i := range active.concurrent {
+		other := active.concurrent[i].own(f.Stream)
+		if f.Created = min(f.Created, other.Created); other.Incarnation == 0 {
+			f.ConcurrentTags = append(f.ConcurrentTags, other.Tag())
+		}
+	}
+	f.setAttachment(active.streams())
 	traced, _ := active.head.Get(tracedField)
 	f.TracedMs = scope.TracedSince(traced.Str(), f.Created)
 }
 
 // replace returns the head that makes next the active version. previous may be empty.
 func (active activeVersion) replace(ctx context.Context, fab *fabric.Fabric, now int64, next, previous *Function) value.Value {
-	next.Since, next.Created = max(now, previous.Since+1), now // without an Attachment, Since names the subscription, and must not repeat
+	next.Since, next.Created = max(now, previous.Since+1), now // Since can name the subscription, and must not repeat
 	if previous.Created > 0 {
 		next.Created = previous.Created
 	}
 	if previous.Stream == next.Stream && previous.Since > 0 {
 		next.Since = previous.Since
 	}
-	use := fmt.Sprint(next.Version, " ", next.Since, " ", next.Created)
-	if next.Incarnation > 0 {
-		use = fmt.Sprint(use, " ", int64(next.Incarnation))
+	next.ConcurrentTags = slices.Clone(previous.ConcurrentTags)
+	if i := slices.Index(next.ConcurrentTags, next.Tag()); i >= 0 {
+		next.ConcurrentTags[i] = previous.Tag()
 	}
-	head := singleField("use", value.String(use))
-	if streams := active.attach(fab, next, previous); !streams.IsNull() {
+	use := fmt.Sprint(next.Version, " ", next.Since, " ", next.Created)
+	head := singleField("use", value.String(fmt.Sprint(use, " ", max(now, active.activated+1))))
+	if next.Incarnation == 0 {
+		head = active.markCreations(singleField("use", value.String(use)), next)
+	}
+	streams := active.attach(fab, next, previous)
+	if next.setAttachment(streams); !streams.IsNull() {
 		head = head.With(streamsField, streams)
 	}
 	if next.globalStream = attachesToGlobal(fab, next, previous); next.globalStream {
@@ -85,7 +119,7 @@ func (active activeVersion) replace(ctx context.Context, fab *fabric.Fabric, now
 	return markTraced(ctx, fab, head, next, previous).With(marksField, value.Bool(true))
 }
 
-// findEntry returns the catalogue entry of a name, with ErrNotFound if that shows the function to be absent.
+// findEntry returns the catalogue entry of a name, or ErrNotFound if no function can have the name.
 func findEntry(ctx context.Context, fab *fabric.Fabric, name string) (catalog.Entry, error) {
 	if name == "" || strings.ContainsAny(name, ":@") { // it would be the key of another document
 		return catalog.Entry{}, ErrNotFound
@@ -94,11 +128,7 @@ func findEntry(ctx context.Context, fab *fabric.Fabric, name string) (catalog.En
 	if !found {
 		return catalog.Entry{}, err
 	}
-	entry := catalog.Read(value.Lazy(stored.Text))
-	if entry.Removed {
-		err = ErrNotFound
-	}
-	return entry, err
+	return catalog.Read(value.Lazy(stored.Text)), nil
 }
 
 // Find returns the active version of a function.
@@ -114,12 +144,20 @@ func findActive(ctx context.Context, fab *fabric.Fabric, name string) (activeVer
 	if err != nil {
 		return activeVersion{entry: entry}, Function{}, err
 	}
-	head, found, err := read(ctx, fab, Collection, entry.Latest.Key(name))
-	active := decodeActive(head)
-	if active.entry = entry; err != nil || !found || active.dropped {
-		return activeVersion{entry: entry}, Function{}, cmp.Or(err, ErrNotFound)
+	active := activeVersion{entry: entry}
+	for _, n := range candidates(entry) {
+		head, found, err := read(ctx, fab, Collection, n.Key(name))
+		if err != nil {
+			return activeVersion{entry: entry}, Function{}, err
+		}
+		if other := decodeActive(head, n); found && !other.dropped {
+			active.add(other)
+		}
 	}
-	f, err := readVersion(ctx, fab, entry.Latest.Key(name)+":"+active.version)
+	if active.head.IsNull() {
+		return active, Function{}, ErrNotFound
+	}
+	f, err := readVersion(ctx, fab, active.incarnation.Key(name)+":"+active.version)
 	active.complete(&f)
 	f.SwitchedAt = switchedAt
 	return active, f, err
@@ -134,7 +172,12 @@ func Version(ctx context.Context, fab *fabric.Fabric, name, version string) (Fun
 	if err != nil {
 		return Function{}, err
 	}
-	return readVersion(ctx, fab, entry.Latest.Key(name)+":"+version)
+	for _, n := range withVersions(entry) {
+		if f, err := readVersion(ctx, fab, n.Key(name)+":"+version); !errors.Is(err, ErrVersionNotFound) {
+			return f, err
+		}
+	}
+	return Function{}, ErrVersionNotFound
 }
 
 func readVersion(ctx context.Context, fab *fabric.Fabric, key string) (Function, error) {
@@ -148,23 +191,27 @@ func readVersion(ctx context.Context, fab *fabric.Fabric, key string) (Function,
 // All returns the active version of every function, sorted by name.
 func All(fab *fabric.Fabric) ([]Function, error) {
 	entries, heads, out := map[string]catalog.Entry{}, map[string]activeVersion{}, []Function(nil)
-	err := scan(fab, Collection, "", func(key string, doc value.Value) bool {
+	byName := map[string]activeVersion{}
+	err := scan(fab, Collection, "", func(key string, doc value.Value) bool { // entries sort first, and a head before its versions
 		headKey, version, isVersion := strings.Cut(key, ":")
 		if name, isEntry := catalog.CutEntryKey(key); isEntry {
 			entries[strings.Clone(name)] = catalog.Read(doc.Clone())
 		} else if !isVersion {
-			heads[strings.Clone(key)] = decodeActive(doc.Clone())
-		} else if active := heads[headKey]; active.version == version && !active.dropped { // the head document sorts before its versions
+			key = strings.Clone(key)
+			name, n := catalog.SplitKey(key)
+			if head, active := decodeActive(doc.Clone(), n), byName[name]; !head.dropped && !entries[name].HasEnded(n) {
+				active.entry = entries[name]
+				active.add(head)
+				heads[key], byName[name] = head, active
+			}
+		} else if head, live := heads[headKey]; live && head.version == version {
 			out = append(out, decode(strings.Clone(key), doc.Clone()))
 		}
 		return true
 	})
-	out = slices.DeleteFunc(out, func(f Function) bool { return entries[f.Name].HasEnded(f.Incarnation) })
+	out = slices.DeleteFunc(out, func(f Function) bool { return f.Incarnation != byName[f.Name].incarnation })
 	for i := range out {
-		f := &out[i]
-		active := heads[f.Incarnation.Key(f.Name)]
-		active.entry = entries[f.Name]
-		active.complete(f)
+		byName[out[i].Name].complete(&out[i])
 	}
 	slices.SortFunc(out, func(a, b Function) int { return strings.Compare(a.Name, b.Name) })
 	return out, err

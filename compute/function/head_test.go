@@ -2,6 +2,7 @@ package function_test
 
 import (
 	"errors"
+	"slices"
 	"testing"
 
 	"github.com/selvedge-db/selvedge/compute/function"
@@ -44,8 +45,12 @@ func TestStoredHeadsAreRead(t *testing.T) {
 		"of 0.4.0": {map[string]string{"f": `{"marks":true,"use":"v 72 36"}`, "f:v": version}, "10", "20", 36, 72},
 		"of 0.4.0, attached after the upgrade": {map[string]string{
 			"f": `{"marks":true,"streams":{"s":{"created:1:72":true}},"use":"v 72 36"}`, "f:v": version}, "10", "_0_1", 36, 72},
-		"of two concurrent deployments": {map[string]string{":f": `{"created:2:35":true,"created:2:36":true}`,
-			"f@2": `{"marks":true,"streams":{"s":{"created:3:71":true,"created:3:72":true}},"use":"v 72 36 2"}`, "f@2:v": version}, "_2", "_2_3", 35, 71},
+		"of 0.4.0, with a collision": {map[string]string{"f": `{"created:35":true,"created:36":true,"use":"v 72 36"}`, "f:v": version}, "10", "20", 36, 72},
+		"of a later generation": {map[string]string{":f": `{"created:2147483650:36":true,"version":"v"}`,
+			"f@2147483650": `{"marks":true,"streams":{"s":{"created:3:72":true}},"use":"v 72 36 72"}`, "f@2147483650:v": version}, "_zik0zm", "_2_3", 36, 72},
+		"of two concurrent deployments": {map[string]string{":f": `{"created:2147483650:36":true,"created:4294967297:35":true}`,
+			"f@2147483650": `{"marks":true,"streams":{"s":{"created:1:72":true}},"use":"v 72 36 72"}`, "f@2147483650:v": version,
+			"f@4294967297": `{"marks":true,"streams":{"s":{"created:1:71":true}},"use":"w 71 35 71"}`, "f@4294967297:w": version}, "_zik0zm", "1z", 35, 71},
 	} {
 		f := fabricWith(t, c.documents)
 		found, err := function.Find(t.Context(), f, "f")
@@ -54,8 +59,12 @@ func TestStoredHeadsAreRead(t *testing.T) {
 			t.Fatalf("%s: %d functions: %v, %v", name, len(all), err, listErr)
 		}
 		for _, fn := range append(all, found) {
-			if fn.Name != "f" || fn.Version != "v" || fn.Tag() != c.tag || fn.StreamTag() != c.streamTag || fn.Created != c.created || fn.Since != c.since {
+			if fn.Name != "f" || fn.Version != "v" || fn.Tag() != c.tag || fn.StreamTag(f) != c.streamTag || fn.Created != c.created || fn.Since != c.since {
 				t.Errorf("%s: decoded %+v", name, fn)
+			}
+			want := map[string][]string{"of 0.4.0, with a collision": {"z"}, "of two concurrent deployments": {"_1z141z5"}}[name]
+			if !slices.Equal(fn.ConcurrentTags, want) {
+				t.Errorf("%s: the concurrent tags are %v, want %v", name, fn.ConcurrentTags, want)
 			}
 		}
 	}
@@ -71,8 +80,8 @@ func TestStoredHeadsAreWritten(t *testing.T) {
 		}
 	}
 	for key, want := range map[string]string{
-		":f":  `{"created:2:70":true}`,
-		"f@2": `{"marks":true,"streams":{"other":{"created:1:71":true},"s":{"created:2:72":true}},"use":"s 72 70 2"}`,
+		":f":           `{"created:2147483650:70":true,"removed:1":true,"version":"s"}`,
+		"f@2147483650": `{"marks":true,"streams":{"other":{"created:1:71":true},"s":{"created:2:72":true}},"use":"s 72 70 72"}`,
 	} {
 		if doc, _, err := f.Get(t.Context(), function.Collection, key); err != nil || string(doc.Text) != want {
 			t.Errorf("%s is %s, want %s: %v", key, doc.Text, want, err)

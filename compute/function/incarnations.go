@@ -2,18 +2,24 @@ package function
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"strconv"
 	"strings"
 
+	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/catalog"
 	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// The versions, timers and subscriptions of a function belong to an incarnation of its name (see package catalog).
+// The versions, timers and subscriptions of a function belong to an incarnation of its name (see package catalog). Concurrent first
+// deployments leave several, which act as one function.
+
+// firstVersionField is set in the entry, so that different first deployments cause a conflict, of which the locations warn.
+const firstVersionField = "version"
 
 // streamsField is an object in the head, with a catalogue entry for each stream that has triggered the incarnation. Each attachment
 // to the stream is a creation there, so locations that attach the function concurrently share one subscription.
@@ -28,45 +34,132 @@ func usesCatalog(fab *fabric.Fabric, entry catalog.Entry) bool {
 	return entry.Exists() || !feature.Lacks(fab.FeatureLevel(), feature.Repairs)
 }
 
-// attach sets next.Attachment, and returns the new value of streamsField, which is null if the head needs none.
-func (active activeVersion) attach(fab *fabric.Fabric, next, previous *Function) value.Value {
-	streams, numbered := active.head.Get(streamsField)
-	switch next.Attachment = 0; {
-	case next.Stream == previous.Stream:
-		next.Attachment = previous.Attachment
-	case next.Stream != "" && (numbered || next.Incarnation > 0 || usesCatalog(fab, active.entry)):
-		stored, _ := streams.Get(next.Stream)
-		var patch value.Value
-		next.Attachment, patch = catalog.Read(stored).Create(next.Since)
-		return value.Object(slices.Clone(streams.Members())...).With(next.Stream, catalog.Apply(stored, patch))
+// candidates returns the incarnations that can have documents and have not ended.
+func candidates(entry catalog.Entry) []catalog.Incarnation {
+	if entry.HasEnded(0) {
+		return entry.Live
+	}
+	return append(slices.Clip(entry.Live), 0) // a location that did not know of the upgrade may have deployed without an entry
+}
+
+// withVersions returns the incarnations whose versions can become active.
+func withVersions(entry catalog.Entry) []catalog.Incarnation {
+	if len(entry.Live) > 0 {
+		return entry.Live
+	}
+	return candidates(entry)
+}
+
+// target returns the incarnation that a location deploys to. It prefers its own, which survives a drop by a location that has not
+// heard from this one.
+func (active activeVersion) target(self uint32) catalog.Incarnation {
+	for i := range active.concurrent {
+		if n := active.concurrent[i].incarnation; n > 0 && n.Origin() == self {
+			return n
+		}
+	}
+	return active.incarnation
+}
+
+// streams returns the union of streamsField in all heads, or null.
+func (active activeVersion) streams() value.Value {
+	streams, _ := active.head.Get(streamsField)
+	for i := range active.concurrent {
+		others, _ := active.concurrent[i].head.Get(streamsField)
+		for _, m := range others.Members() {
+			own, _ := streams.Get(m.Name)
+			streams = value.Object(slices.Clone(streams.Members())...).With(m.Name, catalog.Apply(own, m.Value))
+		}
 	}
 	return streams
 }
 
-// Tag tells the function from the earlier and later ones of its name. It names the timers, and the subscriptions of its own streams.
+// attach returns the new value of streamsField, which is null if the head needs none.
+func (active activeVersion) attach(fab *fabric.Fabric, next, previous *Function) value.Value {
+	streams := active.streams()
+	if next.Stream == previous.Stream || next.Stream == "" || streams.IsNull() && next.Incarnation == 0 && !usesCatalog(fab, active.entry) {
+		return streams
+	}
+	stored, _ := streams.Get(next.Stream)
+	_, patch := catalog.Read(stored).Create(next.Since)
+	return value.Object(slices.Clone(streams.Members())...).With(next.Stream, catalog.Apply(stored, patch))
+}
+
+// setAttachment sets the fields that follow from streamsField.
+func (f *Function) setAttachment(streams value.Value) {
+	f.Attachment, f.contested = 0, len(f.ConcurrentTags) > 0
+	if stored, attached := streams.Get(f.Stream); attached {
+		attachment := catalog.Read(stored)
+		f.Attachment, f.Since, f.contested = attachment.Latest, attachment.CreatedMs, f.contested || len(stored.Members()) > 1
+	}
+}
+
+// IsContested reports whether concurrent deployments have set Since. The subscriptions must then start at their times, not at the present.
+func (f *Function) IsContested() bool { return f.contested }
+
+func timeTag(ms int64) string { return strconv.FormatInt(ms, 36) }
+
+// Tag tells the incarnation from all others of its name. It names the timers that its calls set.
 func (f *Function) Tag() string {
 	if f.Incarnation == 0 {
-		return strconv.FormatInt(f.Created, 36)
+		return timeTag(f.Created)
 	}
 	return f.Incarnation.Tag()
 }
 
-// StreamTag names the subscription of Stream. It changes each time the function is attached to a stream, so that a location that learns
-// of a change late removes only the obsolete subscription.
-func (f *Function) StreamTag() string {
-	if f.Attachment == 0 {
-		return strconv.FormatInt(f.Since, 36)
+// TimerPrefixes returns the key prefixes of all timers of the active version.
+func (f *Function) TimerPrefixes() []string {
+	prefixes := []string{TimerPrefix(f.Name, f.Tag())}
+	for _, tag := range f.ConcurrentTags {
+		prefixes = append(prefixes, TimerPrefix(f.Name, tag))
 	}
-	return f.Incarnation.Tag() + f.Attachment.Tag()
+	return prefixes
 }
 
-// Succeeds reports whether a Tag is that of an earlier function of the name.
+// Locations that deploy concurrently share a subscription, which starts where its creator has deployed. When they hear of each other,
+// one that is named after the earliest deployment replaces it.
+
+// QueueTag names the subscriptions of the function's own streams.
+func (f *Function) QueueTag() string {
+	if f.Incarnation == 0 || len(f.ConcurrentTags) > 0 {
+		return timeTag(f.Created)
+	}
+	return f.Incarnation.Generation().Tag()
+}
+
+// StreamTag names the subscription of Stream at a location. It changes each time the function is attached to a stream, so that a location
+// that learns of a change late removes only the obsolete subscription. That of a local stream is not shared, and always tells its start.
+func (f *Function) StreamTag(fab *fabric.Fabric) string {
+	if coll, exists := fab.FindStream(f.StreamName(fab)); f.Attachment == 0 || f.contested || exists && coll.Local {
+		return timeTag(f.Since)
+	}
+	return f.Incarnation.Generation().Tag() + f.Attachment.Tag()
+}
+
+// Succeeds reports whether a Tag is that of a dropped function of the name.
 func (f *Function) Succeeds(tag string) bool {
 	if n, ok := catalog.ParseTag(tag); ok {
-		return n < f.Incarnation
+		return f.entry.HasEnded(n)
 	}
 	created, err := strconv.ParseInt(tag, 36, 64)
-	return err == nil && (f.Incarnation > 0 || created < f.Created)
+	return err == nil && !slices.Contains(f.ConcurrentTags, tag) && (f.Incarnation > 0 || created < f.Created)
+}
+
+// ReplayEntry repeats a patch of an entry that an evicted location could not commit again, as far as it concerns the incarnations of that
+// location. A creation has lost its code, but its timers call the function that has the name.
+func ReplayEntry(ctx context.Context, fab *fabric.Fabric, evicted clock.Origin, key string, patch value.Value) error {
+	name, isEntry := catalog.CutEntryKey(key)
+	patch = catalog.Select(patch, func(n catalog.Incarnation, _ bool) bool { return n.Origin() == uint32(evicted) })
+	if !isEntry || len(patch.Members()) == 0 {
+		return nil
+	}
+	if _, err := Find(ctx, fab, name); errors.Is(err, ErrNotFound) {
+		return nil
+	} else if err != nil && !errors.Is(err, ErrVersionNotFound) {
+		return err
+	}
+	_, err := fab.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{entryWrite(name, patch)}})
+	return err
 }
 
 // Leftovers are the documents of dropped functions, by key. A drop leaves some if it is interrupted or concurrent with a deployment.

@@ -3,6 +3,7 @@ package function
 import (
 	"context"
 	"fmt"
+	"strconv"
 	"strings"
 
 	"github.com/selvedge-db/selvedge/clock"
@@ -32,7 +33,7 @@ func dropWithoutEntry(ctx context.Context, fab *fabric.Fabric, versions []Functi
 	name := versions[0].Name
 	head, found, err := read(ctx, fab, Collection, name)
 	if found { // the mark needs its own commit, because a transaction replicates only its net effect
-		err = markHead(ctx, fab, name, droppedField, value.Int(decodeActive(head).created))
+		err = markHead(ctx, fab, name, droppedField, value.Int(decodeActive(head, 0).created))
 	}
 	if err != nil {
 		return nil, err
@@ -86,4 +87,43 @@ func adoptSubscribed(head value.Value, f *Function) {
 			f.Created, _ = record[2].Int64()
 		}
 	}
+}
+
+// Concurrent first deployments have different times of creation, and so different keys for their timers. Each therefore adds its time to
+// the head, where it stays until a creation or a deployment by 0.4.0 replaces it:
+//
+//	"created:CREATED": true
+const createdPrefix = "created:"
+
+// creations returns the marked times, without those of dropped functions.
+func (active activeVersion) creations() (times []int64) {
+	for _, m := range active.head.Members() {
+		if digits, isMark := strings.CutPrefix(m.Name, createdPrefix); isMark {
+			if ms, _ := strconv.ParseInt(digits, 10, 64); !isMarkedDropped(active.head, ms) {
+				times = append(times, ms)
+			}
+		}
+	}
+	return times
+}
+
+// markCreations adds the marks of creation to the head that replaces active.
+func (active activeVersion) markCreations(head value.Value, next *Function) value.Value {
+	times := active.creations()
+	if active.head.IsNull() {
+		times = append(times, next.Created)
+	}
+	for _, ms := range times {
+		head = head.With(fmt.Sprint(createdPrefix, ms), value.Bool(true))
+	}
+	return head
+}
+
+// IsCollision reports whether a conflict shows concurrent deployments in the form of 0.4.0 that do not share their subscriptions.
+func IsCollision(r *fabric.ConflictRecord) bool {
+	if r.Collection != Collection || r.Path != "use" || !r.Kept.Present || !r.Lost.Present {
+		return false
+	}
+	kept, lost := decodeActive(singleField("use", r.Kept.Value), 0), decodeActive(singleField("use", r.Lost.Value), 0)
+	return kept.activated == 0 && lost.activated == 0 && (kept.created != lost.created || kept.since != lost.since)
 }

@@ -17,6 +17,7 @@ func TestDefinitionsKeepTheirFormWhileTheLevelIsUnknown(t *testing.T) {
 		ctx, shelf := l.t.Context(), queryworker.Of(l.fabric, func(string) ([]string, error) { return nil, nil })
 		_, err := shelf.Save(ctx, &queryworker.Worker{Name: "p", Text: "RETURN 0"})
 		l.check(err)
+		keys := map[string]string{pipelinerunner.Collection: "p", queryworker.Collection: "p"}
 		for _, version := range []string{"1", "2", "3"} {
 			l.deploy("CREATE STREAM s (x LONG); INSERT INTO out SELECT x FROM s; -- " + version)
 			_, _, err = shelf.Change(ctx, "p", new("RETURN "+version), nil)
@@ -25,9 +26,10 @@ func TestDefinitionsKeepTheirFormWhileTheLevelIsUnknown(t *testing.T) {
 			_, err = function.Deploy(ctx, l.fabric, &fn, &function.Code{})
 			l.check(err)
 			l.check(function.MarkSubscribed(ctx, l.fabric, &fn))
+			keys[function.Collection] = fn.Incarnation.Key("p")
 		}
 		for collection, field := range map[string]string{pipelinerunner.Collection: "deployment:", queryworker.Collection: "version:", function.Collection: "created:1:"} {
-			doc, _, err := l.fabric.Get(ctx, collection, "p")
+			doc, _, err := l.fabric.Get(ctx, collection, keys[collection])
 			l.check(err)
 			if !strings.Contains(string(doc.Text), field) {
 				l.t.Errorf("%s has %s", collection, doc.Text)

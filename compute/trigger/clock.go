@@ -93,13 +93,13 @@ func (t *trigger) fireSchedule(ctx context.Context) (time.Duration, error) {
 	})
 }
 
-// runTimers fires timers until the context ends. Without timers it sleeps until one may have been set.
-func (t *trigger) runTimers(ctx context.Context, clearFailure func()) error {
+// runTimers fires the timers with a key prefix until the context ends. Without timers it sleeps until one may have been set.
+func (t *trigger) runTimers(ctx context.Context, prefix string, clearFailure func()) error {
 	changed := make(chan struct{}, 1)
 	defer t.env.Fabric.Observers().Watch(function.Timers, changed)()
 	defer t.env.Fabric.Observers().Watch(reserved.Subjects, changed)() // the end of a subject's move releases its timers without writing them
 	for ctx.Err() == nil {
-		wait, err := t.fireTimers(ctx)
+		wait, err := t.fireTimers(ctx, prefix)
 		if err != nil {
 			return err
 		}
@@ -116,8 +116,7 @@ func (t *trigger) runTimers(ctx context.Context, clearFailure func()) error {
 }
 
 // fireTimers publishes the timers that are due, and returns how long the caller may sleep.
-func (t *trigger) fireTimers(ctx context.Context) (time.Duration, error) {
-	prefix := function.TimerPrefix(t.function, t.tag)
+func (t *trigger) fireTimers(ctx context.Context, prefix string) (time.Duration, error) {
 	v := t.env.Fabric.View()
 	next, err := function.NextTimers(v, prefix, 1)
 	_ = v.Close()

@@ -68,7 +68,9 @@ func TestTimersSleepUntilOneCanFire(t *testing.T) {
 			var scans atomic.Int64
 			ended := make(chan error, 1)
 			timers := trigger{env: compute.Env{Fabric: f, Clock: env.RealClock(), DB: firingDatabase{}}, function: "f", tag: "0"}
-			go func() { ended <- timers.runTimers(t.Context(), func() { scans.Add(1) }) }()
+			go func() {
+				ended <- timers.runTimers(t.Context(), function.TimerPrefix("f", "0"), func() { scans.Add(1) })
+			}()
 			if time.Sleep(5 * time.Minute); scans.Load() != 1 || len(ended) > 0 {
 				t.Errorf("%d scans before %s, want 1", scans.Load(), event)
 			}

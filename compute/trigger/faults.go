@@ -34,5 +34,5 @@ func FaultOwner(env compute.Env, fn *function.Function) faults.Owner {
 
 // Deliveries returns the latest attempts of this location to send the outgoing HTTP requests of a function, the newest first.
 func Deliveries(env compute.Env, fn *function.Function) []requests.Delivery {
-	return env.Deliveries.List(Subscription(fn.Name, fn.Tag()))
+	return env.Deliveries.List(Subscription(fn.Name, fn.QueueTag()))
 }

@@ -128,7 +128,9 @@ func (r *runner) tasksOf(t *trigger) (tasks []compute.Task) {
 		}
 	case kindTimers:
 		add("/timers", t.consume)
-		add("/timers/clock", t.runTimers)
+		for _, prefix := range t.timerPrefixes {
+			add("/timers/clock/"+prefix, func(ctx context.Context, clearFailure func()) error { return t.runTimers(ctx, prefix, clearFailure) })
+		}
 	case kindRequests:
 		for i := range sendersPerFunction {
 			add("/requests/"+strconv.Itoa(i), func(ctx context.Context, clearFailure func()) error {
@@ -169,6 +171,9 @@ func (r *runner) newSender(t *trigger) *outbox.Sender {
 func (r *runner) removeUnlessNeeded(ctx context.Context, needed map[compute.SubscriptionID]bool, id compute.SubscriptionID) error {
 	if needed[id] {
 		return nil
+	}
+	if err := checkHandedOver(r.env, id); err != nil {
+		return err
 	}
 	if err := r.env.DB.Unsubscribe(ctx, id.Stream, id.Name); err != nil {
 		return fmt.Errorf("the obsolete subscription %s keeps the messages of %s; disconnect its other consumers: %w", id.Name, id.Stream, err)

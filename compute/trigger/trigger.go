@@ -48,7 +48,7 @@ const SubscriptionPrefix = "function:"
 // maxBatchSize is the number of messages that may share a transaction.
 const maxBatchSize = 100
 
-// Subscription returns the name of a function's subscription, given its function.Function.Tag or StreamTag.
+// Subscription returns the name of a function's subscription, given its function.Function.QueueTag or StreamTag.
 func Subscription(name, tag string) string { return SubscriptionPrefix + name + ":" + tag }
 
 // kind specifies which stream of a function a trigger consumes.
@@ -68,6 +68,8 @@ type trigger struct {
 	stream   string // as the function has it; the consumer may need a prefix at this location
 	tag      string // see Subscription
 	consumer consumer.Consumer
+
+	timerPrefixes []string // of the function, for kindTimers
 }
 
 // triggersOf returns the triggers that a function needs. Each has a subscription of its own.
@@ -77,20 +79,27 @@ func triggersOf(env compute.Env, fn *function.Function) (out []*trigger) {
 		if k == kindStream {
 			c.Stream = fn.StreamName(env.Fabric)
 		}
-		out = append(out, &trigger{env: env, function: fn.Name, kind: k, stream: streamName, tag: tag, consumer: c})
+		t := &trigger{env: env, function: fn.Name, kind: k, stream: streamName, tag: tag, consumer: c}
+		if k == kindTimers {
+			t.timerPrefixes = fn.TimerPrefixes()
+		}
+		if streamName != fn.Name+RequestsSuffix || fn.Stream != streamName { // otherwise two triggers need each message
+			t.consumer.Unhandled = t.unhandled
+		}
+		out = append(out, t)
 	}
 	exists := func(collection string) bool { _, ok := env.Fabric.Collection(collection); return ok }
 	requests, timers := fn.Name+RequestsSuffix, fn.Name+TimersSuffix
 	hasTimers := exists(function.Timers) && exists(timers) // without the collection, a stream of that name belongs to a user
 	// If the stream is geo-partitioned, its consumers run in each partition. RunsConsumers reports whether they run in this fabric.
 	if fn.Stream != "" && !(hasTimers && fn.Stream == timers) && scope.RunsConsumers(env.Fabric, fn.Stream) {
-		add(kindStream, fn.Stream, fn.StreamTag(), fn.Since)
+		add(kindStream, fn.Stream, fn.StreamTag(env.Fabric), fn.Since)
 	}
 	if exists(requests) && !(fn.Stream == requests && fn.Since == fn.Created) {
-		add(kindRequests, requests, fn.Tag(), fn.Created)
+		add(kindRequests, requests, fn.QueueTag(), fn.Created)
 	}
 	if hasTimers {
-		add(kindTimers, timers, fn.Tag(), fn.Created)
+		add(kindTimers, timers, fn.QueueTag(), fn.Created)
 	}
 	return out
 }
@@ -99,6 +108,9 @@ func triggersOf(env compute.Env, fn *function.Function) (out []*trigger) {
 func Declare(ctx context.Context, env compute.Env, fn *function.Function) error {
 	for _, t := range triggersOf(env, fn) {
 		from, err := positionAt(env.Fabric, t.consumer.Stream, changeset.Start(ctx))
+		if fn.IsContested() {
+			from = t.consumer.Start()
+		}
 		if err == nil {
 			err = t.consumer.Declare(ctx, from)
 		}
@@ -152,9 +164,9 @@ func (t *trigger) currentFunction(ctx context.Context) (*function.Function, erro
 // isNeededBy reports whether this version of the function still uses the trigger's subscription.
 func (t *trigger) isNeededBy(fn *function.Function) bool {
 	if t.kind == kindStream {
-		return t.stream == fn.Stream && t.tag == fn.StreamTag()
+		return t.stream == fn.Stream && t.tag == fn.StreamTag(t.env.Fabric)
 	}
-	return t.tag == fn.Tag()
+	return t.tag == fn.QueueTag()
 }
 
 // consume runs the function for each message, until the context ends or an error occurs that is not caused by a message.

@@ -35,7 +35,9 @@ func Undelivered(f *fabric.Fabric, e fabric.Erasure) (held map[string]string, er
 	for i := range all {
 		fn := &all[i]
 		what := "function " + fn.Name + ": "
-		s.documents(function.Timers, function.TimerPrefix(fn.Name, fn.Tag()), what+"a timer"+hasTwoSubjects+"let it fire, cancel it, or drop the function")
+		for _, prefix := range fn.TimerPrefixes() {
+			s.documents(function.Timers, prefix, what+"a timer"+hasTwoSubjects+"let it fire, cancel it, or drop the function")
+		}
 		s.messages(fn.Name+TimersSuffix, what+"a fired timer"+hasTwoSubjects+"wait until it is handled")
 		s.messages(fn.Name+RequestsSuffix, what+"an unsent request"+hasTwoSubjects+"wait until it is sent")
 		s.messages(fn.Name+FaultsSuffix, what+"a fault"+hasTwoSubjects+"retry it if you need it, and let it expire, or drop the function")

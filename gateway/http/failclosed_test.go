@@ -241,6 +241,15 @@ func TestRunOnlySavedQueryDoesNotRedactErrors(t *testing.T) {
 	})
 }
 
+// functionKey returns the key of a function's head.
+func (w *world) functionKey(name string) string {
+	fn, err := function.Find(w.t.Context(), w.fabric("_system"), name)
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	return fn.Incarnation.Key(name)
+}
+
 // The streams f-requests and f-schedule belong to the function f, so an ordinary writer may not publish to them, even if the
 // definition of f cannot be read. There is no function "none", so its streams are ordinary ones.
 func TestStreamsOfUnreadableFunctionStayProtected(t *testing.T) {
@@ -249,7 +258,7 @@ func TestStreamsOfUnreadableFunctionStayProtected(t *testing.T) {
 		writer := w.caller("writer", `{"fabric":["read","write"]}`)
 		w.deploy("f", `export default () => 1`)
 		// A rollback that is concurrent with pruning leaves the active version missing.
-		write := fabric.NewWrite(fabric.Upsert, function.Collection, "f", value.Lazy(`{"use":"pruned 1 1"}`))
+		write := fabric.NewWrite(fabric.Upsert, function.Collection, w.functionKey("f"), value.Lazy(`{"use":"pruned 1 1"}`))
 		if _, err := w.fabric("_system").Commit(t.Context(), fabric.Transaction{Writes: []fabric.Write{write}}); err != nil {
 			t.Fatal(err)
 		}

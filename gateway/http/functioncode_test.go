@@ -155,7 +155,7 @@ func TestLostFunctionVersion(t *testing.T) {
 		w := newWorld(t)
 		w.deploy("greet", `export default () => 1`)
 		version := field(t, w.deploy("greet", `export default () => 2`), "version").Str()
-		lost := fabric.NewWrite(fabric.Remove, "_functions", "greet:"+version, value.Null())
+		lost := fabric.NewWrite(fabric.Remove, "_functions", w.functionKey("greet")+":"+version, value.Null())
 		if _, err := w.fabric("_system").Commit(t.Context(), fabric.Transaction{Writes: []fabric.Write{lost}}); err != nil {
 			t.Fatal(err)
 		}

@@ -207,11 +207,11 @@ func (e Entry) supersede(patch value.Value, n Incarnation, member string) value.
 	return patch.With(member, value.Bool(true))
 }
 
-// Removals returns the part of a patch that ends incarnations.
-func Removals(patch value.Value) value.Value {
+// Select returns some of the creations and removals of a patch.
+func Select(patch value.Value, selected func(n Incarnation, removed bool) bool) value.Value {
 	return value.Object(slices.DeleteFunc(slices.Clone(patch.Members()), func(m value.Member) bool {
-		_, removed, _ := parseMember(m)
-		return !removed
+		n, removed, _ := parseMember(m)
+		return n == 0 || !selected(n, removed)
 	})...)
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
+	"github.com/selvedge-db/selvedge/internal/catalog"
 	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/internal/testplanet"
@@ -99,6 +100,13 @@ func (s shop) keys(collection string) string {
 		return true
 	}))
 	return strings.Join(keys, " ")
+}
+
+// secondKey returns the key of the second generation of f, if fra has created that.
+func (s shop) secondKey() string {
+	self, _ := s.Fabric("fra", "shop").Membership()
+	n, _ := catalog.Read(catalog.Entry{}.Remove()).CreateAt(uint32(self), 0)
+	return n.Key("f")
 }
 
 // relay handles each message at once, and again after a timer. comment makes its versions differ.
@@ -268,7 +276,8 @@ func TestSuccessorSurvivesConcurrentChangesOfItsPredecessor(t *testing.T) {
 				s.await(lon, "GET /pipelines/f", "second")
 				s.Call(lon, "shop", `PUT /pipelines/f {"active": false}`)
 				version, _ := s.Call(lon, "shop", "GET /functions/f").At([]string{"result", "version"})
-				for collection, want := range map[string]string{reserved.Functions: ":f f@2 f@2:" + version.Str(), reserved.FunctionCode: "f@2:" + version.Str(), reserved.Pipelines: ":f f@2"} {
+				key := s.secondKey()
+				for collection, want := range map[string]string{reserved.Functions: ":f " + key + " " + key + ":" + version.Str(), reserved.FunctionCode: key + ":" + version.Str(), reserved.Pipelines: ":f f@2"} {
 					if got := s.keys(collection); got != want {
 						t.Errorf("%s has %s, want %s", collection, got, want)
 					}
@@ -304,7 +313,7 @@ func TestDefinitionsOfTheReleaseBeforeContinueAfterTheUpgrade(t *testing.T) {
 		s.Call(fra, "shop", relay("input", "4"))
 		s.publish(fra, "m-next")
 		s.wantHandled("m-before", "m-before-later", "m-after", "m-after-later", "m-next", "m-next-later")
-		if got := s.keys(reserved.Functions); !strings.HasPrefix(got, ":f f@2 ") {
+		if got := s.keys(reserved.Functions); !strings.HasPrefix(got, ":f "+s.secondKey()+" ") {
 			t.Errorf("the keys are %s", got)
 		}
 	})

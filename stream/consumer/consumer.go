@@ -46,7 +46,12 @@ type Consumer struct {
 	DeadLetters  string // the stream for messages that cannot be handled
 	Since        int64  // Unix milliseconds: when the subscription was first declared, at any location
 	OnHealthy    func() // unless nil, called when a batch is finished, or a pull has found nothing to do
+	// Unhandled, unless nil, acknowledges the messages that another subscription has handled in place of this one, and returns the rest.
+	Unhandled func(context.Context, []stream.LeasedMessage) ([]stream.LeasedMessage, error)
 }
+
+// Start returns Since as a position in the stream.
+func (c Consumer) Start() string { return time.UnixMilli(c.Since).UTC().Format(time.RFC3339Nano) }
 
 const (
 	pullWait = 20 * time.Second // how long a pull waits for messages before the subscription is looked up again
@@ -123,7 +128,7 @@ func (s *session) Receive(ctx context.Context, limit int) ([]stream.LeasedMessag
 			// The deployment is about to create the subscription. It never does so in a region, where the consumer creates it at once.
 			err = env.Sleep(ctx, c.Clock, waitDelay(checks))
 		default:
-			err = c.Declare(ctx, time.UnixMilli(c.Since).UTC().Format(time.RFC3339Nano))
+			err = c.Declare(ctx, c.Start())
 		}
 		if err != nil {
 			return nil, err
@@ -141,6 +146,12 @@ func (s *session) Handle(ctx context.Context, messages []stream.LeasedMessage) e
 		}
 		if !dropped {
 			kept = append(kept, messages[i])
+		}
+	}
+	if s.consumer.Unhandled != nil {
+		var err error
+		if kept, err = s.consumer.Unhandled(ctx, kept); err != nil {
+			return fmt.Errorf("%w: %w", ErrUnavailable, stream.Translate(err))
 		}
 	}
 	if len(kept) == 0 {

@@ -48,6 +48,11 @@ func (s *Set) ClaimAll(ctx context.Context) {
 	}
 }
 
+// Claim makes this location the owner of a partition, unless it is. The stored checkpoint is then the latest.
+func (s *Set) Claim(ctx context.Context, p Partition) error {
+	return s.coordinator.claim(ctx, s.sub, joinGracePeriod, p)
+}
+
 // Owns reports whether consumers at this location may start on a partition. It waits for a claim that is about to make that true.
 func (s *Set) Owns(ctx context.Context, p Partition) (bool, error) {
 	self := s.sub.self()

@@ -67,8 +67,16 @@ func Lookup(l stream.Log, name string) (*Subscription, error) {
 
 // Each visits the global subscriptions of a stream.
 func Each(l stream.Log, visit func(*Subscription) error) error {
-	return eachDeclaration(l, func(d *fabric.Document) error {
+	return EachOther(l, "", "", visit)
+}
+
+// EachOther visits the global subscriptions whose names have a prefix, except one.
+func EachOther(l stream.Log, prefix, except string, visit func(*Subscription) error) error {
+	return eachDeclaration(l, prefix[:len(prefix)/3*3], func(d *fabric.Document) error {
 		name, _ := value.Lazy(d.Text).Get("name")
+		if name.Str() == except || !strings.HasPrefix(name.Str(), prefix) {
+			return nil
+		}
 		s, err := decodeSubscription(l, strings.Clone(name.Str()), d)
 		if err != nil {
 			return err
@@ -79,11 +87,12 @@ func Each(l stream.Log, visit func(*Subscription) error) error {
 
 // CountSubscriptions returns the number of global subscriptions of a stream, without decoding them.
 func CountSubscriptions(l stream.Log) (n int, err error) {
-	err = eachDeclaration(l, func(*fabric.Document) error { n++; return nil })
+	err = eachDeclaration(l, "", func(*fabric.Document) error { n++; return nil })
 	return n, err
 }
 
-func eachDeclaration(l stream.Log, visit func(*fabric.Document) error) error {
+// eachDeclaration needs a namePrefix whose length is a multiple of 3, because the keys have the names in base64.
+func eachDeclaration(l stream.Log, namePrefix string, visit func(*fabric.Document) error) error {
 	v, coll, err := l.Open()
 	if err != nil {
 		return err
@@ -92,7 +101,7 @@ func eachDeclaration(l stream.Log, visit func(*fabric.Document) error) error {
 	if _, exists := v.Collection(fabric.PartitionsCollection); !exists {
 		return nil
 	}
-	prefix := fabric.SubscriptionKey(coll, "")
+	prefix := fabric.SubscriptionKey(coll, namePrefix)
 	var visitErr error
 	err = v.Each(fabric.PartitionsCollection, prefix, false, func(d fabric.Document) bool {
 		if !strings.HasPrefix(d.Key, prefix) {

@@ -8,6 +8,7 @@ import (
 	"github.com/selvedge-db/selvedge/api/enduser"
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/codec"
+	"github.com/selvedge-db/selvedge/compute/function"
 	"github.com/selvedge-db/selvedge/crdt"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
@@ -35,6 +36,8 @@ func (h *Replica) replayWithdrawals(ctx context.Context, stamp clock.Stamp, reco
 		case c.Kind != codec.Document:
 		case refused && (c.Collection == reserved.EndUsers || c.Collection == reserved.Revocations):
 			err = enduser.ReplayWithdrawals(ctx, h.fabric, c.Collection, c.Key, topLevelPatch(c.Ops))
+		case refused && c.Collection == reserved.Functions:
+			err = function.ReplayEntry(ctx, h.fabric, stamp.Origin, c.Key, topLevelPatch(c.Ops))
 		case refused && c.Collection == reserved.AppliedData:
 			if !h.service.Process.HasStarted() {
 				return errors.New("the location is starting")
