@@ -32,7 +32,7 @@ func awayDefinition(version int) []byte {
 	migrations := []object{}
 	for _, change := range []string{"price: d.price * 100", "runs: d.runs + 1"}[:version-1] {
 		for _, name := range awayCollections {
-			migrations = append(migrations, object{"name": fmt.Sprintf("%03d-%s", len(migrations)+1, name), "language": "c8ql", "runIn": "regions",
+			migrations = append(migrations, object{"name": fmt.Sprintf("%03d-%s", len(migrations)+1, name), "language": "c8ql", "runIn": "regions", "writes": "pause",
 				"code": fmt.Sprintf("FOR d IN %[1]s FILTER d._key > @after SORT d._key LIMIT @limit UPDATE d WITH {%[2]s} IN %[1]s RETURN d._key", name, change)})
 		}
 	}

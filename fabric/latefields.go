@@ -23,6 +23,8 @@ type LateFields struct {
 	// value, such as a counter or an array.
 	Assigned []string `json:"assigned,omitempty"`
 	Modified []string `json:"modified,omitempty"`
+	// Informed says that the writer's location knew of the migration, so the values may come from migrated ones.
+	Informed bool `json:"informed,omitempty"`
 }
 
 // Leaves returns the values of a document that are not objects with members, by path.

@@ -114,6 +114,9 @@ func (p *Prepared) markLate(c *Core, d *writing) error {
 	if !d.collection.Records(p.writer, p.author) || !d.exists && !d.existed || p.subjects.ignored {
 		return nil
 	}
+	if err := p.checkNotPaused(d); err != nil {
+		return err
+	}
 	late := LateWrites{d.collection}
 	markers, ok := p.schema.Collection(late.Collection())
 	if !ok {
@@ -132,9 +135,32 @@ func (p *Prepared) markLate(c *Core, d *writing) error {
 			m.Fields = lateFields(d, earlier)
 		}
 	}
+	if m.Fields != nil && p.isClient() {
+		m.Fields.Informed = true
+	}
 	_, marker.value = late.Encode(m, p.seen.self)
 	marker.exists, marker.dirty = true, true
 	return c.finish(p, marker)
+}
+
+// isClient is false for migrations, and for the writes of a location that was away when they are repeated.
+func (p *Prepared) isClient() bool {
+	return p.writer == schema.ActiveVersion || p.writer == schema.OldVersion
+}
+
+// checkNotPaused refuses a late write to a collection that a migration changes in place. Waiting would not do, because the write would
+// then count as one of the new version.
+func (p *Prepared) checkNotPaused(d *writing) error {
+	c := d.collection
+	switch {
+	case !p.isClient() || p.ownRemovals || d.existed && d.exists && value.Identical(d.oldValue, d.value):
+	case c.Transition.Records(p.writer) && len(c.Transition.PausedBy) > 0:
+		return failure(ReadOnly, "writes are paused while migration %s changes the collection: try again after the deploy. If that has failed, apply again or roll back",
+			c.Transition.PausedBy[0]).in(c.Name, "")
+	case c.Versions.LevelOf(p.writer, p.author) < c.Versions.MinLevel:
+		return failure(CollectionReadOnly, "a migration has changed the collection in place, so the version before it cannot write: call the function again").in(c.Name, "")
+	}
+	return nil
 }
 
 // IsOpen reports whether locations may still write a marker, because it belongs to the current round.

@@ -9,6 +9,7 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/definition"
@@ -26,15 +27,15 @@ import (
 // planData plans the pending migrations and then the seed data, which is written for the migrated schema. Both run in batches, and
 // continue in the next request if this one runs out of time.
 func (p *plan) planData(ctx context.Context) error {
-	if p.source.rollback != nil { // it writes no documents, and leaves an unfinished migration to the next apply
-		return nil
+	if err := p.planPauses(); err != nil || p.source.rollback != nil { // a rollback writes no documents, and leaves an unfinished migration to the next apply
+		return err
 	}
 	list, positions := make([]migration.Migration, len(p.want.Migrations)), map[string]int{}
 	for i, m := range p.want.Migrations {
 		list[i], positions[m.Name] = migration.Migration(m), i
 	}
-	hasRunIn := slices.ContainsFunc(list, func(m migration.Migration) bool { return m.RunIn != "" })
-	if hasRunIn && !migration.HasLevels(p.target.call.Fabric) { // an older location could not read the history
+	hasOptions := slices.ContainsFunc(list, func(m migration.Migration) bool { return m.RunIn != "" || m.Writes != "" })
+	if hasOptions && !migration.HasLevels(p.target.call.Fabric) { // an older location could not read the history
 		if err := p.target.call.Fabric.Require(ctx, feature.Editions); err != nil {
 			return api.AsError(err)
 		}
@@ -50,10 +51,13 @@ func (p *plan) planData(ctx context.Context) error {
 	p.migrations, p.hasMigrations = pending, len(pending) > 0
 	for _, m := range pending {
 		s := p.add(definition.Run, object(kindMigration, m.Name), []string{"migrations", strconv.Itoa(positions[m.Name])}, nil)
+		if m.Writes == migration.Pause && len(p.collectionsOf(m)) > 0 {
+			s.Details = append(s.Details, "writes pause until the switch: "+strings.Join(p.collectionsOf(m), ", "))
+		}
 		// The step is authorised as the API operation runQuery.
 		s.setRun(phaseData, "runQuery", func(ctx context.Context, t *target) error { return p.migrate(ctx, t, s, m) })
 	}
-	return p.planSeed()
+	return cmp.Or(p.requireDeclarations(positions), p.planSeed())
 }
 
 func (p *plan) addProblems(found []migration.Problem) {
@@ -91,6 +95,9 @@ func (p *plan) migrate(ctx context.Context, t *target, s *step, m migration.Migr
 	p.run.progress = &Progress{Migration: m.Name, Batches: progress.Batches, Rows: progress.Rows}
 	if progress.Split && m.RunIn == "" {
 		s.warnf("%s", migration.SplitWarning)
+	}
+	if progress.InPlace && m.Writes == "" {
+		s.warnf("%s", migration.InPlaceWarning)
 	}
 	if err == nil && !progress.Done {
 		return errUnfinished

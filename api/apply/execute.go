@@ -37,6 +37,7 @@ func (p *plan) execute(ctx context.Context, e *execution) (Result, error) {
 		e.stepsThrough(phaseStructure),
 		e.keepCopiedRows,
 		e.beginTransition,
+		e.pauseWrites,
 		e.stepsThrough(phaseData),
 		e.catchUpBeforeSwitch,
 		e.replaceSearchIndexes,
@@ -54,6 +55,9 @@ func (p *plan) execute(ctx context.Context, e *execution) (Result, error) {
 		err = nil
 	} else {
 		e.releaseCopiedRows(ctx)
+	}
+	if err != nil {
+		e.endIdlePauses(ctx)
 	}
 	if out.Done {
 		out.NotSwitched = p.target.notSwitched(ctx, applyPatience)

@@ -55,7 +55,7 @@ func TestRunningDeployRefusesRemovalsOfCopiedRows(t *testing.T) {
 	w := newFixtureWith(t, engine())
 	const collections = `"edition":2,"collections":{"a":{},"b":{},"c":{}}`
 	w.deploy(collections + `,"seed":{"a":[{"_key":"x"},{"_key":"y"}],"c":[{"_key":"z"}]}`)
-	next := w.declare(`{` + collections + `,"migrations":[` + declareMigration("1", "FOR d IN a INSERT {_key: d._key} INTO b") + `,` +
+	next := w.declare(`{` + collections + `,"migrations":[` + declareMigration("1", "FOR d IN a INSERT {_key: d._key} INTO b OPTIONS {overwrite: true}") + `,` +
 		declareMigration("2", "FOR d IN c UPDATE d WITH {n: 1} IN c") + `]}`)
 	first, err := request(w, func(a *Application, ctx context.Context) (Result, error) {
 		oneStepPerRequest(a)
@@ -79,9 +79,10 @@ func TestRunningDeployRefusesRemovalsOfCopiedRows(t *testing.T) {
 func TestRemovalAfterAFailedDeployStopsTheNext(t *testing.T) {
 	t.Parallel()
 	w := newFixtureWith(t, engine())
-	const collections = `"edition":2,"collections":{"a":{},"b":{}}`
+	const collections = `"collections":{"a":{},"b":{}}`
 	w.deploy(collections + `,"seed":{"a":[{"_key":"x"}]}`)
 	corrected := w.afterMigrations(collections, "export default (_, db) => { for (const d of db.query('FOR d IN a RETURN d')) db.insert('b', {}) }")
+	corrected.Definition = corrected.Definition.With("edition", w.json("2")) // which would have refused the script
 	w.must(w.fabric.Truncate(t.Context(), "a"))
 	if _, err := w.apply(corrected); !strings.Contains(fmt.Sprint(err), `has removed rows since, such as "x"`) {
 		t.Fatal(err)

@@ -63,6 +63,9 @@ func (v *versionSwitch) switchedVersions(c *fabric.Collection, at int64, replace
 		next.Level = v.state.level
 	}
 	old.Copied = old.Level < next.Level && v.isCopied(c, v.state.migrations)
+	if next.MinLevel = min(next.MinLevel, next.Level); len(transitionOf(c).PausedBy) > 0 && next.Level > old.Level {
+		next.MinLevel = next.Level
+	}
 	if v.changesSchema(c.Name) {
 		old.Schema = new(c.Extra[schema.ExtraSchema])
 	}
@@ -79,6 +82,7 @@ func (v *versionSwitch) switchedTransition(c *fabric.Collection, at int64) schem
 	switch {
 	case len(v.state.lacking) > 0 && c.Versions.Migrated:
 		t.State, t.Migrations = "", v.state.lacking
+		t.PausedBy = slices.DeleteFunc(slices.Clone(t.PausedBy), func(name string) bool { return !slices.Contains(v.state.lacking, name) })
 		t.Since, t.Round, t.HoldUntil = cmp.Or(t.Since, at), max(t.Round+1, at), 0
 	case !v.state.suspended || t.State != "":
 		t = schema.Transition{}

@@ -121,10 +121,16 @@ func (p *plan) consequenceOfInvalidRows(name string) string {
 		return "the level " + p.schemaLevel(name) + " still allows their updates"
 	case p.source.rollback != nil:
 		return "their updates will fail unless they correct the row, so consider a new deploy with a migration instead"
-	case p.hasMigrations && p.run == nil:
+	case (p.hasMigrations || p.bringsBackMigrations()) && p.run == nil:
 		return "unless the pending migrations correct them, their updates will fail"
 	}
 	return "their updates will fail unless they correct the row, so add a migration"
+}
+
+// bringsBackMigrations reports whether finished migrations will run on the rows that were written since a rollback or a failure.
+func (p *plan) bringsBackMigrations() bool {
+	state, err := p.transitionState()
+	return err == nil && len(state.migrations) > 0
 }
 
 // queryStoredRows runs clauses over the rows of a collection. omitted describes the regions that refused or did not answer.

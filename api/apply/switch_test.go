@@ -55,9 +55,17 @@ func (w *fixture) wantNoTransition() {
 			w.t.Errorf("%s is left with %s", c.Name, c.Transition.Text())
 		}
 	}
-	if (&target{call: w.rootCall()}).mayHoldData(fabric.LateWritesCollection) {
-		w.t.Error("markers are left")
+	if !(&target{call: w.rootCall()}).mayHoldData(fabric.LateWritesCollection) {
+		return
 	}
+	v := w.fabric.View()
+	defer func() { _ = v.Close() }()
+	w.must(v.Each(fabric.LateWritesCollection, "", false, func(d fabric.Document) bool {
+		if !strings.Contains(string(d.Text), "it works in place") { // that report is a warning about a migrated row
+			w.t.Errorf("a marker is left: %s", d.Text)
+		}
+		return true
+	}))
 }
 
 // shopVersion declares a version whose schemas accept only the rows of its own code. Its migration is not idempotent, so a row that it

@@ -188,17 +188,26 @@ func (e *execution) beginTransition(ctx context.Context) (err error) {
 func (e *execution) migratedCollections(applied bool) map[string]bool {
 	out := map[string]bool{}
 	for _, m := range e.migrations {
-		named := slices.DeleteFunc(sortedKeys(e.have.Collections), func(name string) bool { return !m.Names(name) })
-		if len(named) == 0 && m.Language != migration.C8QL { // it computes the names
-			named = sortedKeys(e.have.Collections)
-		}
-		for _, name := range named {
-			if applied || e.mayLoseData(kindCollection, name) {
+		for _, name := range e.collectionsOf(m) {
+			if e.oldVersionMayWrite(name, applied) {
 				out[name] = true
 			}
 		}
 	}
 	return out
+}
+
+// collectionsOf names the existing collections that a migration may use.
+func (p *plan) collectionsOf(m migration.Migration) []string {
+	named := slices.DeleteFunc(sortedKeys(p.have.Collections), func(name string) bool { return !m.Names(name) })
+	if len(named) == 0 && m.Language != migration.C8QL { // it computes the names
+		return sortedKeys(p.have.Collections)
+	}
+	return named
+}
+
+func (p *plan) oldVersionMayWrite(collection string, applied bool) bool {
+	return applied || p.mayLoseData(kindCollection, collection)
 }
 
 // pauseRemovedConsumers keeps the triggers and pipelines that the new version lacks from running on migrated rows.

@@ -163,7 +163,7 @@ func TestRowsWrittenAfterARollback(t *testing.T) {
 func TestSecondRunOnAnAssignedFieldWarns(t *testing.T) {
 	t.Parallel()
 	const collections = `"collections":{"a":{}}`
-	for patch, warning := range map[string]string{"{n: d.n * 100}": "migrated twice", "{n: TO_STRING(d.n)}": ""} {
+	for patch, warning := range map[string]string{"{n: d.n * 100}": "migrated twice", "{m: TO_STRING(d.n)}": ""} {
 		w := newFixtureWith(t, engine())
 		w.deploy(collections + `,"seed":{"a":[{"_key":"x","n":1},{"_key":"y","n":1}]}`)
 		corrected := w.afterMigrations(collections, "FOR d IN a UPDATE d WITH "+patch+" IN a")
@@ -207,7 +207,7 @@ func TestRemovalOfACopiedRowWarns(t *testing.T) {
 	t.Parallel()
 	const collections, copyRows = `"collections":{"a":{},"b":{}}`, "FOR d IN a INSERT {_key: d._key} INTO b"
 	for _, c := range []struct{ code, removed, warning string }{
-		{copyRows, "early", "any copies"}, {copyRows, "late", ""}, {"FOR d IN a UPDATE d WITH {n: d.n + 1} IN a", "early", ""},
+		{copyRows, "early", "any copies"}, {copyRows, "late", ""}, {copyField, "early", ""},
 	} {
 		w := newFixtureWith(t, engine())
 		w.deploy(collections + `,"seed":{"a":[{"_key":"early"},{"_key":"other"}]}`)
@@ -297,7 +297,7 @@ func TestStoredLevels(t *testing.T) {
 	if text, err := applylock.Load(w.fabric, "switch"); err != nil || string(text) != fmt.Sprint(changeset.SwitchedAt(w.fabric)) {
 		t.Errorf("the switch is stored as %q: %v", text, err)
 	}
-	if got != sample+` {"fields":"{\"hashes\":{\"o.n\":906323158}}","hash":3328137115,"key":"x","level":1} 05000000020001 {"names":["m"],"levels":[{"deploy":2,"level":1}]} `+
+	if got != sample+` {"fields":"{\"hashes\":{\"o.n\":906323158},\"informed\":true}","hash":3328137115,"key":"x","level":1} 05000000020001 {"names":["m"],"levels":[{"deploy":2,"level":1}]} `+
 		`{"Name":"m","Language":"c8ql","Code":"FOR d IN a UPDATE d WITH {m: d.n} IN a","SourceMap":""}` {
 		t.Error(got)
 	}

@@ -52,6 +52,9 @@ type Checkpoint struct {
 	Earlier string `json:"earlier,omitempty"` // an earlier cursor, for finding cycles
 	// Loops names the collections that the migration handles row by row. It skips their late inserts, and returns to them afterwards.
 	Loops []string `json:"loops,omitempty"`
+	// InPlace says that the migration has changed values that rows had, and RemovesInput that it has removed a field that an earlier one names.
+	InPlace      bool `json:"inPlace,omitempty"`
+	RemovesInput bool `json:"removesInput,omitempty"`
 	// Abandoned says that data subjects may have moved since the last batch, so that the migration must not continue; see AllowMoves.
 	Abandoned bool `json:"abandoned,omitempty"`
 

@@ -41,7 +41,8 @@ type link struct {
 	Withdrawn       bool       `json:"withdrawn,omitempty"`
 	RefusesRemovals bool       `json:"refusesRemovals,omitempty"` // see Runner
 
-	loops []string
+	loops                 []string
+	inPlace, removesInput bool // see applylock.Checkpoint
 }
 
 // from returns the migrations that a row of a level needs.
@@ -76,6 +77,7 @@ func EnsureMarkers(ctx context.Context, f *fabric.Fabric) (err error) {
 // setLoops returns this scope's checkpoint of a link. A region without one has not run the migration, which says itself if it loops.
 func (r *Runner) setLoops(l *link) (applylock.Checkpoint, error) {
 	c, err := checkpointOf(r.Fabric, l.Migration.Name)
+	l.inPlace, l.removesInput = c.InPlace, c.RemovesInput
 	if l.loops = c.Loops; c.Digest == "" && l.Over != "" && l.Migration.RunIn == InRegions {
 		l.loops = []string{l.Over}
 	}
@@ -172,6 +174,7 @@ type catchUp struct {
 	overwrites bool             // checkNotOverwritten has stopped the last attempt
 	idempotent map[string]proof // by collection
 	considered map[Skip]bool    // whether each matters; saves searching the code of the migrations again
+	lost       map[string]lostWrites
 	progress   Progress
 }
 
@@ -331,6 +334,8 @@ func (c *catchUp) matters(l *link, s Skip) bool {
 		return l.Withdrawn && s.Reason == withdrawn && (loops || l.Migration.Names(s.Collection))
 	case s.Reason == notRowByRow:
 		return !loops && l.Migration.Names(s.Collection)
+	case s.Reason == inPlace:
+		return loops && l.inPlace
 	}
 	return loops
 }
@@ -370,11 +375,12 @@ func (c *catchUp) migrateAtOnce(ctx context.Context, coll *fabric.Collection, ro
 		return c.commit(ctx, coll, rows, func(tx Tx, rows []lateRow) error { return c.runInserted(tx, coll, rows) })
 	}
 	known, err := c.testIdempotence(ctx, coll)
-	if err != nil {
+	lost, lostErr := c.lostWritesOf(coll)
+	if err = cmp.Or(err, lostErr); err != nil {
 		return err
 	}
 	isDescribed := rows[0].described()
-	if known == proved || known == unproved && !isDescribed {
+	if !lost.concern(rows) && (known == proved || known == unproved && !isDescribed) {
 		err = c.commit(ctx, coll, rows, func(tx Tx, rows []lateRow) error { return c.repeat(tx, coll.Name, rows, known) })
 		if err == nil || !isDescribed || isRepeatable(err) {
 			return err
@@ -384,7 +390,14 @@ func (c *catchUp) migrateAtOnce(ctx context.Context, coll *fabric.Collection, ro
 	case len(rows) > 1:
 		return errRollBack()
 	case isDescribed:
-		return c.migrateChanged(ctx, coll, rows[0])
+		return c.migrateChanged(ctx, coll, rows[0], lost)
+	case lost.concern(rows):
+		return c.commit(ctx, coll, rows, func(tx Tx, rows []lateRow) error {
+			if removes, err := lost.removeRevived(tx.Storage(), coll, &rows[0]); !removes || err != nil {
+				return cmp.Or(err, errRollBack())
+			}
+			return c.skip(tx.Storage(), coll, removed, rows...)
+		})
 	}
 	return errRollBack()
 }
@@ -442,6 +455,9 @@ func (c *catchUp) unmark(tx Tx, coll *fabric.Collection, scanned []lateRow, run 
 			err = c.skip(t, coll, overwritten, row)
 		default:
 			rows, err = append(rows, row), cmp.Or(c.skip(t, coll, notRowByRow, row), c.skip(t, coll, withdrawn, row))
+			if err == nil && (!c.background || row.mayBeMigrated()) {
+				err = c.skip(t, coll, inPlace, row)
+			}
 		}
 		if all = append(all, row); err != nil {
 			return err

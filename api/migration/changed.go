@@ -122,8 +122,8 @@ type revision struct {
 
 // revise decides that by trials.
 func (c *catchUp) revise(ctx context.Context, coll *fabric.Collection, row *lateRow, doc value.Value) (revision, error) {
-	r := revision{before: doc, after: doc}
-	skip := func(reason string, err error) (revision, error) { return revision{before: doc, reason: reason}, err }
+	r := revision{after: doc}
+	skip := func(reason string, err error) (revision, error) { return revision{reason: reason}, err }
 	assigned, changed, since := row.fields(doc)
 	if len(changed) == 0 {
 		return r, nil
@@ -133,6 +133,10 @@ func (c *catchUp) revise(ctx context.Context, coll *fabric.Collection, row *late
 		return skip(notIdempotent, err)
 	}
 	fields := once.differences(&result{hashes: fabric.FieldHashes(doc)})
+	if c.ignoresChange(changed, fields, row.level) {
+		return skip(notIdempotent, nil)
+	}
+	lacksInput := slices.ContainsFunc(c.chain.from(row.level), func(l link) bool { return l.inPlace || l.removesInput })
 	derived := slices.DeleteFunc(slices.Clone(fields), func(field string) bool { return slices.Contains(assigned, field) })
 	var twice *result
 	if len(derived) > 0 || len(fields) > 0 && !c.background {
@@ -151,7 +155,7 @@ func (c *catchUp) revise(ctx context.Context, coll *fabric.Collection, row *late
 			switch isIndependent := slices.Contains(independent, field); {
 			case isIndependent && (!isStable || !c.namesAny(changed, row.level)):
 				fields = slices.DeleteFunc(fields, func(other string) bool { return other == field })
-			case isIndependent || !isStable:
+			case isIndependent || !isStable || lacksInput:
 				return skip(notIdempotent, nil)
 			case c.background && slices.Contains(since, field):
 				return skip(overwritten, nil)
@@ -161,6 +165,14 @@ func (c *catchUp) revise(ctx context.Context, coll *fabric.Collection, row *late
 	r.others = slices.Contains(fields, otherWrites)
 	r.after = copyFields(doc, once.row, slices.DeleteFunc(fields, func(field string) bool { return field == otherWrites }))
 	return r, nil
+}
+
+// ignoresChange reports whether a migration that works in place names a changed field, but leaves it as it is. Its filter may take the row
+// for a migrated one.
+func (c *catchUp) ignoresChange(changed, migrated []string, level int) bool {
+	return slices.ContainsFunc(c.chain.from(level), func(l link) bool {
+		return l.inPlace && slices.ContainsFunc(changed, func(field string) bool { return !slices.Contains(migrated, field) && l.namesField(field) })
+	})
 }
 
 // independent returns those of some fields whose migrated values stay the same when the changed fields have other values.
@@ -219,13 +231,17 @@ func (c *catchUp) variations(level int) []func(value.Value) value.Value {
 // namesAny reports whether the code of the chain has the name of one of some fields.
 func (c *catchUp) namesAny(fields []string, level int) bool {
 	return slices.ContainsFunc(fields, func(field string) bool {
-		path, _ := value.ParsePath(field) // Leaves has printed it
-		return len(path) == 0 || slices.ContainsFunc(c.chain.from(level), func(l link) bool { return l.Migration.Names(path[len(path)-1]) })
+		return slices.ContainsFunc(c.chain.from(level), func(l link) bool { return l.namesField(field) })
 	})
 }
 
+func (l *link) namesField(field string) bool {
+	path, _ := value.ParsePath(field) // Leaves has printed it
+	return len(path) == 0 || l.Migration.Names(path[len(path)-1])
+}
+
 // migrateChanged handles one changed row with described markers.
-func (c *catchUp) migrateChanged(ctx context.Context, coll *fabric.Collection, row lateRow) error {
+func (c *catchUp) migrateChanged(ctx context.Context, coll *fabric.Collection, row lateRow, lost lostWrites) error {
 	const attempts = 5
 	for range attempts {
 		d, found, err := c.Fabric.Get(ctx, coll.Name, row.key)
@@ -234,9 +250,10 @@ func (c *catchUp) migrateChanged(ctx context.Context, coll *fabric.Collection, r
 		}
 		r, isStale := revision{}, false
 		if doc, _ := d.Value(); found { // the transaction reports a damaged document
-			if r, err = c.revise(ctx, coll, &row, doc); err != nil {
+			if r, err = c.revise(ctx, coll, &row, lost.restore(&row, doc)); err != nil {
 				return err
 			}
+			r.before = doc
 		}
 		err = c.commit(ctx, coll, []lateRow{row}, func(tx Tx, rows []lateRow) error {
 			doc, _, err := readRow(tx.Storage(), coll.Name, row.key)
@@ -283,8 +300,11 @@ func (c *catchUp) runInserted(tx Tx, coll *fabric.Collection, rows []lateRow) er
 			return err
 		}
 	}
-	if err := c.run(tx, coll.Name, keysOf(rows), rows[0].level); err != nil || !c.background {
+	if err := c.run(tx, coll.Name, keysOf(rows), rows[0].level); err != nil {
 		return err
+	}
+	if !c.background {
+		return c.checkLateInserts(tx, coll)
 	}
 	for _, row := range rows {
 		after, found, err := readRow(t, coll.Name, row.key)

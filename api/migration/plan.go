@@ -35,6 +35,7 @@ const C8QL = "c8ql"
 type Migration struct {
 	Name, Language, Code string
 	RunIn                string `json:",omitempty"` // Once, InRegions, or empty to leave it to the edition
+	Writes               string `json:",omitempty"` // Pause, or empty if the old version goes on writing
 	SourceMap            string
 }
 
@@ -43,6 +44,9 @@ const (
 	Once      = "once"    // it sees all rows, and writes one scope
 	InRegions = "regions" // a loop over a placed collection runs in each region and shard, and sees the rows there
 )
+
+// Pause is the value of Migration.Writes; see inplace.go. The digest omits it too.
+const Pause = "pause"
 
 // Problem is a reason to refuse a definition.
 type Problem struct {

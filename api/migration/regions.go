@@ -157,6 +157,7 @@ func (r *Runner) runInRegions(ctx context.Context, m *Migration, c *applylock.Ch
 		now.Rows = max(now.Rows, before.Rows) // a region may withhold its count
 		c.Regions[i] = applylock.RegionProgress{Name: before.Name, Batches: now.Batches, Rows: now.Rows, Done: now.Done}
 		c.Batches, c.Rows = c.Batches+now.Batches-before.Batches, c.Rows+now.Rows-before.Rows
+		c.InPlace = c.InPlace || now.InPlace
 		c.Done = !slices.ContainsFunc(c.Regions, func(p applylock.RegionProgress) bool { return !p.Done })
 		if err := r.save(ctx, c); err != nil || !now.Done || r.Clock.Monotonic() >= deadline {
 			return err
@@ -210,7 +211,7 @@ func (r *Runner) runRegionalBatch(tx Tx, m *Migration, c *applylock.Checkpoint, 
 	if c.Done {
 		return nil
 	}
-	if err := m.runBatch(tx, c, Selection{Over: r.over, loops: c.Loops}, limit); err != nil {
+	if err := r.runCheckedBatch(tx, m, c, limit); err != nil {
 		return err
 	}
 	return save(tx.Storage(), c)

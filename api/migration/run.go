@@ -75,6 +75,7 @@ type Progress struct {
 	Migration     string
 	Batches, Rows int64
 	Done          bool
+	InPlace       bool     `json:",omitempty"` // see applylock.Checkpoint
 	Skipped       []Skip   `json:",omitempty"` // only from CatchUp
 	Reports       []Report `json:",omitempty"` // only for Task.Report
 	Split         bool     `json:"-"`          // it runs in each of several regions
@@ -123,7 +124,7 @@ func (r *Runner) runBatches(ctx context.Context, m *Migration, c *applylock.Chec
 			if next = *c; r.Lock == nil {
 				return r.runRegionalBatch(tx, m, &next, limit)
 			}
-			if err := m.runBatch(tx, &next, Selection{loops: next.Loops}, limit); err != nil {
+			if err := r.runCheckedBatch(tx, m, &next, limit); err != nil {
 				return err
 			}
 			return r.Lock.SaveCheckpoint(tx.Storage(), &next)
@@ -145,7 +146,7 @@ func (r *Runner) runBatches(ctx context.Context, m *Migration, c *applylock.Chec
 }
 
 func progressOf(c *applylock.Checkpoint) Progress {
-	return Progress{Migration: c.Name, Batches: c.Batches, Rows: c.Rows, Done: c.Done, Split: len(c.Regions) > 1}
+	return Progress{Migration: c.Name, Batches: c.Batches, Rows: c.Rows, Done: c.Done, InPlace: c.InPlace, Split: len(c.Regions) > 1}
 }
 
 // transact runs a transaction with the lock's renewals paused. They would conflict with it, so a long transaction could never commit.

@@ -9,10 +9,11 @@ import (
 	"github.com/selvedge-db/selvedge/api/applylock"
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/edition"
 )
 
-// A migration is arbitrary code, and running it on a few more rows is right only if it works row by row. Trials find that out: runs on
-// some rows that are rolled back.
+// A migration is arbitrary code, and running it on a few more rows is right only if it works row by row. Trials are runs that are rolled
+// back. They find the loops of a migration, and in the first edition also whether an undeclared script combines its rows.
 
 // selectionRows is how many rows a trial or a transaction of late rows selects.
 const selectionRows = 100
@@ -92,12 +93,15 @@ func (r *Runner) chooseLoops(ctx context.Context, m *Migration, c *applylock.Che
 		}
 	}
 	if m.Language != C8QL && m.RunIn != InRegions { // the text of a query shows it, and so does the declaration
+		if r.Fabric.Edition().Has(edition.MigrationRows) {
+			return nil
+		}
 		if combines, err := r.combinesRows(ctx, m, loops); combines || err != nil {
 			return err
 		}
 	}
 	c.Loops = loops
-	return nil
+	return r.checkSecondRun(ctx, m, c)
 }
 
 // combinesRows reports whether a script writes something else for a sample of rows than for its two halves, as one that totals or

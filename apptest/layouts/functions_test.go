@@ -102,7 +102,7 @@ func migrationsArea() area {
 			}`
 			comment := fmt.Sprint(" // ", p.seed) // the same code under a new name counts as a renamed migration
 			request := fmt.Sprintf(`POST /application/apply {"definition":{"collections":{"archive":{"placement":PLACED(customer)}},"seed":{"archive":%s},
-				"migrations":[{"name":"%09d1-cents",EDITION2("runIn":"regions",)"language":"c8ql","code":%q},{"name":"%09[2]d2-prices",EDITION2("runIn":"regions",)"language":"js","code":%[4]q}]}}`,
+				"migrations":[{"name":"%09d1-cents",EDITION2("runIn":"regions","writes":"pause",)"language":"c8ql","code":%q},{"name":"%09[2]d2-prices",EDITION2("runIn":"regions","writes":"pause",)"language":"js","code":%[4]q}]}}`,
 				array(p.few('o'), p.order), p.seed, inC8QL+comment, inJavaScript+comment)
 			p.add("apply", step{request: request, scans: true, bulk: true, run: apply})
 			p.read("result", step{request: cursor(`FOR o IN archive SORT o.name RETURN o`), scans: true})

@@ -103,7 +103,7 @@ func TestUndeclaredCodeIsNotSplitInEdition2(t *testing.T) {
 		p.awaitMarked("b", 0)
 	})
 	withItems(t, 2, "plain", func(p pipelineUser) {
-		p.migrate("apply", "a", "", numberRows, true, "")
+		p.migrate("apply", "a", "once", numberRows, true, "")
 		p.await(`RETURN MAX(FOR d IN items RETURN d.a)`, "[12]")
 		p.must(`POST /streams/notes`)
 		p.schedule("b", `"scheduleIn":"regions",`, `(_, db) => { db.publish('notes', db.get('items', 'i0').n) }`, "b names no placed collection")

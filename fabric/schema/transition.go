@@ -45,6 +45,8 @@ type Transition struct {
 	// Round labels the records. Once all locations have a later round, nobody writes a record concurrently with its removal.
 	Round     int64 `json:"round,omitempty"`
 	HoldUntil int64 `json:"holdUntil,omitempty"` // the old version's commits wait for the switch, at most until this time
+	// PausedBy has the migrations that refuse the old version's writes, because they change the collection in place.
+	PausedBy []string `json:"pausedBy,omitempty"`
 
 	inactive *Validator
 }

@@ -20,6 +20,8 @@ type Versions struct {
 	// Migrated says that a migration has concerned the collection. None below the level Base has.
 	Migrated bool `json:"migrated,omitempty"`
 	Base     int  `json:"base,omitempty"`
+	// MinLevel is the lowest level that may write. It continues Transition.PausedBy after the switch.
+	MinLevel int `json:"minLevel,omitempty"`
 	// Earlier has the versions whose actions may still run, the oldest first.
 	Earlier  []EarlierVersion `json:"earlier,omitempty"`
 	Deferred []Deferral       `json:"deferred,omitempty"`

@@ -11,6 +11,8 @@ const (
 	PipelineShards
 	MigrationSplit
 	CopiedRows
+	MigrationInPlace
+	MigrationRows
 	PipelineRestart
 	TriggerBacklog
 	RollbackSchema
@@ -75,6 +77,14 @@ var table = [...]Row{
 		Before:  "a migration's copies of the rows that the old version removes stay, with a warning",
 		After:   "a deploy refuses removals from a collection that its migration copies, and stops if it finds earlier ones",
 		Instead: "`allowDestructive`, for the earlier ones"},
+	MigrationInPlace: {Name: "migration-in-place", Since: 2,
+		Before:  "a migration that changes rows in place while the old version writes warns",
+		After:   "a migration that would change rows in place while the old version writes is refused",
+		Instead: "a new field, or `writes: pause`"},
+	MigrationRows: {Name: "migration-rows", Since: 2,
+		Before:  "trials guess whether a migration in JavaScript without `runIn` treats each row by itself",
+		After:   "a migration in JavaScript is refused without `runIn` or `writes`, if the old version may write its collections",
+		Instead: "`runIn: regions`, or `once`"},
 	PipelineRestart: {Name: "pipeline-restart", Since: 2,
 		Before:  "a deployment that drops the windows or totals of a pipeline warns",
 		After:   "a deployment that would drop the windows or totals of a pipeline is refused",

@@ -170,14 +170,14 @@ func migrationNumber(name string) int64 {
 }
 
 // loadMigrations takes the migrations that the manifest lists, and then the other files in the order of their numbers.
-// A list that only declares runIn, in the order of the numbers, moves no migration.
+// A list that only declares runIn or writes, in the order of the numbers, moves no migration.
 func (l *loader) loadMigrations() {
 	kind := migrationSource()
 	list, found := asList(l.definition[kind.section]), l.discover(kind.section, kind.extensions)
 	listed, inNumberOrder, last := map[string]bool{}, len(list) > 0, int64(-1)
 	for _, options := range list {
 		name := asString(asObject(options)["name"])
-		inNumberOrder = inNumberOrder && asObject(options)["runIn"] != nil && migrationNumber(name) > last
+		inNumberOrder = inNumberOrder && (asObject(options)["runIn"] != nil || asObject(options)["writes"] != nil) && migrationNumber(name) > last
 		listed[name], last = true, migrationNumber(name)
 	}
 	names := slices.DeleteFunc(sortedKeys(found), func(name string) bool { return listed[name] })

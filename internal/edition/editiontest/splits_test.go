@@ -20,6 +20,10 @@ const (
 
 func splitCases() map[edition.Default]rowCase {
 	given := []string{`POST /collection {"name": "c", ` + twoShards + `}`, `POST /document/c [{"_key": "a"}, {"_key": "b"}, {"_key": "c"}, {"_key": "d"}]`}
+	onePrice := []string{`POST /collection {"name": "c"}`, `POST /document/c {"n": 1}`}
+	migratePrice := func(language, code string) string {
+		return fmt.Sprintf(`POST /application/apply {"definition": {"collections": {"c": {}}, "migrations": [{"name": "m", "language": %q, "code": %q$}]}}`, language, code)
+	}
 	return map[edition.Default]rowCase{
 		edition.ScheduleSplit: {given: given, observe: func(l location, option string) string {
 			defer l.Pass(3 * time.Second)
@@ -30,6 +34,11 @@ func splitCases() map[edition.Default]rowCase {
 			before:  "runs in each region*then*[4]", after: "refused*set runIn to regions*then*[0]", earlier: `, "runIn": "regions"`, chosen: "then*[4]"},
 		edition.CopiedRows: {given: []string{`POST /application/apply {"definition": {` + twoCollections + `}}`, `POST /document/a {"_key": "x"}`},
 			observe: removeCopiedRow, before: "any copies", after: "refused*their copies would stay", earlier: `, "allowDestructive": true`},
+		edition.MigrationInPlace: {given: onePrice, probe: countMarked, request: migratePrice("c8ql", "FOR d IN c UPDATE d WITH {n: d.n * 100} IN c"),
+			before: "migrated twice*then*[100]", after: "refused*writes: pause*then*[1]", earlier: `, "writes": "pause"`, chosen: `"done":true*then*[100]`},
+		edition.MigrationRows: {given: onePrice, probe: `POST /cursor {"query": "FOR d IN c RETURN d.m"}`,
+			request: migratePrice("js", "export default (_, db) => { for (const d of db.query('FOR d IN c RETURN d')) db.update('c', d._key, {m: d.n}) }"),
+			before:  `"done":true*then*[1]`, after: "refused*set runIn to regions*then*[null]", earlier: `, "runIn": "regions"`},
 		edition.PipelineShards: {given: append(given, `POST /streams/s {`+twoShards+`}`), observe: updateFromOneShard, probe: countMarked,
 			before: "only its own part*another shard", after: "then*[4]", earlier: "@App:placement('key')", later: "@App:acrossRegions('true')"},
 	}
@@ -38,7 +47,7 @@ func splitCases() map[edition.Default]rowCase {
 // removeCopiedRow does so between a failed deploy and its correction.
 func removeCopiedRow(l location, option string) string {
 	apply := func(last string) string {
-		return l.outcome(`POST /application/apply {"definition": {` + twoCollections + `, "migrations": [{"name": "1", "language": "c8ql", "code": "FOR d IN a INSERT {} INTO b"}, ` +
+		return l.outcome(`POST /application/apply {"definition": {` + twoCollections + `, "migrations": [{"name": "1", "language": "c8ql", "code": "FOR d IN a INSERT {_key: d._key} INTO b OPTIONS {overwrite: true}"}, ` +
 			`{"name": "2", "language": "c8ql", "code": "` + last + `"}]}` + option + `}`)
 	}
 	apply("FOR d IN b RETURN FAIL(d._key)")

@@ -1,0 +1,162 @@
+package apply
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/applylock"
+	"github.com/selvedge-db/selvedge/api/migration"
+	"github.com/selvedge-db/selvedge/fabric/schema"
+	"github.com/selvedge-db/selvedge/internal/testrace"
+)
+
+const (
+	secondEdition = `"edition":2,"collections":{"a":{},"b":{}}`
+	timesHundred  = "FOR d IN a UPDATE d WITH {n: d.n * 100} IN a"
+)
+
+func pausing(name, code string) string {
+	return strings.Replace(declareMigration(name, code), "{", `{"writes":"pause",`, 1)
+}
+
+func (w *fixture) withMigrations(list ...string) Request {
+	return w.declare(`{` + secondEdition + `,"migrations":[` + strings.Join(list, ",") + `]}`)
+}
+
+func (w *fixture) wantPaused(queries ...string) {
+	w.t.Helper()
+	for _, text := range queries {
+		_, err := w.service.Query(w.t.Context(), w.rootCall(), &api.QueryRequest{Text: text})
+		if err == nil || api.AsError(err).RetryAfter == 0 || !strings.Contains(err.Error(), "writes are paused") {
+			w.t.Errorf("%s: got %v, want a pause", text, err)
+		}
+	}
+}
+
+func TestMigrationInPlaceNeedsAPause(t *testing.T) {
+	t.Parallel()
+	testrace.Exclude(t, "it repeats the same calls on many inputs, which takes too long")
+	const unchanged = `{"_key":"x","l":[1],"n":1,"o":{"p":1}}`
+	for codes, refusal := range map[string]string{
+		timesHundred: `changes "n" of a in place`,
+		"FOR d IN a FILTER !d.v UPDATE d WITH {n: d.n * 100, v: 2} IN a":                  `changes "n"`,
+		"FOR d IN a UPDATE d WITH {l: PUSH(d.l, 2)} IN a":                                 `changes "l"`,
+		"FOR d IN a UPDATE d WITH {o: {p: 2}} IN a":                                       `changes "o.p"`,
+		"FOR d IN a REMOVE d IN a":                                                        "removes rows",
+		"FOR d IN a UPDATE d WITH {m: d.n, n: null} IN a":                                 `removes "n"`,
+		"FOR d IN a FILTER d.n > 5 REMOVE d IN a|FOR d IN a UPDATE d WITH {n: null} IN a": `removes "n"`,
+		"FOR d IN a UPDATE d WITH {m: d.m + 1} IN a":                                      "a second run would change",
+		"FOR d IN a UPDATE d WITH {m: DATE_NOW()} IN a":                                   "a second run would change",
+		"FOR d IN a INSERT {n: d.n} INTO b":                                               "a second run would insert",
+		"FOR d IN a INSERT {_key: d._key} INTO b":                                         "a second run would insert",
+		"FOR d IN a UPDATE d WITH {m: d.n, o: {q: 1}} IN a":                               "",
+		"FOR d IN a UPDATE d WITH {n: null} IN a OPTIONS {keepNull: false}":               "",
+		"FOR d IN a INSERT {_key: d._key, n: d.n} INTO b OPTIONS {overwrite: true}":       "",
+	} {
+		t.Run(codes, func(t *testing.T) {
+			w := newFixture(t)
+			w.deploy(secondEdition + `,"seed":{"a":[` + unchanged + `]}`)
+			declare := func(as func(name, code string) string) Request {
+				var list []string
+				for i, code := range strings.Split(codes, "|") {
+					list = append(list, as(fmt.Sprint(i), code))
+				}
+				return w.withMigrations(list...)
+			}
+			if refusal == "" {
+				w.applyWithWarning(declare(declareMigration), "")
+				return
+			}
+			w.wantRefusal(declare(declareMigration), refusal)
+			w.wantRows("FOR d IN a RETURN UNSET(d, '_id', '_rev')", unchanged)
+			w.wantRows("FOR d IN b RETURN d", "")
+			w.applyWithWarning(declare(pausing), "")
+			w.wantNoTransition()
+		})
+	}
+}
+
+func TestLateRowShowsAMigrationInPlace(t *testing.T) {
+	t.Parallel()
+	w := newFixture(t)
+	w.deploy(secondEdition)
+	w.wantRefusal(w.withMigrations(declareMigration("m", timesHundred), declareMigration("last", "RETURN FAIL('broken')")), "broken")
+	w.rows("INSERT {n: 1} INTO a")
+	w.wantRefusal(w.withMigrations(declareMigration("m", timesHundred)), "writes: pause")
+	w.applyWithWarning(w.withMigrations(pausing("m", timesHundred)), "")
+	w.wantRows("FOR d IN a RETURN d.n", "100")
+}
+
+func TestPauseLastsUntilTheSwitch(t *testing.T) {
+	t.Parallel()
+	w := newFixture(t)
+	w.deploy(secondEdition + `,"seed":{"a":[{"_key":"x","n":1}]}`)
+	w.wantRefusal(w.withMigrations(pausing("m", "FOR d IN a UPDATE d WITH {n: FAIL('at once')} IN a")), "at once")
+	w.rows("UPDATE 'x' WITH {n: 2} IN a") // no batch has committed
+
+	w.wantRefusal(w.withMigrations(pausing("m", timesHundred), declareMigration("last", "RETURN FAIL('broken')")), "broken")
+	w.wantPaused("FOR d IN a UPDATE d WITH {n: d.n + 1} IN a", "FOR d IN a INSERT {n: d.n} INTO a", "REMOVE 'x' IN a")
+	if err := w.fabric.Truncate(t.Context(), "a"); err == nil {
+		t.Error("the truncation is accepted")
+	}
+	w.rows("INSERT {} INTO b")
+	w.wantRefusal(w.withMigrations(), "restore it, or roll back")
+	w.applyWithWarning(w.withMigrations(pausing("m", timesHundred)), "")
+	w.rows("FOR d IN a UPDATE d WITH {n: d.n + 1} IN a")
+	w.wantRows("FOR d IN a RETURN d.n", "201")
+}
+
+func TestRollbackPastAPauseIsDestructive(t *testing.T) {
+	t.Parallel()
+	for _, last := range []string{"RETURN 1", "RETURN FAIL('broken')"} {
+		w := newFixture(t)
+		w.deploy(secondEdition + `,"seed":{"a":[{"_key":"x","n":1}]}`)
+		_, _ = w.apply(w.withMigrations(pausing("m", timesHundred), declareMigration("last", last)))
+		w.wantRefusal(Request{Rollback: 1}, "destructive changes")
+		w.must(errorOf(w.apply(Request{Rollback: 1, AllowDestructive: true}, oneStepPerRequest)))
+		w.rows("FOR d IN a INSERT {n: d.n} INTO a")
+		w.applyWithWarning(w.withMigrations(pausing("m", timesHundred), declareMigration("last", "RETURN 1")), "computed or copied")
+		w.wantNoTransition()
+	}
+}
+
+func TestPauseEndsAlthoughALaterMigrationIsLacking(t *testing.T) {
+	t.Parallel()
+	w := newFixture(t)
+	w.deploy(secondEdition)
+	w.must(errorOf(w.apply(w.withMigrations(pausing("m", timesHundred), declareMigration("later", copyField)))))
+	w.must(errorOf(w.apply(Request{Rollback: 1, AllowDestructive: true})))
+	w.must(errorOf(w.apply(w.withMigrations(pausing("m", timesHundred)))))
+	w.rows("INSERT {n: 100} INTO a")
+}
+
+func TestFirstEditionWarnsOfCopiedRows(t *testing.T) {
+	t.Parallel()
+	const collections = `"collections":{"a":{}}`
+	for _, code := range []string{timesHundred, "FOR d IN a UPDATE d WITH {m: d.m + 1} IN a"} {
+		w := newFixtureWith(t, engine())
+		w.deploy(collections + `,"seed":{"a":[{"_key":"x","n":1}]}`)
+		corrected := w.afterMigrations(collections, code)
+		w.rows("FOR d IN a INSERT UNSET(d, '_key', '_id', '_rev') INTO a")
+		w.applyWithWarning(corrected, "computed or copied")
+	}
+}
+
+func TestStoredPause(t *testing.T) {
+	t.Parallel()
+	w := newFixture(t)
+	w.deploy(secondEdition + `,"seed":{"a":[{"_key":"x","n":1}]}`)
+	w.must(errorOf(w.apply(w.withMigrations(pausing("m", timesHundred)))))
+	c, _ := w.fabric.Collection("a")
+	stored, err := migration.StoredMigration(w.fabric, 0)
+	w.must(err)
+	got := c.Versions.Text() + (&schema.Transition{Migrations: []string{"m"}, PausedBy: []string{"m"}}).Text() +
+		string(encode(applylock.Checkpoint{InPlace: true, RemovesInput: true})) + string(encode(stored))
+	if got != `{"level":1,"migrated":true,"minLevel":1}{"migrations":["m"],"pausedBy":["m"]}`+
+		`{"name":"","digest":"","done":false,"batches":0,"rows":0,"inPlace":true,"removesInput":true}`+
+		`{"Name":"m","Language":"c8ql","Code":"`+timesHundred+`","Writes":"pause","SourceMap":""}` {
+		t.Error(got)
+	}
+}
