@@ -165,13 +165,25 @@ func (b *rolebook) effectiveRole(app application, tenant, fabricName, name strin
 }
 
 // denialsAhead returns the denials of a role whose switch this machine lacks. The assignment of a role can arrive before that switch,
-// and the holder's other roles must not apply without them.
+// and the holder's other roles must not apply without them. If that switch removes the role, the old code keeps its denials.
 func (b *rolebook) denialsAhead(app application, tenant, fabricName, name string) (policy.Role, bool, error) {
 	s, err := b.stateOf(app, tenant, fabricName, name)
 	if err != nil {
 		return policy.Role{}, false, err
 	}
 	var all []policy.Role
+	if len(s.limits) > 0 {
+		record, found, err := b.read(rolesCollection, roleKey(tenant, fabricName, name))
+		if err != nil {
+			return policy.Role{}, false, err
+		}
+		if found && deploy.Choose(s.version, s.edits) != deploy.Deployed {
+			s.ahead = append(slices.Clip(s.ahead), deploy.Role{Rules: roleOf(record).Rules.String()})
+		}
+		if s.version != nil {
+			s.ahead = append(slices.Clip(s.ahead), *s.version)
+		}
+	}
 	for _, version := range s.ahead {
 		if version.Rules == "" {
 			continue

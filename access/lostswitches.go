@@ -90,5 +90,9 @@ func (a *Access) replayDeployedRemoval(ctx context.Context, tenant, fabricName, 
 	if err != nil || !found {
 		return err
 	}
+	r, err := parseStoredRole(doc)
+	if denials, denies := r.Denials(); err == nil && denies { // the old code may have the role beside others
+		return a.SetRole(ctx, tenant, fabricName, Role{Name: name, Rules: denials.Value()})
+	}
 	return a.replayRemoval(ctx, rolesCollection, key, doc)
 }

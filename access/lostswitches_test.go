@@ -134,3 +134,29 @@ func TestALostSwitchYieldsToAChangeByHandAndKeepsItsDenials(t *testing.T) {
 		}
 	})
 }
+
+func TestALostRemovalKeepsTheDenialsOfARole(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const careful = `{"collections":{"a":["read"]},"operations":{"deny":["dropCollection"]}}`
+		wantOnlyDenials := func(when string, at *Access) {
+			wantClerkReads(t, when, at, "")
+			holder := Identity{Tenant: "demo", User: EndUser, Scope: Scope{Fabric: "shop", Roles: []string{RoleAdmin, "clerk"}}.String()}
+			if rights, err := at.Rights(holder, "shop"); err != nil || rights.AllowsOperation("dropCollection") {
+				t.Errorf("%s: the holder's other role applies without the denial: %v", when, err)
+			}
+		}
+		deployer, _ := twoCopies(t)
+		time.Sleep(time.Second)
+		restored, survivor := openWith(t, deployer.system, system(t)), openWith(t, system(t), system(t))
+		deployClerk(t, restored, careful)
+		announceClerk(t, deployer, "null")
+		wantOnlyDenials("after a restore", restored)
+		publishRoles(t, restored)
+		wantOnlyDenials("when the next apply has begun", restored)
+
+		deployClerk(t, survivor, careful)
+		noError(t, survivor.replayDeployedRemoval(t.Context(), "demo", "shop", "clerk"))
+		wantOnlyDenials("after a salvage", survivor)
+	})
+}

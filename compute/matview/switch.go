@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// switchWait bounds the wait of calls for the rows of a changed query. A longer build shows partial rows, like any first build.
+// switchWait bounds the wait of all calls for the rows of a changed query. After it, only those that read them wait; see UnbuiltOption.
 const switchWait = 2 * time.Second
 
 // HasSwitched reports whether AwaitSwitch has ended for the pointer of an application (changeset.SwitchedAt).

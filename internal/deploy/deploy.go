@@ -25,7 +25,7 @@
 //
 // # Invariants
 //
-//   - Nothing that the old version uses changes before Commit, so a failure needs no undo.
+//   - Nothing that the old version uses changes before Commit, so a failure needs no undo. Its announcement stays until the next deploy.
 //   - Where the fabric is present, the rules of the old version's callers do not depend on Announce or Publish, nor on which of the
 //     two fabrics is ahead. A role that it lacks has the denials of the copies, because assignments can arrive first.
 //   - The system fabric has each version before its switch, so neither a crash nor a restore of the fabric undoes a withdrawal.
