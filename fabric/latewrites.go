@@ -60,6 +60,7 @@ type Marker struct {
 	ID       string // its own key
 	Key      string // that of the document
 	Inserted bool
+	Removed  bool // a late write has removed the row that migrations have seen, although its key may be in use again
 	Level    int
 	Fields   *LateFields // nil if they are unknown
 	Stamp    clock.Stamp
@@ -80,6 +81,9 @@ func (l LateWrites) Encode(m Marker, by clock.Origin) (id string, content value.
 	if v.Migrated {
 		content = content.With("level", value.Int(int64(m.Level)))
 	}
+	if v.Migrated && m.Removed {
+		content = content.With("removed", value.Bool(true))
+	}
 	if v.Migrated && m.Fields != nil && len(m.Fields.Hashes) <= maxLateFields {
 		text, _ := json.Marshal(m.Fields) // it has only strings and numbers
 		content = content.With("fields", value.String(string(text)))
@@ -95,6 +99,8 @@ func (l LateWrites) decode(id string, content value.Value) Marker {
 	stored, _ := content.Get("hash")
 	hash, _ := stored.Int64()
 	m := Marker{ID: strings.Clone(id), Key: strings.Clone(key.Str()), Inserted: IsInsertMarker(id), Level: max(markerLevel(content), l.Of.Versions.Base), hash: uint32(hash)}
+	stored, _ = content.Get("removed")
+	m.Removed = stored.Kind() == value.KindBool
 	stored, _ = content.Get("round")
 	if round, ok := stored.Int64(); ok {
 		m.round = &round
@@ -127,6 +133,13 @@ func (p *Prepared) markLate(c *Core, d *writing) error {
 	marker, err := c.document(p, markers, id, false)
 	if err != nil || marker.dirty { // the transaction has described the write itself
 		return err
+	}
+	if m.Removed = marker.exists && late.decode(id, marker.value).Removed; !m.Removed && !d.exists {
+		insert, err := c.document(p, markers, late.RowPrefix(d.key)+insertedSuffix, false)
+		if err != nil {
+			return err
+		}
+		m.Removed = !insert.exists
 	}
 	if d.exists && d.collection.Versions.Migrated {
 		if !marker.exists || m.Inserted {

@@ -41,16 +41,18 @@ func TestLateRowLeavesNewerDocuments(t *testing.T) {
 func TestRemovalsOfAnAbsentLocationAreReported(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
 		s := newLateShop(t, copyingShop, "fra", "syd")
-		s.Query("fra", "shop", "INSERT {_key: 'a'} INTO plain INSERT {_key: 'b'} INTO other")
+		s.Query("fra", "shop", "INSERT {_key: 'b'} INTO other FOR k IN ['a', 'again'] INSERT {_key: k} INTO plain")
 		s.Pass(time.Second)
 		s.isolate("syd")
-		s.Query("syd", "shop", "REMOVE 'a' IN plain")
+		s.Query("syd", "shop", "FOR d IN plain REMOVE d IN plain")
+		s.Query("syd", "shop", "FOR k IN ['again', 'new'] INSERT {_key: k} INTO plain")
+		s.Query("syd", "shop", "FOR d IN plain REMOVE d IN plain")
 		s.Call("syd", "shop", "PUT /collection/other/truncate")
 		s.copyRows("plain")
 		s.copyRows("other")
 		s.deploy("syd")
 		s.Network.HealAll()
-		s.wantStatus("m00 plain  they were removed; any copies that it has made of them remain 1 [a]")
+		s.wantStatus("m00 plain  they were removed; any copies that it has made of them remain 2 [")
 		s.wantStatus("m01 other  a location that was away has truncated the collection")
 	})
 }

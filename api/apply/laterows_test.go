@@ -1,6 +1,7 @@
 package apply
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -88,6 +89,23 @@ func TestRemovalAfterAFailedDeployStopsTheNext(t *testing.T) {
 		t.Fatal(err)
 	}
 	corrected.AllowDestructive = true
+	w.applyWithWarning(corrected, "any copies")
+}
+
+func TestRemovalIsFoundAlthoughItsKeyWasUsedAgain(t *testing.T) {
+	t.Parallel()
+	w := newFixtureWith(t, engine())
+	const collections = `"collections":{"a":{},"b":{}}`
+	w.deploy(collections + `,"seed":{"a":[{"_key":"x"}]}`)
+	corrected := w.afterMigrations(collections, "FOR d IN a INSERT {} INTO b")
+	for _, query := range []string{"REMOVE 'x' IN a", "INSERT {_key: 'x'} INTO a", "REMOVE 'x' IN a"} {
+		w.rows(query)
+	}
+	v := w.fabric.View()
+	markers, err := v.Scan(fabric.LateWritesCollection, "", 1, false)
+	if w.must(cmp.Or(err, v.Close())); !strings.Contains(string(markers[0].Text), `"key":"x","level":0,"removed":true,"round":`) {
+		t.Errorf("the marker is %s", markers[0].Text)
+	}
 	w.applyWithWarning(corrected, "any copies")
 }
 

@@ -446,6 +446,11 @@ func (c *catchUp) unmark(tx Tx, coll *fabric.Collection, scanned []lateRow, run 
 		if len(row.markers) == 0 || row.level != was.level || row.inserted() != was.inserted() { // another request has handled it since the scan
 			continue
 		}
+		if row.inserted() && slices.ContainsFunc(row.markers, func(m fabric.Marker) bool { return m.Removed }) {
+			if err := c.skip(t, coll, removed, row); err != nil {
+				return err
+			}
+		}
 		switch d, found, readErr := t.View().Get(coll.Name, row.key); {
 		case readErr != nil, !found && row.inserted():
 			err = readErr

@@ -60,6 +60,7 @@ type rowHistory struct {
 	key      string // empty if only its marker was written
 	level    int    // of late
 	inserted bool
+	removed  bool   // see fabric.Marker
 	late     writes // those of the gap
 	// others has those of all other clients, newer those of them that later versions have made, and migrated those of migrations.
 	others, newer, migrated writes
@@ -140,12 +141,15 @@ func (h *history) noteOwn(stamp clock.Stamp, changes []codec.Change) {
 			h.rows[prefix] = &rowHistory{level: level}
 		}
 		row := h.rows[prefix]
+		row.removed = row.removed || !row.inserted && slices.ContainsFunc(ch.Ops, removesRow)
 		row.key, row.level, row.inserted = strings.Clone(ch.Key), min(row.level, level), row.inserted || slices.ContainsFunc(ch.Ops, insertsRow)
 		row.late.add(ch.Ops, stamp, true)
 	}
 }
 
 func insertsRow(op crdt.Op) bool { return op.Kind == crdt.OpInsert && len(op.Path) == 0 }
+
+func removesRow(op crdt.Op) bool { return op.Kind == crdt.OpUnset && len(op.Path) == 0 }
 
 // noteCaughtUp forgets the earlier writes of the rows whose markers an entry removes. Migrations have not seen that removal, and so have
 // skipped the inserted rows, which now count as inserted at the entry's level.
@@ -155,7 +159,7 @@ func (h *history) noteCaughtUp(changes []codec.Change, level int, isLate bool) {
 		ch := &changes[i]
 		if ch.Kind == codec.Document && ch.Collection == fabric.LateWritesCollection && len(ch.Key) > length && strings.HasPrefix(ch.Key, h.markers.Prefix()) {
 			prefix := strings.Clone(ch.Key[:length])
-			removes := len(ch.Ops) > 0 && ch.Ops[0].Kind == crdt.OpUnset && len(ch.Ops[0].Path) == 0
+			removes := len(ch.Ops) > 0 && removesRow(ch.Ops[0])
 			if removes || fabric.IsInsertMarker(ch.Key) {
 				inserted[prefix] = inserted[prefix] || fabric.IsInsertMarker(ch.Key)
 			}

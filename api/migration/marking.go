@@ -122,7 +122,7 @@ func (m *marking) markRow(tx *fabric.Tx, h *rowHistory, restores bool) error {
 	if err != nil {
 		return err
 	}
-	marker := fabric.Marker{Key: h.key, Inserted: h.inserted, Level: h.level}
+	marker := fabric.Marker{Key: h.key, Inserted: h.inserted, Removed: h.removed, Level: h.level}
 	switch {
 	case !found || !restores:
 	case h.isRemoved(): // the migration has brought it back
