@@ -22,18 +22,19 @@ func (s *lateShop) copyRows(collection string) {
 func TestLateRowLeavesNewerDocuments(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
 		s := newLateShop(t, copyingShop, "fra", "syd")
-		s.Query("fra", "shop", "FOR k IN ['a', 'b'] INSERT {_key: k, price: 1} INTO plain")
+		s.Query("fra", "shop", "FOR k IN ['a', 'b', 'e'] INSERT {_key: k, price: 1} INTO plain")
 		s.Pass(time.Second)
 		s.isolate("syd")
-		s.Query("syd", "shop", "FOR k IN ['a', 'b', 'c', 'd'] UPSERT {_key: k} INSERT {_key: k, price: 2} UPDATE {price: 2} IN plain")
+		s.Query("syd", "shop", "FOR k IN ['a', 'b', 'c', 'd', 'e'] UPSERT {_key: k} INSERT {_key: k, price: 2} UPDATE {price: 2} IN plain")
 		s.copyRows("plain")
 		s.deploy("syd")
 		s.Query("fra", "shop", "FOR k IN ['a', 'c'] INSERT {_key: k, price: 3} INTO copies OPTIONS {overwrite: true}")
+		s.Query("fra", "shop", "REMOVE 'e' IN copies")
 		s.Pass(time.Second)
 		s.migrate("other", byRow, "{n: 1}")
 		s.deploy("syd")
 		s.Network.HealAll()
-		s.wantStatus("[] [{m00 plain  it would change another document for them, which has been written since 2 [")
+		s.wantStatus("[] [{m00 plain  it would change another document for them, which has been written since 3 [")
 		s.await("fra", "FOR d IN copies SORT d._key RETURN d.price", "[3,2,3,2]")
 	})
 }

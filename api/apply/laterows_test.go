@@ -120,9 +120,7 @@ func TestMigrationIsWithdrawnAfterARollback(t *testing.T) {
 	w.deploy(collections + `,"migrations":[` + declareMigration("1", faulty) + `]`)
 	w.applyWithWarning(Request{Rollback: 1}, "")
 	w.rows("INSERT {_key: 'x', n: 7} INTO a")
-	if _, err := w.apply(with("")); !strings.Contains(fmt.Sprint(err), "the migration 1 is missing") {
-		t.Fatal(err)
-	}
+	w.wantText(w.diff(with("")), "the migration 1 is missing")
 	withdrawn := with(declareMigration("1", "RETURN null") + ",")
 	w.applyWithWarning(withdrawn, "it was withdrawn")
 	w.wantUnchanged(withdrawn)

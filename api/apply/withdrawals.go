@@ -29,7 +29,7 @@ func (p *plan) planWithdrawals(list []migration.Migration, positions map[string]
 	return err
 }
 
-// reviewDeletedMigrations refuses to bring back a migration that was deleted before its deploy had succeeded, or after a rollback. Its
+// reviewDeletedMigrations warns of a migration that was deleted before its deploy had succeeded, or after a rollback. Its
 // author may have meant to withdraw it.
 func (p *plan) reviewDeletedMigrations() error {
 	first := slices.IndexFunc(p.steps, func(s *step) bool { return s.Kind == kindMigration || s.isInSwitch() })
@@ -38,13 +38,8 @@ func (p *plan) reviewDeletedMigrations() error {
 	}
 	state, err := p.transitionState()
 	for _, name := range state.deleted {
-		const text = "the migration %s is missing, but would run on the rows that the old version writes: " +
-			"restore it, or withdraw it with a C8QL migration of that name that is only RETURN null"
-		if slices.ContainsFunc(sortedKeys(p.have.Collections), p.mayHaveLateRows) {
-			p.problems.addf([]string{"migrations"}, text, name)
-		} else {
-			p.steps[first].warnf(text, name)
-		}
+		p.steps[first].warnf("the migration %s is missing, but still runs on the rows that the old version has written: "+
+			"to withdraw it, add a C8QL migration of that name that is only RETURN null", name)
 	}
 	return err
 }

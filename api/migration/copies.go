@@ -56,7 +56,7 @@ func removedRowError(s Skip, key string) error {
 }
 
 // checkNotOverwritten fails after the switch if the transaction changes another document than its rows, and that was written since
-// the migration had finished.
+// the migration had finished. The missing copy of a changed row may have been removed since, so it counts too.
 func (c *catchUp) checkNotOverwritten(tx *fabric.Tx, coll *fabric.Collection, rows []lateRow) error {
 	if !c.isSwitched(coll) {
 		return nil
@@ -65,7 +65,7 @@ func (c *catchUp) checkNotOverwritten(tx *fabric.Tx, coll *fabric.Collection, ro
 	v, own, links := c.Fabric.View(), keysOf(rows), c.chain.from(rows[0].level)
 	defer func() { _ = v.Close() }()
 	for _, change := range changes {
-		if change.Before.IsNull() || change.Collection == coll.Name && slices.Contains(own, change.Key) || reserved.Hidden(change.Collection) {
+		if change.Before.IsNull() && rows[0].inserted() || change.Collection == coll.Name && slices.Contains(own, change.Key) || reserved.Hidden(change.Collection) {
 			continue
 		}
 		d, _, err := v.Get(change.Collection, change.Key)
@@ -73,7 +73,7 @@ func (c *catchUp) checkNotOverwritten(tx *fabric.Tx, coll *fabric.Collection, ro
 			return err
 		}
 		first := slices.IndexFunc(links, func(l link) bool { return slices.Contains(l.loops, coll.Name) && l.Migration.Names(change.Collection) })
-		if c.overwrites = d.Stamp.Time > links[max(first, 0)].FinishedAt; c.overwrites {
+		if c.overwrites = change.Before.IsNull() || d.Stamp.Time > links[max(first, 0)].FinishedAt; c.overwrites {
 			return errRollBack()
 		}
 	}
