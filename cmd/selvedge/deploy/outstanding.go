@@ -29,7 +29,7 @@ func ReadOutstanding(ctx context.Context, c *client.Client, notSwitched []string
 		}
 	}
 	if len(o.NotSwitched) > 0 {
-		fmt.Fprintf(messages, "warning: not switched yet: %s; a location runs its earlier version until the deploy reaches it\n", strings.Join(o.NotSwitched, ", "))
+		fmt.Fprintf(messages, "warning: not switched yet: %s; a location keeps its earlier code and roles until the deploy reaches it\n", strings.Join(o.NotSwitched, ", "))
 	}
 	for _, u := range o.Unmigrated {
 		fmt.Fprintln(messages, "warning:", describeUnmigrated(u))
