@@ -97,7 +97,7 @@ func (active activeVersion) replace(ctx context.Context, fab *fabric.Fabric, now
 	if previous.Stream == next.Stream && previous.Since > 0 {
 		next.Since = previous.Since
 	}
-	next.ConcurrentTags = slices.Clone(previous.ConcurrentTags)
+	next.entry, next.ConcurrentTags = active.entry, slices.Clone(previous.ConcurrentTags)
 	if i := slices.Index(next.ConcurrentTags, next.Tag()); i >= 0 {
 		next.ConcurrentTags[i] = previous.Tag()
 	}

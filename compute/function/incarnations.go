@@ -87,11 +87,16 @@ func (active activeVersion) attach(fab *fabric.Fabric, next, previous *Function)
 
 // setAttachment sets the fields that follow from streamsField.
 func (f *Function) setAttachment(streams value.Value) {
-	f.Attachment, f.contested = 0, len(f.ConcurrentTags) > 0
+	f.Attachment, f.contested = 0, f.hasRival()
 	if stored, attached := streams.Get(f.Stream); attached {
 		attachment := catalog.Read(stored)
 		f.Attachment, f.Since, f.contested = attachment.Latest, attachment.CreatedMs, f.contested || len(stored.Members()) > 1
 	}
+}
+
+// hasRival reports whether a concurrent first deployment may have created the shared subscriptions, at its own time.
+func (f *Function) hasRival() bool {
+	return len(f.ConcurrentTags) > 0 || f.entry.HasRival(f.Incarnation)
 }
 
 // IsContested reports whether concurrent deployments have set Since. The subscriptions must then start at their times, not at the present.
@@ -121,7 +126,7 @@ func (f *Function) TimerPrefixes() []string {
 
 // QueueTag names the subscriptions of the function's own streams.
 func (f *Function) QueueTag() string {
-	if f.Incarnation == 0 || len(f.ConcurrentTags) > 0 {
+	if f.Incarnation == 0 || f.hasRival() {
 		return timeTag(f.Created)
 	}
 	return f.Incarnation.Generation().Tag()

@@ -164,6 +164,11 @@ func (e Entry) HasEnded(n Incarnation) bool {
 	return i >= 0 && (max(n, 1) < e.origins[i].last || e.origins[i].removed && n <= e.origins[i].last)
 }
 
+// HasRival reports whether another origin has created the name without having seen an incarnation, even if that creation has ended.
+func (e Entry) HasRival(n Incarnation) bool {
+	return n > 0 && slices.ContainsFunc(e.origins, func(o originState) bool { return o.last != n && o.last.Generation() >= n.Generation() })
+}
+
 // CreateAt begins an incarnation, for a caller that has found no definition. The patch of the entry must commit together with the
 // definition. A null in a patch removes the member.
 func (e Entry) CreateAt(origin uint32, nowMs int64) (n Incarnation, patch value.Value) {

@@ -140,7 +140,9 @@ func TestTriggerHandlesTheMessagesBetweenTwoFirstDeployments(t *testing.T) {
 				s.Pass(time.Second)
 				s.deploy(fra, echo("input"))
 				s.publish(fra, "m-fra")
-				s.Pass(5 * time.Second)
+				if s.Pass(5 * time.Second); name == "sharded" { // the subscription of a dropped function starts too late as well
+					s.Call(fra, "shop", "DELETE /functions/f")
+				}
 				heal()
 				s.wantHandled("m-between", "m-fra")
 			})
