@@ -38,7 +38,7 @@ type Scope struct {
 
 // String encodes the scope as canonical JSON, as stored in tickets.
 func (s Scope) String() string {
-	members := []value.Member{field("fabric", value.String(s.Fabric))}
+	members := append(make([]value.Member, 0, 4), field("fabric", value.String(s.Fabric)))
 	if s.Roles != nil {
 		members = append(members, field(rolesMember, stringArray(s.Roles)))
 	}
@@ -48,7 +48,7 @@ func (s Scope) String() string {
 	if s.Attributes.Len() > 0 {
 		members = append(members, field(attributesMember, s.Attributes))
 	}
-	return value.Object(members...).String()
+	return string(value.AppendJSON(make([]byte, 0, 128), value.Object(members...))) // each call of a function comes here
 }
 
 func parseScope(text string) (Scope, error) {

@@ -486,7 +486,7 @@ func Drop(ctx context.Context, fab *fabric.Fabric, name string) (clock.Vector, e
 	if err != nil {
 		return nil, err
 	}
-	all, err := versionsOf(fab, name, candidates(entry)...)
+	all, err := versionsOf(fab, name, appendCandidates(nil, entry)...)
 	if err != nil {
 		return nil, err
 	}

@@ -144,20 +144,24 @@ func findActive(ctx context.Context, fab *fabric.Fabric, name string) (activeVer
 	if err != nil {
 		return activeVersion{entry: entry}, Function{}, err
 	}
-	active := activeVersion{entry: entry}
-	for _, n := range candidates(entry) {
-		head, found, err := read(ctx, fab, Collection, n.Key(name))
+	active, activeKey := activeVersion{entry: entry}, ""
+	var room [2]catalog.Incarnation
+	for _, n := range appendCandidates(room[:0], entry) {
+		key := n.Key(name)
+		head, found, err := read(ctx, fab, Collection, key)
 		if err != nil {
 			return activeVersion{entry: entry}, Function{}, err
 		}
 		if other := decodeActive(head, n); found && !other.dropped {
-			active.add(other)
+			if active.add(other); active.incarnation == n {
+				activeKey = key
+			}
 		}
 	}
 	if active.head.IsNull() {
 		return active, Function{}, ErrNotFound
 	}
-	f, err := readVersion(ctx, fab, active.incarnation.Key(name)+":"+active.version)
+	f, err := readVersion(ctx, fab, activeKey+":"+active.version)
 	active.complete(&f)
 	f.SwitchedAt = switchedAt
 	return active, f, err

@@ -34,12 +34,12 @@ func usesCatalog(fab *fabric.Fabric, entry catalog.Entry) bool {
 	return entry.Exists() || !feature.Lacks(fab.FeatureLevel(), feature.Repairs)
 }
 
-// candidates returns the incarnations that can have documents and have not ended.
-func candidates(entry catalog.Entry) []catalog.Incarnation {
-	if entry.HasEnded(0) {
-		return entry.Live
+// appendCandidates appends the incarnations that can have documents and have not ended.
+func appendCandidates(to []catalog.Incarnation, entry catalog.Entry) []catalog.Incarnation {
+	if to = append(to, entry.Live...); entry.HasEnded(0) {
+		return to
 	}
-	return append(slices.Clip(entry.Live), 0) // a location that did not know of the upgrade may have deployed without an entry
+	return append(to, 0) // a location that did not know of the upgrade may have deployed without an entry
 }
 
 // withVersions returns the incarnations whose versions can become active.
@@ -47,7 +47,7 @@ func withVersions(entry catalog.Entry) []catalog.Incarnation {
 	if len(entry.Live) > 0 {
 		return entry.Live
 	}
-	return candidates(entry)
+	return appendCandidates(nil, entry)
 }
 
 // target returns the incarnation that a location deploys to. It prefers its own, which survives a drop by a location that has not

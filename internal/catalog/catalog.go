@@ -54,7 +54,8 @@ func (n Incarnation) Key(name string) string {
 	if n <= 1 {
 		return name
 	}
-	return name + keyInfix + strconv.FormatInt(int64(n), 10)
+	var digits [20]byte // each call of a function comes here, so only the result is allocated
+	return name + keyInfix + string(strconv.AppendInt(digits[:0], int64(n), 10))
 }
 
 // SplitKey is the inverse of Incarnation.Key. The incarnation is zero for a plain name.
@@ -69,7 +70,10 @@ func SplitKey(key string) (name string, n Incarnation) {
 
 // Tag returns a short text for the names of what belongs to an incarnation. It differs from every time in base 10 or 36, which
 // definitions without an entry use in its place.
-func (n Incarnation) Tag() string { return tagPrefix + strconv.FormatInt(int64(n), 36) }
+func (n Incarnation) Tag() string {
+	var digits [20]byte
+	return tagPrefix + string(strconv.AppendInt(digits[:0], int64(n), 36))
+}
 
 // ParseTag is the inverse of Incarnation.Tag.
 func ParseTag(tag string) (n Incarnation, ok bool) {
@@ -107,7 +111,11 @@ type originState struct {
 
 // Read decodes an entry. doc is null if there is none. The methods that return a patch read it again, so it must stay valid until then.
 func Read(doc value.Value) Entry {
-	e := Entry{doc: doc}
+	room := new(struct { // one allocation serves the usual entry
+		origins [1]originState
+		live    [1]Incarnation
+	})
+	e := Entry{doc: doc, origins: room.origins[:0], Live: room.live[:0]}
 	for _, m := range doc.Members() {
 		n, removed, ms := parseMember(m)
 		switch i := e.indexOf(n); {
@@ -144,9 +152,12 @@ func (e Entry) indexOf(n Incarnation) int {
 func parseMember(m value.Member) (n Incarnation, removed bool, ms int64) {
 	rest, created := strings.CutPrefix(m.Name, createdPrefix)
 	rest, removed = strings.CutPrefix(rest, removedPrefix)
+	if !created && !removed || m.Value.IsNull() {
+		return 0, false, 0
+	}
 	digits, at, _ := strings.Cut(rest, ":")
 	number, err := strconv.ParseInt(digits, 10, 64)
-	if err != nil || !created && !removed || m.Value.IsNull() {
+	if err != nil {
 		return 0, false, 0
 	}
 	if created {
