@@ -22,11 +22,11 @@ import (
 // the home of that document has the turn, and has received the commits of all earlier homes.
 const turnKeyPrefix = "p:"
 
-// lockDeployment serializes the changes of a pipeline at this location, and takes the turn if the program adds an input.
-func (p Verbs) lockDeployment(ctx context.Context, c *api.Call, name string, plan *flow.Plan) (unlock func(), err error) {
+// lockDeployment serializes the changes of a pipeline at this location, and takes the turn if the program adds an input, as asked tells.
+func (p Verbs) lockDeployment(ctx context.Context, c *api.Call, name string, plan *flow.Plan) (unlock func(), asked bool, err error) {
 	unlockLocal, err := p.service.Compute.DeployLocks.Lock(ctx, c.Work(), c.Fabric, "pipeline", name)
 	if err != nil {
-		return nil, api.AsError(err)
+		return nil, false, api.AsError(err)
 	}
 	var ended atomic.Bool
 	unlock = func() {
@@ -35,14 +35,14 @@ func (p Verbs) lockDeployment(ctx context.Context, c *api.Call, name string, pla
 		unlockLocal()
 	}
 	stored, err := pipelinerunner.Find(c.Fabric, name)
-	if err == nil && pipelinerunner.NeedsTurn(c.Fabric, stored, plan) {
+	if asked = err == nil && pipelinerunner.NeedsTurn(c.Fabric, stored, plan); asked {
 		err = p.takeTurn(ctx, c.Fabric, name, func() bool { return !ended.Load() })
 	}
 	if err != nil {
 		unlock()
-		return nil, api.AsError(err)
+		return nil, false, api.AsError(err)
 	}
-	return unlock, nil
+	return unlock, asked, nil
 }
 
 // takeTurn makes this location the home of a pipeline's document for as long as held returns true, unless a partition prevents that.

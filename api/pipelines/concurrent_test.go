@@ -208,6 +208,53 @@ func TestFirstDeploymentsInAPartitionAreReported(t *testing.T) {
 	}
 }
 
+// twoInputs reads the stream "second" as well.
+func twoInputs() string {
+	return deployment("CREATE STREAM input (id STRING); CREATE STREAM second (id STRING); INSERT INTO out SELECT id FROM input; INSERT INTO out SELECT id FROM second;")
+}
+
+func TestInputThatBothSidesOfAPartitionAddIsReported(t *testing.T) {
+	testnet.Run(t, func(t *testing.T) {
+		s := newShop(t, "", feature.Current)
+		s.Call(fra, "shop", "POST /streams/second?global=true {}")
+		s.Call(fra, "shop", deployment("CREATE STREAM input (id STRING); INSERT INTO out SELECT id FROM input;"))
+		deployInCut := func() {
+			s.Pass(10 * time.Second)
+			heal := s.Cut("fra", "lon")
+			s.Call(lon, "shop", twoInputs())
+			s.Call(fra, "shop", `POST /streams/second/messages [{"value": {"id": "between"}}]`)
+			s.Call(fra, "shop", twoInputs())
+			heal()
+			s.Pass(15 * time.Second)
+		}
+		if deployInCut(); !s.isReported(fra) || !s.isReported(lon) {
+			t.Error("the status does not report the two starts")
+		}
+		s.Call(fra, "shop", twoInputs())
+		if deployInCut(); s.isReported(fra) {
+			t.Error("the status reports deployments that have kept the start")
+		}
+	})
+}
+
+// The drop of the pipeline arrives while the deployment waits for the last positions.
+func TestDeploymentWithoutATurnDoesNotBecomeAFirstOne(t *testing.T) {
+	testnet.Run(t, func(t *testing.T) {
+		s := newShop(t, "", feature.Current)
+		s.Call(fra, "shop", "POST /streams/second?global=true {}")
+		s.Call(fra, "shop", twoInputs())
+		s.Call(fra, "shop", `PUT /pipelines/p {"active": false}`)
+		s.Pass(10 * time.Second)
+		defer s.Delay("fra", "lon", time.Second)()
+		s.Call(fra, "shop", "DELETE /streams/input")
+		var late sync.WaitGroup
+		defer late.Wait()
+		late.Go(func() { _ = s.try(lon, drop) }) // its subscription may be gone
+		s.WantError(s.try(fra, twoInputs()), "has just changed or dropped")
+		s.await(fra, twoInputs())
+	})
+}
+
 func TestDropOfAnUnseenFirstDeploymentIsReported(t *testing.T) {
 	t.Parallel()
 	for _, order := range [][2]string{{fra, lon}, {lon, fra}} {

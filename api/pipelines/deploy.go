@@ -78,7 +78,7 @@ func (p Verbs) Deploy(ctx context.Context, c *api.Call, r DeployRequest) (info I
 	if err != nil {
 		return Info{}, err
 	}
-	unlock, err := p.lockDeployment(ctx, c, r.Name, plan)
+	unlock, askedForTurn, err := p.lockDeployment(ctx, c, r.Name, plan)
 	if err != nil {
 		return Info{}, err
 	}
@@ -89,6 +89,9 @@ func (p Verbs) Deploy(ctx context.Context, c *api.Call, r DeployRequest) (info I
 	next, err := p.prepare(ctx, c, &r, plan)
 	if err != nil {
 		return Info{}, err
+	}
+	if !askedForTurn && pipelinerunner.NeedsTurn(c.Fabric, next.previous, plan) {
+		return Info{}, api.Fail(api.WriteConflict, "another location has just changed or dropped the pipeline %s: repeat the request", errcode.Quote(r.Name))
 	}
 	d, previous, startsPatch, abandonedStream, warnings := next.Definition, next.previous, next.startsPatch, next.abandonedStream, next.warnings
 	if len(warnings) > 0 {

@@ -25,8 +25,8 @@ func NeedsTurn(f *fabric.Fabric, stored *Definition, plan *flow.Plan) bool {
 	return err != nil || slices.ContainsFunc(plan.Inputs, func(s *pipeline.Stream) bool { return !Reads(old, s.Target) })
 }
 
-// noteCollision records whether the deployment that has lost a merge collides with the winner.
-func (d *Definition) noteCollision(loser *Definition) {
+// noteCollision records whether the deployment that has lost a merge collides with the winner. starts are the winner's own.
+func (d *Definition) noteCollision(loser *Definition, starts []fabric.InputPosition) {
 	plan, err := Compile(d.Text)
 	lost, lostErr := Compile(loser.Text)
 	if err != nil || lostErr != nil || !slices.ContainsFunc(plan.Inputs, func(s *pipeline.Stream) bool { return Reads(lost, s.Target) }) {
@@ -36,12 +36,20 @@ func (d *Definition) noteCollision(loser *Definition) {
 	switch subscribed := d.SubscribedStream(plan); {
 	case d.createdAt != loser.createdAt:
 		since = min(d.createdMs(), loser.createdMs())
-	case subscribed == loser.SubscribedStream(lost) && (subscribed != "" || d.id == loser.id):
+	case subscribed == loser.SubscribedStream(lost) && (subscribed != "" || d.id == loser.id) && !startsDiffer(starts, loser.startPositions()):
 		return // they share their positions
 	}
 	if d.collidedAt == 0 || since < d.collidedAt {
 		d.collidedAt = since
 	}
+}
+
+// startsDiffer reports whether two deployments start at different positions of a stream.
+func startsDiffer(a, b []fabric.InputPosition) bool {
+	return slices.ContainsFunc(a, func(start fabric.InputPosition) bool {
+		i := indexOfPosition(b, start.StreamID)
+		return i >= 0 && fabric.CheckpointText(&b[i].Checkpoint) != fabric.CheckpointText(&start.Checkpoint)
+	})
 }
 
 // CollisionWarnings reports a collision until the next deployment.

@@ -76,19 +76,19 @@ func (d *Definition) createdMs() int64 {
 func decodeDefinition(name string, stored *fabric.Document, entry catalog.Entry) (d Definition, dropped bool) {
 	doc := value.Lazy(stored.Text)
 	d = decodeFields(name, doc)
-	records := decodeRecords(name, doc)
+	records, winner := decodeRecords(name, doc), &d
 	// The latest deployment has no record if an older release made it.
 	if slices.ContainsFunc(records, func(r Definition) bool { return r.DeployedAt == d.DeployedAt }) {
 		d.adoptWinner(&records[0])
 		if len(records) > 1 { // the former sinks of the winner count too
 			d.addFormerSinks(records[0].formerSinks)
 		}
-		records = records[1:]
+		winner, records = &records[0], records[1:]
 	}
 	mark, found := doc.Get(droppedField)
 	for i := range records {
 		if d.adoptLoser(&records[i]); !found || mark.Str() != records[i].createdAt { // otherwise it is a dropped predecessor
-			d.noteCollision(&records[i])
+			d.noteCollision(&records[i], winner.startPositions())
 		}
 	}
 	dropped = found && mark.Str() == d.createdAt
