@@ -305,7 +305,7 @@ func awaitViews(ctx context.Context, s *Service, c *Call, names []string) (err e
 	}
 	defer cancel()
 	c.work.Wait(ctx, func() { err = views.Await(waitCtx, names) })
-	switch refusal := refuseUnbuiltViews(c.Fabric, views, names); {
+	switch refusal := refuseUnbuiltViews(c.Fabric, names); {
 	case refusal != nil || err == nil || ctx.Err() == nil:
 		return refusal
 	case errors.Is(err, context.DeadlineExceeded):

@@ -208,7 +208,7 @@ func awaitGlobalViews(ctx context.Context, s *Service, parent *Call, names []str
 			err = s.Routes.Sync(ctx)
 		}
 		if err == nil || isOptional {
-			return refuseUnbuiltViews(parent.Fabric, nil, names)
+			return refuseUnbuiltViews(parent.Fabric, names)
 		}
 		e := *AsError(err)
 		e.InDoubt = false // nothing was written

@@ -283,6 +283,10 @@ func (q *queryReads) checkReads(names []string) error {
 		if err := c.joined.checkViewsBuilt(names...); err != nil {
 			return err
 		}
+	} else if waitsForViews(c) { // a deploy may have changed one while the query waited for something else
+		if err := refuseUnbuiltViews(c.Fabric, names); err != nil {
+			return err
+		}
 	}
 	if c.level.explicit && !c.level.strong {
 		return nil

@@ -2,9 +2,11 @@ package matview
 
 import (
 	"context"
+	"encoding/json"
 
 	"github.com/selvedge-db/selvedge/compute/scope"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/schema"
 )
 
 // UnbuiltOption is in the options (Extra) of a view's collection until its first build has ended. Before that, the rows are no result of
@@ -15,6 +17,18 @@ const UnbuiltOption = "unbuilt"
 func IsUnbuilt(f *fabric.Fabric, name string) bool {
 	coll, exists := f.Collection(name)
 	return exists && coll.Derived && coll.Extra[UnbuiltOption] != ""
+}
+
+// HoldsNoResult reports whether a collection belongs to a materialized query, but does not hold its result: the first build has not
+// ended, or the rows are still those of the query that it replaces. option returns an entry of a collection's Extra, or "".
+func HoldsNoResult(option func(collection, key string) string, name string) bool {
+	fingerprint := option(name, schema.ExtraMaterialized)
+	if fingerprint == "" {
+		return false
+	}
+	var d Definition
+	isDefined := json.Unmarshal([]byte(option(Catalogue, queryOption+name)), &d) == nil && d.Query != ""
+	return option(name, UnbuiltOption) != "" || isDefined && d.fingerprint() != fingerprint
 }
 
 // markBuilt removes UnbuiltOption. The rows must be a result of the query.

@@ -216,6 +216,12 @@ func TestRedefinitionRefusesOtherProperties(t *testing.T) {
 }
 
 func TestCallsNeverReadPartOfAChangedMaterializedQuery(t *testing.T) {
+	t.Parallel()
+	t.Run("during its build", func(t *testing.T) { readAChangedMaterializedQuery(t, false) })
+	t.Run("before the old rows are dropped", func(t *testing.T) { readAChangedMaterializedQuery(t, true) })
+}
+
+func readAChangedMaterializedQuery(t *testing.T, keepsOldRows bool) {
 	testnet.Run(t, func(t *testing.T) {
 		var upkeep atomic.Pointer[chan struct{}]
 		w := newWorld(t, with(func(c *matview.Config) {
@@ -242,8 +248,13 @@ func TestCallsNeverReadPartOfAChangedMaterializedQuery(t *testing.T) {
 		finishBuild := sync.OnceFunc(func() { close(gate) })
 		defer finishBuild()
 		upkeep.Store(&gate)
+		if keepsOldRows { // the old query waits for its turn, and cannot end
+			w.good(202, "PATCH", base+"/document/orders/a", `{"sum":3}`)
+			w.good(202, "PATCH", base+"/document/orders/a", `{"sum":1}`)
+			time.Sleep(time.Second)
+		}
 		deploy(2)
-		if coll, _ := w.fabric("_system").Collection("sums"); coll.Extra["unbuilt"] != "1" {
+		if coll, _ := w.fabric("_system").Collection("sums"); (coll.Extra["unbuilt"] == "1") == keepsOldRows {
 			t.Errorf("stored options: %v", coll.Extra)
 		}
 		for _, read := range [][3]string{{"POST", "/functions/scan/call", "{}"}, {"POST", "/functions/byKey/call", "{}"}, {"POST", "/restql/execute/all", "{}"},
@@ -252,10 +263,32 @@ func TestCallsNeverReadPartOfAChangedMaterializedQuery(t *testing.T) {
 				t.Errorf("%s during the build: %d %s", read[1], a.status, a.body)
 			}
 		}
-		w.good(200, "GET", base+"/collection/sums/count", "")
+		w.good(map[bool]int{false: 200, true: 503}[keepsOldRows], "GET", base+"/collection/sums/count", "")
 		time.AfterFunc(3*time.Second, finishBuild)
 		if got := w.good(200, "POST", base+"/functions/scan/call", "{}"); !strings.Contains(got.String(), "[2]") {
 			t.Errorf("a call that waits for the build gets %s", got)
+		}
+	})
+}
+
+func TestAFailedFirstBuildRefusesReads(t *testing.T) {
+	testnet.Run(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.good(200, "POST", base+"/collection", `{"name":"lists"}`)
+		w.good(202, "POST", base+"/document/lists", `{"_key":"a","items":1}`)
+		w.good(200, "POST", base+"/collection", `{"name":"first","materialized":"FOR l IN lists LIMIT 5 FOR i IN l.items RETURN {i}"}`)
+		if got := w.good(200, "GET", base+"/collection/first", ""); field(t, got, "upkeep.complete").Bool() || field(t, got, "upkeep.error").Str() == "" {
+			t.Fatalf("the build has not failed: %s", got)
+		}
+		for _, read := range [][3]string{{"POST", "/cursor", `{"query":"FOR f IN first RETURN f"}`}, {"GET", "/document/first/a", ""}} {
+			if a := w.call(read[0], base+read[1], read[2]); a.status != 503 || !strings.Contains(a.body, "upkeep.error") {
+				t.Errorf("%s: %d %s", read[1], a.status, a.body)
+			}
+		}
+		w.good(202, "PATCH", base+"/document/lists/a", `{"items":[7]}`)
+		time.Sleep(time.Minute)
+		if got := w.rowsOf("FOR f IN first RETURN f.i"); got != "[7]" {
+			t.Errorf("after the correction: %s", got)
 		}
 	})
 }
