@@ -52,6 +52,7 @@ func (q regionQueries) union() *scopequery.Union {
 // addSessions makes the call's session cover what it has read in other scopes.
 func (c *Call) addSessions(sessions []scopequery.Session) {
 	for _, added := range sessions {
+		c.SawLateRows = c.SawLateRows || added.SawLateRows
 		if added.Lost != "" && !slices.Contains(c.lost, added.Lost) {
 			c.lost = append(c.lost, added.Lost)
 		}
@@ -70,7 +71,7 @@ func (c *Call) addSessions(sessions []scopequery.Session) {
 func (q regionQueries) session() scopequery.Session {
 	c := q.call
 	c.others = session.Others{} // the reader has them
-	return scopequery.Session{Token: string(q.service.AppendSession(nil, c)), Lost: strings.Join(c.lost, ", "), Global: c.readsParent}
+	return scopequery.Session{Token: string(q.service.AppendSession(nil, c)), Lost: strings.Join(c.lost, ", "), Global: c.readsParent, SawLateRows: c.SawLateRows}
 }
 
 // localRegions implements scopequery.Machine.
@@ -162,6 +163,7 @@ func (q regionQueries) markedStore(hint scopequery.Hint, mark *scopequery.Mark) 
 func (q regionQueries) openScope(ctx context.Context, collections []string, hint scopequery.Hint) (_ *scopequery.Scope, err error) {
 	s, c := q.service, q.call
 	reads, scope := newQueryReads(s, c), &scopequery.Scope{}
+	ctx, gate := gateLateRows(ctx, s, c) // not the reader's, because regions open in parallel while it has no turn
 	for {
 		if scope.Snapshot, err = q.markedStore(hint, &scope.Moves).Snapshot(ctx); err != nil {
 			return nil, err
@@ -183,6 +185,7 @@ func (q regionQueries) openScope(ctx context.Context, collections []string, hint
 			return nil, err
 		}
 	}
+	gate.warn()
 	wasStable := c.stable
 	scope.Check = q.checkInRegion
 	scope.Session, scope.IsFresh = q.session(), func(collection string) (bool, error) {

@@ -85,6 +85,8 @@ type Session struct {
 	Token  string `json:",omitempty"`
 	Lost   string `json:",omitempty"`
 	Global bool   `json:",omitempty"` // the token also covers global collections that the member has read
+
+	SawLateRows bool `json:",omitempty"` // the snapshot has rows that lack a migration
 }
 
 // item is a key with its document, or an index entry with its key.
