@@ -95,7 +95,7 @@ func TestSlowActionCopiesAMigratedRow(t *testing.T) {
 				s.WantError(err, "the version before it cannot write")
 				s.await("fra", "FOR d IN plain RETURN d.price", "[100]")
 			} else {
-				s.wantStatus("may be migrated twice 1 [copy]")
+				s.wantStatus("may be migrated twice, and a changed one not at all 1 [copy]")
 			}
 		})
 	}

@@ -41,19 +41,24 @@ func TestMigrationInPlaceNeedsAPause(t *testing.T) {
 	const unchanged = `{"_key":"x","l":[1],"n":1,"o":{"p":1}}`
 	for codes, refusal := range map[string]string{
 		timesHundred: `changes "n" of a in place`,
-		"FOR d IN a FILTER !d.v UPDATE d WITH {n: d.n * 100, v: 2} IN a":                  `changes "n"`,
-		"FOR d IN a UPDATE d WITH {l: PUSH(d.l, 2)} IN a":                                 `changes "l"`,
-		"FOR d IN a UPDATE d WITH {o: {p: 2}} IN a":                                       `changes "o.p"`,
-		"FOR d IN a REMOVE d IN a":                                                        "removes rows",
-		"FOR d IN a UPDATE d WITH {m: d.n, n: null} IN a":                                 `removes "n"`,
-		"FOR d IN a FILTER d.n > 5 REMOVE d IN a|FOR d IN a UPDATE d WITH {n: null} IN a": `removes "n"`,
-		"FOR d IN a UPDATE d WITH {m: d.m + 1} IN a":                                      "a second run would change",
-		"FOR d IN a UPDATE d WITH {m: DATE_NOW()} IN a":                                   "a second run would change",
-		"FOR d IN a INSERT {n: d.n} INTO b":                                               "a second run would insert",
-		"FOR d IN a INSERT {_key: d._key} INTO b":                                         "a second run would insert",
-		"FOR d IN a UPDATE d WITH {m: d.n, o: {q: 1}} IN a":                               "",
-		"FOR d IN a UPDATE d WITH {n: null} IN a OPTIONS {keepNull: false}":               "",
-		"FOR d IN a INSERT {_key: d._key, n: d.n} INTO b OPTIONS {overwrite: true}":       "",
+		"FOR d IN a FILTER !d.v UPDATE d WITH {n: d.n * 100, v: 2} IN a":                                `changes "n"`,
+		"FOR d IN a UPDATE d WITH {l: PUSH(d.l, 2)} IN a":                                               `changes "l"`,
+		"FOR d IN a UPDATE d WITH {o: {p: 2}} IN a":                                                     `changes "o.p"`,
+		"FOR d IN a REMOVE d IN a":                                                                      "removes rows",
+		"FOR d IN a UPDATE d WITH {m: d.n, n: null} IN a":                                               `removes "n"`,
+		"FOR d IN a FILTER d.n > 5 REMOVE d IN a|FOR d IN a UPDATE d WITH {n: null} IN a":               `removes "n"`,
+		"FOR d IN a UPDATE d WITH {m: d.m + 1} IN a":                                                    "a second run would change",
+		"FOR d IN a UPDATE d WITH {m: DATE_NOW()} IN a":                                                 "a second run would change",
+		"FOR d IN a INSERT {n: d.n} INTO b":                                                             "a second run would insert",
+		"FOR d IN a INSERT {_key: d._key} INTO b":                                                       "a second run would insert",
+		"FOR d IN a FILTER d.m == null UPDATE d WITH {m: d.n * 100} IN a":                               `ignore a change of "n"`,
+		"FOR d IN a UPDATE d WITH {m: NOT_NULL(d.m, d.o.p)} IN a":                                       `ignore a change of "o.p"`,
+		"FOR d IN a INSERT {_key: d._key, n: d.n} INTO b OPTIONS {overwriteMode: 'ignore'}":             `ignore a change of "n"`,
+		"FOR d IN a FILTER d.m == null AND d.n > 0 UPDATE d WITH {m: UUID(), t: DATE_NOW(), v: 2} IN a": "",
+		"FOR d IN a FILTER d.n == 1 UPDATE d WITH {m: d.o.p} IN a":                                      "",
+		"FOR d IN a UPDATE d WITH {m: d.n, o: {q: 1}} IN a":                                             "",
+		"FOR d IN a UPDATE d WITH {n: null} IN a OPTIONS {keepNull: false}":                             "",
+		"FOR d IN a INSERT {_key: d._key, n: d.n} INTO b OPTIONS {overwrite: true}":                     "",
 	} {
 		t.Run(codes, func(t *testing.T) {
 			w := newFixture(t)
@@ -142,6 +147,16 @@ func TestFirstEditionWarnsOfCopiedRows(t *testing.T) {
 		w.rows("FOR d IN a INSERT UNSET(d, '_key', '_id', '_rev') INTO a")
 		w.applyWithWarning(corrected, "computed or copied")
 	}
+}
+
+func TestFirstEditionWarnsOfAnIgnoredInput(t *testing.T) {
+	t.Parallel()
+	const collections = `"collections":{"a":{}}`
+	w := newFixtureWith(t, engine())
+	w.deploy(collections + `,"seed":{"a":[{"_key":"x","n":1}]}`)
+	corrected := w.afterMigrations(collections, "export default (_, db) => { for (const d of db.query('FOR d IN a RETURN d')) if (!d.m) db.update('a', d._key, {m: d.n}) }")
+	w.rows("UPDATE 'x' WITH {n: 77} IN a")
+	w.applyWithWarning(corrected, "check the rows of a")
 }
 
 func TestStoredPause(t *testing.T) {

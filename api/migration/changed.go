@@ -204,17 +204,7 @@ var literalPattern = regexp.MustCompile(`'[^'\\\n]{1,40}'|"[^"\\\n]{1,40}"`)
 // variations returns ways to change a value. Code often compares a string with a constant, so they include its first constants.
 func (c *catchUp) variations(level int) []func(value.Value) value.Value {
 	const maxLiterals = 8
-	all := []func(value.Value) value.Value{func(value.Value) value.Value { return value.Null() }, func(v value.Value) value.Value {
-		switch v.Kind() {
-		case value.KindBool:
-			return value.Bool(!v.Bool())
-		case value.KindString:
-			return value.String("~" + v.Str())
-		case value.KindArray:
-			return value.Array(append(slices.Clone(v.Items()), v.Items()...)...)
-		}
-		return value.Int(1_000_000_007)
-	}}
+	all := []func(value.Value) value.Value{func(value.Value) value.Value { return value.Null() }, otherValue}
 	for _, l := range c.chain.from(level) {
 		for _, literal := range literalPattern.FindAllString(l.Migration.Code, maxLiterals) {
 			all = append(all, func(v value.Value) value.Value {
@@ -226,6 +216,18 @@ func (c *catchUp) variations(level int) []func(value.Value) value.Value {
 		}
 	}
 	return all
+}
+
+func otherValue(v value.Value) value.Value {
+	switch v.Kind() {
+	case value.KindBool:
+		return value.Bool(!v.Bool())
+	case value.KindString:
+		return value.String("~" + v.Str())
+	case value.KindArray:
+		return value.Array(append(slices.Clone(v.Items()), v.Items()...)...)
+	}
+	return value.Int(1_000_000_007)
 }
 
 // namesAny reports whether the code of the chain has the name of one of some fields.

@@ -52,7 +52,7 @@ func queryCopiesFrom(text, collection string) bool {
 func removedRowError(s Skip, key string) error {
 	return errcode.Fail(errcode.MigrationFailed, "%s copies from %s, and the old version has removed rows since, such as %s, so their copies would stay",
 		s.Migration, s.Collection, errcode.Quote(key)).
-		WithHelp("Add a migration that removes the copies without an original, and apply with allowDestructive (selvedge apply --allow-destructive).")
+		WithHelp("Add a migration that removes the copies without an original, declare `writes: pause` for it, and apply with allowDestructive (selvedge apply --allow-destructive).")
 }
 
 // checkNotOverwritten fails after the switch if the transaction changes another document than its rows, and that was written since

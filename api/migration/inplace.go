@@ -23,7 +23,7 @@ import (
 
 // InPlaceWarning is for a migration that works in place while the old version writes, which the first edition allows.
 const InPlaceWarning = "it changes rows in place while the old version writes, so a value that the old version computes or copies from a migrated one " +
-	"may be migrated twice: write a new field instead, or set writes to pause"
+	"may be migrated twice, and one that it changes not at all: write a new field instead, or set writes to pause"
 
 func inPlaceError(cause string) error {
 	return errcode.Fail(errcode.MigrationFailed, "%s, so the writes of the old version could be migrated twice or not at all: "+
@@ -128,8 +128,9 @@ func (r *Runner) checkSecondRun(ctx context.Context, m *Migration, c *applylock.
 	const maxBatches = 10
 	var cause string
 	var insertsAgain bool
+	var stable map[string]outcome // what both runs have written
 	_, err := r.trial(ctx, func(tx Tx) error {
-		cause, insertsAgain = "", false
+		cause, insertsAgain, stable = "", false, nil
 		run := func(from applylock.Checkpoint, rows Selection) (applylock.Checkpoint, error) {
 			err := m.runBatch(tx, &from, rows, selectionRows)
 			return from, err
@@ -155,7 +156,7 @@ func (r *Runner) checkSecondRun(ctx context.Context, m *Migration, c *applylock.
 			return err
 		}
 		twice := outcomesOf(tx)
-		insertsAgain = once[""] != twice[""]
+		insertsAgain, stable = once[""] != twice[""], once
 		for id := range once {
 			if id != "" && once[id] != twice[id] {
 				cause = "a second run would change a row again"
@@ -165,6 +166,12 @@ func (r *Runner) checkSecondRun(ctx context.Context, m *Migration, c *applylock.
 	})
 	if insertsAgain && r.refusesInPlace() { // the first edition reports each changed row instead
 		cause = "a second run would insert its documents again (give each a key, and let it overwrite)"
+	}
+	if err == nil && cause == "" && stable != nil {
+		var field string
+		if field, err = r.ignoredInput(ctx, m, c.Loops, stable); field != "" {
+			cause = fmt.Sprintf("a second run would ignore a change of %s (let it run on migrated rows too)", errcode.Quote(field))
+		}
 	}
 	if err == nil {
 		if err = r.noteInPlace(m, c, cause); err != nil {

@@ -22,7 +22,7 @@ const (
 	wentOn = "it has run without %s, whose rows the new version can read in their old form from its return until they are migrated"
 	// mayRepeat is only a warning: the rows are migrated.
 	mayRepeat = "a value that the old version has computed from a migrated one is now migrated twice"
-	inPlace   = "it works in place, so a value that the old version has computed or copied from a migrated one may be migrated twice"
+	inPlace   = "it works in place, so a value that the old version has computed or copied from a migrated one may be migrated twice, and a changed one not at all"
 )
 
 // Warning returns the text for the reply of an apply.
