@@ -286,7 +286,9 @@ func TestStoredLevels(t *testing.T) {
 	w.must(v.Each(fabric.LateWritesCollection, "", false, func(d fabric.Document) bool { got += " " + string(d.Text); return true }))
 	self, _ := w.fabric.Membership()
 	w.must(errorOf(w.fabric.Core().EachEntry(self, before.At(self), func(_ clock.Stamp, changes []codec.Change) error {
-		got += fmt.Sprintf(" %x", codec.AppendChange(nil, changes[1]))
+		if len(changes) > 1 { // the log may also have entries of background work
+			got += fmt.Sprintf(" %x", codec.AppendChange(nil, changes[1]))
+		}
 		return nil
 	})))
 	for _, name := range []string{"migrations", "migration-0"} {
