@@ -36,9 +36,11 @@ func jobOfMessage(c *api.Call, fn *Deployment, call compute.Invocation) *job {
 		Shared: !call.Local && len(members.Counted()) > 1}
 }
 
+// markerOf names the records of a message. They belong to the function's name, because its incarnation and time of creation can change
+// between two tries, when a concurrent deployment arrives. A function without an incarnation keeps the markers of 0.4.0.
 func markerOf(c *api.Call, fn *Deployment, call compute.Invocation) string {
-	if fn.Incarnation > 0 { // Created can still change, when a concurrent first deployment arrives
-		return action.ID(c.FabricName, fn.Name, fn.Incarnation.Generation().Tag(), call.Message)
+	if fn.Incarnation > 0 {
+		return action.ID(c.FabricName, fn.Name, call.Message)
 	}
 	return action.ID(c.FabricName, fn.Name, strconv.FormatInt(fn.Created, 10), call.Message)
 }

@@ -149,3 +149,22 @@ func TestTriggerHandlesTheMessagesBetweenTwoFirstDeployments(t *testing.T) {
 		})
 	}
 }
+
+// The action finishes in the region at once, but its message waits for a second copy of the write until the locations meet.
+func TestActionIsNotRepeatedUnderAnotherIncarnation(t *testing.T) {
+	testnet.Run(t, func(t *testing.T) {
+		s := newShop(t, placements()["placed"], feature.Current)
+		s.await(fra, "POST /streams/near {}", "")
+		s.await(lon, "GET /streams/near", "")
+		action := strings.Replace(echo("near"), `"dropBacklog"`, `"action": true, "dropBacklog"`, 1)
+		heal := s.Cut("fra", "lon")
+		s.deploy(fra, action)
+		s.Call(fra, "shop", `POST /streams/near/messages [{"value": {"id": "m-fra"}}]`)
+		s.Pass(5 * time.Second)
+		s.deploy(lon, action)
+		s.deploy(lon, "DELETE /functions/f")
+		s.deploy(lon, action)
+		heal()
+		s.wantHandled("m-fra")
+	})
+}
