@@ -316,10 +316,8 @@ func (s *Service) Count(ctx context.Context, c *Call, name string) (CollectionIn
 	if err := c.open(name); err != nil {
 		return CollectionInfo{}, 0, err
 	}
-	if showsProgress := c.joined == nil && matview.IsUnbuilt(c.Fabric, name); !showsProgress { // `collection show` counts during a build
-		if err := s.awaitReadable(ctx, c, name); err != nil {
-			return CollectionInfo{}, 0, err
-		}
+	if err := s.awaitReadable(ctx, c, name); err != nil {
+		return CollectionInfo{}, 0, err
 	}
 	if c.joined != nil {
 		return s.countJoined(ctx, c, name)
@@ -333,8 +331,14 @@ func (s *Service) Count(ctx context.Context, c *Call, name string) (CollectionIn
 	if !ok {
 		return CollectionInfo{}, 0, Fail(CollectionNotFound, "%s", quote(name))
 	}
+	if err := refuseUnbuiltIn(v, c, name); err != nil {
+		return CollectionInfo{}, 0, err
+	}
 	if c.isRestricted(name) || got.Stream != nil && c.deliveryFilter(name) != nil {
 		n, err := s.countVisible(ctx, c, name)
+		if err == nil && got.Derived && viewSchemasOf(c.Fabric).viewNumber(name) != got.Number { // it has counted in a later snapshot
+			err = unbuiltViewError(name)
+		}
 		return c.describeCollection(got), n, err
 	}
 	n, err := v.Count(name)

@@ -321,7 +321,7 @@ func (c *Call) get(ctx context.Context, s *Service, collection, key string) (Doc
 	if c.joined != nil {
 		return c.joined.get(collection, key)
 	}
-	if inRegion := c.Fabric.Scope.Region != ""; c.Rights.Memberships() == nil && !isMigrated(c.Fabric, collection) && (!inRegion || c.isPlainKey(key)) {
+	if inRegion := c.Fabric.Scope.Region != ""; c.Rights.Memberships() == nil && !needsSnapshot(c.Fabric, collection) && (!inRegion || c.isPlainKey(key)) {
 		doc, found, err := c.Fabric.Get(ctx, collection, key)
 		if err == nil {
 			c.saw(c.Fabric.Seen())

@@ -146,6 +146,9 @@ func (s *Service) Provenance(ctx context.Context, c *Call, collection, key strin
 	}
 	v := c.Fabric.View()
 	defer shut(v)
+	if err := refuseUnbuiltIn(v, c, collection); err != nil {
+		return out, err
+	}
 	d, found, err := v.Get(collection, key)
 	if err != nil {
 		return out, AsError(err)

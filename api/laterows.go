@@ -111,9 +111,11 @@ func (g *lateRowGate) watch(r *query.Request, views *incompleteViews) *incomplet
 
 func isLateRowsWarning(w query.Warning) bool { return w.Number == errcode.Lookup(errcode.LateRows).Num }
 
-func isMigrated(f *fabric.Fabric, collection string) bool {
+// needsSnapshot reports whether a read by key must pass the checks of openMigratedView. A missing collection may be a materialized query
+// that is being replaced.
+func needsSnapshot(f *fabric.Fabric, collection string) bool {
 	c, exists := f.Collection(collection)
-	return exists && c.Versions.Migrated
+	return !exists || c.Derived || c.Versions.Migrated
 }
 
 // openMigratedView is openView for a read of one collection, whose overdue rows it waits for unless s is nil.
@@ -125,7 +127,7 @@ func openMigratedView(ctx context.Context, s *Service, c *Call, collection strin
 			return nil, nil, err
 		}
 		o, err := v.Overdue()
-		if err != nil {
+		if err = cmp.Or(err, refuseUnbuiltIn(v, c, collection)); err != nil {
 			shut(v)
 			return nil, nil, AsError(err)
 		}

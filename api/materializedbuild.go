@@ -2,9 +2,11 @@ package api
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/selvedge-db/selvedge/compute/matview"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/schema"
 )
 
 // During the first build of a materialized query, its collection has only some of the rows. A deploy that changes the query begins
@@ -16,14 +18,31 @@ func unbuiltViewError(name string) error {
 		WithHelp("Repeat the request when `upkeep.complete` of GET /collection/NAME is true. `upkeep.error` says why a build has failed.")
 }
 
-// refuseUnbuiltViews ends a wait for materialized queries of f.
-func refuseUnbuiltViews(f *fabric.Fabric, names []string) error {
+// viewSchemas is what a fabric knows of its materialized queries at one moment. A region also reads those of its parent, which has the definitions.
+type viewSchemas struct{ own, parent *schema.Schema }
+
+func viewSchemasOf(f *fabric.Fabric) viewSchemas {
+	return viewSchemas{f.Schema(), cmp.Or(parentOf(f), f).Schema()}
+}
+
+func (s viewSchemas) collection(name string) (*fabric.Collection, bool) {
+	if coll, exists := s.own.Collection(name); exists && name != matview.Catalogue {
+		return coll, true
+	}
+	return s.parent.Collection(name)
+}
+
+// viewNumber returns the number of a materialized query's collection, which changes when a deploy replaces that. It is 0 for other names.
+func (s viewSchemas) viewNumber(name string) uint32 {
+	if coll, exists := s.collection(name); exists && coll.Derived {
+		return coll.Number
+	}
+	return 0
+}
+
+func (s viewSchemas) checkBuilt(names ...string) error {
 	option := func(collection, key string) string {
-		holder := f
-		if collection == matview.Catalogue {
-			holder = cmp.Or(parentOf(f), f)
-		}
-		if coll, exists := holder.Collection(collection); exists {
+		if coll, exists := s.collection(collection); exists {
 			return coll.Extra[key]
 		}
 		return ""
@@ -32,6 +51,54 @@ func refuseUnbuiltViews(f *fabric.Fabric, names []string) error {
 		if matview.HoldsNoResult(option, name) {
 			return unbuiltViewError(name)
 		}
+	}
+	return nil
+}
+
+// refuseUnbuiltViews ends a wait for materialized queries of f.
+func refuseUnbuiltViews(f *fabric.Fabric, names []string) error {
+	return viewSchemasOf(f).checkBuilt(names...)
+}
+
+// refuseUnbuiltIn checks the snapshot from which a verb reads a collection, because a deploy can replace that after the verb's wait.
+func refuseUnbuiltIn(v *fabric.View, c *Call, name string) error {
+	if coll, exists := v.Collection(name); !exists || !coll.Derived || !waitsForViews(c) {
+		return nil
+	}
+	s := viewSchemasOf(c.Fabric)
+	if s.own = v.Ground().Schema; c.Fabric.Scope.Region == "" {
+		s.parent = s.own
+	}
+	return s.checkBuilt(name)
+}
+
+// checkViews makes a query wait for the materialized queries among names. It cannot look into its snapshot. But a collection that was
+// built before the snapshot, and has not been replaced by now, is built in it.
+func (q *queryReads) checkViews(names ...string) error {
+	c := q.call
+	if c.joined != nil {
+		return c.joined.checkViewsBuilt(names...)
+	}
+	if !waitsForViews(c) {
+		return nil
+	}
+	var views []string
+	now := viewSchemasOf(c.Fabric)
+	for _, name := range names {
+		switch number := now.viewNumber(name); {
+		case slices.Contains(q.staleViews, name), number != q.before.viewNumber(name):
+			views = append(views, name)
+		case number == 0 || slices.Contains(q.builtBefore, name):
+		case q.before.checkBuilt(name) == nil:
+			q.builtBefore = append(q.builtBefore, name)
+		case now.checkBuilt(name) == nil:
+			views = append(views, name)
+		default:
+			return unbuiltViewError(name)
+		}
+	}
+	if len(views) > 0 {
+		return &staleSnapshotError{name: quote(views[0]), views: views}
 	}
 	return nil
 }

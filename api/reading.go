@@ -244,11 +244,14 @@ type queryReads struct {
 	names      []string        // the collections that the query reads
 	satisfied  readRequirement // what the query last waited for
 	awaited    []string        // strong collections that the query discovered at run time, and whose homes it has waited for
+
+	before      viewSchemas // taken before the snapshot
+	builtBefore []string    // the materialized queries that were found to be built in it
 }
 
 // newQueryReads must be called before the first snapshot: a materialized view that catches up later is still stale in that snapshot.
 func newQueryReads(s *Service, c *Call) queryReads {
-	return queryReads{service: s, call: c, staleViews: append(staleViews(s, c), staleGlobalViews(s, c)...)}
+	return queryReads{service: s, call: c, staleViews: append(staleViews(s, c), staleGlobalViews(s, c)...), before: viewSchemasOf(c.Fabric)}
 }
 
 // staleSnapshotError aborts a query whose snapshot is too old for a collection that it reads. The query restarts after a
@@ -270,23 +273,8 @@ func (q *queryReads) checkReads(names []string) error {
 	if slices.ContainsFunc(names, q.isInRegions) {
 		names = slices.DeleteFunc(slices.Clone(names), q.isInRegions)
 	}
-	var views []string
-	for _, name := range q.staleViews {
-		if slices.Contains(names, name) {
-			views = append(views, name)
-		}
-	}
-	if len(views) > 0 {
-		return &staleSnapshotError{name: quote(views[0]), views: views}
-	}
-	if c.joined != nil {
-		if err := c.joined.checkViewsBuilt(names...); err != nil {
-			return err
-		}
-	} else if waitsForViews(c) { // a deploy may have changed one while the query waited for something else
-		if err := refuseUnbuiltViews(c.Fabric, names); err != nil {
-			return err
-		}
+	if err := q.checkViews(names...); err != nil {
+		return err
 	}
 	if c.level.explicit && !c.level.strong {
 		return nil
@@ -329,8 +317,11 @@ func (q *queryReads) isInRegions(collection string) bool {
 
 // checkLateRead is checkReads for a collection that the query discovers while it runs, as in DOCUMENT(id) with a computed id.
 func (q *queryReads) checkLateRead(collection string, streamed bool) error {
-	if slices.Contains(q.names, collection) || q.isInRegions(collection) {
+	if q.isInRegions(collection) {
 		return nil
+	}
+	if slices.Contains(q.names, collection) { // it may have been checked for an earlier snapshot
+		return q.checkViews(collection)
 	}
 	// A streamed query may be unable to restart, so it accepts a materialized view that has caught up since the request arrived.
 	if streamed && staleView(q.service, q.call, collection) == nil {
@@ -345,11 +336,8 @@ func (q *queryReads) checkLateRead(collection string, streamed bool) error {
 // checkLateReadByKey is checkLateRead for a query at the level strong whose plan names no collection. It reads single documents, so
 // their homes may differ. Collections that are not strong are read from the local copy.
 func (q *queryReads) checkLateReadByKey(collection string) error {
-	if q.call.joined != nil {
-		return q.call.joined.checkViewsBuilt(collection)
-	}
-	if slices.Contains(q.staleViews, collection) {
-		return &staleSnapshotError{name: quote(collection), views: []string{collection}}
+	if err := q.checkViews(collection); err != nil || q.call.joined != nil {
+		return err
 	}
 	if coll, ok := q.call.Fabric.Collection(collection); ok && coll.Promises.Strong() && !slices.Contains(q.awaited, collection) {
 		return &staleSnapshotError{name: quote(collection), lateCollection: collection}
@@ -363,8 +351,9 @@ func callsReadingFunction(text string) bool {
 	return slices.ContainsFunc(query.Functions(), func(f query.Function) bool { return f.Reads && strings.Contains(text, f.Name) })
 }
 
-// await waits until the cause of a staleSnapshotError is gone.
+// await waits until the cause of a staleSnapshotError is gone. The query then takes a new snapshot.
 func (q *queryReads) await(ctx context.Context, stale *staleSnapshotError) error {
+	defer func() { q.before, q.builtBefore = viewSchemasOf(q.call.Fabric), nil }()
 	if len(stale.views) > 0 {
 		q.staleViews = slices.DeleteFunc(q.staleViews, func(name string) bool { return slices.Contains(stale.views, name) })
 		return awaitViewsOfQuery(ctx, q.service, q.call, stale.views)
@@ -429,6 +418,7 @@ func (s *Service) startQuery(ctx context.Context, c *Call, r query.Request) (*qu
 		mu             waitlock.Mutex // guards queryReads, because a query runs on several goroutines
 		planned        bool           // once set, a read is of a collection that the plan did not name
 		noPlannedReads bool           // the plan names no collection
+		lateErr        error          // of such a read; a query that is planned again would take it for an inaccessible collection, and may skip that
 	}{queryReads: newQueryReads(s, c)}
 	mayFindViews := false
 	if len(q.staleViews) > 0 && streamed {
@@ -439,6 +429,9 @@ func (s *Service) startQuery(ctx context.Context, c *Call, r query.Request) (*qu
 	}
 	r.Reads = func(names []string) error {
 		q.planned, q.noPlannedReads = true, len(names) == 0
+		if q.lateErr != nil {
+			return q.lateErr
+		}
 		return q.checkReads(names)
 	}
 	if checkAccess != nil {
@@ -452,11 +445,14 @@ func (s *Service) startQuery(ctx context.Context, c *Call, r query.Request) (*qu
 			if err != nil || write || !q.planned {
 				return err
 			}
-			return q.checkLateRead(collection, streamed)
+			if err = q.checkLateRead(collection, streamed); err != nil {
+				q.lateErr = err
+			}
+			return err
 		}
 	}
 	for {
-		q.planned = false
+		q.planned, q.lateErr = false, nil
 		run, err := s.queries.Start(ctx, r)
 		if err == nil && (mayFindViews || q.noPlannedReads && streamed && callsReadingFunction(r.Text)) {
 			if err = run.Prefetch(ctx, QueryBatch); err != nil { // until a row is sent, the query can start again

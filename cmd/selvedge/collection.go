@@ -95,7 +95,11 @@ func (a *app) collectionShowCommand() *cobra.Command {
 			of := shownCollection{}
 			if of.Collection, err = c.Properties(cmd.Context(), args[0]); err == nil {
 				of.Documents = new(int64)
-				if *of.Documents, err = c.Count(cmd.Context(), args[0]); regionUnavailable(err) && a.flags.region == "" {
+				counter := c
+				if of.Upkeep != nil && !of.Upkeep.Complete { // show the rows so far
+					counter = c.With(client.Levels{Consistency: "eventual"})
+				}
+				if *of.Documents, err = counter.Count(cmd.Context(), args[0]); regionUnavailable(err) && a.flags.region == "" {
 					of.Documents, err = nil, nil
 				}
 			}

@@ -258,12 +258,14 @@ func readAChangedMaterializedQuery(t *testing.T, keepsOldRows bool) {
 			t.Errorf("stored options: %v", coll.Extra)
 		}
 		for _, read := range [][3]string{{"POST", "/functions/scan/call", "{}"}, {"POST", "/functions/byKey/call", "{}"}, {"POST", "/restql/execute/all", "{}"},
-			{"POST", "/cursor", `{"query":"FOR s IN sums RETURN s"}`}, {"GET", "/document/sums/a", ""}} {
+			{"POST", "/cursor", `{"query":"FOR s IN sums RETURN s"}`}, {"GET", "/document/sums/a", ""}, {"GET", "/collection/sums/count", ""},
+			{"GET", "/collection/sums/figures", ""}, {"GET", "/export/sums", ""}, {"GET", "/why/sums/a", ""}} {
 			if a := w.call(read[0], base+read[1], read[2], "Selvedge-Deadline", "5s"); a.status != 503 || !strings.Contains(a.body, "still being built") {
 				t.Errorf("%s during the build: %d %s", read[1], a.status, a.body)
 			}
 		}
-		w.good(map[bool]int{false: 200, true: 503}[keepsOldRows], "GET", base+"/collection/sums/count", "")
+		w.good(200, "GET", base+"/collection/sums", "")
+		w.good(200, "GET", base+"/collection/sums/count", "", "Selvedge-Consistency", "eventual")
 		time.AfterFunc(3*time.Second, finishBuild)
 		if got := w.good(200, "POST", base+"/functions/scan/call", "{}"); !strings.Contains(got.String(), "[2]") {
 			t.Errorf("a call that waits for the build gets %s", got)
@@ -280,7 +282,7 @@ func TestAFailedFirstBuildRefusesReads(t *testing.T) {
 		if got := w.good(200, "GET", base+"/collection/first", ""); field(t, got, "upkeep.complete").Bool() || field(t, got, "upkeep.error").Str() == "" {
 			t.Fatalf("the build has not failed: %s", got)
 		}
-		for _, read := range [][3]string{{"POST", "/cursor", `{"query":"FOR f IN first RETURN f"}`}, {"GET", "/document/first/a", ""}} {
+		for _, read := range [][3]string{{"POST", "/cursor", `{"query":"FOR f IN first RETURN f"}`}, {"GET", "/document/first/a", ""}, {"GET", "/collection/first/count", ""}} {
 			if a := w.call(read[0], base+read[1], read[2]); a.status != 503 || !strings.Contains(a.body, "upkeep.error") {
 				t.Errorf("%s: %d %s", read[1], a.status, a.body)
 			}

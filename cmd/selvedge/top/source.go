@@ -117,7 +117,11 @@ func (s *Source) counts(ctx context.Context) (Heard, error) {
 		if c.Placement != nil {
 			continue // a count would ask all regions each time, and any of them may refuse
 		}
-		n, err := s.Client.Count(ctx, c.Name)
+		counter := s.Client
+		if c.Materialized != "" { // during a build, show the rows so far
+			counter = counter.With(client.Levels{Consistency: "eventual"})
+		}
+		n, err := counter.Count(ctx, c.Name)
 		if client.IsNotFound(err) {
 			continue // dropped meanwhile
 		}

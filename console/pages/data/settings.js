@@ -21,9 +21,10 @@ export function settingsView(host) {
   const sync = checkbox('data-settings-sync', 'waitForSync, for clients that read this setting. It changes nothing: writes are on disk before they are acknowledged', { onchange: () => set({ waitForSync: sync.box.checked }) })
 
   async function load() {
+    const headers = host.kind === 'derived' ? { 'Selvedge-Consistency': 'eventual' } : {} // during a build, show the rows so far
     try {
       const [info, figures, text] = await Promise.all([
-        host.api.call('GET', path, { signal: life.signal }), host.api.call('GET', path + '/figures', { signal: life.signal }),
+        host.api.call('GET', path, { signal: life.signal }), host.api.call('GET', path + '/figures', { signal: life.signal, headers }),
         host.api.call('GET', path + '/metadata', { signal: life.signal, raw: true })])
       show(info, figures)
       if (host.kind !== 'derived' && !metadata.firstChild) await showMetadata(member(text, 'result') ?? '{}')
