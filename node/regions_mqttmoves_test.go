@@ -260,10 +260,24 @@ func TestSharedMessageInTransitGoesToOneMember(t *testing.T) {
 	}
 	run("the link fails", func(s *spreadSession, url string, d regionDevice, release func()) {
 		heal := s.planet.Cut("fra", "nyc")
-		release()
-		d.expectMessage(2)
+		release() // the connection cannot claim the message
 		s.planet.Pass(time.Minute)
 		heal()
+		s.awaitReplication()
+		s.planet.Pass(10 * time.Second)
+		if kind, body := d.readPacket(); kind != mqttDisconnect {
+			s.t.Fatalf("a member that was cut off gets the packet %#x %q", kind, body)
+		}
+		s.expectInGroup(url, filter, topic, 2, 3)
+	})
+	run("the member crashes after it is sent", func(s *spreadSession, url string, d regionDevice, release func()) {
+		release()
+		d.expectMessage(2)
+		data, whenSent := s.planet.Machine("nyc").Config.Data, s.t.TempDir()
+		s.must(os.CopyFS(whenSent, os.DirFS(data))) // Crash cuts the link first, which stores the group's position
+		s.planet.Crash("nyc")
+		s.must(errors.Join(os.RemoveAll(data), os.Rename(whenSent, data)))
+		s.planet.Start("nyc")
 		s.awaitReplication()
 		s.expectInGroup(url, filter, topic, 3)
 	})
@@ -284,10 +298,10 @@ func TestSharedMessageInTransitGoesToOneMember(t *testing.T) {
 			owner := p.Owner("fra")
 			p.Call(owner, "shop", `POST /streams/clicks {"placement":{"shardBy":"_key","shards":2}}`)
 			f, url := regionFabric{t, p, "shop"}, p.URL(owner)
-			f.holdSharedMessage(url, filter, topic)        // the part cannot know whether the connection has written it
+			f.holdSharedMessage(url, filter, topic)
 			moveFabric(p, "shop.s2of2", p.Peers(owner)[0]) // the shard of the topic
 			p.Pass(time.Second)
-			f.expectInGroup(url, filter, topic, 3)
+			f.expectInGroup(url, filter, topic, 2, 3)
 		})
 	})
 }

@@ -131,6 +131,27 @@ func TestUnacknowledgedPacketsSurviveACrash(t *testing.T) {
 	})
 }
 
+// The first member has a window of one, so it is sent only the first message.
+func TestSharedMessageOfACleanSessionIsNotRepeatedAfterACrash(t *testing.T) {
+	t.Parallel()
+	for _, scope := range []string{"local", api.ScopeGlobal} {
+		withBroker(t, func(t *testing.T, b *broker) {
+			_, err := api.StreamsOf(b.service).Subscribe(t.Context(), b.callAs(rootKey), "news", "g", "", api.SubscriptionSpec{Type: "shared", Scope: scope})
+			must(t, err)
+			writer := b.newPeer(5, "writer")
+			writer.publish(flagQoS2, "news/a=1")
+			writer.publish(flagQoS2, "news/a=2")
+			first := b.handshake(connectPacket{level: 5, client: "first", properties: "\x21\x00\x01"}, "CONNACK 00")
+			first.subscribe("$share/g/news/#", 2)
+			first.expect("news/a=1 q2")
+			b.crash(writer, first)
+			second := b.newPeer(5, "second")
+			second.subscribe("$share/g/news/#", 2)
+			second.expect("news/a=2 q2", "nothing")
+		})
+	}
+}
+
 // A session stores packet ids for messages beyond its send window, so after a crash it cannot tell which of them it has sent.
 func TestFirstDeliveryMayHaveDupAfterACrash(t *testing.T) {
 	t.Parallel()

@@ -20,12 +20,14 @@ type flight struct {
 	part     *part // that has the message and stores the delivery; nil in the session's own scope
 	received bool  // its part has been sent PUBREC
 
+	unclaimed bool // it must not be written before its group has stored that it is gone; see claim.go
+
 	arrivedAt time.Duration // monotonic; when its part passed the message on
 }
 
-// leaveGroupOnceSent acknowledges a shared message that no other member may get once it is sent, even if this session ends.
+// leaveGroupOnceSent acknowledges a shared message with QoS 0, which the client does not acknowledge.
 func (f *flight) leaveGroupOnceSent() {
-	if f.group != nil && f.QoS != 1 {
+	if f.group != nil && f.QoS == 0 {
 		f.group.Done()
 		f.group = nil
 	}
@@ -44,6 +46,8 @@ type flights struct {
 	copyBytes    int                       // the size of the message copies in byID; see maxCopyBytes
 	pubrels      []pendingPubrel           // the PUBREL packets that are to be sent
 	resumed      map[mqttstore.Ref]*flight // Shared flights of an earlier connection, which their subscriptions may deliver again
+
+	claimsLater bool // these are the flights of a part, whose connection asks for the claims
 
 	mustSave bool // a packet that is to be sent depends on state that is not stored
 	changed  bool // the stored state is out of date
@@ -85,7 +89,7 @@ func (o *flights) toStore(connected bool) []mqttstore.Flight {
 	out := make([]mqttstore.Flight, 0, len(o.byID))
 	for _, f := range o.list {
 		one := f.Flight
-		if one.Sent = one.Sent || connected; !f.done && f.part == nil && (one.Sent || !one.Shared) {
+		if one.Sent = one.Sent || connected; !f.done && f.part == nil && !f.unclaimed && (one.Sent || !one.Shared) {
 			out = append(out, one)
 		}
 	}
@@ -138,16 +142,17 @@ func (o *flights) isFree(id uint16) bool {
 	return id != 0 && (o.maxID == 0 || id <= o.maxID) && o.byID[id] == nil && o.parts[slotOf(id)] == nil
 }
 
-// pop returns the next flight to send, or nil if there is none or the window is full. If the next one is overdue, it returns only its part.
-func (o *flights) pop(now time.Duration) (_ *flight, overdue *part) {
+// pop returns the next flight to send, or nil if there is none or the window is full. If the next one is overdue or needs a claim, it
+// stays queued and is returned as blocked.
+func (o *flights) pop(now time.Duration) (_, blocked *flight) {
 	for len(o.unsent) > 0 {
 		f := o.unsent[0]
 		wanted := !f.done && !f.Released && !f.received
 		if wanted && f.QoS > 0 && o.freeSlots() == 0 {
 			return nil, nil
 		}
-		if wanted && f.isOverdue(now) {
-			return nil, f.part
+		if wanted && (f.isOverdue(now) || f.unclaimed && !o.claimsLater) {
+			return nil, f
 		}
 		if o.unsent[0], o.unsent = nil, o.unsent[1:]; f.message != nil {
 			o.unsentBytes -= f.message.size

@@ -22,6 +22,19 @@ func TestRecheckOfVersion1(t *testing.T) {
 	}
 }
 
+func TestClaimOfVersion1(t *testing.T) {
+	t.Parallel()
+	if data, err := json.Marshal(partInput{Recheck: true, Claim: 3}); err != nil || string(data) != `{"recheck":true,"claim":3}` {
+		t.Errorf("wrote %s, %v", data, err)
+	}
+	data, err := regionfeed.Encode(struct{ Claims, Unclaimed bool }{true, true})
+	var request partRequest
+	var m relayedMessage
+	if err != nil || regionfeed.Decode(data, &request) != nil || regionfeed.Decode(data, &m) != nil || !request.Claims || !m.Unclaimed {
+		t.Errorf("%+v, %+v, %v", request, m, err)
+	}
+}
+
 func TestHandoverOfVersion1(t *testing.T) {
 	t.Parallel()
 	const stored = `{"region":"us","handover":{"replica":2,"progress":"AQAAAAAAAA==","done":"AQ==","received":"Ag=="},"crashed":true}`

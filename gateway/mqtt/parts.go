@@ -120,7 +120,8 @@ func (s *sources) partIn(regionName string) (*part, error) {
 
 func (s *sources) partRequest(p *part) partRequest {
 	n := s.session
-	return partRequest{Tag: n.tag, Bridge: n.bridge, Clean: !p.established, Window: s.window, Expiry: s.expiry, Handover: p.Handover, Crashed: p.Crashed}
+	return partRequest{Tag: n.tag, Bridge: n.bridge, Clean: !p.established, Window: s.window, Expiry: s.expiry, Handover: p.Handover, Crashed: p.Crashed,
+		Claims: true}
 }
 
 // syncPart starts a part, or sends it the subscriptions if it is open and may lack them.
@@ -289,7 +290,7 @@ func (o *flights) takeMessages() {
 		for i := range list {
 			m := &list[i]
 			f := &flight{Flight: mqttstore.Flight{QoS: m.QoS, Retain: m.Retain, Sent: m.Duplicate, Identifiers: m.Identifiers}, message: m.message(), part: p,
-				arrivedAt: m.arrivedAt}
+				arrivedAt: m.arrivedAt, unclaimed: m.Unclaimed}
 			if f.QoS > 0 {
 				f.PacketID = uint16(slot)*slotSize + uint16(m.ID)
 				o.track(f)

@@ -2,6 +2,7 @@ package mqtt
 
 import (
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/selvedge-db/selvedge/api/mqttstore"
@@ -16,13 +17,15 @@ func (f *flight) isOverdue(now time.Duration) bool {
 	return f.part != nil && now > max(f.arrivedAt, f.part.recheckedAt)+scopetail.MaxHold
 }
 
-// recheck asks a part which of its unwritten messages are gone.
-func (s *sender) recheck(p *part) error {
+// recheck asks a part which of its unwritten messages are gone. The part first claims next, which are the first of them.
+func (s *sender) recheck(p *part, next []*flight) error {
 	ctx, cancel := s.session.server.detachedContext()
 	defer cancel()
 	clock := s.session.server.clock
 	asked := clock.Monotonic()
-	p.input.Recheck = true
+	if p.input.Recheck = true; slices.ContainsFunc(next, func(f *flight) bool { return f.unclaimed }) {
+		p.input.Claim = p.popped + uint64(len(next))
+	}
 	p.flush()
 	if _, err := p.awaitAnswer(ctx); errors.Is(err, errPartInterrupted) {
 		s.sources.reopen(p)
@@ -31,10 +34,13 @@ func (s *sender) recheck(p *part) error {
 		return err
 	}
 	p.gone, p.recheckedAt = p.state().lastGone, scopetail.AnsweredAt(asked, clock.Monotonic())
+	for _, f := range next {
+		f.unclaimed = false
+	}
 	return nil
 }
 
-// findGone returns the numbers of the unwritten messages that an erasure has deleted, in ascending order.
+// findGone returns the numbers of the unwritten messages that an erasure has deleted or whose claim has failed, in ascending order.
 func (r *relay) findGone() (numbers []uint64, err error) {
 	r.forgetWritten()
 	loader := mqttstore.Loader{Store: r.session.hub.store}
@@ -45,7 +51,7 @@ func (r *relay) findGone() (numbers []uint64, err error) {
 				return nil, err
 			}
 		}
-		if u.relayed == nil {
+		if u.relayed == nil || u.done {
 			numbers = append(numbers, r.forgotten+uint64(i)+1)
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"math"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -33,6 +34,7 @@ type partRequest struct {
 	Handover     *mqttstore.Handover
 	Held         []byte // see flights.takeBack
 	Crashed      bool   // see mqttstore.Part
+	Claims       bool   // the connection asks for claims, which one of 0.4.0 does not
 }
 
 // partInput is a message to a part, as JSON. It has at most one of Sync, Subscribe, Recheck and Close.
@@ -45,6 +47,7 @@ type partInput struct {
 	Subscribe      *mqttstore.Subscription `json:"subscribe,omitempty"`
 	RetainHandling byte                    `json:"retainHandling,omitempty"`
 	Recheck        bool                    `json:"recheck,omitempty"`
+	Claim          uint64                  `json:"claim,omitempty"` // with Recheck: the number of the last message to claim
 	Close          *uint32                 `json:"close,omitempty"` // the expiry of the session
 }
 
@@ -81,6 +84,7 @@ type relayedMessage struct {
 	Payload, Properties []byte
 	Expires             int64
 	Identifiers         []int
+	Unclaimed           bool
 
 	arrivedAt time.Duration // monotonic, at the connection
 }
@@ -134,7 +138,7 @@ func (s *Server) servePart(ctx context.Context, c *api.Call, r partRequest) (reg
 		return nil, err
 	}
 	n.sender = newSender(n, stored, min(r.Window, partWindow))
-	n.sender.flights.maxID = slotSize - 1
+	n.sender.flights.maxID, n.sender.flights.claimsLater = slotSize-1, r.Claims
 	n.sender.flights.mustSave = n.sender.flights.mustSave || r.Handover != nil
 	n.sender.flights.hold(r.Held)
 	go n.relay.run() // Close waits for it
@@ -172,6 +176,9 @@ func (r *relay) handle(in *partInput) error {
 	return n.sender.withLock(func(ctx context.Context) (err error) {
 		s, answer := &n.sender.sources, partOutput{Answered: in.Call}
 		if in.Recheck {
+			if err := n.sender.claim(r.unwrittenUpTo(in.Claim)); err != nil {
+				return err
+			}
 			if answer.Gone, err = r.findGone(); err != nil {
 				return err
 			}
@@ -210,12 +217,12 @@ func (r *relay) sync(ctx context.Context, wanted *partSync) error {
 	slices.Sort(wanted.Keep)
 	for _, sub := range slices.Clone(s.subscriptions) {
 		if _, kept := slices.BinarySearch(wanted.Keep, digestOf(sub.Filter)); !kept {
-			if s.remove(sub); sub.group != "" {
-				r.takeFromGroups()
-				for _, f := range n.sender.flights.unsent { // the part goes on, and will relay them
-					f.leaveGroupOnceSent()
+			if sub.group != "" {
+				if err := n.sender.keepShared(append(r.unwrittenUpTo(math.MaxUint64), n.sender.flights.unsent...)); err != nil {
+					return err
 				}
 			}
+			s.remove(sub)
 		}
 	}
 	var err error
@@ -312,7 +319,17 @@ func (r *relay) forgetWritten() {
 	r.unwritten, r.forgotten = slices.Delete(r.unwritten, 0, count), r.forgotten+uint64(count)
 }
 
-// takeFromGroups keeps the shared messages that the connection may write, or has written unreported, from going to another member.
+// unwrittenUpTo returns the flights of the unwritten messages up to a number.
+func (r *relay) unwrittenUpTo(number uint64) (list []*flight) {
+	for i, f := range r.unwritten {
+		if r.forgotten+uint64(i) < number {
+			list = append(list, f.flight)
+		}
+	}
+	return list
+}
+
+// takeFromGroups keeps the shared messages with QoS 0 that the connection may have written unreported from going to another member.
 func (r *relay) takeFromGroups() {
 	for _, f := range r.unwritten {
 		f.leaveGroupOnceSent()
@@ -322,7 +339,7 @@ func (r *relay) takeFromGroups() {
 func toRelayed(f *flight, now int64) relayedMessage {
 	m := f.message
 	out := relayedMessage{ID: byte(f.PacketID), QoS: f.QoS, Duplicate: f.Sent, Retain: f.Retain, Topic: m.topic, Payload: m.Payload, Expires: m.expires,
-		Identifiers: f.Identifiers}
+		Identifiers: f.Identifiers, Unclaimed: f.unclaimed}
 	if m.properties != nil {
 		out.Properties = value.AppendJSON(nil, propertiesOf(&packets.Packet{Properties: *m.properties}, now))
 	}

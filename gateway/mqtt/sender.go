@@ -187,7 +187,7 @@ func (s *sender) step() error {
 		s.flights.takeMessages()
 	}
 	if len(d.newSharedQoS2) > 0 {
-		err = errors.Join(err, s.claimShared(d.newSharedQoS2))
+		err = errors.Join(err, s.claimForSession(d.newSharedQoS2))
 	}
 	if err == nil {
 		err = s.saveIfDue()
@@ -198,28 +198,6 @@ func (s *sender) step() error {
 	s.sources.reopenParts()
 	if s.sources.flushParts(); err == nil && d.hasPendingWork() {
 		signal(s.wakeup)
-	}
-	return err
-}
-
-// claimShared moves the QoS 2 messages of shared subscriptions from their consumer groups to this session. Once such a message
-// may have been sent to this client, no other client may receive it.
-func (s *sender) claimShared(list []*flight) error {
-	messages := make([]*mqttstore.GroupMessage, len(list))
-	for i, f := range list {
-		messages[i], f.group = f.group, nil
-	}
-	err := s.stored.TransferFromGroups(s.progress(true), messages)
-	if err == nil {
-		s.flights.mustSave = false
-		return nil
-	}
-	for _, f := range list {
-		s.flights.finish(f)
-	}
-	// A message timed out and went to another consumer, or another location now delivers that partition of the group's messages.
-	if api.AsError(err).Code == api.MessageNotHeld {
-		return nil
 	}
 	return err
 }
@@ -286,10 +264,7 @@ func (s *sender) send() error {
 		if err != nil || len(batch)+len(s.flights.pubrels) == 0 {
 			return err
 		}
-		if err := n.server.service.CheckRightsUnchanged(&n.call); err != nil {
-			return err
-		}
-		if err := api.CheckEgress(&n.call); err != nil {
+		if err := n.checkMaySend(); err != nil {
 			return err
 		}
 		if err := n.writeAll(func(to *bytes.Buffer) error { return s.encode(to, batch, now) }); err != nil {
@@ -299,12 +274,19 @@ func (s *sender) send() error {
 	return nil
 }
 
+func (n *session) checkMaySend() error {
+	if err := n.server.service.CheckRightsUnchanged(&n.call); err != nil {
+		return err
+	}
+	return api.CheckEgress(&n.call)
+}
+
 // nextBatch returns the flights of the next write, with their messages.
 func (s *sender) nextBatch(loader *mqttstore.Loader, now int64) (batch []*flight, err error) {
 	for size, at := 0, s.session.server.clock.Monotonic(); size < maxWriteBytes; {
-		f, overdue := s.flights.pop(at)
-		if overdue != nil && len(batch)+len(s.flights.pubrels) == 0 {
-			if err := s.recheck(overdue); err != nil {
+		f, blocked := s.flights.pop(at)
+		if blocked != nil && len(batch)+len(s.flights.pubrels) == 0 {
+			if err := s.unblock(blocked); err != nil {
 				return nil, err
 			}
 			at = s.session.server.clock.Monotonic()
