@@ -7,12 +7,16 @@ import (
 	"maps"
 	"testing"
 
+	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/compute"
+	"github.com/selvedge-db/selvedge/compute/action"
 	"github.com/selvedge-db/selvedge/compute/function"
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
+	"github.com/selvedge-db/selvedge/internal/catalog"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/scope/effect"
 	"github.com/selvedge-db/selvedge/store/kv/memory"
@@ -102,5 +106,15 @@ func TestSalvageLeavesOutWhatOthersRedo(t *testing.T) {
 	}))
 	if err != nil || !maps.Equal(got, want) {
 		t.Errorf("got %v, %v; want %v", got, err, want)
+	}
+}
+
+func TestKeysOfMarkers(t *testing.T) {
+	t.Parallel()
+	c, call := &api.Call{FabricName: "shop"}, compute.Invocation{Message: "input/1-0"}
+	for incarnation, want := range map[catalog.Incarnation]string{0: action.ID("shop", "f", "7", "input/1-0"), 2: action.ID("shop", "f", "input/1-0")} {
+		if got := markerOf(c, &Deployment{Name: "f", Created: 7, Incarnation: incarnation}, call); got != want {
+			t.Errorf("incarnation %d has the marker %s, want %s", incarnation, got, want)
+		}
 	}
 }
