@@ -16,6 +16,9 @@ import (
 // GapPrefix begins the keys of the documents in LateWritesCollection that stand for writes without markers.
 const GapPrefix = "gap:"
 
+// WatchPrefix begins the keys of those that stand for migrations' writes, to which concurrent ones may have lost.
+const WatchPrefix = "watch:"
+
 // SweptKey is the key of the document that ends a schema.Deferral.
 func (l LateWrites) SweptKey(level int) string { return fmt.Sprintf("swept:%s%d", l.Prefix(), level) }
 
@@ -51,11 +54,10 @@ func AuthorshipOf(changes []codec.Change) Authorship {
 	return Authorship{}
 }
 
-// logsHaveLateWrites reports whether markers have yet to be made from the logs. It belongs to the sequencing side.
-// Nobody closes the gaps of a dropped collection, so they do not count.
+// logsHaveLateWrites reports whether markers have yet to be made from the logs, or lost writes to be restored. It belongs to the
+// sequencing side. Nobody closes the gaps of a dropped collection, so they do not count.
 func logsHaveLateWrites(c *Core) (bool, error) {
 	markers, exists := c.schema.Collection(LateWritesCollection)
-	found := errors.New("found")
 	for _, coll := range c.schema.All() {
 		for _, d := range coll.Versions.Deferred {
 			if f := c.promises.fabric; f == nil || d.Region != f.Scope.Region {
@@ -71,20 +73,30 @@ func logsHaveLateWrites(c *Core) (bool, error) {
 		if !exists || !coll.Versions.Migrated {
 			continue
 		}
-		gaps := c.keys.Document(nil, markers.Number, GapPrefix+LateWrites{coll}.Prefix())
-		err := each(c.db, gaps, layout.End(gaps), func(_, record []byte) error {
-			if codec.RecordHidden(record) {
-				return nil
-			}
-			return found
-		})
-		if errors.Is(err, found) {
-			return true, nil
-		} else if err != nil {
-			return false, err
+		if found, err := hasLateRecord(c, GapPrefix+LateWrites{coll}.Prefix()); found || err != nil {
+			return found, err
 		}
 	}
-	return false, nil
+	return hasLateRecord(c, WatchPrefix)
+}
+
+// hasLateRecord reports whether the key of a document in LateWritesCollection has a prefix. It belongs to the sequencing side.
+func hasLateRecord(c *Core, prefix string) (bool, error) {
+	markers, exists := c.schema.Collection(LateWritesCollection)
+	if !exists {
+		return false, nil
+	}
+	from, found := c.keys.Document(nil, markers.Number, prefix), errors.New("found")
+	err := each(c.db, from, layout.End(from), func(_, record []byte) error {
+		if codec.RecordHidden(record) {
+			return nil
+		}
+		return found
+	})
+	if errors.Is(err, found) {
+		return true, nil
+	}
+	return false, err
 }
 
 // refusal says why an unsent transaction is not committed again, or is empty.

@@ -13,38 +13,50 @@ import (
 
 // A batch and a write of the old version at another location can cross, and the batch wins if it is later. The write has a marker, and its
 // value is in a conflict record. The catch-up puts it back before it migrates the row, as if the write had followed the batch.
+// It cannot wait for the batch's location, which does the same in the background; see restoration.go.
 
 // lostWrites has the conflicts of a collection that migrations have won, by key.
 type lostWrites map[string][]fabric.ConflictRecord
 
 // lostWritesOf reads them once in a pass, which has the batches and the writes of all its markers.
 func (c *catchUp) lostWritesOf(coll *fabric.Collection) (lostWrites, error) {
-	const pageSize = 1000
 	if lost, known := c.lost[coll.Name]; known {
 		return lost, nil
 	}
 	lost, byMigration := lostWrites{}, map[clock.Stamp]bool{}
-	for since, more := "", true; more; more = since != "" {
-		page, next, err := c.Fabric.Core().Conflicts(coll.Name, since, pageSize)
-		if since = next; err != nil {
-			return nil, err
+	err := eachConflict(c.Fabric, coll.Name, func(r fabric.ConflictRecord) (err error) {
+		if _, known := byMigration[r.Kept.Stamp]; !known {
+			byMigration[r.Kept.Stamp], err = isMigration(c.Fabric, r.Kept.Stamp)
 		}
-		for _, r := range page {
-			if _, known := byMigration[r.Kept.Stamp]; !known && r.Reason == "concurrent" {
-				if byMigration[r.Kept.Stamp], err = isMigration(c.Fabric, r.Kept.Stamp); err != nil {
-					return nil, err
-				}
-			}
-			if byMigration[r.Kept.Stamp] && r.Reason == "concurrent" {
-				lost[r.Key] = append(lost[r.Key], r)
-			}
+		if byMigration[r.Kept.Stamp] {
+			lost[r.Key] = append(lost[r.Key], r)
 		}
+		return err
+	})
+	if err != nil {
+		return nil, err
 	}
 	if c.lost == nil {
 		c.lost = map[string]lostWrites{}
 	}
 	c.lost[coll.Name] = lost
 	return lost, nil
+}
+
+// eachConflict visits the records of concurrent writes to a collection, or to all if its name is empty.
+func eachConflict(f *fabric.Fabric, collection string, visit func(fabric.ConflictRecord) error) error {
+	const pageSize = 1000
+	for since := ""; ; {
+		page, next, err := f.Core().Conflicts(collection, since, pageSize)
+		for _, r := range page {
+			if err == nil && r.Reason == "concurrent" {
+				err = visit(r)
+			}
+		}
+		if since = next; err != nil || next == "" {
+			return err
+		}
+	}
 }
 
 // isMigration reports whether the log has an entry with a stamp, and a migration has written it.

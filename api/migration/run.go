@@ -154,10 +154,16 @@ func (r *Runner) transact(ctx context.Context, do func(Tx) error) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
-	if r.Lock == nil {
-		return r.DB.Transact(ctx, do)
+	watched := func(tx Tx) error {
+		if err := do(tx); err != nil {
+			return err
+		}
+		return r.renewWatch(tx.Storage())
 	}
-	return r.Lock.WithoutRenewals(func() error { return r.DB.Transact(ctx, do) })
+	if r.Lock == nil {
+		return r.DB.Transact(ctx, watched)
+	}
+	return r.Lock.WithoutRenewals(func() error { return r.DB.Transact(ctx, watched) })
 }
 
 // canShrink reports whether a failed batch may succeed with a smaller @limit.

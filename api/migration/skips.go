@@ -17,6 +17,8 @@ const (
 	removed       = "they were removed; any copies that it has made of them remain"
 	truncated     = "a location that was away has truncated the collection; rows that the migration has changed or copied meanwhile remain"
 	logLost       = "the log of a location that was away is incomplete"
+	migratedTwice = "two locations have migrated them at the same time, with different results; `selvedge why` shows both"
+	notRestored   = "it has overwritten a change, which a constraint refuses now; `selvedge why` shows it"
 	newRegion     = "their region %s was created after it had begun"
 	// wentOn is only a warning, and concerns no single collection.
 	wentOn = "it has run without %s, whose rows the new version can read in their old form from its return until they are migrated"
