@@ -138,6 +138,9 @@ func TestLocationAwayDuringTwoDeploys(t *testing.T) {
 				s.await(location, "FOR d IN plain"+report, "["+rows+",[7,11]]")
 				s.await(location, "FOR d IN sharded"+report, "["+rows+"]")
 				s.await(location, "FOR d IN placed"+report, "["+rows+","+rows+"]")
+				if feed := s.Call(location, "shop", "GET /conflicts").String(); strings.Contains(feed, `"transition"`) || strings.Contains(feed, `"versions"`) {
+					t.Errorf("the conflicts at %s have internal options: %s", location, feed)
+				}
 			}
 			if s.wantStatus("[] []"); pass == 0 {
 				s.Restart("syd")

@@ -22,7 +22,7 @@ func Disagree(path value.Path, kept, lost value.Value) (d Disagreement, ok bool)
 		return d, false
 	case !isOption:
 		return Disagreement{name, kept, lost}, !value.Equal(kept, lost)
-	case isScoped(option), option == ownerPart:
+	case isScoped(option), option == ownerPart, option == ExtraTransition, option == ExtraVersions, option == ExtraSwitchedAt:
 		return d, false
 	case (option == ExtraPromises || option == ExtraStream) && isMarked(kept.Str()) && isMarked(lost.Str()):
 		return d, false
