@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/selvedge-db/selvedge/client"
 	"github.com/selvedge-db/selvedge/internal/testnet"
 )
 
@@ -74,6 +75,12 @@ func TestPauseReachesAllLocationsAndRegions(t *testing.T) {
 			s.Call("syd", "shop", `POST /document/`+collection+` {"region":"au","price":200}`)
 			s.await("fra", "FOR d IN "+collection+" SORT d.price RETURN d.price", "[100,200]")
 		}
+		_, err = s.app("fra").Apply(s.Ctx(), client.ApplyRequest{Rollback: 1, AllowDestructive: true})
+		s.Must(err)
+		s.Pass(5 * time.Second)
+		s.Call("syd", "shop", `POST /document/placed {"_key":"unclear","region":"au","price":3}`)
+		_, err = s.apply()
+		s.WantError(err, `has written rows of placed since ("au:unclear")`)
 	})
 }
 
@@ -146,4 +153,18 @@ func TestAwayChangesThatNoMigrationCanFollowAreReported(t *testing.T) {
 			s.await("fra", "FOR d IN plain RETURN UNSET(d, '_key', '_id', '_rev')", "["+c.want+"]")
 		})
 	}
+}
+
+func TestAwayChangeOfAnIgnoredInputIsReported(t *testing.T) {
+	testnet.Run(t, func(t *testing.T) {
+		s := newLateShop(t, secondEdition+plainShop, "fra", "syd")
+		s.Query("syd", "shop", "FOR k IN ['a', 'b'] INSERT {_key: k, price: 1} INTO plain")
+		s.Pass(time.Second)
+		s.isolate("syd")
+		s.Query("syd", "shop", "FOR d IN [{_key: 'a', price: 2}, {_key: 'b', note: 1}] UPDATE d IN plain")
+		s.migrateByScript("plain", byRow, "{cents: d.cents ?? d.price * 100}")
+		s.deploy("syd")
+		s.Network.HealAll()
+		s.wantStatus("the old version has changed since 1 [a]")
+	})
 }

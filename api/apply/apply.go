@@ -166,6 +166,9 @@ func (a *Application) compare(ctx context.Context, r Request) (*plan, error) {
 	if err := p.planData(ctx); err != nil {
 		return nil, err
 	}
+	if err := p.planReturning(); err != nil {
+		return nil, err
+	}
 	p.planObjects(ctx)
 	p.noteWiderAccess()
 	a.live.warnAboutLocalSteps(ctx, p.steps, p.local)

@@ -34,10 +34,12 @@ func (p *plan) execute(ctx context.Context, e *execution) (Result, error) {
 	for _, stage := range []func(context.Context) error{
 		e.publishRoles, // of an apply that stopped after its switch
 		e.endEarlierTransition,
+		e.checkReturning,
 		e.stepsThrough(phaseStructure),
 		e.keepCopiedRows,
 		e.beginTransition,
 		e.pauseWrites,
+		e.checkReturning, // for the writes just before the pause
 		e.stepsThrough(phaseData),
 		e.catchUpBeforeSwitch,
 		e.replaceSearchIndexes,

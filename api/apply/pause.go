@@ -8,6 +8,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/api/applylock"
 	"github.com/selvedge-db/selvedge/api/definition"
+	"github.com/selvedge-db/selvedge/api/deploys"
 	"github.com/selvedge-db/selvedge/api/migration"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/schema"
@@ -135,17 +136,75 @@ func resumeWrites(ctx context.Context, f *fabric.Fabric, name string) error {
 	return f.SchemaUpdate(ctx, fabric.SetProperties(name, fabric.Properties{Extra: map[string]string{schema.ExtraTransition: t.Text()}}))
 }
 
-// requireDeclarations refuses a script that does not say whether it can run on late rows. The text of a query shows that.
+// hasEdition reports whether the fabric has a default once the plan has raised its edition.
+func (p *plan) hasEdition(d edition.Default) bool {
+	return max(editionOf(&p.want.Definition), p.target.call.Fabric.Edition()).Has(d)
+}
+
+// requireDeclarations refuses a migration that needs a pause, and a script that does not say whether it can run on late rows.
 func (p *plan) requireDeclarations(positions map[string]int) error {
-	if len(p.migrations) == 0 || !max(editionOf(&p.want.Definition), p.target.call.Fabric.Edition()).Has(edition.MigrationRows) {
+	if len(p.migrations) == 0 || !p.hasEdition(edition.MigrationRows) {
 		return nil
 	}
 	state, err := p.transitionState()
+	// A collection that this deploy creates counts too, because a later request of the apply would find it in the fabric.
+	collections := sortedSet(append(sortedKeys(p.have.Collections), sortedKeys(p.want.Collections)...))
 	for _, m := range p.migrations {
-		hasLateRows := slices.ContainsFunc(p.collectionsOf(m), func(name string) bool { return p.oldVersionMayWrite(name, state.applied) })
-		if m.Language != migration.C8QL && m.RunIn == "" && m.Writes == "" && hasLateRows {
-			p.problems.addf([]string{"migrations", strconv.Itoa(positions[m.Name])}, "migration %s is a script, and the old version may write rows while it runs: "+
-				"under `migrations` in selvedge.yaml, set runIn to regions if it treats each row by itself; otherwise set runIn to once, or writes to pause", m.Name)
+		if m.Writes != "" || !slices.ContainsFunc(p.collectionsOf(m), func(name string) bool { return p.oldVersionMayWrite(name, state.applied) }) {
+			continue
+		}
+		path := []string{"migrations", strconv.Itoa(positions[m.Name])}
+		if m.Language != migration.C8QL && m.RunIn == "" {
+			p.problems.addf(path, "migration %s is a script, and the old version may write rows while it runs: "+
+				"under `migrations` in selvedge.yaml, set runIn to regions if it treats each row by itself; otherwise set writes to pause", m.Name)
+		} else if cause := m.WhyPause(collections); cause != "" {
+			p.problems.addf(path, "migration %s would miss what the old version writes meanwhile, because %s: "+
+				"declare `writes: pause` for it under `migrations` in selvedge.yaml", m.Name, cause)
+		}
+	}
+	return err
+}
+
+// returningMigrations lists those that a rollback has gone back past, and that the plan brings back.
+func (p *plan) returningMigrations() (all []migration.Migration, _ error) {
+	f, h := p.target.call.Fabric, p.source.history
+	ledger, err := migration.ReadLedger(f)
+	lastRollback, end := h.Newest(func(e *deploys.Entry) bool { return e.RollbackTo != 0 }).Number, min(p.targetLevel(ledger), len(ledger.Names))
+	if p.hasMigrations {
+		end = len(ledger.Names)
+	}
+	for level := migration.ActiveLevel(f); err == nil && level < end; level++ {
+		var m migration.Migration
+		m, err = migration.StoredMigration(f, level)
+		isWithdrawn := slices.Contains(ledger.Withdrawn, m.Name)
+		if i := slices.IndexFunc(p.want.Migrations, func(d definition.Migration) bool { return d.Name == m.Name }); i >= 0 {
+			declared := migration.Migration(p.want.Migrations[i])
+			m.Writes, isWithdrawn = cmp.Or(m.Writes, declared.Writes), declared.DoesNothing() || isWithdrawn && p.source.rollback != nil
+		}
+		wasActive := slices.ContainsFunc(ledger.Levels, func(d migration.DeployLevel) bool { return d.Level > level }) // the history forgets
+		if !isWithdrawn && (wasActive || lastRollback > h.Migrations[m.Name].Deploy) {
+			all = append(all, m)
+		}
+	}
+	return all, err
+}
+
+// checkReturning stops a deploy that would bring back a migration in place, if the earlier code has written its collections.
+func (e *execution) checkReturning(ctx context.Context) error {
+	returning, err := e.returningMigrations()
+	if err == nil && len(returning) > 0 && e.hasEdition(edition.MigrationInPlace) {
+		_, err = e.migrator().CatchUp(ctx, e.lock, returning, 0)
+	}
+	return e.stoppedAt("check the rows written since the rollback", err)
+}
+
+// planReturning lists the finished migrations that return. The switch runs them, on the rows that were recorded.
+func (p *plan) planReturning() error {
+	returning, err := p.returningMigrations()
+	for _, m := range returning {
+		if !slices.ContainsFunc(p.migrations, func(pending migration.Migration) bool { return pending.Name == m.Name }) {
+			s := p.add(definition.Run, object(kindMigration, m.Name), []string{"migrations"}, []string{"on the rows written since the rollback"})
+			s.setRun(phaseSchemas, "runQuery", func(context.Context, *target) error { return nil })
 		}
 	}
 	return err

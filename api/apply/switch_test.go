@@ -61,7 +61,8 @@ func (w *fixture) wantNoTransition() {
 	v := w.fabric.View()
 	defer func() { _ = v.Close() }()
 	w.must(v.Each(fabric.LateWritesCollection, "", false, func(d fabric.Document) bool {
-		if !strings.Contains(string(d.Text), "it works in place") { // that report is a warning about a migrated row
+		// These reports are warnings about migrated rows.
+		if text := string(d.Text); !strings.Contains(text, "it works in place") && !strings.Contains(text, "set its runIn") {
 			w.t.Errorf("a marker is left: %s", d.Text)
 		}
 		return true

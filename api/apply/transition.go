@@ -199,7 +199,7 @@ func (e *execution) migratedCollections(applied bool) map[string]bool {
 
 // collectionsOf names the existing collections that a migration may use.
 func (p *plan) collectionsOf(m migration.Migration) []string {
-	named := slices.DeleteFunc(sortedKeys(p.have.Collections), func(name string) bool { return !m.Names(name) })
+	named := slices.DeleteFunc(sortedKeys(p.have.Collections), func(name string) bool { return !m.MayUse(name) })
 	if len(named) == 0 && m.Language != migration.C8QL { // it computes the names
 		return sortedKeys(p.have.Collections)
 	}

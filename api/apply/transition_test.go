@@ -154,6 +154,7 @@ func TestRowsWrittenAfterARollback(t *testing.T) {
 		w.rows("INSERT {n: 3} INTO a")
 		w.rows("FOR d IN a FILTER d.m UPDATE d WITH {n: d.n + 1} IN a")
 		w.wantRows("FOR d IN a FILTER d.n == d.m RETURN d", "")
+		w.wantText(w.diff(forward), "on the rows written since the rollback")
 		w.applyWithWarning(forward, "")
 		w.wantRows("FOR d IN a FILTER d.n != d.m RETURN d", "")
 		w.wantNoTransition()

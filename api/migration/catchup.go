@@ -85,6 +85,7 @@ func (r *Runner) setLoops(l *link) (applylock.Checkpoint, error) {
 }
 
 // CatchUp runs finished migrations on the late rows of earlier rounds, in the fabric and its regions. Each scope has the whole budget.
+// With a budget of 0 it migrates nothing, and fails if a migration that needs a pause has late rows.
 func (r *Runner) CatchUp(ctx context.Context, finished []Migration, budget time.Duration) (total Progress, err error) {
 	ledger, err := ReadLedger(r.Fabric)
 	if r.level = len(ledger.Names) - 1; err != nil {
@@ -119,7 +120,7 @@ func (r *Runner) CatchUp(ctx context.Context, finished []Migration, budget time.
 		}
 		regions = append(regions, names...)
 	}
-	if total, err = r.catchUpHere(ctx, slices.Clone(links), r.Clock.Monotonic()+budget); err != nil {
+	if total, err = r.catchUpHere(ctx, slices.Clone(links), budget); err != nil {
 		return total, err
 	}
 	total.Skipped = append(total.Skipped, missed...)
@@ -178,14 +179,17 @@ type catchUp struct {
 	progress   Progress
 }
 
-func (r *Runner) catchUpHere(ctx context.Context, links chain, deadline time.Duration) (Progress, error) {
+func (r *Runner) catchUpHere(ctx context.Context, links chain, budget time.Duration) (Progress, error) {
 	for i := range links {
 		if _, err := r.setLoops(&links[i]); err != nil {
 			return Progress{}, err
 		}
 	}
 	pass := &catchUp{Runner: r, chain: links, idempotent: map[string]proof{}, considered: map[Skip]bool{}}
-	err := pass.all(ctx, recorded(r.Fabric), deadline)
+	if budget == 0 {
+		return Progress{Done: true}, pass.checkUnwritten()
+	}
+	err := pass.all(ctx, recorded(r.Fabric), r.Clock.Monotonic()+budget)
 	return pass.progress, err
 }
 
@@ -257,6 +261,9 @@ func (c *catchUp) collection(ctx context.Context, coll *fabric.Collection, deadl
 			return false, err
 		}
 		for _, g := range order {
+			if err := c.checkInputs(ctx, coll, groups[g]); err != nil {
+				return false, err
+			}
 			if err := c.migrate(ctx, coll, groups[g]); err != nil {
 				return false, err
 			}
@@ -316,6 +323,9 @@ func (c *catchUp) skip(tx *fabric.Tx, coll *fabric.Collection, reason string, ro
 		if matters && reason == removed && l.RefusesRemovals {
 			return removedRowError(s, rows[0].key)
 		}
+		if matters && reason == notRowByRow && c.stopsFor(&l, coll) && l.Migration.reads(coll.Name) {
+			return lateRowsError(s, keysOf(rows), "it cannot run on single rows")
+		}
 		for _, row := range rows {
 			if matters && (c.background || reason == withdrawn) {
 				err = cmp.Or(err, putReport(tx, coll, row.key, max(coll.Versions.Level, l.Below), s))
@@ -333,9 +343,11 @@ func (c *catchUp) matters(l *link, s Skip) bool {
 	case l.Withdrawn || s.Reason == withdrawn:
 		return l.Withdrawn && s.Reason == withdrawn && (loops || l.Migration.Names(s.Collection))
 	case s.Reason == notRowByRow:
-		return !loops && l.Migration.Names(s.Collection)
+		return !loops && l.Migration.MayUse(s.Collection) || loops && l.Migration.readsOtherRows(s.Collection)
+	case s.Reason == guessed:
+		return loops && l.Migration.Language != C8QL && l.Migration.RunIn == ""
 	case s.Reason == inPlace:
-		return loops && l.inPlace
+		return loops && (l.inPlace || l.Migration.Writes == Pause)
 	}
 	return loops
 }
@@ -362,8 +374,9 @@ func (c *catchUp) migrate(ctx context.Context, coll *fabric.Collection, rows []l
 	case c.isSwitched(coll): // the new version already serves, so a failure would help nobody
 		return c.giveUp(ctx, coll, rows, failed)
 	}
-	return errcode.Fail(errcode.MigrationFailed, "%s, on %s/%s, which was inserted during the deploy: %s; correct or remove that document, or withdraw the migration",
-		cmp.Or(c.progress.Migration, "a migration"), coll.Name, rows[0].key, errcode.From(err).Message)
+	return errcode.Fail(errcode.MigrationFailed, "%s, on %s/%s, which was inserted during the deploy: %s",
+		cmp.Or(c.progress.Migration, "a migration"), coll.Name, rows[0].key,
+		withAdvice(errcode.From(err).Message, "; correct or remove that document, or withdraw the migration"))
 }
 
 func (c *catchUp) isSwitched(coll *fabric.Collection) bool {
@@ -451,6 +464,9 @@ func (c *catchUp) unmark(tx Tx, coll *fabric.Collection, scanned []lateRow, run 
 				return err
 			}
 		}
+		if err := cmp.Or(c.skip(t, coll, notRowByRow, row), c.skip(t, coll, guessed, row)); err != nil { // a total misses a removal too
+			return err
+		}
 		switch d, found, readErr := t.View().Get(coll.Name, row.key); {
 		case readErr != nil, !found && row.inserted():
 			err = readErr
@@ -459,7 +475,7 @@ func (c *catchUp) unmark(tx Tx, coll *fabric.Collection, scanned []lateRow, run 
 		case c.isSwitched(coll) && !row.described() && !slices.ContainsFunc(row.markers, func(m fabric.Marker) bool { return d.Stamp.Time <= m.Stamp.Time }):
 			err = c.skip(t, coll, overwritten, row)
 		default:
-			rows, err = append(rows, row), cmp.Or(c.skip(t, coll, notRowByRow, row), c.skip(t, coll, withdrawn, row))
+			rows, err = append(rows, row), c.skip(t, coll, withdrawn, row)
 			if err == nil && (!c.background || row.mayBeMigrated()) {
 				err = c.skip(t, coll, inPlace, row)
 			}

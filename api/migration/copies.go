@@ -29,6 +29,14 @@ func (m *Migration) CopiesFrom(s *schema.Schema, collection string) bool {
 	return (m.Names("query") || m.Names("search")) && (namesOther || insertPattern.MatchString(m.Code))
 }
 
+// scriptWritesOthers reports whether the code of a script inserts documents, or changes those of another collection.
+func (m *Migration) scriptWritesOthers(s *schema.Schema, collection string) bool {
+	return insertPattern.MatchString(m.Code) || slices.ContainsFunc(s.All(), func(c *fabric.Collection) bool {
+		const writes = `(?i:\b(update|replace|increment|set)\(\s*.|\b(update|replace)\s[^;]*\bIN(TO)?\s+)`
+		return c.Name != collection && regexp.MustCompile(writes+regexp.QuoteMeta(c.Name)+`\b`).MatchString(m.Code)
+	})
+}
+
 func queryCopiesFrom(text, collection string) bool {
 	checked, err := checkQuery(text, FirstParameters(text))
 	if err != nil {

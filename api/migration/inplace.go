@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/selvedge-db/selvedge/api/applylock"
@@ -96,6 +97,12 @@ func (r *Runner) runCheckedBatch(tx Tx, m *Migration, c *applylock.Checkpoint, l
 	if err != nil || len(recorded(r.Fabric)) == 0 {
 		return err
 	}
+	for _, coll := range recorded(r.Fabric) {
+		if m.Writes != Pause && r.refusesInPlace() && !slices.Contains(c.Loops, coll.Name) && tx.Storage().HasWrites() && m.reads(coll.Name) {
+			return errcode.Fail(errcode.MigrationFailed, "it cannot run on single rows of %s, so it would miss those that the old version writes: "+
+				"declare `writes: pause` for it under `migrations` in selvedge.yaml", coll.Name)
+		}
+	}
 	e := effectOf(tx.Storage())
 	cause := e.overwrite
 	for _, field := range slices.Sorted(maps.Keys(e.removed)) {
@@ -128,9 +135,8 @@ func (r *Runner) checkSecondRun(ctx context.Context, m *Migration, c *applylock.
 	const maxBatches = 10
 	var cause string
 	var insertsAgain bool
-	var stable map[string]outcome // what both runs have written
 	_, err := r.trial(ctx, func(tx Tx) error {
-		cause, insertsAgain, stable = "", false, nil
+		cause, insertsAgain = "", false
 		run := func(from applylock.Checkpoint, rows Selection) (applylock.Checkpoint, error) {
 			err := m.runBatch(tx, &from, rows, selectionRows)
 			return from, err
@@ -156,7 +162,7 @@ func (r *Runner) checkSecondRun(ctx context.Context, m *Migration, c *applylock.
 			return err
 		}
 		twice := outcomesOf(tx)
-		insertsAgain, stable = once[""] != twice[""], once
+		insertsAgain = once[""] != twice[""]
 		for id := range once {
 			if id != "" && once[id] != twice[id] {
 				cause = "a second run would change a row again"
@@ -166,12 +172,6 @@ func (r *Runner) checkSecondRun(ctx context.Context, m *Migration, c *applylock.
 	})
 	if insertsAgain && r.refusesInPlace() { // the first edition reports each changed row instead
 		cause = "a second run would insert its documents again (give each a key, and let it overwrite)"
-	}
-	if err == nil && cause == "" && stable != nil {
-		var field string
-		if field, err = r.ignoredInput(ctx, m, c.Loops, stable); field != "" {
-			cause = fmt.Sprintf("a second run would ignore a change of %s (let it run on migrated rows too)", errcode.Quote(field))
-		}
 	}
 	if err == nil {
 		if err = r.noteInPlace(m, c, cause); err != nil {
@@ -196,4 +196,43 @@ func (c *catchUp) checkLateInserts(tx Tx, coll *fabric.Collection) error {
 // mayBeMigrated reports whether the writer of a late row may have seen migrated values. One that was away has not.
 func (r *lateRow) mayBeMigrated() bool {
 	return slices.ContainsFunc(r.markers, func(m fabric.Marker) bool { return m.Fields == nil || m.Fields.Informed })
+}
+
+// stopsFor reports whether the apply fails, rather than warns, if a migration cannot follow a late write. Under a pause only a location that
+// was away has written.
+func (c *catchUp) stopsFor(l *link, coll *fabric.Collection) bool {
+	return !c.isSwitched(coll) && c.refusesInPlace() && l.Migration.Writes != Pause
+}
+
+// checkUnwritten fails if the active version has written rows for a migration that had paused writes or has worked in place.
+func (c *catchUp) checkUnwritten() error {
+	v := c.Fabric.View()
+	defer func() { _ = v.Close() }()
+	for _, l := range c.chain {
+		for _, coll := range recorded(c.Fabric) {
+			if l.Migration.Writes != Pause && !l.inPlace || !l.Migration.MayUse(coll.Name) && !slices.Contains(l.loops, coll.Name) {
+				continue
+			}
+			keys, err := fabric.LateWrites{Of: coll}.Scan(v, "", maxReportKeys+1, func(m *fabric.Marker) bool { return m.Level < l.Below })
+			if err != nil {
+				return err
+			} else if len(keys) > 0 {
+				return lateRowsError(Skip{Migration: l.Migration.Name, Collection: coll.Name}, keys, "nobody can tell which of their values are migrated")
+			}
+		}
+	}
+	return nil
+}
+
+func lateRowsError(s Skip, keys []string, why string) error {
+	var quoted []string
+	for _, key := range keys[:min(len(keys), maxReportKeys)] {
+		quoted = append(quoted, errcode.Quote(key))
+	}
+	if slices.Sort(quoted); len(keys) > maxReportKeys {
+		quoted = append(quoted, "and more")
+	}
+	return errcode.Fail(errcode.MigrationFailed, "%s has run, the old version has written rows of %s since (%s), and %s: "+
+		"withdraw it by replacing its code with RETURN null, and add a migration with `writes: pause` that corrects those rows",
+		s.Migration, s.Collection, strings.Join(quoted, ", "), why)
 }

@@ -184,7 +184,7 @@ func (r *Runner) Serve(ctx context.Context, t *Task) (p Progress, err error) {
 		err = r.runBatches(ctx, m, &c, r.Clock.Monotonic()+t.Budget)
 		p = progressOf(&c)
 	} else if t.CatchUp != nil {
-		p, err = r.catchUpHere(ctx, *t.CatchUp, r.Clock.Monotonic()+t.Budget)
+		p, err = r.catchUpHere(ctx, *t.CatchUp, t.Budget)
 	} else {
 		p.Done, err = true, r.seedRegion(ctx, t.Seed)
 	}

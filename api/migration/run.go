@@ -205,7 +205,13 @@ func (m *Migration) batchError(c *applylock.Checkpoint, err error) error {
 	if isTransactionFull(err) {
 		hint = "; work in smaller batches"
 	}
-	return errcode.Fail(errcode.MigrationFailed, "%s, batch %d: %s%s", c.Name, c.Batches+1, e.Message, hint)
+	return errcode.Fail(errcode.MigrationFailed, "%s, batch %d: %s", c.Name, c.Batches+1, withAdvice(e.Message, hint))
+}
+
+// withAdvice adds advice to the first line of a message, because the others are the stack and the log of a script.
+func withAdvice(message, advice string) string {
+	first, _, _ := strings.Cut(message, "\n")
+	return first + advice + message[len(first):]
 }
 
 func prefixError(step string, err error) error {

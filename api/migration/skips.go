@@ -24,7 +24,10 @@ const (
 	wentOn = "it has run without %s, whose rows the new version can read in their old form from its return until they are migrated"
 	// mayRepeat is only a warning: the rows are migrated.
 	mayRepeat = "a value that the old version has computed from a migrated one is now migrated twice"
-	inPlace   = "it works in place, so a value that the old version has computed or copied from a migrated one may be migrated twice, and a changed one not at all"
+	// So are the rows with these reasons.
+	keepsValue = "it may keep what it has computed from values that the old version has changed since"
+	guessed    = "it has run on them one by one, which is wrong if it totals, ranks or numbers rows; set its runIn"
+	inPlace    = "it works in place, so a value that the old version has computed or copied from a migrated one may be migrated twice, and a changed one not at all"
 )
 
 // Warning returns the text for the reply of an apply.
@@ -35,7 +38,7 @@ func (s Skip) Warning() string {
 	if s.Reason == mayRepeat {
 		return fmt.Sprintf("it has run on fields of %s that the old version has assigned since it began: check them, because %s", s.Collection, s.Reason)
 	}
-	if s.Reason == inPlace {
+	if s.Reason == inPlace || s.Reason == keepsValue || s.Reason == guessed {
 		return fmt.Sprintf("check the rows of %s that were written during the deploy, because %s", s.Collection, s.Reason)
 	}
 	return fmt.Sprintf("it has skipped rows of %s that were written during the deploy, because %s", s.Collection, s.Reason)

@@ -93,7 +93,7 @@ func (r *Runner) chooseLoops(ctx context.Context, m *Migration, c *applylock.Che
 		}
 	}
 	if m.Language != C8QL && m.RunIn != InRegions { // the text of a query shows it, and so does the declaration
-		if r.Fabric.Edition().Has(edition.MigrationRows) {
+		if m.RunIn == Once || r.Fabric.Edition().Has(edition.MigrationRows) {
 			return nil
 		}
 		if combines, err := r.combinesRows(ctx, m, loops); combines || err != nil {

@@ -40,7 +40,11 @@ func (p pipelineUser) migrate(verb, name, runIn, code string, ok bool, text stri
 	if code[0] == '(' {
 		language, code = "js", "export default "+code
 	}
-	if runIn != "" {
+	if runIn == "once" { // such a script needs a pause
+		runIn = `"runIn":"once","writes":"pause",`
+	} else if runIn == "paused" {
+		runIn = `"writes":"pause",`
+	} else if runIn != "" {
 		runIn = fmt.Sprintf(`"runIn":%q,`, runIn)
 	}
 	p.wantReply(p.send(fmt.Sprintf(`POST /application/%s {"definition":{"collections":{"items":{"placement":PLACED(team)}},
@@ -90,7 +94,7 @@ func TestUndeclaredCodeIsNotSplitInEdition2(t *testing.T) {
 		p.migrate("apply", "a", "", markQuery, false, "set runIn to regions if")
 		p.migrate("apply", "b", "", numberRows, false, "set runIn to regions if")
 		// No shard can share this loop, but its first batches could commit before one needs a second shard.
-		p.migrate("diff", "a", "", "LET most = MAX(FOR o IN items RETURN o.n) "+strings.Replace(markQuery, ": 1", ": most", 1), true, "set runIn to regions if")
+		p.migrate("diff", "a", "paused", "LET most = MAX(FOR o IN items RETURN o.n) "+strings.Replace(markQuery, ": 1", ": most", 1), true, "set runIn to regions if")
 		p.schedule("c", "", numberRows, "c may fail")
 		p.schedule("d", "", markInCall, "d may fail")
 		for _, name := range []string{"c", "d"} {
@@ -136,7 +140,7 @@ func TestUndeclaredMigrationCopiesFromRegions(t *testing.T) {
 		_, sites := startSitesWith(t, nil, 2, selectLayouts(t, "forward"), nil)
 		p := pipelineUser{sites[0].newUser(false), t}
 		p.must(`POST /collection {"name":"items","placement":PLACED(team)}`, `POST /document/items [{"team":"eu"},{"team":"us"}]`)
-		p.migrate("apply", "a", "", `FOR d IN items FILTER d._key > @after SORT d._key LIMIT @limit INSERT {team: d.team} INTO products RETURN d._key`, true, `"done":true`)
+		p.migrate("apply", "a", "paused", `FOR d IN items FILTER d._key > @after SORT d._key LIMIT @limit INSERT {team: d.team} INTO products RETURN d._key`, true, `"done":true`)
 		p.await(`FOR d IN products FILTER d.team SORT d.team RETURN d.team`, `["eu","us"]`)
 	})
 }

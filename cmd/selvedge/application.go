@@ -214,6 +214,7 @@ func (p *projectCommands) apply(ctx context.Context, dir string) error {
 		return err
 	}
 	if p.dryRun {
+		report.Outstanding = deploy.ReadOutstanding(ctx, c, nil, p.app.err)
 		return p.reportDryRun(report)
 	}
 	if err := target.CheckDestructive(report.Changes); err != nil {

@@ -25,7 +25,7 @@ func TestCommandsNameLocationsThatHaveNotSwitched(t *testing.T) {
 	w.must(c.CutLink(t.Context(), "fra", "syd"))
 	w.must(c.CutLink(t.Context(), "syd", "fra"))
 	declare("second")
-	for _, line := range []string{"apply notes", "deploys", "rollback"} {
+	for _, line := range []string{"apply notes", "apply notes --dry-run", "rollback --dry-run", "deploys", "rollback"} {
 		w.run("selvedge "+line, exitDone, "not switched yet: syd")
 	}
 	for _, line := range []string{"apply notes", "deploys", "rollback"} {

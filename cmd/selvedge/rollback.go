@@ -148,6 +148,7 @@ func (p *projectCommands) rollback(ctx context.Context, c *client.Client, number
 		fmt.Fprintln(p.app.err, "warning:", warning)
 	}
 	if p.dryRun {
+		report.Outstanding = deploy.ReadOutstanding(ctx, c, nil, p.app.err)
 		return p.app.print(report, func(w io.Writer) {
 			fmt.Fprintf(w, "dry run: a rollback to deploy %d would make %s to the fabric %s\n", report.Rollback.To, deploy.FormatChangeCount(len(report.Changes)), report.Fabric)
 		})
