@@ -287,7 +287,7 @@ func (m *merging) document(ch *codec.Change) error {
 		}
 	}
 	m.reportMixed(d, doc, exposed)
-	m.losses(d, doc, losses)
+	m.losses(d, doc, m.addRemovedDefinition(d, doc, losses))
 	m.reportExcluded(d, doc, ch.Ops)
 	c.counters.Merged++
 	told := len(m.out.Changes)
