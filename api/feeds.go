@@ -55,11 +55,9 @@ func (c *Call) known(collection string) error {
 // Conflicts pages through the conflicts that this location has seen. Next is
 // the since of the following page.
 func (s *Service) Conflicts(ctx context.Context, c *Call, collection, since string, limit int) ([]Conflict, string, error) {
-	if err := c.known(collection); err != nil {
-		return nil, "", err
-	}
-	if collection != "" {
-		if err := c.requireFullRead(collection); err != nil { // an empty list would say that there are none
+	ofDefinitions := c.mayReadDefinitions(collection)
+	if collection != "" && !ofDefinitions {
+		if err := cmp.Or(c.known(collection), c.requireFullRead(collection)); err != nil { // an empty list would say that there are none
 			return nil, "", err
 		}
 	}
@@ -77,7 +75,7 @@ func (s *Service) Conflicts(ctx context.Context, c *Call, collection, since stri
 	}
 	page := conflictPage{next: next}
 	for _, r := range records {
-		if !reserved.Hidden(r.Collection) && c.requireFullRead(r.Collection) == nil {
+		if ofDefinitions && isDefinition(collection, r.Key) || !reserved.Hidden(r.Collection) && c.requireFullRead(r.Collection) == nil {
 			page.add(r, state.Names)
 		}
 	}

@@ -103,6 +103,7 @@ type Env struct {
 	Tracer     *tracing.Tracer // nil while tracing is off
 
 	IsPaused    func(name string) bool // whether a running apply has stopped a trigger or pipeline that it will remove; may be nil
+	Alarm       func(text string)      // reports an event to the operator; may be nil
 	CheckGrowth func() error           // fails while the tenant stores so much that state must not grow; nil for no limit
 }
 

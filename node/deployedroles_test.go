@@ -7,13 +7,14 @@ import (
 	"net/http"
 	"slices"
 	"strings"
-	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/selvedge-db/selvedge/access"
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/client"
+	"github.com/selvedge-db/selvedge/compute/function"
 	"github.com/selvedge-db/selvedge/fabric/changelog"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/internal/feature"
@@ -117,34 +118,60 @@ func shopBesideTheOlderRelease(t *testing.T) *testplanet.Planet {
 	return p
 }
 
-func TestBesideTheOlderReleaseARoleGainsOnlyWhenAllHaveTheCode(t *testing.T) {
+func TestBesideTheOlderReleaseARoleGainsWithAWarning(t *testing.T) {
+	testnet.Run(t, func(t *testing.T) {
+		p := shopBesideTheOlderRelease(t)
+		apply := func(collections, rules string) string {
+			return p.Call("fra", "shop", `POST /application/apply {"allowDestructive":true,"definition":{"collections":{"a":{},"b":{}`+collections+`},"roles":{"app":`+rules+`},
+				"functions":{"order":{"roles":["app"],"action":true,"code":"export default () => 1"}}}}`, "Selvedge-Deadline: 1m").String()
+		}
+		apply("", readerOfA)
+		p.Settle("shop", "_system")
+		reply := apply("", readerOfBoth)
+		if expectContains(t, reply, "running calls of the action order get"); strings.Contains(reply, "no answer") {
+			t.Error(reply)
+		}
+		p.Await("the event at the other location", func() bool {
+			return strings.Contains(fmt.Sprint(p.Node("syd").Notable(nil, 1000)), `running calls of the action "order" got`)
+		})
+
+		apply(`,"hidden":{}`, `{"collections":{"*":["read"],"hidden":[]}}`)
+		p.Settle("shop", "_system")
+		heal := p.Cut("fra", "syd")
+		const writer = `{"collections":{"*":["read","write"]}}`
+		reply = apply("", writer)
+		expectContains(t, reply, "no answer from syd, where the earlier version")
+		expectContains(t, reply, "still denied the removed collections")
+		awaitRole(p, "fra", "app", `{"collections":{"*":["read","write"],"hidden":[]}}`)
+		heal()
+		p.Settle("shop", "_system")
+		apply("", writer)
+		awaitRole(p, "syd", "app", writer)
+	})
+}
+
+func TestBesideTheOlderReleaseARoleGainsAfterTheCodeHasArrived(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
 		p := shopBesideTheOlderRelease(t)
 		deployWriterOf(p, "a")
 		p.Settle("shop", "_system")
-		heal := p.Cut("fra", "syd")
-		p.WantError(tryDeployWriterOf(p, "b"), "syd", "the roles are unchanged")
-		expectContains(t, p.Call("fra", "shop", "POST /functions/order/call {}").String(), "wrote a")
-		heal()
-		p.Settle("shop", "_system")
-
-		var cutOnce sync.Once
-		stop := p.Fabric("fra", "shop").Observers().Add(func(r *changelog.Record) {
+		defer p.Delay("fra", "syd", 200*time.Millisecond)()
+		var hadCode atomic.Bool
+		syd := p.Fabric("syd", "shop")
+		before, err := function.Find(p.Ctx(), syd, "order")
+		p.Must(err)
+		stop := p.Fabric("fra", "_system").Observers().Add(func(r *changelog.Record) {
 			for _, tx := range r.Transactions {
-				if slices.ContainsFunc(tx.Changes, func(c changelog.Change) bool { return c.Name == reserved.Functions && c.Key == "order" }) {
-					cutOnce.Do(func() { p.Cut("fra", "syd") })
+				if slices.ContainsFunc(tx.Changes, func(c changelog.Change) bool { return c.Name == reserved.Roles && strings.HasSuffix(c.Key, ":app") }) {
+					now, _ := function.Find(p.Ctx(), syd, "order")
+					hadCode.Store(now.Version != before.Version)
 				}
 			}
 		})
-		p.WantError(tryDeployWriterOf(p, "b"), "syd", "what both versions allow", "after the switch")
-		stop()
-		p.WantError(tryDeployWriterOf(p, "b"), "syd", "the roles are unchanged")
-		_, err := p.Try("fra", "shop", "POST /functions/order/call {}")
-		p.WantError(err, "not found") // the role hides the collection
-		p.Network.HealAll()
 		deployWriterOf(p, "b")
-		p.Settle("shop", "_system")
-		expectContains(t, p.Call("syd", "shop", "POST /functions/order/call {}").String(), "wrote b")
+		if stop(); !hadCode.Load() {
+			t.Error("the role has gained before syd had the code")
+		}
 	})
 }
 

@@ -152,6 +152,7 @@ func startFileReclaimer(h *hosted) (stop func()) {
 func startTriggers(h *hosted) (stop func()) {
 	service := h.node.web.service
 	return h.startRunner(func(ctx context.Context, e compute.Env) {
+		e.Alarm = h.warnOfDivergence
 		functions.Of(service).RunTriggers(ctx, *showPart(h.node, &e))
 	})
 }

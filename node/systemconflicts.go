@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/selvedge-db/selvedge/access"
-	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/compute/function"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
@@ -49,8 +48,8 @@ func (h *hosted) warnOfSystemConflict(records []fabric.ConflictRecord) {
 		case r.Path == "":
 			changes = append(changes, "a removal and a change")
 		case function.IsCollision(&r):
-			changes = append(changes, "its trigger or its first deployment beside version 0.4.0, so that messages of that time may be skipped or handled twice, "+
-				"and timers may be lost if 0.4.0 has deployed it")
+			changes = append(changes, "its trigger or its first deployment beside version 0.4.0, so that messages of that time may be skipped or handled twice: "+
+				"compare its effects with its stream, and publish the skipped ones again")
 		case !isAccess: // the text of a program can have credentials
 			changes = append(changes, r.Path)
 		case access.IsSetting(path):
@@ -65,11 +64,27 @@ func (h *hosted) warnOfSystemConflict(records []fabric.ConflictRecord) {
 		name, _ = catalog.CutEntryKey(strings.TrimPrefix(name, "issuer:"))
 		name, _ = catalog.SplitKey(name)
 	}
-	warning := fmt.Sprintf("two locations have changed the %s %q at once (%s): check that it is now as you want", kind, name, strings.Join(changes, "; "))
+	warning := fmt.Sprintf("two locations have changed the %s %q at once (%s): check that it is now as you want", kind, name, strings.Join(slices.Compact(changes), "; "))
 	if kind == "pipeline" && slices.Contains(changes, "created") {
-		warning += "; both have created it, so messages may have been skipped or handled twice. If one has also dropped it, deploy it again"
+		warning += "; both have created it, so messages may have been skipped or handled twice: compare its output with its input, and publish the skipped ones again"
 	}
-	text, tenant := h.titled()
-	h.node.note(api.EventWarn, "alarm", tenant, "%s: %s", text, warning)
-	h.node.log.Warn(warning, "fabric", h.reg.ID)
+	h.warnOfDivergence(warning + recoveryAdvice(name, records))
+}
+
+// recoveryAdvice says how to get back what the conflicts of a definition may have lost.
+func recoveryAdvice(name string, records []fabric.ConflictRecord) string {
+	const lookUp = ". If it is gone, deploy it again: for a day, GET /conflicts?collection=%s at this location shows its definition"
+	switch collection := records[0].Collection; collection {
+	case reserved.Pipelines, reserved.EndUsers:
+		return fmt.Sprintf(lookUp, collection)
+	case reserved.Functions:
+		if versions, created := function.ConflictingHeads(records); len(versions) > 0 {
+			return fmt.Sprintf(". If it is gone, deploy it again: GET /functions/%s?version=%s shows it, "+
+				"or else, for a day at this location, GET /conflicts?collection=%s its settings, and GET /conflicts?collection=%s its code. "+
+				"Its timers may not fire, and are kept for 30 days: to revive them, send POST /functions/%[1]s/rollback with the version in use and \"timersOf\": %[5]s "+
+				"to an upgraded location, and again if 0.4.0 deploys it later",
+				name, strings.Join(versions, " or "), collection, reserved.FunctionCode, strings.ReplaceAll(fmt.Sprint(created), " ", ","))
+		}
+	}
+	return ""
 }

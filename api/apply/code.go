@@ -66,7 +66,7 @@ func (p *plan) planFunctions(ctx context.Context) {
 		}
 		s.Destructive = droppedBacklog(s.Name)
 		s.setRun(phaseFunctions, "deployFunction", func(ctx context.Context, t *target) error {
-			for _, warning := range t.functions().ScopeWarnings(t.call, deployRequest(s.Name, want, p.want.modules)) { // the collections exist only now
+			for _, warning := range append(t.functions().ScopeWarnings(t.call, deployRequest(s.Name, want, p.want.modules)), t.call.MixedVersionWarnings()...) { // the collections exist only now
 				s.warnf("%s", warning)
 			}
 			return errorOf(t.functions().Deploy(ctx, t.call, deployRequest(s.Name, want, p.want.modules)))

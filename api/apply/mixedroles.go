@@ -13,17 +13,24 @@ import (
 )
 
 // While a location may run 0.4.0, a deploy sets roles as if by hand. Those writes can overtake the switch on their way to another
-// location. So a role loses permissions before the switch, and gains them only when every member has the switch.
+// location. So a role loses permissions before the switch, and gains them when every member that answers has the switch.
 
-// narrowRoles takes from the roles what the new version withdraws. It fails first if widenRoles would have to wait for a member.
-func (v *versionSwitch) narrowRoles(ctx context.Context) error {
-	changesMore := slices.ContainsFunc(v.members, func(s *step) bool { return s.Kind != kindRole })
-	v.waitsToWiden = slices.ContainsFunc(v.members, v.widensRole) && (changesMore || len(v.target.notSwitched(ctx, statusPatience)) > 0)
-	if v.waitsToWiden {
-		if err := v.awaitMembers(ctx, "the roles are unchanged"); err != nil {
-			return err
+// warnAboutRunningActions warns of each role that gains permissions while an action of the old version may be using it.
+func (p *plan) warnAboutRunningActions() {
+	for _, s := range p.steps {
+		if !p.target.mixed || !p.widensRole(s) {
+			continue
+		}
+		for _, name := range sortedKeys(p.have.Functions) {
+			if f := p.have.Functions[name]; f.Action && (f.RunAs == runAsCaller || slices.Contains(f.Roles, s.Name)) {
+				s.warnf("a location runs 0.4.0, so running calls of the action %s get what this role gains: to prevent that, give the new code a role with a new name", name)
+			}
 		}
 	}
+}
+
+// narrowRoles takes from the roles what the new version withdraws.
+func (v *versionSwitch) narrowRoles(ctx context.Context) error {
 	c := v.target.call
 	return v.lock.Fenced(ctx, func(ctx context.Context) error {
 		for _, s := range v.members {
@@ -38,18 +45,24 @@ func (v *versionSwitch) narrowRoles(ctx context.Context) error {
 	})
 }
 
-// widenRoles gives the existing roles their new rules, or removes them. Without a member, it leaves out those that would gain.
+// widenRoles gives the existing roles their new rules, or removes them.
 func (v *versionSwitch) widenRoles(ctx context.Context) (err error) {
-	var lacksMember error
-	if v.waitsToWiden {
-		lacksMember = v.awaitMembers(ctx, "the roles allow only what both versions allow")
+	var unreachable string
+	var waitErr error
+	if slices.ContainsFunc(v.members, v.widensRole) {
+		unreachable, waitErr = v.awaitMembers(ctx)
 	}
 	for _, s := range v.members {
-		if s.Kind == kindRole && s.Action != definition.Create && (lacksMember == nil || !v.widensRole(s)) {
-			err = cmp.Or(err, v.lock.Fenced(ctx, func(ctx context.Context) error { return v.storeRecordOf(ctx, s) }))
+		if s.Kind != kindRole || s.Action == definition.Create || waitErr != nil && v.widensRole(s) {
+			continue
 		}
+		if unreachable != "" && v.widensRole(s) {
+			s.warnf("a location runs 0.4.0, and there is no answer from %s, where the earlier version can have what this role gains until the deploy arrives: "+
+				"to prevent that, keep clients away from there until `selvedge status --wait` returns", unreachable)
+		}
+		err = cmp.Or(err, v.lock.Fenced(ctx, func(ctx context.Context) error { return v.storeRecordOf(ctx, s) }))
 	}
-	return cmp.Or(err, lacksMember)
+	return cmp.Or(err, waitErr)
 }
 
 // storeRecordOf sets or removes a role whose step has been checked.
@@ -64,7 +77,11 @@ func (v *versionSwitch) storeRecordOf(ctx context.Context, s *step) error {
 // changeRoleRecord runs a step that changes a role before or after the switch.
 func (e *execution) changeRoleRecord(ctx context.Context, s *step) error {
 	if s.phase == phaseFinalRoles { // a member may still have the collections that the role is denied
-		if err := e.awaitMembers(ctx, "the role is still denied the removed collections"); err != nil {
+		unreachable, err := e.awaitMembers(ctx)
+		if unreachable != "" {
+			s.warnf("a location runs 0.4.0, and there is no answer from %s, so the role is still denied the removed collections: apply again when all locations are back", unreachable)
+		}
+		if unreachable != "" || err != nil {
 			return err
 		}
 	}
@@ -74,25 +91,22 @@ func (e *execution) changeRoleRecord(ctx context.Context, s *step) error {
 	return e.publishRoles(ctx)
 }
 
-// widensRole reports whether a step of the switch may let the holders of a role do more. A removal lifts the role's denials.
-func (v *versionSwitch) widensRole(s *step) bool {
+// widensRole reports whether a step may let the holders of a role do more. A removal lifts the role's denials.
+func (p *plan) widensRole(s *step) bool {
 	if s.Kind != kindRole || s.Action == definition.Create {
 		return false
 	}
-	old, oldErr := policy.ParseRole(valueOf(v.have.Roles[s.Name]))
+	old, oldErr := policy.ParseRole(valueOf(p.have.Roles[s.Name]))
 	next, err := policy.ParseRole(valueOf(*cmp.Or(s.role, &definition.Role{})))
 	return oldErr != nil || err != nil || len(policy.Widenings(old, next)) > 0
 }
 
-// awaitMembers waits until every member of the fabric has the commits of this location. outcome describes the roles if one does not.
-func (e *execution) awaitMembers(ctx context.Context, outcome string) error {
+// awaitMembers waits until every member of the fabric has the commits of this location, or else names those that do not answer.
+func (e *execution) awaitMembers(ctx context.Context) (unreachable string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, catchUpTimeout)
 	defer cancel()
-	unreachable, err := e.target.service.Synchronize(ctx, e.target.call)
-	if unreachable == "" {
-		return err
+	if unreachable, err = e.target.service.Synchronize(ctx, e.target.call); unreachable != "" {
+		return unreachable, nil
 	}
-	out := api.Fail(api.HomeUnreachable, "")
-	out.Message = "until all locations are upgraded, a role gains permissions only when each has the new code; waited for " + unreachable + ", and " + outcome
-	return out.WithHelp("Apply again when all locations are reachable.")
+	return "", err
 }

@@ -60,12 +60,10 @@ func (e *execution) switchVersion(ctx context.Context) error {
 // versionSwitch is one attempt of the switch.
 type versionSwitch struct {
 	*execution
-	members []*step
-	state   transitionState
-	work    string // for the message of a failure
-	// waitsToWiden says that a member could run earlier code with the new roles; see mixedroles.go.
-	waitsToWiden bool
-	widenErr     error
+	members  []*step
+	state    transitionState
+	work     string // for the message of a failure
+	widenErr error  // see mixedroles.go
 }
 
 func (v *versionSwitch) run(ctx context.Context) (err error) {

@@ -250,6 +250,26 @@ func (f Verbs) RollBack(ctx context.Context, c *api.Call, name, version string) 
 	return found, f.subscribe(ctx, c, &found)
 }
 
+// AdoptTimers gives a function the timers of others of its name, which a collision beside 0.4.0 has left without a function.
+func (f Verbs) AdoptTimers(ctx context.Context, c *api.Call, name string, created []int64) error {
+	const maxAdopted = 16 // each has a task that fires its timers
+	if err := c.RequireAdmin(); err != nil {
+		return err
+	}
+	if len(created) > maxAdopted || slices.ContainsFunc(created, func(ms int64) bool { return ms <= 0 }) {
+		return api.Fail(api.BadParameter, "timersOf: want up to %d times in Unix milliseconds, as the event of the collision lists them", maxAdopted)
+	}
+	unlock, err := f.service.Compute.DeployLocks.Lock(ctx, c.Work(), c.Fabric, "function", name)
+	if err != nil {
+		return api.AsError(err)
+	}
+	defer unlock()
+	if err := function.AdoptTimers(ctx, c.Fabric, name, created); err != nil {
+		return reply.Translate(err, name)
+	}
+	return nil
+}
+
 // Drop removes a function with its versions.
 func (f Verbs) Drop(ctx context.Context, c *api.Call, name string) error {
 	if err := c.RequireAdmin(); err != nil {

@@ -3,6 +3,7 @@ package pipelines
 import (
 	"context"
 	"sync/atomic"
+	"time"
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/compute/pipeline/flow"
@@ -10,6 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
+	"github.com/selvedge-db/selvedge/internal/edition"
 	"github.com/selvedge-db/selvedge/stream/partition"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -81,20 +83,29 @@ func checkStillNew(c *api.Call, d *pipelinerunner.Definition, plan *flow.Plan) e
 	return nil
 }
 
+// positionsTimeout leaves a request the time to go on without a location.
+const positionsTimeout = 5 * time.Second
+
 // awaitLastPositions precedes pipelinerunner.MoveLostStarts. Another location goes on processing a pipeline's inputs until it learns that
 // the subscription is lost, so the new starts are safe only once all locations know that, and their last commits have arrived.
-func (p Verbs) awaitLastPositions(ctx context.Context, c *api.Call, name string) error {
+func (p Verbs) awaitLastPositions(ctx context.Context, c *api.Call, name string) (warnings []string, err error) {
 	d, err := pipelinerunner.Find(c.Fabric, name)
 	if err != nil || d == nil {
-		return errcode.OrNil(err)
+		return nil, errcode.OrNil(err)
 	}
 	if lost, err := d.HasLostSharedPositions(c.Fabric); err != nil || !lost {
-		return errcode.OrNil(err)
+		return nil, errcode.OrNil(err)
 	}
+	ctx, cancel := context.WithTimeout(ctx, positionsTimeout)
+	defer cancel()
 	unreachable, err := p.service.Synchronize(ctx, c)
 	if unreachable == "" {
-		return err
+		return nil, err
 	}
-	return api.Fail(api.HomeUnreachable, "the pipeline %s has lost its subscription, and would repeat output without the last positions of all locations, but there is no answer from %s",
+	if !c.Has(edition.PipelinePositions) {
+		return []string{"the pipeline has lost its subscription, and there is no answer from " + unreachable +
+			", so it can repeat the output of the last messages that were processed there: check its output when all locations are back"}, nil
+	}
+	return nil, api.Fail(api.HomeUnreachable, "the pipeline %s has lost its subscription, and would repeat output without the last positions of all locations, but there is no answer from %s",
 		errcode.Quote(name), unreachable).WithHelp("Repeat the request when every location is reachable. Evict a location that is gone for good.")
 }

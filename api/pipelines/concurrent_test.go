@@ -12,10 +12,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/internal/testplanet"
 	"github.com/selvedge-db/selvedge/node"
+	"github.com/selvedge-db/selvedge/stream"
+	"github.com/selvedge-db/selvedge/stream/partition"
 )
 
 func TestMain(m *testing.M) { testnet.Main(m) }
@@ -300,6 +303,30 @@ func TestLateDropSparesTheSubscriptionOfTheSuccessor(t *testing.T) {
 	})
 }
 
+// The removal of the subscription stands for the late drop of a location with 0.4.0.
+func TestPipelineWithoutItsSubscriptionSaysHowToGoOn(t *testing.T) {
+	testnet.Run(t, func(t *testing.T) {
+		s := newShop(t, "", feature.Oldest)
+		want := func(request, text string) {
+			t.Helper()
+			if reply := s.Call(fra, "shop", request).String(); !strings.Contains(reply, text) {
+				t.Errorf("want %q in %s", text, reply)
+			}
+		}
+		want(copyProgram("origin"), "a location runs 0.4.0")
+		s.Pass(5 * time.Second)
+		c := &api.Call{Tenant: testplanet.Tenant, FabricName: "shop", Fabric: s.Fabric("lon", "shop")}
+		subscription, err := partition.Lookup(stream.NewLog(c.Fabric, "input", ""), "pipeline-p")
+		s.Must(err)
+		s.Must(api.StreamsOf(s.Node("lon").Service()).RemoveGlobal(s.Ctx(), c, subscription))
+		s.publish(fra, "waiting")
+		s.Pass(10 * time.Second)
+		want("GET /pipelines/p", "resume or deploy the pipeline")
+		want(resume, "publish them again")
+		want("GET /streams/input/messages?after=earliest", "waiting")
+	})
+}
+
 // fra cannot remove the subscription, and lon does so where fra cannot see it.
 func TestSuccessorDoesNotTakeOverASubscriptionThatIsBeingRemoved(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
@@ -326,6 +353,8 @@ func TestResumeAfterDropOfInputWaitsForThePositionsOfAllLocations(t *testing.T) 
 		}
 		defer broker.Close()
 		s := newShop(t, "", feature.Current)
+		s.Call(fra, "shop", `PUT /database/edition {"edition": 2}`)
+		s.Settle("shop")
 		producer, err := kgo.NewClient(kgo.SeedBrokers(broker.ListenAddrs()...), kgo.Dialer(testnet.Dial), kgo.DisableClientMetrics())
 		s.Must(err)
 		defer producer.Close()

@@ -83,7 +83,8 @@ func (p Verbs) Deploy(ctx context.Context, c *api.Call, r DeployRequest) (info I
 		return Info{}, err
 	}
 	defer changeset.Release(ctx, unlock)
-	if err := p.awaitLastPositions(ctx, c, r.Name); err != nil {
+	repeats, err := p.awaitLastPositions(ctx, c, r.Name)
+	if err != nil {
 		return Info{}, err
 	}
 	next, err := p.prepare(ctx, c, &r, plan)
@@ -126,7 +127,7 @@ func (p Verbs) Deploy(ctx context.Context, c *api.Call, r DeployRequest) (info I
 		}
 		return err
 	})
-	info.ScopeWarnings = append(d.Scope.ShardWarnings(c.Fabric, plan), d.Scope.RegionWarnings(c.Fabric, plan)...)
+	info.ScopeWarnings = slices.Concat(d.Scope.ShardWarnings(c.Fabric, plan), d.Scope.RegionWarnings(c.Fabric, plan), repeats, c.MixedVersionWarnings())
 	info.Created, info.Warnings = created, slices.Concat(warnings, advice, localInputWarnings(c.Fabric, &d), info.ScopeWarnings)
 	return info, err
 }
@@ -324,7 +325,8 @@ func skipWarnings(c *api.Call, stored *pipelinerunner.Definition, startsPatch va
 	if _, moved := startsPatch.Get("starts"); stored == nil || !moved && !pipelinerunner.SkipsBacklog(c.Fabric, stored) {
 		return nil
 	}
-	return []string{"the pipeline lost its position when it or one of its inputs was dropped; it starts like a new pipeline, and skips the messages that were waiting, unless an input starts at the earliest message"}
+	return []string{"the pipeline lost its position when it or one of its inputs was dropped; it starts like a new pipeline, and skips the messages that were waiting, unless an input starts at the earliest message. " +
+		"To have them handled, read them from the inputs within their retention, and publish them again"}
 }
 
 // checkStateLoss refuses a program that drops windows or aggregates if the caller

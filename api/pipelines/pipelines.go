@@ -64,7 +64,7 @@ type Info struct {
 	BlockedReason    string   // why it makes no progress at this location; empty while it does
 	Locations        []string // the locations that may run it; empty for all
 	Warnings         []string // effects of a change that its author may not expect; in a status, what the pipeline drops or ignores
-	ScopeWarnings    []string // those of Warnings that concern shards and regions
+	ScopeWarnings    []string // those of Warnings that concern shards, regions and other locations
 	Created          []string // streams and collections that the deployment has created
 }
 

@@ -30,7 +30,8 @@ func (p Verbs) Resume(ctx context.Context, c *api.Call, name string) (Info, erro
 		return Info{}, api.AsError(err)
 	}
 	defer unlock()
-	if err := p.awaitLastPositions(ctx, c, name); err != nil {
+	repeats, err := p.awaitLastPositions(ctx, c, name)
+	if err != nil {
 		return Info{}, err
 	}
 	for range maxResumeAttempts { // other locations can still change the definition
@@ -59,7 +60,7 @@ func (p Verbs) Resume(ctx context.Context, c *api.Call, name string) (Info, erro
 		}
 		if failure == nil {
 			info, err := p.Get(ctx, c, name)
-			info.Created, info.Warnings = created, slices.Concat(warnings, advice, localInputWarnings(c.Fabric, d), d.Scope.ShardWarnings(c.Fabric, plan))
+			info.Created, info.Warnings = created, slices.Concat(warnings, repeats, advice, localInputWarnings(c.Fabric, d), d.Scope.ShardWarnings(c.Fabric, plan))
 			return info, err
 		}
 		if _, current, err := pipelinerunner.FindRevision(c.Fabric, name); err != nil || current == rev { // retry only if the definition has changed

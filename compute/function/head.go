@@ -102,10 +102,10 @@ func (active activeVersion) replace(ctx context.Context, fab *fabric.Fabric, now
 		next.ConcurrentTags[i] = previous.Tag()
 	}
 	use := fmt.Sprint(next.Version, " ", next.Since, " ", next.Created)
-	head := singleField("use", value.String(fmt.Sprint(use, " ", max(now, active.activated+1))))
-	if next.Incarnation == 0 {
-		head = active.markCreations(singleField("use", value.String(use)), next)
+	if next.Incarnation > 0 {
+		use = fmt.Sprint(use, " ", max(now, active.activated+1))
 	}
+	head := active.markCreations(singleField("use", value.String(use)), next)
 	streams := active.attach(fab, next, previous)
 	if next.setAttachment(streams); !streams.IsNull() {
 		head = head.With(streamsField, streams)

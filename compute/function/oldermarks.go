@@ -3,6 +3,7 @@ package function
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -110,13 +111,44 @@ func (active activeVersion) creations() (times []int64) {
 // markCreations adds the marks of creation to the head that replaces active.
 func (active activeVersion) markCreations(head value.Value, next *Function) value.Value {
 	times := active.creations()
-	if active.head.IsNull() {
+	if active.head.IsNull() && next.Incarnation == 0 {
 		times = append(times, next.Created)
 	}
 	for _, ms := range times {
 		head = head.With(fmt.Sprint(createdPrefix, ms), value.Bool(true))
 	}
 	return head
+}
+
+// AdoptTimers lets the timers of other functions of the name, with these times of creation, call the active version.
+func AdoptTimers(ctx context.Context, fab *fabric.Fabric, name string, created []int64) error {
+	f, err := Find(ctx, fab, name)
+	if err != nil {
+		return err
+	}
+	patch := singleField(tracedField, value.String("")) // those timers may lack their data subjects
+	for _, ms := range created {
+		patch = patch.With(fmt.Sprint(createdPrefix, ms), value.Bool(true))
+	}
+	_, err = fab.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.Update, Collection, f.Incarnation.Key(name), patch)}})
+	return err
+}
+
+// ConflictingHeads returns the versions and the times of creation that the conflicts of a head in the form of 0.4.0 name.
+func ConflictingHeads(records []fabric.ConflictRecord) (versions []string, created []int64) {
+	for i := range records {
+		for _, head := range []value.Value{records[i].Kept.Value, records[i].Lost.Value} {
+			if records[i].Path != "" {
+				head = singleField(records[i].Path, head)
+			}
+			if active := decodeActive(head, 0); active.version != "" && active.activated == 0 {
+				versions, created = append(versions, active.version), append(append(created, active.created), active.creations()...)
+			}
+		}
+	}
+	slices.Sort(versions)
+	slices.Sort(created)
+	return slices.Compact(versions), slices.Compact(created)
 }
 
 // IsCollision reports whether a conflict shows concurrent deployments in the form of 0.4.0 that do not share their subscriptions.

@@ -58,5 +58,5 @@ func (d *Definition) CollisionWarnings() []string {
 		return nil
 	}
 	return []string{fmt.Sprintf("two locations have deployed the pipeline without knowing of each other, so the messages from %s until they met may have been skipped or handled twice: "+
-		"compare the output of that time with the input, and deploy the pipeline again to clear this warning", time.UnixMilli(d.collidedAt).UTC().Format(time.RFC3339))}
+		"compare the output of that time with the input, publish the skipped messages again, and deploy the pipeline again to clear this warning", time.UnixMilli(d.collidedAt).UTC().Format(time.RFC3339))}
 }

@@ -59,6 +59,8 @@ type runner struct {
 	needed   map[compute.SubscriptionID]bool
 	schema   *schema.Schema
 	revision int // grows when needed or schema changes
+
+	mixed mixedVersionWatch
 }
 
 func (t *trigger) subscription() compute.SubscriptionID {
@@ -87,6 +89,9 @@ func storedTriggers(env compute.Env) (triggers []*trigger, subscriptions map[com
 // tasks lists the tasks. Their names cannot collide, because the name of a function has neither a slash nor a space.
 func (r *runner) tasks(context.Context) ([]compute.Task, error) {
 	tasks, current := r.reportTasks(), r.env.Fabric.Schema() // report tasks publish logs and metrics
+	if err := r.mixed.report(r.env); err != nil {
+		return nil, err
+	}
 	if _, exists := r.env.Fabric.Collection(function.Collection); !exists && !r.inRegion() {
 		return tasks, nil
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/selvedge-db/selvedge/api"
@@ -120,7 +121,7 @@ func (q *request) deployFunction() error {
 	if deployed.Public {
 		out = out.With("path", value.String("/_tenant/"+q.call.Tenant+"/_fabric/"+q.call.FabricName+"/_api/"+publicPrefix+"/"+deployed.Name))
 	}
-	return q.ok(http.StatusOK, activationMembers(out, &deployed, backlog, append(d.Warnings(), q.functions().ScopeWarnings(&q.call, d)...)...)...)
+	return q.ok(http.StatusOK, activationMembers(out, &deployed, backlog, slices.Concat(d.Warnings(), q.functions().ScopeWarnings(&q.call, d), q.call.MixedVersionWarnings())...)...)
 }
 
 // activationMembers returns the JSON fields of the reply to a deployment or rollback. It warns if the active version no longer reads the
@@ -191,8 +192,12 @@ func (q *request) rollBackFunction() error {
 	}
 	f := object(body)
 	version, dropBacklog := f.text("version"), f.flag("dropBacklog", !q.call.Has(edition.TriggerBacklog))
+	timersOf, _ := f.find("timersOf", value.KindArray)
 	if f.err != nil {
 		return f.err
+	}
+	if err := q.adoptTimers(version, timersOf.Items()); err != nil {
+		return err
 	}
 	backlog := q.functions().Backlog(q.ctx, &q.call, q.path.at(1))
 	if !dropBacklog {
@@ -204,7 +209,23 @@ func (q *request) rollBackFunction() error {
 	if err != nil {
 		return err
 	}
-	return q.ok(http.StatusOK, activationMembers(deploymentValue(&active), &active, backlog)...)
+	return q.ok(http.StatusOK, activationMembers(deploymentValue(&active), &active, backlog, q.call.MixedVersionWarnings()...)...)
+}
+
+func (q *request) adoptTimers(version string, times []value.Value) error {
+	if len(times) == 0 {
+		return nil
+	}
+	if _, _, _, err := q.functions().Get(q.ctx, &q.call, q.path.at(1), version); err != nil {
+		return err
+	} else if version == "" {
+		return api.Fail(api.BadParameter, "timersOf needs version: name the one in use to keep it")
+	}
+	created := make([]int64, len(times))
+	for i, at := range times {
+		created[i], _ = at.Int64() // AdoptTimers refuses 0
+	}
+	return q.functions().AdoptTimers(q.ctx, &q.call, q.path.at(1), created)
 }
 
 const maxLogLines = 1000

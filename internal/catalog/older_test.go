@@ -2,6 +2,8 @@ package catalog_test
 
 import (
 	"fmt"
+	"regexp"
+	"strings"
 	"testing"
 	"time"
 
@@ -16,7 +18,7 @@ func TestConcurrentFirstDeploymentsWithoutEntriesKeepTheirTimers(t *testing.T) {
 			testnet.Run(t, func(t *testing.T) {
 				s := newShop(t, placements()["placed"], feature.Oldest)
 				s.concurrently(true, order[0], order[1], func(string) string { return relay("input", "") })
-				s.await(fra, "GET /mesh/events", "handled twice")
+				s.await(fra, "GET /mesh/events", "first deployment beside version 0.4.0")
 				s.deploy(fra, relay("input", "next"))
 				s.wantHandled("m-fra", "m-lon", "m-fra-later", "m-lon-later")
 			})
@@ -54,33 +56,156 @@ func TestChangeOfADroppedFunctionWithoutEntryRevivesNoTimers(t *testing.T) {
 	})
 }
 
-func TestRemovalOfAReplacedIssuerWithoutEntryIsReported(t *testing.T) {
+// events returns the events of a location that have a text.
+func (s shop) events(machine, text string) (found string) {
+	for _, e := range s.Node(machine[:3]).Notable(nil, 10_000) {
+		if e.Location == machine[:3] && strings.Contains(e.Text, text) {
+			found += e.Text + "\n"
+		}
+	}
+	return found
+}
+
+// wantRecoverable follows the advice of the events about a definition, until a reply has its marker.
+func (s shop) wantRecoverable(machine, kind, name, marker string) {
+	s.Helper()
+	events := s.events(machine, fmt.Sprintf("changed the %s %q", kind, name))
+	events = regexp.MustCompile(`(GET \S+=)(\w+) or (\w+)`).ReplaceAllString(events, "$1$2 $1$3")
+	for _, request := range regexp.MustCompile(`GET /[\w/?=.]+`).FindAllString(events, -1) {
+		if reply, _ := s.Try(machine, "shop", request); strings.Contains(reply.String(), marker) {
+			return
+		}
+	}
+	s.Errorf("the %s %s is lost at %s, where the events are %q", kind, name, machine, events)
+}
+
+// Each name has one way in which lon removes it while fra creates or replaces it.
+func TestDefinitionThatARemovalTakesIsReportedAndRecoverable(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
 		s := newShop(t, "", feature.Oldest)
-		put := func(audience string) {
-			s.Call(fra, "shop", `PUT /issuers/login {"issuer": "`+s.Node("fra").URL()+`", "audience": "`+audience+`", "roles": ["read"]}`)
+		put := func(machine, name, marker string) {
+			s.Call(machine, "shop", `PUT /functions/`+name+` {"code": "export default () => '`+name+marker+`'"}`)
+			s.Call(machine, "shop", strings.Replace(localPipeline(name+marker), "/f ", "/p"+name+" ", 1))
+			s.Call(machine, "shop", `PUT /issuers/`+name+` {"issuer": "`+s.Node("fra").URL()+`/`+name+`", "audience": "`+name+marker+`", "roles": ["read"]}`)
+			s.Pass(10 * time.Millisecond)
 		}
-		put("old")
-		s.await(lon, "GET /issuers", "old")
+		remove := func(machine, name string) {
+			for _, path := range []string{"/functions/", "/pipelines/p", "/issuers/"} {
+				s.Call(machine, "shop", "DELETE "+path+name)
+			}
+			s.Pass(10 * time.Millisecond)
+		}
+		markers := map[string]string{"unseen": "-new", "replaced": "-new", "recreated": "-new", "equal": "-old"}
+		each := func(do func(name, way, order string)) {
+			for way := range markers {
+				do(way+"first", way, "first")
+				do(way+"last", way, "last")
+			}
+		}
+		each(func(name, way, _ string) {
+			if way != "unseen" {
+				put(fra, name, "-old")
+			}
+		})
+		s.Settle("shop")
 		heal := s.Cut("fra", "lon")
-		s.Call(fra, "shop", "DELETE /issuers/login")
-		put("new")
-		s.Pass(time.Second)
-		s.Call(lon, "shop", "DELETE /issuers/login")
+		removeAtLon := func(when string) {
+			each(func(name, way, order string) {
+				if order == when && way == "unseen" {
+					put(lon, name, "-old")
+				}
+				if order == when {
+					remove(lon, name)
+				}
+			})
+		}
+		removeAtLon("first")
+		each(func(name, way, _ string) {
+			if way == "recreated" || way == "equal" {
+				remove(fra, name)
+			}
+			put(fra, name, markers[way])
+		})
+		removeAtLon("last")
 		heal()
-		s.await(fra, "GET /mesh/events", `changed the issuer \"login\"`)
+		s.Pass(15 * time.Second)
+		each(func(name, way, _ string) {
+			for kind, stored := range map[string]string{"function": name, "pipeline": "p" + name, "issuer": name} {
+				for _, machine := range []string{fra, lon} {
+					if reply, _ := s.Try(machine, "shop", "GET /"+kind+"s/"+stored); !strings.Contains(reply.String(), name+markers[way]) {
+						s.wantRecoverable(machine, kind, stored, name+markers[way])
+					}
+				}
+			}
+		})
 	})
 }
 
-func TestDropOfAnUnseenFunctionWithoutEntryIsReported(t *testing.T) {
+func TestConflictsOfDefinitionsShowNoSecretsAndOnlyToAdministrators(t *testing.T) {
+	testnet.Run(t, func(t *testing.T) {
+		s := newShop(t, "", feature.Current)
+		heal := s.Cut("fra", "lon")
+		for _, machine := range []string{fra, lon} {
+			s.Call(machine, "shop", `PUT /secrets/k {"value": "value of `+machine+`"}`)
+		}
+		heal()
+		s.Settle("shop")
+		const request = "GET /conflicts?collection=_functioncode"
+		if reply := s.Call(fra, "shop", request).String(); !strings.Contains(reply, `"result":[]`) {
+			t.Error(reply)
+		}
+		ticket, _ := s.Call(fra, "shop", `POST /ticket {"roles": ["read"], "subject": "ana"}`).Get("ticket")
+		_, err := s.Try(fra, "shop", request, "Authorization: bearer "+ticket.Str())
+		s.WantError(err, "404")
+	})
+}
+
+func TestTimersOfAFunctionThatARemovalTakesAreRevived(t *testing.T) {
+	t.Parallel()
+	for name, level := range map[string]uint32{"beside 0.4.0": feature.Oldest, "after the upgrade": feature.Current} {
+		t.Run(name, func(t *testing.T) {
+			testnet.Run(t, func(t *testing.T) {
+				s := newShop(t, "", feature.Oldest)
+				heal := s.Cut("fra", "lon")
+				s.await(fra, reminder, "a location runs 0.4.0")
+				s.Call(fra, "shop", `POST /functions/f/call {"id": "m-lost"}`)
+				s.Pass(time.Second)
+				s.deploy(lon, reminder)
+				s.Call(lon, "shop", "DELETE /functions/f")
+				heal()
+				s.wantHandled()
+				timersOf := regexp.MustCompile(`"timersOf": \[[\d,]+\]`).FindString(s.events(fra, `the function "f"`))
+				for _, location := range []string{"fra", "lon"} {
+					if level == feature.Current {
+						s.Stop(location)
+						s.Fixture.SetFeatureLevel(&s.Find(location)[0].Config, level)
+						s.Start(location)
+						s.Pass(10 * time.Second)
+					}
+				}
+				version, _ := s.Call(fra, "shop", reminder).At([]string{"result", "version"})
+				s.Call(fra, "shop", `POST /functions/f/call {"id": "m-new"}`)
+				s.wantHandled("m-new")
+				s.Call(fra, "shop", `POST /functions/f/rollback {"version": `+version.String()+`, `+timersOf+`}`)
+				s.wantHandled("m-lost", "m-new")
+			})
+		})
+	}
+}
+
+// No write conflicts with these changes.
+func TestTriggerThatIsAddedAgainBesideTheOlderReleaseIsReported(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
 		s := newShop(t, "", feature.Oldest)
-		heal := s.Cut("fra", "lon")
-		s.deploy(fra, reminder)
-		s.Pass(time.Second)
-		s.deploy(lon, reminder)
-		s.Call(lon, "shop", "DELETE /functions/f")
-		heal()
-		s.await(fra, "GET /mesh/events", `changed the function \"f\"`)
+		s.Call(fra, "shop", echo("input"))
+		for _, removal := range []string{echo(""), "DELETE /functions/f"} {
+			s.Pass(10 * time.Second)
+			before := s.events(lon, "handled twice")
+			heal := s.Cut("fra", "lon")
+			s.deploy(fra, removal)
+			s.deploy(fra, echo("input"))
+			heal()
+			s.Await("the event", func() bool { return s.events(lon, "handled twice") != before })
+		}
 	})
 }

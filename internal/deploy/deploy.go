@@ -47,7 +47,7 @@ const (
 	Narrow
 	// Commit is the one commit of the application's fabric.
 	Commit
-	// Widen sets the records to the new rules. One that gains a permission waits until every member has Commit.
+	// Widen sets the records to the new rules. One that gains a permission waits until every member that answers has Commit.
 	Widen
 	// Publish replaces the copies in the system fabric by the active versions. The next deploy repeats it.
 	Publish

@@ -14,6 +14,7 @@ const (
 	MigrationInPlace
 	MigrationRows
 	PipelineRestart
+	PipelinePositions
 	TriggerBacklog
 	RollbackSchema
 	AtomicTruncation
@@ -89,6 +90,10 @@ var table = [...]Row{
 		Before:  "a deployment that drops the windows or totals of a pipeline warns",
 		After:   "a deployment that would drop the windows or totals of a pipeline is refused",
 		Instead: "`restart: true`"},
+	PipelinePositions: {Name: "pipeline-positions", Since: 2,
+		Before:  "a pipeline with several inputs that has lost its subscription resumes without an unreachable location, and warns that it can repeat output",
+		After:   "a pipeline with several inputs that has lost its subscription resumes only when all locations answer",
+		Instead: "evict the location"},
 	TriggerBacklog: {Name: "trigger-backlog", Since: 2,
 		Before:  "a deployment or rollback that drops the unhandled messages of a function warns",
 		After:   "a deployment or rollback that would drop the unhandled messages of a function is refused",

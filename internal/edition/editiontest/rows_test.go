@@ -226,6 +226,12 @@ func dataCases() map[edition.Default]rowCase {
 			request: `POST /cursor {"query": "FOR d IN c SORT d._key RETURN d.n"}`, before: "by shard first", after: `"warnings":[]*[1,2,3,4,5,6]`},
 		edition.ImportedShards: {given: []string{`POST /collection {"name": "c", "placement": {"shardBy": "_key", "shards": 3}}`},
 			request: `POST /import?collection=c&type=array [{"_key": "s1of2:a"}]`, probe: "GET /document/c/a", before: "edition 2 drops it*then refused", after: `then {*of3:a"`},
+		edition.PipelinePositions: {locations: []string{"syd"}, observe: func(l location, _ string) string {
+			l.call(`PUT /pipelines/p {"active": false, "text": "CREATE STREAM s (n LONG); CREATE STREAM t (n LONG); INSERT INTO o SELECT n FROM s; INSERT INTO o SELECT n FROM t;"}`,
+				`DELETE /streams/s`)
+			defer l.Cut("fra", "syd")()
+			return l.outcome(`PUT /pipelines/p {"active": true}`)
+		}, before: "no answer from syd*can repeat", after: "refused*no answer from syd"},
 		edition.RegionDrops: {locations: []string{"syd"}, observe: func(l location, option string) string {
 			l.call(`POST /regions {"name": "eu", "locations": ["fra"], "outside": "forward"}`, `POST /regions {"name": "au", "locations": ["syd"]}`,
 				`POST /collection {"name": "c", "placement": {"by": "_key"}, "invariants": {"reference": {"boss": "c"}}}`)
