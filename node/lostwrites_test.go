@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/testnet"
 )
 
 // newForgetfulShop keeps hardly any history.
@@ -94,7 +95,7 @@ func TestWritesThatCrossALateMigrationAreKept(t *testing.T) {
 }
 
 func TestWritesThatCrossABatchOutlastTheHistory(t *testing.T) {
-	runCase(t, func(t *testing.T) {
+	testnet.Run(t, func(t *testing.T) {
 		s := newForgetfulShop(t, secondEdition+plainShop, "fra", "syd")
 		s.Query("fra", "shop", "FOR i IN 1000..2003 INSERT {_key: CONCAT('k', i), price: 1, bad: i == 2003} INTO plain")
 		s.migrate("plain", "", "{count: d.bad ? FAIL('bad') : d.count || 1, cents: d.price * 100}")
@@ -120,7 +121,7 @@ func TestWritesThatCrossABatchOutlastTheHistory(t *testing.T) {
 }
 
 func TestRowThatTwoLocationsMigrateAtOnceIsReported(t *testing.T) {
-	runCase(t, func(t *testing.T) {
+	testnet.Run(t, func(t *testing.T) {
 		s := newLateShop(t, slowPrices(`{}`), "fra", "syd")
 		s.Query("syd", "shop", "INSERT {_key: 'a', price: 1} INTO items")
 		first, second := s.startAction("fra", `{"keys":["a"],"price":2}`), s.startAction("syd", `{"keys":["a"],"price":3}`)

@@ -157,9 +157,15 @@ func startTriggers(h *hosted) (stop func()) {
 	})
 }
 
-// startLateRows starts migrating the rows that earlier versions of the application write.
+// startLateRows starts migrating the rows that earlier versions of the application write, and restoring the writes that lose to migrations.
 func startLateRows(h *hosted) (stop func()) {
-	return h.startRunner(functions.Of(h.node.web.service).RunLateRows)
+	verbs := functions.Of(h.node.web.service)
+	return h.startRunner(func(ctx context.Context, e compute.Env) {
+		var restoring sync.WaitGroup
+		defer restoring.Wait()
+		restoring.Go(func() { verbs.RunLostWrites(ctx, e) })
+		verbs.RunLateRows(ctx, e)
+	})
 }
 
 // startPipelines starts the stream processing jobs. In a region it also starts the outbox, through which jobs

@@ -3,7 +3,6 @@ package functions
 import (
 	"context"
 	"errors"
-	"sync"
 	"time"
 
 	"github.com/selvedge-db/selvedge/api"
@@ -25,9 +24,6 @@ func (f Verbs) RunLateRows(ctx context.Context, e compute.Env) {
 	defer e.Fabric.Observers().Watch(fabric.LateWritesCollection, wake)()
 	defer e.Fabric.Observers().Watch(fabric.LocalLateWritesCollection, wake)()
 	verbs, lastFailure := f.service.ForRunners(e.Tenant, e.Name, e.Fabric), ""
-	var restoring sync.WaitGroup
-	defer restoring.Wait()
-	restoring.Go(func() { f.restoreLostWrites(ctx, e, verbs) })
 	pass := func(ctx context.Context) error {
 		began, runner := e.Clock.Monotonic(), Migrations{Service: f.service, Call: verbs.Call("")}.runner(nil)
 		runner.DB = admittedDatabase{runner.DB.(*migrationDatabase), verbs}

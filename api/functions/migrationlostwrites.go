@@ -10,13 +10,13 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
-// restoreLostWrites repeats the writes that lose to this location's migrations, in one scope, until the context ends.
-func (f Verbs) restoreLostWrites(ctx context.Context, e compute.Env, verbs *api.RunnerVerbs) {
+// RunLostWrites repeats the writes that lose to this location's migrations, in one scope, until the context ends.
+func (f Verbs) RunLostWrites(ctx context.Context, e compute.Env) {
 	// A pause follows each pass, and bounds their share of the time. No commit announces that a migration is stable, hence recheck.
 	const minPause, maxPause, pauseFactor, recheck = 50 * time.Millisecond, 2 * time.Second, 10, time.Second
 	wake := make(chan struct{}, 1)
 	defer e.Fabric.Observers().Watch(fabric.LateWritesCollection, wake)()
-	handled, lastFailure := map[string]bool{}, ""
+	verbs, handled, lastFailure := f.service.ForRunners(e.Tenant, e.Name, e.Fabric), map[string]bool{}, ""
 	for ctx.Err() == nil {
 		began, changed, runner := e.Clock.Monotonic(), e.Fabric.Changed(), Migrations{Service: f.service, Call: verbs.Call("")}.runner(nil)
 		runner.DB = admittedDatabase{runner.DB.(*migrationDatabase), verbs}
