@@ -46,6 +46,8 @@ type eventBatch struct {
 	count  int
 	data   []byte    // the encoded messages, without the batch header
 	causes causeRuns // for tracing: the write that caused each message
+
+	migratedAt int64 // the value of MigratedProperty; 0 for none
 }
 
 func (b *eventBatch) add(typ string, d *writing, before, after []byte) {
@@ -64,7 +66,7 @@ func (b *eventBatch) add(typ string, d *writing, before, after []byte) {
 		}
 		text = append(text, side.text[1:]...)
 	}
-	b.data = codec.AppendMessage(b.data, &codec.Message{Key: []byte(key), Properties: depthProperties(d.depth), Payload: append(text, '}'), JSON: true})
+	b.data = codec.AppendMessage(b.data, &codec.Message{Key: []byte(key), Properties: b.properties(d.depth), Payload: append(text, '}'), JSON: true})
 	b.causes = b.causes.add(b.count, d.cause)
 	b.count++
 }
@@ -92,7 +94,7 @@ func (p *Prepared) publishChanges(c *Core) {
 			}
 		}
 		if to == nil {
-			to = &eventBatch{stream: d.collection.EventStream}
+			to = &eventBatch{stream: d.collection.EventStream, migratedAt: p.formOfEvents(c, d.collection)}
 			batches = append(batches, to)
 		}
 		d.appendEvents(p, to)

@@ -35,6 +35,7 @@ type overdueCache struct {
 	// addedAt and removedAt are the numbers of the last groups that may have added an overdue marker, or have removed any.
 	addedAt, removedAt atomic.Uint64
 	last               atomic.Pointer[overdueScan]
+	complete           atomic.Pointer[completeSwitch]
 }
 
 // overdueScan is what the markers of a view have shown.
@@ -121,13 +122,14 @@ func (v *View) Overdue() (Overdue, error) {
 		}
 		cache.last.Store(scan)
 	}
-	overdue := scan.marked
+	overdue, err := overdueInRegion(v)
+	overdue = scan.marked.With(overdue)
 	for _, g := range scan.gaps {
 		if v.Vector().At(g.Origin) > g.From {
 			overdue = overdue.With(Overdue{Collections: []string{g.collection}})
 		}
 	}
-	return overdue, nil
+	return overdue, err
 }
 
 func (s *overdueScan) holdsFor(v *View) bool {
@@ -141,11 +143,17 @@ func (s *overdueScan) holdsFor(v *View) bool {
 	return len(s.marked.Collections)+len(s.gaps) == 0 && v.state.number >= s.to // a removal cannot change that there is nothing
 }
 
-func scanOverdue(of *View) (*overdueScan, error) {
+// withoutTx returns a view whose reads count for no transaction. It needs no closing.
+func withoutTx(of *View) *View {
 	v := &View{core: of.core, reader: of.reader, state: of.state, number: of.number, wallMs: of.wallMs}
 	if of.tx != nil {
 		v.reader = of.tx.reader.Base()
 	}
+	return v
+}
+
+func scanOverdue(of *View) (*overdueScan, error) {
+	v := withoutTx(of)
 	scan := &overdueScan{schema: v.state.schema, from: v.state.number, to: v.number}
 	for _, c := range scan.schema.All() {
 		if !c.Versions.Migrated || c.Versions.Level <= c.Versions.Base || c.DefinitionOnly() {

@@ -68,7 +68,7 @@ func TestSlowActionCannotWriteCopiedRows(t *testing.T) {
 		s.Pass(time.Second)
 		s.copyRows("plain")
 		s.deploy()
-		s.WantError(<-failure, "whose migration has copied from plain")
+		s.WantError(<-failure, "a deploy that has migrated plain")
 		s.await("fra", "RETURN [LENGTH(plain), LENGTH(other)]", "[[1,1]]")
 	})
 }

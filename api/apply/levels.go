@@ -62,14 +62,17 @@ func (v *versionSwitch) switchedVersions(c *fabric.Collection, at int64, replace
 	if next.KeepRowsUntil = 0; next.Migrated || c.Name == reserved.AppliedData {
 		next.Level = v.state.level
 	}
-	old.Copied = old.Level < next.Level && v.isCopied(c, v.state.migrations)
+	if old.Level < next.Level && (len(transitionOf(c).Migrations) > 0 || c.Name == reserved.AppliedData) {
+		next.MigratedAt = at
+	}
 	if next.MinLevel = min(next.MinLevel, next.Level); len(transitionOf(c).PausedBy) > 0 && next.Level > old.Level {
 		next.MinLevel = next.Level
 	}
 	if v.changesSchema(c.Name) {
 		old.Schema = new(c.Extra[schema.ExtraSchema])
 	}
-	if replacesAction && c.Name != reserved.AppliedData && (old.Schema != nil || old.Level != next.Level) {
+	// An action that an earlier switch has replaced may still run, and needs its level too.
+	if c.Name != reserved.AppliedData && (replacesAction && old.Schema != nil || old.Level != next.Level) {
 		next = next.WithEarlier(old)
 	}
 	return next

@@ -20,6 +20,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/changeset"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/fabric/schema"
+	"github.com/selvedge-db/selvedge/internal/edition"
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
@@ -29,6 +30,8 @@ import (
 const (
 	// maxHold is how long the old version's writes wait for the switch, if the apply is slow, killed or cut off.
 	maxHold = 5 * time.Second
+	// longestHold bounds the repeats of a hold, of which holdMargin must remain for the switch to commit and to replicate.
+	longestHold, holdMargin = 8 * maxHold, time.Second
 	// maxActionWait is how long new checks and removals of collections wait for the replaced actions on this machine.
 	maxActionWait = 5 * time.Second
 
@@ -321,12 +324,22 @@ func (p *plan) mayHaveLateRows(name string) bool {
 	return exists && c.Transition != nil && (c.Placement != nil || p.target.mayHoldData(fabric.LateWrites{Of: c}.Collection()))
 }
 
-// catchUpUnderHold handles the last late rows. If the hold ends first, endTransition handles the rest.
+// catchUpUnderHold handles the last late rows. If the hold ends first, the first edition leaves the rest to endTransition. Later ones
+// repeat with a longer hold, because a migration may fail on those rows, or readers may not outwait it.
 func (v *versionSwitch) catchUpUnderHold(ctx context.Context) error {
-	if err := v.catchUp(ctx, v.state.migrations, v.target.service.Now()+maxHold.Milliseconds(), maxHold); !errors.Is(err, errUnfinished) {
-		return err
+	s := v.target.service
+	for hold := maxHold; hold <= longestHold; hold *= 2 {
+		until := s.Now() + hold.Milliseconds()
+		err := v.catchUp(ctx, v.state.migrations, until, hold)
+		if err != nil && !errors.Is(err, errUnfinished) {
+			return err
+		}
+		if isInTime := err == nil && s.Now()+holdMargin.Milliseconds() < until; isInTime || !v.target.call.Fabric.Edition().Has(edition.LateActions) {
+			return nil
+		}
 	}
-	return nil
+	return api.Fail(api.Overloaded, "it has taken longer than the %s for which the writes of the old version can wait", longestHold).
+		WithHelp("Apply again when the fabric has fewer writes and its locations answer in time.")
 }
 
 func (v *versionSwitch) releaseHold(ctx context.Context) {

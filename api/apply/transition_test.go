@@ -314,7 +314,10 @@ func TestLateCountersAndKeyValues(t *testing.T) {
 	corrected := w.afterMigrations(collections, copyField, "FOR d IN pairs UPDATE d WITH {value: [d.value]} IN pairs")
 	w.rows("FOR d IN a FILTER d._key == 'x' UPDATE d WITH {n: d.n + 2} IN a")
 	w.rows("FOR i IN 1..300 INSERT {_key: TO_STRING(i), value: 1} INTO pairs")
-	w.applyWithWarning(corrected, "")
+	changes, err := w.apply(corrected, oneStepPerRequest)
+	if text := string(encode(changes)); err != nil || strings.Count(text, "warning") != 1 || !strings.Contains(text, "warning: it does not change events") {
+		t.Errorf("want only the warning of old events: %s, %v", text, err)
+	}
 	w.wantRows("FOR d IN a SORT d._key RETURN [d.n, d.m]", "[3,3],[1,1]")
 	w.wantRows("FOR d IN pairs RETURN DISTINCT d.value", "[1]")
 }

@@ -20,6 +20,8 @@ type Versions struct {
 	// Migrated says that a migration has concerned the collection. None below the level Base has.
 	Migrated bool `json:"migrated,omitempty"`
 	Base     int  `json:"base,omitempty"`
+	// MigratedAt is the time of the last switch that has brought a migration of the collection, in Unix milliseconds. It only grows.
+	MigratedAt int64 `json:"migratedAt,omitempty"`
 	// MinLevel is the lowest level that may write. It continues Transition.PausedBy after the switch.
 	MinLevel int `json:"minLevel,omitempty"`
 	// Earlier has the versions whose actions may still run, the oldest first.
@@ -34,7 +36,6 @@ type EarlierVersion struct {
 	Until  int64   `json:"until"` // the time of that switch
 	Level  int     `json:"level,omitempty"`
 	Schema *string `json:"schema,omitempty"` // nil if the next version has the same
-	Copied bool    `json:"copied,omitempty"` // a migration to the next version has copied the rows, so its actions write no more
 
 	validator *Validator
 }
@@ -80,9 +81,9 @@ func (v Versions) since(switchedAt int64) []EarlierVersion {
 	return nil
 }
 
-// WasCopiedSince reports whether a migration that an OldVersion lacks has copied the rows.
-func (v Versions) WasCopiedSince(a Author) bool {
-	return slices.ContainsFunc(v.since(a.SwitchedAt), func(e EarlierVersion) bool { return e.Copied })
+// IsLateAction reports whether a writer is an action that began before the last migration of the collection.
+func (v Versions) IsLateAction(w Writer, a Author) bool {
+	return w == OldVersion && a.SwitchedAt < v.MigratedAt
 }
 
 // Author says which version a Writer is.

@@ -11,6 +11,7 @@ const (
 	PipelineShards
 	MigrationSplit
 	CopiedRows
+	LateActions
 	MigrationInPlace
 	MigrationRows
 	PipelineRestart
@@ -78,6 +79,10 @@ var table = [...]Row{
 		Before:  "a migration's copies of the rows that the old version removes stay, with a warning",
 		After:   "a deploy refuses removals from a collection that its migration copies, and stops if it finds earlier ones",
 		Instead: "`allowDestructive`, for the earlier ones"},
+	LateActions: {Name: "late-actions", Since: 2,
+		Before:  "an action that outlasts a deploy writes rows in their old form, which are migrated afterwards or listed as `unmigrated`",
+		After:   "an action that outlasts a deploy cannot write the collections that the deploy has migrated",
+		Instead: "call it again"},
 	MigrationInPlace: {Name: "migration-in-place", Since: 2,
 		Before:  "a migration that changes rows in place, or cannot follow the writes of the old version, warns",
 		After:   "a migration that would change rows in place, or could not follow the writes of the old version, is refused",

@@ -34,6 +34,8 @@ func splitCases() map[edition.Default]rowCase {
 			before:  "runs in each region*then*[4]", after: "refused*set runIn to regions*then*[0]", earlier: `, "runIn": "regions"`, chosen: "then*[4]"},
 		edition.CopiedRows: {given: []string{`POST /application/apply {"definition": {` + twoCollections + `}}`, `POST /document/a {"_key": "x"}`},
 			observe: removeCopiedRow, before: "any copies", after: "refused*their copies would stay", earlier: `, "allowDestructive": true`},
+		edition.LateActions: {observe: outlastDeploy, probe: `POST /cursor {"query": "FOR d IN c RETURN d.m"}`,
+			before: "then*[1]", after: "refused*began before a deploy that has migrated c*then*[]"},
 		edition.MigrationInPlace: {given: onePrice, probe: countMarked, request: migratePrice("c8ql", "FOR d IN c UPDATE d WITH {n: d.n * 100} IN c"),
 			before: "migrated twice*then*[100]", after: "refused*writes: pause*then*[1]", earlier: `, "writes": "pause"`, chosen: `"done":true*then*[100]`},
 		edition.MigrationRows: {given: onePrice, probe: `POST /cursor {"query": "FOR d IN c RETURN d.m"}`,
@@ -53,6 +55,20 @@ func removeCopiedRow(l location, option string) string {
 	apply("FOR d IN b RETURN FAIL(d._key)")
 	l.call(`DELETE /document/a/x`)
 	return apply("RETURN 1")
+}
+
+// outlastDeploy removes a running action, and migrates its collection in a second deploy.
+func outlastDeploy(l location, _ string) string {
+	apply := func(more string) {
+		l.call(`POST /application/apply {"definition": {"collections": {"c": {}}` + more + `}, "allowDestructive": true}`)
+	}
+	apply(`, "functions": {"f": {"action": true, "code": "export default async (_, db) => { await new Promise(r => setTimeout(r, 15000)); db.insert('c', {n: 1}) }"}}`)
+	outcome := make(chan string)
+	go func() { outcome <- l.outcome(`POST /functions/f/call {}`) }()
+	l.Pass(time.Second)
+	apply("")
+	apply(`, "migrations": [{"name": "m", "language": "c8ql", "code": "FOR d IN c UPDATE d WITH {m: d.n} IN c"}]`)
+	return <-outcome
 }
 
 func updateFromOneShard(l location, option string) string {
