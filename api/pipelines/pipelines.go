@@ -164,7 +164,8 @@ func (p Verbs) describe(c *api.Call, d *pipelinerunner.Definition) Info {
 	progress, err := p.progress(c, d, plan, &out)
 	out.Counts, out.State = progress.Counts, progress.Status
 	out.Backlog += progress.Backlog
-	out.Warnings = slices.Concat(d.CollisionWarnings(), plan.StatusWarnings(out.Counts), pipelinerunner.TargetMismatches(c.Fabric, d, plan.Program), d.Scope.ShardWarnings(c.Fabric, plan))
+	out.Warnings = slices.Concat(d.CollisionWarnings(), d.OldEventWarnings(&out.State), plan.StatusWarnings(out.Counts),
+		pipelinerunner.TargetMismatches(c.Fabric, d, plan.Program), d.Scope.ShardWarnings(c.Fabric, plan))
 	if err == nil {
 		out.Missed, err = d.Missed(c.Fabric, plan)
 	}

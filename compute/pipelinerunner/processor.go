@@ -182,6 +182,7 @@ func (p *Processor) Run(v *fabric.View, step flow.Step, limit int, now time.Dura
 	if err := p.run.Err(); err != nil {
 		return nil, false, errors.Join(errUnreadable, err)
 	}
+	p.noteOldEvents(v, result.Consumed, step.Now)
 	p.consume(result.Consumed)
 	changed := result.Consumed+len(result.Rows)+len(result.Faults) > 0 || result.Fired || p.needsCheckpoint || p.cells.dirty()
 	if changed || p.hasUnstoredPosition() && now-p.committedAt >= positionInterval {

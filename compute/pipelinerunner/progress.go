@@ -20,6 +20,8 @@ type Status struct {
 	Lost      bool  // the partition has lost its unreplicated state, and restarted empty
 	Watermark int64 // the event-time watermark in Unix milliseconds, the minimum if there are several; 0 for none
 	HeldBy    WatermarkHolder
+
+	oldEventMs int64 // see tableInfo
 }
 
 // WatermarkHolder names the input stream and publishing location whose event time holds back a watermark. It is zero if there is none.
@@ -28,7 +30,7 @@ type WatermarkHolder struct{ Stream, Location string }
 // Describe decodes the checkpoint of a partition. It omits HeldBy, which requires the compiled program.
 func Describe(stored partition.Record) (Status, error) {
 	r, err := decodeRecord(stored.State)
-	s := Status{Counts: flow.CountsIn(r.flow), Lost: r.table.lost, Watermark: flow.WatermarkIn(r.flow), Bytes: int64(len(r.flow))}
+	s := Status{Counts: flow.CountsIn(r.flow), Lost: r.table.lost, Watermark: flow.WatermarkIn(r.flow), Bytes: int64(len(r.flow)), oldEventMs: r.table.oldEventMs}
 	// A location that leaves and rejoins gets a new partition, which takes over the table of its old, final one. Count the table once.
 	if !stored.Final {
 		s.Bytes += r.table.bytes
@@ -90,7 +92,7 @@ func (p *Progress) add(part *Progress) {
 	for input, n := range part.inputBacklogs {
 		p.inputBacklogs[input] += n
 	}
-	p.Lost = p.Lost || part.Lost
+	p.Lost, p.oldEventMs = p.Lost || part.Lost, max(p.oldEventMs, part.oldEventMs)
 	if part.Watermark != 0 && (p.Watermark == 0 || part.Watermark < p.Watermark) {
 		p.Watermark, p.HeldBy = part.Watermark, part.HeldBy
 	}

@@ -14,7 +14,7 @@ import (
 // state inline. Version 2 names a state table, a separate key-value store. Only earlier releases write version 1.
 //
 //	version 1: input positions | a version 1 state of package flow
-//	version 2: input positions | tableTag | name | local at | bytes | steps | 1 if state was lost | flow.Run.Header
+//	version 2: input positions | tableTag | name | local at | bytes | steps | 2 * oldEventMs + 1 if state was lost | flow.Run.Header
 //
 // Numbers are varints, and the name is prefixed with its length. fabric.JoinInputPositions describes the positions, which may be absent.
 const tableTag = 0xf1
@@ -33,6 +33,8 @@ type tableInfo struct {
 	bytes   int64
 	steps   uint64 // counts commits, so that each record differs from the last and a writer notices commits by others
 	lost    bool   // the partition lost its unreplicated table and restarted empty
+
+	oldEventMs int64 // when the partition last took an event that may lack a migration; 0 for never
 }
 
 // storedName returns the name in the table's fabric.TableID.
@@ -49,11 +51,11 @@ func (r *record) encode() []byte {
 	if !r.hasTable() {
 		return fabric.JoinInputPositions(r.positions, r.flow)
 	}
-	b, lost := codec.AppendBytes([]byte{tableTag}, []byte(r.table.name)), uint64(0)
+	b, marks := codec.AppendBytes([]byte{tableTag}, []byte(r.table.name)), uint64(r.table.oldEventMs)<<1
 	if r.table.lost {
-		lost = 1
+		marks |= 1
 	}
-	for _, n := range []uint64{uint64(r.table.localAt), uint64(r.table.bytes), r.table.steps, lost} {
+	for _, n := range []uint64{uint64(r.table.localAt), uint64(r.table.bytes), r.table.steps, marks} {
 		b = codec.AppendUvarint(b, n)
 	}
 	return fabric.JoinInputPositions(r.positions, append(b, r.flow...))
@@ -64,7 +66,9 @@ func decodeRecord(data []byte) (r record, err error) {
 		return r, err
 	}
 	dec := codec.NewReader("state of a pipeline", r.flow[1:])
-	r.table = tableInfo{name: string(dec.Bytes()), localAt: clock.Origin(dec.Uvarint()), bytes: int64(dec.Uvarint()), steps: dec.Uvarint(), lost: dec.Uvarint() == 1}
+	r.table = tableInfo{name: string(dec.Bytes()), localAt: clock.Origin(dec.Uvarint()), bytes: int64(dec.Uvarint()), steps: dec.Uvarint()}
+	marks := dec.Uvarint()
+	r.table.lost, r.table.oldEventMs = marks&1 == 1, int64(marks>>1)
 	if r.flow = data[len(data)-dec.Len():]; dec.Err() == nil && !r.hasTable() {
 		return r, errors.New("the state of a pipeline is damaged: its table has no name")
 	}

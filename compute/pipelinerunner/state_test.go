@@ -16,6 +16,11 @@ func TestRecordSample(t *testing.T) {
 	if got, err := decodeRecord([]byte(recordSample)); err != nil || !reflect.DeepEqual(got, want) || string(want.encode()) != recordSample {
 		t.Errorf("the sample decodes to %+v, %v, and is encoded as %q", got, err, want.encode())
 	}
+	want.table.oldEventMs = 2
+	const withOldEvent = "\xf1\x0215\x03\xac\x02\x09\x05header"
+	if got, err := decodeRecord([]byte(withOldEvent)); err != nil || !reflect.DeepEqual(got, want) || string(want.encode()) != withOldEvent {
+		t.Errorf("the sample with an old event decodes to %+v, %v, and is encoded as %q", got, err, want.encode())
+	}
 }
 
 func FuzzRecord(f *testing.F) {

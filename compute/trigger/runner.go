@@ -100,6 +100,7 @@ func (r *runner) tasks(context.Context) ([]compute.Task, error) {
 		return nil, err
 	}
 	for _, t := range triggers {
+		t.log = r.log
 		tasks = append(tasks, r.tasksOf(t)...)
 	}
 	if current != r.schema || !maps.Equal(needed, r.needed) {

@@ -70,6 +70,7 @@ type trigger struct {
 	consumer consumer.Consumer
 
 	timerPrefixes []string // of the function, for kindTimers
+	log           *Log     // set while it has tasks
 }
 
 // triggersOf returns the triggers that a function needs. Each has a subscription of its own.
@@ -205,6 +206,7 @@ func (h handler) Handle(ctx context.Context, messages []stream.LeasedMessage) er
 			return consumer.MarkUnavailable(err)
 		}
 	}
+	h.warnOfOldEvents(fn, messages)
 	spans := h.startSpans(messages)
 	isAction := fn.Action && !messages[0].Tag.Moved
 	if !isAction {
@@ -231,6 +233,21 @@ func (h handler) Handle(ctx context.Context, messages []stream.LeasedMessage) er
 		errcode.EndSpan(span, err)
 	}
 	return consumer.MarkUnavailable(err)
+}
+
+// warnOfOldEvents logs one line for a batch, so that a backlog does not displace the function's own lines.
+func (h handler) warnOfOldEvents(fn *function.Function, messages []stream.LeasedMessage) {
+	form := fabric.EventFormOf(h.env.Fabric.Schema(), h.consumer.Stream)
+	var old []string
+	for i := range messages {
+		if m := &messages[i].Message; form.IsOld(m.Properties) {
+			old = append(old, stream.MessageID(m)+stream.IDSuffix(h.env.Fabric))
+		}
+	}
+	if len(old) > 0 {
+		h.log.Warn(fn, h.env.Clock.WallMs(), fmt.Sprintf("events of %s may have documents in the form before a migration: check what the function has made of them (%d from %s to %s)",
+			h.stream, len(old), old[0], old[len(old)-1]))
+	}
 }
 
 // startSpans returns the spans of the traced messages by index, or nil if there are none.
