@@ -479,6 +479,7 @@ type ExportRows struct {
 	run       *query.Execution
 	checkCopy func() error
 	held      HeldResult
+	call      *Call
 }
 
 // ExportQuery runs a query that only reads.
@@ -491,13 +492,15 @@ func (s *Service) ExportQuery(ctx context.Context, c *Call, r *QueryRequest) (*E
 		return c.reach(collection, false)
 	})
 	asked.Paged = true
+	ctx, gate := gateLateRows(ctx, s, c)
+	defer gate.warn()
 	held, untrack := holdQuery(s, c)
 	run, err := regionQueries{s, c}.start(ctx, r, asked)
 	if untrack(); err != nil {
 		return nil, err
 	}
 	c.saw(c.Fabric.Seen())
-	return &ExportRows{run, s.oldCopies.checker(c.Fabric), held}, nil
+	return &ExportRows{run, s.oldCopies.checker(c.Fabric), held, c}, nil
 }
 
 // Each visits the rows until an error, which it gives as it is.
@@ -508,6 +511,9 @@ func (x *ExportRows) Each(ctx context.Context, visit func(value.Value) error) er
 		var err error
 		if rows, more, err = x.run.Values(ctx, fetchRows); err != nil {
 			return AsError(err)
+		}
+		if u, ok := x.run.Scopes().(*scopequery.Union); ok { // it opens regions as it goes, which say whether they have late rows
+			x.call.addSessions(u.TakeSessions())
 		}
 		for _, v := range rows {
 			if err := cmp.Or(x.checkCopy(), x.held.Check(ctx)); err != nil {

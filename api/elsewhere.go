@@ -32,6 +32,8 @@ type Elsewhere struct {
 
 	Members *locationroute.Regions // for InRegion
 	Member  locationroute.Destination
+	// MigratedAt is the Routing.MigratedAt of the request at the member.
+	MigratedAt int64
 
 	Holders  *locationroute.Forwarder // for AtHolder
 	Affinity locationroute.Affinity

@@ -24,6 +24,7 @@ type Routing struct {
 	RegionChosen      bool   // that location has chosen the region, so the request goes no further
 	Outsider          bool   // that location is not a member of the region
 	Redirect          string // the region that an attempt in the parent has turned out to need
+	MigratedAt        int64  // the fabric.Fabric.MigratedAt of that location, which this one must reach to serve a region
 }
 
 // route returns nil if a call may use the local copy of its fabric. From session consistency up, it first waits until that copy is as new as the

@@ -115,6 +115,10 @@ func isLateRowsWarning(w query.Warning) bool { return w.Number == errcode.Lookup
 // that is being replaced.
 func needsSnapshot(f *fabric.Fabric, collection string) bool {
 	c, exists := f.Collection(collection)
+	if parent := parentOf(f); exists && parent != f && parent != nil && !c.Versions.Migrated { // a region copies the definition later
+		original, ok := parent.Collection(collection)
+		return c.Derived || ok && original.Versions.Migrated
+	}
 	return !exists || c.Derived || c.Versions.Migrated
 }
 
@@ -152,4 +156,15 @@ func HasLateRowBacklog(f *fabric.Fabric, nowMs int64) bool {
 	defer shut(v)
 	o, _ := v.Overdue() // a failure of the store has a reason of its own
 	return len(o.Collections) > 0 && nowMs >= o.Since+lateRowPatience.Milliseconds()
+}
+
+// awaitMigration keeps a member from serving its region to a location whose version expects a migration that the member does not know.
+// The member could not tell which rows are overdue, and would take the writes of the new version for late ones.
+func (s *Scopes) awaitMigration(ctx context.Context, f *fabric.Fabric, migratedAt int64) error {
+	for waited := time.Duration(0); migratedAt > 0 && f.MigratedAt() < migratedAt; waited += scopeRetryInterval {
+		if waited >= lateRowPatience || !s.sleepBeforeRetry(ctx) {
+			return Fail(Overloaded, "%s serves the region, and has not switched to the active version of the application yet: try again", s.location)
+		}
+	}
+	return nil
 }

@@ -116,6 +116,7 @@ func (p *PlacedRows) ListAll(ctx context.Context, regions []string, page Page) (
 			err = cmp.Or(all.open(ctx, l), all.Settle(ctx))
 		}
 		if err == nil {
+			reader.OnConfirm() // the regions say whether they have late rows
 			return l, nil
 		}
 		if l.Close(); hasCode(err, SubjectMoving) {

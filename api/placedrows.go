@@ -129,6 +129,7 @@ func (p *PlacedRows) List(ctx context.Context, name string, page Page) (*Listing
 		return nil, err
 	}
 	p.scopes.MergeSession(p.call, string(s.AppendSession(nil, c)), strings.Join(c.lost, ", ")) // the caller's session token now covers the read
+	p.call.SawLateRows = p.call.SawLateRows || c.SawLateRows
 	return list, nil
 }
 

@@ -99,7 +99,7 @@ func (s *Scopes) Parent(c *Call) *Call {
 
 func (s *Scopes) callerOf(c *Call) call.Caller {
 	return call.Caller{Identity: c.Identity, Session: c.token, Consistency: c.consistency, Idempotency: c.Idempotency, Via: c.via,
-		Unrestricted: c.Rights == nil, InFunction: c.InFunction}
+		Unrestricted: c.Rights == nil, InFunction: c.InFunction, MigratedAt: c.Fabric.MigratedAt()}
 }
 
 // Enter continues c in the local replica of a region, once that has the writes that the client has seen. It does not enforce the region's policy.
@@ -150,6 +150,9 @@ func (s *Scopes) resume(ctx context.Context, in regional.Inbound, caller call.Ca
 	}
 	e := &Envelope{Session: caller.Session, Consistency: caller.Consistency}
 	if err := s.bindParent(c); err != nil {
+		return nil, err
+	}
+	if err := s.awaitMigration(ctx, c.Fabric, caller.MigratedAt); err != nil {
 		return nil, err
 	}
 	if err := s.awaitParent(ctx, s.Parent(c), e); err != nil {
@@ -246,7 +249,7 @@ func (s *Scopes) Locate(r *Request, name, key string) (to *Elsewhere, member boo
 	if s.leavesRegion(c, info) && !mayLeaveRegion(info.Outside, r.Operation) {
 		return nil, false, s.OutsideError(c, info)
 	}
-	to = &Elsewhere{Place: InRegion, Members: s.members, Member: locationroute.Destination{Ref: s.ref(c, name), Location: r.scope.location}}
+	to = &Elsewhere{Place: InRegion, Members: s.members, MigratedAt: r.scope.migratedAt, Member: locationroute.Destination{Ref: s.ref(c, name), Location: r.scope.location}}
 	if !info.Member {
 		to.outsider = s
 	}

@@ -42,7 +42,7 @@ type ContinuationReceipt struct {
 func (k Continuations) Of(c *Call) Continuation {
 	s := k.service
 	return Continuation{Identity: c.Identity, Session: string(s.AppendSession(nil, c)), Consistency: c.consistency, Copies: c.copies,
-		ReplyVia: cmp.Or(c.via, s.Scopes.location)}
+		ReplyVia: cmp.Or(c.via, s.Scopes.location), MigratedAt: c.Fabric.MigratedAt()}
 }
 
 // CheckPolicy refuses a scope whose rows may not reach the caller.
@@ -102,6 +102,9 @@ func (k Continuations) resume(ctx context.Context, in regional.Inbound, from *ca
 		e.Durability = strconv.Itoa(copies)
 	}
 	if err := s.Scopes.bindParent(c); err != nil {
+		return nil, err
+	}
+	if err := s.Scopes.awaitMigration(ctx, c.Fabric, from.MigratedAt); err != nil {
 		return nil, err
 	}
 	if err := s.Scopes.awaitParent(ctx, s.Scopes.Parent(c), e); err != nil {

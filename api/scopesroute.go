@@ -48,6 +48,8 @@ type scopeChoice struct {
 
 	publishes    bool // it is an atomic batch with a message
 	mixedErasure bool // it is an erasure during an upgrade
+
+	migratedAt int64 // of the parent; see Routing.MigratedAt
 }
 
 // Splits reports whether the handler must split the request over the regions of Target.Collection.
@@ -114,7 +116,11 @@ func (s scopeRouter) openParent(ctx context.Context) (none regional.Resolver, er
 	if err := s.awaitParent(ctx, c, r.Envelope); err != nil {
 		return none, err
 	}
-	if r.Envelope.Session != "" { // the wait may have brought new rights
+	if err := s.awaitMigration(ctx, c.Fabric, e.Routing.MigratedAt); err != nil {
+		return none, err
+	}
+	r.scope.migratedAt = c.Fabric.MigratedAt()
+	if r.Envelope.Session != "" || e.Routing.MigratedAt > 0 { // the wait may have brought new rights
 		if err := s.service.entitle(c); err != nil { // reloads them
 			return none, err
 		}

@@ -34,7 +34,7 @@ var notSent = map[string]string{
 
 // addedLater has the fields that the released samples lack. Each has a test of its own.
 var addedLater = map[string]bool{"Stats.SpilledBytes": true, "Envelope.CopyRun": true, "Error.Reason": true, "WriteReply.LacksFiles": true,
-	"Truncate.InSteps": true, "TruncateAtomically.InSteps": true, "Remote.SawLateRows": true}
+	"Truncate.InSteps": true, "TruncateAtomically.InSteps": true, "Remote.SawLateRows": true, "Routing.MigratedAt": true}
 
 // filler gives every field a value of its own. Only the flag with the number onlyFlag is set, or all for 0.
 type filler struct {
@@ -195,6 +195,18 @@ func TestCopyRunTravelsBehindAFlag(t *testing.T) {
 	sent.code(c)
 	got.code(command.NewDecoder(c.Message()))
 	if !bytes.HasSuffix(c.Message(), []byte("\x04\x0ac/run\x00")) || !reflect.DeepEqual(got, sent) {
+		t.Errorf("encoded as %q, decoded as %+v", c.Message(), got)
+	}
+}
+
+func TestMigratedAtTravelsBehindAFlag(t *testing.T) {
+	t.Parallel()
+	var sent, got requestHead
+	sent.envelope.Routing.MigratedAt = 7
+	c := command.NewEncoder(nil)
+	sent.code(c)
+	got.code(command.NewDecoder(c.Message()))
+	if !bytes.HasSuffix(c.Message(), []byte("\x08\x0e\x00")) || !reflect.DeepEqual(got, sent) {
 		t.Errorf("encoded as %q, decoded as %+v", c.Message(), got)
 	}
 }

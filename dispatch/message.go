@@ -39,9 +39,12 @@ func (h *requestHead) code(c *command.Coder) {
 	c.Bools(&e.Local, &e.MQTT, &e.Routing.Forwarded, &e.Routing.RegionChosen, &e.Routing.Outsider, &h.viaOwner, &h.part, &h.offersFallback, &h.forCopy)
 	command.Int(c, &h.bodyBytes)
 	command.Int(c, &h.hops)
-	fenced := e.CopyRun != ""
-	if c.Bools(&h.admitted, &fenced); fenced {
+	fenced, migrated := e.CopyRun != "", e.Routing.MigratedAt != 0
+	if c.Bools(&h.admitted, &fenced, &migrated); fenced {
 		c.String(&e.CopyRun)
+	}
+	if migrated { // only once all locations know the flag
+		command.Int(c, &e.Routing.MigratedAt)
 	}
 	command.Pointer(c, &h.device, func(c *command.Coder, p *credential.Proof) {
 		c.Strings(&p.Ticket, &p.Token, &p.Holder.Tenant, &p.Holder.Scope, &p.Holder.Subject)

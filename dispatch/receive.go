@@ -108,7 +108,8 @@ func (b *Backend) receiveFromLocation(ctx context.Context, r *locationroute.Requ
 	head.code(decoder)
 	e := &head.envelope
 	e.Region = cmp.Or(r.Region, e.Region)
-	e.Routing = api.Routing{Forwarded: r.From != b.location, From: r.From, RegionChosen: r.Region != "", Outsider: r.Outsider, Redirect: e.Routing.Redirect}
+	e.Routing = api.Routing{Forwarded: r.From != b.location, From: r.From, RegionChosen: r.Region != "", Outsider: r.Outsider, Redirect: e.Routing.Redirect,
+		MigratedAt: e.Routing.MigratedAt}
 	head.hops, head.viaOwner, head.forCopy = 0, !forCopy, forCopy
 	message, reply := b.Dispatcher.answer(ctx, &head, decoder)
 	if len(message) > locationroute.MaxReply && e.Routing.Forwarded {

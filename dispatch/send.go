@@ -85,6 +85,9 @@ func (s *Session) encodeHead(encoder *command.Coder, to Destination, name, trace
 	h := requestHead{command: name, operation: s.trip.Operation.ID, envelope: s.Envelope, client: s.Client, transaction: s.Transaction,
 		regionHint: s.RegionHint, bodyBytes: s.BodyBytes, passage: s.passage, traceparent: traceparent}
 	h.envelope.Deadline = s.trip.Deadline
+	if to.Location != nil {
+		h.envelope.Routing.MigratedAt = to.Location.MigratedAt
+	}
 	h.device = s.Device.Proof()
 	h.hops, h.viaOwner = s.hops+1, s.viaOwner || to.ViaOwner
 	h.code(encoder)

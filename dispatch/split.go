@@ -86,6 +86,7 @@ func runParts[C command.Command[C, R], R any](ctx context.Context, b *Backend, r
 	for _, a := range answerers {
 		if a != nil {
 			b.Service.Scopes.MergeSession(r.Call, a.Token, a.Lost)
+			r.Call.SawLateRows = r.Call.SawLateRows || a.SawLateRows
 		}
 	}
 }

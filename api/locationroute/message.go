@@ -33,6 +33,8 @@ type Request struct {
 	Region string
 	// Redirect is Region if the client has not named it, so that the request may read other regions.
 	Redirect string
+	// MigratedAt is the time of the last switch with a migration that the sender has.
+	MigratedAt int64
 	// The receiver sets these from the authenticated identity of its peer.
 	From     string // the sending location
 	Outsider bool   // that location does not store the region

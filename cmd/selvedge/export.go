@@ -192,6 +192,9 @@ func (a *app) exportOnce(ctx context.Context, c *client.Client, collection strin
 	source := &exportSource{client: c, collection: collection, bar: bar, files: folder}
 	d.CSV, err = o.write(ctx, files[len(definitions)], source, len(definitions) > 0)
 	bar.Close()
+	for _, warning := range source.warnings {
+		fmt.Fprintf(a.err, "warning: %s\n", warning)
+	}
 	if err == nil {
 		err = folder.download(ctx, c, collection)
 	}
@@ -276,19 +279,21 @@ type exportSource struct {
 	bar        *progress.Progress
 	files      *fileExport
 	count      int64
+	warnings   []string
 }
 
 // progressStep is the number of documents between two updates of the progress.
 const progressStep = 256
 
 func (s *exportSource) forEach(ctx context.Context, write func(document []byte) error) error {
-	err := s.client.ExportEach(ctx, s.collection, func(document json.RawMessage) error {
+	warnings, err := s.client.ExportWithWarnings(ctx, s.collection, 0, func(document json.RawMessage) error {
 		if s.count++; s.count%progressStep == 0 {
 			s.bar.Rows(progressStep)
 		}
 		return write(s.files.add(document))
 	})
 	s.bar.Rows(s.count % progressStep)
+	s.warnings = append(s.warnings, warnings...)
 	return err
 }
 

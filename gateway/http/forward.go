@@ -23,7 +23,7 @@ func (q *request) routing() api.Routing {
 	if q.relay != nil {
 		sent, thisLocation := q.relay.request, q.server.region[0]
 		return api.Routing{Forwarded: sent.From != thisLocation, RegionForwardable: canRunElsewhere, From: sent.From, RegionChosen: sent.Region != "",
-			Redirect: sent.Redirect, Outsider: sent.Outsider} // set if the sender does not store the region
+			Redirect: sent.Redirect, MigratedAt: sent.MigratedAt, Outsider: sent.Outsider} // set if the sender does not store the region
 	}
 	if !canRunElsewhere {
 		return api.Routing{}

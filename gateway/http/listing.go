@@ -110,6 +110,7 @@ type flow struct {
 	cut      func()      // takes the end of ctx off the connection, once begun
 	unframed net.Conn    // the connection, once begun, if closing it marks the end of the reply
 	aborted  bool
+	warned   bool // the header has api.LateRowsWarning
 }
 
 func (f *flow) begun() bool { return f.cut != nil }
@@ -138,7 +139,7 @@ func (f *flow) push() error {
 			f.unframed = listen.ConnOf(f.q.hr.Context())
 			listen.SetResetOnClose(f.unframed, true)
 		}
-		f.q.headers()["Content-Type"] = f.media
+		f.q.headers()["Content-Type"], f.warned = f.media, f.q.call.SawLateRows
 		f.q.status = http.StatusOK
 		f.q.w.WriteHeader(http.StatusOK)
 	}
@@ -155,6 +156,9 @@ func (f *flow) end() {
 	f.inTime()
 	if f.begun() {
 		f.cut()
+	}
+	if f.begun() && !f.warned && f.q.call.SawLateRows { // a region was read after the header had left
+		f.q.w.Header().Add(http.TrailerPrefix+warningHeader, api.LateRowsWarning)
 	}
 	if f.unframed != nil && !f.aborted && f.control.Flush() == nil {
 		listen.SetResetOnClose(f.unframed, false)

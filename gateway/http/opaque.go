@@ -156,7 +156,8 @@ func (o *opaque) answer(q *request) error {
 		}
 		q.api.DeferAudit(to)
 		o.whole = &peer.Request{Method: q.hr.Method, Target: q.hr.URL.RequestURI(), Host: q.hr.Host, Remote: q.hr.RemoteAddr, Header: q.hr.Header,
-			Redirect: to.Redirect, Body: bytes.Clone(q.body), ReadOnly: q.operation.Retry == operation.Safe && (q.isReadMethod() || q.operation.ReadOnly())}
+			Redirect: to.Redirect, MigratedAt: to.MigratedAt, Body: bytes.Clone(q.body),
+			ReadOnly: q.operation.Retry == operation.Safe && (q.isReadMethod() || q.operation.ReadOnly())}
 	}
 	if o.hr = q.replay(o.hr); q.mount.function != "" || to.Place == api.OnMachine && q.operation == o.server.routes.byID["visitSite"] {
 		o.hr = q.withHandler(o.hr)

@@ -9,7 +9,8 @@ type Caller struct {
 	Idempotency              string
 	Via                      string // a further location through which the reply passes
 	Unrestricted, InFunction bool
-	MQTT                     bool // the topic patterns of its roles apply
+	MQTT                     bool  // the topic patterns of its roles apply
+	MigratedAt               int64 // see fabric.Fabric.MigratedAt; the receiver must have that switch
 
 	// Only a Continuation sets these.
 	continues bool
@@ -38,7 +39,8 @@ type Continuation struct {
 	Session, Consistency string
 	Copies               int
 	// ReplyVia is the location through which the reply passes. It is empty if the reply has no rows.
-	ReplyVia string
+	ReplyVia   string
+	MigratedAt int64 `json:",omitempty"`
 }
 
 // Caller returns the caller. It is nil for nil.
@@ -46,5 +48,5 @@ func (k *Continuation) Caller() *Caller {
 	if k == nil {
 		return nil
 	}
-	return &Caller{Identity: k.Identity, Session: k.Session, Consistency: k.Consistency, Via: k.ReplyVia, continues: true, copies: k.Copies}
+	return &Caller{Identity: k.Identity, Session: k.Session, Consistency: k.Consistency, Via: k.ReplyVia, MigratedAt: k.MigratedAt, continues: true, copies: k.Copies}
 }
