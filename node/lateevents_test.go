@@ -57,7 +57,12 @@ func TestSwitchWaitsForTheWritesThatOutlastItsHold(t *testing.T) {
 		s.Call("fra", "shop", `POST /document/plain {"_key":"a"}`)
 		s.WantError(<-failure, "plain/a, which was inserted during the deploy")
 		s.Call("fra", "shop", "DELETE /document/plain/a")
-		s.deploy("syd")
+		go func() { _, err := s.apply(); failure <- err }()
+		s.Await("a longer hold", func() bool {
+			c, _ := s.Fabric("fra", "shop").Collection("plain")
+			return c.Transition != nil && c.Transition.HoldUntil-c.Transition.Round > 6000
+		})
+		s.Must(<-failure)
 	})
 }
 
