@@ -31,6 +31,29 @@ func HoldsNoResult(option func(collection, key string) string, name string) bool
 	return option(name, UnbuiltOption) != "" || isDefined && d.fingerprint() != fingerprint
 }
 
+// collectionSpec describes the unbuilt collection for the rows of a definition.
+func (d *Definition) collectionSpec(name string) fabric.CollectionSpec {
+	spec := fabric.CollectionSpec{Name: name, Type: fabric.DocumentCollection, Model: "DOC", Local: true,
+		Extra: map[string]string{schema.ExtraMaterialized: d.fingerprint(), UnbuiltOption: "1"}}
+	if d.Placement != nil {
+		spec.Extra[schema.ExtraPlacement] = d.placement()
+	}
+	return spec
+}
+
+// replaceCollection drops the collection of a changed query and creates the next one in the same commit. A snapshot with neither would
+// answer a read by key with "not found", instead of making it wait for the build.
+func replaceCollection(spec fabric.CollectionSpec) fabric.SchemaChange {
+	return func(s *schema.Schema) ([]fabric.Write, error) {
+		writes, err := fabric.DropCollection(spec.Name)(s)
+		if _, collides := s.FindReplicated(spec.Name); err != nil || collides { // that collection keeps the name
+			return writes, err
+		}
+		id := s.NewIdentity(&spec)
+		return append(writes, fabric.NewWrite(fabric.Insert, schema.Private, schema.Key(id.Name, id.Generation), schema.DocumentOf(spec, id.Generation, nil))), nil
+	}
+}
+
 // markBuilt removes UnbuiltOption. The rows must be a result of the query.
 func (v *view) markBuilt(ctx context.Context) error {
 	if !IsUnbuilt(v.fabric, v.name) {

@@ -172,18 +172,16 @@ func (v *view) publishSkipped() {
 // ensureCollection creates the collection of the rows, and returns the ID of the key-value table for the view's internal state.
 func (v *view) ensureCollection(ctx context.Context) (id fabric.TableID, err error) {
 	if _, exists := v.fabric.Collection(v.name); !exists {
-		spec := fabric.CollectionSpec{Name: v.name, Type: fabric.DocumentCollection, Model: "DOC", Local: true,
-			Extra: map[string]string{schema.ExtraMaterialized: v.definition.fingerprint(), UnbuiltOption: "1"}}
-		if v.definition.Placement != nil {
-			spec.Extra[schema.ExtraPlacement] = v.definition.placement()
-		}
-		if _, err := v.fabric.CreateCollection(ctx, spec, nil); err != nil && fabric.CodeOf(err) != fabric.CollectionExists {
+		if _, err := v.fabric.CreateCollection(ctx, v.definition.collectionSpec(v.name), nil); err != nil && fabric.CodeOf(err) != fabric.CollectionExists {
 			return id, err
 		}
 	}
 	coll, exists := v.fabric.Collection(v.name)
 	if !exists || !coll.Derived {
 		return id, fmt.Errorf("this location has another collection %s: drop it, or give the materialized query another name", v.name)
+	}
+	if !v.definition.owns(coll) { // dropObsolete has failed, and would replace the collection in the middle of this build
+		return id, fmt.Errorf("the rows of the former query %s are not deleted yet; the location tries again", v.name)
 	}
 	return TableOf(coll), v.reconcileIndexes(ctx)
 }

@@ -229,8 +229,8 @@ func (v *Views) reconcile() (done bool) {
 	return done && !v.hasCollision(v.cfg.Fabric.Schema())
 }
 
-// dropObsolete drops the collections of materialized queries whose definitions were removed or changed, and those in which
-// older releases kept their state.
+// dropObsolete drops the collections of materialized queries whose definitions were removed, and those in which older releases kept
+// their state. It replaces those whose definitions were changed.
 func (v *Views) dropObsolete(defined map[string]Definition) error {
 	snapshot := v.cfg.Fabric.View()
 	all := snapshot.Collections()
@@ -241,12 +241,15 @@ func (v *Views) dropObsolete(defined map[string]Definition) error {
 		if !coll.Derived {
 			continue
 		}
+		change := fabric.DropCollection(coll.Name)
 		if d, ok := defined[coll.Name]; ok && d.owns(coll) {
 			continue
+		} else if ok {
+			change = replaceCollection(d.collectionSpec(coll.Name))
 		}
 		err := circuitrunner.DropTable(v.ctx, v.cfg.Fabric, TableOf(coll)) // the fabric would delete it later, maybe after a purge
 		if err == nil {
-			err = v.cfg.Fabric.SchemaUpdate(v.ctx, fabric.DropCollection(coll.Name))
+			err = v.cfg.Fabric.SchemaUpdate(v.ctx, change)
 		}
 		if fabric.CodeOf(err) != fabric.CollectionNotFound {
 			errs = errors.Join(errs, err)

@@ -32,6 +32,8 @@ type location struct {
 	fabric *fabric.Fabric
 	views  atomic.Pointer[matview.Views]
 	engine *query.Engine
+
+	onDurable atomic.Pointer[func()] // called after each group commit
 }
 
 func (p *location) check(err error) {
@@ -47,6 +49,9 @@ func (p *location) open() {
 	machine := env.Real()
 	p.engine = query.New(query.Config{Clock: machine.Clock, Random: machine.Rand, Limits: query.Limits{Workers: 1}})
 	f, err := fabric.Open(fabric.Config{Name: "test", DB: p.db, Env: machine, Options: fabric.Options{Number: 1}, OnDurable: func() {
+		if observe := p.onDurable.Load(); observe != nil {
+			(*observe)()
+		}
 		if v := p.views.Load(); v != nil {
 			v.Notify()
 		}
