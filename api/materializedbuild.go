@@ -48,7 +48,7 @@ func (s viewSchemas) checkBuilt(names ...string) error {
 		return ""
 	}
 	for _, name := range names {
-		if matview.HoldsNoResult(option, name) {
+		if _, exists := s.collection(name); matview.HoldsNoResult(option, name) || !exists && matview.IsDefined(option, name) {
 			return unbuiltViewError(name)
 		}
 	}
@@ -106,7 +106,7 @@ func (q *queryReads) checkViews(names ...string) error {
 // checkViewsBuilt refuses to read an unbuilt materialized query from the snapshot of a transaction. RunTx then waits and begins again.
 func (t *transaction) checkViewsBuilt(names ...string) error {
 	for _, name := range names {
-		if matview.HoldsNoResult(t.state.Option, name) {
+		if _, exists := t.state.Collection(name); matview.HoldsNoResult(t.state.Option, name) || !exists && matview.IsDefined(t.state.Option, name) {
 			t.needsBuild = true
 			return unbuiltViewError(name)
 		}

@@ -7,6 +7,7 @@ import (
 	"github.com/selvedge-db/selvedge/compute/matview"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/member"
+	"github.com/selvedge-db/selvedge/fabric/rowset"
 	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/store/kv/memory"
@@ -57,4 +58,17 @@ func TestSnapshotOfAReplacedMaterializedQueryIsNotRead(t *testing.T) {
 	}
 	must(early.await(t.Context(), &staleSnapshotError{views: names}))
 	must(early.checkReads(names))
+
+	must(matview.Define(t.Context(), f, "added", matview.Definition{Query: "RETURN 1"})) // nothing here creates its collection
+	state, err := rowset.New(f, rowset.Options{}).BeginTx(t.Context(), fabric.TxOptions{})
+	must(err)
+	defer func() { must(state.Close()) }()
+	tx := &transaction{state: state}
+	must(tx.checkViewsBuilt("sums", "absent"))
+	if err := tx.checkViewsBuilt("added"); !hasCode(err, Overloaded) {
+		t.Errorf("a transaction reads a query that has no collection yet: %v", err)
+	}
+	if err := refuseUnbuiltViews(f, []string{"added"}); !hasCode(err, Overloaded) {
+		t.Errorf("a wait for a query that has no collection yet: %v", err)
+	}
 }

@@ -31,6 +31,11 @@ func HoldsNoResult(option func(collection, key string) string, name string) bool
 	return option(name, UnbuiltOption) != "" || isDefined && d.fingerprint() != fingerprint
 }
 
+// IsDefined reports whether the catalogue has a query. A location creates its collection a moment later. For option, see HoldsNoResult.
+func IsDefined(option func(collection, key string) string, name string) bool {
+	return option(Catalogue, queryOption+name) != ""
+}
+
 // collectionSpec describes the unbuilt collection for the rows of a definition.
 func (d *Definition) collectionSpec(name string) fabric.CollectionSpec {
 	spec := fabric.CollectionSpec{Name: name, Type: fabric.DocumentCollection, Model: "DOC", Local: true,
