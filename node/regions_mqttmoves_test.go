@@ -247,6 +247,34 @@ func (f regionFabric) expectInGroup(url, filter, topic string, numbers ...int) {
 	}
 }
 
+func TestSharedMessageWithQoS0IsNotRepeatedByItsRegion(t *testing.T) {
+	const filter, topic = "$share/g/clicks/#", "clicks/us:a"
+	testnet.Run(t, func(t *testing.T) {
+		s, url, _ := movedClicks(t)
+		d := s.connectSubscriber(url, "first", cleanSession)
+		d.subscribe(filter, true)
+		s.publishExactlyOnce(url, topic, 1)
+		if kind, body := d.readPacket(); kind != 0x30 || !strings.HasSuffix(body, "1") {
+			t.Fatalf("got the packet %#x %q, want message 1 with QoS 0", kind, body)
+		}
+		s.crashWithoutStoring("nyc")
+		_ = d.conn.Close() // the location may have closed it
+		s.planet.Pass(time.Second)
+		s.expectInGroup(url, filter, topic, 3)
+	})
+}
+
+// crashWithoutStoring restarts a machine with its present data. Crash alone cuts the link first, which stores the positions of groups.
+func (s *spreadSession) crashWithoutStoring(name string) {
+	s.t.Helper()
+	data, before := s.planet.Machine(name).Config.Data, s.t.TempDir()
+	s.must(os.CopyFS(before, os.DirFS(data)))
+	s.planet.Crash(name)
+	s.must(errors.Join(os.RemoveAll(data), os.Rename(before, data)))
+	s.planet.Start(name)
+	s.awaitReplication()
+}
+
 func TestSharedMessageInTransitGoesToOneMember(t *testing.T) {
 	const filter, topic = "$share/g/clicks/#", "clicks/us:a"
 	run := func(name string, test func(s *spreadSession, url string, d regionDevice, release func())) {
@@ -273,12 +301,7 @@ func TestSharedMessageInTransitGoesToOneMember(t *testing.T) {
 	run("the member crashes after it is sent", func(s *spreadSession, url string, d regionDevice, release func()) {
 		release()
 		d.expectMessage(2)
-		data, whenSent := s.planet.Machine("nyc").Config.Data, s.t.TempDir()
-		s.must(os.CopyFS(whenSent, os.DirFS(data))) // Crash cuts the link first, which stores the group's position
-		s.planet.Crash("nyc")
-		s.must(errors.Join(os.RemoveAll(data), os.Rename(whenSent, data)))
-		s.planet.Start("nyc")
-		s.awaitReplication()
+		s.crashWithoutStoring("nyc")
 		s.expectInGroup(url, filter, topic, 3)
 	})
 	run("the client unsubscribes", func(s *spreadSession, url string, d regionDevice, release func()) {

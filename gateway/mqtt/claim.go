@@ -7,9 +7,9 @@ import (
 	"github.com/selvedge-db/selvedge/api/mqttstore"
 )
 
-// Once a shared message with QoS 2 may have been sent to one client, no other may receive it, even after a crash. So the session claims it
-// first: it commits the acknowledgement to the group. A persistent session stores the message in that commit. A clean session stores
-// nothing, so it claims only what it is about to write, and the rest returns to the group when it ends.
+// Once a shared message with QoS 0 or 2 may have been sent to one client, no other may receive it, even after a crash. So the session claims it
+// first: it commits the acknowledgement to the group. A persistent session stores a message with QoS 2 in that commit. Other messages are
+// not stored, so a session claims only those that it is about to write, and the rest returns to the group when it ends.
 
 // claimForSession moves messages from their groups to a persistent session.
 func (s *sender) claimForSession(list []*flight) error {
@@ -46,14 +46,6 @@ func (s *sender) transfer(list []*flight, progress *mqttstore.Progress) (claimed
 		return false, nil
 	}
 	return false, err
-}
-
-// keepShared takes flights from their groups before the session leaves one, because it will still send them.
-func (s *sender) keepShared(list []*flight) error {
-	for _, f := range list {
-		f.leaveGroupOnceSent()
-	}
-	return s.claim(list)
 }
 
 // unblock prepares the first unsent flight for writing, with the others of its scope that fit into the window.

@@ -152,6 +152,27 @@ func TestSharedMessageOfACleanSessionIsNotRepeatedAfterACrash(t *testing.T) {
 	}
 }
 
+func TestSharedMessageWithQoS0IsNotRepeatedAfterACrash(t *testing.T) {
+	t.Parallel()
+	for _, scope := range []string{"local", api.ScopeGlobal} {
+		for _, connect := range []connectPacket{{level: 5, client: "first"}, persistentConnect(5, "first")} {
+			withBroker(t, func(t *testing.T, b *broker) {
+				_, err := api.StreamsOf(b.service).Subscribe(t.Context(), b.callAs(rootKey), "news", "g", "", api.SubscriptionSpec{Type: "shared", Scope: scope})
+				must(t, err)
+				writer, first := b.newPeer(5, "writer"), b.handshake(connect, "CONNACK 00")
+				writer.publish(flagQoS1, "news/a=1")
+				first.subscribe("$share/g/news/#", 0)
+				first.expect("news/a=1")
+				b.crash(writer, first)
+				second := b.newPeer(5, "second")
+				second.subscribe("$share/g/news/#", 0)
+				b.newPeer(5, "writer").publish(flagQoS1, "news/a=2")
+				second.expect("news/a=2", "nothing")
+			})
+		}
+	}
+}
+
 // A session stores packet ids for messages beyond its send window, so after a crash it cannot tell which of them it has sent.
 func TestFirstDeliveryMayHaveDupAfterACrash(t *testing.T) {
 	t.Parallel()

@@ -268,7 +268,7 @@ func (d *dispatcher) addShared(from *membership, shared *mqttstore.GroupMessage)
 	shared.Message = mqttstore.Message{} // a flight that is sent keeps no payload
 	f := &flight{message: m, group: shared}
 	d.applyOptions(from.subscription, f)
-	f.Shared, f.unclaimed = f.QoS == 1, f.QoS == 2 && !d.persistent
+	f.Shared, f.unclaimed = f.QoS == 1, f.QoS == 0 || f.QoS == 2 && !d.persistent
 	if d.flights.add(f); f.QoS == 2 && d.persistent {
 		d.newSharedQoS2 = append(d.newSharedQoS2, f)
 	}

@@ -25,14 +25,6 @@ type flight struct {
 	arrivedAt time.Duration // monotonic; when its part passed the message on
 }
 
-// leaveGroupOnceSent acknowledges a shared message with QoS 0, which the client does not acknowledge.
-func (f *flight) leaveGroupOnceSent() {
-	if f.group != nil && f.QoS == 0 {
-		f.group.Done()
-		f.group = nil
-	}
-}
-
 // flights holds a client's deliveries from the choice of their packet ids to their last acknowledgement.
 type flights struct {
 	window, used int // the client's Receive Maximum, and the flights that count against it

@@ -102,7 +102,6 @@ type relay struct {
 	written atomic.Int64
 	adopted bool // it continues from a handover
 	crashed bool // see mqttstore.Part
-	closed  bool // by the connection, which has then reported all that it has written
 
 	// The fields below are guarded by sender.lock.
 	unwritten      []unwrittenFlight
@@ -159,9 +158,7 @@ func (r *relay) run() {
 		}
 	}
 	n.goroutines.Wait()
-	if r.forgetWritten(); !r.closed {
-		r.takeFromGroups()
-	}
+	r.forgetWritten()
 	if err := n.sender.close(); err != nil {
 		n.server.log.Warn("the end of an MQTT session was not stored", "region", n.envelope.Region, "error", api.AsError(err).Code)
 	}
@@ -170,7 +167,7 @@ func (r *relay) run() {
 func (r *relay) handle(in *partInput) error {
 	n := r.session
 	if in.Close != nil {
-		n.expirySeconds, r.closed = *in.Close, true
+		n.expirySeconds = *in.Close
 		return errDisconnected
 	}
 	return n.sender.withLock(func(ctx context.Context) (err error) {
@@ -217,8 +214,8 @@ func (r *relay) sync(ctx context.Context, wanted *partSync) error {
 	slices.Sort(wanted.Keep)
 	for _, sub := range slices.Clone(s.subscriptions) {
 		if _, kept := slices.BinarySearch(wanted.Keep, digestOf(sub.Filter)); !kept {
-			if sub.group != "" {
-				if err := n.sender.keepShared(append(r.unwrittenUpTo(math.MaxUint64), n.sender.flights.unsent...)); err != nil {
+			if sub.group != "" { // the session will still send these messages
+				if err := n.sender.claim(append(r.unwrittenUpTo(math.MaxUint64), n.sender.flights.unsent...)); err != nil {
 					return err
 				}
 			}
@@ -314,7 +311,6 @@ func (r *relay) forgetWritten() {
 	count := min(int(r.written.Swap(0)), len(r.unwritten))
 	for _, f := range r.unwritten[:count] {
 		r.unwrittenBytes -= f.size
-		f.leaveGroupOnceSent()
 	}
 	r.unwritten, r.forgotten = slices.Delete(r.unwritten, 0, count), r.forgotten+uint64(count)
 }
@@ -327,13 +323,6 @@ func (r *relay) unwrittenUpTo(number uint64) (list []*flight) {
 		}
 	}
 	return list
-}
-
-// takeFromGroups keeps the shared messages with QoS 0 that the connection may have written unreported from going to another member.
-func (r *relay) takeFromGroups() {
-	for _, f := range r.unwritten {
-		f.leaveGroupOnceSent()
-	}
 }
 
 func toRelayed(f *flight, now int64) relayedMessage {

@@ -334,7 +334,6 @@ func (s *sender) encode(to *bytes.Buffer, batch []*flight, now int64) error {
 			return err
 		}
 		f.message, f.Sent = nil, true
-		f.leaveGroupOnceSent()
 	}
 	n.server.metrics.sent.Add(int64(len(batch)))
 	return nil
