@@ -86,3 +86,31 @@ func TestLateRowFollowsALongIdlePass(t *testing.T) {
 		}
 	})
 }
+
+// The deploy leaves the code of the action as it is, but the action has read the row before its migration.
+func TestUnchangedActionCannotRestoreTheOldForm(t *testing.T) {
+	t.Parallel()
+	for edition, want := range map[int]string{1: "[[2,200]]", 2: "[[1,100]]"} {
+		t.Run(fmt.Sprint(edition), func(t *testing.T) {
+			testnet.Run(t, func(t *testing.T) {
+				s := newLateShop(t, fmt.Sprintf(`"edition":%d,"collections":{"plain":{}},"functions":{"pay":{"action":true,"code":"export default async (e, db) => {`+
+					` const d = db.get('plain', 'a'); await new Promise(r => setTimeout(r, 8000)); db.replace('plain', 'a', {...d, price: 2}) }"}}`, edition), "fra")
+				s.Query("fra", "shop", "INSERT {_key: 'a', price: 1} INTO plain")
+				failure := make(chan error, 1)
+				go func() { _, err := s.Try("fra", "shop", "POST /functions/pay/call {}"); failure <- err }()
+				s.Pass(time.Second)
+				s.migrate("plain", byRow, "{cents: d.price * 100}")
+				s.deploy()
+				if edition == 1 {
+					s.Must(<-failure)
+				} else {
+					s.WantError(<-failure, "a deploy that has migrated plain", "call it again")
+				}
+				if got := s.Query("fra", "shop", "FOR d IN plain RETURN [d.price, d.cents]"); got != want {
+					t.Errorf("got %s, want %s", got, want)
+				}
+				s.Call("fra", "shop", "POST /functions/pay/call {}")
+			})
+		})
+	}
+}

@@ -73,8 +73,11 @@ func (h *functionHost) checkVersion() error {
 	if !h.function.Action && h.call.IsOutdated() {
 		return supersededError(h.function)
 	}
-	if superseded, err := h.isSuperseded(); !superseded {
-		return err
+	// An action whose code has stayed may still hold rows that it has read before their migration.
+	if isOlder := h.function.Action && h.function.SwitchedAt < f.MigratedAt(); !isOlder {
+		if superseded, err := h.isSuperseded(); !superseded {
+			return err
+		}
 	}
 	if !h.function.Action {
 		return supersededError(h.function)
