@@ -257,7 +257,7 @@ func TestSlowActionOutlivesTwoDeploys(t *testing.T) {
 
 func TestSlowActionBesideAnOlderRelease(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		s := &lateShop{Planet: testplanet.New(t), objects: `"collections":{"plain":{}},"functions":{"pay":{"action":true,
+		s := &lateShop{Planet: testplanet.New(t), objects: `"collections":{"plain":{"events":true}},"functions":{"pay":{"action":true,
 			"code":"export default async (e, db) => { await new Promise(r => setTimeout(r, 15000)); db.insert('plain', {v: VERSION}) }"}}`}
 		s.Define("fra")
 		s.Define("syd")
@@ -271,7 +271,7 @@ func TestSlowActionBesideAnOlderRelease(t *testing.T) {
 		go func() { _, err := s.Try("fra", "shop", "POST /functions/pay/call {}"); failure <- err }()
 		s.Pass(time.Second)
 		s.migrate("plain", "", "{v: d.v + 1}")
-		if result, err := s.apply(); !strings.Contains(fmt.Sprint(result), "apply again") {
+		if result, err := s.apply(); !strings.Contains(fmt.Sprint(result), "apply again") || !strings.Contains(fmt.Sprint(result), "plain:events may get") {
 			t.Errorf("no warning: %+v, %v", result, err)
 		}
 		s.Must(<-failure)

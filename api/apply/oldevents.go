@@ -15,15 +15,20 @@ import (
 func (e *execution) warnOfOldEvents(finished []migration.Migration) {
 	f := e.target.call.Fabric
 	for _, c := range f.Schema().All() {
-		if c.EventStream == nil || c.Versions.MigratedAt == 0 || c.Versions.MigratedAt != changeset.SwitchedAt(f) {
+		isDated := c.Versions.MigratedAt != 0 && c.Versions.MigratedAt == changeset.SwitchedAt(f)
+		if c.EventStream == nil || !isDated && (!lacksLevels(c) || len(finished) == 0) {
 			continue
+		}
+		which := "in any event, because a location runs an earlier release that does not mark them"
+		if isDated {
+			which = fmt.Sprintf("in events whose property %s is absent or below %d", fabric.MigratedProperty, c.Versions.MigratedAt)
 		}
 		name, stream := "of "+c.Name, rows.EventsOf(c.Name)
 		if len(finished) > 0 {
 			name = finished[len(finished)-1].Name
 		}
-		e.warnAboutMigration(name, fmt.Sprintf("it does not change events, so %s may get documents in their old form: "+
-			"let them accept it in events whose property %s is absent or below %d", e.consumersOf(stream), fabric.MigratedProperty, c.Versions.MigratedAt))
+		e.warnAboutMigration(name, fmt.Sprintf("it does not change events, so %s may get documents in their old form: let them accept it %s",
+			e.consumersOf(stream), which))
 	}
 }
 

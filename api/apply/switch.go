@@ -49,11 +49,11 @@ func (e *execution) switchVersion(ctx context.Context) error {
 	}
 	err = run()
 	if e.switched {
-		e.warnOfOldEvents(state.migrations)
 		for _, s := range steps {
 			e.warnAboutStoredRows(ctx, s)
 			e.next, e.done = e.next+1, append(e.done, s.Change)
 		}
+		e.warnOfOldEvents(state.migrations)
 	}
 	return e.stoppedAt(v.work, err)
 }
