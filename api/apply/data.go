@@ -51,8 +51,12 @@ func (p *plan) planData(ctx context.Context) error {
 	p.migrations, p.hasMigrations = pending, len(pending) > 0
 	for _, m := range pending {
 		s := p.add(definition.Run, object(kindMigration, m.Name), []string{"migrations", strconv.Itoa(positions[m.Name])}, nil)
-		if m.Writes == migration.Pause && len(p.collectionsOf(m)) > 0 {
-			s.Details = append(s.Details, "writes pause until the switch: "+strings.Join(p.collectionsOf(m), ", "))
+		paused := slices.DeleteFunc(p.collectionsOf(m), func(name string) bool { return p.have.Collections[name].Type == definition.TimeSeries })
+		if m.Writes == migration.Pause && len(paused) > 0 {
+			s.Details = append(s.Details, "writes pause until the switch: "+strings.Join(paused, ", "))
+		}
+		if err := p.checkUnrecordedSources(s, m); err != nil {
+			return err
 		}
 		// The step is authorised as the API operation runQuery.
 		s.setRun(phaseData, "runQuery", func(ctx context.Context, t *target) error { return p.migrate(ctx, t, s, m) })
@@ -98,6 +102,9 @@ func (p *plan) migrate(ctx context.Context, t *target, s *step, m migration.Migr
 	}
 	if progress.InPlace && m.Writes == "" {
 		s.warnf("%s", migration.InPlaceWarning)
+	}
+	for _, skip := range progress.Skipped {
+		s.warnf("%s", skip.Warning())
 	}
 	if err == nil && !progress.Done {
 		return errUnfinished

@@ -5,6 +5,7 @@ import (
 	"context"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/selvedge-db/selvedge/api/applylock"
 	"github.com/selvedge-db/selvedge/api/definition"
@@ -161,6 +162,34 @@ func (p *plan) requireDeclarations(positions map[string]int) error {
 			p.problems.addf(path, "migration %s would miss what the old version writes meanwhile, because %s: "+
 				"declare `writes: pause` for it under `migrations` in selvedge.yaml", m.Name, cause)
 		}
+	}
+	return err
+}
+
+// checkUnrecordedSources makes a migration destructive, or warns in the first edition, if it reads a time series or a materialized
+// query. Their writes are neither recorded nor paused. No migration can read a stream.
+func (p *plan) checkUnrecordedSources(s *step, m migration.Migration) error {
+	status, err := applylock.Read(p.target.call.Fabric, 0)
+	var sources []string
+	for _, c := range []*contents{p.have, p.want} { // a later request of the apply would find the new ones in the fabric
+		sources = append(sources, sortedKeys(c.Materialized)...)
+		for name, coll := range c.Collections {
+			if coll.Type == definition.TimeSeries {
+				sources = append(sources, name)
+			}
+		}
+	}
+	sources = slices.DeleteFunc(sortedSet(sources), func(name string) bool {
+		return !m.ReadsByName(name) || !p.oldVersionMayWrite(name, status.AppliedAt != 0)
+	})
+	if len(sources) == 0 {
+		return err
+	}
+	text := "it misses what " + strings.Join(sources, ", ") + " receives during the deploy, which no pause prevents: stop the writers first"
+	if p.hasEdition(edition.MigrationRows) {
+		s.Destructive = text
+	} else {
+		s.warnf("%s", text)
 	}
 	return err
 }

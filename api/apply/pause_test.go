@@ -212,6 +212,7 @@ func TestKeptValueIsFoundWhenItsInputChanges(t *testing.T) {
 		{eachRow("if (d.big && !d.m) db.update('a', d._key, {m: d.n})"), "n: 7", true},
 		{eachRow("if (d.big) db.update('a', d._key, {m: d.m ?? d.n, k: d.n})"), "n: 7", true},
 		{eachRow("if (d.big && !d.m) db.update('a', d._key, {m: Object.keys(d).length})"), "note: 7", true},
+		{eachRow("if (d[['bi', 'g'].join('')]) db.update('a', d._key, {m: 1})"), "big: false", true},
 		{eachRow("if (d.big) db.update('a', d._key, {m: d.n})"), "n: 7", false},
 		{eachRow("if (!d.n) db.update('a', d._key, {n: 5})"), "note: 7", false},
 		{"FOR d IN a FILTER d.big UPDATE d WITH {m: d.n} IN a", "big: false", true},

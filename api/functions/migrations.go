@@ -240,6 +240,11 @@ func (t *migrationTx) Ask(method string, arguments []byte) []byte {
 // handleHostCall counts writes, and refuses the methods that need a deployed function.
 func (t *migrationTx) handleHostCall(method string, arguments []byte) []byte {
 	var err error
+	list, _ := value.Parse(arguments, value.Limits{Bytes: len(arguments)}) // functionHost reports bad arguments
+	args := list.Items()
+	if len(args) > 0 && args[0].Kind() == value.KindString {
+		t.rows.Uses(args[0].Str())
+	}
 	switch method {
 	case "request", "secrets.get", "secrets.sign", "timers.after", "timers.at", "timers.cancel", "files.link":
 		err = api.Fail(api.Forbidden, "a migration has no %s: publish a message, and let a function handle it", method)
@@ -248,8 +253,7 @@ func (t *migrationTx) handleHostCall(method string, arguments []byte) []byte {
 	case "search":
 		return askSearch(t.handleHostCall, arguments)
 	case "query":
-		list, _ := value.Parse(arguments, value.Limits{Bytes: len(arguments)}) // functionHost reports bad arguments
-		if args := list.Items(); len(args) == 2 && args[0].Kind() == value.KindString && args[1].Kind() == value.KindObject {
+		if len(args) == 2 && args[0].Kind() == value.KindString && args[1].Kind() == value.KindObject {
 			var rows []value.Value
 			if rows, err = t.Query(args[0].Str(), args[1]); err == nil {
 				return value.AppendJSON(nil, value.Array(rows...))

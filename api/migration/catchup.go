@@ -190,6 +190,7 @@ func (r *Runner) catchUpHere(ctx context.Context, links chain, budget time.Durat
 		return Progress{Done: true}, pass.checkUnwritten()
 	}
 	err := pass.all(ctx, recorded(r.Fabric), r.Clock.Monotonic()+budget)
+	pass.progress.Skipped = append(pass.progress.Skipped, r.warnings...)
 	return pass.progress, err
 }
 
@@ -300,7 +301,12 @@ func (c *catchUp) run(tx Tx, collection string, keys []string, level int) error 
 			}
 		}
 		if !l.Withdrawn && slices.ContainsFunc(l.loops, func(name string) bool { return len(selected[name]) > 0 }) {
-			if err := l.Migration.runSelected(tx, Selection{Over: l.Over, loops: l.loops, keys: selected}); err != nil {
+			rows := Selection{Over: l.Over, loops: l.loops, keys: selected, used: map[string]bool{}}
+			err := l.Migration.runSelected(tx, rows)
+			if err == nil && !c.background { // a late row may lead it to another collection
+				err = c.checkCollectionNames(&l.Migration, rows)
+			}
+			if err != nil {
 				c.progress.Migration = l.Migration.Name
 				return err
 			}

@@ -239,7 +239,7 @@ func (c *catchUp) namesAny(fields []string, level int) bool {
 
 func (l *link) namesField(field string) bool {
 	path, _ := value.ParsePath(field) // Leaves has printed it
-	return len(path) == 0 || l.Migration.Names(path[len(path)-1])
+	return len(path) == 0 || l.Migration.mayRead(path[len(path)-1])
 }
 
 // migrateChanged handles one changed row with described markers.

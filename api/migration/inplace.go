@@ -93,7 +93,8 @@ func (e *effect) compare(coll *fabric.Collection, path value.Path, before, after
 
 // runCheckedBatch runs a batch that may commit. It may remove fields, unless the late rows of this deploy need them as input.
 func (r *Runner) runCheckedBatch(tx Tx, m *Migration, c *applylock.Checkpoint, limit int) error {
-	err := m.runBatch(tx, c, Selection{Over: r.over, loops: c.Loops}, limit)
+	rows := Selection{Over: r.over, loops: c.Loops, used: map[string]bool{}}
+	err := m.runBatch(tx, c, rows, limit)
 	if err != nil || len(recorded(r.Fabric)) == 0 {
 		return err
 	}
@@ -115,7 +116,7 @@ func (r *Runner) runCheckedBatch(tx Tx, m *Migration, c *applylock.Checkpoint, l
 			cause = cmp.Or(cause, fmt.Sprintf("it removes %s of %s, from which this deploy may compute other values", errcode.Quote(field), coll.Name))
 		}
 	}
-	return r.noteInPlace(m, c, cause)
+	return cmp.Or(r.noteInPlace(m, c, cause), r.checkCollectionNames(m, rows), r.checkFieldNames(tx.Storage(), m))
 }
 
 // lastReader returns the level of the latest earlier migration that names a collection and a field, or -1.

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -124,7 +123,7 @@ func (t *inputCheck) outdated(ctx context.Context) (keys []string, _ error) {
 	if err != nil {
 		return nil, err
 	}
-	for _, field := range t.namedFields() {
+	for _, field := range t.possibleResults() {
 		found, err := t.checkField(ctx, field, whole)
 		if keys = append(keys, found...); err != nil {
 			return nil, err
@@ -134,8 +133,8 @@ func (t *inputCheck) outdated(ctx context.Context) (keys []string, _ error) {
 	return slices.Compact(keys), nil
 }
 
-// namedFields returns the fields and objects of the rows whose names the code has.
-func (t *inputCheck) namedFields() []value.Path {
+// possibleResults returns the fields and objects of the rows that the code names; see checkFieldNames.
+func (t *inputCheck) possibleResults() []value.Path {
 	all := map[string]bool{}
 	for _, row := range t.rows {
 		for _, path := range pathsOf(slices.Collect(maps.Keys(fabric.Leaves(row.doc)))) {
@@ -145,14 +144,14 @@ func (t *inputCheck) namedFields() []value.Path {
 		}
 	}
 	return slices.DeleteFunc(pathsOf(slices.Sorted(maps.Keys(all))), func(p value.Path) bool {
-		return strings.HasPrefix(p[0], "_") || !t.link.Migration.Names(p[len(p)-1])
+		return strings.HasPrefix(p[0], "_") || !t.link.Migration.Names(p[len(p)-1]) && !t.link.Migration.assigns(p[len(p)-1])
 	})
 }
 
 // checkField returns the rows in which a field is outdated, or keeps the migration from following a change.
 func (t *inputCheck) checkField(ctx context.Context, field value.Path, whole map[string]value.Value) (keys []string, _ error) {
-	name := regexp.QuoteMeta(field[len(field)-1])
-	isAssigned := regexp.MustCompile(`[^.\w]` + name + "['\"`]?" + `\s*[:,}\]]|\.` + name + `\s*[-+*/?|&]*=[^=]`).MatchString(t.link.Migration.Code)
+	m := &t.link.Migration
+	isAssigned := m.assigns(field[len(field)-1])
 	fresh, err := t.runWithout(ctx, field, false)
 	var unnamed []string
 	for key, row := range t.rows {
@@ -161,10 +160,10 @@ func (t *inputCheck) checkField(ctx context.Context, field value.Path, whole map
 			continue
 		}
 		back, _ := after.At(field)
-		isNamed := row.changed == nil || slices.ContainsFunc(row.changed, func(p value.Path) bool { return slices.ContainsFunc(p, t.link.Migration.Names) })
+		isNamed := row.changed == nil || slices.ContainsFunc(row.changed, func(p value.Path) bool { return slices.ContainsFunc(p, m.mayRead) })
 		switch {
 		case back.IsNull():
-			if isNamed && isAssigned && sameLeaves(withField(whole[key], field, back, false), withField(after, field, back, false)) {
+			if (isNamed || m.Language != C8QL) && isAssigned && sameLeaves(withField(whole[key], field, back, false), withField(after, field, back, false)) {
 				keys = append(keys, key)
 			}
 		case !addsOrChanges(whole[key], after) && (!row.lostMember() || sameLeaves(whole[key], after)):

@@ -16,8 +16,9 @@ import (
 // from this row alone, and does so again in each run. This file finds in the code what speaks against that, and errs on the safe side.
 
 var (
-	computedIDPattern = regexp.MustCompile(`(?i)\bDOCUMENT\s*\(\s*[^'"\s]|\bIN\s+(\S+\s+)?(OUTBOUND|INBOUND|ANY)\s`)
+	computedIDPattern = regexp.MustCompile(`(?i)\bDOCUMENT\s*\(\s*[^'"\s]|\bIN\s+(\S+\s*\.\.\s*)?(\S+\s+)?(OUTBOUND|INBOUND|ANY)\s`)
 	keepsCopyPattern  = regexp.MustCompile(`(?i)\bupsert\b|\bignore(Errors)?\b`)
+	appendsPattern    = regexp.MustCompile(`(\binsert\(\s*['"]|\bINTO\s+)[\w.-]+`)
 )
 
 // MayUse reports whether a migration names a collection, or may reach it by the ids in its rows.
@@ -32,6 +33,15 @@ func (m *Migration) reads(collection string) bool {
 	}
 	s := shapeOf(m.Code)
 	return s.writes && (slices.Contains(s.scans, collection) || s.followsIDs && m.MayUse(collection))
+}
+
+// ReadsByName reports whether a migration may read a source that no id leads to, such as a time series. Adding to it does not count.
+func (m *Migration) ReadsByName(source string) bool {
+	if m.Language != C8QL {
+		return (&Migration{Code: appendsPattern.ReplaceAllString(m.Code, "")}).Names(source)
+	}
+	s := shapeOf(m.Code)
+	return s.writes && slices.Contains(s.scans, source)
 }
 
 // readsOtherRows reports whether a query that loops over a collection also looks up rows of it.

@@ -157,7 +157,7 @@ func (r *Runner) runInRegions(ctx context.Context, m *Migration, c *applylock.Ch
 		now.Rows = max(now.Rows, before.Rows) // a region may withhold its count
 		c.Regions[i] = applylock.RegionProgress{Name: before.Name, Batches: now.Batches, Rows: now.Rows, Done: now.Done}
 		c.Batches, c.Rows = c.Batches+now.Batches-before.Batches, c.Rows+now.Rows-before.Rows
-		c.InPlace = c.InPlace || now.InPlace
+		c.InPlace, r.warnings = c.InPlace || now.InPlace, append(r.warnings, now.Skipped...)
 		c.Done = !slices.ContainsFunc(c.Regions, func(p applylock.RegionProgress) bool { return !p.Done })
 		if err := r.save(ctx, c); err != nil || !now.Done || r.Clock.Monotonic() >= deadline {
 			return err
@@ -182,7 +182,7 @@ func (r *Runner) Serve(ctx context.Context, t *Task) (p Progress, err error) {
 		c := applylock.Checkpoint{Name: m.Name, Digest: m.digest(), Cursor: t.Cursor}
 		r.over = t.Over
 		err = r.runBatches(ctx, m, &c, r.Clock.Monotonic()+t.Budget)
-		p = progressOf(&c)
+		p = r.progressOf(&c)
 	} else if t.CatchUp != nil {
 		p, err = r.catchUpHere(ctx, *t.CatchUp, t.Budget)
 	} else {

@@ -68,6 +68,8 @@ type Runner struct {
 	level  int             // that from which the latest migration leads up
 	absent []member.Member // as of the last call of synchronize
 	parent *fabric.Fabric  // for MigrateOwn: the fabric with the ledger
+
+	warnings []Skip // see noteUnnamed
 }
 
 // Progress counts the work of a migration over all applies.
@@ -76,7 +78,7 @@ type Progress struct {
 	Batches, Rows int64
 	Done          bool
 	InPlace       bool     `json:",omitempty"` // see applylock.Checkpoint
-	Skipped       []Skip   `json:",omitempty"` // only from CatchUp
+	Skipped       []Skip   `json:",omitempty"`
 	Reports       []Report `json:",omitempty"` // only for Task.Report
 	Split         bool     `json:"-"`          // it runs in each of several regions
 }
@@ -110,7 +112,7 @@ func (r *Runner) Migrate(ctx context.Context, m *Migration, budget time.Duration
 	if err == nil {
 		err = r.runInRegions(ctx, m, &c, deadline)
 	}
-	return progressOf(&c), err
+	return r.progressOf(&c), err
 }
 
 // runBatches advances c in the scope r.Fabric.
@@ -145,8 +147,8 @@ func (r *Runner) runBatches(ctx context.Context, m *Migration, c *applylock.Chec
 	return nil
 }
 
-func progressOf(c *applylock.Checkpoint) Progress {
-	return Progress{Migration: c.Name, Batches: c.Batches, Rows: c.Rows, Done: c.Done, InPlace: c.InPlace, Split: len(c.Regions) > 1}
+func (r *Runner) progressOf(c *applylock.Checkpoint) Progress {
+	return Progress{Migration: c.Name, Batches: c.Batches, Rows: c.Rows, Done: c.Done, InPlace: c.InPlace, Skipped: r.warnings, Split: len(c.Regions) > 1}
 }
 
 // transact runs a transaction with the lock's renewals paused. They would conflict with it, so a long transaction could never commit.

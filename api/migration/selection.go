@@ -2,6 +2,7 @@ package migration
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/query/ast"
@@ -21,10 +22,17 @@ type Selection struct {
 	keys  map[string][]string // their selected rows; nil for all but the late inserts
 	found *[]string           // if set, all recorded collections count as loops, and it collects those that the batch reads
 	texts map[string]string   // the loop of each collection
+	used  map[string]bool     // if set, it collects the arguments of Uses
 }
 
 // Restrict returns the query to run in place of text, and the filter for its view.
 func (s *Selection) Restrict(tx *fabric.Tx, text string, bind value.Value) (string, *fabric.RowFilter) {
+	s.Uses(text)
+	for _, m := range bind.Members() {
+		if strings.HasPrefix(m.Name, "@") && m.Value.Kind() == value.KindString {
+			s.Uses(m.Value.Str())
+		}
+	}
 	if len(s.loops) == 0 && s.found == nil {
 		return text, nil
 	}
