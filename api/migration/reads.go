@@ -96,6 +96,7 @@ type shape struct {
 	scans, lookups []string // all collections that it scans, and those that it scans apart from its loop
 	writes, copies bool     // see CopiesFrom
 	followsIDs     bool
+	updatesOthers  bool // it changes rows in the collection of its loop that it finds by a field or a constant
 
 	assigned   []value.Path // the fields that it sets in the rows of its loop
 	conditions []value.Path // the fields that decide whether it writes, and where
@@ -127,6 +128,9 @@ func shapeOf(text string) (s shape) {
 	if s.lookups = slices.Clone(s.scans); s.loop != "" {
 		s.lookups = slices.Delete(s.lookups, slices.Index(s.scans, s.loop), slices.Index(s.scans, s.loop)+1)
 	}
+	if s.updatesOthers {
+		s.lookups = append(s.lookups, s.loop)
+	}
 	s.copies = queryCopiesFrom(text, s.loop)
 	if s.copies && keepsCopyPattern.MatchString(text) {
 		if s.ignored = cmp.Or(s.ignored, s.firstInput(s.values)); s.ignored == "" && s.usesWholeRow {
@@ -151,6 +155,7 @@ func (s *shape) addOperation(o ast.Operation) bool {
 		if _, isRow := o.Key.(*ast.Ref); !isRow {
 			s.addCondition(o.Key)
 		}
+		s.updatesOthers = s.updatesOthers || o.Kind != ast.Insert && o.Into.Name == s.loop && isOtherKey(cmp.Or(o.Key, o.Doc))
 		s.addWrite(nil, o.Doc, o.Kind != ast.Insert && o.Into.Name == s.loop)
 	default: // a variable may serve as a condition or as a value
 		s.writes = s.writes || isWrite(o)
@@ -160,6 +165,28 @@ func (s *shape) addOperation(o ast.Operation) bool {
 		})
 	}
 	return true
+}
+
+// isOtherKey reports whether a key, or that of a document, is a constant or comes from a field.
+func isOtherKey(e ast.Expr) bool {
+	switch e := e.(type) {
+	case *ast.Literal:
+		return true
+	case *ast.Object:
+		for _, m := range e.Members {
+			if m.Name == "_key" {
+				return isOtherKey(m.Value)
+			}
+		}
+		return false
+	case *ast.Call:
+		if e.Name != "CONCAT" && e.Name != "TO_STRING" { // most others yield the row itself, as MERGE and UNSET do
+			return false
+		}
+	case *ast.Ternary:
+		return e.Then != nil && isOtherKey(e.Then) || isOtherKey(e.Else)
+	}
+	return len(new(shape).fieldsOf(e)) > 0
 }
 
 func (s *shape) addCondition(e ast.Expr) {
