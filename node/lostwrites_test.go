@@ -32,9 +32,9 @@ func (s *lateShop) watches() (text string) {
 	return text
 }
 
-// slowPrices is an application with an action that sets the prices of some rows of items after 15 seconds.
+// slowPrices is an application with an action that sets the prices of some rows of items after 15 seconds. Edition 2 would refuse that write.
 func slowPrices(items string) string {
-	return secondEdition + `"collections":{"items":` + items + `},"functions":{"set":{"action":true,"code":
+	return `"collections":{"items":` + items + `},"functions":{"set":{"action":true,"code":
 		"export default async (e, db) => { await new Promise(r => setTimeout(r, 15000)); for (const k of e.keys) db.update('items', k, {price: e.price}) } // VERSION"}}`
 }
 
