@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/selvedge-db/selvedge/clock"
@@ -65,6 +66,22 @@ func LocationsLacking(ctx context.Context, s *Service, c *Call, held clock.Vecto
 		return slices.Sorted(slices.Values(unmet.Locations))
 	}
 	return nil
+}
+
+// SynchronizeAnswering is SynchronizeReachable for a caller that goes on after patience. It names the members that it has gone on without.
+func SynchronizeAnswering(ctx context.Context, s *Service, c *Call, patience time.Duration) (unreachable string, err error) {
+	held := c.Fabric.Seen()
+	waitCtx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	absent, err := SynchronizeReachable(waitCtx, s, c)
+	if err != nil && waitCtx.Err() != nil && ctx.Err() == nil {
+		return locationNames(&replication.Unmet{Locations: LocationsLacking(ctx, s, c, held, 50*time.Millisecond)}), nil
+	}
+	names := make([]string, len(absent))
+	for i := range absent {
+		names[i] = absent[i].Name
+	}
+	return strings.Join(names, ", "), err
 }
 
 // SynchronizeReachable is Service.Synchronize without the members that are known not to answer, which it returns.

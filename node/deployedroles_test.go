@@ -105,16 +105,18 @@ func TestSwitchOfARoleEndsAFeed(t *testing.T) {
 	})
 }
 
-// shopBesideTheOlderRelease starts fra, and syd at the level of the older release.
-func shopBesideTheOlderRelease(t *testing.T) *testplanet.Planet {
-	p := testplanet.New(t)
-	p.Define("fra")
-	p.Define("syd")
+// shopBesideTheOlderRelease starts fra, and syd and the others at the level of the older release.
+func shopBesideTheOlderRelease(t *testing.T, others ...string) *testplanet.Planet {
+	p, locations := testplanet.New(t), append([]string{"fra", "syd"}, others...)
+	for _, name := range locations {
+		p.Define(name)
+	}
 	p.SetLevel("", feature.Oldest)
-	p.Start("fra")
-	p.Start("syd")
+	for _, name := range locations {
+		p.Start(name)
+	}
 	restartAtLevel(p, "fra", feature.Current)
-	awaitShop(p, feature.Oldest, "fra", "syd")
+	awaitShop(p, feature.Oldest, locations...)
 	return p
 }
 
@@ -152,9 +154,11 @@ func TestBesideTheOlderReleaseARoleGainsWithAWarning(t *testing.T) {
 
 func TestBesideTheOlderReleaseARoleGainsAfterTheCodeHasArrived(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
-		p := shopBesideTheOlderRelease(t)
+		p := shopBesideTheOlderRelease(t, "tok")
 		deployWriterOf(p, "a")
 		p.Settle("shop", "_system")
+		p.Stop("tok") // that is no reason to go on without syd
+		p.Pass(10 * time.Second)
 		defer p.Delay("fra", "syd", 200*time.Millisecond)()
 		var hadCode atomic.Bool
 		syd := p.Fabric("syd", "shop")

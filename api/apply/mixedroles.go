@@ -101,12 +101,7 @@ func (p *plan) widensRole(s *step) bool {
 	return oldErr != nil || err != nil || len(policy.Widenings(old, next)) > 0
 }
 
-// awaitMembers waits until every member of the fabric has the commits of this location, or else names those that do not answer.
+// awaitMembers waits until every member that answers has the commits of this location, and names the others.
 func (e *execution) awaitMembers(ctx context.Context) (unreachable string, err error) {
-	ctx, cancel := context.WithTimeout(ctx, catchUpTimeout)
-	defer cancel()
-	if unreachable, err = e.target.service.Synchronize(ctx, e.target.call); unreachable != "" {
-		return unreachable, nil
-	}
-	return "", err
+	return api.SynchronizeAnswering(ctx, e.target.service, e.target.call, catchUpTimeout)
 }

@@ -96,9 +96,7 @@ func (p Verbs) awaitLastPositions(ctx context.Context, c *api.Call, name string)
 	if lost, err := d.HasLostSharedPositions(c.Fabric); err != nil || !lost {
 		return nil, errcode.OrNil(err)
 	}
-	ctx, cancel := context.WithTimeout(ctx, positionsTimeout)
-	defer cancel()
-	unreachable, err := p.service.Synchronize(ctx, c)
+	unreachable, err := api.SynchronizeAnswering(ctx, p.service, c, positionsTimeout)
 	if unreachable == "" {
 		return nil, err
 	}
