@@ -304,6 +304,13 @@ func TestSharedMessageInTransitGoesToOneMember(t *testing.T) {
 		s.crashWithoutStoring("nyc")
 		s.expectInGroup(url, filter, topic, 3)
 	})
+	run("its claim fails", func(s *spreadSession, url string, d regionDevice, release func()) {
+		s.planet.Call("fra", "moved", "PUT /collection/clicks/truncate")
+		s.planet.Pass(time.Second)
+		release()
+		s.publishExactlyOnce(url, topic, 3)
+		d.expectMessage(3) // it needs the slot of message 2 in the window of the part
+	})
 	run("the client unsubscribes", func(s *spreadSession, url string, d regionDevice, release func()) {
 		d.exchange(0xa2, "\x00\x02\x00"+mqttString(filter), 3, true)
 		release()

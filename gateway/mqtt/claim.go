@@ -28,7 +28,7 @@ func (s *sender) claim(list []*flight) (err error) {
 	return err
 }
 
-// transfer acknowledges the messages of flights to their groups, in one commit with progress. If that fails, it ends the flights.
+// transfer acknowledges the messages of flights to their groups, in one commit with progress. If that fails, they are not sent.
 func (s *sender) transfer(list []*flight, progress *mqttstore.Progress) (claimed bool, _ error) {
 	messages := make([]*mqttstore.GroupMessage, len(list))
 	for i, f := range list {
@@ -39,7 +39,9 @@ func (s *sender) transfer(list []*flight, progress *mqttstore.Progress) (claimed
 		return true, nil
 	}
 	for _, f := range list {
-		s.flights.finish(f)
+		if f.claimFailed = true; !f.Sent { // a relayed one keeps its id until the connection discards it, which would end the id's next flight
+			s.flights.finish(f)
+		}
 	}
 	// A message timed out and went to another consumer, or another location now delivers that partition of the group's messages.
 	if api.AsError(err).Code == api.MessageNotHeld {

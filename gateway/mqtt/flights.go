@@ -20,7 +20,8 @@ type flight struct {
 	part     *part // that has the message and stores the delivery; nil in the session's own scope
 	received bool  // its part has been sent PUBREC
 
-	unclaimed bool // it must not be written before its group has stored that it is gone; see claim.go
+	unclaimed   bool // it must not be written before its group has stored that it is gone; see claim.go
+	claimFailed bool
 
 	arrivedAt time.Duration // monotonic; when its part passed the message on
 }

@@ -51,7 +51,7 @@ func (r *relay) findGone() (numbers []uint64, err error) {
 				return nil, err
 			}
 		}
-		if u.relayed == nil || u.done {
+		if u.relayed == nil || u.claimFailed {
 			numbers = append(numbers, r.forgotten+uint64(i)+1)
 		}
 	}
