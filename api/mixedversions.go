@@ -10,12 +10,12 @@ import (
 // Version 0.4.0 has no catalogue, so concurrent changes of a function, pipeline or issuer can lose one of them. The deployer gets a
 // warning, the locations report each collision as an event, and the conflict records keep the lost definition.
 
-// MixedVersionWarnings returns the warnings for a deployment of a function or pipeline.
+// MixedVersionWarnings returns the warnings for a deployment or drop of a function, pipeline or issuer.
 func (c *Call) MixedVersionWarnings() []string {
 	if !feature.Lacks(c.Fabric.FeatureLevel(), feature.Repairs) {
 		return nil
 	}
-	return []string{"a location runs 0.4.0, so a concurrent deployment or drop of this name, or a cut, can lose this deployment or its timers, and skip or repeat messages: " +
+	return []string{"a location runs 0.4.0, so a concurrent deployment or drop of this name, or a cut, can lose a definition or its timers, and skip or repeat messages: " +
 		"change it at one location while all are connected, and look for alarms in GET /mesh/events"}
 }
 

@@ -394,6 +394,7 @@ func (h *hosted) installed() {
 	}
 	h.registered.Store(&reg)
 	h.membership.Installed()
+	h.warnOfUnseenCollisions()
 	h.copyStopped.Store(false)
 	h.node.changed.Add(1)
 	h.serve()

@@ -10,6 +10,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/internal/catalog"
+	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -69,6 +70,19 @@ func (h *hosted) warnOfSystemConflict(records []fabric.ConflictRecord) {
 		warning += "; both have created it, so messages may have been skipped or handled twice: compare its output with its input, and publish the skipped ones again"
 	}
 	h.warnOfDivergence(warning + recoveryAdvice(name, records))
+}
+
+// warnOfUnseenCollisions follows a snapshot. That has the result of the merges at another location, which may run 0.4.0 and report none.
+func (h *hosted) warnOfUnseenCollisions() {
+	exists := func(name string) bool { _, ok := h.fabric.Collection(name); return ok }
+	collections := []string{reserved.Functions, reserved.Pipelines, reserved.EndUsers}
+	if h.fabric.Scope.Region != "" || !feature.Lacks(h.feature(), feature.Repairs) || !slices.ContainsFunc(collections, exists) {
+		return
+	}
+	h.warnOfDivergence("this location has copied the fabric while a location runs 0.4.0, so it cannot report concurrent deployments and drops from before the copy. " +
+		"If there were any, check that those functions, pipelines and issuers exist, and compare their effects with their streams. " +
+		"For a day, GET /conflicts?collection=NAME at the location that dropped one shows its definition once that is upgraded, for the names " +
+		strings.Join(append(collections, reserved.FunctionCode), ", "))
 }
 
 // recoveryAdvice says how to get back what the conflicts of a definition may have lost.

@@ -172,6 +172,7 @@ func (a *Application) compare(ctx context.Context, r Request) (*plan, error) {
 	p.planObjects(ctx)
 	p.noteWiderAccess()
 	p.warnAboutRunningActions()
+	p.warnAboutCollisions()
 	a.live.warnAboutLocalSteps(ctx, p.steps, p.local)
 	for _, s := range p.steps {
 		s.warnAboutMisspellings(want)

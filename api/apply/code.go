@@ -66,7 +66,7 @@ func (p *plan) planFunctions(ctx context.Context) {
 		}
 		s.Destructive = droppedBacklog(s.Name)
 		s.setRun(phaseFunctions, "deployFunction", func(ctx context.Context, t *target) error {
-			for _, warning := range append(t.functions().ScopeWarnings(t.call, deployRequest(s.Name, want, p.want.modules)), t.call.MixedVersionWarnings()...) { // the collections exist only now
+			for _, warning := range t.functions().ScopeWarnings(t.call, deployRequest(s.Name, want, p.want.modules)) { // the collections exist only now
 				s.warnf("%s", warning)
 			}
 			return errorOf(t.functions().Deploy(ctx, t.call, deployRequest(s.Name, want, p.want.modules)))
@@ -83,6 +83,17 @@ func (p *plan) planFunctions(ctx context.Context) {
 			s.Destructive = "its pending timers and queued requests are lost"
 		}
 		s.setRun(phaseRemoveFunctions, "dropFunction", func(ctx context.Context, t *target) error { return t.functions().Drop(ctx, t.call, s.Name) })
+	}
+}
+
+// warnAboutCollisions warns of the steps that can collide with a change at a location of 0.4.0.
+func (p *plan) warnAboutCollisions() {
+	for _, warning := range p.target.call.MixedVersionWarnings() {
+		for _, s := range p.steps {
+			if s.Kind == kindFunction || s.Kind == kindPipeline || s.Kind == kindIssuer {
+				s.warnf("%s", warning)
+			}
+		}
 	}
 }
 

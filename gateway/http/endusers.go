@@ -74,16 +74,16 @@ func (q endUserRequest) setIssuer() error {
 		return err
 	}
 	if warning != "" {
-		return q.ok(http.StatusOK, member("result", issuerValue(name, stored)), str("warning", warning))
+		return q.definitionChanged(member("result", issuerValue(name, stored)), str("warning", warning))
 	}
-	return q.result(http.StatusOK, issuerValue(name, stored))
+	return q.definitionChanged(member("result", issuerValue(name, stored)))
 }
 
 func (q endUserRequest) dropIssuer() error {
 	if err := q.endUsers.DropIssuer(q.ctx, q.path.at(1)); err != nil {
 		return err
 	}
-	return q.result(http.StatusOK, value.Bool(true))
+	return q.definitionChanged(member("result", value.Bool(true)))
 }
 
 // revokeTickets revokes the tickets and JWTs of the end user whom the required field subject names.

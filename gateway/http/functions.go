@@ -168,7 +168,12 @@ func (q *request) dropFunction() error {
 	if err := q.functions().Drop(q.ctx, &q.call, q.path.at(1)); err != nil {
 		return err
 	}
-	return q.result(http.StatusOK, value.Bool(true))
+	return q.definitionChanged(member("result", value.Bool(true)))
+}
+
+// definitionChanged answers a change of a function, pipeline or issuer.
+func (q *request) definitionChanged(members ...value.Member) error {
+	return q.ok(http.StatusOK, append(members, warningsMember(q.call.MixedVersionWarnings())...)...)
 }
 
 // callFunction answers POST /functions/NAME/call. The body may be missing, and then the event is empty.
@@ -196,14 +201,14 @@ func (q *request) rollBackFunction() error {
 	if f.err != nil {
 		return f.err
 	}
-	if err := q.adoptTimers(version, timersOf.Items()); err != nil {
-		return err
-	}
 	backlog := q.functions().Backlog(q.ctx, &q.call, q.path.at(1))
 	if !dropBacklog {
 		if err := backlog.CheckRollBack(q.ctx, &q.call, q.path.at(1), version); err != nil {
 			return err
 		}
+	}
+	if err := q.adoptTimers(version, timersOf.Items()); err != nil {
+		return err
 	}
 	active, err := q.functions().RollBack(q.ctx, &q.call, q.path.at(1), version)
 	if err != nil {

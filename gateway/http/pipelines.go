@@ -140,5 +140,5 @@ func (q *request) dropPipeline() error {
 	if err := q.pipelines().Drop(q.ctx, &q.call, q.path.at(1)); err != nil {
 		return err
 	}
-	return q.result(http.StatusOK, value.Bool(true))
+	return q.definitionChanged(member("result", value.Bool(true)))
 }

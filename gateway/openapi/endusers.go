@@ -13,7 +13,7 @@ var endUsers = []Operation{
 	{Method: "GET", Path: "/issuers", ID: "listIssuers", Summary: "Lists the identity providers whose tokens the fabric trusts.", Replies: `200 {...Ok, result: [` + issuerResult + `]}`},
 	{Method: "GET", Path: "/issuers/{name}", ID: "getIssuer", Summary: "Shows a token issuer.", Replies: `200 {...Ok, result: ` + issuerResult + `}`},
 	{Method: "PUT", Path: "/issuers/{name}", ID: "setIssuer", Summary: "Creates or replaces a token issuer, and fetches its keys. If the fetch fails, a warning says why.",
-		Body: `{name?: string, ` + issuerMembers + `}`, Replies: `200 {...Ok, result: ` + issuerResult + `, warning?: string}`},
-	{Method: "DELETE", Path: "/issuers/{name}", ID: "dropIssuer", Summary: "Removes a token issuer, which ends its tokens and the tickets that derive from them.", Replies: `200 Done`},
+		Body: `{name?: string, ` + issuerMembers + `}`, Replies: `200 {...Ok, result: ` + issuerResult + `, warning?: string, warnings?: [string]}`},
+	{Method: "DELETE", Path: "/issuers/{name}", ID: "dropIssuer", Summary: "Removes a token issuer, which ends its tokens and the tickets that derive from them.", Replies: `200 {...Done, warnings?: [string]}`},
 	{Method: "POST", Path: "/ticket/revoke", ID: "revokeTickets", Summary: "Ends the tickets and provider tokens that an end user has now, at all locations.", Body: `{subject: string}`, Replies: `200 Done`},
 }

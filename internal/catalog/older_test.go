@@ -157,6 +157,34 @@ func TestConflictsOfDefinitionsShowNoSecretsAndOnlyToAdministrators(t *testing.T
 		ticket, _ := s.Call(fra, "shop", `POST /ticket {"roles": ["read"], "subject": "ana"}`).Get("ticket")
 		_, err := s.Try(fra, "shop", request, "Authorization: bearer "+ticket.Str())
 		s.WantError(err, "404")
+		s.Call(fra, "shop", `PUT /role/blind {"fabric": ["admin"], "operations": {"deny": ["getDeployment"]}}`)
+		ticket, _ = s.Call(fra, "shop", `POST /ticket {"roles": ["blind"]}`).Get("ticket")
+		_, err = s.Try(fra, "shop", request, "Authorization: bearer "+ticket.Str())
+		s.WantError(err, "404")
+	})
+}
+
+func TestChangesOfDefinitionsBesideTheOlderReleaseWarn(t *testing.T) {
+	testnet.Run(t, func(t *testing.T) {
+		s := newShop(t, "", feature.Oldest)
+		s.Add("nyc/a1")
+		s.Eventually(func() error {
+			_, err := s.Try(fra, "_system", `PUT /database/locations/shop {"locations": ["fra", "lon", "nyc"]}`)
+			return err
+		})
+		s.Await("the event of the copy", func() bool { return s.events("nyc/a1", `"shop": this location has copied`) != "" })
+		if found := s.events(lon, "has copied"); found != "" { // the fabric had no definitions then
+			t.Error(found)
+		}
+		issuer := `{"issuer": "` + s.Node("fra").URL() + `", "audience": "a", "roles": ["read"]}`
+		for _, request := range []string{"DELETE /functions/earlier", localPipeline(""), "DELETE /pipelines/f", "PUT /issuers/login " + issuer, "DELETE /issuers/login",
+			`POST /application/apply {"definition": {"issuers": {"login": ` + issuer + `}}}`,
+			`POST /application/apply {"allowDestructive": true, "definition": {"functions": {"g": {"code": "export default () => 1"}}}}`,
+			`POST /application/apply {"allowDestructive": true, "definition": {"functions": {}}}`} {
+			if reply := s.Call(fra, "shop", request).String(); !strings.Contains(reply, "a location runs 0.4.0, so a concurrent") {
+				t.Errorf("%s: %s", request, reply)
+			}
+		}
 	})
 }
 
