@@ -82,7 +82,7 @@ var table = [...]Row{
 	LateActions: {Name: "late-actions", Since: 2,
 		Before:  "an action that outlasts a deploy writes rows in their old form, which are migrated afterwards or listed as `unmigrated`",
 		After:   "an action that outlasts a deploy cannot write the collections that the deploy has migrated",
-		Instead: "call it again"},
+		Instead: "`writes: follow`"},
 	MigrationInPlace: {Name: "migration-in-place", Since: 2,
 		Before:  "a migration that changes rows in place, or cannot follow the writes of the old version, warns",
 		After:   "a migration that would change rows in place, or could not follow the writes of the old version, is refused",
