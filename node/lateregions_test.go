@@ -105,3 +105,30 @@ func TestMemberWithoutTheBatchesOfItsRegionWarns(t *testing.T) {
 		}
 	})
 }
+
+func TestLaterMigrationEndsTheWarningOfLostBatches(t *testing.T) {
+	testnet.Run(t, func(t *testing.T) {
+		s := newLateShop(t, awayRegions, "fra", "lon", "syd")
+		s.Call("syd", "shop", `POST /document/placed {"_key":"a","region":"both","price":1}`)
+		s.Pass(time.Second)
+		healFra := s.Cut("fra", "syd")
+		s.Cut("lon", "syd")
+		s.migrate("placed", byRow, "{cents: d.price * 100}")
+		s.deploy("syd")
+		healFra()
+		s.Await("the switch at syd", func() bool { return s.Fabric("syd", "shop").MigratedAt() > 0 })
+		s.Stop("lon")
+		s.Pass(5 * time.Second)
+		s.Call("syd", "shop", `PATCH /regions/both {"locations":["syd"],"force":true}`)
+		s.Eventually(func() error { return s.Node("fra").Evict(s.Ctx(), "demo", "shop", "lon") })
+		reads := func(isMigrated bool) bool {
+			reply, header, err := s.Exchange("syd", "shop", "GET /document/placed/both:a")
+			return err == nil && strings.Contains(reply.String(), "cents") == isMigrated && (header.Get("Selvedge-Warning") == "") == isMigrated
+		}
+		s.Await("the old form with a warning", func() bool { return reads(false) })
+		s.objects = strings.Replace(s.objects, `["syd","lon"]`, `["syd"]`, 1)
+		s.migrate("placed", byRow, "{cents: d.price * 100}")
+		s.deploy()
+		s.Await("the new form without a warning", func() bool { return reads(true) })
+	})
+}

@@ -182,7 +182,9 @@ func (r *Runner) Serve(ctx context.Context, t *Task) (p Progress, err error) {
 		c := applylock.Checkpoint{Name: m.Name, Digest: m.digest(), Cursor: t.Cursor}
 		r.over = t.Over
 		err = r.runBatches(ctx, m, &c, r.Clock.Monotonic()+t.Budget)
-		p = r.progressOf(&c)
+		if p = r.progressOf(&c); err == nil && p.Done && !r.Partial {
+			err = r.closeLostMigrations(ctx, t.Over)
+		}
 	} else if t.CatchUp != nil {
 		p, err = r.catchUpHere(ctx, *t.CatchUp, t.Budget)
 	} else {
