@@ -84,7 +84,7 @@ func depthProperties(depth int) []byte {
 func (p *Prepared) publishChanges(c *Core) {
 	var batches []*eventBatch
 	for _, d := range p.docs {
-		if d.collection.EventStream == nil || !d.changed {
+		if d.collection.EventStream == nil || !d.changed || p.author.Repeats {
 			continue
 		}
 		var to *eventBatch

@@ -277,6 +277,9 @@ func (p *commitPipeline) requireSwitch(t *Prepared, _ *commitOptions) acquireFun
 // WriteAs sets the version of the application to which the transaction belongs.
 func (t *Tx) WriteAs(w schema.Writer, a schema.Author) { t.state.writer, t.state.author = w, a }
 
+// MarkRepeated says that the transaction only repeats writes that have lost to a migration.
+func (t *Tx) MarkRepeated() { t.state.author.Repeats = true }
+
 // TxChange is the net change of a document in an open transaction. An absent document is null.
 type TxChange struct {
 	Collection, Key string

@@ -3,6 +3,7 @@ package node_test
 import (
 	"fmt"
 	"regexp"
+	"strings"
 	"testing"
 	"time"
 
@@ -134,5 +135,30 @@ func TestRowThatTwoLocationsMigrateAtOnceIsReported(t *testing.T) {
 		s.await("syd", "FOR d IN items RETURN d.cents", "[300]")
 		s.Network.HealAll()
 		s.wantStatus("at the same time")
+	})
+}
+
+// The slow link keeps syd from repeating its writes for a while after it has switched.
+func TestRepeatedWritesPublishNothingAndSupersededOnesAreReported(t *testing.T) {
+	testnet.Run(t, func(t *testing.T) {
+		s := newLateShop(t, secondEdition+`"collections":{"plain":{"events":true}},"queries":{"version":{"query":"RETURN VERSION"}}`, "fra", "syd")
+		s.Query("fra", "shop", "FOR k IN ['edited', 'gone', 'revived', 'tipped'] INSERT {_key: k, fee: 5} INTO plain")
+		s.Pass(time.Second)
+		s.isolate("syd")
+		s.Query("syd", "shop", "FOR k IN ['edited', 'tipped'] UPDATE k WITH {fee: 7} IN plain")
+		s.Query("syd", "shop", "FOR k IN ['gone', 'revived'] REMOVE k IN plain")
+		s.Pass(time.Second)
+		s.migrate("plain", paused, "{fee: d.fee * 100}")
+		s.deploy("syd")
+		s.Network.HealAll()
+		s.Delay("fra", "syd", 250*time.Millisecond)
+		s.Await("the switch at syd", func() bool { c, _ := s.Fabric("syd", "shop").Collection("plain"); return c.Versions.Level == 1 })
+		s.Query("syd", "shop", "FOR d IN plain FILTER d._key IN ['revived', 'tipped'] UPDATE d WITH {fee: d.fee + 1} IN plain")
+		s.await("fra", "FOR d IN plain SORT d._key RETURN [d._key, d.fee]", `[["edited",700],["revived",501],["tipped",501]]`)
+		s.wantStatus("shows what was lost 2 [")
+		events := s.Call("fra", "shop", "GET /streams/plain:events/messages?after=earliest").String()
+		if strings.Count(events, `"type":"remove"`) != 2 || len(regexp.MustCompile(`"after":\{[^}]*"fee":7[,}]`).FindAllString(events, -1)) != 2 {
+			t.Errorf("want each write of syd once: %s", events)
+		}
 	})
 }

@@ -210,6 +210,19 @@ func (r *rowHistory) isRemoved() bool {
 	return found && last.Kind == crdt.OpUnset && len(last.Path) == 0 && other.stamp.Less(last.stamp)
 }
 
+// isSuperseded reports whether a write of the gap has lost to a migration, and cannot be repeated because a client has built on the
+// migration's value. The later assignments of other locations do not count: they would have won without the migration too.
+func (r *rowHistory) isSuperseded(origin clock.Origin) bool {
+	if r.removed && !r.inserted && len(r.migrated) > 0 {
+		return !r.isRemoved()
+	}
+	return slices.ContainsFunc(r.late, func(w write) bool {
+		migrated, _ := r.migrated.last(w.Path)
+		other, _ := r.others.last(w.Path)
+		return len(w.Path) > 0 && w.stamp.Less(migrated.stamp) && w.stamp.Less(other.stamp) && other.stamp.Origin == origin
+	})
+}
+
 // restore returns the row with the values of the gap that have lost to a migration, and describes it. Of two concurrent writes the later one
 // wins, so a migration overwrites what a location has written before it. fields is nil if a value has lost to an unknown write.
 func (r *rowHistory) restore(coll *fabric.Collection, row value.Value) (_ value.Value, fields *fabric.LateFields) {

@@ -100,6 +100,7 @@ func (l lostWrites) removeRevived(tx *fabric.Tx, coll *fabric.Collection, row *l
 		return r.Path == value.Path{}.String() && !r.Lost.Present && r.Kept.Stamp == d.Stamp
 	})
 	if removes && err == nil {
+		tx.MarkRepeated()
 		_, err = tx.Write(fabric.Write{Op: fabric.Remove, Collection: coll.Name, Key: row.key})
 	}
 	return removes, err

@@ -82,7 +82,7 @@ func (m *marking) step(ctx context.Context, level int, do func(*fabric.Tx) error
 		} else if !slices.ContainsFunc(open, func(g gap) bool { return g.id == m.id }) {
 			return errcode.Fail(errcode.Overloaded, "another task has listed the late rows of %s", m.name).WithCause(ErrNotYet)
 		}
-		t.WriteAs(schema.Replay, schema.Author{Level: level})
+		t.WriteAs(schema.Replay, schema.Author{Level: level, Repeats: true})
 		if err := m.advance(m.Fabric, t.View()); err != nil {
 			return err
 		}
@@ -131,6 +131,9 @@ func (m *marking) markRow(tx *fabric.Tx, h *rowHistory, restores bool) error {
 		var restored value.Value
 		if restored, marker.Fields = h.restore(m.markers.Of, row); !value.Identical(restored, row) {
 			_, err = tx.Write(fabric.NewWrite(fabric.Replace, m.name, h.key, restored))
+		}
+		if err == nil && h.isSuperseded(m.Origin) {
+			err = m.reportRow(tx, m.markers.Of, h.key, superseded)
 		}
 	}
 	return cmp.Or(err, m.putMarker(tx, marker))

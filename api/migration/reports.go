@@ -7,6 +7,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/selvedge-db/selvedge/compute/scope"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -38,6 +39,23 @@ func putReport(tx *fabric.Tx, coll *fabric.Collection, key string, level int, s 
 		value.Member{Name: "migration", Value: value.String(s.Migration)}, value.Member{Name: "reason", Value: value.String(s.Reason)})
 	_, err := tx.Write(fabric.NewWrite(fabric.Upsert, markers.Collection(), fmt.Sprintf("%s%s%x", reportPrefix, markers.RowPrefix(key), why[:4]), content))
 	return err
+}
+
+// reportRow names the last migration that has the name of the collection.
+func (r *Runner) reportRow(tx *fabric.Tx, coll *fabric.Collection, key, reason string) error {
+	parent, err := scope.DefiningFabric(r.Fabric)
+	if err != nil {
+		return err
+	}
+	ledger, err := ReadLedger(parent)
+	var m Migration
+	for level := len(ledger.Names) - 1; err == nil && level >= 0 && !m.Names(coll.Name); level-- {
+		m, err = StoredMigration(parent, level)
+	}
+	if err != nil {
+		return err
+	}
+	return putReport(tx, coll, key, len(ledger.Names), Skip{m.Name, coll.Name, reason})
 }
 
 // Reports sums up the skipped and the overdue rows of a scope.

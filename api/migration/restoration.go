@@ -10,7 +10,6 @@ import (
 
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/codec"
-	"github.com/selvedge-db/selvedge/compute/scope"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
@@ -90,10 +89,7 @@ func (r *Runner) RestoreLostWrites(ctx context.Context, handled map[string]bool)
 	}
 	isOver := !slices.ContainsFunc(watches, func(w watch) bool { return !w.isStable(r.Fabric) })
 	s := &restoration{Runner: r, rows: map[rowID]*contestedRow{}, authors: map[clock.Stamp]author{}}
-	if r.parent, err = scope.DefiningFabric(r.Fabric); err == nil {
-		err = s.collect(watches, handled)
-	}
-	if err == nil && len(s.rows) > 0 {
+	if err = s.collect(watches, handled); err == nil && len(s.rows) > 0 {
 		err = s.restoreAll(ctx, handled)
 	}
 	if err != nil || !isOver || s.awaitsGap {
@@ -258,7 +254,7 @@ func (s *restoration) restore(ctx context.Context, id rowID, stamp clock.Stamp) 
 	step := func(do func(*fabric.Tx, *fabric.Collection, value.Value, []fabric.ConflictRecord) error) error {
 		return s.transact(ctx, func(tx Tx) error {
 			t := tx.Storage()
-			t.WriteAs(schema.Replay, schema.Author{Level: lost.Level})
+			t.WriteAs(schema.Replay, schema.Author{Level: lost.Level, Repeats: true})
 			coll, exists := s.Fabric.Schema().Identified(id.collection)
 			if !exists {
 				return nil
@@ -297,17 +293,4 @@ func (s *restoration) restore(ctx context.Context, id rowID, stamp clock.Stamp) 
 		return err
 	}
 	return report(notRestored)
-}
-
-// reportRow names the last migration that has the name of the collection.
-func (s *restoration) reportRow(tx *fabric.Tx, coll *fabric.Collection, key, reason string) error {
-	ledger, err := ReadLedger(s.parent)
-	var m Migration
-	for level := len(ledger.Names) - 1; err == nil && level >= 0 && !m.Names(coll.Name); level-- {
-		m, err = StoredMigration(s.parent, level)
-	}
-	if err != nil {
-		return err
-	}
-	return putReport(tx, coll, key, len(ledger.Names), Skip{m.Name, coll.Name, reason})
 }

@@ -92,6 +92,7 @@ func (v Versions) IsLateAction(w Writer, a Author) bool {
 type Author struct {
 	SwitchedAt int64 // of an OldVersion: the last switch before it began
 	Level      int   // of a LateMigration or Replay
+	Repeats    bool  // it only repeats writes that have lost to a migration, whose events are published already
 }
 
 // LevelOf returns the level of a transaction's writes.
