@@ -65,6 +65,10 @@ func TestMigrationInPlaceNeedsAPause(t *testing.T) {
 		"LET once = (INSERT {} INTO b) FOR d IN a UPDATE d WITH {m: 1} IN a":                "cannot run on single rows of a",
 		"FOR d IN a FILTER d.parent UPDATE d.parent WITH {m: 1} IN a":                       "reads a other than row by row",
 		"FOR d IN a UPDATE {_key: 'x', m: d.n} IN a":                                        "reads a other than row by row",
+		"FOR d IN a FILTER d.parent LET p = d.parent UPDATE p WITH {m: 1} IN a":             "reads a other than row by row",
+		"FOR d IN a FOR p IN TO_ARRAY(d.parents) UPDATE p WITH {m: 1} IN a":                 "reads a other than row by row",
+		"FOR d IN a UPDATE LOWER(d._key) WITH {m: 1} IN a":                                  "reads a other than row by row",
+		"FOR d IN a LET row = d UPDATE MERGE(row, {m: d.n}) IN a":                           "",
 		"FOR d IN a UPDATE {_key: d._key, m: d.n} IN a":                                     "",
 		"INSERT {} INTO b": "",
 		"FOR d IN a FILTER d.m == null AND d.n > 0 UPDATE d WITH {m: UUID(), t: DATE_NOW(), v: 2} IN a": "",
@@ -285,7 +289,7 @@ func TestStoredPause(t *testing.T) {
 	w.must(err)
 	got := c.Versions.Text() + (&schema.Transition{Migrations: []string{"m"}, PausedBy: []string{"m"}}).Text() +
 		string(encode(applylock.Checkpoint{InPlace: true, RemovesInput: true})) + string(encode(stored))
-	if got != fmt.Sprintf(`{"level":1,"migrated":true,"migratedAt":%d,"minLevel":1,"earlier":[{"until":%[1]d}]}`, c.SwitchedAt)+`{"migrations":["m"],"pausedBy":["m"]}`+
+	if got != fmt.Sprintf(`{"level":1,"migrated":true,"migratedAt":%d,"actionsSince":%[1]d,"minLevel":1,"earlier":[{"until":%[1]d}]}`, c.SwitchedAt)+`{"migrations":["m"],"pausedBy":["m"]}`+
 		`{"name":"","digest":"","done":false,"batches":0,"rows":0,"inPlace":true,"removesInput":true}`+
 		`{"Name":"m","Language":"c8ql","Code":"`+timesHundred+`","Writes":"pause","SourceMap":""}` {
 		t.Error(got)

@@ -96,7 +96,8 @@ type shape struct {
 	scans, lookups []string // all collections that it scans, and those that it scans apart from its loop
 	writes, copies bool     // see CopiesFrom
 	followsIDs     bool
-	updatesOthers  bool // it changes rows in the collection of its loop that it finds by a field or a constant
+	updatesOthers  bool            // it changes rows in the collection of its loop that it finds by a field or a constant
+	otherKeys      []*ast.Variable // those that hold such keys
 
 	assigned   []value.Path // the fields that it sets in the rows of its loop
 	conditions []value.Path // the fields that decide whether it writes, and where
@@ -155,10 +156,11 @@ func (s *shape) addOperation(o ast.Operation) bool {
 		if _, isRow := o.Key.(*ast.Ref); !isRow {
 			s.addCondition(o.Key)
 		}
-		s.updatesOthers = s.updatesOthers || o.Kind != ast.Insert && o.Into.Name == s.loop && isOtherKey(cmp.Or(o.Key, o.Doc))
+		s.updatesOthers = s.updatesOthers || o.Kind != ast.Insert && o.Into.Name == s.loop && s.isOtherKey(cmp.Or(o.Key, o.Doc))
 		s.addWrite(nil, o.Doc, o.Kind != ast.Insert && o.Into.Name == s.loop)
 	default: // a variable may serve as a condition or as a value
 		s.writes = s.writes || isWrite(o)
+		s.noteOtherKey(o)
 		ast.Expressions(o, func(e ast.Expr) {
 			fields := s.fieldsOf(e)
 			s.conditions, s.values = append(s.conditions, fields...), append(s.values, fields...)
@@ -167,26 +169,35 @@ func (s *shape) addOperation(o ast.Operation) bool {
 	return true
 }
 
-// isOtherKey reports whether a key, or that of a document, is a constant or comes from a field.
-func isOtherKey(e ast.Expr) bool {
-	switch e := e.(type) {
-	case *ast.Literal:
-		return true
-	case *ast.Object:
-		for _, m := range e.Members {
-			if m.Name == "_key" {
-				return isOtherKey(m.Value)
-			}
-		}
-		return false
-	case *ast.Call:
-		if e.Name != "CONCAT" && e.Name != "TO_STRING" { // most others yield the row itself, as MERGE and UNSET do
-			return false
-		}
-	case *ast.Ternary:
-		return e.Then != nil && isOtherKey(e.Then) || isOtherKey(e.Else)
+func (s *shape) noteOtherKey(o ast.Operation) {
+	if let, ok := o.(*ast.Let); ok && s.isOtherKey(let.Expr) {
+		s.otherKeys = append(s.otherKeys, let.Var)
+	} else if loop, ok := o.(*ast.For); ok && s.isOtherKey(loop.In) {
+		s.otherKeys = append(s.otherKeys, loop.Var)
 	}
-	return len(new(shape).fieldsOf(e)) > 0
+}
+
+// isOtherKey reports whether a key, or that of a document, may be another than that of the loop's row.
+func (s *shape) isOtherKey(e ast.Expr) bool {
+	switch e := e.(type) {
+	case *ast.CollectionRef, *ast.Search, *ast.Subquery: // the operations of a subquery are added by themselves
+		return false
+	case *ast.Ref:
+		return slices.Contains(s.otherKeys, e.Var)
+	case *ast.Attribute:
+		return e.Name != "_key" && e.Name != "_id" || s.isOtherKey(e.Of)
+	case *ast.Object:
+		return slices.ContainsFunc(e.Members, func(m ast.ObjectMember) bool { return m.Name == "_key" && s.isOtherKey(m.Value) })
+	case *ast.Ternary:
+		return s.isOtherKey(cmp.Or(e.Then, e.Cond)) || s.isOtherKey(e.Else)
+	case *ast.Call:
+		if strings.HasPrefix(e.Name, "MERGE") {
+			return slices.ContainsFunc(e.Args, s.isOtherKey)
+		} else if strings.HasPrefix(e.Name, "UNSET") || strings.HasPrefix(e.Name, "KEEP") {
+			return s.isOtherKey(e.Args[0])
+		}
+	}
+	return true
 }
 
 func (s *shape) addCondition(e ast.Expr) {
