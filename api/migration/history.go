@@ -210,16 +210,17 @@ func (r *rowHistory) isRemoved() bool {
 	return found && last.Kind == crdt.OpUnset && len(last.Path) == 0 && other.stamp.Less(last.stamp)
 }
 
-// isSuperseded reports whether a write of the gap has lost to a migration, and cannot be repeated because a client has built on the
-// migration's value. The later assignments of other locations do not count: they would have won without the migration too.
-func (r *rowHistory) isSuperseded(origin clock.Origin) bool {
+// isSuperseded reports whether a client may have built on a wrong value: on a row that the gap has removed and a migration has brought
+// back, or on a migrated field that the gap has written too. A later assignment looks the same, and counts as well.
+func (r *rowHistory) isSuperseded(coll *fabric.Collection) bool {
 	if r.removed && !r.inserted && len(r.migrated) > 0 {
 		return !r.isRemoved()
 	}
+	wasPaused := r.level < coll.Versions.MinLevel // the migration may have left out this row, and may change any field in place
 	return slices.ContainsFunc(r.late, func(w write) bool {
-		migrated, _ := r.migrated.last(w.Path)
-		other, _ := r.others.last(w.Path)
-		return len(w.Path) > 0 && w.stamp.Less(migrated.stamp) && w.stamp.Less(other.stamp) && other.stamp.Origin == origin
+		_, isMigrated := r.migrated.last(w.Path)
+		newer, _ := r.newer.last(w.Path)
+		return len(w.Path) > 0 && (isMigrated || wasPaused) && w.stamp.Less(newer.stamp)
 	})
 }
 

@@ -132,7 +132,7 @@ func (m *marking) markRow(tx *fabric.Tx, h *rowHistory, restores bool) error {
 		if restored, marker.Fields = h.restore(m.markers.Of, row); !value.Identical(restored, row) {
 			_, err = tx.Write(fabric.NewWrite(fabric.Replace, m.name, h.key, restored))
 		}
-		if err == nil && h.isSuperseded(m.Origin) {
+		if err == nil && h.isSuperseded(m.markers.Of) {
 			err = m.reportRow(tx, m.markers.Of, h.key, superseded)
 		}
 	}

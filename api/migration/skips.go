@@ -19,7 +19,7 @@ const (
 	logLost       = "the log of a location that was away is incomplete"
 	migratedTwice = "two locations have migrated them at the same time, with different results; `selvedge why` shows both"
 	notRestored   = "it has overwritten a change, which a constraint refuses now; `selvedge why` shows it"
-	superseded    = "it has undone a change or removal of a location that was away, and they have been written since; `selvedge why` shows what was lost"
+	superseded    = "a location that was away has changed or removed them, and they were written again before that was migrated; `selvedge why` shows both writes"
 	newRegion     = "their region %s was created after it had begun"
 	// wentOn is only a warning, and concerns no single collection.
 	wentOn = "it has run without %s, whose rows the new version can read in their old form from its return until they are migrated"
