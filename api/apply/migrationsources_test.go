@@ -41,6 +41,7 @@ func TestMigrationWithComputedNames(t *testing.T) {
 		{eachRow("db.update('a', d._key, {m: db.query('RETURN COUNT(@@c)', {'@c': " + rates + "})})"), "uses rates by a computed name"},
 		{eachRow("if (d.late) db.get(" + rates + ", 'r'); else db.update('a', d._key, {m: 1})"), "uses rates by a computed name"},
 		{eachRow("if (!d[d.to]) db.update('a', d._key, {[d.to]: d.n})"), "adds a field to a by a computed name"},
+		{eachRow("db.update('a', d._key, d.late ? {[d.late + 'x']: 1} : {m: 1})"), "adds a field to a by a computed name"},
 		{"FOR d IN a UPDATE d WITH {o: {[d.to]: 1}} IN a", "adds a field to a by a computed name"},
 	} {
 		for _, objects := range []string{`"collections":{"a":{},"rates":{}}`, `"edition":2,"collections":{"a":{},"rates":{}}`} {

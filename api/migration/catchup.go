@@ -302,11 +302,7 @@ func (c *catchUp) run(tx Tx, collection string, keys []string, level int) error 
 		}
 		if !l.Withdrawn && slices.ContainsFunc(l.loops, func(name string) bool { return len(selected[name]) > 0 }) {
 			rows := Selection{Over: l.Over, loops: l.loops, keys: selected, used: map[string]bool{}}
-			err := l.Migration.runSelected(tx, rows)
-			if err == nil && !c.background { // a late row may lead it to another collection
-				err = c.checkCollectionNames(&l.Migration, rows)
-			}
-			if err != nil {
+			if err := c.runAndCheckNames(tx, &l.Migration, collection, rows); err != nil {
 				c.progress.Migration = l.Migration.Name
 				return err
 			}

@@ -116,7 +116,8 @@ func (r *Runner) runCheckedBatch(tx Tx, m *Migration, c *applylock.Checkpoint, l
 			cause = cmp.Or(cause, fmt.Sprintf("it removes %s of %s, from which this deploy may compute other values", errcode.Quote(field), coll.Name))
 		}
 	}
-	return cmp.Or(r.noteInPlace(m, c, cause), r.checkCollectionNames(m, rows), r.checkFieldNames(tx.Storage(), m))
+	changes, _ := tx.Storage().Changes()
+	return cmp.Or(r.noteInPlace(m, c, cause), r.checkCollectionNames(m, rows), r.checkFieldNames(tx.Storage(), m, changes))
 }
 
 // lastReader returns the level of the latest earlier migration that names a collection and a field, or -1.

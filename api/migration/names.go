@@ -1,6 +1,7 @@
 package migration
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
 	"slices"
@@ -54,8 +55,7 @@ func (r *Runner) checkCollectionNames(m *Migration, rows Selection) error {
 }
 
 // checkFieldNames refuses, or warns of, a field that a batch has added without naming it. checkInputs would not know it for a result.
-func (r *Runner) checkFieldNames(tx *fabric.Tx, m *Migration) error {
-	changes, _ := tx.Changes()
+func (r *Runner) checkFieldNames(tx *fabric.Tx, m *Migration, changes []fabric.TxChange) error {
 	checked := map[string]bool{}
 	for _, change := range changes {
 		if coll, _ := tx.View().Collection(change.Collection); m.Writes == Pause || change.Before.IsNull() || !isRecorded(coll) {
@@ -70,6 +70,30 @@ func (r *Runner) checkFieldNames(tx *fabric.Tx, m *Migration) error {
 		}
 	}
 	return nil
+}
+
+// runAndCheckNames runs a migration on late rows of a collection, which may lead it to other collections and fields than its batches.
+// After the switch nothing is checked, because the old version no longer writes.
+func (c *catchUp) runAndCheckNames(tx Tx, m *Migration, collection string, rows Selection) (err error) {
+	if c.background {
+		return m.runSelected(tx, rows)
+	}
+	changes := make([]fabric.TxChange, len(rows.keys[collection]))
+	for i, key := range rows.keys[collection] {
+		changes[i] = fabric.TxChange{Collection: collection, Key: key}
+		if changes[i].Before, _, err = readRow(tx.Storage(), collection, key); err != nil {
+			return err
+		}
+	}
+	if err := m.runSelected(tx, rows); err != nil {
+		return err
+	}
+	for i := range changes {
+		if changes[i].After, _, err = readRow(tx.Storage(), collection, changes[i].Key); err != nil {
+			return err
+		}
+	}
+	return cmp.Or(c.checkCollectionNames(m, rows), c.checkFieldNames(tx.Storage(), m, changes))
 }
 
 // addedNames returns the names of the outermost members that only after has.
