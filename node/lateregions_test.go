@@ -80,10 +80,11 @@ func TestMemberServesItsRegionOnlyAfterItsSwitch(t *testing.T) {
 	})
 }
 
-// syd gets the switch from fra, which does not store the region.
+// syd gets the switch from fra, which does not store the region. The clock of fra is behind the stamps that it has seen.
 func TestMemberWithoutTheBatchesOfItsRegionWarns(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
 		s := newLateShop(t, awayRegions, "fra", "lon", "syd")
+		s.SetClock("fra", -1800*time.Millisecond)
 		s.Call("syd", "shop", `POST /document/placed {"_key":"a","region":"both","price":1}`)
 		s.Pass(time.Second)
 		healFra, healLon := s.Cut("fra", "syd"), s.Cut("lon", "syd")

@@ -351,7 +351,11 @@ func (v *versionSwitch) releaseHold(ctx context.Context) {
 // markSwitched is the schema change that dates the switch, and advances the transitions of the collections. As a change of options, it also
 // keeps an evicted location that returns from committing its switch again, over a later one.
 func (v *versionSwitch) markSwitched(s *schema.Schema) ([]fabric.Write, error) {
-	at := max(changeset.SwitchedAt(v.target.call.Fabric)+1, v.target.service.Now())
+	f := v.target.call.Fabric
+	at := max(changeset.SwitchedAt(f)+1, v.target.service.Now())
+	if len(v.state.migrations) > 0 { // regions compare it with the stamps of checkpoints, which can be ahead of this clock
+		at = max(at, f.Seen().Newest().Millis())
+	}
 	replacesAction := slices.ContainsFunc(v.members, func(s *step) bool { return s.Kind == kindFunction && v.have.Functions[s.Name].Action })
 	return setOptions(s, func(c *fabric.Collection) map[string]string {
 		t, changesSchema := transitionOf(c), v.changesSchema(c.Name)
