@@ -107,9 +107,14 @@ CONCURRENT = $(sort $(dir $(addprefix ./,$(shell git grep -lE '"sync["/]|/waitlo
 # The detector leaves out wazero's code generator, which works on one goroutine and is slow with it. It still sees wazero's runtime.
 RACEFLAGS  = -race $(foreach p,ssa frontend backend/...,'-gcflags=github.com/tetratelabs/wazero/internal/engine/wazevo/$p=-dwarf=false -race=false')
 # By default the detector makes every process sleep for a second before it exits, and maps the shadow of each large allocation again.
+RACETEST = GORACE='atexit_sleep_ms=50 clear_shadow_mmap_threshold=67108864' CGO_ENABLED=1 $(GOTEST) $(RACEFLAGS)
+# Go 1.26 lets threads share the detector's state for the timers of a synctest bubble, which can crash the detector.
+# If that is the only kind of failure, those packages run again on one processor.
 race: TEST_SIZE = short
 race: test-binary
-	GORACE='atexit_sleep_ms=50 clear_shadow_mmap_threshold=67108864' CGO_ENABLED=1 $(GOTEST) $(RACEFLAGS) $(CONCURRENT)
+	log=$$(mktemp) && trap 'rm -f "$$log" "$$log.ok"' EXIT && { $(RACETEST) $(CONCURRENT) 2>&1 && touch "$$log.ok"; } | tee "$$log" && { [ -e "$$log.ok" ] || { \
+		crashed=$$(awk '/^ThreadSanitizer: CHECK failed/ { crash = 1 } /--- FAIL|DATA RACE/ { bad = 1 } /^FAIL\t/ { if (crash) print $$2; else bad = 1; crash = 0 } END { exit bad }' "$$log") && \
+		[ -n "$$crashed" ] && GOMAXPROCS=1 $(RACETEST) $$crashed; }; }
 
 # Fills the build cache for `race`.
 race-compile:
