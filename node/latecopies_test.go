@@ -67,11 +67,6 @@ func TestSlowActionCannotWriteCopiedRows(t *testing.T) {
 		go func() { _, err := s.Try("fra", "shop", "POST /functions/drop/call {}"); failure <- err }()
 		s.Pass(time.Second)
 		s.copyRows("plain")
-		declared := s.migrations[0]
-		s.migrations[0] = `{"writes":"follow",` + declared[1:]
-		_, err := s.apply()
-		s.WantError(err, "remove `writes: follow`")
-		s.migrations[0] = declared
 		s.deploy()
 		s.WantError(<-failure, "a deploy that has migrated plain")
 		s.await("fra", "RETURN [LENGTH(plain), LENGTH(other)]", "[[1,1]]")

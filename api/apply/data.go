@@ -100,7 +100,7 @@ func (p *plan) migrate(ctx context.Context, t *target, s *step, m migration.Migr
 	if progress.Split && m.RunIn == "" {
 		s.warnf("%s", migration.SplitWarning)
 	}
-	if progress.InPlace && m.Writes != migration.Pause {
+	if progress.InPlace && m.Writes == "" {
 		s.warnf("%s", migration.InPlaceWarning)
 	}
 	for _, skip := range progress.Skipped {

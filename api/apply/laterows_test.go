@@ -135,8 +135,8 @@ func TestMigrationIsWithdrawnAfterARollback(t *testing.T) {
 
 func TestStoredCopiedVersions(t *testing.T) {
 	t.Parallel()
-	v := schema.Versions{KeepRowsUntil: 7, MigratedAt: 9, ActionsSince: 8}
-	if got := v.Text(); got != `{"migratedAt":9,"actionsSince":8,"keepRowsUntil":7}` {
+	v := schema.Versions{KeepRowsUntil: 7, MigratedAt: 9}
+	if got := v.Text(); got != `{"migratedAt":9,"keepRowsUntil":7}` {
 		t.Error(got)
 	}
 }

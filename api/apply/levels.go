@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/selvedge-db/selvedge/api/definition"
 	"github.com/selvedge-db/selvedge/api/functions"
 	"github.com/selvedge-db/selvedge/api/migration"
 	"github.com/selvedge-db/selvedge/fabric"
@@ -64,9 +63,7 @@ func (v *versionSwitch) switchedVersions(c *fabric.Collection, at int64, replace
 		next.Level = v.state.level
 	}
 	if old.Level < next.Level && (len(transitionOf(c).Migrations) > 0 || c.Name == reserved.AppliedData) {
-		if next.MigratedAt = at; v.refusesLateActions(c) {
-			next.ActionsSince = at
-		}
+		next.MigratedAt = at
 	}
 	if next.MinLevel = min(next.MinLevel, next.Level); len(transitionOf(c).PausedBy) > 0 && next.Level > old.Level {
 		next.MinLevel = next.Level
@@ -79,16 +76,6 @@ func (v *versionSwitch) switchedVersions(c *fabric.Collection, at int64, replace
 		next = next.WithEarlier(old)
 	}
 	return next
-}
-
-// refusesLateActions reports whether the actions that outlast the switch must not write a collection. Copies belong to the new version
-// from then on, so no migration can follow the writes to their source.
-func (v *versionSwitch) refusesLateActions(c *fabric.Collection) bool {
-	follows := func(name string) bool {
-		return slices.ContainsFunc(v.want.Migrations, func(m definition.Migration) bool { return m.Name == name && m.Writes == migration.Follow })
-	}
-	return v.hasEdition(edition.LateActions) &&
-		(v.isCopied(c, v.state.migrations) || slices.ContainsFunc(transitionOf(c).Migrations, func(name string) bool { return !follows(name) }))
 }
 
 // switchedTransition returns the transition of a collection after the switch. It goes on, or begins again after a rollback, while the

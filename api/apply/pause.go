@@ -151,19 +151,16 @@ func (p *plan) requireDeclarations(positions map[string]int) error {
 	// A collection that this deploy creates counts too, because a later request of the apply would find it in the fabric.
 	collections := sortedSet(append(sortedKeys(p.have.Collections), sortedKeys(p.want.Collections)...))
 	for _, m := range p.migrations {
-		if m.Writes == migration.Pause || !slices.ContainsFunc(p.collectionsOf(m), func(name string) bool { return p.oldVersionMayWrite(name, state.applied) }) {
+		if m.Writes != "" || !slices.ContainsFunc(p.collectionsOf(m), func(name string) bool { return p.oldVersionMayWrite(name, state.applied) }) {
 			continue
 		}
 		path := []string{"migrations", strconv.Itoa(positions[m.Name])}
-		copiesFrom := func(name string) bool { return m.CopiesFrom(p.target.call.Fabric.Schema(), name) }
 		if m.Language != migration.C8QL && m.RunIn == "" {
 			p.problems.addf(path, "migration %s is a script, and the old version may write rows while it runs: "+
 				"under `migrations` in selvedge.yaml, set runIn to regions if it treats each row by itself; otherwise set writes to pause", m.Name)
 		} else if cause := m.WhyPause(collections); cause != "" {
-			p.problems.addf(path, "migration %s would miss what the old version writes meanwhile, because %s: "+
+			p.problems.addf(path, "migration %s would miss writes of the old version, because %s: "+
 				"declare `writes: pause` for it under `migrations` in selvedge.yaml", m.Name, cause)
-		} else if m.Writes == migration.Follow && slices.ContainsFunc(collections, copiesFrom) {
-			p.problems.addf(path, "migration %s copies rows, and cannot follow the writes of actions to them after the switch: remove `writes: follow`", m.Name)
 		}
 	}
 	return err
@@ -211,9 +208,7 @@ func (p *plan) returningMigrations() (all []migration.Migration, _ error) {
 		isWithdrawn := slices.Contains(ledger.Withdrawn, m.Name)
 		if i := slices.IndexFunc(p.want.Migrations, func(d definition.Migration) bool { return d.Name == m.Name }); i >= 0 {
 			declared := migration.Migration(p.want.Migrations[i])
-			if isWithdrawn = declared.DoesNothing() || isWithdrawn && p.source.rollback != nil; m.Writes != migration.Pause {
-				m.Writes = declared.Writes
-			}
+			m.Writes, isWithdrawn = cmp.Or(m.Writes, declared.Writes), declared.DoesNothing() || isWithdrawn && p.source.rollback != nil
 		}
 		wasActive := slices.ContainsFunc(ledger.Levels, func(d migration.DeployLevel) bool { return d.Level > level }) // the history forgets
 		if !isWithdrawn && (wasActive || lastRollback > h.Migrations[m.Name].Deploy) {

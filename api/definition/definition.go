@@ -272,6 +272,6 @@ type Migration struct {
 	Language  string `json:"language" enum:"c8ql js ts" doc:"The language of the code."`
 	Code      string `json:"code" doc:"A query, or a module that exports (cursor, db) => next."`
 	RunIn     string `json:"runIn,omitempty" enum:"once regions" doc:"Whether a loop over a placed collection runs once, or in each region and shard."`
-	Writes    string `json:"writes,omitempty" enum:"pause follow" doc:"With pause, the old version cannot write the collections that it names, so it may change rows in place. With follow, actions that outlast the deploy can write them, and their rows are migrated afterwards."`
+	Writes    string `json:"writes,omitempty" enum:"pause" doc:"With pause, the old version cannot write the collections that it names, so it may change rows in place."`
 	SourceMap string `json:"sourceMap,omitempty" doc:"The source map of bundled code."`
 }

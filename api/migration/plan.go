@@ -35,7 +35,7 @@ const C8QL = "c8ql"
 type Migration struct {
 	Name, Language, Code string
 	RunIn                string `json:",omitempty"` // Once, InRegions, or empty to leave it to the edition
-	Writes               string `json:",omitempty"` // Pause, Follow, or empty if the old version writes until the switch
+	Writes               string `json:",omitempty"` // Pause, or empty if the old version goes on writing
 	SourceMap            string
 }
 
@@ -45,11 +45,8 @@ const (
 	InRegions = "regions" // a loop over a placed collection runs in each region and shard, and sees the rows there
 )
 
-// The values of Migration.Writes. The digest omits it too.
-const (
-	Pause  = "pause"  // the old version cannot write; see inplace.go
-	Follow = "follow" // its actions can write even after the switch, and their rows are migrated afterwards
-)
+// Pause is the value of Migration.Writes; see inplace.go. The digest omits it too.
+const Pause = "pause"
 
 // Problem is a reason to refuse a definition.
 type Problem struct {

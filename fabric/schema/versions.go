@@ -22,8 +22,6 @@ type Versions struct {
 	Base     int  `json:"base,omitempty"`
 	// MigratedAt is the time of the last switch that has brought a migration of the collection, in Unix milliseconds. It only grows.
 	MigratedAt int64 `json:"migratedAt,omitempty"`
-	// ActionsSince is the time of the last switch whose migrations refuse the writes of older actions.
-	ActionsSince int64 `json:"actionsSince,omitempty"`
 	// MinLevel is the lowest level that may write. It continues Transition.PausedBy after the switch.
 	MinLevel int `json:"minLevel,omitempty"`
 	// Earlier has the versions whose actions may still run, the oldest first.

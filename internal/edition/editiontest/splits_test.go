@@ -35,7 +35,7 @@ func splitCases() map[edition.Default]rowCase {
 		edition.CopiedRows: {given: []string{`POST /application/apply {"definition": {` + twoCollections + `}}`, `POST /document/a {"_key": "x"}`},
 			observe: removeCopiedRow, before: "any copies", after: "refused*their copies would stay", earlier: `, "allowDestructive": true`},
 		edition.LateActions: {observe: outlastDeploy, probe: `POST /cursor {"query": "FOR d IN c RETURN d.m"}`,
-			before: "then*[1]", after: "refused*began before a deploy that has migrated c*then*[]", earlier: `, "writes": "follow"`},
+			before: "then*[1]", after: "refused*began before a deploy that has migrated c*then*[]"},
 		edition.MigrationInPlace: {given: onePrice, probe: countMarked, request: migratePrice("c8ql", "FOR d IN c UPDATE d WITH {n: d.n * 100} IN c"),
 			before: "migrated twice*then*[100]", after: "refused*writes: pause*then*[1]", earlier: `, "writes": "pause"`, chosen: `"done":true*then*[100]`},
 		edition.MigrationRows: {given: onePrice, probe: `POST /cursor {"query": "FOR d IN c RETURN d.m"}`,
@@ -58,7 +58,7 @@ func removeCopiedRow(l location, option string) string {
 }
 
 // outlastDeploy removes a running action, and migrates its collection in a second deploy.
-func outlastDeploy(l location, option string) string {
+func outlastDeploy(l location, _ string) string {
 	apply := func(more string) {
 		l.call(`POST /application/apply {"definition": {"collections": {"c": {}}` + more + `}, "allowDestructive": true}`)
 	}
@@ -67,7 +67,7 @@ func outlastDeploy(l location, option string) string {
 	go func() { outcome <- l.outcome(`POST /functions/f/call {}`) }()
 	l.Pass(time.Second)
 	apply("")
-	apply(`, "migrations": [{"name": "m", "language": "c8ql", "code": "FOR d IN c UPDATE d WITH {m: d.n} IN c"` + option + `}]`)
+	apply(`, "migrations": [{"name": "m", "language": "c8ql", "code": "FOR d IN c UPDATE d WITH {m: d.n} IN c"}]`)
 	return <-outcome
 }
 
