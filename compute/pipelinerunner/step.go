@@ -172,6 +172,10 @@ func (r *partitionRun) attempt(ctx context.Context, cpuSlot rows.Turn, limit int
 		writer.attach(&step)
 	}
 	r.processor.region.attach(v, &step)
+	if err = r.checkTables(v); err != nil {
+		closeView(v)
+		return false, cmp.Or(err, r.processor.region.end())
+	}
 	shards := attachShards(ctx, r.OpenShards, cpuSlot, r.shardedTables, &step)
 	shards.attachUpdates(r.updatedAcrossShards(), &step)
 	scripts := attachScripts(ctx, &r.Env, r.program.def.Name, r.program.plan.Program, &step)
@@ -200,6 +204,16 @@ func (r *partitionRun) attempt(ctx context.Context, cpuSlot rows.Turn, limit int
 		r.outage.unreported = nil
 	}
 	return more, err
+}
+
+// checkTables looks at the snapshots from which a step reads its tables.
+func (r *partitionRun) checkTables(v *fabric.View) error {
+	program := r.program.plan.Program
+	err := Tables{View: v}.refuseMaterialized(program)
+	if region := r.processor.region; err == nil && region != nil {
+		err = Tables{View: region.parent}.refuseMaterialized(program)
+	}
+	return err
 }
 
 // stateView opens a read snapshot. It fails if the stored checkpoint has changed since the last step, because the cached

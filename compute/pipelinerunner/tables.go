@@ -3,7 +3,9 @@ package pipelinerunner
 import (
 	"slices"
 
+	"github.com/selvedge-db/selvedge/compute/pipeline"
 	"github.com/selvedge-db/selvedge/compute/pipeline/flow"
+	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/rows"
 	"github.com/selvedge-db/selvedge/value"
@@ -19,6 +21,18 @@ type Tables struct{ View *fabric.View }
 // supportsJoin reports whether an index, once it is built, finds all documents with a value of a field.
 func supportsJoin(index *fabric.Index, field string) bool {
 	return !index.IsSearch() && index.Fields[0] == field && (!index.Sparse || len(index.Fields) == 1) && slices.Contains([]string{rows.Persistent, rows.Hash, rows.SkipList}, index.Type)
+}
+
+// refuseMaterialized stops a step if a materialized query has taken the name of one of its tables since the deployment, which
+// refuses those. The step would join the rows of an unfinished build.
+func (t Tables) refuseMaterialized(program *pipeline.Program) error {
+	for _, s := range program.Streams {
+		if c, ok := t.View.Collection(s.Target); ok && s.Table && c.Derived {
+			return errcode.Fail(errcode.CollectionNotFound, "the table %s has been replaced by a materialized query, which a pipeline cannot use: "+
+				"drop that query and create the table, or deploy the pipeline without it", errcode.Quote(s.Target))
+		}
+	}
+	return nil
 }
 
 // Find implements flow.Step.Find. It visits the documents whose field equals want, or all documents if field is empty. indexed

@@ -10,6 +10,7 @@ import (
 	"github.com/selvedge-db/selvedge/api/pipelines"
 	"github.com/selvedge-db/selvedge/compute/pipelinerunner"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -41,6 +42,27 @@ func TestIgnoredJoinIsRefused(t *testing.T) {
 				l.t.Errorf("call %d gives %v, want a refusal", i, err)
 			}
 		}
+	})
+}
+
+func TestPipelineWaitsWhileItsTableIsAMaterializedQuery(t *testing.T) {
+	t.Parallel()
+	atLocation(t, func(l *location) {
+		l.deploy("CREATE STREAM a (s STRING); CREATE TABLE t (_key STRING, n INT); INSERT INTO out SELECT t.n AS n FROM a JOIN t ON t._key == a.s")
+		l.check(l.fabric.SchemaUpdate(l.t.Context(), fabric.DropCollection("t")))
+		spec := fabric.CollectionSpec{Name: "t", Type: fabric.DocumentCollection, Local: true, Extra: map[string]string{schema.ExtraMaterialized: "query"}}
+		_, err := l.fabric.CreateCollection(l.t.Context(), spec, nil)
+		l.check(err)
+		l.publish("a", `{"s":"x"}`)
+		l.advance(time.Second)
+		if info := l.info(); info.Backlog != 1 || !strings.Contains(info.BlockedReason, "replaced by a materialized query") {
+			l.t.Errorf("backlog %d, waits %q", info.Backlog, info.BlockedReason)
+		}
+		l.check(l.fabric.SchemaUpdate(l.t.Context(), fabric.DropCollection("t")))
+		l.createCollection(api.CollectionRequest{Name: "t"})
+		l.query(`INSERT {_key: "x", n: 1} INTO t`)
+		l.advance(time.Minute)
+		l.wantMessages("out", `{"n":1}`)
 	})
 }
 
