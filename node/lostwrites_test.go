@@ -161,5 +161,12 @@ func TestRepeatedWritesPublishNothingAndSupersededOnesAreReported(t *testing.T) 
 		if strings.Count(events, `"type":"remove"`) != 2 || len(regexp.MustCompile(`"after":\{[^}]*"fee":7[,}]`).FindAllString(events, -1)) != 2 {
 			t.Errorf("want each write of syd once: %s", events)
 		}
+		// As after any concurrent writes, no event shows the result of the merge, so the conflicts feed must name the rows.
+		for _, location := range []string{"fra", "syd"} {
+			conflicts := s.Call(location, "shop", "GET /conflicts?collection=plain").String()
+			if !strings.Contains(conflicts, `"key":"gone"`) || !strings.Contains(conflicts, `"key":"edited"`) {
+				t.Errorf("the conflicts at %s: %s", location, conflicts)
+			}
+		}
 	})
 }
