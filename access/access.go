@@ -138,6 +138,8 @@ type Access struct {
 	unobserve func()
 	verified  verifiedTokens
 
+	functionPasswords *FunctionPasswords
+
 	// NotifyChange ends the contexts of UntilChange, for a change of credentials outside the system fabric. It never blocks.
 	NotifyChange func()
 }
@@ -154,6 +156,7 @@ func Open(cfg Config) (*Access, error) {
 	if cfg.CheapHashes {
 		a.hasher.memory, a.hasher.passes = 8, 1
 	}
+	a.functionPasswords = newFunctionPasswords(a.hasher, cfg.Clock)
 	if cfg.Open {
 		a.open = cfg.OpenTenant
 	}

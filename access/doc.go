@@ -48,6 +48,7 @@
 //     itself as root; pages of other sites in a browser there are not meant.
 //   - At most HashParallel passwords are hashed at once (each takes 19 MiB for
 //     some tens of milliseconds); others wait until their context ends.
+//     Functions have as many slots of their own (FunctionPasswords).
 //   - A user that was removed or made inactive loses tokens and keys at this
 //     location as soon as that change is applied here. A token names the epoch
 //     of the password it was signed under, so another password ends it too,

@@ -140,3 +140,8 @@ func (e *Envelope) ticketFor(ctx context.Context, s *Service, purpose string) (s
 	}
 	return s.access.IssueTicket(ctx, authorization, e.Local, purpose)
 }
+
+// FunctionPasswordsOf returns the hasher with which functions check the passwords of end users.
+func FunctionPasswordsOf(s *Service) *access.FunctionPasswords {
+	return access.FunctionPasswordsOf(s.access)
+}

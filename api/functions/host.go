@@ -172,6 +172,8 @@ func (h *functionHost) dispatch(method string, args []value.Value) ([]byte, erro
 		return h.write(api.Operation{Kind: method, Collection: args[0].Str(), Key: args[1].Str(), Document: args[2]})
 	case "files.put", "files.remove":
 		return h.changeFile(method, args)
+	case "passwords.hash", "passwords.verify":
+		return h.servePasswords(method, args)
 	case "secrets.get", "secrets.sign":
 		return h.serveSecrets(args)
 	case "tickets.issue", "tickets.revoke": // tickets are short-lived access tokens

@@ -38,7 +38,7 @@ func methodsPage() string {
 
 This page is written from the declarations that check the calls of [functions](../functions/functions.md) (` + "`compute/binding`" + `), and a test runs the examples.
 
-A function gets its event, the database, and an object with the rest: ` + "`export default function (event, db, { kv, files, secrets, timers, tickets, trigger, caller })`" + `. All methods return at once,
+A function gets its event, the database, and an object with the rest: ` + "`export default function (event, db, { kv, files, secrets, passwords, timers, tickets, trigger, caller })`" + `. All methods return at once,
 without promises. What stands in square brackets may be left out. An error is a ` + "`DatabaseError` with `code` and `errorNum`" + `, as in the [list of errors](errors.md).
 
 The examples find the document ` + "`{_key: '12a', by: 'ada'}` in the collection `seats` with `search: [by]`, its file `pass` with the text `row 12`, the value `{seat: '12a'}` of the key `ada` in the key-value collection `sessions`" + `,

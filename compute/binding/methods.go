@@ -9,6 +9,7 @@ var objects = []Object{
 	{"kv", "KeyValues", "Entries of key-value collections, in the same transaction."},
 	{"files", "Files", "Files of documents, in the same transaction. The member `_files` of a document lists them."},
 	{"secrets", "Secrets", "Values that are stored separately from the code, such as keys of other services. A deployment names those that the function may read."},
+	{"passwords", "Passwords", "Hashes of passwords, with argon2id. A machine computes two at a time, and further calls wait. The tenant pays for the time, but it does not count towards the limit of the call."},
 	{"timers", "Timers", "Scheduled calls of this function, each run once across the planet. They are set and cancelled when the transaction is committed. The event is a message of the stream `FUNCTION-timers`, with the id as `key`."},
 	{"tickets", "Tickets", "Credentials for end users. A deployment names the roles that the function may issue."},
 }
@@ -90,6 +91,7 @@ var methods = []Method{
 		Doc:     "Gives the HMAC-SHA-256 of a text with a secret as its key, in hexadecimal digits, as many webhooks are signed.",
 		Example: "secrets.sign('shop-key', 'paid').slice(0, 8)", Result: `"08e48bd5"`},
 
+	hashPassword, verifyPassword,
 	{Object: "timers", Name: "after", Params: []Parameter{{Name: "milliseconds", Kind: value.KindNumber, Type: "number"}, anyParam("value")}, Returns: "string",
 		Doc: "Calls this function after a time, with a value, and gives the id of the timer.", Example: "timers.after(60_000, {seat: '12a'}).length", Result: `31`},
 	{Object: "timers", Name: "at", Params: []Parameter{{Name: "time", Type: "number | Date"}, anyParam("value")}, Returns: "string",

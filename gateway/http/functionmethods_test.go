@@ -29,7 +29,7 @@ func TestFunctionMethods(t *testing.T) {
 		w.good(200, "PUT", base+"/secrets/shop-key", `{"value":"hunter2twice"}`)
 		w.deploy("timed", `export default (event, db, { timers }) => timers`) // this deployment creates the collection of timers
 		for _, m := range binding.Methods() {
-			code := value.String("export default (event, db, { kv, files, secrets, timers, tickets }) => " + m.Example).String()
+			code := value.String("export default (event, db, { kv, files, secrets, passwords, timers, tickets }) => " + m.Example).String()
 			outcome := field(t, w.good(200, "POST", base+"/functions/try", `{"event":{},"hosts":["api.example.org"],"secrets":["shop-key"],"tickets":["read"],"code":`+code+`}`), "result")
 			want, err := value.Parse([]byte(m.Result), value.DefaultLimits)
 			if err != nil {

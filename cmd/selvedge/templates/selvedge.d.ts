@@ -82,6 +82,14 @@ export interface Secrets {
   sign(name: string, text: string): string
 }
 
+/** Hashes of passwords, with argon2id. A machine computes two at a time, and further calls wait. The tenant pays for the time, but it does not count towards the limit of the call. */
+export interface Passwords {
+  /** Gives the text to store for a password of 1 to 1024 bytes. It contains a random salt and the costs. */
+  hash(password: string): string
+  /** Returns whether a password matches a hash. Without a hash it returns false after the same work, so the time does not reveal a missing account. It also takes the argon2id hashes of other libraries, up to 64 MiB with 4 passes. */
+  verify(password: string, hash: string | null | undefined): boolean
+}
+
 /** Scheduled calls of this function, each run once across the planet. They are set and cancelled when the transaction is committed. The event is a message of the stream `FUNCTION-timers`, with the id as `key`. */
 export interface Timers {
   /** Calls this function after a time, with a value, and gives the id of the timer. */
@@ -105,6 +113,7 @@ export interface Context {
   kv: KeyValues
   files: Files
   secrets: Secrets
+  passwords: Passwords
   timers: Timers
   tickets: Tickets
   /** Why the function runs. The server sets it: `type` is `call`, `http`, `stream`, `timer` or `schedule`. */
