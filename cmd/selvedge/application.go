@@ -29,7 +29,7 @@ type projectCommands struct {
 	app                             *app
 	template                        string
 	dryRun, allowDestructive, force bool
-	envFiles                        []string
+	envFiles, addons                []string
 	sure                            confirmation
 }
 
@@ -62,18 +62,25 @@ func (p *projectCommands) initCommand() *cobra.Command {
 		Use:   "init DIR",
 		Short: "Create a project folder with a working application",
 		Long: "Create a project folder from a template. The default one has sign-in for guests, a role with a row rule, a function and a\n" +
-			"live page. Nothing is written if the folder has one of the template's files with other contents.",
-		Example: "  selvedge init guestbook",
+			"live page. Nothing is written if the folder has one of the template's files with other contents.\n\n" +
+			"--add copies a module into a new or an existing project, and extends its selvedge.yaml. Nothing is written if a name is taken.",
+		Example: "  selvedge init guestbook\n  selvedge init guestbook --add accounts",
 		Args:    cobra.ExactArgs(1),
-		RunE: func(_ *cobra.Command, args []string) error {
+		RunE: func(cmd *cobra.Command, args []string) error {
 			dir := projectFolder(args)
 			absolute, err := filepath.Abs(dir)
 			if err != nil {
 				return err
 			}
+			if len(p.addons) > 0 && !cmd.Flags().Changed("template") && project.CheckFolder(dir) == nil {
+				return p.addToProject(dir)
+			}
 			files, err := project.Template(p.template, filepath.Base(absolute))
 			if err != nil {
 				return usageError{err}
+			}
+			if err := p.addAddons(files, dir); err != nil {
+				return err
 			}
 			if err := files.Write(dir, false); err != nil {
 				return advise(err, "name a new or empty folder")
@@ -93,6 +100,7 @@ func (p *projectCommands) initCommand() *cobra.Command {
 		},
 	}
 	c.Flags().StringVar(&p.template, "template", "default", "the application to begin with: "+strings.Join(project.Templates(), ", "))
+	c.Flags().StringSliceVar(&p.addons, "add", nil, "add this `module` to the project: "+strings.Join(project.Addons(), ", "))
 	return c
 }
 

@@ -97,6 +97,10 @@ func (t Target) resolve(ctx context.Context, p *project.Project, tenant string) 
 			return t.host()
 		case name == project.APIVariable:
 			return t.Client.URL() + "/_tenant/" + url.PathEscape(tenant) + "/_fabric/" + url.PathEscape(t.Client.FabricName()) + "/_api"
+		case devIssuer != "" && name == project.SiteVariable:
+			return cmp.Or(p.DevValue(name), SiteOrigin(ctx, t.Client, t.Client.URL()), sandboxedSiteURL(t.Client.URL(), tenant, t.Client.FabricName()))
+		case devIssuer != "":
+			return p.DevValue(name)
 		}
 		return ""
 	})
@@ -112,7 +116,11 @@ func (d *Deployment) SiteURL(locationURL string) string {
 	if !d.project.HasSite() {
 		return ""
 	}
-	return locationURL + "/_site/" + url.PathEscape(d.tenant) + "/" + url.PathEscape(d.target.Client.FabricName()) + "/"
+	return sandboxedSiteURL(locationURL, d.tenant, d.target.Client.FabricName())
+}
+
+func sandboxedSiteURL(locationURL, tenant, fabric string) string {
+	return locationURL + "/_site/" + url.PathEscape(tenant) + "/" + url.PathEscape(fabric) + "/"
 }
 
 // Diff compares the project with the fabric. The problems that the location finds are returned as project.Problems.

@@ -10,14 +10,14 @@ import (
 )
 
 // findDevIssuer returns the built-in value of project.IssuerVariable. It asks the location, so that `selvedge apply` to a development
-// planet deploys the same issuer as `selvedge dev --app`.
+// planet deploys the same issuer as `selvedge dev --app`. Other locations have none, so their projects get no values from devEnv either.
 func (t Target) findDevIssuer(ctx context.Context, p *project.Project) (string, error) {
-	if !p.UsesIssuerVariable() || t.Getenv(project.IssuerVariable) != "" {
+	if !p.NeedsDevValues(t.Getenv) {
 		return "", nil
 	}
 	address, err := client.EndUsers{Client: t.Client}.DevIssuer(ctx)
 	if err != nil {
-		return "", fmt.Errorf("%s is not set, and asking the location for it failed: %w", project.IssuerVariable, err)
+		return "", fmt.Errorf("a variable such as %s is not set, and asking the location whether selvedge dev provides it failed: %w", project.IssuerVariable, err)
 	}
 	return address, nil
 }

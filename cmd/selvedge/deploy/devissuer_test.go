@@ -54,3 +54,28 @@ func TestWatcherWarnsAboutIssuersOnce(t *testing.T) {
 		t.Errorf("printed: %s", &out)
 	}
 }
+
+func TestDevEnvCountsOnlyUnderDev(t *testing.T) {
+	t.Parallel()
+	dev, production := reply{http.StatusOK, `{"issuer":"local"}`}, refusal(http.StatusNotFound, 404, "route-not-found", "")
+	for _, c := range []struct {
+		discovery                   reply
+		variable, environment, want string
+	}{
+		{dev, "MAIL_URL", "", "value dev:log"},
+		{dev, "MAIL_URL", "mine", "value mine"},
+		{dev, "SELVEDGE_SITE", "", "/_site/"},
+		{production, "MAIL_URL", "", "MAIL_URL is not set"},
+		{production, "SELVEDGE_SITE", "", "only under selvedge dev"},
+	} {
+		manifest := "devEnv: {MAIL_URL: 'dev:log'}\nsecrets:\n  url: {default: 'value ${" + c.variable + "}'}\n"
+		d, err := scriptedLocation{"": {c.discovery}}.prepare(t, manifest, map[string]string{c.variable: c.environment})
+		got := fmt.Sprint(err)
+		if err == nil {
+			got = d.request.Secrets["url"] + string(d.request.Definition)
+		}
+		if !strings.Contains(got, c.want) || strings.Contains(got, "devEnv") {
+			t.Errorf("%+v: %s", c, got)
+		}
+	}
+}

@@ -62,7 +62,7 @@ func (p *Project) Environment(files []string, getenv func(name string) string) (
 	if len(files) == 0 {
 		p.warnAboutUnreadEnvFiles(unset)
 	}
-	if unset = slices.DeleteFunc(unset, func(name string) bool { return name == HostVariable || name == APIVariable || name == IssuerVariable }); missing && len(unset) > 0 {
+	if unset = slices.DeleteFunc(unset, func(name string) bool { return name == HostVariable || name == APIVariable || p.hasDevValue(name) }); missing && len(unset) > 0 {
 		p.warnf(p.position("envFile"), "%s does not exist, and the environment does not set %s", p.envFile, strings.Join(unset, ", "))
 	}
 	return lookup, nil

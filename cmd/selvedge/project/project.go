@@ -97,6 +97,7 @@ type Project struct {
 	definition    object              // with its variables unexpanded
 	secrets       object              // the options of each secret
 	envFile       string              // the env file that the manifest names, or ""
+	devEnv        object              // the values of variables under selvedge dev
 	publicConfig  object              // with its variables unexpanded; nil for none
 	functionFiles map[string]string   // the source file of each function
 	positions     map[string]Position // by pathKey of a path in the definition
@@ -215,6 +216,7 @@ func loadFolder(dir string, builder *bundle.Builder, outline bool) (*Project, er
 	l.Fabric, _ = popMember(l.definition, "fabric").(string)
 	l.Edition, _ = strconv.Atoi(fmt.Sprint(l.definition["edition"])) // the schema admits only whole numbers
 	l.loadEnvFileName()
+	l.loadDevEnv()
 	l.collectExplicitFiles()
 	l.loadSecrets()
 	builder.Refresh()

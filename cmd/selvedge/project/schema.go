@@ -30,6 +30,7 @@ func manifestSchema() object {
 	allowSourceFile(asObject(asObject(sections["migrations"])["items"]))
 	sections["fabric"] = typeSchema("string", "The fabric to apply to. It is created if it is missing.")
 	sections["envFile"] = typeSchema("string", "A file of NAME=value lines, such as .env, for the variables that the environment lacks.")
+	sections["devEnv"] = mapSchema(typeSchema("string", "The value."), "Values for the variables that the environment lacks, only at the locations of selvedge dev.")
 	sections["scripts"] = mapSchema(typeSchema("string", "The entry file."), "Browser code to bundle, by its path in the site.")
 	sections["files"] = mapSchema(typeSchema("string", "A file of the project."), "Static files besides those of public/, by their path in the site.")
 	site := asObject(asObject(sections["site"])["properties"])

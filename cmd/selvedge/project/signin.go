@@ -67,14 +67,3 @@ func (p *Project) addPublicConfig(definition object, expand func(text string, pa
 	files := maps.Clone(asObject(definition["files"]))
 	files[publicConfigFile], definition["files"] = base64.StdEncoding.EncodeToString(text), files
 }
-
-// UsesIssuerVariable reports whether the project refers to IssuerVariable.
-func (p *Project) UsesIssuerVariable() (uses bool) {
-	find := func(text string, _ []string) string {
-		uses = uses || strings.Contains(text, "${"+IssuerVariable)
-		return text
-	}
-	rewriteExpandable(p.definition, find)
-	rewriteStrings([]any{p.publicConfig, p.secrets}, nil, find)
-	return uses
-}

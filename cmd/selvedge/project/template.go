@@ -37,6 +37,9 @@ func Template(template, projectName string) (Files, error) {
 	}
 	files := Files{}
 	err := files.copyFrom(templates, "templates/"+template, "")
+	if err == nil {
+		err = files.includeAddons()
+	}
 	if validFabricName.MatchString(projectName) && !strings.EqualFold(projectName, "null") {
 		files[ManifestFile] = bytes.Replace(files[ManifestFile], []byte("\nfabric: app\n"), []byte("\nfabric: "+projectName+"\n"), 1)
 	}

@@ -118,6 +118,9 @@ func expandReference(reference string, lookup func(string) string) (string, erro
 	if m[2] == "" && m[1] == IssuerVariable {
 		return "", fmt.Errorf("the variable %s is built in only under selvedge dev; set it to the issuer of your identity provider, or write ${%[1]s:-https://...}", m[1])
 	}
+	if m[2] == "" && m[1] == SiteVariable {
+		return "", fmt.Errorf("the variable %s is built in only under selvedge dev; set it to the address of your site, such as https://shop.example.org/", m[1])
+	}
 	if m[2] == "" {
 		return "", fmt.Errorf("the variable %s is not set; export it, set it in an env file, or write ${%[1]s:-default}", m[1])
 	}
