@@ -34,7 +34,9 @@ type IncreasingState struct {
 	Field  string
 	Sealed clock.Time // the time of the earliest seal that is known here, 0 for none
 	// Final means that the value is the same at every location and cannot change.
-	Final   bool
+	Final bool
+	// Settled means that every location has the seal, and that all writes which were concurrent with it are here. The value is then final.
+	Settled bool
 	Value   value.Value // what the document shows at the field
 	Present bool        // the document has the field
 }
@@ -86,6 +88,16 @@ func (d *writing) seal(p *Prepared, w *Write, r pendingResult) *Error {
 	d.dirty, d.seals = true, append(d.seals, path)
 	p.results = append(p.results, r)
 	return nil
+}
+
+// sealWrites returns the writes that repeat the seals of an interactive transaction at its commit.
+func (d *writing) sealWrites() (out []Write) {
+	for _, field := range d.collection.Promises.Increasing {
+		if _, path, _ := d.collection.IncreasingField(field); slices.ContainsFunc(d.seals, path.Equal) {
+			out = append(out, NewWrite(SealField, d.collection.Name, d.key, value.Object().With("field", value.String(field))))
+		}
+	}
+	return out
 }
 
 // pathToSeal returns the path of the field to seal. Every location must know the field as increasing, or one could still write it
@@ -200,9 +212,13 @@ func (v *View) IncreasingState(collection, key, name string) (IncreasingState, e
 		// The watermark is the time up to which the writes of all locations are applied here. v.state is no newer than the view's
 		// snapshot, so the snapshot has those writes.
 		out.Sealed, out.Final = seal.At, compacted || seal.At <= v.state.watermark
+		out.Settled = compacted || v.state.stable.Covers(seal.Stamp)
 	}
 	return out, nil
 }
+
+// Stable returns the commits that every location has. The view has all writes that were concurrent with them.
+func (v *View) Stable() clock.Vector { return v.state.stable }
 
 // Seal closes an increasing field. It changes nothing when the field is sealed already.
 func (ps *Promises) Seal(ctx context.Context, collection, key, field string) (Receipt, error) {

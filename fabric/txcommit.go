@@ -169,6 +169,9 @@ func (t *Tx) net() []Write {
 			w.Depth, w.cause = d.depth, d.cause
 			out = append(out, w)
 		}
+		if d.exists && len(d.seals) > 0 {
+			out = append(out, d.sealWrites()...)
+		}
 	}
 	return out
 }
