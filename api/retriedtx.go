@@ -17,16 +17,30 @@ import (
 func (s *Service) RunTx(ctx context.Context, c *Call, acks stream.Acks, do func() error) (revise func([]byte) []byte, err error) {
 	options := fabric.TxOptions{MaxBytes: int(s.limits.Transactions.Size), Strong: c.level.strong, ConfirmReads: c.level.strong}
 	var wait buildWait
+	level := txLevel{consistency: c.consistency}
+	defer func() { c.consistency = level.consistency }()
 	ctx, gate := gateLateRows(ctx, s, c)
 	state, err := s.states.of(c).store.BeginTx(ctx, options)
 	for attempt, sandboxLosses := 1, 0; err == nil; attempt++ {
-		t := &transaction{owner: c.owner(), state: state, newest: c.level.strong} // newest marks linearizable reads
+		t := &transaction{owner: c.owner(), state: state, newest: c.level.strong, level: &level} // newest marks linearizable reads
 		c.joined = &joined{transaction: t, rights: c.Rights, scope: c.Fabric.Scope}
 		gate.warn()
 		err = do()
 		c.joined = nil
 		awaitsBuild := err != nil && t.needsBuild // not after a failed commit, which may have taken effect
 		s.dropCursors(t)
+		if level.raised {
+			_ = state.Close() // it must hold nothing during the wait
+			if err = level.prepare(ctx, s, c); err == nil {
+				options.Strong = options.Strong || level.strong
+				state, err = s.states.of(c).store.BeginTx(ctx, options)
+			}
+			attempt-- // only conflicts count
+			continue
+		}
+		if level.stable && !awaitsBuild && (err == nil || !isRetryable(err)) { // an error can show data too
+			err = cmp.Or(level.awaitStable(ctx, s, c, state.Tx().View().Vector()), err)
+		}
 		if err == nil && t.doomed != "" { // an earlier failure forbids the commit
 			err = Fail(TransactionAborted, "%s", t.doomed)
 		}
@@ -56,7 +70,11 @@ func (s *Service) RunTx(ctx context.Context, c *Call, acks stream.Acks, do func(
 			sandboxLosses++
 		}
 		if isRetryable(err) && attempt < attempts && sandboxLosses <= maxSandboxLosses {
-			state, err = ended.AgainTx(ctx)
+			if level.stable { // AgainTx takes locks, which it would hold while it waits for other locations
+				state, err = s.states.of(c).store.BeginTx(ctx, options)
+			} else {
+				state, err = ended.AgainTx(ctx)
+			}
 		}
 		_ = ended.Close() // closing only releases memory
 	}

@@ -62,10 +62,7 @@ func (s Subjects) move(ctx context.Context, method, subject, to, id string) (val
 
 // Erase starts an erasure, unless it has begun, and returns the progress. now truncates the region's change history before it expires.
 func (s Subjects) Erase(ctx context.Context, subject string, now bool) (value.Value, error) {
-	err := s.check(subject)
-	if err == nil && now {
-		err = s.requireAdmin("the option `now` truncates the change history of the whole region")
-	}
+	err := s.checkErasure(subject, now)
 	if err == nil {
 		err = s.checkVersions(ctx, subject)
 	}
@@ -77,6 +74,14 @@ func (s Subjects) Erase(ctx context.Context, subject string, now bool) (value.Va
 		return receipt, err
 	}
 	return s.extendSession(receipt), nil
+}
+
+// checkErasure refuses an invalid subject name, and a caller who may not erase.
+func (s Subjects) checkErasure(subject string, now bool) error {
+	if err := s.check(subject); err != nil || !now {
+		return err
+	}
+	return s.requireAdmin("the option `now` truncates the change history of the whole region")
 }
 
 // MethodCheckErasure is the call to the parent at this location that fails if a member of an older version would get an erasure wrong.

@@ -54,6 +54,7 @@ type transaction struct {
 	succession    *succession // nil unless it finds its region, or has found it
 	hasStaleReads bool        // what it read before that has changed
 	needsBuild    bool        // a read was refused because its search index or materialized query is being built
+	level         *txLevel    // nil unless RunTx runs it
 
 	continuation io.Closer // set instead of all other fields by Continuations.Keep
 }

@@ -91,6 +91,7 @@ var tested = map[string]string{
 	"functions/functions.md":     "http js yaml",
 	"functions/http-handlers.md": "http js yaml",
 	"functions/requests.md":      "http js yaml",
+	"functions/deciding.md":      "http js yaml",
 	"functions/timers.md":        "http js yaml",
 	"functions/triggers.md":      "http js yaml",
 }

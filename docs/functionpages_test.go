@@ -111,7 +111,7 @@ func TestFunctionPages(t *testing.T) {
 	t.Parallel()
 	r, requests := startReader(t), 0
 	a := &growingApplication{sections: map[string]map[string]any{"functions": {}}, code: map[string]string{}, secrets: map[string]string{}}
-	for page := range strings.FieldsSeq("README functions timers triggers http-handlers requests actions") {
+	for page := range strings.FieldsSeq("README functions timers triggers http-handlers requests actions deciding") {
 		passed := t.Run(page, func(t *testing.T) {
 			for _, b := range blocks(t, "functions/"+page+".md") {
 				switch kind, location, _ := strings.Cut(b.kind, " "); kind {

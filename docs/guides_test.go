@@ -40,6 +40,7 @@ var storied = []string{
 	"functions/README.md",
 	"functions/actions.md",
 	"functions/bundling.md",
+	"functions/deciding.md",
 	"functions/functions.md",
 	"functions/http-handlers.md",
 	"functions/requests.md",

@@ -66,6 +66,7 @@ func TestRegions(t *testing.T) {
 	run("compute rows", regionsDerivedRows)
 	run("compute functions", regionsFunctions)
 	run("output passes a local stream", regionsOutputPassesALocalStream)
+	run("functions decide", regionsFunctionsDecide)
 	run("functions in shards", regionsFunctionsInShards)
 	run("functions under policies", regionsFunctionsUnderPolicies)
 	run("compute subjects", regionsRunnersAndSubjects)

@@ -58,7 +58,7 @@ func (f Verbs) invoke(ctx context.Context, c *api.Call, fn *Deployment, event []
 		host.action.SetSpan(span)
 	}
 	r, err := f.run(ctx, c, &code, event, host)
-	if span != nil && err != nil && host.router.next() == nil {
+	if span != nil && err != nil && host.router.next() == nil && !c.BeginsAgain() {
 		errcode.EndSpan(span, reply.Translate(err, fn.Name))
 	} else {
 		span.End("")

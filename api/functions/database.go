@@ -121,6 +121,9 @@ func (t *runnerTx) CallFunction(ctx context.Context, call compute.Invocation) er
 		}
 	}
 	r, err := Of(t.service).invoke(ctx, t.call, fn, call.Event, t.host)
+	if t.call.BeginsAgain() {
+		return err
+	}
 	if t.leavesScope = routed.next() != nil || routed.hasForeignRows() && (err != nil || routed.restricted != ""); t.leavesScope {
 		return compute.ErrOtherScope
 	}

@@ -54,7 +54,7 @@ func routingOfMessage(c *api.Call, fn *Deployment, call compute.Invocation) *Rou
 	switch kind, _ := call.Trigger.Get("type"); kind.Str() {
 	case "schedule":
 		r.MaySplit = fn.ScheduleIn == ""
-	case "timer": // it sees what the call that set it saw
+	case "timer", "final": // it sees what the call that set it saw
 		if id, _ := call.Trigger.Get("id"); function.TimerRegion(id.Str()) == "" && here != "" {
 			r.RegionalQueries = true
 			break

@@ -106,6 +106,9 @@ func (h *functionHost) askInAction(method string, arguments []byte) []byte {
 		}
 		a.hasEffects = a.hasEffects || method == quickjs.AskFetch || method == quickjs.AskReply && h.reply != nil
 	}
+	if method == "erase" {
+		return h.askErase(arguments)
+	}
 	return h.action.Ask(method, arguments)
 }
 
@@ -170,6 +173,12 @@ func (h *functionHost) dispatch(method string, args []value.Value) ([]byte, erro
 		return h.write(api.Operation{Kind: method, Collection: args[0].Str(), Key: args[1].Str()})
 	case "update", "replace":
 		return h.write(api.Operation{Kind: method, Collection: args[0].Str(), Key: args[1].Str(), Document: args[2]})
+	case "consistency":
+		return nil, h.requireLevel(args[0].Str())
+	case "seal":
+		return h.seal(args[0].Str(), args[1].Str(), args[2])
+	case "erase":
+		return nil, errEraseInTransaction()
 	case "files.put", "files.remove":
 		return h.changeFile(method, args)
 	case "passwords.hash", "passwords.verify":

@@ -42,7 +42,7 @@ A function gets its event, the database, and an object with the rest: ` + "`expo
 without promises. What stands in square brackets may be left out. An error is a ` + "`DatabaseError` with `code` and `errorNum`" + `, as in the [list of errors](errors.md).
 
 The examples find the document ` + "`{_key: '12a', by: 'ada'}` in the collection `seats` with `search: [by]`, its file `pass` with the text `row 12`, the value `{seat: '12a'}` of the key `ada` in the key-value collection `sessions`" + `,
-a collection ` + "`totals` with the counter `n`, a stream `payments`" + `, and a secret ` + "`shop-key`" + ` of 12 characters.
+a collection ` + "`totals` with the counter `n`, the document `vase` in `lots` with the increasing field `highest`, a stream `payments`" + `, and a secret ` + "`shop-key`" + ` of 12 characters.
 `)
 	for _, o := range binding.Objects() {
 		fmt.Fprintf(&b, "\n## %s\n\n%s\n\n| method | what it does | example |\n| --- | --- | --- |\n", o.Name, o.Doc)

@@ -29,7 +29,7 @@ func (h *functionHost) checkScope(method string, args []value.Value) error {
 	switch method {
 	case "get", "kv.get":
 		writes, key = false, args[1].Str()
-	case "update", "replace", "remove", "kv.set", "kv.remove", "files.put", "files.remove":
+	case "update", "replace", "remove", "kv.set", "kv.remove", "files.put", "files.remove", "seal":
 		key = args[1].Str()
 	case "insert", "upsert", "increment":
 	case "publish":

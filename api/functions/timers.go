@@ -23,7 +23,7 @@ var timersPattern = regexp.MustCompile(`\btimers\b`)
 // usesTimers reports whether code may set timers, and so needs a stream for them. A WebAssembly module stores its strings without separators,
 // so there any occurrence counts.
 func usesTimers(d *DeployRequest) bool {
-	return d.matches(timersPattern) || d.Language == function.WebAssembly && strings.Contains(d.Source, "timers")
+	return usesSeals(d) || d.matches(timersPattern) || d.Language == function.WebAssembly && strings.Contains(d.Source, "timers")
 }
 
 // serveTimers implements timers.after, timers.at and timers.cancel.
@@ -66,9 +66,7 @@ func (h *functionHost) serveTimers(method string, args []value.Value) ([]byte, e
 		due += now
 	}
 	t := function.Timer{Due: max(due, 1), Value: args[1], Subject: h.subjectKey()} // an event time of 0 would mean none
-	if r := h.router; r != nil && !r.Confined && !(r.RegionalQueries && r.here == r.EventRegion) {
-		t.Region = r.here
-	}
+	t.Region = h.router.timerRegion()
 	set := h.function.SetTimer(&t, now, h.service.Compute.Rand.Uint64())
 	if _, exists := h.call.Fabric.Collection(function.Timers); exists || h.trial == nil { // a dry run may precede the first deployment, which creates the collection
 		if _, err := tx.Write(set); err != nil {
@@ -76,4 +74,12 @@ func (h *functionHost) serveTimers(method string, args []value.Value) ([]byte, e
 		}
 	}
 	return value.AppendJSON(nil, value.String(t.ID)), nil
+}
+
+// timerRegion returns the function.Timer.Region of the timers that the attempt sets. It accepts a nil router.
+func (r *router) timerRegion() string {
+	if r == nil || r.Confined || r.RegionalQueries && r.here == r.EventRegion {
+		return ""
+	}
+	return r.here
 }

@@ -71,6 +71,9 @@ type Call struct {
 // Context ends when the code of the action must stop.
 func (c *Call) Context() context.Context { return c.ctx }
 
+// InTransaction reports whether the action has an open transaction.
+func (c *Call) InTransaction() bool { return c.transactions.IsOpen() }
+
 // Close rolls back an open transaction, cancels pending requests, and removes the call from its Registry.
 func (c *Call) Close() {
 	c.cancel(nil)

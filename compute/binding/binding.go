@@ -29,6 +29,7 @@ type Method struct {
 	Generic      string // type parameters in TypeScript
 	Returns      string // the result type in TypeScript
 	ReadOnly     bool   // also set for db.query, although a query may write
+	ActionOnly   bool   // it cannot be part of a transaction
 	Doc          string
 	// Example is an expression and Result its value as JSON. A test runs them against the
 	// data on the reference page.

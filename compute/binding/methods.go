@@ -61,6 +61,7 @@ var methods = []Method{
 		optionsParam("options", "{ method?: string; headers?: Record<string, string>; body?: unknown; reply?: string; sign?: string }")}, Returns: "void",
 		Doc:     "Sends a request to another server after the commit, if the deployment grants its host. The stream `reply` gets the answer. The secret `sign` signs it as Standard Webhooks does.",
 		Example: "db.request('https://api.example.org/paid', {body: {seat: '12a'}})", Result: `null`},
+	consistencyMethod, sealMethod, eraseMethod,
 
 	{Object: "kv", Name: "get", Params: []Parameter{collection, key}, Generic: "<T = any>", Returns: "T | null", ReadOnly: true,
 		Doc: "Gives the value of a key, or null if there is none.", Example: "kv.get('sessions', 'ada')", Result: `{"seat": "12a"}`},

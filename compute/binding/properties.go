@@ -19,7 +19,7 @@ const (
 )
 
 var properties = []Property{
-	{Trigger, "Trigger", "Why the function runs. The server sets it: `type` is `call`, `http`, `stream`, `timer` or `schedule`."},
+	{Trigger, "Trigger", "Why the function runs. The server sets it: `type` is `call`, `http`, `stream`, `timer`, `final` or `schedule`."},
 	{Caller, "Caller | null", "The `user`, `roles` and `attributes` of the credential that made the call. It is null unless the trigger is `call`."},
 	{Visitor, "Caller | null", "Like `caller`, but also set if a public request has a valid token or API key. A visitor may lack the permission to run the function."},
 	{ID, "string", "A UUID that is the same in all repeats of the call: for the same message, or the same `Idempotency-Key` and caller. Otherwise it is random."},

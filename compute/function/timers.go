@@ -98,7 +98,7 @@ func NextTimers(v *fabric.View, prefix string, limit int) (out []Timer, err erro
 	var decodeErr error
 	err = v.Each(Timers, prefix, false, func(d fabric.Document) bool {
 		id, hasPrefix := strings.CutPrefix(d.Key, prefix)
-		if !hasPrefix || len(out) == limit {
+		if !hasPrefix || len(out) == limit || strings.HasPrefix(id, finalMark) {
 			return false
 		}
 		content, err := d.Value()

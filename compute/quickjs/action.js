@@ -69,6 +69,13 @@
     })
   }
 
+  /** @param {string} method @param {unknown[]} list its arguments */
+  const callMethod = (method, ...list) => {
+    if (method === 'erase') checkUsable('db.erase')
+    if (method === 'consistency' && !inTransaction) throw new TypeError('db.consistency applies to one transaction: call it inside db.transaction, with the reads')
+    return inTransaction || !running ? send(method, ...list) : atomically(() => send(method, ...list))
+  }
+
   const bytes = () => globalThis[Symbol.for('selvedge.bytes')]
 
   /** @param {number} id of a fetch whose body arrives in parts @param {AbortSignal} signal */
@@ -184,7 +191,7 @@
     transaction,
     wait,
     reply: { send, hooks, runHook, fetchedHeaders },
-    request: (...list) => inTransaction || !running ? send(...list) : atomically(() => send(...list)),
+    request: callMethod,
     begin() { running = true },
     /** Returns whether the call has left promises that will never settle. */
     end() {

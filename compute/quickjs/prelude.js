@@ -223,7 +223,7 @@
   const isFunction = value => typeof value === 'function'
   const isResultUnread = () => {
     try {
-      return ['stream', 'schedule', 'timer'].includes(others.trigger.type)
+      return ['stream', 'schedule', 'timer', 'final'].includes(others.trigger.type)
     } catch {
       return false // not every host has a trigger
     }

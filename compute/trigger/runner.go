@@ -136,6 +136,7 @@ func (r *runner) tasksOf(t *trigger) (tasks []compute.Task) {
 		add("/timers", t.consume)
 		for _, prefix := range t.timerPrefixes {
 			add("/timers/clock/"+prefix, func(ctx context.Context, clearFailure func()) error { return t.runTimers(ctx, prefix, clearFailure) })
+			add("/timers/seals/"+prefix, func(ctx context.Context, clearFailure func()) error { return t.runSeals(ctx, prefix, clearFailure) })
 		}
 	case kindRequests:
 		for i := range sendersPerFunction {

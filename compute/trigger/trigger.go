@@ -9,7 +9,7 @@
 //     or marks it as handled in another scope.
 //   - An action (a function that is not one transaction) handles each message at least once, and always with the same id.
 //   - After its last failed attempt a message goes to the function's stream of faults (dead letters).
-//   - Each time of a schedule and each timer is published once across all locations.
+//   - Each time of a schedule, each timer and each final value of a sealed field is published once across all locations.
 //   - A subscription that no function needs is removed, even if the function was dropped while this location was down.
 package trigger
 
@@ -317,6 +317,8 @@ func Description(kind string, details ...value.Member) value.Value {
 func describe(fn *function.Function, streamName string, m *stream.LeasedMessage) value.Value {
 	key, at, timed := string(m.Key), value.Int(m.EventTime), HasTimerForm(m.EventTime, m.Properties != nil)
 	switch {
+	case timed && streamName == fn.Name+TimersSuffix && function.IsFinalID(key, m.EventTime):
+		return Description("final", value.Member{Name: "id", Value: value.String(key)}, value.Member{Name: "sealedAt", Value: at})
 	case timed && streamName == fn.Name+TimersSuffix && function.IsTimerID(key, m.EventTime):
 		return Description("timer", value.Member{Name: "id", Value: value.String(key)}, value.Member{Name: "due", Value: at})
 	case timed && streamName == fn.Name+ScheduleSuffix && fn.Schedule != "":

@@ -26,11 +26,13 @@ func TestFunctionMethods(t *testing.T) {
 		w.good(202, "PUT", base+"/kv/sessions/value", `[{"_key":"ada","value":{"seat":"12a"}}]`)
 		w.good(200, "POST", base+"/collection", `{"name":"totals","crdt":{"n":{"type":"counter"}}}`)
 		w.good(202, "POST", base+"/streams/payments", "")
+		w.good(200, "POST", base+"/collection", `{"name":"lots","invariants":{"increasing":["highest"]}}`)
+		w.good(202, "POST", base+"/document/lots", `{"_key":"vase"}`)
 		w.good(200, "PUT", base+"/secrets/shop-key", `{"value":"hunter2twice"}`)
 		w.deploy("timed", `export default (event, db, { timers }) => timers`) // this deployment creates the collection of timers
 		for _, m := range binding.Methods() {
 			code := value.String("export default (event, db, { kv, files, secrets, passwords, timers, tickets }) => " + m.Example).String()
-			outcome := field(t, w.good(200, "POST", base+"/functions/try", `{"event":{},"hosts":["api.example.org"],"secrets":["shop-key"],"tickets":["read"],"code":`+code+`}`), "result")
+			outcome := field(t, w.good(200, "POST", base+"/functions/try", `{"event":{},"hosts":["api.example.org"],"secrets":["shop-key"],"tickets":["read"],"action":`+fmt.Sprint(m.ActionOnly)+`,"code":`+code+`}`), "result")
 			want, err := value.Parse([]byte(m.Result), value.DefaultLimits)
 			if err != nil {
 				t.Fatal(m.Result, err)

@@ -50,6 +50,12 @@ export interface Database {
   publish(stream: string, value: unknown, options?: { key?: string; properties?: Record<string, string>; eventTime?: number; due?: number }): void
   /** Sends a request to another server after the commit, if the deployment grants its host. The stream `reply` gets the answer. The secret `sign` signs it as Standard Webhooks does. */
   request(url: string, options?: { method?: string; headers?: Record<string, string>; body?: unknown; reply?: string; sign?: string }): void
+  /** Gives all reads of the transaction a consistency level: `bounded=500ms`, `stable` or `strong`. The transaction begins again for that, and waits for the other locations. */
+  consistency(level: `bounded=${string}` | 'stable' | 'strong'): void
+  /** Seals an increasing field with the commit. When its value is final, this function is called once with the trigger `final`, unless `notify` is false. It gives false, and causes no call, if the field is sealed already. */
+  seal(collection: string, key: string, options?: { field?: string; notify?: boolean }): boolean
+  /** Begins to erase a data subject, unless that has begun, and gives the receipt so far. Only an action can call it, outside `db.transaction`, because an erasure cannot be undone. */
+  erase(subject: string, options?: { now?: boolean }): ErasureReceipt
 }
 
 /** Entries of key-value collections, in the same transaction. */
@@ -116,7 +122,7 @@ export interface Context {
   passwords: Passwords
   timers: Timers
   tickets: Tickets
-  /** Why the function runs. The server sets it: `type` is `call`, `http`, `stream`, `timer` or `schedule`. */
+  /** Why the function runs. The server sets it: `type` is `call`, `http`, `stream`, `timer`, `final` or `schedule`. */
   readonly trigger: Trigger
   /** The `user`, `roles` and `attributes` of the credential that made the call. It is null unless the trigger is `call`. */
   readonly caller: Caller | null
@@ -143,7 +149,24 @@ export type Trigger =
   | { type: 'http' }
   | { type: 'stream'; stream: string }
   | { type: 'timer'; id: string; due: number }
+  | { type: 'final'; id: string; sealedAt: number }
   | { type: 'schedule'; scheduledAt: number }
+
+/** `event.value` of a call with the trigger `final`: the result of a field that `db.seal` has sealed. */
+export interface Final<T = any> {
+  collection: string
+  key: string
+  field: string
+  /** Null if the field was never written. It is left out if it has more than 64 KiB: then read the document. */
+  value: T | null
+}
+
+/** The progress of an erasure. The reference of erasures explains its other members. */
+export interface ErasureReceipt {
+  complete: boolean
+  regions: Record<string, any>[]
+  [member: string]: any
+}
 
 /** The user, API key or ticket that has called a function. */
 export interface Caller {
