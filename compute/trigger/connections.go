@@ -14,7 +14,7 @@ import (
 func (l *Log) CountHostCall(fn *function.Function, method string, args []value.Value) {
 	e := compute.Endpoint{Use: compute.Output, Kind: compute.KindCollection}
 	switch method {
-	case "insert", "upsert", "increment", "update", "replace", "remove", "kv.set", "kv.remove", "files.put", "files.remove":
+	case "insert", "upsert", "increment", "update", "replace", "remove", "kv.set", "kv.remove", "files.put", "files.remove", "seal":
 	case "get", "kv.get", "files.get", "files.link":
 		e.Use = compute.Lookup
 	case "publish":
