@@ -98,6 +98,8 @@ func TestHighlightMarksOnlyTyposThatMatched(t *testing.T) {
 		`LET w = "wire" FOR p IN products SEARCH MATCHES_TEXT(p, w)`:                                `["Red <mark>wine</mark>"]`,
 	} {
 		l.gives(search+` RETURN HIGHLIGHT(p.name, w)`, want)
+		l.gives(search+` LET row = {title: p.name} LET title = row.title RETURN HIGHLIGHT(title, w)`, want)
+		l.gives(search+` LET title = p.name RETURN FIRST(FOR i IN 1..1 RETURN HIGHLIGHT(title, w))`, want)
 	}
 	l.gives(`RETURN HIGHLIGHT("Ice cream, an icedream", "icecream")`, `["<mark>Ice cream</mark>, an icedream"]`)
 }

@@ -49,6 +49,7 @@ func (c *checker) operation(ops []ast.Operation, o ast.Operation) []ast.Operatio
 		e := c.expr(o.Expr)
 		v := c.declare(o.Pos, o.Var)
 		c.setShape(v, c.shapeOf(e))
+		c.noteHit(v, e)
 		return append(ops, &ast.Let{Pos: o.Pos, Var: v, Expr: e})
 	case *ast.Collect:
 		return append(ops, c.collect(o))

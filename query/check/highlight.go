@@ -1,6 +1,7 @@
 package check
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/selvedge-db/selvedge/query/ast"
@@ -10,19 +11,43 @@ import (
 
 // addHighlightDocument tells HIGHLIGHT whether the hit that its text comes from can have matched by a typo.
 func (c *checker) addHighlightDocument(call *ast.Call) {
-	if call.Name != "HIGHLIGHT" {
+	if call.Name != "HIGHLIGHT" || len(call.Args) > 3 {
 		return
 	}
-	ast.Walk(call.Args[0], func(e ast.Expr) bool {
-		if doc, ok := e.(*ast.Ref); ok && len(call.Args) < 4 && c.searches[doc.Var] != nil {
-			if len(call.Args) == 2 {
-				call.Args = append(call.Args, &ast.Literal{Pos: call.Pos, Value: value.Object()})
+	if doc := c.hitOf(call.Args[0]); doc != nil {
+		if len(call.Args) == 2 {
+			call.Args = append(call.Args, &ast.Literal{Pos: call.Pos, Value: value.Object()})
+		}
+		call.Args = append(call.Args, c.searchedFields(doc))
+	}
+}
+
+// hitOf returns the first variable of a search that an expression reads, directly or through LET, or nil.
+func (c *checker) hitOf(expr ast.Expr) (hit *ast.Ref) {
+	if len(c.searches) == 0 {
+		return nil
+	}
+	var indirect *ast.Ref
+	ast.Walk(expr, func(e ast.Expr) bool {
+		if r, ok := e.(*ast.Ref); ok && hit == nil {
+			if indirect = cmp.Or(indirect, c.letHits[r.Var]); c.searches[r.Var] != nil {
+				hit = r
 			}
-			call.Args = append(call.Args, c.searchedFields(doc))
 		}
 		_, ownScope := e.(*ast.Subquery)
 		return !ownScope
 	})
+	return cmp.Or(hit, indirect)
+}
+
+// noteHit records the hit from which a LET computes its variable. The hit is in scope wherever that variable is.
+func (c *checker) noteHit(v *ast.Variable, e ast.Expr) {
+	if hit := c.hitOf(e); hit != nil {
+		if c.letHits == nil {
+			c.letHits = map[*ast.Variable]*ast.Ref{}
+		}
+		c.letHits[v] = hit
+	}
 }
 
 // searchedFields returns the attributes of a hit that MATCHES_TEXT has searched: a word that they lack has matched by a typo. If the hit
