@@ -17,6 +17,7 @@ const (
 	PipelineRestart
 	PipelinePositions
 	TriggerBacklog
+	StrictTypes
 	RollbackSchema
 	AtomicTruncation
 	FileCopies
@@ -103,6 +104,10 @@ var table = [...]Row{
 		Before:  "a deployment or rollback that drops the unhandled messages of a function warns",
 		After:   "a deployment or rollback that would drop the unhandled messages of a function is refused",
 		Instead: "`dropBacklog: true`, `--drop-backlog`"},
+	StrictTypes: {Name: "strict-types", Since: 2, Stored: true,
+		Before:  "the generated types of a project accept undeclared fields, streams and public functions",
+		After:   "the generated types of a project refuse undeclared fields and names, in functions and in the client",
+		Instead: "`additionalProperties: true` in the schema; `name as string`"},
 	RollbackSchema: {Name: "rollback-schema", Since: 2,
 		Before:  "a rollback to a schema that rejects stored rows warns",
 		After:   "a rollback to a schema that rejects stored rows is refused",

@@ -1,11 +1,12 @@
 // What `selvedge types` generates, checked by tsc. The project marks each mistake that must not compile.
 
-import { execFileSync } from 'node:child_process'
-import { cpSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import assert from 'node:assert/strict'
+import { execFileSync, spawnSync } from 'node:child_process'
+import { cpSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { initProject } from '../../../apptest/console/projects.mjs'
+import { editFile, initProject } from '../../../apptest/console/projects.mjs'
 import { binary, client } from './surroundings.mjs'
 
 test('generated types accept the templates and a project, and refuse its mistakes', (t) => {
@@ -22,4 +23,26 @@ test('generated types accept the templates and a project, and refuse its mistake
     initProject(join(folder, template), template)
     run(process.execPath, join(template, 'node_modules/typescript/bin/tsc'), '--project', template)
   }
+})
+
+test('edition 2 refuses every planted mistake, and edition 1 only those that 0.4.0 refused', (t) => {
+  const folder = mkdtempSync(join(tmpdir(), 'selvedge-types-'))
+  t.after(() => rmSync(folder, { recursive: true }))
+  cpSync(join(client, '../../cmd/selvedge/typegen/testdata/mistakes'), folder, { recursive: true })
+  cpSync(join(client, '../../cmd/selvedge/project/templates/default/tsconfig.json'), join(folder, 'tsconfig.json'))
+  symlinkSync(join(client, 'node_modules'), join(folder, 'node_modules'))
+  const planted = new Map(['functions/bid.ts', 'web/app.ts'].flatMap((file) => readFileSync(join(folder, file), 'utf8').split('\n')
+    .map((line, i) => [`${file}(${i + 1}`, line.split('// mistake: ')[1]]).filter(([, kind]) => kind)))
+  // An error in a line without a mistake is listed with its text.
+  const refused = () => {
+    execFileSync(binary, ['types', folder])
+    const { stdout } = spawnSync(process.execPath, [join(client, 'node_modules/typescript/bin/tsc'), '--pretty', 'false'], { cwd: folder, encoding: 'utf8' })
+    return new Set(stdout.match(/^\S.*/gm)?.map((error) => planted.get(error.split(',')[0]) ?? error))
+  }
+  editFile(join(folder, 'tsconfig.json'), '"web"', '"web", "edition2.ts"')
+  assert.deepEqual(refused(), new Set(planted.values()))
+
+  rmSync(join(folder, 'edition2.ts'))
+  editFile(join(folder, 'selvedge.yaml'), 'edition: 2', 'edition: 1')
+  assert.deepEqual(refused(), new Set(['collection', 'type of a field', 'missing field', 'function of functions()']))
 })

@@ -62,7 +62,7 @@ func (p *Project) Generate() ([]string, error) {
 	}
 	files[SchemaFile] = append(schema, '\n')
 	names := sortedKeys(files)
-	if err := addClientTypes(files); err != nil {
+	if err := addClientTypes(files, p.Edition); err != nil {
 		return nil, err
 	}
 	return names, Files(files).Write(p.Dir, true)
@@ -70,9 +70,9 @@ func (p *Project) Generate() ([]string, error) {
 
 // addClientTypes copies the sources of the JavaScript client into the project, so that tsc can check types without npm install.
 // A stale copy never ends up in a web page's bundle, because the bundler ignores tsconfig.json paths that end with .d.ts.
-func addClientTypes(files Files) error {
+func addClientTypes(files Files, edition int) error {
 	for _, entry := range []string{"index", "offline", "react"} {
-		files[".selvedge/"+entry+".d.ts"] = []byte("export * from './client/" + entry + "'\n")
+		files[".selvedge/"+entry+".d.ts"] = typegen.ClientEntry(entry, edition)
 	}
 	return files.copyFrom(js.Sources, "src", ".selvedge/client")
 }

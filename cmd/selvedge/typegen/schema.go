@@ -18,6 +18,8 @@ type translator struct {
 	aliasByRef map[string]string // its aliases, by reference and CRDT node
 	aliases    []string          // the TypeScript declarations of the aliases of all collections
 	expanding  []string          // the aliases being expanded since the last object or array; TypeScript forbids a cycle among them
+
+	closesObjects bool // an object with properties has no other fields, unless its schema mentions some
 }
 
 // typeOf returns the TypeScript type of a schema. Apart from its schema, a collection can declare fields as CRDTs, such as counters, which
@@ -122,12 +124,19 @@ func (t *translator) objectType(s object, crdt *crdtNode) string {
 		additionalType = t.typeOf(s["additionalProperties"], nil)
 	}
 	switch {
-	case additionalType == neverType:
+	case additionalType == neverType || t.closesObjects && namesAllFields(s):
 		return block(members)
 	case len(members) > 0 || crdt != nil: // an index signature also covers the named fields, and _key
 		additionalType = anyType
 	}
 	return block(append(members, "[field: string]: "+additionalType))
+}
+
+// namesAllFields reports whether a schema lists properties, and has no keyword that allows or describes further ones.
+func namesAllFields(s object) bool {
+	properties, _ := s["properties"].(object)
+	others := []string{"additionalProperties", "patternProperties", "unevaluatedProperties", "then", "else", "dependentSchemas", "dependencies"}
+	return len(properties) > 0 && !slices.ContainsFunc(others, func(keyword string) bool { return s[keyword] != nil && s[keyword] != false })
 }
 
 // members declares the fields that an object's schema or CRDT declarations name.

@@ -36,8 +36,21 @@ var (
 
 // definition is the part of a project's definition that has types.
 type definition struct {
-	Collections             map[string]collection
-	Materialized, Functions map[string]json.RawMessage
+	Edition      int // 0 if the manifest names none
+	Collections  map[string]collection
+	Materialized map[string]json.RawMessage
+	Functions    map[string]function
+	Streams      map[string]stream
+	Pipelines    map[string]struct{ Program string }
+}
+
+type function struct {
+	Public           bool
+	Stream, Schedule string
+}
+
+type stream struct {
+	Subscriptions map[string]struct{ DeadLetter string }
 }
 
 type collection struct {
@@ -45,6 +58,7 @@ type collection struct {
 	Schema     any
 	CRDT       map[string]any
 	Expiration bool
+	Events     bool
 	// Placement names the document field that decides which locations store a document. At most one of the two is set.
 	Placement  struct{ By, ShardBy string }
 	TimeSeries *struct{ Values []string }
@@ -62,7 +76,16 @@ func Files(definitionJSON []byte, functionFiles map[string]string) (map[string][
 	for name := range d.Materialized {
 		collections[name] = anyObject
 	}
-	var t translator
+	t := translator{closesObjects: hasStrictTypes(d.Edition)}
+	base := strings.ReplaceAll(templates.Declarations, "export interface Database ", "export interface UntypedDatabase ") + typedDatabase
+	names := ""
+	if hasStrictTypes(d.Edition) {
+		tables, streams := d.pipelineTargets()
+		for _, name := range tables {
+			collections[name] = anyObject
+		}
+		base, names = narrowNames(base), d.declareNames(streams)
+	}
 	for _, name := range slices.Sorted(maps.Keys(d.Collections)) {
 		collections[name] = t.documentType(d.Collections[name])
 	}
@@ -75,9 +98,8 @@ func Files(definitionJSON []byte, functionFiles map[string]string) (map[string][
 	client := header +
 		"\n/** The documents of each collection, without `_key`, `_id` and `_rev`. */\nexport interface Collections " + interfaceBody(collections) +
 		"\n/** The event and the result of each function. */\nexport interface Functions " + interfaceBody(functions) +
-		strings.Join(t.aliases, "") + signatureTypes + "\nexport {}\n"
-	base := strings.ReplaceAll(templates.Declarations, "export interface Database ", "export interface UntypedDatabase ")
-	return map[string][]byte{ClientFile: []byte(client), FunctionsFile: []byte(header + base + typedDatabase)}, nil
+		names + strings.Join(t.aliases, "") + signatureTypes + "\nexport {}\n"
+	return map[string][]byte{ClientFile: []byte(client), FunctionsFile: []byte(header + base)}, nil
 }
 
 func interfaceBody(types map[string]string) string {

@@ -2,6 +2,7 @@ package typegen_test
 
 import (
 	"os"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -43,6 +44,18 @@ func TestOddSchemas(t *testing.T) {
 		files, err := typegen.Files([]byte(`{"collections":{"empty":null,"c":{"schema":{"properties":{"a":`+schema+`}}}}}`), nil)
 		if got := string(files[typegen.ClientFile]); err != nil || !strings.Contains(got, want) {
 			t.Errorf("%s: want %s, got %v\n%s", schema, want, err, got)
+		}
+	}
+}
+
+// A method that is added to the declarations for functions must not escape the check of names.
+func TestEdition2NarrowsEveryName(t *testing.T) {
+	t.Parallel()
+	plainName := regexp.MustCompile(`(?m)^  \w+[<(].*\b(collection|stream|reply)\??: (.* : )?string\b.*`)
+	for definition, wantPlain := range map[string]bool{`{}`: true, `{"edition": 1}`: true, `{"edition": 2}`: false} {
+		files, err := typegen.Files([]byte(definition), nil)
+		if got := plainName.FindAllString(string(files[typegen.FunctionsFile]), -1); err != nil || (len(got) > 0) != wantPlain {
+			t.Errorf("%s: the methods that take any name are %q; %v", definition, got, err)
 		}
 	}
 }

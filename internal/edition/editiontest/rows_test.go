@@ -9,6 +9,7 @@ import (
 
 	"github.com/coder/websocket"
 
+	"github.com/selvedge-db/selvedge/cmd/selvedge/typegen"
 	"github.com/selvedge-db/selvedge/internal/edition"
 	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/internal/testplanet"
@@ -150,6 +151,17 @@ func publishBySocket(l location, _ string) string {
 	return string(answer) + l.outcome(`GET /streams/s/messages`)
 }
 
+// generateTypes returns the types for clients of a project that has the edition of the fabric.
+func generateTypes(l location, option string) string {
+	current, _ := l.call(`GET /database/current`).Get("result")
+	e, _ := current.Get("edition")
+	files, err := typegen.Files(fmt.Appendf(nil, `{"edition": %s, "collections": {"c": {"schema": {"properties": {"n": {}}%s}}}}`, e, option), nil)
+	if err != nil {
+		l.Fatal(err)
+	}
+	return string(files[typegen.ClientFile])
+}
+
 func rowCases() map[edition.Default]rowCase {
 	cases := programCases()
 	for d, c := range dataCases() {
@@ -170,6 +182,8 @@ func programCases() map[edition.Default]rowCase {
 			l.call(`PUT /functions/f {` + rejecting + option + `}`)
 			return l.outcome(`POST /functions/f/call {}`)
 		}, before: `"done"`, after: "refused*lost", earlier: `, "strict": false`, later: `, "strict": true`},
+		edition.StrictTypes: {observe: generateTypes, before: `"n"?: any*[field: string]*interface Functions`, after: "\"n\"?: any\n  }*interface Names",
+			earlier: `, "additionalProperties": true`},
 		edition.PipelineLanguage: {observe: func(l location, option string) string {
 			text := option + " CREATE STREAM s (n LONG); INSERT INTO o SELECT n / 2 AS half FROM s;"
 			l.call(fmt.Sprintf(`PUT /pipelines/p {"text": %q}`, text), `POST /streams/s/messages [{"value": {"n": 7}}]`)

@@ -1,7 +1,7 @@
-import { connect, siteOf } from '@selvedge-db/client'
+import { connect, siteOf, type Stored } from '@selvedge-db/client'
 import type { Collections, Functions } from '../selvedge-client'
 
-type Note = Collections['notes']
+type Note = Stored<Collections['notes']>
 
 const { tenant, fabric } = siteOf(location.href)
 

@@ -1,3 +1,4 @@
+import type { Stored } from '@selvedge-db/client'
 import { useLiveQuery } from '@selvedge-db/client/react'
 import { useState } from 'react'
 import { cities } from '../lib/cities'
@@ -16,7 +17,7 @@ interface Props { team: Team; report: (work: Promise<unknown>) => Promise<void> 
 export function Board({ team: { db, city, invitation }, report }: Props) {
   const functions = db.functions<Functions>()
   const unqueued = db.direct().functions<Functions>() // a late position is of no use
-  const products = useLiveQuery<Collections['products']>(db, 'FOR p IN products SORT p.title RETURN p')
+  const products = useLiveQuery<Stored<Collections['products']>>(db, 'FOR p IN products SORT p.title RETURN p')
   const couriers = useLiveQuery<Courier>(db, 'FOR c IN couriers RETURN { key: c._key, name: c.name, position: c.position }')
   // A list of whole documents shows pending writes by itself. A join with the products would not.
   const orders = useLiveQuery<Order>(db, 'FOR o IN orders SORT o.at DESC LIMIT 20 RETURN o')

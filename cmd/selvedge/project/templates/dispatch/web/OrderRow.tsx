@@ -1,4 +1,4 @@
-import type { FileDescriptor, Selvedge } from '@selvedge-db/client'
+import type { Selvedge, Stored } from '@selvedge-db/client'
 import { usePending } from '@selvedge-db/client/react'
 import { type ChangeEvent, useState } from 'react'
 import type { Collections, Functions } from '../selvedge-client'
@@ -6,13 +6,13 @@ import { Form } from './Form'
 import { describe } from './Outbox'
 import { LocalPhoto, StoredPhoto } from './Photo'
 
-export type Order = Collections['orders'] & { _files?: Record<string, FileDescriptor> }
+export type Order = Stored<Collections['orders']>
 interface Props { db: Selvedge; order: Order; title?: string; connected: boolean; report: (work: Promise<unknown>) => Promise<void> }
 
 // Each write here resolves once it is stored on the device. The Outbox reports those that the location refuses.
 export function OrderRow({ db, order: { _key: order, _files, address, photo, quantity, state }, title, connected, report }: Props) {
   const functions = db.functions<Functions>()
-  const orders = db.collection<Order>('orders')
+  const orders = db.collection('orders')
   const pending = usePending(db).pending.filter((write) => describe(write).order === order)
   const unsentPhoto = pending.findLast(({ file }) => file)?.file?.data
   const [editing, setEditing] = useState(false)

@@ -16,7 +16,7 @@ export function useOrderSearch(db: Selvedge, text: string, version: unknown) {
     const controller = new AbortController()
     const { signal } = controller
     const timer = setTimeout(async () => {
-      const found = await db.collection<Collections['orders']>('orders').search(text, { limit: 20, signal }).then((data) => ({ data }), (error) => ({ error }))
+      const found = await db.collection('orders').search(text, { limit: 20, signal }).then((data) => ({ data }), (error) => ({ error }))
       if (!signal.aborted) setResult(found)
     }, typingMillis)
     return () => {

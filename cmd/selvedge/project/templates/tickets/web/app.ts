@@ -1,7 +1,7 @@
-import { connect, type Selvedge, siteOf } from '@selvedge-db/client'
+import { connect, type Selvedge, siteOf, type Stored } from '@selvedge-db/client'
 import type { Collections, Functions } from '../selvedge-client'
 
-type Show = Collections['shows']
+type Show = Stored<Collections['shows']>
 type Order = Collections['orders']
 
 const { tenant, fabric } = siteOf(location.href)
