@@ -44,6 +44,7 @@ var tested = map[string]string{
 	"pipelines/calls.md":         "sql",            // likewise
 	"functions/bundling.md":      "js",             // cmd/selvedge/bundle
 	"apps/migrations.md":         "c8ql js",        // gateway/http
+	"apps/testing.md":            "ts js yaml",     // client/js
 	"clients/console.md":         "",
 	"operate/mesh.md":            "yaml sh", // apptest
 	"operate/machines.md":        "yaml",    // apptest

@@ -20,7 +20,7 @@ import (
 type DevConfig struct {
 	// Places are the locations in the order of their ports.
 	Places []mesh.Place
-	// Port is that of the first location; location i has Port+i.
+	// Port is that of the first location; location i has Port+i. With Test the system chooses the ports.
 	Port int
 	// RedisPort is like Port for clients of Redis; zero means none.
 	RedisPort int
@@ -55,6 +55,8 @@ type DevConfig struct {
 	ClockOffsets map[string]time.Duration
 	// Fixture is as in Config.
 	Fixture *Fixture
+	// Test is nil unless the test of an application controls the planet.
+	Test *DevTest
 
 	// TestUsers returns the claims of the users of the planet's OpenID issuer, by name. It may be nil.
 	TestUsers func() (map[string]map[string]any, error)

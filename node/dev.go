@@ -99,7 +99,7 @@ func (d *Dev) takePorts(ctx context.Context, network env.Net) error {
 		return d.takeMachinePorts(ctx, network)
 	}
 	for i, p := range d.cfg.Places {
-		l, err := network.Listen(ctx, "tcp", d.cfg.clientAddress(i, 0))
+		l, err := network.Listen(ctx, "tcp", d.listenAddress(i))
 		if err != nil {
 			return fmt.Errorf("location %s: listening for clients: %w", p.ID, err)
 		}
@@ -148,8 +148,9 @@ func (d *Dev) share(e env.Env, fs disk.FS) error {
 	if err := d.keepPlaces(); err != nil {
 		return err
 	}
-	d.shared.devIssuer = devissuer.New(devissuer.Config{Origin: "http://" + d.cfg.clientAddress(0, 0), KeyFile: filepath.Join(d.cfg.Data, "issuer.key"),
+	d.shared.devIssuer = devissuer.New(devissuer.Config{Origin: "http://" + d.listenAddress(0), KeyFile: filepath.Join(d.cfg.Data, "issuer.key"),
 		Users: d.cfg.TestUsers, Clock: e.Clock}).Serve
+	d.shared.test = d.cfg.Test
 	d.shared.newKey = d.newKey(e.Rand)
 	if err := d.recallKey(); err != nil {
 		return err
@@ -185,7 +186,7 @@ func (d *Dev) config(i int) Config {
 	c.Limits.Memtable = d.memtableBytes()
 	c.Location = LocationConfig{Name: p.ID, Latitude: p.Latitude, Longitude: p.Longitude, City: p.City, Country: p.Country}
 	c.Data = filepath.Join(d.cfg.Data, p.ID)
-	c.HTTP.Listen, c.Redis.Listen = d.cfg.clientAddress(i, 0), d.cfg.redisAddress(i, 0)
+	c.HTTP.Listen, c.Redis.Listen = d.listenAddress(i), d.cfg.redisAddress(i, 0)
 	c.HTTP.SiteDomain = "localhost" // browsers resolve the names below it to this machine
 	c.Mesh = MeshConfig{Listen: "127.0.0.1:0", Create: i == 0}
 	c.Logger, c.Encryption, c.Fixture = d.cfg.Logger, d.cfg.Encryption, d.cfg.Fixture

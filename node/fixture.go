@@ -53,8 +53,11 @@ type Fixture struct {
 }
 
 // NewFixture returns a fixture that does each part of its work on first use.
-func NewFixture() *Fixture {
-	return &Fixture{pages: sync.OnceValues(pages), pool: sandbox.NewPool(env.RealClock(), quickjs.DefaultLimits()), authorities: map[string]*mesh.KeyAuthority{}}
+func NewFixture() *Fixture { return NewFixtureWithClock(env.RealClock()) }
+
+// NewFixtureWithClock is like NewFixture. Functions read the time from the clock.
+func NewFixtureWithClock(clock env.Clock) *Fixture {
+	return &Fixture{pages: sync.OnceValues(pages), pool: sandbox.NewPool(clock, quickjs.DefaultLimits()), authorities: map[string]*mesh.KeyAuthority{}}
 }
 
 // authority returns the certificate authority of a mesh key.

@@ -105,6 +105,8 @@ type shared struct {
 	sets *sets.LastCatalog // likewise
 	// devIssuer serves the OpenID issuer of a dev planet. It is nil in serve.
 	devIssuer func(http.ResponseWriter, *http.Request) bool
+	// test is nil outside selvedge dev --test.
+	test *DevTest
 }
 
 // Node is one running location.
@@ -433,11 +435,11 @@ func (n *Node) openTransport() error {
 	if err != nil {
 		return err
 	}
-	n.meshNet.Net, n.meshNet.clock = n.env.Net, n.env.Clock
+	n.meshNet.Net, n.meshNet.clock = n.env.Net, n.meshClock()
 	if owned := n.shared.owned; owned != nil {
 		n.meshNet.Net = owned.Mesh
 	}
-	n.transport, err = mesh.New(mesh.Config{Name: n.cfg.endpoint(), Identity: identity, Env: env.Env{Clock: n.env.Clock, Rand: n.env.Rand, Net: &n.meshNet}, Handler: n,
+	n.transport, err = mesh.New(mesh.Config{Name: n.cfg.endpoint(), Identity: identity, Env: env.Env{Clock: n.meshNet.clock, Rand: n.env.Rand, Net: &n.meshNet}, Handler: n,
 		Level: n.level, Floor: n.floorLevel, OnTooOld: n.tooOld.Add,
 		OnCall: n.cfg.Fixture.callHandler(n), Planet: n.members.Founder.PlanetID, Foreign: n.members.Founder.PredatesPlanet, Links: n.shared.links, Exchange: n.shared.exchange, Ping: n.shared.ping, Timeout: streamPings * n.shared.ping})
 	if err != nil {

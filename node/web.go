@@ -116,6 +116,7 @@ func (n *Node) openWeb() error {
 		TenantLimits: func(string) *api.TenantLimits { return &l.Tenant }, Functions: functions, ScriptCommand: scriptCommand(n.shared.functions), Networks: networks, Proxy: proxy, Tracer: n.traces.tracer, Dev: n.shared.devIssuer != nil}))
 	n.web.service, n.web.backend = service, dispatch.NewBackend(service, n.shared.dispatcher(), n.log)
 	n.web.backend.Starting.Store(true)
+	n.interceptRequests(service)
 	n.erasure.ReportActions(&service.Compute.RunningActions)
 	if budget := n.cfg.Machine.queryBudget; budget > 0 {
 		service.Offload.Budget = budget
@@ -151,7 +152,7 @@ func (n *Node) startServer(cfg web_.Config) (err error) {
 			return err
 		}
 	}
-	cfg.DevIssuer = n.shared.devIssuer
+	cfg.DevIssuer = n.devRoutes()
 	n.web.server, err = web_.New(*showPart(n, &cfg))
 	if err != nil {
 		return err

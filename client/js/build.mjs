@@ -16,7 +16,7 @@ rmSync(`${here}dist`, { recursive: true, force: true })
 mkdirSync(`${here}dist`)
 // Minifying and formatting again drops the comments, which browsers need not load. Editors find them in the types.
 const { outputFiles } = await build({
-  absWorkingDir: here, entryPoints: ['src/index.ts', 'src/offline.ts', 'src/react.ts'], outdir: 'dist', bundle: true, format: 'esm', target: 'es2022',
+  absWorkingDir: here, entryPoints: ['src/index.ts', 'src/offline.ts', 'src/react.ts', 'src/testing.ts'], outdir: 'dist', bundle: true, format: 'esm', target: 'es2022',
   external: ['react', './index.js'], minifyWhitespace: true, write: false, logLevel: 'warning',
 })
 

@@ -34,7 +34,7 @@ type projectCommands struct {
 }
 
 func (p *projectCommands) commands() []*cobra.Command {
-	return []*cobra.Command{p.initCommand(), p.applyCommand(), p.deploysCommand(), p.rollbackCommand(), p.pullCommand(), p.typesCommand()}
+	return []*cobra.Command{p.initCommand(), p.applyCommand(), p.deploysCommand(), p.rollbackCommand(), p.pullCommand(), p.typesCommand(), p.testCommand()}
 }
 
 // projectFolder returns the folder that the arguments name, by default the working directory.
@@ -91,7 +91,7 @@ func (p *projectCommands) initCommand() *cobra.Command {
 			}
 			return p.app.print(map[string]any{"folder": dir, "files": append(files.Names(), generated...)}, func(w io.Writer) {
 				fmt.Fprintf(w, "created the project %s; run it with\n\n", dir)
-				if files[project.PackageFile] != nil {
+				if files.NeedInstall() {
 					fmt.Fprintf(w, "  cd %s\n  npm install\n", quoteFolder(dir))
 					dir = "."
 				}

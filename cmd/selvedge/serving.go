@@ -53,6 +53,7 @@ type devFlags struct {
 	port, redisPort, machines, sets, edition   int
 	encryption                                 node.EncryptionConfig
 	application                                devApplication
+	test                                       bool
 }
 
 func (a *app) devCommand() *cobra.Command {
@@ -71,6 +72,9 @@ func (a *app) devCommand() *cobra.Command {
 			"  selvedge dev --locations 3 --data ./planet --wan none\n  selvedge dev --locations 5 --demo flights\n  selvedge dev --locations 1 --machines 3",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			if o.test {
+				return a.devTest(cmd, &o)
+			}
 			if cmd.Flags().Changed("sets") && o.sets == 0 {
 				return usagef("sets 0: want at least 1")
 			}
@@ -115,6 +119,7 @@ func (a *app) devCommand() *cobra.Command {
 	f.StringVar(&o.application.dir, "app", "", "project folder to apply on every save")
 	f.BoolVar(&o.application.allowDestructive, "allow-destructive", false, "with --app, "+allowDestructiveHelp)
 	f.StringArrayVar(&o.application.envFiles, "env-file", nil, "with --app, "+envFileHelp)
+	f.BoolVar(&o.test, "test", false, "with --app, run a fresh planet for each test of the test kit, which starts this command itself")
 	f.StringVar(&o.log.Level, "log-level", "warn", "minimum log level: debug, info, warn or error")
 	f.StringVar(&o.log.Format, "log-format", "text", "text or json")
 	return c

@@ -35,6 +35,8 @@ type Sender struct {
 	// Both are transports and not clients, because a client fails on a redirect whose Location it cannot parse.
 	guarded   *http.Transport // connects to allowed addresses only, directly or through a tunnel
 	forwarded *http.Transport // passes the host to the proxy; nil without one
+
+	interceptor http.RoundTripper // nil outside the tests of applications
 }
 
 // NewSender returns a Sender that reaches only public addresses and the allowlist networks, as Allowed decides. proxy may be nil.
@@ -55,6 +57,11 @@ func newTransport(dial func(ctx context.Context, network, address string) (net.C
 }
 
 func (s *Sender) allowed(to netip.Addr) bool { return Allowed(to, s.networks) }
+
+// Intercept gives all HTTP requests to the transport that wrap returns. Call it before the first request.
+func (s *Sender) Intercept(wrap func(direct http.RoundTripper) http.RoundTripper) {
+	s.interceptor = wrap(s.guarded)
+}
 
 // Close closes idle connections.
 func (s *Sender) Close() {
@@ -119,6 +126,9 @@ func drainBody(ctx context.Context, abort func(), body io.Reader) []byte {
 
 // roundTrip chooses the transport. The proxy gets the URL's host only if it is an IP address, or if the operator trusts the proxy to resolve names.
 func (s *Sender) roundTrip(q *http.Request) (*http.Response, error) {
+	if s.interceptor != nil {
+		return s.interceptor.RoundTrip(q)
+	}
 	host := q.URL.Hostname()
 	if _, err := netip.ParseAddr(host); s.proxy == nil || err != nil && !s.proxy.byName {
 		return s.guarded.RoundTrip(q)

@@ -19,7 +19,7 @@ func clientPlugin(dir string) api.Plugin {
 		return api.OnResolveResult{Path: path.Join("src", name+".ts"), Namespace: clientNamespace, SideEffects: api.SideEffectsFalse}
 	}
 	return api.Plugin{Name: "client", Setup: func(p api.PluginBuild) {
-		p.OnResolve(api.OnResolveOptions{Filter: "^" + js.Package + "(/offline|/react)?$"}, func(a api.OnResolveArgs) (api.OnResolveResult, error) {
+		p.OnResolve(api.OnResolveOptions{Filter: "^" + js.Package + "(/offline|/react|/testing)?$"}, func(a api.OnResolveArgs) (api.OnResolveResult, error) {
 			// PluginData marks the nested search, which calls this callback again.
 			if a.PluginData != nil || len(p.Resolve(a.Path, api.ResolveOptions{ResolveDir: a.ResolveDir, Kind: a.Kind, PluginData: true}).Errors) == 0 {
 				return api.OnResolveResult{}, nil

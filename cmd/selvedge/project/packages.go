@@ -10,6 +10,12 @@ import (
 // PackageFile lists the npm packages of a project.
 const PackageFile = "package.json"
 
+// NeedInstall reports whether the files of a new project list npm packages that its code imports.
+func (f Files) NeedInstall() bool {
+	var listed struct{ Dependencies object }
+	return json.Unmarshal(f[PackageFile], &listed) == nil && len(listed.Dependencies) > 0
+}
+
 // missingPackage matches the bundler's advice for an import that it cannot find.
 var missingPackage = regexp.MustCompile(`run npm install ([^\s,]+)`)
 

@@ -71,7 +71,7 @@ func (p *Project) Generate() ([]string, error) {
 // addClientTypes copies the sources of the JavaScript client into the project, so that tsc can check types without npm install.
 // A stale copy never ends up in a web page's bundle, because the bundler ignores tsconfig.json paths that end with .d.ts.
 func addClientTypes(files Files, edition int) error {
-	for _, entry := range []string{"index", "offline", "react"} {
+	for _, entry := range []string{"index", "offline", "react", "testing"} {
 		files[".selvedge/"+entry+".d.ts"] = typegen.ClientEntry(entry, edition)
 	}
 	return files.copyFrom(js.Sources, "src", ".selvedge/client")

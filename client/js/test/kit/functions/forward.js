@@ -1,0 +1,1 @@
+export default (event, db) => db.request('https://hooks.example/job', { body: event.value })

@@ -1,0 +1,1 @@
+export default (event, db) => db.insert('calls', { kind: 'hourly', late: Date.now() - event.value.scheduledAt })

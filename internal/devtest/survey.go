@@ -1,0 +1,180 @@
+package devtest
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/selvedge-db/selvedge/compute/function"
+	"github.com/selvedge-db/selvedge/compute/schedule"
+	"github.com/selvedge-db/selvedge/compute/scope"
+	"github.com/selvedge-db/selvedge/compute/trigger"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/stream"
+	"github.com/selvedge-db/selvedge/stream/partition"
+)
+
+// maxOverdueTimers bounds the search for a function's next timer, behind those that a cut blocks.
+const maxOverdueTimers = 1000
+
+// survey is the unfinished work of a planet at one moment.
+type survey struct {
+	now     int64
+	version string // changes with each commit and merge
+	lagging string // a copy that lacks what it can get, or ""
+	// waiting describes the work that a cut or a failure can block. A description changes when its work makes progress.
+	waiting []string
+	nextDue int64 // of the timers and schedules that are not due yet
+}
+
+func (p *planet) survey(ctx context.Context) *survey {
+	s, all := &survey{now: p.clock.WallMs(), nextDue: math.MaxInt64}, p.dev.Copies()
+	for _, id := range slices.Sorted(maps.Keys(all)) {
+		for _, location := range slices.Sorted(maps.Keys(all[id])) {
+			f, where := all[id][location], id+" at "+location
+			s.version += fmt.Sprint(where, f.Seen())
+			s.addReplication(f, where, func(other string) *fabric.Fabric {
+				if p.reaches(location, other, all[id]) {
+					return all[id][other]
+				}
+				return nil
+			})
+			if err := errors.Join(f.WritesRefused(), s.addBacklogs(f, where), s.addDueCalls(ctx, f, where)); err != nil {
+				s.wait("%s: %v", where, err)
+			}
+		}
+	}
+	return s
+}
+
+func (s *survey) wait(format string, args ...any) {
+	s.waiting = append(s.waiting, fmt.Sprintf(format, args...))
+}
+
+// reaches reports whether two locations are linked, directly or through others that have a copy.
+func (p *planet) reaches(from, to string, copies map[string]*fabric.Fabric) bool {
+	reached := []string{from}
+	for i := 0; i < len(reached); i++ {
+		for other := range copies {
+			if !slices.Contains(reached, other) && !p.dev.IsCut(reached[i], other) {
+				reached = append(reached, other)
+			}
+		}
+	}
+	return slices.Contains(reached, to)
+}
+
+// addReplication compares a copy with those of the other members. copyAt returns nil for a member out of reach.
+func (s *survey) addReplication(f *fabric.Fabric, where string, copyAt func(location string) *fabric.Fabric) {
+	_, members := f.Membership()
+	seen, reachesAll := f.Seen(), true
+	for _, m := range members.Remaining() {
+		if other := copyAt(m.Name); other == nil {
+			reachesAll = false
+		} else if !other.Seen().Equal(seen) {
+			s.lagging = fmt.Sprintf("the replication between %s and %s", where, m.Name)
+		}
+	}
+	if reachesAll && f.FeatureLevel() == 0 {
+		s.wait("the members of %s", where)
+	}
+	// Seals, stable reads and new constraints wait until no earlier write can arrive.
+	for _, m := range members.Remaining() {
+		if last := seen.At(m.Origin); reachesAll && f.Watermark() < last {
+			s.wait("the watermark of %s to pass %v", where, last)
+		}
+	}
+}
+
+// addBacklogs finds the messages that wait for functions and pipelines. Those of other subscriptions wait for the test.
+func (s *survey) addBacklogs(f *fabric.Fabric, where string) (err error) {
+	v := f.View()
+	defer func() { _ = v.Close() }()
+	for _, coll := range v.Collections() {
+		if coll.Stream == nil {
+			continue
+		}
+		log := stream.NewLog(f, coll.Name, coll.ID())
+		add := func(subscription string, backlog int64, progress any) {
+			if backlog > 0 {
+				s.wait("%d messages of %s in %s for %s (%v)", backlog, coll.Name, where, subscription, progress)
+			}
+		}
+		err = errors.Join(err, partition.Each(log, func(g *partition.Subscription) error {
+			if g.Spec.Pipeline == "" && !strings.HasPrefix(g.Name, trigger.SubscriptionPrefix) {
+				return nil
+			}
+			_, end, boundsErr := v.Bounds(&coll)
+			backlogs, err := g.Backlogs(v, &coll, g.Partitions())
+			for i, backlog := range backlogs {
+				add(g.Name, backlog, [2]any{i, end})
+			}
+			return errors.Join(boundsErr, err)
+		}), v.Positions(&coll, func(position fabric.Position) bool {
+			if record, err := stream.DecodeRecord(position.Data); err == nil && strings.HasPrefix(position.Name, trigger.SubscriptionPrefix) {
+				_, end, _ := v.Bounds(&coll)
+				backlog, _, _ := log.Backlog(v, &coll, &position, &record) // the consumer reports a stream that cannot be read
+				add(position.Name, backlog, end)
+			}
+			return true
+		}))
+	}
+	return err
+}
+
+// addDueCalls finds the timers and schedules that are due, and the next one after them.
+func (s *survey) addDueCalls(ctx context.Context, f *fabric.Fabric, where string) error {
+	functions, err := function.All(f)
+	if err != nil {
+		return err
+	}
+	_, hasTimers := f.Collection(function.Timers)
+	v := f.View()
+	defer func() { _ = v.Close() }()
+	for i := range functions {
+		fn := &functions[i]
+		if hasTimers {
+			err = errors.Join(err, s.addTimers(v, fn, where))
+		}
+		if fn.Schedule != "" && scope.RunsConsumers(f, fn.Stream) {
+			err = errors.Join(err, s.addSchedule(ctx, f, fn, where))
+		}
+	}
+	return err
+}
+
+func (s *survey) addTimers(v *fabric.View, fn *function.Function, where string) error {
+	for _, prefix := range fn.TimerPrefixes() {
+		timers, err := function.NextTimers(v, prefix, maxOverdueTimers)
+		if err != nil {
+			return err
+		}
+		if len(timers) > 0 && timers[0].Due <= s.now {
+			s.wait("the timer %s of %s in %s", timers[0].ID, fn.Name, where)
+		}
+		if i := slices.IndexFunc(timers, func(t function.Timer) bool { return t.Due > s.now }); i >= 0 {
+			s.nextDue = min(s.nextDue, timers[i].Due)
+		}
+	}
+	return nil
+}
+
+func (s *survey) addSchedule(ctx context.Context, f *fabric.Fabric, fn *function.Function, where string) error {
+	times, err := schedule.Parse(fn.Schedule)
+	if err != nil {
+		return err
+	}
+	last, err := function.LastFired(ctx, f, fn.Name)
+	if err != nil {
+		return err
+	}
+	if due := times.Next(max(last, fn.Since)); due <= s.now {
+		s.wait("the schedule of %s in %s for %d", fn.Name, where, due)
+	}
+	s.nextDue = min(s.nextDue, times.Next(s.now))
+	return nil
+}
