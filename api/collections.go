@@ -45,7 +45,7 @@ type CollectionRequest struct {
 	RestoreSchema bool // see fabric.SchemaDeclaration
 	AcrossRegions bool // a materialized query has one result for all regions
 
-	Files value.Value // {"maxSize": BYTES, "types": [...]}, null for no limits
+	Files value.Value // {"maxSize": BYTES, "types": [...], "public": {...}}, null for none
 	Blobs bool        // the values of a key-value collection are files
 }
 
@@ -211,7 +211,7 @@ func infoOf(c *fabric.Collection) CollectionInfo {
 			out.Metadata = v
 		}
 	}
-	out.Files, out.Blobs = fileLimitsOf(c), c.Extra[ExtraBlobs] != ""
+	out.Files, out.Blobs = FilesProperty(c), c.Extra[ExtraBlobs] != ""
 	out.Indexes, out.Promised, out.Consistency = indexesOf(c), promisesOf(c), defaultLevelText(c)
 	return out
 }
@@ -247,7 +247,7 @@ func (s *Service) CreateCollection(ctx context.Context, c *Call, r CollectionReq
 	if err := checkCountLimit(s, c, "collections", func() int64 { return collectionsOf(c.Fabric) }); err != nil {
 		return CollectionInfo{}, err
 	}
-	if err := r.addFileOptions(&spec); err != nil {
+	if err := r.addFileOptions(ctx, s, c, &spec); err != nil {
 		return CollectionInfo{}, err
 	}
 	if err := r.locate(ctx, s, c, &spec); err != nil {
@@ -474,7 +474,7 @@ func (s *Service) SetProperties(ctx context.Context, c *Call, name string, p Pro
 			return CollectionInfo{}, err
 		}
 	}
-	if err := cmp.Or(p.addReadOnly(got, change.Extra), addFileLimits(&got.CollectionSpec, p.Files, change.Extra)); err != nil {
+	if err := cmp.Or(p.addReadOnly(got, change.Extra), addFileLimits(ctx, s, c, &got.CollectionSpec, p.Files, change.Extra)); err != nil {
 		return CollectionInfo{}, err
 	}
 	if p.Metadata != nil {

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"regexp"
@@ -10,11 +11,12 @@ import (
 	"github.com/selvedge-db/selvedge/api/metering"
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/publicfiles"
 	"github.com/selvedge-db/selvedge/value"
 )
 
 const (
-	// ExtraFiles is the key in CollectionSpec.Extra of the property files, which limits uploads.
+	// ExtraFiles is the key in CollectionSpec.Extra of the members of the property files that limit uploads.
 	ExtraFiles = "files"
 	// ExtraBlobs is the key of an option that is not empty if the values of a key-value collection are files.
 	ExtraBlobs = "blobs"
@@ -22,10 +24,44 @@ const (
 
 var mediaTypePattern = regexp.MustCompile(`^[\w.+-]{1,127}/(\*|[\w!#$&^.+-]{1,127})$`)
 
-// ParseFileLimits checks the property files, and returns its JSON, or "" if it limits nothing.
+// ParseFileLimits checks the property files, and returns its JSON, or "" if it declares nothing.
 func ParseFileLimits(v value.Value) (string, error) {
+	limits, public, err := parseFiles(v)
+	if whole := joinFiles(limits, public); err == nil && !whole.IsNull() {
+		return string(value.AppendJSON(nil, whole)), nil
+	}
+	return "", err
+}
+
+// parseFiles splits the property files into the parts that are stored apart.
+func parseFiles(v value.Value) (limits string, public publicfiles.Declaration, err error) {
+	declared, hasPublic := v.Get("public")
+	if public, err = publicfiles.Parse(declared); err != nil {
+		return "", public, Fail(BadParameter, "%v", err)
+	}
+	if hasPublic {
+		v = v.Without("public")
+	}
+	limits, err = parseUploadLimits(v)
+	return limits, public, err
+}
+
+// joinFiles reverses parseFiles. It returns null if nothing is declared.
+func joinFiles(limits string, public publicfiles.Declaration) value.Value {
+	if limits == "" && public.IsPrivate() {
+		return value.Null()
+	}
+	whole := value.Lazy([]byte(cmp.Or(limits, "{}")))
+	if public.IsPrivate() {
+		return whole
+	}
+	declared, _ := value.Parse([]byte(public.Text()), value.DefaultLimits) // the text is valid JSON
+	return whole.With("public", declared)
+}
+
+func parseUploadLimits(v value.Value) (string, error) {
 	if !v.IsNull() && v.Kind() != value.KindObject {
-		return "", Fail(BadParameter, "files is %s, want an object with maxSize or types", v.Kind())
+		return "", Fail(BadParameter, "files is %s, want an object with maxSize, types or public", v.Kind())
 	}
 	for _, m := range v.Members() {
 		switch m.Name {
@@ -39,7 +75,7 @@ func ParseFileLimits(v value.Value) (string, error) {
 				return "", Fail(BadParameter, `files.types: want 1 to 100 media types, as in ["image/*", "application/pdf"]`)
 			}
 		default:
-			return "", Fail(BadParameter, "files: %s is not known: want maxSize or types", quote(m.Name))
+			return "", Fail(BadParameter, "files: %s is not known: want maxSize, types or public", quote(m.Name))
 		}
 	}
 	if v.Len() == 0 {
@@ -48,38 +84,38 @@ func ParseFileLimits(v value.Value) (string, error) {
 	return string(value.AppendJSON(nil, v)), nil
 }
 
-func fileLimitsOf(coll *fabric.Collection) value.Value {
-	if text := coll.Extra[ExtraFiles]; text != "" {
-		return value.Lazy([]byte(text))
-	}
-	return value.Null()
+// FilesProperty returns the property files of a collection, or null.
+func FilesProperty(coll *fabric.Collection) value.Value {
+	return joinFiles(coll.Extra[ExtraFiles], publicfiles.Stored(coll.Extra))
 }
 
 // addFileLimits puts the property files into the options of a collection, unless it is nil or unchanged.
-func addFileLimits(coll *fabric.CollectionSpec, limits *value.Value, options map[string]string) error {
+func addFileLimits(ctx context.Context, s *Service, c *Call, coll *fabric.CollectionSpec, limits *value.Value, options map[string]string) error {
 	if limits == nil {
 		return nil
 	}
-	text, err := ParseFileLimits(*limits)
-	if err != nil || text == coll.Extra[ExtraFiles] {
+	text, public, err := parseFiles(*limits)
+	if err != nil || text == coll.Extra[ExtraFiles] && public.Text() == publicfiles.Stored(coll.Extra).Text() {
 		return err
 	}
 	if coll.Series != nil || coll.Stream != nil {
 		return Fail(BadParameter, "files: only documents have files, and %s is a stream or a time series", quote(coll.Name))
 	}
-	options[ExtraFiles] = text
-	return nil
+	if text != coll.Extra[ExtraFiles] {
+		options[ExtraFiles] = text
+	}
+	return declarePublicFiles(ctx, s, c, coll, public, options)
 }
 
 // addFileOptions puts the properties files and blobs into a new collection.
-func (r *CollectionRequest) addFileOptions(spec *fabric.CollectionSpec) error {
+func (r *CollectionRequest) addFileOptions(ctx context.Context, s *Service, c *Call, spec *fabric.CollectionSpec) error {
 	if r.Files.IsNull() && !r.Blobs {
 		return nil
 	}
 	if spec.Extra == nil {
 		spec.Extra = map[string]string{}
 	}
-	if err := addFileLimits(spec, &r.Files, spec.Extra); err != nil || !r.Blobs {
+	if err := addFileLimits(ctx, s, c, spec, &r.Files, spec.Extra); err != nil || !r.Blobs {
 		return err
 	}
 	if r.Placement != nil {
@@ -101,7 +137,7 @@ func CheckFileLimits(s *Service, c *Call, collection string, size int64, mediaTy
 	if !ok || c.open(collection) != nil {
 		return Fail(CollectionNotFound, "%s", quote(collection))
 	}
-	limits := fileLimitsOf(coll)
+	limits := FilesProperty(coll)
 	if limits.IsNull() && coll.Extra[ExtraBlobs] == "" && coll.Validator.IsClosed() {
 		return Fail(errcode.SchemaViolated, "%s takes no files, because its schema forbids further members: to allow them, declare its property files with maxSize or types", quote(collection))
 	}

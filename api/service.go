@@ -350,6 +350,8 @@ type Envelope struct {
 	Device        *credential.Device // takes the place of Authorization
 
 	metrics bool // the operation is open to a monitoring key
+
+	publicFilesOf string // the collection whose declaration takes the place of a credential; see Request.OpenPublicFile
 }
 
 // Call is one request under way. It belongs to one goroutine.
@@ -377,12 +379,15 @@ type Call struct {
 	system      *Call        // counts the copies of a write to the system fabric, see Request.parseSystemDurability
 	replayed    clock.Vector // commits of before that were answered again
 	forwarded   bool         // it runs here for another location
-	followed    bool         // it reads the followed copy of a fabric that runs on another machine
-	speculative bool         // it is a query on such a copy, and is forwarded if it fails
-	mqtt        bool         // Envelope.MQTT
-	opened      string       // the cursor or transaction that it has left open
-	advanced    string       // the cursor that cannot be continued if the reply is lost
-	namesTx     bool         // its request names a transaction, which it need not have joined
+
+	publicFilesOf string // see Envelope.publicFilesOf
+
+	followed    bool   // it reads the followed copy of a fabric that runs on another machine
+	speculative bool   // it is a query on such a copy, and is forwarded if it fails
+	mqtt        bool   // Envelope.MQTT
+	opened      string // the cursor or transaction that it has left open
+	advanced    string // the cursor that cannot be continued if the reply is lost
+	namesTx     bool   // its request names a transaction, which it need not have joined
 	work        metering.Work
 	billed      *metering.Tenant // pays for a reply that is sent after the work has ended
 
@@ -450,6 +455,9 @@ func deadline(text string, most time.Duration) (time.Duration, error) {
 
 // identify authenticates without a fabric. Passwords pass through the login throttle.
 func (s *Service) identify(ctx context.Context, c *Call, e *Envelope) (err error) {
+	if e.publicFilesOf != "" {
+		return identifyPublicReader(s, c, e)
+	}
 	var id access.Identity
 	authenticate := func() (err error) {
 		id, err = s.access.Authenticate(ctx, e.Authorization, e.Local)
@@ -534,6 +542,9 @@ func (s *Service) entitle(c *Call) (err error) {
 		return err
 	}
 	c.noteVersion()
+	if c.publicFilesOf != "" {
+		return entitlePublicReader(s, c)
+	}
 	if err := (EndUsers{s, c}).checkRevocation(); err != nil {
 		return err
 	}

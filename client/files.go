@@ -26,10 +26,27 @@ var (
 	ErrFileDamaged = errors.New("the bytes do not match the file's SHA-256")
 )
 
-// FileLimits restricts the uploads to a collection.
+// FileLimits restricts the uploads to a collection, and says which of its files are public.
 type FileLimits struct {
 	MaxSize *int64   `json:"maxSize,omitempty"` // in bytes; nil for the location's limit, and zero for no files
 	Types   []string `json:"types,omitempty"`   // such as image/*; empty for all
+
+	Public *PublicFiles `json:"public,omitempty"` // nil if no file is public
+}
+
+// PublicFiles declares what anybody may download of a collection without a credential.
+type PublicFiles struct {
+	Sizes     map[string]ImageSize `json:"sizes,omitempty"`
+	Originals bool                 `json:"originals,omitempty"` // the files as they were uploaded, with their metadata
+	Names     []string             `json:"names,omitempty"`     // each may end in *; empty for all files
+	MaxAge    *int64               `json:"maxAge,omitempty"`    // the seconds for which caches may keep a reply; nil for an hour
+}
+
+// ImageSize is a box into which an image is reduced. An edge of zero is not limited.
+type ImageSize struct {
+	Width  int    `json:"width,omitempty"`
+	Height int    `json:"height,omitempty"`
+	Fit    string `json:"fit,omitempty"` // "cover" crops the image to the proportions of the box
 }
 
 // FileInfo describes a file. Without Name, it is the descriptor in a document's FilesMember.

@@ -51,7 +51,7 @@ func collectionOf(coll *fabric.Collection) (definition.Collection, error) {
 	out.Indexes = indexesOf(specs)
 	setPromises(&out, coll.Promises)
 	var err error
-	if out.Files, err = fileLimitsOf(coll.Extra[api.ExtraFiles]); err != nil {
+	if out.Files, err = fileLimitsOf(string(value.AppendJSON(nil, api.FilesProperty(coll)))); err != nil {
 		return out, err
 	}
 	out.Schema, err = shortSchema(coll.Extra[schema.ExtraSchema])

@@ -63,10 +63,27 @@ const (
 	TimeSeries = "timeseries"
 )
 
-// FileLimits restricts the uploads to a collection.
+// FileLimits restricts the uploads to a collection, and says which of its files are public.
 type FileLimits struct {
 	MaxSize *int64   `json:"maxSize,omitempty" doc:"The size of the largest file, in bytes; 0 allows none."`
 	Types   []string `json:"types,omitzero" doc:"The media types that files may have, such as image/*; all by default."`
+
+	Public *PublicFiles `json:"public,omitempty" doc:"What anybody may download without a credential, whatever the roles say."`
+}
+
+// PublicFiles declares what a collection publishes of its files.
+type PublicFiles struct {
+	Sizes     map[string]ImageSize `json:"sizes,omitempty" doc:"The sizes of images, by name. They are upright, and have no metadata."`
+	Originals bool                 `json:"originals,omitempty" doc:"Publish the files as they were uploaded, with metadata such as a photo's position."`
+	Names     []string             `json:"names,omitzero" doc:"The names of the public files, which may end in *; all by default."`
+	MaxAge    *int64               `json:"maxAge,omitempty" doc:"The seconds for which browsers and CDNs may keep a reply; 3600 by default."`
+}
+
+// ImageSize is a box into which an image is reduced.
+type ImageSize struct {
+	Width  *int64 `json:"width,omitempty" doc:"The largest width, from 1 to 4096 pixels."`
+	Height *int64 `json:"height,omitempty" doc:"The largest height, from 1 to 4096 pixels."`
+	Fit    string `json:"fit,omitempty" enum:"contain cover" doc:"contain, the default, keeps the whole image; cover crops its middle to the proportions of the box."`
 }
 
 // Collection declares a collection. Its flag Stream exists for the clients of another service, whose API Selvedge also serves.
@@ -84,7 +101,7 @@ type Collection struct {
 	AllowAsync  bool                   `json:"allowAsync,omitempty" doc:"Let writes ask to be acknowledged before they are on disk."`
 	Stream      bool                   `json:"stream,omitempty" doc:"The flag hasStream of the compatible API. Triggers need events instead."`
 	Expiration  bool                   `json:"expiration,omitempty" doc:"Entries end at the Unix time in their expireAt. This cannot change."`
-	Files       FileLimits             `json:"files,omitzero" doc:"Limits for the files of its documents."`
+	Files       FileLimits             `json:"files,omitzero" doc:"Limits for the files of its documents, and which are public."`
 	Blobs       bool                   `json:"blobs,omitempty" doc:"The values of a key-value collection are files. This cannot change."`
 	KeyOptions  KeyOptions             `json:"keyOptions,omitzero" doc:"How keys are generated. This cannot change."`
 	TimeSeries  value.Value            `json:"timeseries,omitzero" doc:"{series, time, values, rollups, retention, timeFormat} of a time series. It cannot change."`

@@ -190,6 +190,7 @@ var groups = []group{
 		{ID: "getUpload", Retry: Safe, Right: Write, Scope: OfCollection, FineGrainedAccess: true, Class: Reads, Regional: ByKey},
 		{ID: "getFile", Retry: Safe, Right: Read, Scope: OfCollection, FineGrainedAccess: true, Class: Reads, LongRunning: true, Regional: ByKey},
 		{ID: "headFile", Retry: Safe, Right: Read, Scope: OfCollection, FineGrainedAccess: true, Class: Reads, Regional: ByKey},
+		{ID: "getPublicFile", Retry: Safe, Right: Public, Scope: OfCollection, FineGrainedAccess: true, Class: Reads, LongRunning: true, Audit: AuditNever, Regional: ByKey},
 		{ID: "removeFile", Retry: Keyed, Right: Write, Scope: OfCollection, FineGrainedAccess: true, Class: Writes, FreesStorage: true, Regional: ByKey},
 		{ID: "createFileLink", Retry: Safe, Right: Read, Scope: OfCollection, FineGrainedAccess: true, Class: Reads, Regional: ByKey},
 	}},

@@ -35,6 +35,7 @@ var (
 	WithConnDeadlines = withConnDeadlines
 )
 
+func (s *Server) CachedSizes() int           { return s.sizes.Len() }
 func (s *Server) Service() *api.Service      { return s.service }
 func (s *Server) Backend() *dispatch.Backend { return s.backend }
 func (s *Server) Port() *listen.Port         { return s.port }

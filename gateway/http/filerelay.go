@@ -36,7 +36,8 @@ func needsPieces(q *request) bool {
 	if q.relay != nil || q.recorded {
 		return false
 	}
-	return q.operation.ID == "getFile" || q.operation.uploadsFile() && (q.hr.ContentLength < 0 || q.hr.ContentLength > pieceBytes)
+	isDownload := q.operation.ID == "getFile" || q.operation.readsPublicFile() && q.hr.Method == http.MethodGet
+	return isDownload || q.operation.uploadsFile() && (q.hr.ContentLength < 0 || q.hr.ContentLength > pieceBytes)
 }
 
 // fileRelay carries a file to or from another location. A message between locations is held in memory, so the relay acts as a client

@@ -145,6 +145,14 @@ func (q fileRequest) get() error {
 }
 
 func (q fileRequest) sendFile(info files.Info, download bool) error {
+	open := func(ctx context.Context) (io.ReadSeekCloser, error) { return q.verbs.Open(ctx, q.ref.Collection, info) }
+	return q.sendContent(info, open, func(h http.Header) {
+		describeFile(h, info, download, q.redeemed == "" && q.header("Authorization") != "" && !q.basic())
+	})
+}
+
+// sendContent answers a download with the part of the content that it asks for.
+func (q fileRequest) sendContent(info files.Info, open func(context.Context) (io.ReadSeekCloser, error), describe func(http.Header)) error {
 	status, part, err := selectRange(q.hr, info)
 	if status == http.StatusRequestedRangeNotSatisfiable {
 		q.w.Header().Set("Content-Range", contentRange(part))
@@ -160,7 +168,7 @@ func (q fileRequest) sendFile(info files.Info, download bool) error {
 	defer end()
 	ctx, cancel := api.CancelOnErasure(ctx)
 	defer cancel()
-	content, err := q.verbs.Open(ctx, q.ref.Collection, info)
+	content, err := open(ctx)
 	if err != nil {
 		return err
 	}
@@ -172,7 +180,7 @@ func (q fileRequest) sendFile(info files.Info, download bool) error {
 		return err
 	}
 	h := q.headers()
-	describeFile(h, info, download, q.redeemed == "" && q.header("Authorization") != "" && !q.basic())
+	describe(h)
 	describeRange(h, status, part, length)
 	q.status = status
 	q.w.WriteHeader(status)

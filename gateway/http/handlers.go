@@ -170,6 +170,7 @@ var handlers = map[string]func(*request) error{
 	"putFile":        withFile(fileRequest.put),
 	"getUpload":      withFile(fileRequest.offset),
 	"getFile":        withFile(fileRequest.get),
+	"getPublicFile":  (*request).getPublicFile,
 	"headFile":       withFile(fileRequest.get),
 	"removeFile":     withFile(fileRequest.remove),
 	"createFileLink": withFile(fileRequest.createLink),

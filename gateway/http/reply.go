@@ -163,6 +163,9 @@ func (q *request) WriteError(err error) {
 		discardPiece(q)
 	}
 	h := q.headers()
+	if q.operation.readsPublicFile() {
+		e = q.publicFileError(e, h)
+	}
 	if e.RetryAfter > 0 {
 		h["Retry-After"] = []string{strconv.Itoa(e.RetryAfter)}
 	}

@@ -86,6 +86,7 @@ var samples = map[string]sample{
 	"putFile":                  {collection: "bank", body: "other", writeKind: "replace"},
 	"getUpload":                {collection: "bank", query: "upload=1"},
 	"getFile":                  {collection: "bank"},
+	"getPublicFile":            {collection: "bank", fails: true}, // the shop has no public files
 	"headFile":                 {collection: "bank"},
 	"removeFile":               {collection: "bank", writeKind: "replace"},
 	"createFileLink":           {collection: "bank"},

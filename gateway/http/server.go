@@ -17,6 +17,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/files"
 	"github.com/selvedge-db/selvedge/api/functions"
 	"github.com/selvedge-db/selvedge/api/pipelines"
 	"github.com/selvedge-db/selvedge/dispatch"
@@ -97,6 +98,7 @@ type Server struct {
 	sites     siteHandler
 	subjects  subjectLimitsHandler
 	spools    *spool.Folder
+	sizes     *files.SizeCache
 	decoders  decoderSlots
 	region    [1]string
 	requests  atomic.Uint64
@@ -126,7 +128,7 @@ const (
 func New(cfg Config) (*Server, error) {
 	s := &Server{service: cfg.Service, warning: cfg.Warning, clock: env.RealClock(), log: cfg.Log, pages: pages{handlers: cfg.Pages}, machines: cfg.Machines, fabrics: cfg.Fabrics, sets: cfg.Sets, devIssuer: cfg.DevIssuer}
 	s.sites, s.subjects = siteHandler{&cfg.Service.Sites, plainHost(cfg.SiteDomain)}, subjectLimitsHandler{cfg.Service.SubjectLimits}
-	s.spools = cmp.Or(cfg.Spools, &spool.Folder{})
+	s.spools, s.sizes = cmp.Or(cfg.Spools, &spool.Folder{}), files.NewSizeCache(s.clock)
 	if s.log == nil {
 		s.log = slog.New(slog.DiscardHandler)
 	}
@@ -216,6 +218,7 @@ func (s *Server) Serve(l net.Listener) error {
 // returns; what does not within 2 more seconds is left to itself, with a warning.
 func (s *Server) Shutdown(ctx context.Context) error {
 	s.cut()
+	s.sizes.Close()
 	ctx, cancel := context.WithTimeout(ctx, closeWithin)
 	defer cancel()
 	s.port.Drain(ctx)

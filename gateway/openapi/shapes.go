@@ -83,7 +83,7 @@ var shapes = map[string]string{
 	"Collection": `{id: string, name: string, type: integer, status: integer, statusString: string, isSystem: boolean, isLocal: boolean, isSpot: boolean,
 		hasStream: boolean, isStream: boolean, events: boolean, allowAsync: boolean, cacheEnabled: boolean, collectionModel: string, crdt: CRDT, globallyUniqueId: string, objectId: string,
 		keyOptions: {allowUserKeys: boolean, type: string, offset?: integer, increment?: integer, lastValue?: integer, ...}, searchEnabled: boolean, waitForSync: boolean, schema: any, consistency: string, timeseries?: TimeSeries,
-		strong: Strong, strongConsistency: boolean, invariants: Invariants, promises: [Promise], materialized?: string, acrossRegions?: boolean, perRegion?: boolean, readOnly?: boolean, files?: {maxSize?: integer, types?: [string]}, blobs?: boolean, upkeep?: Upkeep, placement?: Placement}`,
+		strong: Strong, strongConsistency: boolean, invariants: Invariants, promises: [Promise], materialized?: string, acrossRegions?: boolean, perRegion?: boolean, readOnly?: boolean, files?: {maxSize?: integer, types?: [string], public?: {sizes?: any, originals?: boolean, names?: [string], maxAge?: integer}}, blobs?: boolean, upkeep?: Upkeep, placement?: Placement}`,
 	"Upkeep":          `{incremental: boolean, because?: string, complete: boolean, progress: number, error?: string, leftOut?: string}`,
 	"Strong":          `boolean | {home: string}`,
 	"Invariants":      `{unique?: [[string]], check?: [string], reference?: <string | {collection: string, onConflict?: string}>, increasing?: [string], acrossRegions?: boolean}`,
