@@ -1,6 +1,6 @@
 import { type Call, type Core, path, type Query } from './core.js'
 import { SelvedgeError } from './errors.js'
-import { DocumentFile, type FileDescriptor } from './files.js'
+import { DocumentFile, type FileDescriptor, type FileOptions } from './files.js'
 import type { Follower } from './follower.js'
 import { type Bind, changes, type Changes, type ChangesOptions, Cursor, live, type LiveOptions } from './query.js'
 import type { Placement } from './regions.js'
@@ -88,6 +88,8 @@ export interface CollectionOptions {
   consistency?: string
   /** The JSON Schema of its documents. */
   schema?: object
+  /** Limits for the files of its documents, and which are public. */
+  files?: FileOptions
   /** The regions in which its documents are stored. */
   placement?: Placement
   /** Its constraints. With `acrossRegions`, the unique keys hold across regions, and not within each. */

@@ -19,6 +19,24 @@ export type StoredFile = FileDescriptor & { name: string, _key: string, _rev: st
 /** FileData is the content of a file. A `File`, or the result of Node's `fs.openAsBlob`, is read from the disk piece by piece. */
 export type FileData = Blob | ArrayBuffer | ArrayBufferView | string
 
+/** FileOptions is the property `files` of a collection. */
+export interface FileOptions {
+  /** The size of the largest file, in bytes. */
+  maxSize?: number
+  /** The media types that files may have, such as `image/*`. */
+  types?: string[]
+  /** What anybody may download without a credential, whatever the roles say. */
+  public?: {
+    sizes?: Record<string, { width?: number, height?: number, fit?: 'contain' | 'cover' }>
+    /** Publish the files as they were uploaded, with metadata such as a photo's position. */
+    originals?: boolean
+    /** The names of the public files, which may end in `*`; all by default. */
+    names?: string[]
+    /** The seconds for which browsers and CDNs may keep a reply. */
+    maxAge?: number
+  }
+}
+
 export interface TransferOptions {
   /** Gets the bytes transferred so far, and those of the whole transfer. */
   onProgress?: (done: number, total: number) => void
@@ -143,6 +161,16 @@ export class DocumentFile {
     const call: Call = { method: 'POST', path: `${this.path}/link`, body: { seconds }, repeat: 'read', signal }
     const { url, expiresAt } = await this.core.call<{ url: string, expiresAt: number }>(call)
     return { url: call.at! + url, expiresAt }
+  }
+
+  /**
+   * publicUrl returns the address of a file whose collection declares `files.public`. It makes no request. `size` names a declared size
+   * of an image. With `version`, the `id` in the file's descriptor, the address changes when the file is replaced, so caches keep it longer.
+   */
+  publicUrl({ size, version }: { size?: string, version?: string } = {}): string {
+    const { core } = this
+    const address = path('public', this.collectionName, this.key, this.name, ...size === undefined ? [] : [size])
+    return core.url(core.settings.bound ?? core.locations.current, { path: address, query: { version: version || undefined } })
   }
 
   /** open requests the range without its first `skip` bytes. */

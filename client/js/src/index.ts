@@ -4,7 +4,7 @@ export type { ConsumeOptions, Extend, SubscriptionOptions } from './consume.js'
 export type { Levels, Offline } from './core.js'
 export type { Credentials } from './credentials.js'
 export { FunctionError, SelvedgeError } from './errors.js'
-export type { DocumentFile, FileData, FileDescriptor, GetOptions, PutOptions, StoredFile, TransferOptions } from './files.js'
+export type { DocumentFile, FileData, FileDescriptor, FileOptions, GetOptions, PutOptions, StoredFile, TransferOptions } from './files.js'
 export type { Follower, Update } from './follower.js'
 export type { CallOptions, TypedFunctions } from './functions.js'
 /** @internal */

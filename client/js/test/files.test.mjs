@@ -20,6 +20,17 @@ const content = createHash('shake256', { outputLength: piece + 500_000 }).digest
 const hash = (bytes) => createHash('sha256').update(bytes).digest('hex')
 const realFetch = fetch
 
+test('a public file has an address that needs no credential', async () => {
+  const lots = db.collection('lots')
+  await lots.create({ files: { public: { originals: true, sizes: { thumb: { width: 8 } } } } })
+  await lots.insert({ _key: 'a:1' })
+  const file = lots.file('a:1', 'Zoë/1?.txt')
+  const { id } = await file.put('hello')
+  assert.equal(await (await fetch(file.publicUrl())).text(), 'hello')
+  assert.match((await fetch(file.publicUrl({ version: id }))).headers.get('Cache-Control'), /^public, max-age=3600/)
+  assert.match(await (await fetch(file.publicUrl({ size: 'thumb' }))).text(), /is not a JPEG/)
+})
+
 test('a file is stored, read, linked and removed', async () => {
   const file = parcels.file('p', 'Zoë "1" 50%?.txt')
   const { id } = await file.put('hello world')
