@@ -81,8 +81,9 @@ type shardSearch struct {
 // newShardSearch searches with the session and the consistency level of the request.
 func (s *Scopes) newShardSearch(ctx context.Context, r *Request) *shardSearch {
 	c, e := r.Call, r.Envelope
+	// The reader of a public file has no roles from which another location could derive its rights, like a function without roles.
 	return &shardSearch{scopes: s, ctx: ctx, idempotency: e.Idempotency, split: r.scope.split, call: &Call{Identity: c.Identity, Rights: c.Rights, Tenant: c.Tenant,
-		FabricName: c.FabricName, Fabric: c.Fabric, forwarded: c.forwarded, via: c.via, token: e.Session, consistency: e.Consistency}}
+		FabricName: c.FabricName, Fabric: c.Fabric, forwarded: c.forwarded, via: c.via, token: e.Session, consistency: e.Consistency, InFunction: c.publicFilesOf != ""}}
 }
 
 // shardOf returns the shard that has a row which the caller sees, or "".

@@ -276,7 +276,7 @@ func TestPublicFilesInRegionsAndShards(t *testing.T) {
 		if h := w.wantImage(placed+"/thumb", 8, 8); !strings.HasPrefix(h.Get("Cache-Control"), "private") {
 			t.Error("a CDN may keep what must stay in its region:", h)
 		}
-		if got := w.call("POST", base+"/regions/eu/erasures", `{"subject":"ann"}`); got.status >= 300 {
+		if got := w.call("POST", base+"/regions/eu/erasures", `{"subject":"eu:ann"}`); got.status >= 300 {
 			t.Fatal(got.status, got.body)
 		}
 		w.wantHidden(placed, placed+"/thumb")
