@@ -10,7 +10,7 @@ import (
 	"github.com/selvedge-db/selvedge/internal/testnet"
 )
 
-// TestEndUsersGuide runs the examples of the guide. Mail is queued but not sent, and the password hash uses fewer iterations.
+// TestEndUsersGuide runs the examples of the guide. Mail is queued but not sent.
 func TestEndUsersGuide(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
 		text, err := os.ReadFile("../../docs/auth/end-users.md")
@@ -18,7 +18,7 @@ func TestEndUsersGuide(t *testing.T) {
 			t.Fatal(err)
 		}
 		w, p := newWorld(t), mockIssuer(t)
-		page := strings.NewReplacer("https://example.eu.auth0.com/", p.URL, "https://mail.example.org", p.URL, "mail.example.org", strings.TrimPrefix(p.URL, "http://"), "210000", "1000").Replace(string(text))
+		page := strings.NewReplacer("https://example.eu.auth0.com/", p.URL, "https://mail.example.org", p.URL, "mail.example.org", strings.TrimPrefix(p.URL, "http://")).Replace(string(text))
 		w.good(200, "PUT", base+"/database/edition", `{"edition":2}`)
 		w.good(200, "POST", base+"/collection", `{"name":"notes"}`)
 		w.good(200, "POST", base+"/collection", `{"name":"accounts","strong":true}`)

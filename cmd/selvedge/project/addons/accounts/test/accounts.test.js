@@ -161,10 +161,11 @@ test('two locations keep one account for an address, and end access after a cut'
   await refuses(syd.refresh(stale), 'signed-out')
   await refuses(syd.signIn(ada), 'wrong-password')
 
+  const last = await fra.choose(await fra.ask('requestReset', ada)) // the refused write at syd may have fetched the home after the cut
   await app.cut('syd')
-  await fra.call('deleteAccount', { ...renewed, password: 'a new password' })
-  const late = await syd.signIn(ada, 'a new password')
-  const lateTicket = await syd.refresh(renewed)
+  await fra.call('deleteAccount', { ...last, password })
+  const late = await syd.signIn(ada)
+  const lateTicket = await syd.refresh(last)
   await app.heal()
   await assert.rejects(syd.userOf(lateTicket), { status: 401 })
   await refuses(syd.refresh(late), 'signed-out')

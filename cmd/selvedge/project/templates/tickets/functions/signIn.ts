@@ -1,21 +1,19 @@
-import { hashPassword, timingSafeEqual } from '../lib/crypto'
 import type { Context, Database } from '../selvedge'
 
 interface Account { _key: string; name: string; hash: string }
 
 // signIn exchanges a name and a password for a ticket. With `register` it creates the account first.
-export default async function (event: { value?: Record<string, unknown> }, db: Database, { tickets }: Context) {
+export default function (event: { value?: Record<string, unknown> }, db: Database, { passwords, tickets }: Context) {
   const { name: typed, password, register } = event.value ?? {}
   const name = typeof typed === 'string' ? typed.normalize().trim().toLowerCase() : ''
   if (name === '' || name.length > 100 || typeof password !== 'string' || password.length < 8) {
     throw new FunctionError('Give a name, and a password of at least 8 characters.', { status: 400, code: 'bad-input' })
   }
   const [account] = db.query<Account | undefined>('FOR a IN accounts FILTER a.name == @name RETURN a', { name })
-  const key = !register && account ? account._key : crypto.randomUUID() // it is also the salt
-  const hash = await hashPassword(password, key)
+  const key = !register && account ? account._key : crypto.randomUUID()
   if (register) {
-    createAccount(db, { _key: key, name, hash })
-  } else if (!account || !timingSafeEqual(account.hash, hash)) {
+    createAccount(db, { _key: key, name, hash: passwords.hash(password.normalize()) })
+  } else if (!passwords.verify(password.normalize(), account?.hash)) {
     throw new FunctionError('The name or the password is wrong.', { status: 401, code: 'wrong-password' })
   }
   return tickets.issue({ subject: key, roles: ['customer'], seconds: 3600 })

@@ -1,11 +1,6 @@
 const encode = (text: string) => new TextEncoder().encode(text)
 const toBase64 = (bytes: ArrayBuffer) => btoa(String.fromCharCode(...new Uint8Array(bytes)))
 
-export async function hashPassword(password: string, salt: string): Promise<string> {
-  const key = await crypto.subtle.importKey('raw', encode(password.normalize()), 'PBKDF2', false, ['deriveBits'])
-  return toBase64(await crypto.subtle.deriveBits({ name: 'PBKDF2', hash: 'SHA-512', salt: encode(salt), iterations: 210_000 }, key, 256))
-}
-
 export async function hmac(secret: string, text: string): Promise<string> {
   const key = await crypto.subtle.importKey('raw', encode(secret), { name: 'HMAC', hash: 'SHA-256' }, false, ['sign'])
   return toBase64(await crypto.subtle.sign('HMAC', key, encode(text)))
