@@ -25,7 +25,8 @@ const maxOverdueTimers = 1000
 type survey struct {
 	now     int64
 	version string // changes with each commit and merge
-	lagging string // a copy that lacks what it can get, or ""
+	isSplit bool   // a cut parts the members of the copy that is being looked at
+	lagging string // work that nothing can block, such as the replication between linked copies, or ""
 	// waiting describes the work that a cut or a failure can block. A description changes when its work makes progress.
 	waiting []string
 	nextDue int64 // of the timers and schedules that are not due yet
@@ -79,7 +80,7 @@ func (s *survey) addReplication(f *fabric.Fabric, where string, copyAt func(loca
 			s.lagging = fmt.Sprintf("the replication between %s and %s", where, m.Name)
 		}
 	}
-	if reachesAll && f.FeatureLevel() == 0 {
+	if s.isSplit = !reachesAll; reachesAll && f.FeatureLevel() == 0 {
 		s.wait("the members of %s", where)
 	}
 	// Seals, stable reads and new constraints wait until no earlier write can arrive.
@@ -126,7 +127,7 @@ func (s *survey) addBacklogs(f *fabric.Fabric, where string) (err error) {
 	return err
 }
 
-// addDueCalls finds the timers and schedules that are due, and the next one after them.
+// addDueCalls finds the timers and schedules that are due, the next one after them, and the calls that wait for seals.
 func (s *survey) addDueCalls(ctx context.Context, f *fabric.Fabric, where string) error {
 	functions, err := function.All(f)
 	if err != nil {
@@ -158,6 +159,13 @@ func (s *survey) addTimers(v *fabric.View, fn *function.Function, where string) 
 		}
 		if i := slices.IndexFunc(timers, func(t function.Timer) bool { return t.Due > s.now }); i >= 0 {
 			s.nextDue = min(s.nextDue, timers[i].Due)
+		}
+		calls, err := function.FinalCalls(v, prefix)
+		if err != nil {
+			return err
+		}
+		if len(calls) > 0 && !s.isSplit { // a seal needs all members
+			s.lagging = fmt.Sprintf("the final values for %s in %s", fn.Name, where)
 		}
 	}
 	return nil

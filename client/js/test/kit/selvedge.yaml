@@ -25,6 +25,7 @@ publicConfig:
 
 functions:
   chain: {}
+  close: {}
   hourly: {schedule: '@hourly'}
   forward: {stream: jobs, hosts: [hooks.example]}
   lookUp: {action: true, hosts: [api.example]}

@@ -30,7 +30,6 @@ test('timers and schedules run at their own times, and data and tickets expire',
 
 test('a seal becomes final when a long cut heals', async (t) => {
   const app = await start(t, { locations: 3 })
-  const seal = (method) => app.db.request(method, '/document/lots/a/seal')
   await app.db.collection('lots').insert({ _key: 'a', bid: 1 })
   await app.cut('fra', 'syd')
   await app.at('syd').collection('lots').update('a', { bid: 2 })
@@ -38,12 +37,15 @@ test('a seal becomes final when a long cut heals', async (t) => {
   assert.equal((await app.db.collection('lots').get('a')).bid, 2, 'tok relays')
   await app.at('syd').collection('lots').update('a', { bid: 3 })
   await app.advance('2h')
-  await seal('PUT')
+  await app.db.call('close', 'a')
   await app.settle()
-  assert.equal((await seal('GET')).final, false)
+  assert.deepEqual(await calls(app.db, 'final'), [])
   await app.heal()
-  const { final, value } = await seal('GET')
-  assert.deepEqual([final, value], [true, 3])
+  assert.deepEqual((await calls(app.db, 'final')).map(({ bid }) => bid), [3])
+  await app.db.collection('lots').insert({ _key: 'b', bid: 4 })
+  await app.db.call('close', 'b')
+  await app.settle()
+  assert.equal((await calls(app.db, 'final')).length, 2)
 })
 
 test('requests are answered, listed and retried', async (t) => {
