@@ -12,6 +12,7 @@ import (
 )
 
 func TestSizeCacheDropsTheLeastRecentlyUsed(t *testing.T) {
+	t.Parallel()
 	c, made := newSizeCache(env.RealClock(), 20, 100), ""
 	defer c.Close()
 	for _, name := range "abacabc" {
@@ -26,6 +27,7 @@ func TestSizeCacheDropsTheLeastRecentlyUsed(t *testing.T) {
 }
 
 func TestResizingWaitsForMemory(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := newSizeCache(env.RealClock(), 20, 100)
 		defer c.Close()

@@ -96,6 +96,7 @@ func wantResult(t *testing.T, name string, file []byte, box Box, size image.Poin
 }
 
 func TestOrientations(t *testing.T) {
+	t.Parallel()
 	// EXIF defines each by the sides of the upright image at which the stored first row and first column lie.
 	for orientation, stored := range []string{"RGBW", "RGBW", "GRWB", "WBGR", "BWRG", "RBGW", "GWRB", "WGBR", "BRWG", "RGBW"} {
 		bounds := image.Rect(0, 0, 200, 100)
@@ -110,6 +111,7 @@ func TestOrientations(t *testing.T) {
 }
 
 func TestFormats(t *testing.T) {
+	t.Parallel()
 	bounds, box, size := image.Rect(0, 0, 96, 64), Box{Width: 48}, image.Pt(48, 32)
 	for _, name := range []string{"progressive.jpg", "cmyk.jpg", "lossy.webp", "turned.webp", "turned.png", "animated.gif"} {
 		wantResult(t, name, sample(t, name), box, size, "RGBW")
@@ -123,6 +125,7 @@ func TestFormats(t *testing.T) {
 }
 
 func TestBoxes(t *testing.T) {
+	t.Parallel()
 	file := asPNG(paint(image.NewRGBA(image.Rect(0, 0, 602, 302)), "RGBW"))
 	for box, size := range map[Box]image.Point{{Width: 100, Height: 100}: {100, 50}, {Height: 33}: {66, 33}, {Width: 4096}: {602, 302},
 		{40, 80, true}: {40, 80}, {1000, 1000, true}: {302, 302}} {
@@ -133,6 +136,7 @@ func TestBoxes(t *testing.T) {
 }
 
 func TestRefusals(t *testing.T) {
+	t.Parallel()
 	progressive := sample(t, "progressive.jpg")
 	lastScan := progressive[bytes.LastIndex(progressive, []byte{0xff, markerScan}) : len(progressive)-2]
 	for want, file := range map[string][]byte{
@@ -162,6 +166,7 @@ func (f brokenFile) Read(p []byte) (int, error) {
 }
 
 func TestFailureToReadIsNoRefusal(t *testing.T) {
+	t.Parallel()
 	file := sample(t, "progressive.jpg")
 	for _, n := range []int{0, 100, len(file) - 40} {
 		if _, _, err := resize(brokenFile{bytes.NewReader(file[:n])}, Box{Width: 8}); !errors.Is(err, io.ErrClosedPipe) {

@@ -8,6 +8,7 @@ import (
 )
 
 func TestParseNamesTheMistake(t *testing.T) {
+	t.Parallel()
 	for text, want := range map[string]string{
 		`true`: "nothing to publish", `{"originals":false}`: "nothing to publish", `{"originals":"yes"}`: "true or false", `{"size":{}}`: `"size" is not known`,
 		`{"sizes":[1]}`: "sizes by name", `{"sizes":{"a/b":{"width":1}}}`: "no name of a size", `{"sizes":{"s":320}}`: "want a width",
@@ -24,6 +25,7 @@ func TestParseNamesTheMistake(t *testing.T) {
 
 // The options are samples of the stored format.
 func TestStoredDeclarationsIntersect(t *testing.T) {
+	t.Parallel()
 	const all = `{"originals":true,"sizes":{"s":{"width":1,"height":2,"fit":"cover"}},"names":["a*","b"],"maxAge":7200}`
 	for other, want := range map[string]string{
 		``: all, all: all, `{}`: `{}`, `damaged`: `{}`,
