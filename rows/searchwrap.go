@@ -47,7 +47,7 @@ func (x *Index) SearchDefinition() string {
 // NeedsStatistics reports whether the result for one document depends on the others: by its score, or by the terms nearest to a typo.
 func (s *TextSearch) NeedsStatistics() bool {
 	needs := s.Scorer != nil
-	s.Query.Walk(func(q *search.Query) { needs = needs || q.Op == search.Fuzzy })
+	s.Query.Walk(func(q *search.Query) { needs = needs || q.MatchesOnlyNearest() })
 	return needs
 }
 

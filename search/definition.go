@@ -41,6 +41,7 @@ func ParseIndex(body value.Value, analyzers Analyzers) (*Index, error) {
 	readTuning(o, value.KindObject, "consolidationPolicy", "primarySort")
 	readTuning(o, value.KindArray, "optimizeTopK", "storedValues")
 	readTuning(o, value.KindBool, "cache", "primaryKeyCache")
+	x.language = readLanguage(o)
 	var fields []value.Value
 	for _, field := range o.Value("fields", value.KindArray, value.Null()).Items() {
 		if len(x.root.analyzers) > 0 && len(fields) <= maxNamedFields {
@@ -51,14 +52,26 @@ func ParseIndex(body value.Value, analyzers Analyzers) (*Index, error) {
 	if len(fields) == 0 && !x.root.includeAll {
 		o.Fail("name at least one field in fields, or set includeAllFields")
 	}
+	if x.language != nil {
+		p.checkLanguage(o)
+	}
 	if err := p.finish(o); err != nil {
 		return nil, fmt.Errorf("invalid inverted index: %w", err)
 	}
-	if len(x.named) > 0 {
+	if len(x.named) > 0 && x.language == nil {
 		first := x.named[0]
 		first.title = x.analyzers[first.analyzers[0]].Name == text.General
 	}
 	return x, nil
+}
+
+// checkLanguage refuses an index in which a language would not apply to all that Typed searches.
+func (p indexParser) checkLanguage(o *text.Options) {
+	fields := p.index.typedFields("")
+	if len(fields) == 0 || slices.ContainsFunc(fields, func(f typedField) bool { return f.field.Analyzer != text.General }) {
+		o.Fail(`language needs named text fields, all with the analyzer "text": set that analyzer, or remove language`)
+	}
+	p.index.termsPerByte++ // the stems
 }
 
 // readTuning records options that have no effect on this storage.

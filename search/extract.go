@@ -35,6 +35,7 @@ type Extractor struct {
 	index      *Index
 	collection string
 	tokenizers []*text.Tokenizer                    // like index.analyzers
+	stemmer    *text.Tokenizer                      // nil unless the index has a language with stems
 	paths      map[string]string                    // interned
 	visit      func(term []byte, position int) bool // emit, bound once
 	visitTitle func(term []byte, position int) bool // keepHeadWord, bound once
@@ -56,6 +57,9 @@ func (x *Index) NewExtractor(collection string) *Extractor {
 	e := &Extractor{index: x, collection: collection, paths: map[string]string{}}
 	for _, a := range x.analyzers {
 		e.tokenizers = append(e.tokenizers, a.NewTokenizer())
+	}
+	if x.language != nil && x.language.stemmer != nil {
+		e.stemmer = x.language.stemmer.NewTokenizer()
 	}
 	e.visit, e.visitTitle = e.emit, e.keepHeadWord
 	return e
@@ -157,7 +161,7 @@ func (e *Extractor) addString(a *attribute, s string) {
 		e.analyzer, e.announced = e.index.analyzers[i].Name, false
 		positions = max(positions, e.tokenizers[i].Each(s, e.visit))
 		if e.analyzer == text.General && len(a.path) > 0 { // Typed searches only named fields
-			e.addCodes(s)
+			e.addHiddenTerms(s)
 		}
 	}
 	if positions == 0 {
@@ -168,11 +172,22 @@ func (e *Extractor) addString(a *attribute, s string) {
 	e.base += positions + positionGap
 }
 
-func (e *Extractor) addCodes(s string) {
-	e.analyzer, e.announced = joinedCodes, false
+// addHiddenTerms emits what only Typed looks for.
+func (e *Extractor) addHiddenTerms(s string) {
+	if e.addTokens(joinedCodes, s, eachCode); e.index.language != nil {
+		e.addTokens(signedWords, s, eachSignedWord)
+	}
+	if e.stemmer != nil {
+		e.analyzer, e.announced = wordStems, false
+		e.stemmer.Each(s, e.visit)
+	}
+}
+
+func (e *Extractor) addTokens(analyzer, s string, each func(string, func(text.Token))) {
+	e.analyzer, e.announced = analyzer, false
 	position := 0
-	eachCode(s, func(code text.Token) {
-		e.emit([]byte(code.Term), position)
+	each(s, func(token text.Token) {
+		e.emit([]byte(token.Term), position)
 		position++
 	})
 }

@@ -18,9 +18,11 @@ const maxTagBytes = 100
 // Highlighter marks the words of a search in texts. It belongs to one goroutine.
 type Highlighter struct {
 	analyzer      *text.Analyzer
-	terms         map[string]bool // of the input, if an analyzer was given
-	phrases       [][]*Matcher    // otherwise what Typed looks for; a word is a phrase of one
-	codes         []*Matcher      // for joinedCodes
+	terms         map[string]bool     // of the input, if an analyzer was given
+	phrases       [][]*Matcher        // otherwise what Typed looks for; a word is a phrase of one
+	codes         []*Matcher          // for joinedCodes
+	signed        []*Matcher          // for signedWords
+	stem          func(string) string // nil without a language
 	corrections   []correctionMatchers
 	document      value.Value          // see SetDocument; null once it is read
 	missing       []correctionMatchers // those whose word the document lacks
@@ -35,8 +37,8 @@ type correctionMatchers struct {
 	typos [][]*Matcher
 }
 
-// NewHighlighter reads the options {analyzer, before, after, escape, length}, or null. Without an analyzer the highlighter marks what
-// Typed matches with the general one, and otherwise the terms of the input.
+// NewHighlighter reads the options {analyzer, before, after, escape, length, language, synonyms}, or null. Without an analyzer the
+// highlighter marks what Typed matches with the general one and that language, and otherwise the terms of the input.
 func NewHighlighter(input string, options value.Value, analyzers Analyzers) (*Highlighter, error) {
 	o := text.ReadOptions(options)
 	h := &Highlighter{before: o.Text("before", "<mark>"), after: o.Text("after", "</mark>"), escape: o.Bool("escape", true),
@@ -44,14 +46,20 @@ func NewHighlighter(input string, options value.Value, analyzers Analyzers) (*Hi
 	if max(len(h.before), len(h.after)) > maxTagBytes {
 		o.Fail("before and after must have at most %d bytes", maxTagBytes)
 	}
-	name := o.Text("analyzer", "")
+	name, l := o.Text("analyzer", ""), readLanguage(o)
+	if name != "" && l != nil {
+		o.Fail("analyzer and language exclude each other: remove one")
+	}
 	_, err := o.Done()
 	if err != nil {
 		return nil, fmt.Errorf("invalid options: %w", err)
 	}
 	if input = boundInput(input); name == "" {
-		h.analyzer, _ = text.Builtin(text.General)
-		h.addPhrases(typedQuery(input, []typedField{{field: Field{Analyzer: text.General}, tokens: h.analyzer.Longest(input)}}))
+		if h.analyzer, _ = text.Builtin(text.General); l != nil {
+			h.addWords(l, input)
+		} else {
+			h.addPhrases(typedQuery(input, []typedField{{field: Field{Analyzer: text.General}, tokens: h.analyzer.Longest(input)}}))
+		}
 		h.missing = h.corrections
 		return h, nil
 	}
@@ -63,6 +71,45 @@ func NewHighlighter(input string, options value.Value, analyzers Analyzers) (*Hi
 		h.terms[token.Term] = true
 	}
 	return h, nil
+}
+
+// addWords adds what an index with a language matches. Typos are left unmarked where the word itself is there.
+func (h *Highlighter) addWords(l *language, input string) {
+	var lastTerm, lastStem string
+	h.stem = func(term string) string { // many matchers look at each token in turn
+		if term != lastTerm {
+			lastTerm, lastStem = term, l.stem(term)
+		}
+		return lastStem
+	}
+	r := l.newRankedQuery(input)
+	words := make([]correctionMatchers, len(r.words))
+	for i := range words {
+		words[i].exact = &Highlighter{analyzer: h.analyzer, stem: h.stem}
+	}
+	for _, way := range slices.Concat(r.main, r.spellings, r.bonuses) {
+		if !way.Typo {
+			h.addPhrases(way)
+		}
+		for i := range words {
+			switch {
+			case way.Covers&wordBits(i, i) == 0:
+			case way.Typo:
+				words[i].typos = append(words[i].typos, []*Matcher{NewMatcher(way)})
+			default:
+				words[i].exact.addPhrases(way)
+			}
+		}
+	}
+	h.corrections = slices.DeleteFunc(words, func(c correctionMatchers) bool { return len(c.typos) == 0 })
+}
+
+func (h *Highlighter) matcher(q *Query) *Matcher {
+	m := NewMatcher(q)
+	if q.Field.Analyzer == wordStems {
+		m.stem = h.stem
+	}
+	return m
 }
 
 func (h *Highlighter) addPhrases(q *Query) {
@@ -82,14 +129,17 @@ func (h *Highlighter) addPhrases(q *Query) {
 	case Phrase:
 		var phrase []*Matcher
 		for _, child := range q.Children {
-			phrase = append(phrase, NewMatcher(child))
+			phrase = append(phrase, h.matcher(child))
 		}
 		h.phrases = append(h.phrases, phrase)
 	default:
-		if q.Field.Analyzer == joinedCodes {
-			h.codes = append(h.codes, NewMatcher(q))
-		} else {
-			h.phrases = append(h.phrases, []*Matcher{NewMatcher(q)})
+		switch m := h.matcher(q); q.Field.Analyzer {
+		case joinedCodes:
+			h.codes = append(h.codes, m)
+		case signedWords:
+			h.signed = append(h.signed, m)
+		default:
+			h.phrases = append(h.phrases, []*Matcher{m})
 		}
 	}
 }
@@ -200,15 +250,16 @@ func (h *Highlighter) findMarks(s string) []span {
 			marks = appendMark(marks, mark, s)
 		}
 	})
-	return h.addCodeMarks(marks, s)
+	return addMarks(addMarks(marks, s, h.codes, eachCode), s, h.signed, eachSignedWord)
 }
 
-func (h *Highlighter) addCodeMarks(marks []span, s string) (all []span) {
-	if len(h.codes) == 0 {
+// addMarks adds the matches among the tokens of a hidden field.
+func addMarks(marks []span, s string, matchers []*Matcher, each func(string, func(text.Token))) (all []span) {
+	if len(matchers) == 0 {
 		return marks
 	}
-	eachCode(s, func(code text.Token) {
-		if slices.ContainsFunc(h.codes, func(m *Matcher) bool { return matchesToken(m, code) }) {
+	each(s, func(code text.Token) {
+		if slices.ContainsFunc(matchers, func(m *Matcher) bool { return matchesToken(m, code) }) {
 			marks = append(marks, span{code.Start, code.End})
 		}
 	})
@@ -219,6 +270,9 @@ func (h *Highlighter) addCodeMarks(marks []span, s string) (all []span) {
 }
 
 func matchesToken(m *Matcher, token text.Token) bool {
+	if m.stem != nil {
+		token.Term = m.stem(token.Term)
+	}
 	_, ok := m.Match(token.Term)
 	return ok
 }

@@ -20,7 +20,8 @@ type Index struct {
 	root         *attribute
 	named        []*attribute // those that the definition lists, in its order
 	analyzers    []*text.Analyzer
-	termsPerByte int // of a document's JSON, at most
+	language     *language // nil without that option
+	termsPerByte int       // of a document's JSON, at most
 }
 
 // settings say how the values of an attribute are indexed.

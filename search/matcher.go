@@ -14,6 +14,7 @@ type Matcher struct {
 	undecided    bool
 	fuzzy        *levenshtein
 	bound        []byte
+	stem         func(string) string // set by a Highlighter if the query is for stems
 }
 
 // The wildcards of a compiled pattern.

@@ -24,12 +24,14 @@ const (
 	Fuzzy              // one of the MaxTerms terms nearest to Text, within Distance
 	Phrase             // Children, which are terms or expansions of Field or an Or of terms, each at its Offset from a common position
 	Sequence           // at least Min of Children, which are terms of Field, in their order and with any gaps
+	Words              // a child that Covers a typed word; the children that cover none come last, and only add to the score
 )
 
 // Query is a condition on the terms of a document. It is plain data; its texts are analyzed, and may not be UTF-8.
 //
 // A matching Term scores its Weight. An expansion (Range, Prefix, Like or Fuzzy) scores the sum of its Statistics.ScoredTerms that the
-// document has. And, Or, Phrase and Sequence score the sum of the children that match, each on its own. Other operators score 0.
+// document has. And, Or, Phrase and Sequence score the sum of the children that match, each on its own. Words passes
+// that sum to Coverage.Score. Other operators score 0.
 // Sums are taken in order, so that scores are equal to the last bit everywhere.
 type Query struct {
 	Op       Op
@@ -49,6 +51,9 @@ type Query struct {
 	FixedPrefix    int  // the bytes of Text that a fuzzy match must begin with
 	Undecided      bool // a Like matches instead the long terms of which too little is kept to compare them
 
+	Covers uint32 `json:",omitempty"` // of a child of Words: the typed words that it matches, one bit each; of Words: the required ones
+	Typo   bool   `json:",omitempty"` // a child of Words matches its words only as typos
+
 	Correction *Correction `json:"-"` // of the Or of a typed word, until Resolve; indexes ignore it
 	knownIn    []string    // of a typo: the scopes that have the word as it was typed
 	typed      bool        // a way to match a typed word, until equalizeRarity
@@ -56,6 +61,10 @@ type Query struct {
 
 // IsExpansion reports whether the query stands for several terms of the dictionary.
 func (q *Query) IsExpansion() bool { return q.Op >= Range && q.Op <= Fuzzy }
+
+// MatchesOnlyNearest reports whether an expansion matches only its scored terms, so that a new term can displace another. A typo of a Words
+// query matches all terms within its distance.
+func (q *Query) MatchesOnlyNearest() bool { return q.Op == Fuzzy && !q.Typo }
 
 // Walk visits the query and its descendants, parents first.
 func (q *Query) Walk(visit func(*Query)) {

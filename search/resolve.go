@@ -17,7 +17,9 @@ func (q *Query) Probes() (probes []*Query) {
 			}
 		} else if probe := undecidedProbe(part); probe != nil {
 			probes = append(probes, probe)
-		} else if part.typed && part.Op == Term {
+		} else if part.Op == Words { // equalizeRarity needs only the statistics of the query itself, which any probe brings along
+			probes = append(probes, &Query{})
+		} else if part.typed && part.Op == Term && part.Covers == 0 {
 			probes = append(probes, &Query{Op: Term, Field: part.Field, Text: part.Text})
 		}
 	})

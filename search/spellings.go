@@ -1,6 +1,7 @@
 package search
 
 import (
+	"slices"
 	"strings"
 	"unicode"
 
@@ -9,12 +10,13 @@ import (
 
 // Other spellings multiply the size of a query, so they are tried only within these limits.
 const (
-	maxRespelledWords  = 4  // of the whole input
-	maxRespelledFields = 8  // the first text fields of the index
-	maxRespelledLength = 12 // in characters, like those below
-	maxAcronymLength   = 4
-	minPartLength      = 3 // of a compound, and before an omitted letter
-	minOmissionLength  = 5
+	maxRespelledWords   = 4  // of the whole input
+	maxRespelledFields  = 8  // the first text fields of the index
+	maxRespelledLength  = 12 // in characters, like those below
+	maxAcronymLength    = 4
+	minPartLength       = 3 // of a compound, and before an omitted letter
+	minShortSplitLength = 4 // of a compound with a shorter part
+	minOmissionLength   = 5
 )
 
 const arabicArticle = "ال"
@@ -33,18 +35,31 @@ func (f typedField) otherSpellings(i int, c *Correction) []*Query {
 			ways = append(ways, f.spelling(a+b, second == len(f.tokens)-1))
 		}
 	}
+	if last {
+		c.Typos = append(c.Typos, f.omissions(term)...)
+	}
+	return append(ways, f.scriptSpellings(term, last)...)
+}
+
+// scriptSpellings matches a word of a script that attaches articles or particles to it.
+func (f typedField) scriptSpellings(term string, unfinished bool) []*Query {
+	letters := []rune(term)
 	switch bare, hasArticle := strings.CutPrefix(term, arabicArticle); {
 	case hasArticle && bare != "":
-		ways = append(ways, f.spelling(bare, false))
+		return []*Query{f.spelling(bare, false)}
 	case unicode.Is(unicode.Arabic, letters[0]):
-		ways = append(ways, f.spelling(arabicArticle+term, last))
+		return []*Query{f.spelling(arabicArticle+term, unfinished)}
 	case unicode.Is(unicode.Hangul, letters[0]) && len(letters) > 1: // Korean joins nouns and particles without spaces
-		ways = append(ways, f.pattern("%"+term+"%", spellingWeight))
+		return []*Query{f.pattern("%"+term+"%", spellingWeight)}
 	}
-	if last && len(letters) >= minOmissionLength { // Fuzzy compares only whole words
-		for at := minPartLength; at < len(letters); at++ {
-			c.Typos = append(c.Typos, f.pattern(string(letters[:at])+"_"+string(letters[at:])+"%", omissionWeight))
-		}
+	return nil
+}
+
+// omissions matches an unfinished word that lacks a letter. Fuzzy compares only whole words.
+func (f typedField) omissions(term string) (ways []*Query) {
+	letters := []rune(term)
+	for at := minPartLength; at < len(letters) && len(letters) >= minOmissionLength; at++ {
+		ways = append(ways, f.pattern(string(letters[:at])+"_"+string(letters[at:])+"%", omissionWeight))
 	}
 	return ways
 }
@@ -64,14 +79,29 @@ func (f typedField) splitSpellings(letters []rune, unfinished bool) []*Query {
 	for at := minPartLength; at <= len(letters)-shortestEnd; at++ {
 		ways = append(ways, f.phrase([]text.Token{{Term: string(letters[:at])}, {Term: string(letters[at:])}}, unfinished, spellingWeight))
 	}
-	if len(letters) > 1 && len(letters) <= maxAcronymLength {
-		initials := make([]text.Token, len(letters))
-		for i, letter := range letters {
-			initials[i].Term = string(letter)
+	for at := 1; at < minPartLength && len(letters) >= minShortSplitLength; at++ { // as in T-shirt and Wi-Fi
+		if first := string(letters[:at]); !isShortWord(first) {
+			ways = append(ways, f.phrase([]text.Token{{Term: first}, {Term: string(letters[at:])}}, false, spellingWeight))
 		}
-		ways = append(ways, f.phrase(initials, false, spellingWeight))
 	}
-	return ways
+	return append(ways, f.acronym(string(letters))...)
+}
+
+// isShortWord keeps "along" from finding "a long", and "inside" from finding "in side".
+func isShortWord(term string) bool {
+	return slices.Contains([]string{"a", "an", "as", "at", "be", "by", "in", "is", "it", "no", "of", "on", "or", "so", "to", "we"}, term)
+}
+
+// acronym matches a word that is written letter by letter.
+func (f typedField) acronym(term string) []*Query {
+	var initials []text.Token
+	for _, letter := range term {
+		initials = append(initials, text.Token{Term: string(letter)})
+	}
+	if len(initials) < 2 || len(initials) > maxAcronymLength {
+		return nil
+	}
+	return []*Query{f.phrase(initials, false, spellingWeight)}
 }
 
 func (f typedField) spelling(term string, unfinished bool) *Query {

@@ -19,6 +19,10 @@ const (
 	namedWords = "#named"
 	// joinedCodes holds the codes that a text writes with separators, without them: pv1042 for PV-1042.
 	joinedCodes = "#code"
+	// wordStems holds the stem of each word, at its position. An index with a language has it instead of headWords and namedWords.
+	wordStems = "#stem"
+	// signedWords holds the words that end in wordSigns, with those: c++. Only an index with a language has it.
+	signedWords = "#signed"
 )
 
 // Markers let EXISTS find values that have no term. They sort after all numbers.

@@ -40,11 +40,12 @@ const (
 
 // typedField is a text field, with the input as its analyzer reads it.
 type typedField struct {
-	field  Field
-	boost  float64
-	title  bool
-	tokens []text.Token
-	codes  bool // try the other spellings of codes
+	field   Field
+	boost   float64
+	title   bool
+	tokens  []text.Token
+	plurals bool // try the other number of English nouns
+	codes   bool // try the other spellings of codes
 }
 
 // span is a range of bytes in a text.
@@ -86,10 +87,13 @@ func (x *Index) typedFields(input string) []typedField {
 	return fields
 }
 
-// Typed turns what a person has typed into a query over the text fields that the index names. Each word must be in some field:
-// exactly, in another spelling, or as a prefix if it is the last. Query.Resolve adds typos.
+// Typed turns what a person has typed into a query over the text fields that the index names. With a language, any word
+// matches; see rankedQuery. Otherwise each word must be in some field: exactly, in another spelling, or as a prefix if it is the last.
+// Query.Resolve then adds typos.
 func (x *Index) Typed(input string) *Query {
-	input = boundInput(input)
+	if input = boundInput(input); x.language != nil {
+		return x.language.newRankedQuery(input).inFields(x.typedFields(""))
+	}
 	return typedQuery(input, x.typedFields(input))
 }
 
@@ -107,6 +111,7 @@ func typedQuery(input string, fields []typedField) *Query {
 		for n, f := range fields {
 			respell := len(words) <= maxRespelledWords && n < maxRespelledFields && f.field.Analyzer == text.General
 			f.codes = len(words) <= maxCodeInputWords && n < maxRespelledFields && f.field.Analyzer == text.General
+			f.plurals = f.field.Analyzer == text.General && (n < maxRespelledFields || len(words) <= maxRespelledWords)
 			own := f.matchWord(word, i == len(words)-1, respell, correction)
 			ways, stopword = append(ways, own...), stopword || len(own) == 0 || own[0].Text == "and" || own[0].Text == "an" && i == len(words)-1
 		}
@@ -193,6 +198,11 @@ func (f typedField) matchWord(word span, last, respell bool, c *Correction) []*Q
 		if f.title && last {
 			ways = append(ways, f.matchTerm(Field{f.field.Path, headWords}, term, headWeight, last, c)...)
 			ways = append(ways, f.matchTerm(Field{f.field.Path, namedWords}, term, namedWeight, last, c)...)
+		}
+		if f.plurals {
+			for _, form := range numberForms(term) {
+				ways = append(ways, f.spelling(form, false))
+			}
 		}
 		if f.codes {
 			ways = append(ways, f.codeSpellings(from)...)

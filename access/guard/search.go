@@ -60,7 +60,7 @@ func (s *snapshot) restrict(c *rows.Collection, q rows.TextSearch) rows.TextSear
 
 // withoutHiddenFields returns a query in which the conditions on hidden fields match nothing, as if no document had those fields.
 func withoutHiddenFields(p *policy.Collection, q *search.Query) *search.Query {
-	if q.Op == search.And || q.Op == search.Or || q.Op == search.Not {
+	if q.Op == search.And || q.Op == search.Or || q.Op == search.Not || q.Op == search.Words {
 		out := *q
 		out.Children = make([]*search.Query, len(q.Children))
 		for i, child := range q.Children {

@@ -28,11 +28,11 @@ func newLibrary(t *testing.T, link string) *fixture {
 	defer func() { _ = snapshot.Close() }()
 	linked, err := search.ParseLink(mustParse(t, link), rows.Searches(snapshot).Analyzer)
 	w.check(err)
-	own, err := search.ParseIndex(mustParse(t, querytest.SearchIndex), rows.Searches(snapshot).Analyzer)
-	w.check(err)
 	vector, err := search.ParseVectorIndex(mustParse(t, querytest.SearchVectorIndex))
 	w.check(err)
 	for _, name := range []string{"a", "b"} {
+		own, err := search.ParseIndex(mustParse(t, map[string]string{"a": querytest.SearchIndex, "b": querytest.RankedIndex}[name]), rows.Searches(snapshot).Analyzer)
+		w.check(err)
 		w.collection(name, "owner")
 		for _, spec := range []fabric.IndexSpec{
 			{Name: "readers", Type: rows.Persistent, Fields: []string{"readers[*]"}},
@@ -86,11 +86,11 @@ func fillLibrary(t *testing.T, r searchRule) *fixture {
 func differingSearch(t *testing.T, all *fixture, store rows.Store, r searchRule, count int) string {
 	visible, p, g := fillLibrary(t, r), all.as("u1", r.role()), querytest.NewSearches(uint64(len(r.role())))
 	for i := range count {
-		q := []querytest.SearchCase{g.Text("both"), g.Text("both"), g.Text("a"), g.Vector("b")}[i%4]
+		q := []querytest.SearchCase{g.Text("both"), g.Text("both"), g.Text("a"), g.Vector("b"), g.Typed("b")}[i%5]
 		if start, ok := strings.CutSuffix(q.Text, "RETURN d"); ok {
 			q.Text = start + `RETURN UNSET(d, "_rev")`
 		}
-		if slices.Contains(r.hidden, "v") && i%4 == 3 {
+		if slices.Contains(r.hidden, "v") && i%5 == 3 {
 			if got := p.runQuery(`RETURN SIMILAR(b, [1, 1, 1])`); !strings.Contains(got, "'b' has 0") {
 				return "the index of a hidden vector exists: " + got
 			}
@@ -125,7 +125,7 @@ func TestRandomSearchesSeeOnlyVisibleData(t *testing.T) {
 		{"d.owner == @missing", func(int) bool { return false }, nil},
 	}
 	for _, r := range rules {
-		if difference := differingSearch(t, all, all.store, r, testsize.Of(80, 2000)); difference != "" {
+		if difference := differingSearch(t, all, all.store, r, testsize.Of(100, 2500)); difference != "" {
 			t.Errorf("%s: %s", r.role(), difference)
 		}
 	}

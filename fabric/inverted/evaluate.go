@@ -45,10 +45,10 @@ func (e *evaluator) compile(q *search.Query, scorer *search.Scorer, statistics s
 		n.terms = []weightedTerm{{term: term{key: fieldKey(q.Field)}}}
 	case q.Op == search.Term:
 		n.terms = []weightedTerm{e.weighTerm(q, scorer, statistics)}
-	case q.Op == search.Fuzzy, q.IsExpansion() && n.scored:
+	case q.MatchesOnlyNearest(), q.IsExpansion() && n.scored:
 		n.terms = e.weighExpansion(q, scorer, statistics)
 	}
-	if q.IsExpansion() && q.Op != search.Fuzzy && (!n.scored || len(n.terms) == q.TermLimit()) {
+	if q.IsExpansion() && !q.MatchesOnlyNearest() && (!n.scored || len(n.terms) == q.TermLimit()) {
 		n.matcher = search.NewMatcher(q)
 	}
 	return n
@@ -88,6 +88,7 @@ func (e *evaluator) weighExpansion(q *search.Query, scorer *search.Scorer, stati
 type matches struct {
 	docs   bitmap
 	scores []float64
+	words  []search.Coverage // only while a Words query is evaluated
 }
 
 func (m *matches) add(doc uint32, score float64) {
@@ -129,7 +130,7 @@ func (e *evaluator) push() *matches {
 	}
 	m, n := e.stack[e.depth], e.segment.documents
 	if e.depth++; len(m.scores) < n {
-		*m = matches{newBitmap(n), make([]float64, n)}
+		*m = matches{docs: newBitmap(n), scores: make([]float64, n)}
 	}
 	m.docs = m.docs[:(n+63)/64]
 	return m
@@ -159,6 +160,8 @@ func (e *evaluator) evaluate(n *node, within bitmap, out *matches) {
 		if e.unite(n, within, out); n.Op == search.Sequence && n.Min > 1 {
 			e.keepSequences(n, out.docs)
 		}
+	case search.Words:
+		e.coverWords(n, within, out)
 	default:
 		e.addTerms(n, within, out)
 	}

@@ -25,7 +25,7 @@ func newShardedLibrary(t *testing.T) (*regionWorld, rows.Store) {
 	for placement, w := range map[string]*world{"": plain, `,"placement":{"shardBy":"n","shards":2}`: sharded.world} {
 		for _, name := range []string{"a", "b"} {
 			w.good(200, "POST", base+"/collection", `{"name":"`+name+`"`+placement+`}`)
-			w.good(201, "POST", base+"/index?collection="+name, querytest.SearchIndex)
+			w.good(201, "POST", base+"/index?collection="+name, map[string]string{"a": querytest.SearchIndex, "b": querytest.RankedIndex}[name])
 			w.good(201, "POST", base+"/index?collection="+name, querytest.SearchVectorIndex)
 		}
 		w.good(201, "POST", base+"/view", `{"name":"both","type":"arangosearch","links":{"a":`+querytest.SearchLink+`,"b":`+querytest.SearchLink+`}}`)
@@ -94,6 +94,12 @@ func TestRandomSearchesOverShards(t *testing.T) {
 			q := []querytest.SearchCase{g.Text("both"), g.Text("both"), g.Text("a"), g.Vector("b")}[i%4]
 			w.server = []*Server{w.member, w.member, w.outsider}[i%3]
 			if difference := w.compareSearch(plain, q, []string{"", `,"stream":true`, ""}[i%3]); difference != "" {
+				t.Fatal(difference)
+			}
+		}
+		for i := range testsize.Of(30, 2000) {
+			w.server = []*Server{w.member, w.outsider}[i%2]
+			if difference := w.compareSearch(plain, g.Typed("b"), ""); difference != "" {
 				t.Fatal(difference)
 			}
 		}

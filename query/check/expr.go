@@ -185,6 +185,7 @@ func (c *checker) call(e *ast.Call) ast.Expr {
 		c.alignArgumentTimes(out)
 		c.searchCall(f.Role, out)
 		c.addHighlightDocument(out)
+		c.addHighlightLanguage(out)
 		c.noteAnalyzer(out)
 	}
 	return out

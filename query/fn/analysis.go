@@ -22,6 +22,7 @@ type analysis struct {
 	highlighter *search.Highlighter // the last one, made of input and options
 	input       string
 	options     value.Value
+	language    value.Value
 }
 
 // FindAnalyzer returns a built-in or custom analyzer.
@@ -98,20 +99,42 @@ func customTokens(c *Context, s, name string) value.Value {
 
 var highlightFunctions = []Function{{
 	Name: "HIGHLIGHT", Family: "search", Deterministic: true, Cost: 100, Returns: Text | List | Null,
-	Params: []Param{one("text", Text|List|Null), one("input", Text), opt("options", Object), opt("document", Object|List|Bool|Null)},
+	Params: []Param{one("text", Text|List|Null), one("input", Text), opt("options", Object), opt("document", Object|List|Bool|Null),
+		opt("index", Object|Null)},
 	Doc: "Gives a text as HTML, with tags around the words that MATCHES_TEXT finds for the input. The options are before and after (the tags), " +
 		"escape (true), length (the characters of a snippet around the first match) and analyzer (which marks equal terms instead). " +
 		"An array of texts gives an array. Typos are marked only for a word that both the text and the document lack, and never if the " +
 		"document is false. If the text is computed from the variable of a SEARCH, the default document is the searched fields of the hit, " +
-		"or false unless every hit must match MATCHES_TEXT.",
+		"or false unless every hit must match MATCHES_TEXT. The options language and synonyms are those of an index. Their defaults " +
+		"are in the last argument, which a query with a SEARCH fills in.",
 	Examples: []Example{{`RETURN HIGHLIGHT("Café & pizza", "cafe piz")`, `["<mark>Café</mark> &amp; <mark>pizza</mark>"]`}},
 	Eval:     evalHighlight,
 }}
 
+// withLanguage adds the options of an index to those of HIGHLIGHT, unless these say how to find words.
+func withLanguage(options, language value.Value) value.Value {
+	if language.Len() == 0 {
+		return options
+	}
+	for _, m := range options.Members() {
+		if m.Value.IsNull() {
+			continue
+		}
+		if m.Name == "analyzer" || m.Name == "language" {
+			return options
+		}
+		language = language.With(m.Name, m.Value)
+	}
+	return language
+}
+
 func evalHighlight(c *Context, a []value.Value) value.Value {
-	options := value.Null()
+	options, language := value.Null(), value.Null()
 	if len(a) > 2 {
 		options = a[2]
+	}
+	if len(a) > 4 {
+		language = a[4]
 	}
 	if a[0].IsNull() {
 		return a[0]
@@ -122,11 +145,14 @@ func evalHighlight(c *Context, a []value.Value) value.Value {
 	if !options.IsNull() && options.Kind() != value.KindObject {
 		return badHighlightArgument(c, "options must be an object", options)
 	}
+	if !language.IsNull() && language.Kind() != value.KindObject {
+		return badHighlightArgument(c, "index must be an object", language)
+	}
 	last := &c.analysis
-	if last.highlighter == nil || last.input != a[1].Str() || !value.Identical(last.options, options) {
+	if last.highlighter == nil || last.input != a[1].Str() || !value.Identical(last.options, options) || !value.Identical(last.language, language) {
 		var err, lookupErr error
-		last.input, last.options = strings.Clone(a[1].Str()), options.Clone()
-		last.highlighter, err = search.NewHighlighter(last.input, last.options, func(name string) (found *text.Analyzer, _ error) {
+		last.input, last.options, last.language = strings.Clone(a[1].Str()), options.Clone(), language.Clone()
+		last.highlighter, err = search.NewHighlighter(last.input, withLanguage(last.options, last.language), func(name string) (found *text.Analyzer, _ error) {
 			found, lookupErr = c.FindAnalyzer(name)
 			return found, lookupErr
 		})

@@ -39,7 +39,7 @@ var searchFunctions = []Function{
 	ofSearch(Condition, Bool, "NGRAM_MATCH", "In SEARCH, matches a field that has a share (0.7) of the target's n-grams in their order. "+
 		"The analyzer may stand in place of the threshold.", one("field", Anything), one("target", Text), opt("threshold", Number|Text), opt("analyzer", Text)),
 	ofSearch(Condition, Bool, "MATCHES_TEXT", "In SEARCH, matches what a person has typed against all text fields of the index. "+
-		"It allows for typos and an unfinished last word.", one("document", Object), one("input", Text)),
+		"It allows for typos and an unfinished last word. If the index has a language, some of the words are enough.", one("document", Object), one("input", Text)),
 	ofSearch(Scorer, Number, "BM25", "Gives the Okapi BM25 score of a document that a search has found. k defaults to 1.2, and b to 0.75.",
 		one("document", Object), opt("k", Number), opt("b", Number)),
 	ofSearch(Scorer, Number, "TFIDF", "Gives the TF-IDF score of a document that a search has found. With normalize, long fields score less.",

@@ -29,7 +29,7 @@ func (m *matcher) expand(q *search.Query) *expansion {
 		e.matching, e.scored = []string{q.Text}, []search.ScoredTerm{{Text: q.Text, Documents: dictionary[q.Text]}}
 		return e
 	}
-	if e.scored = m.statistics.ScoredTerms(q); q.Op == search.Fuzzy {
+	if e.scored = m.statistics.ScoredTerms(q); q.MatchesOnlyNearest() {
 		for _, term := range e.scored {
 			e.matching = append(e.matching, term.Text)
 		}
@@ -59,9 +59,11 @@ func (m *matcher) positions(q *search.Query) (found []int) {
 
 func (m *matcher) match(q *search.Query, scorer *search.Scorer) (score float64, ok bool) {
 	matches := 0
+	var words search.Coverage
 	for _, child := range q.Children {
 		if part, ok := m.match(child, scorer); ok {
 			matches, score = matches+1, score+part
+			words.Add(child)
 		}
 	}
 	switch q.Op {
@@ -70,6 +72,10 @@ func (m *matcher) match(q *search.Query, scorer *search.Scorer) (score float64, 
 		ok = matches == len(q.Children)
 	case search.Or:
 		ok = matches >= max(q.Min, 1)
+	case search.Words:
+		if ok = words != (search.Coverage{}); ok {
+			score = words.Score(q, score)
+		}
 	case search.Not:
 		ok = matches == 0
 	case search.Exists:

@@ -12,6 +12,8 @@ const (
 	SearchLink  = `{"includeAllFields": true, "fields": {"title": {"analyzers": ["text", "identity"]}, "body": {"analyzers": ["text_en"]}}}`
 	SearchIndex = `{"type": "inverted", "name": "search", "fields": [{"name": "title", "analyzer": "text"}, {"name": "body", "analyzer": "text_en"}, ` +
 		`"code", "tags[*]", "n", "flag", "meta.note"]}`
+	RankedIndex = `{"type": "inverted", "name": "search", "analyzer": "text", "fields": ["title^3", "body", "meta.note"], "language": "en", ` +
+		`"synonyms": [["cart", "red box"], ["fox", "reader"]]}`
 	SearchVectorIndex = `{"type": "vector", "name": "vectors", "fields": ["v"], "params": {"metric": "l2", "dimension": 3}}`
 )
 
@@ -53,6 +55,18 @@ func (g *Searches) words(most int) string {
 func (g *Searches) number(below int) value.Value { return value.Int(int64(g.source.below(below))) }
 
 func (g *Searches) vector() value.Value { return value.Array(g.number(5), g.number(5), g.number(5)) }
+
+// Typed returns a search box's query of a collection that has RankedIndex.
+func (g *Searches) Typed(collection string) SearchCase {
+	input := value.String(g.words(4) + pick(g.source, "", "", " piza", " re", " redbox"))
+	text := fmt.Sprintf("FOR d IN %s SEARCH MATCHES_TEXT(d, @input) %s", collection, pick(g.source, "", "FILTER d.n > 6 "))
+	if g.source.below(4) == 0 {
+		text += "SORT d._id RETURN d._id"
+	} else {
+		text += fmt.Sprintf("SORT BM25(d) DESC, d._id LIMIT %d, 5 RETURN [d._id, BM25(d), HIGHLIGHT(TO_STRING(d.title), @input)]", g.source.below(4))
+	}
+	return SearchCase{Text: text, Bind: map[string]value.Value{"input": input}}
+}
 
 // Document returns a document without a key. Any field but n may be missing, null or of an unexpected type.
 func (g *Searches) Document() value.Value {

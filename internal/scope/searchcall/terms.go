@@ -48,7 +48,7 @@ func (n *node) decode() *search.Query {
 }
 
 func (n *node) isValid() bool {
-	return n.Op <= search.Sequence && (n.Op != search.Not || len(n.Children) == 1) && (n.Op != search.Phrase || len(n.Children) > 0) &&
+	return n.Op <= search.Words && (n.Op != search.Not || len(n.Children) == 1) && (n.Op != search.Phrase || len(n.Children) > 0) &&
 		min(n.Offset, n.MaxTerms, n.Distance, n.FixedPrefix) >= 0 && n.Distance <= maxDistance && n.FixedPrefix <= len(n.Text) &&
 		bytes.IndexByte(n.Field.Path, 0) < 0 && bytes.IndexByte(n.Field.Analyzer, 0) < 0 &&
 		!slices.ContainsFunc(n.Children, func(child node) bool { return !child.isValid() })
