@@ -8,6 +8,7 @@ import (
 	"github.com/selvedge-db/selvedge/compute/matview"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
+	"github.com/selvedge-db/selvedge/internal/feature"
 )
 
 // SearchCatalog returns the verbs for search views and analyzers.
@@ -30,6 +31,11 @@ func SearchCatalog(s *Service, c *Call) *searchcatalog.Catalog {
 
 // buildIndex creates an index unless it exists, and waits for its build here and in all reachable regions.
 func buildIndex(ctx context.Context, s *Service, c *Call, collection string, spec fabric.IndexSpec) (IndexInfo, error) {
+	if searchcatalog.HasLanguage(spec) { // 0.4.0 could not build the index
+		if err := c.Fabric.Require(ctx, feature.Repairs); err != nil {
+			return IndexInfo{}, AsError(err)
+		}
+	}
 	x, isNew, err := matview.CreateIndex(fenceCopy(ctx, c), c.Fabric, collection, spec)
 	if err := s.after(c, err); err != nil {
 		return IndexInfo{}, err

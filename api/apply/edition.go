@@ -44,6 +44,12 @@ func resolveDefaults(d *definition.Definition) {
 		p.Program = pipelines.WithDefaults(p.Program, e)
 		d.Pipelines[name] = p
 	}
+	for name, c := range d.Collections {
+		if len(c.Search) > 0 {
+			c.SearchLanguage = cmp.Or(c.SearchLanguage, defaultSearchLanguage(e))
+			d.Collections[name] = c
+		}
+	}
 	for _, stream := range d.Streams {
 		for name, s := range stream.Subscriptions {
 			s.Private = cmp.Or(s.Private, new(e.Has(edition.PrivateSubscriptions)))

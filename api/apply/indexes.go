@@ -133,6 +133,7 @@ func (p *plan) planIndexes(section, collection string, have, want []definition.I
 			continue
 		}
 		s := p.add(definition.Create, o, []string{section, collection, "indexes", strconv.Itoa(i)}, nil)
+		p.checkSearchLanguage(s, x)
 		s.setRun(createPhase, "createIndex", func(ctx context.Context, t *target) error {
 			return errorOf(t.service.CreateIndex(ctx, t.call, collection, indexRequest(x)))
 		})

@@ -57,6 +57,7 @@ func planReplacement(p *plan, collection string, old, next definition.Index, pos
 		shown.Name = ""
 	}
 	s := p.add(definition.Update, indexObject(collection, next), []string{"collections", collection, "indexes", strconv.Itoa(position)}, differences(shown, next))
+	p.checkSearchLanguage(s, next)
 	s.setRun(phaseSearch, "createIndex", func(ctx context.Context, t *target) error {
 		catalog := t.searchCatalog()
 		spec, err := searchcatalog.ParseIndex(next.Type, searchOptions(next), catalog.Resolver(ctx))
@@ -66,33 +67,6 @@ func planReplacement(p *plan, collection string, old, next definition.Index, pos
 		spec.Name = next.Name
 		return catalog.ReplaceIndex(ctx, collection, old.Name, spec)
 	})
-}
-
-// shorthandIndex returns the index that the member search of a collection stands for.
-func shorthandIndex(fields []string) definition.Index {
-	return definition.Index{Name: "search", Type: schema.Inverted, Analyzer: "text", Fields: fields}
-}
-
-// expandShorthand moves the member search to the indexes.
-func expandShorthand(c *definition.Collection, analyzers search.Analyzers) error {
-	if len(c.Search) == 0 {
-		return nil
-	}
-	x, err := normalizeSearchIndex(shorthandIndex(c.Search), analyzers)
-	if slices.ContainsFunc(c.Indexes, func(other definition.Index) bool { return other.Name == x.Name }) {
-		err = errors.New("this declares the index search, which is also under indexes: keep one of them")
-	}
-	c.Indexes, c.Search = append(c.Indexes, x), nil
-	return withPath(err, "search")
-}
-
-// withShorthand is the inverse of expandShorthand.
-func withShorthand(c definition.Collection) definition.Collection {
-	if i := slices.IndexFunc(c.Indexes, func(x definition.Index) bool { return equalJSON(x, shorthandIndex(x.Fields)) }); i >= 0 {
-		c.Search = c.Indexes[i].Fields
-		c.Indexes = slices.Delete(c.Indexes, i, i+1)
-	}
-	return c
 }
 
 // searchOptions returns the members of a declaration that searchcatalog.ParseIndex reads.

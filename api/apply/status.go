@@ -102,7 +102,7 @@ func (a *Application) Pull(ctx context.Context) (*definition.Definition, error) 
 	})
 	for name, c := range have.Collections {
 		omitDerivedNames(c.Indexes) // clears the index names that the database has chosen
-		have.Collections[name] = withShorthand(c)
+		have.Collections[name] = withShorthand(c, a.live.call.Fabric.Edition())
 	}
 	for _, m := range have.Materialized {
 		omitDerivedNames(m.Indexes)

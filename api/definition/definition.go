@@ -107,6 +107,9 @@ type Collection struct {
 	TimeSeries  value.Value            `json:"timeseries,omitzero" doc:"{series, time, values, rollups, retention, timeFormat} of a time series. It cannot change."`
 	Indexes     []Index                `json:"indexes,omitempty" doc:"Its indexes."`
 	Search      []string               `json:"search,omitempty" doc:"The fields that collection.search(text) looks in. name^3 gives a field three times the weight."`
+
+	SearchLanguage string     `json:"searchLanguage,omitempty" doc:"The language in which search stems words: a code such as de, or none. In edition 2 it is en by default."`
+	SearchSynonyms [][]string `json:"searchSynonyms,omitempty" doc:"Lists of words or phrases that search finds for each other."`
 }
 
 // Invariants are the constraints of a collection. Sealing an increasing field, such as the highest bid, closes it to later writes.

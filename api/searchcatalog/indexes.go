@@ -48,6 +48,15 @@ func ParseIndex(indexType string, body value.Value, analyzers search.Analyzers) 
 	return spec, err
 }
 
+// HasLanguage reports whether an index is an inverted one with the option language.
+func HasLanguage(spec fabric.IndexSpec) bool {
+	if spec.Type != schema.Inverted {
+		return false
+	}
+	x, err := search.DecodeIndex(spec.Search)
+	return err == nil && !x.Language().IsNull()
+}
+
 // ReplaceIndex builds a search index under a hidden name, and then puts it in the place of the index old, in one commit.
 func (c *Catalog) ReplaceIndex(ctx context.Context, collection, old string, spec fabric.IndexSpec) error {
 	if _, err := c.administeredCollection(collection); err != nil {

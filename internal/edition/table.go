@@ -37,6 +37,7 @@ const (
 	FabricUsers
 	TenantLocations
 	NewFabrics
+	SearchLanguage
 	ShardKeys
 	ShardOrder
 	RegionDrops
@@ -184,6 +185,10 @@ var table = [...]Row{
 		Before:  "new fabrics and tenants have edition 1",
 		After:   "new fabrics and tenants have the edition of the `_system` that creates them",
 		Instead: "`edition: 1`, `--edition 1`"},
+	SearchLanguage: {Name: "search-language", Since: 2, Stored: true,
+		Before:  "`search` without `searchLanguage` finds only documents with all words, and knows no other forms of a word than English plurals",
+		After:   "`search` has the language `en`: it stems, and documents with some of the words follow those with all",
+		Instead: "an `inverted` index without `language` under `indexes`"},
 	ShardKeys: {Name: "shard-keys", Since: 2, Stored: true,
 		Before:  "a new collection that is sharded by a field takes any key, and an event warns if two locations put one into two shards",
 		After:   "a new collection that is sharded by a field takes generated keys, and keys that begin with the field's value",

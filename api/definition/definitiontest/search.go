@@ -17,6 +17,10 @@ func RandomSearch(rng Source) *definition.Definition {
 	put(&g.d.Collections, "books", definition.Collection{Search: g.subset("title^2.5", "author.name", "tags[*]"), Indexes: []definition.Index{aliased,
 		{Name: "mixed", Type: "inverted", Fields: []string{}, Options: map[string]value.Value{"fields": fields, "includeAllFields": value.Bool(g.flip())}},
 		{Type: "vector", Fields: []string{"e"}, Params: map[string]value.Value{"metric": g.pickJSON(`"l2"`, `"cosine"`), "dimension": value.Int(3)}}}})
+	if books := g.d.Collections["books"]; len(books.Search) > 0 && g.flip() {
+		books.SearchLanguage, books.SearchSynonyms = pick(g, "en", "de", "none"), pick(g, nil, [][]string{{"novel", "long story"}})
+		g.d.Collections["books"] = books
+	}
 	put(&g.d.Materialized, "titles", definition.Materialized{Query: "FOR b IN books RETURN {title: b.title}", Indexes: pick(g, nil, []definition.Index{aliased})})
 	links := func(choices ...string) map[string]value.Value {
 		return map[string]value.Value{"books": g.pickJSON(choices...)}

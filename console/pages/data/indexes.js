@@ -112,6 +112,7 @@ function indexDialog(host, make, wanted = {}) {
   const json = checkbox('data-index-geojson', 'The field holds GeoJSON, or [longitude, latitude]', { checked: wanted.geoJson === true })
   const least = h('input', { type: 'number', min: '1', max: '40', value: '2', data: { testid: 'data-index-least' } })
   const analyzer = input('data-index-analyzer', { required: true, value: 'text' })
+  const language = input('data-index-language', { placeholder: 'en' })
   const dimension = h('input', { type: 'number', min: '1', max: '4096', required: true, data: { testid: 'data-index-dimension' } })
   const metric = select('data-index-metric', [['cosine', 'Cosine'], ['l2', 'Euclidean distance (l2)'], ['innerProduct', 'Inner product']])
   const options = h('div', { class: 'col' })
@@ -121,7 +122,8 @@ function indexDialog(host, make, wanted = {}) {
     replace(options, {
       persistent: [sparse.node, unique.node, host.info.isLocal ? null : h('small', { class: 'muted' }, 'Unique indexes need a local collection: two locations could write the same value at the same time.')],
       ttl: [field('Seconds after that time', after)], geo: [json.node], fulltext: [field('Minimum length of a word', least)],
-      inverted: [field('Analyzer', analyzer, 'text suits any language. text_en, text_de and others also reduce words to their stems.')],
+      inverted: [field('Analyzer', analyzer, 'text suits any language. text_en, text_de and others also reduce words to their stems.'),
+        field('Language', language, 'With the analyzer text: a code such as en or de, or none. Without it, a search needs every word.')],
       vector: [field('Dimensions', dimension), field('Metric', metric)],
     }[type.value])
   }
@@ -137,6 +139,7 @@ function indexDialog(host, make, wanted = {}) {
       if (spec.type === 'geo') spec.geoJson = json.box.checked
       if (spec.type === 'fulltext') spec.minLength = Number(least.value)
       if (spec.type === 'inverted') spec.analyzer = analyzer.value.trim()
+      if (spec.type === 'inverted' && language.value.trim()) spec.options = { language: language.value.trim() }
       if (spec.type === 'vector') spec.params = { metric: metric.value, dimension: Number(dimension.value) }
       make(spec)
     },

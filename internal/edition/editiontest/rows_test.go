@@ -231,6 +231,10 @@ func dataCases() map[edition.Default]rowCase {
 		edition.AtomicTruncation: {given: []string{`POST /collection {"name": "c", "placement": {"shardBy": "_key", "shards": 2}}`, `POST /document/c [{"_key": "a"}, {"_key": "b"}]`},
 			request: `PUT /collection/c/truncate$`, probe: count,
 			before: `emptied by itself*then*"count":0`, after: `refused*nothing was removed*then*"count":2`, earlier: "?atomic=false", later: "-atomically"},
+		edition.SearchLanguage: {observe: func(l location, option string) string {
+			return l.outcome(`POST /application/apply {"definition": {"collections": {"c": {"search": ["name"]` + option + `}}, "seed": {"c": [{"_key": "a", "name": "Dog bed"}]}}}`)
+		}, probe: `POST /cursor {"query": "FOR d IN c SEARCH MATCHES_TEXT(d, 'cheap bed for dogs') RETURN d.name"}`,
+			before: `set searchLanguage*"result":[]`, after: `"result":["Dog bed"]`, later: `, "searchLanguage": "en"`},
 		edition.ShardKeys: {observe: func(l location, option string) string {
 			l.call(`POST /collection {"name": "c", "placement": {"shardBy": "team", "shards": 2` + option + `}}`)
 			return l.outcome(`POST /document/c {"_key": "a", "team": "red"}`)
