@@ -40,6 +40,7 @@ func TestFunctionPasswords(t *testing.T) {
 
 // TestFunctionPasswordsShareSlots checks the limit on concurrency, and that a tenant does not wait behind the backlog of another.
 func TestFunctionPasswordsShareSlots(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		p, started, finish := cheapFunctionPasswords(), make(chan string, 20), make(chan struct{})
 		ctx, cancel := context.WithCancel(t.Context())
