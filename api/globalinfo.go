@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/selvedge-db/selvedge/access/policy"
 	"github.com/selvedge-db/selvedge/compute/pipelinerunner"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/member"
@@ -18,6 +19,7 @@ type PartitionInfo struct {
 	Name          string // the publishing location if messages are divided that way, otherwise ID
 	Home          string // the location that owns it
 	Backlog       int64  // messages that are not acknowledged, as far as this location knows
+	Delayed       int64  `json:",omitempty"` // the part of Backlog that is not due yet; only CountDelayed sets it
 	BlockedReason string // why no location can handle it now; empty if one can
 
 	State pipelinerunner.Status // set only if the consumer is a pipeline (a stream processing job)
@@ -86,6 +88,40 @@ func (s Streams) DescribeGlobal(c *Call, v *fabric.View, coll *fabric.Collection
 		out.Partitions = append(out.Partitions, info)
 	}
 	return out, nil
+}
+
+// CountDelayed counts the messages in a subscription's backlog that are not due yet, up to limit, and notes them in its partitions.
+func (s Streams) CountDelayed(c *Call, streamName string, info *SubscriptionInfo, limit int64) (total int64, _ error) {
+	if info.Backlog == 0 {
+		return 0, nil
+	}
+	v, coll, err := openStream(c, streamName, policy.Read)
+	if err != nil {
+		return 0, err
+	}
+	defer shut(v)
+	l, now := stream.NewLog(c.Fabric, coll.Name, coll.ID()), s.service.Now()
+	sub, err := partition.Lookup(l, info.Name)
+	if err != nil {
+		return 0, err
+	}
+	if sub == nil {
+		total, err = l.CountDelayed(v, coll, info.Name, now, limit)
+		return min(total, info.Backlog), err
+	}
+	for _, p := range sub.Partitions() {
+		i := slices.IndexFunc(info.Partitions, func(one PartitionInfo) bool { return one.ID == p.Name && one.Backlog > 0 })
+		if i < 0 {
+			continue
+		}
+		n, err := sub.CountDelayed(v, coll, p, now, limit-total)
+		if err != nil {
+			return 0, err
+		}
+		info.Partitions[i].Delayed = min(n, info.Partitions[i].Backlog) // the backlog is of an earlier view
+		total += info.Partitions[i].Delayed
+	}
+	return total, nil
 }
 
 // blockedReason explains why a partition is stuck with its owner, or returns "". Messages for users call a partition a slice.

@@ -91,12 +91,26 @@ func (t ParkedTable) Summary(snapshot *fabric.View, coll *fabric.Collection) (pa
 	return view.Summary()
 }
 
+// CountDelayed is parking.View.CountDelayed as of a read view.
+func (t ParkedTable) CountDelayed(snapshot *fabric.View, coll *fabric.Collection, nowMs, limit int64) (int64, error) {
+	view, err := t.openForRead(snapshot, coll)
+	if err != nil {
+		return 0, err
+	}
+	return view.CountDelayed(nowMs, limit)
+}
+
 // Writes returns a commit's changes to the table, which are stored together with the subscription's position.
 func (t ParkedTable) Writes(c *parking.Commit) []fabric.CellsWrite {
 	if c.Cells.Empty() && !c.Drop {
 		return nil
 	}
 	return []fabric.CellsWrite{{Table: t.ID, Changes: c.Cells, Drop: c.Drop}}
+}
+
+// CountDelayed counts the messages of a local subscription that are not due yet, up to limit.
+func (l Log) CountDelayed(snapshot *fabric.View, coll *fabric.Collection, subscription string, nowMs, limit int64) (int64, error) {
+	return l.parkedTable(coll, subscription).CountDelayed(snapshot, coll, nowMs, limit)
 }
 
 func (l Log) parkedTable(coll *fabric.Collection, subscription string) ParkedTable {

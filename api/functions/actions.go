@@ -106,6 +106,9 @@ func (h *functionHost) runAction(j *job, again bool) (result []byte, err error) 
 		e.Message = redactor.MaskText(e.Message)
 		e.InDoubt = e.Undecided() // for example after a timeout; clients must not repeat the call without an idempotency key
 		err, end.Failure = e, trigger.ErrorText(e)
+		if refusal := j.refusal(e); refusal != nil {
+			end.Failure, end.Refused = refusal.Error(), true
+		}
 	}
 	h.reportAction(j, end)
 	return r.Value, err
@@ -115,6 +118,7 @@ func (h *functionHost) runAction(j *job, again bool) (result []byte, err error) 
 type report struct {
 	Result      quickjs.Result
 	Failure     string   // the line for the log; empty after a success
+	Refused     bool     `json:",omitempty"` // Failure is a trigger.Refusal
 	ForeignRows bool     // it may show rows of a region other than the one that gets the report
 	Sources     []string `json:",omitempty"` // see actionScopes
 	BeganMs     int64
@@ -142,7 +146,9 @@ func (h *functionHost) reportAction(j *job, end *report) {
 		}
 		lost := "the log and the result of the call could not be sent to region " + home + ": " + string(api.AsError(err).Code)
 		end.Result.Value, end.Result.Logs = withoutRows(end.Result.Value), []quickjs.Line{{Level: "warn", Text: lost}}
-		if end.Failure != "" {
+		if end.Refused {
+			end.Failure = "the action has refused the call"
+		} else if end.Failure != "" {
 			end.Failure = "the action has failed"
 		}
 	}
@@ -152,7 +158,9 @@ func (h *functionHost) reportAction(j *job, end *report) {
 // finishAction logs an action, and stores the result of one that has succeeded.
 func (f Verbs) finishAction(ctx context.Context, c *api.Call, j *job, end *report) {
 	var failure error
-	if end.Failure != "" {
+	if end.Refused {
+		failure = trigger.Refusal(end.Failure)
+	} else if end.Failure != "" {
 		failure = &api.Error{Code: api.FunctionFailed, Message: end.Failure}
 	} else if err := f.storeActionResult(ctx, c, j, end); err != nil {
 		end.Result.Logs = append(end.Result.Logs, quickjs.Line{Level: "warn", Text: "the result was not stored, so a repeat with its Idempotency-Key runs the action again: " + err.Error()})

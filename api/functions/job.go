@@ -1,6 +1,7 @@
 package functions
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -12,6 +13,8 @@ import (
 	"github.com/selvedge-db/selvedge/compute/function"
 	"github.com/selvedge-db/selvedge/compute/quickjs"
 	"github.com/selvedge-db/selvedge/compute/reply"
+	"github.com/selvedge-db/selvedge/compute/trigger"
+	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/stream"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -160,7 +163,7 @@ func (f Verbs) attemptFunction(ctx context.Context, c *api.Call, j *job) (outcom
 		return outcome{Superseded: true}, nil
 	}
 	if !handled {
-		f.record(c, j.Function, &r, err, routed.hasForeignRows())
+		f.record(c, j.Function, &r, cmp.Or(j.refusal(err), err), routed.hasForeignRows())
 	}
 	if err != nil {
 		j.queued.noteReads(routed)
@@ -177,6 +180,18 @@ func (f Verbs) attemptFunction(ctx context.Context, c *api.Call, j *job) (outcom
 func withoutRows(result []byte) []byte {
 	if text := string(result); text == "null" || text == "true" || text == "false" {
 		return result
+	}
+	return nil
+}
+
+// refusal returns a trigger.Refusal if the function has answered a client with a FunctionError below 500, and otherwise nil. A message has no
+// client to refuse: it is retried and becomes a fault, whatever was thrown.
+func (j *job) refusal(err error) error {
+	if err == nil || j.Marker != "" {
+		return nil
+	}
+	if e := errcode.From(err); e.Code == errcode.FunctionError && e.Status < 500 {
+		return trigger.Refusal(fmt.Sprintf("refused with %d: %s", e.Status, e.Message))
 	}
 	return nil
 }

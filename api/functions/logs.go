@@ -67,27 +67,43 @@ func (f Verbs) tail(ctx context.Context, c *api.Call, name string, after uint64,
 type Stats struct {
 	Counts
 	Backlog       int64               // unhandled messages of its stream, across all locations
+	Delayed       int64               `json:",omitempty"` // the part of Backlog that is not due yet
+	Timers        int64               `json:",omitempty"` // its timers that are not due yet
 	Partitions    []api.PartitionInfo // the partitions of its subscription, and where they are handled
 	FaultMessages int64               // messages in its dead-letter stream, from all locations
 	Connections   []api.Connection    // what its calls have read and written
 	BlockedReason string              // why one of its background tasks fails, or why its messages cannot leave their region
 }
 
-// Stats returns the statistics of a function. The backlog is optional,
-// because it takes time to count and is the same at all locations.
+// maxScheduled bounds the delayed messages, and the timers, that Stats reads for one function.
+const maxScheduled = 10_000
+
+// Stats returns the statistics of a function. The backlog and the timers are optional,
+// because they take time to count and are the same at all locations.
 func (f Verbs) Stats(ctx context.Context, c *api.Call, fn *Deployment, backlog bool) (Stats, error) {
 	out := Stats{Counts: f.service.Compute.Log(c.Tenant, c.FabricName).Counts(fn.Name)}
 	out.BlockedReason = cmp.Or(f.service.Compute.Log(c.Tenant, c.FabricName).BlockedReason(fn.Name),
 		f.service.Exports.BlockedReason(c.Fabric, export.Owner{Kind: export.Function, Name: fn.Name}))
 	out.FaultMessages = api.CountFaults(c, fn.Name+trigger.FaultsSuffix)
 	out.Connections = f.service.Compute.Log(c.Tenant, c.FabricName).Connections(fn, func(name string) bool { return c.Rights.Collection(name).SeesAll() })
-	// Each geo-partition is a fabric of its own, so the stream may be consumed in a fabric other than c.Fabric.
-	if fn.Stream == "" || !backlog || !scope.RunsConsumers(c.Fabric, fn.Stream) {
+	if !backlog {
 		return out, nil
 	}
-	info, err := api.StreamsOf(f.service).Subscription(ctx, c, fn.StreamName(c.Fabric), trigger.Subscription(fn.Name, fn.StreamTag(c.Fabric)))
+	var err error
+	if out.Timers, err = fn.CountTimersAfter(c.Fabric, f.service.Now(), maxScheduled); err != nil {
+		return out, api.AsError(err)
+	}
+	// Each geo-partition is a fabric of its own, so the stream may be consumed in a fabric other than c.Fabric.
+	if fn.Stream == "" || !scope.RunsConsumers(c.Fabric, fn.Stream) {
+		return out, nil
+	}
+	streams, streamName := api.StreamsOf(f.service), fn.StreamName(c.Fabric)
+	info, err := streams.Subscription(ctx, c, streamName, trigger.Subscription(fn.Name, fn.StreamTag(c.Fabric)))
 	if err == nil {
+		out.Delayed, err = streams.CountDelayed(c, streamName, &info, maxScheduled)
 		out.Backlog, out.Partitions = info.Backlog, info.Partitions
+	}
+	if err == nil {
 		return out, nil
 	}
 	switch api.AsError(err).Code {

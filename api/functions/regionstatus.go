@@ -107,12 +107,13 @@ func (f Verbs) StatsWithRegions(ctx context.Context, c *api.Call, list []Deploym
 // add includes a region. Another location reports its own calls.
 func (s *Stats) add(region string, local bool, more Stats) {
 	s.Backlog, s.FaultMessages = s.Backlog+more.Backlog, s.FaultMessages+more.FaultMessages
+	s.Delayed, s.Timers = s.Delayed+more.Delayed, s.Timers+more.Timers
 	s.Partitions = api.AppendPartitions(s.Partitions, region, more.Partitions)
 	s.Connections = api.AddConnections(s.Connections, more.Connections, local)
 	if !local {
 		return
 	}
-	s.Calls, s.Failed, s.Time = s.Calls+more.Calls, s.Failed+more.Failed, s.Time+more.Time
+	s.Calls, s.Failed, s.Refused, s.Time = s.Calls+more.Calls, s.Failed+more.Failed, s.Refused+more.Refused, s.Time+more.Time
 	if more.Calls > 0 && more.LastCall >= s.LastCall {
 		s.Failing, s.LastCall = more.Failing, more.LastCall
 	}

@@ -93,6 +93,22 @@ func DropTimer(prefix, id string) fabric.Write {
 	return fabric.NewWrite(fabric.Remove, Timers, prefix+id, value.Null())
 }
 
+// CountTimersAfter counts the function's timers that are due after nowMs, up to limit.
+func (f *Function) CountTimersAfter(fab *fabric.Fabric, nowMs, limit int64) (n int64, err error) {
+	if _, exists := fab.Collection(Timers); !exists {
+		return 0, nil
+	}
+	v := fab.View()
+	defer func() { _ = v.Close() }()
+	for _, prefix := range f.TimerPrefixes() {
+		err := v.EachBetween(Timers, fmt.Sprintf("%s%014d", prefix, nowMs+1), prefix+"~", func(fabric.Document) bool { n++; return n < limit })
+		if err != nil {
+			return 0, err
+		}
+	}
+	return min(n, limit), nil
+}
+
 // NextTimers returns up to limit timers, earliest first. It leaves out those that wait for the move of their data subject.
 func NextTimers(v *fabric.View, prefix string, limit int) (out []Timer, err error) {
 	var decodeErr error

@@ -38,6 +38,7 @@ func (l *LogLine) size() int { return 128 + len(l.Text) }
 // Counts are the statistics of one function since the location has started.
 type Counts struct {
 	Calls, Failed uint64
+	Refused       uint64        `json:",omitempty"` // the part of Failed that ended with a Refusal
 	Failing       bool          // the last call failed, or a request has failed since and none was delivered after it
 	Time          time.Duration // the total compute time of the calls
 	LastCall      int64         // Unix milliseconds
@@ -113,6 +114,12 @@ func (l *Log) Warn(fn *function.Function, now int64, text string) {
 	l.trim()
 }
 
+// Refusal is the line for a call that a function has declined on purpose, such as a bid that is too low. Nothing is broken, so it is logged
+// as information.
+type Refusal string
+
+func (r Refusal) Error() string { return string(r) }
+
 // ErrorText returns the line for the error that has ended a call.
 func ErrorText(err error) string {
 	text := errcode.From(err).Message
@@ -124,12 +131,21 @@ func ErrorText(err error) string {
 
 func (l *Log) record(fn *function.Function, now int64, r *quickjs.Result, err error, o recordOptions) {
 	lines := r.Logs
-	if err != nil {
+	_, refused := err.(Refusal)
+	if refused {
+		lines = append(slices.Clone(lines), quickjs.Line{Level: "info", Text: err.Error()})
+	} else if err != nil {
 		lines = append(slices.Clone(lines), quickjs.Line{Level: "error", Text: ErrorText(err)})
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.count(fn.Name, now, r.Time, err != nil, o.isRequest); len(lines) == 0 {
+	l.count(fn.Name, now, r.Time, err != nil, o.isRequest)
+	if refused {
+		n := l.counts[fn.Name]
+		n.Refused++
+		l.counts[fn.Name] = n
+	}
+	if len(lines) == 0 {
 		return
 	}
 	for _, line := range lines {
@@ -228,7 +244,7 @@ func (l *Log) pendingCounts() (growth map[string]Counts, done func()) {
 	growth = map[string]Counts{}
 	for name, n := range counts {
 		if before := published[name]; n.Calls > before.Calls {
-			growth[name] = Counts{Calls: n.Calls - before.Calls, Failed: n.Failed - before.Failed, Time: n.Time - before.Time}
+			growth[name] = Counts{Calls: n.Calls - before.Calls, Failed: n.Failed - before.Failed, Refused: n.Refused - before.Refused, Time: n.Time - before.Time}
 		}
 	}
 	return growth, func() {

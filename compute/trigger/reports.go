@@ -62,7 +62,8 @@ func (r *runner) metricReports() (messages []consumer.Message, done func()) {
 	growth, done := r.log.pendingCounts()
 	for name, n := range growth {
 		messages = append(messages, r.report(name, value.Member{Name: "calls", Value: value.Int(int64(n.Calls))},
-			value.Member{Name: "failed", Value: value.Int(int64(n.Failed))}, value.Member{Name: "ms", Value: value.Float(float64(n.Time.Microseconds()) / 1000)}))
+			value.Member{Name: "failed", Value: value.Int(int64(n.Failed))}, value.Member{Name: "refused", Value: value.Int(int64(n.Refused))},
+			value.Member{Name: "ms", Value: value.Float(float64(n.Time.Microseconds()) / 1000)}))
 	}
 	return messages, done
 }

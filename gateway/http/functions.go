@@ -87,11 +87,16 @@ func (q *request) listDeployments() error {
 // subscription through which the function reads its stream.
 func functionMetricsValue(f *functions.Stats) value.Value {
 	out := value.Object(member("calls", value.Int(int64(f.Calls))), member("failed", value.Int(int64(f.Failed))), member("faultMessages", value.Int(f.FaultMessages)), member("failing", value.Bool(f.Failing)), member("ms", value.Float(float64(f.Time.Microseconds())/1000)),
-		member("backlog", value.Int(f.Backlog)), member("slices", each(f.Partitions, partitionValue)), member("connections", each(f.Connections, connectionValue)))
+		member("backlog", value.Int(f.Backlog)), member("slices", each(f.Partitions, functionPartitionValue)), member("connections", each(f.Connections, connectionValue)),
+		member("refused", value.Int(int64(f.Refused))), member("delayed", value.Int(f.Delayed)), member("timers", value.Int(f.Timers)))
 	if f.BlockedReason != "" {
 		out = out.With("waits", value.String(f.BlockedReason))
 	}
 	return out
+}
+
+func functionPartitionValue(p *api.PartitionInfo) value.Value {
+	return partitionValue(p).With("delayed", value.Int(p.Delayed))
 }
 
 func (q *request) deployFunction() error {

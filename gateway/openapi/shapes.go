@@ -131,7 +131,8 @@ var shapes = map[string]string{
 		stateLost: boolean, heldBy?: {stream: string, location: string}}], bytes: integer, watermark: integer, stateLost: boolean, heldBy?: {stream: string, location: string}}`,
 	"WorkerConnection": `{use: string, kind: string, name: string, count: integer, backlog: integer}`,
 	"Deployment": `{name: string, version: string, deployed: string, user: string, roles?: [string], stream?: string, attempts?: integer, schedule?: string, scheduleIn?: string, hosts?: [string], secrets?: [string], public?: boolean, path?: string, language?: string, ...FunctionOptions,
-		figures?: {calls: integer, failed: integer, failing: boolean, waits?: string, faultMessages: integer, ms: number, backlog: integer, connections: [WorkerConnection], slices: [{name: string, home: string, backlog: integer, waits?: string}]}}`,
+		figures?: {calls: integer, failed: integer, refused?: integer, failing: boolean, waits?: string, faultMessages: integer, ms: number, backlog: integer, delayed?: integer, timers?: integer, connections: [WorkerConnection],
+			slices: [{name: string, home: string, backlog: integer, delayed?: integer, waits?: string}]}}`,
 
 	"FunctionOptions": `{strict?: boolean, action?: boolean, runAs?: string, tickets?: [string], limits?: {requestsPerSecond?: integer, queryMillisPerSecond?: integer, streams?: integer}}`,
 

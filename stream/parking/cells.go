@@ -242,3 +242,15 @@ func (v *View) Summary() (Summary, error) {
 	}
 	return Summary{Messages: h.messages, Skipped: h.skipped, Due: h.first.at}, v.err()
 }
+
+// CountDelayed counts the parked messages that were published for a time after nowMs, and leaves out those that await a retry. It reads
+// at most limit entries.
+func (v *View) CountDelayed(nowMs, limit int64) (n int64, _ error) {
+	v.eachTimer(timer{at: nowMs + 1}, func(e entry) bool {
+		if limit--; limit >= 0 && e.failedAttempts == 0 && !e.queued && !e.ref.Stamp.Less(v.Truncated) {
+			n++
+		}
+		return limit > 0
+	})
+	return n, v.err()
+}

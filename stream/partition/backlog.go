@@ -47,6 +47,11 @@ func (s *Subscription) Backlogs(v *fabric.View, coll *fabric.Collection, all []P
 	return counts, err
 }
 
+// CountDelayed counts the messages of a partition that are not due yet, up to limit. It knows those that the owner has parked.
+func (s *Subscription) CountDelayed(v *fabric.View, coll *fabric.Collection, p Partition, nowMs, limit int64) (int64, error) {
+	return s.parkedTable(p).CountDelayed(v, coll, nowMs, limit)
+}
+
 // countBacklogs counts the unhandled messages of each partition. A checkpoint covers the messages up to its version vector
 // Done, except for the ranges in Pending, so the count is the messages after Done plus those pending ones.
 func countBacklogs(v *fabric.View, coll *fabric.Collection, all []Partition, checkpoints []Checkpoint) ([]int64, error) {
