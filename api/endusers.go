@@ -94,6 +94,20 @@ func (u EndUsers) Revoke(ctx context.Context, subject string) error {
 	return orNil(err)
 }
 
+// Revocations summarizes the stored revocations of the fabric: those of subject, or all if that is empty.
+func (u EndUsers) Revocations(ctx context.Context, subject string) (out enduser.Revocations, err error) {
+	if err := u.Call.RequireAdmin(); err != nil {
+		return out, err
+	}
+	if subject == "" {
+		out, err = enduser.ListRevocations(ctx, u.Call.Fabric)
+	} else {
+		out, err = enduser.RevocationsOf(u.Call.Fabric, subject)
+	}
+	u.Call.saw(u.Call.Fabric.Seen())
+	return out, orNil(err)
+}
+
 // checkRevocation refuses a caller whose ticket or token was revoked. Revocations are stored in the ticket's fabric. A location without that fabric
 // has none of its data to protect, so the check passes there; enduser.Registry.Authorize still refuses to administer a fabric.
 func (u EndUsers) checkRevocation() error {

@@ -151,6 +151,11 @@ func revokedAt(view *fabric.View, subject string) (int64, error) {
 	if err != nil || !found {
 		return 0, err
 	}
+	return revocationTime(doc)
+}
+
+// revocationTime returns the latest of the revocations that were merged into a document.
+func revocationTime(doc fabric.Document) (int64, error) {
 	member, err := versionedField(doc, "at")
 	at, _ := member.Int64()
 	for _, m := range value.Lazy(doc.Text).Members() {

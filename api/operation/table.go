@@ -48,6 +48,7 @@ var groups = []group{
 		{ID: "getIssuer", Retry: Safe, Right: Admin, Scope: OfContent, Class: Reads, Regional: InParent},
 		{ID: "setIssuer", Retry: Safe, Right: Admin, Scope: OfContent, Audit: AuditAlways, Regional: InParent},
 		{ID: "dropIssuer", Retry: Safe, Right: Admin, Scope: OfContent, Audit: AuditAlways, Regional: InParent},
+		{ID: "listRevocations", Retry: Safe, Right: Admin, Scope: OfContent, Class: Reads, Regional: InParent},
 		{ID: "revokeTickets", Retry: Safe, Right: Admin, Scope: OfContent, Audit: AuditAlways, Regional: InParent},
 	}},
 	// Roles, and short-lived tokens with a subset of the caller's rights (tickets)

@@ -102,3 +102,12 @@ func (q endUserRequest) revokeTickets() error {
 	}
 	return q.result(http.StatusOK, value.Bool(true))
 }
+
+func (q endUserRequest) listRevocations() error {
+	found, err := q.endUsers.Revocations(q.ctx, q.query.get("subject"))
+	if err != nil {
+		return err
+	}
+	latest := each(found.Latest, func(at *int64) value.Value { return value.Object(str("at", isoTime(*at))) })
+	return q.result(http.StatusOK, value.Object(member("count", value.Int(found.Count)), member("latest", latest)))
+}

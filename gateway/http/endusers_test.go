@@ -2,8 +2,10 @@ package http_test
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -102,6 +104,31 @@ func TestEndUsersSeeNoDiagnostics(t *testing.T) {
 		w.expectStatus(403, requests, asBearer(w.trustIssuer("a", "read").Token(time.Now(), "ann", nil))...)
 		w.expectStatus(200, requests, asBearer(w.trustIssuer("b", "admin").Token(time.Now(), "bob", nil))...)
 		w.expectStatus(200, requests, w.ticketWith(`{"roles":["read"],"attributes":{"user":"cy"}}`)...)
+	})
+}
+
+func TestRevocationsAreListed(t *testing.T) {
+	testnet.Run(t, func(t *testing.T) {
+		w := newWorld(t)
+		list := func(query string) string {
+			return field(t, w.good(200, "GET", base+"/ticket/revocations"+query, ""), "result").String()
+		}
+		const none = `{"count":0,"latest":[]}`
+		expectParts(t, list(""), none)
+		var times []string
+		for i := range 22 {
+			subject := fmt.Sprint("guest:", i%21)
+			w.good(200, "POST", base+"/ticket/revoke", `{"subject":"`+subject+`"}`)
+			at, found := strings.CutPrefix(list("?subject="+subject), `{"count":1,"latest":[`)
+			if !found {
+				t.Fatalf("%s is not revoked: %s", subject, at)
+			}
+			times = slices.Insert(times, 0, strings.TrimSuffix(at, "]}"))
+			time.Sleep(time.Second)
+		}
+		expectParts(t, list(""), `{"count":21,"latest":[`+strings.Join(times[:20], ",")+`]}`)
+		expectParts(t, list("?subject=guest:21"), none)
+		w.expectStatus(403, [][3]string{{"GET", base + "/ticket/revocations"}}, w.ticketWith(`{"roles":["read"]}`)...)
 	})
 }
 

@@ -43,6 +43,7 @@ var handlers = map[string]func(*request) error{
 	"getIssuer":         forEndUsers(endUserRequest.getIssuer),
 	"setIssuer":         forEndUsers(endUserRequest.setIssuer),
 	"dropIssuer":        forEndUsers(endUserRequest.dropIssuer),
+	"listRevocations":   forEndUsers(endUserRequest.listRevocations),
 	"revokeTickets":     forEndUsers(endUserRequest.revokeTickets),
 	"createAccessToken": (*request).createAccessToken,
 	"listAccessTokens":  (*request).listAccessTokens,

@@ -333,6 +333,7 @@ var samples = map[string]sample{
 	"getIssuer":                {setup: anIssuer},
 	"setIssuer":                {id: "spare", body: `{"issuer":"x","audience":"shop"}`, fails: true}, // a valid one needs a provider
 	"dropIssuer":               {setup: anIssuer},
+	"listRevocations":          {},
 	"revokeTickets":            {body: `{"subject":"guest:1"}`},
 	"createAccessToken":        {setup: aUser, body: `{"name":"x"}`},
 	"listAccessTokens":         {setup: aUser},

@@ -16,4 +16,6 @@ var endUsers = []Operation{
 		Body: `{name?: string, ` + issuerMembers + `}`, Replies: `200 {...Ok, result: ` + issuerResult + `, warning?: string, warnings?: [string]}`},
 	{Method: "DELETE", Path: "/issuers/{name}", ID: "dropIssuer", Summary: "Removes a token issuer, which ends its tokens and the tickets that derive from them.", Replies: `200 {...Done, warnings?: [string]}`},
 	{Method: "POST", Path: "/ticket/revoke", ID: "revokeTickets", Summary: "Ends the tickets and provider tokens that an end user has now, at all locations.", Body: `{subject: string}`, Replies: `200 Done`},
+	{Method: "GET", Path: "/ticket/revocations", ID: "listRevocations", Summary: "Counts the end users who were revoked in the last 31 days, and lists the 20 latest times. Names are not stored, but subject selects one user.",
+		Query: `subject?: string`, Replies: `200 {...Ok, result: {count: integer, latest: [{at: string}]}}`},
 }
