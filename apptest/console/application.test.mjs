@@ -46,14 +46,18 @@ async function inspect({ page, axe, shot, narrow }, name) {
 const still = { reducedMotion: 'reduce' }
 const price = (/** @type {number} */ fee) => `// Prices are in cents.\nexport function price(km: number): number {\n  if (km < 0) throw new Error('<b>negative</b> distance')\n  return ${fee} + 80 * km\n}\n`
 
-test('a fabric without an application says so', {}, async ({ page, open }) => {
-  await open('compute/application')
-  for (const name of ['Site', 'Issuers', 'Secrets']) await region(page, name).getByText('None.').waitFor()
+test('a fabric without an application says so, also at the earlier address', {}, async ({ page, url }) => {
+  await page.goto(`${url}/console/compute/application?tab=users`)
+  for (const name of ['Issuers', 'Tickets', 'Limits', 'Revocations']) await region(page, name).getByText('None.').waitFor()
+  assert.equal(page.url(), `${url}/console/application?tab=users`)
+  assert.equal(await page.getByTestId('nav-application').getAttribute('aria-current'), 'page')
+  await page.getByRole('tab', { name: 'Overview' }).click()
+  for (const name of ['Site', 'Secrets']) await region(page, name).getByText('None.').waitFor()
   await page.getByRole('tab', { name: 'Deploys' }).click()
   await page.getByText('No deploys yet').waitFor()
 })
 
-test('the overview has the drift, the site, issuers and the names of secrets', still, async (given) => {
+test('the overview has the drift, the site and the names of secrets', still, async (given) => {
   const { page, open, url } = given
   await apply({
     'selvedge.yaml': 'fabric: _system\ncollections: {orders: {}}\nroles: {customer: {collections: {orders: [read]}}}\nfunctions: {hello: {public: true, roles: [customer]}}\nsite: {handlers: {/api: hello}}\n',
@@ -65,9 +69,8 @@ test('the overview has the drift, the site, issuers and the names of secrets', s
   await api('PUT', '/secrets/MAIL_KEY', { value: 'never shown' })
   await api('PUT', '/issuers/login', { issuer: `${url}/realms/shop`, audience: 'shop', roles: ['customer'] })
   await api('DELETE', '/collection/orders')
-  await open('compute/application')
+  await open('application')
   await region(page, 'Drift').getByText('orders').waitFor()
-  await region(page, 'Issuers').getByText('provider: keycloak').waitFor()
   await region(page, 'Secrets').getByText('MAIL_KEY').waitFor()
   await region(page, 'Site').getByRole('link', { name: 'hello' }).waitFor()
   await inspect(given, 'application-overview')
@@ -75,11 +78,37 @@ test('the overview has the drift, the site, issuers and the names of secrets', s
   assert.deepEqual(addresses, [`http://${(await api('GET', '/site')).host}:${planet.port}/`, `${url}/_site/demo/_system/`])
 })
 
+test('end users have their issuers and tickets, and one of them is signed out', still, async (given) => {
+  const { page, open, url } = given
+  const subject = 'guest:<b>Zoë</b> & co'
+  await api('PUT', '/functions/enter', { code: 'export default ({ subject }, db, { tickets }) => tickets.issue({ subject })', tickets: ['customer'] })
+  await api('PUT', '/subject-limits', { requestsPerSecond: 50 })
+  const { ticket } = await api('POST', '/functions/enter/call', { subject })
+  const status = async () => (await fetch(`${url}/_fabric/_system/_api/collection`, { headers: { Authorization: `bearer ${ticket}` } })).status
+  await open('application?tab=users')
+  await region(page, 'Issuers').getByText('provider: keycloak').waitFor()
+  await region(page, 'Tickets').getByText('enter private can give customer').waitFor()
+  await region(page, 'Limits').getByText('50 requests a second').waitFor()
+  await page.getByLabel('Name of the user').fill(subject)
+  await page.keyboard.press('Enter')
+  await page.getByText(`${subject} was not signed out`).waitFor()
+  await page.getByRole('button', { name: 'End sessions' }).click()
+  await page.getByTestId('confirm-cancel').click()
+  assert.equal(await status(), 200)
+  await page.getByRole('button', { name: 'End sessions' }).click()
+  await page.getByTestId('confirm-action').click()
+  await region(page, 'Revocations').getByText('1 user signed out').waitFor()
+  assert.equal(await status(), 401)
+  await page.getByRole('button', { name: 'Look up' }).click()
+  await page.getByText(`${subject} was signed out at`).waitFor()
+  await inspect(given, 'application-users')
+})
+
 test('deploys show outcomes and changed lines, and their command rolls back', still, async (given) => {
   const { page, open } = given
   await apply({ 'lib/price.ts': price(300).replaceAll('\n', '\r\n'), 'public/rows.txt': 'row\n'.repeat(3010) })
   await assert.rejects(apply({ 'migrations/001-totals.js': "export default () => { throw new Error('no total') }\n" }), /no total/)
-  await open('compute/application?tab=deploys')
+  await open('application?tab=deploys')
   await region(page, 'Deploy 3').getByText(/It stopped at .*totals/).waitFor()
   await page.getByText('selvedge rollback 2').waitFor()
   await given.shot(page, 'application-failed')
@@ -104,7 +133,7 @@ test('one log follows all functions and locations, filters and pauses', still, a
   const asked = new Set()
   page.on('request', (request) => asked.add(/_api(\/(functions|application)[^?]*)/.exec(request.url())?.[1]))
   await api('POST', '/functions/quote/call', { km: -1 }, { fail: false })
-  await open('compute/application?tab=log')
+  await open('application?tab=log')
   await api('POST', '/functions/hello/call', {}, { at: 1 })
   await lines.getByText('Nobody is signed in').waitFor()
   await lines.getByText('<b>negative</b>').waitFor()
@@ -185,7 +214,7 @@ test('the overview names the locations that have not switched, and unmigrated ro
       const reply = await (await route.fetch()).json()
       await route.fulfill({ json: { ...reply, result: { ...reply.result, unmigrated } } })
     })
-    await open('compute/application')
+    await open('application')
     await region(page, 'Not switched').getByText('ams', { exact: true }).waitFor()
     for (const text of ['3 rows', 'o-18', '<b>no total</b>', 'Some rows']) await region(page, 'Unmigrated rows').getByText(text).waitFor()
     await inspect(given, 'application-outstanding')
@@ -205,8 +234,8 @@ test('a user without the right admin is told so on each tab', {}, async ({ page,
   const { jwt } = await api('POST', '/_open/auth', { tenant: 'demo', username: 'ada', password: 'a long password' })
   const { key } = await api('POST', '/_api/key', { keyid: 'ada' }, { headers: { Authorization: `bearer ${jwt}` } })
   await api('PUT', '/_api/user/ada/roles', ['reader'])
-  await open(`compute/application#apikey=${encodeURIComponent(key)}`)
-  for (const name of ['Log', 'Deploys', 'Overview']) {
+  await open(`application#apikey=${encodeURIComponent(key)}`)
+  for (const name of ['Log', 'Deploys', 'End users', 'Overview']) {
     await page.getByRole('tab', { name }).click()
     await page.getByText('Your rights do not include this').first().waitFor()
   }

@@ -74,6 +74,14 @@ plainTest('nothing overlaps in a data flow of 100 nodes with cycles', () => {
   all.forEach((a, i) => assert.ok(all.slice(0, i).every((b) => a.x !== b.x || Math.abs(a.y - b.y) >= (a.height + b.height) / 2)))
 })
 
+plainTest('a long chain runs downwards, and small parts stand side by side, within the width', () => {
+  const chain = Array.from({ length: 12 }, (_, i) => pipelineWith(`p${i}`, [['input', `s${i}`], ['output', `s${i + 1}`]]))
+  const { boxes, width } = layout(graphOf([...chain, ...['a', 'b'].map((name) => pipelineWith(name, []))]), 1000)
+  const [first, last, a, b] = ['p0', 'p11', 'a', 'b'].map((name) => boxes.get(`pipeline ${name}`))
+  assert.ok(width <= 1000 && first.x === last.x && first.y < last.y)
+  assert.ok(a.y === b.y && first.x + first.width < a.x && a.x + a.width < b.x)
+})
+
 plainTest('a watermark is the cause of a stall only if something waits for it', () => {
   const idle = { ...pipelineWith('p', [['output', 'b']]), about: { watermark: 1000, heldBy: { stream: 'a', location: 'syd' } } }
   assert.equal(stallOf(idle, [{ name: 'syd', state: 'up' }], 100_000), '')
@@ -94,6 +102,21 @@ test('errors count the faults that no counter has', async ({ page, open, shot })
   await figure(page, 'pipeline calls', 'errors').getByText('1', { exact: true }).waitFor()
   await figure(page, 'function enrol', 'errors').getByText('1', { exact: true }).waitFor()
   await shot(page, 'compute-errors')
+})
+
+test('refusals are no errors, and what is not due does not wait', async ({ page, open, shot }) => {
+  await api('POST', '/streams/closings')
+  await api('PUT', '/functions/bid', { stream: 'closings', code: `export default ({ cents }, db, { timers }) => {
+    if (cents < 100) throw new FunctionError('bid too low', { status: 409 })
+    timers.after(3600000, null)
+    db.publish('closings', {}, { due: Date.now() + 3600000 })
+  }` })
+  for (const cents of [100, 1, 2, 3]) await api('POST', '/functions/bid/call', { cents }, { fail: false })
+  await open('compute')
+  for (const [name, text] of Object.entries({ scheduled: '2', waiting: '0', refused: '3', errors: '0', state: 'running' })) {
+    await figure(page, 'function bid', name).getByText(text, { exact: true }).waitFor()
+  }
+  await shot(page, 'compute-refusals')
 })
 
 let status = 404

@@ -78,7 +78,7 @@ test('a mistake is shown at its line as people type, and versions come back', as
   await id(page, 'compute-drop').click()
   await id(page, 'confirm-action').click()
   await until(async () => (await api('GET', '/functions/greet', undefined, { fail: false })).code === 404, 'the function is gone')
-  await id(page, 'compute-application').click()
+  await id(page, 'nav-application').click()
   await id(page, 'application').getByText('No application has been applied').waitFor()
 })
 

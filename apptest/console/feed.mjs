@@ -27,6 +27,7 @@ export class Feed {
   }
 
   tell(event, value, to = this.readers) {
+    if (event === 'state') this.state = value // a page reconnects after 10 seconds of silence
     for (const one of to) one.write(`event: ${event}\ndata: ${JSON.stringify(value)}\n\n`)
   }
 

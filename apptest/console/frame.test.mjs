@@ -6,7 +6,7 @@ import { launch, start, test, until } from './harness.mjs'
 
 await start({ locations: 3 })
 
-const names = ['planet', 'data', 'query', 'compute', 'access', 'system']
+const names = ['planet', 'data', 'query', 'compute', 'application', 'access', 'system']
 
 test('an open planet is entered without asking', async ({ page, url, axe }) => {
   await page.goto(`${url}/`)

@@ -42,8 +42,8 @@ test('the map is enlarged by wheel, buttons and keys, and dragged', async ({ pag
 test('a name that stands for many opens', async ({ page, open }) => {
   const planet = manyLocations(90)
   planet.locations.forEach((one, i) => {
-    one.latitude = i === 0 ? 64 : 48 + (i % 10) * 0.3
-    one.longitude = i === 0 ? -21 : i < 60 ? 8 + Math.floor(i / 10) * 0.4 : 140 + (i - 60)
+    one.latitude = i === 0 ? 64 : 48 + (i % 10) * 0.2
+    one.longitude = i === 0 ? -21 : i < 60 ? 8 + Math.floor(i / 10) * 0.3 : 140 + (i - 60)
   })
   await new Feed(planet).attach(page)
   await open()

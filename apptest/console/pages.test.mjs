@@ -50,17 +50,16 @@ test('the first page says what Selvedge is and what is in it; a result over own 
   await open()
   await page.getByRole('heading', { name: 'One database, readable and writable at every location' }).waitFor()
   await page.getByTestId('planet-hint-data').getByRole('link', { name: 'orders' }).waitFor()
-  const cards = await Promise.all(['.planet-now', '.planet-hint'].map((one) => page.locator(one).boundingBox()))
-  assert.equal(cards[0].y, cards[1].y, 'what Selvedge is and what to do stand side by side')
-  const names = await Promise.all((await page.locator('.planet-label:visible').all()).map((one) => one.boundingBox()))
-  assert.ok(names.length > 0 && names.every(({ y }) => y >= Math.max(...cards.map((card) => card.y + card.height))), 'no location is below the cards')
+  await page.getByTestId('planet-location-fra').waitFor()
+  const [map, ...others] = await Promise.all(['.planet-figure', '.planet-head', '.planet-hint', '.planet-side'].map((one) => page.locator(one).boundingBox()))
+  assert.ok(others.every(({ x, y, height }) => y + height <= map.y + 1 || x >= map.x + map.width - 1), 'nothing covers the map')
   const grown = await page.getByTestId('planet-heal-all').evaluate((heal) => {
-    const card = /** @type {HTMLElement} */ (document.querySelector('.planet-hint'))
+    const card = /** @type {HTMLElement} */ (document.querySelector('.planet-head'))
     const before = card.offsetHeight
     heal.hidden = false
     return card.offsetHeight - before
   })
-  assert.equal(grown, 0, 'a button that comes when a link is cut makes no card larger')
+  assert.equal(grown, 0, 'a button that comes when a link is cut does not move the map')
   await page.evaluate(() => {
     globalThis.clicks = 0
     addEventListener('click', (event) => { globalThis.clicks += Number(event.isTrusted) }, { capture: true })
@@ -138,4 +137,14 @@ unit('figures that a location kept stand where a page saw nothing', () => {
 test('what is seen of the links names where they go on', async ({ page, open }) => {
   await open()
   await until(async () => (await page.locator('.planet-onward:not([display=none])').allTextContents()).sort().join() === 'syd,wdc', 'the link from wdc to syd goes over the edge')
+})
+
+test('the columns begin with the title, and leave out embeddings', async ({ page, open }) => {
+  await api('POST', '/collection', { name: 'lots' })
+  const lot = { about: 'Old. '.repeat(30), address: { city: 'Oslo' }, embedding: Array(32).fill(-0.25), price: 5, title: 'Oak table' }
+  await api('POST', '/document/lots', [{ _key: 'a', ...lot }, lot])
+  await api('PUT', '/files/lots/a/note.txt', 'text')
+  await open('data/lots')
+  await page.getByText('Columns (4 of 6)').waitFor()
+  assert.deepEqual(await page.getByRole('columnheader').allTextContents(), ['Key', 'title', 'price', 'about', 'address'])
 })

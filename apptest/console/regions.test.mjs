@@ -66,7 +66,7 @@ test('the pages cover all shards, and name a region that its policy hides', asyn
   await open('compute/functions/greet?tab=log')
   await page.getByTestId('compute-log').getByText('welcome').first().waitFor()
   await page.getByText('leave out eu (at fra)').waitFor()
-  await open('compute/application?tab=log')
+  await open('application?tab=log')
   await page.getByTestId('compute-log').getByText('welcome').first().waitFor()
   await open('data/greet-faults')
   await page.getByTestId('data-messages').getByText(':first').first().waitFor()

@@ -6,6 +6,7 @@ export const parts = [
   { name: 'data', title: 'Data', digit: 2 },
   { name: 'query', title: 'Query', digit: 3 },
   { name: 'compute', title: 'Compute', digit: 4 },
+  { name: 'application', title: 'Application', digit: 7 },
   { name: 'access', title: 'Access', digit: 5 },
   { name: 'system', title: 'System', digit: 6 },
 ]
@@ -14,7 +15,7 @@ export const parts = [
 const inside = { graph: { title: 'Graph', part: 'data' } }
 
 // Addresses of earlier versions, and where they lead now.
-const moved = { 'system/access': 'access' }
+const moved = { 'system/access': 'access', 'compute/application': 'application' }
 
 // pageOf gives {title, part} of a page, or null for one that is not there.
 export function pageOf(name) {

@@ -20,7 +20,8 @@ export function mount(root, context) {
     selected: chosen(context.route),
     onSelect: () => context.navigate('access', all.selected === parts[0][0] ? [] : [all.selected], {}, { replace: true }),
   })
-  replace(root, h('div', { class: 'toolbar' }, h('h1', { class: 'grow' }, 'Access')), all.node)
+  replace(root, h('div', { class: 'toolbar' }, h('h1', { class: 'grow' }, 'Access'),
+    h('a', { class: 'button quiet', href: context.href('application', [], { tab: 'users' }), data: { needs: 'admin' } }, 'End users')), all.node)
   return {
     unmount: () => all.destroy(),
     changed: (route) => { if (chosen(route) !== all.selected) all.select(chosen(route), { quiet: true }) },

@@ -33,16 +33,14 @@ export function graphOf(workers) {
   return graph
 }
 
-/** Adds the trigger of a function to what the locations report. @param {Worker} worker @returns {Connection[]} */
+/** Adds the stream that triggers a function to what the locations report. Calls and schedules get no node, to save room. @param {Worker} worker @returns {Connection[]} */
 function connectionsOf({ kind, about, connections, rate, waiting }) {
-  if (kind === 'pipeline') return connections
-  return [{ use: 'input', ...triggerOf(about), rate, backlog: waiting }, ...connections]
+  if (kind === 'pipeline' || about.schedule || !about.stream) return connections
+  return [{ use: 'input', ...sourceOf(about.stream), rate, backlog: waiting }, ...connections]
 }
 
-/** @param {{schedule?: string, stream?: string}} deployment */
-function triggerOf({ schedule, stream }) {
-  if (schedule) return { kind: 'schedule', name: schedule }
-  if (!stream) return { kind: 'http', name: 'calls' }
+/** @param {string} stream */
+function sourceOf(stream) {
   return stream.endsWith(changesSuffix) ? { kind: 'collection', name: stream.slice(0, -changesSuffix.length) } : { kind: 'stream', name: stream }
 }
 

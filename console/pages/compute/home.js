@@ -16,6 +16,8 @@ const figures = {
   access: (one) => accessBadge(one),
   rate: (one) => perSecond(one.rate),
   waiting: (one) => count(one.waiting),
+  scheduled: (one) => (one.kind === 'function' ? h('span', { title: 'Timers and delayed messages that are not due yet' }, count(one.scheduled)) : null),
+  refused: (one) => (one.kind === 'function' ? h('span', { title: 'Calls that it has declined with a FunctionError of status 400 to 499' }, count(one.refused)) : null),
   errors: (one) => h('span', { class: one.errors > 0 ? 'bad' : '' }, count(one.errors)),
 }
 
@@ -35,6 +37,8 @@ export function home(context) {
       { name: 'runs', title: 'Runs for', width: 'minmax(8rem, 1.2fr)', wide: true },
       { name: 'rate', title: 'Rate', width: '5rem', align: 'right', cell: figure('rate') },
       { name: 'waiting', title: 'Waiting', width: '5rem', align: 'right', wide: true, cell: figure('waiting') },
+      { name: 'scheduled', title: 'Scheduled', width: '6rem', align: 'right', wide: true, cell: figure('scheduled') },
+      { name: 'refused', title: 'Refused', width: '5rem', align: 'right', wide: true, cell: figure('refused') },
       { name: 'errors', title: 'Errors', width: '5rem', align: 'right', cell: figure('errors') },
     ],
   })
@@ -69,7 +73,6 @@ export function home(context) {
 
   return {
     node: h('section', { class: 'col compute' }, h('div', { class: 'toolbar' }, h('h1', {}, 'Functions and pipelines'), summary,
-      h('a', { class: 'button quiet', href: context.href('compute', ['application']), data: { testid: 'compute-application', needs: 'admin' } }, 'Application'),
       h('a', { class: 'button quiet', href: context.href('compute', ['flow']), data: { testid: 'compute-flow' } }, 'Data flow'),
       h('a', { class: 'button quiet', href: context.href('compute', ['samples']), data: { testid: 'compute-gallery' } }, 'Samples'),
       h('a', { class: 'button', href: context.href('compute', ['pipelines']), data: { testid: 'compute-new-pipeline', needs: 'admin' } }, 'New pipeline'),

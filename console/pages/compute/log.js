@@ -2,9 +2,9 @@
 
 import { aborted, segment } from '../../app/api.js'
 import { h, replace } from '../../app/dom.js'
+import { liveLog } from '../../app/livelog.js'
 import { failure } from '../../app/states.js'
 import { short, visible } from '../../app/text.js'
-import { liveLog } from './livelog.js'
 import { retryButton } from './retry.js'
 
 /** Fills a panel, and returns a function that closes it. */

@@ -1,8 +1,8 @@
 // What runs in the fabric: its functions and pipelines, with figures of all locations.
 //
-// A worker is {kind, name, runs, state, why, rate, waiting, errors, at, connections}. runs describes its trigger, state is a key of `looks`, and rate is
-// calls or messages a second (null until the second poll). at has the figures of each location: a Map from its name to {rate, waiting, errors,
-// why, bytes}.
+// A worker is {kind, name, runs, state, why, rate, waiting, scheduled, refused, errors, at, connections}. runs describes its trigger, state is a key of `looks`, and rate is
+// calls or messages a second (null until the second poll). at has the figures of each location: a Map from its name to {rate, waiting, refused,
+// errors, why, bytes}. Messages and timers that are not due are scheduled, not waiting. Calls that a function has refused on purpose are no errors.
 
 import { aborted } from '../../app/api.js'
 import { places } from '../../app/subscriptions.js'
@@ -77,11 +77,12 @@ export class Workers {
     const at = new Map()
     for (const { name, list } of told) {
       const figures = list?.find((one) => one.name === f.name)?.figures
-      if (figures) at.set(name, { ...nothing, ...this.counted(`function ${f.name} ${name}`, figures.calls, figures.failed), failing: failing(f, figures), why: figures.waits ?? '' })
+      if (figures) at.set(name, { ...nothing, ...this.counted(`function ${f.name} ${name}`, figures.calls, errorsOf(figures)), refused: figures.refused ?? 0, failing: failing(f, figures), why: figures.waits ?? '' })
     }
-    for (const slice of f.figures.slices) add(at, slice.home, { ...nothing, waiting: slice.backlog, why: obstacle(slice) })
+    for (const slice of f.figures.slices) add(at, slice.home, { ...nothing, waiting: dueOf(slice), why: obstacle(slice) })
     const connections = this.connections('function', f.name, told)
-    return { kind: 'function', name: f.name, runs: runsFor(f), about: f, at, connections, ...sum(at, f.figures.backlog, f.figures.faultMessages) }
+    const scheduled = (f.figures.delayed ?? 0) + (f.figures.timers ?? 0)
+    return { kind: 'function', name: f.name, runs: runsFor(f), about: f, at, connections, scheduled, ...sum(at, dueOf(f.figures), f.figures.faultMessages) }
   }
 
   pipelineWorker(p, told) {
@@ -137,22 +138,28 @@ export class Workers {
   }
 }
 
-// failing reports whether a function is broken. A called function may refuse some calls, but a triggered one must handle every message.
-function failing(f, { failing: last, calls, failed }) {
-  return last && (Boolean(f.stream) || 2 * failed > calls)
+/** A location of an earlier release reports no refusals. @param {{failed: number, refused?: number}} figures */
+const errorsOf = ({ failed, refused = 0 }) => failed - refused
+
+/** The messages of a backlog that are due. @param {{backlog: number, delayed?: number}} figures */
+const dueOf = ({ backlog, delayed = 0 }) => backlog - delayed
+
+// failing reports whether a function is broken. A called function may fail for some calls, but a triggered one must handle every message.
+function failing(f, figures) {
+  return figures.failing && 2 * errorsOf(figures) > (f.stream ? 0 : figures.calls)
 }
 
-/** The reason why messages of a slice wait. A home that is away holds nothing up while the slice has no messages. @param {{backlog: number, waits?: string}} slice */
-const obstacle = (slice) => (slice.backlog > 0 ? slice.waits ?? '' : '')
+/** The reason why messages of a slice wait. A home that is away holds nothing up while the slice has no message that is due. @param {{backlog: number, delayed?: number, waits?: string}} slice */
+const obstacle = (slice) => (dueOf(slice) > 0 ? slice.waits ?? '' : '')
 
-const nothing = { rate: null, errors: 0, waiting: 0, why: '', bytes: 0, failing: false }
+const nothing = { rate: null, refused: 0, errors: 0, waiting: 0, why: '', bytes: 0, failing: false }
 
 // add adds figures to those of a location.
 function add(at, place, more) {
   const one = at.get(place) ?? nothing
   at.set(place, {
     rate: one.rate === null && more.rate === null ? null : one.rate + more.rate, errors: one.errors + more.errors, waiting: one.waiting + more.waiting,
-    bytes: one.bytes + more.bytes, why: one.why || more.why, failing: one.failing || more.failing,
+    refused: one.refused + (more.refused ?? 0), bytes: one.bytes + more.bytes, why: one.why || more.why, failing: one.failing || more.failing,
   })
 }
 
@@ -166,7 +173,7 @@ function sum(at, waiting, faults = 0) {
   const why = all.find((one) => one.why)?.why ?? ''
   return {
     waiting, why, rate: rates.length > 0 ? rates.reduce((a, b) => a + b, 0) : null, errors: Math.max(faults, all.reduce((n, one) => n + one.errors, 0)),
-    state: why ? 'waiting' : all.some((one) => one.failing) ? 'failing' : 'running',
+    refused: all.reduce((n, one) => n + one.refused, 0), state: why ? 'waiting' : all.some((one) => one.failing) ? 'failing' : 'running',
   }
 }
 

@@ -1,14 +1,12 @@
 // The Compute page: functions and pipelines, which run beside the data.
 //   /console/compute                    all of them, and where they run
 //   /console/compute/flow               how they connect to streams and collections
-//   /console/compute/application        the applied project; ?tab= selects its deploys or its log
 //   /console/compute/samples            what to begin with
 //   /console/compute/functions/NAME     one of them; ?tab= says which part. Without a name it is a new one, of ?sample= if that is given
 //   /console/compute/pipelines/NAME     likewise
 
 import { h, replace } from '../../app/dom.js'
 import { firstOf, listRegions } from '../../app/regions.js'
-import { application } from './application.js'
 import { detail } from './detail.js'
 import { flow } from './flow.js'
 import { gallery } from './gallery.js'
@@ -17,7 +15,7 @@ import { home } from './home.js'
 export const title = 'Compute'
 
 const kinds = { functions: 'function', pipelines: 'pipeline' }
-const views = { application, flow, samples: gallery }
+const views = { flow, samples: gallery }
 
 export function mount(root, context) {
   let current = null

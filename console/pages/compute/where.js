@@ -20,7 +20,7 @@ export function whereView(panel, context, now, kind) {
   const picture = h('div', { class: 'compute-map', data: { testid: 'compute-map' } })
   const rows = h('tbody')
   const isPipeline = kind === 'pipeline'
-  const titles = ['Location', 'Rate', 'Waiting', 'Errors', ...(isPipeline ? ['Size of state'] : []), 'State']
+  const titles = ['Location', 'Rate', 'Waiting', 'Errors', isPipeline ? 'Size of state' : 'Refused', 'State']
   const words = isPipeline ? placements[now.placement] ?? '' : now.stream ? 'Each location handles the messages that were published there.' : 'The location that receives a call runs it, on its own data.'
   const move = isPipeline ? mover(context, now.name, stopping.signal) : null
   panel.append(h('div', { class: 'col' }, h('p', { data: { testid: 'compute-placement' } }, words, isPipeline ? [' ', h('a', { href: '/docs/pipelines/locations#where-events-meet', target: '_blank' }, 'Other placements')] : null), picture,
@@ -43,7 +43,7 @@ export function whereView(panel, context, now, kind) {
       }
       for (const [name, figures] of cells) {
         const at = worker.at.get(name)
-        const texts = at ? [perSecond(at.rate), count(at.waiting), count(at.errors), bytes(at.bytes)].slice(0, figures.length - 1) : figures.slice(1).map(() => '')
+        const texts = at ? [perSecond(at.rate), count(at.waiting), count(at.errors), isPipeline ? bytes(at.bytes) : count(at.refused)] : figures.slice(1).map(() => '')
         texts.push(at?.why ? visible(at.why) : at?.failing ? 'the last call failed' : at ? '' : 'nothing to do here')
         figures.forEach((cell, i) => {
           if (cell.textContent !== texts[i]) cell.textContent = texts[i]

@@ -17,6 +17,7 @@ import { settingsView } from './settings.js'
 import { documentsView } from './documents.js'
 import { documentView } from './document.js'
 import { reach } from './placement.js'
+import { buildState, followBuild } from './building.js'
 import { pointsView } from './points.js'
 import { messagesView } from './messages.js'
 import { hasRedisKeys, redisView } from './rediskeys.js'
@@ -92,6 +93,7 @@ export function collectionView(store, name, route, onPlaced = null) {
     host.feed.subscribe(changes => { if (changes.some(c => c.type === 'drop')) gone() })
     showHead(host, head)
     children.show(host.route)
+    followBuild(host, () => replace(head.querySelector('.data-total'), buildState(host.info)))
     if (host.kind === 'document' && !host.info.placement) hasRedisKeys(host).then(has => { host.kept.hasRedisKeys = has; if (has) host.showHead() })
   }
   begin()
@@ -163,7 +165,7 @@ function showHead(host, head) {
       h('h1', { class: 'grow' }, link(store, [name], name, { data: { testid: 'data-collection-name' } })),
       h('span', { class: 'badge', data: { testid: 'data-kind' } }, KINDS[kind].title),
       info.isLocal ? h('span', { class: 'badge', title: 'Never sent to other locations' }, 'local') : null,
-      h('span', { class: 'muted', data: { testid: 'data-count' } }, info.count === undefined ? '' : `${count(info.count)} ${info.count === 1 ? KINDS[kind].one : KINDS[kind].word}`),
+      h('span', { class: 'muted data-total', data: { testid: 'data-count' } }, buildState(info) || (info.count === undefined ? '' : `${count(info.count)} ${info.count === 1 ? KINDS[kind].one : KINDS[kind].word}`)),
       kind === 'derived' || info.inRegions ? null : button('data-truncate', 'Truncate', () => truncate(host), { kind: 'quiet', title: `Remove everything from ${name}` }),
       info.inRegions ? null : button('data-drop', 'Drop', () => dropCollection(host), { kind: 'quiet danger', title: `Remove ${name} itself` })),
     tabs)

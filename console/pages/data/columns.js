@@ -4,7 +4,7 @@ import { short, time, visible } from '../../app/text.js'
 import { kind, members, string } from './scan.js'
 import { parsePath } from './tree.js'
 import { light } from '../../app/light.js'
-import { inFileOrder } from './columnorder.js'
+import { firstColumns, inFileOrder, inReadingOrder, isNaming, observe } from './columnorder.js'
 import { words } from './parts.js'
 import { handleLink, link } from './store.js'
 
@@ -14,7 +14,7 @@ const SYSTEM = new Set(['_id', '_key', '_rev', '_from', '_to'])
 export class Columns {
   constructor(host) {
     this.host = host
-    this.seen = new Map() // name -> {n, numbers}
+    this.seen = new Map() // name -> Field of columnorder.js
     this.shown = { kv: ['value', 'expireAt'] }[host.kind] ?? []
     this.chosen = host.kind === 'kv'
   }
@@ -39,21 +39,16 @@ export class Columns {
     this.seen.clear()
     for (const row of rows.slice(0, 500)) {
       for (const [name, text] of row.cells) {
-        if (SYSTEM.has(name)) continue
-        const was = this.seen.get(name) ?? { n: 0, numbers: 0 }
-        was.n++
-        if (kind(text) === 'number') was.numbers++
-        this.seen.set(name, was)
+        if (!SYSTEM.has(name)) this.seen.set(name, observe(this.seen.get(name), text))
       }
     }
     if (this.chosen) return true
 
-    const common = new Set([...this.seen].sort((a, b) => b[1].n - a[1].n).slice(0, MOST).map(([name]) => name))
-    this.shown = inFileOrder(this.host, [...common].sort())
+    this.shown = inFileOrder(this.host, firstColumns(this.seen, Math.min(rows.length, 500), MOST))
     return true
   }
 
-  known() { return inFileOrder(this.host, [...new Set([...this.seen.keys(), ...this.shown])].sort()) }
+  known() { return inFileOrder(this.host, inReadingOrder([...new Set([...this.seen.keys(), ...this.shown])], this.seen)) }
 
   /** 'Columns', with how many are shown when some are not. */
   title() {
@@ -92,9 +87,10 @@ export class Columns {
     const path = pathOf(field)
     const seen = this.seen.get(field)
     const numbers = seen && seen.numbers * 2 > seen.n
+    const width = isNaming(field, seen) && seen.length > 14 * seen.n ? 'minmax(12rem, 2fr)' : numbers && seen.length <= 8 * seen.n ? 'minmax(6rem, 0.7fr)' : 'minmax(8rem, 1fr)'
     const end = this.host.kind === 'kv' && field === 'expireAt'
     return {
-      name: field, title: end ? 'Ends' : visible(short(field, 40)), align: numbers && !end ? 'right' : undefined, width: numbers ? 'minmax(6rem, 0.7fr)' : 'minmax(8rem, 1fr)',
+      name: field, title: end ? 'Ends' : visible(short(field, 40)), align: numbers && !end ? 'right' : undefined, width,
       cell: row => this.lit(row, path[0], end ? ends(row.cells.get(field)) : positionCell(pick(row.cells, field, path)) ?? valueCell(pick(row.cells, field, path))),
     }
   }

@@ -8,6 +8,8 @@ import { Rows } from './cursor.js'
 import { fromQuery, queryText } from './filter.js'
 import { filterForm } from './filterform.js'
 import { NO_INDEX, indexOffer, searchBox } from './searchbox.js'
+import { busy } from '../../app/states.js'
+import { awaitsBuild } from './building.js'
 import { Columns } from './columns.js'
 import { insertDialog, undoBar } from './insert.js'
 
@@ -138,6 +140,7 @@ class DocumentList {
     try {
       const { rows } = await reader.next()
       if (reader !== this.reader) return
+      this.building = false
       const added = rows.map(text => this.columns.row(text))
       for (const row of added) {
         this.byKey.set(row.key, row)
@@ -162,6 +165,8 @@ class DocumentList {
 
   failed(error, reader) {
     if (error.num === NO_INDEX) return replace(this.notes, indexOffer(this.host))
+    this.building = awaitsBuild(error, this.host.info)
+    if (this.building) return setTimeout(() => { if (reader === this.reader && !this.life.signal.aborted) this.reload() }, 1000)
     replace(this.notes, problem(error, () => { replace(this.notes); if (reader.read === 0) this.reload(); else this.more() }))
   }
 
@@ -170,7 +175,7 @@ class DocumentList {
     const n = this.rows.length
     const beyond = this.beyond()
     const done = this.reader?.done
-    if (n === 0) return replace(this.foot) // the table or a note says why
+    if (n === 0) return replace(this.foot, this.building && busy('The rows appear when they are built')) // the table or a note says why
     replace(this.foot, h('span', null, `${count(n)} ${n === 1 ? one : word} shown`, done ? ', that is all' : ', more as you scroll'),
       n > 0 && beyond > 0 ? h('span', { data: { testid: 'data-beyond' } }, `${plural(beyond, 'more column')} to the right`) : null)
   }

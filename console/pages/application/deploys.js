@@ -17,7 +17,7 @@ const colours = { succeeded: 'good', running: 'warn', failed: 'bad', interrupted
 
 /** @param {any} context @param {AbortSignal} signal @returns {{node: HTMLElement, changed: () => void}} */
 export function deploysView(context, signal) {
-  const list = h('ol', { class: 'compute-versions compute-deploys', aria: { label: 'Deploys' } })
+  const list = h('ol', { class: 'compute-versions application-deploys', aria: { label: 'Deploys' } })
   const details = h('div', { data: { testid: 'deploy' } })
   /** @type {History} */
   let history
@@ -40,7 +40,7 @@ export function deploysView(context, signal) {
     if (result.deploys.length === 0) return empty({ title: 'No deploys yet', text: 'Each selvedge apply that changes the fabric appears here.' })
     history = result
     replace(list, history.deploys.map((one) => h('li', {},
-      h('a', { class: 'compute-version', href: context.href('compute', ['application'], { tab: 'deploys', deploy: one.number }), data: { number: one.number } },
+      h('a', { class: 'compute-version', href: context.href('application', [], { tab: 'deploys', deploy: one.number }), data: { number: one.number } },
         h('span', { class: 'row' }, h('strong', {}, `Deploy ${one.number}`), badges(one, history)),
         h('span', { class: 'muted' }, `${time(one.startedAt)}, ${one.rollbackTo ? `rollback to ${one.rollbackTo}` : plural(one.changeCount, 'change')}`)))))
     changed()

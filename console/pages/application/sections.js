@@ -36,8 +36,8 @@ export function section(title, about, content) {
 /** Lists the first items, and the others on request. @template T @param {T[] | undefined} items @param {(item: T, index: number) => unknown} render */
 export function itemList(items, render) {
   if (!items?.length) return h('p', {}, 'None.')
-  const list = h('ul', { class: 'col compute-items' })
-  const more = h('button', { class: 'button small compute-more', type: 'button', onclick: () => extend(moreItems) })
+  const list = h('ul', { class: 'col application-items' })
+  const more = h('button', { class: 'button small application-more', type: 'button', onclick: () => extend(moreItems) })
   /** @param {number} n */
   function extend(n) {
     const from = list.children.length

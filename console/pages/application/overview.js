@@ -1,4 +1,4 @@
-// The overview of an application: its state and drift, its site, its issuers, and the names of its secrets.
+// The overview of an application: its state and drift, its site, and the names of its secrets.
 
 import { segment } from '../../app/api.js'
 import { h } from '../../app/dom.js'
@@ -16,13 +16,12 @@ const states = {
   interrupted: { label: 'Interrupted', colour: 'bad', note: 'The last apply did not finish: see Deploys. Run selvedge apply to continue it, or selvedge rollback to undo it.' },
 }
 
-/** A fabric can have a site, issuers and secrets without an application. @param {any} context @param {AbortSignal} signal @returns {HTMLElement} */
+/** A fabric can have a site and secrets without an application. @param {any} context @param {AbortSignal} signal @returns {HTMLElement} */
 export function overview(context, signal) {
   return h('div', { class: 'compute-panes' },
     loaded(context, '/application', signal, ({ result }) => statusView(result)),
     h('div', { class: 'col' },
       section('Site', '', loaded(context, '/site', signal, (reply) => siteView(context, reply))),
-      section('Issuers', 'The identity providers whose tokens the fabric trusts.', loaded(context, '/issuers', signal, ({ result }) => itemList(result, issuerItem))),
       section('Secrets', 'Only functions can read their values.', loaded(context, '/secrets', signal, ({ result }) => itemList(result, secretItem)))))
 }
 
@@ -70,17 +69,6 @@ async function siteView(context, { result, host, fallback, handlers }) {
     h('p', {}, link(`${location.origin}/_site/${segment(tenant)}/${segment(context.fabric)}/`), ' ', badge('sandboxed')),
     h('p', { class: 'muted' }, `${plural(files.length, 'file')}, ${bytes(files.reduce((sum, file) => sum + file.size, 0))}.`, fallback ? [' The fallback is ', code(fallback), '.'] : null),
     mounts.map(([path, name]) => h('p', {}, code(path), ' is handled by ', h('a', { href: context.href('compute', ['functions', name]) }, visible(name)))),
-  ]
-}
-
-/** @param {{name: string, issuer: string, audience: string, provider?: string, roles?: string[], roleClaims?: Record<string, Record<string, string[]>>, warnings?: string[]}} issuer */
-function issuerItem({ name, issuer, audience, provider, roles = [], roleClaims = {}, warnings }) {
-  const given = [...new Set([...roles, ...Object.values(roleClaims).flatMap((byValue) => Object.values(byValue).flat())])]
-  return [
-    h('strong', {}, visible(name)), ' ', provider ? badge(provider) : null,
-    h('p', {}, code(issuer)),
-    h('p', { class: 'muted' }, 'Audience ', code(audience), given.length > 0 ? ['. Can give the roles ', codes(given)] : null, '.'),
-    warnings?.map((text) => h('p', { class: 'compute-note' }, 'Warning: ', text.split('`').map((part, i) => (i % 2 ? code(part) : visible(part))))),
   ]
 }
 

@@ -19,7 +19,7 @@ export function differenceList(differences) {
   return itemList(differences.toSorted((a, b) => rank(a) - rank(b)), (one, i) => {
     const body = h('div')
     const compare = () => comparison(one).then((content) => replace(body, content), (error) => replace(body, failure(error, compare)))
-    const node = h('details', { class: 'compute-difference' },
+    const node = h('details', { class: 'application-difference' },
       h('summary', {}, actionBadge(one.action), ' ', one.section === 'sources' ? null : `${visible(one.section)}: `, code(one.name), one.member ? ` (${visible(one.member)})` : null), body)
     node.addEventListener('toggle', compare, { once: true })
     node.open = i < openAtFirst && one.section !== 'files'
@@ -37,7 +37,7 @@ async function comparison({ before, after, omitted }) {
   const hunks = structuredPatch('', '', old, next, '', '', { context: 3, maxEditLength: maxEdits })?.hunks ?? [replacement(old, next)]
   const rows = hunks.flatMap(numbered)
   return [
-    h('div', { class: 'compute-diff' }, rows.slice(0, maxRows).map(({ sign, from, to, text, first }) => h({ '+': 'ins', '-': 'del' }[sign] ?? 'div', { class: first && 'compute-hunk' },
+    h('div', { class: 'application-diff' }, rows.slice(0, maxRows).map(({ sign, from, to, text, first }) => h({ '+': 'ins', '-': 'del' }[sign] ?? 'div', { class: first && 'application-hunk' },
       h('span', {}, from), h('span', {}, to), h('span', {}, sign), h('code', {}, visible(short(text, maxLineLength), { lines: true }))))),
     rows.length > maxRows ? note(`Not shown: ${plural(rows.length - maxRows, 'more line')}. selvedge deploys NUMBER --output json prints both texts.`) : null,
   ]

@@ -1,13 +1,16 @@
-// The application of the fabric: an overview, its deploys, and the log of all its functions.
+// The Application page: an overview of the applied project, its end users, its deploys, and the log of all its functions. ?tab= selects one.
 
 import { h, replace } from '../../app/dom.js'
+import { liveLog } from '../../app/livelog.js'
 import { tabs } from '../../app/tabs.js'
 import { deploysView } from './deploys.js'
-import { liveLog } from './livelog.js'
+import { endUsers } from './endusers.js'
 import { overview } from './overview.js'
 
-/** @param {any} context @returns {{node: HTMLElement, changed: (route: any) => void, close: () => void}} */
-export function application(context) {
+export const title = 'Application'
+
+/** @param {HTMLElement} root @param {any} context @returns {{changed: (route: any) => void, unmount: () => void}} */
+export function mount(root, context) {
   /** @type {{node: HTMLElement, changed?: () => void}} */
   let view
   const body = h('div', { data: { testid: 'application' } })
@@ -29,22 +32,22 @@ export function application(context) {
     bar?.destroy()
     bar = tabs([
       tab('overview', 'Overview', (signal) => ({ node: overview(context, signal) })),
+      tab('users', 'End users', (signal) => ({ node: endUsers(context, signal) })),
       tab('deploys', 'Deploys', (signal) => deploysView(context, signal)),
       tab('log', 'Log', (signal) => ({ node: liveLog(context, '', signal) })),
-    ], { selected: selected(), label: 'Application', onSelect: (id) => context.navigate('compute', ['application'], id === 'overview' ? {} : { tab: id }, { replace: true }) })
+    ], { selected: selected(), label: 'Application', onSelect: (id) => context.navigate('application', [], id === 'overview' ? {} : { tab: id }, { replace: true }) })
     replace(body, bar.node)
   }
   draw()
 
+  replace(root, h('section', { class: 'col compute' },
+    h('div', { class: 'toolbar' }, h('h1', { class: 'grow' }, title), h('button', { class: 'button', type: 'button', onclick: draw }, 'Refresh')), body))
   return {
-    node: h('section', { class: 'col compute' }, h('div', { class: 'toolbar' },
-      h('div', { class: 'col compute-title grow' }, h('a', { href: context.href('compute') }, 'Functions and pipelines'), h('h1', {}, 'Application')),
-      h('button', { class: 'button', type: 'button', onclick: draw }, 'Refresh')), body),
     changed(route) {
       context.route = route
       bar.select(selected(), { quiet: true })
       view.changed?.()
     },
-    close: () => bar.destroy(),
+    unmount: () => bar.destroy(),
   }
 }

@@ -1,11 +1,10 @@
 // Follows the log of one function, or of all, with one long poll for each location.
 
-import { aborted, segment } from '../../app/api.js'
-import { h, replace } from '../../app/dom.js'
-import { empty, failure } from '../../app/states.js'
-import { places } from '../../app/subscriptions.js'
-import { clock, count, short, visible } from '../../app/text.js'
-import { input } from './parts.js'
+import { aborted, segment } from './api.js'
+import { h, replace } from './dom.js'
+import { empty, failure } from './states.js'
+import { places } from './subscriptions.js'
+import { clock, count, short, visible } from './text.js'
 
 /** @typedef {{number: number, at: string, level: string, text: string, function?: string, region?: string}} Line */
 /** @typedef {Line & {key: string, place: string, searched: string, node?: HTMLElement}} Entry */
@@ -40,7 +39,7 @@ class LiveLog {
   }
 
   build() {
-    this.filter = input('log-filter', { type: 'search', class: 'grow', placeholder: this.name ? 'Location or text' : 'Function, location or text', aria: { label: 'Filter' }, oninput: () => this.draw() })
+    this.filter = h('input', { type: 'search', autocomplete: 'off', spellcheck: 'false', data: { testid: 'log-filter' }, class: 'grow', placeholder: this.name ? 'Location or text' : 'Function, location or text', aria: { label: 'Filter' }, oninput: () => this.draw() })
     this.level = h('select', { aria: { label: 'Level' }, onchange: () => this.draw() }, levels.map(([value, words]) => h('option', { value }, words)))
     const follow = h('input', { type: 'checkbox', checked: true, onchange: () => {
       this.frozen = follow.checked ? null : this.entries
