@@ -101,7 +101,7 @@ func (f *Function) CountTimersAfter(fab *fabric.Fabric, nowMs, limit int64) (n i
 	v := fab.View()
 	defer func() { _ = v.Close() }()
 	for _, prefix := range f.TimerPrefixes() {
-		err := v.EachBetween(Timers, fmt.Sprintf("%s%014d", prefix, nowMs+1), prefix+"~", func(fabric.Document) bool { n++; return n < limit })
+		err := v.EachBetween(Timers, fmt.Sprintf("%s%014d", prefix, nowMs+1), prefix+"99999999999999", func(fabric.Document) bool { n++; return n < limit })
 		if err != nil {
 			return 0, err
 		}
