@@ -43,6 +43,7 @@ func (q *request) publicFileError(cause *api.Error, h http.Header) *api.Error {
 	e := *files.PublicError(cause)
 	h.Set("Cache-Control", "no-store") // the file may arrive in a moment
 	delete(h, sessionHeader)
+	delete(h, "X-Gdn-Region") // it would tell whether a shard has the document
 	if e.Code == api.OutsideRegion && len(e.URLs) > 0 {
 		e.Status = http.StatusTemporaryRedirect
 		h.Set("Location", strings.TrimSuffix(e.URLs[0], "/")+q.hr.URL.RequestURI())
