@@ -42,10 +42,10 @@ test('npm test passes in a new project, also with the examples of the manual, an
   assert.deepEqual(readdirSync(join(project, '.selvedge')).filter((name) => name.startsWith('test-')), [])
 })
 
-for (const template of ['tickets', 'react', 'dispatch']) {
+for (const template of ['auction', 'tickets', 'react', 'dispatch']) {
   test(`npm test passes in the template ${template}`, () => {
     const project = join(folder, template)
-    if (template === 'tickets') execFileSync(binary, ['init', project, '--template', template])
+    if (['auction', 'tickets'].includes(template)) execFileSync(binary, ['init', project, '--template', template])
     else initProject(project, template)
     assertPasses(run(project, 'npm', 'test'))
   })

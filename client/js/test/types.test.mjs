@@ -17,8 +17,8 @@ test('generated types accept the templates and a project, and refuse its mistake
   run(binary, 'types', 'shop')
   const compilerOptions = { noEmit: true, strict: true, allowJs: true, skipDefaultLibCheck: true, module: 'nodenext', target: 'es2023', lib: ['es2023', 'dom'] }
   writeFileSync(join(folder, 'shop/tsconfig.json'), JSON.stringify({ compilerOptions, files: ['client.ts'] }))
-  for (const template of ['default', 'tickets']) run(binary, 'init', template, '--template', template)
-  run(process.execPath, join(client, 'node_modules/typescript/bin/tsc'), '--build', 'shop', 'default', 'tickets')
+  for (const template of ['auction', 'default', 'tickets']) run(binary, 'init', template, '--template', template)
+  run(process.execPath, join(client, 'node_modules/typescript/bin/tsc'), '--build', 'shop', 'auction', 'default', 'tickets')
   for (const template of ['dispatch', 'react']) {
     initProject(join(folder, template), template)
     run(process.execPath, join(template, 'node_modules/typescript/bin/tsc'), '--project', template)
