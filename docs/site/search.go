@@ -40,10 +40,18 @@ type searchPage struct {
 }
 
 type searchSection struct {
-	Page   int    `json:"page"`
-	Anchor string `json:"anchor"`
-	Title  string `json:"title"`
-	Text   string `json:"text"`
+	Page   int     `json:"page"`
+	Anchor *string `json:"anchor,omitempty"`
+	Title  string  `json:"title"`
+	Text   string  `json:"text"`
+}
+
+// statedAnchor returns nil for an anchor that search.js can make from the title, which keeps the index small.
+func statedAnchor(anchor, title string) *string {
+	if anchor != "" && anchor == strings.ReplaceAll(strings.ToLower(title), " ", "-") {
+		return nil
+	}
+	return &anchor
 }
 
 // indexOf makes the index of all pages.
@@ -60,7 +68,7 @@ func indexOf(b *book) searchIndex {
 			s := &p.sections[i]
 			at := len(out.Sections)
 			body := strings.TrimSpace(strings.TrimPrefix(s.text.String(), s.title))
-			out.Sections = append(out.Sections, searchSection{Page: number, Anchor: s.anchor, Title: s.title, Text: shorten(body, length)})
+			out.Sections = append(out.Sections, searchSection{Page: number, Anchor: statedAnchor(s.anchor, s.title), Title: s.title, Text: shorten(body, length)})
 			add := func(text string, weight, most int, common bool) {
 				for _, w := range wordsOf(text) {
 					if !common && isCommon(w) {

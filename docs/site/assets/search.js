@@ -86,7 +86,8 @@ export function search(index, text, limit = 12) {
     const count = shown.get(found.page) ?? 0
     if (count >= PER_PAGE) continue
     shown.set(found.page, count + 1)
-    out.push({ href: page.address + (found.anchor ? '#' + found.anchor : ''), title: found.title, page: page.title, group: page.group, text: found.text, score: hit.score })
+    const anchor = found.anchor ?? found.title.toLowerCase().replaceAll(' ', '-')
+    out.push({ href: page.address + (anchor ? '#' + anchor : ''), title: found.title, page: page.title, group: page.group, text: found.text, score: hit.score })
     if (out.length === limit) break
   }
   return out
