@@ -95,7 +95,7 @@ var shapes = map[string]string{
 	"Index": `{id: string, name: string, type: string, fields: [string], unique: boolean, sparse: boolean, deduplicate?: boolean, selectivityEstimate?: number,
 		expireAfter?: number, geoJson?: boolean, minLength?: integer, bestIndexedLevel?: integer, worstIndexedLevel?: integer, maxNumCoverCells?: integer,
 		isBuilding?: boolean, progress?: number, analyzer?: string, params?: {...}, options?: {...}, includeAllFields?: boolean, trackListPositions?: boolean,
-		searchField?: boolean, features?: [string], cache?: boolean, primaryKeyCache?: boolean, consolidationPolicy?: {...}, primarySort?: {...},
+		language?: string, synonyms?: [[string]], searchField?: boolean, features?: [string], cache?: boolean, primaryKeyCache?: boolean, consolidationPolicy?: {...}, primarySort?: {...},
 		storedValues?: any, optimizeTopK?: [any], cleanupIntervalStep?: number, commitIntervalMsec?: number, consolidationIntervalMsec?: number,
 		parallelism?: number, writebufferActive?: number, writebufferIdle?: number, writebufferSizeMax?: number, writeBufferActive?: number,
 		writeBufferIdle?: number, writeBufferSizeMax?: number}`,
