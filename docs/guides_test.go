@@ -22,6 +22,7 @@ var storied = []string{
 	"apps/delivery.md",
 	"apps/migrations.md",
 	"apps/react.md",
+	"apps/testing.md",
 	"apps/ticket-shop.md",
 	"auth/end-users.md",
 	"auth/row-level-security.md",
