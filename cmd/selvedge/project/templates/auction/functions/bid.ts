@@ -9,7 +9,7 @@ export default function (event: { lot: string; amount: number }, db: Database, {
   const lot = db.get('lots', key(event.lot, 'lot')) ?? refuse(404, 'no-lot', 'There is no such lot.')
   const now = Date.now()
   if (lot.seller === bidder) refuse(403, 'own-lot', 'You cannot bid on your own lot.')
-  if (now >= lot.endsAt) refuse(409, 'ended', 'This auction has ended.')
+  if (lot.closed || now >= lot.endsAt) refuse(409, 'ended', 'This auction has ended.')
   if (amount < leastBid(lot)) refuse(409, 'too-low', `Bid at least ${leastBid(lot)} credits.`)
 
   try {

@@ -41,8 +41,10 @@ async function winner(app, lot) {
 
 test('the highest bid pays the seller, and the others come back', async (t) => {
   const { app, sam, ada, bob } = await open(t)
-  const [lot, unsold, removed] = [await list(app, sam), await list(app, sam), await list(app, sam)]
+  const [lot, unsold, removed, stopped] = [await list(app, sam), await list(app, sam), await list(app, sam), await list(app, sam)]
   await ada.call('bid', { lot: removed, amount: 70 })
+  await app.db.collection('lots').update(stopped, { closed: true }) // by hand, without a seal
+  await assert.rejects(ada.call('bid', { lot: stopped, amount: 70 }), { code: 'ended' })
   await app.db.collection('lots').remove(removed)
   await ada.call('bid', { lot, amount: 100 })
   await expectCredits(app, { sam: 1000, ada: 900, bob: 1000, held: 100 })
