@@ -85,6 +85,9 @@ func examples(t *testing.T, c *cobra.Command) {
 				continue
 			}
 			for _, word := range rest {
+				if word == "--" { // the rest is for another program
+					break
+				}
 				name, isFlag := strings.CutPrefix(word, "--")
 				name, _, _ = strings.Cut(name, "=")
 				if isFlag && called.Flags().Lookup(name) == nil {
