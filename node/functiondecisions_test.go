@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/selvedge-db/selvedge/compute/function"
 	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/internal/testplanet"
@@ -126,6 +127,8 @@ func TestFinalCallHappensOnce(t *testing.T) {
 		h.want("syd f", `db.update('lots', 'both', {highest: {amount: 2, by: 'early'}})`, "both")
 		h.Pass(time.Second)
 		h.want("fra f", `db.insert('lots', {_key: 'new', highest: {amount: 1, by: 'own'}}); ['new', 'both', 'gone'].map(key => db.seal('lots', key))`, "[true,true,true]")
+		waiting := new(function.Function).AwaitFinal(&function.FinalCall{Collection: "lots", Key: "new", Field: "highest.amount"}, 0).Key
+		h.want("fra f", `c.timers.cancel('`+waiting[strings.LastIndex(waiting, ":")+1:]+`')`, "false")
 		h.want("fra f", `db.remove('lots', 'gone'); c.timers.after(0, {code: "db.insert('results', {key: 'a timer'})"}).length`, "31")
 		h.Pass(time.Second)
 		h.want("syd f", `db.update('lots', 'both', {highest: {amount: 3, by: 'late'}}); db.seal('lots', 'both')`, "true")

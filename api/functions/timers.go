@@ -30,6 +30,9 @@ func usesTimers(d *DeployRequest) bool {
 func (h *functionHost) serveTimers(method string, args []value.Value) ([]byte, error) {
 	tx := h.call.Tx()
 	if method == "cancel" {
+		if function.IsFinalCallID(args[0].Str()) { // unlike a timer's id, anybody can compute it
+			return value.AppendJSON(nil, value.Bool(false)), nil
+		}
 		for _, prefix := range h.function.TimerPrefixes() {
 			_, err := tx.Write(function.DropTimer(prefix, args[0].Str()))
 			if err == nil {

@@ -15,6 +15,9 @@ import (
 // finalMark begins the ids of such calls.
 const finalMark = "final"
 
+// IsFinalCallID reports whether an id among a function's timers is that of a FinalCall.
+func IsFinalCallID(id string) bool { return strings.HasPrefix(id, finalMark) }
+
 // FinalCall is a call that waits until a sealed field is final.
 type FinalCall struct {
 	ID                     string
@@ -40,16 +43,18 @@ func (f *Function) AwaitFinal(c *FinalCall, nowMs int64) fabric.Write {
 
 // AsTimer returns the timer that stands for the call in the stream of timers, without its value. regionName is the region that stores the call.
 func (c *FinalCall) AsTimer(sealedMs int64, regionName string) Timer {
-	t := Timer{ID: fmt.Sprintf("%014d-%s", sealedMs, c.ID), Due: sealedMs, Subject: c.Subject}
+	// The digits come before the mark, because an erasure knows a fired timer by them (fabric.DerivedSubjects).
+	t := Timer{ID: fmt.Sprintf("%014d-%s%s", sealedMs, strings.TrimPrefix(c.ID, finalMark), finalMark), Due: sealedMs, Subject: c.Subject}
 	if c.Routed && regionName != "" {
 		t.ID += "-" + regionName
 	}
 	return t
 }
 
-// IsFinalID reports whether id can come from AsTimer with this time.
-func IsFinalID(id string, sealedMs int64) bool {
-	return strings.HasPrefix(id, fmt.Sprintf("%014d-%s", sealedMs, finalMark))
+// IsFiredFinalID reports whether id can come from AsTimer with this time.
+func IsFiredFinalID(id string, sealedMs int64) bool {
+	parts := strings.SplitN(id, "-", 3)
+	return IsTimerID(id, sealedMs) && strings.HasSuffix(parts[1], finalMark)
 }
 
 // FinalCalls returns the waiting calls among the timers with a key prefix.

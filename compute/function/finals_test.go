@@ -1,9 +1,11 @@
 package function_test
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/selvedge-db/selvedge/compute/function"
+	"github.com/selvedge-db/selvedge/fabric"
 )
 
 // TestFormatOfFinalCalls pins the key, because versions that derive different ones would both call the function.
@@ -18,7 +20,21 @@ func TestFormatOfFinalCalls(t *testing.T) {
 		t.Errorf("the call is stored as %s: %s", w.Key, w.Document)
 	}
 	id := call.AsTimer(5, "eu").ID
-	if id != "00000000000005-"+call.ID+"-eu" || !function.IsFinalID(id, 5) || !function.IsTimerID(id, 5) || function.TimerRegion(id) != "eu" {
+	if id != "00000000000005-486ce2f97b23df557f168bf1final-eu" || !function.IsFiredFinalID(id, 5) || !function.IsTimerID(id, 5) || function.TimerRegion(id) != "eu" {
 		t.Errorf("the id of its message is %s", id)
+	}
+	if function.IsFiredFinalID("00000000000005-486ce2f97b23df55-final", 5) {
+		t.Error("a timer of the region final counts as a final call")
+	}
+}
+
+func TestErasureFindsAFiredFinalCall(t *testing.T) {
+	t.Parallel()
+	for _, routed := range []bool{false, true} {
+		call := function.FinalCall{ID: "final486ce2f97b23df557f168bf1", Routed: routed}
+		key := call.AsTimer(5, "eu").ID + " eu:ana"
+		if got := fabric.DerivedSubjects([]byte(key), nil); !slices.Equal(got, []string{"eu:ana"}) {
+			t.Errorf("the message %s has the subjects %q", key, got)
+		}
 	}
 }

@@ -114,7 +114,7 @@ func NextTimers(v *fabric.View, prefix string, limit int) (out []Timer, err erro
 	var decodeErr error
 	err = v.Each(Timers, prefix, false, func(d fabric.Document) bool {
 		id, hasPrefix := strings.CutPrefix(d.Key, prefix)
-		if !hasPrefix || len(out) == limit || strings.HasPrefix(id, finalMark) {
+		if !hasPrefix || len(out) == limit || IsFinalCallID(id) {
 			return false
 		}
 		content, err := d.Value()

@@ -317,7 +317,7 @@ func Description(kind string, details ...value.Member) value.Value {
 func describe(fn *function.Function, streamName string, m *stream.LeasedMessage) value.Value {
 	key, at, timed := string(m.Key), value.Int(m.EventTime), HasTimerForm(m.EventTime, m.Properties != nil)
 	switch {
-	case timed && streamName == fn.Name+TimersSuffix && function.IsFinalID(key, m.EventTime):
+	case timed && streamName == fn.Name+TimersSuffix && function.IsFiredFinalID(key, m.EventTime):
 		return Description("final", value.Member{Name: "id", Value: value.String(key)}, value.Member{Name: "sealedAt", Value: at})
 	case timed && streamName == fn.Name+TimersSuffix && function.IsTimerID(key, m.EventTime):
 		return Description("timer", value.Member{Name: "id", Value: value.String(key)}, value.Member{Name: "due", Value: at})
