@@ -289,7 +289,7 @@ func TestStoredPause(t *testing.T) {
 	w.must(err)
 	got := c.Versions.Text() + (&schema.Transition{Migrations: []string{"m"}, PausedBy: []string{"m"}}).Text() +
 		string(encode(applylock.Checkpoint{InPlace: true, RemovesInput: true})) + string(encode(stored))
-	if got != fmt.Sprintf(`{"level":1,"migrated":true,"migratedAt":%d,"actionsSince":%[1]d,"minLevel":1,"earlier":[{"until":%[1]d}]}`, c.SwitchedAt)+`{"migrations":["m"],"pausedBy":["m"]}`+
+	if got != fmt.Sprintf(`{"level":1,"migrated":true,"migratedAt":%d,"minLevel":1,"earlier":[{"until":%[1]d}]}`, c.SwitchedAt)+`{"migrations":["m"],"pausedBy":["m"]}`+
 		`{"name":"","digest":"","done":false,"batches":0,"rows":0,"inPlace":true,"removesInput":true}`+
 		`{"Name":"m","Language":"c8ql","Code":"`+timesHundred+`","Writes":"pause","SourceMap":""}` {
 		t.Error(got)
