@@ -117,7 +117,7 @@ func missingGlobalHint(message string) string {
 		return oneFile
 	case "db":
 		return ": it is the second argument, as in export default function (event, db)"
-	case "kv", "secrets", "timers", "trigger", "caller", "visitor":
+	case "kv", "secrets", "passwords", "timers", "trigger", "caller", "visitor":
 		return ": it is in the third argument, as in export default function (event, db, { " + missing[1] + " })"
 	}
 	return ""

@@ -120,7 +120,7 @@ func TestErrors(t *testing.T) {
 		"export const x = 1":                                                     "TypeError: the module exports no function: write export default function (event, db) { ... }",
 		"import x from 'fs'\nexport default () => x":                             "could not load module 'fs': a function is one file",
 		"export default (event, db) => {\n  db.save('a', {}) }":                  "TypeError: db has no save: it has get, query, search, insert, upsert, increment, update, replace, remove, publish, request, consistency, seal, erase (line 2, column ",
-		"export default (event, db, { mail }) => mail":                           "TypeError: the third argument has no mail: it has kv, files, secrets, timers",
+		"export default (event, db, { mail }) => mail":                           "TypeError: the third argument has no mail: it has kv, files, secrets, passwords, timers",
 		"export default () => fetch('https://example.org')":                      "ReferenceError: 'fetch' is not defined: db.request(url, {method, headers, body, reply}) sends a request after the commit, to hosts that the deployment grants; deploy with action to await fetch (line 1",
 		"export default () => secrets.get('a')":                                  "as in export default function (event, db, { secrets })",
 		"export default () => { throw new Error('out of stock') }":               "out of stock (line 1, column ",
