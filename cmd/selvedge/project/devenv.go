@@ -10,6 +10,8 @@ func (l *loader) loadDevEnv() {
 	for name := range l.devEnv {
 		if m := validVariablePattern.FindStringSubmatch("${" + name + "}"); m == nil || m[1] != name {
 			l.failf(l.position("devEnv", name), "%q is no name of a variable; use letters, digits and _", name)
+		} else if name == HostVariable || name == APIVariable || name == IssuerVariable {
+			l.failf(l.position("devEnv", name), "selvedge dev provides %s itself; remove it here, or set it in an env file", name)
 		}
 	}
 }

@@ -107,3 +107,13 @@ func TestTemplatesNameTheirEnvFile(t *testing.T) {
 		}
 	}
 }
+
+func TestDevEnvRefusesVariablesThatItCannotSet(t *testing.T) {
+	t.Parallel()
+	for _, name := range []string{HostVariable, APIVariable, IssuerVariable} {
+		_, err := LoadOutline(writeProject(t, texts{ManifestFile: "devEnv: {" + name + ": mine}"}))
+		if err == nil || !strings.Contains(err.Error(), "provides "+name) {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
