@@ -12,6 +12,7 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/selvedge-db/selvedge/api"
@@ -92,6 +93,9 @@ func (r *fileRelay) download(hr *http.Request) {
 	first := r.reply.header
 	part, isCut := parseContentRange(first.Get(peer.PieceHeader))
 	first.Del(peer.PieceHeader)
+	if control, isPiece := strings.CutPrefix(first.Get("Cache-Control"), uncachedPiece); isPiece {
+		first.Set("Cache-Control", control)
+	}
 	if isCut = isCut && status < http.StatusMultipleChoices; isCut {
 		first.Set("Content-Length", strconv.FormatInt(part.Length, 10))
 	}

@@ -7,7 +7,12 @@ import (
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/files"
+	"github.com/selvedge-db/selvedge/gateway/http/peer"
 )
+
+// uncachedPiece precedes the Cache-Control of a piece, until fileRelay has joined the pieces. Any visitor can ask for a piece, which a
+// shared cache would take for the whole file.
+const uncachedPiece = "no-store, "
 
 func (r *route) readsPublicFile() bool { return r != nil && r.ID == "getPublicFile" }
 
@@ -31,7 +36,11 @@ func (q *request) getPublicFile() error {
 		if public.Shared {
 			audience = "public"
 		}
-		h.Set("Cache-Control", fmt.Sprintf("%s, max-age=%d, must-revalidate", audience, public.MaxAge))
+		control := fmt.Sprintf("%s, max-age=%d, must-revalidate", audience, public.MaxAge)
+		if q.header(peer.PieceHeader) != "" {
+			control = uncachedPiece + control
+		}
+		h.Set("Cache-Control", control)
 		h.Set("Cross-Origin-Resource-Policy", "cross-origin")
 		delete(h, sessionHeader)
 	})

@@ -14,6 +14,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/api"
 	. "github.com/selvedge-db/selvedge/gateway/http"
+	"github.com/selvedge-db/selvedge/gateway/http/peer"
 	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/region"
 )
@@ -255,7 +256,13 @@ func TestPublicFilesInRegionsAndShards(t *testing.T) {
 		w.converge()
 		for _, at := range []*Server{w.member, w.outsider} {
 			w.use(at)
-			w.wantFile(200, placed, large, "Authorization", "")
+			if h := w.wantFile(200, placed, large, "Authorization", ""); !strings.HasPrefix(h.Get("Cache-Control"), "public") {
+				t.Error(h)
+			}
+			piece := w.sendUnchecked("GET", placed, "", "Authorization", "", peer.PieceHeader, "true")
+			if piece.Body.String() != large && !strings.HasPrefix(piece.Header().Get("Cache-Control"), "no-store") {
+				t.Error("a CDN may keep a piece in place of the file:", piece.Header())
+			}
 			if got := w.sendUnchecked("HEAD", placed, "", "Authorization", ""); got.Code != 200 || got.Header().Get("Content-Length") != fmt.Sprint(len(large)) {
 				t.Error(got.Code, got.Header())
 			}
