@@ -45,9 +45,15 @@ func (t *testedApplication) apply(ctx context.Context, d *node.Dev, variables ma
 	if err != nil {
 		return "", err
 	}
-	getenv, err := p.Environment(t.envFiles, func(name string) string { return cmp.Or(variables[name], t.app.environ(name, "")) })
+	outside, err := p.Environment(t.envFiles, func(name string) string { return t.app.environ(name, "") })
 	if err != nil {
 		return "", err
+	}
+	getenv := func(name string) string {
+		if text, given := variables[name]; given { // an empty one unsets the variable
+			return text
+		}
+		return outside(name)
 	}
 	var cluster []deploy.Location
 	for _, l := range d.Locations() {

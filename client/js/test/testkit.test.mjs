@@ -52,8 +52,8 @@ for (const template of ['auction', 'tickets', 'react', 'dispatch']) {
 }
 
 test('the controls of the kit', () => {
-  cpSync(join(client, 'test/kit'), join(folder, 'kit'), { recursive: true })
-  assertPasses(run(folder, 'selvedge', 'test', 'kit'))
+  cpSync(join(client, 'test/kit'), join(folder, 'kit [1]'), { recursive: true })
+  assertPasses(run(folder, 'env', 'GREETING=servus', 'selvedge', 'test', 'kit [1]'))
 })
 
 test('the published kit ends its server when the test is killed', async () => {

@@ -16,13 +16,18 @@ const testFolder = "test"
 var testName = regexp.MustCompile(`\.test\.(m?[jt]s|[jt]sx)$`)
 
 // Tests bundles each test file of a project for Node.js into the folder out, and returns the bundles. Node 20 runs no TypeScript, and
-// cannot find the embedded client. It loads the other packages itself. Both folders are absolute.
+// cannot find the embedded client. It loads the other packages itself. Both folders are absolute. The bundles are relative to the project,
+// because Node 22 reads them as patterns, which would match nothing below a folder such as "shop [old]".
 func Tests(root, out string) (bundles []string, err error) {
 	var entries []api.EntryPoint
+	relativeOut, err := filepath.Rel(root, out)
+	if err != nil {
+		return nil, err
+	}
 	err = filepath.WalkDir(filepath.Join(root, testFolder), func(path string, entry fs.DirEntry, err error) error {
 		if err == nil && !entry.IsDir() && testName.MatchString(path) && !inPackage(strings.TrimPrefix(path, root)) {
 			name := strings.TrimPrefix(path, root) // with its extension, so that a.test.js and a.test.ts differ
-			entries, bundles = append(entries, api.EntryPoint{InputPath: path, OutputPath: name[1:]}), append(bundles, out+name+".mjs")
+			entries, bundles = append(entries, api.EntryPoint{InputPath: path, OutputPath: name[1:]}), append(bundles, filepath.ToSlash(relativeOut+name)+".mjs")
 		}
 		return err
 	})

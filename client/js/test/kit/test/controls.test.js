@@ -3,6 +3,7 @@ import { describe, test } from 'node:test'
 import { start } from '@selvedge-db/client/testing'
 
 const calls = (db, kind) => db.query('FOR c IN calls FILTER c.kind == @kind SORT c.at RETURN c', { kind })
+const config = async (app) => (await fetch(new URL('/_site/_mm/kit/config.json', app.db.url))).json()
 
 test('timers and schedules run at their own times, and data and tickets expire', async (t) => {
   const app = await start(t, { locations: 2 })
@@ -73,7 +74,8 @@ describe('tests that run at once share nothing', { concurrency: true }, () => {
 
   test('one jumps and cuts', async (t) => {
     t.after(() => finish())
-    const app = await start(t, { locations: 2 })
+    const app = await start(t, { locations: 2, env: { GREETING: '' } })
+    assert.deepEqual(await config(app), { greeting: 'hello' })
     await app.db.request('DELETE', '/functions/hourly')
     await app.cut('syd')
     await app.advance(year)
@@ -86,7 +88,7 @@ describe('tests that run at once share nothing', { concurrency: true }, () => {
     await app.db.call('chain', { times: 0 })
     await app.settle()
     assert.equal((await calls(app.at('syd'), 'chain')).length, 1)
-    assert.deepEqual(await (await fetch(new URL('/_site/_mm/kit/config.json', app.db.url))).json(), { greeting: 'moin' })
+    assert.deepEqual(await config(app), { greeting: 'moin' })
   })
 })
 
