@@ -56,7 +56,7 @@ func TestFunctions(t *testing.T) {
 		}
 		w.expectCount("orders", "2")
 		logs := field(t, w.good(200, "GET", base+"/functions/failing/logs", ""), "result").Items()
-		for i, want := range []string{`"calls":1,"failed":1,"failing":true`, `"calls":2,"failed":0`} {
+		for i, want := range []string{`"calls":1,"delayed":0,"failed":1,"failing":true`, `"calls":2,"delayed":0,"failed":0`} {
 			list := field(t, w.good(200, "GET", base+"/functions?figures=true", ""), "result").Items()
 			if figures := field(t, list[i], "figures").Without("connections").String(); !strings.Contains(figures, want) {
 				t.Errorf("the figures of %s are %s, want %s", list[i], figures, want)
