@@ -25,7 +25,7 @@ export function endUsers(context, signal) {
           loaded(context, '/functions', signal, ({ result }) => itemList(result.filter((one) => one.tickets?.length > 0), (one) => ticketItem(context, one)))),
         section('Limits', 'What each end user may use at each location.', loaded(context, '/subject-limits', signal, ({ result }) => limitList(result)))),
       h('div', { class: 'col' },
-        section('Sign a user out', 'Ends the tickets, tokens and connections that the user has now. The name is what row rules see as @user. The user can sign in again.', signOutForm(context, signal, listRevocations)),
+        section('Sign a user out', 'Ends the tickets, tokens and connections that the user has now. The name is what row rules see as @user. The user can sign in again. A session that your functions keep, as the module of accounts does, gets a new ticket until you remove it from their collection.', signOutForm(context, signal, listRevocations)),
         section('Revocations', 'Each is kept for 31 days, without the name of the user.', revocations))))
 }
 
