@@ -33,6 +33,7 @@ func wantDetails(t *testing.T, changes []definition.Change, wants ...string) {
 func TestDetailsNameEntriesAndWiderAccess(t *testing.T) {
 	t.Parallel()
 	const base = `{"collections":{"a":{},"b":{},"c":{},"d":{},"e":{},"teams":{"indexes":[{"fields":["user"]}]},
+			"photos":{"files":{"public":{"names":["cover"],"sizes":{"small":{"width":9}}}}},
 			"s":{"schema":{"required":["first-long-field-name","second-long-field-name","third-long-field-name"]}}},
 		"streams":{"q":{"subscriptions":{"one":{"private":true}}}},
 		"roles":{"r":{"collections":{"e":[],"*":["read"],"a":["read","write"]},"workers":{"f":[]},"topics":{"x/#":["subscribe"]},
@@ -69,6 +70,11 @@ func TestDetailsNameEntriesAndWiderAccess(t *testing.T) {
 		{`"aal2"|"aal2","sts":"active"`, "require.sts: |!widen"},
 		{`"aal2"|"aal1"`, "may widen: the condition of the claim aal"},
 		{`"require":{"aal":"aal2"},|`, "widens: the claim aal is no longer checked"},
+		{`"names"|"originals":true,"names"`, "widens: anybody can download its files|!sizes small|!other names"},
+		{`"small"|"large"`, "widens: anybody can download its images in the sizes large"},
+		{`"names":["cover"],|`, "may widen: files with other names"},
+		{`{"public":{"names":["cover"],"sizes":{"small":{"width":9}}}}|{"maxSize":9}`, "!widen"},
+		{`"teams":{"indexes"|"new":{"files":{"public":{"originals":true}}},"teams":{"indexes"`, "widens: anybody can download its files"},
 		{`"private":true|`, "widens: every caller"},
 		{`"third-long-field-name"|"z"`, `schema.required gains "z" and loses "third-long-field-name"`},
 	} {

@@ -34,6 +34,8 @@ func (p *plan) noteWiderAccess() {
 		switch o.Kind {
 		case kindRole:
 			p.noteWiderRole(s)
+		case kindCollection:
+			p.noteWiderFiles(s)
 		case kindFunction:
 			p.noteWiderFunction(s)
 		case kindIssuer:
@@ -72,6 +74,26 @@ func (p *plan) existsAfterwards(name string) bool {
 	}
 	return !p.remoteLeftovers[name] && !slices.ContainsFunc([]string{kindCollection, kindStream, kindMaterialized},
 		func(kind string) bool { return p.managed[object(kind, name)] })
+}
+
+func (p *plan) noteWiderFiles(s *step) {
+	old, next := publicFilesOf(p.have.Collections[s.Name]), publicFilesOf(p.want.Collections[s.Name])
+	if next.Originals && !old.Originals {
+		s.widensf("anybody can download its files as they were uploaded, with their metadata")
+	}
+	if gained := without(sortedKeys(next.Sizes), sortedKeys(old.Sizes)); len(gained) > 0 {
+		s.widensf("anybody can download its images in the sizes %s", strings.Join(gained, ", "))
+	}
+	if (next.Originals || len(next.Sizes) > 0) && len(old.Names) > 0 && (len(next.Names) == 0 || len(without(next.Names, old.Names)) > 0) {
+		s.mayWidenf("files with other names become public")
+	}
+}
+
+func publicFilesOf(c definition.Collection) definition.PublicFiles {
+	if c.Files.Public == nil {
+		return definition.PublicFiles{}
+	}
+	return *c.Files.Public
 }
 
 func (p *plan) noteWiderFunction(s *step) {
