@@ -167,8 +167,10 @@ export class DocumentFile {
    * publicUrl returns the address of a file whose collection declares `files.public`. It makes no request. `size` names a declared size
    * of an image. With `version`, the `id` in the file's descriptor, the address changes when the file is replaced, so caches keep it longer.
    */
-  publicUrl({ size, version }: { size?: string, version?: string } = {}): string {
-    const { core } = this
+  publicUrl(options: { size?: string, version?: string } = {}): string {
+    const { core } = this, { size, version, ...others } = options
+    // With a misspelt size, this would be the address of the original.
+    if (Object.keys(others).length > 0) throw new TypeError('publicUrl takes an object with size and version, as in publicUrl({ size: "thumb" })')
     const address = path('public', this.collectionName, this.key, this.name, ...size === undefined ? [] : [size])
     return core.url(core.settings.bound ?? core.locations.current, { path: address, query: { version: version || undefined } })
   }

@@ -132,6 +132,7 @@ export class App {
 
   /** answer handles the outgoing requests whose URL begins with a text, or matches. The latest handler wins. Without one the answer is an empty 200. */
   answer(urls: string | RegExp, handler: Answer = () => undefined): void {
+    if (typeof handler !== 'function') throw new TypeError('answer takes a function that gives the reply, as in answer(url, () => ({ ok: true }))')
     this.outgoing.add(urls, handler)
   }
 

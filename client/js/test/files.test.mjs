@@ -27,6 +27,7 @@ test('a public file has an address that needs no credential', async () => {
   const file = lots.file('a:1', 'Zoë/1?.txt')
   const { id } = await file.put('hello')
   assert.equal(await (await fetch(file.publicUrl())).text(), 'hello')
+  for (const mistake of ['thumb', { sise: 'thumb' }]) assert.throws(() => file.publicUrl(mistake), /size and version/)
   assert.match((await fetch(file.publicUrl({ version: id }))).headers.get('Cache-Control'), /^public, max-age=3600/)
   assert.match(await (await fetch(file.publicUrl({ size: 'thumb' }))).text(), /is not a JPEG/)
 })
