@@ -21,6 +21,7 @@ var notSent = map[string]string{
 	"Error.cause":               "it is for the log of the machine that has failed",
 	"Envelope.Data":             "it follows from the operation",
 	"Envelope.metrics":          "it follows from the operation",
+	"Envelope.publicFilesOf":    "the handler sets it at the machine that serves the file",
 	"Envelope.Device":           "its proof travels instead",
 	"StreamMessage.ID":          "only a read sets it",
 	"StreamMessage.Published":   "only a read sets it",
