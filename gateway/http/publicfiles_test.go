@@ -99,6 +99,7 @@ func TestPublicOriginals(t *testing.T) {
 				t.Error(query, h)
 			}
 		}
+		w.send(t, "GET", publicPhoto, "") // checks the reply against the OpenAPI document
 		w.wantFile(206, publicPhoto, "bc", "Range", "bytes=1-2", "Authorization", "bearer wrong")
 		if h := w.wantFile(304, publicPhoto, "", ifNoneMatch, etagOf("abcde")); !strings.HasPrefix(h.Get("Cache-Control"), "public") {
 			t.Error(h)
