@@ -103,15 +103,12 @@ type inputWord struct {
 	stop          bool
 }
 
-// words splits an input, up to maxTypedWords.
+// words splits an input.
 func (l *language) words(input string) (words []inputWord) {
 	general, _ := text.Builtin(text.General)
 	tokens := general.Longest(input)
 	for i, token := range tokens {
 		if i == 0 || !continuesRun(tokens[i-1], token) {
-			if len(words) == maxTypedWords {
-				break
-			}
 			signs := signsAfter(input, token.End)
 			words = append(words, inputWord{signs: signs, stop: signs == "" && l.isStopWord(token.Term)})
 		}

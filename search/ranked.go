@@ -45,7 +45,7 @@ func (l *language) newRankedQuery(input string) *rankedQuery {
 	for i := range r.words {
 		w := &r.words[i]
 		if w.stop = w.stop && !onlyStopWords; !w.stop {
-			r.required |= 1 << i
+			r.required |= wordBits(i, i)
 		}
 		r.plain.tokens = append(r.plain.tokens, w.tokens...)
 	}
@@ -93,8 +93,9 @@ func (q *Query) atPath(path string) *Query {
 	return &own
 }
 
-// wordBits returns the bits of the words from one number to another, inclusive.
-func wordBits(from, to int) uint32 { return uint32(uint64(1)<<(to+1) - 1<<from) }
+// wordBits returns the bits of the words from one number to another, inclusive. The words from the 32nd on share the last bit, so one
+// of them is enough for the best range of scores.
+func wordBits(from, to int) uint32 { return uint32(uint64(1)<<(min(to, 31)+1) - 1<<min(from, 31)) }
 
 // covering marks ways as matches of some words.
 func covering(bits uint32, typo bool, ways ...*Query) []*Query {

@@ -14,7 +14,7 @@ import (
 // Input beyond these limits is ignored.
 const (
 	maxTypedBytes = 1024
-	maxTypedWords = 32
+	maxTypedWords = 32 // in an index without a language
 )
 
 // The lengths in characters from which a word may have typos.

@@ -69,9 +69,25 @@ func TestAllWordsComeFirstWhateverTheirWeight(t *testing.T) {
 	l.gives(`FOR p IN products SEARCH MATCHES_TEXT(p, "?!") RETURN p._key`, `[]`)
 }
 
-// The words of two titles cannot tell which of them names the thing. Another field can.
+func TestEveryWordOfALongQuestionCounts(t *testing.T) {
+	t.Parallel()
+	var words []string
+	for i := range 100 {
+		words = append(words, fmt.Sprint("w", i, "x"))
+	}
+	question := strings.Join(words, " ")
+	l := newRankedShop(t, "en", "Late|"+words[70], "Other|nothing", "Whole|"+question, "Early|"+strings.Join(words[:30], " "))
+	if got := l.shopFor(question, "p.name"); !slices.Equal(got, []string{"Whole", "Early", "Late"}) {
+		t.Errorf("got %q", got)
+	}
+}
+
+// The words of two titles cannot tell which of them names the thing, so BM25 gives both one score, and keys order them. Another field can tell.
 func TestCategorySeparatesTitlesOfOneForm(t *testing.T) {
 	t.Parallel()
+	if got := newRankedShop(t, "en", "Pizza Cutter", "Pizza Margherita").shopFor("pizza", "TO_STRING(BM25(p))"); len(got) != 2 || got[0] != got[1] {
+		t.Errorf("scores without a category: %q", got)
+	}
 	l := newRankedShop(t, "en", "Pizza Cutter|Kitchen tools", "Pizza Margherita|Frozen pizzas")
 	if got := l.shopFor("pizza", "p.name"); !slices.Equal(got, []string{"Pizza Margherita", "Pizza Cutter"}) {
 		t.Errorf("got %q", got)
