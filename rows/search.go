@@ -18,7 +18,7 @@ type Searcher interface {
 	TermStatistics(c *Collection, x *Index, s TextSearch) (search.Statistics, error)
 	// Search returns one page of hits. A page shorter than the limit is the last.
 	Search(c *Collection, x *Index, s TextSearch) ([]search.Hit, error)
-	// Nearest returns about the nearest documents, ordered by search.CompareRank. It returns fewer than the limit only if there are no more.
+	// Nearest returns about the nearest documents with exact scores, ordered by search.CompareRank. It returns fewer than the limit only if there are no more.
 	Nearest(c *Collection, x *Index, s VectorSearch) ([]search.Hit, error)
 }
 
@@ -57,8 +57,6 @@ type VectorSearch struct {
 	Probes    int          // the least number of clusters to visit, or search.AllProbes
 	Visible   *Visibility  // nil for all documents
 	Interrupt func() error // as in TextSearch
-	// OrderOnly allows scores that are only precise enough to order these hits among themselves. Otherwise they are exact.
-	OrderOnly bool
 }
 
 // Visibility restricts a search to some documents. Statistics and expansions are as if the others did not exist.

@@ -80,7 +80,6 @@ func (s *Snapshot) Nearest(c *rows.Collection, x *rows.Index, request rows.Vecto
 	if err := r.Vector.Validate(request.Vector); err != nil {
 		return nil, badSearch(c, err.Error())
 	}
-	request.OrderOnly = request.OrderOnly && !c.Expires && s.view.Filter == nil // or else a hit may be hidden
 	return r.Nearest(request, func(key string) ([]byte, error) { return s.scannedContent(c, key) })
 }
 

@@ -126,7 +126,6 @@ func (r *Reader) Nearest(request rows.VectorSearch, content func(key string) ([]
 		return best(hits, request.Limit), nil
 	}
 	q := vectors.Request{Vector: request.Vector, Limit: request.Limit, Probes: request.Probes, Exact: exact, Interrupt: request.Interrupt}
-	q.OrderOnly = request.OrderOnly && len(pending) == 0 // pending vectors are merged by score
 	if keys != nil || len(pending) > 0 {
 		q.Accept = func(key []byte) bool {
 			_, changed := pending[string(key)]

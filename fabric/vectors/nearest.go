@@ -13,8 +13,6 @@ const (
 	exactVectors = 2000 // up to this many, a search is exact
 	// minNeighbours is the least number that a probe looks for. Fewer would say too little about when to stop.
 	minNeighbours = 10
-	// sumError is well above the relative error of a sum in float32.
-	sumError = 1e-5
 )
 
 // Request is a search for the nearest vectors.
@@ -26,8 +24,6 @@ type Request struct {
 	// Exact returns the score of the indexed vector from its document. A key that it does not find is skipped.
 	Exact     func(key string) (score float64, found bool, err error)
 	Interrupt func() error // its error ends the search; may be nil
-	// OrderOnly allows an estimated score for a hit whose rank is clear without Exact, which must find every key.
-	OrderOnly bool
 }
 
 // Nearest returns about the nearest vectors, or exactly those with search.AllProbes, ordered by search.CompareRank.
@@ -68,23 +64,16 @@ func (x Index) Nearest(r kv.Reader, q Request) ([]search.Hit, error) {
 }
 
 // rescore reads the documents of the candidates that may be among the best. scores keeps what was read, with NaN for a missing document.
+// It reads every hit, because the margins of the estimates are statistical and could put two hits in the wrong order.
 func (p *probe) rescore(scores map[string]float64) (hits []search.Hit, missing int, err error) {
 	p.dropDistantCandidates()
 	slices.SortFunc(p.candidates, func(a, b candidate) int { return cmp.Compare(a.bound, b.bound) })
 	best := newTopK(p.Limit)
 	hits = make([]search.Hit, 0, min(len(p.candidates), 2*p.Limit))
 	copies, lastBound := 0, float32(0) // the run of hits with equal bounds and scores, which are taken for copies of one vector
-	reached := float32(math.Inf(-1))   // the greatest possible distance of the candidates so far
-	for i, c := range p.candidates {
+	for _, c := range p.candidates {
 		if c.bound > best.threshold {
 			break
-		}
-		upper := c.bound + 2*c.margin + sumError*abs(c.bound)
-		isolated := c.bound > reached && (i+1 == len(p.candidates) || upper < p.candidates[i+1].bound)
-		if reached = max(reached, upper); p.OrderOnly && isolated && c.quantized {
-			hits, copies = append(hits, search.Hit{Key: string(c.key), Score: scoreOf(p.stored.Definition.Metric, c.bound+c.margin)}), 0
-			best.offer(upper, 0)
-			continue
 		}
 		if !p.exhaustive && copies >= p.best.k && c.bound == lastBound {
 			continue
@@ -131,15 +120,4 @@ func distanceOf(metric search.Metric, score float64) float32 {
 		return float32(score * score)
 	}
 	return float32(-score)
-}
-
-// scoreOf is the inverse of distanceOf.
-func scoreOf(metric search.Metric, distance float32) float64 {
-	switch metric {
-	case search.Cosine:
-		return 1 - float64(distance)/2
-	case search.L2:
-		return -math.Sqrt(max(0, float64(distance)))
-	}
-	return -float64(distance)
 }

@@ -89,7 +89,7 @@ func TestAllProbesAreExact(t *testing.T) {
 			for i, limit := range []int{10, 20, 100, 1200} {
 				f := []*fixture{here, there}[i%2]
 				q := f.request(vector, limit, nil)
-				q.Probes, q.OrderOnly = search.AllProbes, i < 2
+				q.Probes = search.AllProbes
 				got, err := f.Nearest(f.db, q)
 				f.must(err)
 				if !slices.EqualFunc(got, want[:limit], func(a, b search.Hit) bool { return a.Key == b.Key }) {
@@ -146,31 +146,5 @@ func TestErrorsEndASearch(t *testing.T) {
 	}
 	if _, err := f.Nearest(f.db, f.request(make([]float64, 100), 1, nil)); err == nil {
 		t.Error("a vector of another length was accepted")
-	}
-}
-
-func TestOrderOnlyKeepsTheOrder(t *testing.T) {
-	t.Parallel()
-	for _, metric := range metrics() {
-		f, next := newFixture(t, metric, 100), topics(100, 30, 1)
-		f.merge(withCopies(next).changes(4000, 1), 1000)
-		var reads [2]int
-		for limit := range 100 {
-			q := f.request(next(), 1+limit%12, nil)
-			var hits [2][]search.Hit
-			for i := range hits {
-				var err error
-				f.reads, q.OrderOnly = 0, i == 1
-				hits[i], err = f.Nearest(f.db, q)
-				f.must(err)
-				reads[i] += f.reads
-			}
-			if !slices.EqualFunc(hits[0], hits[1], func(a, b search.Hit) bool { return a.Key == b.Key }) {
-				t.Fatalf("%v: got %v, want %v", metric, hits[1], hits[0])
-			}
-		}
-		if 4*reads[1] > 3*reads[0] {
-			t.Errorf("%v: read %d documents instead of %d", metric, reads[1], reads[0])
-		}
 	}
 }

@@ -36,10 +36,8 @@ type probe struct {
 }
 
 type candidate struct {
-	key       []byte
-	bound     float32 // its distance is at least this
-	margin    float32 // half the width of the range of its distance
-	quantized bool
+	key   []byte
+	bound float32 // its distance is at least this
 }
 
 // probes returns the idle probes of the index, whose buffers are likely to be in the processor's cache.
@@ -187,7 +185,7 @@ func (p *probe) compare(number int, c *cluster, members []int32) error {
 			p.dropDistantCandidates()
 			p.candidates = slices.Grow(p.candidates, len(p.candidates)+minNeighbours)
 		}
-		p.candidates = append(p.candidates, candidate{c.key(int(i)), distance - margin, margin, a.scale != 0})
+		p.candidates = append(p.candidates, candidate{c.key(int(i)), distance - margin})
 		if p.exhaustive {
 			distance += margin
 		}

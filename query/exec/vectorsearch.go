@@ -88,7 +88,7 @@ func (x *vectorSearch) start() (err error) {
 	}
 	x.frame.sortedRows, x.worst = 0, math.Inf(1)
 	x.wanted = min(operator.Whole(x.s.wanted(&x.t.env, x.input)), math.MaxInt32)
-	x.request = rows.VectorSearch{Probes: x.s.Nearest.Probes, OrderOnly: x.s.Nearest.OrderOnly, Interrupt: x.t.interrupt}
+	x.request = rows.VectorSearch{Probes: x.s.Nearest.Probes, Interrupt: x.t.interrupt}
 	x.request.Vector, err = x.s.Index.Vector.Vector(nil, x.s.operands[0](&x.t.env, x.input))
 	x.t.fail(err)
 	return x.t.failed

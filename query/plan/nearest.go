@@ -18,8 +18,6 @@ type Nearest struct {
 	MaxHits int      // beyond this many, scanning the collection is cheaper
 	Ties    bool     // the sort has keys of its own for equal scores, so it needs all documents with the last score
 	Cutoff  ast.Expr // a filter on the score that no farther document passes once one has failed; may be nil
-	// OrderOnly says that one page of hits fills the limit, and that only the sort reads their scores.
-	OrderOnly bool
 }
 
 // vectorScan marks the scan of an exact vector search, which the rule use-vector-index may replace.
@@ -85,7 +83,7 @@ func useVectorIndex(b *builder, p *Plan) bool {
 	}
 	mark, at := scan.vector, b.nextBarrier(p, i)
 	limit := b.limitAbove(p, at)
-	sort, sorts := p.nodes[at].(*Sort)
+	_, sorts := p.nodes[at].(*Sort)
 	if !sorts || limit == nil || b.prefersExact(p, i, scan) {
 		return false
 	}
@@ -114,8 +112,6 @@ func useVectorIndex(b *builder, p *Plan) bool {
 		}
 	}
 	p.nodes[i] = n
-	n.Nearest.OrderOnly = p.nodes[i+1] == sort && n.Fetch.Filter == nil && !mark.ties &&
-		len(sort.Keys) > 0 && isRef(sort.Keys[0].Expr, mark.score.Var) && b.needed(p)[mark.score.Var] == 1
 	return true
 }
 

@@ -123,7 +123,6 @@ func (s *Snapshot) Nearest(c *rows.Collection, x *rows.Index, q rows.VectorSearc
 	}
 	pages, err := scatter(s.source, targets, func(t target) ([]search.Hit, error) {
 		share := q
-		share.OrderOnly = false // the pages are merged by score
 		share.Visible, share.Interrupt = t.visible, t.interrupt
 		return t.Nearest(t.collection, t.index, share)
 	})
