@@ -104,6 +104,47 @@ func TestHighlightMarksOnlyTyposThatMatched(t *testing.T) {
 	l.gives(`RETURN HIGHLIGHT("Ice cream, an icedream", "icecream")`, `["<mark>Ice cream</mark>, an icedream"]`)
 }
 
+// The hit has "beer" in its description, so the "beef" of its name has not matched. It matches "beek" by a typo.
+func TestHighlightFollowsItsText(t *testing.T) {
+	t.Parallel()
+	l := newShop(t, 3, "Roast beef|With beer")
+	const (
+		search        = `FOR p IN products SEARCH MATCHES_TEXT(p, w) `
+		plain, marked = `["Roast beef"]`, `["Roast <mark>beef</mark>"]`
+	)
+	for _, c := range []struct{ loops, text, ofTypo string }{
+		{search + `FOR name IN [p.name]`, `name`, marked},
+		{search + `LET names = (FOR i IN 1..1 RETURN p.name)`, `names[0]`, marked},
+		{search + `LET names = (FOR n IN [p.name] COLLECT name = n RETURN name)`, `names[0]`, marked},
+		{search + `FOR q IN products FILTER q._key == p._key`, `q.name`, marked},
+		{search + `UPDATE p WITH {} IN products`, `NEW.name`, marked},
+		{`FOR hit IN (` + search + `RETURN p)`, `hit.name`, marked},
+		{`LET hits = (` + search + `LIMIT 5 RETURN p) FOR hit IN hits LET name = hit.name`, `name`, marked},
+		{`FOR name IN (` + search + `RETURN p.name)`, `name`, plain},
+		{`FOR row IN (` + search + `RETURN {name: p.name})`, `row.name`, plain},
+		{`FOR key IN (` + search + `RETURN p._key) FOR q IN products FILTER q._key == key`, `q.name`, plain},
+		{`FOR hit IN RRF((` + search + `RETURN p), [])`, `hit.name`, plain},
+		{`FOR name IN (LET one = 1 ` + search + `COLLECT n = p.name FILTER one RETURN n)`, `name`, plain},
+		{search + `COLLECT name = p.name`, `name`, plain},
+		{search + `COLLECT AGGREGATE name = MAX(p.name)`, `name`, plain},
+		{search + `COLLECT n = 1 INTO group`, `group[0].p.name`, plain},
+		{search + `COLLECT n = 1 INTO group KEEP p`, `group[0].p.name`, plain},
+		{search + `COLLECT n = 1 INTO names = p.name`, `names[0]`, plain},
+		{search + `WINDOW {preceding: 1} AGGREGATE name = MAX(p.name)`, `name`, plain},
+	} {
+		l.gives(`LET w = "beer" `+c.loops+` RETURN HIGHLIGHT(`+c.text+`, w)`, plain)
+		l.gives(`LET w = "beek" `+c.loops+` RETURN HIGHLIGHT(`+c.text+`, w)`, c.ofTypo)
+	}
+	for w, want := range map[string]string{"beer": plain, "beek": marked} {
+		input := `LET w = "` + w + `" `
+		l.gives(input+`RETURN (`+search+`RETURN p)[* RETURN HIGHLIGHT(CURRENT.name, w)]`, `[`+want+`]`)
+		l.gives(input+search+`RETURN [[p.name]][*][* RETURN HIGHLIGHT(CURRENT, w)]`, `[[`+want+`]]`)
+		// These texts have nothing to do with the search.
+		l.gives(input+search+`FOR name IN ["Roast beef"] COLLECT n = name, k = p._key RETURN HIGHLIGHT(n, w)`, marked)
+		l.gives(input+`LET hits = (`+search+`RETURN p) FOR q IN products RETURN HIGHLIGHT(q.name, w)`, marked)
+	}
+}
+
 func TestUnrelatedMissingAnalyzerFailsNoSearch(t *testing.T) {
 	t.Parallel()
 	newShop(t, 3, "Beer").gives(`FOR name IN ["gone"] LET t = TOKENS("a", name) FILTER t == null

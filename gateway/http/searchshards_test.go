@@ -111,6 +111,7 @@ func TestRandomSearchesOverShards(t *testing.T) {
 			`LET least = MIN(FOR x IN a RETURN x.n) FOR d IN b FILTER d.n >= least SORT APPROX_NEAR_L2(d.v, [1, 1, 1]), d._key LIMIT 99 RETURN d._id`,
 			`FOR w IN ["cart", "card", "fixx", "pita"] FOR d IN a SEARCH MATCHES_TEXT(d, w) SORT w, d._id RETURN [w, d._id]`,
 			`FOR d IN both SEARCH d.flag == true SORT d._id RETURN HIGHLIGHT(TO_STRING(d.title), "cart")`,
+			`FOR h IN (FOR d IN both SEARCH MATCHES_TEXT(d, "cartt") SORT d._id LIMIT 9 RETURN d) RETURN HIGHLIGHT(TO_STRING(h.title), "cartt")`,
 			`RETURN [(FOR both IN [1] RETURN both), LENGTH(FOR d IN both RETURN 1)]`,
 		} {
 			if difference := w.compareSearch(plain, querytest.SearchCase{Text: text}, ""); difference != "" {

@@ -16,7 +16,10 @@ func (c *checker) block(b *ast.Block) *ast.Block {
 		if _, ok := o.(*ast.Let); !ok {
 			scope.looped = true
 		}
-		out.Ops = c.operation(out.Ops, o)
+		known := len(out.Ops)
+		for out.Ops = c.operation(out.Ops, o); known < len(out.Ops); known++ {
+			c.noteOrigins(out.Ops[:known+1])
+		}
 	}
 	c.blocks = c.blocks[:len(c.blocks)-1]
 	c.vectorSearches(out)
@@ -49,7 +52,6 @@ func (c *checker) operation(ops []ast.Operation, o ast.Operation) []ast.Operatio
 		e := c.expr(o.Expr)
 		v := c.declare(o.Pos, o.Var)
 		c.setShape(v, c.shapeOf(e))
-		c.noteHit(v, e)
 		return append(ops, &ast.Let{Pos: o.Pos, Var: v, Expr: e})
 	case *ast.Collect:
 		return append(ops, c.collect(o))
@@ -122,6 +124,7 @@ func (c *checker) nest(b *ast.Block, scope *blockScope) *ast.Block {
 	ops := append(append([]ast.Operation(nil), b.Ops[:first]...),
 		&ast.For{Pos: pos, Var: row, In: &ast.Subquery{Pos: pos, Body: &ast.Block{Pos: pos, Ops: rest}}},
 		&ast.Return{Pos: pos, Expr: &ast.Ref{Pos: pos, Name: row.Name, Var: row}})
+	c.noteOrigins(ops[:len(ops)-1])
 	return &ast.Block{Pos: b.Pos, Ops: ops}
 }
 

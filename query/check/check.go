@@ -139,7 +139,7 @@ type checker struct {
 	keys    *keyAligner                   // if set, shapes say where keys are instead
 
 	searches  map[*ast.Variable]*ast.Search // the text searches, by their variables
-	letHits   map[*ast.Variable]*ast.Ref    // see noteHit
+	origins   map[*ast.Variable]origin      // of the variables whose values come from their hits
 	analyzers []string                      // see noteAnalyzer
 	unsorted  []*ast.Call                   // the calls of APPROX_NEAR that belong to no vector search so far
 }

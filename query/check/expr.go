@@ -147,6 +147,7 @@ func (c *checker) expansion(e *ast.Expansion) ast.Expr {
 	if e.Current != nil {
 		out.Current = c.newVariable("CURRENT")
 		c.setShape(out.Current, c.expandedShape(out.Of, out.Levels))
+		c.setOrigin(out.Current, c.originOf(out.Of).element(out.Current))
 		c.current = append(c.current, out.Current)
 	}
 	out.Filter = c.expr(e.Filter)
@@ -160,6 +161,7 @@ func (c *checker) expansion(e *ast.Expansion) ast.Expr {
 		out.Element = c.newVariable(e.Element.Name)
 		out.Element.Internal = true
 		c.setShape(out.Element, elementOf(c.expansionShape(out)))
+		c.setOrigin(out.Element, c.originOf(out))
 		c.element[e.Element] = out.Element
 		out.Then = c.expr(e.Then)
 	}

@@ -1,7 +1,6 @@
 package check
 
 import (
-	"cmp"
 	"slices"
 
 	"github.com/selvedge-db/selvedge/query/ast"
@@ -14,48 +13,20 @@ func (c *checker) addHighlightDocument(call *ast.Call) {
 	if call.Name != "HIGHLIGHT" || len(call.Args) > 3 {
 		return
 	}
-	if doc := c.hitOf(call.Args[0]); doc != nil {
+	if from := c.originOf(call.Args[0]); from.kind != unrelated {
 		if len(call.Args) == 2 {
 			call.Args = append(call.Args, &ast.Literal{Pos: call.Pos, Value: value.Object()})
 		}
-		call.Args = append(call.Args, c.searchedFields(doc))
-	}
-}
-
-// hitOf returns the first variable of a search that an expression reads, directly or through LET, or nil.
-func (c *checker) hitOf(expr ast.Expr) (hit *ast.Ref) {
-	if len(c.searches) == 0 {
-		return nil
-	}
-	var indirect *ast.Ref
-	ast.Walk(expr, func(e ast.Expr) bool {
-		if r, ok := e.(*ast.Ref); ok && hit == nil {
-			if indirect = cmp.Or(indirect, c.letHits[r.Var]); c.searches[r.Var] != nil {
-				hit = r
-			}
-		}
-		_, ownScope := e.(*ast.Subquery)
-		return !ownScope
-	})
-	return cmp.Or(hit, indirect)
-}
-
-// noteHit records the hit from which a LET computes its variable. The hit is in scope wherever that variable is.
-func (c *checker) noteHit(v *ast.Variable, e ast.Expr) {
-	if hit := c.hitOf(e); hit != nil {
-		if c.letHits == nil {
-			c.letHits = map[*ast.Variable]*ast.Ref{}
-		}
-		c.letHits[v] = hit
+		call.Args = append(call.Args, c.searchedFields(call.Pos, from))
 	}
 }
 
 // searchedFields returns the attributes of a hit that MATCHES_TEXT has searched: a word that they lack has matched by a typo. If the hit
-// need not match MATCHES_TEXT, that does not follow, and the result is false.
-func (c *checker) searchedFields(doc *ast.Ref) ast.Expr {
-	s := c.searches[doc.Var]
-	if !requiresText(s.Cond) {
-		return &ast.Literal{Pos: doc.Pos, Value: value.Bool(false)}
+// is out of reach or need not match MATCHES_TEXT, nothing shows that, and the result is false.
+func (c *checker) searchedFields(pos ast.Pos, from origin) ast.Expr {
+	s := from.search
+	if !c.inScope(from.hit) || !requiresText(s.Cond) {
+		return &ast.Literal{Pos: pos, Value: value.Bool(false)}
 	}
 	var names []string
 	for _, x := range c.invertedIndexes(s) {
@@ -67,9 +38,9 @@ func (c *checker) searchedFields(doc *ast.Ref) ast.Expr {
 		}
 	}
 	slices.Sort(names)
-	fields := &ast.Array{Pos: doc.Pos}
+	fields := &ast.Array{Pos: pos}
 	for _, name := range slices.Compact(names) {
-		fields.Items = append(fields.Items, &ast.Attribute{Pos: doc.Pos, Of: &ast.Ref{Pos: doc.Pos, Name: doc.Name, Var: doc.Var}, Name: name})
+		fields.Items = append(fields.Items, &ast.Attribute{Pos: pos, Of: &ast.Ref{Pos: pos, Name: from.hit.Name, Var: from.hit}, Name: name})
 	}
 	return fields
 }

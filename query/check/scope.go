@@ -17,6 +17,7 @@ type blockScope struct {
 	crossed   bool // an early variable is used behind a COLLECT
 	hidden    []*ast.Variable
 	old, new  **ast.Variable // where the pseudo-variables of the last modification go
+	modified  origin         // of OLD and NEW
 	unset     string         // why OLD or NEW is not there
 }
 
@@ -95,6 +96,7 @@ func (b *blockScope) pseudo(c *checker, name string) *ast.Variable {
 	}
 	if *at == nil {
 		*at = c.newVariable(strings.ToUpper(name))
+		c.setOrigin(*at, b.modified)
 	}
 	return *at
 }

@@ -105,7 +105,7 @@ var highlightFunctions = []Function{{
 		"escape (true), length (the characters of a snippet around the first match) and analyzer (which marks equal terms instead). " +
 		"An array of texts gives an array. Typos are marked only for a word that both the text and the document lack, and never if the " +
 		"document is false. If the text is computed from the variable of a SEARCH, the default document is the searched fields of the hit, " +
-		"or false unless every hit must match MATCHES_TEXT. The options language and synonyms are those of an index. Their defaults " +
+		"or false if that is out of scope or need not match MATCHES_TEXT. The options language and synonyms are those of an index. Their defaults " +
 		"are in the last argument, which a query with a SEARCH fills in.",
 	Examples: []Example{{`RETURN HIGHLIGHT("Café & pizza", "cafe piz")`, `["<mark>Café</mark> &amp; <mark>pizza</mark>"]`}},
 	Eval:     evalHighlight,
