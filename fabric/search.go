@@ -134,6 +134,9 @@ func (v *View) documentsVersion(coll *schema.Collection) uint64 {
 // OpenSearch opens an inverted or vector index, by the numbers of the collection and the index. A transaction then counts as having read
 // all of the index.
 func (v *View) OpenSearch(collection, index uint32, visible *rows.Visibility, interrupt func() error) (*searchindex.Reader, error) {
+	if b := v.borrowed[index]; b != nil {
+		return openIndex(b.Index, b.snapshot(v), visible, interrupt)
+	}
 	s := &v.core.search
 	x, ok := s.find(v.state.schema, collection, index)
 	if !ok {
@@ -150,9 +153,16 @@ func (v *View) OpenSearch(collection, index uint32, visible *rows.Visibility, in
 	} else if v.common != nil {
 		snapshot.Shared = v.common
 	}
-	r, err := x.Open(snapshot, visible, interrupt)
-	if errors.Is(err, searchindex.ErrBehind) {
+	return openIndex(x, snapshot, visible, interrupt)
+}
+
+func openIndex(x searchindex.Index, s searchindex.Snapshot, visible *rows.Visibility, interrupt func() error) (*searchindex.Reader, error) {
+	r, err := x.Open(s, visible, interrupt)
+	switch {
+	case errors.Is(err, searchindex.ErrBehind):
 		return nil, failure(Overloaded, "%v", err).in(x.Collection.Name, "")
+	case errors.Is(err, searchindex.ErrTooOld):
+		return nil, failure(Conflict, "%v", err).in(x.Collection.Name, "")
 	}
 	return r, err
 }

@@ -32,6 +32,8 @@ type View struct {
 	tableReaders atomic.Pointer[tableReader]
 	// Filter, unless nil, applies to queries. It may change only between them.
 	Filter *RowFilter
+	// borrowed has the search indexes of BorrowIndexes, by their numbers in this view.
+	borrowed map[uint32]*borrowedIndex
 }
 
 // NewView opens a view of the state now; wallMs decides what has expired.
@@ -109,6 +111,9 @@ func (v *View) Close() error {
 		return nil
 	}
 	v.tableReaders.Load().closeAll()
+	for _, b := range v.borrowed {
+		_ = b.later.Close() // it was only read
+	}
 	if v.common != nil {
 		return v.common.Close()
 	}

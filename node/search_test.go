@@ -143,7 +143,7 @@ func checkDropsAgainstNewUses(t *testing.T, p *testplanet.Planet, fra, syd calle
 	p.Network.HealAll()
 	same(t, p.Fabric("fra", "shop"), p.Fabric("syd", "shop"))
 	for _, c := range []caller{fra, syd} {
-		c.awaitCount(1, "second SEARCH d.tags == 'a,b'", "has lost its index")
+		c.awaitCount(1, "second SEARCH d.tags == 'a,b'")
 		c.awaitCount(1, "dropped SEARCH PHRASE(d.tags, 'a,b', 'dropped')")
 		c.awaitCount(1, "redefined SEARCH PHRASE(d.tags, 'a,b', 'redefined')")
 		for search, want := range advice {

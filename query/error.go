@@ -3,6 +3,9 @@ package query
 import (
 	"fmt"
 	"strings"
+
+	"github.com/selvedge-db/selvedge/query/check"
+	"github.com/selvedge-db/selvedge/query/fn"
 )
 
 // Error says why a query was refused or stopped.
@@ -24,6 +27,14 @@ func (e *Error) Error() string {
 		return fmt.Sprintf("%s At line %d, column %d", e.Message, e.Line, e.Column)
 	}
 	return fmt.Sprintf("%s, at line %d, column %d", e.Message, e.Line, e.Column)
+}
+
+// ViewWithoutIndex returns the view that the query could not read, if one of its hidden indexes is missing.
+func (e *Error) ViewWithoutIndex() (view string, ok bool) {
+	if e.Number != fn.ErrorSearch {
+		return "", false
+	}
+	return check.ViewWithoutIndex(e.Message)
 }
 
 // CodeNoSearchIndex is the Code of a SEARCH over a collection without an inverted index.

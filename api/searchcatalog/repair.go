@@ -75,19 +75,36 @@ func (c *Catalog) repair(ctx context.Context, due map[mismatch]time.Duration, no
 
 // rebuild builds the missing indexes of a view. It does not write the view, because that could undo a change at another location.
 func (c *Catalog) rebuild(ctx context.Context, name string) error {
-	stored, err := c.View(ctx, name)
+	v, err := c.reparse(ctx, name)
 	if err != nil {
 		return err
-	}
-	v, err := ParseView(name, stored.Type, stored.patched(value.Object()), c.Resolver(ctx))
-	if err != nil {
-		return err
-	}
-	if !slices.Equal(v.Links, stored.Links) {
-		return errors.New("one of its analyzers was redefined: replace the view")
 	}
 	err = c.buildLinks(ctx, v)
 	return errors.Join(err, c.dropLinks(ctx, func(rows.Link) bool { return false })) // ends the reservation
+}
+
+// reparse returns a stored view with the definitions of its indexes.
+func (c *Catalog) reparse(ctx context.Context, name string) (*View, error) {
+	stored, err := c.View(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	v, err := ParseView(name, stored.Type, stored.patched(value.Object()), c.Resolver(ctx))
+	if err == nil && !slices.Equal(v.Links, stored.Links) {
+		return nil, errors.New("one of its analyzers was redefined: replace the view")
+	}
+	return v, err
+}
+
+// CanRebuild reports whether Maintain can restore the indexes that a view lacks, so that a query may wait for them.
+func (c *Catalog) CanRebuild(ctx context.Context, name string) bool {
+	unrestricted := *c
+	unrestricted.cfg.Rights = nil
+	v, err := unrestricted.reparse(ctx, name)
+	if err == nil {
+		_, err = unrestricted.checkLinks(v)
+	}
+	return err == nil
 }
 
 func (c *Catalog) mismatches(ctx context.Context) (found []mismatch, _ error) {

@@ -29,6 +29,21 @@ func (s *Snapshot) openSearch(c *rows.Collection, x *rows.Index, kind string, vi
 	return s, r, err
 }
 
+// BorrowIndexes lets later queries search the indexes that were built after the snapshot, which still see the snapshot's documents.
+// It reports whether one of the builds that the snapshot has will never end.
+func (s *Snapshot) BorrowIndexes() (abandoned bool) {
+	collections, abandoned := s.view.BorrowIndexes(s.store.fabric.View())
+	for _, c := range collections {
+		if s.borrowing == nil {
+			s.borrowing = map[string]*rows.Collection{}
+		}
+		if !s.store.hidden(c.Name) {
+			s.borrowing[c.Name] = convertCollection(c)
+		}
+	}
+	return s.parent != nil && s.parent.BorrowIndexes() || abandoned
+}
+
 // TermStatistics implements rows.Searcher.
 func (s *Snapshot) TermStatistics(c *rows.Collection, x *rows.Index, request rows.TextSearch) (search.Statistics, error) {
 	_, r, err := s.openSearch(c, x, rows.Inverted, request.Visible, request.Interrupt)

@@ -19,6 +19,7 @@ type Snapshot struct {
 	fabric.Ground
 	parent       *Snapshot // of a region
 	parentClosed atomic.Bool
+	borrowing    map[string]*rows.Collection // the collections with indexes from BorrowIndexes
 }
 
 // Settle implements rows.Snapshot.
@@ -40,6 +41,9 @@ func (s *Snapshot) Close() error {
 // Collection implements rows.Reader.
 func (s *Snapshot) Collection(name string) (*rows.Collection, bool) {
 	s = s.holder(name)
+	if c := s.borrowing[name]; c != nil {
+		return c, true
+	}
 	return s.store.collection(s.Schema, name)
 }
 

@@ -24,6 +24,9 @@ type Snapshot struct {
 	// Shared identifies Committed if other searches may use the very same snapshot, and is nil otherwise.
 	Shared  any
 	Scratch *inverted.Scratch
+	// Rewind is set if Committed is later than the state to show. Written then replaces Own: the sorted keys that Current has changed.
+	Rewind  *Rewind
+	Written []string
 }
 
 // Reader answers one search. It belongs to one goroutine.
@@ -50,8 +53,10 @@ func (x Index) Open(s Snapshot, visible *rows.Visibility, interrupt func() error
 	if interrupt == nil {
 		r.interrupt = func() error { return nil }
 	}
-	err := r.loadVersion()
-	if err == nil && s.Own != nil {
+	var err error
+	if s.Rewind != nil {
+		err = r.rewind()
+	} else if err = r.loadVersion(); err == nil && s.Own != nil {
 		err = r.addOwnWrites()
 	}
 	if err != nil {

@@ -110,7 +110,13 @@ func (r *Reader) addBatch(v *version, store kv.Reader, letter byte) error {
 	if err != nil {
 		return err
 	}
-	if v.serial = b.last(); r.Vector != nil {
+	v.serial = b.last()
+	return r.apply(v, b)
+}
+
+// apply replaces the documents of a batch in a version that is not shared yet.
+func (r *Reader) apply(v *version, b batch) (err error) {
+	if r.Vector != nil {
 		if v.vectors == nil {
 			v.vectors = make(map[string][]float64, len(b.documents))
 		}

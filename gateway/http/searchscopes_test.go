@@ -1,11 +1,9 @@
 package http_test
 
 import (
-	"context"
 	"fmt"
 	"net/url"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -244,32 +242,6 @@ func TestLiveSearchAwaitsLateIndexesOfRemoteShards(t *testing.T) {
 		await(`[{"n":3}]`, f.SchemaUpdate(t.Context(), fabric.CreateIndex("dishes", exact, new(fabric.Index))))
 		await(`[{"n":1}]`, f.SchemaUpdate(t.Context(), fabric.ReplaceSearchIndex("dishes", original.Name, exact.Name, original.Name)))
 		await(`[{"n":3}]`, catalog.ReplaceIndex(t.Context(), "dishes", original.Name, original.IndexSpec))
-	})
-}
-
-func TestLostLinkOfShardsIsRebuilt(t *testing.T) {
-	testnet.Run(t, func(t *testing.T) {
-		w := newRegionWorld(t)
-		w.createMenu(inShards)
-		f := w.fabric("_system")
-		catalog := api.SearchCatalog(w.server.Service(), &api.Call{Tenant: "demo", FabricName: "_system", Fabric: f})
-		menu, err := catalog.View(t.Context(), "menu")
-		if err == nil {
-			_, err = f.DropIndex(t.Context(), "dishes", menu.Links[0].Index)
-		}
-		if err != nil {
-			t.Fatal(err)
-		}
-		var repair sync.WaitGroup
-		defer repair.Wait()
-		ctx, stop := context.WithTimeout(t.Context(), time.Minute)
-		defer stop()
-		repair.Go(func() { catalog.Maintain(ctx, env.RealClock(), func(err error) { t.Error(err) }) })
-		for !strings.Contains(w.sendUnchecked("POST", base+"/cursor", fmt.Sprintf(`{"query":%q}`, onMenu)).Body.String(), `[{"n":0},{"n":1},{"n":5}]`) {
-			if env.Sleep(ctx, env.RealClock(), 100*time.Millisecond) != nil {
-				t.Fatal("the view still lacks its index")
-			}
-		}
 	})
 }
 

@@ -164,6 +164,15 @@ func IndexNamed(c *rows.Collection, name string) *rows.Index {
 	return nil
 }
 
+const lostIndexText = "' has lost its index of '"
+
+// ViewWithoutIndex returns the name of the view if a message says that one lacks a hidden index.
+func ViewWithoutIndex(message string) (view string, ok bool) {
+	start, _, lost := strings.Cut(message, lostIndexText)
+	view, named := strings.CutPrefix(start, "the view '")
+	return view, lost && named
+}
+
 // linkedIndex notes that the query reads a link of a view. It returns nil after a failure.
 func (c *checker) linkedIndex(view ast.Collection, link rows.Link, kind string) *rows.Index {
 	if c.noteCollection(ast.Collection{Pos: view.Pos, Name: link.Collection}, false); c.err != nil {
@@ -175,7 +184,7 @@ func (c *checker) linkedIndex(view ast.Collection, link rows.Link, kind string) 
 		c.fail(view.Pos, fn.ErrorSearch, "create that index again, or set the properties of the view again without it",
 			"the view '%s' names an index of '%s' that was dropped", view.Name, link.Collection)
 	case x == nil:
-		c.fail(view.Pos, fn.ErrorSearch, "set the properties of the view again", "the view '%s' has lost its index of '%s'", view.Name, link.Collection)
+		c.fail(view.Pos, fn.ErrorSearch, "set the properties of the view again", "the view '%s"+lostIndexText+"%s'", view.Name, link.Collection)
 	case x.Type != kind:
 		c.fail(view.Pos, fn.ErrorSearch, "read a semantic_search view with SIMILAR() and other views with FOR, or set the properties of the view again",
 			"the view '%s' has no %s index of '%s'", view.Name, kind, link.Collection)
