@@ -8,6 +8,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/deadline"
 	"github.com/selvedge-db/selvedge/stream"
 )
 
@@ -78,7 +79,7 @@ func (r *deferralRound) Receive(ctx context.Context, limit int) ([]stream.Leased
 	if left <= 0 {
 		return nil, errRoundOver
 	}
-	ctx, cancel := context.WithTimeout(ctx, left)
+	ctx, cancel := deadline.After(ctx, r.consumer.Clock, left)
 	defer cancel()
 	messages, err := r.session.Receive(ctx, limit)
 	if err != nil && ctx.Err() != nil {

@@ -7,12 +7,16 @@ collections:
   totals: {}
   lots:
     invariants: {increasing: [bid]}
+  stock:
+    crdt:
+      left: {type: counter, min: 0}
   codes:
     indexes:
       - {type: ttl, fields: [at], expireAfter: 600}
 
 streams:
   jobs: {}
+  orders: {}
   sales: {}
 
 roles:
@@ -28,4 +32,5 @@ functions:
   close: {}
   hourly: {schedule: '@hourly'}
   forward: {stream: jobs, hosts: [hooks.example]}
+  take: {stream: orders}
   lookUp: {action: true, hosts: [api.example]}

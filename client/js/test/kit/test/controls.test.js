@@ -49,6 +49,18 @@ test('a seal becomes final when a long cut heals', async (t) => {
   assert.equal((await calls(app.db, 'final')).length, 2)
 })
 
+test('a heal delivers the messages that a trigger has deferred', async (t) => {
+  const app = await start(t, { locations: 2 })
+  const left = async () => (await app.at('syd').collection('stock').get('a')).left
+  await app.db.collection('stock').insert({ _key: 'a', left: 10 })
+  await app.cut('syd')
+  await app.at('syd').stream('orders').publish({ item: 'a', count: 10 })
+  await app.settle()
+  assert.equal(await left(), 10)
+  await app.heal()
+  assert.equal(await left(), 0)
+})
+
 test('requests are answered, listed and retried', async (t) => {
   const app = await start(t)
   assert.match(await app.db.call('lookUp'), /does not answer requests to api.example/)
