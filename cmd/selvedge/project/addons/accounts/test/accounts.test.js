@@ -94,7 +94,7 @@ test('the page remembers its session, renews tickets, and notices a reset', asyn
   const reloaded = new Accounts(app.connect(), storage)
   const seen = []
   reloaded.subscribe((session) => seen.push(session?.user ?? null))
-  const db = app.connect({ token: reloaded.session.token })
+  const db = app.connect({ token: reloaded.session.token, retries: 0 }) // otherwise it waits, and asks a session that has ended again
   const currentUser = async () => (await db.query('RETURN CURRENT_USER()'))[0]
   assert.equal(await currentUser(), user)
 
