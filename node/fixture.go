@@ -53,11 +53,13 @@ type Fixture struct {
 }
 
 // NewFixture returns a fixture that does each part of its work on first use.
-func NewFixture() *Fixture { return NewFixtureWithClock(env.RealClock()) }
+func NewFixture() *Fixture { return NewFixtureWith(env.RealClock(), "") }
 
-// NewFixtureWithClock is like NewFixture. Functions read the time from the clock.
-func NewFixtureWithClock(clock env.Clock) *Fixture {
-	return &Fixture{pages: sync.OnceValues(pages), pool: sandbox.NewPool(clock, quickjs.DefaultLimits()), authorities: map[string]*mesh.KeyAuthority{}}
+// NewFixtureWith is like NewFixture. Functions read the time from the clock, and engineFolder, unless empty, caches the compiled
+// JavaScript engine between processes. Write access to that folder allows running code in this process.
+func NewFixtureWith(clock env.Clock, engineFolder string) *Fixture {
+	pool := sandbox.NewPoolWithCache(clock, quickjs.DefaultLimits(), engineFolder)
+	return &Fixture{pages: sync.OnceValues(pages), pool: pool, authorities: map[string]*mesh.KeyAuthority{}}
 }
 
 // authority returns the certificate authority of a mesh key.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"io"
+	"path/filepath"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -29,7 +30,9 @@ func (a *app) devTest(cmd *cobra.Command, o *devFlags) error {
 		return usageError{err}
 	}
 	under := &testedApplication{app: a, devApplication: &o.application}
-	return devtest.Serve(cmd.Context(), devtest.Config{Apply: under.apply, TestUsers: under.testUsers, Logger: newLogger(a.err, o.log)}, a.in, a.out)
+	node.PaceGC()
+	return devtest.Serve(cmd.Context(), devtest.Config{Apply: under.apply, TestUsers: under.testUsers, Logger: newLogger(a.err, o.log),
+		EngineFolder: filepath.Join(o.application.dir, ".selvedge", "engine")}, a.in, a.out)
 }
 
 // testedApplication is the project folder that each test gets.

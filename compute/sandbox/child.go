@@ -18,8 +18,7 @@ import (
 func Serve(in io.Reader, out io.Writer, clock env.Clock, limits quickjs.Limits, folder string) error {
 	debug.SetMaxStack(maxStackBytes)
 	runtime.GOMAXPROCS(max(runtime.GOMAXPROCS(0), maxCalls)) // a function in a long operation occupies a processor
-	pool := NewPool(clock, limits)
-	pool.cacheFolder = folder
+	pool := NewPoolWithCache(clock, limits, folder)
 	if _, err := pool.ensureEngine(context.Background()); err != nil {
 		return err
 	}

@@ -51,7 +51,12 @@ type idleInstance struct {
 
 // NewPool returns a pool. The first call creates the engine.
 func NewPool(clock env.Clock, limits quickjs.Limits) *Pool {
-	return &Pool{clock: clock, limits: limits, stop: make(chan struct{})}
+	return NewPoolWithCache(clock, limits, "")
+}
+
+// NewPoolWithCache is like NewPool. folder caches the compiled engine; see quickjs.New.
+func NewPoolWithCache(clock env.Clock, limits quickjs.Limits, folder string) *Pool {
+	return &Pool{clock: clock, limits: limits, cacheFolder: folder, stop: make(chan struct{})}
 }
 
 // Fork returns a pool with its own instances and goroutines, which shares the compiled engine with p.

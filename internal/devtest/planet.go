@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/env/disk"
 	"github.com/selvedge-db/selvedge/node"
@@ -35,11 +36,14 @@ type planet struct {
 	control sync.Mutex
 	// waitingSince has the monotonic time at which each piece of unfinished work was first seen.
 	waitingSince map[string]time.Duration
+	stored       map[*fabric.Core]*storedWork
+	nextDue      int64      // of the last survey
+	idle         *idleWatch // also for the start, before any control can run
 }
 
 func newPlanet(o *outgoing) *planet {
 	machine := env.RealClock()
-	return &planet{machine: machine, clock: newJumpClock(machine), outgoing: o}
+	return &planet{machine: machine, clock: newJumpClock(machine), outgoing: o, idle: newIdleWatch(machine, o), stored: map[*fabric.Core]*storedWork{}}
 }
 
 func (p *planet) start(ctx context.Context, locations string, fixture *node.Fixture, cfg *Config) error {
@@ -109,6 +113,9 @@ func (p *planet) cut(ctx context.Context, from, to string) error {
 
 // heal restores links as cut names them, or all links if from is empty.
 func (p *planet) heal(ctx context.Context, from, to string) (err error) {
+	if from == "" && to != "" {
+		return errors.New("the first location of the link is missing: name both, one, or none")
+	}
 	if err := p.settle(ctx); err != nil {
 		return err
 	}

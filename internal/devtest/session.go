@@ -26,7 +26,9 @@ type Config struct {
 	Apply func(ctx context.Context, d *node.Dev, variables map[string]string, settle func() error) (fabric string, err error)
 	// TestUsers is as in node.DevConfig.
 	TestUsers func() (map[string]map[string]any, error)
-	Logger    *slog.Logger
+	// EngineFolder caches the compiled JavaScript engine for the next process.
+	EngineFolder string
+	Logger       *slog.Logger
 }
 
 // command is a line from the kit. It has one of the members.
@@ -74,7 +76,7 @@ type session struct {
 func Serve(ctx context.Context, cfg Config, in io.Reader, out io.Writer) error {
 	s := &session{cfg: cfg, out: json.NewEncoder(out)}
 	s.functions.Clock = env.RealClock()
-	s.fixture, s.outgoing = node.NewFixtureWithClock(&s.functions), newOutgoing(func(r *request) { s.send(event{Request: r}) })
+	s.fixture, s.outgoing = node.NewFixtureWith(&s.functions, cfg.EngineFolder), newOutgoing(func(r *request) { s.send(event{Request: r}) })
 	ctx, cancel := context.WithCancelCause(ctx)
 	commands := make(chan command)
 	go func() { cancel(s.read(ctx, in, commands)) }()
@@ -136,11 +138,7 @@ func (s *session) run(ctx context.Context, c command) (reply event) {
 func (s *session) start(ctx context.Context, c *startCommand) (*started, error) {
 	p := newPlanet(s.outgoing)
 	s.functions.planet.Store(p.clock)
-	if err := p.start(ctx, c.Locations, s.fixture, &s.cfg); err != nil {
-		return nil, err
-	}
-	s.planet = p
-	fabric, err := s.cfg.Apply(ctx, p.dev, c.Env, func() error { return p.settleBriefly(ctx) })
+	fabric, err := s.deploy(ctx, p, c)
 	if err != nil {
 		return nil, err
 	}
@@ -149,6 +147,21 @@ func (s *session) start(ctx context.Context, c *startCommand) (*started, error) 
 		reply.Locations = append(reply.Locations, location{l.Name, l.URL})
 	}
 	return reply, p.settle(ctx)
+}
+
+// deploy starts the locations of a planet, and applies the application.
+func (s *session) deploy(ctx context.Context, p *planet, c *startCommand) (fabric string, err error) {
+	stopSkipping := p.skipWaits(ctx)
+	defer func() { stopSkipping() }()
+	if err := p.start(ctx, c.Locations, s.fixture, &s.cfg); err != nil {
+		return "", err
+	}
+	s.planet = p
+	return s.cfg.Apply(ctx, p.dev, c.Env, func() error {
+		stopSkipping() // settling moves the clock itself
+		defer func() { stopSkipping = p.skipWaits(ctx) }()
+		return p.settleBriefly(ctx)
+	})
 }
 
 func (s *session) stop(ctx context.Context) error {

@@ -4,10 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"runtime/metrics"
+	"sync"
 	"time"
-
-	"github.com/selvedge-db/selvedge/internal/env"
 )
 
 // Much of a location's background work polls, or waits for a heartbeat. So a test must let time pass until that work is done. Whenever
@@ -15,6 +13,10 @@ import (
 
 const (
 	skipStep = 100 * time.Millisecond
+	// startSkipStep is far below the timeouts of a join and of an apply.
+	startSkipStep = 25 * time.Millisecond
+	// maxStartSkip keeps the clock from running away while a start waits for something outside the process, such as a slow disk.
+	maxStartSkip = 3 * time.Second
 	// quietPeriod passes after the last commit, for the work that survey cannot see, such as a materialized query or a closing window.
 	quietPeriod = 600 * time.Millisecond
 	// maxQuietPeriods ends the wait for an application that never stops writing.
@@ -24,9 +26,8 @@ const (
 	// patienceAfterHeal outlasts the longest delay between two attempts of blocked work.
 	patienceAfterHeal = 70 * time.Second
 
-	// On the machine's clock:
-	settleTimeout    = time.Minute
-	idlePollInterval = 200 * time.Microsecond
+	// settleTimeout is on the machine's clock.
+	settleTimeout = time.Minute
 
 	// minStops divides an advance, because only timers and schedules say when they are due.
 	minStops = 16
@@ -43,14 +44,17 @@ func (p *planet) await(ctx context.Context, patience, quiet time.Duration) error
 	defer cancel()
 	began := p.clock.Monotonic()
 	version, quietUntil, periods, waitsFor := "", began, 0, "a function or a request to end"
-	for p.awaitIdle(ctx) == nil {
-		s := p.survey(ctx)
-		now := p.clock.Monotonic()
-		if s.version != version && periods < maxQuietPeriods {
-			version, quietUntil, periods = s.version, now+quiet, periods+1
+	for p.idle.await(ctx) == nil {
+		now, previous := p.clock.Monotonic(), version
+		if version = p.version(); version != previous && periods < maxQuietPeriods {
+			quietUntil, periods = now+quiet, periods+1
 		}
-		if waitsFor = p.unfinished(s, patience); waitsFor == "" && now >= quietUntil {
-			return nil
+		// A survey is the largest cost of a step. Within a quiet period it only has to notice new work, whose patience begins then.
+		if version != previous || now >= quietUntil {
+			s := p.survey(ctx)
+			if p.nextDue, waitsFor = s.nextDue, p.unfinished(s, patience); waitsFor == "" && now >= quietUntil {
+				return nil
+			}
 		}
 		p.clock.jump(min(max(skipStep, (now-began)/10), time.Second))
 	}
@@ -81,20 +85,20 @@ func (p *planet) unfinished(s *survey, patience time.Duration) (name string) {
 	return name
 }
 
-// awaitIdle returns when no other goroutine can run and no outgoing request is in flight. It looks twice, because a message on a socket
-// belongs to no goroutine.
-func (p *planet) awaitIdle(ctx context.Context) error {
-	samples := []metrics.Sample{{Name: "/sched/goroutines/running:goroutines"}, {Name: "/sched/goroutines/runnable:goroutines"}}
-	for idle := 0; idle < 2; {
-		if err := env.Sleep(ctx, p.machine, idlePollInterval); err != nil {
-			return err
+// skipWaits lets the clock skip ahead whenever the process is idle, until stop is called. It is for the start of a test, in which joins
+// and new constraints wait for retries and heartbeats.
+func (p *planet) skipWaits(ctx context.Context) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var skipping sync.WaitGroup
+	skipping.Go(func() {
+		for skipped := time.Duration(0); skipped < maxStartSkip && p.idle.await(ctx) == nil; skipped += startSkipStep {
+			p.clock.jump(startSkipStep)
 		}
-		metrics.Read(samples)
-		if idle++; samples[0].Value.Uint64()+samples[1].Value.Uint64() > 1 || p.outgoing.inFlight() != "" {
-			idle = 0
-		}
+	})
+	return func() {
+		cancel()
+		skipping.Wait()
 	}
-	return nil
 }
 
 // advance moves the clock from one time to another, in Unix milliseconds. It stops at each timer and schedule that is due on the way.
@@ -110,7 +114,7 @@ func (p *planet) advance(ctx context.Context, until, from int64) error {
 	}
 	stride := max((until-from)/minStops, time.Second.Milliseconds())
 	for now := p.clock.WallMs(); now < until; now = p.clock.WallMs() {
-		stop := min(until, now+stride, p.survey(ctx).nextDue)
+		stop := min(until, now+stride, p.nextDue)
 		p.clock.jump(time.Duration(stop-now) * time.Millisecond)
 		if err := p.settleBriefly(ctx); err != nil {
 			return err

@@ -24,7 +24,6 @@ const maxOverdueTimers = 1000
 // survey is the unfinished work of a planet at one moment.
 type survey struct {
 	now     int64
-	version string // changes with each commit and merge
 	isSplit bool   // a cut parts the members of the copy that is being looked at
 	lagging string // work that nothing can block, such as the replication between linked copies, or ""
 	// waiting describes the work that a cut or a failure can block. A description changes when its work makes progress.
@@ -32,19 +31,32 @@ type survey struct {
 	nextDue int64 // of the timers and schedules that are not due yet
 }
 
+// version returns a text that changes with each commit and merge.
+func (p *planet) version() string {
+	var copies []string
+	for id, byLocation := range p.dev.Copies() {
+		for location, f := range byLocation {
+			copies = append(copies, fmt.Sprintln(id, location, f.Seen()))
+		}
+	}
+	slices.Sort(copies)
+	return strings.Join(copies, "")
+}
+
 func (p *planet) survey(ctx context.Context) *survey {
 	s, all := &survey{now: p.clock.WallMs(), nextDue: math.MaxInt64}, p.dev.Copies()
 	for _, id := range slices.Sorted(maps.Keys(all)) {
 		for _, location := range slices.Sorted(maps.Keys(all[id])) {
 			f, where := all[id][location], id+" at "+location
-			s.version += fmt.Sprint(where, f.Seen())
 			s.addReplication(f, where, func(other string) *fabric.Fabric {
 				if p.reaches(location, other, all[id]) {
 					return all[id][other]
 				}
 				return nil
 			})
-			if err := errors.Join(f.WritesRefused(), s.addBacklogs(f, where), s.addDueCalls(ctx, f, where)); err != nil {
+			stored, err := p.storedWorkOf(f, where)
+			s.waiting = append(s.waiting, stored.backlogs...)
+			if err := errors.Join(f.WritesRefused(), err, s.addDueCalls(ctx, f, stored.functions, where)); err != nil {
 				s.wait("%s: %v", where, err)
 			}
 		}
@@ -91,8 +103,30 @@ func (s *survey) addReplication(f *fabric.Fabric, where string, copyAt func(loca
 	}
 }
 
+// storedWork is the part of a survey that changes only with the commits of one copy.
+type storedWork struct {
+	commit    uint64   // the number of the last one
+	backlogs  []string // as in survey.waiting
+	functions []function.Function
+}
+
+// storedWorkOf reads a copy again only after a commit, because most steps of the clock bring none.
+func (p *planet) storedWorkOf(f *fabric.Fabric, where string) (*storedWork, error) {
+	core := f.Core() // a snapshot replaces it
+	w := &storedWork{commit: core.DurableNumber()}
+	if known := p.stored[core]; known != nil && known.commit == w.commit {
+		return known, nil
+	}
+	var err error
+	w.functions, err = function.All(f)
+	if err = errors.Join(err, w.addBacklogs(f, where)); err == nil {
+		p.stored[core] = w
+	}
+	return w, err
+}
+
 // addBacklogs finds the messages that wait for functions and pipelines. Those of other subscriptions wait for the test.
-func (s *survey) addBacklogs(f *fabric.Fabric, where string) (err error) {
+func (w *storedWork) addBacklogs(f *fabric.Fabric, where string) (err error) {
 	v := f.View()
 	defer func() { _ = v.Close() }()
 	for _, coll := range v.Collections() {
@@ -102,7 +136,7 @@ func (s *survey) addBacklogs(f *fabric.Fabric, where string) (err error) {
 		log := stream.NewLog(f, coll.Name, coll.ID())
 		add := func(subscription string, backlog int64, progress any) {
 			if backlog > 0 {
-				s.wait("%d messages of %s in %s for %s (%v)", backlog, coll.Name, where, subscription, progress)
+				w.backlogs = append(w.backlogs, fmt.Sprintf("%d messages of %s in %s for %s (%v)", backlog, coll.Name, where, subscription, progress))
 			}
 		}
 		err = errors.Join(err, partition.Each(log, func(g *partition.Subscription) error {
@@ -128,11 +162,7 @@ func (s *survey) addBacklogs(f *fabric.Fabric, where string) (err error) {
 }
 
 // addDueCalls finds the timers and schedules that are due, the next one after them, and the calls that wait for seals.
-func (s *survey) addDueCalls(ctx context.Context, f *fabric.Fabric, where string) error {
-	functions, err := function.All(f)
-	if err != nil {
-		return err
-	}
+func (s *survey) addDueCalls(ctx context.Context, f *fabric.Fabric, functions []function.Function, where string) (err error) {
 	_, hasTimers := f.Collection(function.Timers)
 	v := f.View()
 	defer func() { _ = v.Close() }()

@@ -29,6 +29,12 @@ export interface UserOptions {
 /** Duration is milliseconds, or a text such as `90s`, `5m`, `2h` or `3d`. */
 export type Duration = number | `${number}${'ms' | 's' | 'm' | 'h' | 'd'}`
 
+// The client's own connect ignores other names. In a test that would hide a mistake, such as `location` for `at`.
+const connectOptions: Record<keyof ConnectOptions, true> = {
+  apiKey: true, token: true, user: true, password: true, consistency: true, durability: true, deadline: true, fabric: true, tenant: true,
+  session: true, retries: true, allowStale: true, sessionLost: true, webSocket: true, multiplex: true, regional: true, offline: true,
+}
+
 const unitMs: Record<string, number> = { ms: 1, s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 }
 
 /**
@@ -82,12 +88,14 @@ export class App {
     const { roles, attributes, at = this.locations[0]!, ...unknown } = { ...options }
     refuseUnknown('as', unknown)
     if (!Array.isArray(roles) || roles.length === 0) throw new TypeError(`as needs the roles of ${user}: a ticket without roles has root's rights`)
+    if (attributes && 'user' in attributes) throw new TypeError('as takes no attribute user: its first argument is the user')
     const root = this.at(at)
     return this.connect({ at, token: () => root.ticket({ roles, attributes: { ...attributes, user } }) })
   }
 
   /** connect returns a new client with the credential that you give, or with none. */
   connect({ at, ...options }: ConnectOptions & { at?: string } = {}): Selvedge {
+    refuseUnknown('connect', options, connectOptions)
     return connect(this.origin(at), { fabric: this.fabric, ...options })
   }
 
@@ -158,7 +166,7 @@ export class App {
   }
 }
 
-function refuseUnknown(method: string, options: object): void {
-  const names = Object.keys(options)
+function refuseUnknown(method: string, options: object, known: object = {}): void {
+  const names = Object.keys(options).filter((name) => !Object.hasOwn(known, name))
   if (names.length > 0) throw new TypeError(`${method} has no option ${names.join(', ')}`)
 }

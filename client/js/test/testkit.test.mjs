@@ -35,6 +35,7 @@ test('npm test passes in a new project, also with the examples of the manual, an
     else appendFileSync(join(project, kind === 'ts' ? 'test/app.test.ts' : 'functions/remind.js'), text)
   }
   assertPasses(run(project, 'npm', 'test'))
+  assert.notDeepEqual(readdirSync(join(project, '.selvedge/engine')), [], 'the next run has the compiled engine')
   editFile(join(project, 'functions/addNote.ts'), 'shared: event.shared === true', 'shared: true')
   const { status, output } = run(project, 'selvedge', 'test', '--', '--test-name-pattern=a guest sees')
   assert.equal(status, 1)
