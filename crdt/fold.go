@@ -16,9 +16,8 @@ func (d *Document) Fold(stable clock.Vector, decls Declarations) (purge bool) {
 		return d.foldKey(stable)
 	}
 	d.showCounters(decls)
-	if i, found := d.root.find(freedMember); found && !d.Exists() && !d.Stable(stable) {
-		freed := *d.root.Children[i].Node
-		defer d.root.put(freedMember, &freed)
+	if freed, written := d.Freed(); len(freed) > 0 && !d.Exists() && !d.Stable(stable) {
+		defer d.root.put(freedMember, &Node{Plain: value.Object(freed...), PlainStamp: written})
 	}
 	d.root.fold(stable, decls.root)
 	return d.root.State == Absent && d.Stable(stable) && len(d.Counters()) == 0
