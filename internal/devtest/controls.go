@@ -32,7 +32,13 @@ type controlReply struct {
 // serveControls implements node.DevTest.Controls.
 func (p *planet) serveControls(w http.ResponseWriter, r *http.Request) bool {
 	name, found := strings.CutPrefix(r.URL.Path, controlPrefix)
-	if !found || r.Method != http.MethodPost || !p.serving.Load() {
+	if !p.serving.Load() {
+		return false
+	}
+	if !found || r.Method != http.MethodPost {
+		if r.Method != http.MethodGet && p.hasCut() { // feeds and sockets wait for other reasons
+			go p.skipGrace(r.Context())
+		}
 		return false
 	}
 	status, err := http.StatusUnauthorized, errors.New("the controls of a test need root's API key")

@@ -103,6 +103,18 @@ func (p *planet) setLinks(ctx context.Context, from, to, state string) error {
 	return nil
 }
 
+func (p *planet) hasCut() bool {
+	locations := p.dev.Locations()
+	for i := range locations {
+		for j := range i {
+			if p.dev.IsCut(locations[i].Name, locations[j].Name) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
 // cut settles first, so that it is certain which writes the other side has.
 func (p *planet) cut(ctx context.Context, from, to string) error {
 	if err := p.settle(ctx); err != nil {

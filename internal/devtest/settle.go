@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"sync"
 	"time"
+
+	"github.com/selvedge-db/selvedge/internal/env"
 )
 
 // Much of a location's background work polls, or waits for a heartbeat. So a test must let time pass until that work is done. Whenever
@@ -13,10 +15,12 @@ import (
 
 const (
 	skipStep = 100 * time.Millisecond
-	// startSkipStep is far below the timeouts of a join and of an apply.
-	startSkipStep = 25 * time.Millisecond
+	// fineSkipStep is far below the timeouts of a join, an apply and a request.
+	fineSkipStep = 25 * time.Millisecond
 	// maxStartSkip keeps the clock from running away while a start waits for something outside the process, such as a slow disk.
 	maxStartSkip = 3 * time.Second
+	// graceSkip covers the grace period of a request during an outage.
+	graceSkip = 300 * time.Millisecond
 	// quietPeriod passes after the last commit, for the work that survey cannot see, such as a materialized query or a closing window.
 	quietPeriod = 600 * time.Millisecond
 	// maxQuietPeriods ends the wait for an application that never stops writing.
@@ -26,8 +30,9 @@ const (
 	// patienceAfterHeal outlasts the longest delay between two attempts of blocked work.
 	patienceAfterHeal = 70 * time.Second
 
-	// settleTimeout is on the machine's clock.
+	// On the machine's clock:
 	settleTimeout = time.Minute
+	blockedAfter  = 10 * time.Millisecond // a request that is not blocked has mostly ended by then
 
 	// minStops divides an advance, because only timers and schedules say when they are due.
 	minStops = 16
@@ -91,13 +96,26 @@ func (p *planet) skipWaits(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var skipping sync.WaitGroup
 	skipping.Go(func() {
-		for skipped := time.Duration(0); skipped < maxStartSkip && p.idle.await(ctx) == nil; skipped += startSkipStep {
-			p.clock.jump(startSkipStep)
+		for skipped := time.Duration(0); skipped < maxStartSkip && p.idle.await(ctx) == nil; skipped += fineSkipStep {
+			p.clock.jump(fineSkipStep)
 		}
 	})
 	return func() {
 		cancel()
 		skipping.Wait()
+	}
+}
+
+// skipGrace shortens the wait of a request that a cut blocks. A location refuses it only after a grace period, in which the link might
+// come back. ctx ends with the request.
+func (p *planet) skipGrace(ctx context.Context) {
+	until := p.clock.Monotonic() + graceSkip
+	if env.Sleep(ctx, p.machine, blockedAfter) != nil {
+		return
+	}
+	idle := newIdleWatch(p.machine, p.outgoing) // a control may be using that of the planet
+	for idle.await(ctx) == nil && p.clock.Monotonic() < until {
+		p.clock.jump(fineSkipStep)
 	}
 }
 

@@ -53,6 +53,7 @@ export async function start(test: TestContext, options: StartOptions = {}): Prom
   const process = await TestProcess.acquire(project)
   process.onRequest = (request) => outgoing.handle(request)
   const starting = process.start(String(locations), env)
+  new Headers() // Node loads fetch on its first use, and has nothing else to do now
   const cleanUp = async (): Promise<void> => {
     await starting.catch(() => undefined) // a test can time out during the start
     await process.release()
