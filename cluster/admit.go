@@ -27,6 +27,8 @@ type Admit struct {
 	Region bool
 	// Floor is the lowest feature level that the planet admits.
 	Floor uint32
+	// WallMs is the time of the request, on the clock that stamps commits.
+	WallMs int64
 	// Reply is filled in by Next, but for Tenant, Restore and Founding. The caller sets Founding if other locations may have created the same
 	// fabric concurrently, and so may act as anchors too.
 	Reply JoinReply
@@ -102,6 +104,13 @@ func (a *Admit) admit(members member.Table) Effect {
 	}
 	if r.Feature < a.Floor {
 		return a.refuseVersion()
+	}
+	if leaving := members.Leaving(); members.Failover().On() && len(leaving) > 0 { // the eviction would wait for the newcomer's copy
+		return refuse(CodeNotYet, "fabric %s admits no location until the eviction of %s is complete", a.Fabric.Title(), leaving[0].Name)
+	}
+	if at := members.RejoinAt(r.Name); at != 0 && a.WallMs < at {
+		return refuse(CodeNotYet, "location %s has failed repeatedly, so fabric %s admits it again in %d s; switch the failover off to admit it now",
+			r.Name, a.Fabric.Title(), (at-a.WallMs+999)/1000)
 	}
 	origin := r.Origin
 	if origin == 0 || members.StateOf(origin) != 0 { // the requester proposes no origin, or one that was already used

@@ -21,6 +21,8 @@ type EvictRequest struct {
 	Fabric, Location string
 	// Origin is the replica id to evict; a location gets a new one each time it joins. Zero means its current one.
 	Origin clock.Origin `json:",omitempty"`
+	// Departs is set if the location itself asks, after it has handed over its commits.
+	Departs bool `json:",omitempty"`
 }
 
 // Evict is the state machine of one eviction. It does no I/O itself.
@@ -55,7 +57,7 @@ func (e *Evict) Next(_ int64, last Outcome) Effect {
 	case e.Request.Origin != 0 && m.Origin != e.Request.Origin:
 		return Done{} // that replica is already gone; the location has since joined again under a new id
 	}
-	return Append{Change: member.Change{Kind: member.Evict, Origin: m.Origin}}
+	return Append{Change: member.Change{Kind: member.Evict, Origin: m.Origin, Departs: e.Request.Departs}}
 }
 
 func (e *Evict) wrapError(err error) error {

@@ -118,7 +118,7 @@ func (l *Leave) onDrained(err error) Effect {
 		return l.finishAfter(Gate{Open: true}, nil)
 	}
 	// The location asks the anchor for its own eviction, which loses nothing after the drain.
-	request := EvictRequest{Fabric: l.Fabric.ID(), Location: l.Location, Origin: l.self}
+	request := EvictRequest{Fabric: l.Fabric.ID(), Location: l.Location, Origin: l.self, Departs: true}
 	l.phase, l.onPhaseDone = (&Evict{Fabric: l.Fabric, Request: request}).Next, func(err error) Effect { return Done{Err: err} }
 	return Gate{Final: true} // the departure can no longer be cancelled
 }

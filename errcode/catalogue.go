@@ -79,7 +79,8 @@ const (
 	StillReferenced    Code = "still-referenced"
 	InvariantBroken    Code = "invariant-broken"
 	UpgradeNeeded      Code = "upgrade-needed"
-	HomeUnreachable    Code = "home-unreachable" // the one location that may write a document or value does not answer
+	HomeUnreachable    Code = "home-unreachable"   // the one location that may write a document or value does not answer
+	DeputyUnreachable  Code = "deputy-unreachable" // with failover, no other location confirms the answer
 	OutOfBounds        Code = "out-of-bounds"
 	RightsUnreachable  Code = "rights-unreachable" // rights are a location's escrow share of a bounded counter
 	TenantLimit        Code = "tenant-limit"
@@ -292,6 +293,7 @@ func dataRows() []Row {
 		{Refused, 403, 30011, "refused", "The message names the rule that forbids this, and what it protects.", 0},
 		{IdempotencyReused, 422, 30012, "the idempotency key belongs to another request", "Nothing was written. Repeat a request unchanged, and use a new key for each new request.", 0},
 		{HomeUnreachable, 503, 30020, "home unreachable", "The message names the location that owns this document or value. Nothing was written. Try again when the location is reachable; if it is gone for good, evict it with `selvedge location evict`.", 5},
+		{DeputyUnreachable, 503, 30091, "no deputy is reachable", "Nothing was written. In a fabric with failover, an answer that relies on a constraint needs one of the locations that the message names. Ask another location, or try again later; `selvedge fabric failover NAME` shows who is away.", 5},
 		{OutOfBounds, 409, 30028, "a counter would leave its bounds", "The message shows the value and the bound, which is set by min or max in the crdt declaration. Nothing was written. Change the counter by less, or retry when it is further from the bound.", 0},
 		{RightsUnreachable, 503, 30029, "the right to change a counter is elsewhere", "Nothing was written. The locations that the message names hold escrow of the counter, or may have changed it, and did not answer. Try again when they are reachable, or change the counter by less.", 5},
 		{SchemaViolated, 400, 1620, "schema validation failed", "The message says where the document violates the schema of the collection. Correct the document; GET /collection/C shows the schema.", 0},

@@ -134,8 +134,12 @@ func fromAccess(err error) Code {
 func translate(err error) *Error {
 	var fe *fabric.Error
 	if errors.As(err, &fe) {
-		e := Wrap(fromFabric(fe.Code), fe)
-		e.Index, e.InDoubt, e.Present = fe.Index, fe.Code == fabric.Failed, fe.Present
+		code := fromFabric(fe.Code)
+		if errors.Is(fe, fabric.ErrNoDeputy) {
+			code = DeputyUnreachable
+		}
+		e := Wrap(code, fe)
+		e.Index, e.InDoubt, e.Present = fe.Index, fe.Code == fabric.Failed || errors.Is(fe, fabric.ErrUnconfirmed), fe.Present
 		e.Region, e.MovedTo = fe.Region, fe.MovedTo
 		if fe.Code == fabric.RevConflict {
 			e.ID, e.Key, e.Rev = fe.Collection+"/"+fe.Key, fe.Key, fe.Rev

@@ -207,6 +207,11 @@ func (s *sharedCommit) prepare() error {
 	if !ok || coll.Series != nil || coll.Stream != nil {
 		return nil
 	}
+	defer func() {
+		if s.all.needs.replayed = slices.ContainsFunc(s.outcomes, func(o Outcome) bool { return !o.Replayed.IsZero() }); s.all.needs.replayed {
+			s.all.needs.deputy = s.all.needs.deputy || mayNeedDeputy(coll)
+		}
+	}()
 	var err error
 	if s.base.absent, err = scanAbsent(s.core, coll, writes); err != nil { // one range scan finds which keys do not exist yet
 		return err
@@ -248,6 +253,7 @@ func (s *sharedCommit) prepareOne(coll *schema.Collection, i int) error {
 	mustDefer := needsRemote || isTransient(code) || s.readsChangedKey(p) ||
 		s.mayFreeValues && dependsOnOthers(code) || // an earlier write of the chunk may remove the cause of the refusal
 		err == nil && hasStrongReads(p, &t) // it needs a log entry of its own
+	s.all.needs.deputy = s.all.needs.deputy || !mustDefer && (IsConstraintRefusal(code) || p.NeedsDeputy())
 	switch {
 	case mustDefer: // its keys count as changed, so that later writes cannot overtake it
 		s.mayFreeValues = true

@@ -56,7 +56,11 @@ func (f *Fabric) replayRefused(ctx context.Context, t Transaction, refusal error
 	if err != nil {
 		return Receipt{}, refusal
 	}
-	return f.pipeline.emptyReceipt(ctx, core, p)
+	receipt, err := f.pipeline.emptyReceipt(ctx, core, p)
+	if err == nil && p.NeedsDeputy() {
+		err = f.pipeline.awaitDeputy(ctx, core, t.Turn, true)
+	}
+	return receipt, err
 }
 
 // Settle waits until the commit with a number is durable: what a reader saw may be told then.

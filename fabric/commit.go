@@ -49,6 +49,12 @@ type commitOptions struct {
 
 	useReserve bool // see Transaction.UseReserve
 
+	// strong says that every outcome relies on strong documents, whatever the attempt has recorded.
+	strong    bool
+	hasDeputy bool      // the wait for a deputy's connection is over
+	core      *Core     // of the last attempt
+	attempt   *Prepared // the last one; nil if it has failed without a result
+
 	writer              *spanning.Writer         // has the reservations of unique values that span scopes; nil until one is needed
 	claims              *keyClaims               // of the bare keys that it creates in a shard; nil until one is needed
 	references          *spanning.ReferenceCheck // likewise for references that cross scopes
@@ -64,9 +70,9 @@ func waitWithoutTurn(ctx context.Context, turn rows.Turn, wait func(context.Cont
 	return wait(ctx)
 }
 
-// commit runs the steps at the top of this file, and returns when the transaction is durable (but see commitOptions.async). It
+// commitLocally runs the steps at the top of this file, and returns when the transaction is durable (but see commitOptions.async). It
 // gives up after Limits.Attempts conflicts.
-func (p *commitPipeline) commit(ctx context.Context, c commitOptions, prepare prepareFunc) (Receipt, error) {
+func (p *commitPipeline) commitLocally(ctx context.Context, c *commitOptions, prepare prepareFunc) (Receipt, error) {
 	if p.follower != nil { // this machine has only a read-only replica
 		return Receipt{}, p.follower.refusal()
 	}
@@ -77,7 +83,7 @@ func (p *commitPipeline) commit(ctx context.Context, c commitOptions, prepare pr
 	}
 	withdrawsAcquisition := false
 	for conflicts := 0; ; {
-		ctx, core, t, err := p.prepareAdmitted(ctx, &c, prepare)
+		ctx, core, t, err := p.prepareAdmitted(ctx, c, prepare)
 		if err != nil {
 			return Receipt{}, err
 		}
@@ -85,7 +91,7 @@ func (p *commitPipeline) commit(ctx context.Context, c commitOptions, prepare pr
 		if t.Empty() && !t.Lacks() {
 			return p.emptyReceipt(ctx, core, t)
 		}
-		if acquire := p.nextPrerequisite(t, &c); acquire != nil {
+		if acquire := p.nextPrerequisite(t, c); acquire != nil {
 			if err := waitWithoutTurn(ctx, c.turn, acquire); err != nil {
 				return Receipt{}, err
 			}
@@ -94,13 +100,13 @@ func (p *commitPipeline) commit(ctx context.Context, c commitOptions, prepare pr
 			}
 			continue
 		}
-		if covered, err := p.reserveAcrossScopes(ctx, t, &c); err != nil {
+		if covered, err := p.reserveAcrossScopes(ctx, t, c); err != nil {
 			return Receipt{}, err
 		} else if !covered {
 			continue
 		}
 		if conflicts == 0 {
-			if err := p.admitFirstAttempt(ctx, t, &c); err != nil {
+			if err := p.admitFirstAttempt(ctx, t, c); err != nil {
 				return Receipt{}, err
 			}
 		}
@@ -115,9 +121,10 @@ func (p *commitPipeline) commit(ctx context.Context, c commitOptions, prepare pr
 		}
 		switch stamp, err := p.submitBelowCeiling(ctx, r, c.turn); {
 		case err == nil && r.prepared.Empty():
+			c.attempt = r.prepared
 			return p.emptyReceipt(ctx, core, r.prepared)
 		case err == nil:
-			if c.acquisition != nil {
+			if c.attempt = r.prepared; c.acquisition != nil {
 				c.acquisition.Withdraw = !r.prepared.Quiet // the commit has withdrawn the acquisition, unless it made no log entry
 			}
 			receipt := r.prepared.Receipt(stamp)

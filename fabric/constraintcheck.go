@@ -47,6 +47,9 @@ type ownershipNeeds struct {
 	// readsIndex is set if the transaction searched an index. After repeated conflicts the sequencer normally prepares a transaction
 	// under its own lock. It cannot do so with this one, because indexes lack the writes of the group commit that it is building.
 	readsIndex bool
+	// deputy is set if the outcome relies on a constraint that the other fields do not show, as that of a repeat or a bulk write can.
+	deputy   bool
+	replayed bool // some writes of a bulk request are answered from their records
 }
 
 // find returns the needed resource with a name, or nil.

@@ -243,6 +243,9 @@ func (ps *Promises) AwaitIncreasingState(ctx context.Context, collection, key, f
 		if err == nil {
 			err = f.Settle(ctx, lastCommit) // waits until what the view showed is durable
 		}
+		if err == nil && out.Final {
+			err = ps.AwaitDeputy(ctx, nil, false) // the winning bid may be known only here
+		}
 		if err != nil || out.Final || out.Sealed == 0 || !final {
 			return out, err
 		}

@@ -38,23 +38,32 @@ func (c *Core) AppendMember(change member.Change, wallMs int64) (clock.Stamp, er
 	if err := c.usable(); err != nil {
 		return clock.Stamp{}, err
 	}
-	data := change.Append(nil)
-	p := sequencer.Prepared{Snapshot: c.seq.Number(), Body: codec.AppendChange(nil, codec.Change{Kind: codec.Member, Data: data})}
-	p.BodyHash = codec.BodyHash(p.Body)
-	// Checked on a copy first, so that a change that cannot be applied is never logged.
-	if _, err := c.members.Apply(change, clock.Stamp{Time: clock.MaxTime, Origin: c.seq.Self()}); err != nil {
+	changes, err := c.members.Entry(change) // fails for a change that cannot be applied, which must never be logged
+	if err != nil {
 		return clock.Stamp{}, err
 	}
+	p := sequencer.Prepared{Snapshot: c.seq.Number(), Body: MemberBody(changes)}
+	p.BodyHash = codec.BodyHash(p.Body)
 	stamp, err := c.seq.Sequence(&p, wallMs)
 	if err != nil {
 		return clock.Stamp{}, err
 	}
 	c.openLog = append(c.openLog, openRecord{stamp, p.Body})
-	if err := c.applyMember(data, stamp); err != nil {
-		return clock.Stamp{}, c.breaks(err)
+	for _, change := range changes {
+		if err := c.applyMember(change.Append(nil), stamp); err != nil {
+			return clock.Stamp{}, c.breaks(err)
+		}
 	}
 	c.settle()
 	return stamp, nil
+}
+
+// MemberBody returns the body of a log entry with membership changes.
+func MemberBody(changes []member.Change) (body []byte) {
+	for _, change := range changes {
+		body = codec.AppendChange(body, codec.Change{Kind: codec.Member, Data: change.Append(nil)})
+	}
+	return body
 }
 
 // storeMembers adds the membership table to the open group, if that has changed it.

@@ -21,6 +21,7 @@ import (
 type Outage struct {
 	Unreachable []clock.Origin // locations with which no log entries are exchanged, even through other locations
 	Silent      []clock.Origin // locations that cannot confirm that this location has all their writes; includes the unreachable ones
+	NoDeputy    bool           // failover is on, and none of this location's deputies is connected
 }
 
 // The causes with which a wait for other locations ends before its deadline.

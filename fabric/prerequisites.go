@@ -8,6 +8,7 @@ import (
 // A transaction may have to wait for these prerequisites before it commits:
 //
 //   - Switch: the end of the short hold before an application with migrations switches to its new version.
+//   - Deputy: with failover, a connection to a member that can confirm the answer (deputy.go).
 //   - Membership: confirmation that the other locations have not removed this one from the fabric.
 //   - Resources: ownership of a document or unique value that only one location at a time may write.
 //   - Escrow: a large enough share of a bounded counter, such as a stock that is split among the locations.
@@ -30,7 +31,8 @@ type acquireFunc func(context.Context) error
 // missing. It must not ask again for what it has obtained or given up, or the commit never ends.
 func (p *commitPipeline) nextPrerequisite(t *Prepared, c *commitOptions) acquireFunc {
 	for _, kind := range [...]func(*commitPipeline, *Prepared, *commitOptions) acquireFunc{
-		(*commitPipeline).requireSwitch, (*commitPipeline).requireMembership, (*commitPipeline).requireResources, (*commitPipeline).requireEscrow, (*commitPipeline).requireLocks,
+		(*commitPipeline).requireSwitch, (*commitPipeline).requireDeputy, (*commitPipeline).requireMembership,
+		(*commitPipeline).requireResources, (*commitPipeline).requireEscrow, (*commitPipeline).requireLocks,
 	} {
 		if acquire := kind(p, t, c); acquire != nil {
 			return acquire

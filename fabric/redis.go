@@ -261,11 +261,17 @@ type keyCommit struct {
 	ended bool
 }
 
+// keyCommitOptions makes the errors of commands on strong keys wait for a deputy too. The commit runs without the jobs that have failed.
+func keyCommitOptions(f *Fabric, collection string) commitOptions {
+	coll, ok := f.Collection(collection)
+	return commitOptions{strong: ok && coll.Promises.Strong()}
+}
+
 func (c *keyCommit) commit() (Receipt, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), keyCommitTimeout)
 	defer cancel()
 	c.ran = len(c.jobs)
-	receipt, err := c.fabric.pipeline.commit(ctx, commitOptions{}, func(core *Core, wall int64, _ bool) (*Prepared, error) {
+	receipt, err := c.fabric.pipeline.commit(ctx, keyCommitOptions(c.fabric, c.collection), func(core *Core, wall int64, _ bool) (*Prepared, error) {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		if c.ended {
@@ -289,7 +295,7 @@ func (c *keyCommit) answer(receipt Receipt, err error) (left []*keyJob) {
 		return c.jobs[c.ran:]
 	}
 	for _, job := range c.jobs[:c.ran] {
-		if job.err == nil {
+		if job.err == nil || job.err != errNeedsHome && (errors.Is(err, ErrNoDeputy) || errors.Is(err, ErrUnconfirmed)) {
 			job.receipt, job.err = receipt, err
 		}
 		close(job.done)
@@ -361,7 +367,7 @@ func (k *Keys) commitAlone(ctx context.Context, q *keyQueue, job *keyJob) (Recei
 			q.turn.release()
 		}
 	}()
-	return k.fabric.pipeline.commit(ctx, commitOptions{}, func(core *Core, wall int64, inOrder bool) (*Prepared, error) {
+	return k.fabric.pipeline.commit(ctx, keyCommitOptions(k.fabric, q.collection), func(core *Core, wall int64, inOrder bool) (*Prepared, error) {
 		mu.Lock()
 		defer mu.Unlock()
 		if ended || !hasTurn && (inOrder || !q.turn.acquire(ctx)) {

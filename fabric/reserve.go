@@ -73,7 +73,7 @@ func (p *commitPipeline) prepareAdmitted(ctx context.Context, c *commitOptions, 
 		return ctx, nil, nil, refusal
 	}
 	core, t, err := p.prepareAfterBuilds(ctx, c.turn, prepare)
-	if refusal != nil && !c.useReserve && !usesReserve(ctx) && CodeOf(err) != NotFound && (err != nil || t.removals() == 0) {
+	if c.core, c.attempt = core, t; refusal != nil && !c.useReserve && !usesReserve(ctx) && CodeOf(err) != NotFound && (err != nil || t.removals() == 0) {
 		return ctx, nil, nil, refusal
 	}
 	if err == nil && (usesReserve(ctx) || refusal != nil && !c.useReserve) {

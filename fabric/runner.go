@@ -38,7 +38,9 @@ type Config struct {
 	Feature func() uint32
 	// Fresh returns when everything is applied here that the other members had on disk when it was called. When ctx ends
 	// before, it names those that it waits for. nil: nobody else writes.
-	Fresh      func(ctx context.Context) (behind []string, err error)
+	Fresh func(ctx context.Context) (behind []string, err error)
+	// Confirm returns when a deputy of this location's incarnation self, asked from now on, has held on disk. nil: there are no other members.
+	Confirm    func(ctx context.Context, self clock.Origin, held clock.Vector) error
 	QueueLimit int // transactions waiting to be sequenced; beyond it callers wait, and Admission.Check fails
 	// Confirmed says that the fabric comes from another machine of a running location, which had no doubt of its membership.
 	Confirmed bool

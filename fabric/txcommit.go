@@ -249,7 +249,7 @@ func (e *txEnding) prepareRequest(c constraintCheck) error {
 	}
 	err := c.prepareInto(c.p, e.request)
 	if c.p.replay != nil {
-		c.p.needs = ownershipNeeds{} // a repeat is answered from its record
+		c.p.needs = ownershipNeeds{deputy: true} // a repeat is answered from its record
 	}
 	logReads(c.p, &e.request)
 	return err

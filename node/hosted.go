@@ -90,7 +90,7 @@ func (n *Node) host(reg registry.Registration, joining bool, known []string, fir
 	h.node = n
 	h.beginTenure()
 	var err error
-	h.fabric, err = fabric.Open(*showPart(n, &fabric.Config{Name: reg.Name, Scope: n.regions.scope(h), Peers: scopePeers{n.regions, h.reg.Ref()}, DB: n.db.of(reg.Number), ApplyWaits: n.shared.followed != nil, Env: n.agreedEnv(), Trust: n.guard.trust, System: n.systemFor(reg.ID), Feature: h.feature, Fresh: h.fresh, QueueLimit: int(n.cfg.Limits.Queue),
+	h.fabric, err = fabric.Open(*showPart(n, &fabric.Config{Name: reg.Name, Scope: n.regions.scope(h), Peers: scopePeers{n.regions, h.reg.Ref()}, DB: n.db.of(reg.Number), ApplyWaits: n.shared.followed != nil, Env: n.agreedEnv(), Trust: n.guard.trust, System: n.systemFor(reg.ID), Feature: h.feature, Fresh: h.fresh, Confirm: h.confirm, QueueLimit: int(n.cfg.Limits.Queue),
 		Options: fabric.Options{Number: reg.Number, Limits: n.cfg.Limits.ofFabric(), ReadOnly: n.db.ReadOnly() != nil, Compile: local.CompileCheck, TailBytes: n.shared.tailBytes,
 			RecentKeys: n.shared.recentKeys, StateCache: n.shared.stateCache, SearchCache: n.shared.searchCache, Disk: n.db, DeleteUpTo: n.guard.agreed.deleteUpTo,
 			StampsAhead: n.guard.agreed.stampsAhead, OnUpkeepError: func(err error) { n.log.Warn("upkeep failed", "fabric", reg.Name, "error", err) }},
@@ -205,6 +205,15 @@ func (h *hosted) fresh(ctx context.Context) (behind []string, err error) {
 		behind = unmet.Locations
 	}
 	return behind, err
+}
+
+// confirm returns when a deputy has confirmed; see fabric.Config.Confirm.
+func (h *hosted) confirm(ctx context.Context, self clock.Origin, held clock.Vector) error {
+	r := h.runner()
+	if r == nil {
+		return errors.New("the fabric has not begun to replicate")
+	}
+	return r.Await(ctx, replication.Want{DeputyOf: self, Held: held})
 }
 
 // serve marks the fabric as able to serve.

@@ -124,7 +124,7 @@ func dueSoon(m *Machine, p *peer) bool {
 // calls for resending a follow list, or may satisfy a waiting caller.
 func idleAfterBeat(m *Machine) bool {
 	return sparse(m) && m.now.Mono < m.sleep && !m.routes.peerRevived && !m.unsent && !m.routes.followsPending &&
-		(len(m.wants.list) == 0 || !m.wants.dirty)
+		(len(m.wants.list) == 0 || !m.wants.dirty) && len(m.confirm.list) == 0
 }
 
 // onBeat handles a neighbour's beat: its claims, version vector, clock readings and flow-control credit. sendBeat explains the fields.
@@ -165,6 +165,7 @@ func onBeat(m *Machine, p *peer, b Beat) {
 		// at b.Echo. So once its log is applied up to b.End, this location has all that the log held at the local time b.Echo.
 		echoesThisSession := b.Echo >= p.opened && b.Echo <= m.now.Mono
 		if echoesThisSession {
+			sender.said.echo = b.Echo
 			sender.fresh.heard(logEnd{b.Echo, b.End})
 			sender.fresh.applied(m.progress.Vector.At(sender.id))
 			m.wants.dirty = true // waiting reads must be checked again

@@ -48,6 +48,7 @@ func updateWantedLinks(m *Machine) {
 	if d.extraLinks > 0 {
 		planned = append(planned, nearestMembers(m, planned, d.extraLinks)...)
 	}
+	planned = slices.Concat(planned, deputyLinks(m))
 	names := make([]string, 0, len(planned))
 	for _, o := range planned {
 		if mem, ok := m.progress.Members.ByOrigin(o); ok {
@@ -55,7 +56,7 @@ func updateWantedLinks(m *Machine) {
 		}
 	}
 	slices.Sort(names)
-	if !slices.Equal(names, d.requested) {
+	if names = slices.Compact(names); !slices.Equal(names, d.requested) {
 		d.requested = names
 		m.emit(Dial{names})
 	}

@@ -179,7 +179,7 @@ func (m *Machine) stepEvictions() {
 	}
 	if m.progress.Members.Anchor() == m.cfg.Self {
 		m.endEvictions()
-	} else if !sparse(m) || markEnds(m) || len(m.evict.reports) > 0 { // those of others are to be passed on
+	} else if !sparse(m) && !m.progress.Members.Failover().On() || markEnds(m) || len(m.evict.reports) > 0 { // those of others are to be passed on
 		m.reportEnds()
 	}
 }
@@ -267,6 +267,10 @@ func awaited(m *Machine) clock.Origin {
 		id := remaining[n].Origin
 		if id == m.cfg.Self || m.progress.Members.Marked(id) == evicted {
 			continue
+		}
+		// A mark follows all that a leaving deputy has confirmed for its author. A report tells only of the logs of those who leave.
+		if m.progress.Members.Failover().On() {
+			return id
 		}
 		i := slices.IndexFunc(m.evict.reports, func(e endReport) bool { return e.origin == id })
 		if i < 0 || m.evict.reports[i].after < last {

@@ -94,7 +94,9 @@ type origin struct {
 	followers []follower // all that get this log from here, and perhaps some that no longer do
 	recent    recentDeps
 	beyond    pastGap
-	steps     stableCandidates
+
+	knownSince int64 // when this process first learned of the member
+	steps      stableCandidates
 }
 
 // onEntries takes in a batch.

@@ -96,6 +96,8 @@ type Machine struct {
 	count      Counters
 	rejected   Rejected
 	wants      wants
+	confirm    confirmations
+	verdicts   verdicts
 	routes     routes
 	claims     claims
 	noting     bool // the ends of logs are noted, see steps
@@ -242,6 +244,8 @@ func (m *Machine) settle() {
 	}
 	m.assessReports()
 	m.meetWants()
+	meetConfirmations(m)
+	stepFailover(m)
 	m.stepEvictions()
 	m.repair()
 	updateRoutes(m)
@@ -407,7 +411,7 @@ func (m *Machine) origin(id clock.Origin) *origin {
 		return o
 	}
 	i, _ := m.findOrigin(id)
-	o := &origin{id: id}
+	o := &origin{id: id, knownSince: m.now.Mono}
 	m.origins, m.ids = slices.Insert(m.origins, i, o), slices.Insert(m.ids, i, id)
 	for _, p := range m.peers {
 		if p.out.feed(id) != nil {

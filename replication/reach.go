@@ -79,6 +79,7 @@ func disconnected(m *Machine, o *origin) bool {
 // whose entries cannot arrive through a relay either (Unreachable).
 func outageOf(m *Machine) (out fabric.Outage) {
 	members := m.progress.Members.Counted()
+	out.NoDeputy = lacksDeputy(m)
 	isolated := !slices.ContainsFunc(m.peers, mayRelay)
 	for i := range members {
 		o, p := m.known(members[i].Origin), m.named[members[i].Name]

@@ -61,6 +61,10 @@ type statement struct {
 	passing Claim // the newest one that came down the tree of its author's log
 	// relayedAt is when a new claim last came over more than one other location.
 	relayedAt int64
+	// relayHeardAt is when a new claim last came by way of any other location, in a full mesh.
+	relayHeardAt int64
+	// echo is the time of the last heartbeat from here that the author has echoed on a direct link.
+	echo int64
 }
 
 // assessment is what is known of all members together.
@@ -96,6 +100,7 @@ func (m *Machine) onHeartbeat(p *peer, h Heartbeat) {
 		o.said.at = m.now.Mono
 		m.hear(o, claim{vector: h.Vector, vouched: h.Vouched, end: h.End})
 		if h.Echo >= p.opened && h.Echo <= m.now.Mono {
+			o.said.echo = h.Echo
 			o.fresh.heard(logEnd{h.Echo, h.End})
 			o.fresh.applied(m.progress.Vector.At(o.id))
 		}
@@ -155,6 +160,7 @@ func (m *Machine) hear(o *origin, c claim) {
 func (m *Machine) onSaid(p *peer, s Said) {
 	if o := m.known(s.Origin); o != nil && o.id != m.cfg.Self && s.Vouched > o.said.newest.vouched {
 		noteRelay(m, p, o)
+		o.said.relayHeardAt = m.now.Mono
 		m.hear(o, claim{vector: s.Vector, vouched: s.Vouched, end: s.End})
 	}
 }
@@ -279,7 +285,7 @@ func (m *Machine) beat() {
 	}
 	var deaf []clock.Origin
 	together := sparse(m) && slices.ContainsFunc(m.peers, func(p *peer) bool { return p.ready && m.now.Mono >= m.beatDue(p) })
-	waits := len(m.wants.list) > 0 || m.now.Mono < m.wants.freshUntil
+	waits := len(m.wants.list)+len(m.confirm.list) > 0 || m.now.Mono < m.wants.freshUntil
 	changesMembers := m.joining() || m.sink.active || m.progress.Founders != nil || len(m.evict.leaving) > 0
 	idle := m.cfg.SuspendIdle && m.progress.Quiet && !sparse(m) && !waits && !changesMembers
 	for _, p := range m.peers {
@@ -346,6 +352,8 @@ func (m *Machine) beatDue(p *peer) int64 {
 	switch {
 	case p.eager.answer, changed && m.now.Mono < p.eager.until:
 		return p.beatAt + beatEager
+	case mustAskDeputy(m, p):
+		return max(p.beatAt+beatEager, m.confirm.list[0].after)
 	case p.eager.asking && len(m.wants.list) > 0:
 		return max(p.beatAt+beatEager, p.eager.from)
 	case sparse(m):

@@ -45,6 +45,7 @@ type Status struct {
 	Members   []MemberStatus // the other ones, with planned links
 	Awaited   clock.Origin   // at the anchor: a member whose report or entries an eviction waits for
 	Outage    fabric.Outage
+	Failover  FailoverStatus
 }
 
 // MemberStatus is a member as its claims tell, whether or not there is a link to it.
@@ -117,7 +118,7 @@ func (m *Machine) Status() Status {
 	s := Status{
 		Self: m.cfg.Self, Joining: m.joining() || m.sink.active, Rejected: m.rejected.Reason,
 		Stable: m.assess.stable, Watermark: m.assess.watermark, Feature: m.featureLevel(),
-		Waiting: m.waiting, Counters: m.count, Outage: outageOf(m),
+		Waiting: m.waiting, Counters: m.count, Outage: outageOf(m), Failover: failoverStatus(m),
 	}
 	for _, p := range m.peers {
 		s.Peers = append(s.Peers, m.peerStatus(p))

@@ -32,6 +32,10 @@ type Want struct {
 	// Whole extends Now to everything that the members had applied when they answered, not
 	// only their own logs.
 	Whole bool
+	// DeputyOf makes the want a confirmation (confirm.go): a deputy, asked from now on, must have Held on disk. It names the
+	// incarnation of this location at which the operation ran, and never holds at another. It holds at once while failover is off.
+	// The other fields are then ignored.
+	DeputyOf clock.Origin
 	// Bulk says that Held is a chunk of a file. Runner.Await then only waits until the links have room for the next one.
 	Bulk     bool
 	caughtUp clock.Vector // with Bulk: members that lack this are not awaited
@@ -79,6 +83,10 @@ func (m *Machine) Want(now Instant, id uint64, w Want) {
 	if !m.enter(now) { // the other members have rejected this replica, so it must do nothing more
 		return
 	}
+	if w.DeputyOf != 0 {
+		awaitDeputy(m, id, w)
+		return
+	}
 	if w.Fresh && !w.Now {
 		m.wants.freshUntil = m.now.Mono + freshnessWindow
 		for _, p := range m.peers {
@@ -112,7 +120,7 @@ func (m *Machine) CancelWant(now Instant, id uint64) []AwaitedMember {
 	m.enter(now)
 	i := slices.IndexFunc(m.wants.list, func(w pendingWant) bool { return w.id == id })
 	if i < 0 {
-		return nil
+		return cancelConfirmation(m, id)
 	}
 	w := m.wants.list[i]
 	m.wants.list, m.sleep = slices.Delete(m.wants.list, i, i+1), 0 // a zero m.sleep forces the next wakeup to be recomputed
@@ -307,6 +315,8 @@ type eagerState struct {
 	from   int64 // earliest time of a request whose answer counts
 	answer bool  // the peer has asked and has no answer yet
 	until  int64 // the time until which the peer gets changes immediately
+
+	confirmAskedAt int64 // when the peer, a deputy, was last asked to confirm
 }
 
 // asked records that a peer wants an immediate answer.
@@ -318,7 +328,7 @@ func (m *Machine) asked(p *peer) {
 // asks reports whether a heartbeat should request an answer. An answer does not ask again,
 // or two waiting locations would exchange heartbeats without pause.
 func (m *Machine) asks(p *peer) bool {
-	ask := len(m.wants.list) > 0 && (p.eager.asking || !p.eager.answer)
+	ask := asksDeputy(m, p) || len(m.wants.list) > 0 && (p.eager.asking || !p.eager.answer)
 	p.eager.asking, p.eager.answer = p.eager.asking && m.now.Mono < p.eager.from, false
 	return ask
 }

@@ -146,15 +146,15 @@ func (s *site) appendMember(change member.Change) (clock.Stamp, error) {
 	if err := s.core.Members().Check(change, s.core.Self()); err != nil {
 		return clock.Stamp{}, err
 	}
+	changes, _ := s.core.Members().Entry(change) // AppendMember reports its error
 	s.core.Begin()
 	stamp, err := s.core.AppendMember(change, s.wall())
 	if err != nil {
 		return clock.Stamp{}, err
 	}
-	body := codec.AppendChange(nil, codec.Change{Kind: codec.Member, Data: change.Append(nil)})
 	s.w.event("member", s.index, uint64(change.Kind), uint64(change.Origin))
 	s.w.trace("%s %s of %s %q", s, change.Kind, change.Origin, change.Name)
-	s.w.ledger.Commit(s.book(), stamp, body, nil)
+	s.w.ledger.Commit(s.book(), stamp, fabric.MemberBody(changes), nil)
 	if change.Kind == member.End {
 		s.w.count.Closed++
 	}

@@ -158,7 +158,7 @@ func (s *site) serveCall(c cluster.Call, deadline int64, reply func(body []byte,
 	case cluster.MethodJoin:
 		// Several locations can create the fabric concurrently. The reply says whether one of them is still unknown here.
 		creatorsMissing := s.founders(s.core.Members()) != nil
-		a := &cluster.Admit{Fabric: view, Listed: true, Reply: cluster.JoinReply{Founding: creatorsMissing}}
+		a := &cluster.Admit{Fabric: view, Listed: true, WallMs: s.wall(), Reply: cluster.JoinReply{Founding: creatorsMissing}}
 		s.runHandler(c.Body, &a.Request, deadline, a.Next, reply)
 	case cluster.MethodEvict:
 		e := &cluster.Evict{Fabric: view}

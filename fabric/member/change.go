@@ -36,6 +36,12 @@ const (
 	Leaf
 	// Relay ends that.
 	Relay
+	// Setting changes the failover of the fabric. Origin is the anchor.
+	Setting
+	// Appoint names the deputies of a member. It is part of an entry with a Setting, Join or End; see Table.Entry.
+	Appoint
+	// Verdict is an Evict that the anchor has decided by itself, because the member was silent.
+	Verdict
 )
 
 // String names the kind.
@@ -59,6 +65,12 @@ func (k Kind) String() string {
 		return "leaf"
 	case Relay:
 		return "relay"
+	case Setting:
+		return "failover"
+	case Appoint:
+		return "deputies"
+	case Verdict:
+		return "verdict"
 	}
 	return fmt.Sprintf("kind %d", uint8(k))
 }
@@ -75,6 +87,13 @@ type Change struct {
 	Longitude float64
 	End       clock.Time // End: time of the last entry of the member's log
 	Evicted   uint64     // Mark: Table.Evicted there
+	AfterMs   int64      // Setting
+	Armed     bool       // Setting
+	Deputies  Deputies   // Appoint
+
+	// Only Table.Check reads these, so they are not encoded.
+	Replaces clock.Stamp // Setting: the stamp of the setting on which this one builds
+	Departs  bool        // Evict: the member itself has asked for it
 }
 
 const (
@@ -84,7 +103,7 @@ const (
 
 func (c Change) validate() error {
 	switch {
-	case c.Kind < Create || c.Kind > Relay:
+	case c.Kind < Create || c.Kind > Verdict:
 		return fmt.Errorf("%w: %s is not known", ErrInvalid, c.Kind)
 	case c.Origin.Ordinal() == 0:
 		return fmt.Errorf("%w: %s of origin %s, whose ordinal is zero", ErrInvalid, c.Kind, c.Origin)
@@ -96,6 +115,8 @@ func (c Change) validate() error {
 		return fmt.Errorf("%w: name, fabric id (at most %d bytes) or address (at most %d) too long", ErrInvalid, maxName, maxAddress)
 	case !utf8.ValidString(c.Name) || !utf8.ValidString(c.Fabric) || !utf8.ValidString(c.Address):
 		return fmt.Errorf("%w: name, fabric id or address is not UTF-8", ErrInvalid)
+	case c.AfterMs < 0 || c.AfterMs > math.MaxInt32 || c.Armed && c.AfterMs == 0:
+		return fmt.Errorf("%w: failover after %d ms", ErrInvalid, c.AfterMs)
 	case !within(c.Latitude, 90) || !within(c.Longitude, 180):
 		return fmt.Errorf("%w: place %v, %v is not on the globe", ErrInvalid, c.Latitude, c.Longitude)
 	}

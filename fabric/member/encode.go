@@ -13,11 +13,11 @@ import (
 // ErrCorrupt marks bytes that are not what they should be.
 var ErrCorrupt = errors.New("corrupt membership record")
 
-// format is the version of both formats here. Tables have the later one only when they need it: a program that knows no more than 32 members
-// reads the first.
+// format is the version of both formats here. Tables have a later one only when they need it, so that older programs read the others.
 const (
-	format       = 1
-	formatRoutes = 2 // with marks and leaves
+	format         = 1
+	formatRoutes   = 2 // with marks and leaves
+	formatFailover = 3 // also with the failover and deputies
 )
 
 // Append appends the encoded change.
@@ -33,6 +33,10 @@ func (c Change) Append(dst []byte) []byte {
 		dst = binary.AppendUvarint(dst, uint64(c.End))
 	case Mark:
 		dst = binary.AppendUvarint(dst, c.Evicted)
+	case Setting:
+		dst = append(binary.AppendUvarint(dst, uint64(c.AfterMs)), flag(c.Armed))
+	case Appoint:
+		dst = appendDeputies(dst, c.Deputies)
 	}
 	return dst
 }
@@ -50,6 +54,10 @@ func DecodeChange(data []byte) (Change, error) {
 		c.End = clock.Time(r.uint(math.MaxUint64))
 	case Mark:
 		c.Evicted = r.uint(math.MaxUint64)
+	case Setting:
+		c.AfterMs, c.Armed = int64(r.uint(math.MaxInt32)), r.byte() != 0
+	case Appoint:
+		c.Deputies = r.deputies()
 	}
 	if err := r.finish("change"); err != nil {
 		return Change{}, err
@@ -63,7 +71,9 @@ func DecodeChange(data []byte) (Change, error) {
 // Append appends the encoded table.
 func (t Table) Append(dst []byte) []byte {
 	version := byte(format)
-	if t.HasRoutes() {
+	if !t.failover.Stamp.IsZero() || slices.ContainsFunc(t.members, func(m Member) bool { return m.Failed || !m.Appointed.IsZero() }) {
+		version = formatFailover
+	} else if t.HasRoutes() {
 		version = formatRoutes
 	}
 	const usual = 80 // bytes of a member
@@ -73,6 +83,9 @@ func (t Table) Append(dst []byte) []byte {
 	dst = binary.AppendUvarint(dst, uint64(t.epoch))
 	dst = binary.AppendUvarint(dst, uint64(t.anchor))
 	dst = appendStamp(dst, t.anchored)
+	if version >= formatFailover {
+		dst = appendStamp(append(binary.AppendUvarint(dst, uint64(t.failover.AfterMs)), flag(t.failover.Armed)), t.failover.Stamp)
+	}
 	dst = binary.AppendUvarint(dst, uint64(len(t.members)))
 	for i := range t.members {
 		m := &t.members[i]
@@ -86,12 +99,19 @@ func (t Table) Append(dst []byte) []byte {
 		dst = binary.AppendUvarint(dst, uint64(m.End))
 		dst = binary.AppendUvarint(dst, uint64(m.EndEpoch))
 		dst = appendStamp(dst, m.Closed)
-		if version == formatRoutes {
+		if version >= formatRoutes {
 			dst = appendStamp(binary.AppendUvarint(dst, t.markAt(i)), m.Placed)
 			dst = append(dst, flag(m.Leaf))
 		}
+		if version >= formatFailover {
+			dst = append(appendStamp(appendDeputies(dst, m.Deputies), m.Appointed), flag(m.Failed))
+		}
 	}
 	return dst
+}
+
+func appendDeputies(dst []byte, d Deputies) []byte {
+	return binary.AppendUvarint(binary.AppendUvarint(dst, uint64(d[0])), uint64(d[1]))
 }
 
 func flag(set bool) byte {
@@ -108,9 +128,12 @@ const memberBytes = 27
 func DecodeTable(data []byte) (Table, error) {
 	r := reader{data: data}
 	version := r.byte()
-	r.bad = version != format && version != formatRoutes
+	r.bad = version < format || version > formatFailover
 	t := Table{fabric: r.text(maxName), created: r.stamp()}
 	t.epoch, t.anchor, t.anchored = uint16(r.uint(math.MaxUint16)), r.origin(), r.stamp()
+	if version >= formatFailover {
+		t.failover = Failover{AfterMs: int64(r.uint(math.MaxInt32)), Armed: r.byte() != 0, Stamp: r.stamp()}
+	}
 	n := r.uint(uint64(len(r.data) / memberBytes))
 	if n > 0 && !r.bad {
 		t.members = make([]Member, 0, n)
@@ -121,8 +144,11 @@ func DecodeTable(data []byte) (Table, error) {
 		m.Incarnation, m.Address = clock.Time(r.uint(math.MaxUint64)), r.text(maxAddress)
 		m.Latitude, m.Longitude, m.Evict = r.float(), r.float(), r.stamp()
 		m.End, m.EndEpoch, m.Closed = clock.Time(r.uint(math.MaxUint64)), uint16(r.uint(math.MaxUint16)), r.stamp()
-		if version == formatRoutes {
+		if version >= formatRoutes {
 			marks[i], m.Placed, m.Leaf = r.uint(math.MaxUint64), r.stamp(), r.byte() != 0
+		}
+		if version >= formatFailover {
+			m.Deputies, m.Appointed, m.Failed = r.deputies(), r.stamp(), r.byte() != 0
 		}
 		last := len(t.members) - 1
 		if m.State < Joined || m.State > Closed || m.Origin == 0 || last >= 0 && t.members[last].Origin >= m.Origin {
@@ -191,6 +217,8 @@ func (r *reader) uint(limit uint64) uint64 {
 }
 
 func (r *reader) origin() clock.Origin { return clock.Origin(r.uint(math.MaxUint32)) }
+
+func (r *reader) deputies() Deputies { return Deputies{r.origin(), r.origin()} }
 
 func (r *reader) stamp() clock.Stamp {
 	return clock.Stamp{Time: clock.Time(r.uint(math.MaxUint64)), Origin: r.origin()}

@@ -55,6 +55,9 @@ type Member struct {
 	Closed      clock.Stamp // the entry that set the end
 	Leaf        bool        // nobody is to get logs by way of it
 	Placed      clock.Stamp // the last entry that said whether that is so
+	Deputies    Deputies    // see Table.DeputiesOf
+	Appointed   clock.Stamp // the last entry that named them
+	Failed      bool        // it was evicted by a Verdict
 }
 
 // Table is who takes part in a fabric. The zero Table belongs to no fabric.
@@ -67,6 +70,7 @@ type Table struct {
 	members  []Member    // sorted by origin, shared between tables, never changed
 	marks    []uint64    // by member, likewise: how many evictions each has acted on; nil while none has said so
 	states   states
+	failover Failover
 }
 
 // states are the members by their state, each list sorted by origin. They are asked for with every entry, and change rarely.
@@ -303,8 +307,17 @@ func (t Table) Apply(c Change, stamp clock.Stamp) (Table, error) {
 	}
 	m := t.members[i]
 	switch c.Kind {
-	case Evict, Bury:
+	case Evict, Bury, Verdict:
 		m.evict(stamp)
+		m.Failed = m.Failed || c.Kind == Verdict
+	case Setting:
+		if !stamp.Less(t.failover.Stamp) {
+			t.failover = Failover{AfterMs: c.AfterMs, Armed: c.Armed, Stamp: stamp}
+		}
+	case Appoint:
+		if m.Appointed.Less(stamp) {
+			m.Deputies, m.Appointed = c.Deputies, stamp
+		}
 	case Mark:
 		return t.withMark(i, c.Evicted), nil // only its own log says so, which comes in order
 	case Leaf, Relay:
@@ -399,13 +412,14 @@ func (t Table) Check(c Change, by clock.Origin) error {
 		if c.Origin == t.anchor || m.State > Joined {
 			return fmt.Errorf("%w: origin %s is the anchor or buried already", ErrInvalid, c.Origin)
 		}
-	case Evict:
-		if c.Origin == t.anchor {
-			return fmt.Errorf("%w: %q is the anchor; move the anchor first", ErrInvalid, m.Name)
+	case Evict, Verdict:
+		return t.checkEviction(c, m)
+	case Setting:
+		if c.Replaces != t.failover.Stamp {
+			return fmt.Errorf("%w: the failover has changed meanwhile", ErrInvalid)
 		}
-		if m.State != Joined {
-			return fmt.Errorf("%w: origin %s (%q) is not a joined member", ErrInvalid, c.Origin, m.Name)
-		}
+	case Appoint:
+		return fmt.Errorf("%w: deputies are named only together with another change", ErrInvalid)
 	case End:
 		if m.State != Evicting || c.Epoch != t.epoch {
 			return fmt.Errorf("%w: an end needs an eviction under way and epoch %d: origin %s is %q, epoch %d", ErrInvalid, t.epoch, c.Origin, m.State, c.Epoch)
@@ -422,9 +436,23 @@ func (t Table) Check(c Change, by clock.Origin) error {
 	return nil
 }
 
+func (t Table) checkEviction(c Change, m Member) error {
+	switch {
+	case c.Origin == t.anchor:
+		return fmt.Errorf("%w: %q is the anchor; move the anchor first", ErrInvalid, m.Name)
+	case m.State != Joined:
+		return fmt.Errorf("%w: origin %s (%q) is not a joined member", ErrInvalid, c.Origin, m.Name)
+	case c.Kind == Verdict:
+		return t.checkVerdict(m)
+	case c.Departs:
+		return t.checkDeparture(m)
+	}
+	return nil
+}
+
 // Same tells, without looking at members, whether u is this very table or a
 // copy of it, marks aside. Tables that were built apart may be equal and not the same.
 func (t Table) Same(u Table) bool {
-	return t.epoch == u.epoch && t.anchor == u.anchor && t.fabric == u.fabric &&
+	return t.epoch == u.epoch && t.anchor == u.anchor && t.fabric == u.fabric && t.failover == u.failover &&
 		len(t.members) == len(u.members) && (len(t.members) == 0 || &t.members[0] == &u.members[0])
 }

@@ -103,7 +103,8 @@ func (h *Replica) LetIn(ctx context.Context, request cluster.JoinRequest) ([]byt
 	}
 	isRegion := h.reg.Ref().Region != ""
 	a := cluster.Admit{Fabric: fabricView{h}, Request: request, Listed: !lives && !isRegion || l.Locations[request.Name], Region: isRegion, Floor: s.Process.Floor(),
-		Reply: cluster.JoinReply{Tenant: h.reg.Tenant, Founding: h.Registration().Founding, Restore: h.Registration().Planet}}
+		WallMs: s.AgreedClock.WallMs(),
+		Reply:  cluster.JoinReply{Tenant: h.reg.Tenant, Founding: h.Registration().Founding, Restore: h.Registration().Planet}}
 	if !a.Listed {
 		for _, row := range s.Replicas.ByID(registry.SystemID).fabric.Seen() {
 			a.Reply.Directory = append(a.Reply.Directory, cluster.Stamp{Time: row.Time, Origin: row.Origin})
