@@ -49,9 +49,12 @@ func (c *Core) SetStable(v clock.Vector) {
 		}
 	}
 	if !next.Equal(c.pub.stable) {
+		maySucceed := !c.pub.stable.Covers(c.members.Anchored()) && next.Covers(c.members.Anchored()) && len(c.members.Closed()) > 0
 		c.pub.stable = next
 		c.upkeep.stableFresh = true
-		c.show()
+		if c.show(); maySucceed {
+			c.promises.owners.notify() // see nameSuccessors
+		}
 	}
 }
 
