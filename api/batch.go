@@ -139,7 +139,9 @@ func commitBatch(ctx context.Context, s *Service, c *Call, b *batch, t fabric.Tr
 	// The messages may be acknowledged because the same request was committed before, and its answer was lost.
 	t.Positions, t.Repeated = nil, true
 	if receipt, again := s.commitAsCaller(ctx, c, t); again == nil {
-		return receipt, nil
+		return receipt, c.ConfirmRepeat(ctx)
+	} else if AsError(again).InDoubt {
+		return receipt, AsError(again)
 	}
 	return receipt, err
 }

@@ -1,7 +1,9 @@
 package api
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"hash/maphash"
 	"slices"
 	"sync"
@@ -80,6 +82,9 @@ func (b *bulkWrite) commitBatched(ctx context.Context) (lanes int) {
 		if code := fabric.CodeOf(err); code == fabric.Timeout || code == fabric.Failed {
 			b.failPending(err) // the items may have been committed
 			return lanes
+		} else if errors.Is(err, fabric.ErrNoDeputy) && (ctx.Err() != nil || b.isStrong()) {
+			b.failWithoutDeputy(ctx, err) // no item could succeed alone
+			return lanes
 		} else if err != nil {
 			break // each item gets its own error
 		}
@@ -109,6 +114,20 @@ func (b *bulkWrite) commitBatched(ctx context.Context) (lanes int) {
 		return 1
 	}
 	return lanes
+}
+
+// failWithoutDeputy says that nothing was written, unless an earlier attempt of the request has committed some of the items.
+func (b *bulkWrite) failWithoutDeputy(ctx context.Context, err error) {
+	if b.call.Idempotency != "" {
+		_, unconfirmed := b.submit(ctx, b.call.Fabric.ReplayChunk)
+		err = cmp.Or(unconfirmed, err)
+	}
+	b.failPending(err)
+}
+
+func (b *bulkWrite) isStrong() bool {
+	coll, ok := b.call.Fabric.Collection(b.collection)
+	return ok && coll.Promises.Strong()
 }
 
 // removesAcrossScopes reports whether the request removes rows that rows of their collection in other scopes may refer to.
@@ -221,6 +240,7 @@ func (b *bulkWrite) commitIndividually(ctx context.Context, lanes int) {
 		part := &calls[i]
 		c.saw(part.seen)
 		c.replayed = c.replayed.Max(part.replayed)
+		c.deputy.add(part.deputy)
 		c.newest, c.stable = c.newest || part.newest, c.stable || part.stable
 	}
 }

@@ -80,6 +80,7 @@ const (
 	SubjectErased             = errcode.SubjectErased
 	HomeUnreachable           = errcode.HomeUnreachable
 	OutOfBounds               = errcode.OutOfBounds
+	DeputyUnreachable         = errcode.DeputyUnreachable
 	RightsUnreachable         = errcode.RightsUnreachable
 	TenantLimit               = errcode.TenantLimit
 	CallerLimit               = errcode.CallerLimit

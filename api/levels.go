@@ -98,7 +98,7 @@ func awaitLocations(ctx context.Context, s *Service, c *Call, want replication.W
 
 // needsOtherLocations reports whether awaitDurability may have to wait for other locations.
 func (c *Call) needsOtherLocations() bool {
-	return c.stable || c.copies > 1 || c.joined != nil || c.system != nil
+	return c.stable || c.copies > 1 || c.joined != nil || c.system != nil || c.needsDeputy()
 }
 
 // awaitDurability waits until the data that the request read or wrote has reached as many locations as it asked for.
@@ -111,6 +111,9 @@ func (s *Service) awaitDurability(ctx context.Context, c *Call, wrote bool) erro
 		c.work.Wait(ctx, func() { err = s.awaitDurability(ctx, c.system, wrote) })
 	}
 	if err != nil || c.Fabric == nil {
+		return err
+	}
+	if err := c.awaitMarkedDeputy(ctx, wrote); err != nil {
 		return err
 	}
 	var unmet *replication.Unmet // names the locations that were still behind when the wait ended
@@ -128,7 +131,7 @@ func (s *Service) awaitDurability(ctx context.Context, c *Call, wrote bool) erro
 	if c.copies < 2 || !wrote {
 		return nil
 	}
-	err = awaitLocations(ctx, s, c, replication.Want{Held: durabilityVector(c), Copies: c.copies})
+	c.work.Wait(ctx, func() { err = s.AwaitCopies(ctx, c.Tenant, c.FabricName, c.Fabric, durabilityVector(c), c.copies) })
 	if errors.As(err, &unmet) {
 		return writeTimeout(c, err, "the write is committed and on disk here, but not yet at %d locations: waited for %s. It is not undone", c.copies, locationNames(unmet))
 	}
@@ -167,7 +170,9 @@ func locationNames(u *replication.Unmet) string {
 
 // recordCommit records a commit for the session token and for awaitDurability.
 func (c *Call) recordCommit(r *fabric.Receipt) {
-	c.saw(r.Vector)
+	if c.saw(r.Vector); r.Unconfirmed {
+		c.relyOnConstraint(true)
+	}
 	if r.Replayed { // an idempotent retry; Stamp is the location and time of the original commit
 		c.replayed = c.replayed.Max(clock.VectorOf(clock.Row{Origin: r.Stamp.Origin, Time: r.Stamp.Time}))
 	}

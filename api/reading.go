@@ -87,6 +87,9 @@ func (s *Service) awaitReadable(ctx context.Context, c *Call, collection string,
 		}
 		if need.coveredBy(&satisfied) { // the home may have moved during the wait
 			c.newest = c.newest || need.strong // for checkStrongRead
+			if need.homeMayMove {
+				c.relyOnConstraint(false)
+			}
 			return nil
 		}
 		if err := s.awaitAndRecheckRights(ctx, c, &need); err != nil {
@@ -214,6 +217,7 @@ func (s *Service) openTransaction(ctx context.Context, c *Call, t *transaction, 
 	names := slices.Sorted(maps.Keys(t.reads))
 	ctx, gate := gateLateRows(ctx, s, c)
 	defer gate.warn()
+	defer func() { c.deputy = deputyWait{} }()                             // the replies within the transaction wait
 	if t.newest = c.level.strong; t.newest && hasMultipleHomes(c, names) { // t.newest marks a transaction at the level strong
 		return beginMultiHome(ctx, s, c, t, names, maxBytes)
 	}
@@ -275,6 +279,9 @@ func (q *queryReads) checkReads(names []string) error {
 	}
 	if err := q.checkViews(names...); err != nil {
 		return err
+	}
+	if c.joined == nil && (c.level.strong || c.level.bounded && c.level.maxAge == strongAge) {
+		c.relyOnConstraint(false)
 	}
 	if c.level.explicit && !c.level.strong {
 		return nil

@@ -448,7 +448,7 @@ func (r *Request) Confirm(ctx context.Context, wrote bool) error {
 
 // confirmFailure is Confirm for an error reply: if the caller reads only fully replicated data, "not found" must hold everywhere too.
 func (r *Request) confirmFailure(err error) error {
-	if !r.Call.needsOtherLocations() || r.context().Err() != nil || AsError(err).Status >= http.StatusInternalServerError {
+	if !r.Call.needsOtherLocations() || r.context().Err() != nil && !r.Call.needsDeputy() || AsError(err).Status >= http.StatusInternalServerError {
 		return err
 	}
 	if waitErr := r.service.awaitDurability(r.context(), r.Call, AsError(err).Committed); waitErr != nil {

@@ -41,6 +41,9 @@ func (s *Service) RunTx(ctx context.Context, c *Call, acks stream.Acks, do func(
 		if level.stable && !awaitsBuild && (err == nil || !isRetryable(err)) { // an error can show data too
 			err = cmp.Or(level.awaitStable(ctx, s, c, state.Tx().View().Vector()), err)
 		}
+		if level.strong && c.Fabric.Scope.Region != "" && !awaitsBuild && (err == nil || !isRetryable(err)) { // the code can read the parent too
+			err = cmp.Or(parentOf(c.Fabric).Promises().AwaitDeputy(ctx, cpuShareOf(c), false), err)
+		}
 		if err == nil && t.doomed != "" { // an earlier failure forbids the commit
 			err = Fail(TransactionAborted, "%s", t.doomed)
 		}
@@ -97,6 +100,9 @@ func commitWithPositions(ctx context.Context, c *Call, t *transaction, positions
 	began := c.work.Now()
 	err := t.state.Commit(ctx, rows.CommitOptions{Turn: cpuShareOf(c)})
 	c.work.Exclude(c.work.Now() - began - writeCPUEstimate) // charges the tenant an estimate of the processor time, not the wait for the disk
+	if t.state.Tx().Receipt().Unconfirmed {
+		c.relyOnConstraint(true)
+	}
 	return err
 }
 

@@ -10,7 +10,6 @@ import (
 	"github.com/selvedge-db/selvedge/compute"
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric"
-	"github.com/selvedge-db/selvedge/replication"
 	"github.com/selvedge-db/selvedge/rows"
 	"github.com/selvedge-db/selvedge/stream"
 	"github.com/selvedge-db/selvedge/stream/consumer"
@@ -111,7 +110,7 @@ func (r *RunnerVerbs) AwaitSecondCopy(ctx context.Context, commits clock.Vector)
 
 func (s *Service) awaitSecondCopy(ctx context.Context, tenant, name string, f *fabric.Fabric, commits clock.Vector) error {
 	_, members := f.Membership()
-	return s.planet.Await(ctx, tenant, name, replication.Want{Held: commits, Copies: min(2, len(members.Remaining()))})
+	return s.AwaitCopies(ctx, tenant, name, f, commits, min(2, len(members.Remaining())))
 }
 
 // CheckStorage implements compute.Database.

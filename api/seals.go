@@ -29,7 +29,11 @@ func (s *Service) Seal(ctx context.Context, c *Call, collection, key, field stri
 		return IncreasingField{}, e
 	}
 	c.recordCommit(&receipt)
-	return s.SealStatus(ctx, c, collection, key, field, final)
+	state, err := s.SealStatus(ctx, c, collection, key, field, final)
+	if err != nil && AsError(err).Code == DeputyUnreachable { // that would say that nothing was written
+		err = Fail(DeadlineExceeded, "the field is sealed, but no deputy has confirmed its final value")
+	}
+	return state, err
 }
 
 // SealStatus returns the state of an increasing field. It waits until the value of a sealed field is final if final is set, or if the

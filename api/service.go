@@ -379,6 +379,7 @@ type Call struct {
 	system      *Call        // counts the copies of a write to the system fabric, see Request.parseSystemDurability
 	replayed    clock.Vector // commits of before that were answered again
 	forwarded   bool         // it runs here for another location
+	deputy      deputyWait
 
 	publicFilesOf string // see Envelope.publicFilesOf
 

@@ -105,6 +105,11 @@ func (k ReplyKey) Find(ctx context.Context, s *Service, c *Call) ([]byte, error)
 		if err != nil {
 			return nil, AsError(err)
 		}
+		if found && !committed { // it has committed since the first lookup
+			if err := c.ConfirmRepeat(ctx); err != nil {
+				return nil, err
+			}
+		}
 		if found {
 			return k.resultOf(ctx, s, c, &doc)
 		}
@@ -115,7 +120,7 @@ func (k ReplyKey) Find(ctx context.Context, s *Service, c *Call) ([]byte, error)
 	return nil, nil
 }
 
-// findCommit reports whether a transaction has committed under a key of fabric.Tx.Once, and waits until that is on disk.
+// findCommit reports whether a transaction has committed under a key of fabric.Tx.Once, and waits until that is on disk and confirmed.
 func (c *Call) findCommit(ctx context.Context, key string) (bool, error) {
 	receipt, found, err := c.Fabric.Repeated(key)
 	if err != nil || !found {
@@ -124,7 +129,10 @@ func (c *Call) findCommit(ctx context.Context, key string) (bool, error) {
 	c.recordCommit(&receipt)
 	v := c.Fabric.View()
 	defer shut(v)
-	return true, c.settle(ctx, v)
+	if err := c.settle(ctx, v); err != nil {
+		return true, err
+	}
+	return true, c.ConfirmRepeat(ctx)
 }
 
 func (k ReplyKey) resultOf(ctx context.Context, s *Service, c *Call, doc *Document) ([]byte, error) {

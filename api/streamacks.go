@@ -40,7 +40,8 @@ func (s Consumers) Acknowledge(ctx context.Context, c *Call, streamName, name, l
 	case err != nil:
 		return err
 	case ref.global != nil: // a subscription that all locations share
-		return ref.coordinator.AcknowledgeLease(ctx, ref.global, lease, list)
+		replica := c.Fabric.Promises()
+		return c.confirmAcknowledged(ctx, replica, ref.coordinator.AcknowledgeLease(ctx, ref.global, lease, list))
 	}
 	return ref.AcknowledgeLease(ctx, ref.coordinator.Subscriptions(), lease, list)
 }

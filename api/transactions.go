@@ -300,11 +300,16 @@ func (s *Service) conclude(ctx context.Context, h *lease.Held[*transaction]) err
 		}
 		return h.Item.state.Commit(ctx, rows.CommitOptions{})
 	})
+	if tx := h.Item.state.Tx(); err == nil && tx.Receipt().Unconfirmed {
+		err = tx.AwaitDeputy(ctx, nil, true)
+	}
 	how := TransactionDone
 	if err != nil {
 		how = TransactionUndone
 	}
-	s.finished.add(ending{id: h.Item.idForClient(h.ID), how: how, owner: h.Item.owner, copies: h.Item.copies})
+	if !errors.Is(err, fabric.ErrUnconfirmed) { // otherwise findEnding finds the stored record, and waits for a deputy again
+		s.finished.add(ending{id: h.Item.idForClient(h.ID), how: how, owner: h.Item.owner, copies: h.Item.copies})
+	}
 	h.Drop()
 	return err
 }

@@ -17,6 +17,9 @@ import (
 // backgroundLevelWait limits such a wait for a message, which holds up the other messages of its function.
 const backgroundLevelWait = 5 * time.Second
 
+// strongAge is the bound with which a transaction at the level strong reads other scopes.
+const strongAge = time.Millisecond
+
 // txLevel is the strongest consistency level that the attempts of one transaction have asked for.
 type txLevel struct {
 	maxAge time.Duration // 0 for any
@@ -42,7 +45,7 @@ func (c *Call) RequireLevel(text string, background bool) error {
 	l := c.joined.level
 	next := *l
 	if asked.strong {
-		asked.maxAge = time.Millisecond
+		asked.maxAge = strongAge
 	}
 	if asked.maxAge > 0 && (l.maxAge == 0 || asked.maxAge < l.maxAge) {
 		next.maxAge = asked.maxAge

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"slices"
 	"time"
 )
 
@@ -12,13 +13,14 @@ import (
 const (
 	numHomeUnreachable   = 30020 // the only location that may write the document
 	numRightsUnreachable = 30029 // a location that holds a needed share of a bounded counter, such as stock split among locations
+	numDeputyUnreachable = 30091 // with failover, a location that must confirm the answer
 )
 
 // reportsOutage reports whether an error is due to a network partition. A partition usually outlasts all retries, so only
 // a caller that has set a deadline waits for its end.
 func reportsOutage(err error) bool {
 	var busy *busyError
-	return errors.As(err, &busy) && (busy.refusal.ErrorNum == numHomeUnreachable || busy.refusal.ErrorNum == numRightsUnreachable)
+	return errors.As(err, &busy) && slices.Contains([]int{numHomeUnreachable, numRightsUnreachable, numDeputyUnreachable}, busy.refusal.ErrorNum)
 }
 
 // isProxyFailure reports whether a reverse proxy answered in place of the server behind it. An error from the server has an ErrorNum, or

@@ -59,6 +59,9 @@ func (f *Fabric) ReplayChunk(ctx context.Context, chunk *Chunk) (ChunkReceipt, e
 		return ChunkReceipt{Outcomes: s.outcomes}, nil
 	}
 	err := f.pipeline.waitDurable(ctx, core.applying.Load())
+	if coll, ok := s.base.schema.Collection(chunk.Writes[0].Collection); err == nil && ok && core.promises.HasFailover() && mayNeedDeputy(coll) {
+		err = f.pipeline.awaitDeputy(ctx, core, chunk.Turn, true)
+	}
 	return ChunkReceipt{Outcomes: s.outcomes, Vector: f.Seen()}, err
 }
 

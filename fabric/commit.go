@@ -49,7 +49,7 @@ type commitOptions struct {
 
 	useReserve bool // see Transaction.UseReserve
 
-	// strong says that every outcome relies on strong documents, whatever the attempt has recorded.
+	// strong says that every outcome relies on a constraint, whatever the attempt has recorded.
 	strong    bool
 	hasDeputy bool      // the wait for a deputy's connection is over
 	core      *Core     // of the last attempt

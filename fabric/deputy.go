@@ -92,14 +92,34 @@ func (c *commitOptions) outcomeNeedsDeputy(err error) bool {
 	if code == Conflict || isTransient(code) { // it only tells the caller to try again
 		return false
 	}
-	if c.strong || IsConstraintRefusal(code) || c.attempt != nil && c.attempt.NeedsDeputy() {
+	if c.strong || c.attempt != nil && c.attempt.NeedsDeputy() {
 		return true
 	}
-	if refusal, ok := errors.AsType[*Error](err); ok && c.attempt == nil {
-		coll, found := c.core.state.Load().schema.Collection(refusal.Collection)
-		return found && coll.Promises.Strong()
+	refusal, ok := errors.AsType[*Error](err)
+	if !ok {
+		return false
 	}
-	return false
+	coll, found := c.core.state.Load().schema.Collection(refusal.Collection)
+	if IsConstraintRefusal(code) {
+		return !found || !coll.Local
+	}
+	return c.attempt == nil && found && coll.Promises.Strong()
+}
+
+// needsDeputy reports whether the caller of a transaction has learnt something from a constraint that its writes do not show.
+func (t *Tx) needsDeputy() bool { return t.options.Strong || t.refused }
+
+// confirmByDeputy waits for a deputy, if needsDeputy, in place of a commit.
+func (t *Tx) confirmByDeputy(ctx context.Context, turn rows.Turn) error {
+	if !t.needsDeputy() {
+		return nil
+	}
+	return t.AwaitDeputy(ctx, turn, false)
+}
+
+// AwaitDeputy is Promises.AwaitDeputy for the replica on which the transaction began.
+func (t *Tx) AwaitDeputy(ctx context.Context, turn rows.Turn, wrote bool) error {
+	return t.core.promises.AwaitDeputy(ctx, turn, wrote)
 }
 
 // requireDeputy returns a function that waits for a deputy to be connected, so that a transaction which nobody could confirm writes nothing.
@@ -125,9 +145,20 @@ func (p *commitPipeline) requireDeputy(t *Prepared, c *commitOptions) acquireFun
 	}
 }
 
-// AwaitDeputy returns when no failover can undo what is durable here, at once if failover is off. The caller has made sure that what
-// it read is durable. wrote says that it has committed something, and so chooses between ErrUnconfirmed and ErrNoDeputy.
+// HasFailover reports whether answers wait for a deputy.
+func (ps *Promises) HasFailover() bool { return ps.core.durable.Load().members.Failover().On() }
+
+// AwaitDeputy returns when no failover can undo what is visible here, at once if failover is off. wrote says that the caller has
+// committed something, and so chooses between ErrUnconfirmed and ErrNoDeputy.
 func (ps *Promises) AwaitDeputy(ctx context.Context, turn rows.Turn, wrote bool) error {
+	if !ps.HasFailover() {
+		return nil
+	}
+	if visible := ps.core.applying.Load(); visible > ps.core.durable.Load().number && ps.fabric.Core() == ps.core {
+		if waitWithoutTurn(ctx, turn, func(ctx context.Context) error { return ps.fabric.Settle(ctx, visible) }) != nil {
+			return deputyError(ps.core, wrote)
+		}
+	}
 	return ps.fabric.pipeline.awaitDeputy(ctx, ps.core, turn, wrote)
 }
 

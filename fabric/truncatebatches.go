@@ -110,7 +110,7 @@ func (t *batchedTruncation) removeAtOnce(ctx context.Context, coll *Collection) 
 		}
 	}
 	err = t.commit(ctx, writes)
-	return err == nil, err
+	return err == nil || errors.Is(err, ErrUnconfirmed), err
 }
 
 // acquireHomes makes this location the home of the documents, in batches, because a commit waits only ownershipTimeout for that.

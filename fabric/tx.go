@@ -65,6 +65,7 @@ type Tx struct {
 	since   int64 // something that was read counts as expired since then
 	listed  bool  // the list of collections was read
 	over    bool
+	refused bool                // a constraint has refused a write, and no deputy has confirmed that yet
 	bulk    *kv.AscendingReader // loads the documents that it writes; nil without AsBulk
 	ending  *txEnding           // once it is being committed
 	receipt Receipt
@@ -234,7 +235,11 @@ func (t *Tx) Write(w Write) (TxWritten, error) {
 	}
 	w.Depth, w.cause = max(w.Depth, t.depth), t.cause
 	in, _ := t.view.state.schema.Collection(w.Collection)
-	return kindOf(in).writeTx(t, in, w)
+	written, err := kindOf(in).writeTx(t, in, w)
+	if err != nil && in != nil && !in.Local && IsConstraintRefusal(CodeOf(err)) {
+		t.refused = true
+	}
+	return written, err
 }
 
 // find reads the document that a write is about, and makes a key where one is wanted.

@@ -37,10 +37,13 @@ func (t *Tx) Commit(ctx context.Context, o TxCommit) (Receipt, error) {
 		if err := t.fabric.Settle(ctx, t.view.Number()); err != nil {
 			return Receipt{}, err
 		}
+		if err := t.confirmByDeputy(ctx, o.Turn); err != nil {
+			return Receipt{}, err
+		}
 		return Receipt{Vector: t.core.durable.Load().vector}, nil
 	}
 	again := false
-	how := commitOptions{async: o.Async, turn: o.Turn, lock: t.lock, bulk: t.bulk != nil}
+	how := commitOptions{async: o.Async, turn: o.Turn, lock: t.lock, bulk: t.bulk != nil, strong: t.needsDeputy()}
 	if t.lock != nil {
 		how.age = t.lock.Age()
 	}

@@ -98,21 +98,26 @@ func (t *Tx) ConfirmRecent(ctx context.Context, turn rows.Turn, reads bool) erro
 		}
 	}
 	t.targets.recent = nil
-	return t.confirm(ctx, turn, unconfirmed, reads)
+	err := t.confirm(ctx, turn, unconfirmed, reads)
+	t.refused = t.refused && err != nil
+	return err
 }
 
 // confirm acquires the ownership of the targets and, if reads is true, of the strong documents that were read. It then checks that
 // they are unchanged. The commit path does both, so confirm runs a commit that writes no document.
 func (t *Tx) confirm(ctx context.Context, turn rows.Turn, targets []target, reads bool) error {
-	if t.over || len(targets) == 0 && !reads { // over: the transaction has ended
+	if t.over { // the transaction has ended
 		return nil
+	}
+	if len(targets) == 0 && !reads {
+		return t.confirmByDeputy(ctx, turn)
 	}
 	readSet := targetSet(t.view, targets)
 	if reads {
 		t.ending = &txEnding{tx: t, scanned: t.readSet()}
 		readSet = &t.ending.scanned
 	}
-	_, err := t.fabric.pipeline.commit(ctx, commitOptions{turn: turn}, func(core *Core, wall int64, inOrder bool) (*Prepared, error) {
+	_, err := t.fabric.pipeline.commit(ctx, commitOptions{turn: turn, strong: t.needsDeputy()}, func(core *Core, wall int64, inOrder bool) (*Prepared, error) {
 		if core != t.core { // another location's snapshot has replaced the local copy since the transaction began
 			return nil, replacedCore()
 		}

@@ -292,7 +292,7 @@ func (e *execution) catchUpBefore(ctx context.Context, next string) error {
 }
 
 func isUnreachable(err error) bool {
-	return err != nil && slices.Contains([]api.Code{api.HomeUnreachable, api.RegionUnreachable}, api.AsError(err).Code)
+	return err != nil && slices.Contains([]api.Code{api.HomeUnreachable, api.DeputyUnreachable, api.RegionUnreachable}, api.AsError(err).Code)
 }
 
 // catchUpBeforeSwitch handles the bulk of the late rows, so that the hold is short.

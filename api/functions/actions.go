@@ -41,8 +41,13 @@ func (h *functionHost) id() string {
 // only in a dry run, which records outgoing HTTP requests.
 func (h *functionHost) beginAction(transact action.Transact, recordFetch func([]byte) error) (err error) {
 	runtime := h.service.Compute
+	var beforeFetch func(context.Context) error
+	if h.scopes != nil && h.scopes.job.Shared {
+		replica := h.call.Fabric.Promises()
+		beforeFetch = func(ctx context.Context) error { return replica.AwaitDeputy(ctx, nil, false) }
+	}
 	h.action, err = runtime.Actions.Begin(h.ctx, action.Config{Tenant: h.call.Tenant, ID: h.id(), Hosts: h.function.Hosts, Sender: runtime.Sender,
-		Clock: h.service.Compute.Clock, Transact: transact, Wait: h.call.Work().Wait, RecordFetch: recordFetch, Reply: h.reply})
+		Clock: h.service.Compute.Clock, Transact: transact, Wait: h.call.Work().Wait, RecordFetch: recordFetch, BeforeFetch: beforeFetch, Reply: h.reply})
 	return err
 }
 

@@ -77,6 +77,9 @@ func runsInEachRegion(fn *Deployment, trigger value.Value) bool {
 func (d *delivery) run(ctx context.Context) error {
 	c, j, here := d.call, d.job, d.call.Fabric.Scope.Region
 	at, found, err := readPointer(ctx, c.Fabric, function.Replies, j.Marker)
+	if err == nil && j.Shared && j.Function.Action { // its requests may leave from another scope, whose deputies know nothing of this one
+		err = awaitDeputy(ctx, c)
+	}
 	if err != nil {
 		return err
 	}

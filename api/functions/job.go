@@ -101,6 +101,25 @@ const maxRedraws = 64
 
 // attempt runs a job in the scope of c.
 func (f Verbs) attempt(ctx context.Context, c *api.Call, j *job) (outcome, error) {
+	out, err := f.attemptByKind(ctx, c, j)
+	if err != nil && j.Marker != "" && (j.Shared && j.Function.Action || api.AsError(err).InDoubt) {
+		// A missing deputy may have caused the failure. That defers the message, and does not count as an attempt.
+		if missing := awaitDeputy(context.WithoutCancel(ctx), c); missing != nil {
+			return out, missing
+		}
+	}
+	return out, err
+}
+
+// awaitDeputy waits until a deputy has confirmed that this location still owns its messages, and has what they have led to.
+func awaitDeputy(ctx context.Context, c *api.Call) error {
+	if err := c.Fabric.Promises().AwaitDeputy(ctx, c.Work().Turn(false), false); err != nil {
+		return api.AsError(err)
+	}
+	return nil
+}
+
+func (f Verbs) attemptByKind(ctx context.Context, c *api.Call, j *job) (outcome, error) {
 	switch {
 	case j.Trial != nil:
 		return f.attemptTrial(ctx, c, j)

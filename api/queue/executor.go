@@ -212,12 +212,16 @@ func (x *executor) recorded(ctx context.Context) (map[int64]decided, error) {
 	if len(x.Tasks) == 0 {
 		return found, nil
 	}
-	return found, x.read(ctx, func(v *fabric.View) error {
+	err := x.read(ctx, func(v *fabric.View) error {
 		return x.eachDecided(v, x.Tasks[0].Seq, x.Tasks[len(x.Tasks)-1].Seq, func(d decided) bool {
 			found[d.Seq], bytes = d, bytes+len(d.Text)
 			return bytes < maxReplyBytes
 		})
 	})
+	if err == nil && len(found) > 0 {
+		err = x.call.ConfirmRepeat(ctx)
+	}
+	return found, err
 }
 
 func (x *executor) recall(ctx context.Context, a *answer) error {

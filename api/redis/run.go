@@ -180,6 +180,9 @@ func (x *execution) read(strong bool) error {
 	if err := c.Fabric.Keys().Read(x.ctx, x.Collection, func(tx *fabric.KeyTx) error { return x.runCommands(tx) }); err != nil {
 		return err
 	}
+	if err := c.ConfirmReads(x.ctx); err != nil {
+		return err
+	}
 	if x.watch != nil && x.watch.Changed() { // afterwards, so that it covers the snapshot
 		return fabric.ErrWatchChanged
 	}

@@ -8,7 +8,6 @@ import (
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/redis"
-	"github.com/selvedge-db/selvedge/replication"
 )
 
 // A connection waits in short requests. So its rights are checked again, and no move or shutdown waits for long. Only the connection
@@ -122,7 +121,7 @@ func AwaitCopies(ctx context.Context, s *api.Service, c *api.Call, collection st
 	}
 	written := clock.VectorOf(clock.Row{Origin: self, Time: c.Fabric.Seen().At(self)})
 	for ; reached < others; reached++ {
-		if reached >= possible || s.Planet().Await(ctx, c.Tenant, c.FabricName, replication.Want{Held: written, Copies: int(reached) + 2}) != nil {
+		if reached >= possible || s.AwaitCopies(ctx, c.Tenant, c.FabricName, c.Fabric, written, int(reached)+2) != nil {
 			<-ctx.Done() // the connection asks again at once
 			break
 		}

@@ -106,10 +106,11 @@ func (r *importRun) refusedRows(ctx context.Context, rows []indexedRow, items []
 
 // isUnreachable reports whether a row was refused only because a location that must approve the write did not answer. The row is not bad,
 // so it is never skipped. That location stores the row's geo-partition (region), is the single writer of a linearizable document
-// ("home-unreachable"), or holds escrow of a bounded counter ("rights-unreachable").
+// ("home-unreachable"), holds escrow of a bounded counter ("rights-unreachable"), or must confirm the answer ("deputy-unreachable").
 func isUnreachable(row indexedRow) bool {
 	var refusal *client.Error
-	return regionUnavailable(row.Err) || errors.As(row.Err, &refusal) && (refusal.Code == "home-unreachable" || refusal.Code == "rights-unreachable")
+	return regionUnavailable(row.Err) || errors.As(row.Err, &refusal) &&
+		(refusal.Code == "home-unreachable" || refusal.Code == "rights-unreachable" || refusal.Code == "deputy-unreachable")
 }
 
 // codeDuplicateKey is the server's error code for a row whose _key already exists.

@@ -44,6 +44,8 @@ type Config struct {
 	Wait func(context.Context, func())
 	// RecordFetch is set only in a dry run (trial). It receives the arguments of each fetch, which then fails. In a dry run, timers fire without delay.
 	RecordFetch func(arguments []byte) error
+	// BeforeFetch, unless nil, returns when a request may leave. Its error stops the action, so that the code cannot take it for the receiver's.
+	BeforeFetch func(context.Context) error
 }
 
 // Call is a running action. Its methods belong to one goroutine.
@@ -89,6 +91,8 @@ func (c *Call) Finish(err error) error {
 	switch {
 	case errors.Is(cause, errMemory):
 		return &quickjs.Error{Reason: quickjs.Memory, Message: cause.Error()}
+	case errors.Is(cause, errHeldBack):
+		return errcode.From(cause)
 	case err == nil || cause == nil:
 		return err
 	}

@@ -29,6 +29,8 @@ const (
 // fetchOverhead estimates the memory of a request besides its contents.
 const fetchOverhead = 16 << 10
 
+var errHeldBack = errors.New("the request may not leave")
+
 type pendingFetch struct {
 	host   string
 	cancel context.CancelFunc
@@ -76,6 +78,14 @@ func (c *Call) fetch(id int, f requests.Fetch, size int) error {
 	c.pending[id] = pending
 	c.senders.Go(func() {
 		defer memory.free()
+		if wait := c.config.BeforeFetch; wait != nil {
+			if err := wait(ctx); err != nil {
+				if ctx.Err() == nil {
+					c.cancel(errors.Join(errHeldBack, err))
+				}
+				return
+			}
+		}
 		select {
 		case c.connectionSlots <- struct{}{}:
 		case <-ctx.Done():

@@ -128,6 +128,12 @@ func (s *Sender) send(ctx context.Context, grant *Grant, m *stream.LeasedMessage
 			s.Env.Log.Warn("cannot record that a function sends requests; its next request tries again", "function", s.Name, "error", err)
 		}
 	}
+	if coll, ok := s.Env.Fabric.FindStream(s.Consumer.Stream); !ok || !coll.Local {
+		// After a failover the next owner would send the request too, or it would have been sent for a commit that is undone.
+		if err := s.Env.Fabric.Promises().AwaitDeputy(ctx, nil, false); err != nil {
+			return nil, errors.Join(consumer.ErrUnavailable, err)
+		}
+	}
 	id, attempt := RequestID(&m.Message), attemptOf(m)
 	key, hasOwnKey := r.Header(requests.KeyHeader)
 	if !hasOwnKey {

@@ -212,6 +212,9 @@ func (l *sinkLink) reportExpired(ctx context.Context) error {
 // awaitSecondCopy waits until rows would survive the loss of this location. Otherwise the next owner would compute them again, under ids that the sentMark
 // does not cover. The rows of other locations already have two copies.
 func (l *sinkLink) awaitSecondCopy(ctx context.Context, messages []delivery.Message) error {
+	if len(messages) > 0 && l.Fabric.Promises().HasFailover() {
+		return l.awaitDeputy(ctx)
+	}
 	self, _ := l.Fabric.Membership() // self is this location's origin (replica id)
 	own := clock.Row{Origin: self}
 	for i := range messages {
@@ -228,6 +231,11 @@ func (l *sinkLink) awaitSecondCopy(ctx context.Context, messages []delivery.Mess
 		return fmt.Errorf("the rows wait until a second location has them, unless the sink has durability = 'local': %w", err)
 	}
 	return nil
+}
+
+// awaitDeputy waits until no failover can undo the rows that were scanned, or has given the sink to another location.
+func (l *sinkLink) awaitDeputy(ctx context.Context) error {
+	return l.Fabric.Promises().AwaitDeputy(ctx, nil, false)
 }
 
 // scan reads the rows of the next transaction, from at most half as many origins as a sentMark holds.

@@ -50,6 +50,9 @@ func (l *sinkLink) publishBatch(ctx context.Context) (more bool, err error) {
 	out := l.newOutput()
 	publications, rows := l.publications(ctx, out, scanned.Messages)
 	if len(publications) > 0 {
+		if err := l.awaitDeputy(ctx); err != nil {
+			return false, err
+		}
 		if err := l.broker.Publish(publications, func(i int, cause error) { l.addFault(out, rows[i], cause) }); err != nil {
 			return false, l.recordFailure(ctx, err)
 		}
@@ -120,6 +123,9 @@ func (l *sinkLink) uploadBatch(ctx context.Context) (more bool, err error) {
 		if err := l.commit(ctx, nil, l.newOutput(), l.owned.Position.Upto, next); err != nil {
 			return false, err
 		}
+	}
+	if err := l.awaitDeputy(ctx); err != nil {
+		return false, err
 	}
 	if err := l.upload(ctx, objects); err != nil {
 		return false, l.recordFailure(ctx, err)

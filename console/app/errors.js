@@ -40,6 +40,7 @@ const steps = {
   'reference-missing': 'Insert the document that it refers to first, or correct the field that the message names.',
   'still-referenced': 'Remove or change the documents that refer to it first; the message names one.',
   'home-unreachable': 'Look for cut links on the Planet page. Try again when the location that the message names can be reached.',
+  'deputy-unreachable': 'Look for cut links on the Planet page. Try again when one of the locations that the message names can be reached.',
   'out-of-bounds': 'Change the number by less, or wait until it has room again.',
   'rights-unreachable': 'Look for cut links on the Planet page. Try again when the locations that the message names can be reached, or change the number by less.',
   'upgrade-needed': 'Upgrade every location of the fabric, then try again.',

@@ -3,6 +3,7 @@ package consumer
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -179,7 +180,7 @@ func MarkUnavailable(err error) error {
 	if err == nil {
 		return nil
 	}
-	if e := errcode.From(err); e.RetryAfter > 0 || e.Code == errcode.MessageNotHeld || e.Code == errcode.WriteConflict {
+	if e := errcode.From(err); e.RetryAfter > 0 || e.Code == errcode.MessageNotHeld || e.Code == errcode.WriteConflict || errors.Is(err, fabric.ErrUnconfirmed) {
 		return fmt.Errorf("%w: %w", ErrUnavailable, err)
 	}
 	return err

@@ -102,8 +102,10 @@ func (r *deferralRound) Handle(ctx context.Context, messages []stream.LeasedMess
 	}
 	e := errcode.From(err)
 	// These codes mean that a write has to wait for another location: the owner (home) of a document or unique value, one that holds
-	// a share of a bounded counter, a member of a region, or those between which a person's data is moving.
-	if e.Code != errcode.HomeUnreachable && e.Code != errcode.RightsUnreachable && e.Code != errcode.SubjectMoving && e.Code != errcode.RegionUnreachable {
+	// a share of a bounded counter, a deputy, a member of a region, or those between which a person's data is moving.
+	switch e.Code {
+	case errcode.HomeUnreachable, errcode.RightsUnreachable, errcode.DeputyUnreachable, errcode.SubjectMoving, errcode.RegionUnreachable:
+	default:
 		return err
 	}
 	if r.blockedTime += r.consumer.Clock.Monotonic() - start; r.cause == nil {

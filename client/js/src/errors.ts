@@ -133,7 +133,7 @@ export const badGateway = (error: SelvedgeError): boolean => error.status === 50
 export const transient = (error: SelvedgeError): boolean => ([0, 503, 504].includes(error.status) && error.code !== 'not-encodable') || badGateway(error)
 
 /** reportsOutage reports whether a refusal names an unreachable location that must decide the call. */
-export const reportsOutage = (error: SelvedgeError): boolean => error.code === 'home-unreachable' || error.code === 'rights-unreachable'
+export const reportsOutage = (error: SelvedgeError): boolean => ['home-unreachable', 'rights-unreachable', 'deputy-unreachable'].includes(error.code)
 
 /** outsideRegion reports whether a location has refused a call or an item because it is no member of the region. */
 export const outsideRegion = (error: unknown): error is SelvedgeError => error instanceof SelvedgeError && error.number === 30153

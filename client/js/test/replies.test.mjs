@@ -19,7 +19,7 @@ async function serve(t, answer) {
 }
 
 for (const [errorCode, deadline, retryAfter, tries] of [
-  ['home-unreachable', undefined, 0, 1], ['rights-unreachable', undefined, 0, 1], ['home-unreachable', 60_000, 0, 2], ['overloaded', 1000, 1, 1],
+  ['home-unreachable', undefined, 0, 1], ['rights-unreachable', undefined, 0, 1], ['deputy-unreachable', undefined, 0, 1], ['home-unreachable', 60_000, 0, 2], ['overloaded', 1000, 1, 1],
 ]) {
   test(`${errorCode} with the deadline ${deadline} takes ${tries} tries`, async (t) => {
     const deadlines = []
