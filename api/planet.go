@@ -135,6 +135,8 @@ type MeshState struct {
 	// Names gives each origin in the vectors its text: the location's name,
 	// with the incarnation where one name has several.
 	Names map[clock.Origin]string
+
+	Failover FailoverStatus
 }
 
 // Link is one direction between two locations. Times are in milliseconds; a

@@ -179,6 +179,8 @@ type Config struct {
 	Routes *machineroute.Table
 	// Regions is nil for a service without regions.
 	Regions regional.Directory
+	// Failovers is nil for a service without failover.
+	Failovers Failovers
 
 	// Dev says that the location is part of `selvedge dev`, so that fabrics may trust its issuer.
 	Dev bool
@@ -210,6 +212,7 @@ type Service struct {
 	jobMemory    lease.Memory
 	finished     finished
 	found        foundRegions
+	failovers    Failovers
 	states       states
 	accounts     *Accounts
 	endUsers     *enduser.Registry
@@ -263,6 +266,7 @@ func New(cfg Config) *Service {
 	s.Connections = lease.New(cfg.Env, maxConnectionLeases, func(item interface{ Close() }) { item.Close() })
 	s.jobs = lease.New(cfg.Env, s.limits.Jobs.Kept, s.endJob)
 	s.Regions, s.startedMs, s.startedAt = cfg.Regions, s.Now(), s.Monotonic()
+	s.failovers = cfg.Failovers
 	here := cfg.Planet.Local().Name
 	s.Scopes = Scopes{s, here, locationroute.NewRegions(cfg.Regions), new(regionHandlers)}
 	s.cursors.Location, s.transactions.Location = here, here

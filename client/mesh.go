@@ -79,6 +79,8 @@ type Mesh struct {
 	Vector      map[string]Text `json:"vector"`
 	Stable      map[string]Text `json:"stable"`
 	Watermark   Text            `json:"watermark"`
+	// Failover is nil while it is off.
+	Failover *FailoverSummary `json:"failover,omitempty"`
 }
 
 // Mesh reads the state of the fabric's locations.

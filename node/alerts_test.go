@@ -99,6 +99,7 @@ func TestAlertRules(t *testing.T) {
 		m.Stop("fra")
 		newMonitor(testplanet.New(t, "fra"), rules).breakDisk()
 		newMonitor(testplanet.NewConnected(t, "fra", "syd"), rules).loseAnchor()
+		newMonitor(testplanet.NewConnected(t, "fra", "syd", "tok"), rules).blockFailover()
 		newMonitor(newShop(t, "fra"), rules).damageFiles()
 		rules.run(t)
 	})
@@ -152,6 +153,17 @@ func (m *monitor) loseAnchor() {
 	put(m.T, m.Fabric("syd", "shop"), "c", "evicted", 1)
 	m.expect("no alert after a forced eviction", isHealthy)
 	m.Stop("syd")
+}
+
+// blockFailover stops the anchor, which failover does not replace.
+func (m *monitor) blockFailover() {
+	createFabrics(m.Planet, map[string][]string{"shop": m.Locations()})
+	m.Failover(30*time.Second, "shop")
+	m.Stop("fra")
+	m.Pass(15 * time.Second)
+	m.targets = []string{"syd"}
+	m.expect("a dead anchor with failover", allPositive("selvedge_failover_blocked"), "SelvedgeFailoverBlocked")
+	m.Stop("")
 }
 
 func (m *monitor) removeLocation() {

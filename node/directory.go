@@ -169,6 +169,7 @@ func relist(l, old listing.Listing, known bool) []fabric.Write {
 		}
 	}
 	gone := value.Object(value.Member{Name: "locations", Value: value.Object(locations...)}, value.Member{Name: "founders", Value: value.Object(founders...)})
+	gone = gone.With("failoverMs", value.Null())
 	add := fabric.NewWrite(fabric.Update, directory.FabricsCollection, l.Key, old.ResetEverywhere(value.MergePatch(l.Document(), gone, true, true), l.Everywhere))
 	add.KeepNull, add.IfRev = false, old.Rev
 	metadata := fabric.NewWrite(fabric.Update, directory.FabricsCollection, l.Key, value.Object(value.Member{Name: "metadata", Value: l.Metadata}))

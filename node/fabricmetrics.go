@@ -23,7 +23,10 @@ type fabricCollector struct {
 }
 
 // fabricMetrics are the descriptions for one value of the label tenant.
-type fabricMetrics struct{ events, replication, lag, searchBacklog *prometheus.Desc }
+type fabricMetrics struct {
+	events, replication, lag, searchBacklog                         *prometheus.Desc
+	failoverArmed, failoverAway, failoverBlocked, failoverEvictions *prometheus.Desc
+}
 
 func newFabricMetrics(labels prometheus.Labels) fabricMetrics {
 	return fabricMetrics{
@@ -31,6 +34,11 @@ func newFabricMetrics(labels prometheus.Labels) fabricMetrics {
 		replication:   prometheus.NewDesc("selvedge_replication_events_total", "What replication of a fabric did since the start.", []string{"fabric", "event"}, labels),
 		lag:           prometheus.NewDesc("selvedge_replication_lag_seconds", "Age of the oldest own entry that a location has not made durable.", []string{"fabric", "to"}, labels),
 		searchBacklog: prometheus.NewDesc("selvedge_search_pending_entries", "Changes that search indexes have not merged yet.", []string{"fabric"}, labels),
+
+		failoverArmed:     prometheus.NewDesc("selvedge_failover_armed", "1 while the failover of a fabric is in force, otherwise 0.", []string{"fabric"}, labels),
+		failoverAway:      prometheus.NewDesc("selvedge_failover_members_away", "Members of a fabric with failover that are silent or being evicted.", []string{"fabric"}, labels),
+		failoverBlocked:   prometheus.NewDesc("selvedge_failover_blocked", "1 while a member is away and failover cannot evict it, otherwise 0.", []string{"fabric"}, labels),
+		failoverEvictions: prometheus.NewDesc("selvedge_failover_evictions_total", "Automatic evictions since a fabric was created.", []string{"fabric"}, labels),
 	}
 }
 
@@ -97,6 +105,11 @@ func (m fabricMetrics) collect(to chan<- prometheus.Metric, h *hosted) {
 	if pending, err := h.fabric.SearchBacklog(); err == nil { // a failed store has alerts of its own
 		send(m.searchBacklog, prometheus.GaugeValue, float64(pending))
 	}
+	failover := failoverFiguresOf(h, status.Members)
+	send(m.failoverArmed, prometheus.GaugeValue, failover.armed)
+	send(m.failoverAway, prometheus.GaugeValue, failover.away)
+	send(m.failoverBlocked, prometheus.GaugeValue, failover.blocked)
+	send(m.failoverEvictions, prometheus.CounterValue, failover.evictions)
 	// The runner replicates the fabric's log. "repeats" are batches of entries that it received more than once.
 	r := h.runner().Status()
 	for event, v := range map[string]uint64{"entries_received": r.Counters.EntriesReceived, "bytes_received": r.Counters.BytesReceived,

@@ -236,7 +236,14 @@ func (d *delegator) reasonToStayOnOwner(h *hosted) string {
 	if reason == "" && h.registered.Load().Founding { // another location may have created the fabric concurrently
 		return locationsChanging
 	}
-	return reason
+	if reason != "" {
+		return reason
+	}
+	// reasonToStay has reported a failure to read the directory.
+	if listings, _ := d.node.directory.get(d.node.fabricByID(registry.SystemID), d.node.listings); h.membership.OwesFailover(listings[h.reg.ID]) {
+		return "its failover is changing"
+	}
+	return ""
 }
 
 // reasonToStay is the part of reasonToStayOnOwner that also prevents a move to another replica set.

@@ -60,6 +60,9 @@ func (n *Node) Health() api.Health {
 		for _, reason := range rowWarnings(f.fabric, n.env.Clock.WallMs()) {
 			because(reason)
 		}
+		if f.lacksDeputy() {
+			because("this location reaches none of its deputies in a fabric with failover, so requests that rely on a constraint fail here: repair its links")
+		}
 		if err := f.fabric.Unmarked(); err != nil {
 			because("a fabric takes writes that do not say what this location knows of users and permissions, because the system fabric takes no note: " + err.Error())
 		}

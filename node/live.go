@@ -143,11 +143,12 @@ func (h *hosted) alarmed(a replication.Alarm) {
 
 // watched is what people were told, or may be told again for a moment.
 type watched struct {
-	mu    waitlock.Mutex
-	state api.MeshState // with the planet's locations that are no members behind those that are
-	at    time.Duration
-	fresh bool
-	known map[clock.Origin]member.State // members, as last told
+	mu         waitlock.Mutex
+	state      api.MeshState // with the planet's locations that are no members behind those that are
+	at         time.Duration
+	fresh      bool
+	known      map[clock.Origin]member.State // members, as last told
+	failoverMs int64                         // likewise
 }
 
 // noteMembers tells of members that came and went. In a process with several locations the anchor does that for all.
@@ -157,7 +158,8 @@ func (h *hosted) noteMembers() {
 		return
 	}
 	h.watched.mu.Lock()
-	known := h.watched.known
+	known, knownMs := h.watched.known, h.watched.failoverMs
+	h.watched.failoverMs = status.Members.Failover().AfterMs
 	h.watched.known = map[clock.Origin]member.State{}
 	for _, m := range status.Members.Members() {
 		h.watched.known[m.Origin] = m.State
@@ -165,6 +167,9 @@ func (h *hosted) noteMembers() {
 	h.watched.mu.Unlock()
 	if known == nil || n.shared.nodes != nil && status.Self != status.Members.Anchor() {
 		return
+	}
+	if status.Self == status.Members.Anchor() {
+		h.noteFailover(status.Members, knownMs, known)
 	}
 	title, tenant := h.titled()
 	for _, m := range status.Members.Members() {

@@ -241,6 +241,7 @@ func newNode(cfg Config, s shared) *Node {
 	n.regions.routers = locationroute.NewRouters(cfg.Location.Name, s.env.Clock)
 	n.erasure = newErasureService(n)
 	n.regions.registerChanges()
+	failovers{n}.register()
 	parentVectorCall.Handle(n.regions, serveParentVector)
 	sets.HandleSilence(n.regions, n.setPurger)
 	copyToParentCall.Handle(n.regions, n.regions.serveDefinitions)

@@ -408,6 +408,7 @@ func (n *Node) MeshState(tenant, name string) (api.MeshState, error) {
 		}
 	}
 	out.Links = n.linksOf(h)
+	out.Failover = failoverOf(h, l)
 	return out, nil
 }
 

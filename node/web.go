@@ -112,7 +112,7 @@ func (n *Node) openWeb() error {
 	if f := n.shared.follower; f != nil {
 		planet = followerPlanet{n, f.Owner}
 	}
-	service := api.New(*showPart(n, &api.Config{Planet: planet, Routes: n.routes, Regions: n.regions, Rooms: roomsOf(n), Views: viewsOf(n), Delivery: n.deliveryOf, Holders: holdersOf(n), Forwarders: forwardersOf(n), CheckSystemData: systemDataCheck(n), OldCopies: &n.oldCopies, Purges: &n.purges, Plans: n.shared.plans, Env: n.agreedEnv(), Queries: n.engine(), Version: Version, Limits: apiLimits(&l), Accounts: n.accounts(), SignUp: n.cfg.signUp(n), Log: n.log,
+	service := api.New(*showPart(n, &api.Config{Planet: planet, Routes: n.routes, Regions: n.regions, Failovers: failovers{n}, Rooms: roomsOf(n), Views: viewsOf(n), Delivery: n.deliveryOf, Holders: holdersOf(n), Forwarders: forwardersOf(n), CheckSystemData: systemDataCheck(n), OldCopies: &n.oldCopies, Purges: &n.purges, Plans: n.shared.plans, Env: n.agreedEnv(), Queries: n.engine(), Version: Version, Limits: apiLimits(&l), Accounts: n.accounts(), SignUp: n.cfg.signUp(n), Log: n.log,
 		TenantLimits: func(string) *api.TenantLimits { return &l.Tenant }, Functions: functions, ScriptCommand: scriptCommand(n.shared.functions), Networks: networks, Proxy: proxy, Tracer: n.traces.tracer, Dev: n.shared.devIssuer != nil}))
 	n.web.service, n.web.backend = service, dispatch.NewBackend(service, n.shared.dispatcher(), n.log)
 	n.web.backend.Starting.Store(true)

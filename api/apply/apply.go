@@ -102,7 +102,7 @@ func (a *Application) Diff(ctx context.Context, r Request) (Difference, error) {
 	if err != nil {
 		return Difference{}, err
 	}
-	out := Difference{Changes: p.changes(), Problems: orEmpty(p.problems), Unmanaged: orEmpty(p.unmanaged), Adopted: p.adopted, Warnings: p.issuerWarnings(), KeptSecrets: p.keptSecrets(ctx)}
+	out := Difference{Changes: p.changes(), Problems: orEmpty(p.problems), Unmanaged: orEmpty(p.unmanaged), Adopted: p.adopted, Warnings: append(p.issuerWarnings(), p.warnings...), KeptSecrets: p.keptSecrets(ctx)}
 	if out.Rollback = p.source.rollback.report(); caughtUp && a.live.hasApplied(p) {
 		out.UpToDate = p.version
 	}

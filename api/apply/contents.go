@@ -22,6 +22,7 @@ import (
 // The kinds of objects. They are stored, and appear in replies.
 const (
 	kindEdition      = "edition"
+	kindFailover     = "failover"
 	kindRegion       = "region"
 	kindCollection   = "collection"
 	kindIndex        = "index"

@@ -64,6 +64,7 @@ func normalize(c *api.Call, d *definition.Definition, existing search.Analyzers)
 	var found problems
 	resolveDefaults(d)
 	resolveKeys(d, c.Fabric)
+	normalizeFailover(&found, d)
 	normalizeAll(&found, "regions", d.Regions, normalizeRegion)
 	analyzers := normalizeAnalyzers(&found, d, existing)
 	normalizeAll(&found, "collections", d.Collections, func(_ string, coll definition.Collection) (definition.Collection, error) {

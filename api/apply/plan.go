@@ -95,6 +95,7 @@ type plan struct {
 
 	steps         []*step
 	problems      problems
+	warnings      []string              // those that belong to no step
 	unmanaged     []definition.Object   // objects that exist but are not managed; the apply leaves them alone
 	adopted       []definition.Object   // declared objects that already exist, but were unmanaged
 	hasMigrations bool                  // migrations are pending
@@ -126,6 +127,7 @@ func (p *plan) planObjects(ctx context.Context) {
 	p.planRoles()
 	p.planIssuers()
 	p.planLimitsAndFiles()
+	p.planFailover()
 	slices.SortStableFunc(p.steps, func(a, b *step) int { return cmp.Compare(a.phase, b.phase) })
 	slices.SortFunc(p.unmanaged, compareObjects)
 }

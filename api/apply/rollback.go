@@ -96,6 +96,7 @@ func (r *rollback) amend(t *target, have, want *contents, stored *record) {
 		r.restoring = stored.Contents.objects()
 	}
 	r.keepRegions()
+	r.keepFailover(t)
 	r.tolerateLaterFields(&stored.Contents)
 	r.keepCollections()
 	r.keepAnalyzers(t)

@@ -108,6 +108,11 @@ func (a *Application) Pull(ctx context.Context) (*definition.Definition, error) 
 		omitDerivedNames(m.Indexes)
 	}
 	omitDefaults(&have.Definition, a.live.call.Fabric.Edition())
+	failover, err := a.live.failover()
+	if err != nil {
+		return nil, err
+	}
+	have.Failover = omitDefault(api.FormatFailover(failover.AfterMs), api.FailoverOff)
 	have.Modules = have.modules.declarations()
 	have.Files, err = a.live.service.Sites.ReadAll(ctx, a.live.call) // the static website
 	return &have.Definition, err

@@ -11,6 +11,7 @@ import "github.com/selvedge-db/selvedge/value"
 // Definition declares an application.
 type Definition struct {
 	Edition       int                      `json:"edition,omitempty" doc:"The edition, which chooses the defaults. An apply raises the fabric to it. Without it the fabric keeps its own."`
+	Failover      string                   `json:"failover,omitempty" doc:"The silence after which a location is evicted, from 30s to 1h, or off. Without it the fabric keeps its setting."`
 	Regions       map[string]Region        `json:"regions,omitempty" doc:"Sets of locations that store the rows of placed collections and streams, by name."`
 	Collections   map[string]Collection    `json:"collections,omitempty" doc:"Collections by name."`
 	Graphs        map[string]Graph         `json:"graphs,omitempty" doc:"Named graphs."`

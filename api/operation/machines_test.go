@@ -12,7 +12,7 @@ func TestEveryOperationHasItsMachine(t *testing.T) {
 	// These operations name a fabric, but run on the owner (the leading machine). They need only its read-only copy, and never move
 	// the fabric back from another machine.
 	reviewed := strings.Fields(`listRoles showRole setRole removeRole createTicket getUserRoles setUserRoles freeUser getKeyRoles setKeyRoles freeKey
-		listFabrics listFabricsInFull getFabric getFabricMetadata replaceFabricMetadata updateFabricMetadata
+		listFabrics listFabricsInFull getFabric getFabricMetadata replaceFabricMetadata updateFabricMetadata getFailover setFailover
 		getMesh followMesh getSelf getTree listEvents getHistory getUsage listAudit listRegions getRegion createRegion updateRegion dropRegion listDroppedErasures`)
 	counts := map[Machine]int{}
 	for _, s := range All() {

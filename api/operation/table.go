@@ -110,6 +110,8 @@ var groups = []group{
 		{ID: "listFabricsInFull", Retry: Safe, Right: Authenticated, Scope: OfTenant, Regional: InParent},
 		{ID: "getFabric", Retry: Safe, Right: Authenticated, Scope: OfFabric, Regional: InParent},
 		{ID: "setFabricLocations", Retry: Safe, Right: Root, Scope: OfFabric, WritesSystem: true, Audit: AuditAlways, Machine: OnOwnerRecalling, Regional: InParent},
+		{ID: "getFailover", Retry: Safe, Right: Authenticated, Scope: OfFabric, Diagnostic: true, Regional: InParent},
+		{ID: "setFailover", Retry: Safe, Right: Root, Scope: OfFabric, WritesSystem: true, Audit: AuditAlways, Regional: InParent},
 		{ID: "listRegions", Retry: Safe, Right: Authenticated, Scope: OfFabric, Regional: InParent},
 		{ID: "getRegion", Retry: Safe, Right: Authenticated, Scope: OfFabric, Regional: InParent},
 		{ID: "createRegion", Retry: Safe, Right: Admin, Scope: OfFabric, WritesSystem: true, Audit: AuditAlways, Regional: InParent},

@@ -17,6 +17,8 @@
 // A fabric that lives at all locations, future ones included, also has {everywhere: true, excluded: {ORIGIN: true, ...}}. Its locations
 // are computed by [Listing.Resolve], so a join needs no write that could race with a change of the list.
 //
+// A fabric whose failover has been set also has {failoverMs}.
+//
 // Earlier versions wrote _fabrics/TENANT:NAME with a random id and no founders. Those fabrics keep that form.
 //
 // # Guarantees
@@ -51,7 +53,8 @@ type Listing struct {
 	Founders         map[clock.Origin]string // the locations that created the fabric, by replica ID; empty in old documents
 	Dropped          map[clock.Origin]bool   // founders whose creation was dropped
 	Metadata         value.Value
-	Everywhere       bool // it lives at all locations, future ones included
+	Everywhere       bool  // it lives at all locations, future ones included
+	FailoverMs       int64 // the silence after which a location is to be evicted, or 0; a region has that of its parent
 
 	storedLocations map[string]bool       // Locations as stored, before Resolve
 	excluded        map[clock.Origin]bool // exceptions to Everywhere, by replica ID in the system fabric
@@ -142,6 +145,8 @@ func Of(key string, doc value.Value) Listing {
 	})
 	everywhere, _ := doc.Get("everywhere")
 	l.Everywhere = everywhere.Bool()
+	failover, _ := doc.Get("failoverMs")
+	l.FailoverMs, _ = failover.Int64()
 	l.Metadata, _ = doc.Get("metadata")
 	l.claimed, _ = parseOrigin(text("claimed"))
 	l.sets, _ = doc.Get("sets")
@@ -200,6 +205,11 @@ func (l Listing) Drop() value.Value {
 		return l.ResetEverywhere(patch, false)
 	}
 	return patch
+}
+
+// FailoverPatch returns the patch that sets FailoverMs.
+func FailoverPatch(afterMs int64) value.Value {
+	return value.Object().With("failoverMs", value.Int(afterMs))
 }
 
 // CompareRecency compares two listings of one name, like cmp.Compare. A live listing is greater than

@@ -135,8 +135,9 @@ func (l Listing) DroppedIn(parent Listing) (founders []clock.Origin) {
 
 // Inherit cascades the drop of a parent to its region, in memory. A creation of the region counts as dropped once all creations
 // of the parent that BindTo recorded for it are dropped. This needs no write, so it also ends a region that was created during
-// the drop. parent is the latest listing of the parent's name.
+// the drop. parent is the latest listing of the parent's name. The region also gets its failover.
 func (l *Listing) Inherit(parent Listing) {
+	l.FailoverMs = parent.FailoverMs
 	for founder := range l.Founders {
 		if binding, _ := l.parents.Get(founder.String()); !parent.matchesBinding(strings.Fields(binding.Str())) {
 			l.Dropped[founder] = true

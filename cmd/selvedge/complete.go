@@ -114,7 +114,7 @@ func (a *app) addCompletions(root *cobra.Command) {
 		"link cut": {locations, locations}, "link heal": {locations, locations}, "location evict": {locations}, "location replace": {locations}, "location show": {locations}, "link set": {locations, locations}, "collection truncate": {collections}, "location anchor": {locations},
 		"collection copy": {collections}, "collection read-only": {collections}, "file get": {documents}, "file list": {documents}, "file link": {documents}, "file remove": {documents},
 		"collection promise list": {collections}, "collection promise add": {collections}, "collection promise drop": {collections},
-		"fabric drop": {fabrics}, "fabric edition": {fabrics}, "fabric locations": {fabrics, locations, locations, locations, locations, locations},
+		"fabric drop": {fabrics}, "fabric edition": {fabrics}, "fabric failover": {fabrics}, "fabric locations": {fabrics, locations, locations, locations, locations, locations},
 		"graph show": {graphs}, "graph drop": {graphs}, "worker run": {workers}, "worker show": {workers}, "worker delete": {workers}, "worker save": {workers},
 		"role get": {roles}, "role set": {roles}, "role remove": {roles}, "user roles": {users, roles, roles, roles}, "key roles": {keys, roles, roles, roles},
 		"user remove": {users}, "user password": {users}, "user set": {users}, "key remove": {keys}, "changes": {collections}, "conflicts": {collections},

@@ -240,7 +240,7 @@ func preparations() map[string]string {
 		"context": noContexts, "context add": noContexts, "context list": home, "context remove": home, "context rename": home, "context show": home,
 		"context use": home, "delete": places + "selvedge put places/p1 '{}' >/dev/null\nselvedge put places/p2 '{}' >/dev/null",
 		"export": places + airports, "fabric": "selvedge fabric drop shop" + quiet, "fabric create": "selvedge fabric drop shop" + quiet,
-		"fabric drop": shop, "fabric edition": "selvedge fabric create blog" + quiet, "fabric locations": shop, "get": places + "selvedge put places/p1 '{}' >/dev/null\nselvedge status --wait >/dev/null",
+		"fabric drop": shop, "fabric edition": "selvedge fabric create blog" + quiet, "fabric failover": shop, "fabric locations": shop, "get": places + "selvedge put places/p1 '{}' >/dev/null\nselvedge status --wait >/dev/null",
 		"home":          "selvedge collection drop accounts" + quiet + "selvedge collection create accounts --strong >/dev/null\nselvedge put accounts/ana '{}' >/dev/null",
 		"stream create": "selvedge stream drop arrivals" + quiet, "stream seek": "selvedge stream subscribe arrivals mail --private >/dev/null\n",
 		"graph": "selvedge graph drop network" + quiet, "graph create": "selvedge graph drop network" + quiet, "graph show": network,

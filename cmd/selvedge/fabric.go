@@ -14,7 +14,7 @@ import (
 func (a *app) fabricCommand() *cobra.Command {
 	return holding("fabric", "List, create and drop fabrics (databases), and choose where they live",
 		"  selvedge fabric list\n  selvedge fabric create shop --locations fra,syd\n  selvedge fabric locations shop fra syd tok",
-		a.fabricListCommand(), a.fabricCreateCommand(), a.fabricDropCommand(), a.fabricLocationsCommand(), a.fabricEditionCommand())
+		a.fabricListCommand(), a.fabricCreateCommand(), a.fabricDropCommand(), a.fabricLocationsCommand(), a.fabricEditionCommand(), a.fabricFailoverCommand())
 }
 
 func (a *app) fabricListCommand() *cobra.Command {

@@ -158,6 +158,7 @@ func writeStatus(w io.Writer, mesh client.Mesh, allLinks bool) {
 		locations.add(l.Name, stateText(mesh, l), l.URL, signedMilliseconds(l.ClockOffsetMs), rtt, out, in)
 	}
 	locations.print(w)
+	writeFailoverSummary(w, mesh.Failover)
 	if len(mesh.Locations) > fewLocations {
 		defer fmt.Fprintf(w, "\n%s\n", statesText(mesh)) // last, where it stays on the screen
 	}

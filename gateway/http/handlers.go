@@ -106,6 +106,8 @@ var handlers = map[string]func(*request) error{
 	"listErasures":          forSubjects(subjectRequest.listErasures),
 	"listDroppedErasures":   forRegionAdmin(regionAdminRequest.listDroppedErasures),
 	"setFabricLocations":    (*request).setFabricLocations,
+	"getFailover":           (*request).getFailover,
+	"setFailover":           (*request).setFailover,
 	"getFabricMetadata":     (*request).getFabric,
 	"replaceFabricMetadata": (*request).setFabricMetadata,
 	"updateFabricMetadata":  (*request).setFabricMetadata,

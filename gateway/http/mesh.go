@@ -15,7 +15,7 @@ func (q *request) getMesh() error {
 	if err != nil {
 		return err
 	}
-	return q.plain(http.StatusOK, meshValue(&state))
+	return q.plain(http.StatusOK, withFailover(meshValue(&state), &state.Failover, failoverSummary))
 }
 
 func (q *request) getDigest() error {
@@ -232,7 +232,7 @@ func (l *liveStream) turn() error {
 		if err == nil {
 			var state api.MeshState
 			if state, err = service.LiveState(l.ctx, &q.call); err == nil {
-				q.out = appendNamed(q.out, "state", liveValue(&state))
+				q.out = appendNamed(q.out, "state", withFailover(liveValue(&state), &state.Failover, failoverValue))
 			}
 		}
 	}

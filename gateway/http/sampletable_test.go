@@ -34,6 +34,8 @@ var samples = map[string]sample{
 	"listFabricsInFull":        {},
 	"getFabric":                {},
 	"setFabricLocations":       {id: "_system", body: `{"locations":["fra"]}`},
+	"getFailover":              {},
+	"setFailover":              {body: `{"afterMs":0}`},
 	"listRegions":              {},
 	"getRegion":                {fails: true}, // the fixture has no regions
 	"createRegion":             {body: `{"name":"eu"}`, fails: true},

@@ -39,6 +39,8 @@ var groups = []group{
 		{Method: "GET", Path: "/database/user", ID: "listFabricsInFull", Summary: "Lists the fabrics with their options.", Replies: `200 {...Ok, result: [Fabric]}`},
 		{Method: "GET", Path: "/database/current", ID: "getFabric", Summary: "Shows the fabric of the path.", Replies: `200 {...Ok, result: Fabric}`},
 		{Method: "PUT", Path: "/database/locations/{name}", Also: "PUT /database/locations", ID: "setFabricLocations", Summary: "Changes where a fabric lives.", Body: `{locations: [string], force?: boolean}`, Replies: `200 Done`},
+		{Method: "GET", Path: "/database/failover", ID: "getFailover", Summary: "Shows the failover of the fabric and of each region: deputies, who is away, and what blocks an eviction.", Replies: `200 {...Ok, result: [Failover]}`},
+		{Method: "PUT", Path: "/database/failover", ID: "setFailover", Summary: "Sets the silence after which a location is evicted: from 30 seconds to an hour, or 0 for never.", Body: `{afterMs: integer}`, Replies: `200 {...Done, warnings?: [string]}`},
 		{Method: "GET", Path: "/database/metadata", ID: "getFabricMetadata", Summary: "Shows the fabric with its metadata.", Replies: `200 {...Ok, result: Fabric}`},
 		{Method: "PUT", Path: "/database/metadata", ID: "replaceFabricMetadata", Summary: "Replaces the metadata.", Body: `{metadata: {...}}`, Replies: `201 Done`},
 		{Method: "PATCH", Path: "/database/metadata", ID: "updateFabricMetadata", Summary: "Merges into the metadata.", Body: `{metadata: {...}}`, Replies: `201 Done`},

@@ -29,6 +29,8 @@ const (
 	Repairs = 37
 	// Editions lets a fabric have an edition, whose defaults 0.4.0 would ignore.
 	Editions = Repairs
+	// Failover lets the member table of a fabric have deputies and automatic evictions.
+	Failover = Repairs
 	// Current is the level of this program.
 	Current = Repairs
 )

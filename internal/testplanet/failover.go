@@ -2,26 +2,39 @@ package testplanet
 
 import (
 	"fmt"
+	"strings"
 	"time"
 )
 
-// Failover switches failover on for fabrics or regions, and waits until all their members know that evictions may begin.
+// Failover sets the failover of fabrics, and waits until all members of the named scopes know that evictions may begin. A region has
+// the setting of its fabric, so naming one switches on the fabric and all its regions.
 func (p *Planet) Failover(after time.Duration, scopes ...string) {
 	p.T.Helper()
 	for _, scope := range scopes {
-		p.Eventually(func() (waiting error) {
-			for location, f := range p.copiesOf(scope) {
-				self, members := f.Membership()
-				if self == members.Anchor() && members.Failover().AfterMs != after.Milliseconds() {
-					if err := f.AppendMember(p.Ctx(), members.SetFailover(after.Milliseconds())); err != nil {
-						return err
-					}
+		parent, _, _ := strings.Cut(scope, ".")
+		p.Eventually(func() (err error) {
+			for _, m := range p.Find("") {
+				if m.Running == nil && m.Single == nil {
+					continue
 				}
-				if setting := members.Failover(); !setting.Armed || setting.AfterMs != after.Milliseconds() {
-					waiting = fmt.Errorf("the failover of %s at %s is %+v", scope, location, setting)
+				if _, err = p.Try(m.Name, parent, fmt.Sprintf(`PUT /database/failover {"afterMs": %d}`, after.Milliseconds())); err == nil {
+					break
 				}
 			}
-			return waiting
+			return err
+		})
+		p.Eventually(func() error {
+			copies := p.copiesOf(scope)
+			if len(copies) == 0 {
+				return fmt.Errorf("no location has %s", scope)
+			}
+			for location, f := range copies {
+				_, members := f.Membership()
+				if setting := members.Failover(); setting.Armed != (after > 0) || setting.AfterMs != after.Milliseconds() {
+					return fmt.Errorf("the failover of %s at %s is %+v", scope, location, setting)
+				}
+			}
+			return nil
 		})
 	}
 }

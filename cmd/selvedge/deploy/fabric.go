@@ -2,6 +2,7 @@ package deploy
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"slices"
 
@@ -52,7 +53,28 @@ func (t Target) PreviewCreation(ctx context.Context, p *project.Project) ([]clie
 	if err != nil {
 		return nil, err
 	}
+	failover, err := deployment.takeFailover()
+	if err != nil {
+		return nil, err
+	}
 	diff, err := deployment.Diff(ctx)
+	if failover != "" && failover != "off" {
+		diff.Changes = append(diff.Changes, client.ApplicationChange{Action: "update", Kind: "failover", Name: failover})
+	}
 	isEdition := func(c client.ApplicationChange) bool { return c.Kind == "edition" } // the fabric is created with it
 	return append(changes, slices.DeleteFunc(diff.Changes, isEdition)...), err
+}
+
+// takeFailover removes the setting from the definition and returns it, because the system fabric would only warn that it has none.
+func (d *Deployment) takeFailover() (setting string, err error) {
+	var definition map[string]json.RawMessage
+	if err := json.Unmarshal(d.request.Definition, &definition); err != nil || definition["failover"] == nil {
+		return "", err
+	}
+	if err := json.Unmarshal(definition["failover"], &setting); err != nil {
+		return "", err
+	}
+	delete(definition, "failover")
+	d.request.Definition, err = json.Marshal(definition)
+	return setting, err
 }

@@ -14,11 +14,11 @@ const schemaComment = "# yaml-language-server: $schema=" + SchemaFile + "\n"
 // simpleText matches the strings whose style the YAML encoder may choose. Others are double-quoted, because its block style can alter them.
 var simpleText = regexp.MustCompile(`^[\w/][ -~]*$`)
 
-// encodeManifest writes the sections that are not empty, with the fabric and its edition first.
+// encodeManifest writes the sections that are not empty, with the fabric and its settings first.
 func encodeManifest(manifest object) ([]byte, error) {
 	out := bytes.NewBufferString(schemaComment)
-	sections := slices.DeleteFunc(sortedKeys(manifest), func(name string) bool { return name == "fabric" || name == "edition" })
-	for _, section := range slices.Insert(sections, 0, "fabric", "edition") {
+	sections := slices.DeleteFunc(sortedKeys(manifest), func(name string) bool { return name == "fabric" || name == "edition" || name == "failover" })
+	for _, section := range slices.Insert(sections, 0, "fabric", "edition", "failover") {
 		if isEmpty(manifest[section]) {
 			continue
 		}

@@ -187,8 +187,8 @@ func (h *Replica) salvageAndDrop(ctx context.Context, extent salvage.Extent) {
 	h.Drop()
 }
 
-// governListed does what the anchor of a listed fabric owes the directory: it is listed as the anchor, and ends the logs of
-// founders that have dropped the fabric. It is true when that was done before.
+// governListed does what the anchor of a listed fabric owes the directory: it is listed as the anchor, ends the logs of
+// founders that have dropped the fabric, and follows the setting of failover. It is true when that was done before.
 func (h *Replica) governListed(ctx context.Context, l listing.Listing) (done bool) {
 	s := h.service
 	status := h.fabric.Status()
@@ -202,7 +202,7 @@ func (h *Replica) governListed(ctx context.Context, l listing.Listing) (done boo
 		}
 	}
 	buried, evicted := h.bury(ctx, l), s.Placement().completeEvictions(ctx, h)
-	return buried && evicted && l.Anchor == here
+	return h.governFailover(ctx, l, status.Members) && buried && evicted && l.Anchor == here
 }
 
 // succeed makes the first founder that still stands the anchor, when the anchor is one that dropped the fabric before it

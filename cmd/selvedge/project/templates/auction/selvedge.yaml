@@ -3,6 +3,8 @@
 
 fabric: app
 edition: 2
+# With three locations or more, one that is cut off takes no bids, and is evicted so that lots can close.
+failover: 1m
 envFile: .env
 
 collections:

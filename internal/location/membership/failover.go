@@ -1,0 +1,191 @@
+package membership
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/cluster/listing"
+	"github.com/selvedge-db/selvedge/fabric/member"
+	"github.com/selvedge-db/selvedge/internal/feature"
+	"github.com/selvedge-db/selvedge/replication"
+)
+
+// The listing of a fabric has the failover that its operator wants, and the member table has the one in force. The anchor of each
+// scope commits the first to the second.
+
+// FailoverSetting is what a listing says about failover.
+type FailoverSetting struct {
+	AfterMs   int64 `json:"afterMs"`
+	Locations int   `json:"locations"`
+}
+
+// FailoverSettingOf reads a listing.
+func FailoverSettingOf(l listing.Listing) FailoverSetting {
+	return FailoverSetting{l.FailoverMs, len(l.Locations)}
+}
+
+// target returns the duration that the member table should have.
+func (s FailoverSetting) target() int64 {
+	if s.Locations < api.MinFailoverLocations {
+		return 0
+	}
+	return s.AfterMs
+}
+
+// failoverObstacle returns why the anchor cannot commit a duration yet, or "". Only switching on has conditions, because it chooses the
+// deputies. needsPolling is false if only a change of the members can remove the obstacle, which starts a reconciliation by itself.
+func (h *Replica) failoverObstacle(members member.Table, afterMs int64) (reason string, needsPolling bool) {
+	if afterMs == 0 || members.Failover().On() {
+		return "", false
+	}
+	if joined := len(members.Remaining()); joined < api.MinFailoverLocations {
+		return fmt.Sprintf("it needs %d members, and only %d have joined", api.MinFailoverLocations, joined), false
+	}
+	if leaving := members.Leaving(); len(leaving) > 0 {
+		return leaving[0].Name + " is being evicted", false
+	}
+	for _, p := range h.Replication().Status().Peers {
+		if _, joined := members.ByName(p.Name); joined && p.Joining {
+			return p.Name + " is still copying the data", true
+		}
+	}
+	switch level := h.fabric.FeatureLevel(); {
+	case level == 0:
+		return "a member has not been heard yet", true
+	case level < feature.Failover:
+		return "all locations must run " + feature.Release(feature.Failover) + " or later", true
+	}
+	return "", false
+}
+
+// OwesFailover reports whether this location is the anchor, and could commit the listing's setting now.
+func (h *Replica) OwesFailover(l listing.Listing) bool {
+	self, members := h.fabric.Membership()
+	afterMs := FailoverSettingOf(l).target()
+	if self != members.Anchor() || afterMs == members.Failover().AfterMs {
+		return false
+	}
+	obstacle, _ := h.failoverObstacle(members, afterMs)
+	return obstacle == ""
+}
+
+// governFailover runs at the anchor. It is true when nothing is left to do until the listing or the members change.
+func (h *Replica) governFailover(ctx context.Context, l listing.Listing, members member.Table) (settled bool) {
+	afterMs := FailoverSettingOf(l).target()
+	if afterMs == members.Failover().AfterMs {
+		return true
+	}
+	if obstacle, needsPolling := h.failoverObstacle(members, afterMs); obstacle != "" {
+		return !needsPolling
+	}
+	if err := h.fabric.AppendMember(ctx, members.SetFailover(afterMs)); err != nil {
+		h.service.Log.Debug("the failover is not changed yet", "fabric", h.reg.ID, "error", err)
+	}
+	return false
+}
+
+// FailoverStatus describes the failover as this location sees it.
+func (h *Replica) FailoverStatus(setting FailoverSetting) api.FailoverStatus {
+	_, members := h.fabric.Known()
+	out := api.FailoverStatus{Region: h.reg.Ref().Region, AfterMs: setting.AfterMs, Locations: setting.Locations, State: api.FailoverOff,
+		SeenFrom: h.service.Name, Anchor: AnchorOf(members)}
+	inForce := members.Failover()
+	if inForce.On() {
+		v := failoverView{members, h.Replication().Status().Failover}
+		out.Members, out.Blocked = v.describeMembers(h.service.Env.Clock.WallMs()), v.blocked()
+	}
+	if inForce.Armed {
+		out.State = api.FailoverOn
+	} else if inForce.On() || setting.AfterMs > 0 {
+		out.State = api.FailoverWaiting
+	}
+	switch afterMs := setting.target(); {
+	case afterMs != inForce.AfterMs:
+		if out.Reason, _ = h.failoverObstacle(members, afterMs); out.Reason == "" {
+			out.Reason = fmt.Sprintf("the anchor %s has not changed it from %s to %s yet", out.Anchor, api.FormatFailover(inForce.AfterMs), api.FormatFailover(afterMs))
+		}
+	case afterMs != setting.AfterMs:
+		out.Reason = api.TooFewForFailover(setting.Locations)
+	case out.State == api.FailoverWaiting:
+		out.Reason = "not all members have confirmed the setting yet"
+	}
+	return out
+}
+
+// failoverView is a member table with failover, and the members that this location does not hear.
+type failoverView struct {
+	members member.Table
+	replication.FailoverStatus
+}
+
+func (v failoverView) name(o clock.Origin) string {
+	m, _ := v.members.ByOrigin(o)
+	return m.Name
+}
+
+func (v failoverView) silence(o clock.Origin) (ms int64, isAway bool) {
+	if i := slices.IndexFunc(v.Away, func(m replication.AwayMember) bool { return m.Origin == o }); i >= 0 {
+		return v.Away[i].SilentMs, true
+	}
+	return 0, false
+}
+
+// describeMembers lists the members, and the locations that may not return yet, by name.
+func (v failoverView) describeMembers(nowMs int64) (out []api.FailoverMember) {
+	described := map[string]bool{}
+	for _, m := range v.members.Counted() {
+		one := api.FailoverMember{Name: m.Name, State: api.MemberUp}
+		for _, deputy := range v.members.DeputiesOf(m.Origin).All() {
+			one.Deputies = append(one.Deputies, v.name(deputy))
+		}
+		if ms, isAway := v.silence(m.Origin); m.State == member.Evicting {
+			one.State = api.MemberEvicting
+		} else if isAway {
+			one.State, one.SilentMs = api.MemberAway, ms
+		}
+		out, described[m.Name] = append(out, one), true
+	}
+	latest := map[string]member.Member{}
+	for _, m := range v.members.Closed() {
+		if !described[m.Name] && m.Incarnation >= latest[m.Name].Incarnation {
+			latest[m.Name] = m
+		}
+	}
+	for name, m := range latest {
+		if one := (api.FailoverMember{Name: name, State: api.MemberEvicted}); m.Failed {
+			if at := v.members.RejoinAt(name); at > nowMs {
+				one.RejoinAt = at
+			}
+			out = append(out, one)
+		}
+	}
+	slices.SortFunc(out, func(a, b api.FailoverMember) int { return strings.Compare(a.Name, b.Name) })
+	return out
+}
+
+// blocked says why no location can be evicted automatically now, and what to do. It is empty if nothing prevents it.
+func (v failoverView) blocked() string {
+	const cure = "bring one back, or evict with `selvedge location evict`"
+	anchor := v.members.Anchor()
+	_, isAnchorAway := v.silence(anchor)
+	switch {
+	case v.Blocker.Minority:
+		return "at least half of the members are away, so nobody is evicted: " + cure
+	case isAnchorAway:
+		return fmt.Sprintf("the anchor %s is away, and only an operator replaces it: bring it back, or run `selvedge location anchor --force` and evict it", v.name(anchor))
+	case v.Blocker.Member != 0:
+		return fmt.Sprintf("%s is away together with its deputy %s, so nobody is evicted: %s", v.name(v.Blocker.Member), v.name(v.Blocker.Deputy), cure)
+	case len(v.Away) > 0 && !v.members.Failover().Armed:
+		return fmt.Sprintf("%s is away, and evictions begin only when all members have confirmed the setting: bring it back, or evict it with `selvedge location evict`", v.name(v.Away[0].Origin))
+	}
+	for _, away := range v.Away {
+		if leaving := v.members.Leaving(); len(leaving) > 0 && v.members.Marked(away.Origin) != v.members.Evicted() {
+			return fmt.Sprintf("the eviction of %s waits for %s, which is away: bring it back, or wait until it is evicted too", leaving[0].Name, v.name(away.Origin))
+		}
+	}
+	return ""
+}
