@@ -2,6 +2,7 @@ package api
 
 import (
 	"cmp"
+	"context"
 	"slices"
 
 	"github.com/selvedge-db/selvedge/clock"
@@ -23,11 +24,11 @@ type conflictPage struct {
 
 type conflictEntry struct {
 	Conflict
-	position string
+	record fabric.ConflictRecord
 }
 
 func (p *conflictPage) add(r fabric.ConflictRecord, names map[clock.Origin]string) {
-	p.entries = append(p.entries, conflictEntry{conflictOf(r, names), r.Position})
+	p.entries = append(p.entries, conflictEntry{conflictOf(r, names), r})
 }
 
 // addMetadataConflicts adds nothing in a region, or unless the caller administers the fabric.
@@ -47,13 +48,26 @@ func (p *conflictPage) addMetadataConflicts(planet Planet, c *Call, since string
 
 // first returns up to limit conflicts, and the since of the following page.
 func (p *conflictPage) first(limit int) (list []Conflict, next string) {
-	slices.SortStableFunc(p.entries, func(a, b conflictEntry) int { return cmp.Compare(a.position, b.position) })
+	slices.SortStableFunc(p.entries, func(a, b conflictEntry) int { return cmp.Compare(a.record.Position, b.record.Position) })
 	if len(p.entries) > limit {
-		p.entries, p.next = p.entries[:limit], p.entries[limit-1].position
+		p.entries, p.next = p.entries[:limit], p.entries[limit-1].record.Position
 	}
 	list = make([]Conflict, len(p.entries))
 	for i, e := range p.entries {
 		list[i] = e.Conflict
 	}
 	return list, p.next
+}
+
+func (p *conflictPage) records() []fabric.ConflictRecord {
+	list := make([]fabric.ConflictRecord, len(p.entries))
+	for i := range p.entries {
+		list[i] = p.entries[i].record
+	}
+	return list
+}
+
+// markSeen lets the conflicts of an automatic eviction expire. If it fails, as on a full disk, they stay until they are shown again.
+func markSeen(ctx context.Context, c *Call, shown []fabric.ConflictRecord) {
+	_ = c.Fabric.MarkSeen(ctx, shown)
 }

@@ -85,7 +85,11 @@ func (s *Service) Conflicts(ctx context.Context, c *Call, collection, since stri
 		}
 	}
 	out, next := page.first(limit)
-	return out, next, findOriginals(ctx, s, c, out)
+	if err := findOriginals(ctx, s, c, out); err != nil {
+		return out, next, err
+	}
+	markSeen(ctx, c, page.records())
+	return out, next, nil
 }
 
 func conflictOf(r fabric.ConflictRecord, names map[clock.Origin]string) Conflict {

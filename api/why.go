@@ -55,9 +55,12 @@ func (s *Service) Why(ctx context.Context, c *Call, collection, key string) (Why
 	if err != nil {
 		return out, AsError(err)
 	}
+	var shown []fabric.ConflictRecord
 	for _, r := range lost {
 		out.Lost = append(out.Lost, LostWrite{r.ID, conflictOf(r.ConflictRecord, state.Names)})
+		shown = append(shown, r.ConflictRecord)
 	}
+	markSeen(ctx, c, shown)
 	if notFoundErr != nil && len(out.Lost) == 0 {
 		return out, notFoundErr
 	}

@@ -392,14 +392,19 @@ func (f *Fabric) InstallChunk(mark SnapshotMark, data []byte, last bool, vector 
 }
 
 // Reset deletes everything that the fabric holds here and goes on empty, to be filled by a snapshot. Open feeds end.
-func (f *Fabric) Reset() (err error) {
+func (f *Fabric) Reset() error { return reset(f, Destroy) }
+
+// ResetReplicated is Reset, but keeps what DestroyReplicated keeps.
+func (f *Fabric) ResetReplicated() error { return reset(f, DestroyReplicated) }
+
+func reset(f *Fabric, destroy func(kv.DB, uint32) (kv.Pending, error)) (err error) {
 	if fl := f.pipeline.follower; fl != nil {
 		return fl.refusal()
 	}
 	f.pipeline.betweenGroups(func(core *Core) {
 		defer core.changing()()
 		var pending kv.Pending
-		if pending, err = Destroy(f.cfg.DB, f.cfg.Options.Number); err == nil {
+		if pending, err = destroy(f.cfg.DB, f.cfg.Options.Number); err == nil {
 			err = pending.Wait()
 		}
 		if err == nil {

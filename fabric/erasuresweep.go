@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"slices"
+	"strings"
 
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/codec"
@@ -322,6 +323,10 @@ func (s *sweep) eraseConflict(key, data []byte) error {
 	case holdsResults(r.Collection), s.set.OfShardRetained(r.Collection, r.Key) != "",
 		s.set.OfCopy(r.Key, value.AppendJSON(nil, r.Kept.Value), value.AppendJSON(nil, r.Lost.Value)) != "":
 		s.delete(key)
+		if strings.HasPrefix(r.Reason, reasonSalvaged) {
+			s.delete(conflictNote(s.core.keys, noteUnseen, key))
+			s.delete(conflictNote(s.core.keys, noteSeen, key))
+		}
 	case s.set.NamedIn([]byte(r.Reason)) != "":
 		r.Reason = reasonSalvaged + ": the transaction also wrote to a data subject that is now closed"
 		s.put(key, appendConflict(nil, &r))

@@ -56,7 +56,8 @@ func lostWrites(ctx context.Context, c *Core, collection, key string) ([]LostWri
 		if len(out) == 2*maxLostWrites {
 			out = slices.Delete(out, 0, maxLostWrites)
 		}
-		out = append(out, LostWrite{hex.EncodeToString(it.Key()[layout.PrefixLen+1:]), r})
+		r.Position = hex.EncodeToString(it.Key()[layout.PrefixLen+1:])
+		out = append(out, LostWrite{r.Position, r})
 	}
 	slices.Reverse(out)
 	return out[:min(len(out), maxLostWrites)], it.Err()

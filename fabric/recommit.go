@@ -34,6 +34,9 @@ type Recommit struct {
 	Fabric *Fabric
 	// IsSystemCollection reports whether a collection belongs to the system.
 	IsSystemCollection func(collection string) bool
+	// IsHidden, if set, reports whether no user can see the conflicts of a collection. After an automatic eviction, all others are kept
+	// until Fabric.MarkSeen.
+	IsHidden func(collection string) bool
 	// EnsureCollection creates a system collection unless it exists.
 	EnsureCollection func(ctx context.Context, f *Fabric, name string) error
 	// OnRecreated, if set, follows the repeated creation of a collection, also if that has existed. options are those of the old creation.

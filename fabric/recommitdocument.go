@@ -9,6 +9,7 @@ import (
 	"github.com/selvedge-db/selvedge/crdt"
 	"github.com/selvedge-db/selvedge/fabric/blob"
 	"github.com/selvedge-db/selvedge/fabric/schema"
+	"github.com/selvedge-db/selvedge/fabric/sequencer"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -183,9 +184,13 @@ func (r *Recommit) storeAsConflicts(ctx context.Context, old *unsentTransaction,
 	}
 	err = r.Fabric.pipeline.exclusive(ctx, func(core *Core, wall int64) error {
 		m := merging{core: core, wallMs: wall}
+		writer, _ := core.members.ByOrigin(old.stamp.Origin)
 		for i := range records {
 			records[i].Reason, records[i].At = reasonSalvaged+": "+refusal, wall
-			m.conflict(records[i])
+			key := m.conflictAt(records[i].Lost.Stamp, records[i])
+			if writer.Failed && r.IsHidden != nil && !r.IsHidden(records[i].Collection) {
+				m.out.Puts = append(m.out.Puts, sequencer.Put{Key: conflictNote(core.keys, noteUnseen, key)})
+			}
 		}
 		// Commit without a log entry (Quiet), so that the records do not replicate.
 		m.out.Quiet, m.out.Snapshot = true, core.seq.Number()

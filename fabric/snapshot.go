@@ -70,7 +70,7 @@ func (c *Core) OpenSnapshot(id string) (*Snapshot, error) {
 	s.hasSearchIndex = hasReplicatedSearchIndex(c.pub.schema)
 	s.leave(c.keys.Space(nil, layout.Order))
 	s.leave(c.keys.Space(nil, layout.Redo))
-	for _, name := range []byte{layout.StateIdentity, layout.StatePartial, layout.StateLine, layout.StateBase, layout.StateHistory} {
+	for _, name := range []byte{layout.StateIdentity, layout.StatePartial, layout.StateLine, layout.StateBase, layout.StateHistory, layout.StateConflictNotes} {
 		s.leave(c.keys.State(name))
 	}
 	for _, prefix := range append(localSpaces(c.keys, c.schema), c.truncations.droppedSpaces()...) {
@@ -309,7 +309,13 @@ func (t *taking) begin(db kv.DB, number uint32, self clock.Origin, interrupted b
 	if err != nil {
 		return err
 	}
-	for _, prefix := range localSpaces(c.keys, s) {
+	kept := localSpaces(c.keys, s)
+	if unseen, err := hasUnseenConflicts(db, c.keys); err != nil {
+		return err
+	} else if unseen && !s.HasPlaced() { // else they may show a data subject that the snapshot has erased
+		kept = append(kept, c.keys.Space(nil, layout.Conflicts), c.keys.State(layout.StateConflictNotes))
+	}
+	for _, prefix := range kept {
 		t.keep = append(t.keep, keyRange{prefix, layout.End(prefix)})
 	}
 	t.keep = sorted(t.keep)

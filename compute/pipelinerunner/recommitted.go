@@ -49,7 +49,7 @@ func refusedHoldup(parent *fabric.Fabric) (string, error) {
 		for i := range records {
 			if r := &records[i]; r.Key == "" && strings.HasPrefix(r.Reason, "salvaged") && r.Lost.Value.Len() > 0 && hasOwnSuffix(r.Collection) {
 				return "the conflicts feed has messages for the stream " + r.Collection + " from before an eviction, which may have joined values " +
-					"of the data subject: let them expire with the history", nil
+					"of the data subject: read them there, and let them expire with the history", nil
 			}
 		}
 		if since = next; since == "" || err != nil {

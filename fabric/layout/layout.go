@@ -89,6 +89,8 @@ const (
 	StateStrippable = 'e' // an empty marker of releases up to 0.4.0, which is ignored
 	StateCells      = 'c' // likewise
 	StateUpgraded   = 'l' // the origins, u32 each, of the members when all were last heard; then a 0 for each of the feature levels 31, 35, 36 and 37 that all had
+
+	StateConflictNotes = 'N' // + a letter and the rest of a conflict's key: whether and when that conflict was shown
 )
 
 // PrefixLen is the length of a fabric's prefix.
