@@ -11,6 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/compute"
 	"github.com/selvedge-db/selvedge/compute/action"
 	"github.com/selvedge-db/selvedge/compute/function"
+	"github.com/selvedge-db/selvedge/compute/scope"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/internal/scope/effect"
@@ -181,8 +182,13 @@ func (d *delivery) sendTo(ctx context.Context, j *job, at effect.Target, follows
 	// A location that runs 0.4.0 and takes the message over chooses a shard by chance, and awaits no marker.
 	followsFromID = followsFromID && !feature.Lacks(d.call.Fabric.FeatureLevel(), feature.Repairs)
 	// An action may run twice anyway, so its target needs no second copy.
-	m := effect.Begin(effect.Effect{Target: at, Members: info.Locations, Location: d.service.Local().Name, Shared: j.Shared && !j.Function.Action,
-		FromParent: d.call.Fabric.Scope.Region == "", FollowsFromID: followsFromID})
+	e := effect.Effect{Target: at, Members: info.Locations, Location: d.service.Local().Name, Shared: j.Shared && !j.Function.Action,
+		FromParent: d.call.Fabric.Scope.Region == "", FollowsFromID: followsFromID}
+	if parent, err := scope.DefiningFabric(d.call.Fabric); err == nil {
+		_, members := parent.Membership()
+		e = e.WithFailover(members)
+	}
+	m := effect.Begin(e)
 	var answer response
 	err = m.Run(func(step effect.Step) (r effect.Reply, err error) {
 		switch step {

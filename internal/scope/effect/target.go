@@ -31,6 +31,17 @@ func Unsettled(scope, parent member.Table, former string) string {
 	return ""
 }
 
+// WithFailover adapts an effect to the automatic evictions of its fabric. A location that has failed stays listed in its regions, but
+// cannot be a target. And it may remain a member of one, so that its writes there outlive its eviction from the parent.
+func (e Effect) WithFailover(parent member.Table) Effect {
+	e.FromParent = e.FromParent && !parent.Failover().On()
+	_, joined := parent.ByName(e.Target.Member)
+	if !joined && slices.ContainsFunc(parent.Members(), func(m member.Member) bool { return m.Failed && m.Name == e.Target.Member }) {
+		e.Members, e.FromParent = slices.DeleteFunc(slices.Clone(e.Members), func(name string) bool { return name == e.Target.Member }), false
+	}
+	return e
+}
+
 func hasLeft(t member.Table, name string) bool {
 	return slices.ContainsFunc(t.Members(), func(m member.Member) bool { return m.Name == name && m.State != member.Joined })
 }
