@@ -29,6 +29,7 @@ func (h *hosted) dropNow() {
 	if err := h.close(); err != nil {
 		n.log.Warn("closing a fabric", "fabric", h.reg.ID, "error", err)
 	}
+	n.members.EndAbsence(h.reg.FabricName())
 	err := n.destroy(h.reg.Number)
 	if err == nil && mayHaveSubjects {
 		files := n.files

@@ -57,7 +57,7 @@ func (n *Node) Health() api.Health {
 			h.Ready = false
 			because(err.Error())
 		}
-		for _, reason := range rowWarnings(f.fabric, n.env.Clock.WallMs()) {
+		for _, reason := range append(rowWarnings(f.fabric, n.env.Clock.WallMs()), f.membership.EvictionWarnings()...) {
 			because(reason)
 		}
 		if f.lacksDeputy() {
@@ -109,6 +109,9 @@ func (n *Node) warnings() (reasons []string) {
 	}
 	if slices.ContainsFunc(n.all(), func(h *hosted) bool { return h.copyStopped.Load() }) {
 		reasons = append(reasons, "a fabric "+copyStoppedAdvice)
+	}
+	if n.members.IsAbsent() {
+		reasons = append(reasons, "this location was evicted from a fabric, and answers 503 for it until it is admitted again")
 	}
 	tooOld := n.tooOld.Reason()
 	if owned := n.shared.owned; owned != nil {

@@ -62,6 +62,7 @@ func (n *Node) openPlanet(ctx context.Context) error {
 	}
 	for _, reg := range registry.ParentsFirst(fabrics) {
 		if reg.ID != registry.SystemID && reg.Self == 0 && !reg.Passive {
+			n.members.ResumeAbsence(reg)
 			continue // reconciling joins it, and does not hold up the others
 		}
 		err := n.resumeAtStart(ctx, reg)
@@ -180,7 +181,9 @@ func (n *Node) joined(reg registry.Registration, reply cluster.JoinReply) error 
 	if err != nil {
 		return err
 	}
-	_, err = n.host(reg, true, known)
+	if _, err = n.host(reg, true, known); err == nil {
+		n.members.EndAbsence(reg.FabricName())
+	}
 	return err
 }
 

@@ -342,6 +342,9 @@ func (d *regionDirectory) awaitCopy(ctx context.Context, ref regional.Ref) (*hos
 		if set := n.routes.OtherSet(machineroute.Fabric{Tenant: r.Tenant, Name: r.Name}); set != "" {
 			return nil, api.Fail(api.RegionUnreachable, "set %s serves region %q", set, ref.Region).WithCause(locationroute.ErrMoving)
 		}
+		if why := cmp.Or(absence(n, registry.FabricName{Tenant: r.Tenant, Name: r.Name}), absence(n, registry.FabricName{Tenant: r.Tenant, Name: ref.Fabric})); why != "" {
+			return nil, api.Fail(api.RegionUnreachable, "%s", why).WithCause(errNoCopyYet)
+		}
 		h := n.fabricByID(r.ID)
 		if isUsableCopy(r.founders, h) && !h.mayHaveLeftSet() && isUsableCopy(r.parentFounders, h.parent.resolve()) {
 			if h.isOldCopy() || h.parent.resolve().isOldCopy() {

@@ -35,6 +35,7 @@ func (s *Service) AskToJoin(ctx context.Context, reg registry.Registration) (clu
 func (s *Service) JoinAs(reg registry.Registration) *cluster.Join {
 	j := &cluster.Join{Targets: func() []string { return s.JoinTargets(reg) }, Waits: func(through string, err error) {
 		s.Log.Warn("not joined yet, trying again", "fabric", reg.ID, "through", through, "error", err)
+		s.explainAbsence(reg.FabricName(), err)
 	}}
 	j.Request = cluster.JoinRequest{Fabric: reg.ID, Name: s.Name, Address: s.Address, Nonce: reg.Nonce,
 		Latitude: s.Latitude, Longitude: s.Longitude, Replaces: reg.Replaces, Feature: s.Process.Level()}
@@ -47,6 +48,7 @@ func (s *Service) JoinAs(reg registry.Registration) *cluster.Join {
 // Admitted writes down who this location is in a fabric, and returns who else takes part, and is dialled.
 func (s *Service) Admitted(reg *registry.Registration, reply cluster.JoinReply) (known []string, err error) {
 	reg.Self, reg.Join, reg.Tenant, reg.Joining, reg.Peers = reply.Origin, reply.Join, reply.Tenant, true, nil
+	reg.Absent = false
 	reg.Founding, reg.Directory, reg.KeepLocal, reg.Planet = reply.Founding, reply.Directory, false, reply.Restore
 	if err := s.Registry.Set(*reg); err != nil {
 		return nil, err

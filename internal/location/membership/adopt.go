@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/selvedge-db/selvedge/clock"
@@ -117,15 +118,26 @@ func (c Comparison) withdrawJoins(ctx context.Context) (done bool) {
 			if s.Replicas.ByID(reg.ID) != nil {
 				return nil
 			}
-			if s.Sets != nil && reg.KeepLocal { // see prepareRejoin
-				if err := s.Sets.DeleteCopy(reg); err != nil {
-					return err
-				}
+			if err := s.deleteKept(reg); err != nil {
+				return err
 			}
+			s.EndAbsence(reg.FabricName())
 			return s.Registry.Drop(reg.ID, s.IdentityIn(reg))
 		})
 	}
 	return done
+}
+
+// deleteKept deletes the local data that was to outlive an abandoned join.
+func (s *Service) deleteKept(reg registry.Registration) error {
+	switch {
+	case !reg.KeepLocal:
+		return nil
+	case s.Sets != nil:
+		return s.Sets.DeleteCopy(reg)
+	}
+	reg.KeepLocal = false
+	return reg.ClearForJoin(s.Registry.DB)
 }
 
 // IdentityIn returns this location's replica id in a fabric, which is new for each join. If the join is unconfirmed, it computes the id
@@ -193,6 +205,10 @@ func (s *Service) registerAndJoin(ctx context.Context, l listing.Listing) error 
 	}
 	// Remember the locations that created the fabric (its founders). Until the data arrives, comparing them with the directory is the only
 	// way to detect that the fabric was dropped and created again under the same id.
+	isLive := func(o clock.Origin) bool { return slices.Contains(l.LiveFounders(), o) }
+	if reg.Absent && len(reg.Founders) > 0 && !slices.ContainsFunc(reg.Founders, isLive) {
+		reg.KeepLocal = false // the local data is that of a dropped fabric
+	}
 	reg.Founders = l.LiveFounders()
 	// A new registration has no number for the fabric's storage keys yet. register assigns one, and saves the record.
 	if reg.Number == 0 {

@@ -37,7 +37,7 @@ func (s *Service) evictLocation(ctx context.Context, tenant, name, location stri
 		_, err := s.EvictFromPlanet(ctx, request)
 		return err
 	}
-	if _, member := h.fabric.Status().Members.ByName(location); !member {
+	if _, member := h.fabric.Status().Members.ByName(location); !member && !h.expectsReturnOf(location) {
 		return notMember(location, h.reg.Name)
 	}
 	if err := s.checkRemaining(h.reg, func(other string) bool { return other != location }); err != nil {

@@ -72,7 +72,8 @@ func (h *Replica) CommitAgain() {
 	h.again.Lock()
 	defer h.again.Unlock()
 	s, ctx := h.service, h.Lasts() // ctx ends when the fabric is closed
-	recommit := fabric.Recommit{Fabric: h.fabric, IsSystemCollection: skipsRecommit, EnsureCollection: reserved.Ensure, OnRecreated: scope.NoteRecreated,
+	recommit := fabric.Recommit{Fabric: h.fabric, IsSystemCollection: skipsRecommit, IsHidden: reserved.Hidden, EnsureCollection: reserved.Ensure,
+		OnRecreated: scope.NoteRecreated,
 		BeforeMessages: func(ctx context.Context, f *fabric.Fabric, stream *fabric.Collection) error {
 			return pipelinerunner.NoteRecommit(ctx, f, stream, s.AgreedClock.WallMs()+recommitTimeout.Milliseconds())
 		}}

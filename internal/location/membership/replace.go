@@ -20,6 +20,7 @@ func (s *Service) replace(h *Replica, r replication.Rejected) {
 		if err := s.ReplaceNow(h, r); err != nil && h.Lasts().Err() == nil {
 			s.Log.Error("the location could not rejoin", "fabric", h.reg.ID, "error", err)
 			h.fabric.RefuseWrites(fabric.RejectedGate, fmt.Sprintf("this incarnation must not go on (%s), and rejoining failed; the log of this location says why", r.Text))
+			s.absences.CompareAndSwap(h.reg.FabricName(), s.Absence(h.reg.FabricName()), "rejoining failed; the log of this location says why")
 			if h.mayShowErasedData(r) {
 				h.MarkOldCopy()
 			}
@@ -36,7 +37,7 @@ func (h *Replica) mayShowErasedData(r replication.Rejected) bool {
 // ReplaceNow is replace without the background.
 func (s *Service) ReplaceNow(h *Replica, r replication.Rejected) (err error) {
 	ctx := h.Lasts() // what is dropped meanwhile is not joined again
-	x := replacing{Replica: h, reg: *h.Registration()}
+	x := replacing{Replica: h, reg: *h.Registration(), failed: h.mayHaveFailed(r)}
 	run := cluster.Replace{Fabric: fabricView{h}, Reason: r.Reason, Planet: h.reg.ID == registry.SystemID, Listed: func() bool {
 		listed, err := s.Directory().ListsLocation(h.reg, s.Name)
 		return listed && !s.Sets.IsObsolete(h.Copy) || err != nil // an unlisted fabric is deleted here
@@ -66,14 +67,16 @@ func (x *replacing) rejoin() error {
 	h.RefuseUntilListed(x.reg.Directory)
 	h.departure.applyWriteGate(h.fabric, cluster.Gate{Open: true}) // the departure was that of the incarnation before
 	h.Replicate(&x.reg, known)
+	h.service.EndAbsence(h.reg.FabricName())
 	return nil
 }
 
 // replacing is a fabric that gets another incarnation.
 type replacing struct {
 	*Replica
-	reg  registry.Registration // of the next one
-	join *cluster.Join
+	reg    registry.Registration // of the next one
+	join   *cluster.Join
+	failed bool // see mayHaveFailed
 }
 
 // while does a step unless the fabric was taken away from here: then what the step writes would be of a fabric that may be
@@ -100,6 +103,9 @@ func (x *replacing) do(ctx context.Context, e cluster.Effect) error {
 		x.Drop()
 		s.Nudge()
 	case cluster.Retire:
+		if x.failed {
+			x.planAbsence(ctx)
+		}
 		return x.while(ctx, x.retire)
 	case cluster.Out:
 		x.fabric.RefuseWrites(fabric.RejectedGate, lifecycle.ErrEvicted.Error())
@@ -130,6 +136,9 @@ func (h *Replica) Empty() error {
 	if err := h.service.Sets.EndRedoLog(h.reg.Number); err != nil {
 		return err
 	}
+	if h.Registration().KeepLocal {
+		return h.fabric.ResetReplicated()
+	}
 	return h.fabric.Reset()
 }
 
@@ -144,6 +153,9 @@ func (h *Replica) Reject(r replication.Rejected) {
 	}
 	defer h.service.Changed.Add(1)
 	if h.rejectedFor.CompareAndSwap(0, uint32(r.Reason)) && h.service.Disk.ReadOnly() == nil {
+		if h.mayHaveFailed(r) {
+			h.service.absences.Store(h.reg.FabricName(), askingToJoin)
+		}
 		h.service.replace(h, r)
 	}
 }

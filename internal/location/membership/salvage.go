@@ -21,8 +21,16 @@ import (
 // JSON Lines file in the data folder, for the operator. A location that leaves gracefully has delivered its log, so only its local
 // collections are at risk. A copy that has no other location to fall back on is salvaged whole, because its log has only recent history.
 
-// describeLocalData describes the local collections that hold documents, or returns "".
-func (h *Replica) describeLocalData() (string, error) {
+// selection says whether a description includes collections without documents, and subscriptions without a backlog.
+type selection bool
+
+const (
+	onlyNeeded selection = false
+	alsoEmpty  selection = true
+)
+
+// describeLocalData describes the local collections, or returns "".
+func (h *Replica) describeLocalData(which selection) (string, error) {
 	var descriptions []string
 	v := h.fabric.View()
 	defer func() { _ = v.Close() }()
@@ -34,7 +42,7 @@ func (h *Replica) describeLocalData() (string, error) {
 		if err != nil {
 			return "", err
 		}
-		if count > 0 {
+		if count > 0 || which == alsoEmpty {
 			descriptions = append(descriptions, fmt.Sprintf("%s, %s", c.Name, FormatCount(count, "document")))
 		}
 	}
@@ -64,8 +72,8 @@ func checkNoLocalData(ctx context.Context, leaving []*Replica) error {
 		describe func(*Replica) (string, error)
 		advice   string
 	}{
-		{(*Replica).describeLocalData, howToForce},
-		{func(h *Replica) (string, error) { return h.describeSubscriptions(ctx) }, howToKeepSubscriptions},
+		{func(h *Replica) (string, error) { return h.describeLocalData(onlyNeeded) }, howToForce},
+		{func(h *Replica) (string, error) { return h.describeSubscriptions(ctx, onlyNeeded) }, howToKeepSubscriptions},
 	} {
 		var losses []string
 		for _, h := range leaving {

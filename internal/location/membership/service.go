@@ -8,6 +8,7 @@ package membership
 
 import (
 	"context"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -60,6 +61,7 @@ type Service struct {
 
 	hint     chan struct{}  // something in the directory may have changed
 	parting  waitlock.Mutex // held while Leave runs: only then may the location end
+	absences sync.Map       // the reason by registry.FabricName; see Absence
 	mu       waitlock.Mutex
 	adopting map[string]context.CancelFunc // fabrics being joined now; mu guards it
 }

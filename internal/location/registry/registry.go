@@ -57,8 +57,12 @@ type Registration struct {
 	Out bool `json:"out,omitempty"`
 	// OldCopy is an incarnation whose data is known to be outdated, and may have erased subjects. The fabric serves nothing while it has that data.
 	OldCopy clock.Origin `json:"oldCopy,omitempty"`
-	// KeepLocal says that the local collections and subscriptions of a backup outlive the join that is asked for.
+	// KeepLocal says that the local collections and subscriptions outlive the join that is asked for.
 	KeepLocal bool `json:"keepLocal,omitempty"`
+	// Absent says that the join that is asked for follows an eviction from a fabric with failover.
+	Absent bool `json:"absent,omitempty"`
+	// LocalLostMs is when such an eviction last deleted local data, in Unix milliseconds.
+	LocalLostMs int64 `json:"localLostMs,omitempty"`
 	// Passive says that another replica set of the location serves the fabric. With Joining, the copy must be replaced.
 	Passive bool `json:"passive,omitempty"`
 }
