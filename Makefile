@@ -194,6 +194,7 @@ sim: build
 	$(BIN) sim --seeds $(SEEDS) --locations $(LOCATIONS)
 	$(BIN) sim --sets --seeds $(SEEDS) --duration 10s
 	$(BIN) sim --deploys --seeds $(SEEDS) --duration 30s
+	$(BIN) sim --failover --seeds $(SEEDS) --locations 7
 
 # Kills locations while pipelines run, 20 times.
 pipeline-kills:

@@ -81,6 +81,7 @@ func (s *site) checkLots() {
 	}
 	v := s.core.NewView(s.wall())
 	defer func() { _ = v.Close() }()
+	var finals [][2]int64 // lot and amount
 	for n := range lotCount {
 		result, err := v.IncreasingState(lotsName, lotKey(n), "high")
 		switch codeOf(err) {
@@ -95,12 +96,21 @@ func (s *site) checkLots() {
 		// A mutant is a bug that is injected to prove that the checks catch it. This one treats a sealed lot as final at once.
 		finalTooEarly := s.w.mutant == "early-winner" && result.Sealed != 0
 		if result.Final || finalTooEarly {
+			amount, _ := result.Value.Int64()
+			finals = append(finals, [2]int64{int64(n), amount})
+		}
+	}
+	report := func() {
+		for _, final := range finals {
 			s.w.count.Finals++
 			s.w.report.Now = s.w.now
-			amount, _ := result.Value.Int64()
-			replicaName := s.book()
-			s.w.ledger.CheckAuctionResult(replicaName, lotsName, lotKey(n), amount)
+			s.w.ledger.CheckAuctionResult(s.book(), lotsName, lotKey(int(final[0])), final[1])
 		}
+	}
+	if s.w.cfg.Failover && len(finals) > 0 && !s.w.healed {
+		s.answer("final", report)
+	} else {
+		report()
 	}
 }
 

@@ -28,6 +28,7 @@ type commit struct {
 	acquisition *fabric.Acquisition  // for what other locations own
 	writer      spanning.Writer      // for unique values that span scopes
 	references  spanning.ReferenceCheck
+	needsDeputy bool // for its answer, in a run with failover
 }
 
 // maxAttempts is how often a transaction is prepared before it gives up.
@@ -53,6 +54,7 @@ func (c *commit) try() {
 		return
 	}
 	p, err := c.prepare()
+	c.needsDeputy = p != nil && p.NeedsDeputy() || fabric.IsConstraintRefusal(codeOf(err))
 	switch {
 	case err != nil:
 		c.refused(err)
@@ -90,6 +92,7 @@ func (c *commit) refused(err error) {
 		}
 		s.w.count.Refused++
 		s.w.event("refuse", s.index, uint64(len(codeOf(err))), 0)
+		c.answerCommit()
 		c.done(false, clock.Stamp{})
 		return
 	}
@@ -188,6 +191,7 @@ func (c *commit) shown() {
 func (c *commit) acked() {
 	c.s.w.count.Acked++
 	c.s.w.ledger.Acknowledged(c.s.book(), c.stamp)
+	c.answerCommit()
 	if c.done != nil {
 		c.done(true, c.stamp)
 	}

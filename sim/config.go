@@ -37,6 +37,7 @@ type Config struct {
 	Regions          bool          // run a parent fabric and three regions at five locations, in place of all other workloads
 	Sets             bool          // move a fabric between the replica sets of one location, in place of all other workloads
 	Deploys          bool          // deploy an application from five locations, in place of all other workloads
+	Failover         bool          // the anchor evicts silent locations, and answers wait for deputies
 	Faults           string        // "all" (also when empty), "none", or a list of names: see FaultNames
 	Mutant           string        // a mistake to be made, see Mutants; none when empty
 	Trace            func(line string)
@@ -112,6 +113,11 @@ func (c *Config) check() error {
 		mutants = SetMutants()
 	} else if c.Deploys {
 		mutants = DeployMutants()
+	} else if c.Failover {
+		mutants = FailoverMutants()
+	}
+	if c.Failover && (c.Regions || c.Sets || c.Deploys) {
+		return errors.New("sim: failover is not simulated together with regions, sets or deploys; choose one")
 	}
 	if c.Deploys && (c.Regions || c.Sets) {
 		return errors.New("sim: deploys, regions and sets are separate runs; choose one")
@@ -139,6 +145,9 @@ func (c *Config) knownFaults() []string {
 	}
 	if c.Deploys {
 		return append(regionalFaults(), "kill", "stall")
+	}
+	if c.Failover {
+		return failoverFaults()
 	}
 	return FaultNames()
 }

@@ -158,6 +158,7 @@ func (s *site) appendMember(change member.Change) (clock.Stamp, error) {
 	if change.Kind == member.End {
 		s.w.count.Closed++
 	}
+	s.checkMemberChange(change)
 	s.tamperSuccessors(change)
 	if s.seal(); !s.up {
 		return clock.Stamp{}, errBusy // the disk has failed, and nothing is durable

@@ -47,7 +47,7 @@ func (s *site) leave(rng *random) {
 	retry = func() {
 		// The membership has ended if the location has a new replica ID, is rejected by its peers, or is gone for good.
 		if s.self != leavingID || s.state.rejected != 0 || s.state.dead {
-			if !counted && slices.ContainsFunc(w.member.left, func(last clock.Stamp) bool { return last.Origin == leavingID }) {
+			if !counted && w.hasLeft(leavingID) {
 				w.count.Leaves++ // it learned of its removal from others before the anchor's reply arrived
 			}
 			if !w.healed {
@@ -71,6 +71,11 @@ func (s *site) leave(rng *random) {
 		})
 	}
 	retry()
+}
+
+// hasLeft reports whether an incarnation has handed over its commits in order to leave.
+func (w *world) hasLeft(o clock.Origin) bool {
+	return slices.ContainsFunc(w.member.left, func(last clock.Stamp) bool { return last.Origin == o })
 }
 
 // applyGate carries out an instruction of the cluster.Leave state machine: refuse client requests, or accept them again. Once the

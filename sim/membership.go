@@ -267,7 +267,7 @@ func (w *world) rejected(s *site) {
 // replace goes on with a location that was told that its incarnation must not go on. Once all has healed it stays away.
 func (w *world) replace(s *site, notice bool) {
 	var join *cluster.Join
-	r := &cluster.Replace{Fabric: fabricView{s}, Reason: s.state.rejected, Listed: func() bool { return !w.healed }, Join: func() *cluster.Join {
+	r := &cluster.Replace{Fabric: fabricView{s}, Reason: s.state.rejected, Listed: func() bool { return !w.healed || w.cfg.Failover && !w.hasLeft(s.self) }, Join: func() *cluster.Join {
 		join = s.asks()
 		return join
 	}}

@@ -14,6 +14,7 @@ type Counters struct {
 	Regional
 	Sets
 	Deploys
+	Failover
 }
 
 // Work is what was written.
@@ -188,6 +189,15 @@ type Deploys struct {
 	OutlivedSwitches uint64 `json:"outlivedSwitches" sim:"deploys"` // requests of actions whose version had been replaced
 }
 
+// Failover counts what happens in a run with Config.Failover.
+type Failover struct {
+	Outages         uint64 `json:"outages" sim:"failover"`
+	Verdicts        uint64 `json:"verdicts" sim:"failover"`       // evictions that no operator asked for
+	Confirmed       uint64 `json:"confirmed" sim:"failover"`      // answers
+	FailoverChecks  uint64 `json:"failoverChecks" sim:"failover"` // looks at the anchor, two a second
+	FailoverBlocked uint64 `json:"failoverBlocked" sim:"rare"`    // those at which it could not have evicted anybody
+}
+
 func (c *Counters) add(more Counters) {
 	to, from := reflect.ValueOf(c).Elem(), reflect.ValueOf(more)
 	for g := range to.NumField() {
@@ -210,8 +220,8 @@ func (c Counters) missing(cfg *Config) []string {
 	full := len(asked) == len(cfg.knownFaults())+1 && cfg.Duration.Microseconds() >= longRun
 	asked["long"], asked["takeover"], asked["move"] = full, cfg.Takeovers, cfg.Moves
 	asked["large"] = cfg.Large() && cfg.Global && !cfg.Cells
-	if !full || cfg.Regions || cfg.Sets || cfg.Deploys {
-		asked = map[string]bool{"regions": full && cfg.Regions, "sets": full && cfg.Sets, "deploys": full && cfg.Deploys}
+	if !full || cfg.Regions || cfg.Sets || cfg.Deploys || cfg.Failover {
+		asked = map[string]bool{"regions": full && cfg.Regions, "sets": full && cfg.Sets, "deploys": full && cfg.Deploys, "failover": full && cfg.Failover}
 	}
 	var out []string
 	groups := reflect.ValueOf(c)

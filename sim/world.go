@@ -41,6 +41,7 @@ type world struct {
 	gone           []string   // incarnations that were given up, with their disks
 	mutant         string
 	member         membership
+	answers        answers
 	strong         check.Registers
 	order          globalOrder
 	meter          *meter // nil unless traffic is measured
@@ -73,8 +74,10 @@ func Run(cfg Config) (Result, error) {
 	w.planClients()
 	w.planFaults()
 	w.surely()
-	w.planFollowers()
-	w.planLiveQueries()
+	if !cfg.Failover { // such a run needs to be long
+		w.planFollowers()
+		w.planLiveQueries()
+	}
 	w.planLevels()
 	if !cfg.Merging {
 		w.planOwners()
@@ -87,6 +90,7 @@ func Run(cfg Config) (Result, error) {
 	w.planReferences()
 	w.planWorkers()
 	w.planRedis()
+	w.planFailover()
 	for _, s := range w.sites {
 		w.planShared(s)
 	}

@@ -202,6 +202,7 @@ func (a *app) simCommand() *cobra.Command {
 	f.BoolVar(&cfg.Regions, "regions", false, "run three regions at five locations: definitions, moves and erasures of data subjects")
 	f.BoolVar(&cfg.Sets, "sets", false, "move a fabric between the replica sets of one location")
 	f.BoolVar(&cfg.Deploys, "deploys", false, "deploy and roll back an application at five locations, while calls run")
+	f.BoolVar(&cfg.Failover, "failover", false, "lose locations for a while, which the anchor evicts; check that no confirmed answer is undone")
 	for _, other := range []string{"locations", "sparse", "events", "commits-per-second", "takeovers", "moves", "workers"} {
 		c.MarkFlagsMutuallyExclusive("regions", other)
 		c.MarkFlagsMutuallyExclusive("sets", other)

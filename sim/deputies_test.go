@@ -1,0 +1,209 @@
+package sim
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/fabric/member"
+	"github.com/selvedge-db/selvedge/internal/testsize"
+	"github.com/selvedge-db/selvedge/sim/check"
+)
+
+func TestFailover(t *testing.T) {
+	long(t)
+	t.Parallel()
+	var all Campaign
+	for seed := range uint64(testsize.Of(4, 200)) {
+		cfg := Config{Failover: true, Seed: seed + 1, Locations: []int{5, 3, 7, 10}[seed%4], Sparse: seed%4 == 3, Duration: 40 * time.Second, CommitsPerSecond: 0.2}
+		r, err := Run(cfg)
+		if err != nil || r.Count > 0 {
+			t.Fatalf("%+v: %v %v", cfg, r.Violations, err)
+		}
+		all.Add(r)
+	}
+	if c := all.Counters.Failover; c.Verdicts == 0 || c.Confirmed == 0 || c.FailoverBlocked == 0 {
+		t.Errorf("the runs have counted %+v", c)
+	}
+}
+
+// Random outages take many seeds to catch some of these, so each gets the outage in which its mistake matters.
+func TestFailoverMutants(t *testing.T) {
+	long(t)
+	t.Parallel()
+	for _, m := range FailoverMutants() {
+		t.Run(m.Name, func(t *testing.T) {
+			t.Parallel()
+			if found := runOutageFor(t, m.Name, m.Name); len(found) == 0 || !slices.Contains(m.Breaks, found[0].Property) {
+				t.Errorf("it is not caught: %v", found)
+			}
+			if found := runOutageFor(t, m.Name, ""); len(found) > 0 {
+				t.Errorf("without the mutant: %v", found)
+			}
+		})
+	}
+}
+
+func runOutageFor(t *testing.T, name, mutant string) []check.Violation {
+	cfg := Config{Failover: true, Locations: 7, Mutant: mutant, Duration: 30 * time.Second, failFast: true}
+	if name == "minority" {
+		cfg.Locations = 3
+	}
+	w := newQuietWorld(t, cfg)
+	lost := w.sites[2]
+	group := []*site{lost}
+	if name == "unarmed" {
+		w.separate(group, false, 30_000_000)
+	}
+	w.planFailover()
+	w.pass(2 * time.Second)
+	for range 12 { // it becomes the home of the documents
+		lost.writeVault(w.rng.split())
+		w.pass(250 * time.Millisecond)
+	}
+	lost.bid(lotKey(0), w.rng.split())
+	w.pass(time.Second)
+	lost.sealLot(lotKey(0))
+	w.pass(2 * time.Second)
+	deputies := w.table().DeputiesOf(lost.self)
+	for _, s := range w.sites[1:] {
+		isAlong := map[string]bool{"no-deputies": deputies.Has(s.self), "one-deputy": deputies.Has(s.self) && len(group) == 1,
+			"any-second-copy": s != lost && len(group) == 1 && !deputies.Has(s.self) && !w.table().DeputiesOf(s.self).Has(lost.self)}
+		if isAlong[name] {
+			group = append(group, s)
+		}
+	}
+	w.separate(group, false, 30_000_000)
+	switch name {
+	case "minority":
+		w.after(14_000_000, func() { w.separate(w.sites[1:2], false, 30_000_000) })
+	case "plain-bids":
+		lost.bid(lotKey(1), w.rng.split())
+	case "plain-final":
+		w.after(15_000_000, lost.checkLots)
+	case "no-fence": // it only reads
+	default:
+		for range 4 {
+			lost.writeVault(w.rng.split())
+		}
+	}
+	w.pass(26 * time.Second)
+	return w.report.Violations
+}
+
+// newQuietWorld has no faults and no clients.
+func newQuietWorld(t *testing.T, cfg Config) *world {
+	t.Helper()
+	cfg.Seed, cfg.Faults = 1, "none"
+	if err := cfg.check(); err != nil {
+		t.Fatal(err)
+	}
+	w := newWorld(cfg)
+	if err := w.found(); err != nil {
+		t.Fatal(err)
+	}
+	return w
+}
+
+// quietWorld has run for a while, and must have no violation in the end.
+func quietWorld(t *testing.T, cfg Config) *world {
+	t.Helper()
+	w := newQuietWorld(t, cfg)
+	w.planFailover()
+	w.until(5_000_000, w.stop)
+	t.Cleanup(func() {
+		if w.report.Count > 0 {
+			t.Errorf("violations: %v", w.report.Violations)
+		}
+	})
+	return w
+}
+
+func (w *world) pass(d time.Duration) { w.until(w.now+d.Microseconds(), w.stop) }
+
+func TestLostMemberIsEvictedInTimeAndReturns(t *testing.T) {
+	t.Parallel()
+	for _, cfg := range []Config{{Locations: 3}, {Locations: 5}, {Locations: 14, Sparse: true}} {
+		t.Run(fmt.Sprint(cfg.Locations), func(t *testing.T) {
+			t.Parallel()
+			cfg.Failover = true
+			w := quietWorld(t, cfg)
+			lost := w.sites[2]
+			origin := lost.self
+			w.separate([]*site{lost}, false, 20_000_000)
+			if w.pass(failoverAfter*time.Millisecond - 3*time.Second); w.table().StateOf(origin) != member.Joined {
+				t.Fatal("it is evicted too early")
+			}
+			if w.pass(8 * time.Second); w.table().StateOf(origin) != member.Closed {
+				t.Fatalf("5 s after the duration it is %s%s", w.table().StateOf(origin), w.awaited())
+			}
+			for _, s := range w.sites {
+				answered := false
+				s.answer("read", func() { answered = true })
+				if w.pass(500 * time.Millisecond); answered == (s == lost) {
+					t.Errorf("%s has answered: %v", s, answered)
+				}
+			}
+			if w.pass(20 * time.Second); !lost.serves() || lost.self == origin || len(w.table().Remaining()) != cfg.Locations {
+				t.Errorf("%s has not returned", lost)
+			}
+		})
+	}
+}
+
+func TestAnchorThatWasCutOffEvictsNobody(t *testing.T) {
+	t.Parallel()
+	w := quietWorld(t, Config{Failover: true, Locations: 7})
+	for i, s := range w.sites[1:] { // its links come back one after the other
+		w.net.cut(w.sites[0], s, false)
+		w.after(20_000_000+int64(i)*300_000, func() { w.net.heal(w.sites[0], s) })
+	}
+	w.net.cut(w.sites[6], w.sites[1], false)
+	for _, s := range w.sites[1:6] { // and nobody relays for the last
+		w.net.cut(w.sites[6], s, false)
+		w.after(23_000_000, func() { w.net.heal(w.sites[6], s) })
+	}
+	if w.pass(40 * time.Second); w.count.Verdicts > 0 {
+		t.Errorf("%d members were evicted", w.count.Verdicts)
+	}
+}
+
+// The old anchor has ended a log, and names itself as the successor when it is cut off already.
+func TestOldAnchorDoesNotInheritBesideTheNewOne(t *testing.T) {
+	t.Parallel()
+	w := quietWorld(t, Config{Locations: 4})
+	old, next, gone := w.sites[0], w.sites[1], w.sites[2]
+	homeAt := func(s *site) clock.Origin {
+		home, err := s.core.Promises().Home(vaultName, "v0")
+		if err != nil {
+			t.Fatal(err)
+		}
+		return home
+	}
+	for homeAt(old) != gone.self {
+		gone.writeVault(w.rng.split())
+		w.pass(time.Second)
+	}
+	w.healed = true // the evicted location stays away
+	gone.emptied()
+	old.holdoff = w.now + 6_000_000 // it commits changes of members, and nothing else
+	w.evict(gone, gone.self, func() {})
+	if w.pass(5 * time.Second); next.core.Members().StateOf(gone.self) != member.Closed || homeAt(old) != gone.self {
+		t.Fatal("the eviction must be complete, without a successor")
+	}
+	w.separate([]*site{old}, false, 15_000_000)
+	w.pass(2 * time.Second)
+	next.run(follow(next, next, true), func(_ []byte, err error) {
+		if err != nil {
+			t.Error(err)
+		}
+	})
+	if w.pass(8 * time.Second); homeAt(old) != old.self || next.core.Members().Anchor() != next.self || homeAt(next) == next.self {
+		t.Fatalf("the home is %s at the old anchor, and %s at the new one", homeAt(old), homeAt(next))
+	}
+	if w.pass(10 * time.Second); homeAt(old) != old.self || homeAt(next) != old.self {
+		t.Errorf("after the cut, the home is %s at the old anchor, and %s at the new one", homeAt(old), homeAt(next))
+	}
+}
