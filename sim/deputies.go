@@ -113,7 +113,7 @@ func (w *world) loseSome(rng *random) {
 			lost = slices.DeleteFunc(slices.Clone(w.sites), func(s *site) bool { return s.index%3 != first.index%3 })
 		}
 	}
-	long := rng.between(failoverAfter*800, failoverAfter*2000)
+	long := rng.between(failoverAfter*800, failoverAfter*2500)
 	w.count.Outages++
 	if len(lost) == 1 && first.up && rng.chance(30) {
 		w.crash(first, long)
@@ -127,6 +127,8 @@ func (w *world) separate(group []*site, oneWay bool, long int64) {
 	for _, a := range group {
 		for _, b := range w.sites {
 			if !slices.Contains(group, b) {
+				l := w.net.link(a.index, b.index)
+				l.lostUntil = max(l.lostUntil, w.now+long)
 				w.net.cut(a, b, oneWay)
 				w.after(long, func() { w.net.heal(a, b) })
 			}

@@ -7,12 +7,13 @@ import (
 
 // link is one direction between two locations.
 type link struct {
-	delay   int64 // microseconds
-	slow    int64 // more of it
-	cut     bool
-	last    int64 // when what was sent last arrives: streams keep their order
-	session uint64
-	up      bool // the receiver's machine was told so
+	delay     int64 // microseconds
+	slow      int64 // more of it
+	cut       bool
+	lostUntil int64 // the end of an outage, which the end of a shorter cut must not heal
+	last      int64 // when what was sent last arrives: streams keep their order
+	session   uint64
+	up        bool // the receiver's machine was told so
 }
 
 // network carries messages.
@@ -138,6 +139,9 @@ func (n *network) cut(a, b *site, oneWay bool) {
 
 // heal gives a link back.
 func (n *network) heal(a, b *site) {
+	if !n.w.healed && n.w.now < max(n.link(a.index, b.index).lostUntil, n.link(b.index, a.index).lostUntil) {
+		return
+	}
 	was := n.link(a.index, b.index).cut || n.link(b.index, a.index).cut
 	n.link(a.index, b.index).cut, n.link(b.index, a.index).cut = false, false
 	n.link(a.index, b.index).slow, n.link(b.index, a.index).slow = 0, 0
