@@ -62,6 +62,11 @@ func (d *Drain) Next(_ int64, last Outcome) Effect {
 	switch {
 	case !d.flushed:
 		d.flushed, d.self = true, self // a location that is evicted and joins again gets a new id
+		if members.Failover().On() {
+			// A new entry brings the others all that this location has confirmed as a deputy. It also keeps this location until a
+			// silent member is evicted, which its departure would block.
+			return Append{Change: member.Change{Kind: member.Mark, Origin: self, Evicted: members.Marked(self)}}
+		}
 		return Flush{}
 	case last.Err != nil && d.laggingMember == "":
 		return Done{Err: last.Err}

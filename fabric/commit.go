@@ -50,10 +50,11 @@ type commitOptions struct {
 	useReserve bool // see Transaction.UseReserve
 
 	// strong says that every outcome relies on a constraint, whatever the attempt has recorded.
-	strong    bool
-	hasDeputy bool      // the wait for a deputy's connection is over
-	core      *Core     // of the last attempt
-	attempt   *Prepared // the last one; nil if it has failed without a result
+	strong       bool
+	onlyConfirms bool      // it writes nothing of the caller, and may only hand back ownership
+	hasDeputy    bool      // the wait for a deputy's connection is over
+	core         *Core     // of the last attempt
+	attempt      *Prepared // the last one; nil if it has failed without a result
 
 	writer              *spanning.Writer         // has the reservations of unique values that span scopes; nil until one is needed
 	claims              *keyClaims               // of the bare keys that it creates in a shard; nil until one is needed

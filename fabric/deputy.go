@@ -80,8 +80,9 @@ func (p *commitPipeline) commit(ctx context.Context, c commitOptions, prepare pr
 		receipt.Unconfirmed = true
 		return receipt, nil
 	}
-	wrote := err == nil && (!receipt.Stamp.IsZero() || receipt.Replayed || c.attempt.needs.replayed)
-	if unconfirmed := p.awaitDeputy(ctx, c.core, c.turn, wrote); unconfirmed != nil {
+	c.lock.ReleaseHold() // the deputy may be waiting for entries that the hold keeps back
+	wrote := err == nil && !c.onlyConfirms && (!receipt.Stamp.IsZero() || receipt.Replayed || c.attempt.needs.replayed)
+	if unconfirmed := c.core.promises.AwaitDeputy(ctx, c.turn, wrote); unconfirmed != nil {
 		return Receipt{}, unconfirmed
 	}
 	return receipt, err

@@ -238,13 +238,13 @@ func (ps *Promises) AwaitIncreasingState(ctx context.Context, collection, key, f
 		wake := f.pipeline.changed.wait()
 		v := f.View()
 		out, err := v.IncreasingState(collection, key, field)
-		lastCommit := v.Number()
+		lastCommit, core := v.Number(), v.core
 		_ = v.Close()
 		if err == nil {
 			err = f.Settle(ctx, lastCommit) // waits until what the view showed is durable
 		}
 		if err == nil && out.Final {
-			err = ps.AwaitDeputy(ctx, nil, false) // the winning bid may be known only here
+			err = core.promises.AwaitDeputy(ctx, nil, false) // the winning bid may be known only here
 		}
 		if err != nil || out.Final || out.Sealed == 0 || !final {
 			return out, err

@@ -117,7 +117,7 @@ func (t *Tx) confirm(ctx context.Context, turn rows.Turn, targets []target, read
 		t.ending = &txEnding{tx: t, scanned: t.readSet()}
 		readSet = &t.ending.scanned
 	}
-	_, err := t.fabric.pipeline.commit(ctx, commitOptions{turn: turn, strong: t.needsDeputy()}, func(core *Core, wall int64, inOrder bool) (*Prepared, error) {
+	_, err := t.fabric.pipeline.commit(ctx, commitOptions{onlyConfirms: true, turn: turn, strong: t.needsDeputy()}, func(core *Core, wall int64, inOrder bool) (*Prepared, error) {
 		if core != t.core { // another location's snapshot has replaced the local copy since the transaction began
 			return nil, replacedCore()
 		}

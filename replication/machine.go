@@ -167,6 +167,11 @@ func (m *Machine) Receive(now Instant, name string, msg Message) {
 		return
 	}
 	p.lastAt, p.hellos.peerSpoke = now.Mono, true
+	if p.ready && p.joining {
+		if o := m.known(p.origin); o != nil {
+			o.said.aliveAt = m.now.Mono
+		}
+	}
 	switch msg.(type) {
 	case Beat, Entries, Pull, Credit:
 	default:

@@ -61,8 +61,8 @@ type statement struct {
 	passing Claim // the newest one that came down the tree of its author's log
 	// relayedAt is when a new claim last came over more than one other location.
 	relayedAt int64
-	// relayHeardAt is when a new claim last came by way of any other location, in a full mesh.
-	relayHeardAt int64
+	// aliveAt is the last other sign of life: a relayed claim in a full mesh, or any message while the member copies the fabric.
+	aliveAt int64
 	// echo is the time of the last heartbeat from here that the author has echoed on a direct link.
 	echo int64
 }
@@ -160,7 +160,7 @@ func (m *Machine) hear(o *origin, c claim) {
 func (m *Machine) onSaid(p *peer, s Said) {
 	if o := m.known(s.Origin); o != nil && o.id != m.cfg.Self && s.Vouched > o.said.newest.vouched {
 		noteRelay(m, p, o)
-		o.said.relayHeardAt = m.now.Mono
+		o.said.aliveAt = m.now.Mono
 		m.hear(o, claim{vector: s.Vector, vouched: s.Vouched, end: s.End})
 	}
 }

@@ -41,10 +41,7 @@ func silence(m *Machine, id clock.Origin) (ms int64, away bool) {
 	if o == nil || id == m.cfg.Self {
 		return 0, false
 	}
-	heardAt := max(o.said.at, o.said.relayHeardAt)
-	if p := m.session(id); p != nil && p.joining { // it reports nothing while it copies the fabric
-		heardAt = max(heardAt, p.lastAt)
-	}
+	heardAt := max(o.said.at, o.said.aliveAt)
 	ms = m.now.Mono - max(heardAt, o.knownSince)
 	return ms, heardAt == 0 || ms >= awayAfter(m)
 }

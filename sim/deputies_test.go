@@ -207,3 +207,18 @@ func TestOldAnchorDoesNotInheritBesideTheNewOne(t *testing.T) {
 		t.Errorf("after the cut, the home is %s at the old anchor, and %s at the new one", homeAt(old), homeAt(next))
 	}
 }
+
+func TestDeputyThatLeavesWaitsForTheFailover(t *testing.T) {
+	t.Parallel()
+	w := quietWorld(t, Config{Failover: true, Locations: 7})
+	lost := w.sites[2]
+	deputies := w.table().DeputiesOf(lost.self)
+	deputy := w.sites[slices.IndexFunc(w.sites, func(s *site) bool { return s != w.anchor() && deputies.Has(s.self) })]
+	origin := deputy.self
+	w.healed = true // nobody else leaves afterwards
+	lost.emptied()
+	deputy.leave(&w.rng)
+	if w.pass(20 * time.Second); w.table().StateOf(lost.self) != member.Closed || w.table().StateOf(origin) != member.Closed {
+		t.Errorf("the lost member is %s, and its deputy %s", w.table().StateOf(lost.self), w.table().StateOf(origin))
+	}
+}

@@ -63,7 +63,7 @@ func (t Table) Arm() Change {
 func (t Table) Entry(c Change) ([]Change, error) {
 	next, err := t.Apply(c, clock.Stamp{Time: clock.MaxTime, Origin: t.anchor})
 	changes, switchesOn := []Change{c}, !t.failover.On()
-	if err != nil || !next.failover.On() || !switchesOn && c.Kind != Join && c.Kind != End {
+	if err != nil || !next.failover.On() || c.Kind != Setting && c.Kind != Join && c.Kind != End {
 		return changes, err
 	}
 	if len(next.Counted()) == 1 { // the last member could give no answer until a newcomer had copied everything
