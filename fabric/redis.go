@@ -270,8 +270,11 @@ func keyCommitOptions(f *Fabric, collection string) commitOptions {
 func (c *keyCommit) commit() (Receipt, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), keyCommitTimeout)
 	defer cancel()
-	c.ran = len(c.jobs)
-	receipt, err := c.fabric.pipeline.commit(ctx, keyCommitOptions(c.fabric, c.collection), func(core *Core, wall int64, _ bool) (*Prepared, error) {
+	options := keyCommitOptions(c.fabric, c.collection)
+	if c.ran = len(c.jobs); options.strong {
+		ctx = FailFast(ctx) // a wait for unreachable deputies would hold up the whole queue
+	}
+	receipt, err := c.fabric.pipeline.commit(ctx, options, func(core *Core, wall int64, _ bool) (*Prepared, error) {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		if c.ended {

@@ -169,14 +169,14 @@ func (v failoverView) describeMembers(nowMs int64) (out []api.FailoverMember) {
 
 // blocked says why no location can be evicted automatically now, and what to do. It is empty if nothing prevents it.
 func (v failoverView) blocked() string {
-	const cure = "bring one back, or evict with `selvedge location evict`"
+	const cure = "bring one back, or evict those that have stopped with `selvedge location evict`, which can undo their answers"
 	anchor := v.members.Anchor()
 	_, isAnchorAway := v.silence(anchor)
 	switch {
 	case v.Blocker.Minority:
-		return "at least half of the members are away, so nobody is evicted: " + cure
+		return "at least half of the members are away as this location sees it. If it is not the one that is cut off, nobody is evicted: " + cure
 	case isAnchorAway:
-		return fmt.Sprintf("the anchor %s is away, and only an operator replaces it: bring it back, or run `selvedge location anchor --force` and evict it", v.name(anchor))
+		return fmt.Sprintf("the anchor %s is away, and only an operator replaces it: bring it back, or stop it and run `selvedge location replace %[1]s`", v.name(anchor))
 	case v.Blocker.Member != 0:
 		return fmt.Sprintf("%s is away together with its deputy %s, so nobody is evicted: %s", v.name(v.Blocker.Member), v.name(v.Blocker.Deputy), cure)
 	case len(v.Away) > 0 && !v.members.Failover().Armed:
