@@ -20,6 +20,7 @@ type tappedPlanet struct {
 	names  []string
 	folder string // has LOCATION/data, LOCATION/log and LOCATION/backup
 	port   int    // client port of the first location
+	prefix string // selects a fabric other than _system for requests
 	tap    *meshTap
 	runs   map[string][]*process // the processes of each location; the last is the current one
 }
@@ -71,7 +72,7 @@ func (p *tappedPlanet) crash(location string) {
 }
 
 func (p *tappedPlanet) rest(location string) restClient {
-	return restClient{port: p.port + slices.Index(p.names, location)}
+	return restClient{port: p.port + slices.Index(p.names, location), prefix: p.prefix}
 }
 
 // send makes a request of the form "METHOD PATH BODY".
