@@ -363,7 +363,7 @@ func (p *commitPipeline) withdraw(a *Acquisition) {
 	}
 	a.Withdraw = true
 	p.withdrawals.Go(func() { // the caller's reply does not wait for this
-		ctx, done := context.WithTimeout(Unanswered(context.Background()), ownershipTimeout)
+		ctx, done := context.WithTimeout(WithoutDeputy(context.Background()), ownershipTimeout)
 		defer done()
 		_, _ = p.commit(ctx, commitOptions{}, a.prepare) // after a failure, prepareGrants removes the request
 	})
@@ -371,7 +371,7 @@ func (p *commitPipeline) withdraw(a *Acquisition) {
 
 // grantLoop serves ownership requests until the fabric closes.
 func grantLoop(ctx context.Context, f *Fabric) {
-	ctx = Unanswered(ctx) // the deputy of the location that uses a grant confirms it
+	ctx = WithoutDeputy(ctx) // the deputy of the location that uses a grant confirms it
 	for ctx.Err() == nil {
 		core := f.Core()
 		select {

@@ -28,14 +28,14 @@ var (
 	ErrUnconfirmed = errors.New("no deputy has confirmed the commit")
 )
 
-type unansweredKey struct{}
+type withoutDeputyKey struct{}
 
-// Unanswered marks background work whose result no client is told. Its commits neither need a deputy nor wait for one.
-func Unanswered(ctx context.Context) context.Context {
-	return context.WithValue(ctx, unansweredKey{}, true)
+// WithoutDeputy marks background work whose result no client is told. Its commits neither need a deputy nor wait for one.
+func WithoutDeputy(ctx context.Context) context.Context {
+	return context.WithValue(ctx, withoutDeputyKey{}, true)
 }
 
-func isUnanswered(ctx context.Context) bool { return ctx.Value(unansweredKey{}) != nil }
+func isWithoutDeputy(ctx context.Context) bool { return ctx.Value(withoutDeputyKey{}) != nil }
 
 // NeedsDeputy reports whether the outcome of the transaction relies on a strong document, a unique value, a bounded counter or an
 // increasing field.
@@ -73,7 +73,7 @@ func (p *Prepared) noteReplay(t *Transaction) {
 func (p *commitPipeline) commit(ctx context.Context, c commitOptions, prepare prepareFunc) (Receipt, error) {
 	receipt, err := p.commitLocally(ctx, &c, prepare)
 	// The setting is read after the commit. If it is off even now, the anchor will have the commit before it evicts anybody.
-	if c.core == nil || !c.core.durable.Load().members.Failover().On() || !c.outcomeNeedsDeputy(err) || isUnanswered(ctx) {
+	if c.core == nil || !c.core.durable.Load().members.Failover().On() || !c.outcomeNeedsDeputy(err) || isWithoutDeputy(ctx) {
 		return receipt, err
 	}
 	if err == nil && c.attempt.certain { // an error would say that it has not committed
@@ -132,7 +132,7 @@ func (p *commitPipeline) requireDeputy(t *Prepared, c *commitOptions) acquireFun
 		return nil
 	}
 	return func(ctx context.Context) error {
-		if c.hasDeputy = true; isUnanswered(ctx) {
+		if c.hasDeputy = true; isWithoutDeputy(ctx) {
 			return nil
 		}
 		ctx, cancel := context.WithTimeout(ctx, ownershipTimeout)

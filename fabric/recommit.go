@@ -76,7 +76,7 @@ const reasonSalvaged = "salvaged"
 
 // ReplayEntry recommits one transaction, given its original commit timestamp and log record. After an error the caller retries it later.
 func (r *Recommit) ReplayEntry(ctx context.Context, stamp clock.Stamp, record []byte) (RecommitOutcome, error) {
-	ctx = Unanswered(ctx) // a wait for a deputy that failed would make a committed transaction seem not to be
+	ctx = WithoutDeputy(ctx) // a wait for a deputy that failed would make a committed transaction seem not to be
 	old, err := r.decodeEntry(stamp, record)
 	if err != nil || old == nil {
 		return RecommitSkipped, err

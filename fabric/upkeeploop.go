@@ -26,7 +26,7 @@ const (
 // upkeepLoop runs rounds of upkeep until ctx ends.
 func (f *Fabric) upkeepLoop(ctx context.Context) {
 	defer f.Admission.throttle.Release()
-	ctx = Unanswered(ctx)
+	ctx = WithoutDeputy(ctx)
 	failures := &upkeepFailures{cfg: &f.cfg}
 	for round := 0; ; round++ {
 		interval := time.Duration(0)
