@@ -1,6 +1,6 @@
 # The image that `make dist` builds without a container engine. From the folder of the repository:
 #   docker build -f packaging/image/Dockerfile -t selvedge .
-FROM golang:1.26 AS build
+FROM golang:1.27 AS build
 WORKDIR /src
 COPY . .
 RUN CGO_ENABLED=0 go build -trimpath -pgo=cmd/selvedge/release.pgo -ldflags='-s -w' -o /selvedge ./cmd/selvedge && mkdir -m 0700 /data && mkdir /tree && mkdir -m 1777 /tree/tmp
