@@ -2,7 +2,6 @@ package api
 
 import (
 	"context"
-	"fmt"
 	"math"
 	"regexp"
 	"slices"
@@ -12,6 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/access"
 	"github.com/selvedge-db/selvedge/api/batched"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
+	"github.com/selvedge-db/selvedge/internal/unicode15"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/stream"
 	"github.com/selvedge-db/selvedge/value"
@@ -112,7 +112,7 @@ func (b BatchedQueries) open(ctx context.Context, id string, t *batchedTask) (jo
 		return job, err
 	}
 	bearer := c.Identity.Bearer()
-	job = batched.Job{ID: id, Owner: shortHash(bearer), Digest: shortHash(fmt.Sprintf("%q %q %q %s", id, bearer, t.Text, t.Bind)),
+	job = batched.Job{ID: id, Owner: shortHash(bearer), Digest: shortHash(unicode15.Sprintf("%q %q %q %s", id, bearer, t.Text, t.Bind)),
 		Source: shape.Source.Name, SourceID: shape.Source.ID(), Scopes: []string{""}, NowMs: s.Now()}
 	if shape.Local {
 		job.Location = s.Scopes.location

@@ -11,6 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/fabric/rowset"
+	"github.com/selvedge-db/selvedge/internal/unicode15"
 	"github.com/selvedge-db/selvedge/query"
 	"github.com/selvedge-db/selvedge/rows"
 	"github.com/selvedge-db/selvedge/value"
@@ -87,7 +88,7 @@ func (r *QueryRequest) identity() string {
 	if r.worker != "" {
 		return string(value.AppendJSON(fmt.Appendf(nil, "saved %q ", r.worker), r.ownBind))
 	}
-	return string(value.AppendJSON(fmt.Appendf(nil, "%q ", r.Text), r.Bind))
+	return string(value.AppendJSON([]byte(unicode15.Quote(r.Text)+" "), r.Bind))
 }
 
 func (q *keyedQuery) replay(ctx context.Context) (*query.Execution, error) {
@@ -137,7 +138,7 @@ func (s *Service) writeOnce(ctx context.Context, c *Call, w *fabric.Write, o row
 	var key ReplyKey
 	keyed := c.Idempotency != "" && c.joined == nil
 	if keyed {
-		request := fmt.Appendf(nil, "%d %q %q %q %t %t ", w.Op, w.Collection, w.Key, w.IfRev, w.KeepNull, w.MergeObjects)
+		request := []byte(unicode15.Sprintf("%d %q %q %q %t %t ", w.Op, w.Collection, w.Key, w.IfRev, w.KeepNull, w.MergeObjects))
 		key = NewReplyKey(c, "graph", string(value.AppendJSON(request, w.Document)))
 		if err := ensureReplies(ctx, c.Fabric, reserved.FunctionReplies); err != nil {
 			return reply, err

@@ -6,12 +6,12 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
-	"strconv"
 	"strings"
 
 	"github.com/selvedge-db/selvedge/access"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
+	"github.com/selvedge-db/selvedge/internal/unicode15"
 	"github.com/selvedge-db/selvedge/rows"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -66,7 +66,7 @@ func NewReplyKey(c *Call, namespace, request string) ReplyKey {
 		// A renewed token may carry different claims. A retry with it must neither run again nor get a result that was computed under
 		// the earlier permissions. So bearer, the key's prefix that identifies the caller with those claims, moves to the request.
 		bearer := c.Identity.Bearer()
-		key, request = strconv.Quote(c.Identity.Name())+strings.TrimPrefix(key, bearer), bearer+" "+request
+		key, request = unicode15.Quote(c.Identity.Name())+strings.TrimPrefix(key, bearer), bearer+" "+request
 	}
 	if namespace != "" {
 		key += "\n" + namespace // no header holds a line feed

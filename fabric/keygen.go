@@ -2,10 +2,10 @@ package fabric
 
 import (
 	"encoding/binary"
-	"encoding/hex"
 	"slices"
 	"strconv"
 	"sync/atomic"
+	"uuid"
 
 	"github.com/selvedge-db/selvedge/fabric/layout"
 	"github.com/selvedge-db/selvedge/fabric/schema"
@@ -33,7 +33,7 @@ func freshKey(c *Core, collection *schema.Collection, wallMs int64) (string, *Er
 func keyOfKind(c *Core, collection *schema.Collection, wallMs int64) (string, *Error) {
 	switch collection.Keys.Type {
 	case schema.UUIDKeys:
-		return uuid(c.random), nil
+		return randomUUID(c.random), nil
 	case schema.NumberedKeys:
 		last, err := lastNumber(c, collection.Number)
 		if err != nil {
@@ -53,12 +53,11 @@ func keyOfKind(c *Core, collection *schema.Collection, wallMs int64) (string, *E
 	return c.generateKey(wallMs), nil
 }
 
-// uuid makes a random UUID (version 4 of RFC 9562).
-func uuid(random func() uint64) string {
+// randomUUID makes a random UUID (version 4 of RFC 9562).
+func randomUUID(random func() uint64) string {
 	b := binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, random()), random())
 	b[6], b[8] = b[6]&0x0f|0x40, b[8]&0x3f|0x80
-	s := hex.EncodeToString(b)
-	return s[:8] + "-" + s[8:12] + "-" + s[12:16] + "-" + s[16:20] + "-" + s[20:]
+	return uuid.UUID(b).String()
 }
 
 // lastNumber returns the highest number that is a key of the collection or was generated as one. It reads the store once.

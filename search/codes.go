@@ -5,6 +5,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/selvedge-db/selvedge/internal/unicode15"
 	"github.com/selvedge-db/selvedge/text"
 )
 
@@ -35,7 +36,7 @@ func joinCode(words []text.Token) (code string) {
 		}
 		code += word.Term
 	}
-	if !strings.ContainsFunc(code, isDigit) || len(code) < minCodeDigits && !strings.ContainsFunc(code, unicode.IsLetter) {
+	if !strings.ContainsFunc(code, isDigit) || len(code) < minCodeDigits && !strings.ContainsFunc(code, unicode15.IsLetter) {
 		return ""
 	}
 	return code
@@ -44,7 +45,7 @@ func joinCode(words []text.Token) (code string) {
 // eachCode visits the codes that a text writes with separators other than spaces. The general analyzer has no term for those.
 func eachCode(s string, visit func(text.Token)) {
 	inCode := func(r rune) bool {
-		return strings.ContainsRune(codeSeparators, r) || unicode.In(r, unicode.L, unicode.N, unicode.M) && !text.Unspaced(string(r))
+		return strings.ContainsRune(codeSeparators, r) || unicode15.In(r, unicode.L, unicode.N, unicode.M) && !text.Unspaced(string(r))
 	}
 	for end := 0; ; {
 		digit := strings.IndexFunc(s[end:], isDigit)
@@ -93,7 +94,7 @@ func splitCode(code string) (ways [][]text.Token) {
 	var cuts []int
 	previous, _ := utf8.DecodeRuneInString(code)
 	for at, r := range code {
-		if unicode.IsLetter(r) != unicode.IsLetter(previous) {
+		if unicode15.IsLetter(r) != unicode15.IsLetter(previous) {
 			cuts = append(cuts, at)
 		}
 		previous = r

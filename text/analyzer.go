@@ -24,6 +24,8 @@ import (
 	"github.com/blevesearch/snowballstem/swedish"
 	"github.com/blevesearch/snowballstem/turkish"
 	"golang.org/x/text/unicode/norm"
+
+	"github.com/selvedge-db/selvedge/internal/unicode15"
 )
 
 // Identity is the analyzer that leaves a text as it is.
@@ -135,7 +137,7 @@ func eachWord(s string, visit func(word string)) {
 // and those that are younger than its tables. Marks may follow letters.
 func lettered(part string, behind bool) bool {
 	for _, r := range part {
-		if !unicode.IsLetter(r) && !(behind && unicode.IsMark(r)) {
+		if !unicode15.IsLetter(r) && !(behind && unicode15.In(r, unicode.M)) {
 			return false
 		}
 		behind = true
@@ -145,7 +147,7 @@ func lettered(part string, behind bool) bool {
 
 // named says whether a word has a letter or a digit; low lines alone are none.
 func named(word string) bool {
-	return strings.ContainsFunc(word, func(r rune) bool { return unicode.IsLetter(r) || unicode.IsNumber(r) })
+	return strings.ContainsFunc(word, func(r rune) bool { return unicode15.IsLetter(r) || unicode15.IsNumber(r) })
 }
 
 // plain takes accents off: marks that stand above or below letters.
@@ -153,14 +155,14 @@ func plain(s string) string {
 	if ascii(s) {
 		return s
 	}
-	decomposed := norm.NFD.String(s)
+	decomposed := unicode15.Apply(s, norm.NFD.String)
 	kept := strings.Map(func(r rune) rune {
-		if unicode.Is(unicode.Mn, r) {
+		if unicode15.IsNonspacing(r) {
 			return -1
 		}
 		return r
 	}, decomposed)
-	return norm.NFC.String(kept)
+	return unicode15.Apply(kept, norm.NFC.String)
 }
 
 func ascii(s string) bool {

@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/text/width"
 
+	"github.com/selvedge-db/selvedge/internal/unicode15"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -149,9 +150,9 @@ func isSpaceless(r rune) bool {
 	if r < firstThai {
 		return false
 	}
-	return unicode.In(r, unicode.Han, unicode.Hiragana, unicode.Katakana, unicode.Thai, unicode.Lao, unicode.Khmer, unicode.Myanmar,
+	return unicode15.In(r, unicode.Han, unicode.Hiragana, unicode.Katakana, unicode.Thai, unicode.Lao, unicode.Khmer, unicode.Myanmar,
 		unicode.Tai_Le, unicode.New_Tai_Lue, unicode.Tai_Tham, unicode.Tai_Viet, unicode.Ahom, unicode.Tangut, unicode.Nushu,
-		unicode.Khitan_Small_Script) && (unicode.IsLetter(r) || unicode.IsNumber(r)) || r == longVowel
+		unicode.Khitan_Small_Script) && (unicode15.IsLetter(r) || unicode15.IsNumber(r)) || r == longVowel
 }
 
 // longVowel lengthens a vowel in both Japanese syllabaries, and belongs to neither.
@@ -163,7 +164,7 @@ func eachPart(s string, word, run func(part string)) {
 		eachASCII(s, word)
 		return
 	}
-	s = width.Fold.String(s) // before splitting, because the word rules do not treat wide digits as digits
+	s = unicode15.Apply(s, width.Fold.String) // before splitting, because the word rules do not treat wide digits as digits
 	for {
 		start := strings.IndexFunc(s, isSpaceless)
 		if start < 0 {
@@ -172,7 +173,7 @@ func eachPart(s string, word, run func(part string)) {
 		}
 		eachWord(s[:start], word)
 		s = s[start:]
-		end := strings.IndexFunc(s, func(r rune) bool { return !isSpaceless(r) && !unicode.In(r, unicode.M, unicode.Cf) })
+		end := strings.IndexFunc(s, func(r rune) bool { return !isSpaceless(r) && !unicode15.In(r, unicode.M, unicode.Cf) })
 		if end < 0 {
 			end = len(s)
 		}

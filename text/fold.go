@@ -7,6 +7,8 @@ import (
 	"golang.org/x/text/cases"
 	"golang.org/x/text/language"
 	"golang.org/x/text/unicode/norm"
+
+	"github.com/selvedge-db/selvedge/internal/unicode15"
 )
 
 // Upper returns a text in upper case, by Unicode's language-independent rules: ß becomes SS.
@@ -35,6 +37,10 @@ func fold(s string) string {
 	if ascii(s) {
 		return strings.ToLower(s)
 	}
+	return unicode15.Apply(s, foldAssigned)
+}
+
+func foldAssigned(s string) string {
 	s = cases.Fold().String(norm.NFKD.String(s))
 	s = strings.Map(func(r rune) rune {
 		switch {

@@ -7,6 +7,8 @@ import (
 	"golang.org/x/text/cases"
 	"golang.org/x/text/language"
 	"golang.org/x/text/unicode/norm"
+
+	"github.com/selvedge-db/selvedge/internal/unicode15"
 )
 
 // setNormalization applies the properties locale, case and accent of a custom analyzer.
@@ -16,12 +18,12 @@ func (a *Analyzer) setNormalization(code, letterCase string, keepAccents bool) {
 	a.normalize = func(s string) string {
 		switch letterCase {
 		case "lower":
-			s = cases.Lower(tag).String(s)
+			s = unicode15.Apply(s, cases.Lower(tag).String)
 		case "upper":
-			s = cases.Upper(tag).String(s)
+			s = unicode15.ApplyUpper(s, cases.Upper(tag).String)
 		}
 		if keepAccents {
-			return norm.NFC.String(s)
+			return unicode15.Apply(s, norm.NFC.String)
 		}
 		return removeAccents(s)
 	}
@@ -29,10 +31,12 @@ func (a *Analyzer) setNormalization(code, letterCase string, keepAccents bool) {
 
 // removeAccents removes marks in the scripts whose writers often omit them. In others, such as kana and Devanagari, a mark makes
 // another word.
-func removeAccents(s string) string {
+func removeAccents(s string) string { return unicode15.Apply(s, removeAssignedAccents) }
+
+func removeAssignedAccents(s string) string {
 	optional := false
 	return norm.NFC.String(strings.Map(func(r rune) rune {
-		if !unicode.Is(unicode.Mn, r) {
+		if !unicode15.IsNonspacing(r) {
 			optional = unicode.In(r, unicode.Latin, unicode.Greek, unicode.Cyrillic, unicode.Hebrew, unicode.Arabic)
 		} else if optional {
 			return -1

@@ -4,6 +4,8 @@ import (
 	"strings"
 	"unicode"
 	"unicode/utf8"
+
+	"github.com/selvedge-db/selvedge/internal/unicode15"
 )
 
 // Unspaced reports whether a term begins in a script that puts no spaces between words.
@@ -17,7 +19,7 @@ func standsAlone(r rune) bool { return isSpaceless(r) || r == 'ｰ' }
 
 // extends reports whether a character belongs to the one before it: a mark, or an invisible character other than a space.
 func extends(r rune) bool {
-	return unicode.In(r, unicode.M, unicode.Cf) && r != '\u200b' || r == 'ﾞ' || r == 'ﾟ'
+	return unicode15.In(r, unicode.M, unicode.Cf) && r != '\u200b' || r == 'ﾞ' || r == 'ﾟ'
 }
 
 // emitCharacter emits the character at an offset with its marks, and returns its end.
@@ -96,7 +98,7 @@ func (t *Tokenizer) emitParts(word string, start int) {
 
 func isAlphanumeric(c byte) bool { return (c|0x20)-'a' < 26 || c-'0' < 10 }
 
-func inWord(r rune) bool { return (unicode.IsLetter(r) || unicode.IsNumber(r)) && !standsAlone(r) }
+func inWord(r rune) bool { return (unicode15.IsLetter(r) || unicode15.IsNumber(r)) && !standsAlone(r) }
 
 // wordEnd finds the end of the word that begins at an offset. Inner apostrophes, decimal points and decimal commas belong to it.
 func wordEnd(s string, at int) (end int, hasParts bool) {
@@ -113,7 +115,7 @@ func wordEnd(s string, at int) (end int, hasParts bool) {
 		case r >= utf8.RuneSelf && (inWord(r) || extends(r)):
 		case isApostrophe(r) && inWord(next), r == ',' && isDecimalComma(s[:at], s[at+1:]):
 			hasParts = true
-		case (r == '.' || r == '．') && unicode.IsDigit(next) && inWord(next) && endsInDigit(s[:at]):
+		case (r == '.' || r == '．') && unicode15.IsDigit(next) && inWord(next) && endsInDigit(s[:at]):
 		default:
 			return at, hasParts
 		}
@@ -133,5 +135,5 @@ func isDecimalComma(before, after string) bool {
 
 func endsInDigit(s string) bool {
 	r, _ := utf8.DecodeLastRuneInString(s)
-	return unicode.IsDigit(r)
+	return unicode15.IsDigit(r)
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/blevesearch/segment"
 
+	"github.com/selvedge-db/selvedge/internal/unicode15"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -85,7 +86,7 @@ func words(s string, minLength int) []string { return WordsOf(value.String(s), m
 func TestEveryLetterCounts(t *testing.T) {
 	t.Parallel()
 	for r := range unicode.MaxRune {
-		if !unicode.IsLetter(r) || unicode.In(r, unicode.Han, unicode.Hangul, unicode.Tangut) && r%101 != 0 {
+		if !unicode15.IsLetter(r) || unicode.In(r, unicode.Han, unicode.Hangul, unicode.Tangut) && r%101 != 0 {
 			continue
 		}
 		if r == 'ﾞ' || r == 'ﾟ' { // marks of narrow syllables, and letters by name alone

@@ -9,7 +9,7 @@ import (
 const (
 	maxRegexpBytes        = 16 << 10
 	maxRegexpInstructions = 20000 // about 1 MB
-	runesPerInstruction   = 8     // this many runes take about the memory of one instruction
+	runesPerInstruction   = 9     // this many runes take about the memory of one instruction
 )
 
 var errRegexpSize = errors.New("the regular expression is too large once its repetitions are written out")

@@ -17,6 +17,7 @@ import (
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/errcode"
 	blobs "github.com/selvedge-db/selvedge/fabric/files"
+	"github.com/selvedge-db/selvedge/internal/unicode15"
 	"github.com/selvedge-db/selvedge/replication"
 )
 
@@ -141,7 +142,7 @@ func (f Files) blobOf(r *Request) blobs.Upload {
 		if f.call.Identity.User == access.EndUser { // a renewed token may have other claims
 			caller = "\n" + f.call.Identity.Name()
 		}
-		u.Resume = fmt.Sprintf("%q %q %q", caller, r.Name, r.ID)
+		u.Resume = unicode15.Sprintf("%q %q %q", caller, r.Name, r.ID)
 	}
 	return u
 }

@@ -2,7 +2,6 @@ package queue
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -12,6 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
+	"github.com/selvedge-db/selvedge/internal/unicode15"
 )
 
 // maxAccountBytes of records in a scope stop the new devices of a caller without write rights. Twice as many stop all its devices.
@@ -21,7 +21,7 @@ const maxAccountBytes = 4 << 20
 // roles, because the holder of a ticket can derive tickets with other lists of them.
 func callerOf(id access.Identity) (caller, account string) {
 	digest := func(issuer, scope string) string {
-		return hash(fmt.Appendf(nil, "%q %q %q %q", id.Tenant, issuer, id.Name(), scope))
+		return hash([]byte(unicode15.Sprintf("%q %q %q %q", id.Tenant, issuer, id.Name(), scope)))
 	}
 	scope, _ := id.TicketScope() // it is empty for other credentials
 	if user, _ := scope.Attributes.Get("user"); user.Str() != "" {

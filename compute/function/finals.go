@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/unicode15"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -37,7 +38,7 @@ func (f *Function) AwaitFinal(c *FinalCall, nowMs int64) fabric.Write {
 	if c.Subject != "" {
 		doc = doc.With("subject", value.String(c.Subject))
 	}
-	sum := sha256.Sum256(fmt.Appendf(nil, "%q", []string{c.Collection, c.Key, c.Field}))
+	sum := sha256.Sum256([]byte(unicode15.Sprintf("%q", []string{c.Collection, c.Key, c.Field})))
 	return fabric.NewWrite(fabric.Upsert, Timers, fmt.Sprintf("%s%s%x", TimerPrefix(f.Name, f.Tag()), finalMark, sum[:12]), doc)
 }
 

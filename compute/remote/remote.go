@@ -26,6 +26,7 @@ import (
 	"github.com/selvedge-db/selvedge/compute/pipeline"
 	"github.com/selvedge-db/selvedge/compute/requests"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/unicode15"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -71,7 +72,7 @@ func (c *Config) transport() (*http.Transport, error) {
 
 // digest returns n hexadecimal digits that identify some texts.
 func digest(n int, texts ...string) string {
-	sum := sha256.Sum256(fmt.Appendf(nil, "%q", texts))
+	sum := sha256.Sum256([]byte(unicode15.Sprintf("%q", texts)))
 	return hex.EncodeToString(sum[:])[:n]
 }
 

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/selvedge-db/selvedge/crdt"
+	"github.com/selvedge-db/selvedge/internal/unicode15"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -68,7 +69,7 @@ func (c *Collection) addCrossing(f *ForeignKey) {
 	if c.Definition != nil {
 		declared = c.Definition.Promises() // its numbers are the same in all scopes
 	}
-	sum := sha256.Sum256(fmt.Appendf(nil, "%s %q %d", c.Key(), f.Field, declared.Numbers[f.PromiseName()]))
+	sum := sha256.Sum256([]byte(unicode15.Sprintf("%s %q %d", c.Key(), f.Field, declared.Numbers[f.PromiseName()])))
 	f.ID = fmt.Sprintf("%x", sum[:6])
 	if !c.DefinitionOnly() {
 		c.Crossing = append(c.Crossing, f)

@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"slices"
 	"sort"
-	"strconv"
 	"strings"
 
 	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/internal/unicode15"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -311,7 +311,7 @@ func UniqueName(fields []string) string {
 	names := make([]string, len(fields))
 	for i, field := range fields {
 		if names[i] = field; strings.ContainsAny(field, `,"`) {
-			names[i] = strconv.Quote(field)
+			names[i] = unicode15.Quote(field)
 		}
 	}
 	return "unique:" + strings.Join(names, ",")

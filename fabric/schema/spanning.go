@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/selvedge-db/selvedge/internal/unicode15"
 	"github.com/selvedge-db/selvedge/region"
 )
 
@@ -127,7 +128,7 @@ func (c *Collection) addSpanningKeys(numbers Numbers) {
 	declared := c.Definition.Promises() // its numbers are the same in all scopes
 	for _, fields := range declared.Spanning(c.Placement) {
 		k := &SpanningKey{Name: NameOf(Unique, fields...), Fields: fields, Collection: c.Key(), Shards: shards}
-		sum := sha256.Sum256(fmt.Appendf(nil, "%s %s %q %d %s %d", c.Extra[ExtraUniqueSecret], k.Collection, fields, declared.Numbers[k.Name], c.Placement, len(c.Placement.Concurrent)))
+		sum := sha256.Sum256([]byte(unicode15.Sprintf("%s %s %q %d %s %d", c.Extra[ExtraUniqueSecret], k.Collection, fields, declared.Numbers[k.Name], c.Placement, len(c.Placement.Concurrent))))
 		k.ID, k.Secret = hex.EncodeToString(sum[:6]), string(sum[16:])
 		c.Spanning = append(c.Spanning, k)
 		c.addIndex(Index{IndexSpec: IndexSpec{Name: k.IndexName(), Type: Tokens, Fields: fields, Sparse: true}, Secret: k.Secret}, numbers)

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/selvedge-db/selvedge/compute/pipeline"
+	"github.com/selvedge-db/selvedge/internal/unicode15"
 	"github.com/selvedge-db/selvedge/query/ast"
 )
 
@@ -54,12 +55,12 @@ func identify(q *pipeline.Query) identity {
 	addFilter(q.Having)
 	for _, s := range append(reads, q.Into) {
 		if s != nil { // a stream with an alias is a join without a table
-			fmt.Fprintf(&role, "%q ", s.Target)
+			fmt.Fprint(&role, unicode15.Sprintf("%q ", s.Target))
 		}
 	}
 	hashQuery(&role, 0, q)
 	for _, column := range q.Select {
-		fmt.Fprintf(&columns, "%q %q ", column.Name, pipeline.Text(column.Expr))
+		fmt.Fprint(&columns, unicode15.Sprintf("%q %q ", column.Name, pipeline.Text(column.Expr)))
 	}
 	return identity{role.String(), columns.String(), filters.String()}
 }
@@ -70,10 +71,10 @@ func (p *Plan) namedFingerprint() uint64 {
 	h := fnv.New64a()
 	fmt.Fprintf(h, "%x", p.layout)
 	for _, s := range p.Inputs {
-		fmt.Fprintf(h, "\ninput %q", s.Target)
+		fmt.Fprint(h, unicode15.Sprintf("\ninput %q", s.Target))
 	}
 	for _, t := range p.triggers {
-		fmt.Fprintf(h, "\ntrigger %q", t.stream.Name)
+		fmt.Fprint(h, unicode15.Sprintf("\ntrigger %q", t.stream.Name))
 	}
 	if p.Program.UsesCache {
 		fmt.Fprint(h, "\ncache")
@@ -87,8 +88,8 @@ func (p *Plan) namedFingerprint() uint64 {
 		if !q.stateful() {
 			continue
 		}
-		if fmt.Fprintf(h, "\nquery %q", q.identity.signature); roles[q.identity.signature] > 1 {
-			fmt.Fprintf(h, " %q %q", q.identity.columns, q.identity.filters)
+		if fmt.Fprint(h, unicode15.Sprintf("\nquery %q", q.identity.signature)); roles[q.identity.signature] > 1 {
+			fmt.Fprint(h, unicode15.Sprintf(" %q %q", q.identity.columns, q.identity.filters))
 		}
 	}
 	return h.Sum64()

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/selvedge-db/selvedge/compute/pipeline"
+	"github.com/selvedge-db/selvedge/internal/unicode15"
 	"github.com/selvedge-db/selvedge/query/ast"
 	"github.com/selvedge-db/selvedge/query/exec/closure"
 )
@@ -166,12 +167,12 @@ func hashQuery(h io.Writer, number int, q *pipeline.Query) {
 	}
 	fmt.Fprintf(h, "\n%s %d", q.Window.Kind, q.Window.Size)
 	for _, key := range q.Window.Keys {
-		fmt.Fprintf(h, " %q", pipeline.Text(key))
+		fmt.Fprint(h, unicode15.Sprintf(" %q", pipeline.Text(key)))
 	}
 	for _, t := range q.Window.Aggregates {
 		fmt.Fprintf(h, " %s", t.Kind)
 		if t.Arg != nil {
-			fmt.Fprintf(h, " %q", pipeline.Text(t.Arg))
+			fmt.Fprint(h, unicode15.Sprintf(" %q", pipeline.Text(t.Arg)))
 		}
 	}
 	// A sliding window that must handle each row that leaves it, for example to emit a result then, has another operator and state.
@@ -179,10 +180,10 @@ func hashQuery(h io.Writer, number int, q *pipeline.Query) {
 		fmt.Fprintf(h, " departures %t", q.Window.Shared)
 	}
 	if q.Window.Unique != nil {
-		fmt.Fprintf(h, " unique %q", pipeline.Text(q.Window.Unique))
+		fmt.Fprint(h, unicode15.Sprintf(" unique %q", pipeline.Text(q.Window.Unique)))
 	}
 	if q.Window.Cron != nil {
-		fmt.Fprintf(h, " cron %q", q.Window.Cron)
+		fmt.Fprint(h, unicode15.Sprintf(" cron %q", q.Window.Cron))
 	}
 }
 
@@ -190,7 +191,7 @@ func hashQuery(h io.Writer, number int, q *pipeline.Query) {
 func hashClauses(h io.Writer, number int, q *pipeline.Query) {
 	for _, part := range q.PartitionKeys {
 		if fmt.Fprintf(h, "\npart of %d", number); part.Key != nil {
-			fmt.Fprintf(h, " %q", pipeline.Text(part.Key))
+			fmt.Fprint(h, unicode15.Sprintf(" %q", pipeline.Text(part.Key)))
 		}
 	}
 	if q.Rate != nil {
