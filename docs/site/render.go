@@ -5,29 +5,39 @@ import (
 	"fmt"
 	"html"
 	"image/jpeg"
+	"io"
 	"io/fs"
 	"path"
 	"strings"
 
-	"github.com/yuin/goldmark"
-	"github.com/yuin/goldmark/ast"
-	"github.com/yuin/goldmark/extension"
-	east "github.com/yuin/goldmark/extension/ast"
-	"github.com/yuin/goldmark/renderer"
-	"github.com/yuin/goldmark/text"
-	"github.com/yuin/goldmark/util"
+	"github.com/yuin/goldmark/v2/ast"
+	"github.com/yuin/goldmark/v2/extension"
+	east "github.com/yuin/goldmark/v2/extension/ast"
+	"github.com/yuin/goldmark/v2/parser"
+	"github.com/yuin/goldmark/v2/renderer"
+	ghtml "github.com/yuin/goldmark/v2/renderer/html"
+	"github.com/yuin/goldmark/v2/text"
 )
 
-// markdown reads CommonMark with tables. Alignment is written as an attribute, since the pages allow no styles in HTML.
-func markdown() goldmark.Markdown {
-	return goldmark.New(
-		goldmark.WithExtensions(extension.NewTable(extension.WithTableCellAlignMethod(extension.TableCellAlignAttribute))),
-		goldmark.WithRendererOptions(renderer.WithNodeRenderers(util.Prioritized(forms{}, 100))),
-	)
+// parse reads CommonMark with tables.
+func parse(source []byte) ast.Node {
+	return parser.New(parser.WithExtensions(extension.NewTableParser())).Parse(source)
 }
 
-func parse(source []byte) ast.Node {
-	return markdown().Parser().Parse(text.NewReader(source))
+// newRenderer has its own forms for those nodes that need more than goldmark gives them. Alignment is written as an attribute,
+// since the pages allow no styles in HTML.
+func newRenderer() ghtml.Renderer {
+	return ghtml.New(
+		ghtml.WithExtensions(extension.NewTableHTMLRenderer(extension.WithTableCellAlignMethod(extension.TableCellAlignAttribute))),
+		ghtml.WithNodeRenderers(map[ast.NodeKind]ghtml.NodeRenderer{
+			ast.KindHeading:   ghtml.NodeRendererFunc(writeHeading),
+			ast.KindCodeBlock: ghtml.NodeRendererFunc(writeCode),
+			ast.KindHTMLBlock: ghtml.NodeRendererFunc(writeNothing),
+			ast.KindRawHTML:   ghtml.NodeRendererFunc(writeNothing),
+			ast.KindImage:     ghtml.NodeRendererFunc(writeImage),
+			east.KindTable:    ghtml.NodeRendererFunc(writeTable),
+		}),
+	)
 }
 
 // render makes the HTML of a page, its contents and what search needs.
@@ -44,7 +54,7 @@ func (b *book) render(p *page, source []byte) error {
 		return err
 	}
 	var out bytes.Buffer
-	if err := markdown().Renderer().Render(&out, source, tree); err != nil {
+	if err := newRenderer().Render(&out, source, tree); err != nil {
 		return err
 	}
 	p.body = out.String()
@@ -57,26 +67,26 @@ func (b *book) visit(p *page, n ast.Node, source []byte) {
 	case *ast.Heading:
 		p.heading(n, source)
 	case *ast.Link:
-		n.Destination = []byte(b.resolve(p.file, string(n.Destination)))
+		n.Destination = text.NewSingleLineValue(b.resolve(p.file, n.Destination.Value(source)), text.IdentityDecoder)
 	case *ast.Image:
-		n.Destination = []byte(b.resolve(p.file, string(n.Destination)))
-		b.measure(n)
+		n.Destination = text.NewSingleLineValue(b.resolve(p.file, n.Destination.Value(source)), text.IdentityDecoder)
+		b.measure(n, source)
 	case *ast.Paragraph:
-		if p.summary == "" {
+		if p.summary == "" && !ghtml.IsInTightBlock(n) {
 			p.summary = shorten(plain(n, source), 180)
 		}
 	case *ast.Text:
-		p.note(string(n.Segment.Value(source)))
-	case *ast.FencedCodeBlock:
-		p.note(lines(n, source))
+		p.note(n.Value.Str(source))
+	case *ast.CodeSpan:
+		p.note(n.Value.Value(source))
 	case *ast.CodeBlock:
-		p.note(lines(n, source))
+		p.note(n.Value.Str(source))
 	}
 }
 
 // measure notes the size of a picture, so that the page does not jump when it comes.
-func (b *book) measure(n *ast.Image) {
-	file, found := strings.CutPrefix(string(n.Destination), root)
+func (b *book) measure(n *ast.Image, source []byte) {
+	file, found := strings.CutPrefix(n.Destination.Value(source), root)
 	if !found || path.Ext(file) != ".jpg" {
 		return
 	}
@@ -89,7 +99,7 @@ func (b *book) measure(n *ast.Image) {
 		b.flaw(file, "%v", err)
 		return
 	}
-	n.SetAttributeString("size", fmt.Sprintf(" width=\"%d\" height=\"%d\"", size.Width, size.Height))
+	n.SetAttribute("size", text.NewMultiLineValue(fmt.Sprintf(" width=\"%d\" height=\"%d\"", size.Width, size.Height), text.IdentityDecoder))
 }
 
 // heading gives a heading its anchor. The second of a name gets -1 behind it, the third -2.
@@ -100,7 +110,7 @@ func (p *page) heading(n *ast.Heading, source []byte) {
 		anchor = fmt.Sprintf("%s-%d", slug(title), i)
 	}
 	p.anchors[anchor] = true
-	n.SetAttributeString("id", []byte(anchor))
+	n.SetAttribute("id", text.NewMultiLineValue(anchor, text.IdentityDecoder))
 	if n.Level == 1 && p.title == "" {
 		p.title, anchor = title, ""
 	} else {
@@ -131,38 +141,14 @@ func shorten(s string, most int) string {
 	return strings.TrimRight(s[:max(cut, 0)], " ,;:.") + " …"
 }
 
-// lines is the text of a block of code.
-func lines(n ast.Node, source []byte) string {
-	var out strings.Builder
-	for i := range n.Lines().Len() {
-		at := n.Lines().At(i)
-		out.Write(at.Value(source))
-	}
-	return out.String()
-}
-
-// forms writes those nodes that need more than goldmark gives them.
-type forms struct{}
-
-// RegisterFuncs makes forms a renderer of nodes.
-func (forms) RegisterFuncs(r renderer.NodeRendererFuncRegisterer) {
-	r.Register(ast.KindHeading, writeHeading)
-	r.Register(ast.KindFencedCodeBlock, writeFenced)
-	r.Register(ast.KindCodeBlock, writeCode)
-	r.Register(ast.KindHTMLBlock, writeNothing)
-	r.Register(ast.KindRawHTML, writeNothing)
-	r.Register(ast.KindImage, writeImage)
-	r.Register(east.KindTable, writeTable)
-}
-
-func writeNothing(util.BufWriter, []byte, ast.Node, bool) (ast.WalkStatus, error) {
+func writeNothing(io.Writer, []byte, ast.Node, bool, renderer.Context) (ast.WalkStatus, error) {
 	return ast.WalkSkipChildren, nil
 }
 
-func writeHeading(w util.BufWriter, source []byte, node ast.Node, entering bool) (ast.WalkStatus, error) {
+func writeHeading(w io.Writer, source []byte, node ast.Node, entering bool, _ renderer.Context) (ast.WalkStatus, error) {
 	n := node.(*ast.Heading)
-	id, _ := n.AttributeString("id")
-	anchor := fmt.Sprintf("%s", id)
+	id, _ := n.Attribute("id")
+	anchor := id.Value(source)
 	if entering {
 		fmt.Fprintf(w, "<h%d id=\"%s\">", n.Level, html.EscapeString(anchor))
 		return ast.WalkContinue, nil
@@ -174,34 +160,23 @@ func writeHeading(w util.BufWriter, source []byte, node ast.Node, entering bool)
 	return ast.WalkContinue, nil
 }
 
-func writeFenced(w util.BufWriter, source []byte, node ast.Node, entering bool) (ast.WalkStatus, error) {
+func writeCode(w io.Writer, source []byte, node ast.Node, entering bool, _ renderer.Context) (ast.WalkStatus, error) {
 	if entering {
-		n := node.(*ast.FencedCodeBlock)
-		info := ""
-		if n.Info != nil {
-			info = string(n.Info.Segment.Value(source))
-		}
-		writeBlock(w, info, lines(n, source))
-	}
-	return ast.WalkSkipChildren, nil
-}
-
-func writeCode(w util.BufWriter, source []byte, node ast.Node, entering bool) (ast.WalkStatus, error) {
-	if entering {
-		writeBlock(w, "", lines(node, source))
+		n := node.(*ast.CodeBlock)
+		writeBlock(w, n.Info.Str(source), n.Value.Str(source))
 	}
 	return ast.WalkSkipChildren, nil
 }
 
 // writeBlock writes a block of code, with what its first line says above it.
-func writeBlock(w util.BufWriter, info, code string) {
-	_, _ = w.WriteString("<figure class=\"code\">")
+func writeBlock(w io.Writer, info, code string) {
+	_, _ = io.WriteString(w, "<figure class=\"code\">")
 	if label := labelOf(info); label != "" {
 		fmt.Fprintf(w, "<figcaption>%s</figcaption>", html.EscapeString(label))
 	}
-	_, _ = w.WriteString("<pre><code>")
-	_, _ = w.WriteString(colour(info, code))
-	_, _ = w.WriteString("</code></pre></figure>\n")
+	_, _ = io.WriteString(w, "<pre><code>")
+	_, _ = io.WriteString(w, colour(info, code))
+	_, _ = io.WriteString(w, "</code></pre></figure>\n")
 }
 
 // labelOf says what a block of code is: its language, and where it is run, or the file it stands in.
@@ -232,25 +207,22 @@ func labelOf(info string) string {
 }
 
 // writeImage writes a picture that is loaded when it comes into view, and leads to itself in its full size.
-func writeImage(w util.BufWriter, source []byte, node ast.Node, entering bool) (ast.WalkStatus, error) {
+func writeImage(w io.Writer, source []byte, node ast.Node, entering bool, _ renderer.Context) (ast.WalkStatus, error) {
 	if entering {
 		n := node.(*ast.Image)
-		size, _ := n.AttributeString("size")
-		if size == nil {
-			size = ""
-		}
-		from := html.EscapeString(string(n.Destination))
-		fmt.Fprintf(w, "<a class=\"picture\" href=\"%s\"><img src=\"%s\" alt=\"%s\"%s loading=\"lazy\"></a>", from, from, html.EscapeString(plain(n, source)), size)
+		size, _ := n.Attribute("size")
+		from := html.EscapeString(n.Destination.Value(source))
+		fmt.Fprintf(w, "<a class=\"picture\" href=\"%s\"><img src=\"%s\" alt=\"%s\"%s loading=\"lazy\"></a>", from, from, html.EscapeString(plain(n, source)), size.Value(source))
 	}
 	return ast.WalkSkipChildren, nil
 }
 
 // writeTable puts a table into a frame that scrolls when the page is narrow.
-func writeTable(w util.BufWriter, _ []byte, _ ast.Node, entering bool) (ast.WalkStatus, error) {
+func writeTable(w io.Writer, _ []byte, _ ast.Node, entering bool, _ renderer.Context) (ast.WalkStatus, error) {
 	if entering {
-		_, _ = w.WriteString("<div class=\"table\"><table>\n")
+		_, _ = io.WriteString(w, "<div class=\"table\"><table>\n")
 	} else {
-		_, _ = w.WriteString("</table></div>\n")
+		_, _ = io.WriteString(w, "</table></div>\n")
 	}
 	return ast.WalkContinue, nil
 }

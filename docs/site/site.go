@@ -8,7 +8,7 @@ import (
 	"path"
 	"strings"
 
-	"github.com/yuin/goldmark/ast"
+	"github.com/yuin/goldmark/v2/ast"
 )
 
 // root is where the site stands, and repository where its files stand on the web.
@@ -169,7 +169,7 @@ func (b *book) order() error {
 
 // place puts the page that a link of the map leads to at the end of the navigation.
 func (b *book) place(n *ast.Link, text []byte) {
-	p := b.byFile[path.Clean(string(n.Destination))]
+	p := b.byFile[path.Clean(n.Destination.Value(text))]
 	if p == nil || p.label != "" || len(b.groups) == 0 {
 		return
 	}
@@ -218,14 +218,14 @@ func plain(n ast.Node, source []byte) string {
 		}
 		switch n := n.(type) {
 		case *ast.Text:
-			out.Write(n.Segment.Value(source))
+			out.Write(n.Value.Bytes(source))
 			if n.SoftLineBreak() || n.HardLineBreak() {
 				out.WriteByte(' ')
 			}
-		case *ast.String:
-			out.Write(n.Value)
+		case *ast.CodeSpan:
+			out.WriteString(n.Value.Value(source))
 		case *ast.AutoLink:
-			out.Write(n.Label(source))
+			out.Write(n.Label.Bytes(source))
 		}
 		return ast.WalkContinue, nil
 	})
