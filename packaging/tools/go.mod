@@ -1,7 +1,7 @@
 // The programs that build packages, with a module of their own so that their libraries stay out of the database's.
 module github.com/selvedge-db/selvedge/packaging/tools
 
-go 1.26.4
+go 1.27.0
 
 tool github.com/goreleaser/nfpm/v2/cmd/nfpm
 
