@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/knadh/koanf/parsers/yaml"
+	"go.yaml.in/yaml/v4"
 
 	"github.com/selvedge-db/selvedge/internal/testport"
 	"github.com/selvedge-db/selvedge/internal/testsize"
@@ -49,8 +49,8 @@ func readPods(t *testing.T, manifest string, configMaps map[string]map[string]st
 				}
 			}
 		}
-		fields, err := yaml.Parser().Unmarshal([]byte(part))
-		must(t, err)
+		var fields map[string]any
+		must(t, yaml.Unmarshal([]byte(part), &fields))
 		must(t, json.Unmarshal([]byte(jsonText(fields)), &o))
 		if o.Data != nil {
 			configMaps[o.Metadata.Name] = o.Data
