@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"go.yaml.in/yaml/v4"
+	"github.com/knadh/koanf/parsers/yaml"
 
 	"github.com/selvedge-db/selvedge/internal/testsize"
 	"github.com/selvedge-db/selvedge/node"
@@ -49,8 +49,8 @@ func TestPackagedConfigurations(t *testing.T) {
 	config := ""
 	var placeholderSecrets []string
 	for part := range strings.SplitSeq(string(text), "\n---\n") {
-		var object map[string]any
-		must(t, yaml.Unmarshal([]byte(part), &object))
+		object, err := yaml.Parser().Unmarshal([]byte(part))
+		must(t, err)
 		if object["kind"] == "Secret" {
 			for name, value := range object["stringData"].(map[string]any) {
 				placeholderSecrets = append(placeholderSecrets, name+"="+value.(string))

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"go.yaml.in/yaml/v4"
+	"github.com/knadh/koanf/parsers/yaml"
 
 	"github.com/selvedge-db/selvedge/internal/testsize"
 	"github.com/selvedge-db/selvedge/node"
@@ -22,8 +22,8 @@ func podMachines(t *testing.T, manifest string) (machines []node.MachineConfig) 
 	t.Helper()
 	objects := map[string]map[string]any{}
 	for part := range strings.SplitSeq(manifest, "\n---\n") {
-		var object map[string]any
-		must(t, yaml.Unmarshal([]byte(part), &object))
+		object, err := yaml.Parser().Unmarshal([]byte(part))
+		must(t, err)
 		objects[fmt.Sprint(object["kind"], " ", object["metadata"].(map[string]any)["name"])] = object
 	}
 	for name, secret := range objects["Secret selvedge"]["stringData"].(map[string]any) {

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"go.yaml.in/yaml/v4"
+	"github.com/knadh/koanf/parsers/yaml"
 
 	"github.com/selvedge-db/selvedge/internal/testport"
 	"github.com/selvedge-db/selvedge/internal/testsize"
@@ -49,8 +49,8 @@ func readPods(t *testing.T, manifest string, configMaps map[string]map[string]st
 				}
 			}
 		}
-		var fields map[string]any
-		must(t, yaml.Unmarshal([]byte(part), &fields))
+		fields, err := yaml.Parser().Unmarshal([]byte(part))
+		must(t, err)
 		must(t, json.Unmarshal([]byte(jsonText(fields)), &o))
 		if o.Data != nil {
 			configMaps[o.Metadata.Name] = o.Data

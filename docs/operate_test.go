@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"go.yaml.in/yaml/v4"
+	"github.com/knadh/koanf/parsers/yaml"
 
 	"github.com/selvedge-db/selvedge/internal/testsize"
 )
@@ -160,8 +160,7 @@ func TestMonitoringFiles(t *testing.T) {
 		t.Errorf("the page has %d files", len(files))
 	}
 	for _, b := range files {
-		var m map[string]any
-		if err := yaml.Unmarshal([]byte(b.text), &m); err != nil || len(m) == 0 {
+		if m, err := yaml.Parser().Unmarshal([]byte(b.text)); err != nil || len(m) == 0 {
 			t.Errorf("%s: %v", b.kind, err)
 		}
 	}

@@ -65,20 +65,3 @@ func TestConfigRefusesSecondYAMLDocument(t *testing.T) {
 		t.Errorf("settings after a separator: %v", err)
 	}
 }
-
-func TestConfigRareFormsOfYAML(t *testing.T) {
-	t.Parallel()
-	for text, want := range map[string]string{
-		"# nothing\n":               "map[]",
-		"---\n":                     "map[]",
-		"a: ! 010\nb: !\nc: ! [x]":  "map[a:010 b:<nil> c:[x]]",
-		"a: <<\nb: [x:, -]#comment": "map[a:<< b:[x: -]]",
-	} {
-		if got, err := parseYAML([]byte(text)); err != nil || fmt.Sprint(got) != want {
-			t.Errorf("%q: got %v, %v, want %s", text, got, err, want)
-		}
-	}
-	if _, err := parseYAML([]byte("a: 1\na: 2\n")); err == nil || !strings.Contains(err.Error(), `line 2: mapping key "a" already defined at line 1`) {
-		t.Errorf("a key that appears twice: %v", err)
-	}
-}

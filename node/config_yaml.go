@@ -1,16 +1,17 @@
 package node
 
 import (
+	"bytes"
+	"errors"
 	"fmt"
+	"io"
 	"math"
-	"slices"
 	"strconv"
 	"strings"
 
-	"go.yaml.in/yaml/v4"
+	"go.yaml.in/yaml/v3"
 
 	"github.com/selvedge-db/selvedge/internal/textinput"
-	"github.com/selvedge-db/selvedge/internal/yamltext"
 )
 
 // yamlFile is the text of a configuration file as a provider for koanf.
@@ -27,40 +28,35 @@ func parseYAML(text []byte) (map[string]any, error) {
 		return nil, err
 	}
 	root, err := parseSingleDocument(text)
-	if err != nil || root == nil {
+	if err != nil {
 		return nil, err
 	}
-	if err := tagAsText(root); err != nil {
+	if err := tagAsText(&root); err != nil {
 		return nil, err
 	}
 	var values map[string]any
-	err = root.Load(&values, yaml.WithV3Defaults())
+	err = root.Decode(&values)
 	return values, err
 }
 
 // parseSingleDocument parses a file whose settings are all in its first YAML document. Those of a later one would not take effect.
-// It returns nil if the file has no document.
-func parseSingleDocument(text []byte) (*yaml.Node, error) {
-	documents, err := yamltext.Parse(text)
-	if len(documents) == 0 {
-		return nil, err
-	}
-	for _, next := range documents[1:] {
-		if len(next.Content) > 0 && next.Content[0].Tag != "!!null" {
-			return nil, fmt.Errorf("line %d: --- begins a second YAML document; remove that line, or the settings after it", next.Line)
+func parseSingleDocument(text []byte) (root yaml.Node, err error) {
+	decoder := yaml.NewDecoder(bytes.NewReader(text))
+	for err = decoder.Decode(&root); err == nil; {
+		var next yaml.Node
+		if err = decoder.Decode(&next); err == nil && len(next.Content) > 0 && next.Content[0].Tag != "!!null" {
+			return root, fmt.Errorf("line %d: --- begins a second YAML document; remove that line, or the settings after it", next.Line)
 		}
 	}
-	return documents[0], err
+	if errors.Is(err, io.EOF) {
+		return root, nil
+	}
+	return root, err
 }
 
 // tagAsText marks the scalars below n as strings. Its errors do not quote the value, which may be a secret.
 func tagAsText(n *yaml.Node) error {
 	if n.Kind == yaml.ScalarNode {
-		if n.Tag == "!" { // a lone ! has no effect on the value after it
-			if n.Tag = "!!str"; n.Style == 0 && slices.Contains([]string{"", "~", "null", "Null", "NULL"}, n.Value) {
-				n.Tag = "!!null"
-			}
-		}
 		switch n.Tag {
 		case "!!int", "!!float", "!!bool", "!!timestamp":
 			n.Tag = "!!str"

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"go.yaml.in/yaml/v4"
+	"github.com/knadh/koanf/parsers/yaml"
 )
 
 // manifest has the fields of a Kubernetes object that the test reads.
@@ -140,8 +140,8 @@ func readManifests(t *testing.T, file string, edits ...string) (all []manifest) 
 	}
 	for part := range strings.SplitSeq(strings.NewReplacer(edits...).Replace(string(text)), "\n---\n") {
 		var m manifest
-		var fields map[string]any
-		if err := yaml.Unmarshal([]byte(part), &fields); err != nil {
+		fields, err := yaml.Parser().Unmarshal([]byte(part))
+		if err != nil {
 			t.Fatal(err)
 		}
 		asJSON, err := json.Marshal(fields)

@@ -6,16 +6,13 @@ import (
 	"regexp"
 	"slices"
 
-	"go.yaml.in/yaml/v4"
+	"go.yaml.in/yaml/v3"
 )
 
 const schemaComment = "# yaml-language-server: $schema=" + SchemaFile + "\n"
 
 // simpleText matches the strings whose style the YAML encoder may choose. Others are double-quoted, because its block style can alter them.
 var simpleText = regexp.MustCompile(`^[\w/][ -~]*$`)
-
-// layout indents lists below their key and wraps no line.
-var layout = yaml.Options(yaml.WithV3Defaults(), yaml.WithLineWidth(-1))
 
 // encodeManifest writes the sections that are not empty, with the fabric and its settings first.
 func encodeManifest(manifest object) ([]byte, error) {
@@ -25,12 +22,15 @@ func encodeManifest(manifest object) ([]byte, error) {
 		if isEmpty(manifest[section]) {
 			continue
 		}
-		text, err := yaml.Dump(yamlNode(object{section: manifest[section]}), layout, yaml.WithIndent(2))
-		if err != nil {
+		out.WriteByte('\n')
+		encoder := yaml.NewEncoder(out)
+		encoder.SetIndent(2)
+		if err := encoder.Encode(yamlNode(object{section: manifest[section]})); err != nil {
 			return nil, fmt.Errorf("%s: %w", section, err)
 		}
-		out.WriteByte('\n')
-		out.Write(text)
+		if err := encoder.Close(); err != nil {
+			return nil, fmt.Errorf("%s: %w", section, err)
+		}
 	}
 	if out.Len() == len(schemaComment) {
 		out.WriteString("{}\n")

@@ -1,16 +1,18 @@
 package project
 
 import (
+	"bytes"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"io"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
-	"go.yaml.in/yaml/v4"
+	"go.yaml.in/yaml/v3"
 
-	"github.com/selvedge-db/selvedge/internal/yamltext"
 	"github.com/selvedge-db/selvedge/rowfile"
 )
 
@@ -22,6 +24,9 @@ const (
 	nodeOverheadBytes = 64
 )
 
+// leadingExclamation matches a "!" at the beginning of a value, after an optional YAML anchor.
+var leadingExclamation = regexp.MustCompile(`^(&[\w-]+\s+)?!`)
+
 var syntaxErrorLine = regexp.MustCompile(`^line (\d+): (.*)`)
 
 // readManifest parses selvedge.yaml, in which an application declares its collections, roles and other objects, and checks it against its JSON
@@ -31,23 +36,30 @@ func (l *loader) readManifest() object {
 	if !ok {
 		return nil
 	}
-	documents, err := yamltext.Parse(text)
-	documents = slices.DeleteFunc(documents, func(document *yaml.Node) bool { return len(document.Content) == 0 || isNull(document.Content[0]) })
-	switch {
-	case len(documents) > 1:
-		l.failf(Position{ManifestFile, documents[1].Line}, "a second YAML document begins; remove the line ---")
-		return nil
-	case err != nil:
-		l.reportSyntax(string(text), err)
-		return nil
-	case len(documents) == 0:
-		// An editor truncates the file before it writes. Applying that state would remove everything.
-		l.failf(Position{File: ManifestFile}, "the file is empty; write {} if the project needs no declarations")
-		return nil
+	decoder := yaml.NewDecoder(bytes.NewReader(text))
+	var top *yaml.Node
+	for {
+		var document yaml.Node
+		err := decoder.Decode(&document)
+		switch {
+		case errors.Is(err, io.EOF) && top == nil:
+			// An editor truncates the file before it writes. Applying that state would remove everything.
+			l.failf(Position{File: ManifestFile}, "the file is empty; write {} if the project needs no declarations")
+			return nil
+		case errors.Is(err, io.EOF):
+			d := &manifestDecoder{loader: l, exclamations: exclamationMarks(string(text)), expanding: map[*yaml.Node]bool{}}
+			manifest, _ := d.decodeValue(top, manifestSchema(), nil).(object)
+			return manifest
+		case err != nil:
+			l.reportSyntax(string(text), err)
+			return nil
+		case len(document.Content) == 0 || isNull(document.Content[0]):
+		case top != nil:
+			l.failf(Position{ManifestFile, document.Line}, "a second YAML document begins; remove the line ---")
+		default:
+			top = document.Content[0]
+		}
 	}
-	d := &manifestDecoder{loader: l, expanding: map[*yaml.Node]bool{}}
-	manifest, _ := d.decodeValue(documents[0].Content[0], manifestSchema(), nil).(object)
-	return manifest
 }
 
 // reportSyntax adds the usual causes to an error of the parser, whose own message seldom names them.
@@ -74,8 +86,9 @@ func (l *loader) reportSyntax(text string, err error) {
 // text, a scalar is taken as it is written, so 007 and 1.10 keep their digits.
 type manifestDecoder struct {
 	*loader
-	expanding  map[*yaml.Node]bool // the anchors whose aliases enclose the current value
-	aliasBytes int                 // charged against maxAliasBytes so far
+	expanding    map[*yaml.Node]bool // the anchors whose aliases enclose the current value
+	aliasBytes   int                 // charged against maxAliasBytes so far
+	exclamations map[[2]int]bool     // by line and column; see exclamationMarks
 }
 
 func (d *manifestDecoder) reject(n *yaml.Node, path []string, format string, args ...any) {
@@ -84,6 +97,22 @@ func (d *manifestDecoder) reject(n *yaml.Node, path []string, format string, arg
 		message = strings.Join(path, ".") + ": " + message
 	}
 	d.failf(Position{ManifestFile, n.Line}, "%s", message)
+}
+
+// exclamationMarks finds the places where a value may begin with a lone "!". The parser drops that without a trace,
+// which would turn the access condition "! d.hidden" into its opposite.
+func exclamationMarks(text string) map[[2]int]bool {
+	marks, line, column := map[[2]int]bool{}, 1, 0
+	text = strings.ReplaceAll(text, "\r\n", "\n")
+	for i, r := range text {
+		switch column++; r {
+		case '!', '&':
+			marks[[2]int{line, column}] = leadingExclamation.MatchString(text[i:])
+		case '\n', '\r', '\u0085', '\u2028', '\u2029':
+			line, column = line+1, 0
+		}
+	}
+	return marks
 }
 
 func isNull(n *yaml.Node) bool { return n.Kind == yaml.ScalarNode && n.ShortTag() == "!!null" }
@@ -102,7 +131,7 @@ func (d *manifestDecoder) decodeValue(n *yaml.Node, schema object, path []string
 	case n.Style&yaml.TaggedStyle != 0 && n.Tag != "!!str":
 		d.reject(n, path, "YAML parses %s as a tag; quote text that begins with !", n.Tag)
 		return nil
-	case n.Kind == yaml.ScalarNode && n.Tag == "!": // the access condition "! d.hidden" would turn into its opposite
+	case n.Style&yaml.TaggedStyle == 0 && n.Kind == yaml.ScalarNode && d.exclamations[[2]int{n.Line, n.Column}]:
 		d.reject(n, path, "YAML parses ! as a tag; quote text that begins with !")
 		return nil
 	}
@@ -148,7 +177,7 @@ func possibleTypes(n *yaml.Node) []string {
 		return []string{"null", "object"} // a name alone declares an object without options
 	case tag == "!!bool":
 		return []string{"boolean", "string"}
-	case tag == "!!int", tag == "!!float" && n.Value == "-0":
+	case tag == "!!int":
 		return []string{"number", "integer", "string"}
 	case tag == "!!float":
 		return []string{"number", "string"}

@@ -9,9 +9,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"go.yaml.in/yaml/v4"
-
-	"github.com/selvedge-db/selvedge/internal/yamltext"
+	"go.yaml.in/yaml/v3"
 )
 
 // A manifest is merged as text, because a YAML encoder would change the blank lines, quotes and indentation of its author.
@@ -23,14 +21,14 @@ type outline struct {
 }
 
 func parseOutline(text string) (outline, error) {
-	documents, err := yamltext.Parse([]byte(text))
-	if err != nil {
+	var document yaml.Node
+	if err := yaml.Unmarshal([]byte(text), &document); err != nil {
 		return outline{}, err
 	}
-	if len(documents) == 0 || len(documents[0].Content) == 0 || documents[0].Content[0].Kind != yaml.MappingNode {
+	if len(document.Content) == 0 || document.Content[0].Kind != yaml.MappingNode {
 		return outline{}, errors.New("the file has no sections; begin it with a line such as \"edition: 2\"")
 	}
-	return outline{strings.Split(strings.TrimSuffix(text, "\n"), "\n"), documents[0].Content[0]}, nil
+	return outline{strings.Split(strings.TrimSuffix(text, "\n"), "\n"), document.Content[0]}, nil
 }
 
 // section returns the key and the value of a section, and the number of its last line. The key is nil if it is missing.
@@ -125,7 +123,7 @@ func blockEntries(flow *yaml.Node) ([]string, error) {
 	if len(block.Content) == 0 {
 		return nil, nil
 	}
-	text, err := yaml.Dump(block, layout)
+	text, err := yaml.Marshal(block)
 	return strings.Split(strings.TrimSuffix(string(text), "\n"), "\n"), err
 }
 
@@ -135,11 +133,7 @@ func errNotBlockStyle(section string) error {
 
 // decodeSections returns the values of a manifest. A list of secrets becomes a mapping, and an entry without options an empty one.
 func decodeSections(text string) (sections object, err error) {
-	parsed, err := parseOutline(text)
-	if err != nil {
-		return nil, err
-	}
-	err = parsed.top.Load(&sections, yaml.WithV3Defaults())
+	err = yaml.Unmarshal([]byte(text), &sections)
 	if names, ok := sections["secrets"].([]any); ok {
 		secrets := object{}
 		for _, name := range names {
