@@ -1,4 +1,4 @@
-# Needs Go, git, make, bash and curl only; `make ci` also Node.js, Chromium, qemu-user and a C compiler,
+# Needs Go, git, make, bash and curl only; `make ci` also Node.js 26, Chromium, qemu-user and a C compiler,
 # which .ci/run installs.
 GO        ?= go
 BIN       := bin/selvedge
