@@ -19,7 +19,7 @@ func (p *projectCommands) testCommand() *cobra.Command {
 		Use:   "test [DIR] [-- OPTIONS]",
 		Short: "Run the tests of a project",
 		Long: "Run the files of DIR/test whose names end with .test.ts or .test.js under node:test. They may import the project's modules, the\n" +
-			"client, and the test kit @selvedge-db/client/testing, which gives each test its own planet. It needs Node.js 20 or later, and no\n" +
+			"client, and the test kit @selvedge-db/client/testing, which gives each test its own planet. It needs Node.js 26 or later, and no\n" +
 			"running location. The options after -- are those of node.",
 		Example: "  selvedge test ./notes\n  selvedge test ./notes -- --test-name-pattern=shared",
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -60,12 +60,12 @@ func (p *projectCommands) test(ctx context.Context, dir string, options []string
 	node.Dir, node.Env = dir, append(slices.Clone(p.app.environment), "SELVEDGE_BINARY="+program)
 	node.Stdout, node.Stderr = p.app.out, p.app.err
 	if p.app.screen != nil {
-		node.Stdout = os.Stdout // Node chooses its reporter by the kind of output
+		node.Stdout = os.Stdout // Node colors its report only on a terminal
 	}
 	node.Cancel = func() error { return node.Process.Signal(os.Interrupt) } // Node then ends the processes of the files
 	switch err := node.Run(); {
 	case errors.Is(err, exec.ErrNotFound):
-		return advise(errors.New("the tests need the program node, which is not in the PATH"), "install Node.js 20 or later")
+		return advise(errors.New("the tests need the program node, which is not in the PATH"), "install Node.js 26 or later")
 	case err != nil:
 		return fmt.Errorf("the tests have failed: %w", err)
 	}

@@ -15,9 +15,9 @@ const testFolder = "test"
 
 var testName = regexp.MustCompile(`\.test\.(m?[jt]s|[jt]sx)$`)
 
-// Tests bundles each test file of a project for Node.js into the folder out, and returns the bundles. Node 20 runs no TypeScript, and
-// cannot find the embedded client. It loads the other packages itself. Both folders are absolute. The bundles are relative to the project,
-// because Node 22 reads them as patterns, which would match nothing below a folder such as "shop [old]".
+// Tests bundles each test file of a project for Node.js into the folder out, and returns the bundles. Node runs no JSX and not all of
+// TypeScript, and cannot find the embedded client. It loads the other packages itself. Both folders are absolute. The bundles are relative
+// to the project, because Node reads them as patterns, which would match nothing below a folder such as "shop [old]".
 func Tests(root, out string) (bundles []string, err error) {
 	var entries []api.EntryPoint
 	relativeOut, err := filepath.Rel(root, out)
@@ -38,7 +38,8 @@ func Tests(root, out string) (bundles []string, err error) {
 		return nil, fmt.Errorf("%s has no tests: add a file such as %s/app.test.ts", root, testFolder)
 	}
 	result := api.Build(api.BuildOptions{AbsWorkingDir: root, EntryPointsAdvanced: entries, Outdir: out, OutExtension: map[string]string{".js": ".mjs"},
-		Bundle: true, Write: true, Platform: api.PlatformNode, Format: api.FormatESModule, Target: api.ES2022, Sourcemap: api.SourceMapInline,
+		Bundle: true, Write: true, Platform: api.PlatformNode, Format: api.FormatESModule, Sourcemap: api.SourceMapInline,
+		Engines: []api.Engine{{Name: api.EngineNode, Version: "26"}},
 		Plugins: []api.Plugin{clientPlugin(root), {Name: "packages", Setup: leavePackages}}})
 	if len(result.Errors) > 0 {
 		return nil, errors.New(strings.TrimSpace(strings.Join(api.FormatMessages(result.Errors, api.FormatMessagesOptions{}), "")))
