@@ -11,7 +11,7 @@ const eligible = /^\/(document\/[^/]+(\/[^/]+)?|cursor(\/[^/]+)?|kv\/[^/]+\/(val
 const publishes = /^\/streams\/[^/]+\/messages$/
 
 /** The fetch of Node.js is a wrapper of its library undici. */
-const nodeFetch = /internal\/deps\/undici|lazyUndici/
+const nodeFetch = /internal\/deps\/undici/
 const nativeFetch = /^function fetch\(\) \{\s*\[native code\]/
 
 /** It is undefined outside Node.js: edge runtimes imitate it, but forbid sharing a request among their events. */

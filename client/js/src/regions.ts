@@ -76,7 +76,7 @@ export class RegionTable {
     const placement = this.placements.get(name)
     if (!placement || !(['document', 'files', 'kv', 'why', 'home'].includes(route) || rest[0] === 'messages')) return []
     const key = rest[route === 'kv' || route === 'streams' ? 1 : 0]
-    return [key ?? body].flat().map((item: unknown) => {
+    return [key ?? body].flat().map((item) => {
       const row = (typeof item === 'string' ? { _key: item } : item ?? {}) as Record<string, unknown>
       if (route === 'streams') return 'by' in placement ? regionIn(row.key) : undefined
       const ofKey = typeof row._key === 'string' && row._key.includes(':') ? regionIn(row._key) : undefined

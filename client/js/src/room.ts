@@ -43,7 +43,7 @@ export class Room<G = unknown, M = unknown> {
 
   /** @internal */
   constructor(private readonly core: Core, private readonly path: string, private data: G | undefined, private readonly on: RoomEvents<G, M>) {
-    if (!('WebSocket' in globalThis)) throw new SelvedgeError('a room needs WebSocket, which Node.js has since version 22: set globalThis.WebSocket to that of the package ws')
+    if (!('WebSocket' in globalThis)) throw new SelvedgeError('a room needs WebSocket, which this runtime lacks')
     text(data, maxDataBytes)
     this.stay().catch((error: unknown) => {
       if (!on.failed) throw error // as an unhandled rejection, so that it is seen

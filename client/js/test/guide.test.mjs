@@ -16,7 +16,6 @@ const blocks = guide()
 assert.equal(blocks.shift().text, `selvedge dev --edition 2 --locations fra,syd --api-key ${planet.key}\n`)
 
 const [first] = blocks
-const sockets = 'WebSocket' in globalThis ? [] : ['--experimental-websocket'] // Node.js 20 has them behind a flag
 const again = first.text.split('\n').slice(0, 3).join('\n') // the import and the connection
 
 blocks.push(...guide('live/offline.md'), ...guide('reference/offline.md'))
@@ -27,7 +26,7 @@ blocks.forEach(({ kind, text, line }, i) => {
     assert.equal(expected.kind, 'text')
     const program = (text.startsWith('import { connect }') ? text : `${again}\n${text}`).replace(/127\.0\.0\.1:840(\d)/g, (_, place) => new URL(planet.url(Number(place))).host)
     writeFileSync(join(folder, 'program.mjs'), program)
-    const child = spawn(process.execPath, [...sockets, 'program.mjs'], { cwd: folder, stdio: ['ignore', 'pipe', 'pipe'] })
+    const child = spawn(process.execPath, ['program.mjs'], { cwd: folder, stdio: ['ignore', 'pipe', 'pipe'] })
     let printed = ''
     const end = new Promise((resolve) => { child.once('close', resolve) })
     child.stderr.on('data', (part) => { printed += part })

@@ -1,7 +1,6 @@
 // The live queries of an offline client fetch only what has changed since its cached results.
 
 import assert from 'node:assert/strict'
-import { spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
 import net from 'node:net'
@@ -11,10 +10,6 @@ import { transform } from 'esbuild'
 import { launch, until } from '../../../apptest/console/harness.mjs'
 import { connect } from '../dist/index.js'
 import { memoryStorage, offline } from '../dist/offline.js'
-
-if (!('WebSocket' in globalThis)) { // Node.js 20 has it behind a flag
-  process.exit(spawnSync(process.execPath, ['--experimental-websocket', process.argv[1]], { stdio: 'inherit' }).status ?? 1)
-}
 
 const read = (path) => readFileSync(new URL(path, import.meta.url), 'utf8')
 const { code } = await transform(read('../src/resume.ts'), { loader: 'ts' })

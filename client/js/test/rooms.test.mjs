@@ -76,11 +76,12 @@ test('a guest is told why it may not enter', async ({ page, expect }) => {
 })
 
 test('without WebSocket, and with too much data, there is no room', () => {
-  const [had, boards] = [Object.getOwnPropertyDescriptor(globalThis, 'WebSocket'), db.stream('boards')]
-  delete globalThis.WebSocket
-  assert.throws(() => boards.room('plans'), /Node.js/)
-  globalThis.WebSocket = class {}
+  const [builtIn, boards] = [WebSocket, db.stream('boards')]
   assert.throws(() => boards.room('plans', 'a'.repeat(5000)), /5002 bytes/)
   delete globalThis.WebSocket
-  if (had) Object.defineProperty(globalThis, 'WebSocket', had)
+  try {
+    assert.throws(() => boards.room('plans'), /needs WebSocket/)
+  } finally {
+    globalThis.WebSocket = builtIn
+  }
 })
