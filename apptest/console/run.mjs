@@ -50,7 +50,7 @@ function take(worker) {
 // work runs one worker to its end, and tells whether all its tests passed.
 async function work(number) {
   const worker = fork(join(here, 'worker.mjs'), {
-    execArgv: ['--test-reporter=spec'], stdio: ['ignore', 'pipe', 'inherit', 'ipc'], env: { ...process.env, CHROMIUM: chromium, SELVEDGE_BINARY: binary },
+    stdio: ['ignore', 'pipe', 'inherit', 'ipc'], env: { ...process.env, CHROMIUM: chromium, SELVEDGE_BINARY: binary },
   })
   for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => worker.kill(signal))
   createInterface({ input: worker.stdout }).on('line', (line) => console.log(`[${number}] ${line}`))

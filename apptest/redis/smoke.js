@@ -1,14 +1,13 @@
 // Published clients of Redis, and libraries on top of them, unchanged against the real binary.
-"use strict";
 
-const { execFile } = require("node:child_process");
-const { promisify } = require("node:util");
-const { RedisStore } = require("connect-redis");
-const IORedis = require("ioredis");
-const { RateLimiterRedis } = require("rate-limiter-flexible");
-const { createClient } = require("redis");
-const { default: Redlock } = require("redlock");
-const { run, check } = require("../planet.js");
+import { execFile } from "node:child_process";
+import { promisify } from "node:util";
+import { RedisStore } from "connect-redis";
+import IORedis from "ioredis";
+import { RateLimiterRedis } from "rate-limiter-flexible";
+import { createClient } from "redis";
+import Redlock from "redlock";
+import { run, check } from "../planet.js";
 
 async function ioredis(client) {
   check(await client.set("binary", Buffer.from([0, 255])), "OK");
@@ -59,11 +58,13 @@ async function locks(client) {
 }
 
 run("redis", async ({ port, apiKey, password, ca }) => {
-  const io = new IORedis({ host: "127.0.0.1", port, password: apiKey, tls: { ca } });
+  const ios = [2, 3].map((protocol) => new IORedis({ host: "127.0.0.1", port, password: apiKey, tls: { ca }, protocol, db: protocol + 6 }));
   const url = `redis://root:${encodeURIComponent(password)}@127.0.0.1:${port}`;
   const clients = await Promise.all([2, 3].map((RESP) => createClient({ url, RESP, database: RESP }).connect()));
   try {
-    for (const test of [ioredis, rateLimits, locks]) await test(io);
+    for (const io of ios) {
+      for (const test of [ioredis, rateLimits, locks]) await test(io);
+    }
     for (const client of clients) {
       await nodeRedis(client);
       await sessions(client);
@@ -71,7 +72,7 @@ run("redis", async ({ port, apiKey, password, ca }) => {
     const python = await promisify(execFile)(process.env.SELVEDGE_TEST_PYTHON || "python3", ["smoke.py", `redis://:${apiKey}@127.0.0.1:${port}`]);
     check(python.stdout, "passed\n");
   } finally {
-    io.disconnect();
+    for (const io of ios) io.disconnect();
     for (const client of clients) client.destroy();
   }
 });
