@@ -25,7 +25,7 @@ func TestIntlOfTheManual(t *testing.T) {
 	}
 }
 
-// These results cannot be recorded, because Node.js 20 has other limits or follows an older ECMA-402.
+// These cases check the limits of functions, and results that ECMA-402 requires whatever Node.js gives.
 func TestIntlBeyondTheRecording(t *testing.T) {
 	t.Parallel()
 	i := loadWithLongTimeout(t, "export default expression => eval(expression)", true)

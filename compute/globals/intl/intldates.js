@@ -130,11 +130,12 @@ function dateTimeFormat(locale, options, fields) {
     const wall = new Date(local)
     return formats.map(format => format(wall, time))
   }
-  // Node.js replaces the narrow space before AM here, because programs parse the text.
-  const format = date => texts(date).join('').replaceAll('\u202f', ' ')
+  // Node.js replaces the narrow space before AM, because programs parse the text. luxon does so by the parts, so they must agree with it.
+  const plain = text => text.replaceAll('\u202f', ' ')
+  const format = date => plain(texts(date).join(''))
   return {
     format,
-    formatToParts: date => texts(date).map((value, n) => ({ type: types[n], value })),
+    formatToParts: date => texts(date).map((value, n) => ({ type: types[n], value: plain(value) })),
     formatRange(start, end) {
       const range = formatRangeToParts(slots, start, end)
       return range.every(part => part.source === 'shared') ? format(start) : range.map(part => part.value).join('')

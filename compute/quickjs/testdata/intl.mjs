@@ -1,5 +1,5 @@
-// Cases of Intl whose results in Node.js 20.20 are in intl.json; see record.mjs. Released functions give these results, so a new
-// recording must keep the narrow spaces in ranges and parts, and minimalDays, which Node.js 26 does not have.
+// Cases of Intl whose results in Node.js 26 are in intl.json; see record.mjs. That file also has the narrow spaces in ranges, and
+// minimalDays, which Node.js has dropped. Released functions give them, so a new recording must keep them.
 const instants = [Date.UTC(2026, 6, 1, 18, 5, 9, 87), Date.UTC(1999, 0, 23, 3, 40)]
 const date = { year: 'numeric', month: 'numeric', day: 'numeric' }
 const time = { hour: 'numeric', minute: 'numeric' }
