@@ -108,7 +108,7 @@ CONCURRENT = $(sort $(dir $(addprefix ./,$(shell git grep -lE '"sync["/]|/waitlo
 RACEFLAGS  = -race $(foreach p,ssa frontend backend/...,'-gcflags=github.com/tetratelabs/wazero/internal/engine/wazevo/$p=-dwarf=false -race=false')
 # By default the detector makes every process sleep for a second before it exits, and maps the shadow of each large allocation again.
 RACETEST = GORACE='atexit_sleep_ms=50 clear_shadow_mmap_threshold=67108864' CGO_ENABLED=1 $(GOTEST) $(RACEFLAGS)
-# Go 1.26 lets threads share the detector's state for the timers of a synctest bubble, which can crash the detector.
+# Threads can share the detector's state for the timers of a synctest bubble, which has crashed the detector.
 # If that is the only kind of failure, those packages run again on one processor.
 race: TEST_SIZE = short
 race: test-binary
