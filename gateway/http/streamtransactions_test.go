@@ -30,7 +30,7 @@ func TestPublishInBatches(t *testing.T) {
 			`{"operations":[{"op":"publish","stream":"sales","value":1},{"op":"insert","collection":"orders","key":"a","document":{}}]}`:                      "1",
 			`{"operations":[{"op":"insert","collection":"orders","key":"b","document":{}},{"op":"publish","stream":"sales","value":1,"properties":{"a":1}}]}`: "1",
 			`{"operations":[{"op":"insert","collection":"orders","key":"b","document":{}},{"op":"publish","stream":"nowhere","value":1}]}`:                    "1",
-			`{"operations":[{"op":"publish","stream":"sales"}]}`: "0",
+			`{"operations":[{"op":"publish","stream":"sales"}]}`:                                                                                              "0",
 		} {
 			if got := w.call("POST", batch, body); !strings.Contains(got.body, `"index":`+index) {
 				t.Errorf("%s: %s", body, got.body)
