@@ -77,7 +77,7 @@ func (ps *Promises) prepareGrants(wallMs int64, inOrder bool, outage Outage) (*P
 	}
 	// After a forced takeover, the old anchor may still live and have named itself. Once the takeover is stable, it has either given up
 	// its role, or its log has ended; and in both cases all that it has named is applied here.
-	if p.seen.members.Anchor() == p.seen.self && p.seen.stable.Covers(p.seen.members.Anchored()) {
+	if members := &p.seen.members; members.Anchor() == p.seen.self && (members.Epoch() == 0 || p.seen.stable.Covers(members.Anchored())) {
 		if err := c.nameSuccessors(); err != nil {
 			return nil, err
 		}
