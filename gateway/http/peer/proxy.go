@@ -108,9 +108,6 @@ func (p *Proxy) Forward(w http.ResponseWriter, hr *http.Request, additional http
 			for name, values := range additional {
 				r.Out.Header[name] = values
 			}
-			if r.Out.Body != nil {
-				r.Out.Body = io.NopCloser(body) // the next attempt needs it if this one gets no connection
-			}
 		},
 		ModifyResponse: func(reply *http.Response) error {
 			replyBegun()
@@ -123,7 +120,11 @@ func (p *Proxy) Forward(w http.ResponseWriter, hr *http.Request, additional http
 	if hr.ProtoMajor > 1 {
 		w = stallTimeoutWriter{w, p.clock}
 	}
-	proxy.ServeHTTP(w, hr.WithContext(withConnected(ctx, &connected)))
+	forwarded := hr.WithContext(withConnected(ctx, &connected))
+	if hr.Body != nil {
+		forwarded.Body = io.NopCloser(body) // the proxy closes it, but the next attempt needs it if this one gets no connection
+	}
+	proxy.ServeHTTP(w, forwarded)
 	if unframed != nil && control.Flush() == nil {
 		listen.SetResetOnClose(unframed, false)
 	}
