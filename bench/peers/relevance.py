@@ -68,12 +68,13 @@ def fts5(documents, tokenizer):
 class Server:
     def __init__(self, stack, program, edition, port):
         folder = stack.enter_context(tempfile.TemporaryDirectory())
-        self.process = subprocess.Popen([os.path.abspath(program), "dev", "--locations", "fra", "--edition", str(edition), "--port", str(port),
-                                         "--api-key", KEY], cwd=folder, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+        flags = ["--edition", str(edition)] if edition > 1 else []  # 0.4.0 has no editions
+        self.process = subprocess.Popen([os.path.abspath(program), "dev", "--locations", "fra", "--port", str(port), "--api-key", KEY, *flags],
+                                        cwd=folder, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
         stack.callback(self.process.wait)
         stack.callback(self.process.terminate)
         self.connection = http.client.HTTPConnection("127.0.0.1", port, timeout=300)
-        definition = {"edition": edition, "collections": {"texts": {"search": [f"title^{TITLE_WEIGHT}", "body"]}}}
+        definition = {"collections": {"texts": {"search": [f"title^{TITLE_WEIGHT}", "body"]}}, **({"edition": edition} if flags else {})}
         for attempts_left in reversed(range(120)):
             try:
                 self.post("/application/apply", {"definition": definition})
