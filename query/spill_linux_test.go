@@ -26,6 +26,7 @@ func TestSpilledFilesAreUnnamedAndEncrypted(t *testing.T) {
 		if target, _ := os.Readlink(link); strings.Contains(target, t.Name()) {
 			files++
 			// The rows are so alike that even their compressed blocks repeat, unless they are encrypted.
+			//lint:ignore SA1019 This is the codec of the blocks.
 			if stored, err := os.ReadFile(link); len(stored) < 10_000 || len(s2.Encode(nil, stored)) < len(stored) {
 				t.Errorf("%s has %d bytes: %.40q, %v", target, len(stored), stored, err)
 			}

@@ -129,6 +129,7 @@ func (r *Repository) encode(name string, content, scratch, out []byte) ([]byte, 
 		return nil, err
 	}
 	nonce := make([]byte, box.NonceSize()) // the key is used once
+	//lint:ignore SA1019 S2 is part of the format of backups.
 	return box.Seal(header, nonce, s2.Encode(scratch, content), []byte(name)), nil
 }
 

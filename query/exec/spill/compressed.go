@@ -38,6 +38,7 @@ func (c *compressed) Size() int64 { return c.bounds[len(c.bounds)-1].plain }
 func (c *compressed) Write(p []byte) (int, error) {
 	c.stored = c.stored[:0]
 	for plain := range slices.Chunk(p, compressedBlockBytes) {
+		//lint:ignore SA1019 The mesh and backups need S2, and one codec for blocks is enough.
 		c.block = s2.Encode(c.block[:cap(c.block)], plain)
 		c.stored = append(c.stored, c.block...)
 		c.bounds = append(c.bounds, blockBound{c.Size() + int64(len(plain)), c.storage.Size() + int64(len(c.stored))})
