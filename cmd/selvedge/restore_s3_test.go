@@ -15,6 +15,7 @@ import (
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
 	"github.com/selvedge-db/selvedge/client"
+	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/seaweedtest"
 	"github.com/selvedge-db/selvedge/internal/testplanet"
@@ -84,7 +85,8 @@ type manualShell struct {
 // backupCluster starts locations from the settings in the manual. They run in real time, because SeaweedFS is another process.
 type backupCluster struct {
 	manualShell
-	port int
+	port    int
+	fixture *node.Fixture
 }
 
 // serve starts a location on a data folder. The index 0 is fra, which creates the mesh, and 1 is syd, which joins it.
@@ -96,13 +98,44 @@ func (s *backupCluster) serve(index int, folder, settings string) *node.Node {
 	if err != nil {
 		s.Fatal(err)
 	}
-	cfg.Fixture = testplanet.Fixture(s.T)
+	cfg.Fixture = s.fixture
 	n, err := node.Start(s.Context(), cfg)
 	if err != nil {
 		s.Fatal(err)
 	}
 	s.Cleanup(func() { _ = n.Close(context.Background()) })
 	return n
+}
+
+// serveRestored starts fra on the restored folder, and returns the digest that shop has before it runs. Soon after that, fra
+// inherits what the lost location owned, which changes the digest.
+func (s *backupCluster) serveRestored(settings string) (n *node.Node, digest string) {
+	s.Helper()
+	opened := make(chan fabric.Digest, 1)
+	watched := *s
+	watched.fixture = s.fixture.Fork()
+	watched.fixture.OnPart = func(_ *node.Config, part any) {
+		if cfg, ok := part.(*fabric.Config); ok && cfg.Name == "shop" {
+			opened <- storedDigest(s.T, cfg)
+		}
+	}
+	n = watched.serve(0, "restored", settings)
+	awaitTrue(s.T, "fra opens shop", func() bool { return len(opened) > 0 })
+	return n, (<-opened).Hash
+}
+
+func storedDigest(t *testing.T, cfg *fabric.Config) fabric.Digest {
+	core, err := fabric.OpenCore(cfg.DB, fabric.Options{Number: cfg.Options.Number, ReadOnly: true})
+	if err != nil {
+		t.Error(err)
+		return fabric.Digest{}
+	}
+	view := core.NewView(time.Now().UnixMilli())
+	digest, err := view.Digest(core.Watermark())
+	if err = errors.Join(err, view.Close()); err != nil {
+		t.Error(err)
+	}
+	return digest
 }
 
 func (s *backupCluster) stop(nodes ...*node.Node) {
@@ -152,7 +185,8 @@ func TestBackupToS3(t *testing.T) {
 	if endpoint == "" {
 		return
 	}
-	s := &backupCluster{manualShell{T: t, dir: t.TempDir(), keyFile: write(t, "key", node.NewEncryptionKey())}, testport.Take(t, 4)}
+	s := &backupCluster{manualShell{T: t, dir: t.TempDir(), keyFile: write(t, "key", node.NewEncryptionKey())}, testport.Take(t, 4),
+		testplanet.Fixture(t)}
 	s.environment = []string{fmt.Sprintf("SELVEDGE_URL=http://127.0.0.1:%d", s.port), "SELVEDGE_API_KEY=" + testKey, "SELVEDGE_BACKUP_LOG_INTERVAL=500ms",
 		"SELVEDGE_BACKUP_ENDPOINT=" + endpoint, "AWS_ENDPOINT_URL=" + endpoint, "AWS_ACCESS_KEY_ID=id", "AWS_SECRET_ACCESS_KEY=secret"}
 	checkDeletion(t, s.environment)
@@ -207,8 +241,8 @@ func TestBackupToS3(t *testing.T) {
 	s.run(verify+" --location syd").want(t, exitFailed, "backups of fra")
 	s.run(at(blocks[4][1], second.Add(time.Hour))).want(t, exitFailed, "does not cover", "it covers")
 	s.run(at(blocks[4][1], second)).want(t, exitDone, "ready to start")
-	fra = s.serve(0, "restored", settings)
-	if got := s.digest(fra); got != want {
+	fra, got := s.serveRestored(settings)
+	if got != want {
 		t.Errorf("the restored digest is %q, want %q", got, want)
 	}
 	s.restoreDowntime(fra, settings, backUp, blocks[3][1])
