@@ -102,22 +102,33 @@ stress: test-binary
 
 # The race detector looks at the packages that have goroutines or locks, or start locations; others cannot race.
 # A test that it leaves out says so (internal/testrace).
-CONCURRENT = $(sort $(dir $(addprefix ./,$(shell git grep -lE '"sync["/]|/waitlock"|go func|[.]Go.func' -- '*.go' ':!*_test.go' ':!*/testdata/*'; \
-	git grep -l '/testplanet"' -- '*.go'))))
+CONCURRENT = $(sort $(dir $(addprefix ./,$(shell git grep -lE '"sync(/atomic)?"$$|/waitlock"$$|go func|[.]Go.func' -- '*.go' ':!*_test.go' ':!*/testdata/*'; \
+	git grep -l '/testplanet"$$' -- '*.go'))))
 # The detector leaves out wazero's code generator, which works on one goroutine and is slow with it. It still sees wazero's runtime.
-RACEFLAGS  = -race $(foreach p,ssa frontend backend/...,'-gcflags=github.com/tetratelabs/wazero/internal/engine/wazevo/$p=-dwarf=false -race=false')
+RACEFLAGS  = -race $(foreach p,ssa frontend backend/...,'-gcflags=github.com/tetratelabs/wazero/internal/engine/wazevo/$p=-dwarf=false -race=false') \
+	-modfile=$(RACEMOD)
+# With the detector, Pebble records a stack trace whenever it reads a table, which is slow and only lengthens its error about a leaked
+# iterator. The tests use a copy that records none, because Go allows no overlay in its module cache.
+PEBBLE  := github.com/cockroachdb/pebble/v2
+RACEMOD := bin/race/go.mod
+$(RACEMOD): go.mod go.sum
+	$(GO) mod download $(PEBBLE)
+	rm -rf $(@D) && mkdir -p $(@D) && cp go.sum $(@D)
+	from=$$($(GO) list -m -f '{{.Dir}}' $(PEBBLE)) && cp -R "$$from" $(@D)/pebble && chmod -R u+w $(@D) && \
+		sed 's/invariants[.]RaceEnabled/false/' "$$from/file_cache.go" >$(@D)/pebble/file_cache.go
+	{ cat go.mod; echo 'replace $(PEBBLE) => ./$(@D)/pebble'; } >$@
 # By default the detector makes every process sleep for a second before it exits, and maps the shadow of each large allocation again.
 RACETEST = GORACE='atexit_sleep_ms=50 clear_shadow_mmap_threshold=67108864' CGO_ENABLED=1 $(GOTEST) $(RACEFLAGS)
 # Threads can share the detector's state for the timers of a synctest bubble, which has crashed the detector.
 # If that is the only kind of failure, those packages run again on one processor.
 race: TEST_SIZE = short
-race: test-binary
+race: test-binary $(RACEMOD)
 	log=$$(mktemp) && trap 'rm -f "$$log" "$$log.ok"' EXIT && { $(RACETEST) $(CONCURRENT) 2>&1 && touch "$$log.ok"; } | tee "$$log" && { [ -e "$$log.ok" ] || { \
 		crashed=$$(awk '/^ThreadSanitizer: CHECK failed/ { crash = 1 } /--- FAIL|DATA RACE/ { bad = 1 } /^FAIL\t/ { if (crash) print $$2; else bad = 1; crash = 0 } END { exit bad }' "$$log") && \
 		[ -n "$$crashed" ] && GOMAXPROCS=1 $(RACETEST) $$crashed; }; }
 
 # Fills the build cache for `race`.
-race-compile:
+race-compile: $(RACEMOD)
 	GOGC=400 CGO_ENABLED=1 $(GO) list $(RACEFLAGS) -export -test $(CONCURRENT) >/dev/null
 
 # Everything that decides a merge. With CI set, a test that would skip fails.
@@ -125,7 +136,7 @@ race-compile:
 ci: export CI := true
 ci: export SELVEDGE_KILLS ?= 20
 ci: export TEST_SIZE := short
-ci: build
+ci: build $(RACEMOD)
 	$(MAKE) -k -j2 ci-foreground ci-background
 
 ci-foreground:
