@@ -109,13 +109,15 @@ RACEFLAGS  = -race $(foreach p,ssa frontend backend/...,'-gcflags=github.com/tet
 	-modfile=$(RACEMOD)
 # With the detector, Pebble records a stack trace whenever it reads a table, which is slow and only lengthens its error about a leaked
 # iterator. The tests use a copy that records none, because Go allows no overlay in its module cache.
+# The checks of our source skip a hidden folder, and the check of links finds no pages in the copy.
 PEBBLE  := github.com/cockroachdb/pebble/v2
-RACEMOD := bin/race/go.mod
+RACEMOD := bin/.race/go.mod
 $(RACEMOD): go.mod go.sum
 	$(GO) mod download $(PEBBLE)
 	rm -rf $(@D) && mkdir -p $(@D) && cp go.sum $(@D)
 	from=$$($(GO) list -m -f '{{.Dir}}' $(PEBBLE)) && cp -R "$$from" $(@D)/pebble && chmod -R u+w $(@D) && \
 		sed 's/invariants[.]RaceEnabled/false/' "$$from/file_cache.go" >$(@D)/pebble/file_cache.go
+	find $(@D) -name '*.md' -delete
 	{ cat go.mod; echo 'replace $(PEBBLE) => ./$(@D)/pebble'; } >$@
 # By default the detector makes every process sleep for a second before it exits, and maps the shadow of each large allocation again.
 RACETEST = GORACE='atexit_sleep_ms=50 clear_shadow_mmap_threshold=67108864' CGO_ENABLED=1 $(GOTEST) $(RACEFLAGS)
