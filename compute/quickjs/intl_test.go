@@ -25,7 +25,7 @@ func TestIntlOfTheManual(t *testing.T) {
 	}
 }
 
-// These cases check the limits of functions, and results that ECMA-402 requires whatever Node.js gives.
+// These cases check the limits of functions, and results for which we follow ECMA-402 instead of the output of Node.js.
 func TestIntlBeyondTheRecording(t *testing.T) {
 	t.Parallel()
 	i := loadWithLongTimeout(t, "export default expression => eval(expression)", true)
