@@ -44,6 +44,7 @@ type Engine struct {
 // result. An empty folder disables the cache. Write access to the folder allows running code
 // in this process.
 func New(ctx context.Context, clock env.Clock, folder string) (*Engine, error) {
+	CacheWazeroVersion()
 	config := wazero.NewRuntimeConfig().WithMemoryLimitPages(maxPages).WithDebugInfoEnabled(false)
 	if folder != "" {
 		if cache, err := wazero.NewCompilationCacheWithDir(folder); err == nil {

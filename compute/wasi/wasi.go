@@ -46,6 +46,7 @@ type Engine struct {
 
 // New returns an Engine whose programs run within limits.
 func New(ctx context.Context, machine env.Env, limits quickjs.Limits) (*Engine, error) {
+	quickjs.CacheWazeroVersion()
 	e := &Engine{hostEnv: machine, limits: limits, runtime: wazero.NewRuntimeWithConfig(ctx,
 		wazero.NewRuntimeConfig().WithMemoryLimitPages(uint32(limits.Memory/pageBytes)).WithCloseOnContextDone(true).WithDebugInfoEnabled(false))}
 	_, err := wasi_snapshot_preview1.Instantiate(ctx, e.runtime)
