@@ -34,6 +34,9 @@ type Failovers interface {
 	SetFailover(ctx context.Context, tenant, name string, afterMs int64) error
 	// FailoverOfRegions describes the regions and shards of a fabric, sorted by name.
 	FailoverOfRegions(ctx context.Context, tenant, name string) ([]FailoverStatus, error)
+	// SetVoters names the voters of the planet, or none. The anchors follow in the background.
+	SetVoters(ctx context.Context, names []string) error
+	Voters() ([]Voter, error)
 }
 
 // FailoverStatus describes the failover of a fabric or region as one of its members sees it.
@@ -46,6 +49,7 @@ type FailoverStatus struct {
 	SeenFrom  string
 	Anchor    string
 	Members   []FailoverMember // empty while nobody has deputies
+	Voters    []string         // empty while the anchor does not fail over
 	Blocked   string           // why no location can be evicted now, and what to do
 }
 

@@ -19,7 +19,6 @@ import (
 const (
 	failoverAfter = 30 * time.Second // the least that users may set
 	failoverSeats = 30               // few enough that buyers need the rights of the lost location
-	lostLocation  = "nyc"            // the anchor is fra
 	otherLocation = "syd"
 
 	failoverFunction = `export default (event, db, { timers, trigger }) => {
@@ -39,32 +38,53 @@ const (
 var failoverKinds = []string{"timer", "bid", "seat", "name", "increment"}
 
 // TestFailoverWithoutAnOperator loses the one of five processes that has declared everything, while clients write at all of them.
+// That is an ordinary member, the anchor, or a member together with the anchor, which lies in its area.
 func TestFailoverWithoutAnOperator(t *testing.T) {
 	testsize.Long(t)
 	t.Parallel()
-	var planets sync.WaitGroup // the planets mostly wait, so they share one slot of -parallel
-	for name, lose := range map[string]func(*failoverShop) (restore func()){
-		"killed": func(s *failoverShop) func() {
-			s.runs[lostLocation][0].kill()
-			return func() { s.launch(lostLocation) }
-		},
-		"frozen": func(s *failoverShop) func() {
-			frozen := s.runs[lostLocation][0].cmd.Process
-			must(s.t, frozen.Signal(syscall.SIGSTOP))
-			return func() { must(s.t, frozen.Signal(syscall.SIGCONT)) }
-		},
-		"cut off": func(s *failoverShop) func() {
-			s.tap.isolate(lostLocation)
-			return s.tap.heal
-		},
-	} {
-		planets.Go(func() { t.Run(name, func(t *testing.T) { openFailoverShop(t).survive(lose) }) })
+	for _, lost := range [][]string{{"nyc"}, {"fra"}, {"nyc", "fra"}} {
+		var planets sync.WaitGroup // the planets mostly wait, so they share one slot of -parallel
+		for _, way := range failoverWays {
+			planets.Go(func() {
+				t.Run(strings.Join(lost, " and ")+" "+way.name, func(t *testing.T) { openFailoverShop(t, lost).survive(way.lose) })
+			})
+		}
+		planets.Wait()
 	}
-	planets.Wait()
+}
+
+var failoverWays = []struct {
+	name string
+	lose func(*failoverShop) (restore func())
+}{
+	{"frozen", func(s *failoverShop) func() {
+		signal := func(signal syscall.Signal) {
+			for _, name := range s.lost {
+				must(s.t, s.runs[name][0].cmd.Process.Signal(signal))
+			}
+		}
+		signal(syscall.SIGSTOP)
+		return func() { signal(syscall.SIGCONT) }
+	}},
+	{"killed", func(s *failoverShop) func() {
+		for _, name := range s.lost {
+			s.runs[name][0].kill()
+		}
+		return func() {
+			for _, name := range s.lost {
+				s.launch(name)
+			}
+		}
+	}},
+	{"cut off", func(s *failoverShop) func() {
+		s.tap.isolate(s.lost...)
+		return s.tap.heal
+	}},
 }
 
 type failoverShop struct {
 	*tappedPlanet
+	lost    []string // the first has declared everything; the anchor is fra
 	clients sync.WaitGroup
 	bids    atomic.Int64 // the last amount that was bid
 
@@ -74,12 +94,19 @@ type failoverShop struct {
 	highestBid   int64
 }
 
-func openFailoverShop(t *testing.T) *failoverShop {
-	s := &failoverShop{tappedPlanet: startTappedLocations(t, []string{"fra", "lon", lostLocation, "sao", otherLocation}), acknowledged: map[string][]string{}}
+func openFailoverShop(t *testing.T, lost []string) *failoverShop {
+	var area []string
+	if len(lost) > 1 {
+		area = lost
+	}
+	s := &failoverShop{tappedPlanet: startTappedLocations(t, []string{"fra", "lon", "nyc", "sao", otherLocation}, area...), lost: lost, acknowledged: map[string][]string{}}
 	for _, name := range s.names {
 		s.await(name, "fra", "GET /datacenter/all")
 	}
 	s.do("fra", `POST /database {"name": "shop"}`)
+	if slices.Contains(lost, "fra") {
+		s.do("fra", `PUT /mesh/voters {"locations": ["fra", "sao", "syd"]}`)
+	}
 	s.prefix = "/_fabric/shop"
 	for _, name := range s.names {
 		s.await(`"result":[1]`, name, `POST /cursor {"query": "RETURN 1"}`)
@@ -87,9 +114,9 @@ func openFailoverShop(t *testing.T) *failoverShop {
 	s.do("fra", fmt.Sprintf(`PUT /database/failover {"afterMs": %d}`, failoverAfter.Milliseconds()))
 	s.awaitMembers("up")
 	for _, name := range []string{"notes", "products", "alarms", "ticks", "tickets"} {
-		s.do(lostLocation, fmt.Sprintf(`POST /collection {"name": %q}`, name))
+		s.do(s.lost[0], fmt.Sprintf(`POST /collection {"name": %q}`, name))
 	}
-	s.do(lostLocation, `POST /collection {"name": "strong", "strong": true}`,
+	s.do(s.lost[0], `POST /collection {"name": "strong", "strong": true}`,
 		`POST /collection {"name": "shows", "crdt": {"seats": {"type": "counter", "min": 0}}}`,
 		`POST /collection {"name": "users", "invariants": {"unique": [["name"]]}}`,
 		`POST /collection {"name": "lots", "invariants": {"increasing": ["bid"]}}`,
@@ -110,9 +137,9 @@ func (s *failoverShop) survive(lose func(*failoverShop) (restore func())) {
 	defer stop()
 	s.startClients(ctx)
 	wait(3 * time.Second)
-	s.do(lostLocation, `PATCH /document/lots/vase {"bid": 7}`, `PATCH /document/strong/order {"state": "reserved"}`)
+	s.do(s.lost[0], `PATCH /document/lots/vase {"bid": 7}`, `PATCH /document/strong/order {"state": "reserved"}`)
 	for _, kind := range failoverKinds { // the last answers of a location are the easiest to lose
-		s.act(lostLocation, kind, "last")
+		s.act(s.lost[0], kind, "last")
 	}
 
 	restore, lostAt := lose(s), time.Now()
@@ -130,23 +157,26 @@ func (s *failoverShop) survive(lose func(*failoverShop) (restore func())) {
 	stop()
 	s.clients.Wait()
 	for _, kind := range failoverKinds {
-		s.act(lostLocation, kind, "returned")
+		s.act(s.lost[0], kind, "returned")
 	}
 	s.checkAnswers()
 	s.awaitEqualDigests()
 }
 
-// awaitMembers waits until the anchor shows failover as on, the lost location in a state, and all others as up.
+// awaitMembers waits until failover is on, with voters if the anchor is to be lost; the lost locations are in a state; and all others are up.
 func (s *failoverShop) awaitMembers(lost string) {
 	s.t.Helper()
 	want := map[string]string{}
 	for _, name := range s.names {
 		want[name] = "up"
 	}
-	want[lostLocation] = lost
-	anchor := at(s.t, s.port).InFabric("shop")
+	for _, name := range s.lost {
+		want[name] = lost
+	}
+	losesAnchor := slices.Contains(s.lost, "fra")
+	survivor := at(s.t, s.rest("lon").port).InFabric("shop")
 	untilWithin(s.t, failoverAfter+patience, fmt.Sprint("failover with ", want), func() string {
-		scopes, err := anchor.Failover(s.t.Context())
+		scopes, err := survivor.Failover(s.t.Context())
 		if err != nil {
 			return err.Error()
 		}
@@ -154,7 +184,7 @@ func (s *failoverShop) awaitMembers(lost string) {
 		for _, m := range scopes[0].Members {
 			got[m.Name] = m.State
 		}
-		if scopes[0].State != "on" || scopes[0].Anchor != "fra" || !maps.Equal(got, want) {
+		if scopes[0].State != "on" || !losesAnchor && scopes[0].Anchor != "fra" || losesAnchor != (len(scopes[0].Voters) > 0) || !maps.Equal(got, want) {
 			return jsonText(scopes[0])
 		}
 		return ""
@@ -267,11 +297,11 @@ func (s *failoverShop) doJobs() {
 func (s *failoverShop) wantFreshStrongRead() {
 	var r restReply
 	eventually(func() bool {
-		r = s.send(lostLocation, "GET /document/strong/order", "Selvedge-Consistency", "strong")
+		r = s.send(s.lost[0], "GET /document/strong/order", "Selvedge-Consistency", "strong")
 		return !mustRepeat(r)
 	})
 	if !strings.Contains(r.body, `"paid"`) {
-		s.t.Errorf("the strong read at %s: %v, want the paid order", lostLocation, r)
+		s.t.Errorf("the strong read at %s: %v, want the paid order", s.lost[0], r)
 	}
 }
 

@@ -31,7 +31,7 @@ type meshTap struct {
 	relays       sync.WaitGroup
 
 	mu           sync.Mutex
-	isolated     string                // the location that is cut off, if any
+	isolated     []string              // the locations that are cut off from the others
 	connections  map[net.Conn][]string // the two locations of each
 	traffic      map[string][]byte     // what each location sent or received
 	decompressed []byte                // the frames that travelled compressed
@@ -115,23 +115,27 @@ func (tap *meshTap) admit(conn net.Conn, endpoints []string) bool {
 	tap.mu.Lock()
 	defer tap.mu.Unlock()
 	tap.connections[conn] = endpoints
-	return !slices.Contains(endpoints, tap.isolated)
+	return !tap.crossesCut(endpoints)
 }
 
 // isolate cuts all links of a location until heal is called.
-func (tap *meshTap) isolate(location string) {
+func (tap *meshTap) isolate(locations ...string) {
 	tap.mu.Lock()
 	defer tap.mu.Unlock()
-	tap.isolated = location
+	tap.isolated = locations
 	for conn, endpoints := range tap.connections {
-		if slices.Contains(endpoints, location) {
+		if tap.crossesCut(endpoints) {
 			_ = conn.Close()
 			delete(tap.connections, conn)
 		}
 	}
 }
 
-func (tap *meshTap) heal() { tap.isolate("") }
+func (tap *meshTap) crossesCut(endpoints []string) bool {
+	return slices.Contains(tap.isolated, endpoints[0]) != slices.Contains(tap.isolated, endpoints[1])
+}
+
+func (tap *meshTap) heal() { tap.isolate() }
 
 // tappedStream is one direction of a gRPC stream or call.
 type tappedStream struct {

@@ -39,14 +39,19 @@ mesh:
 
 func startTappedPlanet(t *testing.T) *tappedPlanet { return startTappedLocations(t, tappedLocations) }
 
-func startTappedLocations(t *testing.T, names []string) *tappedPlanet {
+// startTappedLocations puts the locations 700 km apart, except that those of area lie beside the first.
+func startTappedLocations(t *testing.T, names []string, area ...string) *tappedPlanet {
 	p := &tappedPlanet{t: t, names: names, folder: t.TempDir(), port: testport.Take(t, 2*len(names)), runs: map[string][]*process{}}
 	p.tap = newMeshTap(t, p.folder, names)
 	membership := "create: true\nroot-key: " + apiKey
 	for i, name := range names {
 		meshPort := p.port + len(names) + i
 		address := p.tap.listen(name, meshPort)
-		config := fmt.Sprintf(tappedConfig, name, -10*i, p.port+i, meshPort, address, membership)
+		longitude := -10 * i
+		if slices.Contains(area, name) {
+			longitude = -i
+		}
+		config := fmt.Sprintf(tappedConfig, name, longitude, p.port+i, meshPort, address, membership)
 		must(t, os.WriteFile(filepath.Join(p.folder, name+".yaml"), []byte(config), 0o600))
 		must(t, os.Mkdir(filepath.Join(p.folder, name), 0o700))
 		p.launch(name)

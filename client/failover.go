@@ -23,6 +23,7 @@ type Failover struct {
 	FailoverSummary
 	SeenFrom string           `json:"seenFrom"`
 	Anchor   string           `json:"anchor"`
+	Voters   []string         `json:"voters"` // empty while the anchor does not fail over
 	Members  []FailoverMember `json:"members"`
 }
 
@@ -56,4 +57,24 @@ func (c *Client) SetFailover(ctx context.Context, after time.Duration) (warnings
 	}
 	err = c.do(ctx, &call{method: http.MethodPut, path: "/database/failover", body: map[string]any{"afterMs": after.Milliseconds()}, repeat: repeatSafe}, &answer)
 	return answer.Warnings, err
+}
+
+// Voter is one of the locations with which the anchors of fabrics fail over.
+type Voter struct {
+	Name  string `json:"name"`
+	State string `json:"state"` // up, away or evicted
+}
+
+// Voters lists the voters of the planet as the client's location hears them.
+func (c *Client) Voters(ctx context.Context) ([]Voter, error) {
+	var answer struct {
+		Result []Voter `json:"result"`
+	}
+	err := c.do(ctx, &call{method: http.MethodGet, path: "/mesh/voters", repeat: repeatSafe}, &answer)
+	return answer.Result, err
+}
+
+// SetVoters names three or five voters, or none. Failover shows when a fabric uses them.
+func (c *Client) SetVoters(ctx context.Context, locations ...string) error {
+	return c.do(ctx, &call{method: http.MethodPut, path: "/mesh/voters", body: map[string]any{"locations": append([]string{}, locations...)}, repeat: repeatSafe}, nil)
 }

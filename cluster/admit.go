@@ -1,6 +1,8 @@
 package cluster
 
 import (
+	"slices"
+
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/internal/feature"
@@ -13,7 +15,7 @@ import (
 // Admit is a state machine: the caller performs each Effect that Next returns, until Done. An ordinary join takes four steps:
 //  1. SaveAdmission persists the request's nonce with the new replica id (origin), so that a retry is recognized after a crash.
 //  2. Append commits the join to the fabric's log.
-//  3. Flush makes sure that the join is durable.
+//  3. Flush makes sure that the join is durable, and with voters Confirm that it outlives a takeover.
 //  4. Done replies with the replica id and the addresses of the other members.
 //
 // Replica ids are not reused. A location that starts over names its old id in Request.Replaces, which is evicted first if still a
@@ -35,6 +37,7 @@ type Admit struct {
 
 	remembered clock.Origin // the origin last persisted with a SaveAdmission effect
 	flushed    bool         // a Flush effect was returned
+	confirmed  bool         // a Confirm effect was returned
 }
 
 // Next takes the outcome of the previous effect and returns the next effect.
@@ -74,11 +77,15 @@ func (a *Admit) answerMember(m member.Member, members member.Table) Effect {
 	// This anchor has admitted the request: in the previous step, or in an earlier run whose reply was lost, even before a restart.
 	admittedHere := previous == Admission{Nonce: r.Nonce, Origin: m.Origin}
 	// Another anchor admitted the location under the replica id that it proposes, and the reply was lost.
-	admittedElsewhere := r.Replaces == 0 && r.Origin == m.Origin
+	failover := members.Failover().On()
+	admittedElsewhere := (r.Replaces == 0 || failover) && r.Origin == m.Origin
 	switch {
 	case admittedHere && !a.flushed:
 		a.flushed = true
 		return Flush{} // the reply must not name an entry that a crash can undo
+	case admittedHere && !a.confirmed && mayBeTakenOver(members):
+		a.confirmed = true
+		return Confirm{}
 	case admittedHere:
 		joinedAt := m.Incarnation
 		a.Reply.Origin, a.Reply.Join = m.Origin, Stamp{Time: joinedAt, Origin: members.Anchor()}
@@ -88,12 +95,20 @@ func (a *Admit) answerMember(m member.Member, members member.Table) Effect {
 			}
 		}
 		return doneWithReply(a.Reply)
+	case r.Replaces != m.Origin && !admittedElsewhere && failover:
+		return refuse(CodeNotYet, "a location %q is a member of %s already, and is evicted when it has been silent for the duration of the failover", r.Name, r.Fabric)
 	case r.Replaces != m.Origin && !admittedElsewhere:
 		return refuse(CodeRefused, "a location %q is a member of %s already: start it with its own data, or evict it first", r.Name, r.Fabric)
 	case r.Feature < a.Floor: // a request that will be refused must not end the membership
 		return a.refuseVersion()
 	}
 	return Append{Change: member.Change{Kind: member.Evict, Origin: m.Origin}}
+}
+
+// mayBeTakenOver is false while a deputy of the anchor is leaving. The eviction may then wait for the newcomer, which must not wait for a deputy.
+func mayBeTakenOver(members member.Table) bool {
+	return !members.Failover().Voters.IsZero() &&
+		!slices.ContainsFunc(members.DeputiesOf(members.Anchor()).All(), func(o clock.Origin) bool { return members.StateOf(o) != member.Joined })
 }
 
 // admit takes steps 1 and 2 for a location that is not a member.

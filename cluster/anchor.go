@@ -15,6 +15,7 @@ import (
 // One of the locations that replicate a fabric, the anchor, decides which others join or are removed. This file hands that role to
 // another member, which begins a new epoch. Normally the anchor commits its own successor. Another location commits the change only if an
 // operator declares the anchor lost (Force or Gone). Nothing but that declaration prevents two anchors from deciding at once.
+// An automatic takeover is ordered by the voters instead; see Decide.
 //
 // MoveAnchor runs at the requesting location, and PassAnchor at the anchor. Neither does I/O: Next returns an Effect, such as a call or a
 // commit, and the caller performs it and passes the Outcome back. A member's Origin is its replica id.

@@ -81,12 +81,15 @@ type Call struct {
 	Timeout int64 // milliseconds
 }
 
-// Append durably commits a membership change at this location.
+// Append durably commits a membership change at this location. The caller runs a Decide for it, unless that is where it comes from.
 type Append struct {
 	Change member.Change
 	// Cause is set if an operator has forced this location to commit in place of the anchor. It says why the call to the anchor failed.
 	Cause error
 }
+
+// Confirm waits until a deputy has all local commits.
+type Confirm struct{}
 
 // Flush makes earlier local commits durable.
 type Flush struct{}
@@ -116,6 +119,7 @@ type Done struct {
 
 func (Call) effect()          {}
 func (Append) effect()        {}
+func (Confirm) effect()       {}
 func (Flush) effect()         {}
 func (SaveAdmission) effect() {}
 func (Sleep) effect()         {}

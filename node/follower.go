@@ -48,6 +48,7 @@ func newFollower(cfg Config, s shared, following machine.FollowerConfig, url str
 	n.last = func() { closeFunctions(s.functions) } // runs at the end of Node.Close
 	f.node = n
 	f.fabrics = &followerFabrics{node: n, owner: f.Owner, replica: f.Replica, catchUp: f.readIndex.Do, awaitApplied: f.awaitApplied}
+	n.voters.owner = f.Owner
 	n.routes = machineroute.NewTable(*showPart(n, &machineroute.Config{Self: cfg.Machine.Name, Clock: n.env.Clock, Sync: f.readIndex.Do,
 		Readable: f.fabrics.servesReads, Set: cfg.Machine.setName(), OtherSet: n.otherSet}))
 	return f

@@ -55,6 +55,7 @@ func (l *followerLink) registerHandlers() {
 	})
 	readIndexCall.Handle(l.conn, l.readIndex)
 	applyCall.Handle(l.conn, l.apply)
+	relayedSwapCall.Handle(l.conn, n.voters.Swap)
 	relayedRegionCall.Handle(l.conn, n.regions.serveRelayedCall)
 	n.setPurger().HandleFollowerCalls(l.conn)
 	// A follower may need an entry in this location's log of the system fabric that is causally after all remote entries applied so far.

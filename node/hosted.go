@@ -168,7 +168,7 @@ func (h *hosted) drive() {
 		Machine: replication.Config{Fabric: reg.ID, Location: n.cfg.Location.Name, Self: reg.Self, Start: h.tenure.Start(n.streams.Start()), Generation: n.memories.nextGeneration(reg.ID),
 			Join: clock.Stamp(reg.Join), Feature: n.level, MaxAhead: n.cfg.Limits.ClockOffset.Milliseconds(),
 			Plans: n.shared.plans, OneProcess: n.shared.exchange != nil, Decoded: n.shared.decoded, PromptSnapshot: h.fabric.Scope.Region != ""},
-		Fabric: h.fabric, Clock: &n.guard.trusted, Log: n.log, Send: h.send, Load: n.shared.load,
+		Fabric: h.fabric, Clock: &n.guard.trusted, Log: n.log, Send: h.send, Load: n.shared.load, Decide: h.membership.Decide,
 		OnRejected: h.rejected, OnClock: n.hearClock, OnInstalled: h.installed, OnAlarm: h.alarmed, OnDial: h.dial, Lead: n.guard.lead}
 	config.Machine.SuspendIdle = reg.ID != registry.SystemID // the heartbeats of that fabric compare the clocks
 	config.ReadOnly = n.db.ReadOnly() != nil
@@ -181,6 +181,7 @@ func (h *hosted) drive() {
 		config.System, config.Machine.GateSystem = h.witnessed.of, true
 	}
 	h.driven.Store(replication.Start(config))
+	h.membership.WithdrawProposals()
 }
 
 // feature returns the level that the fabric may use.

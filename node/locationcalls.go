@@ -33,6 +33,7 @@ func newMeshCalls(n *Node) *meshcall.Table {
 	forwardedCall.Handle(t, forwardedHandler(n).Answer)
 	regionCallOfLocation.Handle(t, n.regions.serveLocationCall)
 	n.members.HandleCalls(t)
+	n.voters.HandleCalls(t)
 	n.elections.HandleCalls(t)
 	sets.Witness{Location: n.local, Catalog: setDirectory{n.regions}, SetName: n.cfg.Machine.setName(), HasStarted: n.started.Load}.HandleCalls(t)
 	return t

@@ -56,7 +56,8 @@ func (n *Node) EvictFromPlanet(ctx context.Context, request api.Eviction) ([]api
 
 func newMembers(n *Node) *membership.Service {
 	cfg, s := &n.cfg, &n.shared
-	return membership.New(membership.Config{Location: n.local, Latitude: cfg.Location.Latitude, Longitude: cfg.Location.Longitude, SetName: cfg.Machine.setName(),
+	n.voters = newVoters(n)
+	return membership.New(membership.Config{Location: n.local, Voters: n.voters, Latitude: cfg.Location.Latitude, Longitude: cfg.Location.Longitude, SetName: cfg.Machine.setName(),
 		InSet: s.owned != nil, DiskReserve: cfg.Limits.DiskReserve, MinCompareInterval: s.compares,
 		Creation: membership.FounderSettings{Create: cfg.Mesh.Create, CreateUntil: cfg.Mesh.CreateUntil, Marker: cfg.Mesh.Marker, Listen: cfg.Mesh.Listen,
 			ClockOffset: cfg.Limits.ClockOffset, InProcess: s.node != nil},

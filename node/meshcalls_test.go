@@ -49,7 +49,7 @@ func TestEveryCallOfLocationsKeepsItsDeclaration(t *testing.T) {
 		// The names are those that 0.4.0 sends.
 		want := map[string]meshcall.Sender{"join": meshcall.OnlyItself, "forward": meshcall.Tunnel, "region": meshcall.Tunnel}
 		for from, methods := range map[meshcall.Sender]string{
-			meshcall.Members:       "evict anchor eviction-order replace-set leave leave-forced leave-check",
+			meshcall.Members:       "evict anchor eviction-order replace-set leave leave-forced leave-check voters-raft voters-swap",
 			meshcall.FormerMembers: "eviction-survey survey-set",
 			meshcall.Anyone:        "probe standing is-set-replaced scope-sizes enable-sets restore-poll restore-log restore-erasures",
 		} {

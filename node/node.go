@@ -137,6 +137,7 @@ type Node struct {
 	catalog     atomic.Uint64 // grows when a name may stand for another fabric, or for one that is being copied
 	guard       *guard
 	members     *membership.Service
+	voters      *memberVoters
 	local       *local.Location
 	files       *erasure.Files
 	erasure     *erasure.Service
@@ -341,6 +342,7 @@ func (n *Node) startUpkeep() {
 	if n.db.ReadOnly() == nil {
 		if s.isolatedTenant == "" { // the fabrics of an IsolatedCopy stay as the backup has them
 			n.go_(n.members.Reconcile)
+			n.go_(n.voters.closeAtEnd)
 		}
 		n.go_(n.files.PurgeDeparted)
 		n.go_(func(context.Context) { forgetDropped(n.db.DB, n.log) })

@@ -25,6 +25,8 @@ type RunnerConfig struct {
 	Log     *slog.Logger
 	// Send hands a frame to the transport; what it cannot take is lost, and repaired later.
 	Send func(peer string, frame mesh.Frame) error
+	// Decide, unless nil, commits membership changes in place of Fabric.AppendMember, so that it can ask the voters first.
+	Decide func(context.Context, member.Change) error
 	// OnRejected is called when this incarnation must not go on.
 	OnRejected func(Rejected)
 	// OnClock is told how far a peer's clock is ahead of Clock, and how long ago that was found, again and again while it
@@ -436,10 +438,14 @@ func writes(e Effect) bool {
 
 // appendMember commits a membership change without holding the machine up; it is asked again when it fails.
 func (r *Runner) appendMember(e AppendMember) {
+	commit := r.cfg.Decide
+	if commit == nil {
+		commit = r.cfg.Fabric.AppendMember
+	}
 	r.done.Add(1)
 	go func() {
 		defer r.done.Done()
-		if err := r.cfg.Fabric.AppendMember(r.ctx, e.Change); err != nil {
+		if err := commit(r.ctx, e.Change); err != nil {
 			r.cfg.Log.Warn("membership change not committed yet", "fabric", r.cfg.Machine.Fabric, "change", e.Change.Kind.String(), "error", err)
 		}
 	}()

@@ -5,8 +5,9 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/member"
 )
 
-// In a fabric with failover, the anchor evicts the members that have been silent for the fabric's duration. Clocks decide only when it
-// does so. What is safe follows from the member table alone, which checks each verdict again when it is committed.
+// In a fabric with failover, the anchor evicts the members that have been silent for the fabric's duration. With voters, its deputies do
+// the same to the anchor. Clocks decide only when. What is safe follows from the member table and the voters' record, against which each
+// verdict is checked again when it is committed.
 
 // Intervals in milliseconds.
 const (
@@ -14,13 +15,13 @@ const (
 	maxAwayAfter    = 15000 // the silence from which a member is away; longer than between two reports of an idle fabric
 )
 
-// verdicts holds the timers of the anchor.
+// verdicts holds the timers of the anchor, or of a deputy that may take over.
 type verdicts struct {
 	checkedAt int64
 	blockedAt int64 // when the anchor last could not have evicted anybody
 }
 
-// FailoverStatus is how failover stands as this location sees it. Only the view of the anchor decides.
+// FailoverStatus is how failover stands as this location sees it. Only the views of the anchor and its deputies decide.
 type FailoverStatus struct {
 	Away    []AwayMember
 	Blocker member.Blocker
@@ -61,11 +62,15 @@ func failoverStatus(m *Machine) (s FailoverStatus) {
 	return s
 }
 
-// stepFailover arms failover at the anchor, and evicts the members that are due.
+// stepFailover arms failover at the anchor, and evicts the members that are due. At a deputy of the anchor, it takes over when that is due.
 func stepFailover(m *Machine) {
 	members, v := &m.progress.Members, &m.verdicts
 	setting := members.Failover()
-	if !setting.On() || members.Anchor() != m.cfg.Self || m.joining() || m.sink.active || v.checkedAt != 0 && m.now.Mono-v.checkedAt < verdictInterval {
+	if !setting.On() || m.joining() || m.sink.active || v.checkedAt != 0 && m.now.Mono-v.checkedAt < verdictInterval {
+		return
+	}
+	isAnchor := members.Anchor() == m.cfg.Self
+	if !isAnchor && !members.MayTakeOver(m.cfg.Self) {
 		return
 	}
 	hasPaused := v.checkedAt == 0 || m.now.Mono-v.checkedAt >= awayAfter(m) // or it has only just become the anchor
@@ -87,8 +92,12 @@ func stepFailover(m *Machine) {
 		return
 	}
 	for _, away := range status.Away {
-		if away.SilentMs >= setting.AfterMs {
+		switch {
+		case away.SilentMs < setting.AfterMs:
+		case isAnchor:
 			m.emit(AppendMember{member.Change{Kind: member.Verdict, Origin: away.Origin}})
+		case away.Origin == members.Anchor():
+			m.emit(AppendMember{members.TakeOver(m.cfg.Self)})
 		}
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/cluster"
 	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/replication"
 	"github.com/selvedge-db/selvedge/sim/check"
@@ -25,15 +26,25 @@ const failoverAfter = 8000
 type answers struct {
 	held     clock.Vector           // all that confirmed operations had seen or written
 	closedAt map[clock.Origin]int64 // when the log of a member was first ended
+	terms    map[clock.Stamp]termDecisions
+}
+
+// termDecisions is what was committed with the ballots of one term.
+type termDecisions struct {
+	victims   []clock.Origin // of the anchor
+	successor clock.Origin
+	known     []clock.Origin // the victims that the successor's ballot named
 }
 
 // failoverFaults leaves out what ends the guarantee, such as an operator's eviction or an old disk.
 func failoverFaults() []string {
-	return []string{"loss", "repeat", "reorder", "cut", "slow", "crash", "disk", "clock", "join", "leave", "anchor", "outage", "switch"}
+	return []string{"loss", "repeat", "reorder", "cut", "slow", "crash", "disk", "clock", "join", "leave", "anchor", "outage", "switch", "voters"}
 }
 
 // FailoverMutants lists the mistakes that a run with Config.Failover can make.
-func FailoverMutants() []Mutant {
+func FailoverMutants() []Mutant { return append(deputyMutants(), voterMutants()...) }
+
+func deputyMutants() []Mutant {
 	undone := []check.Property{check.Durability, check.Ownership}
 	return []Mutant{
 		{"no-second-copy", "a write that relies on a constraint is answered at once", undone},
@@ -54,13 +65,20 @@ func (w *world) planFailover() {
 		return
 	}
 	rng, end := w.rng.split(), w.cfg.Duration.Microseconds()
-	w.answers.closedAt = map[clock.Origin]int64{}
+	w.answers.closedAt, w.answers.terms = map[clock.Origin]int64{}, map[clock.Stamp]termDecisions{}
+	if w.cfg.Seed%4 != 0 {
+		w.nameVoters(&rng)
+	}
+	if !w.voters.named.IsZero() && slices.Contains(w.cfg.faults(), "voters") {
+		w.repeatedly(&rng, 45_000_000, end, w.nameVoters)
+	}
 	offUntil := int64(0)
 	var watch func()
 	watch = func() {
 		if a := w.anchor(); a.canCommitMembers() {
 			a.govern(w.now >= offUntil || w.healed)
 		}
+		w.withdrawProposals()
 		w.after(500_000, watch)
 	}
 	w.after(100_000, watch)
@@ -82,12 +100,15 @@ func (s *site) govern(on bool) {
 			after = failoverAfter
 		}
 		s.carryMember(members.SetFailover(after), ceilingAttempts)
+	} else if change, isDue := members.TowardsVoters(s.w.voters.named, len(s.machine.Status().Failover.Away) == 0); isDue {
+		s.carryMember(change, ceilingAttempts)
 	}
 	if !s.up {
 		return
 	}
 	status := s.machine.Status()
-	if count.FailoverChecks++; status.Failover.Blocker != (member.Blocker{}) {
+	group := members.Failover().Voters
+	if count.FailoverChecks++; status.Failover.Blocker != (member.Blocker{}) || !group.IsZero() && !s.w.reachesVoters(s, group) {
 		count.FailoverBlocked++
 	}
 	s.tamperVerdicts(status.Failover)
@@ -99,6 +120,9 @@ func (s *site) govern(on bool) {
 // loseSome takes locations away, often for longer than the duration: one, one with a deputy, or a third of all.
 func (w *world) loseSome(rng *random) {
 	first := pick(rng, w.sites)
+	if !w.cfg.Large() && rng.chance(30) {
+		first = w.anchor()
+	}
 	lost := []*site{first}
 	switch deputies := w.table().DeputiesOf(first.self).All(); rng.below(6) {
 	case 0, 1:
@@ -161,7 +185,7 @@ func (s *site) answer(kind string, then func()) {
 				}
 			}
 			switch w.mutant + " " + kind {
-			case "no-second-copy write", "plain-bids bid", "plain-final final":
+			case "no-second-copy write", "plain-bids bid", "plain-final final", "early-admission join":
 				given()
 				return
 			case "any-second-copy write", "no-fence read":
@@ -169,6 +193,20 @@ func (s *site) answer(kind string, then func()) {
 			}
 			s.waitFor(want, given)
 		})
+	})
+}
+
+// confirmJoin lets the answer to a join wait for a deputy of the anchor.
+func (s *site) confirmJoin(then func(cluster.Outcome)) {
+	confirmed := false
+	s.answer("join", func() {
+		confirmed = true
+		s.later(1, func() { then(cluster.Outcome{}) })
+	})
+	s.later(3_500_000, func() { // after waitFor has given up
+		if !confirmed {
+			then(cluster.Outcome{Err: errTimeout})
+		}
 	})
 }
 
@@ -201,7 +239,11 @@ func (s *site) checkMemberChange(change member.Change) {
 	w := s.w
 	switch {
 	case !w.cfg.Failover:
+	case change.Takeover:
+		w.count.AnchorsReplaced++
+		w.checkDecision(s, change)
 	case change.Kind == member.Verdict || change.Kind == member.Evict && !change.Departs:
+		w.checkDecision(s, change)
 		if w.count.Verdicts++; len(s.core.Members().Remaining()) < 2 {
 			w.fail(check.Convergence, s, "has evicted all others")
 		}
@@ -213,6 +255,29 @@ func (s *site) checkMemberChange(change member.Change) {
 			w.fail(check.Durability, s, "ends the log of %s at %s, but an answer relied on it up to %s", change.Origin, change.End, at)
 		}
 	}
+}
+
+// checkDecision holds the verdicts and takeovers of one term to their order: a takeover is the last, and evicts all that the anchor has.
+func (w *world) checkDecision(s *site, change member.Change) {
+	if change.Ballot == nil {
+		return
+	}
+	term, members := w.answers.terms[change.Ballot.Term], s.core.Members()
+	if change.Takeover {
+		if term.successor != 0 && members.StateOf(term.successor) != member.Closed {
+			w.fail(check.Convergence, s, "takes over from an anchor that %s has replaced", term.successor)
+		}
+		term.successor, term.known = s.self, change.Ballot.Leaving
+	} else {
+		term.victims = append(term.victims, change.Origin)
+	}
+	for _, o := range term.victims {
+		_, isClosed := w.answers.closedAt[o]
+		if term.successor != 0 && !isClosed && !slices.Contains(term.known, o) && members.StateOf(term.successor) != member.Closed {
+			w.fail(check.Convergence, s, "%s has taken over without knowing that the anchor evicts %s", term.successor, o)
+		}
+	}
+	w.answers.terms[change.Ballot.Term] = term
 }
 
 // tamperVerdicts evicts where the anchor would not.

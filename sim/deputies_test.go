@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/cluster"
 	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/internal/testsize"
 	"github.com/selvedge-db/selvedge/sim/check"
@@ -17,7 +18,7 @@ func TestFailover(t *testing.T) {
 	t.Parallel()
 	var all Campaign
 	for seed := range uint64(testsize.Of(4, 200)) {
-		cfg := Config{Failover: true, Seed: seed + 1, Locations: []int{5, 3, 7, 10}[seed%4], Sparse: seed%4 == 3, Duration: 40 * time.Second, CommitsPerSecond: 0.2}
+		cfg := Config{Failover: true, Seed: seed + 1, Locations: []int{5, 3, 7, 10}[(seed+seed/4)%4], Sparse: (seed+seed/4)%4 == 3, Duration: 40 * time.Second, CommitsPerSecond: 0.2}
 		r, err := Run(cfg)
 		if err != nil || r.Count > 0 {
 			t.Fatalf("%+v: %v %v", cfg, r.Violations, err)
@@ -33,7 +34,7 @@ func TestFailover(t *testing.T) {
 func TestFailoverMutants(t *testing.T) {
 	long(t)
 	t.Parallel()
-	for _, m := range FailoverMutants() {
+	for _, m := range deputyMutants() {
 		t.Run(m.Name, func(t *testing.T) {
 			t.Parallel()
 			if found := runOutageFor(t, m.Name, m.Name); len(found) == 0 || !slices.Contains(m.Breaks, found[0].Property) {
@@ -220,5 +221,89 @@ func TestDeputyThatLeavesWaitsForTheFailover(t *testing.T) {
 	deputy.leave(&w.rng)
 	if w.pass(20 * time.Second); w.table().StateOf(lost.self) != member.Closed || w.table().StateOf(origin) != member.Closed {
 		t.Errorf("the lost member is %s, and its deputy %s", w.table().StateOf(lost.self), w.table().StateOf(origin))
+	}
+}
+
+// votersWorld has changed to voters that are neither the anchor nor its deputies.
+func votersWorld(t *testing.T, mutant string) (w *world, anchor *site, deputies []*site) {
+	w = newQuietWorld(t, Config{Failover: true, Locations: 7, Mutant: mutant, failFast: true})
+	anchor = w.sites[0]
+	w.planFailover()
+	w.pass(5 * time.Second)
+	var others []clock.Origin
+	for _, s := range w.sites[1:] {
+		if w.table().DeputiesOf(anchor.self).Has(s.self) {
+			deputies = append(deputies, s)
+		} else {
+			others = append(others, clock.Origin(s.index+1))
+		}
+	}
+	w.voters.named = member.Voters{Nonce: 9, Origins: [5]clock.Origin{others[0], others[1], others[2]}}
+	if w.pass(8 * time.Second); w.table().Failover().Voters != w.voters.named {
+		t.Fatalf("the setting is %+v", w.table().Failover())
+	}
+	return w, anchor, deputies
+}
+
+func TestLostAnchorIsReplacedAndReturns(t *testing.T) {
+	t.Parallel()
+	w, anchor, deputies := votersWorld(t, "")
+	origin := anchor.self
+	w.separate([]*site{anchor}, false, 20_000_000)
+	if w.pass(failoverAfter*time.Millisecond + 5*time.Second); w.table().StateOf(origin) != member.Closed || !slices.Contains(deputies, w.anchor()) {
+		t.Fatalf("the old anchor is %s, and %s is the anchor", w.table().StateOf(origin), w.anchor())
+	}
+	if w.pass(20 * time.Second); !anchor.serves() || anchor.self == origin || w.report.Count > 0 {
+		t.Errorf("%s has not returned: %v", anchor, w.report.Violations)
+	}
+}
+
+func TestVotersMutants(t *testing.T) {
+	t.Parallel()
+	for name, outage := range map[string]func(w *world, anchor *site, deputies []*site){
+		// Both deputies find the anchor silent at once.
+		"no-record": func(w *world, anchor *site, deputies []*site) {
+			w.separate([]*site{anchor}, false, 30_000_000)
+			w.pass(5 * time.Second)
+			for _, s := range deputies {
+				s.commitMember(s.core.Members().TakeOver(s.self), func(cluster.Outcome) {})
+			}
+			w.pass(10 * time.Second)
+		},
+		// A deputy crashes between the record of its takeover and the commit. The anchor must still be able to evict.
+		"no-withdrawal": func(w *world, anchor *site, deputies []*site) {
+			d := deputies[0]
+			d.commitMember(d.core.Members().TakeOver(d.self), func(cluster.Outcome) {})
+			for w.voters.stored[w.voters.named].Record.EndedBy == 0 {
+				w.pass(time.Millisecond)
+			}
+			w.crash(d, 500_000)
+			w.pass(5 * time.Second)
+			lost := w.sites[w.voters.named.Origins[0]-1]
+			w.separate([]*site{lost}, false, 30_000_000)
+			if w.pass(20 * time.Second); w.table().StateOf(lost.self) != member.Closed {
+				w.fail(check.Convergence, anchor, "cannot evict %s", lost)
+			}
+		},
+		// The anchor admits a location when it is cut off already.
+		"early-admission": func(w *world, anchor *site, _ []*site) {
+			w.separate([]*site{anchor}, false, 30_000_000)
+			a := cluster.Admit{Fabric: fabricView{anchor}, Listed: true, Request: cluster.JoinRequest{Fabric: fabricName, Name: "new", Nonce: "n"}}
+			anchor.run(a.Next, func([]byte, error) {})
+			w.pass(20 * time.Second)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			if !slices.ContainsFunc(FailoverMutants(), func(m Mutant) bool { return m.Name == name }) {
+				t.Error("the mutant is not listed")
+			}
+			for _, mutant := range []string{name, ""} {
+				w, anchor, deputies := votersWorld(t, mutant)
+				if outage(w, anchor, deputies); (w.report.Count > 0) != (mutant != "") {
+					t.Errorf("with the mutant %q: %v", mutant, w.report.Violations)
+				}
+			}
+		})
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/cluster"
 	"github.com/selvedge-db/selvedge/codec"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/member"
@@ -125,6 +126,10 @@ const ceilingAttempts = 4
 // carryMember commits a membership change that replication asks for. Like fabric.Fabric.AppendMember it raises the ceiling if it must: among many
 // locations upkeep does that so seldom that each repetition of the request can find it too low.
 func (s *site) carryMember(change member.Change, attempts int) {
+	if s.needsBallot(change) {
+		s.later(1, func() { s.commitMember(change, func(cluster.Outcome) {}) })
+		return
+	}
 	if _, err := s.appendMember(change); !errors.Is(err, clock.ErrCeiling) || attempts == 0 {
 		return
 	}

@@ -53,6 +53,10 @@ func (s *site) runProtocolUntil(deadline int64, next stepFunc, done func(body []
 			s.w.after(e.Millis*1000, func() { step(cluster.Outcome{}) })
 		case cluster.Append:
 			s.commitMember(e.Change, step)
+		case cluster.Swap:
+			s.swap(e, step)
+		case cluster.Confirm:
+			s.confirmJoin(step)
 		case cluster.Flush:
 			s.seal() // write the pending batch to the store
 			s.whenDurable(func() { step(cluster.Outcome{}) })
@@ -89,6 +93,10 @@ func (s *site) canCommitMembers() bool {
 
 // commitMember commits a membership change, and runs the callback once the change is durable or refused.
 func (s *site) commitMember(change member.Change, then func(cluster.Outcome)) {
+	if s.needsBallot(change) {
+		s.decide(change, then)
+		return
+	}
 	// A mutant is a bug that is injected to prove that the checks find it. This one needs the disk as it was before the join.
 	if s.w.mutant == "early-newcomer" && change.Kind == member.Join {
 		s.w.member.before = s.disk.Clone()

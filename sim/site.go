@@ -18,22 +18,23 @@ import (
 
 // site is one location: a disk, and while it is up a core and a machine.
 type site struct {
-	w       *world
-	index   int
-	name    string
-	place   mesh.Place
-	rng     random
-	disk    *memory.DB
-	core    *fabric.Core
-	machine *replication.Machine
-	up      bool
-	life    int // counts starts; what was planned in an earlier life does not happen
-	self    clock.Origin
-	join    clock.Stamp
-	timing  timing
-	host    host
-	owner   *setOwner // of the serving set; nil unless the location has several
-	state   standing
+	decisions decisions
+	w         *world
+	index     int
+	name      string
+	place     mesh.Place
+	rng       random
+	disk      *memory.DB
+	core      *fabric.Core
+	machine   *replication.Machine
+	up        bool
+	life      int // counts starts; what was planned in an earlier life does not happen
+	self      clock.Origin
+	join      clock.Stamp
+	timing    timing
+	host      host
+	owner     *setOwner // of the serving set; nil unless the location has several
+	state     standing
 	writing
 	pending  pendingWants
 	stepped  bool
@@ -134,6 +135,7 @@ func (s *site) start() error {
 	s.core, s.up = core, true
 	s.w.restarted(s)
 	s.life++
+	s.decisions = decisions{inDoubt: true}
 	s.writing, s.wake = writing{old: s.old}, -1
 	s.state, s.pending.wants = standing{notice: s.state.notice}, nil
 	if o := s.timing.offset; o > clock.DefaultMaxOffset || o < -clock.DefaultMaxOffset {

@@ -192,7 +192,8 @@ type Deploys struct {
 // Failover counts what happens in a run with Config.Failover.
 type Failover struct {
 	Outages         uint64 `json:"outages" sim:"failover"`
-	Verdicts        uint64 `json:"verdicts" sim:"failover"`       // evictions that no operator asked for
+	Verdicts        uint64 `json:"verdicts" sim:"failover"` // evictions that no operator asked for
+	AnchorsReplaced uint64 `json:"anchorsReplaced" sim:"rare"`
 	Confirmed       uint64 `json:"confirmed" sim:"failover"`      // answers
 	FailoverChecks  uint64 `json:"failoverChecks" sim:"failover"` // looks at the anchor, two a second
 	FailoverBlocked uint64 `json:"failoverBlocked" sim:"rare"`    // those at which it could not have evicted anybody

@@ -42,6 +42,7 @@ type world struct {
 	mutant         string
 	member         membership
 	answers        answers
+	voters         voters
 	strong         check.Registers
 	order          globalOrder
 	meter          *meter // nil unless traffic is measured

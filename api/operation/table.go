@@ -444,6 +444,8 @@ var groups = []group{
 		{ID: "setAnchor", Retry: Safe, Right: Root, Scope: OfFabric, Audit: AuditAlways, Machine: OnOwnerRecalling, Regional: ByHeader}, // sets the location that decides on membership
 		{ID: "evictLocation", Retry: Safe, Right: Root, Scope: OfFabric, Audit: AuditAlways, Machine: OnOwnerRecalling, Regional: ByHeader},
 		{ID: "evictFromPlanet", Retry: Safe, Right: Planet, Scope: OfPlanet, Audit: AuditAlways},
+		{ID: "listVoters", Retry: Safe, Right: Authenticated, Scope: OfPlanet},
+		{ID: "setVoters", Retry: Safe, Right: Planet, Scope: OfPlanet, Audit: AuditAlways},
 		{ID: "leaveFabric", Retry: Safe, Right: Root, Scope: OfFabric, Audit: AuditAlways, Machine: OnOwnerRecalling, Regional: ByHeader},
 		{ID: "getNearest", Retry: Safe, Right: Authenticated, Scope: OfPlanet, OnAnySet: true},
 		{ID: "listDatacenters", Retry: Safe, Right: Authenticated, Scope: OfPlanet, OnAnySet: true},

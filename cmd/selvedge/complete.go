@@ -112,6 +112,7 @@ func (a *app) addCompletions(root *cobra.Command) {
 		"get": {documents}, "put": {documents}, "delete": {documents}, "export": {collections}, "index list": {collections},
 		"index create": {collections}, "index drop": {collections, indexes}, "collection drop": {collections}, "collection show": {collections},
 		"link cut": {locations, locations}, "link heal": {locations, locations}, "location evict": {locations}, "location replace": {locations}, "location show": {locations}, "link set": {locations, locations}, "collection truncate": {collections}, "location anchor": {locations},
+		"location voters": {locations, locations, locations, locations, locations},
 		"collection copy": {collections}, "collection read-only": {collections}, "file get": {documents}, "file list": {documents}, "file link": {documents}, "file remove": {documents},
 		"collection promise list": {collections}, "collection promise add": {collections}, "collection promise drop": {collections},
 		"fabric drop": {fabrics}, "fabric edition": {fabrics}, "fabric failover": {fabrics}, "fabric locations": {fabrics, locations, locations, locations, locations, locations},

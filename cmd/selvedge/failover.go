@@ -63,6 +63,51 @@ func (a *app) setFailover(ctx context.Context, fabric, setting string) error {
 	})
 }
 
+func (a *app) locationVotersCommand() *cobra.Command {
+	var none bool
+	c := a.withClientFlags(&cobra.Command{
+		Use:   "voters [LOCATION...]",
+		Short: "Show or name the locations with which anchors fail over",
+		Long: "Show the voters of the planet, or name three or five. In a fabric with failover, a deputy then replaces a silent anchor.\n" +
+			"No request waits for the voters, but automatic evictions, departures and changes of the failover need a majority of them.\n" +
+			"Choose locations that do not fail together. A fabric changes its voters only while all its members are up.",
+		Example: "  selvedge location voters fra syd tok\n  selvedge location voters\n  selvedge location voters --none",
+		RunE: func(cmd *cobra.Command, names []string) error {
+			if none && len(names) > 0 || len(names) != 0 && len(names) != 3 && len(names) != 5 {
+				return usagef("want three or five locations, or --none alone")
+			}
+			c, err := a.connect(true)
+			if err != nil {
+				return err
+			}
+			if none || len(names) > 0 {
+				if err := c.SetVoters(cmd.Context(), names...); err != nil {
+					return fmt.Errorf("voters: %w", err)
+				}
+			}
+			voters, err := c.Voters(cmd.Context())
+			if err != nil {
+				return fmt.Errorf("voters: %w", err)
+			}
+			return a.print(voters, func(w io.Writer) { writeVoters(w, voters) })
+		},
+	})
+	c.Flags().BoolVar(&none, "none", false, "have no voters: only an operator then replaces an anchor")
+	return c
+}
+
+func writeVoters(w io.Writer, voters []client.Voter) {
+	if len(voters) == 0 {
+		fmt.Fprintln(w, "no voters: only an operator replaces a lost anchor")
+		return
+	}
+	t := &table{head: []string{"VOTER", "STATE"}}
+	for _, v := range voters {
+		t.add(v.Name, v.State)
+	}
+	t.print(w)
+}
+
 // failoverText is the state and the setting in a few words.
 func failoverText(s *client.FailoverSummary) string {
 	text := s.State
@@ -88,7 +133,7 @@ func writeFailover(w io.Writer, fabric string, scopes []client.Failover) {
 		if len(s.Members) == 0 {
 			continue
 		}
-		fmt.Fprintf(w, "anchor %s, seen from %s\n", s.Anchor, s.SeenFrom)
+		fmt.Fprintf(w, "anchor %s, voters %s, seen from %s\n", s.Anchor, cmp.Or(strings.Join(s.Voters, " "), "none"), s.SeenFrom)
 		t := &table{head: []string{"LOCATION", "DEPUTIES", "STATE"}}
 		for _, m := range s.Members {
 			state := m.State

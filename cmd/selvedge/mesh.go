@@ -273,7 +273,7 @@ func (a *app) locationCommand() *cobra.Command {
 	}
 	evictions := &evictionCommands{app: a}
 	c.AddCommand(a.locationListCommand(), a.locationShowCommand(), a.locationLimitsCommand(), evictions.evictCommand(), evictions.replaceCommand(),
-		a.locationLeaveCommand(), a.locationAnchorCommand())
+		a.locationLeaveCommand(), a.locationAnchorCommand(), a.locationVotersCommand())
 	return c
 }
 

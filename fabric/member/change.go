@@ -40,7 +40,7 @@ const (
 	Setting
 	// Appoint names the deputies of a member. It is part of an entry with a Setting, Join or End; see Table.Entry.
 	Appoint
-	// Verdict is an Evict that the anchor has decided by itself, because the member was silent.
+	// Verdict is an Evict that the anchor has decided by itself, because the member was silent. A takeover has one for the old anchor.
 	Verdict
 )
 
@@ -89,11 +89,14 @@ type Change struct {
 	Evicted   uint64     // Mark: Table.Evicted there
 	AfterMs   int64      // Setting
 	Armed     bool       // Setting
+	Voters    Voters     // Setting
 	Deputies  Deputies   // Appoint
 
-	// Only Table.Check reads these, so they are not encoded.
+	// Only Table.Check and Table.Entry read these, so they are not encoded.
 	Replaces clock.Stamp // Setting: the stamp of the setting on which this one builds
 	Departs  bool        // Evict: the member itself has asked for it
+	Takeover bool        // Anchor: a deputy replaces the silent anchor
+	Ballot   *Ballot     // see Table.NeedsBallot
 }
 
 const (
@@ -115,7 +118,7 @@ func (c Change) validate() error {
 		return fmt.Errorf("%w: name, fabric id (at most %d bytes) or address (at most %d) too long", ErrInvalid, maxName, maxAddress)
 	case !utf8.ValidString(c.Name) || !utf8.ValidString(c.Fabric) || !utf8.ValidString(c.Address):
 		return fmt.Errorf("%w: name, fabric id or address is not UTF-8", ErrInvalid)
-	case c.AfterMs < 0 || c.AfterMs > math.MaxInt32 || c.Armed && c.AfterMs == 0:
+	case c.AfterMs < 0 || c.AfterMs > math.MaxInt32 || (c.Armed || !c.Voters.IsZero()) && c.AfterMs == 0:
 		return fmt.Errorf("%w: failover after %d ms", ErrInvalid, c.AfterMs)
 	case !within(c.Latitude, 90) || !within(c.Longitude, 180):
 		return fmt.Errorf("%w: place %v, %v is not on the globe", ErrInvalid, c.Latitude, c.Longitude)

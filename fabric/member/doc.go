@@ -55,7 +55,7 @@
 //	         +---------+--------+---------+-------------------+---------+-----+
 //	  each member: origin, state, name, incarnation, address, latitude and
 //	  longitude (8 bytes each), evict stamp, end, epoch of the end, closed stamp
-//	  version 3 has the failover before the count (duration, armed, stamp), and ends
+//	  version 3 has the failover before the count (duration, armed, voters, stamp), and ends
 //	  each member with its two deputies, their stamp, and whether it has failed
 //
 // # Errors

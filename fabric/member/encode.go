@@ -34,7 +34,7 @@ func (c Change) Append(dst []byte) []byte {
 	case Mark:
 		dst = binary.AppendUvarint(dst, c.Evicted)
 	case Setting:
-		dst = append(binary.AppendUvarint(dst, uint64(c.AfterMs)), flag(c.Armed))
+		dst = c.Voters.Append(append(binary.AppendUvarint(dst, uint64(c.AfterMs)), flag(c.Armed)))
 	case Appoint:
 		dst = appendDeputies(dst, c.Deputies)
 	}
@@ -55,7 +55,7 @@ func DecodeChange(data []byte) (Change, error) {
 	case Mark:
 		c.Evicted = r.uint(math.MaxUint64)
 	case Setting:
-		c.AfterMs, c.Armed = int64(r.uint(math.MaxInt32)), r.byte() != 0
+		c.AfterMs, c.Armed, c.Voters = int64(r.uint(math.MaxInt32)), r.byte() != 0, r.voters()
 	case Appoint:
 		c.Deputies = r.deputies()
 	}
@@ -84,7 +84,8 @@ func (t Table) Append(dst []byte) []byte {
 	dst = binary.AppendUvarint(dst, uint64(t.anchor))
 	dst = appendStamp(dst, t.anchored)
 	if version >= formatFailover {
-		dst = appendStamp(append(binary.AppendUvarint(dst, uint64(t.failover.AfterMs)), flag(t.failover.Armed)), t.failover.Stamp)
+		dst = append(binary.AppendUvarint(dst, uint64(t.failover.AfterMs)), flag(t.failover.Armed))
+		dst = appendStamp(t.failover.Voters.Append(dst), t.failover.Stamp)
 	}
 	dst = binary.AppendUvarint(dst, uint64(len(t.members)))
 	for i := range t.members {
@@ -106,6 +107,15 @@ func (t Table) Append(dst []byte) []byte {
 		if version >= formatFailover {
 			dst = append(appendStamp(appendDeputies(dst, m.Deputies), m.Appointed), flag(m.Failed))
 		}
+	}
+	return dst
+}
+
+// Append appends the nonce and all places. No encoding begins with another.
+func (v Voters) Append(dst []byte) []byte {
+	dst = binary.AppendUvarint(dst, uint64(v.Nonce))
+	for _, o := range v.Origins {
+		dst = binary.AppendUvarint(dst, uint64(o))
 	}
 	return dst
 }
@@ -132,7 +142,7 @@ func DecodeTable(data []byte) (Table, error) {
 	t := Table{fabric: r.text(maxName), created: r.stamp()}
 	t.epoch, t.anchor, t.anchored = uint16(r.uint(math.MaxUint16)), r.origin(), r.stamp()
 	if version >= formatFailover {
-		t.failover = Failover{AfterMs: int64(r.uint(math.MaxInt32)), Armed: r.byte() != 0, Stamp: r.stamp()}
+		t.failover = Failover{AfterMs: int64(r.uint(math.MaxInt32)), Armed: r.byte() != 0, Voters: r.voters(), Stamp: r.stamp()}
 	}
 	n := r.uint(uint64(len(r.data) / memberBytes))
 	if n > 0 && !r.bad {
@@ -219,6 +229,14 @@ func (r *reader) uint(limit uint64) uint64 {
 func (r *reader) origin() clock.Origin { return clock.Origin(r.uint(math.MaxUint32)) }
 
 func (r *reader) deputies() Deputies { return Deputies{r.origin(), r.origin()} }
+
+func (r *reader) voters() (v Voters) {
+	v.Nonce = uint32(r.uint(math.MaxUint32))
+	for i := range v.Origins {
+		v.Origins[i] = r.origin()
+	}
+	return v
+}
 
 func (r *reader) stamp() clock.Stamp {
 	return clock.Stamp{Time: clock.Time(r.uint(math.MaxUint64)), Origin: r.origin()}

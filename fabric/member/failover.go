@@ -18,7 +18,9 @@ type Failover struct {
 	AfterMs int64 // the silence after which a member is evicted; 0 for never
 	// Armed means that every member has applied the setting, and so waits for its deputies. Evictions begin only then.
 	Armed bool
-	Stamp clock.Stamp // the last entry that changed it
+	// Voters record the anchor's decisions, so that a deputy can take over; see Ballot.
+	Voters Voters
+	Stamp  clock.Stamp // the last entry that changed it
 }
 
 // On reports whether answers wait for a deputy.
@@ -46,23 +48,32 @@ func (t Table) DeputiesOf(o clock.Origin) Deputies {
 	return Deputies{}
 }
 
-// SetFailover returns the change that sets the duration, or switches failover off with 0. A new duration keeps the deputies.
+// SetFailover returns the change that sets the duration, or switches failover off with 0. A new duration keeps deputies and voters.
 func (t Table) SetFailover(afterMs int64) Change {
-	return Change{Kind: Setting, Origin: t.anchor, AfterMs: afterMs, Armed: t.failover.Armed && afterMs > 0, Replaces: t.failover.Stamp}
-}
-
-// Arm returns the change that lets evictions begin. The anchor commits it once the setting is stable.
-func (t Table) Arm() Change {
-	c := t.SetFailover(t.failover.AfterMs)
-	c.Armed = true
+	c := Change{Kind: Setting, Origin: t.anchor, AfterMs: afterMs, Replaces: t.failover.Stamp}
+	if afterMs > 0 {
+		c.Armed, c.Voters = t.failover.Armed, t.failover.Voters
+	}
 	return c
 }
 
-// Entry returns the changes that one log entry must hold: c, and those that fill the vacancies among the deputies that it makes or
-// can fill. It fails if c cannot be applied.
+// Arm returns the change that lets evictions begin, without voters. The anchor commits it once the setting is stable.
+func (t Table) Arm() Change {
+	c := t.SetFailover(t.failover.AfterMs)
+	c.Armed, c.Voters = true, Voters{}
+	return c
+}
+
+// Entry returns the changes that one log entry must hold: c, the evictions of a takeover, and the changes that fill the vacancies
+// among the deputies that c makes or can fill. It fails if c cannot be applied.
 func (t Table) Entry(c Change) ([]Change, error) {
 	next, err := t.Apply(c, clock.Stamp{Time: clock.MaxTime, Origin: t.anchor})
 	changes, switchesOn := []Change{c}, !t.failover.On()
+	if c.Takeover {
+		for _, victim := range t.victimsOf(c) {
+			changes = append(changes, Change{Kind: Verdict, Origin: victim})
+		}
+	}
 	if err != nil || !next.failover.On() || c.Kind != Setting && c.Kind != Join && c.Kind != End {
 		return changes, err
 	}

@@ -312,7 +312,7 @@ func (t Table) Apply(c Change, stamp clock.Stamp) (Table, error) {
 		m.Failed = m.Failed || c.Kind == Verdict
 	case Setting:
 		if !stamp.Less(t.failover.Stamp) {
-			t.failover = Failover{AfterMs: c.AfterMs, Armed: c.Armed, Stamp: stamp}
+			t.failover = Failover{AfterMs: c.AfterMs, Armed: c.Armed, Voters: c.Voters, Stamp: stamp}
 		}
 	case Appoint:
 		if m.Appointed.Less(stamp) {
@@ -398,6 +398,9 @@ func (t Table) Check(c Change, by clock.Origin) error {
 	}
 	if by != t.anchor && !((c.Kind == Anchor || c.Kind == Mark) && by == c.Origin) {
 		return fmt.Errorf("%w: only the anchor (origin %s) may commit %s, not origin %s", ErrInvalid, t.anchor, c.Kind, by)
+	}
+	if err := t.checkBallot(c, by); err != nil {
+		return err
 	}
 	m, known := t.ByOrigin(c.Origin)
 	switch c.Kind {

@@ -36,6 +36,33 @@ func (q *request) getFailover() error {
 	return q.result(http.StatusOK, each(scopes, failoverValue))
 }
 
+func (q *request) setVoters() error {
+	body, err := q.json()
+	if err != nil {
+		return err
+	}
+	f := object(body)
+	if given, _ := body.Get("locations"); given.IsNull() { // a misspelt member must not remove the voters
+		f.fail("locations is missing: want the names of three or five locations, or an empty array for none")
+	}
+	names := f.texts("locations")
+	if f.err != nil {
+		return f.err
+	}
+	if err := q.server.service.SetVoters(q.ctx, &q.call, names); err != nil {
+		return err
+	}
+	return q.result(http.StatusOK, value.Bool(true))
+}
+
+func (q *request) listVoters() error {
+	voters, err := q.server.service.Voters()
+	if err != nil {
+		return err
+	}
+	return q.result(http.StatusOK, each(voters, func(v *api.Voter) value.Value { return value.Object(str("name", v.Name), str("state", v.State)) }))
+}
+
 // failoverSummary is the short form that GET /mesh has.
 func failoverSummary(s *api.FailoverStatus) value.Value {
 	return value.Object(member("afterMs", value.Int(s.AfterMs)), str("state", s.State), str("reason", s.Reason),
@@ -53,7 +80,8 @@ func failoverValue(s *api.FailoverStatus) value.Value {
 		}
 		return out
 	})
-	return failoverSummary(s).With("region", value.String(s.Region)).With("seenFrom", value.String(s.SeenFrom)).With("anchor", value.String(s.Anchor)).With("members", members)
+	return failoverSummary(s).With("region", value.String(s.Region)).With("seenFrom", value.String(s.SeenFrom)).With("anchor", value.String(s.Anchor)).
+		With("voters", textArray(s.Voters)).With("members", members)
 }
 
 // withFailover adds a form of the failover to the state of a mesh, unless it is off.

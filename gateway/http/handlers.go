@@ -405,6 +405,8 @@ var handlers = map[string]func(*request) error{
 	"healLinks":            (*request).healLinks,
 	"setAnchor":            (*request).setAnchor, // the anchor is a fabric's membership coordinator
 	"evictLocation":        (*request).evictLocation,
+	"listVoters":           (*request).listVoters,
+	"setVoters":            (*request).setVoters,
 	"evictFromPlanet":      (*request).evictFromPlanet, // evicts a location from all fabrics
 	"leaveFabric":          (*request).leaveFabric,
 	"getNearest":           (*request).getNearest,

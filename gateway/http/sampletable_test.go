@@ -262,6 +262,8 @@ var samples = map[string]sample{
 	"healLinks":                {},
 	"setAnchor":                {body: `{"location":"fra"}`},
 	"evictLocation":            {},
+	"listVoters":               {},
+	"setVoters":                {body: `{"locations":[]}`},
 	"evictFromPlanet":          {body: `{"locations":["syd"],"dryRun":true}`},
 	"leaveFabric":              {body: `{}`},
 	"getNearest":               {query: "latitude=-33.9&longitude=151.2"},

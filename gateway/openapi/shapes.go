@@ -159,7 +159,7 @@ var shapes = map[string]string{
 	"Location": `{name: string, incarnation: string, url: string, latitude: number, longitude: number, state: string, copying: boolean, clockOffsetMs: number, ...}`,
 	"Link":     `{from: string, to: string, state: string, oneWayMs: number, rttMs: number, lag: {entries: integer, bytes: integer, ms: number}, ...}`,
 	"Mesh":     `{location: string, incarnation: string, anchor: string, locations: [Location], joining: [string], links: [Link], vector: <string>, stable: <string>, watermark: string, failover?: {afterMs: integer, state: string, reason: string, absent: [string], blocked: string, ...}, ...}`,
-	"Failover": `{region: string, afterMs: integer, state: string, reason: string, absent: [string], blocked: string, seenFrom: string, anchor: string,
+	"Failover": `{region: string, afterMs: integer, state: string, reason: string, absent: [string], blocked: string, seenFrom: string, anchor: string, voters: [string],
 		members: [{name: string, state: string, deputies: [string], silentMs?: integer, rejoinAt?: string}]}`,
 	"Self": `{location: string, incarnation: string, version: string, uptimeMs: integer, ready: boolean, reasons: [string], readOnly: string, clockOffsetMs: number,
 		clockTrusted: boolean, memoryBytes: integer, storage: {diskBytes: integer, freeBytes: integer, memtableBytes: integer, cacheBytes: integer, tables: integer,

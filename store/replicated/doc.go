@@ -34,6 +34,11 @@
 //
 // A fence is stored as a leaseRecord whose data is the number of the grant; releases without delegates ignore that data.
 //
+// # Registers
+//
+// A Register is a raft group of its own, whose members are locations. It keeps small records that are only compared and set, and shares
+// nothing with the above but the form of its entries.
+//
 // # Storage
 //
 // The log has a store of its own, and only that one is synced for each batch. Each batch also writes its log Position, from which

@@ -45,8 +45,13 @@ func (s *snapshotStore) Open(string) (*raft.SnapshotMeta, io.ReadCloser, error) 
 
 // Create implements raft.SnapshotStore.
 func (s *snapshotStore) Create(version raft.SnapshotVersion, index, term uint64, members raft.Configuration, membersIndex uint64, _ raft.Transport) (raft.SnapshotSink, error) {
-	return &snapshotSink{store: s, meta: raft.SnapshotMeta{Version: version, ID: fmt.Sprintf("%d-%d", term, index), Index: index, Term: term,
-		Configuration: members, ConfigurationIndex: membersIndex, Size: snapshotBytes}}, nil
+	meta := snapshotMeta(version, index, term, members, membersIndex)
+	meta.Size = snapshotBytes
+	return &snapshotSink{store: s, meta: meta}, nil
+}
+
+func snapshotMeta(version raft.SnapshotVersion, index, term uint64, members raft.Configuration, membersIndex uint64) raft.SnapshotMeta {
+	return raft.SnapshotMeta{Version: version, ID: fmt.Sprintf("%d-%d", term, index), Index: index, Term: term, Configuration: members, ConfigurationIndex: membersIndex}
 }
 
 // save stores a snapshot. If the log lacks its last entry, a placeholder of that entry replaces the whole log. Raft
@@ -76,7 +81,7 @@ func (s *snapshotStore) replace(next *snapshot) error {
 	if last.Term != next.Meta.Term {
 		s.log.replica.stop(ErrBehind)
 		b.DeleteRange(entryKey(0), entryKey(math.MaxUint64))
-		addEntry(b, &raft.Log{Index: next.Meta.Index, Term: next.Meta.Term, Type: raft.LogNoop})
+		l.addEntry(b, &raft.Log{Index: next.Meta.Index, Term: next.Meta.Term, Type: raft.LogNoop})
 	}
 	if err := applySynced(l.db, b); err != nil {
 		return err

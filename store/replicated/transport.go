@@ -40,10 +40,7 @@ func (t transport) SetHeartbeatHandler(func(raft.RPC)) {
 
 // AppendEntries implements raft.Transport.
 func (t transport) AppendEntries(id raft.ServerID, to raft.ServerAddress, request *raft.AppendEntriesRequest, reply *raft.AppendEntriesResponse) error {
-	// The request verifies the follower's log only up to last. With a higher commit index, the follower could commit stale entries beyond
-	// it.
-	last := request.PrevLogEntry + uint64(len(request.Entries))
-	request.LeaderCommitIndex = min(request.LeaderCommitIndex, last)
+	last := limitCommitIndex(request)
 	// A follower must not apply a write before the leader has, or a later read at the leader could miss it.
 	if applied := t.replica.state.applied.Load(); applied < t.replica.lastRecord.Load() {
 		request.LeaderCommitIndex = min(request.LeaderCommitIndex, applied)
@@ -54,6 +51,14 @@ func (t transport) AppendEntries(id raft.ServerID, to raft.ServerAddress, reques
 		awaited.onStored()
 	}
 	return err
+}
+
+// limitCommitIndex returns the index up to which a request verifies the follower's log. With a higher commit index, the follower could
+// commit stale entries beyond it.
+func limitCommitIndex(request *raft.AppendEntriesRequest) (last uint64) {
+	last = request.PrevLogEntry + uint64(len(request.Entries))
+	request.LeaderCommitIndex = min(request.LeaderCommitIndex, last)
+	return last
 }
 
 // InstallSnapshot implements raft.Transport.

@@ -7,7 +7,7 @@ import { flag, mark, say, show } from './paint.js'
 
 /**
  * @typedef {{name: string, state: string, deputies: string[], silentMs?: number, rejoinAt?: string}} Member
- * @typedef {{afterMs: number, state: string, reason: string, blocked: string, anchor: string, members: Member[]}} Failover
+ * @typedef {{afterMs: number, state: string, reason: string, blocked: string, anchor: string, voters: string[], members: Member[]}} Failover
  */
 
 /** @param {number} ms */
@@ -63,7 +63,8 @@ export class FailoverView {
     say(this.badge, failover.blocked ? 'blocked' : failover.state)
     mark(this.badge, 'class', `badge ${failover.blocked || failover.state !== 'on' ? 'warn' : 'good'}`)
     const setting = failover.afterMs > 0 ? `The anchor ${failover.anchor} evicts a location after ${duration(failover.afterMs)} of silence.` : ''
-    say(this.setting, visible(`${setting} ${sentence(failover.reason)}`.trim()))
+    const voters = failover.voters.length > 0 ? `With the voters ${failover.voters.join(', ')}, a deputy replaces a silent anchor.` : 'Without voters, only an operator replaces the anchor.'
+    say(this.setting, visible(`${setting} ${failover.state === 'on' ? voters : ''} ${sentence(failover.reason)}`.trim()))
     say(this.blocked, visible(sentence(failover.blocked)))
     show(this.blocked, failover.blocked !== '')
     this.list.set(failover.members.toSorted((p, q) => Number(p.state === 'up') - Number(q.state === 'up')))

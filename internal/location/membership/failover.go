@@ -62,28 +62,50 @@ func (h *Replica) failoverObstacle(members member.Table, afterMs int64) (reason 
 	return "", false
 }
 
-// OwesFailover reports whether this location is the anchor, and could commit the listing's setting now.
-func (h *Replica) OwesFailover(l listing.Listing) bool {
-	self, members := h.fabric.Membership()
-	afterMs := FailoverSettingOf(l).target()
-	if self != members.Anchor() || afterMs == members.Failover().AfterMs {
-		return false
+// nextSetting returns what the anchor can commit now so that the member table follows the listing and the planet's voters. If that is
+// nothing, needsPolling says that it may become something without a change of the directory or the members.
+func (h *Replica) nextSetting(l listing.Listing, members member.Table) (_ member.Change, isDue, needsPolling bool) {
+	inForce := members.Failover()
+	if afterMs := FailoverSettingOf(l).target(); afterMs != inForce.AfterMs {
+		obstacle, needsPolling := h.failoverObstacle(members, afterMs)
+		return members.SetFailover(afterMs), obstacle == "", needsPolling
 	}
-	obstacle, _ := h.failoverObstacle(members, afterMs)
-	return obstacle == ""
+	if !inForce.Armed {
+		return member.Change{}, false, false
+	}
+	group, err := h.service.Voters.Named()
+	if err != nil || group == inForce.Voters {
+		return member.Change{}, false, err != nil
+	}
+	change, isDue := members.TowardsVoters(group, len(h.Replication().Status().Failover.Away) == 0)
+	return change, isDue, true
 }
 
-// governFailover runs at the anchor. It is true when nothing is left to do until the listing or the members change.
-func (h *Replica) governFailover(ctx context.Context, l listing.Listing, members member.Table) (settled bool) {
-	afterMs := FailoverSettingOf(l).target()
-	if afterMs == members.Failover().AfterMs {
-		return true
+// OwesFailover reports whether this location is the anchor, and could commit a change of the setting now.
+func (h *Replica) OwesFailover(l listing.Listing) bool {
+	self, members := h.fabric.Membership()
+	if self != members.Anchor() {
+		return false
 	}
-	if obstacle, needsPolling := h.failoverObstacle(members, afterMs); obstacle != "" {
+	_, isDue, _ := h.nextSetting(l, members)
+	return isDue
+}
+
+// governFailover runs at the anchor. It is true when nothing is left to do until the directory or the members change.
+func (h *Replica) governFailover(ctx context.Context, l listing.Listing, members member.Table) (settled bool) {
+	change, isDue, needsPolling := h.nextSetting(l, members)
+	if !isDue {
 		return !needsPolling
 	}
-	if err := h.fabric.AppendMember(ctx, members.SetFailover(afterMs)); err != nil {
-		h.service.Log.Debug("the failover is not changed yet", "fabric", h.reg.ID, "error", err)
+	commit := func(ctx context.Context) {
+		if err := h.Decide(ctx, change); err != nil {
+			h.service.Log.Debug("the failover is not changed yet", "fabric", h.reg.ID, "error", err)
+		}
+	}
+	if !members.NeedsBallot(change, members.Anchor()) {
+		commit(ctx)
+	} else if len(h.decisions.turn) == 0 { // silent voters must not hold up the other fabrics
+		h.service.Go(func(context.Context) { commit(h.Lasts()) })
 	}
 	return false
 }
@@ -95,7 +117,8 @@ func (h *Replica) FailoverStatus(setting FailoverSetting) api.FailoverStatus {
 		SeenFrom: h.service.Name, Anchor: AnchorOf(members)}
 	inForce := members.Failover()
 	if inForce.On() {
-		v := failoverView{members, h.Replication().Status().Failover}
+		v := failoverView{members: members, FailoverStatus: h.Replication().Status().Failover}
+		out.Voters, v.votersObstacle = h.service.votersOf(inForce)
 		out.Members, out.Blocked = v.describeMembers(h.service.Env.Clock.WallMs()), v.blocked()
 	}
 	if inForce.Armed {
@@ -120,6 +143,7 @@ func (h *Replica) FailoverStatus(setting FailoverSetting) api.FailoverStatus {
 type failoverView struct {
 	members member.Table
 	replication.FailoverStatus
+	votersObstacle string // see votersOf
 }
 
 func (v failoverView) name(o clock.Origin) string {
@@ -175,8 +199,10 @@ func (v failoverView) blocked() string {
 	switch {
 	case v.Blocker.Minority:
 		return "at least half of the members are away as this location sees it. If it is not the one that is cut off, nobody is evicted: " + cure
-	case isAnchorAway:
-		return fmt.Sprintf("the anchor %s is away, and only an operator replaces it: bring it back, or stop it and run `selvedge location replace %[1]s`", v.name(anchor))
+	case isAnchorAway && v.members.Failover().Voters.IsZero():
+		return fmt.Sprintf("the anchor %s is away, and without voters only an operator replaces it: bring it back, or stop it and run `selvedge location replace %[1]s`", v.name(anchor))
+	case v.votersObstacle != "":
+		return v.votersObstacle
 	case v.Blocker.Member != 0:
 		return fmt.Sprintf("%s is away together with its deputy %s, so nobody is evicted: %s", v.name(v.Blocker.Member), v.name(v.Blocker.Deputy), cure)
 	case len(v.Away) > 0 && !v.members.Failover().Armed:
@@ -186,6 +212,12 @@ func (v failoverView) blocked() string {
 		if leaving := v.members.Leaving(); len(leaving) > 0 && v.members.Marked(away.Origin) != v.members.Evicted() {
 			return fmt.Sprintf("the eviction of %s waits for %s, which is away: bring it back, or wait until it is evicted too", leaving[0].Name, v.name(away.Origin))
 		}
+		if setting := v.members.Failover(); !setting.Voters.IsZero() && away.SilentMs > setting.AfterMs+overdueMs {
+			return fmt.Sprintf("the eviction of %s is overdue, and the logs of the anchor %s and its deputies say why: %s", v.name(away.Origin), v.name(anchor), cure)
+		}
 	}
 	return ""
 }
+
+// overdueMs is longer than an eviction waits after it was blocked.
+const overdueMs = 30_000

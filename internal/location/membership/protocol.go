@@ -28,6 +28,8 @@ func (h *Replica) performEffect(ctx context.Context, e cluster.Effect) error {
 		return h.appendMember(ctx, e)
 	case cluster.Flush:
 		return h.fabric.Flush(ctx)
+	case cluster.Confirm:
+		return h.fabric.Promises().AwaitDeputy(ctx, nil, false)
 	case cluster.Await: // waits until another location's log entry is applied here
 		return h.fabric.Await(ctx, clock.VectorOf(clock.Row{Origin: e.Stamp.Origin, Time: e.Stamp.Time}))
 	case cluster.SaveAdmission: // stores a join request before it is granted
@@ -44,7 +46,7 @@ func (h *Replica) appendMember(ctx context.Context, e cluster.Append) error {
 	if e.Cause != nil {
 		s.Log.Warn("taking over as anchor at an operator's request", "fabric", h.reg.ID, "because", e.Cause)
 	}
-	err := h.fabric.AppendMember(ctx, e.Change)
+	err := h.Decide(ctx, e.Change)
 	if err == nil && e.Change.Kind == member.Anchor {
 		m, _ := h.fabric.Status().Members.ByOrigin(e.Change.Origin)
 		s.Log.Info("the anchor moves", "fabric", h.reg.ID, "to", m.Name)

@@ -85,8 +85,12 @@ func (s *Service) ReconcileOnce(ctx context.Context) (settled bool) {
 		s.Log.Debug("not announced yet", "error", announced)
 	}
 	s.Opener.Introduce()
+	voting := s.Voters.Follow()
+	if voting != nil {
+		s.Log.Warn("this location cannot take its part among the voters", "error", voting)
+	}
 	c, whole := s.Compare()
-	return whole && c.Follow(ctx) && announced == nil
+	return whole && c.Follow(ctx) && announced == nil && voting == nil
 }
 
 // Follow does what the directory wants. It is true when there was nothing to do.

@@ -47,6 +47,7 @@ type Replica struct {
 
 	founding    founding
 	departure   departure
+	decisions   decisions
 	joins       waitlock.Mutex // one join at a time, at the anchor
 	rejectedFor atomic.Uint32  // replication.Reason, when this incarnation must not go on
 	rejoining   atomic.Bool    // as a new incarnation, from before that is asked for until the fabric's data is here
@@ -57,7 +58,7 @@ type Replica struct {
 
 // NewReplica is called once for each copy, as soon as its fabric is open.
 func (s *Service) NewReplica(c Copy) *Replica {
-	return &Replica{Copy: c, service: s, reg: c.Named(), fabric: c.Fabric()}
+	return &Replica{Copy: c, service: s, reg: c.Named(), fabric: c.Fabric(), decisions: decisions{turn: make(chan struct{}, 1)}}
 }
 
 // HasHandedOver reports whether the other members have all commits of this location, which is leaving.

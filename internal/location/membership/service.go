@@ -13,8 +13,10 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/access"
+	"github.com/selvedge-db/selvedge/cluster"
 	"github.com/selvedge-db/selvedge/cluster/listing"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/env/disk"
 	"github.com/selvedge-db/selvedge/internal/location/local"
@@ -51,6 +53,7 @@ type Config struct {
 	Machines Machines
 	Network  Network
 	Regions  Regions
+	Voters   Voters
 }
 
 // Service changes which locations have a fabric, and keeps the fabrics of this location in line with the directory.
@@ -79,6 +82,14 @@ func (s *Service) Nudge() {
 	case s.hint <- struct{}{}:
 	default:
 	}
+}
+
+// Voters is the location's part in the group that package voters runs.
+type Voters interface {
+	Named() (member.Voters, error)
+	Members(member.Voters) []member.Member
+	Follow() error
+	Swap(context.Context, cluster.Swap) (cluster.SwapReply, error)
 }
 
 // Process is the running location.

@@ -111,6 +111,7 @@ var (
 	joinedSpace  = []byte("nj")
 	JournalSpace = []byte("ni") // see node/keyjournal.go
 	UnsentSpace  = []byte("ns") // see membership/recommit.go
+	VoterSpace   = []byte("nw") // see package voters
 	FabricSpace  = []byte("nf")
 	FabricEnd    = []byte("ng")
 )

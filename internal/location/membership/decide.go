@@ -1,0 +1,93 @@
+package membership
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"github.com/selvedge-db/selvedge/cluster"
+	"github.com/selvedge-db/selvedge/fabric/member"
+	"github.com/selvedge-db/selvedge/internal/env"
+)
+
+// This file runs cluster.Decide, through which every membership change of a fabric with voters passes.
+
+const (
+	// decisionTimeout also ends the wait for earlier decisions, so that a verdict is not committed long after it was due.
+	decisionTimeout  = 8 * time.Second
+	withdrawInterval = 5 * time.Second
+)
+
+// decisions is what a replica knows of its own proposals to the voters.
+type decisions struct {
+	turn        chan struct{} // a lock, held during one run
+	inDoubt     atomic.Bool   // the voters may have recorded a change that is not committed
+	withdrawing atomic.Bool
+}
+
+// Decide commits a membership change, after the voters have recorded it if it needs that.
+func (h *Replica) Decide(ctx context.Context, change member.Change) error {
+	if self, members := h.fabric.Membership(); !members.NeedsBallot(change, self) {
+		return h.fabric.AppendMember(ctx, change)
+	}
+	return h.runDecision(ctx, change)
+}
+
+func (h *Replica) runDecision(ctx context.Context, change member.Change) error {
+	ctx, cancel := context.WithTimeout(ctx, decisionTimeout)
+	defer cancel()
+	select {
+	case h.decisions.turn <- struct{}{}:
+		defer func() { <-h.decisions.turn }()
+	case <-ctx.Done():
+		return fmt.Errorf("an earlier change still waits for the voters: %w", ctx.Err())
+	}
+	if err := h.fabric.Flush(ctx); err != nil { // the commit of a run that gave up may still be under way
+		return err
+	}
+	d := cluster.Decide{Fabric: fabricView{h}, Change: change}
+	var last cluster.Outcome
+	for {
+		switch e := d.Next(0, last).(type) {
+		case cluster.Swap:
+			var reply cluster.SwapReply
+			if reply, last.Err = h.service.Voters.Swap(ctx, e); last.Err == nil {
+				last.Body, last.Err = json.Marshal(reply)
+			}
+		case cluster.Append:
+			last = cluster.Outcome{Err: h.fabric.AppendMember(ctx, e.Change)}
+		case cluster.Done:
+			if e.Err == nil && change.Kind == 0 {
+				h.decisions.inDoubt.Store(false)
+			} else if e.Err != nil && d.Proposed {
+				h.WithdrawProposals()
+			}
+			return e.Err
+		}
+	}
+}
+
+// WithdrawProposals begins to take the changes that this member has not committed out of the voters' record. It is also called when
+// replication starts, because a crash may have left one.
+func (h *Replica) WithdrawProposals() {
+	if !cluster.HasVoice(h.fabric.Membership()) {
+		return
+	}
+	d, s := &h.decisions, h.service
+	if d.inDoubt.Store(true); d.withdrawing.Swap(true) {
+		return
+	}
+	s.Go(func(context.Context) {
+		for env.Sleep(h.Lasts(), s.Env.Clock, withdrawInterval) == nil {
+			if err := h.runDecision(h.Lasts(), member.Change{}); err != nil {
+				s.Log.Debug("a proposal to the voters is not withdrawn yet", "fabric", h.reg.ID, "error", err)
+			}
+			// A run that fails from here on starts its own loop, unless this one goes on.
+			if d.withdrawing.Store(false); !d.inDoubt.Load() || d.withdrawing.Swap(true) {
+				return
+			}
+		}
+	})
+}

@@ -1,0 +1,231 @@
+package failovertest_test
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/selvedge-db/selvedge/client"
+	"github.com/selvedge-db/selvedge/fabric/member"
+	"github.com/selvedge-db/selvedge/internal/location/membership"
+	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
+)
+
+// nameVoters waits until syd sees that shop uses them.
+func (p returnPlanet) nameVoters(names ...string) {
+	p.Helper()
+	before := p.members("syd", "shop").Failover().Voters
+	p.Must(p.Client("syd", "_system").SetVoters(p.Ctx(), names...))
+	p.awaitVoters("shop", before, len(names))
+}
+
+func (p returnPlanet) awaitVoters(scope string, before member.Voters, n int) {
+	p.Helper()
+	p.Await(fmt.Sprintf("%s has %d new voters", scope, n), func() bool {
+		setting := p.members("syd", scope).Failover()
+		return setting.Armed && setting.Voters != before && len(setting.Voters.All()) == n
+	})
+	p.Pass(time.Second)
+}
+
+// awaitFailover waits until the lost locations are out of a scope, and returns its anchor.
+func (p returnPlanet) awaitFailover(scope string, lost ...string) string {
+	p.Helper()
+	p.Pass(returnAfter - 5*time.Second)
+	p.Await(fmt.Sprint(lost, " are out of ", scope), func() bool {
+		return !slices.ContainsFunc(p.members("syd", scope).Counted(), func(m member.Member) bool { return slices.Contains(lost, m.Name) })
+	})
+	return membership.AnchorOf(p.members("syd", scope))
+}
+
+func (p returnPlanet) awaitAllBack() {
+	p.Helper()
+	p.Await("all are members again", func() bool { return len(p.members("syd", "shop").Remaining()) == len(p.locations) })
+	p.awaitReturn()
+}
+
+func TestVotersAreNamed(t *testing.T) {
+	testnet.Run(t, func(t *testing.T) {
+		p := returnStart(t, nil, "iad", "ams", "syd")
+		c := p.Client("ams", "shop")
+		p.WantError(c.SetVoters(p.Ctx(), "iad", "ams"), "three or five")
+		p.WantError(c.SetVoters(p.Ctx(), "iad", "ams", "ams"), "three or five")
+		p.WantError(c.SetVoters(p.Ctx(), "iad", "ams", "mars"), `"mars" is not a member`)
+		_, err := p.Try("ams", "shop", `PUT /mesh/voters {"voters": []}`)
+		p.WantError(err, "locations is missing")
+		key := returnField(p.Call("iad", "shop", `POST /key {"keyid": "plain", "roles": []}`), "key")
+		_, err = p.Try("iad", "shop", `PUT /mesh/voters {"locations": []}`, "Authorization: apikey "+key.Str())
+		p.WantError(err, " 403 ")
+
+		p.nameVoters("syd", "iad", "ams")
+		p.await("ams", "GET /database/failover", `"voters":["ams","iad","syd"]`)
+		p.Crash("syd")
+		p.Await("syd is away", func() bool {
+			voters, err := c.Voters(p.Ctx())
+			return err == nil && slices.Equal(voters, []client.Voter{{Name: "ams", State: "up"}, {Name: "iad", State: "up"}, {Name: "syd", State: "away"}})
+		})
+		p.Start("syd")
+		p.nameVoters()
+		p.await("ams", "GET /database/failover", `"voters":[]`)
+	})
+}
+
+func TestJobsGoOnWithoutTheAnchor(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		anchor string
+		lost   []string
+		crash  bool
+	}{"crash of the first location": {"iad", []string{"iad"}, true}, "cut of its area": {"lon", []string{"lon", "ams"}, false}} {
+		t.Run(name, func(t *testing.T) {
+			testnet.Run(t, func(t *testing.T) {
+				p := returnShop(t)
+				p.nameVoters(c.anchor, "syd", "tok")
+				p.Eventually(func() error { return p.Client("syd", "shop").SetAnchor(p.Ctx(), c.anchor, false) })
+				p.Pass(20 * time.Second)
+				heal, lostAt := p.isolate(c.lost...), time.Now()
+				p.do(c.anchor, `POST /document/notes {"_key": "unsent"}`)
+				if c.crash {
+					p.Crash(c.anchor)
+				}
+				anchor := p.awaitFailover("shop", c.lost...)
+				p.doJobs()
+				if t.Logf("%s is the anchor, and all jobs are done after %v", anchor, time.Since(lostAt)); time.Since(lostAt) > returnAfter+10*time.Second {
+					t.Error("the jobs took longer than the duration plus 10 s of virtual time")
+				}
+				p.checkAnswers("syd")
+				heal()
+				p.Start(c.anchor)
+				p.await("syd", "GET /document/notes/unsent")
+				p.awaitAllBack()
+				p.checkAnswers(c.anchor)
+			})
+		})
+	}
+}
+
+// Each of these would be a decision beside those of the successor.
+func TestAnchorThatIsCutOffDecidesNothing(t *testing.T) {
+	testnet.Run(t, func(t *testing.T) {
+		p := returnStart(t, nil, "iad", "ams", "syd")
+		p.nameVoters("iad", "ams", "syd")
+		heal := p.isolate("iad")
+		_, err := p.Try("iad", "shop", `POST /regions {"name": "eu", "locations": ["iad"], "outside": "refuse"}`)
+		p.WantError(err, "no deputy")
+		p.WantError(p.Client("iad", "shop").SetAnchor(p.Ctx(), "ams", false), "voters")
+		p.do("iad", `PUT /database/failover {"afterMs": 0}`)
+		if p.awaitFailover("shop", "iad"); !p.members("iad", "shop").Failover().On() {
+			t.Error("the old anchor answers without deputies")
+		}
+		heal()
+		p.awaitAllBack()
+		p.await("syd", "GET /database/failover", `"state":"off"`)
+	})
+}
+
+func TestVotersWithoutAMajorityAreReplaced(t *testing.T) {
+	testnet.Run(t, func(t *testing.T) {
+		p := returnStart(t, nil, "iad", "ams", "lon", "syd", "tok")
+		p.do("iad", `POST /collection {"name": "seats", "strong": true}`)
+		p.nameVoters("ams", "lon", "tok")
+		p.Crash("ams")
+		p.Crash("lon")
+		p.Pass(returnAfter + 20*time.Second)
+		p.await("syd", "GET /database/failover", "the voters ams, lon are away")
+		p.await("syd", `POST /document/seats {"_key": "a1"}`)
+		if n := len(p.members("syd", "shop").Remaining()); n != 5 {
+			t.Fatalf("%d members remain without voters", n)
+		}
+		_, err := p.Client("iad", "_system").EvictFromPlanet(p.Ctx(), client.Eviction{Locations: []string{"ams", "lon"}})
+		p.Must(err)
+		p.nameVoters("iad", "syd", "tok")
+		p.Pass(20 * time.Second)
+		p.Crash("iad")
+		p.awaitFailover("shop", "iad")
+		p.await("syd", `PATCH /document/seats/a1 {"paid": true}`)
+	})
+}
+
+// The fabric cannot change its voters while the anchor is away, so the old ones must start again for it.
+func TestOldVotersServeUntilAFabricHasChanged(t *testing.T) {
+	testnet.Run(t, func(t *testing.T) {
+		p := returnStart(t, nil, "iad", "ams", "syd", "tok")
+		p.nameVoters("iad", "ams", "tok")
+		old := p.members("syd", "shop").Failover().Voters
+		p.Crash("iad")
+		p.Must(p.Client("syd", "_system").SetVoters(p.Ctx(), "ams", "syd", "tok"))
+		p.Pass(time.Second)
+		p.Restart("ams")
+		p.Restart("tok")
+		p.awaitFailover("shop", "iad")
+		p.awaitVoters("shop", old, 3)
+	})
+}
+
+// A voter with an empty disk has forgotten its votes.
+func TestReplacedVoterFormsANewGroup(t *testing.T) {
+	testnet.Run(t, func(t *testing.T) {
+		p := returnStart(t, nil, "iad", "ams", "syd")
+		p.nameVoters("iad", "ams", "syd")
+		old := p.members("syd", "shop").Failover().Voters
+		p.Crash("ams")
+		p.Forget("ams")
+		p.Eventually(func() error {
+			_, err := p.Client("iad", "_system").EvictFromPlanet(p.Ctx(), client.Eviction{Locations: []string{"ams"}, Replace: true})
+			return err
+		})
+		p.Add("ams")
+		p.awaitVoters("shop", old, 3)
+		p.awaitAllBack()
+		p.Pass(20 * time.Second)
+		p.Crash("iad")
+		p.awaitFailover("shop", "iad")
+	})
+}
+
+// The deputy that is due first has several machines, and a follower runs the fabric.
+func TestDelegatedFabricTakesOver(t *testing.T) {
+	testnet.Run(t, func(t *testing.T) {
+		p := returnStart(t, nil, "iad", "syd/a1", "syd/a2", "syd/a3", "tok")
+		p.nameVoters("iad", "syd", "tok")
+		p.Crash(p.Owner("syd")) // the voter's log is in the set's store
+		follower := p.Find("syd/")[slices.IndexFunc(p.Find("syd/"), func(m *testplanet.Machine) bool { return m.Running != nil && m.Name != p.Owner("syd") })]
+		p.Eventually(func() error {
+			return p.Fixture.RunOn(p.Ctx(), "syd", testplanet.Tenant, "shop", strings.TrimPrefix(follower.Name, "syd/"))
+		})
+		p.Pass(20 * time.Second)
+		p.Crash("iad")
+		p.Pass(5 * time.Second)
+		p.Restart("tok") // it counts the silence from now on
+		if anchor := p.awaitFailover("shop", "iad"); anchor != "syd" {
+			t.Errorf("%s has taken over", anchor)
+		}
+	})
+}
+
+func TestShardsReplaceTheirAnchor(t *testing.T) {
+	testnet.Run(t, func(t *testing.T) {
+		p := returnStart(t, nil, "iad", "ams", "syd")
+		p.nameVoters("iad", "ams", "syd")
+		p.do("iad", `POST /collection {"name": "seats", "strong": true, "placement": {"shardBy": "_key", "shards": 2}}`)
+		shards := []string{"shop.s1of2", "shop.s2of2"}
+		p.Failover(returnAfter, shards...)
+		for _, shard := range shards {
+			p.awaitVoters(shard, member.Voters{}, 3)
+		}
+		for i := range 6 {
+			p.await("iad", fmt.Sprintf(`POST /document/seats {"_key": "k%d", "holder": "ana"}`, i))
+		}
+		p.Crash("iad")
+		p.awaitFailover("shop", "iad")
+		for i := range 6 {
+			p.await("syd", fmt.Sprintf(`PATCH /document/seats/k%d?returnNew=true {"paid": true}`, i), `"holder":"ana"`)
+		}
+		p.Start("iad")
+		p.awaitAllBack()
+		p.awaitRows("iad", "FOR s IN seats FILTER s.paid COLLECT WITH COUNT INTO n RETURN n", "[6]")
+	})
+}
