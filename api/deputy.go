@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 
@@ -44,6 +45,15 @@ func (c *Call) awaitMarkedDeputy(ctx context.Context, mayWrite bool) error {
 		mayWrite = false
 	}
 	return orNil(w.replica.AwaitDeputy(ctx, cpuShareOf(c), w.wrote || mayWrite || c.queryWrites))
+}
+
+// confirmRefusal returns the error with which a call from another scope ends, after a deputy has confirmed the reads that have led to it.
+// Request.confirmFailure does that for a client's request.
+func (c *Call) confirmRefusal(ctx context.Context, err error) error {
+	if err == nil || !c.needsDeputy() || AsError(err).Status >= http.StatusInternalServerError {
+		return err
+	}
+	return cmp.Or(c.awaitMarkedDeputy(ctx, AsError(err).Committed), err)
 }
 
 // ConfirmRepeat waits for a deputy before a request is answered from the record of an earlier one. The record does not say whether that

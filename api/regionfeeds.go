@@ -214,6 +214,7 @@ func (q RegionCall[R, T]) run(ctx context.Context, v *regionVisit, r *regionRequ
 	if out.Result, err = handler.(func(context.Context, *Call, R) (T, error))(ctx, c, r.Request); err == nil && c.needsOtherLocations() {
 		err = s.awaitDurability(ctx, c, r.Copies > 1)
 	}
+	err = c.confirmRefusal(ctx, err)
 	out.Session, out.Lost = string(s.AppendSession(nil, c)), strings.Join(c.lost, ", ")
 	return out, err
 }

@@ -324,5 +324,5 @@ func (q regionQueries) nextPage(ctx context.Context, m *scopequery.Member, bind 
 	if err == nil && c.needsOtherLocations() {
 		err = s.awaitDurability(ctx, c, false)
 	}
-	return b, err
+	return b, c.confirmRefusal(ctx, err)
 }

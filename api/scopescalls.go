@@ -128,6 +128,7 @@ func (k Continuations) Run(ctx context.Context, c *Call, work func() (finished b
 	if err == nil && finished && c.needsOtherLocations() {
 		err = s.awaitDurability(ctx, c, true)
 	}
+	err = c.confirmRefusal(ctx, err)
 	s.tenants.End(&c.work)
 	return ContinuationReceipt{string(s.AppendSession(nil, c)), strings.Join(c.lost, ", "), time.Duration(used.Load()), c.LacksFiles, c.SawLateRows}, err
 }

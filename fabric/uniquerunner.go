@@ -129,10 +129,25 @@ func (r Reservations) Serve(ctx context.Context, request *spanning.Request) (spa
 			return spanning.Reply{}, err
 		}
 		call.Committed()
-		if err := r.awaitStable(ctx, &call); err != nil || call.Done() {
+		if err := r.awaitStable(ctx, &call); err != nil {
 			return call.Reply, err
 		}
+		if call.Done() {
+			return call.Reply, confirmHeldValues(ctx, &call)
+		}
 	}
+}
+
+// confirmHeldValues waits for a deputy if the reply makes a writer refuse a unique value. The writer's own deputies belong to another
+// scope, and so say nothing about the row here.
+func confirmHeldValues(ctx context.Context, call *SpanningCall) error {
+	if op := call.Request.Op; op != spanning.Look && op != spanning.Release {
+		return nil
+	}
+	if !slices.ContainsFunc(call.Reply.Items, func(item spanning.Item) bool { return item.Held }) {
+		return nil
+	}
+	return call.Core.promises.AwaitDeputy(ctx, nil, false)
 }
 
 func (r Reservations) awaitStable(ctx context.Context, call *SpanningCall) error {

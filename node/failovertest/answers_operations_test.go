@@ -215,22 +215,26 @@ func TestPromisedOperationsWaitForADeputy(t *testing.T) {
 		s := answerNewShop(t)
 		s.fill()
 		s.switchOn("shop")
-		works := func(c answerCase, r answerReply) bool {
-			return r.status == max(c.status, http.StatusOK) && !r.namesDeputy()
-		}
-		for _, phase := range answerPhases[:2] {
-			heal := s.loseDeputies("shop", phase == "silent")
-			s.askAll(phase, "seats", answerSoon, func(c answerCase, r answerReply) bool {
-				if phase == "cut" && strings.Contains(r.body, `"inDoubt":true`) {
-					return false // nothing can have been written
-				}
-				return r.isWithheld()
-			})
-			s.askAll(phase, "notes", answerSoon, works)
-			heal()
-			s.call(`POST /document/seatsSpare {}`)
-			s.call(`PUT /kv/seatsSpareValues/value [{"_key": "a", "value": 1}]`)
-		}
-		s.askAll("back", "seats", "Selvedge-Deadline: 30s", works)
+		s.askWithAndWithoutDeputies()
 	})
+}
+
+func (s *answerShop) askWithAndWithoutDeputies() {
+	works := func(c answerCase, r answerReply) bool {
+		return r.status == max(c.status, http.StatusOK) && !r.namesDeputy()
+	}
+	for _, phase := range answerPhases[:2] {
+		heal := s.loseDeputies("shop", phase == "silent")
+		s.askAll(phase, "seats", answerSoon, func(c answerCase, r answerReply) bool {
+			if phase == "cut" && strings.Contains(r.body, `"inDoubt":true`) {
+				return false // nothing can have been written
+			}
+			return r.isWithheld()
+		})
+		s.askAll(phase, "notes", answerSoon, works)
+		heal()
+		s.call(`POST /document/seatsSpare {}`)
+		s.call(`PUT /kv/seatsSpareValues/value [{"_key": "a", "value": 1}]`)
+	}
+	s.askAll("back", "seats", "Selvedge-Deadline: 30s", works)
 }

@@ -14,30 +14,38 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// answerShop is a fabric at four locations. Requests go to fra, which keeps its link to the one location that is not its deputy.
+// answerShop is a fabric at all locations. Requests go to fra, which keeps its link to a location that is not its deputy.
 type answerShop struct {
 	*testplanet.Planet
 	deputies []string
 	other    string
+	entry    string // the location or machine that gets the requests
+	deaf     deafScopes
 }
 
-func answerNewShop(t *testing.T) *answerShop {
+func answerNewShop(t *testing.T) *answerShop { return answerShopAt(t, "fra", "lon", "iad", "syd") }
+
+func answerShopAt(t *testing.T, machines ...string) *answerShop {
 	p := testplanet.New(t)
+	s := &answerShop{Planet: p, entry: "fra"}
+	p.Fixture.Seams = &s.deaf
 	p.Configure = func(c *node.Config) { c.Functions.Networks = []string{"127.0.0.0/8"} }
-	p.Add("fra", "lon", "iad", "syd")
-	p.Call("fra", "_system", `POST /database {"name": "shop", "options": {"dcList": "fra,lon,iad,syd"}}`)
+	p.Add(machines...)
+	p.Call("fra", "_system", `POST /database {"name": "shop", "options": {"dcList": "`+strings.Join(p.Locations(), ",")+`"}}`)
 	p.Settle("_system", "shop")
-	return &answerShop{Planet: p}
+	return s
 }
 
 func (s *answerShop) call(request string, headers ...string) value.Value {
 	s.Helper()
-	return s.Call("fra", "shop", request, headers...)
+	return s.Call(s.entry, "shop", request, headers...)
 }
 
-// switchOn chooses a duration after which no test evicts anybody.
+// answerNever is a duration of failover that no test reaches.
+const answerNever = time.Hour
+
 func (s *answerShop) switchOn(scope string) {
-	s.Failover(time.Hour, scope)
+	s.Failover(answerNever, scope)
 	self, members := s.Fabric("fra", scope).Membership()
 	for _, m := range members.Remaining() {
 		if members.DeputiesOf(self).Has(m.Origin) {
@@ -61,6 +69,18 @@ func (s *answerShop) loseDeputies(scope string, silently bool) (heal func()) {
 			s.Cut("fra", name)
 		}
 	}
+	if s.entry != "fra" { // another machine runs the fabric, so only requests tell
+		if !silently {
+			s.Pass(5 * time.Second)
+		}
+		return func() {
+			s.Network.HealAll()
+			s.Eventually(func() error {
+				_, err := s.Try(s.entry, scope, `POST /document/seats {}`)
+				return err
+			})
+		}
+	}
 	if !silently {
 		s.Await("fra notices the cut", func() bool { return promises.Outage().NoDeputy })
 	}
@@ -78,7 +98,7 @@ type answerReply struct {
 }
 
 func (s *answerShop) ask(request string, headers ...string) answerReply {
-	body, err := s.Try("fra", "shop", request, headers...)
+	body, err := s.Try(s.entry, "shop", request, headers...)
 	reply := answerReply{http.StatusOK, string(value.AppendJSON(nil, body))}
 	if refusal, ok := errors.AsType[*testplanet.StatusError](err); ok {
 		reply.status = refusal.Status
