@@ -107,6 +107,32 @@ func (h *hosted) lacksDeputy() bool {
 	return members.Failover().On() && h.runner() != nil && h.runner().Status().Outage.NoDeputy
 }
 
+// machineVerifier returns replication.RunnerConfig.Verify for the fabrics that this machine runs.
+func (n *Node) machineVerifier() func(context.Context) error {
+	switch {
+	case n.shared.owned != nil:
+		return n.shared.owned.verify
+	case n.shared.follower != nil:
+		return func(ctx context.Context) error {
+			_, err := verifyCall.Call(ctx, n.shared.follower.Owner, call.None{})
+			return err
+		}
+	}
+	return nil
+}
+
+// verify returns nil if this machine was still the owner when it was called.
+func (o *ownership) verify(ctx context.Context) error {
+	verified := make(chan error, 1)
+	go func() { verified <- o.Store.Verify() }() // without a majority it returns only when this machine steps down
+	select {
+	case err := <-verified:
+		return err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
 // failoverFigures are the metrics of a scope.
 type failoverFigures struct{ armed, away, blocked, evictions float64 }
 

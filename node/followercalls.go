@@ -35,6 +35,8 @@ var (
 		Reply: rpc.Codec[replicated.Commit]{Encode: func(c replicated.Commit) ([]byte, error) { return c.Encode(), nil }, Decode: replicated.DecodeCommit}}
 	// markCall runs fabric.Mark, which orders later commits after the applied changes of users and roles.
 	markCall = emptyMethod("mark")
+	// verifyCall runs replicated.Owner.Verify.
+	verifyCall = emptyMethod("verify")
 	// resignCall returns when the follower runs no fabric.
 	resignCall = emptyMethod("resign")
 	// sendRoomsCall is not a notification, because presence channels (rooms) must know whether their frame was queued.

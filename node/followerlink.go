@@ -63,6 +63,10 @@ func (l *followerLink) registerHandlers() {
 	markCall.Handle(l.conn, func(ctx context.Context, none call.None) (call.None, error) {
 		return none, n.sets.MarkSystem(ctx)
 	})
+	// The frames that wait for this call pass through send, which checks that the follower still runs their fabric.
+	verifyCall.Handle(l.conn, func(ctx context.Context, none call.None) (call.None, error) {
+		return none, n.shared.owned.verify(ctx)
+	})
 	resignCall.Handle(l.conn, func(_ context.Context, none call.None) (call.None, error) {
 		l.resigned.Store(true)
 		n.delegator.recallAll(l)

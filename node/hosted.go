@@ -169,7 +169,7 @@ func (h *hosted) drive() {
 			Join: clock.Stamp(reg.Join), Feature: n.level, MaxAhead: n.cfg.Limits.ClockOffset.Milliseconds(),
 			Plans: n.shared.plans, OneProcess: n.shared.exchange != nil, Decoded: n.shared.decoded, PromptSnapshot: h.fabric.Scope.Region != ""},
 		Fabric: h.fabric, Clock: &n.guard.trusted, Log: n.log, Send: h.send, Load: n.shared.load, Decide: h.membership.Decide,
-		OnRejected: h.rejected, OnClock: n.hearClock, OnInstalled: h.installed, OnAlarm: h.alarmed, OnDial: h.dial, Lead: n.guard.lead}
+		OnRejected: h.rejected, OnClock: n.hearClock, OnInstalled: h.installed, OnAlarm: h.alarmed, OnDial: h.dial, Lead: n.guard.lead, Verify: n.machineVerifier()}
 	config.Machine.SuspendIdle = reg.ID != registry.SystemID // the heartbeats of that fabric compare the clocks
 	config.ReadOnly = n.db.ReadOnly() != nil
 	if reg.ID != registry.SystemID { // revoked permissions and dropped fabrics must still arrive

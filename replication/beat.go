@@ -100,6 +100,7 @@ func sendBeat(m *Machine, p *peer) {
 	msg := Beat{
 		Wall: m.now.Wall, Mono: m.now.Mono + m.cfg.monoOffset(), Echo: -1, Credit: p.in.credit(), Within: uint32(b.ownInterval), Follows: p.out.version,
 		End: m.progress.OwnEnd, Joining: m.joining() || receivingSnapshot, Ask: m.asks(p), Whole: fullVector, Claims: claimsFor(m, p),
+		Confirm: wantsConfirmation(m, p),
 	}
 	// Echo the timestamp of the neighbour's last beat and the time since it arrived, so that the neighbour can compute the round trip.
 	if p.heard.mono >= 0 {
@@ -165,7 +166,7 @@ func onBeat(m *Machine, p *peer, b Beat) {
 		// at b.Echo. So once its log is applied up to b.End, this location has all that the log held at the local time b.Echo.
 		echoesThisSession := b.Echo >= p.opened && b.Echo <= m.now.Mono
 		if echoesThisSession {
-			sender.said.echo = b.Echo
+			noteEcho(sender, p, b.Echo)
 			sender.fresh.heard(logEnd{b.Echo, b.End})
 			sender.fresh.applied(m.progress.Vector.At(sender.id))
 			m.wants.dirty = true // waiting reads must be checked again

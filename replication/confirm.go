@@ -15,7 +15,7 @@ import (
 //     successor inherits before that. So this location was still the owner when the operation ran.
 //
 // That is the only fence: no clock is trusted. Only heartbeats on a direct link count, because a member also answers relayed questions of
-// a location that it is evicting.
+// a location that it is evicting. A deputy of several machines first verifies that its answer comes from the right one (echoguard.go).
 
 // confirmations holds the waits for a deputy.
 type confirmations struct {
@@ -98,6 +98,23 @@ func asksDeputy(m *Machine, p *peer) bool {
 		p.eager.confirmAskedAt = m.now.Mono
 	}
 	return ask
+}
+
+// wantsConfirmation is called for each heartbeat, and returns its Confirm. All heartbeats to a deputy have that during a wait, whether
+// or not they ask for an answer at once, because it echoes only the last that it has got.
+func wantsConfirmation(m *Machine, p *peer) bool {
+	wanted := len(m.confirm.list) > 0 && isDeputy(m, p)
+	if !wanted {
+		p.eager.plainBeatAt = m.now.Mono
+	}
+	return wanted
+}
+
+// noteEcho records an echo, if it can confirm. That of a heartbeat without Confirm cannot, even if the peer has become a deputy since.
+func noteEcho(o *origin, p *peer, echo int64) {
+	if echo > p.eager.plainBeatAt {
+		o.said.echo = echo
+	}
 }
 
 // lacksDeputy reports that failover is on and no deputy can answer. Like all of Outage, it only ends waits early.

@@ -55,7 +55,7 @@ func (m Entries) Append(dst []byte) []byte {
 
 // Append appends the encoded message.
 func (m Heartbeat) Append(dst []byte) []byte {
-	dst = append(dst, messageVersion, kindHeartbeat, flag(m.Joining, 1)|flag(m.Ask, 2)|flag(m.Idle, 4))
+	dst = append(dst, messageVersion, kindHeartbeat, flag(m.Joining, 1)|flag(m.Ask, 2)|flag(m.Idle, 4)|flag(m.Confirm, 8))
 	dst = codec.AppendTime(codec.AppendTime(dst, m.Vouched), m.End)
 	dst = codec.AppendVarint(codec.AppendVarint(dst, m.Wall), m.Mono)
 	dst = codec.AppendVarint(codec.AppendVarint(dst, m.Echo), m.Held)
@@ -151,9 +151,10 @@ func decode(r *codec.Reader) Message {
 		m.Batch = r.Rest()
 		return m
 	case kindHeartbeat:
-		said := flags(r, 7)
+		said := flags(r, 15)
 		m := Heartbeat{
-			Joining: said&1 != 0, Ask: said&2 != 0, Idle: said&4 != 0, Vouched: r.Time(), End: r.Time(), Wall: r.Varint(), Mono: r.Varint(),
+			Joining: said&1 != 0, Ask: said&2 != 0, Idle: said&4 != 0, Confirm: said&8 != 0,
+			Vouched: r.Time(), End: r.Time(), Wall: r.Varint(), Mono: r.Varint(),
 			Echo: r.Varint(), Held: r.Varint(), Credit: Credit{Generation: r.Uvarint32(), Consumed: r.Uvarint()},
 		}
 		for range r.Count(1) {

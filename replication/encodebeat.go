@@ -37,9 +37,10 @@ func decodeFollow(r *codec.Reader) Message {
 
 // The flag bits of an encoded Beat.
 const (
-	beatJoining    = 1 << iota // the sender is still joining, or is receiving a snapshot
-	beatWantsReply             // the receiver should answer at once
-	beatHasVector              // the sender's full version vector is included
+	beatJoining           = 1 << iota // the sender is still joining, or is receiving a snapshot
+	beatWantsReply                    // the receiver should answer at once
+	beatHasVector                     // the sender's full version vector is included
+	beatWantsConfirmation             // see Heartbeat.Confirm
 )
 
 // Append appends the encoded heartbeat. After the flags come:
@@ -53,7 +54,8 @@ const (
 //	Vector      its version vector, only with beatHasVector
 //	Claims      the progress reports that it passes on
 func (m Beat) Append(dst []byte) []byte {
-	dst = append(dst, messageVersion, kindBeat, flag(m.Joining, beatJoining)|flag(m.Ask, beatWantsReply)|flag(m.Whole, beatHasVector))
+	dst = append(dst, messageVersion, kindBeat, flag(m.Joining, beatJoining)|flag(m.Ask, beatWantsReply)|flag(m.Whole, beatHasVector)|
+		flag(m.Confirm, beatWantsConfirmation))
 	dst = codec.AppendVarint(codec.AppendVarint(dst, m.Wall), m.Mono)
 	dst = codec.AppendVarint(codec.AppendVarint(dst, m.Echo), m.Held)
 	dst = codec.AppendUvarint(codec.AppendUvarint(dst, uint64(m.Credit.Generation)), m.Credit.Consumed)
@@ -70,9 +72,9 @@ func (m Beat) Append(dst []byte) []byte {
 }
 
 func decodeBeat(r *codec.Reader) Message {
-	bits := flags(r, beatJoining|beatWantsReply|beatHasVector)
+	bits := flags(r, beatJoining|beatWantsReply|beatHasVector|beatWantsConfirmation)
 	m := Beat{
-		Joining: bits&beatJoining != 0, Ask: bits&beatWantsReply != 0, Whole: bits&beatHasVector != 0,
+		Joining: bits&beatJoining != 0, Ask: bits&beatWantsReply != 0, Whole: bits&beatHasVector != 0, Confirm: bits&beatWantsConfirmation != 0,
 		Wall: r.Varint(), Mono: r.Varint(), Echo: r.Varint(), Held: r.Varint(),
 		Credit: Credit{Generation: r.Uvarint32(), Consumed: r.Uvarint()}, Within: r.Uvarint32(), Follows: r.Uvarint32(), End: r.Time(),
 	}

@@ -73,6 +73,7 @@ type Heartbeat struct {
 	Joining bool       // as in Hello: no state yet
 	Ask     bool       // answer at once, and for a second to come tell at once of what changes
 	Idle    bool       // the sender needs no heartbeats (idle.go)
+	Confirm bool       // the sender takes the echo of this heartbeat for its deputy's confirmation (confirm.go)
 	// Deaf lists members that the sender does not hear itself, so that others
 	// pass on what those last said.
 	Deaf []clock.Origin
@@ -128,6 +129,7 @@ type Beat struct {
 	End     clock.Time
 	Joining bool
 	Ask     bool
+	Confirm bool
 	Whole   bool // with the vector
 	Vector  clock.Vector
 	Claims  []Claim // of members whose logs the receiver follows at the sender

@@ -33,6 +33,8 @@ func samples() []replication.Message {
 					Lags: []clock.Row{{Origin: 3, Time: 9}}, Ask: true, Answers: []replication.Answer{{To: 2, Moment: 77}}},
 			}},
 		replication.Refuse{Reason: replication.Forked, Origin: 3, Text: "no"},
+		replication.Heartbeat{Vector: v, Mono: 12, Confirm: true},
+		replication.Beat{Mono: 12, Confirm: true},
 	}
 }
 

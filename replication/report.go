@@ -63,7 +63,7 @@ type statement struct {
 	relayedAt int64
 	// aliveAt is the last other sign of life: a relayed claim in a full mesh, or any message while the member copies the fabric.
 	aliveAt int64
-	// echo is the time of the last heartbeat from here that the author has echoed on a direct link.
+	// echo is the time of the last request to confirm that the author has echoed on a direct link.
 	echo int64
 }
 
@@ -100,7 +100,7 @@ func (m *Machine) onHeartbeat(p *peer, h Heartbeat) {
 		o.said.at = m.now.Mono
 		m.hear(o, claim{vector: h.Vector, vouched: h.Vouched, end: h.End})
 		if h.Echo >= p.opened && h.Echo <= m.now.Mono {
-			o.said.echo = h.Echo
+			noteEcho(o, p, h.Echo)
 			o.fresh.heard(logEnd{h.Echo, h.End})
 			o.fresh.applied(m.progress.Vector.At(o.id))
 		}
@@ -377,7 +377,7 @@ func (m *Machine) heartbeat(p *peer, deaf []clock.Origin) {
 	h := Heartbeat{
 		Vector: m.progress.Vector, Vouched: m.progress.Vouched, End: m.progress.OwnEnd,
 		Wall: m.now.Wall, Mono: m.now.Mono + m.cfg.monoOffset(), Echo: -1, Credit: p.in.credit(),
-		Joining: m.joining() || m.sink.active, Deaf: deaf, Ask: m.asks(p), Idle: idle,
+		Joining: m.joining() || m.sink.active, Deaf: deaf, Ask: m.asks(p), Idle: idle, Confirm: wantsConfirmation(m, p),
 	}
 	if p.heard.mono >= 0 {
 		h.Echo, h.Held = p.heard.mono, m.now.Mono-p.heard.at

@@ -54,6 +54,9 @@ type RunnerConfig struct {
 	Load *ProcessLoad
 	// Founders tells what Progress.Founders is.
 	Founders func() []clock.Origin
+	// Verify returns nil if no other machine of this location had taken over the fabric when it was called. It must not rely on a
+	// clock. It is nil at a location of one machine.
+	Verify func(context.Context) error
 }
 
 // Runner drives the machine of one fabric: one goroutine that takes what comes in and carries out the effects.
@@ -74,6 +77,7 @@ type Runner struct {
 	waits   atomic.Uint64            // ids of wants given
 	met     map[uint64]chan struct{} // closed when a want holds; of the goroutine of the machine
 	load    load
+	echoes  echoGuard
 	encoded []byte // the last small message
 	// relinked says that a stream has begun or ended since the status was shown.
 	relinked     bool
@@ -96,7 +100,7 @@ const inboxLimit = 4096
 // Start makes the machine and begins to drive it.
 func Start(cfg RunnerConfig) *Runner {
 	r := &Runner{cfg: cfg, inbox: inputQueue{wake: make(chan struct{}, 1)}, durable: make(chan struct{}, 1), met: map[uint64]chan struct{}{}, pacer: newPacer()}
-	r.remote.Fabric = cfg.Fabric
+	r.remote.Fabric, r.echoes.needed = cfg.Fabric, map[string]uint64{}
 	r.ctx, r.stop = context.WithCancel(context.Background())
 	r.machine = New(cfg.Machine, &runnerStore{r}, r.now())
 	r.done.Add(1)
@@ -264,6 +268,9 @@ func (r *Runner) takeWaiting() {
 
 func (r *Runner) take(in input) {
 	r.relinked = r.relinked || in.up || in.down
+	if r.cfg.Verify != nil {
+		r.guardEchoes(in)
+	}
 	switch {
 	case in.call != nil:
 		in.call()
@@ -364,8 +371,8 @@ func (r *Runner) effect(e Effect) {
 			class = mesh.Entries
 		}
 		frame := mesh.Frame{Fabric: r.cfg.Machine.Fabric, Class: class, Payload: r.encode(e.Message)}
-		if err := r.cfg.Send(e.Peer, frame); err != nil {
-			log.Debug("replication message not sent", "peer", e.Peer, "error", err)
+		if !r.holdEcho(e, frame) {
+			r.send(e.Peer, frame)
 		}
 	case Apply:
 		r.reportApplied(r.remote.Apply(e.Entries))
@@ -396,6 +403,12 @@ func (r *Runner) effect(e Effect) {
 		if r.cfg.OnAlarm != nil {
 			r.cfg.OnAlarm(e)
 		}
+	}
+}
+
+func (r *Runner) send(peer string, frame mesh.Frame) {
+	if err := r.cfg.Send(peer, frame); err != nil {
+		r.cfg.Log.Debug("replication message not sent", "peer", peer, "error", err)
 	}
 }
 

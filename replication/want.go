@@ -317,6 +317,7 @@ type eagerState struct {
 	until  int64 // the time until which the peer gets changes immediately
 
 	confirmAskedAt int64 // when the peer, a deputy, was last asked to confirm
+	plainBeatAt    int64 // when it last got a heartbeat without Confirm
 }
 
 // asked records that a peer wants an immediate answer.

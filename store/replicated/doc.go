@@ -10,7 +10,7 @@
 //   - A store holds only committed batches. Nothing is ever rolled back, and any machine can send a copy of its store to another.
 //   - A batch takes effect only while the claim of its Owner is the latest in the log.
 //   - If Owner.Confirm returns nil, no later Owner existed when it was called. This assumes that the monotonic clocks
-//     of two machines differ by less than a tenth in speed. Writes assume nothing about clocks.
+//     of two machines differ by less than a tenth in speed. Writes and Owner.Verify assume nothing about clocks.
 //   - An Owner never reads a batch that a later Owner wrote: its reads fail once its epoch has ended.
 //   - A replica whose disk has failed sends nothing more. A leader whose log or store hangs for ten seconds is replaced.
 //

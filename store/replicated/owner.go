@@ -3,6 +3,7 @@ package replicated
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -39,6 +40,8 @@ type Owner struct {
 	batchSeq  uint64        // sequence number of the last append
 	renewing  semaphore     // lets concurrent readers share a lease record
 	leaseEnd  atomic.Int64  // monotonic
+	begun     atomic.Uint64 // counts the commits that have begun
+	committed atomic.Uint64 // the number of a recent one that has succeeded
 	grants    atomic.Uint64 // the number of the last Grant of write access to a follower
 }
 
@@ -112,6 +115,21 @@ func (o *Owner) Confirm() error {
 	return o.Err()
 }
 
+// Verify is Confirm without trust in clocks, and so holds for a machine that was suspended too. Unless this machine is the only voter,
+// it waits for a commit that begins after the call. Concurrent callers share one.
+func (o *Owner) Verify() error {
+	if !slices.ContainsFunc(o.replica.Members(), func(m Member) bool { return m.Voter && m.ID != o.replica.cfg.Self.ID }) {
+		return o.Err()
+	}
+	earlier := o.begun.Load()
+	o.renewing.acquire()
+	defer o.renewing.release()
+	if o.committed.Load() > earlier {
+		return o.Err()
+	}
+	return o.commit(leaseRecord, nil)
+}
+
 // HasLease reports whether Confirm would return without asking the other machines.
 func (o *Owner) HasLease() bool { return int64(o.replica.cfg.Clock.Monotonic()) < o.leaseEnd.Load() }
 
@@ -132,11 +150,12 @@ func (o *Owner) commit(kind recordKind, data []byte) error {
 	if err := o.Err(); err != nil {
 		return err
 	}
-	began := o.replica.cfg.Clock.Monotonic()
+	began, number := o.replica.cfg.Clock.Monotonic(), o.begun.Add(1)
 	if _, err := o.await(func() raft.ApplyFuture { return o.append(kind, data) }); err != nil {
 		return err
 	}
 	o.leaseEnd.Store(int64(began + leaseDuration)) // overwriting a later end only shortens the lease
+	o.committed.Store(number)                      // and overwriting a later number only costs Verify a commit
 	return nil
 }
 

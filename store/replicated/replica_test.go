@@ -171,6 +171,17 @@ func TestReadersShareALease(t *testing.T) {
 	})
 }
 
+func TestVerifyDoesNotTrustTheLease(t *testing.T) {
+	t.Parallel()
+	simulate(t, threeMachines, func(c *cluster) {
+		w := c.awaitOwner()
+		must(c.t, w.owner.Verify())
+		w.isolate()
+		must(c.t, w.owner.Confirm())
+		wantError(c.t, w.owner.Verify(), ErrDeposed)
+	})
+}
+
 func TestCloseEndsWaitingCallsAtOnce(t *testing.T) {
 	t.Parallel()
 	simulate(t, threeMachines, func(c *cluster) {
