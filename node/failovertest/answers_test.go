@@ -176,9 +176,13 @@ type answerReceiver struct {
 }
 
 func (r *answerReceiver) ServeHTTP(_ http.ResponseWriter, request *http.Request) {
+	r.add(request.URL.Path)
+}
+
+func (r *answerReceiver) add(path string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.paths = append(r.paths, request.URL.Path)
+	r.paths = append(r.paths, path)
 }
 
 func (r *answerReceiver) got() string {
