@@ -95,6 +95,9 @@ func parseTerm(part string, offset int, first bool, minLength int) (Term, error)
 	if rest == "" {
 		return fail("a term is empty: want a word, complete:WORD or prefix:WORD")
 	}
+	if err := CheckSearchable(rest); err != nil {
+		return fail("%v", err)
+	}
 	switch rest[0] {
 	case '|':
 		term.Op, rest = Or, rest[1:]

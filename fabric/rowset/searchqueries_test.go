@@ -105,6 +105,29 @@ func TestSearchConditions(t *testing.T) {
 	}
 }
 
+// U+10D4A and U+10D41 are a letter and a digit of Unicode 16, U+323B0 is an ideograph of Unicode 17, and U+1FAE9 an emoji of Unicode 16.
+func TestSearchesForLettersThatNoIndexHasAreRefused(t *testing.T) {
+	t.Parallel()
+	l := fables(t)
+	l.collection(fabric.CollectionSpec{Name: "pages"}, fabric.IndexSpec{Type: "fulltext", Fields: []string{"body"}})
+	for _, search := range []string{
+		`FOR d IN books SEARCH MATCHES_TEXT(d, $)`, `FOR d IN books SEARCH PHRASE(d.body, $)`, `FOR d IN books SEARCH PHRASE(d.body, {TERM: $})`,
+		`FOR d IN books SEARCH d.body == $`, `FOR d IN books SEARCH STARTS_WITH(d.body, $)`, `FOR d IN books SEARCH LEVENSHTEIN_MATCH(d.body, $, 1)`,
+		`FOR d IN books SEARCH d.body IN TOKENS($, "text_en")`, `LET words = TOKENS($, "text_en") FOR d IN books SEARCH d.body IN words`,
+		`FOR d IN FULLTEXT(pages, "body", $)`,
+	} {
+		for _, later := range []string{"\U00010D4A", "\U00010D41", "\U000323B0"} {
+			l.refuses(strings.ReplaceAll(search, "$", `"fox`+later+`"`)+" RETURN d", "CONTAINS")
+		}
+		if got := l.run(query.Request{Text: strings.ReplaceAll(search, "$", "'fox\U0001FAE9'") + " RETURN d"}); got.err != nil {
+			t.Errorf("%s refuses an emoji: %v", search, got.err)
+		}
+	}
+	l.put("books", "e", "{\"code\": \"\U00010D4A\"}")
+	l.gives("FOR d IN books SEARCH d.code == '\U00010D4A' RETURN d._key", `["e"]`) // the analyzer identity keeps it
+	l.gives("RETURN TOKENS('fox\U00010D4A', 'text_en')", `[["fox"]]`)
+}
+
 func FuzzSearchConditions(f *testing.F) {
 	l := fables(f)
 	for _, table := range []map[string]string{searchMeanings, searchRefusals} {

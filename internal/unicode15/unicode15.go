@@ -34,6 +34,16 @@ func IsNumber(r rune) bool { return unicode.IsNumber(r) && !isLater(r) }
 // IsDigit is unicode.IsDigit.
 func IsDigit(r rune) bool { return unicode.IsDigit(r) && !isLater(r) }
 
+// LaterLetter finds the first letter or number of a text that a later version of Unicode has added, as far as Go knows them.
+func LaterLetter(s string) (_ rune, found bool) {
+	for _, r := range s {
+		if isLater(r) && (unicode.IsLetter(r) || unicode.IsNumber(r)) {
+			return r, true
+		}
+	}
+	return 0, false
+}
+
 // IsNonspacing reports whether a character is in the category Mn.
 func IsNonspacing(r rune) bool {
 	const ahomMedialRa = 0x1171E // a spacing mark since Unicode 16

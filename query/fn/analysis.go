@@ -23,6 +23,23 @@ type analysis struct {
 	input       string
 	options     value.Value
 	language    value.Value
+	dropped     error // see DroppedLetters
+}
+
+// DroppedLetters returns an error if TOKENS has left out letters that no search can find; see text.CheckSearchable. TOKENS itself does not
+// fail, because it must give the terms that an index has for a text.
+func (c *Context) DroppedLetters() error { return c.analysis.dropped }
+
+func (c *Context) noteDroppedLetters(s, analyzer string) {
+	if err := text.CheckSearchable(s); err != nil {
+		a, known := text.Builtin(analyzer)
+		if !known {
+			a = c.analysis.custom[analyzer]
+		}
+		if a.CheckSearchable(s) != nil {
+			c.analysis.dropped = err
+		}
+	}
 }
 
 // FindAnalyzer returns a built-in or custom analyzer.

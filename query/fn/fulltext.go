@@ -42,6 +42,7 @@ func tokens(c *Context, v value.Value, analyzer string) value.Value {
 	if !c.items(len(v.Str())/2 + 1) {
 		return value.Null()
 	}
+	defer c.noteDroppedLetters(v.Str(), analyzer) // a custom analyzer is known only afterwards
 	words, err := text.Tokens(analyzer, v.Str())
 	if err != nil {
 		return customTokens(c, v.Str(), analyzer)

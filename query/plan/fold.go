@@ -29,7 +29,8 @@ func foldConstants(b *builder, p *Plan) bool {
 	return changed
 }
 
-// fold computes one expression whose parts are computed already. What warns is left, so that it warns when it runs.
+// fold computes one expression whose parts are computed already. What warns is left, so that it warns when it runs,
+// and so is a call of TOKENS whose terms a search must refuse.
 func fold(e ast.Expr) ast.Expr {
 	if x, ok := shortcut(e); ok {
 		return x
@@ -56,7 +57,7 @@ func fold(e ast.Expr) ast.Expr {
 	}
 	c.Fits = c.Grow
 	v, ok := compute(c, e)
-	if !ok || !quiet || v.Memory() > foldedMemory || len(value.AppendJSON(nil, v)) > foldedBytes {
+	if !ok || !quiet || c.DroppedLetters() != nil || v.Memory() > foldedMemory || len(value.AppendJSON(nil, v)) > foldedBytes {
 		return e
 	}
 	return &ast.Literal{Pos: e.At(), Value: v}

@@ -79,6 +79,14 @@ func (b *builder) hasText(f field) bool {
 	return f.Analyzer != nil
 }
 
+// findsText is hasText for a text to search for, which it refuses if the analyzer would drop some of its letters.
+func (b *builder) findsText(f field, text string) bool {
+	if err := f.Analyzer.CheckSearchable(text); err != nil {
+		b.refuse("%v", err)
+	}
+	return b.hasText(f)
+}
+
 // miss notes that the link lacks a field, and warns if all links do.
 func (b *builder) miss(f field) {
 	if b.missed == f.expr {
@@ -141,7 +149,7 @@ func (b *builder) compare(f field, op ast.Op, v value.Value) *search.Query {
 
 func (b *builder) equal(f field, v value.Value) *search.Query {
 	if v.Kind() == value.KindString {
-		b.hasText(f)
+		b.findsText(f, v.Str())
 	}
 	return b.clause(f.Equal(v))
 }

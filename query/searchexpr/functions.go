@@ -7,6 +7,7 @@ import (
 	"github.com/selvedge-db/selvedge/query/ast"
 	"github.com/selvedge-db/selvedge/query/fn"
 	"github.com/selvedge-db/selvedge/search"
+	"github.com/selvedge-db/selvedge/text"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -36,7 +37,7 @@ func (b *builder) call(e *ast.Call) *search.Query {
 		return atLeast(b.matchCount(b.value(e.Args[last])), children)
 	case "MATCHES_TEXT":
 		x, input := b.link.Index.Inverted, b.typed(b.value(e.Args[1]), value.KindString, "the input of MATCHES_TEXT()")
-		if err := x.CheckTyped(); err != nil || b.err != nil {
+		if err := cmp.Or(x.CheckTyped(), text.CheckSearchable(input.Str())); err != nil || b.err != nil {
 			return b.refuse("%v", err)
 		}
 		q := x.Typed(input.Str())
@@ -148,9 +149,9 @@ func (b *builder) inRange(f field, args []value.Value) *search.Query {
 	return b.between(f, &search.Bound{Value: args[0], Inclusive: isSet(args, 2)}, &search.Bound{Value: args[1], Inclusive: isSet(args, 3)})
 }
 
-func (b *builder) expansion(f field, op search.Op, text value.Value) *search.Query {
-	b.hasText(f)
-	return b.clause(f.Expansion(search.Query{Op: op, Text: b.typed(text, value.KindString, "a prefix or pattern").Str()}))
+func (b *builder) expansion(f field, op search.Op, pattern value.Value) *search.Query {
+	b.findsText(f, pattern.Str())
+	return b.clause(f.Expansion(search.Query{Op: op, Text: b.typed(pattern, value.KindString, "a prefix or pattern").Str()}))
 }
 
 // fuzzy takes the target, the distance, and optionally transpositions, maxTerms and a prefix.
@@ -165,7 +166,7 @@ func (b *builder) fuzzy(f field, args []value.Value) *search.Query {
 	if q.Transpositions && q.Distance == maxDistance {
 		return b.refuse("the distance of LEVENSHTEIN_MATCH() is at most %d with transpositions; pass false after it", maxDistance-1)
 	}
-	b.hasText(f)
+	b.findsText(f, q.Text)
 	return b.clause(f.Expansion(q))
 }
 
@@ -174,7 +175,7 @@ func (b *builder) analyzable(f field, v value.Value, what string) bool {
 	if len(b.typed(v, value.KindString, what).Str()) > maxAnalyzedBytes {
 		b.refuse("%s is longer than %d bytes; shorten it", what, maxAnalyzedBytes)
 	}
-	return b.err == nil && b.hasText(f)
+	return b.err == nil && b.findsText(f, v.Str())
 }
 
 func (b *builder) ngrams(f field, args []value.Value) *search.Query {

@@ -93,6 +93,9 @@ func (p *phrase) objectToken(token value.Value) []*search.Query {
 	switch n := len(args); {
 	case name == "TERMS", name == "TERM" && n == 1:
 		return p.each(args, func(v value.Value) *search.Query {
+			if err := p.target.Analyzer.CheckSearchable(v.Str()); err != nil {
+				return p.refuse("%v", err)
+			}
 			return p.clause(p.target.Term(p.typed(v, value.KindString, "a term of PHRASE()").Str()), nil)
 		})
 	case name == "STARTS_WITH" && n == 1:
