@@ -1,5 +1,5 @@
 import type { Connected, Follower, Update } from './follower.js'
-import { internals } from './index.js'
+import { internals } from './shared.js'
 import type { Prediction, View } from './view.js'
 
 /** Writers has the running predictions of each query. */

@@ -1,8 +1,8 @@
-import { internals } from './index.js'
 import type { Journal } from './journal.js'
 import type { QueueEntry } from './overlay.js'
 import type { Queue, QueuedWrite, QueueStatus, RefusedWrite } from './queued.js'
 import type { Sender } from './sender.js'
+import { internals } from './shared.js'
 import { failure, ignore } from './store.js'
 import { throttled } from './throttle.js'
 

@@ -1,9 +1,9 @@
 import type { ResultCache } from './cache.js'
-import { internals } from './index.js'
 import { type KeyChanges, keyChanges, withStoredKeys } from './newkeys.js'
 import { effectsOf, idOf, type QueueEntry, rebaseRepeats } from './overlay.js'
 import { snapshot } from './queueable.js'
 import type { SeenDocuments } from './seen.js'
+import { internals } from './shared.js'
 import { type Changes, failure, ignore, isFull, type Store } from './store.js'
 import { identical } from './values.js'
 

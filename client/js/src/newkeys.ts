@@ -1,7 +1,7 @@
 // The server may change a key that the device has generated, as when it adds a region. Later entries then get the server's key.
 
-import { internals } from './index.js'
 import type { QueueEntry } from './overlay.js'
+import { internals } from './shared.js'
 
 /** keyPattern finds generated keys in JSON, as whole strings or at the end of an `_id`. */
 const keyPattern = /(["/])([\da-z]{8,9}[\da-f]{20})"/g

@@ -1,11 +1,10 @@
-// The entry point `/offline`. Its modules take values of the main entry point only from index.js, which the build does not bundle again.
+// The entry point `/offline`. Its modules take values of the main entry point only through shared.ts, from index.js, which the build does not bundle again.
 
 import { ResultCache } from './cache.js'
 import { cachedQuery, ownersOf, type Writers } from './cachedquery.js'
 import type { Call, Core, Offline, OfflineHooks, OpenQuery } from './core.js'
 import { DeviceQueue } from './devicequeue.js'
 import type { Follower } from './follower.js'
-import { internals, SelvedgeError } from './index.js'
 import { Journal } from './journal.js'
 import { planOf } from './listplan.js'
 import type { Operation } from './operation.js'
@@ -15,6 +14,7 @@ import { fileWrite, queueable, snapshot, withKey } from './queueable.js'
 import type { QueuedFile, RefusedWrite } from './queued.js'
 import { SeenDocuments } from './seen.js'
 import { coverSettled, Sender } from './sender.js'
+import { internals, SelvedgeError } from './shared.js'
 import { browserStorage, type OfflineStorage } from './storage.js'
 import { ignore, Store } from './store.js'
 import { member } from './values.js'

@@ -58,13 +58,17 @@ export function applied(before: Fields | null | undefined, write: Write): Fields
   if (unchanged || !isObject(write.document)) return before
   const after: Fields = merges ? patched(before, write.document, write.options ?? {}) : { ...(!!before?._files && { _files: before._files }), ...write.document }
   if (isObject(write.document._files)) after._files = patched({}, after._files as Fields, { keepNull: false })
-  return { ...after, _id: idOf(write), _key: keyOf(write), _rev: before ? nextRevision(before._rev) : '' }
+  return { ...after, _id: idOf(write), _key: keyOf(write), _rev: before ? nextRevision(before._rev, write) : '' }
 }
 
-/** nextRevision names a document with one more pending write, so that a copy of it is told from one that was taken before that write. */
-function nextRevision(rev: unknown): string {
-  const [stored, pending = 0] = String(rev).split('~')
-  return `${stored!}~${Number(pending) + 1}`
+/**
+ * nextRevision names a document with one more pending write, so that a copy finds the content that it was taken from. A count of the writes would give
+ * one name to several contents: an upload gets its descriptor later, and a view may apply a write to a result that has it already.
+ */
+function nextRevision(rev: unknown, write: Write): string {
+  let hash = 0
+  for (const char of JSON.stringify([rev, write])) hash = (hash * 257 + char.codePointAt(0)!) % 1e13
+  return `${String(rev).split('~')[0]!}~${hash}`
 }
 
 /** writesTo returns the writes of an entry that can change a list. */

@@ -1,7 +1,7 @@
 import type { Call } from './core.js'
-import { internals } from './index.js'
 import { generateKey } from './newkeys.js'
 import { idOf, keyOf, type QueueEntry, type Write } from './overlay.js'
+import { internals } from './shared.js'
 import { type Fields, isObject } from './values.js'
 
 /** Queueable has the entries of a call, and what the call returns once they are stored. */

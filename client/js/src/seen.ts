@@ -1,5 +1,5 @@
 import { applied, effectsOf, idOf, type QueueEntry, type Write } from './overlay.js'
-import { changedFields, type Fields, isObject, marks, member, patched } from './values.js'
+import { changedFields, type Fields, identical, isObject, marks, member, patched } from './values.js'
 
 const maxDocuments = 50_000
 const maxVersions = 16
@@ -28,12 +28,15 @@ export class SeenDocuments {
     return known && JSON.parse(known.json) as Fields | null
   }
 
-  /** record notes whole documents. Of two results that have a document, the more recent one counts. */
+  /** record notes whole documents. Of two results that have a document, the more recent one counts, but a form may copy either. */
   record(rows: unknown[], readAt: number): void {
     for (const row of rows.filter(isObject)) {
       const id = row._id as string
-      if (!this.texts.has(row)) this.texts.set(row, JSON.stringify(row))
-      if (!this.unsaved.has(id) && readAt >= (this.documents.get(id)?.readAt ?? -1)) this.set(id, row._rev, this.texts.get(row)!, readAt)
+      const known = this.documents.get(id)
+      const text = this.texts.get(row) ?? JSON.stringify(row)
+      this.texts.set(row, text)
+      if (!this.unsaved.has(id) && readAt >= (known?.readAt ?? -1)) this.set(id, row._rev, text, readAt)
+      else if (!known?.versions.has(row._rev)) known?.versions.set(row._rev, text)
     }
   }
 
@@ -96,8 +99,11 @@ export class SeenDocuments {
     const base = JSON.parse(text) as Fields
     const doubted = readAt <= this.doubtedAt && document._rev === undefined
     const copiesStored = document._rev && !String(base._rev).includes('~')
+    // A copy that repeated a field which has changed since would undo that change.
+    const latest = this.get(id)
+    const pending = Object.fromEntries(Object.entries(this.unconfirmed.get(id) ?? {}).filter(([name]) => identical(member(base, name), member(latest, name))))
     // The descriptors of two pending uploads can be equal, and a copy of one must not be sent.
-    const unconfirmed = { ...doubted ? marks(document) : !copiesStored && this.unconfirmed.get(id), _id: undefined, _key: undefined, _rev: undefined, _files: upload || undefined }
+    const unconfirmed = { ...doubted ? marks(document) : !copiesStored && pending, _id: undefined, _key: undefined, _rev: undefined, _files: upload || undefined }
     Object.assign(write, { key: base._key, base, unconfirmed }, write.op === 'update' && changedFields(base, document, write.options ?? {}, unconfirmed))
     if (document._rev !== undefined) versions.set(document._rev, JSON.stringify(applied(base, write))) // the form may be saved again
   }
@@ -109,7 +115,7 @@ export class SeenDocuments {
 
   private set(id: string, rev: unknown, json: string, readAt: number): void {
     const versions = (this.documents.get(id)?.versions ?? new Map<unknown, string>()).set(rev, json)
-    if (versions.size > maxVersions) versions.delete(versions.keys().next().value)
+    while (versions.size > maxVersions) versions.delete(versions.keys().next().value)
     this.documents.delete(id)
     this.documents.set(id, { json, readAt, versions })
     if (this.documents.size > maxDocuments) for (const old of [...this.documents.keys()].slice(0, maxDocuments / 10)) this.forget(old)

@@ -1,8 +1,8 @@
 import type { Call, Core } from './core.js'
-import { internals, Selvedge, SelvedgeError } from './index.js'
 import type { ErrorReply, Journal, Outcome } from './journal.js'
 import { generatedKeysIn, keyChanges } from './newkeys.js'
 import { keyOf, type QueueEntry } from './overlay.js'
+import { internals, Selvedge, SelvedgeError } from './shared.js'
 import { failure, ignore, isFull } from './store.js'
 
 const maxEntries = 1_000

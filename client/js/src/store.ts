@@ -1,4 +1,4 @@
-import { SelvedgeError } from './index.js'
+import { SelvedgeError } from './shared.js'
 import { type OfflineStorage, withLock } from './storage.js'
 
 export type Changes = [key: string, value: unknown][]

@@ -496,3 +496,77 @@ test('a copy of a document leaves the later writes of its own device alone', asy
     assert.deepEqual([key, floor, note, _files?.photo?.size, db.queue.status.refused], [key, 2, 'new', 5, []])
   }
 })
+
+/** withLateResults opens a live query whose connection delivers nothing after the first result. */
+async function withLateResults(live) {
+  const shown = {}
+  network = async (url, request) => {
+    const reply = await realFetch(url, request)
+    if (!url.includes('/live')) return reply
+    return new Response(reply.body.pipeThrough(new TransformStream({ transform(chunk, out) { if (!shown.row) out.enqueue(chunk) } })), reply)
+  }
+  live.subscribe((row) => { shown.row = row })
+  await until(() => shown.row)
+  return shown
+}
+
+/** withoutResults lets a device send its queue, but not reopen its live queries. */
+const withoutResults = (url, request) => (url.includes('/live') ? noNetwork() : realFetch(url, request))
+
+for (const save of ['update', 'replace']) {
+  test(`a copy with a pending upload is saved by ${save} if the upload was confirmed before any result showed it`, async () => {
+    const stored = await collection(`late_${save}`, [{ _key: 'a', floor: 1 }])
+    const db = device()
+    const own = db.collection(stored.collectionName)
+    const shown = await withLateResults(own.live('a'))
+    network = noNetwork
+    await own.file('a', 'photo').put('bytes')
+    const form = await until(() => shown.row._files && shown.row)
+    network = withoutResults
+    await db.queue.flush()
+    await until(() => shown.row._files.photo.id)
+    await own[save]('a', { ...form, floor: 2 })
+    await db.queue.flush()
+    const { floor, _files } = await stored.get('a')
+    assert.deepEqual([floor, _files.photo.size, db.queue.status.refused.map(({ error }) => error.message)], [2, 5, []])
+  })
+
+  test(`a copy that was taken between a write and its reply is saved by ${save} without undoing the next write`, async () => {
+    const stored = await collection(`between_${save}`, [{ _key: 'a', floor: 1, room: 1, note: 'old' }])
+    const db = device()
+    const own = db.collection(stored.collectionName)
+    let row
+    own.live('a').subscribe((result) => { row = result })
+    const { _rev: first } = await until(() => row)
+    network = (url, request) => (entriesOf(url, request) ? realFetch(url, request).then(noNetwork) : realFetch(url, request))
+    await own.update('a', { note: 'sent' })
+    const form = await until(() => !row._rev.startsWith(first) && row) // the result has the write, and the view applies it once more
+    network = realFetch
+    await db.queue.flush()
+    await until(() => !row._rev.includes('~'))
+    network = noNetwork
+    await own.update('a', { note: 'later', room: 2 })
+    await own[save]('a', { ...form, floor: 2 })
+    network = realFetch
+    await db.queue.flush()
+    const { floor, note, room } = await stored.get('a')
+    assert.deepEqual([floor, note, room, db.queue.status.refused], [2, 'later', 2, []])
+  })
+}
+
+test('a copy from a list that lags behind a read leaves the edits of others alone', async () => {
+  const stored = await collection('lagging', [{ _key: 'a', floor: 1, note: 'old' }])
+  const db = device()
+  const own = db.collection('lagging')
+  const shown = await withLateResults(own.live('a'))
+  await stored.update('a', { note: 'office' })
+  await own.get('a')
+  network = noNetwork
+  await own.update('a', { floor: 2 })
+  const form = await until(() => shown.row.floor === 2 && shown.row)
+  await own.update('a', { ...form, floor: 3 })
+  network = withoutResults
+  await db.queue.flush()
+  const { floor, note } = await stored.get('a')
+  assert.deepEqual([floor, note], [3, 'office'])
+})
