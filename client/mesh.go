@@ -86,7 +86,7 @@ type Mesh struct {
 // Mesh reads the state of the fabric's locations.
 func (c *Client) Mesh(ctx context.Context) (Mesh, error) {
 	var out Mesh
-	err := c.do(ctx, &call{method: http.MethodGet, path: "/mesh", repeat: repeatSafe}, &out)
+	err := c.do(ctx, &call{method: http.MethodGet, path: "/mesh", repeat: repeatSafe, diagnoses: true}, &out)
 	return out, err
 }
 

@@ -55,6 +55,7 @@ type call struct {
 	set       *setRoute     // the replica set of that location that serves the call; may be nil
 	held      string        // the location that may have the write, to which all further tries go
 	long      bool          // a read that may take as long as a query
+	diagnoses bool          // the caller asks what is wrong, so it does not wait for an evicted location to rejoin
 	refused   []Item        // of the last refusal, where the server lists the items beside it
 	began     time.Duration // monotonic time of the first try
 	spent     time.Duration // of Config.Deadline, before the next try
@@ -173,7 +174,7 @@ func (c *Client) send(ctx context.Context, k *call, consume func(*http.Response)
 			try--
 			continue
 		}
-		if !c.pauseBeforeRetry(ctx, k, max(c.backoff(try), atLeast)) {
+		if k.diagnoses && isEviction(err) || !c.pauseBeforeRetry(ctx, k, max(c.backoff(try), atLeast)) {
 			return nil, c.locations.gaveUp(keepDoubt(doubt, err), moves)
 		}
 	}

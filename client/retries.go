@@ -23,6 +23,12 @@ func reportsOutage(err error) bool {
 	return errors.As(err, &busy) && slices.Contains([]int{numHomeUnreachable, numRightsUnreachable, numDeputyUnreachable}, busy.refusal.ErrorNum)
 }
 
+// isEviction reports whether a location refuses a call until it has rejoined the fabric, which can take an hour.
+func isEviction(err error) bool {
+	busy, ok := errors.AsType[*busyError](err)
+	return ok && busy.refusal.Reason == "evicted"
+}
+
 // isProxyFailure reports whether a reverse proxy answered in place of the server behind it. An error from the server has an ErrorNum, or
 // has Function set if it is the reply of a user's server-side function.
 func isProxyFailure(e *Error) bool {

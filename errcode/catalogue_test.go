@@ -34,7 +34,7 @@ have happened all the same: ` + "`repeatable`" + ` says whether to [send it agai
 ` + "`errorMessage` says what failed and why, `errorHelp`" + ` what to do next. Some codes cover several causes, each with its own
 message and help; the table shows the usual one. Where a program needs the cause, ` + "`errorReason`" + ` has it: stream-not-found, version-not-found (of a function),
 not-undone (an action has failed), version-unknown (of a location), stored-bytes, file-gone, module-failed and module-limit (of shared modules;
-the problems of a diff have them as reason), erasure (has ended a cursor, job or export), or import-option (other options may read the file). Paths of a
+the problems of a diff have them as reason), erasure (has ended a cursor, job or export), evicted (the location has yet to rejoin the fabric), or import-option (other options may read the file). Paths of a
 fabric are shown without their beginning, ` + "`/_fabric/NAME/_api`" + `.
 
 | errorCode | status | errorNum | what failed | what to do | retry |

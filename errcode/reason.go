@@ -25,6 +25,8 @@ const (
 	ReasonImportOption Reason = "import-option"
 	// ReasonErasure is a CursorNotFound, JobNotFound or RegionUnreachable for a result that an erasure has ended.
 	ReasonErasure Reason = "erasure"
+	// ReasonEvicted is a ReadOnly of a location that answers no reads either, because it has yet to rejoin after an eviction.
+	ReasonEvicted Reason = "evicted"
 )
 
 // WithReason sets the reason. It changes and returns e.

@@ -3,6 +3,7 @@ package node
 import (
 	"fmt"
 
+	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/internal/location/registry"
 )
 
@@ -13,4 +14,10 @@ func absence(n *Node, name registry.FabricName) string {
 		return ""
 	}
 	return fmt.Sprintf("location %s was evicted from %q, and has not joined it again yet: %s", n.cfg.Location.Name, name.Name, reason)
+}
+
+// absenceError has the code ReadOnly, because released clients try another location after that one.
+func absenceError(why string) error {
+	return errcode.Fail(errcode.ReadOnly, "%s", why).WithTitle("this location was evicted").WithReason(errcode.ReasonEvicted).
+		WithHelp("Use another location, or repeat the request later.")
 }

@@ -31,7 +31,7 @@ import (
 // Fabric finds a fabric of a tenant that lives here.
 func (n *Node) Fabric(tenant, name string) (*fabric.Fabric, error) {
 	if why := absence(n, registry.FabricName{Tenant: tenant, Name: name}); why != "" {
-		return nil, api.Fail(api.ReadOnly, "%s", why).WithHelp("Use another location, or repeat the request later.")
+		return nil, absenceError(why)
 	}
 	h, err := n.find(tenant, name)
 	if err != nil {

@@ -169,6 +169,10 @@ func (a *app) afterRefusal(e *client.Error) string {
 		if a.cmd != nil && takesRegion(a.cmd) && a.flags.region == "" {
 			return "--region NAME runs the command in one region; selvedge region list" + a.inFabric("region") + " lists them"
 		}
+	case "read-only":
+		if e.Reason == "evicted" {
+			return "the location joins again by itself; until then, use --url of another location"
+		}
 	case "shutting-down":
 		if e.InDoubt {
 			return "the command may have taken effect: check that before you repeat it"

@@ -9,6 +9,7 @@ import (
 	"github.com/selvedge-db/selvedge/client"
 	"github.com/selvedge-db/selvedge/internal/env/disk/canary"
 	"github.com/selvedge-db/selvedge/internal/testnet"
+	"github.com/selvedge-db/selvedge/internal/testplanet"
 	"github.com/selvedge-db/selvedge/node"
 )
 
@@ -26,6 +27,19 @@ func (p returnPlanet) awaitRefusal(at, reason string) {
 		}
 		return nil
 	})
+}
+
+// wantStatusAtOnce checks that a client with the default retries does not wait to report an absence.
+func (p returnPlanet) wantStatusAtOnce(at string) {
+	p.Helper()
+	c, err := client.New(client.Config{URL: p.URL(at), APIKey: testplanet.Key, Fabric: "shop"})
+	p.Must(err)
+	defer c.CloseIdle()
+	began := time.Now()
+	_, err = c.Mesh(p.Ctx())
+	if p.WantError(err, "this location was evicted: "); time.Since(began) > time.Second {
+		p.Errorf("the status took %v of virtual time", time.Since(began))
+	}
 }
 
 // returnOnEachLayout runs a test with ams as one machine, and as several.
@@ -52,6 +66,7 @@ func TestFlappingLocationSaysWhyItWaits(t *testing.T) {
 			p.awaitRefusal(at, "has failed repeatedly")
 		}
 		p.wantHealth("ams", "was evicted from a fabric", true)
+		p.wantStatusAtOnce("ams")
 		p.Restart("ams")
 		for _, at := range machines {
 			_, err := p.Try(at, "shop", "GET /document/notes/n")
