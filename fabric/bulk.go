@@ -374,7 +374,7 @@ func (s *sharedCommit) join() (*Prepared, error) {
 	p.Counts = sumCounts(p.Counts)
 	dropSupersededNumbers(c, p)
 	if p.events {
-		p.publishChanges(c)
+		p.publishChanges(c, nil)
 	}
 	if err := checkSize(c, p); err != nil {
 		return nil, err

@@ -128,15 +128,18 @@ func withoutMessages(batch []byte, drop func(*codec.Message) bool) ([]byte, int)
 	var body, tags []byte
 	reader, m, kept := codec.ReadMessages(batch), codec.Message{}, 0
 	all := reader.Unread
+	originals, keptOriginals := messages.ReadOriginals(reader.Producer.Name, all), messages.Originals(nil)
 	for i := 0; reader.Next(&m); i++ {
 		if !drop(&m) {
 			body = codec.AppendMessage(body, &m)
 			tags = messages.AppendTags(tags, kept, messages.SliceTags(reader.Producer.Name, i, 1))
-			kept++
+			if kept++; originals != nil {
+				keptOriginals = append(keptOriginals, originals[i])
+			}
 		}
 	}
 	if kept < all {
-		batch = append(codec.AppendMessagesHead(nil, codec.Producer{Name: string(tags)}, kept), body...)
+		batch = messages.WithOriginals(append(codec.AppendMessagesHead(nil, codec.Producer{Name: string(tags)}, kept), body...), keptOriginals)
 	}
 	return batch, kept
 }
@@ -147,10 +150,25 @@ func (r *subjectRecords) withoutErasedCopies(w CellsWrite) (*CellsWrite, *Error)
 		if !bytes.HasPrefix(cell.Key, w.Table.copyPrefix()) {
 			return false
 		}
-		m := parkedMessage(cell.Value)
-		return r.isOfErased(&m, true) && (r.isOfErased(&m, false) || !w.Table.readsShardedStream(r.schema)) // the search of the schema is rare
+		return r.isErasedCopy(w.Table, cell.Value)
 	})
 	return &w, r.failure()
+}
+
+func (r *subjectRecords) isErasedCopy(table TableID, data []byte) bool {
+	m := parkedMessage(data)
+	return r.isOfErased(&m, true) && (r.isOfErased(&m, false) || !table.readsShardedStream(r.schema)) // the search of the schema is rare
+}
+
+// IsErasedCopy reports whether a parked message in a local table is that of an erased subject. A location that has missed the erasure
+// keeps such tables when it rejoins, and serves before it has purged them.
+func (v *View) IsErasedCopy(table TableID, data []byte) (bool, error) {
+	if v.core.region == "" || table.isReplicated() {
+		return false, nil
+	}
+	records := subjectRecords{core: v.core, reader: v.reader, schema: v.state.schema}
+	erased := records.isErasedCopy(table, data)
+	return erased, records.err
 }
 
 // The prefixes by which an erasure finds parked messages. Each copy is encoded as a batch of one message. Deleting it is safe:

@@ -80,8 +80,8 @@ func depthProperties(depth int) []byte {
 	return value.AppendJSON(nil, value.Object(value.Member{Name: rows.DepthProperty, Value: value.String(strconv.Itoa(depth))}))
 }
 
-// publishChanges adds the events of the transaction.
-func (p *Prepared) publishChanges(c *Core) {
+// publishChanges adds the events of the transaction. originals is nil unless Recommit replays it.
+func (p *Prepared) publishChanges(c *Core, originals originalEvents) {
 	var batches []*eventBatch
 	for _, d := range p.docs {
 		if d.collection.EventStream == nil || !d.changed || p.author.Repeats {
@@ -102,7 +102,7 @@ func (p *Prepared) publishChanges(c *Core) {
 	for _, b := range batches {
 		if b.count > 0 {
 			batch := append(codec.AppendMessagesHead(nil, codec.Producer{}, b.count), b.data...)
-			p.addBatch(c, b.stream, p.spans.attachTraces(batch, b.causes), b.count)
+			p.addBatch(c, b.stream, p.spans.attachTraces(originals.attach(b.stream, batch), b.causes), b.count)
 		}
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/codec"
 	"github.com/selvedge-db/selvedge/crdt"
 	"github.com/selvedge-db/selvedge/fabric/member"
+	"github.com/selvedge-db/selvedge/fabric/messages"
 	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -113,7 +114,7 @@ func (r *Recommit) commitOrRefuse(ctx context.Context, old *unsentTransaction, r
 		if refusal = p.refusal; refusal != "" {
 			break
 		}
-		receipt, err := r.Fabric.Commit(ctx, Transaction{Writes: p.writes, Messages: p.batches, Idempotency: old.idempotencyKey, resolved: p.resolved,
+		receipt, err := r.Fabric.Commit(ctx, Transaction{Writes: p.writes, Messages: p.batches, Idempotency: old.idempotencyKey, resolved: p.resolved, events: old.events,
 			key: txKey{carried: old.carried, item: old.item}, overwrites: old.queued.overwrites, replays: old.earlierAuthor(r.Fabric.Schema())})
 		switch code := CodeOf(err); {
 		case err == nil:
@@ -160,6 +161,7 @@ type unsentTransaction struct {
 	seen           clock.Vector // the version vector of its dependencies, as far as the fabric still has them
 	docs           []*unsentDocument
 	other          []codec.Change // Points, Messages and Truncate
+	events         originalEvents
 	keyRemovals    []codec.Change
 	clientRecords  [][]byte // idempotency records of clients, which begin with the 16-byte hash of the key
 	carried        [][]byte // those of them that the new commit stores again
@@ -209,7 +211,8 @@ func (r *Recommit) decodeEntry(stamp clock.Stamp, record []byte) (*unsentTransac
 	}
 	// Version vectors omit the replicas that have left. Add the final log positions of those whose departure the entry had seen.
 	seen := withClosed(e.Deps, members, false)
-	old := &unsentTransaction{stamp: stamp, idempotencyKey: "salvaged " + stamp.String(), seen: seen, refusal: cmp.Or(batchRefusal(changes), by.refusal()), level: by.Level}
+	old := &unsentTransaction{stamp: stamp, idempotencyKey: "salvaged " + stamp.String(), seen: seen, refusal: cmp.Or(batchRefusal(changes), by.refusal()), level: by.Level,
+		events: originalEvents{}}
 	for i := range changes {
 		switch ch := &changes[i]; {
 		case isSchemaChange(ch):
@@ -221,6 +224,7 @@ func (r *Recommit) decodeEntry(stamp clock.Stamp, record []byte) (*unsentTransac
 				return nil, err
 			}
 		case ch.Kind == codec.Messages && isEventStream(ch.Collection): // change events: the new commit publishes its own
+			old.events.add(ch, stamp)
 		case !r.IsSystemCollection(r.Fabric.Schema().NameOf(ch.Collection, ch.Generation)):
 			old.add(ch)
 		}
@@ -251,7 +255,11 @@ func (t *unsentTransaction) add(ch *codec.Change) {
 		if len(ch.Data) >= 16 {
 			t.clientRecords = append(t.clientRecords, ch.Data)
 		}
-	case codec.Points, codec.Messages, codec.Truncate:
+	case codec.Messages:
+		again := *ch
+		again.Data = messages.WithOriginals(ch.Data, messages.IDsOf(ch.Data, t.stamp))
+		t.other = append(t.other, again)
+	case codec.Points, codec.Truncate:
 		t.other = append(t.other, *ch)
 	case codec.KeyRemoval:
 		t.keyRemovals = append(t.keyRemovals, *ch)

@@ -62,7 +62,7 @@ func (r *Recommit) recommitEachDocument(ctx context.Context, old *unsentTransact
 			part = d.key
 		}
 		single := &unsentTransaction{stamp: old.stamp, idempotencyKey: old.idempotencyKey + "#" + part, seen: old.seen, unstableMs: old.unstableMs,
-			docs: []*unsentDocument{d}, clientRecords: records[d.key]}
+			docs: []*unsentDocument{d}, events: old.events, clientRecords: records[d.key]}
 		if item, found := items[d.key]; found { // its record is committed with it, so a repeat of the request can come at any time
 			single.item, single.carried, single.clientRecords = item.key, [][]byte{item.record}, [][]byte{item.record}
 		}

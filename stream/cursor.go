@@ -12,6 +12,7 @@ import (
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/codec"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/messages"
 	"github.com/selvedge-db/selvedge/stream/delivery"
 	"github.com/selvedge-db/selvedge/stream/parking"
 	"github.com/selvedge-db/selvedge/stream/subscription"
@@ -53,6 +54,11 @@ const recordVersion = 1
 func (r *Record) covers(stamp clock.Stamp, index uint32) bool {
 	last, begun := r.Begun[stamp]
 	return r.Done.Covers(stamp) || begun && index <= last || r.ahead.covers(parking.Ref{Stamp: stamp, Index: index})
+}
+
+// coversMessage also counts the acknowledgement of an original. The snapshot lacks that, so ReplayEnd stays open for such a record.
+func (r *Record) coversMessage(m *delivery.Message) bool {
+	return r.covers(m.Stamp, m.ID.Index) || slices.ContainsFunc(m.Originals, func(id messages.ID) bool { return r.covers(id.Stamp, id.Index) })
 }
 
 func (r *Record) encode() ([]byte, error) {
@@ -263,7 +269,7 @@ func (c *Cursor) Start(window int) delivery.Start {
 	config.Wanted = c.Wanted
 	if record, wanted := c.Record, c.Wanted; c.firstUnacked < c.ReplayEnd {
 		config.Wanted = func(m *delivery.Message) bool {
-			return (m.ID.Number >= record.ReplayEnd || !record.covers(m.Stamp, m.ID.Index)) && (wanted == nil || wanted(m))
+			return (m.ID.Number >= record.ReplayEnd || !record.coversMessage(m)) && (wanted == nil || wanted(m))
 		}
 	}
 	return delivery.Start{Stream: c, Config: config, Position: c.Position, Parked: c.parked}

@@ -173,11 +173,12 @@ func decodeBatch(b *fabric.Batch) ([]delivery.Message, error) {
 	r := codec.ReadMessages(append([]byte(nil), b.Data...))
 	count := r.Unread
 	out := make([]delivery.Message, 0, count)
+	originals := messages.ReadOriginals(r.Producer.Name, count)
 	var m codec.Message
 	for r.Next(&m) {
 		out = append(out, delivery.Message{ID: subscription.ID{Number: b.Number, Index: b.First + uint32(len(out))}, Stamp: b.Stamp, Key: m.Key,
 			EventTime: m.EventTime, Due: m.Due, Properties: m.Properties, Payload: m.Payload, JSON: m.JSON, Tag: delivery.TagAt(r.Producer.Name, len(out)),
-			Trace: messages.TraceAt(r.Producer.Name, count, len(out))})
+			Trace: messages.TraceAt(r.Producer.Name, count, len(out)), Originals: originals.At(len(out))})
 	}
 	return out, r.Err()
 }

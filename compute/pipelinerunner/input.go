@@ -169,7 +169,7 @@ func (in *input) scan(v *fabric.View, c *fabric.Collection, program *Program, en
 			for _, m := range b.group(group) {
 				// isFinal excludes the provisional results of an upstream pipeline's open windows, and their retractions.
 				if in.consumed.Less(m.ID) && (all || in.filter.Wanted(m.Stamp, m.ID.Index, m.Key)) && isFinal(m.Properties) &&
-					!(m.Tag.Moved && m.RepeatsEarlier(program.def.Scope.sinceMs())) {
+					!(m.Tag.Moved && m.RepeatsEarlier(program.def.Scope.sinceMs())) && !in.hasHandledOriginal(m) {
 					in.messages = append(in.messages, m)
 				}
 			}
@@ -181,6 +181,12 @@ func (in *input) scan(v *fabric.View, c *fabric.Collection, program *Program, en
 		return true
 	})
 	return errors.Join(err, decodeErr)
+}
+
+// hasHandledOriginal reports whether the pipeline has processed a message before an evicted location published it again. Only local
+// state can have that: a subscription replicates its progress, and loses it together with the original.
+func (in *input) hasHandledOriginal(m *delivery.Message) bool {
+	return m.Originals != nil && in.tracker != nil && in.filter.HasHandled(m.Originals)
 }
 
 // advance converts the consumed position, whose batch numbers are local, to a checkpoint that is valid at every location.

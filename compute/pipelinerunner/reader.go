@@ -6,6 +6,7 @@ import (
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/codec"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/messages"
 	"github.com/selvedge-db/selvedge/stream/delivery"
 	"github.com/selvedge-db/selvedge/stream/partition"
 	"github.com/selvedge-db/selvedge/stream/subscription"
@@ -66,11 +67,12 @@ func routeBatch(stored *fabric.Batch, groups uint32) (*routedBatch, error) {
 	r := codec.ReadMessages(bytes.Clone(stored.Data))
 	decoded, groupOf := make([]delivery.Message, 0, r.Unread), make([]uint32, 0, r.Unread)
 	starts := make([]int32, groups+1)
+	originals := messages.ReadOriginals(r.Producer.Name, r.Unread)
 	var m codec.Message
 	for index := stored.First; r.Next(&m); index++ {
 		decoded = append(decoded, delivery.Message{ID: subscription.ID{Number: stored.Number, Index: index}, Stamp: stored.Stamp, Key: m.Key,
 			EventTime: m.EventTime, Due: m.Due, Properties: m.Properties, Payload: m.Payload, JSON: m.JSON,
-			Tag: delivery.Tag{Moved: delivery.TagAt(r.Producer.Name, len(decoded)).Moved}})
+			Tag: delivery.Tag{Moved: delivery.TagAt(r.Producer.Name, len(decoded)).Moved}, Originals: originals.At(len(decoded))})
 		group := uint32(0)
 		if groups > 1 {
 			group = partition.KeyGroupOf(m.Key, groups)

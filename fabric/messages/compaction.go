@@ -321,10 +321,10 @@ func (c *Compaction) get(key []byte) ([]byte, bool, error) {
 }
 
 // put writes list, the messages of b that begin at index, as a record of their own. The field for the producer's name can hold
-// metadata of each message (tags), of which the record keeps its part.
+// metadata of each message (tags and originals), of which the record keeps its part.
 func (c *Compaction) put(b *Batch, producer string, index uint32, list []codec.Message) {
 	record := codec.AppendStamp(layout.Long(nil, uint64(b.At)), b.Stamp)
-	record = codec.AppendMessagesHead(record, codec.Producer{Name: SliceTags(producer, int(index), len(list))}, len(list))
+	record = codec.AppendMessagesHead(record, codec.Producer{Name: sliceName(b.Data, producer, int(index), len(list))}, len(list))
 	for i := range list {
 		record = codec.AppendMessage(record, &list[i])
 	}

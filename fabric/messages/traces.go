@@ -12,7 +12,7 @@ import (
 // A batch stores the trace contexts of its messages in the name of its producer, where earlier versions do not look. They
 // follow the tags, the fixed-size metadata of each message that tags.go stores in the same field:
 //
-//	name = [TagFormat | a tag for every message] | traceFormat | runs
+//	name = [TagFormat | a tag for every message] | [originals, see originals.go] | traceFormat | runs
 //	run  = u32 index of its first message | trace id | span id      the ids are zeros for messages without a trace
 //
 // A message property would be visible to readers, and would count against the size of the message.
@@ -34,26 +34,20 @@ func WithTraces(batch []byte, runs []TraceRun) []byte {
 		return batch
 	}
 	r := codec.ReadMessages(batch)
-	name := []byte(SliceTags(r.Producer.Name, 0, r.Unread))
-	if len(name) > 0 {
-		name = AppendTags(name, r.Unread, TagFormat) // pads the tags, so that no run is read as one
-	}
-	name = append(name, traceFormat...)
+	tags, originals, _ := splitName(r.Producer.Name, r.Unread)
+	traces := []byte(traceFormat)
 	for _, run := range runs {
 		var ids [tracing.ContextBytes]byte
 		copy(ids[:], run.Trace)
-		name = append(binary.BigEndian.AppendUint32(name, uint32(run.From)), ids[:]...)
+		traces = append(binary.BigEndian.AppendUint32(traces, uint32(run.From)), ids[:]...)
 	}
-	head := codec.AppendMessagesHead(nil, r.Producer, r.Unread)
-	return append(codec.AppendMessagesHead(nil, codec.Producer{Name: string(name)}, r.Unread), batch[len(head):]...)
+	return withName(batch, &r, joinName(tags, originals, string(traces), r.Unread))
 }
 
 // TraceAt returns the trace context of the message at index, given the producer name of a batch of count messages.
 func TraceAt(producer string, count, index int) tracing.Context {
-	if tags, ok := strings.CutPrefix(producer, TagFormat); ok {
-		producer = tags[min(len(tags), count*TagBytes):]
-	}
-	runs, ok := strings.CutPrefix(producer, traceFormat)
+	_, _, traces := splitName(producer, count)
+	runs, ok := strings.CutPrefix(traces, traceFormat)
 	if !ok {
 		return ""
 	}

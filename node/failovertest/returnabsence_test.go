@@ -117,7 +117,7 @@ func TestLocalDataOutlivesAnEviction(t *testing.T) {
 			p.awaitRows(at, "FOR d IN cache FILTER d.n > 0 SORT d.n RETURN d.n", "[1,3]")
 			p.await(at, "GET /document/notes/unsent")
 		}
-		p.consume("orders", "", `"missed" "unsent"`) // a message that is committed again is a new one
+		p.consume("orders", "", `"missed"`)
 		p.do("ams", `POST /streams/till/messages?global=false [{"value": "later"}]`)
 		p.consume("till", "&global=false", `"local" "later"`)
 	})

@@ -33,6 +33,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/fabric/messages"
 	"github.com/selvedge-db/selvedge/internal/tracing"
 	"github.com/selvedge-db/selvedge/stream/parking"
 	"github.com/selvedge-db/selvedge/stream/subscription"
@@ -63,6 +64,7 @@ type Message struct {
 	JSON       bool
 	Tag        Tag
 	Trace      tracing.Context // of the commit that published it; empty unless that was traced
+	Originals  []messages.ID   // its earlier ids, if an evicted location has published it again
 }
 
 // Tag is internal metadata of a message: its MQTT publish options, or that it is an error record. No reply shows it, and no

@@ -2,10 +2,12 @@ package partition
 
 import (
 	"cmp"
+	"math"
 	"slices"
 
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/messages"
 	"github.com/selvedge-db/selvedge/stream"
 	"github.com/selvedge-db/selvedge/stream/subscription"
 )
@@ -54,6 +56,9 @@ func Begin(v *fabric.View, coll *fabric.Collection, p Partition, start Checkpoin
 			return nil, subscription.Position{}, nil, err
 		}
 		if !found {
+			if v.IsDiscarded(run.Stamp) { // it stays pending for HasHandled
+				t.pendingAhead = append(t.pendingAhead, numberedRun{math.MaxUint64, run})
+			}
 			continue
 		}
 		t.pendingAhead = append(t.pendingAhead, numberedRun{number, run})
@@ -71,6 +76,11 @@ func (t *Tracker) Wanted(stamp clock.Stamp, index uint32, key []byte) bool {
 	}
 	done, _ := t.start.IsHandled(stamp, index)
 	return !done
+}
+
+// HasHandled reports whether one of some messages was handled when the tracker began.
+func (t *Tracker) HasHandled(ids []messages.ID) bool {
+	return slices.ContainsFunc(ids, func(id messages.ID) bool { done, _ := t.start.IsHandled(id.Stamp, id.Index); return done })
 }
 
 // Advance returns the checkpoint for a position, and the tracker to use once that checkpoint is committed.

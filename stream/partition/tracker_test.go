@@ -12,6 +12,7 @@ import (
 	"github.com/selvedge-db/selvedge/codec"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/member"
+	"github.com/selvedge-db/selvedge/fabric/messages"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/store/kv/memory"
 	"github.com/selvedge-db/selvedge/stream"
@@ -237,5 +238,28 @@ func TestSeekCoversTheEarlierBatchesOfEachOrigin(t *testing.T) {
 			}
 		}
 		p.must(v.Close())
+	}
+}
+
+// A reader was in the middle of a batch that an eviction has discarded. It must still want the rest when that is published again.
+func TestDiscardedMessagesStayPending(t *testing.T) {
+	t.Parallel()
+	p := newPair(t)
+	f, lost := p.fabrics[0], clock.Stamp{Origin: p.origins[1], Time: 5}
+	p.must(f.AppendMember(t.Context(), member.Change{Kind: member.Evict, Origin: lost.Origin}))
+	p.must(f.AppendMember(t.Context(), member.Change{Kind: member.End, Origin: lost.Origin}))
+	p.publish(0, 1)
+	v := f.View()
+	defer func() { _ = v.Close() }()
+	coll, _ := v.FindStream("s")
+	start := partition.Checkpoint{Done: clock.Vector{}.With(lost.Origin, lost.Time), Pending: []fabric.MessageRun{{Stamp: lost, First: 1, Last: 1}}}
+	tracker, _, _, err := partition.Begin(v, coll, partition.Whole(), start)
+	p.must(err)
+	stored, _, err := tracker.Advance(v, coll, &subscription.Position{Upto: subscription.Before(2)})
+	p.must(err)
+	tracker, _, _, err = partition.Begin(v, coll, partition.Whole(), stored)
+	p.must(err)
+	if !tracker.HasHandled([]messages.ID{{Stamp: lost}}) || tracker.HasHandled([]messages.ID{{Stamp: lost, Index: 1}}) {
+		t.Errorf("want only the first message handled in %+v", stored)
 	}
 }
