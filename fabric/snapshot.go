@@ -135,21 +135,26 @@ func localSpaces(keys layout.Keys, s *schema.Schema) [][]byte {
 	spaces := [][]byte{keys.DocumentSpace(private.Number), keys.State(layout.StatePositions), keys.State(layout.StateSkipped), keys.State(layout.StateRecords),
 		keys.Scope(layout.Tables, layout.LocalScope), keys.Scope(layout.Cells, layout.LocalScope)}
 	for _, collection := range s.All() {
-		if !collection.Local {
-			continue
+		if collection.Local {
+			spaces = append(spaces, collectionSpaces(keys, collection)...)
 		}
-		spaces = append(spaces,
-			keys.Count(collection.Number),
-			keys.LastKeys(collection.Number),
-			append(keys.State(layout.StateCollection), collection.Identity().Text()...),
-			append(keys.State(layout.StateIndex), indexID(collection.Identity(), "")...),
-			layout.Number(keys.State(layout.StateTruncate), collection.Number))
-		for _, k := range allKinds {
-			spaces = append(spaces, k.spaces(keys, collection)...)
-		}
-		for _, x := range collection.Indexes {
-			spaces = append(spaces, keys.IndexSpace(nil, x.Number), keys.OrphanSpace(x.Number))
-		}
+	}
+	return spaces
+}
+
+// collectionSpaces are the beginnings of all keys of a collection, except its definition and its notes of what is to fold.
+func collectionSpaces(keys layout.Keys, collection *schema.Collection) [][]byte {
+	spaces := [][]byte{
+		keys.Count(collection.Number),
+		keys.LastKeys(collection.Number),
+		append(keys.State(layout.StateCollection), collection.Identity().Text()...),
+		append(keys.State(layout.StateIndex), indexID(collection.Identity(), "")...),
+		layout.Number(keys.State(layout.StateTruncate), collection.Number)}
+	for _, k := range allKinds {
+		spaces = append(spaces, k.spaces(keys, collection)...)
+	}
+	for _, x := range collection.Indexes {
+		spaces = append(spaces, keys.IndexSpace(nil, x.Number), keys.OrphanSpace(x.Number))
 	}
 	return spaces
 }
@@ -267,7 +272,7 @@ func Install(db kv.DB, number uint32, mark SnapshotMark, data []byte, last bool,
 	}
 	batch := db.NewBatch()
 	if mark.Next == 0 {
-		if err := t.begin(db, number, self, found); err != nil {
+		if _, err := t.begin(db, number, self, found); err != nil {
 			return nil, err
 		}
 		if err := t.covered(vector, self); err != nil {
@@ -293,25 +298,25 @@ func Install(db kv.DB, number uint32, mark SnapshotMark, data []byte, last bool,
 	return db.Apply(batch)
 }
 
-// begin notes what is here and must not be lost. After an interrupted snapshot, that is what was noted then.
-func (t *taking) begin(db kv.DB, number uint32, self clock.Origin, interrupted bool) error {
+// begin notes what is here and must not be lost. After an interrupted snapshot, that is what was noted then. It returns the schema.
+func (t *taking) begin(db kv.DB, number uint32, self clock.Origin, interrupted bool) (*schema.Schema, error) {
 	c := &Core{place: place{db: db, keys: layout.NewKeys(number)}}
 	if !interrupted {
 		if err := t.note(c, self); err != nil {
-			return err
+			return nil, err
 		}
 	}
 	var err error
 	if c.numbers, err = loadNumbers(db, c.keys); err != nil {
-		return err
+		return nil, err
 	}
 	s, err := c.readSchema(db)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	kept := localSpaces(c.keys, s)
 	if unseen, err := hasUnseenConflicts(db, c.keys); err != nil {
-		return err
+		return nil, err
 	} else if unseen && !s.HasPlaced() { // else they may show a data subject that the snapshot has erased
 		kept = append(kept, c.keys.Space(nil, layout.Conflicts), c.keys.State(layout.StateConflictNotes))
 	}
@@ -330,7 +335,7 @@ func (t *taking) begin(db kv.DB, number uint32, self clock.Origin, interrupted b
 		}
 	}
 	space := c.keys.Space(nil, layout.Folding)
-	return each(db, space, layout.End(space), func(key, _ []byte) error {
+	return s, each(db, space, layout.End(space), func(key, _ []byte) error {
 		if n, ok := numberIn(key[layout.PrefixLen:]); ok {
 			if collection, ok := s.Numbered(binary.BigEndian.Uint32(n)); ok && collection.Local {
 				t.notes = append(t.notes, bytes.Clone(key))

@@ -55,6 +55,7 @@ func (t ParkedTable) openForRead(snapshot *fabric.View, coll *fabric.Collection)
 	}
 	view := &parking.View{Table: table, InGrace: copyInGrace}
 	view.BatchOf = func(stamp clock.Stamp) (uint64, bool, error) { return snapshot.BatchOf(coll, stamp) }
+	view.IsErased = func(data []byte) (bool, error) { return snapshot.IsErasedCopy(t.ID, data) }
 	if coll.Stream.Compact == 0 { // a compacted stream may keep a message for ever
 		view.RetentionMs = 2 * coll.Stream.EffectiveRetention().Milliseconds()
 	}

@@ -109,7 +109,7 @@ func (n *Session) readParked(s *Stream, read func(fabric.TableID, *parking.View)
 }
 
 // UnparkDue removes parked messages of a stream that are due and visits them, until visit returns false. It does not visit those that have
-// expired or were truncated.
+// expired, or were truncated or erased.
 func (n *Session) UnparkDue(s *Stream, nowMs int64, visit func(*Message) bool) error {
 	p := &n.Parked
 	c := p.pendingChange(s)
@@ -119,8 +119,12 @@ func (n *Session) UnparkDue(s *Stream, nowMs int64, visit func(*Message) bool) e
 			if m, err = decodeCell(key, data); err != nil {
 				return false
 			}
+			var erased bool
+			if erased, err = v.IsErased(data); err != nil {
+				return false
+			}
 			c.cells, p.changedBytes = append(c.cells, state.Cell{Key: bytes.Clone(key)}), p.changedBytes+messageOverhead+len(data)
-			if m.Stamp.Less(v.Truncated) || v.RetentionMs > 0 && nowMs-m.Due > v.RetentionMs && !fabric.InDelayedGrace(m.Stamp, m.Due, nowMs) {
+			if erased || m.Stamp.Less(v.Truncated) || v.RetentionMs > 0 && nowMs-m.Due > v.RetentionMs && !fabric.InDelayedGrace(m.Stamp, m.Due, nowMs) {
 				return !p.Full()
 			}
 			recalled := s.unparkedMessage(&m, nowMs)

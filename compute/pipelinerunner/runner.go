@@ -115,6 +115,7 @@ func (r *Runner) tasks(context.Context) (tasks []compute.Task, err error) {
 		tasks = append(tasks, compute.Task{Name: "obsolete subscriptions", Version: r.cfg.Fabric.Core(), Run: r.removeObsoleteLinks}) // cannot collide: pipeline names contain no spaces
 		tasks = append(tasks, r.droppedCleanupTask(all), compute.Task{Name: "leftover subscriptions", Run: r.sweepLeftovers})
 	}
+	tasks = append(tasks, r.missedErasureTasks()...)
 	ended, endedErr := r.endedTasks()
 	return append(tasks, ended...), cmp.Or(err, endedErr)
 }

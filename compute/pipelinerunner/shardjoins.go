@@ -130,6 +130,11 @@ func (j ShardJoin) record(ctx context.Context, f *fabric.Fabric) error {
 	return err
 }
 
+// ownStreams names the streams in which the pipeline stores joined values without being told to.
+func (j ShardJoin) ownStreams() []string {
+	return []string{j.Pipeline + LogSuffix, j.Pipeline + FaultsSuffix, j.Pipeline + OutboxSuffix}
+}
+
 // ShardJoins are the joins that have ever read one shard.
 type ShardJoins []ShardJoin
 
@@ -199,8 +204,7 @@ func (joins ShardJoins) StreamHoldup(parent *fabric.Fabric, joinedMs int64) (str
 		default:
 			untilMs = max(untilMs, d.createdMs())
 		}
-		streams := []string{j.Pipeline + LogSuffix, j.Pipeline + FaultsSuffix, j.Pipeline + OutboxSuffix}
-		if reason, err := outbox.Holdup(parent, streams, untilMs); reason != "" || err != nil {
+		if reason, err := outbox.Holdup(parent, j.ownStreams(), untilMs); reason != "" || err != nil {
 			return reason, err
 		}
 	}

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/client"
-	"github.com/selvedge-db/selvedge/internal/env/disk/canary"
 	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/internal/testplanet"
 	"github.com/selvedge-db/selvedge/node"
@@ -202,20 +201,9 @@ func TestErasureDuringAnAbsence(t *testing.T) {
 		p.await("tok", "GET /document/people/eu:bystander", `"v":1`)
 		p.awaitReturn()
 		p.awaitRows("ams", "FOR d IN people SORT d._key RETURN d._key", `["eu:bystander","eu:later"]`)
-		p.Eventually(func() error {
-			p.Pass(time.Second)
-			found, err := canary.Search(p.Machine("ams").Config.Data, "erasedcanary")
-			if err == nil && len(found) > 0 {
-				err = fmt.Errorf("the erased subject is in %v", found)
-			}
-			return err
-		})
-
-		p.wantHealth("ams", "has deleted local collections", true)
-		p.await("ams", "GET /mesh/events", "deletes local data", "cache, 1 document", "mail of stream orders")
-		if found, err := canary.Search(p.Machine("ams").Config.Data, "localcanary"); !strings.Contains(fmt.Sprint(found), "salvage-") {
-			t.Errorf("no salvage file has the local document: %v, %v", found, err)
-		}
+		p.awaitGoneFromFiles("erasedcanary")
+		p.do("ams", "GET /document/cache/localcanary", `POST /streams/orders/messages [{"value": "kept"}]`)
+		p.consume("orders", "", `"kept"`)
 
 		p.wantHealth("ams", "nobody has seen them", true)
 		p.await("syd", `POST /regions/eu/erasures {"subject": "eu:later", "now": true}`, `"complete":true`)

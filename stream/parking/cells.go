@@ -148,6 +148,8 @@ type View struct {
 	BatchOf func(clock.Stamp) (number uint64, found bool, err error)
 	// InGrace reports whether the copy of a message is kept although RetentionMs has passed.
 	InGrace func(published clock.Stamp, data []byte, nowMs int64) bool
+	// IsErased, if set, reports whether a copy counts as deleted, because its data subject was erased.
+	IsErased func(data []byte) (bool, error)
 
 	readErr error
 }
@@ -210,7 +212,14 @@ func ReadCopy(source Source, ref Ref) (data []byte, err error) {
 		if !ref.Stamp.Less(v.Truncated) {
 			data, _ = v.Table.Get(ref.cellKey())
 		}
-		return v.err()
+		if data == nil || v.IsErased == nil {
+			return v.err()
+		}
+		erased, err := v.IsErased(data)
+		if erased || err != nil {
+			data = nil
+		}
+		return errors.Join(err, v.err())
 	})
 	return data, err
 }

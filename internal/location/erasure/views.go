@@ -272,6 +272,11 @@ func (s *Service) purgeMarks(ctx context.Context, h local.Copy, r viewPurge) (do
 			return nil, errcode.Fail(errcode.Overloaded, "%v", err)
 		}
 	}
+	if r.Pipelines && r.ReadMs != 0 {
+		if err := pipelinerunner.NoteMissedErasure(ctx, h.Fabric()); err != nil {
+			return nil, err
+		}
+	}
 	if err := checkExpired(h.Fabric(), r.Region, r.ReadMs); err != nil {
 		return nil, err
 	}

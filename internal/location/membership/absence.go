@@ -1,16 +1,12 @@
 package membership
 
 import (
-	"context"
 	"errors"
 	"slices"
-	"strings"
 
 	"github.com/selvedge-db/selvedge/cluster"
 	"github.com/selvedge-db/selvedge/fabric/member"
-	"github.com/selvedge-db/selvedge/internal/location/local"
 	"github.com/selvedge-db/selvedge/internal/location/registry"
-	"github.com/selvedge-db/selvedge/internal/location/salvage"
 	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/replication"
 )
@@ -65,43 +61,10 @@ func (h *Replica) mayHaveFailed(r replication.Rejected) bool {
 	return r.Reason == replication.Evicted && members.Failover().On() && !h.departure.sent.Load()
 }
 
-// planAbsence decides what becomes of the data that only this location has. It stays, unless it may hold copies of data subjects: their
-// erasure does not wait for an evicted location.
-func (x *replacing) planAbsence(ctx context.Context) {
-	s, ref := x.service, x.Replica.reg.Ref()
-	regions, err := s.Regions.Of(ref.Tenant, ref.Fabric)
-	x.reg.Absent = true
-	x.reg.KeepLocal = err == nil && len(regions) == 0 && !salvage.MayHaveSubjects(x.reg.Name, x.fabric.Core())
-	if x.reg.KeepLocal {
-		return
-	}
-	collections, err := x.describeLocalData(alsoEmpty)
-	subscriptions, subscriptionsErr := x.describeSubscriptions(ctx, alsoEmpty)
-	losses := slices.DeleteFunc([]string{collections, subscriptions}, func(text string) bool { return text == "" })
-	if err = errors.Join(err, subscriptionsErr); err != nil {
-		losses = append(losses, "some of it cannot be listed: "+err.Error())
-	}
-	if len(losses) == 0 {
-		return
-	}
-	x.reg.LocalLostMs = s.Env.Clock.WallMs()
-	title, tenant := x.Titled()
-	s.Log.Error("an eviction deletes local data; its documents and messages are in the salvage file", "fabric", x.reg.ID, "data", losses)
-	s.Note(local.Error, "salvage", tenant, "the eviction from %s deletes local data, because the fabric has regions; its documents and messages are in the salvage file: %s",
-		title, strings.Join(losses, "; "))
-}
-
-// localLossWarningMs is how long the health of a location mentions deleted local data.
-const localLossWarningMs = 24 * 3_600_000
-
 // EvictionWarnings returns what an operator must know of the earlier evictions of this location. It names no fabric.
 func (h *Replica) EvictionWarnings() (reasons []string) {
-	reg := h.Registration()
-	if reg.LocalLostMs != 0 && h.service.Env.Clock.WallMs()-reg.LocalLostMs < localLossWarningMs {
-		reasons = append(reasons, "an eviction has deleted local collections or subscriptions: the events and the log name them, and a salvage file has the documents")
-	}
-	if reg.Replaces == 0 {
-		return reasons
+	if h.Registration().Replaces == 0 {
+		return nil
 	}
 	v := h.fabric.View()
 	defer func() { _ = v.Close() }()

@@ -17,7 +17,7 @@ const maxNamedSubscriptions = 20
 
 // describeSubscriptions names the local subscriptions and MQTT sessions whose consumers would miss messages if this location left the
 // fabric, or returns "". In a region that includes subscriptions without a backlog, because clients continue at another member by themselves.
-func (h *Replica) describeSubscriptions(ctx context.Context, which selection) (string, error) {
+func (h *Replica) describeSubscriptions(ctx context.Context) (string, error) {
 	v := h.fabric.View()
 	defer func() { _ = v.Close() }()
 	var named []string
@@ -28,7 +28,7 @@ func (h *Replica) describeSubscriptions(ctx context.Context, which selection) (s
 		add := func(name string, backlog int64) {
 			named = append(named, fmt.Sprintf("%s of stream %s, %s", name, c.Name, FormatCount(backlog, "unacknowledged message")))
 		}
-		if err := h.eachNeededSubscription(v, &c, which, add); err != nil {
+		if err := h.eachNeededSubscription(v, &c, add); err != nil {
 			return "", err
 		}
 		if err := mqttstore.EachBacklog(ctx, h.fabric, c.Name, add); err != nil {
@@ -43,7 +43,7 @@ func (h *Replica) describeSubscriptions(ctx context.Context, which selection) (s
 		strings.Join(named[:min(len(named), maxNamedSubscriptions)], "; ")), nil
 }
 
-func (h *Replica) eachNeededSubscription(v *fabric.View, c *fabric.Collection, which selection, visit func(name string, backlog int64)) error {
+func (h *Replica) eachNeededSubscription(v *fabric.View, c *fabric.Collection, visit func(name string, backlog int64)) error {
 	var positions []fabric.Position
 	if err := v.Positions(c, func(p fabric.Position) bool { positions = append(positions, p); return true }); err != nil {
 		return err
@@ -57,7 +57,7 @@ func (h *Replica) eachNeededSubscription(v *fabric.View, c *fabric.Collection, w
 		if err != nil {
 			return err
 		}
-		if backlog > 0 || which == alsoEmpty || h.fabric.Scope.Region != "" && !c.Local {
+		if backlog > 0 || h.fabric.Scope.Region != "" && !c.Local {
 			visit(p.Name, backlog)
 		}
 	}

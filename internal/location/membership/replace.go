@@ -104,7 +104,7 @@ func (x *replacing) do(ctx context.Context, e cluster.Effect) error {
 		s.Nudge()
 	case cluster.Retire:
 		if x.failed {
-			x.planAbsence(ctx)
+			x.reg.Absent, x.reg.KeepLocal = true, true // no operator was there to save the local data
 		}
 		return x.while(ctx, x.retire)
 	case cluster.Out:

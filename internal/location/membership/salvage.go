@@ -21,16 +21,8 @@ import (
 // JSON Lines file in the data folder, for the operator. A location that leaves gracefully has delivered its log, so only its local
 // collections are at risk. A copy that has no other location to fall back on is salvaged whole, because its log has only recent history.
 
-// selection says whether a description includes collections without documents, and subscriptions without a backlog.
-type selection bool
-
-const (
-	onlyNeeded selection = false
-	alsoEmpty  selection = true
-)
-
-// describeLocalData describes the local collections, or returns "".
-func (h *Replica) describeLocalData(which selection) (string, error) {
+// describeLocalData describes the local collections that have documents, or returns "".
+func (h *Replica) describeLocalData() (string, error) {
 	var descriptions []string
 	v := h.fabric.View()
 	defer func() { _ = v.Close() }()
@@ -42,7 +34,7 @@ func (h *Replica) describeLocalData(which selection) (string, error) {
 		if err != nil {
 			return "", err
 		}
-		if count > 0 || which == alsoEmpty {
+		if count > 0 {
 			descriptions = append(descriptions, fmt.Sprintf("%s, %s", c.Name, FormatCount(count, "document")))
 		}
 	}
@@ -72,8 +64,8 @@ func checkNoLocalData(ctx context.Context, leaving []*Replica) error {
 		describe func(*Replica) (string, error)
 		advice   string
 	}{
-		{func(h *Replica) (string, error) { return h.describeLocalData(onlyNeeded) }, howToForce},
-		{func(h *Replica) (string, error) { return h.describeSubscriptions(ctx, onlyNeeded) }, howToKeepSubscriptions},
+		{(*Replica).describeLocalData, howToForce},
+		{func(h *Replica) (string, error) { return h.describeSubscriptions(ctx) }, howToKeepSubscriptions},
 	} {
 		var losses []string
 		for _, h := range leaving {

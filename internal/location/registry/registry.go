@@ -61,8 +61,6 @@ type Registration struct {
 	KeepLocal bool `json:"keepLocal,omitempty"`
 	// Absent says that the join that is asked for follows an eviction from a fabric with failover.
 	Absent bool `json:"absent,omitempty"`
-	// LocalLostMs is when such an eviction last deleted local data, in Unix milliseconds.
-	LocalLostMs int64 `json:"localLostMs,omitempty"`
 	// Passive says that another replica set of the location serves the fabric. With Joining, the copy must be replaced.
 	Passive bool `json:"passive,omitempty"`
 }

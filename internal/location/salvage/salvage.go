@@ -57,13 +57,8 @@ type Writer struct {
 
 // NewWriter returns the writer of a file, for a copy of the fabric or region with a name.
 func NewWriter(fs disk.FS, path, scope string, core *fabric.Core) *Writer {
-	return &Writer{fs: fs, Path: path, hasSubjects: MayHaveSubjects(scope, core)}
-}
-
-// MayHaveSubjects reports whether the copy of a scope is that of a region, or has collections in regions.
-func MayHaveSubjects(scope string, core *fabric.Core) bool {
 	_, regionName := region.SplitFabric(scope)
-	return regionName != "" || mayHaveRegions(core)
+	return &Writer{fs: fs, Path: path, hasSubjects: regionName != "" || mayHaveRegions(core)}
 }
 
 // Write gives the file its final name once it is durable.
