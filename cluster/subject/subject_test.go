@@ -320,7 +320,11 @@ func TestSalvageDropsClosedSubjectsAndAwaitsMovingOnes(t *testing.T) {
 		v, kept := w.eu.Fabric.View(), ""
 		coll, _ := v.Collection("s")
 		w.check(errors.Join(v.Batches(coll, 0, func(b fabric.Batch) bool {
-			kept += codec.ReadMessages(b.Data).Producer.Name
+			r := codec.ReadMessages(b.Data)
+			kept += messages.SliceTags(r.Producer.Name, 0, r.Unread)
+			if ids := messages.ReadOriginals(r.Producer.Name, r.Unread).At(0); r.Unread != 1 || len(ids) != 1 || ids[0].Index != 1 {
+				w.Errorf("%d messages remain, and the first has the originals %v; want only the second of the old batch", r.Unread, ids)
+			}
 			return true
 		}), v.Close()))
 		if kept != messages.TagFormat+tag {
