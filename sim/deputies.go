@@ -22,11 +22,22 @@ import (
 // failoverAfter is the duration, in milliseconds. It is shorter than users may set, so that a run has several evictions.
 const failoverAfter = 8000
 
+// evictAfter is the duration of a run. In a large one, a member is heard too seldom for a shorter one than users may set.
+func (c *Config) evictAfter() int64 {
+	if c.Large() {
+		return 30_000
+	}
+	return failoverAfter
+}
+
 // answers is what the clients of a run with failover were told.
 type answers struct {
 	held     clock.Vector           // all that confirmed operations had seen or written
 	closedAt map[clock.Origin]int64 // when the log of a member was first ended
 	terms    map[clock.Stamp]termDecisions
+	unstable []sample // oldest first
+	strikes  bool     // see strike
+	rng      random
 }
 
 // termDecisions is what was committed with the ballots of one term.
@@ -86,7 +97,12 @@ func (w *world) planFailover() {
 		w.repeatedly(&rng, 30_000_000, end, func(rng *random) { offUntil = w.now + rng.between(500_000, 3_000_000) })
 	}
 	if slices.Contains(w.cfg.faults(), "outage") {
-		w.repeatedly(&rng, 14_000_000, end, w.loseSome)
+		interval := int64(14_000_000)
+		if w.cfg.Large() {
+			interval = 30_000_000
+		}
+		w.repeatedly(&rng, interval, end, w.loseSome)
+		w.answers.strikes, w.answers.rng = true, rng.split()
 	}
 	w.repeatedly(&rng, w.crowded(150_000), end, func(rng *random) { pick(rng, w.sites).readAtHome(rng) })
 }
@@ -97,7 +113,7 @@ func (s *site) govern(on bool) {
 	if setting := members.Failover(); setting.On() != on {
 		after := int64(0)
 		if on {
-			after = failoverAfter
+			after = s.w.cfg.evictAfter()
 		}
 		s.carryMember(members.SetFailover(after), ceilingAttempts)
 	} else if change, isDue := members.TowardsVoters(s.w.voters.named, len(s.machine.Status().Failover.Away) == 0); isDue {
@@ -111,52 +127,10 @@ func (s *site) govern(on bool) {
 	if count.FailoverChecks++; status.Failover.Blocker != (member.Blocker{}) || !group.IsZero() && !s.w.reachesVoters(s, group) {
 		count.FailoverBlocked++
 	}
+	s.measureBacklog()
 	s.tamperVerdicts(status.Failover)
 	if s.up {
 		s.settle()
-	}
-}
-
-// loseSome takes locations away, often for longer than the duration: one, one with a deputy, or a third of all.
-func (w *world) loseSome(rng *random) {
-	first := pick(rng, w.sites)
-	if !w.cfg.Large() && rng.chance(30) {
-		first = w.anchor()
-	}
-	lost := []*site{first}
-	switch deputies := w.table().DeputiesOf(first.self).All(); rng.below(6) {
-	case 0, 1:
-		if len(deputies) > 0 {
-			deputy := pick(rng, deputies)
-			lost = append(lost, slices.DeleteFunc(slices.Clone(w.sites), func(s *site) bool { return s.self != deputy })...)
-		}
-	case 2:
-		lost = append(lost, pick(rng, w.sites))
-	case 3:
-		if len(w.sites) < 10 {
-			lost = slices.DeleteFunc(slices.Clone(w.sites), func(s *site) bool { return s.index%3 != first.index%3 })
-		}
-	}
-	long := rng.between(failoverAfter*800, failoverAfter*2500)
-	w.count.Outages++
-	if len(lost) == 1 && first.up && rng.chance(30) {
-		w.crash(first, long)
-		return
-	}
-	w.separate(lost, rng.chance(20), long)
-}
-
-// separate cuts the links between a group and all other locations for a while.
-func (w *world) separate(group []*site, oneWay bool, long int64) {
-	for _, a := range group {
-		for _, b := range w.sites {
-			if !slices.Contains(group, b) {
-				l := w.net.link(a.index, b.index)
-				l.lostUntil = max(l.lostUntil, w.now+long)
-				w.net.cut(a, b, oneWay)
-				w.after(long, func() { w.net.heal(a, b) })
-			}
-		}
 	}
 }
 
@@ -237,6 +211,9 @@ func (w *world) checkAnswer(s *site, kind string, self clock.Origin, held clock.
 // checkMemberChange is told of each change of the members, which s has just committed.
 func (s *site) checkMemberChange(change member.Change) {
 	w := s.w
+	if change.Ballot != nil || change.Kind == member.Verdict || change.Kind == member.Join || change.Kind == member.End {
+		w.strike(s)
+	}
 	switch {
 	case !w.cfg.Failover:
 	case change.Takeover:
@@ -296,7 +273,7 @@ func (s *site) tamperVerdicts(status replication.FailoverStatus) {
 			"unarmed":     !armed && status.Blocker == member.Blocker{},
 			"minority":    armed && present == len(deputies),
 		}
-		if s.up && away.SilentMs >= failoverAfter && mistaken[s.w.mutant] {
+		if s.up && away.SilentMs >= s.w.cfg.evictAfter() && mistaken[s.w.mutant] {
 			s.carryMember(member.Change{Kind: member.Evict, Origin: away.Origin}, ceilingAttempts)
 		}
 	}

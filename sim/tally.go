@@ -197,6 +197,9 @@ type Failover struct {
 	Confirmed       uint64 `json:"confirmed" sim:"failover"`      // answers
 	FailoverChecks  uint64 `json:"failoverChecks" sim:"failover"` // looks at the anchor, two a second
 	FailoverBlocked uint64 `json:"failoverBlocked" sim:"rare"`    // those at which it could not have evicted anybody
+	// The highest values at the anchor: the time until what it had applied was stable, and the records in its logs.
+	StableLagMs uint64 `json:"stableLagMs" sim:"failover" sum:"max"`
+	LogRecords  uint64 `json:"logRecords" sim:"failover" sum:"max"`
 }
 
 func (c *Counters) add(more Counters) {
@@ -204,7 +207,11 @@ func (c *Counters) add(more Counters) {
 	for g := range to.NumField() {
 		for i := range to.Field(g).NumField() {
 			f := to.Field(g).Field(i)
-			f.SetUint(f.Uint() + from.Field(g).Field(i).Uint())
+			if n := from.Field(g).Field(i).Uint(); to.Field(g).Type().Field(i).Tag.Get("sum") == "max" {
+				f.SetUint(max(f.Uint(), n))
+			} else {
+				f.SetUint(f.Uint() + n)
+			}
 		}
 	}
 }

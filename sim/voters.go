@@ -79,6 +79,7 @@ func (s *site) swap(e cluster.Swap, then func(cluster.Outcome)) {
 			reply = cluster.SwapReply{Version: e.Version + 1, Record: e.Record}
 			v.stored[e.Voters] = reply
 			w.event("record", s.index, reply.Version, uint64(e.Record.EndedBy))
+			w.strike(s)
 		}
 		body, err := json.Marshal(reply)
 		if w.reachesVoters(s, e.Voters) {
