@@ -1,6 +1,8 @@
 package cluster
 
 import (
+	"cmp"
+	"hash/fnv"
 	"slices"
 
 	"github.com/selvedge-db/selvedge/clock"
@@ -75,27 +77,27 @@ func (a *Admit) answerMember(m member.Member, members member.Table) Effect {
 		return Done{Err: err}
 	}
 	// This anchor has admitted the request: in the previous step, or in an earlier run whose reply was lost, even before a restart.
-	admittedHere := previous == Admission{Nonce: r.Nonce, Origin: m.Origin}
+	// With failover, the table also tells that of earlier anchors.
+	admitted := previous == Admission{Nonce: r.Nonce, Origin: m.Origin} || m.Nonce == hashOf(r.Nonce)
 	// Another anchor admitted the location under the replica id that it proposes, and the reply was lost.
-	failover := members.Failover().On()
-	admittedElsewhere := (r.Replaces == 0 || failover) && r.Origin == m.Origin
+	admittedElsewhere := r.Replaces == 0 && r.Origin == m.Origin
 	switch {
-	case admittedHere && !a.flushed:
+	case admitted && !a.flushed:
 		a.flushed = true
 		return Flush{} // the reply must not name an entry that a crash can undo
-	case admittedHere && !a.confirmed && mayBeTakenOver(members):
+	case admitted && !a.confirmed && mayBeTakenOver(members):
 		a.confirmed = true
 		return Confirm{}
-	case admittedHere:
+	case admitted:
 		joinedAt := m.Incarnation
-		a.Reply.Origin, a.Reply.Join = m.Origin, Stamp{Time: joinedAt, Origin: members.Anchor()}
+		a.Reply.Origin, a.Reply.Join = m.Origin, Stamp{Time: joinedAt, Origin: cmp.Or(m.AdmittedBy, members.Anchor())}
 		for _, other := range members.Counted() { // includes those whose eviction is under way
 			if other.Origin != m.Origin {
 				a.Reply.Members = append(a.Reply.Members, mesh.Peer{Name: other.Name, Address: a.Fabric.Address(other)})
 			}
 		}
 		return doneWithReply(a.Reply)
-	case r.Replaces != m.Origin && !admittedElsewhere && failover:
+	case r.Replaces != m.Origin && !admittedElsewhere && members.Failover().On():
 		return refuse(CodeNotYet, "a location %q is a member of %s already, and is evicted when it has been silent for the duration of the failover", r.Name, r.Fabric)
 	case r.Replaces != m.Origin && !admittedElsewhere:
 		return refuse(CodeRefused, "a location %q is a member of %s already: start it with its own data, or evict it first", r.Name, r.Fabric)
@@ -138,7 +140,15 @@ func (a *Admit) admit(members member.Table) Effect {
 		a.remembered = origin
 		return SaveAdmission{Name: r.Name, Admission: Admission{Nonce: r.Nonce, Origin: origin}}
 	}
-	return Append{Change: member.Change{Kind: member.Join, Origin: origin, Name: r.Name, Address: r.Address, Latitude: r.Latitude, Longitude: r.Longitude}}
+	return Append{Change: member.Change{Kind: member.Join, Origin: origin, Name: r.Name, Address: r.Address, Latitude: r.Latitude, Longitude: r.Longitude,
+		Nonce: hashOf(r.Nonce)}}
+}
+
+// hashOf is never 0.
+func hashOf(nonce string) uint64 {
+	h := fnv.New64a()
+	_, _ = h.Write([]byte(nonce)) // it never fails
+	return h.Sum64() | 1
 }
 
 func (a *Admit) refuseVersion() Effect {

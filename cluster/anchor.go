@@ -94,7 +94,7 @@ func (a *MoveAnchor) begin() Effect {
 		return a.commitHandover(nil)
 	}
 	a.state, a.Request.Epoch = moveAwaitReply, members.Epoch()
-	return callAnchor(a.Fabric.Address(a.oldAnchor), MethodAnchor, a.Request)
+	return callAnchor(a.Fabric, a.oldAnchor, MethodAnchor, a.Request)
 }
 
 func refuseNonMember(f Fabric, location string) Done {

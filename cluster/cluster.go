@@ -34,7 +34,7 @@
 // A run may wait forever while the anchor, or a member that must report, is unreachable.
 //
 // Suppose that a new location proposes no replica id, the reply is lost, and another member becomes the anchor. The new anchor
-// refuses the repeated request, and the replica that the first request added must be evicted.
+// refuses the repeated request, and the replica that the first request added must be evicted. With failover, it answers the request.
 //
 // # Units and errors
 //

@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"encoding/json"
-	"slices"
 
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/fabric/member"
@@ -17,10 +16,7 @@ type Record struct {
 	Leaving []clock.Origin `json:"leaving,omitempty"` // see member.Ballot
 	// EndedBy is the only member that may commit the entry which begins the next term, or zero.
 	EndedBy clock.Origin `json:"endedBy,omitempty"`
-}
-
-func (r Record) equal(other Record) bool {
-	return r.Term == other.Term && r.EndedBy == other.EndedBy && slices.Equal(r.Leaving, other.Leaving)
+	Nonce   uint64       `json:"nonce"` // of the run that wrote it
 }
 
 // Swap asks the voters to store a record, provided that the present one has a version. Its Outcome has the SwapReply.
@@ -39,16 +35,23 @@ type SwapReply struct {
 	Record  Record `json:"record"`
 }
 
+// DecisionTimeout bounds a run of Decide and its wait for earlier ones, in milliseconds. It outlasts an election among the voters, and
+// keeps a verdict from being committed long after it was due.
+const DecisionTimeout = 8000
+
 // maxSwaps bounds the attempts of one run. The first usually only learns the version.
 const maxSwaps = 5
 
 // Decide commits a membership change, after the voters have recorded it if it needs that.
 //
-// A run that fails may leave its change in the record, where it would hold up the decisions of others. A run with the zero Change
-// withdraws it. A member must make one after a failure and after a restart, and must not run two of either kind at once.
+// A run that fails may leave its change in the record, where it would hold up the decisions of others. A run with Withdraw
+// takes it out. A member must make one after a failure and after a restart, and must not have two runs at once.
 type Decide struct {
-	Fabric Fabric
-	Change member.Change
+	Fabric   Fabric
+	Change   member.Change
+	Withdraw bool // in place of a Change
+	// Nonce is random. A deposed leader of the voters may show an old record that equals the proposal, but not with this nonce.
+	Nonce uint64
 	// Proposed is set once the voters may have recorded the change.
 	Proposed bool
 
@@ -70,17 +73,15 @@ func (d *Decide) Next(_ int64, last Outcome) Effect {
 	if err := json.Unmarshal(last.Body, &reply); err != nil {
 		return Done{Err: err}
 	}
-	if reply.Version != d.stored.Version+1 || !reply.Record.equal(d.proposal) {
+	if reply.Version != d.stored.Version+1 || reply.Record.Nonce != d.Nonce {
 		d.stored = reply
 		return d.propose()
 	}
-	if d.done = true; d.withdraws() {
+	if d.done = true; d.Withdraw {
 		return Done{}
 	}
 	return Append{Change: d.withBallot(d.proposal)}
 }
-
-func (d *Decide) withdraws() bool { return d.Change.Kind == 0 }
 
 func (d *Decide) withBallot(r Record) member.Change {
 	c := d.Change
@@ -91,25 +92,29 @@ func (d *Decide) withBallot(r Record) member.Change {
 func (d *Decide) propose() Effect {
 	self, members := d.Fabric.Members()
 	switch {
-	case d.withdraws() && !HasVoice(self, members):
+	case d.Withdraw && !HasVoice(self, members):
 		return Done{}
-	case !d.withdraws() && !members.NeedsBallot(d.Change, self):
+	case !d.Withdraw && !members.NeedsBallot(d.Change, self):
 		d.done = true
 		return Append{Change: d.Change}
 	case d.swaps == maxSwaps:
 		return refuse(CodeNotYet, "the voters' record of fabric %s keeps changing: try again", d.Fabric.Title())
 	}
 	var isOpen bool
-	if d.proposal, isOpen = d.nextRecord(self, members); !d.withdraws() {
+	if d.proposal, isOpen = d.nextRecord(self, members); !d.Withdraw {
 		if !isOpen {
-			return refuse(CodeNotYet, "the voters have recorded a change of the anchor or the failover of fabric %s that has not arrived here: "+
-				"try again, or name the voters again if the location that made it is lost", d.Fabric.Title())
+			author := "a location"
+			if m, known := members.ByOrigin(d.proposal.EndedBy); known {
+				author = m.Name
+			}
+			return refuse(CodeNotYet, "%s has begun to change the anchor or the failover of fabric %s, and that has not arrived here: "+
+				"try again, or if it is lost for good, run `selvedge location replace`", author, d.Fabric.Title())
 		}
 		if err := members.Check(d.withBallot(d.proposal), self); err != nil {
 			return Done{Err: err}
 		}
 	}
-	d.swaps, d.Proposed = d.swaps+1, true
+	d.swaps, d.Proposed, d.proposal.Nonce = d.swaps+1, true, d.Nonce
 	return Swap{Voters: members.Failover().Voters, Fabric: d.Fabric.ID(), Version: d.stored.Version, Record: d.proposal}
 }
 

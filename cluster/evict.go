@@ -48,7 +48,7 @@ func (e *Evict) Next(_ int64, last Outcome) Effect {
 	}
 	if anchor.Origin != self {
 		e.anchor = anchor.Name
-		return callAnchor(e.Fabric.Address(anchor), MethodEvict, e.Request)
+		return callAnchor(e.Fabric, anchor, MethodEvict, e.Request)
 	}
 	m, isMember := members.ByName(e.Request.Location)
 	switch {
@@ -57,7 +57,9 @@ func (e *Evict) Next(_ int64, last Outcome) Effect {
 	case e.Request.Origin != 0 && m.Origin != e.Request.Origin:
 		return Done{} // that replica is already gone; the location has since joined again under a new id
 	}
-	return Append{Change: member.Change{Kind: member.Evict, Origin: m.Origin, Departs: e.Request.Departs}}
+	// A member that still runs may be confirming answers. That includes one that leaves the planet, which evicts itself from each fabric.
+	departs := e.Request.Departs || members.Failover().On() && e.Fabric.Up(m.Name)
+	return Append{Change: member.Change{Kind: member.Evict, Origin: m.Origin, Departs: departs}}
 }
 
 func (e *Evict) wrapError(err error) error {
@@ -70,12 +72,16 @@ func (e *Evict) wrapError(err error) error {
 	return fmt.Errorf("evicting %s from fabric %s: %w", e.Request.Location, e.Fabric.Title(), anchorUnreachable(e.anchor, err))
 }
 
-func callAnchor(address, method string, request any) Effect {
+func callAnchor(f Fabric, anchor member.Member, method string, request any) Effect {
 	body, err := json.Marshal(request)
 	if err != nil {
 		return Done{Err: err}
 	}
-	return Call{Address: address, Method: method, Body: body, Timeout: anchorTimeout}
+	call := Call{Address: f.Address(anchor), Method: method, Body: body, Timeout: anchorTimeout}
+	if _, members := f.Members(); !members.Failover().Voters.IsZero() {
+		call.Timeout += DecisionTimeout
+	}
+	return call
 }
 
 // anchorUnreachable adds advice for the operator to the error of a call to the anchor. It leaves refusals unchanged.

@@ -342,7 +342,6 @@ func (n *Node) startUpkeep() {
 	if n.db.ReadOnly() == nil {
 		if s.isolatedTenant == "" { // the fabrics of an IsolatedCopy stay as the backup has them
 			n.go_(n.members.Reconcile)
-			n.go_(n.voters.closeAtEnd)
 		}
 		n.go_(n.files.PurgeDeparted)
 		n.go_(func(context.Context) { forgetDropped(n.db.DB, n.log) })
@@ -556,6 +555,7 @@ func (n *Node) end(ctx context.Context) error {
 	}
 	n.sets.AwaitHandlers()
 	n.work.Wait()
+	n.voters.Close()
 	var handovers sync.WaitGroup
 	for _, h := range n.all() {
 		handovers.Go(func() { h.owner.handOver(ctx, h.fabric, h.driven.Load()) })

@@ -117,10 +117,11 @@ func (c regionChange) tryFounder(ctx context.Context, founder string, anchored c
 	if parent.fabric.Status().Members.Anchored() != anchored { // the next anchor may not have this claim
 		return c.anchorMoved()
 	}
-	if err = confirmClaim(ctx, parent.fabric); err == nil {
-		err = c.fenceShard(ctx)
+	if err := confirmClaim(ctx, parent.fabric); err != nil {
+		c.removeClaim(context.WithoutCancel(ctx))
+		return err
 	}
-	if err == nil {
+	if err = c.fenceShard(ctx); err == nil {
 		err = c.callNearest(ctx, foundRegionCall, founder)
 	}
 	if err == nil || !api.AsError(err).InDoubt && slices.Contains([]api.Code{api.RegionUnreachable, api.RegionExists}, api.AsError(err).Code) {
@@ -136,14 +137,10 @@ func confirmClaim(ctx context.Context, parent *fabric.Fabric) error {
 	if members.Failover().Voters.IsZero() {
 		return nil
 	}
-	err := parent.AppendMember(ctx, member.Change{Kind: member.Mark, Origin: self, Evicted: members.Marked(self)})
-	if err == nil {
-		err = parent.Promises().AwaitDeputy(ctx, nil, false)
+	if err := parent.AppendMember(ctx, member.Change{Kind: member.Mark, Origin: self, Evicted: members.Marked(self)}); err != nil {
+		return err
 	}
-	if err != nil {
-		return api.Fail(api.RegionUnreachable, "the region was not created, because no deputy of the anchor has confirmed that: %v", err)
-	}
-	return nil
+	return parent.Promises().AwaitDeputy(ctx, nil, false)
 }
 
 // fenceShard shows the claim to all locations of the parent if the region has the name of a shard. Any of them could create that for a

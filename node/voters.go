@@ -36,11 +36,6 @@ func (v *memberVoters) Swap(ctx context.Context, swap cluster.Swap) (cluster.Swa
 	return v.Service.Swap(ctx, swap)
 }
 
-func (v *memberVoters) closeAtEnd(ctx context.Context) {
-	<-ctx.Done()
-	v.Close()
-}
-
 func (f failovers) SetVoters(ctx context.Context, names []string) error {
 	return f.node.members.SetVoters(ctx, names)
 }

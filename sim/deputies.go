@@ -100,6 +100,7 @@ func (w *world) planFailover() {
 		interval := int64(14_000_000)
 		if w.cfg.Large() {
 			interval = 30_000_000
+			w.after(end/2, func() { w.separate([]*site{w.anchor()}, false, 2*w.cfg.evictAfter()*1000) }) // chance would hardly choose it
 		}
 		w.repeatedly(&rng, interval, end, w.loseSome)
 		w.answers.strikes, w.answers.rng = true, rng.split()

@@ -258,6 +258,23 @@ func TestLostAnchorIsReplacedAndReturns(t *testing.T) {
 	}
 }
 
+func TestNewAnchorAnswersAJoinAgain(t *testing.T) {
+	t.Parallel()
+	w, anchor, _ := votersWorld(t, "")
+	ask := func(at *site) cluster.JoinReply {
+		a := cluster.Admit{Fabric: fabricView{at}, Listed: true, Request: cluster.JoinRequest{Fabric: fabricName, Name: "new", Nonce: "n"}}
+		at.run(a.Next, func([]byte, error) {})
+		w.pass(time.Second)
+		return a.Reply
+	}
+	first := ask(anchor)
+	anchor.run(follow(anchor, w.sites[1], false), func([]byte, error) {})
+	w.pass(2 * time.Second)
+	if again := ask(w.sites[1]); again.Anchor != w.sites[1].name || first.Origin == 0 || again.Origin != first.Origin || again.Join != first.Join {
+		t.Errorf("the answers are %+v and %+v", first, again)
+	}
+}
+
 func TestVotersMutants(t *testing.T) {
 	t.Parallel()
 	for name, outage := range map[string]func(w *world, anchor *site, deputies []*site){
@@ -274,7 +291,7 @@ func TestVotersMutants(t *testing.T) {
 		"no-withdrawal": func(w *world, anchor *site, deputies []*site) {
 			d := deputies[0]
 			d.commitMember(d.core.Members().TakeOver(d.self), func(cluster.Outcome) {})
-			for w.voters.stored[w.voters.named].Record.EndedBy == 0 {
+			for !slices.ContainsFunc(w.voters.stored[w.voters.named], func(r cluster.SwapReply) bool { return r.Record.EndedBy != 0 }) {
 				w.pass(time.Millisecond)
 			}
 			w.crash(d, 500_000)

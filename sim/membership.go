@@ -98,7 +98,7 @@ func (s *site) asks() *cluster.Join {
 	j := &cluster.Join{Targets: s.others, Waits: func(through string, err error) { w.trace("%s has not joined through %s: %v", s.name, through, err) }}
 	j.Request = cluster.JoinRequest{Fabric: fabricName, Name: s.name, Nonce: fmt.Sprint(s.rng.next()), Replaces: s.self,
 		Latitude: s.place.Latitude, Longitude: s.place.Longitude}
-	if w.member.founders > 1 || w.cfg.Seed%2 == 0 || w.cfg.Failover {
+	if w.member.founders > 1 || w.cfg.Seed%2 == 0 {
 		// As in all fabrics but the system's, where the anchor gives the identity.
 		j.Request.Origin = listing.Identity(clock.Origin(s.index+1), s.self)
 	}

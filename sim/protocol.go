@@ -94,7 +94,7 @@ func (s *site) canCommitMembers() bool {
 // commitMember commits a membership change, and runs the callback once the change is durable or refused.
 func (s *site) commitMember(change member.Change, then func(cluster.Outcome)) {
 	if s.needsBallot(change) {
-		s.decide(change, then)
+		s.decide(&cluster.Decide{Change: change}, then)
 		return
 	}
 	// A mutant is a bug that is injected to prove that the checks find it. This one needs the disk as it was before the join.

@@ -12,12 +12,12 @@ import (
 )
 
 // The voters of a run with failover are an ideal register, which a location can use while it has links to two of three. Requests and
-// replies are late or lost. What a location does with the register is the production code, cluster.Decide.
+// replies are late or lost, and some are stale. What a location does with the register is the production code, cluster.Decide.
 
 // voters are the groups that were ever named. One run in four has none. A group has the places of its sites for origins.
 type voters struct {
 	named  member.Voters
-	stored map[member.Voters]cluster.SwapReply
+	stored map[member.Voters][]cluster.SwapReply // all versions
 	rng    random
 }
 
@@ -40,7 +40,7 @@ func voterMutants() []Mutant {
 func (w *world) nameVoters(rng *random) {
 	v, first := &w.voters, rng.below(len(w.sites))
 	if v.named.Nonce++; v.stored == nil {
-		v.stored, v.rng = map[member.Voters]cluster.SwapReply{}, rng.split()
+		v.stored, v.rng = map[member.Voters][]cluster.SwapReply{}, rng.split()
 	}
 	for i := range 3 {
 		v.named.Origins[i] = clock.Origin(1 + (first+i*(len(w.sites)/3))%len(w.sites))
@@ -74,12 +74,18 @@ func (s *site) swap(e cluster.Swap, then func(cluster.Outcome)) {
 	}
 	w.after(delay, func() {
 		v := &w.voters
-		reply := v.stored[e.Voters]
-		if reply.Version == e.Version || w.mutant == "no-record" {
-			reply = cluster.SwapReply{Version: e.Version + 1, Record: e.Record}
-			v.stored[e.Voters] = reply
-			w.event("record", s.index, reply.Version, uint64(e.Record.EndedBy))
+		if w.mutant == "no-record" {
+			v.stored[e.Voters] = make([]cluster.SwapReply, e.Version)
+		}
+		if len(v.stored[e.Voters]) == int(e.Version) {
+			v.stored[e.Voters] = append(v.stored[e.Voters], cluster.SwapReply{Version: e.Version + 1, Record: e.Record})
+			w.event("record", s.index, e.Version+1, uint64(e.Record.EndedBy))
 			w.strike(s)
+		}
+		later := v.stored[e.Voters][e.Version:]
+		reply := later[len(later)-1]
+		if v.rng.chance(10 * w.net.loss) { // a deposed leader answers
+			reply = pick(&v.rng, later)
 		}
 		body, err := json.Marshal(reply)
 		if w.reachesVoters(s, e.Voters) {
@@ -93,17 +99,17 @@ func (s *site) needsBallot(change member.Change) bool {
 	return s.up && change.Ballot == nil && s.core.Members().NeedsBallot(change, s.core.Self())
 }
 
-// decide commits a change that the voters must record first, or withdraws earlier proposals with the zero Change.
-func (s *site) decide(change member.Change, then func(cluster.Outcome)) {
+// decide commits a change that the voters must record first, or withdraws earlier proposals.
+func (s *site) decide(d *cluster.Decide, then func(cluster.Outcome)) {
 	if s.decisions.running {
 		then(cluster.Outcome{Err: errBusy})
 		return
 	}
 	s.decisions.running = true
-	d := &cluster.Decide{Fabric: fabricView{s}, Change: change}
+	d.Fabric, d.Nonce = fabricView{s}, s.rng.next()
 	s.run(d.Next, func(_ []byte, err error) {
 		s.decisions.running = false
-		if err == nil && change.Kind == 0 {
+		if err == nil && d.Withdraw {
 			s.decisions.inDoubt = false
 		} else if err != nil && d.Proposed {
 			s.decisions.inDoubt = true
@@ -115,7 +121,7 @@ func (s *site) decide(change member.Change, then func(cluster.Outcome)) {
 func (w *world) withdrawProposals() {
 	for _, s := range w.sites {
 		if s.up && s.decisions.inDoubt && w.mutant != "no-withdrawal" {
-			s.decide(member.Change{}, func(cluster.Outcome) {})
+			s.decide(&cluster.Decide{Withdraw: true}, func(cluster.Outcome) {})
 		}
 	}
 }

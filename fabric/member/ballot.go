@@ -80,8 +80,8 @@ func (t Table) MayTakeOver(o clock.Origin) bool {
 	return t.failover.Armed && !t.failover.Voters.IsZero() && t.DeputiesOf(t.anchor).Has(o)
 }
 
-// NeedsBallot reports whether the voters must record a change before the member by commits it. An operator's eviction or forced takeover
-// needs none, so it works without the voters.
+// NeedsBallot reports whether the voters must record a change before the member by commits it. An operator's eviction of a stopped
+// member, or a forced takeover, needs none, so it works without the voters.
 func (t Table) NeedsBallot(c Change, by clock.Origin) bool {
 	if t.failover.Voters.IsZero() {
 		return false
@@ -94,7 +94,8 @@ func (t Table) NeedsBallot(c Change, by clock.Origin) bool {
 	case Anchor:
 		return c.Takeover || by == t.anchor
 	case Setting:
-		return c.AfterMs != t.failover.AfterMs || c.Armed == t.failover.Armed
+		onlyArmsOrDisarms := c.AfterMs == t.failover.AfterMs && c.Armed != t.failover.Armed
+		return !onlyArmsOrDisarms
 	}
 	return false
 }

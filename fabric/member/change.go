@@ -42,6 +42,8 @@ const (
 	Appoint
 	// Verdict is an Evict that the anchor has decided by itself, because the member was silent. A takeover has one for the old anchor.
 	Verdict
+	// Request follows a Join in a fabric with failover. It has the nonce of the newcomer's request, so that a later anchor can answer that again.
+	Request
 )
 
 // String names the kind.
@@ -71,6 +73,8 @@ func (k Kind) String() string {
 		return "deputies"
 	case Verdict:
 		return "verdict"
+	case Request:
+		return "request"
 	}
 	return fmt.Sprintf("kind %d", uint8(k))
 }
@@ -91,10 +95,11 @@ type Change struct {
 	Armed     bool       // Setting
 	Voters    Voters     // Setting
 	Deputies  Deputies   // Appoint
+	Nonce     uint64     // Request; that of a Join is passed on to its Request
 
 	// Only Table.Check and Table.Entry read these, so they are not encoded.
 	Replaces clock.Stamp // Setting: the stamp of the setting on which this one builds
-	Departs  bool        // Evict: the member itself has asked for it
+	Departs  bool        // Evict: the member itself has asked for it, or still runs
 	Takeover bool        // Anchor: a deputy replaces the silent anchor
 	Ballot   *Ballot     // see Table.NeedsBallot
 }
@@ -106,7 +111,7 @@ const (
 
 func (c Change) validate() error {
 	switch {
-	case c.Kind < Create || c.Kind > Verdict:
+	case c.Kind < Create || c.Kind > Request:
 		return fmt.Errorf("%w: %s is not known", ErrInvalid, c.Kind)
 	case c.Origin.Ordinal() == 0:
 		return fmt.Errorf("%w: %s of origin %s, whose ordinal is zero", ErrInvalid, c.Kind, c.Origin)

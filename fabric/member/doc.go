@@ -56,7 +56,7 @@
 //	  each member: origin, state, name, incarnation, address, latitude and
 //	  longitude (8 bytes each), evict stamp, end, epoch of the end, closed stamp
 //	  version 3 has the failover before the count (duration, armed, voters, stamp), and ends
-//	  each member with its two deputies, their stamp, and whether it has failed
+//	  each member with its two deputies, their stamp, whether it has failed, and the nonce and author of its request
 //
 // # Errors
 //

@@ -37,6 +37,8 @@ func (c Change) Append(dst []byte) []byte {
 		dst = c.Voters.Append(append(binary.AppendUvarint(dst, uint64(c.AfterMs)), flag(c.Armed)))
 	case Appoint:
 		dst = appendDeputies(dst, c.Deputies)
+	case Request:
+		dst = binary.AppendUvarint(dst, c.Nonce)
 	}
 	return dst
 }
@@ -58,6 +60,8 @@ func DecodeChange(data []byte) (Change, error) {
 		c.AfterMs, c.Armed, c.Voters = int64(r.uint(math.MaxInt32)), r.byte() != 0, r.voters()
 	case Appoint:
 		c.Deputies = r.deputies()
+	case Request:
+		c.Nonce = r.uint(math.MaxUint64)
 	}
 	if err := r.finish("change"); err != nil {
 		return Change{}, err
@@ -71,7 +75,7 @@ func DecodeChange(data []byte) (Change, error) {
 // Append appends the encoded table.
 func (t Table) Append(dst []byte) []byte {
 	version := byte(format)
-	if !t.failover.Stamp.IsZero() || slices.ContainsFunc(t.members, func(m Member) bool { return m.Failed || !m.Appointed.IsZero() }) {
+	if !t.failover.Stamp.IsZero() || slices.ContainsFunc(t.members, func(m Member) bool { return m.Failed || !m.Appointed.IsZero() || m.AdmittedBy != 0 }) {
 		version = formatFailover
 	} else if t.HasRoutes() {
 		version = formatRoutes
@@ -106,6 +110,7 @@ func (t Table) Append(dst []byte) []byte {
 		}
 		if version >= formatFailover {
 			dst = append(appendStamp(appendDeputies(dst, m.Deputies), m.Appointed), flag(m.Failed))
+			dst = binary.AppendUvarint(binary.AppendUvarint(dst, m.Nonce), uint64(m.AdmittedBy))
 		}
 	}
 	return dst
@@ -159,6 +164,7 @@ func DecodeTable(data []byte) (Table, error) {
 		}
 		if version >= formatFailover {
 			m.Deputies, m.Appointed, m.Failed = r.deputies(), r.stamp(), r.byte() != 0
+			m.Nonce, m.AdmittedBy = r.uint(math.MaxUint64), r.origin()
 		}
 		last := len(t.members) - 1
 		if m.State < Joined || m.State > Closed || m.Origin == 0 || last >= 0 && t.members[last].Origin >= m.Origin {

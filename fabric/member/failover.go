@@ -64,8 +64,8 @@ func (t Table) Arm() Change {
 	return c
 }
 
-// Entry returns the changes that one log entry must hold: c, the evictions of a takeover, and the changes that fill the vacancies
-// among the deputies that c makes or can fill. It fails if c cannot be applied.
+// Entry returns the changes that one log entry must hold: c, the evictions of a takeover, the request of a join, and the changes that
+// fill the vacancies among the deputies that c makes or can fill. It fails if c cannot be applied.
 func (t Table) Entry(c Change) ([]Change, error) {
 	next, err := t.Apply(c, clock.Stamp{Time: clock.MaxTime, Origin: t.anchor})
 	changes, switchesOn := []Change{c}, !t.failover.On()
@@ -76,6 +76,9 @@ func (t Table) Entry(c Change) ([]Change, error) {
 	}
 	if err != nil || !next.failover.On() || c.Kind != Setting && c.Kind != Join && c.Kind != End {
 		return changes, err
+	}
+	if c.Kind == Join && c.Nonce != 0 {
+		changes = append(changes, Change{Kind: Request, Origin: c.Origin, Nonce: c.Nonce})
 	}
 	if len(next.Counted()) == 1 { // the last member could give no answer until a newcomer had copied everything
 		return append(changes, next.SetFailover(0)), nil
@@ -170,7 +173,7 @@ func (t Table) checkVerdict(victim Member) error {
 func (t Table) checkDeparture(deputy Member) error {
 	for _, m := range t.Leaving() {
 		if m.Failed && m.Deputies.Has(deputy.Origin) && t.Marked(deputy.Origin) != t.Evicted() {
-			return fmt.Errorf("%w: %q is a deputy of %q, which is being evicted: leave again in a moment", ErrInvalid, deputy.Name, m.Name)
+			return fmt.Errorf("%w: %q is a deputy of %q, which is being evicted: try again in a moment", ErrInvalid, deputy.Name, m.Name)
 		}
 	}
 	return nil

@@ -49,15 +49,17 @@ type Member struct {
 	Latitude    float64 // degrees
 	Longitude   float64
 	State       State
-	Evict       clock.Stamp // the first evict entry that named it, zero while joined
-	End         clock.Time  // final end of its log, when closed; may be zero if it never wrote
-	EndEpoch    uint16      // epoch of the anchor that set the end
-	Closed      clock.Stamp // the entry that set the end
-	Leaf        bool        // nobody is to get logs by way of it
-	Placed      clock.Stamp // the last entry that said whether that is so
-	Deputies    Deputies    // see Table.DeputiesOf
-	Appointed   clock.Stamp // the last entry that named them
-	Failed      bool        // it was evicted by a Verdict
+	Evict       clock.Stamp  // the first evict entry that named it, zero while joined
+	End         clock.Time   // final end of its log, when closed; may be zero if it never wrote
+	EndEpoch    uint16       // epoch of the anchor that set the end
+	Closed      clock.Stamp  // the entry that set the end
+	Leaf        bool         // nobody is to get logs by way of it
+	Placed      clock.Stamp  // the last entry that said whether that is so
+	Deputies    Deputies     // see Table.DeputiesOf
+	Appointed   clock.Stamp  // the last entry that named them
+	Failed      bool         // it was evicted by a Verdict
+	Nonce       uint64       // see Request; 0 without one
+	AdmittedBy  clock.Origin // the author of the Request
 }
 
 // Table is who takes part in a fabric. The zero Table belongs to no fabric.
@@ -318,6 +320,10 @@ func (t Table) Apply(c Change, stamp clock.Stamp) (Table, error) {
 		if m.Appointed.Less(stamp) {
 			m.Deputies, m.Appointed = c.Deputies, stamp
 		}
+	case Request:
+		if stamp.Time == m.Incarnation { // of two joins, the first counts
+			m.Nonce, m.AdmittedBy = c.Nonce, stamp.Origin
+		}
 	case Mark:
 		return t.withMark(i, c.Evicted), nil // only its own log says so, which comes in order
 	case Leaf, Relay:
@@ -421,8 +427,8 @@ func (t Table) Check(c Change, by clock.Origin) error {
 		if c.Replaces != t.failover.Stamp {
 			return fmt.Errorf("%w: the failover has changed meanwhile", ErrInvalid)
 		}
-	case Appoint:
-		return fmt.Errorf("%w: deputies are named only together with another change", ErrInvalid)
+	case Appoint, Request:
+		return fmt.Errorf("%w: %s is committed only together with another change", ErrInvalid, c.Kind)
 	case End:
 		if m.State != Evicting || c.Epoch != t.epoch {
 			return fmt.Errorf("%w: an end needs an eviction under way and epoch %d: origin %s is %q, epoch %d", ErrInvalid, t.epoch, c.Origin, m.State, c.Epoch)

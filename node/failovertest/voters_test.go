@@ -2,6 +2,8 @@ package failovertest_test
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -12,6 +14,7 @@ import (
 	"github.com/selvedge-db/selvedge/internal/location/membership"
 	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/internal/testplanet"
+	"github.com/selvedge-db/selvedge/node"
 )
 
 // nameVoters waits until syd sees that shop uses them.
@@ -114,7 +117,7 @@ func TestAnchorThatIsCutOffDecidesNothing(t *testing.T) {
 		p.nameVoters("iad", "ams", "syd")
 		heal := p.isolate("iad")
 		_, err := p.Try("iad", "shop", `POST /regions {"name": "eu", "locations": ["iad"], "outside": "refuse"}`)
-		p.WantError(err, "no deputy")
+		p.WantError(err, "deputy-unreachable")
 		p.WantError(p.Client("iad", "shop").SetAnchor(p.Ctx(), "ams", false), "voters")
 		p.do("iad", `PUT /database/failover {"afterMs": 0}`)
 		if p.awaitFailover("shop", "iad"); !p.members("iad", "shop").Failover().On() {
@@ -149,6 +152,22 @@ func TestVotersWithoutAMajorityAreReplaced(t *testing.T) {
 	})
 }
 
+// Two remaining locations are too few for failover, but switching it off needs the voters that are gone.
+func TestFailoverGoesOffWithoutItsVoters(t *testing.T) {
+	testnet.Run(t, func(t *testing.T) {
+		p := returnStart(t, nil, "iad", "ams", "lon", "syd")
+		p.nameVoters("iad", "ams", "lon")
+		p.Crash("ams")
+		p.Crash("lon")
+		p.Pass(returnAfter)
+		_, err := p.Client("iad", "_system").EvictFromPlanet(p.Ctx(), client.Eviction{Locations: []string{"ams", "lon"}})
+		p.Must(err)
+		p.await("syd", "GET /database/failover", "needs a majority of the voters")
+		p.Must(p.Client("syd", "_system").SetVoters(p.Ctx()))
+		p.Await("failover is off", func() bool { return !p.members("syd", "shop").Failover().On() })
+	})
+}
+
 // The fabric cannot change its voters while the anchor is away, so the old ones must start again for it.
 func TestOldVotersServeUntilAFabricHasChanged(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
@@ -165,24 +184,48 @@ func TestOldVotersServeUntilAFabricHasChanged(t *testing.T) {
 	})
 }
 
-// A voter with an empty disk has forgotten its votes.
-func TestReplacedVoterFormsANewGroup(t *testing.T) {
-	testnet.Run(t, func(t *testing.T) {
-		p := returnStart(t, nil, "iad", "ams", "syd")
-		p.nameVoters("iad", "ams", "syd")
-		old := p.members("syd", "shop").Failover().Voters
-		p.Crash("ams")
-		p.Forget("ams")
-		p.Eventually(func() error {
-			_, err := p.Client("iad", "_system").EvictFromPlanet(p.Ctx(), client.Eviction{Locations: []string{"ams"}, Replace: true})
-			return err
+// A voter with an empty or an old disk has forgotten its votes.
+func TestRenewedVoterFormsANewGroup(t *testing.T) {
+	t.Parallel()
+	for name, renew := range map[string]func(p returnPlanet, backup, data string){
+		"replaced": func(p returnPlanet, _, _ string) {
+			p.Eventually(func() error {
+				_, err := p.Client("iad", "_system").EvictFromPlanet(p.Ctx(), client.Eviction{Locations: []string{"ams"}, Replace: true})
+				return err
+			})
+		},
+		"restored": func(p returnPlanet, backup, data string) {
+			p.Must(node.Restore(p.Ctx(), backup, data, false, node.EncryptionConfig{}))
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			testnet.Run(t, func(t *testing.T) {
+				p := returnStart(t, nil, "iad", "ams", "syd")
+				p.nameVoters("iad", "ams", "syd")
+				old, backup, data := p.members("syd", "shop").Failover().Voters, filepath.Join(t.TempDir(), "backup"), p.Machine("ams").Config.Data
+				p.Must(p.Node("ams").Backup(p.Ctx(), backup))
+				p.Stop("ams")
+				p.Must(os.RemoveAll(data))
+				renew(p, backup, data)
+				p.Start("ams")
+				p.awaitVoters("shop", old, 3)
+				p.awaitAllBack()
+				p.Pass(20 * time.Second)
+				p.Crash("iad")
+				p.awaitFailover("shop", "iad")
+			})
 		})
-		p.Add("ams")
-		p.awaitVoters("shop", old, 3)
-		p.awaitAllBack()
-		p.Pass(20 * time.Second)
-		p.Crash("iad")
-		p.awaitFailover("shop", "iad")
+	}
+}
+
+func TestAnchorWithVotersLeaves(t *testing.T) {
+	testnet.Run(t, func(t *testing.T) {
+		p := returnStart(t, nil, "iad", "ams", "syd", "tok")
+		p.nameVoters("iad", "ams", "syd") // they have no leader yet
+		p.Must(p.Client("iad", "shop").Leave(p.Ctx()))
+		p.Await("iad has left", func() bool { return len(p.members("syd", "shop").Counted()) == 3 })
+		p.Must(p.Client("tok", "_system").Leave(p.Ctx()))
+		p.Await("tok has left the planet", func() bool { return len(p.members("syd", "shop").Counted()) == 2 })
 	})
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -14,17 +15,13 @@ import (
 
 // This file runs cluster.Decide, through which every membership change of a fabric with voters passes.
 
-const (
-	// decisionTimeout also ends the wait for earlier decisions, so that a verdict is not committed long after it was due.
-	decisionTimeout  = 8 * time.Second
-	withdrawInterval = 5 * time.Second
-)
+const withdrawInterval = 5 * time.Second
 
 // decisions is what a replica knows of its own proposals to the voters.
 type decisions struct {
 	turn        chan struct{} // a lock, held during one run
-	inDoubt     atomic.Bool   // the voters may have recorded a change that is not committed
-	withdrawing atomic.Bool
+	due         sync.Map      // the origins of the verdicts and takeovers that are under way
+	withdrawing atomic.Bool   // the voters may have recorded a change that is not committed
 }
 
 // Decide commits a membership change, after the voters have recorded it if it needs that.
@@ -32,11 +29,17 @@ func (h *Replica) Decide(ctx context.Context, change member.Change) error {
 	if self, members := h.fabric.Membership(); !members.NeedsBallot(change, self) {
 		return h.fabric.AppendMember(ctx, change)
 	}
-	return h.runDecision(ctx, change)
+	if change.Kind == member.Verdict || change.Takeover { // replication asks for these every second
+		if _, isRepeat := h.decisions.due.LoadOrStore(change.Origin, nil); isRepeat {
+			return nil
+		}
+		defer h.decisions.due.Delete(change.Origin)
+	}
+	return h.runDecision(ctx, &cluster.Decide{Change: change})
 }
 
-func (h *Replica) runDecision(ctx context.Context, change member.Change) error {
-	ctx, cancel := context.WithTimeout(ctx, decisionTimeout)
+func (h *Replica) runDecision(ctx context.Context, d *cluster.Decide) error {
+	ctx, cancel := context.WithTimeout(ctx, cluster.DecisionTimeout*time.Millisecond)
 	defer cancel()
 	select {
 	case h.decisions.turn <- struct{}{}:
@@ -47,7 +50,7 @@ func (h *Replica) runDecision(ctx context.Context, change member.Change) error {
 	if err := h.fabric.Flush(ctx); err != nil { // the commit of a run that gave up may still be under way
 		return err
 	}
-	d := cluster.Decide{Fabric: fabricView{h}, Change: change}
+	d.Fabric, d.Nonce = fabricView{h}, h.service.Env.Rand.Uint64()
 	var last cluster.Outcome
 	for {
 		switch e := d.Next(0, last).(type) {
@@ -59,8 +62,8 @@ func (h *Replica) runDecision(ctx context.Context, change member.Change) error {
 		case cluster.Append:
 			last = cluster.Outcome{Err: h.fabric.AppendMember(ctx, e.Change)}
 		case cluster.Done:
-			if e.Err == nil && change.Kind == 0 {
-				h.decisions.inDoubt.Store(false)
+			if e.Err == nil && d.Withdraw {
+				h.decisions.withdrawing.Store(false)
 			} else if e.Err != nil && d.Proposed {
 				h.WithdrawProposals()
 			}
@@ -72,22 +75,17 @@ func (h *Replica) runDecision(ctx context.Context, change member.Change) error {
 // WithdrawProposals begins to take the changes that this member has not committed out of the voters' record. It is also called when
 // replication starts, because a crash may have left one.
 func (h *Replica) WithdrawProposals() {
-	if !cluster.HasVoice(h.fabric.Membership()) {
-		return
-	}
-	d, s := &h.decisions, h.service
-	if d.inDoubt.Store(true); d.withdrawing.Swap(true) {
+	s := h.service
+	if s.Context.Err() != nil || !cluster.HasVoice(h.fabric.Membership()) || h.decisions.withdrawing.Swap(true) {
 		return
 	}
 	s.Go(func(context.Context) {
 		for env.Sleep(h.Lasts(), s.Env.Clock, withdrawInterval) == nil {
-			if err := h.runDecision(h.Lasts(), member.Change{}); err != nil {
-				s.Log.Debug("a proposal to the voters is not withdrawn yet", "fabric", h.reg.ID, "error", err)
-			}
-			// A run that fails from here on starts its own loop, unless this one goes on.
-			if d.withdrawing.Store(false); !d.inDoubt.Load() || d.withdrawing.Swap(true) {
+			err := h.runDecision(h.Lasts(), &cluster.Decide{Withdraw: true})
+			if err == nil {
 				return
 			}
+			s.Log.Debug("a proposal to the voters is not withdrawn yet", "fabric", h.reg.ID, "error", err)
 		}
 	})
 }

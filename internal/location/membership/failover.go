@@ -65,20 +65,22 @@ func (h *Replica) failoverObstacle(members member.Table, afterMs int64) (reason 
 // nextSetting returns what the anchor can commit now so that the member table follows the listing and the planet's voters. If that is
 // nothing, needsPolling says that it may become something without a change of the directory or the members.
 func (h *Replica) nextSetting(l listing.Listing, members member.Table) (_ member.Change, isDue, needsPolling bool) {
-	inForce := members.Failover()
-	if afterMs := FailoverSettingOf(l).target(); afterMs != inForce.AfterMs {
-		obstacle, needsPolling := h.failoverObstacle(members, afterMs)
-		return members.SetFailover(afterMs), obstacle == "", needsPolling
+	inForce, afterMs := members.Failover(), FailoverSettingOf(l).target()
+	// The voters come first, because a new duration may be waiting for those that are gone.
+	if inForce.Armed && (afterMs == inForce.AfterMs || !inForce.Voters.IsZero()) {
+		group, err := h.service.Voters.Named()
+		if needsPolling = err != nil || group != inForce.Voters; needsPolling && err == nil {
+			_, obstacle := h.service.votersOf(group)
+			if change, isDue := members.TowardsVoters(group, len(h.Replication().Status().Failover.Away) == 0); isDue && obstacle == "" {
+				return change, true, true
+			}
+		}
 	}
-	if !inForce.Armed {
-		return member.Change{}, false, false
+	if afterMs == inForce.AfterMs {
+		return member.Change{}, false, needsPolling
 	}
-	group, err := h.service.Voters.Named()
-	if err != nil || group == inForce.Voters {
-		return member.Change{}, false, err != nil
-	}
-	change, isDue := members.TowardsVoters(group, len(h.Replication().Status().Failover.Away) == 0)
-	return change, isDue, true
+	obstacle, needsPolling := h.failoverObstacle(members, afterMs)
+	return members.SetFailover(afterMs), obstacle == "", needsPolling
 }
 
 // OwesFailover reports whether this location is the anchor, and could commit a change of the setting now.
@@ -118,7 +120,9 @@ func (h *Replica) FailoverStatus(setting FailoverSetting) api.FailoverStatus {
 	inForce := members.Failover()
 	if inForce.On() {
 		v := failoverView{members: members, FailoverStatus: h.Replication().Status().Failover}
-		out.Voters, v.votersObstacle = h.service.votersOf(inForce)
+		if inForce.Armed {
+			out.Voters, v.votersObstacle = h.service.votersOf(inForce.Voters)
+		}
 		out.Members, out.Blocked = v.describeMembers(h.service.Env.Clock.WallMs()), v.blocked()
 	}
 	if inForce.Armed {
@@ -130,6 +134,9 @@ func (h *Replica) FailoverStatus(setting FailoverSetting) api.FailoverStatus {
 	case afterMs != inForce.AfterMs:
 		if out.Reason, _ = h.failoverObstacle(members, afterMs); out.Reason == "" {
 			out.Reason = fmt.Sprintf("the anchor %s has not changed it from %s to %s yet", out.Anchor, api.FormatFailover(inForce.AfterMs), api.FormatFailover(afterMs))
+			if !inForce.Voters.IsZero() {
+				out.Reason += ", which needs a majority of the voters; `selvedge location voters` names others"
+			}
 		}
 	case afterMs != setting.AfterMs:
 		out.Reason = api.TooFewForFailover(setting.Locations)

@@ -50,13 +50,10 @@ func (s *Service) describeGroup(group member.Voters) (out []api.Voter) {
 	return out
 }
 
-// votersOf names the voters that a fabric uses. obstacle says why they can record nothing, or is empty.
-func (s *Service) votersOf(setting member.Failover) (names []string, obstacle string) {
-	if !setting.Armed {
-		return nil, ""
-	}
+// votersOf names the voters of a group. obstacle says why they can record nothing, or is empty.
+func (s *Service) votersOf(group member.Voters) (names []string, obstacle string) {
 	var absent []string
-	for _, v := range s.describeGroup(setting.Voters) {
+	for _, v := range s.describeGroup(group) {
 		if names = append(names, v.Name); v.State != api.MemberUp {
 			absent = append(absent, v.Name)
 		}

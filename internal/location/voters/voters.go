@@ -17,6 +17,7 @@ import (
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/cluster"
 	"github.com/selvedge-db/selvedge/fabric/member"
+	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/location/directory"
 	"github.com/selvedge-db/selvedge/internal/location/local"
 	"github.com/selvedge-db/selvedge/internal/location/meshcall"
@@ -27,8 +28,9 @@ import (
 )
 
 const (
-	electionTimeout = 3 * time.Second // several times the longest round trip on earth
-	swapTimeout     = 3 * time.Second
+	electionTimeout = 2 * time.Second // several times the longest round trip on earth
+	swapTimeout     = 3 * time.Second // of one attempt
+	swapInterval    = 500 * time.Millisecond
 	idleAfter       = 2 * time.Minute // when an earlier group stops
 )
 
@@ -182,36 +184,43 @@ func (s *Service) swapHere(ctx context.Context, swap cluster.Swap) (replicated.V
 	return v.Swap(ctx, swap.Fabric, replicated.Versioned{Version: swap.Version, Value: record})
 }
 
-// Swap performs the effect of that name. It asks all voters at once, of which only the leader answers.
+// Swap performs the effect of that name. Until ctx ends, it keeps asking each voter, of which only the leader answers.
 func (s *Service) Swap(ctx context.Context, swap cluster.Swap) (reply cluster.SwapReply, err error) {
 	var calls sync.WaitGroup
 	defer calls.Wait()
-	ctx, cancel := context.WithTimeout(ctx, swapTimeout)
+	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	type answer struct {
-		replicated.Versioned
-		err error
-	}
 	members := s.Members(swap.Voters)
-	answers := make(chan answer, len(members))
+	answers := make(chan replicated.Versioned, len(members))
 	for _, m := range members {
 		calls.Go(func() {
-			var a answer
-			if m.Origin == s.Incarnation() {
-				a.Versioned, a.err = s.swapHere(ctx, swap)
-			} else {
-				a.Versioned, a.err = swapCall.Over(swap, s.carrier(ctx, m, swapCall.Method))
+			for {
+				if answer, err := s.swapAt(ctx, m, swap); err == nil {
+					answers <- answer
+					return
+				}
+				if env.Sleep(ctx, s.Env.Clock, swapInterval) != nil {
+					return
+				}
 			}
-			answers <- a
 		})
 	}
-	for range members {
-		if a := <-answers; a.err == nil {
-			reply.Version = a.Version
-			err = json.Unmarshal(a.Value, &reply.Record)
-			return reply, err
-		}
+	select {
+	case answer := <-answers:
+		reply.Version = answer.Version
+		err = json.Unmarshal(answer.Value, &reply.Record)
+		return reply, err
+	case <-ctx.Done():
+		return reply, fmt.Errorf("the voters %s have no leader that answers: bring a majority of them back, or name others with `selvedge location voters`",
+			strings.Join(directory.NamesOfMembers(members), ", "))
 	}
-	return reply, fmt.Errorf("the voters %s have no leader that answers: try again, bring a majority of them back, or name others with `selvedge location voters`",
-		strings.Join(directory.NamesOfMembers(members), ", "))
+}
+
+func (s *Service) swapAt(ctx context.Context, voter member.Member, swap cluster.Swap) (replicated.Versioned, error) {
+	ctx, cancel := context.WithTimeout(ctx, swapTimeout)
+	defer cancel()
+	if voter.Origin == s.Incarnation() {
+		return s.swapHere(ctx, swap)
+	}
+	return swapCall.Over(swap, s.carrier(ctx, voter, swapCall.Method))
 }
