@@ -63,6 +63,8 @@ func deputyMutants() []Mutant {
 		{"no-deputies", "a member is evicted together with its deputies", undone},
 		{"one-deputy", "an eviction needs only one of the two deputies", undone},
 		{"no-fence", "a home answers a strong read without asking, if its deputy has the data", undone},
+		{"clock-lease", "a home trusts a confirmation for a third of the duration, by a clock that stands still while it is suspended", undone},
+		{"no-salvage", "an evicted location drops its unsent writes", undone},
 		{"plain-bids", "bids are answered at once", undone},
 		{"plain-final", "the final result of a seal is answered at once", undone},
 		{"unarmed", "evictions begin before all members know the setting", undone},
@@ -166,7 +168,16 @@ func (s *site) answer(kind string, then func()) {
 			case "any-second-copy write", "no-fence read":
 				want = replication.Want{Held: held, Copies: 2}
 			}
-			s.waitFor(want, given)
+			switch voters := s.core.Members().Failover().Voters; {
+			case w.mutant == "clock-lease" && kind == "read" && w.now < s.leaseEnd:
+				given()
+			case w.mutant == "voter-lease" && !voters.IsZero() && !w.reachesVoters(s, voters):
+			default:
+				s.waitFor(want, func() {
+					s.leaseEnd = w.now + w.cfg.evictAfter()*1000/3
+					given()
+				})
+			}
 		})
 	})
 }

@@ -84,7 +84,11 @@ func runOutageFor(t *testing.T, name, mutant string) []check.Violation {
 		lost.bid(lotKey(1), w.rng.split())
 	case "plain-final":
 		w.after(15_000_000, lost.checkLots)
-	case "no-fence": // it only reads
+	case "no-fence", "clock-lease": // it only reads
+	case "no-salvage":
+		lost.bid(lotKey(1), w.rng.split())
+		w.pass(35 * time.Second)
+		w.checkLeft()
 	default:
 		for range 4 {
 			lost.writeVault(w.rng.split())
@@ -97,7 +101,7 @@ func runOutageFor(t *testing.T, name, mutant string) []check.Violation {
 // newQuietWorld has no faults and no clients.
 func newQuietWorld(t *testing.T, cfg Config) *world {
 	t.Helper()
-	cfg.Seed, cfg.Faults = 1, "none"
+	cfg.Seed, cfg.Faults = max(cfg.Seed, 1), "none"
 	if err := cfg.check(); err != nil {
 		t.Fatal(err)
 	}
@@ -156,8 +160,8 @@ func TestLostMemberIsEvictedInTimeAndReturns(t *testing.T) {
 
 func TestAnchorThatWasCutOffEvictsNobody(t *testing.T) {
 	t.Parallel()
-	w := quietWorld(t, Config{Failover: true, Locations: 7})
-	for i, s := range w.sites[1:] { // its links come back one after the other
+	w := quietWorld(t, Config{Failover: true, Locations: 7, Seed: 4}) // without voters, so that it stays the anchor
+	for i, s := range w.sites[1:] {                                   // its links come back one after the other
 		w.net.cut(w.sites[0], s, false)
 		w.after(20_000_000+int64(i)*300_000, func() { w.net.heal(w.sites[0], s) })
 	}
@@ -278,11 +282,14 @@ func TestNewAnchorAnswersAJoinAgain(t *testing.T) {
 func TestVotersMutants(t *testing.T) {
 	t.Parallel()
 	for name, outage := range map[string]func(w *world, anchor *site, deputies []*site){
-		// Both deputies find the anchor silent at once.
+		// Both deputies find the anchor silent at once, and their entries are slow.
 		"no-record": func(w *world, anchor *site, deputies []*site) {
 			w.separate([]*site{anchor}, false, 30_000_000)
 			w.pass(5 * time.Second)
 			for _, s := range deputies {
+				for _, to := range w.sites {
+					w.net.link(s.index, to.index).slow = 1_000_000
+				}
 				s.commitMember(s.core.Members().TakeOver(s.self), func(cluster.Outcome) {})
 			}
 			w.pass(10 * time.Second)
@@ -302,6 +309,36 @@ func TestVotersMutants(t *testing.T) {
 				w.fail(check.Convergence, anchor, "cannot evict %s", lost)
 			}
 		},
+		"voter-lease": func(w *world, anchor *site, _ []*site) {
+			voters := w.voters.named.All()
+			w.separate([]*site{w.sites[voters[0]-1], w.sites[voters[1]-1]}, false, 30_000_000)
+			w.pass(15 * time.Second)
+			answered := false
+			anchor.answer("read", func() { answered = true })
+			if w.pass(time.Second); !answered {
+				w.fail(check.Convergence, anchor, "has a deputy, and gives no answer")
+			}
+		},
+		// The eviction of a newcomer's deputy waits for the newcomer, which no verdict may evict together with that deputy.
+		"no-second-answer": func(w *world, anchor *site, _ []*site) {
+			lost := w.sites[w.voters.named.Origins[0]-1]
+			newcomer := w.addSite("new", len(w.sites), newDisk())
+			newcomer.place = lost.place
+			newcomer.place.Latitude -= 5 // just outside its area
+			w.linkByPlan()
+			join := newcomer.asks()
+			first := cluster.Admit{Fabric: fabricView{anchor}, Listed: true, Request: join.Request}
+			anchor.run(first.Next, func([]byte, error) {})
+			w.pass(time.Second)
+			lost.emptied()
+			anchor.commitMember(member.Change{Kind: member.Evict, Origin: lost.self}, func(cluster.Outcome) {})
+			w.pass(time.Second)
+			newcomer.run(join.Next, func(_ []byte, err error) { newcomer.joined(join, err) })
+			if w.pass(25 * time.Second); w.table().StateOf(lost.self) != member.Closed {
+				w.fail(check.Convergence, anchor, "cannot end the eviction of %s", lost)
+			}
+		},
+		"hasty-heir": inheritAtTwoAnchors,
 		// The anchor admits a location when it is cut off already.
 		"early-admission": func(w *world, anchor *site, _ []*site) {
 			w.separate([]*site{anchor}, false, 30_000_000)
@@ -322,5 +359,30 @@ func TestVotersMutants(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// inheritAtTwoAnchors lets the anchor inherit when only one deputy hears it, and the other take over before it has that entry.
+func inheritAtTwoAnchors(w *world, anchor *site, deputies []*site) {
+	gone, witness, successor := w.sites[w.voters.named.Origins[0]-1], deputies[0], deputies[1]
+	isHome := func(at, home *site) bool {
+		o, err := at.core.Promises().Home(vaultName, "v0")
+		return err == nil && o == home.self
+	}
+	for !isHome(anchor, gone) {
+		gone.writeVault(w.rng.split())
+		w.pass(time.Second)
+	}
+	gone.emptied()
+	anchor.holdoff = w.now + 15_000_000 // it commits changes of members, and nothing else
+	w.pass(14 * time.Second)
+	for _, from := range w.sites {
+		w.net.link(from.index, successor.index).slow = 4_000_000
+	}
+	w.pass(3 * time.Second)
+	successor.commitMember(successor.core.Members().TakeOver(successor.self), func(cluster.Outcome) {})
+	inherited := isHome(witness, anchor)
+	if w.pass(time.Second); inherited && isHome(successor, successor) {
+		w.fail(check.Ownership, successor, "inherits from %s beside %s", gone, anchor)
 	}
 }

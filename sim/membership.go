@@ -293,7 +293,11 @@ func (s *site) emptied() {
 
 // salvage notes from where on a location keeps its own log apart from the fabric.
 func (s *site) salvage() {
-	s.w.member.salvaged = append(s.w.member.salvaged, clock.Stamp{Time: s.core.Stable().At(s.self), Origin: s.self})
+	after := s.core.Stable().At(s.self)
+	if s.w.mutant == "no-salvage" {
+		after = fabricView{s}.End()
+	}
+	s.w.member.salvaged = append(s.w.member.salvaged, clock.Stamp{Time: after, Origin: s.self})
 }
 
 // copyDisk takes copies of the disks, and later puts one of them back, as a restored backup would be.

@@ -43,6 +43,7 @@ func (w *world) loseSome(rng *random) {
 // separate cuts the links between a group and all other locations for a while.
 func (w *world) separate(group []*site, oneWay bool, long int64) {
 	for _, a := range group {
+		a.leaseEnd += long
 		for _, b := range w.sites {
 			if !slices.Contains(group, b) {
 				l := w.net.link(a.index, b.index)

@@ -245,10 +245,18 @@ func emailIndexPattern() *regexp.Regexp { return regexp.MustCompile(`(?s)e[0-3][
 // tamperSuccessors injects another deliberate bug: this location inherits what an evicted location owns before the eviction is complete.
 // The heir is recorded under the key "h:" followed by the id of the evicted location.
 func (s *site) tamperSuccessors(change member.Change) {
-	if s.w.mutant != "early-heir" && s.w.mutant != "early-takeover" || change.Kind != member.Evict {
-		return
+	if (s.w.mutant == "early-heir" || s.w.mutant == "early-takeover") && change.Kind == member.Evict {
+		s.inherit(change.Origin)
 	}
-	heir := fabric.NewWrite(fabric.Upsert, fabric.OwnersCollection, fmt.Sprintf("h:%d", change.Origin), parse(fmt.Sprintf(`{"to":%d}`, s.self)))
+	if s.w.mutant == "hasty-heir" && change.Takeover {
+		for _, m := range s.core.Members().Closed() {
+			s.inherit(m.Origin)
+		}
+	}
+}
+
+func (s *site) inherit(from clock.Origin) {
+	heir := fabric.NewWrite(fabric.Upsert, fabric.OwnersCollection, fmt.Sprintf("h:%d", from), parse(fmt.Sprintf(`{"to":%d}`, s.self)))
 	s.submit(&commit{done: ignoreOutcome, prepare: func() (*fabric.Prepared, error) {
 		return s.core.Prepare(fabric.Transaction{Writes: []fabric.Write{heir}}, s.wall())
 	}})

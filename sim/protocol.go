@@ -164,6 +164,10 @@ func (s *site) serveCall(c cluster.Call, deadline int64, reply func(body []byte,
 	view := fabricView{s}
 	switch c.Method {
 	case cluster.MethodJoin:
+		if s.w.mutant == "no-second-answer" && len(s.core.Members().Leaving()) > 0 {
+			reply(nil, errBusy)
+			return
+		}
 		// Several locations can create the fabric concurrently. The reply says whether one of them is still unknown here.
 		creatorsMissing := s.founders(s.core.Members()) != nil
 		a := &cluster.Admit{Fabric: view, Listed: true, WallMs: s.wall(), Reply: cluster.JoinReply{Founding: creatorsMissing}}

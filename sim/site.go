@@ -19,6 +19,7 @@ import (
 // site is one location: a disk, and while it is up a core and a machine.
 type site struct {
 	decisions decisions
+	leaseEnd  int64 // for the mutant clock-lease
 	w         *world
 	index     int
 	name      string

@@ -32,6 +32,9 @@ func voterMutants() []Mutant {
 	return []Mutant{
 		{"no-record", "a deputy takes over from the anchor without the voters", []check.Property{check.Durability, check.Ownership, check.Convergence}},
 		{"no-withdrawal", "a takeover that was recorded but never committed stays in the record", []check.Property{check.Convergence}},
+		{"voter-lease", "a location gives no answers while it cannot reach the voters", []check.Property{check.Convergence}},
+		{"no-second-answer", "during an eviction, a join that has lost its answer is not answered again", []check.Property{check.Convergence}},
+		{"hasty-heir", "a new anchor inherits from closed members during the eviction of the old one", []check.Property{check.Ownership}},
 		{"early-admission", "a join is answered before a deputy has it", []check.Property{check.Durability}},
 	}
 }
