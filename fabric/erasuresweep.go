@@ -320,18 +320,30 @@ func (s *sweep) eraseConflict(key, data []byte) error {
 	switch {
 	case err != nil:
 		return corrupt(key, err)
-	case holdsResults(r.Collection), s.set.OfShardRetained(r.Collection, r.Key) != "",
-		s.set.OfCopy(r.Key, value.AppendJSON(nil, r.Kept.Value), value.AppendJSON(nil, r.Lost.Value)) != "":
+	case holdsResults(r.Collection), s.set.ownsConflict(&r):
 		s.delete(key)
 		if strings.HasPrefix(r.Reason, reasonSalvaged) {
 			s.delete(conflictNote(s.core.keys, noteUnseen, key))
 			s.delete(conflictNote(s.core.keys, noteSeen, key))
 		}
-	case s.set.NamedIn([]byte(r.Reason)) != "":
-		r.Reason = reasonSalvaged + ": the transaction also wrote to a data subject that is now closed"
+	case s.set.maskReason(&r):
 		s.put(key, appendConflict(nil, &r))
 	}
 	return nil
+}
+
+// ownsConflict reports whether a conflict record has data of one of the subjects.
+func (s *SubjectSet) ownsConflict(r *ConflictRecord) bool {
+	return s.OfShardRetained(r.Collection, r.Key) != "" || s.OfCopy(r.Key, value.AppendJSON(nil, r.Kept.Value), value.AppendJSON(nil, r.Lost.Value)) != ""
+}
+
+// maskReason replaces a reason that names one of the subjects, and reports whether it did.
+func (s *SubjectSet) maskReason(r *ConflictRecord) bool {
+	if s.NamedIn([]byte(r.Reason)) == "" {
+		return false
+	}
+	r.Reason = reasonSalvaged + ": the transaction also wrote to a data subject that is now closed"
+	return true
 }
 
 // maskIdempotencyRecord masks the subjects' document keys in an idempotency record. The record stays, so that a repeated request does not

@@ -34,6 +34,10 @@ func lostWrites(ctx context.Context, c *Core, collection, key string) ([]LostWri
 		return nil, err
 	}
 	defer func() { _ = it.Close() }()
+	erased, err := findErasedConflicts(c)
+	if err != nil {
+		return nil, err
+	}
 	cleared := clearedFilter{core: c}
 	defer cleared.close()
 	var out []LostWrite
@@ -50,7 +54,7 @@ func lostWrites(ctx context.Context, c *Core, collection, key string) ([]LostWri
 		}
 		if obsolete, err := cleared.isObsolete(&r); err != nil {
 			return nil, err
-		} else if obsolete {
+		} else if obsolete || erased.hide(&r) {
 			continue
 		}
 		if len(out) == 2*maxLostWrites {

@@ -317,7 +317,7 @@ func (t *taking) begin(db kv.DB, number uint32, self clock.Origin, interrupted b
 	kept := localSpaces(c.keys, s)
 	if unseen, err := hasUnseenConflicts(db, c.keys); err != nil {
 		return nil, err
-	} else if unseen && !s.HasPlaced() { // else they may show a data subject that the snapshot has erased
+	} else if unseen { // see erasedConflicts
 		kept = append(kept, c.keys.Space(nil, layout.Conflicts), c.keys.State(layout.StateConflictNotes))
 	}
 	for _, prefix := range kept {
