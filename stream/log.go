@@ -142,6 +142,9 @@ func (l Log) Purges() uint64 {
 // EachBatch decodes and visits the batches with numbers in [from, end). It reassembles the fragments of a batch that compaction or the
 // erasure of personal data has split. It also visits a batch whose messages were all erased, so that readers can pass it.
 func EachBatch(v *fabric.View, coll *fabric.Collection, from, end uint64, visit func(uint64, []delivery.Message) bool) error {
+	if err := RefuseMissedErasure(v, coll); err != nil {
+		return err
+	}
 	var decodeErr error
 	var fragments []delivery.Message
 	more, splitBatch := true, uint64(0) // the number of the batch whose fragments are collected

@@ -48,6 +48,9 @@ func (t ParkedTable) OpenForWrite(snapshot *fabric.View, coll *fabric.Collection
 
 // openForRead is OpenForWrite for readers. It leaves Accepts unset, because computing that can measure the tenant's storage again.
 func (t ParkedTable) openForRead(snapshot *fabric.View, coll *fabric.Collection) (*parking.View, error) {
+	if err := RefuseMissedErasure(snapshot, coll); err != nil {
+		return nil, err
+	}
 	streams := t.Log.Core.Streams()
 	table, err := streams.Tables().Open(snapshot, t.ID)
 	if err != nil {

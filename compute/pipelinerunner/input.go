@@ -110,7 +110,7 @@ func (in *input) read(v *fabric.View, program *Program, durableEnd func(*fabric.
 		return errors.Join(delivery.ErrRepositioned, errcode.Fail(errcode.CollectionNotFound, "the stream %s was dropped and created again", errcode.Quote(in.name)))
 	}
 	end, err := durableEnd(c)
-	if err != nil {
+	if err = errors.Join(err, stream.RefuseMissedErasure(v, c)); err != nil {
 		return err
 	}
 	if err := in.scan(v, c, program, end); err != nil {

@@ -115,9 +115,9 @@ func (r *Runner) tasks(context.Context) (tasks []compute.Task, err error) {
 		tasks = append(tasks, compute.Task{Name: "obsolete subscriptions", Version: r.cfg.Fabric.Core(), Run: r.removeObsoleteLinks}) // cannot collide: pipeline names contain no spaces
 		tasks = append(tasks, r.droppedCleanupTask(all), compute.Task{Name: "leftover subscriptions", Run: r.sweepLeftovers})
 	}
-	tasks = append(tasks, r.missedErasureTasks()...)
+	missed, missedErr := r.missedErasureTasks()
 	ended, endedErr := r.endedTasks()
-	return append(tasks, ended...), cmp.Or(err, endedErr)
+	return append(append(tasks, missed...), ended...), cmp.Or(err, missedErr, endedErr)
 }
 
 // pipelineTask runs a pipeline. One that is stopped or limited to other locations has a task too, so that it is cleaned up when it is dropped.
