@@ -279,7 +279,7 @@ func (s *Store) Move(ctx context.Context, streamName, name, to string) error {
 		n.Parked.pendingChange(source).drop = true
 		for i := range p.Cursors {
 			if c := &p.Cursors[i]; c.Stream == source.ID {
-				c.Position, c.Starts = target, nil
+				c.Position, c.Starts, c.discarded = target, nil, discardedReads{}
 			}
 		}
 		return n.save(&writeBatch{}, nil, p, true)

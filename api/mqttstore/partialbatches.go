@@ -7,6 +7,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/codec"
+	"github.com/selvedge-db/selvedge/fabric/messages"
 )
 
 // partialBatches maps the stamp of a partly read batch to the index of the last message that was read. There can be several, because a
@@ -30,27 +31,39 @@ func (p *Position) allPartial() partialBatches {
 	return out
 }
 
-// storedStarts returns Starts together with the partial batches, and without the filters that name an erased subject.
+// storedStarts returns Starts together with the partial batches and discardedReads, and without the filters that name an erased subject.
 func (c *Cursor) storedStarts(erased erasedKeys) map[string]uint64 {
 	out := maps.Clone(c.Starts)
 	maps.DeleteFunc(out, func(filter string, _ uint64) bool { return erased.matchesFilter(filter) })
-	for stamp, index := range c.allPartial() {
+	add := func(key string, index uint32) {
 		if out == nil {
 			out = map[string]uint64{}
 		}
-		out[string(codec.AppendStamp([]byte(partialPrefix), stamp))] = uint64(index)
+		out[key] = uint64(index)
 	}
+	for stamp, index := range c.allPartial() {
+		add(string(codec.AppendStamp([]byte(partialPrefix), stamp)), index)
+	}
+	c.discarded.eachStart(add)
 	return out
 }
 
 // loadStart adds an entry of storedStarts.
 func (c *Cursor) loadStart(key string, number uint64) {
-	if stamp, ok := strings.CutPrefix(key, partialPrefix); ok {
-		if c.partial == nil {
-			c.partial = partialBatches{}
+	if rest, ok := strings.CutPrefix(key, partialPrefix); ok {
+		r := codec.NewReader("partial batch", []byte(rest))
+		id := messages.ID{Stamp: r.Stamp(), Index: uint32(number)}
+		switch r.Byte() { // 0 without a suffix
+		case lastSuffix:
+			c.discarded.pass(id)
+		case undeliveredSuffix:
+			c.discarded.except(id)
+		default:
+			if c.partial == nil {
+				c.partial = partialBatches{}
+			}
+			c.partial[id.Stamp] = id.Index
 		}
-		r := codec.NewReader("partial batch", []byte(stamp))
-		c.partial[r.Stamp()] = uint32(number)
 		return
 	}
 	if c.Starts == nil {

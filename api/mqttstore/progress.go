@@ -30,6 +30,8 @@ type Cursor struct {
 	Position
 	Starts  map[string]uint64 // the first batch that a filter may match, for filters that were added ahead of the position
 	Dormant bool              // the client may not read the stream, so the cursor does not hold back its retention
+
+	discarded discardedReads
 }
 
 // Flight is an in-flight delivery: one with QoS 1 or 2 that the client has not fully acknowledged.

@@ -204,6 +204,9 @@ func (s *Store) load(name string) (*Session, error) {
 	}
 	if err == nil && n.progress != nil {
 		n.Progress, n.holds, err = decodeProgress(n.progress)
+		v := s.fabric.View()
+		n.Progress.noteDiscarded(v)
+		closeView(v)
 	}
 	if err == nil {
 		data, err = s.read(unreleasedPrefix + name)

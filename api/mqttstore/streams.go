@@ -166,6 +166,7 @@ type Message struct {
 	Tag          api.MessageTag // MQTT metadata, such as the QoS
 	Due          int64          // when a delayed message is to be delivered, in Unix milliseconds
 	properties   []byte
+	originals    []messages.ID // see discardedReads
 	seen         clock.Vector
 	replayEnd    uint64
 	inside       clock.Stamp
@@ -209,7 +210,7 @@ func (m *Message) Position() Position {
 
 func (s *Stream) message(m *delivery.Message) Message {
 	return Message{Ref: Ref{Stream: s.ID, stamp: m.Stamp, id: m.ID, numbering: s.numbering}, Key: m.Key, Payload: m.Payload, Tag: m.Tag, Due: m.Due,
-		properties: m.Properties}
+		properties: m.Properties, originals: m.Originals}
 }
 
 // Beginning returns the position before all messages.

@@ -129,6 +129,9 @@ func (d *dispatcher) dispatchFeed(f *feed) error {
 
 // match returns the one flight for all subscriptions of a feed that select a message, or nil.
 func (d *dispatcher) match(f *feed, m *message) (out *flight) {
+	if f.HasDeliveredOriginal(&m.Message) {
+		return nil
+	}
 	for _, sub := range f.subscriptions {
 		// A message is early if it was published before the subscription began.
 		early := m.CopyBytes() == 0 && m.Batch() < f.Starts[sub.Filter] // a parked copy has no batch
