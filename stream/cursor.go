@@ -56,9 +56,12 @@ func (r *Record) covers(stamp clock.Stamp, index uint32) bool {
 	return r.Done.Covers(stamp) || begun && index <= last || r.ahead.covers(parking.Ref{Stamp: stamp, Index: index})
 }
 
+// IsAcknowledged reports whether the record covers a message of a replicated stream.
+func (r *Record) IsAcknowledged(id messages.ID) bool { return r.covers(id.Stamp, id.Index) }
+
 // coversMessage also counts the acknowledgement of an original. The snapshot lacks that, so ReplayEnd stays open for such a record.
 func (r *Record) coversMessage(m *delivery.Message) bool {
-	return r.covers(m.Stamp, m.ID.Index) || slices.ContainsFunc(m.Originals, func(id messages.ID) bool { return r.covers(id.Stamp, id.Index) })
+	return r.covers(m.Stamp, m.ID.Index) || slices.ContainsFunc(m.Originals, r.IsAcknowledged)
 }
 
 func (r *Record) encode() ([]byte, error) {

@@ -64,6 +64,25 @@ func (d *Definition) localStateWrite(state []byte) fabric.Write {
 	return fabric.NewWrite(fabric.Upsert, reserved.PipelineStates, d.id, doc)
 }
 
+// EachLocalCheckpoint visits the positions that the pipelines with the placement "everywhere" have stored for a stream.
+func EachLocalCheckpoint(v *fabric.View, streamID string, visit func(pipeline string, c fabric.Checkpoint)) error {
+	all, err := list(v)
+	if err != nil {
+		return err
+	}
+	for i := range all {
+		state, err := all[i].localState(v)
+		if err != nil {
+			return err
+		}
+		positions, _, _ := fabric.SplitInputPositions(state) // the pipeline reports a damaged state
+		if at := indexOfPosition(positions, streamID); at >= 0 {
+			visit(all[i].Name, positions[at].Checkpoint)
+		}
+	}
+	return nil
+}
+
 // localStateKeys lists the keys of reserved.PipelineStates.
 func localStateKeys(f *fabric.Fabric) (keys []string, err error) {
 	v := f.View()

@@ -71,5 +71,9 @@ func (h *Replica) EvictionWarnings() (reasons []string) {
 	if unseen, _ := v.HasUnseenConflicts(); unseen { // a failed store has a reason of its own
 		reasons = append(reasons, "writes from before an automatic eviction were refused, and nobody has seen them: run selvedge conflicts at this location")
 	}
+	if report, _ := h.loadOrphans(v); len(report.current(h.service.Env.Clock.WallMs())) > 0 {
+		reasons = append(reasons, "local subscriptions or pipelines have handled messages that an eviction has discarded, so their results may be wrong: "+
+			"the events and the log of this location name them")
+	}
 	return reasons
 }

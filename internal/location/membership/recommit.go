@@ -77,7 +77,7 @@ func (h *Replica) CommitAgain() {
 		BeforeMessages: func(ctx context.Context, f *fabric.Fabric, stream *fabric.Collection) error {
 			return pipelinerunner.NoteRecommit(ctx, f, stream, s.AgreedClock.WallMs()+recommitTimeout.Milliseconds())
 		}}
-	count := map[fabric.RecommitOutcome]int{}
+	count, readers := map[fabric.RecommitOutcome]int{}, readerCache{}
 	lastError := ""
 	for ctx.Err() == nil {
 		key, value, err := registry.FirstUnsent(s.Registry.DB, h.reg.ID)
@@ -87,6 +87,7 @@ func (h *Replica) CommitAgain() {
 		// Nothing more can be committed, so report the results.
 		if err != nil || key == nil {
 			h.reportRecommitted(count, err)
+			h.reportOrphans(ctx, readers)
 			// A region stores personal data that only certain locations may hold. While this location was away, a person (data subject)
 			// may have been erased or moved to another region. The replay has dropped their writes, and erased data must now leave the disk.
 			h.PurgeMissedErasures()
@@ -96,7 +97,7 @@ func (h *Replica) CommitAgain() {
 			}
 			return
 		}
-		outcome, incarnationEnded, err := h.recommitEntry(ctx, &recommit, key, value)
+		outcome, incarnationEnded, err := h.recommitEntry(ctx, &recommit, readers, key, value)
 		if err == nil && !incarnationEnded {
 			return // the copy was not replaced, so ordinary replication sends these transactions
 		}
@@ -118,7 +119,7 @@ func (h *Replica) CommitAgain() {
 }
 
 // recommitEntry handles one transaction. ended is false if its incarnation is still the current one.
-func (h *Replica) recommitEntry(ctx context.Context, recommit *fabric.Recommit, key, value []byte) (outcome fabric.RecommitOutcome, ended bool, err error) {
+func (h *Replica) recommitEntry(ctx context.Context, recommit *fabric.Recommit, readers readerCache, key, value []byte) (outcome fabric.RecommitOutcome, ended bool, err error) {
 	stamp, joinTime, record, err := decodeUnsent(key, value)
 	if err != nil {
 		return outcome, true, err
@@ -138,18 +139,31 @@ func (h *Replica) recommitEntry(ctx context.Context, recommit *fabric.Recommit, 
 	if err := h.fabric.WritesRefused(); err != nil {
 		return outcome, true, err // do not even record a conflict: this location may be about to give up its copy
 	}
-	if status.Members.StateOf(stamp.Origin) == member.Closed { // otherwise ReplayEntry fails
-		if redone, err := functions.IsRedone(status.Members, stamp, record); redone || err != nil {
-			return fabric.RecommitSkipped, true, err
-		}
+	if status.Members.StateOf(stamp.Origin) != member.Closed {
+		return outcome, true, fmt.Errorf("incarnation %s has not ended yet", stamp.Origin)
+	}
+	batches, err := h.discardedBatches(readers, stamp, record)
+	if err != nil {
+		return outcome, true, err
+	}
+	if outcome, err = h.replay(ctx, recommit, status.Members, stamp, record); err != nil {
+		return outcome, true, err
+	}
+	return outcome, true, h.noteOrphans(ctx, stamp, batches)
+}
+
+// replay commits a transaction of an ended incarnation again, unless another location redoes its work.
+func (h *Replica) replay(ctx context.Context, recommit *fabric.Recommit, members member.Table, stamp clock.Stamp, record []byte) (fabric.RecommitOutcome, error) {
+	if redone, err := functions.IsRedone(members, stamp, record); redone || err != nil {
+		return fabric.RecommitSkipped, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, recommitTimeout)
 	defer cancel()
-	outcome, err = recommit.ReplayEntry(ctx, stamp, record)
+	outcome, err := recommit.ReplayEntry(ctx, stamp, record)
 	if err == nil {
 		err = h.replayWithdrawals(ctx, stamp, record, outcome)
 	}
-	return outcome, true, err
+	return outcome, err
 }
 
 func decodeUnsent(key, value []byte) (stamp clock.Stamp, joinTime clock.Time, record []byte, err error) {
