@@ -49,6 +49,7 @@ func TestRecommittedMessagesAreHandledOnce(t *testing.T) {
 		}
 		p.consume("orders", "", `{"n":2} {"n":6}`)
 		p.awaitRows("syd", "FOR d IN calls SORT d.n RETURN d.n", "[0,1,2,3,6]")
+		p.wantHealth("ams", returnOrphans, false)
 	})
 }
 
@@ -68,15 +69,11 @@ func TestKeptDataOfARegionMissesNoErasure(t *testing.T) {
 		const names = "FOR d IN names SORT d.name RETURN d.name"
 		p.awaitRows("ams", names, `["eu:bystander","eu:erasedcanary","eu:later"]`)
 		p.Settle("shop", "shop.eu")
-		before, _ := p.Fabric("ams", "shop.eu").Membership()
 
 		heal := p.evict("ams")
 		p.awaitMembers("shop.eu", 2)
 		p.await("syd", `POST /regions/eu/erasures {"subject": "eu:erasedcanary", "now": true}`, `"complete":true`)
-		heal()
-		for self := before; self == before || self == 0; self, _ = p.Fabric("ams", "shop.eu").Membership() {
-			p.Pass(time.Millisecond) // the first delivery must precede the purge
-		}
+		p.awaitCopy("shop.eu", heal) // the first delivery must precede the purge
 		reply := p.await("ams", "POST /streams/visits/subscriptions/mail/pull?limit=10&wait=1", `"bystander"`)
 		if got := returnField(reply, "result"); got.Len() != 1 {
 			t.Errorf("the subscription has delivered %s", returnJSON(got))
@@ -113,7 +110,12 @@ func TestLocalDataBesideShards(t *testing.T) {
 
 		heal := p.evict("ams")
 		p.await("syd", fmt.Sprintf(`POST /regions/%s/erasures {"subject": %q, "now": true}`, shard, ana), `"complete":true`)
-		heal()
+		f := p.Fabric("ams", "shop")
+		p.awaitCopy("shop", func() { f.RefuseWrites("test", "the stream cannot be emptied yet"); heal() })
+		p.Pass(5 * time.Second)
+		_, err := p.Try("ams", "shop", log)
+		p.WantError(err, " 503 ", "is being emptied")
+		f.AllowWrites("test")
 		p.awaitReturn()
 		p.await("ams", log, `"result":[]`)
 		p.do("ams", "GET /document/cache/c")
