@@ -42,7 +42,7 @@ const (
 	Appoint
 	// Verdict is an Evict that the anchor has decided by itself, because the member was silent. A takeover has one for the old anchor.
 	Verdict
-	// Request follows a Join in a fabric with failover. It has the nonce of the newcomer's request, so that a later anchor can answer that again.
+	// Request follows a Join in a fabric that has had failover. It has the nonce of the newcomer's request, so that a later anchor can answer that.
 	Request
 )
 

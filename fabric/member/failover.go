@@ -74,11 +74,11 @@ func (t Table) Entry(c Change) ([]Change, error) {
 			changes = append(changes, Change{Kind: Verdict, Origin: victim})
 		}
 	}
+	if c.Kind == Join && c.Nonce != 0 && !t.failover.Stamp.IsZero() { // 0.4.0 may be a member of other fabrics, and could not read it
+		changes = append(changes, Change{Kind: Request, Origin: c.Origin, Nonce: c.Nonce})
+	}
 	if err != nil || !next.failover.On() || c.Kind != Setting && c.Kind != Join && c.Kind != End {
 		return changes, err
-	}
-	if c.Kind == Join && c.Nonce != 0 {
-		changes = append(changes, Change{Kind: Request, Origin: c.Origin, Nonce: c.Nonce})
 	}
 	if len(next.Counted()) == 1 { // the last member could give no answer until a newcomer had copied everything
 		return append(changes, next.SetFailover(0)), nil
