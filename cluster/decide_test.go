@@ -36,7 +36,7 @@ func TestStaleRecordIsNoBallot(t *testing.T) {
 
 func TestRecordKeepsItsFormat(t *testing.T) {
 	t.Parallel()
-	const sample = `{"term":{"time":65536,"origin":1},"leaving":[3],"endedBy":2,"nonce":7}`
+	const sample = `{"term":{"time":"65536","origin":1},"leaving":[3],"endedBy":2,"nonce":7}`
 	var r Record
 	if err := json.Unmarshal([]byte(sample), &r); err != nil {
 		t.Fatal(err)
