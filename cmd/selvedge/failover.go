@@ -72,7 +72,8 @@ func (a *app) locationVotersCommand() *cobra.Command {
 			"No request waits for the voters, but automatic evictions, departures and changes of the failover need a majority of them.\n" +
 			"Choose locations that do not fail together. A fabric changes its voters only while all its members are up.",
 		Example: "  selvedge location voters fra syd tok\n  selvedge location voters\n  selvedge location voters --none",
-		RunE: func(cmd *cobra.Command, names []string) error {
+		RunE: func(cmd *cobra.Command, args []string) error {
+			names := strings.FieldsFunc(strings.Join(args, ","), func(r rune) bool { return r == ',' })
 			if none && len(names) > 0 || len(names) != 0 && len(names) != 3 && len(names) != 5 {
 				return usagef("want three or five locations, or --none alone")
 			}
@@ -106,6 +107,7 @@ func writeVoters(w io.Writer, voters []client.Voter) {
 		t.add(v.Name, v.State)
 	}
 	t.print(w)
+	fmt.Fprintln(w, "selvedge fabric failover FABRIC shows whether a fabric uses them yet")
 }
 
 // failoverText is the state and the setting in a few words.

@@ -176,6 +176,7 @@ func TestOldVotersServeUntilAFabricHasChanged(t *testing.T) {
 		old := p.members("syd", "shop").Failover().Voters
 		p.Crash("iad")
 		p.Must(p.Client("syd", "_system").SetVoters(p.Ctx(), "ams", "syd", "tok"))
+		p.await("syd", "GET /database/failover", "it changes to the voters that were named last")
 		p.Pass(time.Second)
 		p.Restart("ams")
 		p.Restart("tok")

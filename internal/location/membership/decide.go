@@ -27,7 +27,7 @@ type decisions struct {
 // Decide commits a membership change, after the voters have recorded it if it needs that.
 func (h *Replica) Decide(ctx context.Context, change member.Change) error {
 	if self, members := h.fabric.Membership(); !members.NeedsBallot(change, self) {
-		return h.fabric.AppendMember(ctx, change)
+		return h.commitMember(ctx, change)
 	}
 	if change.Kind == member.Verdict || change.Takeover { // replication asks for these every second
 		if _, isRepeat := h.decisions.due.LoadOrStore(change.Origin, nil); isRepeat {
@@ -36,6 +36,18 @@ func (h *Replica) Decide(ctx context.Context, change member.Change) error {
 		defer h.decisions.due.Delete(change.Origin)
 	}
 	return h.runDecision(ctx, &cluster.Decide{Change: change})
+}
+
+// commitMember also logs what no operator has asked for.
+func (h *Replica) commitMember(ctx context.Context, change member.Change) error {
+	_, before := h.fabric.Membership()
+	err := h.fabric.AppendMember(ctx, change)
+	if victim, _ := before.ByOrigin(change.Origin); err == nil && change.Kind == member.Verdict {
+		h.service.Log.Warn("failover evicts a silent location", "fabric", h.reg.ID, "evicted", victim.Name)
+	} else if err == nil && change.Takeover {
+		h.service.Log.Warn("failover evicts the silent anchor, and this location takes its place", "fabric", h.reg.ID, "evicted", AnchorOf(before))
+	}
+	return err
 }
 
 func (h *Replica) runDecision(ctx context.Context, d *cluster.Decide) error {
@@ -60,7 +72,7 @@ func (h *Replica) runDecision(ctx context.Context, d *cluster.Decide) error {
 				last.Body, last.Err = json.Marshal(reply)
 			}
 		case cluster.Append:
-			last = cluster.Outcome{Err: h.fabric.AppendMember(ctx, e.Change)}
+			last = cluster.Outcome{Err: h.commitMember(ctx, e.Change)}
 		case cluster.Done:
 			if e.Err == nil && d.Withdraw {
 				h.decisions.withdrawing.Store(false)

@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -135,13 +136,15 @@ func (h *Replica) FailoverStatus(setting FailoverSetting) api.FailoverStatus {
 		if out.Reason, _ = h.failoverObstacle(members, afterMs); out.Reason == "" {
 			out.Reason = fmt.Sprintf("the anchor %s has not changed it from %s to %s yet", out.Anchor, api.FormatFailover(inForce.AfterMs), api.FormatFailover(afterMs))
 			if !inForce.Voters.IsZero() {
-				out.Reason += ", which needs a majority of the voters; `selvedge location voters` names others"
+				out.Reason += ", which needs a majority of the voters"
 			}
 		}
 	case afterMs != setting.AfterMs:
 		out.Reason = api.TooFewForFailover(setting.Locations)
 	case out.State == api.FailoverWaiting:
 		out.Reason = "not all members have confirmed the setting yet"
+	case out.State == api.FailoverOn:
+		out.Reason = h.service.votersWarning(inForce.Voters)
 	}
 	return out
 }
@@ -200,20 +203,21 @@ func (v failoverView) describeMembers(nowMs int64) (out []api.FailoverMember) {
 
 // blocked says why no location can be evicted automatically now, and what to do. It is empty if nothing prevents it.
 func (v failoverView) blocked() string {
-	const cure = "bring one back, or evict those that have stopped with `selvedge location evict`, which can undo their answers"
+	const cure = "bring one back, or evict those that have stopped with `selvedge location evict NAME --fabric FABRIC`, which can undo their answers"
 	anchor := v.members.Anchor()
 	_, isAnchorAway := v.silence(anchor)
 	switch {
 	case v.Blocker.Minority:
 		return "at least half of the members are away as this location sees it. If it is not the one that is cut off, nobody is evicted: " + cure
-	case isAnchorAway && v.members.Failover().Voters.IsZero():
-		return fmt.Sprintf("the anchor %s is away, and without voters only an operator replaces it: bring it back, or stop it and run `selvedge location replace %[1]s`", v.name(anchor))
+	case isAnchorAway && (v.members.Failover().Voters.IsZero() || v.votersObstacle != ""):
+		return fmt.Sprintf("the anchor %s is away, and %s, so only an operator replaces it: bring it back, or stop it and run `selvedge location replace %[1]s`",
+			v.name(anchor), cmp.Or(v.votersObstacle, "the fabric has no voters"))
 	case v.votersObstacle != "":
-		return v.votersObstacle
+		return v.votersObstacle + ", so nobody is evicted: " + cure + ". Then name other voters with `selvedge location voters`"
 	case v.Blocker.Member != 0:
 		return fmt.Sprintf("%s is away together with its deputy %s, so nobody is evicted: %s", v.name(v.Blocker.Member), v.name(v.Blocker.Deputy), cure)
 	case len(v.Away) > 0 && !v.members.Failover().Armed:
-		return fmt.Sprintf("%s is away, and evictions begin only when all members have confirmed the setting: bring it back, or evict it with `selvedge location evict`", v.name(v.Away[0].Origin))
+		return fmt.Sprintf("%s is away, and evictions begin only when all members have confirmed the setting: bring it back, or evict it with `selvedge location evict %[1]s --fabric FABRIC`", v.name(v.Away[0].Origin))
 	}
 	for _, away := range v.Away {
 		if leaving := v.members.Leaving(); len(leaving) > 0 && v.members.Marked(away.Origin) != v.members.Evicted() {

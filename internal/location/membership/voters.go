@@ -59,10 +59,22 @@ func (s *Service) votersOf(group member.Voters) (names []string, obstacle string
 		}
 	}
 	if 2*len(absent) > len(names) {
-		obstacle = fmt.Sprintf("the voters %s are away, so nobody is evicted: bring one back, or name others with `selvedge location voters`, "+
-			"and evict the members that have stopped with `selvedge location evict`", strings.Join(absent, ", "))
+		obstacle = fmt.Sprintf("the voters %s are away", strings.Join(absent, ", "))
 	}
 	return names, obstacle
+}
+
+// votersWarning says that a fabric does not use the voters that were named, or that one of its own is gone. Otherwise it is empty.
+func (s *Service) votersWarning(inUse member.Voters) string {
+	if named, err := s.Voters.Named(); err == nil && named != inUse {
+		return "it changes to the voters that were named last when its members, and a majority of those voters, are up"
+	}
+	for _, v := range s.describeGroup(inUse) {
+		if v.State == api.MemberEvicted {
+			return fmt.Sprintf("the voter %s has left the planet: name the voters again with `selvedge location voters`", v.Name)
+		}
+	}
+	return ""
 }
 
 // VotingIncarnation implements voters.Config.Incarnation. A store from a backup, or one that the planet has rejected, joins again
