@@ -173,7 +173,7 @@ func (t Table) checkVerdict(victim Member) error {
 func (t Table) checkDeparture(deputy Member) error {
 	for _, m := range t.Leaving() {
 		if m.Failed && m.Deputies.Has(deputy.Origin) && t.Marked(deputy.Origin) != t.Evicted() {
-			return fmt.Errorf("%w: %q is a deputy of %q, which is being evicted: try again in a moment", ErrInvalid, deputy.Name, m.Name)
+			return fmt.Errorf("%w: %q is a deputy of %q, which is being evicted: try again in a moment, or if it cannot write, stop it first", ErrInvalid, deputy.Name, m.Name)
 		}
 	}
 	return nil

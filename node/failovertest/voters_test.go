@@ -250,6 +250,25 @@ func TestDelegatedFabricTakesOver(t *testing.T) {
 	})
 }
 
+// The set that serves the fabric asks the voter in the first set of its own location.
+func TestFurtherSetTakesOver(t *testing.T) {
+	testnet.Run(t, func(t *testing.T) {
+		p := returnStart(t, nil, "iad", "syd/a1", "tok")
+		p.Add("syd/b1")
+		p.nameVoters("iad", "syd", "tok")
+		p.Move("shop", "syd/b")
+		p.Pass(20 * time.Second)
+		p.Crash("iad")
+		p.Pass(5 * time.Second)
+		p.Restart("tok") // it counts the silence from now on
+		p.Pass(returnAfter - 5*time.Second)
+		p.Await("iad is out", func() bool { return len(p.members("tok", "shop").Counted()) == 2 })
+		if anchor := membership.AnchorOf(p.members("tok", "shop")); anchor != "syd" || p.SetOf("syd", "shop") != "b" {
+			t.Errorf("%s has taken over, and set %s of syd has the fabric", anchor, p.SetOf("syd", "shop"))
+		}
+	})
+}
+
 func TestShardsReplaceTheirAnchor(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
 		p := returnStart(t, nil, "iad", "ams", "syd")
