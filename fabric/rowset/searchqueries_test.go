@@ -126,6 +126,7 @@ func TestSearchesForLettersThatNoIndexHasAreRefused(t *testing.T) {
 	l.put("books", "e", "{\"code\": \"\U00010D4A\"}")
 	l.gives("FOR d IN books SEARCH d.code == '\U00010D4A' RETURN d._key", `["e"]`) // the analyzer identity keeps it
 	l.gives("RETURN TOKENS('fox\U00010D4A', 'text_en')", `[["fox"]]`)
+	l.gives("FOR i IN 1..2 FOR d IN books SEARCH d.code == '\U00010D4A' RETURN TOKENS(CONCAT('fox', d.code), 'text_en')", `[["fox"],["fox"]]`)
 }
 
 func FuzzSearchConditions(f *testing.F) {

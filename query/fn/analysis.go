@@ -23,21 +23,27 @@ type analysis struct {
 	input       string
 	options     value.Value
 	language    value.Value
-	dropped     error // see DroppedLetters
+	dropped     error       // see DroppedLetters
+	partial     value.Value // the terms that dropped is about
 }
 
-// DroppedLetters returns an error if TOKENS has left out letters that no search can find; see text.CheckSearchable. TOKENS itself does not
-// fail, because it must give the terms that an index has for a text.
-func (c *Context) DroppedLetters() error { return c.analysis.dropped }
+// DroppedLetters returns an error if one of the operands is a result of TOKENS that lacks letters which no search can find; see
+// text.CheckSearchable. TOKENS itself does not fail, because it must give the terms that an index has for a text.
+func (c *Context) DroppedLetters(operands ...value.Value) error {
+	if c.analysis.dropped == nil || !slices.ContainsFunc(operands, func(v value.Value) bool { return value.Equal(v, c.analysis.partial) }) {
+		return nil
+	}
+	return c.analysis.dropped
+}
 
-func (c *Context) noteDroppedLetters(s, analyzer string) {
+func (c *Context) noteDroppedLetters(s, analyzer string, terms value.Value) {
 	if err := text.CheckSearchable(s); err != nil {
 		a, known := text.Builtin(analyzer)
 		if !known {
 			a = c.analysis.custom[analyzer]
 		}
 		if a.CheckSearchable(s) != nil {
-			c.analysis.dropped = err
+			c.analysis.dropped, c.analysis.partial = err, terms
 		}
 	}
 }

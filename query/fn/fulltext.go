@@ -42,10 +42,12 @@ func tokens(c *Context, v value.Value, analyzer string) value.Value {
 	if !c.items(len(v.Str())/2 + 1) {
 		return value.Null()
 	}
-	defer c.noteDroppedLetters(v.Str(), analyzer) // a custom analyzer is known only afterwards
-	words, err := text.Tokens(analyzer, v.Str())
-	if err != nil {
-		return customTokens(c, v.Str(), analyzer)
+	var terms value.Value
+	if words, err := text.Tokens(analyzer, v.Str()); err == nil {
+		terms = textArray(words)
+	} else {
+		terms = customTokens(c, v.Str(), analyzer)
 	}
-	return textArray(words)
+	c.noteDroppedLetters(v.Str(), analyzer, terms)
+	return terms
 }

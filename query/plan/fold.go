@@ -57,7 +57,7 @@ func fold(e ast.Expr) ast.Expr {
 	}
 	c.Fits = c.Grow
 	v, ok := compute(c, e)
-	if !ok || !quiet || c.DroppedLetters() != nil || v.Memory() > foldedMemory || len(value.AppendJSON(nil, v)) > foldedBytes {
+	if !ok || !quiet || c.DroppedLetters(v) != nil || v.Memory() > foldedMemory || len(value.AppendJSON(nil, v)) > foldedBytes {
 		return e
 	}
 	return &ast.Literal{Pos: e.At(), Value: v}

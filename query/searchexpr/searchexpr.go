@@ -30,7 +30,7 @@ type Link struct {
 // Build returns the query for each link. See ast.Search for cond and operands.
 func Build(c *fn.Context, cond ast.Expr, operands []value.Value, links []Link) ([]*search.Query, error) {
 	b := builder{context: c, operands: operands, links: links, boost: 1}
-	if err := c.DroppedLetters(); err != nil { // the operands may lack words
+	if err := c.DroppedLetters(operands...); err != nil {
 		b.refuse("%v", err)
 	}
 	queries := make([]*search.Query, len(links))
