@@ -7,6 +7,7 @@ import (
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/codec"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/fabric/messages"
 )
 
@@ -17,7 +18,7 @@ import (
 // the positions of a reader that all sessions share. It changes only while the session is loaded.
 type discardedReads struct {
 	last        map[clock.Origin]messages.ID // the cursor had passed the messages of each origin up to this one
-	undelivered map[messages.ID]bool         // those of them that were in flight or deferred
+	undelivered map[messages.ID]bool         // those that were in flight or deferred, also before their origin had ended
 }
 
 func isBefore(a, b messages.ID) bool {
@@ -50,7 +51,7 @@ func (c *Cursor) HasDeliveredOriginal(m *Message) bool {
 	return slices.ContainsFunc(m.originals, c.discarded.isDelivered)
 }
 
-// noteDiscarded must precede the first read of a loaded session, which replaces its positions and drops the flights of missing messages.
+// noteDiscarded must precede the first read of a loaded session, which replaces its positions.
 func (p *Progress) noteDiscarded(v *fabric.View) {
 	for i := range p.Cursors {
 		c := &p.Cursors[i]
@@ -64,11 +65,27 @@ func (p *Progress) noteDiscarded(v *fabric.View) {
 				c.discarded.pass(messages.ID{Stamp: stamp, Index: index})
 			}
 		}
-		if c.discarded.last == nil {
-			continue
-		}
+	}
+}
+
+// mayBeDiscarded reports whether an eviction has discarded a message, or may still do so. stored is the vector of this location's copy.
+func mayBeDiscarded(stamp clock.Stamp, self clock.Origin, members member.Table, stored clock.Vector) bool {
+	switch writer, _ := members.ByOrigin(stamp.Origin); writer.State {
+	case member.Joined: // a new copy can lack a message of a member that is evicted later
+		return stamp.Origin != self && !stored.Covers(stamp)
+	case member.Closed:
+		return stamp.Time > writer.End
+	}
+	return !stamp.IsZero()
+}
+
+// noteUndelivered must precede the first read of a loaded session, which drops the flights of missing messages. That can be before
+// their origin has ended, and so before noteDiscarded finds anything. A needless note only lets a copy be delivered.
+func (p *Progress) noteUndelivered(self clock.Origin, members member.Table, stored clock.Vector) {
+	for i := range p.Cursors {
+		c := &p.Cursors[i]
 		except := func(r *Ref) {
-			if r.Stream == c.Stream && !r.retained && r.copy == "" && v.IsDiscarded(r.stamp) {
+			if r.Stream == c.Stream && !r.retained && r.copy == "" && mayBeDiscarded(r.stamp, self, members, stored) {
 				c.discarded.except(messages.ID{Stamp: r.stamp, Index: r.id.Index})
 			}
 		}

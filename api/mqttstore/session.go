@@ -205,7 +205,9 @@ func (s *Store) load(name string) (*Session, error) {
 	if err == nil && n.progress != nil {
 		n.Progress, n.holds, err = decodeProgress(n.progress)
 		v := s.fabric.View()
+		self, members := s.fabric.Membership()
 		n.Progress.noteDiscarded(v)
+		n.Progress.noteUndelivered(self, members, v.Vector())
 		closeView(v)
 	}
 	if err == nil {
