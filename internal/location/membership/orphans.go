@@ -122,6 +122,7 @@ func (r *localReader) hasHandledAfter(end clock.Stamp) bool {
 // readerCache has the readers of streams by Collection.ID. Their progress in discarded messages does not change any more.
 type readerCache map[string][]localReader
 
+// of returns the readers of a stream. If some cannot be read, it returns the others, and the error only the first time.
 func (cache readerCache) of(f *fabric.Fabric, v *fabric.View, coll *fabric.Collection) ([]localReader, error) {
 	readers, known := cache[coll.ID()]
 	if known || coll.Stream == nil || coll.Local || reserved.Hidden(coll.Name) {
@@ -141,9 +142,7 @@ func (cache readerCache) of(f *fabric.Fabric, v *fabric.View, coll *fabric.Colle
 		mqttstore.EachDiscardedReader(f, coll, func(name string, isDelivered func(messages.ID) bool) {
 			readers = append(readers, localReader{name: "MQTT session " + name, hasHandled: isDelivered})
 		}))
-	if err == nil {
-		cache[coll.ID()] = readers
-	}
+	cache[coll.ID()] = readers
 	return readers, err
 }
 
@@ -155,8 +154,8 @@ type discardedBatch struct {
 	next    uint64 // the number of the stream's next batch before the replay
 }
 
-// discardedBatches precedes the replay of a transaction.
-func (h *Replica) discardedBatches(cache readerCache, stamp clock.Stamp, record []byte) (batches []discardedBatch, _ error) {
+// discardedBatches precedes the replay of a transaction. With an error, it returns the batches that can be checked all the same.
+func (h *Replica) discardedBatches(cache readerCache, stamp clock.Stamp, record []byte) (batches []discardedBatch, failure error) {
 	v := h.fabric.View()
 	defer func() { _ = v.Close() }()
 	if !v.IsDiscarded(stamp) {
@@ -176,16 +175,33 @@ func (h *Replica) discardedBatches(cache readerCache, stamp clock.Stamp, record 
 		if ch.Kind != codec.Messages || !exists {
 			continue
 		}
-		if b.readers, err = cache.of(h.fabric, v, coll); err == nil && len(b.readers) > 0 {
-			b.ids = messages.IDsOf(ch.Data, stamp)
-			_, b.next, err = v.Bounds(coll)
+		b.readers, err = cache.of(h.fabric, v, coll)
+		if failure = errors.Join(failure, err); len(b.readers) == 0 {
+			continue
+		}
+		b.ids = messages.IDsOf(ch.Data, stamp)
+		_, b.next, err = v.Bounds(coll)
+		if failure = errors.Join(failure, err); err == nil {
 			batches = append(batches, b)
 		}
-		if err != nil {
-			return nil, err
+	}
+	return batches, failure
+}
+
+// uncheckedReporter returns a function that reports failed checks for orphans. A failure can repeat for each transaction, so it logs
+// only a new error, and adds one event.
+func (h *Replica) uncheckedReporter() func(error) {
+	s, last := h.service, ""
+	return func(err error) {
+		if title, tenant := h.Titled(); last == "" {
+			s.Note(local.Warn, "salvage", tenant, "the replay of unreplicated writes to %s could not check all local readers; the log has the error. "+
+				"A subscription, MQTT session or pipeline may have handled messages that are not published again: check its results by the salvage file", title)
+		}
+		if text := err.Error(); text != last {
+			s.Log.Error("the check for handled messages that an eviction has discarded failed; the replay goes on", "fabric", h.reg.ID, "error", err)
+			last = text
 		}
 	}
-	return batches, nil
 }
 
 // orphans counts the handled messages that no batch since the replay names as an original.

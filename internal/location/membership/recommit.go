@@ -78,6 +78,7 @@ func (h *Replica) CommitAgain() {
 			return pipelinerunner.NoteRecommit(ctx, f, stream, s.AgreedClock.WallMs()+recommitTimeout.Milliseconds())
 		}}
 	count, readers := map[fabric.RecommitOutcome]int{}, readerCache{}
+	reportUnchecked := h.uncheckedReporter()
 	lastError := ""
 	for ctx.Err() == nil {
 		key, value, err := registry.FirstUnsent(s.Registry.DB, h.reg.ID)
@@ -97,7 +98,7 @@ func (h *Replica) CommitAgain() {
 			}
 			return
 		}
-		outcome, incarnationEnded, err := h.recommitEntry(ctx, &recommit, readers, key, value)
+		outcome, incarnationEnded, err := h.recommitEntry(ctx, &recommit, readers, reportUnchecked, key, value)
 		if err == nil && !incarnationEnded {
 			return // the copy was not replaced, so ordinary replication sends these transactions
 		}
@@ -118,8 +119,10 @@ func (h *Replica) CommitAgain() {
 	}
 }
 
-// recommitEntry handles one transaction. ended is false if its incarnation is still the current one.
-func (h *Replica) recommitEntry(ctx context.Context, recommit *fabric.Recommit, readers readerCache, key, value []byte) (outcome fabric.RecommitOutcome, ended bool, err error) {
+// recommitEntry handles one transaction. ended is false if its incarnation is still the current one. A failed check for orphans goes to
+// reportUnchecked, because one damaged reader must not stop the replay and the purge that follows it.
+func (h *Replica) recommitEntry(ctx context.Context, recommit *fabric.Recommit, readers readerCache, reportUnchecked func(error),
+	key, value []byte) (outcome fabric.RecommitOutcome, ended bool, err error) {
 	stamp, joinTime, record, err := decodeUnsent(key, value)
 	if err != nil {
 		return outcome, true, err
@@ -143,13 +146,17 @@ func (h *Replica) recommitEntry(ctx context.Context, recommit *fabric.Recommit, 
 		return outcome, true, fmt.Errorf("incarnation %s has not ended yet", stamp.Origin)
 	}
 	batches, err := h.discardedBatches(readers, stamp, record)
-	if err != nil {
-		return outcome, true, err
+	if err != nil && ctx.Err() == nil {
+		reportUnchecked(err)
 	}
 	if outcome, err = h.replay(ctx, recommit, status.Members, stamp, record); err != nil {
 		return outcome, true, err
 	}
-	return outcome, true, h.noteOrphans(ctx, stamp, batches)
+	if err = h.noteOrphans(ctx, stamp, batches); err != nil && ctx.Err() == nil {
+		reportUnchecked(err)
+		err = nil
+	}
+	return outcome, true, err
 }
 
 // replay commits a transaction of an ended incarnation again, unless another location redoes its work.
