@@ -130,7 +130,7 @@ func (s *sweep) scans(erasers []RecordEraser) (list []*sweepScan, err error) {
 		}
 		return true, nil
 	})
-	list = append(list, s.newRecordScan(c.keys.Space(nil, layout.Conflicts), s.eraseConflict))
+	list = append(list, s.conflictScan(erasedConflicts{subjects: s.set}))
 	for _, eraser := range erasers {
 		list = append(list, s.newRecordScan(recordKey(c.keys, eraser.Prefix), func(key, data []byte) error {
 			kept, err := eraser.Erase(data, s.set)
@@ -313,23 +313,25 @@ func (s *sweep) eraseRedeliveryCopy(key, data []byte, outlivesMoves, isSharded b
 	}
 }
 
-// eraseConflict deletes the record of a write conflict if its key or its winning or losing value may hold a subject's data. That is
-// always so for stored function results (repliesCollection). If only the reason names a subject, it replaces the reason.
-func (s *sweep) eraseConflict(key, data []byte) error {
-	r, err := decodeConflict(data)
-	switch {
-	case err != nil:
-		return corrupt(key, err)
-	case holdsResults(r.Collection), s.set.ownsConflict(&r):
-		s.delete(key)
-		if strings.HasPrefix(r.Reason, reasonSalvaged) {
-			s.delete(conflictNote(s.core.keys, noteUnseen, key))
-			s.delete(conflictNote(s.core.keys, noteSeen, key))
+// conflictScan returns a scan that deletes the conflict records which erased hides, and stores the reasons which it replaces.
+func (s *sweep) conflictScan(erased erasedConflicts) *sweepScan {
+	keys := s.core.keys
+	return s.newRecordScan(keys.Space(nil, layout.Conflicts), func(key, data []byte) error {
+		r, err := decodeConflict(data)
+		switch reason := r.Reason; {
+		case err != nil:
+			return corrupt(key, err)
+		case erased.hide(&r):
+			s.delete(key)
+			if strings.HasPrefix(reason, reasonSalvaged) {
+				s.delete(conflictNote(keys, noteUnseen, key))
+				s.delete(conflictNote(keys, noteSeen, key))
+			}
+		case r.Reason != reason:
+			s.put(key, appendConflict(nil, &r))
 		}
-	case s.set.maskReason(&r):
-		s.put(key, appendConflict(nil, &r))
-	}
-	return nil
+		return nil
+	})
 }
 
 // ownsConflict reports whether a conflict record has data of one of the subjects.
@@ -337,13 +339,11 @@ func (s *SubjectSet) ownsConflict(r *ConflictRecord) bool {
 	return s.OfShardRetained(r.Collection, r.Key) != "" || s.OfCopy(r.Key, value.AppendJSON(nil, r.Kept.Value), value.AppendJSON(nil, r.Lost.Value)) != ""
 }
 
-// maskReason replaces a reason that names one of the subjects, and reports whether it did.
-func (s *SubjectSet) maskReason(r *ConflictRecord) bool {
-	if s.NamedIn([]byte(r.Reason)) == "" {
-		return false
+// maskReason replaces a reason that names one of the subjects.
+func (s *SubjectSet) maskReason(r *ConflictRecord) {
+	if s.NamedIn([]byte(r.Reason)) != "" {
+		r.Reason = reasonSalvaged + ": the transaction also wrote to a data subject that is now closed"
 	}
-	r.Reason = reasonSalvaged + ": the transaction also wrote to a data subject that is now closed"
-	return true
 }
 
 // maskIdempotencyRecord masks the subjects' document keys in an idempotency record. The record stays, so that a repeated request does not

@@ -28,16 +28,16 @@ func (f *Fabric) LostWrites(ctx context.Context, collection, key string) ([]Lost
 }
 
 func lostWrites(ctx context.Context, c *Core, collection, key string) ([]LostWrite, error) {
+	erased, err := findErasedConflicts(c)
+	if err != nil {
+		return nil, err
+	}
 	lower := c.keys.Space(nil, layout.Conflicts)
 	it, err := c.db.Scan(lower, layout.End(lower))
 	if err != nil {
 		return nil, err
 	}
 	defer func() { _ = it.Close() }()
-	erased, err := findErasedConflicts(c)
-	if err != nil {
-		return nil, err
-	}
 	cleared := clearedFilter{core: c}
 	defer cleared.close()
 	var out []LostWrite

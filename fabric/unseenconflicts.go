@@ -46,31 +46,6 @@ func hasConflictNotes(r kv.Reader, prefix []byte) (bool, error) {
 // HasUnseenConflicts reports whether conflicts are kept until Fabric.MarkSeen.
 func (v *View) HasUnseenConflicts() (bool, error) { return hasUnseenConflicts(v.reader, v.core.keys) }
 
-// erasedConflicts filters a listing of conflicts. A region keeps its conflicts over a new copy if some are unseen. It may have missed an
-// erasure meanwhile, and serves before it has purged them. The zero value hides nothing.
-type erasedConflicts struct{ subjects *SubjectSet }
-
-func findErasedConflicts(c *Core) (erasedConflicts, error) {
-	if c.region == "" {
-		return erasedConflicts{}, nil
-	}
-	if mayBeKept, err := hasConflictNotes(c.db, c.keys.State(layout.StateConflictNotes)); !mayBeKept || err != nil {
-		return erasedConflicts{}, err
-	}
-	v := c.NewView(0) // the records of data subjects do not expire
-	erased, err := Erasure{}.WithErased(v)
-	return erasedConflicts{erased.SubjectSet(c.region)}, errors.Join(err, v.Close())
-}
-
-// hide reports whether the purge will delete a record. Otherwise it changes the record as the purge will.
-func (e erasedConflicts) hide(r *ConflictRecord) bool {
-	if e.subjects == nil {
-		return false
-	}
-	e.subjects.maskReason(r)
-	return e.subjects.ownsConflict(r)
-}
-
 // MarkSeen records that conflicts were shown to a user, so that they expire. The records need their Position.
 func (f *Fabric) MarkSeen(ctx context.Context, shown []ConflictRecord) error {
 	core := f.Core()

@@ -110,6 +110,7 @@ func (c openCopy) PurgeMissedErasures() {
 	if h := c.hosted; h.fabric.Scope.Region != "" {
 		h.node.go_(func(context.Context) { h.purger.PurgeAfterRejoin(h.lasts) })
 	} else {
+		h.node.go_(func(context.Context) { h.purger.PurgeMissedConflicts(h.lasts) })
 		h.startFilterCheck()
 	}
 }

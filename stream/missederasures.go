@@ -11,9 +11,9 @@ import (
 	"github.com/selvedge-db/selvedge/internal/streamname"
 )
 
-// MissedErasureOption and a replica id make an option of reserved.Gatherers. It says that an erasure has not waited for that replica, and
-// lists the local streams that may show the data subject there, separated by spaces. Package pipelinerunner sets it, and empties them.
-const MissedErasureOption = "missed/"
+// MissedErasureOption and a replica id make an option of reserved.Gatherers; see fabric.MissedErasureOption. Package pipelinerunner
+// sets it, and empties the local streams that it lists.
+const MissedErasureOption = fabric.MissedErasureOption
 
 // MissedErasure returns the stamp of the oldest batch of a stream that must be emptied, and zero for any other stream.
 func MissedErasure(v *fabric.View, coll *fabric.Collection) (oldest clock.Stamp, err error) {

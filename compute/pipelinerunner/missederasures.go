@@ -17,7 +17,7 @@ import (
 // A pipeline with the placement "everywhere" has its log, faults and requests in local streams. If it joins a sharded table, an erasure waits
 // until their messages are gone (ShardJoins.StreamHoldup). It does not wait for a location that failover has evicted, and that location
 // keeps its local streams. So the erasure leaves a note in the parent (stream.MissedErasureOption). When the location returns, it
-// refuses reads of those streams until it has emptied them.
+// refuses reads of those streams until it has emptied them. The note also selects its refused messages among the conflicts.
 
 // NoteMissedErasure precedes the confirmation of an erasure in a shard that a pipeline of the parent has joined.
 func NoteMissedErasure(ctx context.Context, parent *fabric.Fabric) error {

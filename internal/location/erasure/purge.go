@@ -166,19 +166,32 @@ func withFinishedErasures(v *fabric.View, e fabric.Erasure) (fabric.Erasure, err
 	return e, errors.Join(err, allErr)
 }
 
-// purgedOriginKey is the key of the replica ID (clock.Origin) under which this location last finished PurgeAfterRejoin. Each rejoin
-// gives the location a new ID.
-const purgedOriginKey = "\x01purged-for"
+// PurgeMissedConflicts deletes the conflicts that may show a data subject whose erasure or move this location has missed. It retries
+// until that is done or ctx ends, and reports whether it is done.
+func (p Purger) PurgeMissedConflicts(ctx context.Context) bool {
+	for attempt := 1; ; attempt++ {
+		err := p.fabric.DeleteMissedConflicts(ctx)
+		if err == nil {
+			return true
+		}
+		if attempt == 1 && ctx.Err() == nil {
+			p.Log.Warn("conflicts of erased or moved data subjects are hidden, but not deleted yet; the deletion will be repeated", "fabric", p.id, "error", err)
+		}
+		if env.Sleep(ctx, p.Env.Clock, purgeRetry().Delay(attempt)) != nil {
+			return false
+		}
+	}
+}
 
 // PurgeAfterRejoin purges all erased subjects at a location that has rejoined after an eviction or a restore. The erasures may
 // have finished without it. Nothing else would then remove the subjects from its local state, its older store files, and the
-// salvage files in which it saved its unreplicated writes.
+// salvage files in which it saved its unreplicated writes. Of moved subjects it deletes only the conflicts.
 func (p Purger) PurgeAfterRejoin(ctx context.Context) {
 	f, status := p.fabric, p.fabric.Status()
-	if !hasRejoined(status, p.Name) {
+	if !hasRejoined(status, p.Name) || !p.PurgeMissedConflicts(ctx) {
 		return
 	}
-	record := fabric.RecordWrite{Key: purgedOriginKey, Data: []byte(status.Self.String())}
+	record := fabric.RecordWrite{Key: fabric.PurgedOriginKey, Data: []byte(status.Self.String())}
 	// Collect all subjects that were ever erased, unless the record shows that this membership has purged them already.
 	e, err := local.InView(f, func(v *fabric.View) (fabric.Erasure, error) {
 		if stored, _, err := f.Streams().Record(v, record.Key); err != nil || slices.Equal(stored, record.Data) {

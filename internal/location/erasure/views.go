@@ -276,6 +276,9 @@ func (s *Service) purgeMarks(ctx context.Context, h local.Copy, r viewPurge) (do
 		if err := pipelinerunner.NoteMissedErasure(ctx, h.Fabric()); err != nil {
 			return nil, err
 		}
+		if err := h.Fabric().DeleteMissedConflicts(ctx); err != nil { // checkExpired does not see hidden conflicts
+			return nil, err
+		}
 	}
 	if err := checkExpired(h.Fabric(), r.Region, r.ReadMs); err != nil {
 		return nil, err
