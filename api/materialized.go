@@ -322,7 +322,7 @@ func staleView(s *Service, c *Call, name string) []string {
 	if !waitsForViews(c) {
 		return nil
 	}
-	if coll, ok := c.Fabric.Collection(name); ok && coll.Derived || !ok && c.Fabric.Scope.Region != "" { // a geo-partition may still lack it
+	if coll, ok := c.Fabric.Collection(name); ok && coll.Derived || !ok { // this location may still lack it
 		if views := viewsOf(s, c); views != nil && views.IsBehind(name) {
 			return []string{name}
 		}

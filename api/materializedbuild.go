@@ -3,6 +3,7 @@ package api
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	"github.com/selvedge-db/selvedge/compute/matview"
 	"github.com/selvedge-db/selvedge/fabric"
@@ -70,6 +71,22 @@ func refuseUnbuiltIn(v *fabric.View, c *Call, name string) error {
 		s.parent = s.own
 	}
 	return s.checkBuilt(name)
+}
+
+// orMissingViews replaces the error about an unknown collection by a wait, if the query may name a materialized query whose collection this
+// location had yet to create, as just after a rejoin.
+func (q *queryReads) orMissingViews(err error, text string) error {
+	if err == nil || len(q.staleViews) == 0 || AsError(err).Code != CollectionNotFound {
+		return err
+	}
+	missing := slices.DeleteFunc(slices.Clone(q.staleViews), func(name string) bool {
+		_, existed := q.before.collection(name)
+		return existed || !strings.Contains(text, name)
+	})
+	if len(missing) == 0 {
+		return err
+	}
+	return &staleSnapshotError{name: quote(missing[0]), views: missing}
 }
 
 // checkViews makes a query wait for the materialized queries among names. It cannot look into its snapshot. But a collection that was

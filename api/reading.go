@@ -466,7 +466,7 @@ func (s *Service) startQuery(ctx context.Context, c *Call, r query.Request) (*qu
 				_ = run.Close() // Close only frees resources
 			}
 		}
-		stale, ok := errors.AsType[*staleSnapshotError](err)
+		stale, ok := errors.AsType[*staleSnapshotError](q.orMissingViews(err, r.Text))
 		if !ok {
 			return run, err
 		}
