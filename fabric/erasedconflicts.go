@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/codec"
 	"github.com/selvedge-db/selvedge/fabric/layout"
 	"github.com/selvedge-db/selvedge/fabric/sequencer"
 	"github.com/selvedge-db/selvedge/internal/streamname"
@@ -102,7 +104,22 @@ func (e erasedConflicts) mayHaveJoinedValues(r *ConflictRecord) bool {
 	if e.missed == nil || r.Key != "" || !strings.HasPrefix(r.Reason, reasonSalvaged) || r.Lost.Value.Len() == 0 {
 		return false
 	}
-	return slices.Contains(strings.Fields(e.missed[MissedErasureOption+r.Lost.Stamp.Origin.String()]), streamname.Bare(r.Collection))
+	return listsStream(e.missed, r.Lost.Stamp.Origin, r.Collection)
+}
+
+func listsStream(options map[string]string, replica clock.Origin, stream string) bool {
+	return slices.Contains(strings.Fields(options[MissedErasureOption+replica.String()]), streamname.Bare(stream))
+}
+
+// missedErasureRefusal keeps a transaction with such messages from publishing them after the receipt. It is empty for any other.
+func (r *Recommit) missedErasureRefusal(old *unsentTransaction) string {
+	joins, exists := r.Fabric.Collection(gatherersCollection)
+	if exists && slices.ContainsFunc(old.other, func(ch codec.Change) bool {
+		return ch.Kind == codec.Messages && listsStream(joins.Extra, old.stamp.Origin, ch.Collection)
+	}) {
+		return "its messages may have values of a data subject that was erased during the eviction"
+	}
+	return ""
 }
 
 // DeleteMissedConflicts deletes the conflicts that listings hide after a rejoin. Unlike a Purge, it leaves the events of a moved subject,

@@ -306,14 +306,19 @@ func (e Erasure) Moved(v *View) ([]string, error) {
 }
 
 // WithErased returns e extended by all subjects that are marked as erased in a view of the region.
-func (e Erasure) WithErased(v *View) (Erasure, error) {
+func (e Erasure) WithErased(v *View) (Erasure, error) { return e.withClosed(v, SubjectErased) }
+
+// WithMoved is WithErased for the subjects that have moved away.
+func (e Erasure) WithMoved(v *View) (Erasure, error) { return e.withClosed(v, SubjectMoved) }
+
+func (e Erasure) withClosed(v *View, state Code) (Erasure, error) {
 	coll, ok := v.state.schema.Collection(SubjectsCollection)
 	if !ok {
 		return e, nil
 	}
 	space := v.core.keys.DocumentSpace(coll.Number)
 	err := each(v.reader, space, layout.End(space), func(key, record []byte) error {
-		if refusal := subjectRefusal(record); refusal != nil && refusal.Code == SubjectErased {
+		if refusal := subjectRefusal(record); refusal != nil && refusal.Code == state {
 			e.Subjects = append(e.Subjects, string(key[len(space):]))
 		}
 		return nil

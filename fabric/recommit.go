@@ -104,7 +104,7 @@ func (r *Recommit) commitOrRefuse(ctx context.Context, old *unsentTransaction, r
 	if err := cmp.Or(r.ensureQueueCollections(ctx, old), r.announceMessages(ctx, old)); err != nil {
 		return RecommitSkipped, err
 	}
-	refusal = cmp.Or(refusal, old.refusal)
+	refusal = cmp.Or(refusal, old.refusal, r.missedErasureRefusal(old))
 	r.Fabric.pipeline.recommittedMs.Store(r.Fabric.pipeline.wall())
 	for attempt := 1; refusal == ""; attempt++ {
 		p, err := r.planOnce(old)

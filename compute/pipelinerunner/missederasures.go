@@ -15,9 +15,9 @@ import (
 )
 
 // A pipeline with the placement "everywhere" has its log, faults and requests in local streams. If it joins a sharded table, an erasure waits
-// until their messages are gone (ShardJoins.StreamHoldup). It does not wait for a location that failover has evicted, and that location
+// until their messages are gone (ShardJoins.StreamHoldup). It does not wait for an evicted location, which with failover
 // keeps its local streams. So the erasure leaves a note in the parent (stream.MissedErasureOption). When the location returns, it
-// refuses reads of those streams until it has emptied them. The note also selects its refused messages among the conflicts.
+// refuses reads of those streams until it has emptied them. The note also keeps its unsent messages out of global streams and conflicts.
 
 // NoteMissedErasure precedes the confirmation of an erasure in a shard that a pipeline of the parent has joined.
 func NoteMissedErasure(ctx context.Context, parent *fabric.Fabric) error {
@@ -33,7 +33,7 @@ func NoteMissedErasure(ctx context.Context, parent *fabric.Fabric) error {
 	options := map[string]string{}
 	for _, m := range slices.Concat(members.Leaving(), members.Closed()) {
 		hasReturned := slices.ContainsFunc(members.Remaining(), func(other member.Member) bool { return other.Name == m.Name })
-		if option := stream.MissedErasureOption + m.Origin.String(); (m.Failed || members.Failover().On()) && !hasReturned && joins.Extra[option] != streams {
+		if option := stream.MissedErasureOption + m.Origin.String(); !hasReturned && joins.Extra[option] != streams {
 			options[option] = streams
 		}
 	}

@@ -2,6 +2,8 @@ package failovertest_test
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -60,6 +62,17 @@ func TestKeptConflictsMissNoMove(t *testing.T) {
 		if got := p.conflictKeys(); got != "eu:bystander " {
 			t.Errorf("after the purge, the conflicts are %q", got)
 		}
+		files, err := filepath.Glob(filepath.Join(p.Machine("ams").Config.Data, "salvage-*"))
+		p.Must(err)
+		var salvaged []byte
+		for _, file := range files {
+			text, err := os.ReadFile(file)
+			p.Must(err)
+			salvaged = append(salvaged, text...)
+		}
+		if strings.Contains(string(salvaged), "eu:later") || !strings.Contains(string(salvaged), "eu:bystander") {
+			t.Errorf("the salvage files have %s", salvaged)
+		}
 
 		// Listings no longer read the records of data subjects, so the conflict of a later move stays until its purge, as at any member.
 		p.await("syd", `POST /regions/eu/moves {"subject": "eu:bystander", "to": "us"}`, "movedTo")
@@ -75,11 +88,12 @@ func TestRefusedOutputOfAPipelineMissesNoErasure(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
 		p := returnStart(t, nil, "iad", "ams", "syd")
 		p.Must(reserved.Ensure(p.Ctx(), p.Fabric("syd", "shop"), reserved.Gatherers))
-		p.do("ams", "POST /streams/mails-log?global=true", "POST /streams/orders?global=true")
+		p.do("ams", "POST /streams/mails-log?global=true", "POST /streams/mails-faults?global=true", "POST /streams/orders?global=true")
 		p.Settle("shop")
 		origin, _ := p.Fabric("ams", "shop").Membership()
-		heal := p.evict("ams", `POST /streams/mails-log/messages [{"value": "joined"}]`, `POST /streams/orders/messages [{"value": "bystander"}]`)
-		p.do("syd", "DELETE /streams/mails-log?global=true", "DELETE /streams/orders?global=true")
+		heal := p.evict("ams", `POST /streams/mails-log/messages [{"value": "joined"}]`, `POST /streams/mails-faults/messages [{"value": "joined"}]`,
+			`POST /streams/orders/messages [{"value": "bystander"}]`)
+		p.do("syd", "DELETE /streams/mails-faults?global=true", "DELETE /streams/orders?global=true")
 		note := fabric.Properties{Extra: map[string]string{stream.MissedErasureOption + origin.String(): "mails-faults mails-log"}}
 		p.Must(p.Fabric("syd", "shop").SchemaUpdate(p.Ctx(), fabric.SetProperties(reserved.Gatherers, note)))
 		heal()
@@ -88,6 +102,9 @@ func TestRefusedOutputOfAPipelineMissesNoErasure(t *testing.T) {
 			t.Errorf("the conflicts are %s", got)
 		}
 		p.Pass(5 * time.Second)
+		if got := returnJSON(p.await("syd", "GET /streams/mails-log/messages?after=earliest")); strings.Contains(got, "joined") {
+			t.Errorf("the log has %s", got)
+		}
 		p.wantHealth("ams", "nobody has seen them", false) // a record that is only hidden would stay unseen
 	})
 }

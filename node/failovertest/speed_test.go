@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/client"
+	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/testplanet"
 )
 
@@ -33,7 +34,8 @@ func BenchmarkStrongWrite(b *testing.B) {
 	must(err)
 	for _, after := range []time.Duration{0, time.Minute} {
 		_, err = shop.SetFailover(ctx, after)
-		for scopes := []client.Failover(nil); err == nil && after > 0 && (scopes == nil || scopes[0].State != "on"); time.Sleep(100 * time.Millisecond) {
+		for scopes := []client.Failover(nil); err == nil && after > 0 && (scopes == nil || scopes[0].State != "on"); {
+			must(env.Sleep(ctx, env.RealClock(), 100*time.Millisecond))
 			scopes, err = shop.Failover(ctx)
 		}
 		must(err)

@@ -185,7 +185,8 @@ func (p Purger) PurgeMissedConflicts(ctx context.Context) bool {
 
 // PurgeAfterRejoin purges all erased subjects at a location that has rejoined after an eviction or a restore. The erasures may
 // have finished without it. Nothing else would then remove the subjects from its local state, its older store files, and the
-// salvage files in which it saved its unreplicated writes. Of moved subjects it deletes only the conflicts.
+// salvage files in which it saved its unreplicated writes. Of moved subjects it purges only conflicts and files, because subscribers
+// may still read their events.
 func (p Purger) PurgeAfterRejoin(ctx context.Context) {
 	f, status := p.fabric, p.fabric.Status()
 	if !hasRejoined(status, p.Name) || !p.PurgeMissedConflicts(ctx) {
@@ -193,8 +194,12 @@ func (p Purger) PurgeAfterRejoin(ctx context.Context) {
 	}
 	record := fabric.RecordWrite{Key: fabric.PurgedOriginKey, Data: []byte(status.Self.String())}
 	// Collect all subjects that were ever erased, unless the record shows that this membership has purged them already.
-	e, err := local.InView(f, func(v *fabric.View) (fabric.Erasure, error) {
+	var moved fabric.Erasure
+	e, err := local.InView(f, func(v *fabric.View) (_ fabric.Erasure, err error) {
 		if stored, _, err := f.Streams().Record(v, record.Key); err != nil || slices.Equal(stored, record.Data) {
+			return fabric.Erasure{}, err
+		}
+		if moved, err = moved.WithMoved(v); err != nil {
 			return fabric.Erasure{}, err
 		}
 		return fabric.Erasure{Now: true}.WithErased(v) // Now: do not wait for the log's retention to pass
@@ -207,7 +212,7 @@ func (p Purger) PurgeAfterRejoin(ctx context.Context) {
 		done, _, _ := p.purge(ctx, e) // a failure leaves the subjects for the next attempt
 		slices.Sort(done)
 		e.Subjects = slices.DeleteFunc(e.Subjects, func(s string) bool { _, found := slices.BinarySearch(done, s); return found })
-		if len(e.Subjects) > 0 {
+		if len(e.Subjects) > 0 || len(moved.Subjects) > 0 && p.Sets.Purge(ctx, p.parent.region, CopyPurge{Subjects: moved.Subjects}) != nil {
 			continue
 		}
 		if _, err := f.Commit(ctx, fabric.Transaction{Records: []fabric.RecordWrite{record}}); err == nil {
