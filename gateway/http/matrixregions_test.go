@@ -120,6 +120,9 @@ func TestMatrixOfWritesInRegions(t *testing.T) {
 		m := newMatrixIn(w.world, slices.DeleteFunc(matrixCallers(), func(p *matrixCaller) bool {
 			return !slices.Contains([]string{"root", "reader", "rows", "insert", "other"}, p.name)
 		}))
+		w.planet.Await("syd has joined the other fabric", func() bool { // later, that would look like the effect of a request
+			return len(w.planet.Fabric("fra", fabricCanary).Status().Members.Remaining()) == 2
+		})
 		// Wait until all constraints (promises) are active: a later activation would look like the effect of a request.
 		for attempt := 0; strings.Contains(m.tenantState(), `"state":"pending"`); attempt++ {
 			if attempt == 20 {
