@@ -32,6 +32,7 @@ func retryPolicy() backoff.Policy {
 // Rows that only certain locations may hold are stored apart, in regions. Each region is a fabric.Fabric of its own, and the fabric that users
 // see is their parent, with an empty Scope.Region. A collection or view with a Placement has its rows in the regions.
 type view struct {
+	core       *fabric.Core // the copy of the fabric on which it began
 	views      *Views
 	name       string
 	definition Definition
@@ -55,7 +56,7 @@ type view struct {
 
 // startView starts the goroutine that maintains a materialized query.
 func (v *Views) startView(name string, d Definition) *view {
-	w := &view{views: v, name: name, definition: d, fabric: v.cfg.Fabric, status: newStatus(v.cfg.Fabric), wake: make(chan struct{}, 1), indexes: d.Indexes}
+	w := &view{views: v, name: name, definition: d, fabric: v.cfg.Fabric, core: v.cfg.Fabric.Core(), status: newStatus(v.cfg.Fabric), wake: make(chan struct{}, 1), indexes: d.Indexes}
 	w.ctx, w.stop = context.WithCancel(v.ctx)
 	var err error
 	if w.plan, err = Analyse(w.fabric, d.Query, circuitrunner.KeyedCollections(w.fabric)...); err != nil {
@@ -167,6 +168,12 @@ func (v *view) publishSkipped() {
 		}
 	}
 	v.status.update(func(s *State) { s.LeftOut = text })
+}
+
+// hasLostRows reports whether a rejoin has deleted the view's collection, which only a new start creates again.
+func (v *view) hasLostRows() bool {
+	_, exists := v.fabric.Collection(v.name)
+	return !exists && v.core != v.fabric.Core()
 }
 
 // ensureCollection creates the collection of the rows, and returns the ID of the key-value table for the view's internal state.

@@ -196,7 +196,7 @@ func (v *Views) reconcile() (done bool) {
 	v.mu.Lock()
 	var ended []*view
 	for name, w := range v.running {
-		if d, ok := defined[name]; !ok || !d.hasSameRows(&w.definition) {
+		if d, ok := defined[name]; !ok || !d.hasSameRows(&w.definition) || w.hasLostRows() {
 			w.stop()
 			ended, v.redefined[name] = append(ended, w), ok
 			delete(v.running, name)
