@@ -16,7 +16,7 @@ func absence(n *Node, name registry.FabricName) string {
 	return fmt.Sprintf("location %s was evicted from %q, and has not joined it again yet: %s", n.cfg.Location.Name, name.Name, reason)
 }
 
-// absenceError has the code ReadOnly, because released clients try another location after that one.
+// absenceError has the code ReadOnly, because that code makes released clients try another location.
 func absenceError(why string) error {
 	return errcode.Fail(errcode.ReadOnly, "%s", why).WithTitle("this location was evicted").WithReason(errcode.ReasonEvicted).
 		WithHelp("Use another location, or repeat the request later.")

@@ -149,7 +149,7 @@ func keyInShard(shard int, prefix string) string {
 	}
 }
 
-// The row that holds a value may be undone by a failover of its own shard, whatever the deputies of the writer's shard have.
+// A failover of another shard can undo the row that causes a refusal, so the refusal waits for a deputy of that shard.
 func TestRefusalByAnotherShardWaitsForThatShardsDeputy(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
 		s := answerShopAt(t, "fra", "lon", "iad")

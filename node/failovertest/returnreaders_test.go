@@ -231,7 +231,7 @@ func TestUnseenConflictsOutliveAnEvictionBesideRegions(t *testing.T) {
 	})
 }
 
-// The location computes the query again, and must not answer from a part of its rows meanwhile.
+// While the location recomputes a materialized query, it must not return a partial result.
 func TestMaterializedQueryIsWholeOrRefusedDuringAReturn(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
 		p := returnStart(t, nil, "iad", "ams", "syd")

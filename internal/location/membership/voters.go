@@ -64,7 +64,7 @@ func (s *Service) votersOf(group member.Voters) (names []string, obstacle string
 	return names, obstacle
 }
 
-// votersWarning says that a fabric does not use the voters that were named, or that one of its own is gone. Otherwise it is empty.
+// votersWarning returns a warning if the fabric does not use the named voters, or has lost one of its voters. Otherwise it returns "".
 func (s *Service) votersWarning(inUse member.Voters) string {
 	if named, err := s.Voters.Named(); err == nil && named != inUse {
 		return "it changes to the voters that were named last when its members, and a majority of those voters, are up"
