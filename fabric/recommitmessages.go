@@ -18,6 +18,14 @@ func (v *View) IsDiscarded(stamp clock.Stamp) bool {
 	return known && writer.State == member.Closed && stamp.Time > writer.End
 }
 
+// IsRecommitPending reports whether this location may still publish copies of discarded messages.
+func (f *Fabric) IsRecommitPending() (bool, error) {
+	if f.cfg.IsRecommitPending == nil {
+		return false, nil
+	}
+	return f.cfg.IsRecommitPending()
+}
+
 // originalEvents has the ids of the change events of an unsent transaction. The replay publishes its own events, which can have another
 // order or be in several batches, so they are matched by their documents.
 type originalEvents map[eventID][]messages.ID

@@ -46,6 +46,8 @@ type Config struct {
 	Confirmed bool
 	// CheckGrowth fails while the tenant stores so much that state tables must not grow. It is nil for no limit.
 	CheckGrowth func() error
+	// IsRecommitPending reports whether transactions of an ended incarnation still wait for Recommit. It is nil where none can.
+	IsRecommitPending func() (bool, error)
 	// OnDurable is called, on a goroutine of the fabric, when something became durable.
 	OnDurable func()
 	// OnDivergenceRisk gets a warning when a member that may run an older version can keep other documents than this one. It must not block.

@@ -95,7 +95,7 @@ func (n *Node) host(reg registry.Registration, joining bool, known []string, fir
 			RecentKeys: n.shared.recentKeys, StateCache: n.shared.stateCache, SearchCache: n.shared.searchCache, Disk: n.db, DeleteUpTo: n.guard.agreed.deleteUpTo,
 			StampsAhead: n.guard.agreed.stampsAhead, OnUpkeepError: func(err error) { n.log.Warn("upkeep failed", "fabric", reg.Name, "error", err) }},
 		Confirmed: n.memories.isConfirmed(reg.ID), CheckGrowth: n.web.growthCheck(reg.Tenant), OnDurable: h.durable, OnDivergenceRisk: h.warnOfDivergence,
-		OnSystemConflict: h.warnOfSystemConflict, OnFailure: n.storeFailed}))
+		OnSystemConflict: h.warnOfSystemConflict, OnFailure: n.storeFailed, IsRecommitPending: func() (bool, error) { return h.membership.IsRecommitPending() }}))
 	if err != nil {
 		return nil, fmt.Errorf("fabric %s: %w", reg.ID, err)
 	}

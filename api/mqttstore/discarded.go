@@ -51,6 +51,14 @@ func (c *Cursor) HasDeliveredOriginal(m *Message) bool {
 	return slices.ContainsFunc(m.originals, c.discarded.isDelivered)
 }
 
+func (s *Store) noteEvictions(p *Progress) {
+	v := s.fabric.View()
+	defer closeView(v)
+	self, members := s.fabric.Membership()
+	p.noteDiscarded(v)
+	p.noteUndelivered(self, members, v.Vector())
+}
+
 // noteDiscarded must precede the first read of a loaded session, which replaces its positions.
 func (p *Progress) noteDiscarded(v *fabric.View) {
 	for i := range p.Cursors {
@@ -86,7 +94,7 @@ func (p *Progress) noteUndelivered(self clock.Origin, members member.Table, stor
 		c := &p.Cursors[i]
 		except := func(r *Ref) {
 			if r.Stream == c.Stream && !r.retained && r.copy == "" && mayBeDiscarded(r.stamp, self, members, stored) {
-				c.discarded.except(messages.ID{Stamp: r.stamp, Index: r.id.Index})
+				c.discarded.except(r.messageID())
 			}
 		}
 		for j := range p.Flights {
@@ -121,7 +129,8 @@ func (d *discardedReads) eachStart(visit func(key string, index uint32)) {
 	}
 }
 
-// EachDiscardedReader visits the stored sessions that have passed discarded messages of a stream. It needs no running gateway.
+// EachDiscardedReader visits the stored sessions that have passed discarded messages of a stream. A message that was sent with QoS 2 counts as
+// delivered, because its flight is completed even without a copy. It needs no running gateway.
 func EachDiscardedReader(f *fabric.Fabric, coll *fabric.Collection, visit func(session string, isDelivered func(messages.ID) bool)) error {
 	s := &Store{fabric: f}
 	source := s.newStream(coll)
@@ -134,6 +143,11 @@ func EachDiscardedReader(f *fabric.Fabric, coll *fabric.Collection, visit func(s
 		n, err := s.load(name)
 		if err != nil {
 			return err
+		}
+		for i := range n.Progress.Flights {
+			if flight := &n.Progress.Flights[i]; flight.QoS == 2 && flight.Sent {
+				n.Progress.countAsDelivered(&flight.Ref)
+			}
 		}
 		for _, c := range n.Progress.Cursors {
 			if c.Stream == source.ID && c.discarded.last != nil {

@@ -70,7 +70,8 @@ func (n *Session) Adopt(ctx context.Context, h *Handover, outdated bool) error {
 		}
 	}
 	n.Progress.Flights = flights
-	return nil
+	n.store.noteEvictions(&n.Progress) // a handover can be older than an eviction, like a record
+	return n.store.redirectToCopies(&n.Progress)
 }
 
 // voidNumbers voids the batch numbers of another member, as a snapshot does, so that Stream.Renumber continues by stamps. It waits for

@@ -148,6 +148,9 @@ func (s *Store) open(c *api.Call, name string, clean bool, expiry uint32) (*Sess
 	if n.Persistent = n.Present || expiry > 0; !n.Persistent {
 		return n, s.commit(&w)
 	}
+	if err := s.redirectToCopies(&n.Progress); err != nil {
+		return nil, err
+	}
 	if n.Present && n.head.Owner != owner {
 		w.adjustCount(n.head.Owner, -1)
 		w.adjustCount(owner, 1)
@@ -204,11 +207,7 @@ func (s *Store) load(name string) (*Session, error) {
 	}
 	if err == nil && n.progress != nil {
 		n.Progress, n.holds, err = decodeProgress(n.progress)
-		v := s.fabric.View()
-		self, members := s.fabric.Membership()
-		n.Progress.noteDiscarded(v)
-		n.Progress.noteUndelivered(self, members, v.Vector())
-		closeView(v)
+		s.noteEvictions(&n.Progress)
 	}
 	if err == nil {
 		data, err = s.read(unreleasedPrefix + name)

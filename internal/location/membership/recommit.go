@@ -119,6 +119,17 @@ func (h *Replica) CommitAgain() {
 	}
 }
 
+// IsRecommitPending reports whether CommitAgain has work left. It leaves the stored transactions of the current incarnation alone.
+func (h *Replica) IsRecommitPending() (bool, error) {
+	key, value, err := registry.FirstUnsent(h.service.Registry.DB, h.reg.ID)
+	if err != nil || key == nil {
+		return false, err
+	}
+	stamp, _, _, err := decodeUnsent(key, value)
+	self, _ := h.fabric.Membership()
+	return stamp.Origin != self, err
+}
+
 // recommitEntry handles one transaction. ended is false if its incarnation is still the current one. A failed check for orphans goes to
 // reportUnchecked, because one damaged reader must not stop the replay and the purge that follows it.
 func (h *Replica) recommitEntry(ctx context.Context, recommit *fabric.Recommit, readers readerCache, reportUnchecked func(error),
