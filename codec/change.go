@@ -247,6 +247,8 @@ func (r *Reader) op(before value.Path) crdt.Op {
 		op.Number, op.Sides, op.To = r.Varint(), crdt.Sides(r.Byte()), clock.Origin(r.Uvarint32())
 	case op.Kind == crdt.OpKey:
 		op.Key = r.keyChange()
+	case op.Kind == crdt.OpInsert && len(op.Path) == 0:
+		op.Value = r.document()
 	case op.Kind.HasValue():
 		op.Value = r.value()
 	}
@@ -279,6 +281,16 @@ func (r *Reader) path(head byte, before value.Path) value.Path {
 		path = append(path, r.name("name in a path"))
 	}
 	return path
+}
+
+// document is value for a new document. That is mostly stored as it is, so its text is parsed only if somebody needs its parts.
+func (r *Reader) document() value.Value {
+	ahead := *r
+	if text := ahead.Bytes(); ahead.err == nil && isCanonicalObject(text) {
+		*r = ahead
+		return value.Lazy(string(text))
+	}
+	return r.value()
 }
 
 // value reads a length and a JSON text.

@@ -1,6 +1,8 @@
 package fabric
 
 import (
+	"bytes"
+
 	"github.com/selvedge-db/selvedge/codec"
 	"github.com/selvedge-db/selvedge/crdt"
 	"github.com/selvedge-db/selvedge/value"
@@ -19,7 +21,9 @@ func (m *merging) insertsWhole(d *writing, ops []crdt.Op) bool {
 
 // insertWhole stores a document without merge metadata, as a local insert would. The caller has checked insertsWhole.
 func (m *merging) insertWhole(d *writing, content value.Value) error {
-	record, stampAt := codec.AppendUniformDocument(make([]byte, 0, 32+textSize(content)), content)
+	var room [2048]byte // textSize would parse the content
+	encoded, stampAt := codec.AppendUniformDocument(room[:0], content)
+	record := bytes.Clone(encoded)
 	codec.PatchStamp(record, stampAt, m.entry.Stamp)
 	d.record, d.text, d.value, d.exists = record, codec.RecordText(record), content, true
 	_, d.hash = codec.RecordRev(record)
