@@ -29,7 +29,12 @@ type Schema struct {
 	searchable int
 	// appended has the shardings of all definitions of streams and series, and byField those of documents that are sharded by a field.
 	appended, byField shardings
+	// resolved has what each name resolves to, because a request looks up several. It is nil while the schema is built, and with many names.
+	resolved map[string]*Collection
 }
+
+// maxResolvedNames bounds the work that Schema.resolved adds to a change.
+const maxResolvedNames = 128
 
 type trees struct {
 	byName   *btreemap.BTreeMap[string, nameEntry]
@@ -76,6 +81,10 @@ func (s *Schema) lookupName(name string) (nameEntry, bool) {
 
 // Collection finds a live (not dropped) collection by name.
 func (s *Schema) Collection(name string) (*Collection, bool) {
+	if s.resolved != nil {
+		c := s.resolved[name]
+		return c, c != nil
+	}
 	if n, _ := s.lookupName(name); len(n.live) > 0 {
 		return n.live[0], true
 	}
@@ -210,6 +219,7 @@ func NewBuilder() *Builder {
 // Edit starts a new schema as a copy of s. One goroutine at a time may call it, while others read s.
 func (s *Schema) Edit() *Builder {
 	next, t := *s, treesOf(s)
+	next.resolved = nil
 	next.trees = &trees{byName: t.byName.Clone(), byNumber: t.byNumber.Clone(), definitions: t.definitions.Clone(),
 		upkeep: t.upkeep.Clone(), streams: t.streams.Clone(), local: t.local.Clone(), references: t.references.Clone()}
 	return &Builder{own: map[*Collection]bool{}, schema: &next}
@@ -327,7 +337,22 @@ func (b *Builder) Schema() (*Schema, []*Collection) {
 		}
 	}
 	slices.SortFunc(changed, byNumber)
+	b.schema.resolved = resolveNames(b.schema)
 	return b.schema, changed
+}
+
+func resolveNames(s *Schema) map[string]*Collection {
+	byName := treesOf(s).byName
+	if byName.Len() > maxResolvedNames {
+		return nil
+	}
+	resolved := make(map[string]*Collection, byName.Len())
+	for name, n := range byName.Ascend(btreemap.Min[string](), btreemap.Max[string]()) {
+		if len(n.live) > 0 {
+			resolved[name] = n.live[0]
+		}
+	}
+	return resolved
 }
 
 func byNumber(a, b *Collection) int { return cmp.Compare(a.Number, b.Number) }
