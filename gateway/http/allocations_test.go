@@ -3,7 +3,9 @@
 package http_test
 
 import (
+	"bytes"
 	"context"
+	"fmt"
 	"math"
 	"math/rand/v2"
 	"net/http"
@@ -32,7 +34,7 @@ var hotRoutes = []hotRoute{
 	{"query by key", 24, "POST", "/cursor", `{"query":"FOR d IN places FILTER d._key == @k RETURN d","bindVars":{"k":"a"}}`},
 	{"query by index", 31, "POST", "/cursor", `{"query":"FOR d IN places FILTER d.name == @k RETURN d","bindVars":{"k":"Lyon"}}`},
 	{"get value", 11, "GET", "/kv/pairs/value/a", ""},
-	{"insert", 75, "POST", "/document/visits", `{"name":"Oslo","count":1}`},
+	{"insert", 68, "POST", "/document/visits", `{"name":"Oslo","count":1}`},
 	{"update", 110, "PATCH", "/document/places/a", `{"count":#}`},
 	{"set value", 75, "PUT", "/kv/pairs/value", `{"_key":"a","value":#}`},
 	{"publish", 100, "POST", "/streams/sales/publish", `{"sum":7}`},
@@ -131,6 +133,33 @@ func TestHotRouteAllocations(t *testing.T) {
 		}
 		if t.Logf("%s: %v allocations", r.name, lowest); lowest > r.maxAllocations {
 			t.Errorf("%s exceeds its limit of %v allocations: find the new ones with -bench HotRoutes -memprofile, or raise the limit in hotRoutes", r.name, r.maxAllocations)
+		}
+	}
+}
+
+// The count includes net/http's own allocations, which grow with the fields in the header map of a reply.
+func TestAllocationsOverAConnection(t *testing.T) {
+	t.Cleanup(waitlock.WaitPlainly())
+	c := hotWorld(t).serveOverPipes().dial()
+	defer func() { _ = c.Close() }()
+	reply := make([]byte, 4096)
+	for _, r := range []hotRoute{
+		{"query by key", 44, "POST", "/cursor", `{"query":"FOR d IN places FILTER d._key == @k RETURN d","bindVars":{"k":"a"}}`},
+		{"insert", 88, "POST", "/document/visits", `{"name":"Oslo","count":1}`},
+	} {
+		request := fmt.Appendf(nil, "%s %s HTTP/1.1\r\nHost: localhost\r\nAuthorization: apikey %s\r\nContent-Length: %d\r\n\r\n%s",
+			r.method, base+r.path, rootKey, len(r.body), r.body)
+		lowest := math.Inf(1)
+		for range 100 {
+			lowest = min(lowest, testing.AllocsPerRun(1, func() {
+				_, _ = c.Write(request) // the read reports a failure
+				if n, err := c.Read(reply); err != nil || !bytes.HasPrefix(reply, []byte("HTTP/1.1 20")) {
+					t.Fatalf("%s: %q, %v", r.name, reply[:n], err)
+				}
+			}))
+		}
+		if t.Logf("%s: %v allocations", r.name, lowest); lowest > r.maxAllocations {
+			t.Errorf("%s exceeds its limit of %v allocations", r.name, r.maxAllocations)
 		}
 	}
 }

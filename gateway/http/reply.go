@@ -1,11 +1,9 @@
 package http
 
 import (
-	"cmp"
 	"log/slog"
 	"net/http"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/selvedge-db/selvedge/api"
@@ -27,83 +25,6 @@ func accessAttrs(q *request, took time.Duration) []slog.Attr {
 		slog.String("remote", client)}
 }
 
-// What pages of other sites may send and read: all headers that routes read, and those that browsers let published clients
-// set; all headers that replies carry.
-const (
-	allowedHeaders = "authorization, charset, content-range, content-type, idempotency-key, if-match, if-none-match, if-range, last-event-id, range, " +
-		"selvedge-consistency, selvedge-deadline, selvedge-durability, selvedge-region, selvedge-session, traceparent, tracestate, " +
-		"x-arango-allow-dirty-read, x-arango-async, x-arango-driver, x-arango-queue-time-seconds, x-arango-trx-id, x-arango-version, " +
-		"x-c8-async, x-c8-version, x-gdn-trxid"
-	exposedHeaders = "accept-ranges, allow, content-disposition, content-range, etag, location, retry-after, " +
-		"selvedge-feed-token, selvedge-file-id, selvedge-hidden-regions, selvedge-retry, selvedge-session, selvedge-session-lost, " +
-		"selvedge-unreachable-regions, selvedge-warning, www-authenticate, x-arango-async-id, x-arango-queue-time-seconds, x-c8-async-id, x-c8-error-codes, x-c8-errors, " +
-		"x-gdn-region, x-gdn-requestid, x-gdn-responsetime"
-)
-
-// Header values that never change; the slices are shared and nobody writes
-// to them.
-type fixedHeaders struct{ json, any, expose, queued []string }
-
-func fixed() fixedHeaders {
-	return fixedHeaders{json: []string{"application/json; charset=utf-8"}, any: []string{"*"},
-		expose: []string{exposedHeaders}, queued: []string{"0"}}
-}
-
-// headers sets what every reply has. One array carries all values that differ
-// between requests.
-func (q *request) headers() http.Header {
-	h := q.w.Header()
-	f := &q.server.metrics.fixed
-	h["Access-Control-Allow-Origin"] = f.any
-	h["Access-Control-Expose-Headers"] = f.expose
-	if _, user := q.caller(); user != "" && strings.HasPrefix(q.header("User-Agent"), "Mozilla/") {
-		// A page without credentials could otherwise read the console's replies from the browser's cache.
-		h["Vary"] = []string{"Authorization, Origin"}
-	}
-	var buf [320]byte
-	text := strconv.AppendUint(buf[:0], q.server.requests.Add(1), 16)
-	idEnd := len(text)
-	text = appendMilliseconds(text, q.server.service.Monotonic()-q.started)
-	timeEnd := len(text)
-	remote, lost := q.session.Remote(), strings.Join(q.call.LostSeen(), ", ")
-	location := q.server.region[0]
-	if remote == nil {
-		text = q.server.service.AppendSession(text, &q.call)
-	} else {
-		text, lost = append(text, remote.Token...), remote.Lost
-		location = cmp.Or(remote.Location, location)
-	}
-	all := string(text)
-	vals := &[4]string{all[:idEnd], all[idEnd:timeEnd], all[timeEnd:], location}
-	h["X-Gdn-Requestid"], h["X-Gdn-Responsetime"], h["X-Gdn-Region"] = vals[0:1:1], vals[1:2:2], vals[3:]
-	if q.path.database { // drivers of the AQL family judge by it how busy the server is; here no request waits in a queue
-		h["X-Arango-Queue-Time-Seconds"] = f.queued
-	}
-	if vals[2] != "" {
-		h["Selvedge-Session"] = vals[2:3:3]
-	}
-	if omitted := q.call.Omitted; omitted != nil {
-		for name, regions := range map[string][]string{"Selvedge-Hidden-Regions": omitted.Hidden, "Selvedge-Unreachable-Regions": omitted.Unreachable} {
-			if len(regions) > 0 {
-				h.Set(name, strings.Join(regions, ", "))
-			}
-		}
-	}
-	if q.call.SawLateRows || remote != nil && remote.SawLateRows {
-		h.Add(warningHeader, api.LateRowsWarning)
-	}
-	if lost != "" {
-		h[sessionLostHeader] = []string{lost}
-	}
-	return h
-}
-
-// appendMilliseconds appends a duration with three decimals.
-func appendMilliseconds(dst []byte, d time.Duration) []byte {
-	us := max(d.Microseconds(), 0)
-	return append(strconv.AppendInt(dst, us/1000, 10), '.', byte('0'+us/100%10), byte('0'+us/10%10), byte('0'+us%10))
-}
-
 // send answers with a JSON text. A long one goes out in parts, for as long as the reader takes them.
 func (q *request) send(status int, text []byte) error {
 	if q.record != nil {
@@ -114,7 +35,7 @@ func (q *request) send(status int, text []byte) error {
 	if err := q.confirm(); err != nil {
 		return err
 	}
-	q.headers()["Content-Type"] = q.server.metrics.fixed.json
+	q.finalHeaders()["Content-Type"] = q.server.metrics.fixed.json
 	q.status = status
 	q.w.WriteHeader(status)
 	q.sendBody(text)

@@ -102,6 +102,7 @@ type Server struct {
 	decoders  decoderSlots
 	region    [1]string
 	requests  atomic.Uint64
+	date      dateCache
 	ending
 	under underway
 	pool  sync.Pool

@@ -55,6 +55,7 @@ type Port struct {
 	stopReading context.CancelFunc
 	serving     sync.WaitGroup // the connections that Drain waits for; it grows only under mu
 	prober      prober
+	buffers     sync.Pool // of *[]byte, for AddHeaderLines
 
 	mu     sync.Mutex
 	unused map[*conn]struct{} // connections that MarkUsed has not seen
@@ -169,6 +170,8 @@ type conn struct {
 	used       atomic.Bool // lets MarkUsed skip the port's lock after the first request
 	reset      atomic.Bool // Close must not announce an orderly end of TLS
 	probe      probe
+
+	headerLines atomic.Pointer[[]byte] // see AddHeaderLines
 }
 
 func newConn(raw net.Conn, port *Port) *conn {
@@ -195,6 +198,13 @@ func (c *conn) readDecrypted(b []byte) (int, error) {
 
 // Write sends to the client, encrypted if necessary.
 func (c *conn) Write(b []byte) (int, error) {
+	if buffer := c.headerLines.Swap(nil); buffer != nil {
+		return c.writeWithLines(b, buffer)
+	}
+	return c.writeEncrypted(b)
+}
+
+func (c *conn) writeEncrypted(b []byte) (int, error) {
 	if t := c.tls.Load(); t != nil {
 		return t.Write(b)
 	}
