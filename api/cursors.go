@@ -415,28 +415,30 @@ func (b *Batch) appendExtra(dst []byte) []byte {
 
 func appendSeconds(dst []byte, s float64) []byte { return strconv.AppendFloat(dst, s, 'g', -1, 64) }
 
-func appendStats(dst []byte, s *query.Stats, p *query.Profile) []byte {
-	name := byte('{')
-	count := func(key string, n int64) {
-		dst = append(append(append(dst, name, '"'), key...), `":`...)
-		dst = strconv.AppendInt(dst, n, 10)
-		name = ','
+// appendCount is quick for a single digit, which most counts of a short query are.
+func appendCount(dst []byte, n int64) []byte {
+	if uint64(n) < 10 {
+		return append(dst, '0'+byte(n))
 	}
-	count("writesExecuted", s.WritesExecuted)
-	count("writesIgnored", s.WritesIgnored)
-	count("scannedFull", s.ScannedFull)
-	count("scannedIndex", s.ScannedIndex)
-	count("cursorsCreated", s.CursorsCreated)
-	count("cursorsRearmed", s.CursorsRearmed)
-	count("filtered", s.Filtered)
-	count("httpRequests", s.HTTPRequests)
+	return strconv.AppendInt(dst, n, 10)
+}
+
+func appendStats(dst []byte, s *query.Stats, p *query.Profile) []byte {
+	dst = appendCount(append(dst, `{"writesExecuted":`...), s.WritesExecuted)
+	dst = appendCount(append(dst, `,"writesIgnored":`...), s.WritesIgnored)
+	dst = appendCount(append(dst, `,"scannedFull":`...), s.ScannedFull)
+	dst = appendCount(append(dst, `,"scannedIndex":`...), s.ScannedIndex)
+	dst = appendCount(append(dst, `,"cursorsCreated":`...), s.CursorsCreated)
+	dst = appendCount(append(dst, `,"cursorsRearmed":`...), s.CursorsRearmed)
+	dst = appendCount(append(dst, `,"filtered":`...), s.Filtered)
+	dst = appendCount(append(dst, `,"httpRequests":`...), s.HTTPRequests)
 	dst = appendSeconds(append(dst, `,"executionTime":`...), s.ExecutionTime)
-	count("peakMemoryUsage", s.PeakMemoryUsage)
+	dst = appendCount(append(dst, `,"peakMemoryUsage":`...), s.PeakMemoryUsage)
 	if s.SpilledBytes > 0 {
-		count("spilledBytes", s.SpilledBytes)
+		dst = appendCount(append(dst, `,"spilledBytes":`...), s.SpilledBytes)
 	}
 	if s.FullCount != nil {
-		count("fullCount", *s.FullCount)
+		dst = appendCount(append(dst, `,"fullCount":`...), *s.FullCount)
 	}
 	if p != nil && len(p.Nodes) > 0 {
 		dst = append(dst, `,"nodes":[`...)

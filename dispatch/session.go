@@ -188,11 +188,11 @@ func (s *Session) runHere(ctx context.Context, b *Backend, fence Fence, a *comma
 	return err
 }
 
-// hasPlainDeadline reports whether a connection's command ends only with the default deadline, its context or the backend. Then a
+// hasPlainDeadline reports whether a client's command ends only with the default deadline, its context or the backend. Then a
 // timeout.Poller can watch it, which costs a fraction of a timer and two registrations.
 func (s *Session) hasPlainDeadline(b *Backend) bool {
 	op := s.trip.Operation
-	return s.connection && b.Service.Routes == nil && s.trip.Deadline == "" && !op.LongRunning && !op.Stepwise
+	return (s.connection || s.borrowed) && b.Service.Routes == nil && s.trip.Deadline == "" && !op.LongRunning && !op.Stepwise
 }
 
 func (s *Session) withDeadline(ctx context.Context, b *Backend, polled bool) (context.Context, context.CancelFunc, error) {

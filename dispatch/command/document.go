@@ -86,7 +86,7 @@ func (Write) Name() string { return "write" }
 
 // Address implements Command.
 func (w Write) Address() Address {
-	a := Address{Operation: "insertDocuments", Target: api.Target{Collection: w.Collection, Key: w.Key, Body: w.Document}}
+	a := Address{Operation: "insertDocuments", Target: api.Target{Collection: w.Collection, Key: w.Key, Body: w.Document}, Brief: true}
 	switch {
 	case w.KeyValue:
 		a.Operation = "removeValue"
