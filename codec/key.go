@@ -130,6 +130,17 @@ func appendKeyDocument(dst []byte, d *crdt.Document, offsets []int) ([]byte, []i
 	return dst, offsets
 }
 
+// UniformKeyRecord returns the record of a document that one transaction has written whole, whose stamp is not known yet. stampOffset is
+// where it goes.
+func UniformKeyRecord(c *rediskey.Content) (record []byte, stampOffset int) {
+	const fieldBytes = 64 // the names and the type in the text
+	record = appendRecordHead(make([]byte, 0, recordFixed+fieldBytes+len(c.Key)+len(c.Member)+len(c.Value)), 0, crdt.Pending)
+	record[0] = keyDocumentVersion << 4
+	record = c.AppendJSON(record)
+	binary.LittleEndian.PutUint32(record[hashAt:], ContentHash(record[recordFixed:]))
+	return record, touchedAt
+}
+
 // appendKeyExtension also returns where it has written crdt.Pending.
 func appendKeyExtension(dst []byte, d *crdt.Document, exists bool, shown string) (_ []byte, pending []int) {
 	stamp := func(s clock.Stamp) {

@@ -52,6 +52,39 @@ func TestRedisKeysKeepTheirFormat(t *testing.T) {
 	}
 }
 
+func TestReplacementOfARedisKeyEqualsItsMerge(t *testing.T) {
+	t.Parallel()
+	replacements := 0
+	for _, names := range []rediskey.Names{{Key: "k\xff", Type: rediskey.String}, {Key: "k", Type: rediskey.Hash, Member: `"`}, {Key: "k", Type: rediskey.Set}} {
+		for bits := range 3 << 5 {
+			has := func(bit int) bool { return bits>>bit&1 == 1 }
+			change := rediskey.Change{Names: names, Clear: has(0), ClearExpiry: has(1), HasValue: has(2), Value: "5", ExpiresMs: []int64{0, 7, rediskey.Never}[bits>>5]}
+			if has(3) {
+				change.Increment = "1"
+			}
+			content, ok := change.Replacement()
+			if !ok {
+				continue
+			}
+			replacements++
+			doc, old := crdt.New(), clock.Stamp{Time: clock.TimeOf(1000), Origin: 2}
+			if has(4) {
+				doc = crdt.RestoreKey(rediskey.Uniform(rediskey.Content{Names: names, HasValue: true, Value: "old", ExpiresMs: 9}, old), old, false)
+			}
+			if _, err := doc.Merge(crdt.Pending, nil, crdt.KeyOp(&change), nil); err != nil {
+				t.Fatal(err)
+			}
+			want, offsets := codec.AppendDocumentPending(nil, doc, crdt.Declarations{})
+			if got, at := codec.UniformKeyRecord(&content); string(got) != string(want) || len(offsets) != 1 || at != offsets[0] {
+				t.Errorf("%+v gives %q with the stamp at %d, want %q and %v", change, got, at, want, offsets)
+			}
+		}
+	}
+	if replacements != 12 {
+		t.Errorf("%d changes replace their document", replacements)
+	}
+}
+
 func FuzzDecodeRedisKey(f *testing.F) {
 	for _, sample := range []string{keyBodySample, keyRecordSample} {
 		data, _ := hex.DecodeString(sample)

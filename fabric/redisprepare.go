@@ -4,6 +4,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/codec"
 	"github.com/selvedge-db/selvedge/crdt"
 	"github.com/selvedge-db/selvedge/crdt/rediskey"
@@ -216,6 +217,7 @@ type redisWrite struct {
 	change   *rediskey.Change // of a local transaction; nil for any other document
 	document *keyDocument     // nil unless its entries in the index are known
 	head     *keyindex.Head   // see keyindex.Change
+	stampAt  [1]int           // saves an allocation for the offsets of a uniform record
 	byPrefix bool             // a removal by prefix stands for the change in the log
 	finished bool
 	purged   bool // nothing need be kept of the record
@@ -227,20 +229,16 @@ func finishKey(c *Core, p *Prepared, d *writing) error {
 	if d.redis.finished {
 		return nil
 	}
-	doc, err := c.decode(d.old, d.collection, p.seen)
+	stamps, err := encodeKey(c, p, d)
 	if err != nil {
-		return corrupt(d.dkey, err)
+		return err
 	}
 	p.noteUnstableKey(d)
 	ops := []crdt.Op{crdt.KeyOp(d.redis.change)}
-	if _, err := doc.Merge(crdt.Pending, nil, ops[0], nil); err != nil {
-		return err
-	}
-	var stamps []int
-	d.record, stamps = codec.AppendDocumentPending(nil, doc, d.collection.CRDT)
-	d.text, d.exists, d.changed = codec.RecordText(d.record), doc.Exists(), true
-	d.value, d.redis.purged = value.Lazy(d.text), canPurgeKey(doc, d.collection, p.seen)
-	_, d.hash = codec.RecordRev(d.record)
+	d.text, d.changed = codec.RecordText(d.record), true
+	d.value = value.LazyObject(d.text)
+	var touched clock.Stamp
+	touched, d.hash = codec.RecordRev(d.record)
 	switch {
 	case d.redis.byPrefix:
 	case d.collection.Local:
@@ -260,10 +258,30 @@ func finishKey(c *Core, p *Prepared, d *writing) error {
 	p.events = p.events || d.collection.EventStream != nil
 	change := d.change(p.judgedMs)
 	if !d.redis.change.Writes() && d.exists { // a removal of a part keeps the stamp
-		change.Stamp = doc.Touched()
+		change.Stamp = touched
 	}
 	p.Changes = append(p.Changes, change)
 	return c.effects(&p.Prepared, d, stamps, p.wallMs)
+}
+
+// encodeKey makes the new record of a document, and returns the offsets of its stamp. A change that replaces everything, as SET and HSET
+// do, needs neither the old state nor a merge.
+func encodeKey(c *Core, p *Prepared, d *writing) (stamps []int, err error) {
+	if content, replaces := d.redis.change.Replacement(); replaces && (d.old == nil || codec.RecordQuiet(d.old)) {
+		d.record, d.redis.stampAt[0] = codec.UniformKeyRecord(&content)
+		d.exists, d.redis.purged = true, false
+		return d.redis.stampAt[:], nil
+	}
+	doc, err := c.decode(d.old, d.collection, p.seen)
+	if err != nil {
+		return nil, corrupt(d.dkey, err)
+	}
+	if _, err := doc.Merge(crdt.Pending, nil, crdt.KeyOp(d.redis.change), nil); err != nil {
+		return nil, err
+	}
+	d.record, stamps = codec.AppendDocumentPending(nil, doc, d.collection.CRDT)
+	d.exists, d.redis.purged = doc.Exists(), canPurgeKey(doc, d.collection, p.seen)
+	return stamps, nil
 }
 
 // canPurgeKey reports whether a document needs no tombstone, because all that can still arrive has seen its writes.

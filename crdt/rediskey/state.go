@@ -28,6 +28,16 @@ func Removal() Change { return Change{Clear: true, ClearExpiry: true} }
 // Writes reports whether the change does more than remove.
 func (c *Change) Writes() bool { return c.HasValue || c.Increment != "" || c.ExpiresMs != 0 }
 
+// Replacement returns what a document shows after the change, if the change leaves nothing of what it has seen. Where it has seen
+// everything, the state is then Uniform.
+func (c *Change) Replacement() (_ Content, ok bool) {
+	content := Content{Names: c.Names, HasValue: true, Value: c.Value}
+	if c.ExpiresMs != Never {
+		content.ExpiresMs = c.ExpiresMs
+	}
+	return content, c.Clear && c.HasValue && c.Increment == "" && (c.ExpiresMs != 0) == (c.Type == String) && (c.ClearExpiry || c.Type != String)
+}
+
 // State is the merge state of one document. A zero stamp is folded: every change that can still arrive has seen it.
 type State struct {
 	Names
