@@ -32,6 +32,7 @@ type Keys struct {
 	mu      sync.Mutex
 	queues  map[string]*keyQueue // by collection, while they have writes
 	waiting keyWaiting
+	spare   sync.Pool // of answered *keyJob
 }
 
 // Keys returns the Redis keys of the fabric.
@@ -61,7 +62,7 @@ type keyJob struct {
 	KeyWrite
 	ctx     context.Context // of its caller
 	taken   atomic.Bool     // by a commit, or by its caller, who gives up
-	done    chan struct{}
+	done    chan struct{}   // capacity 1; after its signal only the caller uses the job
 	receipt Receipt
 	err     error
 }
@@ -137,7 +138,11 @@ func (k *Keys) Write(ctx context.Context, collection string, w KeyWrite) (Receip
 	if err := k.enable(ctx); err != nil {
 		return Receipt{}, err
 	}
-	job := &keyJob{KeyWrite: w, ctx: ctx, done: make(chan struct{})}
+	job, ok := k.spare.Get().(*keyJob)
+	if !ok {
+		job = &keyJob{done: make(chan struct{}, 1)}
+	}
+	job.KeyWrite, job.ctx = w, ctx
 	q := k.enqueue(collection, job)
 	defer k.leave(q)
 	select {
@@ -151,7 +156,10 @@ func (k *Keys) Write(ctx context.Context, collection string, w KeyWrite) (Receip
 	if errors.Is(job.err, errNeedsHome) {
 		return k.commitAlone(ctx, q, job)
 	}
-	return job.receipt, job.err
+	receipt, err := job.receipt, job.err
+	*job = keyJob{done: job.done}
+	k.spare.Put(job)
+	return receipt, err
 }
 
 func (k *Keys) enqueue(collection string, job *keyJob) *keyQueue {
@@ -301,7 +309,7 @@ func (c *keyCommit) answer(receipt Receipt, err error) (left []*keyJob) {
 		if job.err == nil || job.err != errNeedsHome && (errors.Is(err, ErrNoDeputy) || errors.Is(err, ErrUnconfirmed)) {
 			job.receipt, job.err = receipt, err
 		}
-		close(job.done)
+		job.done <- struct{}{}
 	}
 	return c.jobs[c.ran:]
 }

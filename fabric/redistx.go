@@ -49,6 +49,11 @@ type redisKey struct {
 	pending  []treeMove // changes of the trees that are not open yet
 	cleared  bool       // all stored documents are removed
 	needHome bool       // the transaction has asked for its home
+
+	// Room for what most keys need, so that a key takes one allocation.
+	storeKeyRoom [documentKeyOffset + rediskey.KeyChars]byte
+	changedRoom  [1]*keyDocument
+	headRoom     keyindex.Head
 }
 
 type memberName struct {
@@ -107,6 +112,7 @@ func (t *KeyTx) key(name string) *redisKey {
 	k := t.findKey(name)
 	if k == nil {
 		k = &redisKey{name: name, cleared: t.flushed}
+		k.own.storeKey, k.changed = k.storeKeyRoom[:0], k.changedRoom[:0]
 		t.read(k, &k.own, rediskey.ID{Key: rediskey.DigestOf(name), Type: rediskey.String})
 		if t.keys = append(t.keys, k); t.byName != nil {
 			t.byName[name] = k
@@ -136,14 +142,19 @@ func (t *KeyTx) hasExpired(k *redisKey) bool {
 	return k.own.now.ExpiresMs != 0 && k.own.now.ExpiresMs <= t.nowMs
 }
 
-func (t *KeyTx) storeKey(id rediskey.ID) []byte {
+func (t *KeyTx) storeKey(id rediskey.ID) []byte { return t.appendStoreKey(nil, id) }
+
+func (t *KeyTx) appendStoreKey(dst []byte, id rediskey.ID) []byte {
 	const room = 64
-	return id.AppendKey(t.core.keys.Document(make([]byte, 0, room), t.coll.Number, ""))
+	if dst == nil {
+		dst = make([]byte, 0, room)
+	}
+	return id.AppendKey(t.core.keys.Document(dst, t.coll.Number, ""))
 }
 
 // read loads a document from the snapshot.
 func (t *KeyTx) read(k *redisKey, d *keyDocument, id rediskey.ID) {
-	d.id, d.storeKey = id, t.storeKey(id)
+	d.id, d.storeKey = id, t.appendStoreKey(d.storeKey, id)
 	var err error
 	if d.record, _, err = t.index.Reader.Get(d.storeKey); err != nil {
 		t.fail(err)
@@ -183,9 +194,10 @@ func (t *KeyTx) head(k *redisKey) *keyindex.Head {
 		return &keyindex.Head{}
 	}
 	if k.stored == nil {
-		head, err := t.index.Head(k.own.id.Key)
+		var err error
+		k.headRoom, err = t.index.Head(k.own.id.Key)
 		t.fail(err)
-		k.stored = &head
+		k.stored = &k.headRoom
 	}
 	return k.stored
 }

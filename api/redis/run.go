@@ -80,6 +80,8 @@ type execution struct {
 	keyspace keyspace // of the last attempt
 	replies  []redis.Reply
 	outbox   outbox
+	busy     time.Duration  // spent in the attempts of a write
+	oneReply [1]redis.Reply // saves an allocation for a single command
 }
 
 func (x *execution) execute() error {
@@ -195,15 +197,14 @@ func (x *execution) write() error {
 	if err := c.CheckWriteLevel(x.Collection); err != nil {
 		return err
 	}
-	var busy time.Duration
 	began := work.Now()
 	receipt, err := c.Fabric.Keys().Write(x.ctx, x.Collection, fabric.KeyWrite{Watch: x.watch, Turn: work.Turn(false), Run: func(tx *fabric.KeyTx) error {
 		began := work.Now()
 		err := x.runCommands(tx)
-		busy += work.Now() - began
+		x.busy += work.Now() - began
 		return err
 	}})
-	work.Exclude(work.Now() - began - busy) // the tenant pays for the commands, and not for the wait
+	work.Exclude(work.Now() - began - x.busy) // the tenant pays for the commands, and not for the wait
 	if err != nil {
 		return err
 	}
@@ -218,7 +219,7 @@ func (x *execution) write() error {
 func (x *execution) runCommands(stored redis.Keyspace) error {
 	ks := &x.keyspace
 	*ks = keyspace{Keyspace: stored, execution: x}
-	x.replies, x.outbox = make([]redis.Reply, len(x.Commands)), outbox{}
+	x.replies, x.outbox = append(x.oneReply[:0], make([]redis.Reply, len(x.Commands))...), outbox{}
 	var replyBytes int64
 	for i, args := range x.Commands {
 		x.replies[i] = x.runCommand(args)

@@ -168,6 +168,7 @@ func (u *Update) Flush(w Writer) (clashes []Clash, err error) {
 		}
 	}
 	var buffer []byte
+	heads := u.key(headLetter, len(rediskey.Digest{})) // the writer copies, so all heads share the room for their digest
 	added := int64(0)
 	for _, k := range u.order {
 		for typ, t := range k.trees {
@@ -178,11 +179,11 @@ func (u *Update) Flush(w Writer) (clashes []Clash, err error) {
 		}
 		existed, exists := k.before.Type() != rediskey.None, k.head.Type() != rediskey.None
 		if existed && !exists {
-			w.Delete(u.headKey(k.digest))
+			w.Delete(append(heads, k.digest[:]...))
 			added--
 		} else if k.head != k.before {
 			buffer = k.head.appendTo(buffer[:0])
-			w.Set(u.headKey(k.digest), buffer)
+			w.Set(append(heads, k.digest[:]...), buffer)
 		}
 		if exists && !existed {
 			added++
