@@ -28,6 +28,9 @@ type Session struct {
 	// PasswordAccepted exempts the session from the throttle, so that wrong passwords from the same address do not block it. The gateway
 	// must clear it with a new credential, and when the password is refused.
 	PasswordAccepted bool
+	// Chained lets the next command of a connection go without a session token, if it runs where the last one has. Its verb must stay
+	// within the fabric. Run clears it. Afterwards the Envelope may lack the token until RenewToken.
+	Chained bool
 
 	dispatcher *Dispatcher
 	request    *api.Request // the last attempt on this machine
@@ -36,6 +39,7 @@ type Session struct {
 	member     *api.Elsewhere // of a part whose region this location does not store
 	hint       *readHint      // that the last attempt has followed, or nil
 	leases     []lease
+	position   *api.Position // stands for the token between chained commands; nil before the first
 	passage
 	connection bool
 	borrowed   bool // the gateway ends the context of its commands when it shuts down
@@ -79,11 +83,14 @@ func Run[C command.Command[C, R], R any](ctx context.Context, s *Session, cmd C)
 	s.begin(&address)
 	here := func(b *Backend, fence Fence) error {
 		return s.runHere(ctx, b, fence, &address, func(ctx context.Context, r *api.Request) (err error) {
-			result, err = Execute(ctx, b, r, cmd)
+			if err = s.position.Resume(ctx, r.Call); err == nil {
+				result, err = Execute(ctx, b, r, cmd)
+			}
 			return err
 		})
 	}
 	forward := func(ctx context.Context, to Destination) (err error) {
+		s.RenewToken()
 		result, err = send(ctx, s, to, cmd)
 		if to.Location != nil {
 			return s.checkHint(err)
@@ -105,6 +112,9 @@ func (s *Session) begin(a *command.Address) {
 	op := s.Operation
 	if op == nil {
 		op = operation.Find(a.Operation)
+	}
+	if !s.Chained {
+		s.RenewToken()
 	}
 	s.remote, s.hint = nil, nil
 	s.trip = Trip{Operation: op, Repeatable: op.ReadOnly() && op.Retry == operation.Safe, Keyed: s.Idempotency != "", InTransaction: s.Transaction != "",
@@ -134,9 +144,29 @@ func (s *Session) end(err error) {
 	if !s.connection {
 		return
 	}
-	s.Idempotency, s.BodyBytes, s.Routing = "", 0, api.Routing{}
+	kept := s.Chained && err == nil && s.remote == nil && s.keepPosition()
+	s.Idempotency, s.BodyBytes, s.Routing, s.Chained = "", 0, api.Routing{}, false
+	if kept {
+		s.Session = ""
+		return
+	}
+	s.RenewToken()
 	if err == nil || api.AsError(err).Status < firstServerError {
 		s.Session = cmp.Or(s.answerer().Token, s.Session)
+	}
+}
+
+func (s *Session) keepPosition() bool {
+	if s.position == nil {
+		s.position = new(api.Position)
+	}
+	return s.position.Keep(s.request.Call)
+}
+
+// RenewToken puts what chained commands have seen into the token of the Envelope.
+func (s *Session) RenewToken() {
+	if token := s.position.Take(); token != "" {
+		s.Session = token
 	}
 }
 

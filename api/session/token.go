@@ -67,6 +67,9 @@ func fabricHash(tenant, name string) uint64 {
 // reply's token. The zero value is empty.
 type Others struct{ sections []section }
 
+// Empty reports whether the session has used no other fabric.
+func (o Others) Empty() bool { return len(o.sections) == 0 }
+
 // Parse reads the comma-separated tokens of a request to one fabric. own is what the session has seen of that fabric.
 func Parse(text, tenant, name string) (own clock.Vector, others Others, err error) {
 	all, err := parse(text)

@@ -92,6 +92,7 @@ func (c *conn) runPipeline() {
 	if len(p.commands) == 0 {
 		return
 	}
+	c.session.Chained = true
 	replies, err := run(c, command.Redis{Collection: c.collection, Commands: p.commands, Write: p.write}, p.bytes)
 	for i, args := range p.commands {
 		switch {

@@ -125,6 +125,7 @@ func (c *conn) unsubscribeAll() {
 
 // start starts the goroutine, with its own session for the caller of the connection.
 func (s *subscriber) start(c *conn) {
+	c.session.RenewToken()
 	session := c.server.dispatcher.NewSession(c.session.Client)
 	session.Envelope, session.Local, session.PasswordAccepted = c.session.Envelope, c.session.Local, true
 	ctx, cancel := context.WithCancel(c.ctx)
