@@ -68,14 +68,22 @@ var embedded embed.FS
 // Prefix is where the console lives.
 const Prefix = "/console/"
 
-// Handler serves the console. It fails only when the files that were built
-// into the program are not whole.
-func Handler() (http.Handler, error) {
-	files, err := load(embedded)
-	if err != nil {
-		return nil, fmt.Errorf("console: %w", err)
-	}
-	return &handler{files: files, builds: lazyBuilds(files)}, nil
+// Handler serves the console. It reads the files at the first request, because they take megabytes and most locations never show them.
+func Handler() http.Handler {
+	loaded := sync.OnceValues(func() (*handler, error) {
+		files, err := load(embedded)
+		if err != nil {
+			return nil, err
+		}
+		return &handler{files: files, builds: lazyBuilds(files)}, nil
+	})
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if h, err := loaded(); err != nil {
+			http.Error(w, "console: "+err.Error(), http.StatusInternalServerError)
+		} else {
+			h.ServeHTTP(w, r)
+		}
+	})
 }
 
 // file is one of those that are served; packed is made when it is first asked

@@ -18,11 +18,7 @@ import (
 func serve(t *testing.T) http.Handler {
 	t.Helper()
 	testrace.Exclude(t, "esbuild writes one value from two goroutines when it bundles the console")
-	h, err := Handler()
-	if err != nil {
-		t.Fatal(err)
-	}
-	return h
+	return Handler()
 }
 
 func ask(t *testing.T, h http.Handler, method, target string, headers ...string) *http.Response {

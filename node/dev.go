@@ -126,7 +126,7 @@ func (d *Dev) share(e env.Env, fs disk.FS) error {
 		return err
 	}
 	d.shared = shared{notables: newNotables(e.Clock), env: e, fs: fs, links: mesh.NewLinks(), authority: authority,
-		plans: replication.NewPlans(d.cfg.shape()), pages: sync.OnceValues(pages), generatePassword: d.cfg.RootPassword == nil,
+		plans: replication.NewPlans(d.cfg.shape()), pages: sync.OnceValue(pages), generatePassword: d.cfg.RootPassword == nil,
 		addresses: d.address, node: d.Node, nodes: d.Nodes, open: d.cfg.RootPassword != nil && *d.cfg.RootPassword == ""}
 	if len(d.cfg.Places) > d.shared.plans.Mesh() {
 		d.tuneForLargePlanet()

@@ -42,7 +42,7 @@ type Fixture struct {
 	// WrapRegionCalls, unless nil, wraps the handlers with which locations answer the calls to their regions.
 	WrapRegionCalls func(method string, handler regional.Handler) regional.Handler
 
-	pages   func() (map[string]http.Handler, error)
+	pages   func() map[string]http.Handler
 	pool    *sandbox.Pool
 	runners atomic.Int64
 	origin  *Fixture // of a fork
@@ -59,7 +59,7 @@ func NewFixture() *Fixture { return NewFixtureWith(env.RealClock(), "") }
 // JavaScript engine between processes. Write access to that folder allows running code in this process.
 func NewFixtureWith(clock env.Clock, engineFolder string) *Fixture {
 	pool := sandbox.NewPoolWithCache(clock, quickjs.DefaultLimits(), engineFolder)
-	return &Fixture{pages: sync.OnceValues(pages), pool: pool, authorities: map[string]*mesh.KeyAuthority{}}
+	return &Fixture{pages: sync.OnceValue(pages), pool: pool, authorities: map[string]*mesh.KeyAuthority{}}
 }
 
 // authority returns the certificate authority of a mesh key.

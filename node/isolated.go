@@ -56,7 +56,7 @@ func (r Restorer) OpenIsolated(ctx context.Context, tenant, database string) (_ 
 	e.Net = noNetwork{}
 	n, err := start(ctx, cfg, shared{env: e, fs: disk.Real(), listener: listener, open: true, isolatedTenant: tenant, notables: newNotables(e.Clock),
 		plans: replication.NewPlans(plan.Default()), stateCache: state.NewCache(cfg.Limits.StateCache), searchCache: blockcache.New(cfg.Limits.SearchCache),
-		pages: func() (map[string]http.Handler, error) { return map[string]http.Handler{}, nil }})
+		pages: func() map[string]http.Handler { return map[string]http.Handler{} }})
 	if err != nil {
 		return nil, err
 	}

@@ -45,7 +45,7 @@ func startMachineOn(ctx context.Context, cfg Config, e env.Env, fs disk.FS) (*Ma
 		return nil, fmt.Errorf("%w: %s", ErrConfiguration, problems[0])
 	}
 	// These resources outlive changes of leader. notables holds recent events for operators, and pages serves the web console and documentation.
-	s := shared{env: e, fs: fs, notables: newNotables(e.Clock), plans: replication.NewPlans(cfg.Fixture.linkShape()), pages: sync.OnceValues(pages)}
+	s := shared{env: e, fs: fs, notables: newNotables(e.Clock), plans: replication.NewPlans(cfg.Fixture.linkShape()), pages: sync.OnceValue(pages)}
 	var err error
 	// The mesh is the network between locations. Its certificate authority is derived from the key only once, because that takes longer than a
 	// change of leader.

@@ -73,7 +73,7 @@ type shared struct {
 	recentKeys   int                      // that the sequencer of each fabric remembers; zero for the default
 	memtables    int                      // that a store holds at most; zero for the default
 	compares     time.Duration            // least mean time between comparisons with a directory that changes
-	pages        func() (map[string]http.Handler, error)
+	pages        func() map[string]http.Handler
 	authority    *mesh.KeyAuthority
 	addresses    func(location string) string // of the mesh, when the process knows them; nil in serve
 	tls          *certificates                // of the development certificate authority, nil in serve

@@ -128,11 +128,7 @@ func (n *Node) openWeb() error {
 		transport := setTransport{n}
 		service.Sets.Transport, service.Sets.Name, service.Sets.ReportUsage = transport, n.cfg.Machine.Set, transport.reportUsage
 	}
-	shared, err := loadPages()
-	if err != nil {
-		return err
-	}
-	pages := maps.Clone(shared) // each location has devices of its own
+	pages := maps.Clone(loadPages()) // each location has devices of its own
 	devices, err := mqtt.New(mqtt.Config{Service: service, Backend: n.web.backend, Log: n.log, Registry: registry, Authorities: authorities})
 	if err != nil {
 		return fmt.Errorf("serving MQTT: %w", err)
@@ -172,14 +168,10 @@ func (n *Node) startServer(cfg web_.Config) (err error) {
 }
 
 // pages are what browsers get: the console, the documentation, and the way to them.
-func pages() (map[string]http.Handler, error) {
-	files, err := console.Handler()
-	if err != nil {
-		return nil, err
-	}
+func pages() map[string]http.Handler {
 	manual := site.Handler()
-	return map[string]http.Handler{"": http.RedirectHandler("/console/planet", http.StatusFound), "console": files,
-		"docs": manual, site.List[1:]: manual, "openapi.json": openapi.Handler(Version)}, nil
+	return map[string]http.Handler{"": http.RedirectHandler("/console/planet", http.StatusFound), "console": console.Handler(),
+		"docs": manual, site.List[1:]: manual, "openapi.json": openapi.Handler(Version)}
 }
 
 // engine makes what runs queries.
