@@ -227,6 +227,7 @@ func (a *app) serve(ctx context.Context, cfg node.Config) error {
 		}
 		if first {
 			fmt.Fprintf(a.out, "%s %s\nready\n", cfg.Location.Name, n.URL())
+			go releaseStartMemory()
 		}
 		return untilEnd(ctx, n, a.err)
 	})
