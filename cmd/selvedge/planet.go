@@ -7,6 +7,7 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"runtime/debug"
 	"strconv"
 	"strings"
 	"syscall"
@@ -227,7 +228,7 @@ func (a *app) serve(ctx context.Context, cfg node.Config) error {
 		}
 		if first {
 			fmt.Fprintf(a.out, "%s %s\nready\n", cfg.Location.Name, n.URL())
-			go releaseStartMemory()
+			go debug.FreeOSMemory() // a location at rest runs no GC cycle, so it would keep the 19 MiB in which a password was hashed
 		}
 		return untilEnd(ctx, n, a.err)
 	})
