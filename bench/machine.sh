@@ -1,10 +1,10 @@
 # The machine on which figures are taken, as a line of results. To be sourced; needs $go.
 
-# Changed documents do not make the commit dirty, because a run writes docs/benchmarks.md itself.
+# Changed documents do not make the commit dirty, because a run writes docs/benchmarks.md and its chart itself.
 measured_commit() {
 	local name
 	name=$(git describe --tags --always 2>/dev/null) || { echo unknown; return; }
-	git diff --quiet HEAD -- . ':!*.md' || name+=-dirty
+	git diff --quiet HEAD -- . ':!*.md' ':!docs/images/world.svg' || name+=-dirty
 	echo "$name"
 }
 

@@ -4,8 +4,9 @@ short_warmup=$((warmup < 2 ? warmup : 2))
 events=${BENCH_EVENTS:-3000000} documents=${BENCH_DOCUMENTS:-1000000}
 compared="$rounds × $seconds s after $warmup s" brief="$short s after $short_warmup s"
 
-sections=(comparisons core import streams mqtt compute applications streaming promises roles machines forwarding planet regions sharding capacity text vectors files resp jobs)
+sections=(world comparisons core import streams mqtt compute applications streaming promises roles machines forwarding planet regions sharding capacity text vectors files resp jobs)
 declare -A parts_of=(
+	[world]=world
 	[comparisons]='insert set queries ycsb jetstream visibility catch-up apply'
 	[core]='insert set queries reads replicate bootstrap series footprint console'
 	[import]=import
@@ -31,6 +32,7 @@ declare -A parts_of=(
 
 # What is built or installed for a part. ./PACKAGE stands for its test binary.
 declare -A needs=(
+	[world]='testdata/world mongodb'
 	[queries]=testdata/clients
 	[ycsb]='testdata/clients mongodb'
 	[jetstream]=testdata/jetstream
@@ -111,6 +113,21 @@ part_mqtt() { peer mosquitto "$compared, ${BENCH_CONNECTIONS:-10000} connections
 part_flink() { peer flink "$rounds × $events events"; }
 part_bulk() { peer bulk "$rounds × 30000 documents"; }
 part_regions() { bench/regions.sh "$RESULTS"; }
+
+part_world() {
+	local before steady flood cut systems postgres couchdb
+	read -r before steady flood cut <<<"${BENCH_WORLD:-5 25 5 60}"
+	read -ra systems <<<"${BENCH_WORLD_SYSTEMS:-selvedge selvedge-failover postgres-primary postgres-logical mongodb couchdb}"
+	[ "$(stat -f -c %T "$folder")" != tmpfs ] || { echo "$folder is in memory: set BENCH_DIR to a folder on a disk" >&2; return 1; }
+	postgres=$(conda_postgres)
+	couchdb=$(conda_package couchdb=3.3.1)
+	find_mongodb
+	chmod 755 "$folder" # PostgreSQL may run as another user
+	lengths "$steady s of steady load after $before s, $flood s of full load, a cut of $cut s"
+	"$tools/world" -dir "$folder" -port "${BENCH_PORT:-18400}" -warmup "${before}s" -steady "${steady}s" -flood "${flood}s" -cut "${cut}s" \
+		-selvedge "$PROGRAM" -postgres "$postgres/bin" -mongod "$MONGOD" -couchdb "$couchdb/lib/couchdb" "${systems[@]}" >>"$RESULTS"
+	"$PROGRAM" bench report "$RESULTS" docs/images/world.svg --part world-chart
+}
 
 part_visibility() {
 	lengths "$compared"

@@ -17,6 +17,7 @@ const beginMark = "<!-- figures: written by "
 type part struct {
 	end    string
 	tables []table
+	text   func(figures, runNotes) string // instead of tables
 }
 
 // table holds the figures of one topic. The only table of a part has no title, because the document gives it a heading.
@@ -28,18 +29,20 @@ type table struct {
 // partOf returns the part with the given name.
 func partOf(name string) (part, error) {
 	single := func(topic string, rows []row) part {
-		return part{"<!-- end of figures of " + topic + " -->", []table{{rows: rows}}}
+		return part{end: "<!-- end of figures of " + topic + " -->", tables: []table{{rows: rows}}}
 	}
 	parts := map[string]part{
-		"":             {"<!-- end of figures -->", coreTables()},
-		"comparisons":  {"<!-- end of figures of comparisons -->", comparisonTables()},
-		"forwarding":   {"<!-- end of figures of forwarding -->", forwardingTables()},
-		"sharding":     {"<!-- end of figures of sharding -->", shardingTables()},
-		"capacity":     {"<!-- end of figures of capacity -->", capacityTables()},
-		"text":         {"<!-- end of figures of text -->", textTables()},
-		"vectors":      {"<!-- end of figures of vectors -->", vectorTables()},
-		"jobs":         {"<!-- end of figures of large jobs -->", jobTables()},
-		"promises":     {"<!-- end of figures of promises -->", promiseTables()},
+		"":             {end: "<!-- end of figures -->", tables: coreTables()},
+		"comparisons":  {end: "<!-- end of figures of comparisons -->", tables: comparisonTables()},
+		"forwarding":   {end: "<!-- end of figures of forwarding -->", tables: forwardingTables()},
+		"sharding":     {end: "<!-- end of figures of sharding -->", tables: shardingTables()},
+		"capacity":     {end: "<!-- end of figures of capacity -->", tables: capacityTables()},
+		"text":         {end: "<!-- end of figures of text -->", tables: textTables()},
+		"vectors":      {end: "<!-- end of figures of vectors -->", tables: vectorTables()},
+		"jobs":         {end: "<!-- end of figures of large jobs -->", tables: jobTables()},
+		"promises":     {end: "<!-- end of figures of promises -->", tables: promiseTables()},
+		"world":        {end: "<!-- end of figures of the world -->", text: worldText},
+		"world-chart":  {end: "<!-- end of figures of the chart -->", text: worldChart},
 		"files":        single("files", fileRows()),
 		"resp":         single("Redis commands", redisRows()),
 		"applications": single("applications", applicationRows()),
@@ -211,6 +214,9 @@ func Report(results, document []byte, name string) ([]byte, error) {
 	all, notes, err := collect(results)
 	if err != nil {
 		return nil, err
+	}
+	if in.text != nil {
+		return slices.Concat(document[:begin], []byte("\n\n"+in.text(all, notes)), document[end:]), nil
 	}
 	var b strings.Builder
 	b.Write(document[:begin])

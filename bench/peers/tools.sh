@@ -18,6 +18,12 @@ conda_package() {
 	echo "$prefix"
 }
 
-find_mongodb() { MONGOD=${MONGOD:-$(conda_package mongodb=8.0.23)/bin/mongod}; }
+# conda_postgres prints the folder of PostgreSQL 18. It refuses to run as root, and other users cannot read root's cache.
+conda_postgres() (
+	[ "$(id -u)" != 0 ] || XDG_CACHE_HOME=/var/cache
+	conda_package postgresql=18.6
+)
+
+find_mongodb() { MONGOD=${MONGOD:-$(conda_package mongodb=8.3.7)/bin/mongod}; }
 
 find_flink() { FLINK_LIB=${FLINK_LIB:-$(conda_package apache-flink-libraries=2.2.0 --no-deps)/pyflink/lib}; }
