@@ -3,7 +3,6 @@ package world
 import (
 	"context"
 	"fmt"
-	"log"
 	"slices"
 	"time"
 )
@@ -14,6 +13,8 @@ type System struct {
 	Network *Network
 	// ProcessorTime returns what all servers have used so far.
 	ProcessorTime func() time.Duration
+	// Logf gets the progress, and examples of failed requests.
+	Logf func(format string, arguments ...any)
 }
 
 // run is the state of one measurement.
@@ -35,7 +36,7 @@ func Measure(ctx context.Context, system System, lengths Lengths) (map[string]fl
 		if err := phase.run(ctx); err != nil {
 			return nil, fmt.Errorf("%s: %w", phase.name, err)
 		}
-		log.Printf("%s: %.1f s", phase.name, time.Since(began).Seconds())
+		r.Logf("%s: %.1f s", phase.name, time.Since(began).Seconds())
 	}
 	return r.figures, nil
 }
@@ -81,7 +82,7 @@ func (r *run) steady(ctx context.Context) error {
 	r.ledger.add(all)
 	r.ledger.lines += len(times)
 	r.setPercentiles("visible", times)
-	r.figures["failed"] = float64(len(logFailures("steady load", all)))
+	r.figures["failed"] = float64(len(r.logFailures("steady load", all)))
 	for kind, list := range all.byKind() {
 		r.setPercentiles(kind, list.latencies())
 		for city := range Cities {
@@ -124,7 +125,7 @@ func (r *run) cut(ctx context.Context) error {
 	for side, remote := range map[string]bool{"remote": true, "rest": false} {
 		own := all.where(func(q request) bool { return (q.city == Remote) == remote })
 		for kind, list := range own.byKind() {
-			failed := logFailures(kind+" in the cut, "+side, list)
+			failed := r.logFailures(kind+" in the cut, "+side, list)
 			r.figures[side+"_"+kind+"_percent"] = 100 * float64(len(list)-len(failed)) / float64(len(list))
 		}
 		r.figures[side+"_sold"] = float64(len(own.where(func(q request) bool { return q.sold && q.err == nil })))
@@ -145,10 +146,10 @@ func (r *run) cut(ctx context.Context) error {
 }
 
 // logFailures shows the first and the last error, so that a fault of the set-up is not taken for one of the system.
-func logFailures(what string, all requests) requests {
+func (r *run) logFailures(what string, all requests) requests {
 	failed := all.failed()
 	if n := len(failed); n > 0 {
-		log.Printf("%s: %d of %d failed; first: %.200v; last: %.200v", what, n, len(all), failed[0].err, failed[n-1].err)
+		r.Logf("%s: %d of %d failed; first: %.200v; last: %.200v", what, n, len(all), failed[0].err, failed[n-1].err)
 	}
 	return failed
 }

@@ -98,7 +98,7 @@ func measure(ctx context.Context, o options, name string) (err error) {
 		return fmt.Errorf("set-up: %w", err)
 	}
 	log.Printf("set-up: %.1f s; %s", time.Since(began).Seconds(), system.settings)
-	figures, err := world.Measure(ctx, world.System{Shops: system.shops, Network: l.network, ProcessorTime: l.processorTime}, o.lengths)
+	figures, err := world.Measure(ctx, world.System{Shops: system.shops, Network: l.network, ProcessorTime: l.processorTime, Logf: log.Printf}, o.lengths)
 	if err != nil {
 		return err
 	}
