@@ -62,8 +62,8 @@ const maxMeasurementAge = 10 * time.Second
 
 // limitError translates a *metering.LimitError into an API error with a retry delay.
 func limitError(c *Call, err error) error {
-	var e *metering.LimitError
-	if !errors.As(err, &e) {
+	e, ok := errors.AsType[*metering.LimitError](err)
+	if !ok {
 		return orNil(err)
 	}
 	out := Fail(TenantLimit, "%s of tenant %s: %d of %d %s are used", e.Limit, quote(c.Tenant), e.Used, e.Max, e.Unit)
