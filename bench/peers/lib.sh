@@ -106,7 +106,7 @@ go_client() {
 	SELVEDGE_API_KEY=$key "$tools/clients" -url "$1" -server-pid "$2" -callers "$writers" -warmup "${warmup}s" -duration "${seconds}s" "${@:3}"
 }
 
-# start_location FOLDER PORT: sets location_pid and location_url.
+# start_location FOLDER PORT: sets location_pid and location_url. cpu_profile may name a file, which an orderly stop completes.
 start_location() {
 	cat >"$1.yaml" <<YAML
 location:
@@ -123,7 +123,7 @@ mesh:
 log:
   level: warn
 YAML
-	"$program" serve --config "$1.yaml" >/dev/null &
+	"$program" serve --config "$1.yaml" ${cpu_profile:+--cpuprofile "$cpu_profile"} >/dev/null &
 	location_pid=$!
 	location_url=http://127.0.0.1:$2
 	stopped+=("$location_pid")

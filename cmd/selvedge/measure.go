@@ -65,17 +65,11 @@ func (a *app) bench(w bench.Workload, o bench.Options, cpuProfile, allocProfile 
 	if o.Program, err = os.Executable(); err != nil {
 		return fmt.Errorf("path of this program: %w", err)
 	}
-	if cpuProfile != "" {
-		file, err := os.Create(cpuProfile)
-		if err != nil {
-			return fmt.Errorf("profile: %w", err)
-		}
-		defer func() { _ = file.Close() }()
-		if err := pprof.StartCPUProfile(file); err != nil {
-			return fmt.Errorf("profile: %w", err)
-		}
-		defer pprof.StopCPUProfile()
+	stopProfile, err := startCPUProfile(cpuProfile)
+	if err != nil {
+		return err
 	}
+	defer stopProfile()
 	if allocProfile != "" {
 		runtime.MemProfileRate = 512 << 10 // Go's default, which main has turned off
 	}
@@ -94,6 +88,25 @@ func (a *app) bench(w bench.Workload, o bench.Options, cpuProfile, allocProfile 
 		return writeAllocs(allocProfile)
 	}
 	return nil
+}
+
+// startCPUProfile does nothing for an empty path.
+func startCPUProfile(path string) (stop func(), err error) {
+	if path == "" {
+		return func() {}, nil
+	}
+	file, err := os.Create(path)
+	if err != nil {
+		return nil, fmt.Errorf("profile: %w", err)
+	}
+	if err := pprof.StartCPUProfile(file); err != nil {
+		_ = file.Close()
+		return nil, fmt.Errorf("profile: %w", err)
+	}
+	return func() {
+		pprof.StopCPUProfile()
+		_ = file.Close()
+	}, nil
 }
 
 func sayResult(w io.Writer, r bench.Result) error {

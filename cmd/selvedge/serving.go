@@ -181,7 +181,7 @@ func newLogger(w io.Writer, l node.LogConfig) *slog.Logger {
 }
 
 func (a *app) serveCommand() *cobra.Command {
-	var file string
+	var file, cpuProfile string
 	c := &cobra.Command{
 		Use:   "serve --config FILE",
 		Short: "Run one location",
@@ -206,10 +206,17 @@ func (a *app) serveCommand() *cobra.Command {
 			node.LimitHeap(resources.Container, cfg.Logger)
 			node.PaceGC()
 			node.TuneThreads()
+			stopProfile, err := startCPUProfile(cpuProfile)
+			if err != nil {
+				return err
+			}
+			defer stopProfile()
 			return a.serve(cmd.Context(), cfg)
 		},
 	}
 	c.Flags().StringVar(&file, "config", "", "YAML file (required)")
+	c.Flags().StringVar(&cpuProfile, "cpuprofile", "", "write a CPU profile of the whole run to this file")
+	c.Flags().Lookup("cpuprofile").Hidden = true // for the profile with which releases are optimised
 	return c
 }
 
