@@ -15,10 +15,14 @@ func targetRows() []row {
 	upperBoundRow := func(what, unit string, target, floor float64, workload, name string) row {
 		return row{what: what, unit: unit, target: target, floor: floor, limit: true, value: one(workload, name)}
 	}
+	baselineRow := func(what, workload string) row {
+		return row{what: what, unit: "x", target: 0.75, floor: 0.9, limit: true, value: ratio("current-"+workload, "server_cpu_us", "baseline-"+workload, "server_cpu_us")}
+	}
 	const calls, messages = "per_second", "messages_per_second"
 	return []row{
 		ratioRow("Durable inserts over HTTP, against PostgreSQL", 1.8, 1.2, "insert-http", "postgres-insert", calls),
 		ratioRow("Durable inserts, in process, against PostgreSQL", 4, 2.7, "insert", "postgres-insert", calls),
+		ratioRow("Three servers that all take durable inserts, until all have all, against PostgreSQL", 2.2, 1.8, "three-selvedge", "three-postgres", calls),
 		ratioRow("Lookups by key over HTTP, against PostgreSQL", 0.7, 0.55, "query-point-http", "postgres-point", calls),
 		ratioRow("Lookups by index over HTTP, against PostgreSQL", 0.7, 0.55, "query-indexed-http", "postgres-indexed", calls),
 		ratioRow("Lookups by key from the Go client, against pgx", 1.5, 1, "selvedge-go-point", "postgres-go-point", calls),
@@ -35,7 +39,9 @@ func targetRows() []row {
 		upperBoundRow("WAN at 1,000/s: visibility over the one-way delay, p50", "ms", 1, 2, "visibility", "over_one_way_p50_ms"),
 		upperBoundRow("WAN at 1,000/s: visibility over the one-way delay, p99", "ms", 5, 12, "visibility", "over_one_way_p99_ms"),
 		upperBoundRow("Local commits while a backlog is applied: p99, relative to idle", "x", 3, 6, "catch-up", "ratio"),
-		upperBoundRow("Applying a remote insert: processor time, relative to its commit", "x", 0.4, 0.7, "apply", "ratio"),
+		upperBoundRow("Applying a remote insert: processor time, relative to its commit", "x", 0.4, 0.55, "apply", "ratio"),
+		baselineRow("Processor time of an insert over HTTP, against 0.4.0", "insert"),
+		baselineRow("the same of a lookup by key", "lookup"),
 	}
 }
 
@@ -47,6 +53,7 @@ func bothSidesRows() []row {
 	const calls, messages = "per_second", "messages_per_second"
 	return slices.Concat(
 		pair("Inserts over HTTP", "insert-http", "PostgreSQL", "postgres-insert", calls),
+		pair("Inserts at three servers", "three-selvedge", "PostgreSQL", "three-postgres", calls),
 		pair("Lookups by key over HTTP", "query-point-http", "PostgreSQL", "postgres-point", calls),
 		pair("Lookups by index over HTTP", "query-indexed-http", "PostgreSQL", "postgres-indexed", calls),
 		pair("Lookups by key from the Go client", "selvedge-go-point", "pgx", "postgres-go-point", calls),

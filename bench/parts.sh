@@ -7,7 +7,7 @@ compared="$rounds × $seconds s after $warmup s" brief="$short s after $short_wa
 sections=(world comparisons core import streams mqtt compute applications streaming promises roles machines forwarding planet regions sharding capacity text vectors files resp jobs)
 declare -A parts_of=(
 	[world]=world
-	[comparisons]='insert set queries ycsb jetstream visibility catch-up apply'
+	[comparisons]='insert three-servers set queries ycsb jetstream visibility catch-up apply release'
 	[core]='insert set queries reads replicate bootstrap series footprint console'
 	[import]=import
 	[streams]='sockets idle-streams live-queries'
@@ -104,6 +104,8 @@ go_bench() {
 }
 
 part_insert() { peer postgres "$compared"; }
+part_three_servers() { peer three "$compared"; }
+part_release() { peer release "$compared for inserts, $rounds × $brief for lookups among $documents documents"; }
 part_set() { peer redis "$compared"; }
 part_queries() { peer queries "$rounds × $brief, $documents documents"; }
 part_ycsb() { peer ycsb "$compared, ${BENCH_RECORDS:-1000000} records"; }

@@ -17,7 +17,7 @@ func redisRows() []row {
 	}
 	return []row{
 		againstRedis("GET, against Redis", "get", 0.6),
-		againstRedis("SET", "set", 0.5),
+		againstRedis("SET", "set", 0.6),
 		againstRedis("INCR of one key", "incr", 0.5),
 		againstRedis("HSET", "hset", 0.3),
 		againstRedis("SADD", "sadd", 0.3),

@@ -1,10 +1,11 @@
-# Starts a PostgreSQL cluster of its own on loopback; sourced after lib.sh, not run. postgres_settings may hold more lines of its configuration.
-bin=${POSTGRES_BIN:-/usr/lib/postgresql/15/bin}
+# Starts a PostgreSQL cluster of its own on loopback; sourced after lib.sh, not run. postgres_settings may hold more lines of its configuration,
+# and postgres_folder another name for its data.
+bin=${POSTGRES_BIN:-$(conda_postgres)/bin}
 as=()
-[ "$(id -u)" -eq 0 ] && as=(runuser -u postgres --)
+[ "$(id -u)" -eq 0 ] && as=(runuser -u nobody --)
 
 start_postgres() {
-	"${as[@]}" "$bin/postgres" -D "$pg" >"$work/postgres.log" 2>&1 &
+	"${as[@]}" "$bin/postgres" -D "$pg" >"$pg.log" 2>&1 &
 	eventually "$bin/pg_isready" -q -h 127.0.0.1 -p "$pg_port"
 	# With runuser between, the server is the child.
 	postgres_pid=$(head -1 "$pg/postmaster.pid")
@@ -21,10 +22,10 @@ no_backends() {
 
 psql() { "$bin/psql" -X -q -A -t -v ON_ERROR_STOP=1 -h 127.0.0.1 -p "$pg_port" -U bench postgres "$@"; }
 
-pg=$work/postgres
+pg=$work/${postgres_folder:-postgres}
 pg_port=$(free_port $((first_port + 50)))
 mkdir "$pg"
-[ "${#as[@]}" -gt 0 ] && chown postgres "$pg"
+[ "${#as[@]}" -gt 0 ] && chown nobody "$pg"
 "${as[@]}" "$bin/initdb" -D "$pg" -U bench --auth=trust --encoding=UTF8 --no-locale --no-sync >/dev/null
 cat >>"$pg/postgresql.conf" <<CONF
 listen_addresses = '127.0.0.1'
