@@ -1,9 +1,11 @@
 package codec
 
 import (
+	"reflect"
 	"strings"
 	"testing"
 
+	"github.com/selvedge-db/selvedge/crdt"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -41,4 +43,25 @@ func FuzzCanonicalObjectIsWrittenUnchanged(f *testing.F) {
 			t.Fatalf("%q is parsed as %s: %v", text, parsed, err)
 		}
 	})
+}
+
+func TestLazyInsertParsesToTheSameChange(t *testing.T) {
+	t.Parallel()
+	for text, isLazy := range map[string]bool{`{"a":[1,{"b":null}],"c":"d"}`: true, `{"a":"line\n"}`: false} {
+		body := AppendChange(nil, Change{Kind: Document, Collection: "c", Key: "k", Ops: []crdt.Op{{Kind: crdt.OpInsert, Value: value.Lazy(text)}}})
+		body = AppendChange(body, Change{Kind: Document, Collection: "c", Key: "l", Ops: []crdt.Op{{Kind: crdt.OpInsert, Value: value.Lazy(text)}}})
+		want, err := DecodeChanges(body)
+		got, lazyErr := DecodeChangesLazily(body)
+		if err != nil || lazyErr != nil || len(got) != 2 {
+			t.Fatal(got, err, lazyErr)
+		}
+		for i := range got {
+			if (string(got[i].Data) == text) != isLazy || !value.Identical(got[i].Ops[0].Value, want[i].Ops[0].Value) {
+				t.Errorf("%s is decoded as %+v", text, got[i])
+			}
+			if err := got[i].Parse(); err != nil || !reflect.DeepEqual(got[i], want[i]) {
+				t.Errorf("%s is parsed as %+v, want %+v: %v", text, got[i], want[i], err)
+			}
+		}
+	}
 }

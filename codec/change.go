@@ -166,7 +166,22 @@ func appendOp(dst []byte, op *crdt.Op, before value.Path) []byte {
 }
 
 // DecodeChanges reads a body. Data of the changes is part of body, not a copy.
-func DecodeChanges(body []byte) ([]Change, error) {
+func DecodeChanges(body []byte) ([]Change, error) { return decodeChanges(body, false) }
+
+// DecodeChangesLazily is DecodeChanges for a caller that mostly stores new documents as they are. If a change only inserts a document,
+// its value may be a value.Lazy, whose text is then in Data. Finding a member in that takes a scan, so call Parse before a merge.
+func DecodeChangesLazily(body []byte) ([]Change, error) { return decodeChanges(body, true) }
+
+// Parse turns a change of DecodeChangesLazily into that of DecodeChanges.
+func (c *Change) Parse() (err error) {
+	if c.Kind == Document && c.Data != nil {
+		c.Ops[0].Value, err = value.Parse(c.Data, bodyLimits())
+		c.Data = nil
+	}
+	return err
+}
+
+func decodeChanges(body []byte, lazily bool) ([]Change, error) {
 	r := NewReader("changes", body)
 	var out []Change
 	for r.Len() > 0 {
@@ -174,7 +189,7 @@ func DecodeChanges(body []byte) ([]Change, error) {
 		if len(out) > 0 {
 			before = &out[len(out)-1]
 		}
-		c := r.change(before)
+		c := r.change(before, lazily)
 		if r.err != nil {
 			return nil, r.err
 		}
@@ -183,7 +198,7 @@ func DecodeChanges(body []byte) ([]Change, error) {
 	return out, r.err
 }
 
-func (r *Reader) change(before *Change) Change {
+func (r *Reader) change(before *Change, lazily bool) Change {
 	head := r.Byte()
 	c := Change{Kind: ChangeKind(head &^ changeSame)}
 	switch {
@@ -206,6 +221,12 @@ func (r *Reader) change(before *Change) Change {
 	n := r.Count(1)
 	if n == 0 || r.err != nil {
 		return c
+	}
+	if lazily && n == 1 {
+		if c.Data = r.canonicalInsert(); c.Data != nil {
+			c.Ops = []crdt.Op{{Kind: crdt.OpInsert, Value: value.Lazy(string(c.Data))}}
+			return c
+		}
 	}
 	c.Ops = make([]crdt.Op, 0, min(n, 64)) // more only when they turn out to be there
 	var path value.Path
@@ -247,8 +268,6 @@ func (r *Reader) op(before value.Path) crdt.Op {
 		op.Number, op.Sides, op.To = r.Varint(), crdt.Sides(r.Byte()), clock.Origin(r.Uvarint32())
 	case op.Kind == crdt.OpKey:
 		op.Key = r.keyChange()
-	case op.Kind == crdt.OpInsert && len(op.Path) == 0:
-		op.Value = r.document()
 	case op.Kind.HasValue():
 		op.Value = r.value()
 	}
@@ -283,14 +302,18 @@ func (r *Reader) path(head byte, before value.Path) value.Path {
 	return path
 }
 
-// document is value for a new document. That is mostly stored as it is, so its text is parsed only if somebody needs its parts.
-func (r *Reader) document() value.Value {
+// canonicalInsert reads an operation that inserts a whole document in canonical text. At any other it returns nil, and reads nothing.
+func (r *Reader) canonicalInsert() []byte {
 	ahead := *r
-	if text := ahead.Bytes(); ahead.err == nil && isCanonicalObject(text) {
-		*r = ahead
-		return value.Lazy(string(text))
+	if ahead.Byte() != byte(crdt.OpInsert) { // the other bits would describe a path
+		return nil
 	}
-	return r.value()
+	text := ahead.Bytes()
+	if ahead.err != nil || !isCanonicalObject(text) {
+		return nil
+	}
+	*r = ahead
+	return text
 }
 
 // value reads a length and a JSON text.

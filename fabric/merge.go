@@ -27,7 +27,7 @@ func (c *Core) Apply(e *codec.Entry, wallMs int64) error {
 	if err := c.usable(); err != nil {
 		return err
 	}
-	changes, err := codec.DecodeChanges(e.Body)
+	changes, err := codec.DecodeChangesLazily(e.Body)
 	if err != nil {
 		return fmt.Errorf("entry %s: %w", e.Stamp, err)
 	}
@@ -261,7 +261,10 @@ func (m *merging) document(ch *codec.Change) error {
 		return err
 	}
 	if m.insertsWhole(d, ch.Ops) {
-		return m.insertWhole(d, ch.Ops[0].Value)
+		return m.insertWhole(d, ch)
+	}
+	if err := ch.Parse(); err != nil {
+		return err
 	}
 	doc := m.merged(d.dkey)
 	if doc == nil {

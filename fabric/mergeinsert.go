@@ -1,8 +1,6 @@
 package fabric
 
 import (
-	"bytes"
-
 	"github.com/selvedge-db/selvedge/codec"
 	"github.com/selvedge-db/selvedge/crdt"
 	"github.com/selvedge-db/selvedge/value"
@@ -20,10 +18,12 @@ func (m *merging) insertsWhole(d *writing, ops []crdt.Op) bool {
 }
 
 // insertWhole stores a document without merge metadata, as a local insert would. The caller has checked insertsWhole.
-func (m *merging) insertWhole(d *writing, content value.Value) error {
-	var room [2048]byte // textSize would parse the content
-	encoded, stampAt := codec.AppendUniformDocument(room[:0], content)
-	record := bytes.Clone(encoded)
+func (m *merging) insertWhole(d *writing, ch *codec.Change) error {
+	content, size := ch.Ops[0].Value, len(ch.Data)
+	if size == 0 {
+		size = textSize(content)
+	}
+	record, stampAt := codec.AppendUniformDocument(make([]byte, 0, 32+size), content)
 	codec.PatchStamp(record, stampAt, m.entry.Stamp)
 	d.record, d.text, d.value, d.exists = record, codec.RecordText(record), content, true
 	_, d.hash = codec.RecordRev(record)
