@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 
+	"github.com/selvedge-db/selvedge/api/operation"
 	"github.com/selvedge-db/selvedge/api/session"
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/fabric"
@@ -41,7 +42,11 @@ func (p *Position) Resume(ctx context.Context, c *Call) error {
 	if err := s.recall(ctx, c, &Envelope{Session: c.token}, c.level.session); err != nil {
 		return err
 	}
-	return s.entitle(c) // what was waited for may be from after a change of the rights
+	// What was waited for may be from after a change of the rights.
+	if err := s.entitle(c); err != nil || c.request.Operation.Scope == operation.OfNothing {
+		return err
+	}
+	return c.request.authorize(c.request.Operation, c.request.Resource)
 }
 
 // Take empties the position, and returns its token. That is empty if the session need remember nothing.
