@@ -22,6 +22,9 @@ func (r *Ref) messageID() messages.ID { return messages.ID{Stamp: r.stamp, Index
 
 // countAsDelivered makes a cursor that has passed a discarded message skip its copies.
 func (p *Progress) countAsDelivered(r *Ref) {
+	if slices.ContainsFunc(p.Deferred, func(d Deferral) bool { return d.Stream == r.Stream && d.messageID() == r.messageID() }) {
+		return // the flight is that of a shared subscription, and the cursor still owes the message
+	}
 	for i := range p.Cursors {
 		if c := &p.Cursors[i]; c.Stream == r.Stream && !r.retained {
 			delete(c.discarded.undelivered, r.messageID())
