@@ -16,7 +16,7 @@ func TestReportNamesEveryCommitAndLength(t *testing.T) {
 {"name":"machine","notes":{"part":"ycsb","steal":"27"}}
 {"name":"selvedge-go-ycsb-a","figures":{"per_second":900,"server_cpu_us":30,"client_cpu_us":20}}
 {"name":"mongodb-go-ycsb-a","figures":{"per_second":1000}}
-{"name":"apply","figures":{"ratio":0.6}}
+{"name":"apply","figures":{"ratio":0.5}}
 `
 	out, err := Report([]byte(results), []byte(beginMark+"hand -->\n<!-- end of figures of comparisons -->"), "comparisons")
 	if err != nil {
@@ -24,12 +24,12 @@ func TestReportNamesEveryCommitAndLength(t *testing.T) {
 	}
 	for _, want := range []string{"Run: commit abc and def; load average before the run 0.1.\nLengths: 3 × 5 s (`insert`, `ycsb`).\n",
 		"unreliable:** 27 % (`ycsb`).\n",
-		"| 0.90 x |  |\n", "| 0.60 x |  |\n", "| YCSB A | 900 /s; server 30 µs; client 20 µs |"} {
+		"| 0.90 x |  |\n", "| 0.50 x |  |\n", "| YCSB A | 900 /s; server 30 µs; client 20 µs |"} {
 		if !strings.Contains(string(out), want) {
 			t.Errorf("no %q in\n%s", want, out)
 		}
 	}
-	wantVerdicts(t, results, "comparisons", "0.90 x; target 1.50, below the floor of 1\n", "0.60 x; target 0.40, missed\n")
+	wantVerdicts(t, results, "comparisons", "0.90 x; target 1.50, below the floor of 1\n", "0.50 x; target 0.40, missed\n")
 }
 
 func wantVerdicts(t *testing.T, results, part string, wanted ...string) {
