@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/selvedge-db/selvedge/api/session"
+	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/internal/testnet"
 )
 
@@ -23,13 +25,15 @@ func TestConnectionHasTheHeadersOfAnyWriter(t *testing.T) {
 		c := w.serveOverPipes().dial()
 		defer func() { _ = c.Close() }()
 		replies := bufio.NewReader(c)
+		// A reply has no token once its write is stable, unless the session has seen another fabric.
+		token := string(session.Append(nil, session.Reply{Tenant: "demo", Name: "other", Fabric: w.fabric("_system"), Seen: clock.Vector{}.With(99, 1)}))
 		for _, r := range []struct{ method, path, body string }{
 			{"POST", "/document/c", `{}`}, {"GET", "/document/c/long", ""}, {"HEAD", "/document/c/long", ""}, {"GET", "/document/c/missing", ""},
 			{"POST", "/cursor", `{"query":"RETURN 1"}`}, {"GET", "/collection", ""},
 		} {
 			time.Sleep(time.Second)
-			want := w.call(r.method, base+r.path, r.body, "User-Agent", "Mozilla/5.0")
-			writeRequestHead(t, c, r.method, r.path, fmt.Sprintf("User-Agent: Mozilla/5.0\r\nContent-Length: %d\r\n", len(r.body)))
+			want := w.call(r.method, base+r.path, r.body, "User-Agent", "Mozilla/5.0", "Selvedge-Session", token)
+			writeRequestHead(t, c, r.method, r.path, fmt.Sprintf("User-Agent: Mozilla/5.0\r\nSelvedge-Session: %s\r\nContent-Length: %d\r\n", token, len(r.body)))
 			if r.body != "" {
 				_, _ = io.WriteString(c, r.body) // reading the reply reports a failure
 			}
@@ -55,7 +59,7 @@ func TestConnectionHasTheHeadersOfAnyWriter(t *testing.T) {
 					}
 				}
 			}
-			if !maps.EqualFunc(got.Header, want.header, slices.Equal) {
+			if !maps.EqualFunc(got.Header, want.header, slices.Equal) || got.Header.Get("Selvedge-Session") == "" {
 				t.Errorf("%v:\n%v, want\n%v", r, got.Header, want.header)
 			}
 		}
