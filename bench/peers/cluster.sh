@@ -16,7 +16,7 @@ start_postgres() {
 no_backends() {
 	local pid
 	for pid in $(pgrep -P "$postgres_pid"); do
-		grep -qaE 'checkpointer|writer|walwriter|autovacuum|replication' "/proc/$pid/cmdline" || return 1
+		grep -qaE 'checkpointer|writer|walwriter|autovacuum|replication|io worker' "/proc/$pid/cmdline" || return 1
 	done
 }
 
