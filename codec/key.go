@@ -130,8 +130,8 @@ func appendKeyDocument(dst []byte, d *crdt.Document, offsets []int) ([]byte, []i
 	return dst, offsets
 }
 
-// UniformKeyRecord returns the record of a document that one transaction has written whole, whose stamp is not known yet. stampOffset is
-// where it goes.
+// UniformKeyRecord returns the record of a document that one transaction has written whole. The stamp is not known yet, so the
+// caller must write it at stampOffset.
 func UniformKeyRecord(c *rediskey.Content) (record []byte, stampOffset int) {
 	const fieldBytes = 64 // the names and the type in the text
 	record = appendRecordHead(make([]byte, 0, recordFixed+fieldBytes+len(c.Key)+len(c.Member)+len(c.Value)), 0, crdt.Pending)

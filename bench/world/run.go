@@ -42,7 +42,7 @@ func Measure(ctx context.Context, system System, lengths Lengths) (map[string]fl
 }
 
 func (r *run) warmUp(ctx context.Context) error {
-	if err := r.settle(ctx); err != nil {
+	if err := r.awaitConvergence(ctx); err != nil {
 		return err
 	}
 	// One turn of probes proves that writes get from each city to all others.
@@ -54,8 +54,8 @@ func (r *run) warmUp(ctx context.Context) error {
 	return err
 }
 
-// settle keeps the backlog of one phase out of the next.
-func (r *run) settle(ctx context.Context) error {
+// awaitConvergence keeps the backlog of one phase out of the next.
+func (r *run) awaitConvergence(ctx context.Context) error {
 	f, _, err := r.ledger.audit(ctx, r.Shops, r.lengths.Settle)
 	if err == nil && !f.converged {
 		return fmt.Errorf("the cities differ without a cut: %+v", f)
@@ -89,7 +89,7 @@ func (r *run) steady(ctx context.Context) error {
 			r.setPercentiles(Place(city).ID+"_"+kind, list.where(func(q request) bool { return q.city == city }).latencies())
 		}
 	}
-	return r.settle(ctx)
+	return r.awaitConvergence(ctx)
 }
 
 func (r *run) setPercentiles(name string, list []time.Duration) {

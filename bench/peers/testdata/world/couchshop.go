@@ -35,7 +35,7 @@ type couchDocument struct {
 	Sold        int    `json:"sold,omitempty"`
 }
 
-// tallyKey sorts behind the product's key, so that one range has the product and its tallies.
+// tallyKey sorts after the product's key, so that one range has the product and its tallies.
 func tallyKey(product, city int) string { return fmt.Sprintf("%s-%d", productKey(product), city) }
 
 func (s couchShop) call(ctx context.Context, method, path string, body, reply any) (err error) {
