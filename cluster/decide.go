@@ -55,7 +55,8 @@ type Decide struct {
 	// Proposed is set once the voters may have recorded the change.
 	Proposed bool
 
-	stored   SwapReply // the latest record that the voters have shown
+	voters   member.Voters
+	stored   SwapReply // the latest record that those voters have shown
 	proposal Record
 	swaps    int
 	done     bool
@@ -100,6 +101,9 @@ func (d *Decide) propose() Effect {
 	case d.swaps == maxSwaps:
 		return refuse(CodeNotYet, "the voters' record of fabric %s keeps changing: try again", d.Fabric.Title())
 	}
+	if voters := members.Failover().Voters; voters != d.voters {
+		d.voters, d.stored = voters, SwapReply{} // a version of one group could match an unread record of another
+	}
 	var isOpen bool
 	if d.proposal, isOpen = d.nextRecord(self, members); !d.Withdraw {
 		if !isOpen {
@@ -115,7 +119,7 @@ func (d *Decide) propose() Effect {
 		}
 	}
 	d.swaps, d.Proposed, d.proposal.Nonce = d.swaps+1, true, d.Nonce
-	return Swap{Voters: members.Failover().Voters, Fabric: d.Fabric.ID(), Version: d.stored.Version, Record: d.proposal}
+	return Swap{Voters: d.voters, Fabric: d.Fabric.ID(), Version: d.stored.Version, Record: d.proposal}
 }
 
 // HasVoice reports whether a member may have left something in the record of the present term.

@@ -34,6 +34,28 @@ func TestStaleRecordIsNoBallot(t *testing.T) {
 	}
 }
 
+func TestNewVotersAreAskedFromTheBeginning(t *testing.T) {
+	t.Parallel()
+	f := newFakeFabric(t, "fra", "lon", "syd")
+	f.commit(t, f.members.SetFailover(60_000))
+	name := func(group member.Voters) {
+		f.commit(t, f.members.Arm())
+		naming, _ := f.members.TowardsVoters(group, true)
+		f.commit(t, naming)
+	}
+	earlier, later := member.Voters{Nonce: 1}, member.Voters{Nonce: 2}
+	name(earlier)
+	d := Decide{Fabric: f, Change: member.Change{Kind: member.Verdict, Origin: 2}, Nonce: 7}
+	first := d.Next(0, Outcome{}).(Swap)
+	disarming, _ := f.members.TowardsVoters(later, true)
+	f.commit(t, disarming)
+	name(later)
+	body, err := json.Marshal(SwapReply{Version: 12, Record: Record{Term: first.Record.Term}})
+	if second, ok := d.Next(0, Outcome{Body: body, Err: err}).(Swap); !ok || second.Voters != later || second.Version != 0 {
+		t.Errorf("after the reply of the earlier voters it asks for %+v", second)
+	}
+}
+
 func TestRecordKeepsItsFormat(t *testing.T) {
 	t.Parallel()
 	const sample = `{"term":{"time":"65536","origin":1},"leaving":[3],"endedBy":2,"nonce":7}`
