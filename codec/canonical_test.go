@@ -47,11 +47,13 @@ func FuzzCanonicalObjectIsWrittenUnchanged(f *testing.F) {
 
 func TestLazyInsertParsesToTheSameChange(t *testing.T) {
 	t.Parallel()
+	var decoder LazyDecoder
 	for text, isLazy := range map[string]bool{`{"a":[1,{"b":null}],"c":"d"}`: true, `{"a":"line\n"}`: false} {
 		body := AppendChange(nil, Change{Kind: Document, Collection: "c", Key: "k", Ops: []crdt.Op{{Kind: crdt.OpInsert, Value: value.Lazy(text)}}})
-		body = AppendChange(body, Change{Kind: Document, Collection: "c", Key: "l", Ops: []crdt.Op{{Kind: crdt.OpInsert, Value: value.Lazy(text)}}})
+		body = AppendChange(body, Change{Kind: Document, Collection: "d", Key: "l", Ops: []crdt.Op{{Kind: crdt.OpInsert, Value: value.Lazy(text)}}})
 		want, err := DecodeChanges(body)
-		got, lazyErr := DecodeChangesLazily(body)
+		decoder.Reset()
+		got, lazyErr := decoder.Decode(body)
 		if err != nil || lazyErr != nil || len(got) != 2 {
 			t.Fatal(got, err, lazyErr)
 		}

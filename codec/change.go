@@ -166,30 +166,17 @@ func appendOp(dst []byte, op *crdt.Op, before value.Path) []byte {
 }
 
 // DecodeChanges reads a body. Data of the changes is part of body, not a copy.
-func DecodeChanges(body []byte) ([]Change, error) { return decodeChanges(body, false) }
+func DecodeChanges(body []byte) ([]Change, error) { return appendChanges(nil, body, nil) }
 
-// DecodeChangesLazily is DecodeChanges for a caller that mostly stores new documents as they are. If a change only inserts a document,
-// its value may be a value.Lazy, whose text is then in Data. Finding a member in that takes a scan, so call Parse before a merge.
-func DecodeChangesLazily(body []byte) ([]Change, error) { return decodeChanges(body, true) }
-
-// Parse turns a change of DecodeChangesLazily into that of DecodeChanges.
-func (c *Change) Parse() (err error) {
-	if c.Kind == Document && c.Data != nil {
-		c.Ops[0].Value, err = value.Parse(c.Data, bodyLimits())
-		c.Data = nil
-	}
-	return err
-}
-
-func decodeChanges(body []byte, lazily bool) ([]Change, error) {
+// appendChanges decodes a body into an empty slice. lazy is nil if all values are to be parsed.
+func appendChanges(out []Change, body []byte, lazy *LazyDecoder) ([]Change, error) {
 	r := NewReader("changes", body)
-	var out []Change
 	for r.Len() > 0 {
 		var before *Change
 		if len(out) > 0 {
 			before = &out[len(out)-1]
 		}
-		c := r.change(before, lazily)
+		c := r.change(before, lazy)
 		if r.err != nil {
 			return nil, r.err
 		}
@@ -198,7 +185,7 @@ func decodeChanges(body []byte, lazily bool) ([]Change, error) {
 	return out, r.err
 }
 
-func (r *Reader) change(before *Change, lazily bool) Change {
+func (r *Reader) change(before *Change, lazy *LazyDecoder) Change {
 	head := r.Byte()
 	c := Change{Kind: ChangeKind(head &^ changeSame)}
 	switch {
@@ -207,7 +194,7 @@ func (r *Reader) change(before *Change, lazily bool) Change {
 	case c.Kind >= changeKindEnd:
 		r.FailNewer(fmt.Sprintf("unknown %s", c.Kind))
 	case head&changeSame == 0:
-		c.Collection, c.Generation = r.name("collection"), r.Uvarint32()
+		c.Collection, c.Generation = lazy.readCollection(r), r.Uvarint32()
 	case before == nil:
 		r.Fail("the first change names no collection")
 	default:
@@ -222,9 +209,9 @@ func (r *Reader) change(before *Change, lazily bool) Change {
 	if n == 0 || r.err != nil {
 		return c
 	}
-	if lazily && n == 1 {
+	if lazy != nil && n == 1 {
 		if c.Data = r.canonicalInsert(); c.Data != nil {
-			c.Ops = []crdt.Op{{Kind: crdt.OpInsert, Value: value.Lazy(string(c.Data))}}
+			c.Ops = lazy.insertOf(c.Data)
 			return c
 		}
 	}

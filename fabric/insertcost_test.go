@@ -24,7 +24,7 @@ func (db *operationCounter) Apply(b kv.Batch) (kv.Pending, error) {
 
 // The test measures the allocations of the process, so it does not run in parallel.
 func TestCostOfRemoteInserts(t *testing.T) {
-	const inserts, maxAllocations, maxWrites = 1000, 20, 2 // the document and its log record
+	const inserts, maxAllocations, maxWrites = 1000, 10, 2 // the document and its log record
 	const document = `{"a":[1,[2],{"b":3}],"c":{"d":{"e":[true]}},"f":"text"}`
 	db := &operationCounter{DB: memory.New(memory.Options{})}
 	f := openOn(t, db, fabric.Limits{})

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"fmt"
+	"slices"
 
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/codec"
@@ -27,14 +28,16 @@ func (c *Core) Apply(e *codec.Entry, wallMs int64) error {
 	if err := c.usable(); err != nil {
 		return err
 	}
-	changes, err := codec.DecodeChangesLazily(e.Body)
+	defer c.merges.reset()
+	changes, err := c.merges.decoder.Decode(e.Body)
 	if err != nil {
 		return fmt.Errorf("entry %s: %w", e.Stamp, err)
 	}
 	if len(changes) >= minBulkChanges {
 		defer readAscending(c)()
 	}
-	m := merging{core: c, entry: e, seen: c.seenBy(e), wallMs: wallMs}
+	m := &c.merges.entry
+	m.core, m.entry, m.seen, m.wallMs = c, e, c.seenBy(e), wallMs
 	m.out.Remote, m.out.Body, m.out.Snapshot, m.out.Mark = e, e.Body, c.seq.Number(), onlyMarks(changes)
 	m.out.Unseen = onlyEscrowTransfers(changes)
 	members := c.members
@@ -167,8 +170,9 @@ type merging struct {
 	out    sequencer.Prepared
 	// schemaWrites are the schema documents that the entry changes.
 	schemaWrites []schemaDocument
-	cleared      [][2][]byte // ranges of keys that are deleted before out
-	undone       []func()    // takes back what the entry changed in memory so far
+	cleared      [][2][]byte      // ranges of keys that are deleted before out
+	undone       []func()         // takes back what the entry changed in memory so far
+	replaced     []replacedRecord // what undo puts back into the overlay
 	// visibility has the merged documents of collections with declared references, nil when there are none.
 	visibility *visibility
 	// endedExpiry has copies of the collections that lose ttl indexes, with only those indexes.
@@ -178,22 +182,33 @@ type merging struct {
 	conflictKeys conflictKeys
 }
 
+// replacedRecord is what the overlay had for a key.
+type replacedRecord struct {
+	key     string
+	record  []byte
+	existed bool
+}
+
 // undo takes back what a refused entry did, so that the entries after it in the group find what is in the batch.
 func (m *merging) undo() {
 	for i := len(m.undone) - 1; i >= 0; i-- {
 		m.undone[i]()
 	}
+	for _, old := range slices.Backward(m.replaced) {
+		if old.existed {
+			m.core.overlay[old.key] = old.record
+		} else {
+			delete(m.core.overlay, old.key)
+		}
+	}
 }
 
 // overlay shows a record to what comes after it in the entry.
 func (m *merging) overlay(dkey, record []byte) {
-	c, key := m.core, string(dkey)
-	if old, ok := c.overlay[key]; ok {
-		m.undone = append(m.undone, func() { c.overlay[key] = old })
-	} else {
-		m.undone = append(m.undone, func() { delete(c.overlay, key) })
-	}
-	c.overlay[key] = record
+	old := replacedRecord{key: string(dkey)}
+	old.record, old.existed = m.core.overlay[old.key]
+	m.replaced = append(m.replaced, old)
+	m.core.overlay[old.key] = record
 }
 
 func (m *merging) change(ch *codec.Change, number int) error {
@@ -249,19 +264,21 @@ func (m *merging) document(ch *codec.Change) error {
 		m.dropped(ch, m.entry.Stamp)
 		return nil
 	}
-	d := &writing{collection: collection, key: ch.Key, dkey: c.keys.Document(make([]byte, 0, 10+len(ch.Key)), collection.Number, ch.Key)}
-	old, err := c.current(d.dkey)
+	dkey := c.keys.Document(make([]byte, 0, 10+len(ch.Key)), collection.Number, ch.Key)
+	old, err := c.current(dkey)
 	if err != nil {
 		return err
 	}
+	d := &c.merges.insert
+	if *d = (writing{collection: collection, key: ch.Key, dkey: dkey, old: old, oldExpiry: index.Never}); m.insertsWhole(d, ch.Ops) {
+		return m.insertWhole(d, ch)
+	}
+	d = &writing{collection: collection, key: ch.Key, dkey: dkey} // a merge may keep it beyond this change
 	if isKeyChange(ch) {
 		return m.key(ch, d, old)
 	}
 	if err := d.before(old); err != nil {
 		return err
-	}
-	if m.insertsWhole(d, ch.Ops) {
-		return m.insertWhole(d, ch)
 	}
 	if err := ch.Parse(); err != nil {
 		return err

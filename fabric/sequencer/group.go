@@ -43,7 +43,7 @@ func (m *Machine) Seal(wallMs int64, ceiling clock.Time, renew bool) *Group {
 	}
 	g.Vector, g.End, g.Heads = m.sealed.vector, m.Head(m.self).End, m.sealed.heads
 	m.storeHead(g.Ceiling)
-	m.batch, m.fresh = nil, false
+	m.batch, m.fresh, m.openHead = nil, false, nil
 	m.recent.turn(m.number)
 	m.folds.seal()
 	return g

@@ -123,7 +123,8 @@ type Machine struct {
 	self     clock.Origin
 	clock    *clock.Clock
 	vector   clock.Vector
-	heads    []*Head // sorted by origin; groups share them, so none is ever changed
+	heads    []*Head // sorted by origin; sealed groups share them, so only openHead is ever changed
+	openHead *Head   // the last one that the open group has made, or nil
 	recent   recent
 	number   uint64
 	order    uint64
@@ -209,7 +210,11 @@ func (m *Machine) Head(o clock.Origin) Head { return HeadIn(m.heads, o) }
 
 // nextHead takes the place of the end of an origin's log: a copy, to be changed before anything else is sequenced.
 func (m *Machine) nextHead(o clock.Origin) *Head {
+	if m.openHead != nil && m.openHead.Origin == o {
+		return m.openHead
+	}
 	next := &Head{Origin: o, Ordinal: -1}
+	m.openHead = next
 	i, ok := findHead(m.heads, o)
 	if !ok {
 		m.heads = slices.Insert(m.heads, i, next)
