@@ -12,13 +12,15 @@ import (
 // rediskey.Uniform. A hidden one has the text {}.
 //
 //	extension: length (uvarint) | truncated (1) | values | sums | expiries, each list with its count
-//	value:     stamp (12) | 1 if the text shows it, else 0 and its bytes
+//	value:     stamp (12) | twice its condition, plus 1 if the text shows it (1) | otherwise its bytes
 //	sum:       stamp (12) | how far back its first increment lies | digits
 //	expiry:    stamp (12) | Unix milliseconds
 //
 // The operation that changes it is:
 //
-//	flags (1) | [type (1) | key | member], if it writes | [value] | [increment] | [expiry]
+//	flags (1) | [more flags (1)] | [type (1) | key | member], if it writes | [value] | [increment] | [expiry]
+//
+// Conditions and the second byte of flags need feature.Repairs.
 const keyDocumentVersion = 2
 
 const (
@@ -27,8 +29,15 @@ const (
 	keyValue
 	keyIncrement
 	keyExpiry
+	keyMoreFlags
 	keyFlags  = 1<<iota - 1
 	keyWrites = keyValue | keyIncrement | keyExpiry
+)
+
+// The second byte of flags.
+const (
+	keyConditionBits = 3
+	keyKnownBits     = keyConditionBits
 )
 
 // RecordOfKey reports whether a record is that of a Redis key or of a member.
@@ -42,8 +51,12 @@ func bitIf(on bool, bit byte) byte {
 }
 
 func appendKeyChange(dst []byte, c *rediskey.Change) []byte {
+	more := byte(c.Condition)
 	dst = append(dst, bitIf(c.Clear, keyClear)|bitIf(c.ClearExpiry, keyClearExpiry)|bitIf(c.HasValue, keyValue)|
-		bitIf(c.Increment != "", keyIncrement)|bitIf(c.ExpiresMs != 0, keyExpiry))
+		bitIf(c.Increment != "", keyIncrement)|bitIf(c.ExpiresMs != 0, keyExpiry)|bitIf(more != 0, keyMoreFlags))
+	if more != 0 {
+		dst = append(dst, more)
+	}
 	if c.Writes() {
 		dst = AppendBytes(AppendBytes(append(dst, byte(c.Type)), c.Key), c.Member)
 	}
@@ -74,12 +87,23 @@ func (r *Reader) expiry() int64 {
 	return rediskey.Never
 }
 
+func (r *Reader) keyCondition(number byte) rediskey.Condition {
+	if number > byte(rediskey.IfLess) {
+		r.FailNewer("the condition of a Redis score is not known")
+	}
+	return rediskey.Condition(number)
+}
+
 func (r *Reader) keyChange() *rediskey.Change {
-	flags := r.Byte()
-	if flags&^keyFlags != 0 {
+	flags, more := r.Byte(), byte(0)
+	if flags&keyMoreFlags != 0 {
+		more = r.Byte()
+	}
+	if flags&^keyFlags != 0 || more&^keyKnownBits != 0 {
 		r.FailNewer("a flag of a Redis key's change is not known")
 	}
-	c := &rediskey.Change{Clear: flags&keyClear != 0, ClearExpiry: flags&keyClearExpiry != 0, HasValue: flags&keyValue != 0}
+	c := &rediskey.Change{Clear: flags&keyClear != 0, ClearExpiry: flags&keyClearExpiry != 0, HasValue: flags&keyValue != 0,
+		Condition: r.keyCondition(more & keyConditionBits)}
 	if flags&keyWrites != 0 {
 		c.Names = rediskey.Names{Type: rediskey.Type(r.Byte()), Key: r.String(), Member: r.String()}
 		if c.Type == rediskey.None || c.Type > rediskey.List {
@@ -153,9 +177,9 @@ func appendKeyExtension(dst []byte, d *crdt.Document, exists bool, shown string)
 	dst = AppendUvarint(append(dst, bitIf(d.Root().State == crdt.Absent, 1)), uint64(len(s.Values)))
 	for _, v := range s.Values {
 		if stamp(v.Stamp); exists && v.Text == shown {
-			dst = append(dst, 1)
+			dst = append(dst, byte(v.Condition)<<1|1)
 		} else {
-			dst = AppendBytes(append(dst, 0), v.Text)
+			dst = AppendBytes(append(dst, byte(v.Condition)<<1), v.Text)
 		}
 	}
 	dst = AppendUvarint(dst, uint64(len(s.Sums)))
@@ -201,7 +225,8 @@ func decodeKeyDocument(record []byte) (*crdt.Document, error) {
 	s, truncated := &rediskey.State{Names: content.Names}, r.Byte() != 0
 	for range r.Count(StampSize) {
 		v := rediskey.Value{Stamp: r.Stamp(), Text: content.Value}
-		if r.Byte() == 0 {
+		form := r.Byte()
+		if v.Condition = r.keyCondition(form >> 1); form&1 == 0 {
 			v.Text = r.String()
 		}
 		s.Values = append(s.Values, v)

@@ -112,6 +112,13 @@ func TestRedisMergeTable(t *testing.T) {
 		{"", "SET k a", "SET k b", "GET k", "b", `"value":"a"`},
 		{"HSET k f 0", "HSET k f a", "HSET k f b g c", "HGETALL k", "[f b g c]", `"value":"a"`},
 		{"", "ZADD k 1 m", "ZADD k 2 m", "ZSCORE k m;ZCARD k", "2 1", `"score":1`},
+		{"ZADD k 1 m", "ZADD k GT 100 m", "ZADD k GT 50 m", "ZSCORE k m", "100", ""},
+		{"", "ZADD k LT -inf m 9 n", "ZADD k LT 5 m 2 n", "ZRANGE k 0 -1 WITHSCORES", "[m -inf n 2]", ""},
+		{"", "ZADD k GT 100 m", "ZADD k 50 m", "ZSCORE k m", "100", `"score":50`},
+		{"", "ZADD k 100 m", "ZADD k GT 50 m", "ZSCORE k m", "100", ""},
+		{"ZADD k 5 m", "ZADD k GT 9 m", "ZADD k LT 2 m", "ZSCORE k m", "2", `"score":9`},
+		{"ZADD k 5 m", "ZADD k GT 9 m", "ZREM k m;ZADD k GT 1 m", "ZSCORE k m", "9", ""},
+		{"ZADD k 5 m", "ZADD k GT 9 m", "ZADD k GT 6 m;ZINCRBY k 2 m", "ZSCORE k m", "11", ""},
 		{"SET k x", "APPEND k a", "APPEND k b", "GET k", "xb", `"value":"xa"`},
 		{"RPUSH k x", "LSET k 0 a", "LSET k 0 b", "LRANGE k 0 -1", "[b]", `"value":"a"`},
 		{"", "INCR k", "INCRBY k 2", "GET k", "3", ""},
@@ -184,14 +191,15 @@ func TestRemovalTakesThePartOfASumThatItSaw(t *testing.T) {
 func (p *planet) randomCommand() string {
 	pick := func(words ...string) string { return words[p.rng.IntN(len(words))] }
 	command := pick("SET K V", "SET K V PX 2000", "INCR K", "INCRBYFLOAT K 0.1", "DEL K", "PEXPIRE K 3000", "PERSIST K", "HSET K V V", "HINCRBY K V 2", "HDEL K V",
-		"SADD K V", "SREM K V", "ZADD K 1 V", "ZINCRBY K 0.5 V", "ZPOPMIN K", "RPUSH K V", "LPUSH K V", "LPOP K", "LINSERT K BEFORE 1 V", "RENAME K k0", "APPEND K V")
+		"SADD K V", "SREM K V", "ZADD K 1 V", "ZADD K GT S V", "ZADD K LT S V",
+		"ZINCRBY K 0.5 V", "ZPOPMIN K", "RPUSH K V", "LPUSH K V", "LPOP K", "LINSERT K BEFORE 1 V", "RENAME K k0", "APPEND K V")
 	switch n := p.rng.IntN(400); {
 	case n < 4:
 		command = "FLUSHDB"
 	case n == 4:
 		command = "FILL K 1100"
 	}
-	return strings.NewReplacer(" K", " "+p.key(), " V", " "+pick("1", "2", "x")).Replace(command)
+	return strings.NewReplacer(" K", " "+p.key(), " V", " "+pick("1", "2", "x"), " S", " "+pick("-1", "2", "3", "inf")).Replace(command)
 }
 
 func (p *planet) redisStep() {

@@ -129,6 +129,11 @@ func (t *KeyTx) beginJob() {
 	t.maxWrites, t.maxBytes, t.maxCleared = t.writes+limits.Writes, t.bytes+limits.BatchBytes, t.cleared+limits.maxKeyMembers()
 }
 
+// logsIntent reports whether changes say more about their commands than the previous release can read. Only a merge needs that.
+func (t *KeyTx) logsIntent() bool {
+	return !t.coll.Local && !t.coll.Promises.Strong() && t.core.allMembersHaveRepairs()
+}
+
 func keyHome(digest rediskey.Digest) string {
 	return string(rediskey.ID{Key: digest, Type: rediskey.String}.AppendKey(nil))
 }

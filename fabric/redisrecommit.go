@@ -12,7 +12,8 @@ import (
 )
 
 // Recommit replays the changes of Redis keys with the meaning that they have in a merge. Increments add up, and the longer expiry
-// holds. A value or a removal is repeated unless another location has written the document since; then it becomes a conflict record.
+// holds, as does the better score of ZADD GT or LT. Any other value, or a removal, is repeated unless another location has written the
+// document since; then it becomes a conflict record.
 
 // keyChange returns the change if the document is that of a Redis key.
 func (d *unsentDocument) keyChange() *rediskey.Change {
@@ -111,13 +112,14 @@ func (d *documentReplay) keyWrite(change rediskey.Change, untouched bool) (write
 		switch {
 		case err != nil:
 			return nil, err.Error()
+		case change.Condition != rediskey.Always && change.Condition.Allows(change.Value, current.Value): // the better score holds
 		case change.HasValue && change.Increment == "" && current.HasValue && current.Value != change.Value,
 			change.Increment != "" && current.HasValue && !rediskey.IsNumber(current.Value),
 			change.Increment != "" && change.HasValue && change.Value != "0",
 			!change.Writes():
 			return nil, "the document " + d.collection.Name + "/" + d.key + " of a Redis key has been written since"
 		case change.Increment != "" && current.HasValue:
-			change.HasValue, change.Value = false, "" // a counter that both have started at 0
+			change.HasValue, change.Value, change.Condition = false, "", rediskey.Always // a counter that both have started at 0
 		}
 		change.Clear = change.HasValue
 		if change.ExpiresMs <= cmp.Or(current.ExpiresMs, rediskey.Never) {

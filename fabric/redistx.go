@@ -404,8 +404,20 @@ func (t *KeyTx) checkGrowth(k *redisKey, d *keyDocument, next *rediskey.Content)
 
 // Put implements redis.Keyspace.
 func (t *KeyTx) Put(key string, typ rediskey.Type, member, value string) {
+	t.put(key, typ, member, value, rediskey.Always)
+}
+
+// PutScore implements redis.Keyspace.
+func (t *KeyTx) PutScore(key, member, score string, condition rediskey.Condition) {
+	if condition != rediskey.Always && !t.logsIntent() {
+		condition = rediskey.Always
+	}
+	t.put(key, rediskey.SortedSet, member, score, condition)
+}
+
+func (t *KeyTx) put(key string, typ rediskey.Type, member, value string, condition rediskey.Condition) {
 	if d, _ := t.write(key, typ, member, value); d != nil {
-		d.change.Clear, d.change.HasValue, d.change.Value, d.change.Increment = true, true, value, ""
+		d.change.Clear, d.change.HasValue, d.change.Value, d.change.Condition, d.change.Increment = true, true, value, condition, ""
 	}
 }
 

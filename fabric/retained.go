@@ -5,7 +5,6 @@ import (
 
 	"github.com/selvedge-db/selvedge/crdt"
 	"github.com/selvedge-db/selvedge/fabric/schema"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -75,12 +74,7 @@ func mergesRetained(coll *schema.Collection) bool {
 }
 
 // assignsWholeObjects reports whether all members can merge the operations of withWholeObjects.
-func (c *Core) assignsWholeObjects() bool {
-	if f := c.promises.fabric; f != nil {
-		return lastKnownLevel(f) >= feature.Repairs
-	}
-	return !c.promises.mixed
-}
+func (c *Core) assignsWholeObjects() bool { return c.allMembersHaveRepairs() }
 
 // withWholeObjects turns the inserts of objects into some top-level fields into assignments. Concurrent inserts would merge member by
 // member, into a message that no device has sent.

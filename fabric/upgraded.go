@@ -38,6 +38,14 @@ func lastKnownLevel(f *Fabric) uint32 {
 	return feature.Repairs
 }
 
+// allMembersHaveRepairs reports whether a log entry may use the forms of feature.Repairs.
+func (c *Core) allMembersHaveRepairs() bool {
+	if f := c.promises.fabric; f != nil {
+		return lastKnownLevel(f) >= feature.Repairs
+	}
+	return !c.promises.mixed
+}
+
 // storeUpgradedMembers keeps layout.StateUpgraded current. A sole member needs no record, because it knows its own level.
 func storeUpgradedMembers(f *Fabric) {
 	members := f.Core().state.Load().members.Counted()

@@ -19,6 +19,7 @@ type empty struct {
 func (e *empty) Err() error                                                 { return e.err }
 func (e *empty) NowMs() int64                                               { return e.nowMs }
 func (e *empty) Put(string, rediskey.Type, string, string)                  { e.err = errEmptyWrite }
+func (e *empty) PutScore(string, string, string, rediskey.Condition)        { e.err = errEmptyWrite }
 func (e *empty) Increment(string, rediskey.Type, string, string)            { e.err = errEmptyWrite }
 func (e *empty) Insert(string, int64, string)                               { e.err = errEmptyWrite }
 func (*empty) Random() uint64                                               { return 0 }

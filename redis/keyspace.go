@@ -28,6 +28,8 @@ type Keyspace interface {
 	Get(key string, t rediskey.Type, member string) (value string, found bool)
 	// Put sets a value and keeps the expiry. It is a write even if the value is unchanged.
 	Put(key string, t rediskey.Type, member, value string)
+	// PutScore is Put for a sorted set. The caller has checked the condition here, and it also applies to concurrent scores.
+	PutScore(key, member, score string, condition rediskey.Condition)
 	// Increment is like Put for a number, but concurrent increments add up. The caller has computed the result.
 	Increment(key string, t rediskey.Type, member, result string)
 	// Remove removes a member of a container, and reports whether it existed.

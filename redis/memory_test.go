@@ -101,6 +101,10 @@ func (e entry) compare(score float64, name string) int {
 	return cmp.Or(cmp.Compare(e.score(), score), strings.Compare(e.name, name))
 }
 
+func (m *memory) PutScore(key, member, score string, _ rediskey.Condition) {
+	m.Put(key, rediskey.SortedSet, member, score)
+}
+
 func (m *memory) Increment(key string, t rediskey.Type, member, result string) {
 	m.Put(key, t, member, result)
 	m.puts, m.increments = m.puts-1, m.increments+1

@@ -67,6 +67,16 @@ func (o addOptions) allow(found bool, old, score float64) bool {
 	return !o.nx && (!o.gt || score > old) && (!o.lt || score < old)
 }
 
+func (o addOptions) condition() rediskey.Condition {
+	switch {
+	case o.gt:
+		return rediskey.IfGreater
+	case o.lt:
+		return rediskey.IfLess
+	}
+	return rediskey.Always
+}
+
 func zadd(defaults addOptions) runner {
 	return func(ks Keyspace, args []string) Reply {
 		var v check
@@ -91,7 +101,7 @@ func zadd(defaults addOptions) runner {
 			member := pairs[2*i+1]
 			value, found := ks.Get(key, rediskey.SortedSet, member)
 			if old := (entry{value: value}).score(); o.allow(found, old, score) {
-				ks.Put(key, rediskey.SortedSet, member, formatScore(score))
+				ks.PutScore(key, member, formatScore(score), o.condition())
 				if !found || o.ch && score != old {
 					counted++
 				}
@@ -113,7 +123,7 @@ func incrementScore(ks Keyspace, key, member string, by float64, o addOptions) R
 	case !o.allow(found, old, score):
 		return Reply{}
 	case math.IsInf(score, 0): // it has no difference to the old score
-		ks.Put(key, rediskey.SortedSet, member, formatScore(score))
+		ks.PutScore(key, member, formatScore(score), o.condition())
 	default:
 		ks.Increment(key, rediskey.SortedSet, member, formatScore(score))
 	}

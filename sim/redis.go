@@ -82,7 +82,7 @@ func (r *redisWork) randomCommand(rng *random) []string {
 		{"INCR K", "INCRBYFLOAT K 0.1", "DECRBY K 3", "SET K 0 NX PX 5000"},
 		{"HSET K M U", "HINCRBY K M 2", "HDEL K M", "HSET K M 1"},
 		{"SADD K M", "SADD K M", "SREM K M", "SPOP K"},
-		{"ZADD K 1 M", "ZINCRBY K 0.25 M", "ZINCRBY K 2 M", "ZREM K M", "ZPOPMAX K"},
+		{"ZADD K 1 M", "ZADD K GT S M", "ZADD K GT S M", "ZADD K LT S M", "ZINCRBY K 0.25 M", "ZINCRBY K 2 M", "ZREM K M", "ZPOPMAX K"},
 		{"RPUSH K U", "LPUSH K U", "LPOP K", "RPOP K"},
 	}
 	key := rng.below(keyCount)
@@ -96,7 +96,8 @@ func (r *redisWork) randomCommand(rng *random) []string {
 		commands = byType[rng.below(keyCount)]
 	}
 	r.serial++
-	fill := strings.NewReplacer(" K", fmt.Sprint(" k", key), " M", fmt.Sprint(" m", rng.below(3)), " U", fmt.Sprint(" u", r.serial))
+	fill := strings.NewReplacer(" K", fmt.Sprint(" k", key), " M", fmt.Sprint(" m", rng.below(3)), " U", fmt.Sprint(" u", r.serial),
+		" S", fmt.Sprint(" ", r.serial*7%20))
 	return strings.Fields(fill.Replace(pick(rng, commands)))
 }
 
@@ -148,6 +149,16 @@ func (r *recordingKeys) Put(key string, typ rediskey.Type, member, value string)
 	if _, present := r.Get(key, typ, member); !present || typ != rediskey.Set || r.mutant != "dropped-sadd" {
 		r.KeyTx.Put(key, typ, member, value)
 	}
+}
+
+func (r *recordingKeys) PutScore(key, member, score string, condition rediskey.Condition) {
+	r.noteWrite(check.KeyPut, key, rediskey.SortedSet, member, score)
+	put := len(r.acts) - 1
+	for r.acts[put].Verb != check.KeyPut {
+		put--
+	}
+	r.acts[put].Direction = map[rediskey.Condition]int{rediskey.IfGreater: 1, rediskey.IfLess: -1}[condition]
+	r.KeyTx.PutScore(key, member, score, condition)
 }
 
 func (r *recordingKeys) Increment(key string, typ rediskey.Type, member, result string) {

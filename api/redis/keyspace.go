@@ -82,6 +82,13 @@ func (k *keyspace) Put(key string, t rediskey.Type, member, value string) {
 	}
 }
 
+// PutScore implements redis.Keyspace.
+func (k *keyspace) PutScore(key, member, score string, condition rediskey.Condition) {
+	if k.mayGrow() {
+		k.Keyspace.PutScore(key, member, score, condition)
+	}
+}
+
 // Increment implements redis.Keyspace.
 func (k *keyspace) Increment(key string, t rediskey.Type, member, result string) {
 	if k.mayGrow() {

@@ -18,8 +18,9 @@ type Change struct {
 	ClearExpiry bool // the same for expiries
 	HasValue    bool // needs Clear
 	Value       string
-	Increment   string // a decimal, or empty
-	ExpiresMs   int64  // 0 for none; needs ClearExpiry
+	Condition   Condition // of Value
+	Increment   string    // a decimal, or empty
+	ExpiresMs   int64     // 0 for none; needs ClearExpiry
 }
 
 // Removal returns the change that takes all that its transaction had seen.
@@ -35,7 +36,8 @@ func (c *Change) Replacement() (_ Content, ok bool) {
 	if c.ExpiresMs != Never {
 		content.ExpiresMs = c.ExpiresMs
 	}
-	return content, c.Clear && c.HasValue && c.Increment == "" && (c.ExpiresMs != 0) == (c.Type == String) && (c.ClearExpiry || c.Type != String)
+	return content, c.Clear && c.HasValue && c.Condition == Always && c.Increment == "" &&
+		(c.ExpiresMs != 0) == (c.Type == String) && (c.ClearExpiry || c.Type != String)
 }
 
 // State is the merge state of one document. A zero stamp is folded: every change that can still arrive has seen it.
@@ -48,8 +50,9 @@ type State struct {
 
 // Value is a value that no later change has seen.
 type Value struct {
-	Stamp clock.Stamp
-	Text  string
+	Stamp     clock.Stamp
+	Text      string
+	Condition Condition
 }
 
 // Sum adds up the increments of one origin from a time on.
@@ -96,7 +99,7 @@ func (s *State) Merge(stamp clock.Stamp, c *Change, h History) ([]Loss, error) {
 	}
 	var losses []Loss
 	if c.HasValue {
-		losses = s.addValue(Value{stamp, c.Value})
+		losses = s.addValue(Value{stamp, c.Value, c.Condition})
 	}
 	if c.Increment != "" {
 		s.AddSum(Sum{stamp, stamp.Time, c.Increment})
@@ -104,7 +107,7 @@ func (s *State) Merge(stamp clock.Stamp, c *Change, h History) ([]Loss, error) {
 	if winner, ok := s.Winner(); ok && (c.Increment != "" || winner.Stamp == stamp) && len(s.Sums) > 0 && !IsNumber(winner.Text) {
 		for _, sum := range s.Sums {
 			if winner.Stamp == stamp || sum.Stamp == stamp {
-				losses = append(losses, Loss{Kept: winner, Lost: Value{sum.Stamp, sum.Amount}})
+				losses = append(losses, Loss{Kept: winner, Lost: Value{Stamp: sum.Stamp, Text: sum.Amount}})
 			}
 		}
 	}
@@ -131,18 +134,6 @@ func (s *State) clearSums(h History) (err error) {
 	return nil
 }
 
-func (s *State) addValue(v Value) (losses []Loss) {
-	if winner, ok := s.Winner(); ok && winner.Text != v.Text {
-		loss := Loss{Kept: winner, Lost: v}
-		if winner.Stamp.Less(v.Stamp) {
-			loss = Loss{Kept: v, Lost: winner}
-		}
-		losses = append(losses, loss)
-	}
-	s.Values = append(s.Values, v)
-	return losses
-}
-
 // AddSum adds later increments to those of their origin.
 func (s *State) AddSum(later Sum) {
 	for i := range s.Sums {
@@ -152,14 +143,6 @@ func (s *State) AddSum(later Sum) {
 		}
 	}
 	s.Sums = append(s.Sums, later)
-}
-
-// Winner returns the latest value.
-func (s *State) Winner() (Value, bool) {
-	if len(s.Values) == 0 {
-		return Value{}, false
-	}
-	return slices.MaxFunc(s.Values, func(a, b Value) int { return a.Stamp.Compare(b.Stamp) }), true
 }
 
 // expiresMs returns the longest expiry, or 0.
@@ -201,7 +184,7 @@ func (s *State) EachStamp(f func(clock.Stamp) bool) bool {
 func Uniform(c Content, stamp clock.Stamp) *State {
 	s := &State{Names: c.Names}
 	if c.HasValue {
-		s.Values = []Value{{stamp, c.Value}}
+		s.Values = []Value{{Stamp: stamp, Text: c.Value}}
 	}
 	if c.Type == String {
 		s.Expiries = []Expiry{{stamp, cmp.Or(c.ExpiresMs, Never)}}
@@ -211,7 +194,8 @@ func Uniform(c Content, stamp clock.Stamp) *State {
 
 // IsUniform reports whether Uniform gives this state for the stamp, or for the folded stamp.
 func (s *State) IsUniform(stamp clock.Stamp) bool {
-	if !s.Exists() || len(s.Sums) > 0 || len(s.Values) > 1 || len(s.Expiries) > 1 || (len(s.Expiries) == 1) != (s.Type == String) {
+	if !s.Exists() || len(s.Sums) > 0 || len(s.Values) > 1 || len(s.Expiries) > 1 || (len(s.Expiries) == 1) != (s.Type == String) ||
+		slices.ContainsFunc(s.Values, Value.isConditional) {
 		return false
 	}
 	return s.EachStamp(func(t clock.Stamp) bool { return t == stamp }) || s.EachStamp(clock.Stamp.IsZero)

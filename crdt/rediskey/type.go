@@ -2,8 +2,8 @@
 // a hash, set, sorted set or list is another.
 //
 // A document holds at most one value, one sum of increments and one expiry for each origin. Every change first removes those that its
-// transaction had seen, so a removal takes only what it saw. The latest value shows, the sums are added to it, and the longest expiry
-// holds. As in package crdt, changes must arrive once and in causal order.
+// transaction had seen, so a removal takes only what it saw. The latest value shows, or the best score of ZADD GT or LT. The sums
+// are added to it, and the longest expiry holds. As in package crdt, changes must arrive once and in causal order.
 package rediskey
 
 // Type is what a key holds. If locations give one key several types, the lowest shows. The numbers are stored and sent.

@@ -16,6 +16,7 @@ import (
 //
 //   - A value, an increment or an expiry counts unless a later act that replaces or removes it had seen it.
 //   - The latest value that counts shows, with the increments added to it if it is a number. The longest expiry holds.
+//   - The scores of ZADD GT and LT that count come after the other values, and each replaces only a worse one.
 //   - Of several types, the first of string, hash, set, sorted set and list shows.
 
 // KeyVerb is the kind of a KeyAct.
@@ -37,6 +38,7 @@ type KeyAct struct {
 	Type      rediskey.Type
 	Member    string // of a list, the element, which must be unique
 	Value     string
+	Direction int // of a KeyPut: 1 for ZADD GT, -1 for LT, else 0
 	ExpiresMs int64
 }
 
@@ -84,6 +86,7 @@ func (b KeyBook) State(key string, v clock.Vector) KeyState {
 	})
 	state, forever := KeyState{}, false
 	values, sums := map[KeyAct]string{}, map[KeyAct]*big.Rat{} // by type and member
+	var proposals []KeyAct
 	for i := range all {
 		e := &all[i]
 		if e.Verb == KeyRemove || e.Verb == KeyDelete || slices.ContainsFunc(all[i+1:], func(later keyEvent) bool { return later.removes(e) }) {
@@ -94,7 +97,11 @@ func (b KeyBook) State(key string, v clock.Vector) KeyState {
 			state.ExpiresMs, forever = max(state.ExpiresMs, e.ExpiresMs), forever || e.ExpiresMs == 0
 			continue
 		case KeyPut:
-			values[member] = e.Value
+			if e.Direction == 0 {
+				values[member] = e.Value
+			} else {
+				proposals = append(proposals, e.KeyAct)
+			}
 		case KeyIncrement:
 			if sums[member] == nil {
 				sums[member] = new(big.Rat)
@@ -109,8 +116,19 @@ func (b KeyBook) State(key string, v clock.Vector) KeyState {
 	if forever {
 		state.ExpiresMs = 0
 	}
+	keepBestScores(values, proposals)
 	state.Members = shownMembers(state.Type, values, sums)
 	return state
+}
+
+func keepBestScores(values map[KeyAct]string, proposals []KeyAct) {
+	for _, p := range proposals {
+		member := KeyAct{Type: p.Type, Member: p.Member}
+		score, _ := new(big.Rat).SetString(p.Value)
+		if old, found := new(big.Rat).SetString(values[member]); !found || score.Cmp(old) == p.Direction {
+			values[member] = p.Value
+		}
+	}
 }
 
 func shownMembers(typ rediskey.Type, values map[KeyAct]string, sums map[KeyAct]*big.Rat) map[string]string {
