@@ -37,7 +37,8 @@ const (
 // The second byte of flags.
 const (
 	keyConditionBits = 3
-	keyKnownBits     = keyConditionBits
+	keyRestarts      = 4
+	keyKnownBits     = keyConditionBits | keyRestarts
 )
 
 // RecordOfKey reports whether a record is that of a Redis key or of a member.
@@ -51,7 +52,7 @@ func bitIf(on bool, bit byte) byte {
 }
 
 func appendKeyChange(dst []byte, c *rediskey.Change) []byte {
-	more := byte(c.Condition)
+	more := byte(c.Condition) | bitIf(c.Restarts, keyRestarts)
 	dst = append(dst, bitIf(c.Clear, keyClear)|bitIf(c.ClearExpiry, keyClearExpiry)|bitIf(c.HasValue, keyValue)|
 		bitIf(c.Increment != "", keyIncrement)|bitIf(c.ExpiresMs != 0, keyExpiry)|bitIf(more != 0, keyMoreFlags))
 	if more != 0 {
@@ -103,7 +104,7 @@ func (r *Reader) keyChange() *rediskey.Change {
 		r.FailNewer("a flag of a Redis key's change is not known")
 	}
 	c := &rediskey.Change{Clear: flags&keyClear != 0, ClearExpiry: flags&keyClearExpiry != 0, HasValue: flags&keyValue != 0,
-		Condition: r.keyCondition(more & keyConditionBits)}
+		Condition: r.keyCondition(more & keyConditionBits), Restarts: more&keyRestarts != 0}
 	if flags&keyWrites != 0 {
 		c.Names = rediskey.Names{Type: rediskey.Type(r.Byte()), Key: r.String(), Member: r.String()}
 		if c.Type == rediskey.None || c.Type > rediskey.List {

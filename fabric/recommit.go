@@ -88,6 +88,9 @@ func (r *Recommit) ReplayEntry(ctx context.Context, stamp clock.Stamp, record []
 	if err := r.expandKeyRemovals(old); err != nil {
 		return RecommitSkipped, err
 	}
+	if err := r.keepExtendedKeys(old); err != nil {
+		return RecommitSkipped, err
+	}
 	if err := r.recommitUploads(ctx, old); err != nil || len(old.docs)+len(old.other) == 0 {
 		return RecommitSkipped, err
 	}

@@ -166,6 +166,7 @@ func (t *KeyTx) finish() error {
 	p.docs, p.Puts, p.Changes = slices.Grow(p.docs, t.writes), slices.Grow(p.Puts, t.writes), slices.Grow(p.Changes, t.writes)
 	p.Body, p.Keys = slices.Grow(p.Body, t.bytes), slices.Grow(p.Keys, t.writes)
 	for _, k := range t.keys {
+		k.own.change.Restarts = k.restarted && t.logsIntent()
 		for _, d := range k.changed {
 			if d.record != nil || d.change.Writes() {
 				writings = append(writings, t.writingOf(d))

@@ -101,6 +101,11 @@ func (m *merging) removeKeys(ch *codec.Change) error {
 	if !rediskey.IsKey(ch.Key) {
 		return errors.New("a removal of Redis keys names other documents")
 	}
+	if len(ch.Key) == rediskey.KeyChars {
+		if err := m.reportRestart(coll, ch.Key, true); err != nil {
+			return err
+		}
+	}
 	removal := rediskey.Removal()
 	one := codec.Change{Kind: codec.Document, Collection: ch.Collection, Generation: ch.Generation, Ops: []crdt.Op{crdt.KeyOp(&removal)}}
 	space := m.core.keys.Document(nil, coll.Number, ch.Key)

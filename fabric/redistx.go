@@ -38,17 +38,18 @@ type KeyTx struct {
 
 // redisKey is a key that a transaction has met.
 type redisKey struct {
-	name     string
-	own      keyDocument // the string and the expiry
-	members  map[memberName]*keyDocument
-	changed  []*keyDocument // own and members, in the order of their first change
-	lastRead *keyDocument   // most commands read a member before they write it
-	stored   *keyindex.Head // nil until it is read
-	added    [rediskey.List + 1]int64
-	trees    [rediskey.List + 1]*keyindex.Tree
-	pending  []treeMove // changes of the trees that are not open yet
-	cleared  bool       // all stored documents are removed
-	needHome bool       // the transaction has asked for its home
+	name      string
+	own       keyDocument // the string and the expiry
+	members   map[memberName]*keyDocument
+	changed   []*keyDocument // own and members, in the order of their first change
+	lastRead  *keyDocument   // most commands read a member before they write it
+	stored    *keyindex.Head // nil until it is read
+	added     [rediskey.List + 1]int64
+	trees     [rediskey.List + 1]*keyindex.Tree
+	pending   []treeMove // changes of the trees that are not open yet
+	cleared   bool       // all stored documents are removed
+	restarted bool       // a write has removed it because it had expired
+	needHome  bool       // the transaction has asked for its home
 
 	// Room for what most keys need, so that a key takes one allocation.
 	storeKeyRoom [documentKeyOffset + rediskey.KeyChars]byte
@@ -323,6 +324,7 @@ func (t *KeyTx) mayWrite() bool {
 func (t *KeyTx) writable(name string) *redisKey {
 	k := t.key(name)
 	if t.mayWrite() && (t.hasExpired(k) || k.own.record != nil && t.typeOf(k) == rediskey.None) {
+		k.restarted = k.restarted || t.hasExpired(k)
 		t.remove(k)
 	}
 	if t.err != nil {

@@ -21,6 +21,8 @@ type Change struct {
 	Condition   Condition // of Value
 	Increment   string    // a decimal, or empty
 	ExpiresMs   int64     // 0 for none; needs ClearExpiry
+	// Restarts is set in the change of a key's own document if the transaction has removed the key only because it had expired.
+	Restarts bool
 }
 
 // Removal returns the change that takes all that its transaction had seen.
@@ -199,4 +201,15 @@ func (s *State) IsUniform(stamp clock.Stamp) bool {
 		return false
 	}
 	return s.EachStamp(func(t clock.Stamp) bool { return t == stamp }) || s.EachStamp(clock.Stamp.IsZero)
+}
+
+// HasSeenContent reports whether a removal that has seen a vector takes a value or an increment.
+func (s *State) HasSeenContent(seen clock.Vector) bool {
+	return slices.ContainsFunc(s.Values, func(v Value) bool { return v.Stamp.Time <= seen.At(v.Stamp.Origin) }) ||
+		slices.ContainsFunc(s.Sums, func(sum Sum) bool { return sum.From <= seen.At(sum.Stamp.Origin) })
+}
+
+// HasUnseenExtension reports whether an expiry that a vector does not cover lies after a time.
+func (s *State) HasUnseenExtension(seen clock.Vector, afterMs int64) bool {
+	return slices.ContainsFunc(s.Expiries, func(e Expiry) bool { return e.AtMs > afterMs && e.Stamp.Time > seen.At(e.Stamp.Origin) })
 }

@@ -151,6 +151,7 @@ const COLUMNS = [
 const REASONS = {
   concurrent: 'Two locations wrote this field before either received the other\'s write; the later write was kept.',
   dropped: 'Another location dropped the collection before it received this write.',
+  expired: 'One location extended this Redis key, while another found it expired and started it anew.',
   mixed: 'Two locations retained a message at once, and queries may show members of both. Retain the message again.',
   referenced: 'One location removed this document while a document at another one referred to it; it stays until nothing does.',
   revived: 'A removal freed this unique value, and a concurrent write kept the document without it.',
