@@ -2,10 +2,12 @@ package fabric
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"sync/atomic"
 
+	"github.com/selvedge-db/selvedge/codec"
 	"github.com/selvedge-db/selvedge/crdt/rediskey"
 	"github.com/selvedge-db/selvedge/fabric/keyindex"
 	"github.com/selvedge-db/selvedge/fabric/schema"
@@ -171,4 +173,47 @@ func keyExpiryRound(ctx context.Context, f *Fabric, failures *upkeepFailures) (m
 	}
 	failures.report(ctx, "removing expired Redis keys", err)
 	return f.pipeline.latch(err) == nil && !receipt.Stamp.IsZero()
+}
+
+// RedisKeyExpired reports whether a document belongs to a Redis key that has expired. Such documents stay until the watermark passes
+// the expiry, which does not happen during a partition.
+func (v *View) RedisKeyExpired(collection uint32, documentKey string) (bool, error) {
+	own, ok := keyPrefix(documentKey)
+	if !ok {
+		return false, nil
+	}
+	storeKey := v.core.keys.Document(nil, collection, own)
+	record, _, err := v.reader.Get(storeKey)
+	if err != nil || !codec.RecordOfKey(record) || codec.RecordHidden(record) {
+		return false, err
+	}
+	atMs := rediskey.ParseExpiry(codec.RecordText(record))
+	if atMs != 0 && v.tx != nil {
+		v.tx.judged(atMs)
+	}
+	return atMs != 0 && atMs <= v.wallMs, nil
+}
+
+// CountExpiredRedisDocuments counts the documents of a collection for which RedisKeyExpired is true.
+func (v *View) CountExpiredRedisDocuments(collection uint32) (n int64, err error) {
+	if !hasRedisKeys(v.state.schema) {
+		return 0, nil
+	}
+	index := keyindex.Index{Reader: v.Ground().Unnoted, Keys: v.core.keys, Collection: collection}
+	scanErr := index.EachExpiry(0, func(atMs int64, digest rediskey.Digest) bool {
+		if v.tx != nil {
+			v.tx.judged(atMs)
+		}
+		if atMs > v.wallMs {
+			return false
+		}
+		var head keyindex.Head
+		head, err = index.Head(digest)
+		n++ // the key's own document, which also holds a string
+		for _, members := range head.Sizes[rediskey.Hash:] {
+			n += members
+		}
+		return err == nil
+	})
+	return n, errors.Join(err, scanErr)
 }

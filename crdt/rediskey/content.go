@@ -103,6 +103,17 @@ func ParseContent(text []byte) (Content, error) {
 	return c, nil
 }
 
+// ParseExpiry returns the expiry in a text of AppendJSON, or 0. It does not read the value, which may be large.
+func ParseExpiry(text []byte) int64 {
+	rest, found := bytes.CutPrefix(text, []byte(`{"expiresMs":`))
+	if !found {
+		return 0
+	}
+	digits, _, _ := bytes.Cut(rest, []byte(","))
+	atMs, _ := strconv.ParseInt(string(digits), 10, 64)
+	return atMs
+}
+
 // cutScalar reads a string or a number, and the separator behind it.
 func cutScalar(text []byte) (scalar string, rest []byte, err error) {
 	if len(text) == 0 || text[0] != '"' {

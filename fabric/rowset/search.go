@@ -2,7 +2,9 @@ package rowset
 
 import (
 	"errors"
+	"slices"
 
+	"github.com/selvedge-db/selvedge/crdt/rediskey"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/inverted"
 	"github.com/selvedge-db/selvedge/fabric/searchindex"
@@ -62,14 +64,15 @@ func (s *Snapshot) Search(c *rows.Collection, x *rows.Index, request rows.TextSe
 	if err != nil || request.Limit <= 0 {
 		return nil, err
 	}
-	for limit := request.Limit; ; request.Limit = 4 * min(request.Limit, maxRefill) {
+	for limit, refills := request.Limit, false; ; request.Limit = 4 * min(request.Limit, maxRefill) {
 		hits, err := r.Search(request)
 		if errors.Is(err, inverted.ErrTooDeep) {
 			return nil, badSearch(c, err.Error())
 		}
-		if err != nil || !c.Expires && s.view.Filter == nil {
+		if err != nil || !c.Expires && s.view.Filter == nil && !refills && !slices.ContainsFunc(hits, isRedisHit) {
 			return hits, err
 		}
+		refills = true
 		for i, hit := range hits {
 			if content, err := s.scannedContent(c, hit.Key); err != nil {
 				return nil, err
@@ -85,6 +88,8 @@ func (s *Snapshot) Search(c *rows.Collection, x *rows.Index, request rows.TextSe
 		}
 	}
 }
+
+func isRedisHit(hit search.Hit) bool { return rediskey.IsKey(hit.Key) }
 
 // Nearest implements rows.Searcher.
 func (s *Snapshot) Nearest(c *rows.Collection, x *rows.Index, request rows.VectorSearch) ([]search.Hit, error) {

@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 
 	"github.com/selvedge-db/selvedge/codec"
+	"github.com/selvedge-db/selvedge/crdt/rediskey"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/layout"
 	"github.com/selvedge-db/selvedge/fabric/schema"
@@ -80,8 +81,13 @@ func (s *Snapshot) Get(c *rows.Collection, key string) (rows.Row, bool, error) {
 	return r, true, nil
 }
 
-// hides applies the filter of the view, if it has one.
+// hides reports whether a document belongs to an expired Redis key, or the filter of the view rejects it.
 func (s *Snapshot) hides(c *rows.Collection, key []byte, lookup bool) (bool, error) {
+	if len(key) > 0 && key[0] == rediskey.Prefix[0] {
+		if expired, err := s.view.RedisKeyExpired(c.Number, string(key)); expired || err != nil {
+			return expired, err
+		}
+	}
 	if f := s.view.Filter; f != nil && f.Collection == c.Number && (f.Lookups || !lookup) {
 		return f.Hides(string(key))
 	}

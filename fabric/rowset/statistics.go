@@ -78,7 +78,12 @@ func (s *Snapshot) Count(c *rows.Collection) (int64, error) {
 	if virtual(c) {
 		return int64(len(s.listing(c))), nil
 	}
-	return s.view.Count(c.Name)
+	stored, err := s.view.Count(c.Name)
+	if err != nil || stored == 0 {
+		return 0, err
+	}
+	expired, err := s.view.CountExpiredRedisDocuments(c.Number)
+	return stored - expired, err
 }
 
 // Within implements rows.Statistics.
