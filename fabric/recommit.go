@@ -55,6 +55,8 @@ type Recommit struct {
 	refused map[documentID]bool
 	// touchedKeys holds the documents of Redis keys in which an earlier transaction has missed a write. Later ones have built on that.
 	touchedKeys map[documentID]bool
+	// firstMs is the time of the first entry that this Recommit got. Another one may have handled earlier entries, before a restart.
+	firstMs int64
 }
 
 // RecommitOutcome is the outcome for one unsent transaction.
@@ -78,6 +80,7 @@ const reasonSalvaged = "salvaged"
 // ReplayEntry recommits one transaction, given its original commit timestamp and log record. After an error the caller retries it later.
 func (r *Recommit) ReplayEntry(ctx context.Context, stamp clock.Stamp, record []byte) (RecommitOutcome, error) {
 	ctx = WithoutDeputy(ctx) // a wait for a deputy that failed would make a committed transaction seem not to be
+	r.firstMs = cmp.Or(r.firstMs, stamp.Time.Millis())
 	old, err := r.decodeEntry(stamp, record)
 	if err != nil || old == nil {
 		return RecommitSkipped, err

@@ -85,16 +85,50 @@ func TestSalvagedRemovalSparesAnEarlierIncrementThatItHadNotSeen(t *testing.T) {
 	}
 }
 
-// evictAfter evicts the second location, of which the first has the log up to end. replay salvages the rest, as after a restart.
-func evictAfter(t *testing.T, p *planet, end clock.Time) (current *fabric.Fabric, replay func(context.Context) error) {
+// The EXPIRE is left out, so the document has no trace of it when the DEL is repeated.
+func TestResumedSalvageSparesAnIncrementThatItHadNotSeen(t *testing.T) {
+	t.Parallel()
+	p := newRedisPlanet(t, 1, 2)
+	survivor, evicted := p.all[0], p.all[1]
+	survivor.redis("INCRBY n 10")
+	evicted.wall += 10
+	evicted.redis("INCR n")
+	survivor.pull(evicted, evicted.self, 100)
+	end := survivor.core.VisibleVector().At(evicted.self)
+	for _, command := range []string{"EXPIRE n 100", "DEL n"} {
+		evicted.wall += 10
+		evicted.redis(command)
+	}
+	old, current := evictSecond(t, p, end)
+	noError(t, old.EachUnsent(end, func(stamp clock.Stamp, record []byte) error {
+		_, err := newRecommit(current).ReplayEntry(t.Context(), stamp, record)
+		return err
+	}))
+	conflicts, _, err := current.Conflicts(t.Context(), "", "", 10)
+	if got := mustRedis(t, current, "r", "GET n"); got != "11" || len(conflicts) != 1 || err != nil {
+		t.Errorf("the counter is %s, with %d conflicts; %v", got, len(conflicts), err)
+	}
+}
+
+func newRecommit(f *fabric.Fabric) *fabric.Recommit {
+	return &fabric.Recommit{Fabric: f, IsSystemCollection: func(name string) bool { return strings.HasPrefix(name, "_") }}
+}
+
+// evictSecond evicts the second location, of which the first has the log up to end.
+func evictSecond(t *testing.T, p *planet, end clock.Time) (old, current *fabric.Fabric) {
 	survivor, evicted := p.all[0], p.all[1]
 	for _, change := range []member.Change{{Kind: member.Evict, Origin: evicted.self}, {Kind: member.End, Origin: evicted.self, Epoch: survivor.core.Members().Epoch(), End: end}} {
 		survivor.do(func() error { _, err := survivor.core.AppendMember(change, survivor.wall); return err })
 	}
 	replicateAndMaintain(p.all[:1])
-	old, current := openRunning(t, evicted.moveToPebble(), configOf(3)), openRunning(t, survivor.moveToPebble(), configOf(3))
+	return openRunning(t, evicted.moveToPebble(), configOf(3)), openRunning(t, survivor.moveToPebble(), configOf(3))
+}
+
+// evictAfter is evictSecond. replay salvages the rest of the log, as after a restart.
+func evictAfter(t *testing.T, p *planet, end clock.Time) (current *fabric.Fabric, replay func(context.Context) error) {
+	old, current := evictSecond(t, p, end)
 	return current, func(ctx context.Context) error {
-		recommit := fabric.Recommit{Fabric: current, IsSystemCollection: func(name string) bool { return strings.HasPrefix(name, "_") }}
+		recommit := newRecommit(current)
 		return old.EachUnsent(end, func(stamp clock.Stamp, record []byte) error {
 			_, err := recommit.ReplayEntry(ctx, stamp, record)
 			return err
