@@ -68,6 +68,20 @@ func (s *Service) AwaitReadable(ctx context.Context, c *Call, collection string,
 	return s.awaitReadable(ctx, c, collection, keys...)
 }
 
+// AwaitHomes waits until this location has the newest state of some strong documents, whatever the level of the call is. If the reply
+// then relies on that state, the caller must call confirm, which waits for a deputy.
+func (s *Service) AwaitHomes(ctx context.Context, c *Call, collection string, keys []string) (confirm func(context.Context) error, _ error) {
+	asked, deputy := c.level, c.deputy
+	c.level.explicit, c.level.strong = true, true
+	err := s.awaitReadable(ctx, c, collection, keys...)
+	marked := c.deputy
+	c.level, c.deputy = asked, deputy
+	return func(ctx context.Context) error {
+		c.deputy.add(marked)
+		return c.ConfirmReads(ctx)
+	}, err
+}
+
 // CheckWriteLevel refuses a level of consistency or durability that writes to a collection cannot have.
 func (c *Call) CheckWriteLevel(collection string) error { return c.checkWriteLevel(collection) }
 

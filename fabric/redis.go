@@ -44,6 +44,8 @@ type KeyWrite struct {
 	Run   func(*KeyTx) error
 	Watch *KeyWatch // if it has noticed a change, Write fails with ErrWatchChanged
 	Turn  rows.Turn // the caller's CPU slot, released while it waits
+	// KeepHomes makes Write fail with ErrHomeElsewhere, where it would acquire the home of a strong key.
+	KeepHomes bool
 }
 
 // keyQueue holds the writes of one collection.
@@ -79,8 +81,9 @@ const (
 )
 
 var (
-	errNeedsHome = errors.New("another location is the home of a key")
-	errJobFailed = errors.New("a job has failed, so the others must run again without it")
+	// ErrHomeElsewhere is the failure of a write with KeepHomes. It has written nothing.
+	ErrHomeElsewhere = errors.New("another location is the home of a key")
+	errJobFailed     = errors.New("a job has failed, so the others must run again without it")
 )
 
 // Read runs a function on a snapshot, and returns when all that it saw is durable.
@@ -153,7 +156,7 @@ func (k *Keys) Write(ctx context.Context, collection string, w KeyWrite) (Receip
 		}
 		<-job.done
 	}
-	if errors.Is(job.err, errNeedsHome) {
+	if errors.Is(job.err, ErrHomeElsewhere) && !w.KeepHomes {
 		return k.commitAlone(ctx, q, job)
 	}
 	receipt, err := job.receipt, job.err
@@ -306,7 +309,7 @@ func (c *keyCommit) answer(receipt Receipt, err error) (left []*keyJob) {
 		return c.jobs[c.ran:]
 	}
 	for _, job := range c.jobs[:c.ran] {
-		if job.err == nil || job.err != errNeedsHome && (errors.Is(err, ErrNoDeputy) || errors.Is(err, ErrUnconfirmed)) {
+		if job.err == nil || job.err != ErrHomeElsewhere && (errors.Is(err, ErrNoDeputy) || errors.Is(err, ErrUnconfirmed)) {
 			job.receipt, job.err = receipt, err
 		}
 		job.done <- struct{}{}
@@ -340,7 +343,7 @@ func (c *keyCommit) runJobs(t *KeyTx) error {
 			continue
 		}
 		if job.err = c.fabric.pipeline.latch(job.run(t)); t.prepared.Lacks() {
-			job.err = errNeedsHome
+			job.err = ErrHomeElsewhere
 		}
 		if c.fabric.cfg.Env.Clock.Monotonic() > c.deadline {
 			c.limit = c.ran + 1
@@ -370,7 +373,7 @@ func (job *keyJob) run(t *KeyTx) (err error) {
 // commitAlone commits a job that needs other locations. It holds the queue's turn only while it lacks nothing.
 func (k *Keys) commitAlone(ctx context.Context, q *keyQueue, job *keyJob) (Receipt, error) {
 	var mu sync.Mutex // as in keyCommit
-	hasTurn, ended := false, false
+	hasTurn, ended, requested := false, false, map[string]bool{}
 	defer func() {
 		mu.Lock()
 		defer mu.Unlock()
@@ -388,9 +391,13 @@ func (k *Keys) commitAlone(ctx context.Context, q *keyQueue, job *keyJob) (Recei
 			if job.Watch != nil && job.Watch.hasChanged(k.fabric, t) {
 				return ErrWatchChanged
 			}
+			t.requested = requested
 			return job.run(t)
 		})
 		if hasTurn = p == nil || !p.Lacks() || inOrder; !hasTurn {
+			for i := range p.needs.missing {
+				requested[p.needs.missing[i].name] = true
+			}
 			q.turn.release()
 			return p, nil // its error may come from a stale copy
 		}

@@ -204,20 +204,6 @@ func (t *KeyTx) writingOf(d *keyDocument) writing {
 	return w
 }
 
-// releaseHomes returns the homes of absent keys to the collection's owner, or each lock would leave a record behind.
-func (t *KeyTx) releaseHomes() error {
-	if t.coll.Promises.Home != schema.HomeDocument {
-		return nil
-	}
-	for _, k := range t.keys {
-		home := t.prepared.needs.find(homeResource(t.coll, keyHome(k.own.id.Key)).name())
-		if home != nil && home.transferred && t.typeOf(k) == rediskey.None {
-			t.fail(constraintCheck{t.core, t.prepared}.writeOwners("t:"+home.name, value.Null()))
-		}
-	}
-	return t.err
-}
-
 // redisWrite is the part of a writing that concerns the document of a Redis key.
 type redisWrite struct {
 	change   *rediskey.Change // of a local transaction; nil for any other document

@@ -102,7 +102,7 @@ func (x *execution) execute() error {
 		}
 	}
 	if x.Write {
-		return x.write()
+		return x.writeOrRefuse()
 	}
 	return x.read(exists && coll.Promises.Strong())
 }
@@ -192,13 +192,14 @@ func (x *execution) read(strong bool) error {
 	return nil
 }
 
-func (x *execution) write() error {
+func (x *execution) write(keepHomes bool) error {
 	c, work := x.call, x.call.Work()
 	if err := c.CheckWriteLevel(x.Collection); err != nil {
 		return err
 	}
 	began := work.Now()
-	receipt, err := c.Fabric.Keys().Write(x.ctx, x.Collection, fabric.KeyWrite{Watch: x.watch, Turn: work.Turn(false), Run: func(tx *fabric.KeyTx) error {
+	x.busy = 0
+	receipt, err := c.Fabric.Keys().Write(x.ctx, x.Collection, fabric.KeyWrite{Watch: x.watch, KeepHomes: keepHomes, Turn: work.Turn(false), Run: func(tx *fabric.KeyTx) error {
 		began := work.Now()
 		err := x.runCommands(tx)
 		x.busy += work.Now() - began

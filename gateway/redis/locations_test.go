@@ -99,9 +99,9 @@ func TestStrongDatabase(t *testing.T) {
 		fra.Expect("GET lock", "lon")
 		fra.Expect("SET lock fra NX", "nil")
 		heal := p.Cut("fra", "lon")
-		lon.Expect("SET lock lon XX", "-TRYAGAIN")
-		lon.Expect("GET lock", "-TRYAGAIN")
-		fra.Expect("DEL lock", "1")
+		fra.Expect("SET lock fra XX", "-TRYAGAIN")
+		fra.Expect("GET lock", "-TRYAGAIN")
+		lon.Expect("DEL lock", "1")
 		heal()
 		lon.Await("SET lock lon NX", "OK")
 
