@@ -20,7 +20,7 @@ import (
 //
 //	flags (1) | [more flags (1)] | [type (1) | key | member], if it writes | [value] | [increment] | [expiry]
 //
-// Conditions and the second byte of flags need feature.Repairs.
+// An exclusive change always has names and a value. Conditions and the second byte of flags need feature.Repairs.
 const keyDocumentVersion = 2
 
 const (
@@ -38,7 +38,8 @@ const (
 const (
 	keyConditionBits = 3
 	keyRestarts      = 4
-	keyKnownBits     = keyConditionBits | keyRestarts
+	keyExclusive     = 8
+	keyKnownBits     = keyConditionBits | keyRestarts | keyExclusive
 )
 
 // RecordOfKey reports whether a record is that of a Redis key or of a member.
@@ -52,16 +53,16 @@ func bitIf(on bool, bit byte) byte {
 }
 
 func appendKeyChange(dst []byte, c *rediskey.Change) []byte {
-	more := byte(c.Condition) | bitIf(c.Restarts, keyRestarts)
+	more := byte(c.Condition) | bitIf(c.Restarts, keyRestarts) | bitIf(c.Exclusive, keyExclusive)
 	dst = append(dst, bitIf(c.Clear, keyClear)|bitIf(c.ClearExpiry, keyClearExpiry)|bitIf(c.HasValue, keyValue)|
 		bitIf(c.Increment != "", keyIncrement)|bitIf(c.ExpiresMs != 0, keyExpiry)|bitIf(more != 0, keyMoreFlags))
 	if more != 0 {
 		dst = append(dst, more)
 	}
-	if c.Writes() {
+	if c.Writes() || c.Exclusive {
 		dst = AppendBytes(AppendBytes(append(dst, byte(c.Type)), c.Key), c.Member)
 	}
-	if c.HasValue {
+	if c.HasValue || c.Exclusive {
 		dst = AppendBytes(dst, c.Value)
 	}
 	if c.Increment != "" {
@@ -104,14 +105,14 @@ func (r *Reader) keyChange() *rediskey.Change {
 		r.FailNewer("a flag of a Redis key's change is not known")
 	}
 	c := &rediskey.Change{Clear: flags&keyClear != 0, ClearExpiry: flags&keyClearExpiry != 0, HasValue: flags&keyValue != 0,
-		Condition: r.keyCondition(more & keyConditionBits), Restarts: more&keyRestarts != 0}
-	if flags&keyWrites != 0 {
+		Condition: r.keyCondition(more & keyConditionBits), Restarts: more&keyRestarts != 0, Exclusive: more&keyExclusive != 0}
+	if flags&keyWrites != 0 || c.Exclusive {
 		c.Names = rediskey.Names{Type: rediskey.Type(r.Byte()), Key: r.String(), Member: r.String()}
 		if c.Type == rediskey.None || c.Type > rediskey.List {
 			r.FailNewer("the type of a Redis key is not known")
 		}
 	}
-	if c.HasValue {
+	if c.HasValue || c.Exclusive {
 		c.Value = r.String()
 	}
 	if flags&keyIncrement != 0 {

@@ -52,6 +52,52 @@ func TestRedisKeysKeepTheirFormat(t *testing.T) {
 	}
 }
 
+// Samples of feature.Repairs: two conditional scores with their record, a restart by SET NX, and a pop.
+const (
+	keyIntentBodySample   = "01017200017e010f250104017a016d013901017200017e010f250204017a016d02313201017200017e010f250c01016b00017601017200017e010f230804017a016d0139"
+	keyIntentRecordSample = "228b9d47630000000003e80000000000022100020000000003e8000000000001030000000003e80000000000020402313200007b226b6579223a227a222c226d656d626572223a226d222c2273636f7265223a392c2274797065223a227a736574227d"
+)
+
+func TestIntentsOfRedisCommandsKeepTheirFormat(t *testing.T) {
+	t.Parallel()
+	member := rediskey.Names{Key: "z", Type: rediskey.SortedSet, Member: "m"}
+	written := []rediskey.Change{
+		{Names: member, Clear: true, HasValue: true, Value: "9", Condition: rediskey.IfGreater},
+		{Names: member, Clear: true, HasValue: true, Value: "12", Condition: rediskey.IfLess},
+		{Names: rediskey.Names{Key: "k", Type: rediskey.String}, Clear: true, HasValue: true, Value: "v", Restarts: true, Exclusive: true},
+		{Names: member, Clear: true, ClearExpiry: true, Value: "9", Exclusive: true},
+	}
+	var body []byte
+	for _, c := range written {
+		body = codec.AppendChange(body, codec.Change{Kind: codec.Document, Collection: "r", Key: "~", Ops: []crdt.Op{crdt.KeyOp(&c)}})
+	}
+	if got := hex.EncodeToString(body); got != keyIntentBodySample {
+		t.Errorf("the body is %s", got)
+	}
+	changes, err := codec.DecodeChanges(body)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i, change := range changes {
+		if got := *change.Ops[0].Key; got != written[i] {
+			t.Errorf("%+v is read as %+v", written[i], got)
+		}
+	}
+	doc, record := crdt.New(), []byte(nil)
+	for i, change := range changes[:2] {
+		if _, err := doc.Merge(clock.Stamp{Time: clock.TimeOf(1000), Origin: clock.Origin(1 + i)}, nil, change.Ops[0], nil); err != nil {
+			t.Fatal(err)
+		}
+		if doc, err = codec.DecodeDocument(codec.AppendDocument(nil, doc, crdt.Declarations{})); err != nil {
+			t.Fatal(err)
+		}
+		record = codec.AppendDocument(nil, doc, crdt.Declarations{})
+	}
+	if got := hex.EncodeToString(record); got != keyIntentRecordSample || doc.Key().Content().Value != "9" {
+		t.Errorf("the record is %s", got)
+	}
+}
+
 func TestReplacementOfARedisKeyEqualsItsMerge(t *testing.T) {
 	t.Parallel()
 	replacements := 0
@@ -86,7 +132,7 @@ func TestReplacementOfARedisKeyEqualsItsMerge(t *testing.T) {
 }
 
 func FuzzDecodeRedisKey(f *testing.F) {
-	for _, sample := range []string{keyBodySample, keyRecordSample} {
+	for _, sample := range []string{keyBodySample, keyRecordSample, keyIntentBodySample, keyIntentRecordSample} {
 		data, _ := hex.DecodeString(sample)
 		f.Add(data)
 	}

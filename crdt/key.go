@@ -40,6 +40,10 @@ func (o Op) Described() value.Value {
 	if c == nil {
 		return o.Value
 	}
+	if !c.Writes() && c.Exclusive {
+		popped := rediskey.Content{Names: c.Names, HasValue: true, Value: c.Value}
+		return popped.Document().With("removes", value.Bool(true))
+	}
 	if !c.Writes() {
 		return value.Object(value.Member{Name: "removes", Value: value.Bool(true)})
 	}

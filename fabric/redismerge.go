@@ -79,6 +79,9 @@ func isKeyChange(ch *codec.Change) bool { return len(ch.Ops) == 1 && ch.Ops[0].K
 // key merges the change of a Redis key's document into its record.
 func (m *merging) key(ch *codec.Change, d *writing, old []byte) error {
 	writes := ch.Ops[0].Key.Writes()
+	if ch.Ops[0].Key.Exclusive && !writes && (old == nil || codec.RecordHidden(old)) {
+		m.reportSecondPop(d, ch.Ops[0])
+	}
 	if old == nil && !writes {
 		return nil
 	}
@@ -99,11 +102,16 @@ func (m *merging) key(ch *codec.Change, d *writing, old []byte) error {
 			return err
 		}
 	}
+	rival, contested := m.unseenWrite(ch.Ops[0].Key, doc, old)
 	losses, err := doc.Merge(m.entry.Stamp, m.seen, ch.Ops[0], &logReader{core: m.core, change: ch})
 	if err != nil {
 		return err
 	}
-	m.losses(d, doc, losses)
+	if contested {
+		m.reportSecondSet(d, ch.Ops[0], rival, losses)
+	} else {
+		m.losses(d, doc, losses)
+	}
 	m.core.counters.Merged++
 	d.redis.purged = canPurgeKey(doc, d.collection, &m.core.pub)
 	if err := m.store(d, doc); err != nil || d.exists || d.collection.Linked() {

@@ -135,7 +135,7 @@ func TestRedisMergeTable(t *testing.T) {
 		{"FILL k 1500", "SADD k m7 new", "DEL k", "SMEMBERS k", "[m7 new]", ""},
 		{"FILL k 1500", "SREM k m1", "DEL k;SADD k m1", "SMEMBERS k", "[m1]", ""},
 		{"RPUSH k x y", "RPUSH k a;LINSERT k BEFORE y 1", "RPUSH k b;LINSERT k BEFORE y 2", "LLEN k;LINDEX k 0;LINDEX k 3", "6 x y", ""},
-		{"RPUSH k x y", "LPOP k", "LPOP k", "LRANGE k 0 -1", "[y]", ""},
+		{"RPUSH k x y", "LPOP k", "RPOP k", "EXISTS k", "0", ""},
 		{"SET k a", "EXPIREAT k 5000000000", "EXPIREAT k 4000000000", "EXPIRETIME k", "5000000000", ""},
 		{"SADD k a;EXPIRE k 100", "PERSIST k", "EXPIRE k 500", "TTL k", "-1", ""},
 		{"SET k a", "SET k a", "EXPIRE k 500", "TTL k", "-1", ""},
@@ -192,7 +192,8 @@ func (p *planet) randomCommand() string {
 	pick := func(words ...string) string { return words[p.rng.IntN(len(words))] }
 	command := pick("SET K V", "SET K V PX 2000", "INCR K", "INCRBYFLOAT K 0.1", "DEL K", "PEXPIRE K 3000", "PERSIST K", "HSET K V V", "HINCRBY K V 2", "HDEL K V",
 		"SADD K V", "SREM K V", "ZADD K 1 V", "ZADD K GT S V", "ZADD K LT S V",
-		"ZINCRBY K 0.5 V", "ZPOPMIN K", "RPUSH K V", "LPUSH K V", "LPOP K", "LINSERT K BEFORE 1 V", "RENAME K k0", "APPEND K V")
+		"ZINCRBY K 0.5 V", "ZPOPMIN K", "RPUSH K V", "LPUSH K V", "LPOP K", "LINSERT K BEFORE 1 V", "RENAME K k0", "APPEND K V",
+		"SET K V NX PX 1000", "SPOP K", "RPOPLPUSH K k0")
 	switch n := p.rng.IntN(400); {
 	case n < 4:
 		command = "FLUSHDB"

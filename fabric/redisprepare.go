@@ -162,6 +162,7 @@ func (t *KeyTx) finish() error {
 			p.AliveUntil = at + keyExpiryGraceMs
 		}
 	}
+	t.markClaims()
 	writings := make([]writing, 0, t.writes)
 	p.docs, p.Puts, p.Changes = slices.Grow(p.docs, t.writes), slices.Grow(p.Puts, t.writes), slices.Grow(p.Changes, t.writes)
 	p.Body, p.Keys = slices.Grow(p.Body, t.bytes), slices.Grow(p.Keys, t.writes)

@@ -33,8 +33,9 @@ type KeyTx struct {
 	// maxWrites, maxBytes and maxCleared are the limits of the current job, since several jobs share a transaction.
 	maxWrites, maxBytes int
 	maxCleared          int64
-	tags                uint32          // list positions made so far
-	requested           map[string]bool // the homes that earlier attempts have lacked, by their names as resources
+	tags                uint32             // list positions made so far
+	claims              []rediskey.Content // see Claim
+	requested           map[string]bool    // the homes that earlier attempts have lacked, by their names as resources
 }
 
 // redisKey is a key that a transaction has met.

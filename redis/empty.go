@@ -30,6 +30,7 @@ func (*empty) ExpiresAt(string) int64                                       { re
 func (*empty) SetExpiry(string, int64)                                      {}
 func (*empty) Get(string, rediskey.Type, string) (string, bool)             { return "", false }
 func (*empty) Remove(string, rediskey.Type, string) bool                    { return false }
+func (*empty) Claim(string, rediskey.Type, string, string)                  {}
 func (*empty) Size(string) int64                                            { return 0 }
 func (*empty) Range(string, int64, bool, func(string, string) bool)         {}
 func (*empty) Rank(string, float64, string) int64                           { return 0 }

@@ -64,6 +64,7 @@ func (v *check) move(ks Keyspace, source, destination string, from, to side) Rep
 	e := entryAt(ks, source, endSpan(size, 1, from).from)
 	// The push comes first, so that a list of one element that is rotated keeps its expiry.
 	pushOne(ks, destination, to, destinationSize, e.value)
+	ks.Claim(source, rediskey.List, e.name, e.value)
 	ks.Remove(source, rediskey.List, e.name)
 	return Bulk(e.value)
 }

@@ -59,6 +59,12 @@ func removeAll(ks Keyspace, key string, t rediskey.Type, entries []entry) {
 	}
 }
 
+func claimAll(ks Keyspace, key string, t rediskey.Type, entries []entry) {
+	for _, e := range entries {
+		ks.Claim(key, t, e.name, e.value)
+	}
+}
+
 // removeSpan deletes the key if the span is all of it, which the limits of a transaction do not bound.
 func removeSpan(ks Keyspace, key string, t rediskey.Type, s span) {
 	if s.size() > 0 && s.size() == ks.Size(key) {

@@ -110,6 +110,8 @@ func (m *memory) Increment(key string, t rediskey.Type, member, result string) {
 	m.puts, m.increments = m.puts-1, m.increments+1
 }
 
+func (m *memory) Claim(string, rediskey.Type, string, string) {}
+
 func (m *memory) Remove(key string, _ rediskey.Type, member string) bool {
 	k := m.at(key)
 	i := k.index(member)

@@ -14,6 +14,7 @@ func endSpan(size, count int64, at side) span {
 // pop removes up to count members from one end of a list or sorted set of the given size.
 func pop(ks Keyspace, key string, t rediskey.Type, size, count int64, from side) []entry {
 	entries := collect(ks, key, endSpan(size, count, from), from)
+	claimAll(ks, key, t, entries)
 	removeAll(ks, key, t, entries)
 	return entries
 }

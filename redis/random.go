@@ -95,6 +95,7 @@ func spop(ks Keyspace, args []string) Reply {
 		return v.or(Reply{})
 	}
 	entries := sample(ks, key, size, count)
+	claimAll(ks, key, rediskey.Set, entries)
 	if size > 0 && count >= size {
 		ks.Delete(key)
 	} else {

@@ -102,6 +102,9 @@ func set(ks Keyspace, args []string) Reply {
 	if v.Failed() || o.nx && ks.Type(key) != rediskey.None || o.xx && ks.Type(key) == rediskey.None {
 		return v.or(refused)
 	}
+	if o.nx {
+		ks.Claim(key, rediskey.String, "", "")
+	}
 	switch {
 	case o.expiry != "keepttl":
 		store(ks, key, args[2], atMs)
@@ -197,6 +200,9 @@ func msetnx(ks Keyspace, args []string) Reply {
 		if ks.Type(args[i]) != rediskey.None {
 			return Integer(0)
 		}
+	}
+	for i := 1; i < len(args); i += 2 {
+		ks.Claim(args[i], rediskey.String, "", "")
 	}
 	mset(ks, args)
 	return Integer(1)

@@ -13,7 +13,7 @@ const Never = math.MaxInt64
 
 // Change is all that one transaction does to one document. Its parts take effect in the order of the fields.
 type Change struct {
-	Names            // empty unless it Writes
+	Names            // empty unless it Writes or is Exclusive
 	Clear       bool // removes the values and increments that the transaction had seen
 	ClearExpiry bool // the same for expiries
 	HasValue    bool // needs Clear
@@ -23,6 +23,9 @@ type Change struct {
 	ExpiresMs   int64     // 0 for none; needs ClearExpiry
 	// Restarts is set in the change of a key's own document if the transaction has removed the key only because it had expired.
 	Restarts bool
+	// Exclusive marks what only one caller should achieve: a value of SET NX, or the removal of a pop. For a pop, Names and Value
+	// describe the element.
+	Exclusive bool
 }
 
 // Removal returns the change that takes all that its transaction had seen.
