@@ -55,8 +55,9 @@ type Recommit struct {
 	refused map[documentID]bool
 	// touchedKeys holds the documents of Redis keys in which an earlier transaction has missed a write. Later ones have built on that.
 	touchedKeys map[documentID]bool
-	// firstMs is the time of the first entry that this Recommit got. Another one may have handled earlier entries, before a restart.
-	firstMs int64
+	// resumedMs is the time of the last unsent entry that an earlier Recommit has handled, as before a restart; 0 if there is none.
+	resumedMs int64
+	started   bool // it has got an unsent entry
 }
 
 // RecommitOutcome is the outcome for one unsent transaction.
@@ -80,7 +81,6 @@ const reasonSalvaged = "salvaged"
 // ReplayEntry recommits one transaction, given its original commit timestamp and log record. After an error the caller retries it later.
 func (r *Recommit) ReplayEntry(ctx context.Context, stamp clock.Stamp, record []byte) (RecommitOutcome, error) {
 	ctx = WithoutDeputy(ctx) // a wait for a deputy that failed would make a committed transaction seem not to be
-	r.firstMs = cmp.Or(r.firstMs, stamp.Time.Millis())
 	old, err := r.decodeEntry(stamp, record)
 	if err != nil || old == nil {
 		return RecommitSkipped, err
@@ -202,6 +202,10 @@ func (r *Recommit) decodeEntry(stamp clock.Stamp, record []byte) (*unsentTransac
 	if stamp.Time <= writer.End { // the entry is in the part of the log that the other members kept
 		return nil, nil
 	}
+	if !r.started && e.Prev > writer.End {
+		r.resumedMs = e.Prev.Millis()
+	}
+	r.started = true
 	changes, err := codec.DecodeChanges(e.Body)
 	if err != nil {
 		return nil, err

@@ -61,7 +61,7 @@ func (r *Recommit) keyIsUntouched(old *unsentTransaction, d *documentReplay) boo
 	if d.rev == "" || d.lastWrite == r.recommitted[d.documentID] {
 		return true
 	}
-	if old.mayHaveMissed(d, r.firstMs) {
+	if old.mayHaveMissed(d, r.resumedMs) {
 		if r.touchedKeys == nil {
 			r.touchedKeys = map[documentID]bool{}
 		}
@@ -71,14 +71,14 @@ func (r *Recommit) keyIsUntouched(old *unsentTransaction, d *documentReplay) boo
 }
 
 // mayHaveMissed reports whether a document may have a write that the transaction had not seen. The caller remembers the answers for
-// the transactions from firstMs on.
-func (t *unsentTransaction) mayHaveMissed(d *documentReplay, firstMs int64) bool {
+// the transactions after resumedMs.
+func (t *unsentTransaction) mayHaveMissed(d *documentReplay, resumedMs int64) bool {
 	last := d.lastWrite
 	if last.Origin != t.stamp.Origin && !t.seen.Covers(last) {
 		return true
 	}
 	// A write before the oldest unstable one was stable, unless the transaction built on an unsent change that salvage has left out.
-	if t.unstableMs == 0 || last.Time.Millis() < t.unstableMs && t.unstableMs > firstMs {
+	if t.unstableMs == 0 || last.Time.Millis() < t.unstableMs && t.unstableMs > resumedMs {
 		return false
 	}
 	// The last write may not have been stable then. So a number may have an older increment that the transaction had not seen, and whose
