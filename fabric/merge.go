@@ -174,6 +174,7 @@ type merging struct {
 	// endedExpiry has copies of the collections that lose ttl indexes, with only those indexes.
 	endedExpiry []*schema.Collection
 	openKeys    map[string]map[string][]byte // see keysInOpenGroup
+	restarted   []byte                       // see noteRestart
 	// conflictKeys maps the store keys of the entry's conflict records to their subjects.
 	conflictKeys conflictKeys
 }

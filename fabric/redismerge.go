@@ -85,10 +85,8 @@ func (m *merging) key(ch *codec.Change, d *writing, old []byte) error {
 	if old == nil && !writes {
 		return nil
 	}
-	if ch.Ops[0].Key.Restarts { // the changes of the key's members come after this one
-		if err := m.reportRestart(d.collection, d.key, false); err != nil {
-			return err
-		}
+	if err := m.noteRestart(ch.Ops[0].Key, d, old); err != nil {
+		return err
 	}
 	if err := d.before(old); err != nil {
 		return err

@@ -102,7 +102,7 @@ func (m *merging) removeKeys(ch *codec.Change) error {
 		return errors.New("a removal of Redis keys names other documents")
 	}
 	if len(ch.Key) == rediskey.KeyChars {
-		if err := m.reportRestart(coll, ch.Key, true); err != nil {
+		if err := m.reportRestartByPrefix(coll, ch.Key); err != nil {
 			return err
 		}
 	}

@@ -1,6 +1,7 @@
 package fabric
 
 import (
+	"bytes"
 	"cmp"
 	"slices"
 
@@ -16,36 +17,55 @@ import (
 // reasonExpired marks the conflict record of a document that a restart has removed from an extended key.
 const reasonExpired = "expired"
 
-// reportRestart records the documents of a key that the entry is about to remove, if it has missed an extension. key names the key's
-// own document. A removal by prefix does not say why it removes, so with byPrefix the rest of the entry must show a restart.
-func (m *merging) reportRestart(coll *schema.Collection, key string, byPrefix bool) error {
+// noteRestart precedes the merge of a change. The change of a key's own document says whether the key restarts, and those of its
+// members follow it. In between, merging.restarted has the store key of a key whose extension the entry has missed.
+func (m *merging) noteRestart(change *rediskey.Change, d *writing, record []byte) error {
+	if change.Restarts {
+		if missed, err := m.missesExtension(d.dkey, record); !missed {
+			return err
+		}
+		m.restarted = d.dkey
+	}
+	if m.restarted == nil || !change.Clear || !bytes.HasPrefix(d.dkey, m.restarted) {
+		return nil
+	}
+	return m.reportExpired(d.collection, d.dkey, record)
+}
+
+// reportRestartByPrefix precedes the removal of a large key, which comes before the change that says whether the key restarts.
+func (m *merging) reportRestartByPrefix(coll *schema.Collection, key string) error {
 	space := m.core.keys.Document(nil, coll.Number, key)
 	record, err := m.core.current(space)
 	if err != nil {
 		return err
 	}
-	own, err := shownKeyState(space, record)
-	if own == nil || !own.HasUnseenExtension(m.seen, m.entry.Stamp.Time.Millis()) {
+	if missed, err := m.missesExtension(space, record); !missed {
 		return err
 	}
-	if byPrefix {
-		changes, err := codec.DecodeChanges(m.entry.Body)
-		if err != nil || !slices.ContainsFunc(changes, func(ch codec.Change) bool {
-			return ch.Key == key && ch.Collection == coll.StoredName() && isKeyChange(&ch) && ch.Ops[0].Key.Restarts
-		}) {
-			return err
-		}
+	changes, err := codec.DecodeChanges(m.entry.Body)
+	if err != nil || !slices.ContainsFunc(changes, func(ch codec.Change) bool {
+		return ch.Key == key && ch.Collection == coll.StoredName() && isKeyChange(&ch) && ch.Ops[0].Key.Restarts
+	}) {
+		return err
 	}
-	return m.core.eachRecordFrom(space, m.core.inOpenGroup(space), func(dkey, record []byte) error {
-		state, err := shownKeyState(dkey, record)
-		if state == nil || !state.HasSeenContent(m.seen) {
-			return err
-		}
-		written, _ := codec.RecordRev(record)
-		m.conflictAt(m.entry.Stamp, ConflictRecord{Collection: coll.Name, Key: string(dkey[documentKeyOffset:]), Reason: reasonExpired, At: m.wallMs,
-			Kept: ConflictSide{Stamp: m.entry.Stamp}, Lost: ConflictSide{Value: value.Lazy(codec.RecordText(record)), Present: true, Stamp: written}})
-		return nil
-	})
+	return m.core.eachRecordFrom(space, m.keysInOpenGroup(space), func(dkey, record []byte) error { return m.reportExpired(coll, dkey, record) })
+}
+
+func (m *merging) missesExtension(dkey, record []byte) (bool, error) {
+	own, err := shownKeyState(dkey, record)
+	return own != nil && own.HasUnseenExtension(m.seen, m.entry.Stamp.Time.Millis()), err
+}
+
+// reportExpired records a document, if the entry is about to remove some of its content.
+func (m *merging) reportExpired(coll *schema.Collection, dkey, record []byte) error {
+	state, err := shownKeyState(dkey, record)
+	if state == nil || !state.HasSeenContent(m.seen) {
+		return err
+	}
+	written, _ := codec.RecordRev(record)
+	m.conflictAt(m.entry.Stamp, ConflictRecord{Collection: coll.Name, Key: string(dkey[documentKeyOffset:]), Reason: reasonExpired, At: m.wallMs,
+		Kept: ConflictSide{Stamp: m.entry.Stamp}, Lost: ConflictSide{Value: value.Lazy(codec.RecordText(record)), Present: true, Stamp: written}})
+	return nil
 }
 
 // shownKeyState decodes the record of a key or member. It returns nil if the document does not exist.
