@@ -55,6 +55,9 @@ type Recommit struct {
 	refused map[documentID]bool
 	// touchedKeys holds the documents of Redis keys in which an earlier transaction has missed a write. Later ones have built on that.
 	touchedKeys map[documentID]bool
+	// resumedMs is the time of the last unsent entry that an earlier Recommit has handled, as before a restart; 0 if there is none.
+	resumedMs int64
+	started   bool // it has got an unsent entry
 }
 
 // RecommitOutcome is the outcome for one unsent transaction.
@@ -86,6 +89,9 @@ func (r *Recommit) ReplayEntry(ctx context.Context, stamp clock.Stamp, record []
 		return r.redeclareAll(ctx, old)
 	}
 	if err := r.expandKeyRemovals(old); err != nil {
+		return RecommitSkipped, err
+	}
+	if err := r.keepExtendedKeys(old); err != nil {
 		return RecommitSkipped, err
 	}
 	if err := r.recommitUploads(ctx, old); err != nil || len(old.docs)+len(old.other) == 0 {
@@ -196,6 +202,10 @@ func (r *Recommit) decodeEntry(stamp clock.Stamp, record []byte) (*unsentTransac
 	if stamp.Time <= writer.End { // the entry is in the part of the log that the other members kept
 		return nil, nil
 	}
+	if !r.started && e.Prev > writer.End {
+		r.resumedMs = e.Prev.Millis()
+	}
+	r.started = true
 	changes, err := codec.DecodeChanges(e.Body)
 	if err != nil {
 		return nil, err

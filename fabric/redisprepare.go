@@ -129,6 +129,11 @@ func (t *KeyTx) beginJob() {
 	t.maxWrites, t.maxBytes, t.maxCleared = t.writes+limits.Writes, t.bytes+limits.BatchBytes, t.cleared+limits.maxKeyMembers()
 }
 
+// logsIntent reports whether changes say more about their commands than the previous release can read. Only a merge needs that.
+func (t *KeyTx) logsIntent() bool {
+	return !t.coll.Local && !t.coll.Promises.Strong() && t.core.allMembersHaveRepairs()
+}
+
 func keyHome(digest rediskey.Digest) string {
 	return string(rediskey.ID{Key: digest, Type: rediskey.String}.AppendKey(nil))
 }
@@ -157,10 +162,12 @@ func (t *KeyTx) finish() error {
 			p.AliveUntil = at + keyExpiryGraceMs
 		}
 	}
+	t.markClaims()
 	writings := make([]writing, 0, t.writes)
 	p.docs, p.Puts, p.Changes = slices.Grow(p.docs, t.writes), slices.Grow(p.Puts, t.writes), slices.Grow(p.Changes, t.writes)
 	p.Body, p.Keys = slices.Grow(p.Body, t.bytes), slices.Grow(p.Keys, t.writes)
 	for _, k := range t.keys {
+		k.own.change.Restarts = k.restarted && t.logsIntent()
 		for _, d := range k.changed {
 			if d.record != nil || d.change.Writes() {
 				writings = append(writings, t.writingOf(d))
@@ -196,20 +203,6 @@ func (t *KeyTx) writingOf(d *keyDocument) writing {
 		t.prepared.Reads = append(t.prepared.Reads, guard(d.storeKey))
 	}
 	return w
-}
-
-// releaseHomes returns the homes of absent keys to the collection's owner, or each lock would leave a record behind.
-func (t *KeyTx) releaseHomes() error {
-	if t.coll.Promises.Home != schema.HomeDocument {
-		return nil
-	}
-	for _, k := range t.keys {
-		home := t.prepared.needs.find(homeResource(t.coll, keyHome(k.own.id.Key)).name())
-		if home != nil && home.transferred && t.typeOf(k) == rediskey.None {
-			t.fail(constraintCheck{t.core, t.prepared}.writeOwners("t:"+home.name, value.Null()))
-		}
-	}
-	return t.err
 }
 
 // redisWrite is the part of a writing that concerns the document of a Redis key.

@@ -12,7 +12,8 @@ import (
 )
 
 // Recommit replays the changes of Redis keys with the meaning that they have in a merge. Increments add up, and the longer expiry
-// holds. A value or a removal is repeated unless another location has written the document since; then it becomes a conflict record.
+// holds, as does the better score of ZADD GT or LT. Any other value, or a removal, is repeated unless another location has written the
+// document since; then it becomes a conflict record.
 
 // keyChange returns the change if the document is that of a Redis key.
 func (d *unsentDocument) keyChange() *rediskey.Change {
@@ -60,7 +61,7 @@ func (r *Recommit) keyIsUntouched(old *unsentTransaction, d *documentReplay) boo
 	if d.rev == "" || d.lastWrite == r.recommitted[d.documentID] {
 		return true
 	}
-	if old.mayHaveMissed(d) {
+	if old.mayHaveMissed(d, r.resumedMs) {
 		if r.touchedKeys == nil {
 			r.touchedKeys = map[documentID]bool{}
 		}
@@ -69,15 +70,19 @@ func (r *Recommit) keyIsUntouched(old *unsentTransaction, d *documentReplay) boo
 	return !r.touchedKeys[d.documentID]
 }
 
-func (t *unsentTransaction) mayHaveMissed(d *documentReplay) bool {
+// mayHaveMissed reports whether a document may have a write that the transaction had not seen. The caller remembers the answers for
+// the transactions after resumedMs.
+func (t *unsentTransaction) mayHaveMissed(d *documentReplay, resumedMs int64) bool {
 	last := d.lastWrite
 	if last.Origin != t.stamp.Origin && !t.seen.Covers(last) {
 		return true
 	}
-	if t.unstableMs == 0 || last.Time.Millis() < t.unstableMs {
+	// A write before the oldest unstable one was stable, unless the transaction built on an unsent change that salvage has left out.
+	if t.unstableMs == 0 || last.Time.Millis() < t.unstableMs && t.unstableMs > resumedMs {
 		return false
 	}
-	// The last write was not stable then. So a number may have an older increment that the transaction had not seen, and whose stamp is folded.
+	// The last write may not have been stable then. So a number may have an older increment that the transaction had not seen, and whose
+	// stamp is folded.
 	current, err := rediskey.FromDocument(d.key, d.current)
 	return err != nil || rediskey.IsNumber(current.Value)
 }
@@ -106,18 +111,22 @@ func (d *documentReplay) keyWrite(change rediskey.Change, untouched bool) (write
 		return nil, d.refusal(untouched)
 	}
 	exists := d.rev != ""
+	if change.Exclusive && !change.Writes() && !exists {
+		return nil, reasonSecondPop
+	}
 	if exists && !untouched {
 		current, err := rediskey.FromDocument(d.key, d.current)
 		switch {
 		case err != nil:
 			return nil, err.Error()
+		case change.Condition != rediskey.Always && change.Condition.Allows(change.Value, current.Value): // the better score holds
 		case change.HasValue && change.Increment == "" && current.HasValue && current.Value != change.Value,
 			change.Increment != "" && current.HasValue && !rediskey.IsNumber(current.Value),
 			change.Increment != "" && change.HasValue && change.Value != "0",
 			!change.Writes():
 			return nil, "the document " + d.collection.Name + "/" + d.key + " of a Redis key has been written since"
 		case change.Increment != "" && current.HasValue:
-			change.HasValue, change.Value = false, "" // a counter that both have started at 0
+			change.HasValue, change.Value, change.Condition = false, "", rediskey.Always // a counter that both have started at 0
 		}
 		change.Clear = change.HasValue
 		if change.ExpiresMs <= cmp.Or(current.ExpiresMs, rediskey.Never) {

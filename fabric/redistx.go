@@ -33,22 +33,25 @@ type KeyTx struct {
 	// maxWrites, maxBytes and maxCleared are the limits of the current job, since several jobs share a transaction.
 	maxWrites, maxBytes int
 	maxCleared          int64
-	tags                uint32 // list positions made so far
+	tags                uint32             // list positions made so far
+	claims              []rediskey.Content // see Claim
+	requested           map[string]bool    // the homes that earlier attempts have lacked, by their names as resources
 }
 
 // redisKey is a key that a transaction has met.
 type redisKey struct {
-	name     string
-	own      keyDocument // the string and the expiry
-	members  map[memberName]*keyDocument
-	changed  []*keyDocument // own and members, in the order of their first change
-	lastRead *keyDocument   // most commands read a member before they write it
-	stored   *keyindex.Head // nil until it is read
-	added    [rediskey.List + 1]int64
-	trees    [rediskey.List + 1]*keyindex.Tree
-	pending  []treeMove // changes of the trees that are not open yet
-	cleared  bool       // all stored documents are removed
-	needHome bool       // the transaction has asked for its home
+	name      string
+	own       keyDocument // the string and the expiry
+	members   map[memberName]*keyDocument
+	changed   []*keyDocument // own and members, in the order of their first change
+	lastRead  *keyDocument   // most commands read a member before they write it
+	stored    *keyindex.Head // nil until it is read
+	added     [rediskey.List + 1]int64
+	trees     [rediskey.List + 1]*keyindex.Tree
+	pending   []treeMove // changes of the trees that are not open yet
+	cleared   bool       // all stored documents are removed
+	restarted bool       // a write has removed it because it had expired
+	needHome  bool       // the transaction has asked for its home
 
 	// Room for what most keys need, so that a key takes one allocation.
 	storeKeyRoom [documentKeyOffset + rediskey.KeyChars]byte
@@ -323,6 +326,7 @@ func (t *KeyTx) mayWrite() bool {
 func (t *KeyTx) writable(name string) *redisKey {
 	k := t.key(name)
 	if t.mayWrite() && (t.hasExpired(k) || k.own.record != nil && t.typeOf(k) == rediskey.None) {
+		k.restarted = k.restarted || t.hasExpired(k)
 		t.remove(k)
 	}
 	if t.err != nil {
@@ -404,8 +408,20 @@ func (t *KeyTx) checkGrowth(k *redisKey, d *keyDocument, next *rediskey.Content)
 
 // Put implements redis.Keyspace.
 func (t *KeyTx) Put(key string, typ rediskey.Type, member, value string) {
+	t.put(key, typ, member, value, rediskey.Always)
+}
+
+// PutScore implements redis.Keyspace.
+func (t *KeyTx) PutScore(key, member, score string, condition rediskey.Condition) {
+	if condition != rediskey.Always && !t.logsIntent() {
+		condition = rediskey.Always
+	}
+	t.put(key, rediskey.SortedSet, member, score, condition)
+}
+
+func (t *KeyTx) put(key string, typ rediskey.Type, member, value string, condition rediskey.Condition) {
 	if d, _ := t.write(key, typ, member, value); d != nil {
-		d.change.Clear, d.change.HasValue, d.change.Value, d.change.Increment = true, true, value, ""
+		d.change.Clear, d.change.HasValue, d.change.Value, d.change.Condition, d.change.Increment = true, true, value, condition, ""
 	}
 }
 

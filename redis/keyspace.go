@@ -28,10 +28,15 @@ type Keyspace interface {
 	Get(key string, t rediskey.Type, member string) (value string, found bool)
 	// Put sets a value and keeps the expiry. It is a write even if the value is unchanged.
 	Put(key string, t rediskey.Type, member, value string)
+	// PutScore is Put for a sorted set. The caller has checked the condition here, and it also applies to concurrent scores.
+	PutScore(key, member, score string, condition rediskey.Condition)
 	// Increment is like Put for a number, but concurrent increments add up. The caller has computed the result.
 	Increment(key string, t rediskey.Type, member, result string)
 	// Remove removes a member of a container, and reports whether it existed.
 	Remove(key string, t rediskey.Type, member string) bool
+	// Claim says that the command pops a member with this value, or sets a string because it was absent. If two locations do that
+	// concurrently, they report it. Claim itself changes nothing.
+	Claim(key string, t rediskey.Type, member, value string)
 	// Insert adds an element to a list, where it gets the given index, from 0 to Size.
 	Insert(key string, index int64, value string)
 

@@ -13,13 +13,19 @@ const Never = math.MaxInt64
 
 // Change is all that one transaction does to one document. Its parts take effect in the order of the fields.
 type Change struct {
-	Names            // empty unless it Writes
+	Names            // empty unless it Writes or is Exclusive
 	Clear       bool // removes the values and increments that the transaction had seen
 	ClearExpiry bool // the same for expiries
 	HasValue    bool // needs Clear
 	Value       string
-	Increment   string // a decimal, or empty
-	ExpiresMs   int64  // 0 for none; needs ClearExpiry
+	Condition   Condition // of Value
+	Increment   string    // a decimal, or empty
+	ExpiresMs   int64     // 0 for none; needs ClearExpiry
+	// Restarts is set in the change of a key's own document if the transaction has removed the key only because it had expired.
+	Restarts bool
+	// Exclusive marks what only one caller should achieve: a value of SET NX, or the removal of a pop. For a pop, Names and Value
+	// describe the element.
+	Exclusive bool
 }
 
 // Removal returns the change that takes all that its transaction had seen.
@@ -35,7 +41,8 @@ func (c *Change) Replacement() (_ Content, ok bool) {
 	if c.ExpiresMs != Never {
 		content.ExpiresMs = c.ExpiresMs
 	}
-	return content, c.Clear && c.HasValue && c.Increment == "" && (c.ExpiresMs != 0) == (c.Type == String) && (c.ClearExpiry || c.Type != String)
+	return content, c.Clear && c.HasValue && c.Condition == Always && c.Increment == "" &&
+		(c.ExpiresMs != 0) == (c.Type == String) && (c.ClearExpiry || c.Type != String)
 }
 
 // State is the merge state of one document. A zero stamp is folded: every change that can still arrive has seen it.
@@ -48,8 +55,9 @@ type State struct {
 
 // Value is a value that no later change has seen.
 type Value struct {
-	Stamp clock.Stamp
-	Text  string
+	Stamp     clock.Stamp
+	Text      string
+	Condition Condition
 }
 
 // Sum adds up the increments of one origin from a time on.
@@ -96,7 +104,7 @@ func (s *State) Merge(stamp clock.Stamp, c *Change, h History) ([]Loss, error) {
 	}
 	var losses []Loss
 	if c.HasValue {
-		losses = s.addValue(Value{stamp, c.Value})
+		losses = s.addValue(Value{stamp, c.Value, c.Condition})
 	}
 	if c.Increment != "" {
 		s.AddSum(Sum{stamp, stamp.Time, c.Increment})
@@ -104,7 +112,7 @@ func (s *State) Merge(stamp clock.Stamp, c *Change, h History) ([]Loss, error) {
 	if winner, ok := s.Winner(); ok && (c.Increment != "" || winner.Stamp == stamp) && len(s.Sums) > 0 && !IsNumber(winner.Text) {
 		for _, sum := range s.Sums {
 			if winner.Stamp == stamp || sum.Stamp == stamp {
-				losses = append(losses, Loss{Kept: winner, Lost: Value{sum.Stamp, sum.Amount}})
+				losses = append(losses, Loss{Kept: winner, Lost: Value{Stamp: sum.Stamp, Text: sum.Amount}})
 			}
 		}
 	}
@@ -131,18 +139,6 @@ func (s *State) clearSums(h History) (err error) {
 	return nil
 }
 
-func (s *State) addValue(v Value) (losses []Loss) {
-	if winner, ok := s.Winner(); ok && winner.Text != v.Text {
-		loss := Loss{Kept: winner, Lost: v}
-		if winner.Stamp.Less(v.Stamp) {
-			loss = Loss{Kept: v, Lost: winner}
-		}
-		losses = append(losses, loss)
-	}
-	s.Values = append(s.Values, v)
-	return losses
-}
-
 // AddSum adds later increments to those of their origin.
 func (s *State) AddSum(later Sum) {
 	for i := range s.Sums {
@@ -152,14 +148,6 @@ func (s *State) AddSum(later Sum) {
 		}
 	}
 	s.Sums = append(s.Sums, later)
-}
-
-// Winner returns the latest value.
-func (s *State) Winner() (Value, bool) {
-	if len(s.Values) == 0 {
-		return Value{}, false
-	}
-	return slices.MaxFunc(s.Values, func(a, b Value) int { return a.Stamp.Compare(b.Stamp) }), true
 }
 
 // expiresMs returns the longest expiry, or 0.
@@ -201,7 +189,7 @@ func (s *State) EachStamp(f func(clock.Stamp) bool) bool {
 func Uniform(c Content, stamp clock.Stamp) *State {
 	s := &State{Names: c.Names}
 	if c.HasValue {
-		s.Values = []Value{{stamp, c.Value}}
+		s.Values = []Value{{Stamp: stamp, Text: c.Value}}
 	}
 	if c.Type == String {
 		s.Expiries = []Expiry{{stamp, cmp.Or(c.ExpiresMs, Never)}}
@@ -211,8 +199,20 @@ func Uniform(c Content, stamp clock.Stamp) *State {
 
 // IsUniform reports whether Uniform gives this state for the stamp, or for the folded stamp.
 func (s *State) IsUniform(stamp clock.Stamp) bool {
-	if !s.Exists() || len(s.Sums) > 0 || len(s.Values) > 1 || len(s.Expiries) > 1 || (len(s.Expiries) == 1) != (s.Type == String) {
+	if !s.Exists() || len(s.Sums) > 0 || len(s.Values) > 1 || len(s.Expiries) > 1 || (len(s.Expiries) == 1) != (s.Type == String) ||
+		slices.ContainsFunc(s.Values, Value.isConditional) {
 		return false
 	}
 	return s.EachStamp(func(t clock.Stamp) bool { return t == stamp }) || s.EachStamp(clock.Stamp.IsZero)
+}
+
+// HasSeenContent reports whether a removal that has seen a vector takes a value or an increment.
+func (s *State) HasSeenContent(seen clock.Vector) bool {
+	return slices.ContainsFunc(s.Values, func(v Value) bool { return v.Stamp.Time <= seen.At(v.Stamp.Origin) }) ||
+		slices.ContainsFunc(s.Sums, func(sum Sum) bool { return sum.From <= seen.At(sum.Stamp.Origin) })
+}
+
+// HasUnseenExtension reports whether an expiry that a vector does not cover lies after a time.
+func (s *State) HasUnseenExtension(seen clock.Vector, afterMs int64) bool {
+	return slices.ContainsFunc(s.Expiries, func(e Expiry) bool { return e.AtMs > afterMs && e.Stamp.Time > seen.At(e.Stamp.Origin) })
 }
