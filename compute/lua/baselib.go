@@ -1,218 +1,205 @@
 package lua
 
 import (
-	"sort"
+	"fmt"
 	"strings"
 
-	glua "github.com/yuin/gopher-lua"
+	"github.com/selvedge-db/selvedge/compute/lua/interp"
 )
 
-// openBase adds the global functions that gopher-lua has in another form than Redis.
+// openBase creates the global functions.
 func (s *state) openBase() {
-	s.root.SetFuncs(s.globals, functions{
-		concatName: s.concat,
-		boundName: func(l *glua.LState) int {
-			n, ok := toNumber(l.Get(1))
-			if !ok {
-				return fail(l, "'for' bounds must be numbers")
+	globals := s.machine.Globals
+	globals.Set("_VERSION", "Lua 5.1")
+	setFunctions(globals, functions{
+		"assert": func(l *interp.Machine) int {
+			if !interp.Truthy(l.CheckAny(1)) {
+				return l.Fail("%s", l.OptString(2, "assertion failed!"))
 			}
-			return push(l, glua.LNumber(n))
+			return l.ArgCount()
 		},
-		"tonumber": luaToNumber,
-		"tostring": func(l *glua.LState) int {
-			if text, ok := toString(l.CheckAny(1)); ok {
-				return push(l, glua.LString(text))
+		"error": func(l *interp.Machine) int {
+			level := l.OptInt(2, 1)
+			if text, ok := interp.ToString(l.Arg(1)); ok && level > 0 {
+				return l.Throw(l.Where(level) + text)
 			}
-			return push(l, l.ToStringMeta(l.Get(1)))
+			return l.Throw(l.Arg(1))
 		},
-		"error": func(l *glua.LState) int {
-			thrown, level := l.Get(1), optInt(l, 2, 1)
-			if text, ok := toString(thrown); ok && level > 0 {
-				if place := l.Where(level); place != "" && !strings.HasPrefix(place, "[G]") {
-					text = place + " " + text
-				}
-				thrown = glua.LString(text)
-			}
-			l.Error(thrown, 0)
-			return 0
+		"rawequal": func(l *interp.Machine) int { return l.Push(l.CheckAny(1) == l.CheckAny(2)) },
+		"rawget":   func(l *interp.Machine) int { return l.Push(l.CheckTable(1).Get(l.CheckAny(2))) },
+		"rawset": func(l *interp.Machine) int {
+			l.RawSet(l.CheckTable(1), l.CheckAny(2), l.CheckAny(3))
+			return l.Push(l.Arg(1))
 		},
-		"pcall":  s.pcall,
-		"xpcall": s.xpcall,
-		"loadstring": func(l *glua.LState) int {
-			code, err := compile(checkString(l, 1), l.OptString(2, "[string]"))
-			if err != nil {
-				return push(l, glua.LNil, glua.LString(err.Error()))
-			}
-			return push(l, s.root.NewFunctionFromProto(code))
-		},
+		"type":         func(l *interp.Machine) int { return l.Push(interp.TypeName(l.CheckAny(1))) },
+		"getmetatable": getMetatable,
+		"setmetatable": setMetatable,
+		"loadstring":   loadString,
+		"next":         next,
+		"pcall":        pcall,
+		"xpcall":       xpcall,
+		"select":       selectArguments,
+		"tonumber":     toNumber,
+		"tostring":     toString,
+		"unpack":       unpack,
 	})
-	before(s.globals, "assert", func(l *glua.LState) {
-		if !l.ToBool(1) {
-			fail(l, "%s", l.OptString(2, "assertion failed!"))
+	nextEntry, nextElement := interp.NewFunction(next), interp.NewFunction(func(l *interp.Machine) int {
+		i := l.CheckInt(2) + 1
+		if v := l.CheckTable(1).GetInt(i); v != nil {
+			return l.Push(float64(i), v)
 		}
+		return 0
 	})
-	coerce(s.globals, "unpack", "-nn")
-	coroutines := s.library("coroutine", nil)
-	for _, name := range []string{"create", "wrap"} {
-		original := coroutines.RawGetString(name).(*glua.LFunction).GFunction
-		s.library("coroutine", functions{name: func(l *glua.LState) int {
-			original(l)
-			created := l.Get(-1)
-			if wrapper, ok := created.(*glua.LFunction); ok {
-				created = wrapper.Upvalues[0].Value()
-			}
-			created.(*glua.LState).SetContext(&s.run) // a derived context would not count instructions
-			return 1
-		}})
-	}
+	setFunctions(globals, functions{
+		"pairs":  func(l *interp.Machine) int { return l.Push(nextEntry, l.CheckTable(1), nil) },
+		"ipairs": func(l *interp.Machine) int { return l.Push(nextElement, l.CheckTable(1), 0.0) },
+	})
+	s.library("coroutine", interp.CoroutineLibrary())
 }
 
 // describe returns the text of a thrown value without running code of the script.
-func describe(v glua.LValue) string {
-	if text, ok := toString(v); ok {
+func describe(v interp.Value) string {
+	if text, ok := plainText(v); ok {
 		return text
 	}
-	if v.Type() == glua.LTNil || v.Type() == glua.LTBool {
-		return v.String()
-	}
-	return "the script threw a " + v.Type().String()
+	return "the script threw a " + interp.TypeName(v)
 }
 
-func (s *state) pcall(l *glua.LState) int {
-	l.CheckAny(1)
-	results, thrown := s.protect(nil, arguments(l, 1)...)
-	if thrown == nil {
-		return push(l, glua.LTrue) + push(l, results...)
+// plainText is tostring for the values that have no address.
+func plainText(v interp.Value) (string, bool) {
+	switch v := v.(type) {
+	case nil:
+		return "nil", true
+	case bool:
+		return fmt.Sprint(v), true
+	case interp.Null:
+		return "userdata: (nil)", true
 	}
-	if text, isReply := stringField(thrown, "err"); isReply { // scripts for Redis 6 expect a string
-		thrown = glua.LString(text)
-	}
-	return push(l, glua.LFalse, thrown)
+	return interp.ToString(v)
 }
 
-func (s *state) xpcall(l *glua.LState) int {
-	handler := l.CheckAny(2)
-	results, thrown := s.protect(nil, l.Get(1))
-	if thrown == nil {
-		return push(l, glua.LTrue) + push(l, results...)
+func toString(l *interp.Machine) int {
+	v := l.CheckAny(1)
+	if method := l.Metafield(v, "__tostring"); method != nil {
+		return l.Push(l.Call(method, v))
 	}
-	if results, thrown = s.protect(nil, handler, thrown); thrown != nil {
-		return push(l, glua.LFalse, glua.LString("error in error handling"))
+	if text, ok := plainText(v); ok {
+		return l.Push(text)
 	}
-	return push(l, glua.LFalse, append(results, glua.LNil)[0])
+	return l.Push(fmt.Sprintf("%s: %p", interp.TypeName(v), v))
 }
 
-// reserve kills a script that is about to allocate more than its limit at once. The check of the heap would come too late.
-func (s *state) reserve(l *glua.LState, bytes float64) {
-	if bytes > float64(s.run.limits.Memory) {
-		s.run.kill("it needed more than %d bytes of memory", s.run.limits.Memory)
-		fail(l, "killed")
+func getMetatable(l *interp.Machine) int {
+	meta := l.Metatable(l.CheckAny(1))
+	if meta == nil {
+		return l.Push(nil)
 	}
+	if substitute := meta.Get("__metatable"); substitute != nil {
+		return l.Push(substitute)
+	}
+	return l.Push(meta)
 }
 
-func (s *state) join(l *glua.LState, parts []string, separator string) glua.LString {
-	size := 0
-	for _, part := range parts {
-		size += len(part) + len(separator)
-	}
-	s.reserve(l, float64(size))
-	return glua.LString(strings.Join(parts, separator))
-}
-
-// concat is the operator "..", for a chain of operands.
-func (s *state) concat(l *glua.LState) int {
-	parts := make([]string, 0, 8)
-	for i := 1; i <= l.GetTop(); i++ {
-		if text, ok := toString(l.Get(i)); ok {
-			parts = append(parts, text)
-		}
-	}
-	if len(parts) == l.GetTop() {
-		return push(l, s.join(l, parts, ""))
-	}
-	for l.GetTop() > 1 {
-		left, right := l.Get(-2), l.Get(-1)
-		l.Pop(2)
-		a, leftIsText := toString(left)
-		b, rightIsText := toString(right)
-		if leftIsText && rightIsText {
-			l.Push(s.join(l, []string{a, b}, ""))
-			continue
-		}
-		method := l.GetMetaField(left, "__concat")
-		if method == glua.LNil {
-			method = l.GetMetaField(right, "__concat")
-		}
-		if method == glua.LNil {
-			if leftIsText {
-				left = right
-			}
-			return fail(l, "attempt to concatenate a %s value", left.Type())
-		}
-		l.Call(push(l, method, left, right)-1, 1)
-	}
-	return 1
-}
-
-// openTables replaces the functions that miscount a table whose last elements were set to nil, or that use the stack for each element.
-func (s *state) openTables() {
-	s.library("table", functions{"concat": s.tableConcat, "remove": tableRemove, "sort": tableSort, "insert": tableInsert})
-}
-
-func (s *state) tableConcat(l *glua.LState) int {
-	t, separator := l.CheckTable(1), ""
-	if l.Get(2) != glua.LNil {
-		separator = checkString(l, 2)
-	}
-	var parts []string
-	for i, last := optInt(l, 3, 1), optInt(l, 4, t.Len()); i <= last; i++ {
-		v := t.RawGet(glua.LNumber(i))
-		text, ok := toString(v)
-		if !ok {
-			return fail(l, "invalid value (%s) at index %d in table for 'concat'", v.Type(), i)
-		}
-		parts = append(parts, text)
-	}
-	return push(l, s.join(l, parts, separator))
-}
-
-func tableInsert(l *glua.LState) int {
-	switch t := l.CheckTable(1); l.GetTop() {
-	case 2:
-		t.Append(l.Get(2))
-	case 3:
-		t.Insert(optInt(l, 2, 0), l.Get(3))
-	default:
-		return fail(l, "wrong number of arguments to 'insert'")
-	}
-	return 0
-}
-
-func tableRemove(l *glua.LState) int {
+func setMetatable(l *interp.Machine) int {
 	t := l.CheckTable(1)
-	size := t.Len()
-	if position := optInt(l, 2, size); position >= 1 && position <= size {
-		return push(l, t.Remove(position))
+	switch meta, isTable := l.Arg(2).(*interp.Table); {
+	case l.ArgCount() < 2 || !isTable && l.Arg(2) != nil:
+		l.FailArg(2, "nil or table expected")
+	case l.Metafield(t, "__metatable") != nil:
+		l.Fail("cannot change a protected metatable")
+	case l.Writable(t):
+		t.Metatable = meta
 	}
-	return 0
+	return l.Push(t)
 }
 
-func tableSort(l *glua.LState) int {
-	t, less := l.CheckTable(1), l.OptFunction(2, nil)
-	values := make([]glua.LValue, t.Len())
-	for i := range values {
-		values[i] = t.RawGetInt(i + 1)
+func loadString(l *interp.Machine) int {
+	source := l.CheckString(1)
+	code, err := interp.Compile(source, chunkLabel(l.OptString(2, source)))
+	if err != nil {
+		return l.Push(nil, err.Error())
 	}
-	sort.Slice(values, func(i, j int) bool {
-		if less == nil {
-			return l.LessThan(values[i], values[j])
-		}
-		l.Call(push(l, less, values[i], values[j])-1, 1)
-		defer l.Pop(1)
-		return l.ToBool(-1)
-	})
-	for i, v := range values {
-		t.RawSetInt(i+1, v)
+	return l.Push(code)
+}
+
+// chunkLabel returns how errors name a chunk of loadstring.
+func chunkLabel(name string) string {
+	const maxName, maxQuoted = 59, 43
+	if strings.HasPrefix(name, "=") || strings.HasPrefix(name, "@") {
+		return name[1:min(len(name), 1+maxName)]
 	}
-	return 0
+	if end := min(strings.IndexAny(name+"\n", "\r\n"), maxQuoted); end < len(name) {
+		name = name[:end] + "..."
+	}
+	return `[string "` + name + `"]`
+}
+
+func next(l *interp.Machine) int {
+	switch key, v, ok := l.CheckTable(1).Next(l.Arg(2)); {
+	case !ok:
+		return l.Throw("invalid key to 'next'")
+	case key == nil:
+		return l.Push(nil)
+	default:
+		return l.Push(key, v)
+	}
+}
+
+func pcall(l *interp.Machine) int {
+	l.CheckAny(1)
+	results, thrown := l.Protect(l.Args(1)...)
+	if thrown == nil {
+		return l.Push(true) + l.Push(results...)
+	}
+	t, isTable := thrown.Value.(*interp.Table)
+	if !isTable {
+		return l.Push(false, thrown.Value)
+	}
+	// Scripts for Redis 6 expect the text of an error reply. For another table, Redis returns its field as a third value.
+	field := l.Index(t, "err")
+	if _, isText := interp.ToString(field); isText {
+		return l.Push(false, field)
+	}
+	return l.Push(false, t, field)
+}
+
+func xpcall(l *interp.Machine) int {
+	handler := l.CheckAny(2)
+	results, thrown := l.Protect(l.Arg(1))
+	if thrown == nil {
+		return l.Push(true) + l.Push(results...)
+	}
+	if results, thrown = l.Protect(handler, thrown.Value); thrown != nil {
+		return l.Push(false, "error in error handling")
+	}
+	return l.Push(false, append(results, nil)[0])
+}
+
+func selectArguments(l *interp.Machine) int {
+	if text, _ := l.Arg(1).(string); strings.HasPrefix(text, "#") {
+		return l.Push(float64(l.ArgCount() - 1))
+	}
+	first := min(l.CheckInt(1), l.ArgCount())
+	if first < 0 {
+		first += l.ArgCount()
+	}
+	if first < 1 {
+		return l.FailArg(1, "index out of range")
+	}
+	return l.ArgCount() - first // the last arguments are the results
+}
+
+func unpack(l *interp.Machine) int {
+	t := l.CheckTable(1)
+	first, last := l.OptInt(2, 1), l.OptInt(3, t.Len())
+	if first > last {
+		return 0
+	}
+	if uint(last-first) >= interp.MaxResults {
+		return l.Fail("too many results to unpack")
+	}
+	for i := range last - first + 1 {
+		l.Push(t.GetInt(first + i))
+	}
+	return last - first + 1
 }

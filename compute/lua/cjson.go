@@ -10,97 +10,97 @@ import (
 	"unicode/utf16"
 	"unicode/utf8"
 
-	glua "github.com/yuin/gopher-lua"
+	"github.com/selvedge-db/selvedge/compute/lua/interp"
 )
 
 const maxJSONDepth = 1000
 
 // openJSON creates the table cjson, with the default settings of Redis.
 func (s *state) openJSON() {
-	null := s.root.NewUserData()
 	s.library("cjson", functions{
-		"encode": func(l *glua.LState) int {
-			e := jsonEncoder{state: s, l: l, null: null}
+		"encode": func(l *interp.Machine) int {
+			e := jsonEncoder{l: l}
 			e.encode(l.CheckAny(1), 1)
-			return push(l, glua.LString(e.out))
+			return l.Push(string(e.out))
 		},
-		"decode": func(l *glua.LState) int {
-			d := jsonDecoder{l: l, null: null, rest: checkString(l, 1)}
+		"decode": func(l *interp.Machine) int {
+			d := jsonDecoder{l: l, rest: l.CheckString(1)}
 			// encoding/json only validates: its decoder would replace bytes that are not UTF-8.
 			if text := []byte(d.rest); !json.Valid(text) {
 				var syntax *json.SyntaxError
 				if errors.As(json.Unmarshal(text, new(any)), &syntax) {
-					return fail(l, "Expected value but found invalid token at character %d", syntax.Offset)
+					return l.Fail("Expected value but found invalid token at character %d", syntax.Offset)
 				}
 			}
-			return push(l, d.decode(1))
+			return l.Push(d.decode(1))
 		},
-	}).RawSetString("null", null)
+	}).Set("null", interp.Null{})
 }
 
 type jsonEncoder struct {
-	state *state
-	l     *glua.LState
-	null  glua.LValue
-	out   []byte
+	l   *interp.Machine
+	out []byte
 }
 
-func (e *jsonEncoder) encode(v glua.LValue, depth int) {
-	e.state.reserve(e.l, float64(len(e.out)))
+func (e *jsonEncoder) encode(v interp.Value, depth int) {
+	if !e.l.Step() || !e.l.Reserve(float64(len(e.out))) {
+		return
+	}
 	switch v := v.(type) {
-	case glua.LString:
-		e.quote(string(v))
-	case glua.LNumber:
-		if math.IsInf(float64(v), 0) || math.IsNaN(float64(v)) {
-			fail(e.l, "Cannot serialise number: must not be NaN or Inf")
+	case string:
+		e.quote(v)
+	case float64:
+		if math.IsInf(v, 0) || math.IsNaN(v) {
+			e.l.Fail("Cannot serialise number: must not be NaN or Inf")
 		}
 		e.out = append(e.out, describe(v)...)
-	case glua.LBool:
-		e.out = strconv.AppendBool(e.out, bool(v))
-	case *glua.LTable:
+	case bool:
+		e.out = strconv.AppendBool(e.out, v)
+	case *interp.Table:
 		if depth > maxJSONDepth {
-			fail(e.l, "Cannot serialise, excessive nesting (%d)", depth)
+			e.l.Fail("Cannot serialise, excessive nesting (%d)", depth)
 		}
 		e.table(v, depth)
 	default:
-		if v != glua.LNil && v != e.null {
-			fail(e.l, "Cannot serialise %s: type not supported", v.Type())
+		if v != nil && v != (interp.Null{}) {
+			e.l.Fail("Cannot serialise %s: type not supported", interp.TypeName(v))
 		}
 		e.out = append(e.out, "null"...)
 	}
 }
 
 // arrayLength returns the highest key of a table that has only positive integers as keys, and otherwise 0.
-func (e *jsonEncoder) arrayLength(t *glua.LTable) int {
+func (e *jsonEncoder) arrayLength(t *interp.Table) int {
 	highest, count := 0.0, 0.0
-	for k, _ := t.Next(glua.LNil); k != glua.LNil; k, _ = t.Next(k) {
-		n, _ := k.(glua.LNumber)
-		if n < 1 || float64(n) != math.Floor(float64(n)) {
+	for k := range t.All() {
+		n, _ := k.(float64)
+		if n < 1 || n != math.Floor(n) {
 			return 0
 		}
-		highest, count = max(highest, float64(n)), count+1
+		highest, count = max(highest, n), count+1
 	}
 	if highest > 10 && highest > 2*count {
-		fail(e.l, "Cannot serialise table: excessively sparse array")
+		e.l.Fail("Cannot serialise table: excessively sparse array")
+		return 0
 	}
 	return int(highest)
 }
 
-func (e *jsonEncoder) table(t *glua.LTable, depth int) {
+func (e *jsonEncoder) table(t *interp.Table, depth int) {
 	if length := e.arrayLength(t); length > 0 {
 		for i, separator := 1, byte('['); i <= length; i, separator = i+1, ',' {
 			e.out = append(e.out, separator)
-			e.encode(t.RawGetInt(i), depth+1)
+			e.encode(t.GetInt(i), depth+1)
 		}
 		e.out = append(e.out, ']')
 		return
 	}
 	e.out = append(e.out, '{')
 	start := len(e.out)
-	for k, v := t.Next(glua.LNil); k != glua.LNil; k, v = t.Next(k) {
-		name, ok := toString(k)
+	for k, v := range t.All() {
+		name, ok := interp.ToString(k)
 		if !ok {
-			fail(e.l, "Cannot serialise %s: table key must be a number or string", k.Type())
+			e.l.Fail("Cannot serialise %s: table key must be a number or string", interp.TypeName(k))
 		}
 		if len(e.out) > start {
 			e.out = append(e.out, ',')
@@ -135,8 +135,7 @@ func (e *jsonEncoder) quote(text string) {
 
 // jsonDecoder reads valid JSON.
 type jsonDecoder struct {
-	l    *glua.LState
-	null glua.LValue
+	l    *interp.Machine
 	rest string
 }
 
@@ -146,25 +145,22 @@ func (d *jsonDecoder) peek() byte {
 	return d.rest[0]
 }
 
-func (d *jsonDecoder) decode(depth int) glua.LValue {
+func (d *jsonDecoder) decode(depth int) interp.Value {
 	switch first := d.peek(); first {
 	case '"':
 		return d.text()
 	case '[', '{':
 		if depth > maxJSONDepth {
-			fail(d.l, "Found too many nested data structures (%d)", depth)
+			d.l.Fail("Found too many nested data structures (%d)", depth)
+			return nil
 		}
-		var t *glua.LTable
-		if first == '[' {
-			t = d.l.CreateTable(1, 0)
-		} else {
-			t = d.l.CreateTable(0, 1)
-		}
-		for d.rest = d.rest[1:]; d.peek() != ']' && d.peek() != '}'; {
+		t := &interp.Table{}
+		d.rest = d.rest[1:]
+		for i := 1; d.l.Step() && d.peek() != ']' && d.peek() != '}'; i++ {
 			if v := d.decode(depth + 1); first == '[' {
-				t.Append(v)
+				t.SetInt(i, v)
 			} else {
-				t.RawSet(v, d.decode(depth+1))
+				t.Set(v, d.decode(depth+1))
 			}
 		}
 		d.rest = d.rest[1:]
@@ -176,27 +172,27 @@ func (d *jsonDecoder) decode(depth int) glua.LValue {
 	}
 	switch d.rest = d.rest[len(word):]; word {
 	case "null":
-		return d.null
+		return interp.Null{}
 	case "true", "false":
-		return glua.LBool(word == "true")
+		return word == "true"
 	}
 	n, _ := strconv.ParseFloat(word, 64) // beyond the range it is infinite, as in C
-	return glua.LNumber(n)
+	return n
 }
 
-func (d *jsonDecoder) text() glua.LString {
+func (d *jsonDecoder) text() string {
 	var out []byte
 	for d.rest = d.rest[1:]; ; {
 		end := strings.IndexAny(d.rest, `"\`)
 		switch out, d.rest = append(out, d.rest[:end]...), d.rest[end:]; {
 		case d.rest[0] == '"':
 			d.rest = d.rest[1:]
-			return glua.LString(out)
+			return string(out)
 		case d.rest[1] == 'u':
 			r := d.codeUnit()
 			if utf16.IsSurrogate(r) {
 				if r = utf16.DecodeRune(r, d.codeUnit()); r == utf8.RuneError {
-					fail(d.l, "Expected value but found invalid unicode escape code")
+					d.l.Fail("Expected value but found invalid unicode escape code")
 				}
 			}
 			out = utf8.AppendRune(out, r)

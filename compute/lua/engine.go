@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/selvedge-db/selvedge/compute/lua/interp"
 	"github.com/selvedge-db/selvedge/compute/quickjs"
 	"github.com/selvedge-db/selvedge/compute/sandbox"
 	"github.com/selvedge-db/selvedge/internal/env"
@@ -78,7 +79,7 @@ func (e *engine) Run(ctx context.Context, f *sandbox.Function, event []byte, hos
 	if s == nil {
 		s = newState()
 	}
-	s.run = run{Context: ctx, host: host, clock: e.env.Clock, limits: e.limits, started: e.env.Clock.Monotonic(), random: e.env.Rand.Uint64()}
+	s.run = run{ctx: ctx, machine: s.machine, host: host, clock: e.env.Clock, limits: e.limits, started: e.env.Clock.Monotonic(), random: e.env.Rand.Uint64()}
 	reply := s.eval(f.Name, event)
 	if s.run.killed != nil {
 		return quickjs.Result{}, s.run.killed
@@ -90,50 +91,37 @@ func (e *engine) Run(ctx context.Context, f *sandbox.Function, event []byte, hos
 	return quickjs.Result{Value: appendReply(nil, reply)}, nil
 }
 
-const (
-	instructionsPerCheck = 1 << 10
-	// totalTimeFactor relates the limit of a whole run, with its commands, to that of its own computing.
-	totalTimeFactor = 5
-)
+// totalTimeFactor relates the limit of a whole run, with its commands, to that of its own computing.
+const totalTimeFactor = 5
 
-// run is the state of one run of a script. It is also the interpreter's context, whose Done is called before each instruction.
-// Checking the limits there saves a timer for each run.
+// run is the state of one run of a script. The interpreter polls it for the limits, which saves a timer for each run.
 type run struct {
-	context.Context
-	host   quickjs.Host
-	clock  env.Clock
-	limits quickjs.Limits
+	ctx     context.Context
+	machine *interp.Machine
+	host    quickjs.Host
+	clock   env.Clock
+	limits  quickjs.Limits
 
-	started      time.Duration
-	waited       time.Duration // for commands
-	instructions uint
-	commands     int
-	logLines     int
-	resp3        bool   // set by redis.setresp
-	random       uint64 // the state of math.random
-	killed       *quickjs.Error
-	done         chan struct{} // nil until the run is killed, and then closed
+	started  time.Duration
+	waited   time.Duration // for commands
+	commands int
+	logLines int
+	resp3    bool   // set by redis.setresp
+	random   uint64 // the state of math.random
+	killed   *quickjs.Error
 }
 
-// Done implements context.Context.
-func (r *run) Done() <-chan struct{} {
-	if r.instructions++; r.instructions%instructionsPerCheck == 0 {
-		r.checkTime()
+// Reserve implements interp.Limiter. The check of the heap would come too late for a large allocation.
+func (r *run) Reserve(bytes float64) {
+	if bytes > float64(r.limits.Memory) {
+		r.kill("it needed more than %d bytes of memory", r.limits.Memory)
 	}
-	return r.done
 }
 
-// Err implements context.Context.
-func (r *run) Err() error {
-	if r.killed != nil {
-		return ErrKilled
-	}
-	return nil
-}
-
-func (r *run) checkTime() {
+// Poll implements interp.Limiter.
+func (r *run) Poll() {
 	switch total := r.clock.Monotonic() - r.started; {
-	case r.Context.Err() != nil:
+	case r.ctx.Err() != nil:
 		r.kill("its caller stopped waiting")
 	case total-r.waited > r.limits.Time:
 		r.kill("it computed for more than %v", r.limits.Time)
@@ -142,10 +130,10 @@ func (r *run) checkTime() {
 	}
 }
 
-// kill makes every further instruction fail, so that pcall cannot keep the script alive.
+// kill ends the run with an error that pcall cannot catch.
 func (r *run) kill(format string, args ...any) {
 	if r.killed == nil {
-		r.killed, r.done = &quickjs.Error{Reason: quickjs.Canceled, Message: fmt.Sprintf(format, args...)}, make(chan struct{})
-		close(r.done)
+		r.killed = &quickjs.Error{Reason: quickjs.Canceled, Message: fmt.Sprintf(format, args...)}
+		r.machine.Abort()
 	}
 }

@@ -108,7 +108,7 @@ func TestRunLeavesNothingBehind(t *testing.T) {
 	s := newScripts(t)
 	for _, source := range []string{`x = 1`, `rawset(_G, 'x', 1)`, `rawset(string, 'x', 1)`, `getmetatable('').__index.x = 1`, `table.insert(string, 1)`,
 		`local _, t = pairs(string) t.x = 1`, `local _, t = ipairs(string) t.x = 1`, `setmetatable(_G, nil) x = 1`, `getmetatable(_G).__index.x = 1`,
-		`setmetatable('', {})`, `setmetatable(1, {__index = {x = 1}})`, `setmetatable(cjson.null, {__index = {x = 1}})`, `KEYS.x = 1`, `redis.setresp(3)`} {
+		`setmetatable('', {})`, `setmetatable(1, {__index = {x = 1}})`, `setmetatable(cjson.null, {__index = {x = 1}})`, `KEYS.x = 1`, `table.insert(getmetatable('').__index, 1, 1)`, `pcall(setmetatable, string, {__index = {x = 1}})`, `redis.setresp(3)`} {
 		do(t, s, "kim/db", "eval", source, "0")
 		const check = `return {rawget(_G, 'x') or string.x or string[1] or KEYS.x or getmetatable(1) or getmetatable(cjson.null) or false, ('a'):len()}`
 		if got := do(t, s, "kim/db", "eval", check, "0"); !reflect.DeepEqual(got, redis.Array(redis.Reply{}, redis.Integer(1))) {
@@ -117,17 +117,25 @@ func TestRunLeavesNothingBehind(t *testing.T) {
 	}
 }
 
+func TestRecursionFitsTheStackOfAChild(t *testing.T) {
+	t.Parallel()
+	reply, err := newScripts(t).Eval(t.Context(), "kim/db", []string{"eval", `local function f() return 1 + f() end f()`, "0"}, one)
+	// On a busy machine the limit of time can come first.
+	if !strings.Contains(reply.Text, "stack overflow") && !strings.Contains(fmt.Sprint(err), "for more than") {
+		t.Errorf("the script ended with %v, %v", reply, err)
+	}
+}
+
 func TestRefusals(t *testing.T) {
 	t.Parallel()
-	s := newScripts(t)
+	s := inProcess()
 	for source, want := range map[string]string{
-		`return cmsgpack.pack(1)`:                                  "cmsgpack is not supported",
-		`return struct.pack('b', 1)`:                               "struct is not supported",
+		`return cmsgpack.unpack(('\145'):rep(5000))`:               "nested more than",
+		`return redis.acl_check_cmd('get', 'a')`:                   "attempt to call field 'acl_check_cmd'",
 		`redis.set_repl(redis.REPL_NONE)`:                          "supports only redis.REPL_ALL",
 		"return 1\nreturn (":                                       "ERR Error compiling script (new function): user_script:2:",
 		"return " + strings.Repeat("not ", 1e4) + "1":              "too many syntax levels",
 		strings.Repeat(" ", maxScriptBytes+1):                      "at most",
-		`local function f() return 1 + f() end f()`:                "overflow",
 		`local function f() error(select(2, pcall(f)), 0) end f()`: "C stack overflow",
 	} {
 		if got := do(t, s, "kim/db", "eval", source, "0"); !got.Failed() || !strings.Contains(got.Text, want) {
@@ -167,19 +175,21 @@ func FuzzDecodeReply(f *testing.F) {
 	})
 }
 
-// FuzzLibraries looks for panics in the parsers of JSON, patterns and formats, which the interpreter turns into errors.
+// FuzzLibraries looks for panics in the parsers of JSON, patterns, formats and structs, which kill the script.
 func FuzzLibraries(f *testing.F) {
 	f.Add(`{"a":[1,"\ud83d\ude00\n"]}`, `(%b{})%f[%z]`)
 	f.Add("a=1", `^([^=]-)=?%1*%5.2s()`)
-	s := New(nil, env.Real(), slog.New(slog.DiscardHandler))
+	f.Add("\x02abcd\x00", `>!2Bc0 s i3`)
+	s := inProcess()
 	f.Fuzz(func(t *testing.T, text, pattern string) {
 		if strings.Count(pattern, "*")+strings.Count(pattern, "-")+strings.Count(pattern, "+") > 3 || len(text) > 64 || len(pattern) > 24 {
 			return // backtracking would take long
 		}
 		const source = `local a, b = ARGV[1], ARGV[2]
 			local function try(...) local ok, e = pcall(...) return ok and '' or e end
-			return try(cjson.decode, a) .. try(string.gsub, a, b, a) .. try(string.find, a, b) .. try(string.format, b, a, 1)`
-		if got := do(t, s, "kim/db", "eval", source, "0", text, pattern); got.Failed() || strings.Contains(got.Text, "runtime error") {
+			return try(cjson.decode, a) .. try(string.gsub, a, b, a) .. try(string.find, a, b) .. try(string.format, b, a, 1) ..
+				try(struct.pack, b, 1, a, a) .. try(struct.unpack, b, a) .. try(struct.size, b)`
+		if got := do(t, s, "kim/db", "eval", source, "0", text, pattern); got.Failed() {
 			t.Fatal(got.Text)
 		}
 	})

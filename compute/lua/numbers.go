@@ -7,167 +7,112 @@ import (
 	"strconv"
 	"strings"
 
-	glua "github.com/yuin/gopher-lua"
+	"github.com/selvedge-db/selvedge/compute/lua/interp"
 )
 
-const spaces = " \t\n\v\f\r"
-
-// formatNumber formats like %.Ng in C.
-func formatNumber(n float64, digits int) string {
-	switch {
-	case math.IsNaN(n):
-		return "nan"
-	case math.IsInf(n, 1):
-		return "inf"
-	case math.IsInf(n, -1):
-		return "-inf"
+// toUnsigned converts a number as a cast to an unsigned long does in C, where a negative one wraps around.
+func toUnsigned(n float64) uint64 {
+	if n >= 1<<63 && n < 1<<64 {
+		return uint64(n)
 	}
-	return strconv.FormatFloat(n, 'g', digits, 64)
+	return uint64(interp.ToInteger(n))
 }
 
-// toString converts a string or number as Lua 5.1 does.
-func toString(v glua.LValue) (string, bool) {
-	switch v := v.(type) {
-	case glua.LString:
-		return string(v), true
-	case glua.LNumber:
-		return formatNumber(float64(v), 14), true
-	}
-	return "", false
-}
-
-// toNumber converts a number or string as Lua 5.1 does.
-func toNumber(v glua.LValue) (float64, bool) {
-	switch v := v.(type) {
-	case glua.LNumber:
-		return float64(v), true
-	case glua.LString:
-		text := strings.Trim(string(v), spaces)
-		if strings.ContainsAny(text, "xX") && !strings.ContainsAny(text, "pP") {
-			text += "p0" // Go requires the exponent of a hexadecimal number
+func toNumber(l *interp.Machine) int {
+	if base := l.OptInt(2, 10); base != 10 {
+		text := strings.ToLower(strings.Trim(l.CheckString(1), interp.Spaces))
+		text, negative := strings.CutPrefix(text, "-")
+		if !negative {
+			text = strings.TrimPrefix(text, "+")
 		}
-		n, err := strconv.ParseFloat(text, 64)
-		return n, (err == nil || errors.Is(err, strconv.ErrRange)) && !strings.Contains(text, "_")
-	}
-	return 0, false
-}
-
-func checkString(l *glua.LState, i int) string {
-	text, ok := toString(l.Get(i))
-	if !ok {
-		l.TypeError(i, glua.LTString)
-	}
-	return text
-}
-
-func checkNumber(l *glua.LState, i int) float64 {
-	n, ok := toNumber(l.Get(i))
-	if !ok {
-		l.TypeError(i, glua.LTNumber)
-	}
-	return n
-}
-
-func optInt(l *glua.LState, i, fallback int) int {
-	if l.Get(i) == glua.LNil {
-		return fallback
-	}
-	return int(toInteger(checkNumber(l, i)))
-}
-
-// coerce makes a function of the interpreter's library convert its arguments as Lua 5.1 does. types has a letter for each:
-// s for a string, n for a number, and - for any value.
-func coerce(library *glua.LTable, name, types string) {
-	before(library, name, func(l *glua.LState) {
-		for i := 1; i <= min(len(types), l.GetTop()); i++ {
-			switch v := l.Get(i); {
-			case types[i-1] == 's' && v.Type() == glua.LTNumber:
-				l.Replace(i, glua.LString(checkString(l, i)))
-			case types[i-1] == 'n' && v.Type() == glua.LTString:
-				l.Replace(i, glua.LNumber(checkNumber(l, i)))
-			}
-		}
-	})
-}
-
-// stringArithmetic returns the metamethods of strings. Without them the interpreter reads "010" as an octal number.
-func stringArithmetic() functions {
-	all := functions{}
-	for name, apply := range map[string]func(a, b float64) float64{
-		"__add": func(a, b float64) float64 { return a + b }, "__sub": func(a, b float64) float64 { return a - b },
-		"__mul": func(a, b float64) float64 { return a * b }, "__div": func(a, b float64) float64 { return a / b },
-		"__mod": func(a, b float64) float64 { return a - math.Floor(a/b)*b }, "__pow": math.Pow,
-		"__unm": func(a, _ float64) float64 { return -a },
-	} {
-		all[name] = func(l *glua.LState) int {
-			var operands [2]float64
-			for i := range min(l.GetTop(), 2) {
-				var ok bool
-				if operands[i], ok = toNumber(l.Get(i + 1)); ok {
-					continue
-				}
-				if other := l.GetMetaField(l.Get(2), name); l.Get(2).Type() == glua.LTTable && other != glua.LNil {
-					l.Insert(other, 1)
-					l.Call(2, 1)
-					return 1
-				}
-				return fail(l, "attempt to perform arithmetic on a %s value", l.Get(i+1).Type())
-			}
-			return push(l, glua.LNumber(apply(operands[0], operands[1])))
-		}
-	}
-	return all
-}
-
-func luaToNumber(l *glua.LState) int {
-	if base := optInt(l, 2, 10); base != 10 {
-		text := strings.ToLower(strings.Trim(checkString(l, 1), spaces))
 		if base == 16 {
 			text = strings.TrimPrefix(text, "0x")
 		}
 		if base < 2 || base > 36 {
-			l.ArgError(2, "base out of range")
+			l.FailArg(2, "base out of range")
 		}
 		if n, err := strconv.ParseUint(text, base, 64); err == nil || errors.Is(err, strconv.ErrRange) {
-			return push(l, glua.LNumber(n))
+			if negative && err == nil {
+				n = -n // it wraps around, as in C
+			}
+			return l.Push(float64(n))
 		}
-	} else if n, ok := toNumber(l.CheckAny(1)); ok {
-		return push(l, glua.LNumber(n))
+	} else if n, ok := interp.ToNumber(l.CheckAny(1)); ok {
+		return l.Push(n)
 	}
-	return push(l, glua.LNil)
+	return l.Push(nil)
 }
 
-// openMath corrects the table math, and creates bit.
+// openMath creates the table math.
 func (s *state) openMath() {
-	t := s.library("math", functions{
+	library := functions{
 		"random": s.random,
-		"randomseed": func(l *glua.LState) int {
-			s.run.random = uint64(uint32(toInteger(checkNumber(l, 1))))<<16 | 0x330e
+		"randomseed": func(l *interp.Machine) int {
+			if seed := l.CheckInt(1); !l.Failed() {
+				s.run.random = uint64(uint32(seed))<<16 | 0x330e
+			}
 			return 0
 		},
-	})
-	t.RawSetString("huge", glua.LNumber(math.Inf(1)))
-	t.ForEach(func(name, v glua.LValue) {
-		if v.Type() == glua.LTFunction {
-			coerce(t, name.String(), "nnnnnnnn")
+		"frexp": func(l *interp.Machine) int {
+			fraction, exponent := math.Frexp(l.CheckNumber(1))
+			return l.Push(fraction, float64(exponent))
+		},
+		"modf": func(l *interp.Machine) int {
+			whole, fraction := math.Modf(l.CheckNumber(1))
+			if math.IsInf(whole, 0) {
+				fraction = math.Copysign(0, whole)
+			}
+			return l.Push(whole, fraction)
+		},
+		"ldexp": func(l *interp.Machine) int { return l.Push(math.Ldexp(l.CheckNumber(1), int(int32(l.CheckInt(2))))) },
+		"max":   func(l *interp.Machine) int { return extreme(l, 1) },
+		"min":   func(l *interp.Machine) int { return extreme(l, -1) },
+	}
+	const degree = float64(math.Pi) / 180
+	for name, apply := range map[string]func(float64) float64{
+		"abs": math.Abs, "ceil": math.Ceil, "floor": math.Floor, "sqrt": math.Sqrt, "exp": interp.Exp, "log": interp.Log, "log10": interp.Log10,
+		"sin": math.Sin, "cos": math.Cos, "tan": math.Tan, "asin": math.Asin, "acos": math.Acos, "atan": math.Atan,
+		"sinh": math.Sinh, "cosh": math.Cosh, "tanh": math.Tanh,
+		"deg": func(n float64) float64 { return n / degree }, "rad": func(n float64) float64 { return n * degree },
+	} {
+		library[name] = func(l *interp.Machine) int { return l.Push(apply(l.CheckNumber(1))) }
+	}
+	for name, apply := range map[string]func(a, b float64) float64{"fmod": math.Mod, "mod": math.Mod, "pow": interp.Pow, "atan2": math.Atan2} {
+		library[name] = func(l *interp.Machine) int { return l.Push(apply(l.CheckNumber(1), l.CheckNumber(2))) }
+	}
+	t := s.library("math", library)
+	t.Set("huge", math.Inf(1))
+	t.Set("pi", math.Pi)
+}
+
+// extreme returns the greatest argument for the sign 1, and the least for -1.
+func extreme(l *interp.Machine, sign float64) int {
+	best := l.CheckNumber(1)
+	for i := 2; i <= l.ArgCount(); i++ {
+		if n := l.CheckNumber(i); sign*n > sign*best {
+			best = n
 		}
-	})
-	t.RawSetString("mod", t.RawGetString("fmod"))
+	}
+	return l.Push(best)
+}
+
+// openBit creates the table bit.
+func (s *state) openBit() {
 	library := functions{"tohex": toHex}
 	for name, apply := range map[string]func(uint32) uint32{
 		"tobit": func(a uint32) uint32 { return a }, "bnot": func(a uint32) uint32 { return ^a }, "bswap": bits.ReverseBytes32,
 	} {
-		library[name] = func(l *glua.LState) int { return push(l, glua.LNumber(int32(apply(checkBits(l, 1))))) }
+		library[name] = func(l *interp.Machine) int { return l.Push(float64(int32(apply(checkBits(l, 1))))) }
 	}
 	for name, apply := range map[string]func(a, b uint32) uint32{
 		"band": func(a, b uint32) uint32 { return a & b }, "bor": func(a, b uint32) uint32 { return a | b }, "bxor": func(a, b uint32) uint32 { return a ^ b },
 	} {
-		library[name] = func(l *glua.LState) int {
+		library[name] = func(l *interp.Machine) int {
 			result := checkBits(l, 1)
-			for i := 2; i <= l.GetTop(); i++ {
+			for i := 2; i <= l.ArgCount(); i++ {
 				result = apply(result, checkBits(l, i))
 			}
-			return push(l, glua.LNumber(int32(result)))
+			return l.Push(float64(int32(result)))
 		}
 	}
 	for name, apply := range map[string]func(a uint32, n int) uint32{
@@ -175,38 +120,41 @@ func (s *state) openMath() {
 		"arshift": func(a uint32, n int) uint32 { return uint32(int32(a) >> n) },
 		"rol":     bits.RotateLeft32, "ror": func(a uint32, n int) uint32 { return bits.RotateLeft32(a, -n) },
 	} {
-		library[name] = func(l *glua.LState) int {
-			return push(l, glua.LNumber(int32(apply(checkBits(l, 1), int(checkBits(l, 2)%32)))))
+		library[name] = func(l *interp.Machine) int {
+			return l.Push(float64(int32(apply(checkBits(l, 1), int(checkBits(l, 2)%32)))))
 		}
 	}
 	s.library("bit", library)
 }
 
 // random is math.random with the generator of POSIX's lrand48, so that a seed gives the numbers that it gives in Redis.
-func (s *state) random(l *glua.LState) int {
+func (s *state) random(l *interp.Machine) int {
 	s.run.random = (s.run.random*0x5deece66d + 0xb) % (1 << 48)
 	fraction := float64(s.run.random>>17%math.MaxInt32) / math.MaxInt32
-	if l.GetTop() == 0 {
-		return push(l, glua.LNumber(fraction))
+	if l.ArgCount() == 0 {
+		return l.Push(fraction)
 	}
-	low, high := 1.0, math.Trunc(checkNumber(l, 1))
-	if l.GetTop() > 1 {
-		low, high = high, math.Trunc(checkNumber(l, 2))
+	if l.ArgCount() > 2 {
+		return l.Fail("wrong number of arguments")
+	}
+	low, high := 1.0, math.Trunc(l.CheckNumber(1))
+	if l.ArgCount() > 1 {
+		low, high = high, math.Trunc(l.CheckNumber(2))
 	}
 	if low > high {
-		l.ArgError(l.GetTop(), "interval is empty")
+		l.FailArg(l.ArgCount(), "interval is empty")
 	}
-	return push(l, glua.LNumber(math.Floor(fraction*(high-low+1))+low))
+	return l.Push(math.Floor(fraction*(high-low+1)) + low)
 }
 
-func checkBits(l *glua.LState, i int) uint32 {
-	return uint32(toInteger(math.Mod(math.RoundToEven(checkNumber(l, i)), 1<<32)))
+func checkBits(l *interp.Machine, i int) uint32 {
+	return uint32(interp.ToInteger(math.Mod(math.RoundToEven(l.CheckNumber(i)), 1<<32)))
 }
 
-func toHex(l *glua.LState) int {
-	text, digits := strconv.FormatUint(1<<32|uint64(checkBits(l, 1)), 16), max(optInt(l, 2, 8), -8)
+func toHex(l *interp.Machine) int {
+	text, digits := strconv.FormatUint(1<<32|uint64(checkBits(l, 1)), 16), max(l.OptInt(2, 8), -8)
 	if digits < 0 {
 		text, digits = strings.ToUpper(text), -digits
 	}
-	return push(l, glua.LString(text[len(text)-min(digits, 8):]))
+	return l.Push(text[len(text)-min(digits, 8):])
 }

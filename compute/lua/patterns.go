@@ -3,10 +3,10 @@ package lua
 import (
 	"strings"
 
-	glua "github.com/yuin/gopher-lua"
+	"github.com/selvedge-db/selvedge/compute/lua/interp"
 )
 
-// The patterns of section 5.4.1 of the Lua 5.1 manual. Those of gopher-lua lack %f, and its gsub takes quadratic time.
+// The patterns of section 5.4.1 of the Lua 5.1 manual.
 
 const (
 	maxCaptures = 32
@@ -20,9 +20,9 @@ const (
 
 type capture struct{ start, end int }
 
-// matcher matches by backtracking. It raises an error in l for a malformed pattern.
+// matcher matches by backtracking. It raises an error in l for a malformed pattern, and after an error nothing matches.
 type matcher struct {
-	l        *glua.LState
+	l        *interp.Machine
 	text     string
 	captures []capture
 	depth    int
@@ -36,10 +36,15 @@ func (m *matcher) matchAt(i int, pattern string) int {
 
 func (m *matcher) branch(i int, pattern string) int {
 	if m.depth++; m.depth > maxBranches {
-		fail(m.l, "pattern too complex")
+		m.l.Fail("pattern too complex")
 	}
-	end := m.match(i, pattern)
-	m.depth--
+	end := noMatch
+	if m.l.Step() {
+		end = m.match(i, pattern)
+	}
+	if m.depth--; m.l.Failed() {
+		return noMatch
+	}
 	return end
 }
 
@@ -58,6 +63,9 @@ func (m *matcher) match(i int, p string) int {
 			continue
 		}
 		item, rest := m.cutItem(p)
+		if m.l.Failed() {
+			return noMatch
+		}
 		if rest != "" && strings.IndexByte("?*+-", rest[0]) >= 0 {
 			return m.matchRepeated(i, item, rest[0], rest[1:])
 		}
@@ -99,7 +107,7 @@ func (m *matcher) matchCapture(i int, p string) (end int) {
 			opened.end, p = positionCapture, p[1:]
 		}
 		if m.captures = append(m.captures, opened); len(m.captures) > maxCaptures {
-			fail(m.l, "too many captures")
+			m.l.Fail("too many captures")
 		}
 		if end = m.branch(i, p[1:]); end == noMatch {
 			m.captures = m.captures[:len(m.captures)-1]
@@ -115,7 +123,8 @@ func (m *matcher) matchCapture(i int, p string) (end int) {
 			return end
 		}
 	}
-	return fail(m.l, "invalid pattern capture")
+	m.l.Fail("invalid pattern capture")
+	return noMatch
 }
 
 // matchSpecial matches %b, %f or a back reference. p follows the letter or digit.
@@ -123,7 +132,8 @@ func (m *matcher) matchSpecial(i int, kind byte, p string) (end int, rest string
 	switch kind {
 	case 'b':
 		if len(p) < 2 {
-			fail(m.l, "unbalanced pattern")
+			m.l.Fail("unbalanced pattern")
+			break
 		}
 		for j, open := i+1, 1; j < len(m.text) && m.text[i] == p[0]; j++ {
 			if m.text[j] == p[1] {
@@ -136,15 +146,17 @@ func (m *matcher) matchSpecial(i int, kind byte, p string) (end int, rest string
 		}
 	case 'f':
 		if !strings.HasPrefix(p, "[") {
-			fail(m.l, "missing '[' after '%%f' in pattern")
+			m.l.Fail("missing '[' after '%%f' in pattern")
+			break
 		}
-		if set, rest := m.cutItem(p); !inSet(m.byteAt(i-1), set) && inSet(m.byteAt(i), set) {
+		if set, rest := m.cutItem(p); !m.l.Failed() && !inSet(m.byteAt(i-1), set) && inSet(m.byteAt(i), set) {
 			return i, rest
 		}
 	default:
 		n := int(kind) - '1'
 		if n < 0 || n >= len(m.captures) || m.captures[n].end == openCapture {
-			fail(m.l, "invalid capture index")
+			m.l.Fail("invalid capture index")
+			break
 		}
 		if c := m.captures[n]; c.end >= 0 && strings.HasPrefix(m.text[i:], m.text[c.start:c.end]) {
 			return i + c.end - c.start, p
@@ -166,7 +178,8 @@ func (m *matcher) cutItem(p string) (item, rest string) {
 	switch p[0] {
 	case '%':
 		if size = 2; len(p) < size {
-			fail(m.l, "malformed pattern (ends with '%%')")
+			m.l.Fail("malformed pattern (ends with '%%')")
+			return "", ""
 		}
 	case '[':
 		if strings.HasPrefix(p, "[^") {
@@ -178,7 +191,8 @@ func (m *matcher) cutItem(p string) (item, rest string) {
 			}
 		}
 		if size++; size > len(p) {
-			fail(m.l, "malformed pattern (missing ']')")
+			m.l.Fail("malformed pattern (missing ']')")
+			return "", ""
 		}
 	}
 	return p[:size], p[size:]
@@ -229,7 +243,7 @@ func inClass(c, class byte) (found bool) {
 	case 'p':
 		found = c > ' ' && c < 0x7f && !letter && !digit
 	case 's':
-		found = strings.IndexByte(spaces, c) >= 0
+		found = strings.IndexByte(interp.Spaces, c) >= 0
 	case 'u':
 		found = letter && c < 'a'
 	case 'w':
@@ -245,91 +259,97 @@ func inClass(c, class byte) (found bool) {
 }
 
 // values returns the captures of the last match, or the whole match if the pattern has none.
-func (m *matcher) values(start, end int) (out []glua.LValue) {
+func (m *matcher) values(start, end int) (out []interp.Value) {
 	for _, c := range m.captures {
 		switch c.end {
 		case openCapture:
-			fail(m.l, "unfinished capture")
+			m.l.Fail("unfinished capture")
+			out = append(out, nil)
 		case positionCapture:
-			out = append(out, glua.LNumber(c.start+1))
+			out = append(out, float64(c.start+1))
 		default:
-			out = append(out, glua.LString(m.text[c.start:c.end]))
+			out = append(out, m.text[c.start:c.end])
 		}
 	}
 	if out == nil {
-		return []glua.LValue{glua.LString(m.text[start:end])}
+		return []interp.Value{m.text[start:end]}
 	}
 	return out
 }
 
 // find is string.find if positions is set, and otherwise string.match.
-func find(l *glua.LState, positions bool) int {
-	m, pattern, start := matcher{l: l, text: checkString(l, 1)}, checkString(l, 2), optInt(l, 3, 1)
+func find(l *interp.Machine, positions bool) int {
+	m, pattern, start := matcher{l: l, text: l.CheckString(1)}, l.CheckString(2), l.OptInt(3, 1)
 	if start < 0 {
 		start += len(m.text) + 1
 	}
 	start = min(max(start, 1)-1, len(m.text))
-	if positions && (l.ToBool(4) || !strings.ContainsAny(pattern, "^$*+?.([%-")) {
+	if positions && (interp.Truthy(l.Arg(4)) || !strings.ContainsAny(pattern, "^$*+?.([%-")) {
 		if i := strings.Index(m.text[start:], pattern); i >= 0 {
-			return push(l, glua.LNumber(start+i+1), glua.LNumber(start+i+len(pattern)))
+			return l.Push(float64(start+i+1), float64(start+i+len(pattern)))
 		}
-		return push(l, glua.LNil)
+		return l.Push(nil)
 	}
 	for pattern, anchored := strings.CutPrefix(pattern, "^"); start <= len(m.text); start++ {
 		switch end := m.matchAt(start, pattern); {
 		case end == noMatch && anchored:
-			return push(l, glua.LNil)
+			return l.Push(nil)
 		case end == noMatch:
 		case positions:
-			return push(l, glua.LNumber(start+1), glua.LNumber(end)) + push(l, m.values(start, end)[:len(m.captures)]...)
+			return l.Push(float64(start+1), float64(end)) + l.Push(m.values(start, end)[:len(m.captures)]...)
 		default:
-			return push(l, m.values(start, end)...)
+			return l.Push(m.values(start, end)...)
 		}
 	}
-	return push(l, glua.LNil)
+	return l.Push(nil)
 }
 
-func gmatch(l *glua.LState) int {
-	text, pattern, next := checkString(l, 1), checkString(l, 2), 0
-	return push(l, l.NewFunction(func(l *glua.LState) int {
+func gmatch(l *interp.Machine) int {
+	text, pattern, next := l.CheckString(1), l.CheckString(2), 0
+	return l.Push(interp.NewFunction(func(l *interp.Machine) int {
 		m := matcher{l: l, text: text}
 		for start := next; start <= len(text); start++ {
 			if end := m.matchAt(start, pattern); end != noMatch {
 				next = max(end, start+1)
-				return push(l, m.values(start, end)...)
+				return l.Push(m.values(start, end)...)
 			}
 		}
 		return 0
 	}))
 }
 
-func (s *state) gsub(l *glua.LState) int {
-	m := matcher{l: l, text: checkString(l, 1)}
-	pattern, anchored := strings.CutPrefix(checkString(l, 2), "^")
-	l.CheckTypes(3, glua.LTString, glua.LTNumber, glua.LTTable, glua.LTFunction)
+func gsub(l *interp.Machine) int {
+	m := matcher{l: l, text: l.CheckString(1)}
+	pattern, anchored := strings.CutPrefix(l.CheckString(2), "^")
+	switch l.Arg(3).(type) {
+	case string, float64, *interp.Table, *interp.Function:
+	default:
+		return l.FailArg(3, "string/function/table expected")
+	}
 	var out strings.Builder
 	write := func(text string) {
-		s.reserve(l, float64(out.Len()+len(text)))
-		out.WriteString(text)
+		if l.Reserve(float64(out.Len() + len(text))) {
+			out.WriteString(text)
+		}
 	}
 	count, copied := 0, 0
-	for i, limit := 0, optInt(l, 4, len(m.text)+1); i <= len(m.text) && count < limit && (i == 0 || !anchored); {
+	for i, limit := 0, l.OptInt(4, len(m.text)+1); i <= len(m.text) && count < limit && (i == 0 || !anchored); {
 		end := m.matchAt(i, pattern)
 		if end != noMatch {
 			write(m.text[copied:i])
-			m.replace(i, end, l.Get(3), write)
+			m.replace(i, end, l.Arg(3), write)
 			count, copied = count+1, end
 		}
 		i = max(end, i+1)
 	}
 	write(m.text[copied:])
-	return push(l, glua.LString(out.String()), glua.LNumber(count))
+	return l.Push(out.String(), float64(count))
 }
 
 // replace writes the replacement of the last match.
-func (m *matcher) replace(start, end int, with glua.LValue, write func(string)) {
+func (m *matcher) replace(start, end int, with interp.Value, write func(string)) {
 	l, values := m.l, m.values(start, end)
-	if template, isText := toString(with); isText {
+	if template, isText := interp.ToString(with); isText {
 		for {
 			literal, rest, _ := strings.Cut(template, "%")
 			if write(literal); rest == "" {
@@ -341,26 +361,23 @@ func (m *matcher) replace(start, end int, with glua.LValue, write func(string)) 
 			case n == 0:
 				write(m.text[start:end])
 			case n > len(values):
-				fail(l, "invalid capture index")
+				l.Fail("invalid capture index")
 			default:
 				write(describe(values[n-1]))
 			}
 			template = rest[1:]
 		}
 	}
-	if with.Type() == glua.LTTable {
-		with = l.GetTable(with, values[0])
+	if _, isTable := with.(*interp.Table); isTable {
+		with = l.Index(with, values[0])
 	} else {
-		l.Push(with)
-		l.Call(push(l, values...), 1)
-		with = l.Get(-1)
-		l.Pop(1)
+		with = l.Call(append([]interp.Value{with}, values...)...)
 	}
-	text, isText := toString(with)
-	if glua.LVIsFalse(with) {
+	text, isText := interp.ToString(with)
+	if !interp.Truthy(with) {
 		text = m.text[start:end]
 	} else if !isText {
-		fail(l, "invalid replacement value (a %s)", with.Type())
+		l.Fail("invalid replacement value (a %s)", interp.TypeName(with))
 	}
 	write(text)
 }

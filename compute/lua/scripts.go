@@ -1,8 +1,8 @@
-// Package lua runs the scripts of Redis (EVAL, EVALSHA and SCRIPT) with gopher-lua, in child processes of package sandbox.
+// Package lua runs the scripts of Redis (EVAL, EVALSHA and SCRIPT) with package interp, in child processes of package sandbox.
 //
 // # Guarantees
 //
-//   - Values and replies convert as in Redis 7.0. Errors of the interpreter itself have other words.
+//   - Values and replies convert as in Redis 7.0.
 //   - A script reaches nothing but the commands that its caller answers. Globals and libraries are read-only, and each owner has its own.
 //   - A script beyond a limit gives ErrKilled, which it cannot catch. It has its process to itself, so no other script is affected.
 //
