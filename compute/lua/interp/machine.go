@@ -183,9 +183,7 @@ func (m *Machine) Where(level int) string {
 
 // Push pushes values, and returns their number.
 func (m *Machine) Push(values ...Value) int {
-	for _, v := range values {
-		m.stack = append(m.stack, v)
-	}
+	m.stack = append(m.stack, values...)
 	return len(values)
 }
 
