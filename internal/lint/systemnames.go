@@ -13,7 +13,7 @@ import (
 var systemName = regexp.MustCompile(`^_(system\.)?[A-Za-z][A-Za-z0-9_-]*$`)
 
 // otherNames look like system collections, but are not. They are fields of documents and tokens, path segments, the suffix of an index, a virtual collection, and names in Redis and Lua.
-const otherNames = `_ATTRIBUTE _G _PATHS _admin _api _claim_names _db _delete _error _fabric _from _id _json _key _mm _moved _next _oldRev _open _query _rev _ro _start _system _tenant _to _ws _collections`
+const otherNames = `_ATTRIBUTE _G _PATHS _VERSION _admin _api _claim_names _db _delete _error _fabric _from _id _json _key _mm _moved _next _oldRev _open _query _rev _ro _start _system _tenant _to _ws _collections`
 
 // checkSystemNames keeps the server from using a system collection that the table in fabric/reserved does not have.
 func checkSystemNames(t *Tree) (out []Finding) {

@@ -232,7 +232,7 @@ func (p *parser) arguments() (list []*expression) {
 	case "{", stringToken:
 		return []*expression{p.simple()}
 	case "(":
-		if line != p.lastLine {
+		if line != p.lastLine && p.lastKind == ")" { // Redis refuses it after any token, but release 0.4.0 does not
 			p.fail("ambiguous syntax (function call x new statement)")
 		}
 		if p.advance(); p.token.kind != ")" {

@@ -45,10 +45,39 @@ func run(t *testing.T, m *Machine, source string) (Value, *Error) {
 
 func TestAbortEndsEveryLoop(t *testing.T) {
 	t.Parallel()
-	for _, source := range []string{"while true do end", "repeat until false", "for i = 1, 1, 0 do end", "for _ in function() return 1 end do end",
+	for _, source := range []string{"while true do end", "repeat until false", "::again:: goto again", "for i = 1, 1, 0 do end", "for _ in function() return 1 end do end",
 		"local function f() return f() end f()", "while true do resume(create(function() while true do end end)) end"} {
 		if _, thrown := run(t, newMachine(3), source); thrown == nil {
 			t.Errorf("%s has ended without an error", source)
+		}
+	}
+}
+
+// Redis refuses these, but release 0.4.0 runs them.
+func TestSyntaxOfTheEarlierInterpreter(t *testing.T) {
+	t.Parallel()
+	for source, want := range map[string]float64{
+		"local sum = 0 for i = 1, 5 do if i % 2 == 0 then goto continue end local x = i sum = sum + x ::continue:: end return sum":              9,
+		"local n = 0 for i = 1, 3 do while true do n = n + i if n > 4 then goto out end end end ::out:: return n":                               5,
+		"local fs, i = {}, 1 ::top:: local x = i fs[i] = function() return x end i = i + 1 if i < 4 then goto top end return fs[1]() + fs[3]()": 4,
+		"local n = 1 ::a:: do goto a n = 2 ::a:: end return n":                                                                                  1,
+		";;local n = 1;; return n":                       1,
+		"local function f(n) return n end return f\n(2)": 2,
+	} {
+		if got, thrown := run(t, newMachine(100), source); thrown != nil || got != want {
+			t.Errorf("%s gives %v, want %v: %v", source, got, want, thrown)
+		}
+	}
+	for source, want := range map[string]string{
+		"goto nowhere":                          "no visible label 'nowhere'",
+		"::a:: local f = function() goto a end": "no visible label 'a'",
+		"goto a do ::a:: end":                   "no visible label 'a'",
+		"::a:: ::a::":                           "already defined",
+		"do local y goto a end local x ::a:: return function() return x end": "into the scope of local 'x'",
+		"repeat goto a local x ::a:: until x":                                "into the scope of local 'x'",
+	} {
+		if _, err := Compile(source, "test"); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s is compiled with %v, want %s", source, err, want)
 		}
 	}
 }

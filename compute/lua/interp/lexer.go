@@ -24,8 +24,9 @@ type lexer struct {
 	chunk    string // the name for errors
 	rest     string
 	token    token
-	line     int // on which token ends
-	lastLine int // on which the previous token ends
+	lastKind string // of the previous token
+	line     int    // on which token ends
+	lastLine int    // on which the previous token ends
 	err      error
 }
 
@@ -42,7 +43,7 @@ func (l *lexer) fail(format string, args ...any) {
 }
 
 func (l *lexer) advance() {
-	l.lastLine = l.line
+	l.lastLine, l.lastKind = l.line, l.token.kind
 	l.skipSpace()
 	start := l.rest
 	kind, value := l.scan()
@@ -126,7 +127,7 @@ func (l *lexer) scan() (kind string, value Value) {
 		return stringToken, l.scanLong("string")
 	}
 	kind = l.rest[:1]
-	for _, symbol := range [...]string{"..", "...", "==", "~=", "<=", ">="} {
+	for _, symbol := range [...]string{"..", "...", "==", "~=", "<=", ">=", "::"} {
 		if strings.HasPrefix(l.rest, symbol) {
 			kind = symbol
 		}

@@ -41,6 +41,7 @@ type Machine struct {
 	err        *Error // not yet caught
 	aborted    bool   // err cannot be caught
 	steps      uint
+	label      string                  // of the goto that is leaving its block
 	depth      int                     // the used part of maxDepth, also by suspended coroutines
 	nesting    int                     // the used part of maxNesting
 	coroutines map[*Coroutine]struct{} // those that have a goroutine

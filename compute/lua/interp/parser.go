@@ -5,6 +5,7 @@ import "slices"
 const (
 	maxSyntaxLevels = 1000
 	maxHeight       = 5000 // of a function's tree of closures; a chain such as a+b+c adds to it without nesting
+	maxLabels       = 200  // in one block
 	maxLocals       = 200  // in scope at once in one function
 )
 
@@ -53,6 +54,7 @@ type scope struct {
 	code     *prototype
 	locals   []*variable // those in scope, by slot
 	upvalues []*variable // of enclosing functions
+	jumps    []label     // the gotos whose labels are not known yet
 	loops    int         // that enclose the current statement
 }
 
@@ -86,7 +88,7 @@ type parser struct {
 func Compile(source, name string) (*Function, error) {
 	p := &parser{lexer: lexer{chunk: name, rest: source, line: 1}, scope: &scope{code: &prototype{isVararg: true}}}
 	p.advance()
-	p.code.body = p.statements()
+	p.code.body = p.functionBody()
 	p.code.height = p.height
 	if p.expect(endToken); p.err != nil {
 		return nil, p.err
@@ -179,7 +181,7 @@ func (p *parser) function(isMethod bool, line int) *expression {
 		p.addLocals("self")
 	}
 	p.parameters()
-	code.body = p.statements()
+	code.body = p.functionBody()
 	p.expectClosing("end", "function", line)
 	captured := p.upvalues
 	code.height, p.scope, p.height = p.height, p.parent, outerHeight

@@ -8,6 +8,7 @@ type outcome int
 const (
 	proceed   outcome = iota
 	leaveLoop         // by break
+	jump              // by goto, to Machine.label
 	returned          // the results are on the stack from Machine.results on, unless the machine has failed
 	tailCall          // a closure and its arguments are on the stack from Machine.results on
 )
@@ -26,17 +27,29 @@ func (p *parser) atBlockEnd() bool {
 func (p *parser) statements() statement {
 	defer p.leave(p.enter())
 	var all []statement
+	var labels []label
+	firstJump, outerLocals := len(p.jumps), len(p.locals)
 	for last := false; !last && !p.atBlockEnd(); p.accept(";") {
-		last = p.token.kind == "return" || p.token.kind == "break"
-		all = append(all, p.statement())
+		if p.accept("::") {
+			labels = p.addLabel(labels, len(all))
+		} else if p.token.kind != ";" { // release 0.4.0 allows empty statements
+			last = p.token.kind == "return" || p.token.kind == "break"
+			all = append(all, p.statement())
+		}
 	}
+	p.resolveJumps(labels, len(all), firstJump, outerLocals)
 	p.height++ // a statement lies between the block and its parts
 	return func(m *Machine) outcome {
-		for _, run := range all {
+		for next := 0; next < len(all); {
 			if !m.Step() {
 				return returned
 			}
-			if end := run(m); end != proceed {
+			switch end := all[next](m); {
+			case end == proceed:
+				next++
+			case end == jump && findLabel(labels, m.label) >= 0:
+				next = labels[findLabel(labels, m.label)].statement
+			default:
 				return end
 			}
 		}
@@ -68,6 +81,8 @@ func (p *parser) statement() statement {
 		return p.localStatement()
 	case p.accept("return"):
 		return p.returnStatement()
+	case p.atGoto():
+		return p.gotoStatement()
 	case p.accept("break"):
 		if p.loops == 0 {
 			p.fail("no loop to break")
