@@ -40,8 +40,8 @@ func (t *KeyTx) markClaims() {
 		if k == nil {
 			continue
 		}
-		if claim.Type == rediskey.String { // with an increment it starts a counter, which merges
-			k.own.change.Exclusive = k.own.change.HasValue && k.own.change.Increment == ""
+		if claim.Type == rediskey.String { // with an increment, or as 0, it starts a counter, which merges
+			k.own.change.Exclusive = k.own.change.HasValue && k.own.change.Increment == "" && k.own.change.Value != "0"
 			continue
 		}
 		// Other locations lack an element that this transaction has added, or has removed by its prefix.

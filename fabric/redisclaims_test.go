@@ -19,6 +19,7 @@ func TestDuplicatePopsAndLocksAreReported(t *testing.T) {
 		{"SET j 1", "SETNX k a", "SETNX k a", `"value":"a"`},
 		{"SET j 1", "SET k a NX|DEL k", "SET k b NX|DEL k", `"key":"k"`},
 		{"RPUSH k x y", "LPOP k", "RPOP k", ""},
+		{"SET j 1", "SET k 0 NX|INCR k", "SET k 0 NX|INCR k", ""},
 		{"RPUSH k x y", "LREM k 1 x", "DEL k", ""},
 		{"SET k a NX|DEL k", "SET j 1 NX", "SET k b NX|DEL k|SET k c NX", ""},
 		{"ZADD k 1 a|ZPOPMIN k", "SET j 1", "ZADD k 1 a;ZPOPMIN k", ""},

@@ -120,6 +120,8 @@ func (d *documentReplay) keyWrite(change rediskey.Change, untouched bool) (write
 		case err != nil:
 			return nil, err.Error()
 		case change.Condition != rediskey.Always && change.Condition.Allows(change.Value, current.Value): // the better score holds
+		case change.Condition != rediskey.Always && change.Increment == "":
+			return nil, "" // as in a merge, a worse score is no conflict
 		case change.HasValue && change.Increment == "" && current.HasValue && current.Value != change.Value,
 			change.Increment != "" && current.HasValue && !rediskey.IsNumber(current.Value),
 			change.Increment != "" && change.HasValue && change.Value != "0",

@@ -54,7 +54,7 @@ func TestSalvageKeepsTheBestScore(t *testing.T) {
 	if got := mustRedis(t, w.survivor, "r", "ZMSCORE high a b c;ZSCORE low a"); got != "[200 50 101] 1" {
 		t.Errorf("the scores are %s", got)
 	}
-	if got := w.conflicts(); strings.Count(got, "\n") != 2 {
+	if got := w.conflicts(); strings.Contains(got, "written since") {
 		t.Errorf("the conflicts are %s", got)
 	}
 }
@@ -73,7 +73,9 @@ func TestKeyChangesHaveTheirOldFormBesideAnOlderMember(t *testing.T) {
 	})
 	noError(t, err)
 	changes, err := codec.DecodeChanges(prepared.Body)
-	noError(t, err)
+	if noError(t, err); len(changes) < 4 {
+		t.Fatalf("four commands have %d changes", len(changes))
+	}
 	for _, ch := range changes {
 		c := *ch.Ops[0].Key
 		old := rediskey.Change{Names: c.Names, Clear: c.Clear, ClearExpiry: c.ClearExpiry, HasValue: c.HasValue, Value: c.Value, ExpiresMs: c.ExpiresMs}
