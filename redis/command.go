@@ -34,8 +34,9 @@ type Command struct {
 
 // keyRange says which words of a command are keys.
 type keyRange struct {
-	first, last, step int // a negative last counts from the end
-	counted           int // the position of a number that says how many more keys follow it, or 0
+	first, last, step int  // a negative last counts from the end
+	counted           int  // the position of a number that says how many more keys follow it, or 0
+	sorted            bool // the options of SORT follow, which can name a destination
 }
 
 // maxNameBytes is at least the length of the longest name of a command.
@@ -142,6 +143,11 @@ func (c *Command) Keys(args []string) []string {
 			return nil
 		}
 		keys = append(keys, args[at+1:][:n]...)
+	}
+	if c.keys.sorted {
+		if o := new(check).sortOptions(args[2:], true); o.stores {
+			keys = append(keys, o.destination)
+		}
 	}
 	return keys
 }

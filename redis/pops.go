@@ -63,6 +63,14 @@ func (v *check) popAny(ks Keyspace, keys []string, t rediskey.Type, count int64,
 	return "", nil
 }
 
+// Pops returns the type of the keys that a blocking command waits for.
+func (c *Command) Pops() rediskey.Type {
+	if c.Group == "sorted-set" {
+		return rediskey.SortedSet
+	}
+	return rediskey.List
+}
+
 // blockingPop returns BLPOP, BZPOPMIN and their kin.
 func blockingPop(t rediskey.Type, from side) runner {
 	return func(ks Keyspace, args []string) Reply {

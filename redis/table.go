@@ -41,6 +41,7 @@ var (
 	countedAt1 = keyRange{counted: 1}
 	countedAt2 = keyRange{counted: 2}
 	storedKeys = keyRange{first: 1, last: 1, step: 1, counted: 2}
+	sortedKeys = keyRange{first: 1, last: 1, step: 1, sorted: true}
 )
 
 func table() []*Command {
@@ -98,6 +99,8 @@ var stringRows = []row{
 
 var bitmapRows = []row{
 	{"bitcount", -2, reads, oneKey, bitcount, "key [start end [BYTE|BIT]]"},
+	{"bitfield", -2, writes, oneKey, bitfield(true), "key [GET type offset|SET type offset value|INCRBY type offset increment|OVERFLOW WRAP|SAT|FAIL] ..."},
+	{"bitfield_ro", -2, reads, oneKey, bitfield(false), "key [GET type offset] ..."},
 	{"bitop", -4, writes, keyRange{first: 2, last: -1, step: 1}, bitop, "AND|OR|XOR|NOT destination key ..."},
 	{"bitpos", -3, reads, oneKey, bitpos, "key bit [start [end [BYTE|BIT]]]"},
 	{"getbit", 3, reads, oneKey, getbit, "key offset"},
@@ -223,6 +226,8 @@ var genericRows = []row{
 	{"rename", 3, writes, twoKeys, rename, "key newkey"},
 	{"renamenx", 3, writes, twoKeys, renamenx, "key newkey"},
 	{"scan", -2, reads, noKey, scan, "cursor [MATCH pattern] [COUNT count] [TYPE type]"},
+	{"sort", -2, writes, sortedKeys, sortKey(true), "key [BY pattern] [LIMIT offset count] [GET pattern] ... [ASC|DESC] [ALPHA] [STORE destination]"},
+	{"sort_ro", -2, reads, oneKey, sortKey(false), "key [BY pattern] [LIMIT offset count] [GET pattern] ... [ASC|DESC] [ALPHA]"},
 	{"touch", -2, reads, allKeys, exists, "key ..."},
 	{"ttl", 2, reads, oneKey, readExpiry("ex"), "key"},
 	{"type", 2, reads, oneKey, typeOf, "key"},
@@ -248,9 +253,12 @@ var scriptRows = []row{
 var pubSubRows = []row{
 	{"psubscribe", -2, noScript, noKey, nil, "pattern ..."},
 	{"publish", 3, writes, noKey, nil, "channel message"},
-	{"pubsub", -2, reads, noKey, nil, "CHANNELS [pattern]|NUMSUB [channel ...]|NUMPAT"},
+	{"pubsub", -2, reads, noKey, nil, "CHANNELS [pattern]|NUMSUB [channel ...]|NUMPAT|SHARDCHANNELS [pattern]|SHARDNUMSUB [channel ...]"},
 	{"punsubscribe", -1, noScript, noKey, nil, "[pattern ...]"},
+	{"spublish", 3, writes, noKey, nil, "channel message"},
+	{"ssubscribe", -2, noScript, noKey, nil, "channel ..."},
 	{"subscribe", -2, noScript, noKey, nil, "channel ..."},
+	{"sunsubscribe", -1, noScript, noKey, nil, "[channel ...]"},
 	{"unsubscribe", -1, noScript, noKey, nil, "[channel ...]"},
 }
 
@@ -265,7 +273,7 @@ var transactionRows = []row{
 
 var connectionRows = []row{
 	{"auth", -2, noScript, noKey, nil, "[user] password"},
-	{"client", -2, noScript, noKey, nil, "subcommand [argument ...]"},
+	{"client", -2, noScript, noKey, nil, "ID|INFO|LIST [TYPE type|ID id ...]|GETNAME|SETNAME name|SETINFO LIB-NAME|LIB-VER value"},
 	{"command", -1, noScript, noKey, nil, "[COUNT|LIST|INFO [name ...]|DOCS [name ...]|GETKEYS command ...]"},
 	{"hello", -1, noScript, noKey, nil, "[2|3 [AUTH user password] [SETNAME name]]"},
 	{"info", -1, noScript, noKey, nil, "[section ...]"},
