@@ -36,6 +36,7 @@ var (
 type Subscription struct {
 	Name      string
 	IsPattern bool
+	IsSharded bool // sharded channels have names of their own, and no pattern matches them
 }
 
 // Delivery is a message for one subscription.
@@ -55,12 +56,16 @@ type channels struct {
 	mu       sync.Mutex
 	exact    subscribersByName
 	patterns subscribersByName
+	sharded  subscribersByName
 	bytes    int // for maxSubscriptionBytes
 }
 
 func (c *channels) index(s Subscription) subscribersByName {
 	if c.exact == nil {
-		c.exact, c.patterns = subscribersByName{}, subscribersByName{}
+		c.exact, c.patterns, c.sharded = subscribersByName{}, subscribersByName{}, subscribersByName{}
+	}
+	if s.IsSharded {
+		return c.sharded
 	}
 	if s.IsPattern {
 		return c.patterns
@@ -69,15 +74,18 @@ func (c *channels) index(s Subscription) subscribersByName {
 }
 
 // receivers visits the subscriptions that match a channel, and counts them. The caller holds c.mu.
-func (c *channels) receivers(channel string, visit func(*Subscriber, Subscription)) (count int) {
-	for s := range c.exact[channel] {
-		visit(s, Subscription{Name: channel})
+func (c *channels) receivers(channel Subscription, visit func(*Subscriber, Subscription)) (count int) {
+	for s := range c.index(channel)[channel.Name] {
+		visit(s, channel)
 		count++
 	}
+	if channel.IsSharded {
+		return count
+	}
 	for pattern, subscribers := range c.patterns {
-		if redis.Match(pattern, channel) {
+		if redis.Match(pattern, channel.Name) {
 			for s := range subscribers {
-				visit(s, Subscription{pattern, true})
+				visit(s, Subscription{Name: pattern, IsPattern: true})
 				count++
 			}
 		}
@@ -85,44 +93,53 @@ func (c *channels) receivers(channel string, visit func(*Subscriber, Subscriptio
 	return count
 }
 
-func (c *channels) deliver(channel, message string) int {
+func (c *channels) deliver(channel Subscription, message string) int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.receivers(channel, func(s *Subscriber, via Subscription) { s.enqueue(Delivery{via, channel, message}) })
+	return c.receivers(channel, func(s *Subscriber, via Subscription) { s.enqueue(Delivery{via, channel.Name, message}) })
 }
 
 // Publish delivers a message to the subscribers here, and returns their number. Unless local is set, it also sends the message to all
 // reachable locations, at most once.
 func (r *Rooms) Publish(channel, message string, local bool) (receivers int) {
+	return r.publish(Subscription{Name: channel}, message, local)
+}
+
+// PublishSharded is Publish for a sharded channel.
+func (r *Rooms) PublishSharded(channel, message string, local bool) (receivers int) {
+	return r.publish(Subscription{Name: channel, IsSharded: true}, message, local)
+}
+
+func (r *Rooms) publish(channel Subscription, message string, local bool) (receivers int) {
 	if !local {
 		r.mu.Lock()
 		if len(r.peers) > 0 {
-			r.apply(r.machine.Publish(room.Publication{Channel: []byte(channel), Message: []byte(message)}))
+			r.apply(r.machine.Publish(room.Publication{Channel: []byte(channel.Name), Message: []byte(message), Sharded: channel.IsSharded}))
 		}
 		r.mu.Unlock()
 	}
 	return r.channels.deliver(channel, message)
 }
 
-// Receivers returns what Publish would return.
-func (r *Rooms) Receivers(channel string) int {
+// Receivers returns what Publish or PublishSharded would return.
+func (r *Rooms) Receivers(channel Subscription) int {
 	r.channels.mu.Lock()
 	defer r.channels.mu.Unlock()
 	return r.channels.receivers(channel, func(*Subscriber, Subscription) {})
 }
 
 // Channels lists the channels that have subscribers here, without those of patterns, in no order.
-func (r *Rooms) Channels() []string {
+func (r *Rooms) Channels(sharded bool) []string {
 	r.channels.mu.Lock()
 	defer r.channels.mu.Unlock()
-	return slices.Collect(maps.Keys(r.channels.exact))
+	return slices.Collect(maps.Keys(r.channels.index(Subscription{IsSharded: sharded})))
 }
 
 // CountSubscribers counts the subscribers of a channel here, without those of patterns.
-func (r *Rooms) CountSubscribers(channel string) int {
+func (r *Rooms) CountSubscribers(channel Subscription) int {
 	r.channels.mu.Lock()
 	defer r.channels.mu.Unlock()
-	return len(r.channels.exact[channel])
+	return len(r.channels.index(channel)[channel.Name])
 }
 
 // CountPatterns counts the different patterns here.

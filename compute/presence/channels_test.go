@@ -86,7 +86,7 @@ func TestLimitsOfSubscribers(t *testing.T) {
 	if !r.HasSharedGuests() {
 		t.Error("a subscriber needs links to all locations")
 	}
-	if quick.Close(); r.HasSharedGuests() || len(r.Channels()) > 0 {
+	if quick.Close(); r.HasSharedGuests() || len(r.Channels(false)) > 0 {
 		t.Error("subscriptions outlive their subscribers")
 	}
 }

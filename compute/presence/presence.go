@@ -48,6 +48,7 @@ type Rooms struct {
 	sharedGuests int                          // how many of them other locations can see
 	peers        map[string]bool              // the reachable locations
 	cancelRepair context.CancelFunc           // set while a repair is pending
+	censuses     map[uint64]*census           // that wait for answers, by id
 	work         sync.WaitGroup
 	closed       chan struct{}
 
@@ -56,7 +57,8 @@ type Rooms struct {
 
 // New returns the rooms of a fabric. The function send must not block; its error means that the frame is lost.
 func New(location string, e env.Env, send func(to string, frame []byte) error) *Rooms {
-	return &Rooms{location: location, env: e, send: send, machine: room.New(), guests: map[string]map[string]*Guest{}, closed: make(chan struct{})}
+	return &Rooms{location: location, env: e, send: send, machine: room.New(), guests: map[string]map[string]*Guest{},
+		censuses: map[uint64]*census{}, closed: make(chan struct{})}
 }
 
 // Close closes the mailboxes of all guests. A closed Rooms sends no further frames, because its guest list would overwrite the
@@ -204,6 +206,9 @@ func (r *Rooms) SetPeers(locations map[string]bool) {
 	for peer := range r.peers {
 		if !locations[peer] {
 			r.apply(r.machine.Down(peer))
+			for _, c := range r.censuses {
+				c.stopAwaiting(peer)
+			}
 		}
 	}
 	for peer := range locations {
@@ -221,7 +226,10 @@ func (r *Rooms) Receive(location string, frame []byte) error {
 	r.apply(result)
 	r.mu.Unlock()
 	for _, p := range result.Published {
-		r.channels.deliver(string(p.Channel), string(p.Message))
+		r.channels.deliver(Subscription{Name: string(p.Channel), IsSharded: p.Sharded}, string(p.Message))
+	}
+	if result.Census != nil {
+		r.receiveCensus(location, result.Census)
 	}
 	return err
 }

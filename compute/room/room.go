@@ -44,10 +44,19 @@ type Event struct {
 	Message json.RawMessage // only for the kind Message
 }
 
-// Publication is a message on a channel of Redis. Channels are apart from rooms, and other locations do not learn of their subscribers.
+// Publication is a message on a channel of Redis. Channels are apart from rooms, and other locations learn of their subscribers only by a Census.
 type Publication struct {
 	Channel []byte `json:"channel"`
 	Message []byte `json:"message"`
+	Sharded bool   `json:"-"` // sharded channels have names of their own
+}
+
+// Census asks another location for the subscribers of channels. Its answer has the same ID, and Counts in place of Channels.
+type Census struct {
+	ID       uint64   `json:"id"`
+	Channels [][]byte `json:"channels,omitempty"`
+	Sharded  bool     `json:"sharded,omitempty"`
+	Counts   []int    `json:"counts,omitempty"`
 }
 
 // Envelope is a frame for another location.
@@ -61,6 +70,7 @@ type Result struct {
 	Events    []Event       // for the guests at this location
 	Send      []Envelope    // in this order
 	Published []Publication // for the subscribers at this location
+	Census    *Census       // a question or an answer of the sender; may be nil
 }
 
 // Machine holds the rooms of a fabric at one location. It is not safe for concurrent use.
@@ -93,7 +103,9 @@ type frame struct {
 	Entered    []roomGuest   `json:"in,omitempty"`  // guests that joined or changed their data
 	Exited     []roomGuest   `json:"out,omitempty"`
 	Messages   []roomMessage `json:"says,omitempty"`
-	Published  []Publication `json:"pub,omitempty"` // has a frame to itself, which an older release reads as empty
+	Published  []Publication `json:"pub,omitempty"`    // has a frame to itself, which an older release reads as empty
+	Sharded    []Publication `json:"spub,omitempty"`   // likewise
+	Census     *Census       `json:"census,omitempty"` // likewise
 }
 
 type roomGuest struct {
@@ -136,12 +148,21 @@ func (m *Machine) Broadcast(room, from string, message json.RawMessage, local bo
 
 // Publish sends a publication to all reachable locations.
 func (m *Machine) Publish(p Publication) (r Result) {
-	m.send(&r, &frame{Published: []Publication{p}}, nil)
+	f := frame{Published: []Publication{p}}
+	if p.Sharded {
+		f = frame{Sharded: f.Published}
+	}
+	m.send(&r, &f, nil)
 	return r
 }
 
-// IsPublication reports whether a frame is one of Publish. Its loss needs no repair.
-func IsPublication(frame []byte) bool { return bytes.HasPrefix(frame, []byte(`{"pub":`)) }
+// CensusFrame returns the frame of a question or an answer.
+func CensusFrame(c *Census) []byte { return encode(&frame{Census: c}) }
+
+// IsPublication reports whether a frame is about channels. Its loss needs no repair.
+func IsPublication(frame []byte) bool {
+	return bytes.HasPrefix(frame, []byte(`{"pub":`)) || bytes.HasPrefix(frame, []byte(`{"spub":`)) || bytes.HasPrefix(frame, []byte(`{"census":`))
+}
 
 // Guests lists the guests of a room, ordered by id.
 func (m *Machine) Guests(room string) []Guest {
@@ -212,7 +233,11 @@ func (m *Machine) Receive(location string, text []byte) (r Result, err error) {
 	for _, s := range f.Messages {
 		r.Events = append(r.Events, Event{Room: s.Room, Kind: Message, Guest: Guest{ID: s.From}, Message: s.Message})
 	}
-	r.Published = f.Published
+	r.Published, r.Census = f.Published, f.Census
+	for _, p := range f.Sharded {
+		p.Sharded = true
+		r.Published = append(r.Published, p)
+	}
 	return r, nil
 }
 
@@ -283,7 +308,7 @@ func (m *Machine) send(r *Result, f *frame, recipients map[string]bool) {
 		if recipients != nil && !recipients[location] {
 			continue
 		}
-		if p.needsList && len(f.Messages)+len(f.Published) == 0 {
+		if p.needsList && len(f.Messages)+len(f.Published)+len(f.Sharded) == 0 {
 			m.sendFullList(r, location)
 			continue
 		}
