@@ -54,6 +54,13 @@ func (c *Call) MayReadWorker(name string) bool { return readsWorker(c, name) }
 // CheckVisible refuses the name of a collection that is hidden from the caller.
 func (c *Call) CheckVisible(collection string) error { return c.open(collection) }
 
+// EstimateSize estimates the bytes of a collection's documents, as the storage limit of a tenant counts them. It checks no right.
+func (c *Call) EstimateSize(collection string) int64 {
+	v := c.Fabric.View()
+	defer shut(v)
+	return estimateSize(v, collection)
+}
+
 // CheckExists is CheckVisible, and also refuses a collection that is missing. It accepts an empty name.
 func (c *Call) CheckExists(collection string) error { return c.known(collection) }
 

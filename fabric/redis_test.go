@@ -232,17 +232,15 @@ func TestSalvageKeepsTheMeaningOfRedisCommands(t *testing.T) {
 func TestWaitersWakeInTheirOrder(t *testing.T) {
 	t.Parallel()
 	f := openRedis(t)
-	first, second := f.Keys().NewWaiter("r", []string{"jobs"}, 1), f.Keys().NewWaiter("r", []string{"jobs"}, 2)
+	first, second := f.Keys().NewWaiter("r", []string{"jobs"}, rediskey.List, 1), f.Keys().NewWaiter("r", []string{"jobs"}, rediskey.List, 2)
 	defer second.Close()
-	if second.IsBehind() {
-		t.Error("a waiter that has not tried yet holds up the next")
-	}
-	first.Block()
+	second.Block(true)
+	first.Block(true)
 	mustRedis(t, f, "r", "RPUSH jobs a b")
-	if first.IsBehind() || !second.IsBehind() || len(first.Ready()) != 1 || len(second.Ready()) != 0 {
+	if len(first.Ready()) != 1 || len(second.Ready()) != 0 {
 		t.Error("the push must wake the first waiter alone")
 	}
-	if first.Close(); second.IsBehind() || len(second.Ready()) != 1 {
+	if first.Close(); len(second.Ready()) != 1 {
 		t.Error("the first waiter must wake the second")
 	}
 }

@@ -4,13 +4,13 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"slices"
 	"sync"
 	"sync/atomic"
 
 	"github.com/selvedge-db/selvedge/crdt/rediskey"
 	"github.com/selvedge-db/selvedge/fabric/changelog"
 	"github.com/selvedge-db/selvedge/fabric/keyindex"
+	"github.com/selvedge-db/selvedge/internal/env"
 )
 
 // ErrWatchChanged means that a transaction has not run, because a watched key has changed or expired.
@@ -19,18 +19,23 @@ var ErrWatchChanged = errors.New("a watched key has changed")
 // watchedKey names a Redis key as the changelog does.
 type watchedKey struct{ collection, document string }
 
-// keyWaiting has the watches and the waiters of a fabric. It learns of local and merged changes as an Observer.
+// keyWaiting has what the connections of a fabric share. It learns of local and merged changes as an Observer.
 type keyWaiting struct {
 	observing sync.Once
-	mu        sync.Mutex
-	watches   map[watchedKey]map[*KeyWatch]struct{}
-	waiters   map[watchedKey][]*KeyWaiter // by arrival
+	clock     env.Clock
+	serving   atomic.Int64 // the queues in which a waiter has its turn
+	expiries  expiryCounts
+
+	mu      sync.Mutex
+	watches map[watchedKey]map[*KeyWatch]bool // true if the key was absent when the watch began
+	queues  map[awaitedKey]*waitQueue
+	signals uint64 // the last waitQueue.readyAt
 }
 
 func (k *Keys) observed() *keyWaiting {
 	w := &k.waiting
 	w.observing.Do(func() {
-		w.watches, w.waiters = map[watchedKey]map[*KeyWatch]struct{}{}, map[watchedKey][]*KeyWaiter{}
+		w.clock, w.watches, w.queues = k.fabric.cfg.Env.Clock, map[watchedKey]map[*KeyWatch]bool{}, map[awaitedKey]*waitQueue{}
 		k.fabric.Observers().Add(w.observe)
 	})
 	return w
@@ -39,7 +44,7 @@ func (k *Keys) observed() *keyWaiting {
 func (w *keyWaiting) observe(r *changelog.Record) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if len(w.watches)+len(w.waiters) == 0 {
+	if len(w.watches)+len(w.queues) == 0 {
 		return
 	}
 	if r == nil {
@@ -50,7 +55,7 @@ func (w *keyWaiting) observe(r *changelog.Record) {
 		for j := range r.Transactions[i].Changes {
 			ch := &r.Transactions[i].Changes[j]
 			if document, ok := keyPrefix(ch.Key); ok {
-				w.notify(watchedKey{ch.Name, document}, ch.Type == changelog.Write)
+				w.notify(watchedKey{ch.Name, document}, ch)
 			} else if ch.Type == changelog.Drop {
 				w.notifyAll(func(collection string) bool { return collection == ch.Name })
 			}
@@ -58,24 +63,37 @@ func (w *keyWaiting) observe(r *changelog.Record) {
 	}
 }
 
-func (w *keyWaiting) notify(key watchedKey, added bool) {
-	for watch := range w.watches[key] {
-		watch.changed.Store(true)
+func (w *keyWaiting) notify(key watchedKey, ch *changelog.Change) {
+	written := ch.Type == changelog.Write
+	for watch, absent := range w.watches[key] {
+		if written || !absent { // deleting the remains of an expired key changes nothing
+			watch.changed.Store(true)
+		}
 	}
-	if waiters := w.waiters[key]; added && len(waiters) > 0 {
-		waiters[0].wake()
+	if !written {
+		return
+	}
+	for _, typ := range [...]rediskey.Type{rediskey.List, rediskey.SortedSet} {
+		if q := w.queues[awaitedKey{key, typ}]; q != nil {
+			// The key's own document counts too, because a merged expiry can bring its members back.
+			if id, _ := rediskey.ParseID(ch.Key); id.Type == typ || id.Type == rediskey.String {
+				w.signal(q)
+			}
+		}
 	}
 }
 
 func (w *keyWaiting) notifyAll(concerns func(collection string) bool) {
-	for key := range w.watches {
+	for key, watches := range w.watches {
 		if concerns(key.collection) {
-			w.notify(key, true)
+			for watch := range watches {
+				watch.changed.Store(true)
+			}
 		}
 	}
-	for key := range w.waiters {
+	for key, q := range w.queues {
 		if concerns(key.collection) {
-			w.notify(key, true)
+			w.signal(q)
 		}
 	}
 }
@@ -93,20 +111,26 @@ func (k *Keys) NewWatch() *KeyWatch { return &KeyWatch{keys: k, names: map[watch
 
 // Add watches more keys. The collection need not exist.
 func (w *KeyWatch) Add(ctx context.Context, collection string, keys []string) error {
-	waiting := w.keys.observed()
+	waiting, added := w.keys.observed(), map[watchedKey]string{}
 	waiting.mu.Lock()
 	for _, name := range keys {
 		key := watchedKey{collection, keyHome(rediskey.DigestOf(name))}
 		if waiting.watches[key] == nil {
-			waiting.watches[key] = map[*KeyWatch]struct{}{}
+			waiting.watches[key] = map[*KeyWatch]bool{}
 		}
-		waiting.watches[key][w], w.names[key] = struct{}{}, name
+		if _, watched := w.names[key]; !watched {
+			waiting.watches[key][w], w.names[key], added[key] = false, name, name
+		}
 	}
 	waiting.mu.Unlock()
 	err := w.keys.Read(ctx, collection, func(t *KeyTx) error {
-		for _, name := range keys {
+		for key, name := range added {
 			if at := t.ExpiresAt(name); at != 0 {
 				w.expiresMs = min(at, cmp.Or(w.expiresMs, at))
+			} else if t.Type(name) == rediskey.None {
+				waiting.mu.Lock()
+				waiting.watches[key][w] = true
+				waiting.mu.Unlock()
 			}
 		}
 		return nil
@@ -143,11 +167,22 @@ func (w *KeyWatch) hasChanged(f *Fabric, t *KeyTx) bool {
 		return true
 	}
 	for key, name := range w.names {
-		if k := t.findKey(name); key.collection == t.coll.Name && (t.flushed || k != nil && (k.cleared || len(k.changed) > 0)) {
+		k := t.findKey(name)
+		if key.collection != t.coll.Name {
+			continue
+		}
+		if k != nil && len(k.changed) > 0 || (t.flushed || k != nil && k.cleared) && !w.wasAbsent(key) {
 			return true
 		}
 	}
 	return false
+}
+
+func (w *KeyWatch) wasAbsent(key watchedKey) bool {
+	waiting := w.keys.observed()
+	waiting.mu.Lock()
+	defer waiting.mu.Unlock()
+	return waiting.watches[key][w]
 }
 
 func (w *KeyWatch) addReads(t *KeyTx) {
@@ -157,104 +192,6 @@ func (w *KeyWatch) addReads(t *KeyTx) {
 			t.key(name) // in a strong collection this acquires its home, and so the changes that other locations have made
 		} else if coll, ok := t.prepared.schema.Collection(key.collection); ok {
 			t.prepared.Reads = append(t.prepared.Reads, keyindex.Guard(coll.Number, rediskey.DigestOf(name)))
-		}
-	}
-}
-
-// KeyWaiter is a blocking pop. A write of a key wakes its first waiter, which wakes the next one when it is done.
-type KeyWaiter struct {
-	keys    *Keys
-	names   map[watchedKey]string
-	arrival int64
-	ready   chan struct{}
-	blocked atomic.Bool // a try has found nothing
-}
-
-// NewWaiter queues a waiter behind those with an earlier arrival. The caller then makes its first try, and must close it.
-func (k *Keys) NewWaiter(collection string, keys []string, arrival int64) *KeyWaiter {
-	w := &KeyWaiter{keys: k, names: map[watchedKey]string{}, arrival: arrival, ready: make(chan struct{}, 1)}
-	for _, name := range keys {
-		w.names[watchedKey{collection, keyHome(rediskey.DigestOf(name))}] = name
-	}
-	waiting := k.observed()
-	waiting.mu.Lock()
-	defer waiting.mu.Unlock()
-	for key := range w.names {
-		queue := waiting.waiters[key]
-		at := len(queue)
-		for at > 0 && queue[at-1].arrival > arrival {
-			at--
-		}
-		waiting.waiters[key] = slices.Insert(queue, at, w)
-	}
-	return w
-}
-
-// Block follows a try that has found nothing.
-func (w *KeyWaiter) Block() { w.blocked.Store(true) }
-
-// IsBehind reports whether a blocked waiter precedes this one at each of its keys, so that a try could only overtake it. Waiters that are
-// not blocked do not count, or the workers of a full queue would pop one after the other, each in a commit of its own.
-func (w *KeyWaiter) IsBehind() bool {
-	waiting := w.keys.observed()
-	waiting.mu.Lock()
-	defer waiting.mu.Unlock()
-	for key := range w.names {
-		queue := waiting.waiters[key]
-		if !slices.ContainsFunc(queue[:slices.Index(queue, w)], func(earlier *KeyWaiter) bool { return earlier.blocked.Load() }) {
-			return false
-		}
-	}
-	return true
-}
-
-// Ready signals that a key may have elements.
-func (w *KeyWaiter) Ready() <-chan struct{} { return w.ready }
-
-func (w *KeyWaiter) wake() {
-	select {
-	case w.ready <- struct{}{}:
-	default:
-	}
-}
-
-// Pass follows a try that has found nothing. A key that exists all the same has a type for which the next waiter may wait.
-func (w *KeyWaiter) Pass() { w.wakeNext(false) }
-
-// Close leaves the queues.
-func (w *KeyWaiter) Close() { w.wakeNext(true) }
-
-// wakeNext wakes a successor only if its key exists, or one pop would make all waiters try in turn.
-func (w *KeyWaiter) wakeNext(leave bool) {
-	waiting := w.keys.observed()
-	successors := map[watchedKey]*KeyWaiter{}
-	waiting.mu.Lock()
-	for key := range w.names {
-		queue := waiting.waiters[key]
-		i := slices.Index(queue, w)
-		if i >= 0 && i+1 < len(queue) {
-			successors[key] = queue[i+1]
-		}
-		if i >= 0 && leave {
-			if waiting.waiters[key] = slices.Delete(queue, i, i+1); len(queue) == 1 {
-				delete(waiting.waiters, key)
-			}
-		}
-	}
-	waiting.mu.Unlock()
-	if len(successors) == 0 {
-		return
-	}
-	v := w.keys.fabric.View()
-	defer func() { _ = v.Close() }()
-	for key, next := range successors {
-		exists := true // after an error the successor's own try reports it
-		_ = v.ReadKeys(key.collection, func(t *KeyTx) error {
-			exists = t.Type(w.names[key]) != rediskey.None || t.err != nil
-			return nil
-		})
-		if exists {
-			next.wake()
 		}
 	}
 }

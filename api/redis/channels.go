@@ -57,14 +57,14 @@ func (x *execution) usesOnlyChannels() bool {
 	})
 }
 
-// runOnChannels runs PUBLISH or PUBSUB.
+// runOnChannels runs PUBLISH, SPUBLISH or PUBSUB.
 func (x *execution) runOnChannels(cmd *redis.Command, args []string) redis.Reply {
 	channels, err := openChannels(x.service, x.call, cmd.Write)
 	if x.keyspace.fail(err); err != nil {
 		return redis.Reply{}
 	}
 	if cmd.Name == "pubsub" {
-		return describeChannels(channels, args[1], args[2:])
+		return x.describeChannels(channels, args[1], args[2:])
 	}
 	o, channel, message := &x.outbox, args[1], args[2]
 	if len(channel) > presence.MaxChannelBytes || len(message) > presence.MaxMessageBytes {
@@ -73,8 +73,9 @@ func (x *execution) runOnChannels(cmd *redis.Command, args []string) redis.Reply
 	if o.bytes += len(channel) + len(message) + itemBytes; o.bytes > maxPublishedBytes {
 		x.keyspace.fail(api.Fail(api.ResourceLimit, "a transaction may publish at most %d bytes", maxPublishedBytes))
 	}
-	o.channels, o.messages = channels, append(o.messages, Delivery{Channel: channel, Message: message})
-	return redis.Integer(int64(channels.Receivers(channel)))
+	to := Subscription{Name: channel, IsSharded: cmd.Name == "spublish"}
+	o.channels, o.messages = channels, append(o.messages, Delivery{Subscription: to, Message: message})
+	return redis.Integer(int64(channels.Receivers(to)))
 }
 
 // sendOutbox publishes the messages of the last attempt. They stay at this location if the keys of database 0 do.
@@ -82,32 +83,42 @@ func (x *execution) sendOutbox() {
 	if len(x.outbox.messages) == 0 {
 		return
 	}
-	coll, exists := x.call.Fabric.Collection(ChannelCollection())
+	local := x.hasLocalChannels()
 	for _, m := range x.outbox.messages {
-		// The texts may be parts of a larger buffer, which a mailbox would keep.
-		x.outbox.channels.Publish(strings.Clone(m.Channel), strings.Clone(m.Message), exists && coll.Local)
+		publish := x.outbox.channels.Publish
+		if m.IsSharded {
+			publish = x.outbox.channels.PublishSharded
+		}
+		publish(strings.Clone(m.Name), strings.Clone(m.Message), local) // the texts may be parts of a larger buffer, which a mailbox would keep
 	}
 }
 
-func describeChannels(channels *presence.Rooms, subcommand string, args []string) redis.Reply {
+func (x *execution) hasLocalChannels() bool {
+	coll, exists := x.call.Fabric.Collection(ChannelCollection())
+	return exists && coll.Local
+}
+
+func (x *execution) describeChannels(channels *presence.Rooms, subcommand string, args []string) redis.Reply {
 	var items []redis.Reply
-	switch name := strings.ToLower(subcommand); {
-	case name == "numpat" && len(args) == 0:
+	switch name, sharded := strings.CutPrefix(strings.ToLower(subcommand), "shard"); {
+	case name == "numpat" && !sharded && len(args) == 0:
 		return redis.Integer(int64(channels.CountPatterns()))
 	case name == "numsub":
-		for _, channel := range args {
-			items = append(items, redis.Bulk(channel), redis.Integer(int64(channels.CountSubscribers(channel))))
+		for i, elsewhere := range x.subscribersElsewhere(channels, args, sharded) {
+			here := channels.CountSubscribers(Subscription{Name: args[i], IsSharded: sharded})
+			items = append(items, redis.Bulk(args[i]), redis.Integer(int64(here+elsewhere)))
 		}
 	case name == "channels" && len(args) == 1 && len(args[0]) > redis.MaxPatternBytes:
 		return redis.Error(fmt.Sprintf("ERR the pattern has more than %d bytes; use a shorter one", redis.MaxPatternBytes))
 	case name == "channels" && len(args) <= 1:
-		for _, channel := range slices.Sorted(slices.Values(channels.Channels())) {
+		for _, channel := range slices.Sorted(slices.Values(channels.Channels(sharded))) {
 			if len(args) == 0 || redis.Match(args[0], channel) {
 				items = append(items, redis.Bulk(channel))
 			}
 		}
 	default:
-		return redis.Error(fmt.Sprintf("ERR unknown subcommand or wrong number of arguments for %.128q. PUBSUB has CHANNELS, NUMSUB and NUMPAT.", subcommand))
+		return redis.Error(fmt.Sprintf("ERR unknown subcommand or wrong number of arguments for %.128q. "+
+			"PUBSUB has CHANNELS, NUMSUB, NUMPAT, SHARDCHANNELS and SHARDNUMSUB.", subcommand))
 	}
 	return redis.Array(items...)
 }

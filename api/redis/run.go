@@ -19,7 +19,9 @@ import (
 	"github.com/selvedge-db/selvedge/api/operation"
 	"github.com/selvedge-db/selvedge/crdt/rediskey"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/edition"
 	"github.com/selvedge-db/selvedge/redis"
+	"github.com/selvedge-db/selvedge/value"
 )
 
 // Databases is the number of databases that SELECT accepts.
@@ -59,12 +61,21 @@ func Run(ctx context.Context, s *api.Service, c *api.Call, b Batch) ([]redis.Rep
 		defer held.Drop()
 		x.watch = w.keys
 	}
+	return x.run()
+}
+
+func (x *execution) run() ([]redis.Reply, error) {
 	err := x.execute()
+	for x.census.isOpen() {
+		if err = x.takeCensus(); err == nil {
+			err = x.execute()
+		}
+	}
 	if errors.Is(err, fabric.ErrWatchChanged) {
 		return nil, nil
 	}
 	if err != nil {
-		return nil, api.AsError(c.RedactError(err))
+		return nil, api.AsError(x.call.RedactError(err))
 	}
 	x.sendOutbox()
 	return x.replies, nil
@@ -77,6 +88,8 @@ type execution struct {
 	service  *api.Service
 	call     *api.Call
 	watch    *fabric.KeyWatch
+	pop      *popTry  // nil unless the batch is a try of a blocking command
+	census   *census  // nil until a command counts subscribers
 	keyspace keyspace // of the last attempt
 	replies  []redis.Reply
 	outbox   outbox
@@ -92,6 +105,7 @@ func (x *execution) execute() error {
 	if x.usesOnlyChannels() {
 		return x.readMissing()
 	}
+	x.yieldToWaiters()
 	coll, exists := c.Fabric.Collection(x.Collection)
 	if !exists && IsDatabase(x.Collection) {
 		if !x.Write {
@@ -131,13 +145,16 @@ func checkOperations(c *api.Call, ids ...string) error {
 }
 
 func (x *execution) create() error {
-	if strong, err := x.call.Fabric.Keys().WasStrong(x.Collection); err != nil {
+	request := api.CollectionRequest{Name: x.Collection}
+	if x.call.Has(edition.StrongRedis) {
+		request.Promises = api.PromisesRequest{Strong: new(value.Bool(true)), AtAnchor: true}
+	} else if strong, err := x.call.Fabric.Keys().WasStrong(x.Collection); err != nil {
 		return err
 	} else if strong { // a plain one would give a lock to several locations
 		return api.Fail(api.BadParameter, "the collection %s was strong and has been dropped: create it again, strong or not", x.Collection)
 	}
 	err := x.call.Request().DoNested(operation.Find("createCollection"), x.Collection, func() error {
-		_, err := x.service.CreateCollection(x.ctx, x.call, api.CollectionRequest{Name: x.Collection})
+		_, err := x.service.CreateCollection(x.ctx, x.call, request)
 		return err
 	})
 	if _, exists := x.call.Fabric.Collection(x.Collection); err != nil && exists { // a concurrent write has created it
@@ -158,16 +175,23 @@ func (x *execution) readMissing() error {
 	return x.runCommands(redis.Empty(x.service.Now()))
 }
 
-// documentKeys returns the documents of the keys that the commands name.
-func (x *execution) documentKeys() (out []string) {
+// keys returns the keys that the commands name.
+func (x *execution) keys() (out []string) {
 	for _, args := range x.Commands {
 		if cmd, _ := redis.Check(args); cmd != nil {
-			for _, key := range cmd.Keys(args) {
-				out = append(out, string(rediskey.ID{Key: rediskey.DigestOf(key), Type: rediskey.String}.AppendKey(nil)))
-			}
+			out = append(out, cmd.Keys(args)...)
 		}
 	}
 	return out
+}
+
+// documentKeys returns the documents of the keys that the commands name.
+func (x *execution) documentKeys() []string {
+	keys := x.keys()
+	for i, key := range keys {
+		keys[i] = string(rediskey.ID{Key: rediskey.DigestOf(key), Type: rediskey.String}.AppendKey(nil))
+	}
+	return keys
 }
 
 func (x *execution) read(strong bool) error {
@@ -198,11 +222,13 @@ func (x *execution) write() error {
 		return err
 	}
 	began := work.Now()
+	x.busy = 0
 	receipt, err := c.Fabric.Keys().Write(x.ctx, x.Collection, fabric.KeyWrite{Watch: x.watch, Turn: work.Turn(false), Run: func(tx *fabric.KeyTx) error {
-		began := work.Now()
-		err := x.runCommands(tx)
-		x.busy += work.Now() - began
-		return err
+		defer func(began time.Duration) { x.busy += work.Now() - began }(work.Now())
+		if x.pop != nil {
+			return x.pop.attempt(x, tx)
+		}
+		return x.runCommands(tx)
 	}})
 	work.Exclude(work.Now() - began - x.busy) // the tenant pays for the commands, and not for the wait
 	if err != nil {

@@ -2,10 +2,12 @@ package redis
 
 import (
 	"context"
+	"sync"
 	"time"
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/crdt/rediskey"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/redis"
 )
@@ -18,6 +20,10 @@ const (
 	maxWaitMs = 900
 	// waiterTTL is how long the waiter of a connection whose machine has failed can delay those behind it.
 	waiterTTL = 5 * time.Second
+	// minHomeWait lets a pop with a very short timeout get an element whose home is another location.
+	minHomeWait = time.Second
+	// stalledRetryMs is the pause between tries that cannot reach a home.
+	stalledRetryMs = 250
 )
 
 // Pop is one try of a blocking command.
@@ -35,55 +41,158 @@ type PopResult struct {
 
 type waiter struct {
 	*fabric.KeyWaiter
-	fabric *fabric.Fabric
-	ready  bool // it stays set until the next try, in case a reply is lost
+	fabric   *fabric.Fabric
+	deadline time.Duration // monotonic; 0 for none
+	tries    int
+	allKeys  bool // no try has looked at all keys, or has failed to for lack of a link
+	answered bool // a try has found nothing. From then on, keys of another type are no error
+	stalled  bool // the last try could not reach a home, so the next needs no push
+	ready    bool // it stays set until the next try, in case a reply is lost
 }
 
 func (w *waiter) observed() *fabric.Fabric { return w.fabric }
 
-// TryPop runs a blocking command without waiting.
+// TryPop runs a blocking command without waiting for a push.
 func TryPop(ctx context.Context, s *api.Service, c *api.Call, p Pop) (PopResult, error) {
 	cmd, _ := redis.Check(p.Command)
 	if cmd == nil || !cmd.Blocking {
 		return PopResult{}, api.Fail(api.BadParameter, "the command is no blocking pop")
 	}
-	keys, _, failure := cmd.Wait(p.Command)
+	keys, timeoutMs, failure := cmd.Wait(p.Command)
 	if failure.Failed() {
 		return PopResult{Reply: failure}, nil
 	}
 	if err := countKeys(new(int), keys); err != nil {
 		return PopResult{}, err
 	}
-	batch := Batch{Collection: p.Collection, Commands: [][]string{p.Command}, Write: true}
 	held, w := take[*waiter](ctx, s, c, p.Waiter)
 	if held == nil {
+		now := s.Monotonic()
+		w = &waiter{KeyWaiter: c.Fabric.Keys().NewWaiter(p.Collection, keys, cmd.Pops(), int64(now)), fabric: c.Fabric, allKeys: true}
+		if timeoutMs > 0 {
+			w.deadline = now + max(time.Duration(timeoutMs)*time.Millisecond, minHomeWait)
+		}
 		var err error
-		w = &waiter{KeyWaiter: c.Fabric.Keys().NewWaiter(p.Collection, keys, int64(s.Monotonic())), fabric: c.Fabric}
 		if held, err = s.Connections.Hold(ownerOf(c), w, waiterTTL); err != nil {
 			w.Close()
 			return PopResult{}, errTooManyLeases()
 		}
-		// A caller without the rights gets its refusal from the try.
-		if w.IsBehind() && (&execution{call: c, Batch: batch}).authorize() == nil {
-			held.Return()
-			return PopResult{Reply: redis.Reply{Kind: redis.KindNullArray}, Waiter: held.ID}, nil
-		}
 	}
-	replies, err := Run(ctx, s, c, batch)
-	if err != nil {
+	reply, popped, err := w.try(ctx, s, c, Batch{Collection: p.Collection, Commands: [][]string{p.Command}, Write: true})
+	if popped || err != nil {
 		held.Drop()
-		return PopResult{}, err
-	}
-	if kind := replies[0].Kind; kind != redis.KindNull && kind != redis.KindNullArray {
-		held.Drop()
-		return PopResult{Reply: replies[0]}, nil
-	}
-	if w.Block(); w.ready {
-		w.ready = false
-		w.Pass()
+		return PopResult{Reply: reply}, err
 	}
 	held.Return()
 	return PopResult{Reply: redis.Reply{Kind: redis.KindNullArray}, Waiter: held.ID}, nil
+}
+
+// try runs the command once. Unless it fails or has a reply for the client, the waiter is blocked afterwards.
+func (w *waiter) try(ctx context.Context, s *api.Service, c *api.Call, b Batch) (_ redis.Reply, popped bool, _ error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	t := &popTry{waiter: w, isFirst: w.tries == 0, cancel: cancel}
+	hasTurn := w.Begin(w.allKeys)
+	replies, err := (&execution{ctx: ctx, service: s, call: c, Batch: b, pop: t}).run()
+	w.tries, w.ready, w.stalled = w.tries+1, false, false
+	switch abandoned := t.end(); {
+	case err == nil && replies[0].Kind != redis.KindNull && replies[0].Kind != redis.KindNullArray:
+		return replies[0], true, nil
+	case err == nil:
+		w.allKeys, w.answered = false, true
+		w.Block(true)
+	case abandoned && t.isFirst:
+		w.ready = true
+		w.Block(false)
+	case abandoned || isUnreachable(api.AsError(err)):
+		w.allKeys, w.stalled = false, true
+		w.Block(hasTurn) // a try of all keys may have failed for another key than the one whose turn is due
+	default:
+		return redis.Reply{}, false, err
+	}
+	return redis.Reply{}, false, nil
+}
+
+func isUnreachable(e *api.Error) bool {
+	return (e.Code == api.HomeUnreachable || e.Code == api.DeputyUnreachable) && !e.InDoubt
+}
+
+// popTry is one try of a waiter. It gives up the wait for the home of a key at the waiter's deadline, but never a commit, whose element
+// would be lost. The first try does not wait for a home at all, because its connection cannot notice meanwhile that the client has gone.
+type popTry struct {
+	waiter  *waiter
+	isFirst bool
+	cancel  context.CancelFunc
+
+	mu         sync.Mutex
+	stopTimer  func() // nil until an attempt lacks a home
+	overdue    bool
+	committing bool // the last attempt may be committed
+}
+
+// attempt is one attempt of the try's transaction.
+func (t *popTry) attempt(x *execution, tx *fabric.KeyTx) error {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.committing = false; t.overdue {
+		t.cancel()
+		return api.Fail(api.HomeUnreachable, "nothing was popped: the home of a key did not answer in time")
+	}
+	err := x.runCommands(waiterKeys{tx, t.waiter})
+	switch t.committing = !tx.LacksHome(); {
+	case t.committing:
+	case t.isFirst:
+		t.overdue = true
+		t.cancel()
+	case t.stopTimer == nil && t.waiter.deadline != 0:
+		timer, stop := context.WithTimeout(context.Background(), t.waiter.deadline-x.service.Monotonic())
+		forget := context.AfterFunc(timer, t.expire)
+		t.stopTimer = func() {
+			forget()
+			stop()
+		}
+	}
+	return err
+}
+
+func (t *popTry) expire() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.overdue = true; !t.committing {
+		t.cancel()
+	}
+}
+
+// end reports whether the try has given up, and so has popped nothing.
+func (t *popTry) end() (abandoned bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.stopTimer != nil {
+		t.stopTimer()
+	}
+	return t.overdue && !t.committing
+}
+
+// waiterKeys hides the keys from which a waiter must not pop.
+type waiterKeys struct {
+	*fabric.KeyTx
+	waiter *waiter
+}
+
+// Type implements redis.Keyspace.
+func (k waiterKeys) Type(key string) rediskey.Type {
+	return k.waiter.Type(k.KeyTx, key, !k.waiter.answered)
+}
+
+// yieldToWaiters lets blocked clients take what earlier writes have given them, before a batch sees their keys.
+func (x *execution) yieldToWaiters() {
+	keys := x.call.Fabric.Keys()
+	if !keys.IsServing() || x.pop != nil && !x.pop.isFirst {
+		return
+	}
+	if await := keys.Serving(x.Collection, x.keys()); await != nil {
+		x.call.Work().Wait(x.ctx, func() { await(x.ctx) })
+	}
 }
 
 func waitContext(ctx context.Context, timeoutMs int64) (context.Context, context.CancelFunc) {
@@ -100,12 +209,17 @@ func AwaitPush(ctx context.Context, s *api.Service, c *api.Call, id string, time
 	if w.ready {
 		return true
 	}
+	retries := w.stalled && timeoutMs > stalledRetryMs
+	if retries {
+		timeoutMs = stalledRetryMs
+	}
 	ctx, cancel := waitContext(ctx, timeoutMs)
 	defer cancel()
 	select {
 	case <-w.Ready():
 		w.ready = true
 	case <-ctx.Done():
+		w.ready = retries
 	}
 	return w.ready
 }
