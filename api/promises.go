@@ -23,6 +23,8 @@ type PromisesRequest struct {
 	Invariants *value.Value // {"unique": ..., "check": ..., "reference": ..., "increasing": ...}
 	// Base holds the invariants that the caller has read. With it, only the differences between Base and Invariants are applied.
 	Base *value.Value
+	// AtAnchor makes the anchor the default home in place of this location, so that concurrent creations of a collection agree on it.
+	AtAnchor bool
 }
 
 // declare parses the request. It returns nil if the request changes no constraint.
@@ -33,6 +35,10 @@ func (r *PromisesRequest) declare(c *Call, collection string) (*fabric.Declarati
 	d, err := c.Fabric.Promises().Declare(r.Strong, r.Invariants)
 	if err != nil {
 		return nil, AsError(err)
+	}
+	if r.AtAnchor {
+		_, members := c.Fabric.Membership()
+		d.By = members.Anchor()
 	}
 	if r.Base != nil {
 		base, err := schema.ParseInvariants(*r.Base)

@@ -42,6 +42,7 @@ const (
 	ShardOrder
 	RegionDrops
 	ImportedShards
+	StrongRedis
 )
 
 var table = [...]Row{
@@ -205,4 +206,8 @@ var table = [...]Row{
 		Before:  "an import keeps the shard of another layout as a part of the key, with a warning",
 		After:   "an import drops the shard of another layout from keys, edges and references",
 		Instead: "`POST /document`"},
+	StrongRedis: {Name: "strong-redis", Since: 2,
+		Before:  "the first write to a Redis database creates one that merges, so two locations can take one lock or pop one element",
+		After:   "the first write to a Redis database creates a strong one",
+		Instead: "create the collection, such as `redis0`, before its first write"},
 }

@@ -242,6 +242,13 @@ func dataCases() map[edition.Default]rowCase {
 		edition.ShardOrder: {given: []string{`POST /collection {"name": "c", "placement": {"shardBy": "_key", "shards": 2}}`,
 			`POST /document/c [{"_key": "a", "n": 1}, {"_key": "b", "n": 2}, {"_key": "c", "n": 3}, {"_key": "d", "n": 4}, {"_key": "e", "n": 5}, {"_key": "f", "n": 6}]`},
 			request: `POST /cursor {"query": "FOR d IN c SORT d._key RETURN d.n"}`, before: "by shard first", after: `"warnings":[]*[1,2,3,4,5,6]`},
+		edition.StrongRedis: {observe: func(l location, option string) string {
+			if option != "" {
+				l.call(`POST /collection {"name": "redis0"` + option + `}`)
+			}
+			l.call(`POST /redis/redis0 ["SET", "a", 1]`)
+			return l.outcome(`GET /document/redis0/none`, "Selvedge-Consistency: strong")
+		}, before: "refused*have no home", after: "refused*document-not-found", earlier: `, "strong": false`, later: `, "strong": true`},
 		edition.ImportedShards: {given: []string{`POST /collection {"name": "c", "placement": {"shardBy": "_key", "shards": 3}}`},
 			request: `POST /import?collection=c&type=array [{"_key": "s1of2:a"}]`, probe: "GET /document/c/a", before: "edition 2 drops it*then refused", after: `then {*of3:a"`},
 		edition.PipelinePositions: {locations: []string{"syd"}, observe: func(l location, _ string) string {
