@@ -32,6 +32,7 @@ var receivers = byName(
 	receiverOf(command.RedisAwaitPush{}),
 	receiverOf(command.RedisAwaitCopies{}),
 	receiverOf(command.RedisConnect{}),
+	receiverOf(command.RedisStatus{}),
 	receiverOf(command.RedisSubscribe{}),
 	receiverOf(command.RedisReceive{}),
 

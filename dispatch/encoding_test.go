@@ -9,6 +9,7 @@ import (
 	"testing"
 	"unsafe"
 
+	verbs "github.com/selvedge-db/selvedge/api/redis"
 	"github.com/selvedge-db/selvedge/dispatch/command"
 	"github.com/selvedge-db/selvedge/redis"
 	"github.com/selvedge-db/selvedge/value"
@@ -35,7 +36,8 @@ var notSent = map[string]string{
 
 // addedLater has the fields that the released samples lack. Each has a test of its own.
 var addedLater = map[string]bool{"Stats.SpilledBytes": true, "Envelope.CopyRun": true, "Error.Reason": true, "WriteReply.LacksFiles": true,
-	"Truncate.InSteps": true, "TruncateAtomically.InSteps": true, "Remote.SawLateRows": true, "Routing.MigratedAt": true}
+	"Truncate.InSteps": true, "TruncateAtomically.InSteps": true, "Remote.SawLateRows": true, "Routing.MigratedAt": true,
+	"Subscription.IsSharded": true}
 
 // filler gives every field a value of its own. Only the flag with the number onlyFlag is set, or all for 0.
 type filler struct {
@@ -184,6 +186,17 @@ func TestInStepsTravelsInAnUnusedBit(t *testing.T) {
 	c := command.NewEncoder(nil)
 	command.Truncate{InSteps: true}.Code(c)
 	if got := (command.Truncate{}).Code(command.NewDecoder(c.Message())); string(c.Message()) != "\x01\x00\x00\x04" || !got.InSteps {
+		t.Errorf("encoded as %q, decoded as %+v", c.Message(), got)
+	}
+}
+
+func TestIsShardedTravelsInAnUnusedBit(t *testing.T) {
+	t.Parallel()
+	c := command.NewEncoder(nil)
+	sent := command.RedisSubscribe{Subscriptions: []verbs.Subscription{{IsSharded: true}}}
+	sent.Code(c)
+	got := command.RedisSubscribe{}.Code(command.NewDecoder(c.Message()))
+	if !bytes.HasSuffix(c.Message(), []byte("\x00\x04")) || !reflect.DeepEqual(got, sent) || sent.Address().Level == 0 {
 		t.Errorf("encoded as %q, decoded as %+v", c.Message(), got)
 	}
 }

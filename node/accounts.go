@@ -14,6 +14,7 @@ import (
 	"github.com/selvedge-db/selvedge/errcode"
 	web_ "github.com/selvedge-db/selvedge/gateway/http"
 	"github.com/selvedge-db/selvedge/gateway/mqtt"
+	"github.com/selvedge-db/selvedge/gateway/redis"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/rpc"
 	"github.com/selvedge-db/selvedge/internal/scope/call"
@@ -37,6 +38,7 @@ type usageReport struct {
 	Tenants metering.Report
 	HTTP    web_.Tally       `json:",omitzero"`
 	MQTT    mqtt.Tally       `json:",omitzero"`
+	Redis   redis.Tally      `json:",omitzero"`
 	Callers ratelimit.Report `json:",omitempty"`
 }
 
@@ -45,7 +47,7 @@ type usageReply struct {
 	Callers ratelimit.Report `json:",omitempty"`
 }
 
-// followerTally adds the metrics of one follower's HTTP and MQTT servers to those of the owner's servers (web). A Tally is a snapshot of
+// followerTally adds the metrics of one follower's HTTP, MQTT and Redis servers to those of the owner's servers (web). A Tally is a snapshot of
 // such metrics; the last ones are kept to compute the change.
 type followerTally struct {
 	web *web
@@ -53,13 +55,14 @@ type followerTally struct {
 	mu     sync.Mutex
 	http   web_.Tally
 	mqtt   mqtt.Tally
+	redis  redis.Tally
 	closed bool
 }
 
-func (t *followerTally) update(http web_.Tally, mqttTally mqtt.Tally) {
+func (t *followerTally) update(http web_.Tally, mqttTally mqtt.Tally, redisTally redis.Tally) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.set(http, mqttTally)
+	t.set(http, mqttTally, redisTally)
 }
 
 // close removes the follower's share from the gauges, but keeps its share of the counters.
@@ -67,18 +70,20 @@ func (t *followerTally) close() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.closed = true
-	t.set(t.http, t.mqtt)
+	t.set(t.http, t.mqtt, t.redis)
 }
 
 // set adds the change since the previous report to the owner's metrics. The caller holds t.mu.
-func (t *followerTally) set(http web_.Tally, mqttTally mqtt.Tally) {
+func (t *followerTally) set(http web_.Tally, mqttTally mqtt.Tally, redisTally redis.Tally) {
 	if t.closed {
 		// Keep the counters, and zero the gauges.
 		http.Queries = api.Figures{Started: http.Queries.Started, Failed: http.Queries.Failed, Refused: http.Queries.Refused}
+		redisTally = redis.Tally{Commands: redisTally.Commands, Errors: redisTally.Errors}
 	}
 	t.web.server.AddTally(&http, &t.http)
 	t.web.mqtt.AddTally(mqttTally, t.mqtt)
-	t.http, t.mqtt = http, mqttTally
+	t.web.redis.AddTally(redisTally, t.redis)
+	t.http, t.mqtt, t.redis = http, mqttTally, redisTally
 }
 
 // collectAccounting takes the reports of a follower until its connection ends. Call it before the connection starts.
@@ -114,7 +119,7 @@ func newAccountCollector(w *web, conn *rpc.Conn) *accountCollector {
 func handleReports(w *web, conn *rpc.Conn, collector func() *accountCollector) {
 	rpc.HandleJSON(conn, callUsage, func(_ context.Context, r usageReport) (usageReply, error) {
 		c := collector()
-		c.tally.update(r.HTTP, r.MQTT)
+		c.tally.update(r.HTTP, r.MQTT, r.Redis)
 		c.callers.Apply(r.Callers)
 		return usageReply{c.tenants.Exchange(r.Tenants), c.callers.Report()}, nil
 	})
@@ -221,7 +226,7 @@ func (r *accountReporter) applyTotals(body []byte) {
 func (r *accountReporter) sendUsage(ctx context.Context) error {
 	report := usageReport{Tenants: r.meter.Report(), Callers: r.callers.Report()}
 	if !r.forSet {
-		report.HTTP, report.MQTT = r.web.server.Tally(), r.web.mqtt.Tally()
+		report.HTTP, report.MQTT, report.Redis = r.web.server.Tally(), r.web.mqtt.Tally(), r.web.redis.Tally()
 	}
 	reply, err := rpc.CallJSON[usageReply](ctx, r.owner, callUsage, report)
 	if err != nil {

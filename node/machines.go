@@ -15,6 +15,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 	web_ "github.com/selvedge-db/selvedge/gateway/http"
 	"github.com/selvedge-db/selvedge/gateway/listen"
+	"github.com/selvedge-db/selvedge/gateway/redis"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/env/disk"
 	"github.com/selvedge-db/selvedge/internal/location/registry"
@@ -63,7 +64,7 @@ func startMachineOn(ctx context.Context, cfg Config, e env.Env, fs disk.FS) (*Ma
 func startMachine(ctx context.Context, cfg Config, s shared, cleanup func()) (_ *Machine, err error) {
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler)).With("machine", cfg.Machine.Name)
 	s.followed = new(fabric.Followers) // the read-only replicas of fabrics that other machines run
-	s.auditBacklog, s.sets = new(audit.Backlog), new(sets.LastCatalog)
+	s.auditBacklog, s.sets, s.redis = new(audit.Backlog), new(sets.LastCatalog), new(redis.Counters)
 	if set := cfg.Machine.setName(); set != registry.FirstSet {
 		cfg.Logger, cfg.Mesh.Create, cfg.RootPassword = cfg.Logger.With("set", set), false, "" // all sets can share the location's configuration
 	}
@@ -110,7 +111,7 @@ func (h *machineHost) machineConfig(ctx context.Context, certificates *renewal.K
 	c = machine.Config{Name: own.Name, Address: own.address(), Join: own.Join, Timeout: own.Timeout, Data: cfg.Data, DiskReserve: cfg.Limits.DiskReserve,
 		MaxClockOffset: cfg.Limits.ClockOffset, FatalErrors: fatalErrors, FS: h.shared.fs, Env: h.shared.env, Log: h.log, Host: h}
 	front := web_.Config{Log: h.log, Multiplex: cfg.HTTP.Multiplex, PlainRefused: !cfg.HTTP.TLS.Empty(), AskCertificates: len(cfg.MQTT.Authorities) > 0, Connections: int(cfg.Limits.Connections)}
-	c.Protocols = cfg.clientProtocols
+	c.Protocols = func(d *dispatch.Dispatcher) ([]listen.Protocol, error) { return cfg.clientProtocols(d, h.shared.redis) }
 	c.Fronts = func(d *dispatch.Dispatcher, notReady func() string, protocols []listen.Protocol) (direct, forwarded machine.Front) {
 		front.Protocols = protocols
 		return web_.NewFront(front, d, notReady), web_.NewInnerFront(machine.MaxMachines*front.Connections, d, h.log)

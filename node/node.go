@@ -33,6 +33,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/blockcache"
 	"github.com/selvedge-db/selvedge/fabric/state"
+	"github.com/selvedge-db/selvedge/gateway/redis"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/env/disk"
 	"github.com/selvedge-db/selvedge/internal/feature"
@@ -84,6 +85,7 @@ type shared struct {
 	starting     func(*Node)  // called when the location's mesh address is known; may be nil
 	// auditBacklog outlasts the roles of a machine. It is nil in a location of one machine.
 	auditBacklog *audit.Backlog
+	redis        *redis.Counters // likewise
 	// generatePassword gives a new root user a random password. Only a dev planet sets it, because nothing else shows that password.
 	generatePassword bool
 	// rejoining is called when the location must join the planet again before it can go on, nil where nobody waits.

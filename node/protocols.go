@@ -15,8 +15,8 @@ import (
 )
 
 // clientProtocols makes the protocols that share a machine's client ports with HTTP.
-func (c *Config) clientProtocols(d *dispatch.Dispatcher) ([]listen.Protocol, error) {
-	protocols := []listen.Protocol{mqtt.Protocol(d), redis.Protocol(d)}
+func (c *Config) clientProtocols(d *dispatch.Dispatcher, counters *redis.Counters) ([]listen.Protocol, error) {
+	protocols := []listen.Protocol{mqtt.Protocol(d), redis.Protocol(d, counters)}
 	for _, newProtocol := range c.Protocols {
 		protocols = append(protocols, newProtocol(d))
 	}

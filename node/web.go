@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -22,6 +23,7 @@ import (
 	web_ "github.com/selvedge-db/selvedge/gateway/http"
 	"github.com/selvedge-db/selvedge/gateway/mqtt"
 	"github.com/selvedge-db/selvedge/gateway/openapi"
+	"github.com/selvedge-db/selvedge/gateway/redis"
 	"github.com/selvedge-db/selvedge/internal/env/spool"
 	"github.com/selvedge-db/selvedge/internal/location/datafolder"
 	"github.com/selvedge-db/selvedge/internal/location/registry"
@@ -39,6 +41,7 @@ type web struct {
 	service  *api.Service
 	backend  *dispatch.Backend
 	mqtt     *mqtt.Server
+	redis    *redis.Metrics
 	listener net.Listener
 	others   []net.Listener // for MQTT and Redis
 	url      string
@@ -143,8 +146,10 @@ func (n *Node) openWeb() error {
 
 // startServer makes the HTTP server, and lets it accept on the ports of a location of one machine.
 func (n *Node) startServer(cfg web_.Config) (err error) {
+	n.web.redis = redis.NewMetrics(cmp.Or(n.shared.redis, new(redis.Counters)))
+	cfg.Registry.MustRegister(n.web.redis)
 	if n.web.listener != nil {
-		if cfg.Protocols, err = n.cfg.clientProtocols(n.web.backend.Dispatcher); err != nil {
+		if cfg.Protocols, err = n.cfg.clientProtocols(n.web.backend.Dispatcher, n.web.redis.Counters()); err != nil {
 			return err
 		}
 	}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/api"
 	verbs "github.com/selvedge-db/selvedge/api/redis"
+	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/redis"
 )
 
@@ -196,3 +197,42 @@ func (r RedisConnect) Code(c *Coder) RedisConnect {
 
 // CodeResult implements Command.
 func (RedisConnect) CodeResult(c *Coder, maxBytes *int64) { Int(c, maxBytes) }
+
+// RedisStatus checks the credential and the fabric of a connection, as RedisConnect does. Its result describes the caller and the fabric.
+type RedisStatus struct {
+	Databases bool // the result counts their keys
+}
+
+// Name implements Command.
+func (RedisStatus) Name() string { return "redis-status" }
+
+// Address implements Command.
+func (RedisStatus) Address() Address {
+	a := RedisConnect{}.Address()
+	a.Level = feature.Repairs
+	return a
+}
+
+// Run implements Command.
+func (r RedisStatus) Run(_ context.Context, s *api.Service, c *api.Call) (verbs.Status, error) {
+	return verbs.StatusOf(s, c, r.Databases)
+}
+
+// Code implements Command.
+func (r RedisStatus) Code(c *Coder) RedisStatus {
+	c.Bools(&r.Databases)
+	return r
+}
+
+// CodeResult implements Command.
+func (RedisStatus) CodeResult(c *Coder, s *verbs.Status) {
+	c.Strings(&s.Tenant, &s.Fabric, &s.Bearer)
+	c.Bools(&s.IsAdmin, &s.CountsLocally)
+	Int(c, &s.MaxBytes)
+	Int(c, &s.Unreachable)
+	Slice(c, &s.Databases, func(c *Coder, d *verbs.DatabaseStatus) {
+		for _, n := range []*int64{&d.Number, &d.Keys, &d.Expiring, &d.MeanTTLMs, &d.Bytes} {
+			Int(c, n)
+		}
+	})
+}

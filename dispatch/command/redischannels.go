@@ -5,6 +5,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/api"
 	verbs "github.com/selvedge-db/selvedge/api/redis"
+	"github.com/selvedge-db/selvedge/internal/feature"
 )
 
 // RedisSubscribe changes the subscriptions of a subscriber. Its result is the subscriber's id, which RedisConnect releases.
@@ -14,7 +15,13 @@ type RedisSubscribe verbs.SubscriptionChange
 func (RedisSubscribe) Name() string { return "redis-subscribe" }
 
 // Address implements Command.
-func (RedisSubscribe) Address() Address { return redisAddress("readRedis", verbs.ChannelCollection()) }
+func (r RedisSubscribe) Address() Address {
+	a := redisAddress("readRedis", verbs.ChannelCollection())
+	if len(r.Subscriptions) > 0 && r.Subscriptions[0].IsSharded { // one command has one kind
+		a.Level = feature.Repairs
+	}
+	return a
+}
 
 // Run implements Command.
 func (r RedisSubscribe) Run(_ context.Context, s *api.Service, c *api.Call) (string, error) {
@@ -34,7 +41,7 @@ func (RedisSubscribe) CodeResult(c *Coder, id *string) { c.String(id) }
 
 func codeRedisSubscription(c *Coder, s *verbs.Subscription) {
 	c.String(&s.Name)
-	c.Bools(&s.IsPattern)
+	c.Bools(&s.IsPattern, &s.IsSharded)
 }
 
 // RedisReceive waits for at most a second. Its result has the messages that have arrived for a subscriber.

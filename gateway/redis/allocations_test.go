@@ -27,7 +27,7 @@ func pipeToLocation(t *testing.T) net.Conn {
 	}
 	var protocol listen.Protocol
 	cfg.Protocols = append(cfg.Protocols, func(d *dispatch.Dispatcher) listen.Protocol {
-		protocol = gateway.Protocol(d)
+		protocol = gateway.Protocol(d, new(gateway.Counters))
 		return listen.Protocol{Name: "none", Detect: func(byte) bool { return false }, ServeConn: func(context.Context, net.Conn) {}}
 	})
 	n, err := node.Start(t.Context(), cfg)

@@ -37,6 +37,9 @@ func check(args []string) (*redis.Command, redis.Reply) {
 // handle runs a command, or queues it.
 func (c *conn) handle(args []string, size int) {
 	cmd, failure := check(args)
+	if c.server.counters.commands.Add(1); cmd != nil {
+		c.lastCommand = cmd.Name
+	}
 	if cmd != nil && c.login.accepted && c.transaction == nil && c.subscriber == nil && isPipelined(cmd) {
 		if c.pipeline.add(cmd, args, size); len(c.pipeline.commands) == maxPipelineCommands {
 			c.runPipeline()

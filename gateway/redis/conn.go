@@ -35,11 +35,13 @@ type server struct {
 	clock      env.Clock
 	startedMs  int64
 	accepted   atomic.Int64
+	counters   *Counters
+	clients    clients
 }
 
 // Protocol returns the gateway of a machine. On a port that it shares, it takes the clients that begin with an array.
-func Protocol(d *dispatch.Dispatcher) listen.Protocol {
-	s := &server{dispatcher: d, clock: env.RealClock()}
+func Protocol(d *dispatch.Dispatcher, counters *Counters) listen.Protocol {
+	s := &server{dispatcher: d, clock: env.RealClock(), counters: counters}
 	s.startedMs = s.clock.WallMs()
 	return listen.Protocol{Name: Name, Detect: func(first byte) bool { return first == '*' }, ServeConn: s.serve}
 }
@@ -65,6 +67,12 @@ type conn struct {
 	collection string
 	labels     labels
 
+	client        client // what other connections see
+	openedMs      int64
+	lastCommand   string
+	blocked       bool
+	subscriptions subscriptionCounts
+
 	pipeline    batch  // commands that have not run yet
 	transaction *batch // nil outside of MULTI
 	watch       watch
@@ -74,7 +82,10 @@ type conn struct {
 func (s *server) serve(ctx context.Context, socket net.Conn) {
 	from, _ := netip.ParseAddrPort(socket.RemoteAddr().String()) // without an address the client is not local
 	c := &conn{server: s, ctx: ctx, socket: socket, in: resp.NewReader(socket, maxBytesBeforeLogin), address: from.Addr().Unmap(),
-		id: s.accepted.Add(1), version: 2, collection: verbs.Database(0)}
+		id: s.accepted.Add(1), version: 2, collection: verbs.Database(0), openedMs: s.clock.WallMs()}
+	s.counters.open.Add(1)
+	defer s.counters.open.Add(-1)
+	defer s.clients.remove(&c.client)
 	c.out.init(socket, s.clock, func() func() { return c.readAhead(maxUnsentBytes, func() {}) })
 	c.awaitLogin()
 	for !c.closing {
@@ -108,6 +119,9 @@ func (c *conn) handleArrived() {
 }
 
 func (c *conn) reply(r redis.Reply) {
+	if r.Failed() {
+		c.server.counters.errors.Add(1)
+	}
 	before := len(c.replies)
 	c.replies = c.version.Append(c.replies, r)
 	c.session.Sent(len(c.replies) - before)
@@ -117,6 +131,9 @@ func (c *conn) reply(r redis.Reply) {
 }
 
 func (c *conn) flush() {
+	if len(c.replies) > 0 || c.blocked {
+		c.showState()
+	}
 	if len(c.replies) == 0 {
 		return
 	}

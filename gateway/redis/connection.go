@@ -28,7 +28,7 @@ func (c *conn) answer(cmd *redis.Command, args []string) redis.Reply {
 	case "select":
 		return c.selectDatabase(rest[0])
 	case "client":
-		return c.client(strings.ToLower(rest[0]), rest[1:])
+		return c.answerClient(strings.ToLower(rest[0]), rest[1:])
 	case "info":
 		return c.info(rest)
 	case "config":
@@ -116,7 +116,7 @@ func (c *conn) reset() redis.Reply {
 	return redis.Status("RESET")
 }
 
-func (c *conn) client(subcommand string, args []string) redis.Reply {
+func (c *conn) answerClient(subcommand string, args []string) redis.Reply {
 	switch {
 	case subcommand == "id" && len(args) == 0:
 		return redis.Integer(c.id)
@@ -131,16 +131,19 @@ func (c *conn) client(subcommand string, args []string) redis.Reply {
 	case subcommand == "setinfo" && len(args) == 2 && strings.EqualFold(args[0], "lib-ver"):
 		return setLabel(&c.labels.libraryVersion, args[1])
 	case subcommand == "info" && len(args) == 0:
-		return redis.Reply{Kind: redis.KindVerbatim, Text: fmt.Sprintf("id=%d addr=%s laddr=%s name=%s db=%d user=%s resp=%d lib-name=%s lib-ver=%s\n", c.id,
-			c.socket.RemoteAddr(), c.socket.LocalAddr(), c.labels.name, c.database, c.login.user, c.version, c.labels.library, c.labels.libraryVersion)}
+		return redis.Reply{Kind: redis.KindVerbatim, Text: c.state().line(c.server.clock.WallMs())}
+	case subcommand == "list":
+		return c.listClients(args)
 	}
-	return redis.Error(fmt.Sprintf("ERR unknown subcommand or wrong number of arguments for '%.128s'. CLIENT supports ID, INFO, GETNAME, SETNAME and SETINFO, and no tracking", subcommand))
+	return redis.Error(fmt.Sprintf("ERR unknown subcommand or wrong number of arguments for '%.128s'. CLIENT supports ID, INFO, LIST, GETNAME, SETNAME and SETINFO, and no tracking", subcommand))
 }
 
 func setLabel(label *string, text string) redis.Reply {
-	if len(text) > maxLabelBytes || strings.ContainsFunc(text, func(r rune) bool { return r < '!' || r > '~' }) {
+	if len(text) > maxLabelBytes || strings.ContainsFunc(text, isUnprintable) {
 		return redis.Error("ERR Client names cannot contain spaces, newlines or special characters.")
 	}
 	*label = text
 	return redis.OK()
 }
+
+func isUnprintable(r rune) bool { return r < '!' || r > '~' }

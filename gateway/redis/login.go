@@ -53,7 +53,10 @@ func envelopeOf(name, password string, now time.Time) (e api.Envelope) {
 func (c *conn) logIn(user string, e api.Envelope) error {
 	next := c.server.dispatcher.NewSession(c.address.String())
 	next.Envelope, next.Local = e, c.address.IsLoopback()
-	maxBytes, err := dispatch.Run(c.ctx, next, command.RedisConnect{})
+	status, err := dispatch.Run(c.ctx, next, command.RedisStatus{})
+	if isUnknownToPeer(err) {
+		status.MaxBytes, err = dispatch.Run(c.ctx, next, command.RedisConnect{})
+	}
 	if err != nil {
 		next.Close()
 		return err
@@ -61,9 +64,16 @@ func (c *conn) logIn(user string, e api.Envelope) error {
 	c.dropWatch()
 	c.session.Close()
 	next.PasswordAccepted = true
-	c.session, c.login = next, login{accepted: true, user: cmp.Or(user, defaultUser), maxBytes: int(maxBytes)}
+	c.session, c.login = next, login{accepted: true, user: cmp.Or(user, defaultUser), maxBytes: int(status.MaxBytes)}
+	c.showState()
+	c.server.clients.add(&c.client, &status)
 	c.setReadTimeout(0)
 	return nil
+}
+
+// isUnknownToPeer reports whether a command has failed because the machine that runs the fabric has an older version.
+func isUnknownToPeer(err error) bool {
+	return err != nil && errcode.From(err).Code == errcode.UpgradeNeeded
 }
 
 // logInAnonymously succeeds at a location that is open to the clients on its machine. A refusal is final, because each is audited.
@@ -82,6 +92,7 @@ func (c *conn) logOut() {
 		return
 	}
 	wasAnonymous := c.session.Authorization == "" && c.session.Device == nil
+	c.server.clients.remove(&c.client)
 	c.session.Close()
 	c.awaitLogin()
 	c.login.triedAnonymous = !wasAnonymous // a revoked client must not continue as root of an open location

@@ -27,6 +27,26 @@ type subscriber struct {
 	// mu keeps messages between the confirmations of SUBSCRIBE and UNSUBSCRIBE. Only the connection's goroutine changes the set.
 	mu            sync.Mutex
 	subscriptions map[verbs.Subscription]struct{}
+	counts        subscriptionCounts
+}
+
+// subscriptionCounts has the number of subscriptions of each kind.
+type subscriptionCounts struct{ channels, patterns, sharded int }
+
+func (n *subscriptionCounts) add(s verbs.Subscription, delta int) {
+	switch {
+	case s.IsSharded:
+		n.sharded += delta
+	case s.IsPattern:
+		n.patterns += delta
+	default:
+		n.channels += delta
+	}
+}
+
+// kindOf returns the subscriptions that a command changes, without a name.
+func kindOf(command string) verbs.Subscription {
+	return verbs.Subscription{IsPattern: command[0] == 'p', IsSharded: command == "ssubscribe" || command == "sunsubscribe"}
 }
 
 func isSubscription(name string) bool { return strings.HasSuffix(name, "subscribe") }
@@ -48,13 +68,13 @@ func (c *conn) answerSubscriber(cmd *redis.Command, args []string) bool {
 	return true
 }
 
-// changeSubscriptions answers SUBSCRIBE, PSUBSCRIBE, UNSUBSCRIBE and PUNSUBSCRIBE.
+// changeSubscriptions answers SUBSCRIBE, UNSUBSCRIBE and their forms for patterns and sharded channels.
 func (c *conn) changeSubscriptions(name string, names []string, size int) {
 	s := c.subscriber
 	if s == nil {
 		s = &subscriber{subscriptions: map[verbs.Subscription]struct{}{}}
 	}
-	change := command.RedisSubscribe{Subscriber: s.id, Remove: strings.HasSuffix(name, "unsubscribe"), Subscriptions: s.resolve(names, name[0] == 'p')}
+	change := command.RedisSubscribe{Subscriber: s.id, Remove: strings.HasSuffix(name, "unsubscribe"), Subscriptions: s.resolve(names, kindOf(name))}
 	s.mu.Lock()
 	id, err := s.id, error(nil)
 	if id != "" || !change.Remove {
@@ -64,6 +84,7 @@ func (c *conn) changeSubscriptions(name string, names []string, size int) {
 		c.reply(errorReply(err))
 	} else {
 		s.confirm(c, name, change)
+		c.subscriptions = s.counts
 	}
 	c.flush()
 	s.mu.Unlock()
@@ -74,22 +95,24 @@ func (c *conn) changeSubscriptions(name string, names []string, size int) {
 		c.unsubscribeAll()
 	case c.subscriber == nil:
 		s.id, c.subscriber = id, s
+		c.server.counters.subscribers.Add(1)
 		s.start(c)
 	}
 }
 
 // resolve returns the named subscriptions. Without names it returns all existing ones of the kind.
-func (s *subscriber) resolve(names []string, isPattern bool) (out []verbs.Subscription) {
+func (s *subscriber) resolve(names []string, kind verbs.Subscription) (out []verbs.Subscription) {
 	if len(names) == 0 {
 		for existing := range s.subscriptions {
-			if existing.IsPattern == isPattern {
+			if existing.IsPattern == kind.IsPattern && existing.IsSharded == kind.IsSharded {
 				names = append(names, existing.Name)
 			}
 		}
 		slices.Sort(names)
 	}
 	for _, name := range names {
-		out = append(out, verbs.Subscription{Name: strings.Clone(name), IsPattern: isPattern}) // it must not keep the command's buffer
+		kind.Name = strings.Clone(name) // it must not keep the command's buffer
+		out = append(out, kind)
 	}
 	return out
 }
@@ -97,14 +120,20 @@ func (s *subscriber) resolve(names []string, isPattern bool) (out []verbs.Subscr
 // confirm applies a change, and replies once for each of its subscriptions.
 func (s *subscriber) confirm(c *conn, name string, change command.RedisSubscribe) {
 	reply := func(subject redis.Reply) {
-		c.reply(push(redis.Bulk(name), subject, redis.Integer(int64(len(s.subscriptions)))))
+		count := s.counts.channels + s.counts.patterns
+		if kindOf(name).IsSharded {
+			count = s.counts.sharded
+		}
+		c.reply(push(redis.Bulk(name), subject, redis.Integer(int64(count))))
 	}
 	for _, changed := range change.Subscriptions {
+		before := len(s.subscriptions)
 		if change.Remove {
 			delete(s.subscriptions, changed)
 		} else {
 			s.subscriptions[changed] = struct{}{}
 		}
+		s.counts.add(changed, len(s.subscriptions)-before)
 		reply(redis.Bulk(changed.Name))
 	}
 	if len(change.Subscriptions) == 0 {
@@ -117,7 +146,8 @@ func push(items ...redis.Reply) redis.Reply { return redis.Reply{Kind: redis.Kin
 // unsubscribeAll ends the subscriptions without a reply.
 func (c *conn) unsubscribeAll() {
 	if s := c.subscriber; s != nil {
-		c.subscriber = nil
+		c.subscriber, c.subscriptions = nil, subscriptionCounts{}
+		c.server.counters.subscribers.Add(-1)
 		s.stop()
 		c.release(s.id)
 	}
@@ -158,6 +188,8 @@ func (s *subscriber) forward(ctx context.Context, c *conn, session *dispatch.Ses
 		switch _, subscribed := s.subscriptions[m.Subscription]; {
 		case subscribed && m.IsPattern:
 			data = version.Append(data, push(redis.Bulk("pmessage"), redis.Bulk(m.Name), redis.Bulk(m.Channel), redis.Bulk(m.Message)))
+		case subscribed && m.IsSharded:
+			data = version.Append(data, push(redis.Bulk("smessage"), redis.Bulk(m.Channel), redis.Bulk(m.Message)))
 		case subscribed:
 			data = version.Append(data, push(redis.Bulk("message"), redis.Bulk(m.Channel), redis.Bulk(m.Message)))
 		}

@@ -5,13 +5,17 @@ import (
 	"math"
 	"strconv"
 
+	verbs "github.com/selvedge-db/selvedge/api/redis"
 	"github.com/selvedge-db/selvedge/dispatch/command"
+	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/redis"
 )
 
 // untilClosed runs a wait with a context of the connection that ends when the client has gone, or the machine shuts down. What the client
 // sends meanwhile stays in the reader, up to the size of a command.
 func (c *conn) untilClosed(wait func()) {
+	c.blocked = true
+	c.server.counters.blocked.Add(1)
 	c.flush()
 	outer := c.ctx
 	ctx, cancel := context.WithCancel(outer)
@@ -20,6 +24,8 @@ func (c *conn) untilClosed(wait func()) {
 	wait()
 	c.ctx, c.closing = outer, c.closing || ctx.Err() != nil
 	stop()
+	c.blocked = false
+	c.server.counters.blocked.Add(-1)
 }
 
 // countdown returns a function that gives the milliseconds that are left of a timeout. The timeout 0 never ends.
@@ -37,34 +43,39 @@ func (c *conn) pop(cmd *redis.Command, args []string, size int) redis.Reply {
 	if failure.Failed() {
 		return failure
 	}
-	left := c.countdown(timeoutMs)
-	for waiter := ""; ; size = 0 {
-		result, err := run(c, command.RedisPop{Collection: c.collection, Command: args, Waiter: waiter}, size)
-		if err != nil {
-			c.release(waiter)
-			return errorReply(err)
-		}
-		if waiter = result.Waiter; waiter == "" {
-			return result.Reply
-		}
-		ready := false
-		c.untilClosed(func() {
-			for !ready && err == nil && c.ctx.Err() == nil && left() > 0 {
-				ready, err = run(c, command.RedisAwaitPush{Collection: c.collection, Waiter: waiter, TimeoutMs: left()}, 0)
-			}
-		})
-		if ready && !c.closing {
-			continue
-		}
-		c.release(waiter)
-		switch {
-		case c.closing:
-			return redis.Error("UNBLOCKED the connection is closing")
-		case err != nil:
-			return errorReply(err)
-		}
+	left, try := c.countdown(timeoutMs), command.RedisPop{Collection: c.collection, Command: args}
+	result, err := run(c, try, size)
+	if try.Waiter = result.Waiter; try.Waiter != "" {
+		c.untilClosed(func() { result, err = c.awaitPop(&try, left) })
+	}
+	if err == nil && result.Waiter == "" {
 		return result.Reply
 	}
+	c.release(try.Waiter)
+	switch {
+	case err != nil && (!c.closing || errcode.From(err).InDoubt):
+		return errorReply(err)
+	case c.closing:
+		return redis.Error("UNBLOCKED the connection is closing")
+	}
+	return result.Reply
+}
+
+// awaitPop repeats a pop whenever it may succeed. The result has a waiter if the time is over, or the client has gone. The first wait
+// happens even without time left, because a try whose keys have their home elsewhere has not looked at them.
+func (c *conn) awaitPop(try *command.RedisPop, left func() int64) (verbs.PopResult, error) {
+	result := verbs.PopResult{Reply: redis.Reply{Kind: redis.KindNullArray}, Waiter: try.Waiter}
+	for first := true; c.ctx.Err() == nil && (first || left() > 0); first = false {
+		ready, err := run(c, command.RedisAwaitPush{Collection: c.collection, Waiter: try.Waiter, TimeoutMs: max(left(), 0)}, 0)
+		if ready && c.ctx.Err() == nil {
+			result, err = run(c, *try, 0)
+		}
+		if err != nil || result.Waiter == "" {
+			return result, err
+		}
+		try.Waiter = result.Waiter
+	}
+	return result, nil
 }
 
 // wait answers WAIT.
