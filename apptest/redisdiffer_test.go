@@ -52,6 +52,7 @@ func TestRedisMatchesRedisServer(t *testing.T) {
 		running.Go(func() { c.run(*redisCommands / connections) })
 	}
 	running.Wait()
+	compareCorners(t, port+1, port+2, strconv.Itoa(connections))
 	for _, command := range redis.Commands() {
 		var succeeded, failed int
 		for _, c := range runs {
@@ -132,7 +133,7 @@ func (c *respConn) read() respValue {
 		text := make([]byte, n+2)
 		_, _ = io.ReadFull(c.in, text)
 		v.text = string(text[:n])
-	case v.kind == '*' || v.kind == '~' || v.kind == '%':
+	case v.kind == '*' || v.kind == '~' || v.kind == '%' || v.kind == '>':
 		if v.kind == '%' {
 			n *= 2
 		}
@@ -224,6 +225,9 @@ func canonicalReply(name string, v respValue) respValue {
 	}
 	if v.kind == '-' && strings.Contains(v.text, "exceeds maximum allowed size") {
 		v.text, _, _ = strings.Cut(v.text, " (")
+	}
+	if strings.HasPrefix(name, "sort") {
+		v.text, _, _ = strings.Cut(v.text, "\x00") // ALPHA in Redis compares no further
 	}
 	if v.text == "ERR timeout is out of range" {
 		v.text = "ERR timeout is negative" // it overflows in Redis

@@ -23,6 +23,9 @@ psetex setex: str ttl value
 set: str value [ NX|XX ] [ GET ] [ EX,ttl|PX,ttl|EXAT,at|PXAT,atms|KEEPTTL ]
 setrange: str offset value
 bitcount: str [ index index [ BYTE|BIT ] ]
+bitfield: str { OVERFLOW,WRAP|OVERFLOW,SAT|OVERFLOW,FAIL|GET,width,place|SET,width,place,operand|INCRBY,width,place,operand }
+bitfield: str OVERFLOW WRAP|SAT|FAIL { SET|INCRBY width place operand }
+bitfield_ro: str [ { GET width place } ] [ OVERFLOW,SAT|SET,width,place,operand ]
 bitop: AND|OR|XOR|NOT str { str }
 bitpos: str 0|1 [ index [ index [ BYTE|BIT ] ] ]
 getbit: str offset
@@ -48,6 +51,7 @@ lmpop: 1,list|2,list,list LEFT|RIGHT [ COUNT count ]
 lpop rpop: list [ count ]
 lpos: list member [ RANK 1|2|-1|-2|index ] [ COUNT count ] [ MAXLEN count ]
 lpush rpush lpushx rpushx: list { member }
+rpush: digits { 0|1|1|2|10|-7|1.5|1e1 }
 lrange ltrim: list index index
 lrem lset: list index member
 rpoplpush: list list
@@ -98,6 +102,9 @@ pexpireat: key atms [ NX|XX|GT|LT ]
 expiretime pexpiretime ttl pttl persist type: key
 keys: pattern
 rename renamenx: key key
+sort sort_ro: list|set|zset|digits|digits [ BY reference ] [ LIMIT count|index index ] [ { GET #|reference } ] [ ASC|DESC ]
+sort sort_ro: list|set|zset|digits [ LIMIT count|index index ] [ GET # ] [ ASC|DESC ] ALPHA
+sort: list|set|zset|digits [ { GET #|reference } ] [ DESC ] [ ALPHA ] STORE key
 scan: 0 [ MATCH pattern ] [ COUNT count ] [ TYPE string|HASH|ZSET|LIST|SET ]
 dbsize randomkey time:
 flushdb: [ SYNC|ASYNC ]
@@ -190,9 +197,12 @@ func (d *redisDice) damage(args []string) []string {
 	}
 }
 
-// tame replaces a time to live that could end during the test, or meet an equal one.
+// tame replaces a time to live that could end during the test, or meet an equal one. It also keeps SORT from leaving a set unsorted.
 func (d *redisDice) tame(args []string) {
 	for i := 2; i < len(args); i++ {
+		if strings.HasPrefix(args[0], "sort") && strings.EqualFold(args[i-1], "by") && !strings.Contains(args[i], "*") {
+			args[i] += "*"
+		}
 		relative := i == 2 && slices.Contains([]string{"expire", "pexpire", "setex", "psetex"}, args[0]) ||
 			strings.EqualFold(args[i-1], "ex") || strings.EqualFold(args[i-1], "px")
 		if n, err := strconv.ParseInt(args[i], 10, 64); relative && err == nil && n > 0 && n < 1<<62 {
@@ -234,6 +244,16 @@ func (d *redisDice) word(kind string) string {
 	switch kind {
 	case "str", "hash", "list", "set", "zset", "names":
 		return d.key(kind)
+	case "digits": // a list that SORT can read as numbers
+		return kind
+	case "reference":
+		return d.one("str*", "str:*", "str:*", "hash*->a", "hash:*->1", "hash:*->", "list:*", "absent*")
+	case "width":
+		return d.one("i", "u") + d.one("1", "4", "8", "8", "13", "32", "63", "64", d.small(66))
+	case "place":
+		return d.one(d.small(10), d.small(200), "#"+d.small(4), "#"+d.small(100))
+	case "operand":
+		return d.one(d.small(10), "-"+d.small(200), d.small(300), "4294967296", "9223372036854775807", "-4611686018427387904")
 	case "key":
 		return d.key(d.one(redisKinds...))
 	case "member":

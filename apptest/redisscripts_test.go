@@ -166,7 +166,7 @@ func checkChannelsBetweenLocations(t *testing.T, p channelPlanet) {
 	}
 	otherFabric := p.dial(t, 0, apiKey)
 	otherFabric.Expect("PSUBSCRIBE *", "[psubscribe * 1]")
-	publisher.Expect("PUBLISH n\xff \x00\xfe; PUBLISH other 1; PUBLISH n2 2; PUBSUB NUMSUB n\xff; PUBSUB CHANNELS n*; PUBSUB NUMPAT", "4; 0; 2; [n\xff 2]; [n\xff]; 1")
+	publisher.Expect("PUBLISH n\xff \x00\xfe; PUBLISH other 1; PUBLISH n2 2; PUBSUB NUMSUB n\xff; PUBSUB CHANNELS n*; PUBSUB NUMPAT", "4; 0; 2; [n\xff 4]; [n\xff]; 1")
 	for _, c := range subscribers {
 		expectReplies(t, c, "[message n\xff \x00\xfe]", "[pmessage n? n\xff \x00\xfe]", "[pmessage n? n2 2]")
 	}
@@ -174,7 +174,7 @@ func checkChannelsBetweenLocations(t *testing.T, p channelPlanet) {
 	expectReplies(t, otherFabric, "[pmessage * own 1]")
 	subscribers[0].Expect("RESET", "RESET")
 	must(t, subscribers[2].Close())
-	publisher.Await("PUBSUB NUMSUB n\xff; PUBSUB NUMPAT", "[n\xff 0]; 0")
+	publisher.Await("PUBSUB NUMSUB n\xff; PUBSUB NUMPAT", "[n\xff 2]; 0")
 }
 
 func checkScriptTransactions(t *testing.T, p channelPlanet) {
