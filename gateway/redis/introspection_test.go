@@ -47,16 +47,19 @@ func TestConnectionsBesideTheLastRelease(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
 		p := testplanet.New(t)
 		p.Configure = func(c *node.Config) { c.Redis.Listen = p.Network.Address() }
-		p.Define("fra")
+		p.Define("fra/a1")
+		p.Define("fra/a2")
 		p.Define("lon")
 		p.SetLevel("", feature.Oldest)
 		p.Start("fra")
 		p.Start("lon")
 		p.AwaitContact()
 		logIn(p, "lon", rootKey).Expect("SUBSCRIBE a", "[subscribe a 1]")
-		c := logIn(p, "fra", rootKey)
-		c.Expect("PUBSUB NUMSUB a", "[a 0]")
-		expectMatch(t, c.Do("INFO replication"), "numsub_scope:local")
+		p.MakeOwner("fra/a1")
+		owner, follower := logIn(p, "fra/a1", rootKey), logIn(p, "fra/a2", rootKey)
+		expectMatch(t, owner.Do("INFO replication"), "numsub_scope:local")
+		follower.Expect("SET a 1; PUBSUB NUMSUB a; SSUBSCRIBE a", "OK; [a 0]; -ERR upgrade-needed")
+		expectMatch(t, follower.Do("INFO"), `loading:0.*cluster_enabled:0\s+$`)
 	})
 }
 
