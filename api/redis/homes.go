@@ -16,7 +16,8 @@ const homeReadTimeout = 2 * time.Second
 
 // writeOrRefuse runs a batch that may write. If it changes nothing, it leaves the homes of its strong keys where they are.
 func (x *execution) writeOrRefuse() error {
-	if err := x.write(x.watch == nil); !errors.Is(err, fabric.ErrHomeElsewhere) { // only a commit validates a watch
+	// Only a commit validates a watch, and keeps the order of blocking pops.
+	if err := x.write(x.watch == nil && x.pop == nil); !errors.Is(err, fabric.ErrHomeElsewhere) {
 		return err
 	}
 	if answered, err := x.answerAsRead(); answered {
