@@ -88,7 +88,7 @@ func (e *jsonEncoder) arrayLength(t *interp.Table) int {
 
 func (e *jsonEncoder) table(t *interp.Table, depth int) {
 	if length := e.arrayLength(t); length > 0 {
-		for i, separator := 1, byte('['); i <= length; i, separator = i+1, ',' {
+		for i, separator := 1, byte('['); i <= length && !e.l.Failed(); i, separator = i+1, ',' {
 			e.out = append(e.out, separator)
 			e.encode(t.GetInt(i), depth+1)
 		}
@@ -101,6 +101,9 @@ func (e *jsonEncoder) table(t *interp.Table, depth int) {
 		name, ok := interp.ToString(k)
 		if !ok {
 			e.l.Fail("Cannot serialise %s: table key must be a number or string", interp.TypeName(k))
+		}
+		if e.l.Failed() {
+			return
 		}
 		if len(e.out) > start {
 			e.out = append(e.out, ',')

@@ -126,6 +126,23 @@ func TestRecursionFitsTheStackOfAChild(t *testing.T) {
 	}
 }
 
+// Redis fails or takes quadratic time on these, but release 0.4.0 runs them.
+func TestScriptsOfTheEarlierInterpreter(t *testing.T) {
+	t.Parallel()
+	s := inProcess()
+	for source, want := range map[string]int64{
+		`local t = {} for i = 1, 300 do t[i] = i * 7 % 5 end table.sort(t, function(a, b) return a <= b end)
+			for i = 2, #t do assert(t[i - 1] <= t[i]) end return #t`: 300,
+		`local f = setmetatable({[0] = 0}, {__index = function(t, n) return t[n - 1] + 1 end}) return f[300]`:                   300,
+		`return coroutine.wrap(redis.call)('ping')`:                                                                             1,
+		`local t, n = {}, 0 for i = 1, 20000 do t[-i] = true t[4095 - i] = nil end for _ in pairs(t) do n = n + 1 end return n`: 4095,
+	} {
+		if got := do(t, s, "kim/db", "eval", source, "0"); got.Failed() || got.Int != want {
+			t.Errorf("%.50s: %v", source, got)
+		}
+	}
+}
+
 func TestRefusals(t *testing.T) {
 	t.Parallel()
 	s := inProcess()

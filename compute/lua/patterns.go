@@ -80,7 +80,7 @@ func (m *matcher) match(i int, p string) int {
 func (m *matcher) matchRepeated(i int, item string, quantifier byte, rest string) int {
 	if quantifier == '-' {
 		for ; ; i++ {
-			if end := m.branch(i, rest); end != noMatch || !m.accepts(i, item) {
+			if end := m.branch(i, rest); end != noMatch || m.l.Failed() || !m.accepts(i, item) {
 				return end
 			}
 		}
@@ -92,7 +92,7 @@ func (m *matcher) matchRepeated(i int, item string, quantifier byte, rest string
 	if quantifier == '+' {
 		i++
 	}
-	for ; last >= i; last-- {
+	for ; last >= i && !m.l.Failed(); last-- {
 		if end := m.branch(last, rest); end != noMatch {
 			return end
 		}

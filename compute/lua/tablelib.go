@@ -143,22 +143,17 @@ func (s sorter) partition(low, middle, high int) int {
 	pivot := s.t.GetInt(middle)
 	s.swap(middle, high-1)
 	for i, j := low+1, high-2; ; i, j = i+1, j-1 {
-		for ; s.less(s.t.GetInt(i), pivot); i++ {
-			s.requireOrder(i <= high)
+		// The bounds matter only for a function such as a <= b, which Redis may refuse, but release 0.4.0 accepts.
+		for i < high-1 && s.less(s.t.GetInt(i), pivot) {
+			i++
 		}
-		for ; s.less(pivot, s.t.GetInt(j)); j-- {
-			s.requireOrder(j >= low)
+		for j > low && s.less(pivot, s.t.GetInt(j)) {
+			j--
 		}
 		if j < i {
 			s.swap(high-1, i)
 			return i
 		}
 		s.swap(i, j)
-	}
-}
-
-func (s sorter) requireOrder(inRange bool) {
-	if !inRange {
-		s.l.Fail("invalid order function for sorting")
 	}
 }

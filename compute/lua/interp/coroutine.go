@@ -49,7 +49,7 @@ func CoroutineLibrary() map[string]Native {
 }
 
 func (m *Machine) newCoroutine() *Coroutine {
-	if f, _ := m.Arg(1).(*Function); f == nil || f.native != nil {
+	if f, _ := m.Arg(1).(*Function); f == nil {
 		m.FailArg(1, "Lua function expected")
 	}
 	c := &Coroutine{status: suspended}

@@ -61,6 +61,7 @@ func TestSyntaxOfTheEarlierInterpreter(t *testing.T) {
 		"local n = 0 for i = 1, 3 do while true do n = n + i if n > 4 then goto out end end end ::out:: return n":                               5,
 		"local fs, i = {}, 1 ::top:: local x = i fs[i] = function() return x end i = i + 1 if i < 4 then goto top end return fs[1]() + fs[3]()": 4,
 		"local n = 1 ::a:: do goto a n = 2 ::a:: end return n":                                                                                  1,
+		"local n = 0 if n==0then n = 2 end for i=1,3do n = n + i end return n":                                                                  8,
 		";;local n = 1;; return n":                       1,
 		"local function f(n) return n end return f\n(2)": 2,
 	} {
@@ -74,6 +75,7 @@ func TestSyntaxOfTheEarlierInterpreter(t *testing.T) {
 		"goto a do ::a:: end":                   "no visible label 'a'",
 		"::a:: ::a::":                           "already defined",
 		"do local y goto a end local x ::a:: return function() return x end": "into the scope of local 'x'",
+		"for i = 1, 3 do goto a end local x ::a:: return x":                  "into the scope of local 'x'",
 		"repeat goto a local x ::a:: until x":                                "into the scope of local 'x'",
 	} {
 		if _, err := Compile(source, "test"); err == nil || !strings.Contains(err.Error(), want) {

@@ -144,11 +144,19 @@ func (l *lexer) scanNumber() float64 {
 	}
 	l.take(isWordByte)
 	text := start[:len(start)-len(l.rest)]
-	n, ok := ToNumber(text)
-	if !ok {
-		l.failNear(text, "malformed number")
+	if n, ok := ToNumber(text); ok {
+		return n
 	}
-	return n
+	for _, keyword := range [...]string{"and", "do", "or", "then"} { // release 0.4.0 needs no space before them
+		if digits, found := strings.CutSuffix(text, keyword); found {
+			if n, ok := ToNumber(digits); ok {
+				l.rest = start[len(digits):]
+				return n
+			}
+		}
+	}
+	l.failNear(text, "malformed number")
+	return 0
 }
 
 // longBracket returns the length of the opening long bracket that follows, such as [==[, or 0.

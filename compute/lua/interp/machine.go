@@ -10,7 +10,7 @@ const (
 	MaxResults = 1 << 18
 
 	maxStackSlots = 1 << 20
-	maxNesting    = 200 // of the calls by native functions, metamethods and loops, as in the reference implementation
+	maxNesting    = 5000 // of the calls by native functions, metamethods and loops
 	// maxDepth bounds the Go stacks of a run, in closures of about 100 bytes. A simple function can recurse 20,000 times.
 	maxDepth     = 300_000
 	callDepth    = 4 // what a call takes of maxDepth besides the height of its function

@@ -175,6 +175,7 @@ func (p *parser) repeatStatement(line int) statement {
 func (p *parser) forStatement(line int) statement {
 	defer p.dropLocals(len(p.locals))
 	defer p.expectClosing("end", "for", line)
+	defer p.resolveJumps(nil, 0, len(p.jumps), len(p.locals)) // those that leave the body also leave the scope of the loop's variables
 	names := p.names()
 	if len(names) == 1 && p.accept("=") {
 		return p.numericFor(names[0])

@@ -11,6 +11,9 @@ import (
 // maxArrayBits bounds the array part of a table to 2^26 elements.
 const maxArrayBits = 26
 
+// minChurnNodes is the size from which a table with removals may get more nodes than in Redis.
+const minChurnNodes = 1024
+
 // Table is a Lua table. The zero value is empty.
 //
 // It has the layout of the reference implementation: an array that is more than half full, and for all other keys a scatter table
@@ -219,7 +222,11 @@ func (t *Table) rehash(newKey Value) {
 			size, inArray = 1<<i, sum
 		}
 	}
-	t.resize(size, total-inArray)
+	entries := total - inArray
+	if n := len(t.nodes); n >= minChurnNodes && entries <= n && entries > n-n/16 {
+		entries = 2 * n // with so few free nodes, a sliding window would rehash at almost every insertion
+	}
+	t.resize(size, entries)
 }
 
 func (t *Table) resize(arraySize, entries int) {
