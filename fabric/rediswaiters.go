@@ -148,8 +148,10 @@ type KeyWaiter struct {
 	queues  map[string]*waitQueue // by the name of the key
 
 	// Guarded by keyWaiting.mu.
-	blocked bool
-	trying  map[*waitQueue]uint64 // the keys of the current try, with their writes at its beginning
+	blocked    bool
+	earliest   *waitQueue            // the last result of earliestReady
+	earliestAt uint64                // its readyAt then
+	trying     map[*waitQueue]uint64 // the keys of the current try, with their writes at its beginning
 }
 
 // NewWaiter queues a waiter for keys of a type behind those with an earlier arrival. The caller must close it.
@@ -178,13 +180,17 @@ func (k *Keys) NewWaiter(collection string, keys []string, typ rediskey.Type, ar
 }
 
 // earliestReady returns the waiter's key that has been ready for longest, or nil.
-func (w *KeyWaiter) earliestReady() (earliest *waitQueue) {
+func (w *KeyWaiter) earliestReady() *waitQueue {
+	if w.earliest != nil && w.earliest.readyAt == w.earliestAt { // keys that have become ready since come after it
+		return w.earliest
+	}
+	w.earliest = nil
 	for _, q := range w.queues {
-		if q.readyAt != 0 && (earliest == nil || q.readyAt < earliest.readyAt) {
-			earliest = q
+		if q.readyAt != 0 && (w.earliest == nil || q.readyAt < w.earliestAt) {
+			w.earliest, w.earliestAt = q, q.readyAt
 		}
 	}
-	return earliest
+	return w.earliest
 }
 
 // Ready signals that it is the waiter's turn.

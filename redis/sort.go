@@ -132,10 +132,10 @@ func elementsOf(entries []entry, t rediskey.Type) []sortedElement {
 
 func (v *check) weigh(ks Keyspace, elements []sortedElement, o sortOptions) {
 	const smallestNormal = 0x1p-1022 // below it, C reports an underflow
-	for i := range elements {
+	for i, charged := 0, 0; i < len(elements) && !v.Failed() && ks.Err() == nil; i++ {
 		e := &elements[i]
 		if e.text, e.hasText = e.element, true; o.by != "" {
-			e.text, e.hasText = lookUpPattern(ks, o.by, e.element)
+			e.text, e.hasText = v.lookUp(ks, o.by, e.element, &charged)
 		}
 		if number := beforeZero(e.text); !o.alpha && number != "" {
 			e.score = v.double(strings.TrimLeft(number, " \t\n\v\f\r"), errSortScore)
@@ -151,18 +151,33 @@ func (v *check) sortedValues(ks Keyspace, elements []sortedElement, patterns []s
 	if len(patterns) == 0 {
 		patterns = []string{"#"}
 	}
-	bytes := 0
+	bytes, charged := 0, 0
 	for _, e := range elements {
 		for _, pattern := range patterns {
-			value, found := lookUpPattern(ks, pattern, e.element)
+			value, found := v.lookUp(ks, pattern, e.element, &charged)
 			if bytes += len(value) + sortedItemBytes; bytes > maxRepeatedBytes {
 				v.fail(errReplyTooLarge)
+			}
+			if v.Failed() || ks.Err() != nil {
 				return nil
 			}
 			values = append(values, bulkOrNull(value, found))
 		}
 	}
 	return values
+}
+
+// lookUp is lookUpPattern within a budget, because the transaction keeps each key that it has read, also an absent one.
+func (v *check) lookUp(ks Keyspace, pattern, element string, charged *int) (string, bool) {
+	const keptBytes = 512
+	if pattern != "#" {
+		*charged += len(pattern) + len(element) + keptBytes
+	}
+	if *charged > maxRepeatedBytes {
+		v.fail("ERR the patterns of SORT name too many keys: sort fewer elements, or use shorter patterns")
+		return "", false
+	}
+	return lookUpPattern(ks, pattern, element)
 }
 
 // lookUpPattern puts an element in place of the first asterisk, and reads that string, or with -> a field of that hash.

@@ -243,6 +243,9 @@ func (x *execution) write(keepHomes bool) error {
 
 // runCommands is one attempt of the transaction.
 func (x *execution) runCommands(stored redis.Keyspace) error {
+	if x.census != nil {
+		x.census.open = nil // this attempt may commit, and the batch must then not run again
+	}
 	ks := &x.keyspace
 	*ks = keyspace{Keyspace: stored, execution: x}
 	x.replies, x.outbox = append(x.oneReply[:0], make([]redis.Reply, len(x.Commands))...), outbox{}

@@ -8,6 +8,7 @@ import (
 // Status is what a connection may know of its caller and its fabric.
 type Status struct {
 	Tenant, Fabric string
+	Created        int64  // tells the fabric from an earlier one of its name
 	Bearer         string // names the caller, and tells each ticket and limited API key from its user
 	IsAdmin        bool   // of the fabric
 	MaxBytes       int64  // of a command
@@ -24,8 +25,9 @@ type DatabaseStatus struct {
 
 // StatusOf describes a caller. With databases it also counts the keys of those in which the caller may run DBSIZE.
 func StatusOf(s *api.Service, c *api.Call, databases bool) (Status, error) {
-	status := Status{Tenant: c.Tenant, Fabric: c.FabricName, Bearer: c.Identity.Bearer(), IsAdmin: c.RequireAdmin() == nil, MaxBytes: s.Limits().BodyBytes,
-		Unreachable: int64(len(c.Fabric.Promises().Outage().Unreachable)), CountsLocally: countsLocally(c)}
+	_, members := c.Fabric.Membership()
+	status := Status{Tenant: c.Tenant, Fabric: c.FabricName, Created: int64(members.Created().Time), Bearer: c.Identity.Bearer(), IsAdmin: c.RequireAdmin() == nil,
+		MaxBytes: s.Limits().BodyBytes, Unreachable: int64(len(c.Fabric.Promises().Outage().Unreachable)), CountsLocally: countsLocally(c)}
 	for n := 0; databases && n < Databases; n++ {
 		name := Database(n)
 		if _, exists := c.Fabric.Collection(name); !exists || authorizeOn(c, name, false) != nil || !c.Rights.Collection(name).SeesAll() {

@@ -94,7 +94,7 @@ func (w *waiter) try(ctx context.Context, s *api.Service, c *api.Call, b Batch) 
 	t := &popTry{waiter: w, isFirst: w.tries == 0, cancel: cancel}
 	hasTurn := w.Begin(w.allKeys)
 	replies, err := (&execution{ctx: ctx, service: s, call: c, Batch: b, pop: t}).run()
-	w.tries, w.ready, w.stalled = w.tries+1, false, false
+	w.tries, w.ready, w.stalled = w.tries+1, false, w.stalled && hasTurn // a try of one key says nothing about the homes of the others
 	switch abandoned := t.end(); {
 	case err == nil && replies[0].Kind != redis.KindNull && replies[0].Kind != redis.KindNullArray:
 		return replies[0], true, nil

@@ -228,6 +228,7 @@ func (r RedisStatus) Code(c *Coder) RedisStatus {
 func (RedisStatus) CodeResult(c *Coder, s *verbs.Status) {
 	c.Strings(&s.Tenant, &s.Fabric, &s.Bearer)
 	c.Bools(&s.IsAdmin, &s.CountsLocally)
+	Int(c, &s.Created)
 	Int(c, &s.MaxBytes)
 	Int(c, &s.Unreachable)
 	Slice(c, &s.Databases, func(c *Coder, d *verbs.DatabaseStatus) {

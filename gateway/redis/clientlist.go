@@ -18,15 +18,23 @@ import (
 // clients has the connections of a machine that are logged in.
 type clients struct {
 	mu       sync.Mutex
-	byFabric map[fabricName]map[*client]struct{}
+	byFabric map[fabricID]map[*client]struct{}
 }
 
-type fabricName struct{ tenant, fabric string }
+// fabricID does not match a fabric that is created again, because its tenant may belong to somebody else by then.
+type fabricID struct {
+	tenant, name string
+	created      int64
+}
+
+func fabricOf(caller *verbs.Status) fabricID {
+	return fabricID{caller.Tenant, caller.Fabric, caller.Created}
+}
 
 // client is the part of a connection that others may read.
 type client struct {
 	// Guarded by clients.mu.
-	fabric fabricName
+	fabric fabricID
 	bearer string
 
 	mu    sync.Mutex
@@ -55,9 +63,9 @@ func (all *clients) add(c *client, caller *verbs.Status) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	if all.byFabric == nil {
-		all.byFabric = map[fabricName]map[*client]struct{}{}
+		all.byFabric = map[fabricID]map[*client]struct{}{}
 	}
-	if c.fabric, c.bearer = (fabricName{caller.Tenant, caller.Fabric}), caller.Bearer; all.byFabric[c.fabric] == nil {
+	if c.fabric, c.bearer = fabricOf(caller), caller.Bearer; all.byFabric[c.fabric] == nil {
 		all.byFabric[c.fabric] = map[*client]struct{}{}
 	}
 	all.byFabric[c.fabric][c] = struct{}{}
@@ -93,7 +101,7 @@ func (c *conn) eachVisible(caller *verbs.Status, visit func(*clientState)) {
 	all := &c.server.clients
 	all.mu.Lock()
 	defer all.mu.Unlock()
-	for other := range all.byFabric[fabricName{caller.Tenant, caller.Fabric}] {
+	for other := range all.byFabric[fabricOf(caller)] {
 		if other != &c.client && (caller.IsAdmin || other.bearer == caller.Bearer) {
 			other.mu.Lock()
 			visit(&other.state)

@@ -56,6 +56,7 @@ func TestInputIsBounded(t *testing.T) {
 		c.Expect("AUTH "+rootKey+"; SET a "+large+"; STRLEN a", "OK; OK; 20000")
 		c.Expect("WATCH"+strings.Repeat(" "+large, 20)+"; MULTI; SET a 1; EXEC", "-ERR resource-limit; OK; QUEUED; nil")
 		c.Expect("SET b "+strings.Repeat(large, 25)+"; MGET"+strings.Repeat(" b", 300)+"; STRLEN b", "OK; -ERR resource-limit; 500000")
+		c.Expect("RPUSH l"+strings.Repeat(" 1", 600)+"; SORT_RO l BY *"+strings.Repeat(large, 25), "600; -ERR the patterns of SORT")
 		write(t, c, "SET a \"x y\"\r\nGET a\n*1\r\n?")
 		for _, want := range []string{"OK", "x y", "-ERR Protocol error", "EOF"} {
 			receive(t, c, want)

@@ -9,6 +9,7 @@ import (
 
 	verbs "github.com/selvedge-db/selvedge/api/redis"
 	"github.com/selvedge-db/selvedge/dispatch/command"
+	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/redis"
 )
 
@@ -33,7 +34,7 @@ func (c *conn) info(names []string) redis.Reply {
 	if databases := wants("Memory") || wants("Keyspace"); databases || wants("Clients") || wants("Replication") {
 		if status, err := run(c, command.RedisStatus{Databases: databases}, 0); err == nil {
 			c.addFigures(fields, &status)
-		} else if !isUnknownToPeer(err) {
+		} else if errcode.From(err).Code == errcode.Unauthorized { // otherwise the figures are left out, because clients check readiness with INFO
 			return errorReply(err)
 		}
 	}

@@ -103,6 +103,10 @@ func TestCallersSeeOnlyTheirOwn(t *testing.T) {
 		names(root, "", " root waiting reader")
 		worker.Expect("RESET", "RESET")
 		names(acme, "", " acme")
+
+		p.Call("fra", "_system", "DELETE /tenant/acme")
+		p.Call("fra", "_system", `POST /tenant {"name":"acme","passwd":"haystack2"}`)
+		names(named("successor", "acme/root haystack2"), "", " successor")
 	})
 }
 

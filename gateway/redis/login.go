@@ -65,6 +65,7 @@ func (c *conn) logIn(user string, e api.Envelope) error {
 	c.session.Close()
 	next.PasswordAccepted = true
 	c.session, c.login = next, login{accepted: true, user: cmp.Or(user, defaultUser), maxBytes: int(status.MaxBytes)}
+	c.server.clients.remove(&c.client) // the earlier fabric must not see the new user
 	c.showState()
 	c.server.clients.add(&c.client, &status)
 	c.setReadTimeout(0)
