@@ -106,6 +106,9 @@ func (seriesKind) estimate(v *View, coll *schema.Collection) (int64, error) {
 // key ranges in m.cleared, which are deleted just before out is committed.
 func (seriesKind) truncate(m *truncationMerge) error {
 	c, collection, stamp, out := m.core, m.coll, m.entry.Stamp, &m.out
+	if stamp.Less(c.truncated[collection.Number]) {
+		return nil // a later one has removed more. If it is in the open group, the reads below would bring back some of that
+	}
 	if c.upkeep.pointsMoved { // the open group commit has rewritten chunks, which the reads below would miss
 		return failure(Failed, "points of this group were just merged: try again")
 	}
