@@ -15,7 +15,7 @@ func TestContentOfAnExtendedKeyCanBeRestoredAfterARestart(t *testing.T) {
 		{"HSET k a 1 b 2", "PEXPIRE k 90000", "HSET k c 3", "HMGET k a b c", "[1 2 3]", 2},
 		{"HSET k a 1 b 2", "PERSIST k;HSET k a 5", "HSET k c 3", "HMGET k a b c", "[5 2 3]", 1},
 		{"FILL k 1100", "PERSIST k", "SADD k new", "SCARD k", "1101", 1100},
-		{"INCRBY k 7", "PERSIST k;INCR k", "INCR k", "GET k", "2", 1}, // the record has the earlier count
+		{"INCRBY k 7", "PERSIST k;INCR k", "INCR k", "GET k", "2", 1},               // the record has the earlier count
 		{"HSET k a 1", "HSET k b 2", "HSET k c 3", "EXISTS k", "0", 0},              // it has only repeated the expiry
 		{"SET k a", "SET k b EX 90", "SET k b EX 90", "GET k", "b", 0},              // it has replaced the content
 		{"FILL k 1100;SET j 1", "EXPIRE j 90", "SADD k a;DEL j", "SCARD k", "1", 0}, // DEL means to remove

@@ -15,7 +15,7 @@ const (
 	mostInText  = 3   // a word that a section repeats counts no more than this
 	longSection = 500 // words; a longer section, usually a table, repeats a word without being about it
 	excerpt     = 80  // bytes of a section's text that a result shows
-	listExcerpt = 45  // the same in listing groups, which have most of the sections
+	listExcerpt = 38  // the same in listing groups, which have most of the sections
 )
 
 // listing names the groups whose pages list rather than explain. search.js ranks the same ones lower.
