@@ -269,10 +269,27 @@ func (c *redisComparison) single(args []string) {
 		c.count(name, c.random(args))
 	case strings.HasSuffix(name, "scan"):
 		c.count(name, c.scan(args))
+	case strings.HasPrefix(name, "sort"):
+		c.count(name, c.sort(args))
 	default:
 		c.count(name, c.both(args...))
 		c.reclaim(args)
 	}
+}
+
+// clearErrno changes no data. SORT in Redis 7.0 takes an errno that a command of any connection has left for its own failure to read a
+// number, so this must directly precede it.
+func clearErrno() []string { return []string{"zadd", "errno", "xx", "1.5", "m"} }
+
+func (c *redisComparison) sort(args []string) respValue {
+	c.theirs.do("multi")
+	c.theirs.do(clearErrno()...)
+	theirs := c.theirs.do(args...)
+	if replies := c.theirs.do("exec").items; len(replies) == 2 { // otherwise SORT was not queued
+		theirs = replies[1]
+	}
+	c.compare(args, c.ours.do(args...), theirs)
+	return theirs
 }
 
 // reclaim makes Redis drop a key that SET has given a past expiry. Until then its DBSIZE counts it.
@@ -295,6 +312,10 @@ func (c *redisComparison) transaction(dice *redisDice) {
 		countsDeadKeys := args[0] == "dbsize" && slices.ContainsFunc(queued, func(earlier []string) bool { return earlier[0] == "set" })
 		if isRandomCommand(args[0]) || isRangeOfNames(args) || strings.HasSuffix(args[0], "scan") || countsDeadKeys {
 			continue
+		}
+		if strings.HasPrefix(args[0], "sort") {
+			c.both(clearErrno()...)
+			queued = append(queued, clearErrno())
 		}
 		if reply := c.both(args...); reply.kind == '-' {
 			c.count(args[0], reply)
