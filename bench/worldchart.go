@@ -39,13 +39,13 @@ func (p panel) value(all figures, system worldSystem) (float64, bool) {
 // worldChart returns the elements of the README's chart.
 func worldChart(all figures, _ runNotes) string {
 	var b strings.Builder
-	chartText(&b, 20, 32, "title", "One shop in Washington, Frankfurt, São Paulo, Tokyo and Sydney, with emulated delays. Shorter is better.")
-	note := "All servers share one machine, and sync every write. The cut lasts " + all.text(worldSystems()[0].result, "cut_seconds") + " s."
+	chartText(&b, 20, 32, "title", "One shop in Washington, Frankfurt, São Paulo, Tokyo and Sydney. Shorter is better.")
+	note := "All servers share one machine with emulated delays, and sync every write. The cut lasts " + all.text(worldSystems()[0].result, "cut_seconds") + " s."
 	footnote := ""
 	for i, system := range worldSystems() {
 		if cores, _, _ := one(system.result, "steady_cores")(all); cores > 1 {
 			system.label += " *"
-			footnote = " * Kept more than a core busy: its latencies would be lower on five machines."
+			footnote = " * Limited by the processor."
 		}
 		chartText(&b, 20, chartTop+i*barPitch+14, "label", system.label)
 	}
