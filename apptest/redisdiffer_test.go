@@ -235,6 +235,9 @@ func canonicalReply(name string, v respValue) respValue {
 	for i, item := range v.items {
 		v.items[i] = canonicalReply(name, item)
 	}
+	if name == "xinfo" || name == "xpending" {
+		blurStreamFigures(v.items)
+	}
 	width := map[string]int{"hgetall": 2, "hkeys": 1, "hvals": 1, "keys": 1, "smembers": 1, "sdiff": 1, "sinter": 1, "sunion": 1}[name]
 	if width > 0 && len(v.items) > 0 {
 		groups := slices.Collect(slices.Chunk(v.items, width))
@@ -242,6 +245,37 @@ func canonicalReply(name string, v respValue) respValue {
 		v.items = slices.Concat(groups...)
 	}
 	return v
+}
+
+// blurStreamFigures keeps only the magnitude of times, and nothing of the figures of Redis's memory.
+func blurStreamFigures(items []respValue) {
+	for i := range items {
+		name := items[max(i-1, 0)].text
+		isDelivery := i == len(items)-2 && i <= 2 && strings.Contains(items[0].text, "-") && items[i+1].kind == ':'
+		switch item := &items[i]; {
+		case item.kind != ':':
+		case strings.HasPrefix(name, "radix-tree"):
+			item.text = ""
+		case isDelivery || name == "idle" || name == "seen-time":
+			item.text = strings.Repeat("9", max(len(item.text), 7))
+		}
+	}
+}
+
+func isApproximateTrim(args []string) bool { return slices.Contains(args, "~") }
+
+// trimApproximately lets each server choose how many entries stay, and then trims both streams to the shorter length.
+func (c *redisComparison) trimApproximately(args []string) respValue {
+	ours, theirs := c.ours.do(args...), c.theirs.do(args...)
+	if ours.kind != ':' || theirs.kind != ':' {
+		c.compare(args, ours, theirs)
+	}
+	a, _ := strconv.Atoi(c.ours.do("xlen", args[1]).text)
+	b, _ := strconv.Atoi(c.theirs.do("xlen", args[1]).text)
+	for _, conn := range []*respConn{c.ours, c.theirs} {
+		conn.do("xtrim", args[1], "maxlen", strconv.Itoa(min(a, b)))
+	}
+	return theirs
 }
 
 func isRandomCommand(name string) bool { return strings.Contains(name, "rand") || name == "spop" }
@@ -252,7 +286,7 @@ func isRangeOfNames(args []string) bool {
 
 func (c *redisComparison) single(args []string) {
 	name := args[0]
-	if command, _ := redis.Check(args); command != nil && command.Blocking {
+	if command, _ := redis.Check(args); command != nil && command.Blocking && command.Group != "stream" {
 		timeout := &args[len(args)-1]
 		if strings.HasSuffix(name, "mpop") {
 			timeout = &args[1]
@@ -271,6 +305,8 @@ func (c *redisComparison) single(args []string) {
 		c.count(name, c.scan(args))
 	case strings.HasPrefix(name, "sort"):
 		c.count(name, c.sort(args))
+	case isApproximateTrim(args):
+		c.count(name, c.trimApproximately(args))
 	default:
 		c.count(name, c.both(args...))
 		c.reclaim(args)
@@ -310,7 +346,7 @@ func (c *redisComparison) transaction(dice *redisDice) {
 	for range dice.IntN(8) {
 		args := dice.command()
 		countsDeadKeys := args[0] == "dbsize" && slices.ContainsFunc(queued, func(earlier []string) bool { return earlier[0] == "set" })
-		if isRandomCommand(args[0]) || isRangeOfNames(args) || strings.HasSuffix(args[0], "scan") || countsDeadKeys {
+		if isRandomCommand(args[0]) || isRangeOfNames(args) || strings.HasSuffix(args[0], "scan") || isApproximateTrim(args) || countsDeadKeys {
 			continue
 		}
 		if strings.HasPrefix(args[0], "sort") {
@@ -432,6 +468,8 @@ func (c *redisComparison) compareData() {
 			c.both("smembers", key)
 		case "zset":
 			c.both("zrange", key, "0", "-1", "withscores")
+		case "stream":
+			c.both("xinfo", "stream", key, "full", "count", "0")
 		}
 	}
 }

@@ -94,6 +94,26 @@ zrank zrevrank zscore: zset member
 zremrangebyrank: zset index index
 zrevrange: zset index index [ WITHSCORES ]
 zscan: zset 0 [ MATCH pattern ] [ COUNT count ]
+xadd: stream [ NOMKSTREAM ] newid { member value }
+xadd: stream newid member value
+xadd: stream MAXLEN,count|MAXLEN,=,count|MAXLEN,~,count|MINID,id|MINID,~,id,LIMIT,count newid member value
+xlen: stream
+xrange: stream -|-|idbound +|+|idbound [ COUNT count ]
+xrevrange: stream +|+|idbound -|-|idbound [ COUNT count ]
+xdel: stream { id }
+xtrim: stream MAXLEN,count|MAXLEN,=,count|MAXLEN,~,count|MINID,id|MINID,=,id|MINID,~,id [ [ LIMIT count ] ]
+xsetid: stream id|newid [ ENTRIESADDED count ] [ MAXDELETEDID id ]
+xread: [ COUNT count ] [ BLOCK 1 ] STREAMS stream,id|stream,0|stream,$|stream,stream,id,id|stream,stream,$,0
+xgroup: CREATE stream group 0|0|$|id [ MKSTREAM ] [ [ ENTRIESREAD count ] ]
+xgroup: CREATE stream group 0|$ MKSTREAM
+xgroup: SETID stream group 0|$|id|- [ [ ENTRIESREAD count ] ]
+xgroup: CREATECONSUMER,stream,group,consumer|DELCONSUMER,stream,group,consumer|DESTROY,stream,group
+xreadgroup: GROUP group consumer [ COUNT count ] [ BLOCK 1 ] [ [ NOACK ] ] STREAMS stream,>|stream,>|stream,>|stream,0|stream,id|stream,stream,>,>|stream,stream,0,>
+xack: stream group { id }
+xpending: stream group [ [ IDLE idle ] -|-|idbound +|+|idbound count [ consumer ] ]
+xclaim: stream group consumer idle { id } [ IDLE,2000000000|TIME,1000 ] [ RETRYCOUNT count ] [ FORCE ] [ JUSTID ] [ [ LASTID id ] ]
+xautoclaim: stream group consumer idle -|0|idbound [ COUNT count ] [ JUSTID ]
+xinfo: STREAM,stream|STREAM,stream,FULL|STREAM,stream,FULL,COUNT,count|GROUPS,stream|CONSUMERS,stream,group
 copy: key key [ REPLACE ]
 del unlink exists touch: key [ key ]
 expire pexpire: key ttl [ NX|XX|GT|LT|XX,GT ]
@@ -105,7 +125,7 @@ rename renamenx: key key
 sort sort_ro: list|set|zset|digits|digits [ BY reference ] [ LIMIT count|index index ] [ { GET #|reference } ] [ ASC|DESC ]
 sort sort_ro: list|set|zset|digits [ LIMIT count|index index ] [ GET # ] [ ASC|DESC ] ALPHA
 sort: list|set|zset|digits [ { GET #|reference } ] [ DESC ] [ ALPHA ] STORE key
-scan: 0 [ MATCH pattern ] [ COUNT count ] [ TYPE string|HASH|ZSET|LIST|SET ]
+scan: 0 [ MATCH pattern ] [ COUNT count ] [ TYPE string|HASH|ZSET|LIST|SET|STREAM ]
 dbsize randomkey time:
 flushdb: [ SYNC|ASYNC ]
 echo: value
@@ -118,6 +138,7 @@ type redisDice struct {
 	names     []string
 	templates map[string][][]string
 	many      bool // the current command has several hundred members
+	idMs      int  // the first part of the newest id of a stream's entry
 }
 
 func newRedisDice(seed uint64) *redisDice {
@@ -130,7 +151,7 @@ func newRedisDice(seed uint64) *redisDice {
 		}
 	}
 	// Most commands remove something, so those that add get more turns.
-	d.names = append(d.names, slices.Repeat([]string{"set", "hset", "sadd", "rpush", "zadd", "zadd"}, 4)...)
+	d.names = append(d.names, slices.Repeat([]string{"set", "hset", "sadd", "rpush", "zadd", "zadd", "xadd", "xadd", "xgroup", "xreadgroup"}, 4)...)
 	return d
 }
 
@@ -203,6 +224,9 @@ func (d *redisDice) tame(args []string) {
 		if strings.HasPrefix(args[0], "sort") && strings.EqualFold(args[i-1], "by") && !strings.Contains(args[i], "*") {
 			args[i] += "*"
 		}
+		if strings.HasPrefix(args[0], "x") {
+			tameStreamTime(args, i)
+		}
 		relative := i == 2 && slices.Contains([]string{"expire", "pexpire", "setex", "psetex"}, args[0]) ||
 			strings.EqualFold(args[i-1], "ex") || strings.EqualFold(args[i-1], "px")
 		if n, err := strconv.ParseInt(args[i], 10, 64); relative && err == nil && n > 0 && n < 1<<62 {
@@ -211,7 +235,31 @@ func (d *redisDice) tame(args []string) {
 	}
 }
 
-var redisKinds = []string{"str", "hash", "list", "set", "zset", "names"}
+// tameStreamTime keeps a read from waiting long, and an idle time from passing during the test.
+func tameStreamTime(args []string, i int) {
+	n, err := strconv.ParseInt(args[i], 10, 64)
+	switch {
+	case err != nil || n < 0:
+	case strings.EqualFold(args[i-1], "block"):
+		args[i] = "1"
+	case n > 0 && n < 1e9 && (i == 4 && strings.HasSuffix(args[0], "claim") || strings.EqualFold(args[i-1], "idle")):
+		args[i] = "1000000000"
+	}
+}
+
+// streamID draws an id near the newest one. A new id mostly lies after it.
+func (d *redisDice) streamID(isNew bool) string {
+	if d.IntN(150) == 0 {
+		return d.one("0", "0-0", "0-*", "0-1", "18446744073709551616", "7-18446744073709551615", "5-", "-5", "1-2-3")
+	}
+	if !isNew {
+		return strconv.Itoa(max(0, d.idMs-d.IntN(1+d.IntN(12)))) + d.one("", "-0", "-0", "-1", "-2")
+	}
+	d.idMs += d.IntN(3) / 2
+	return strconv.Itoa(d.idMs) + d.one("-*", "-*", "-*", "-*", "-*", "", "-2")
+}
+
+var redisKinds = []string{"str", "hash", "list", "set", "zset", "names", "stream"}
 
 // key mostly draws a key that is meant for the kind. The keys of "names" are sorted sets with equal scores.
 func (d *redisDice) key(kind string) string {
@@ -244,6 +292,18 @@ func (d *redisDice) word(kind string) string {
 	switch kind {
 	case "str", "hash", "list", "set", "zset", "names":
 		return d.key(kind)
+	case "stream": // few keys, so that groups meet entries
+		return d.one("stream", "stream", "stream", d.key(kind))
+	case "id", "newid":
+		return d.streamID(kind == "newid")
+	case "idbound":
+		return d.one("", "", "(") + d.streamID(false)
+	case "group":
+		return d.one("g", "g", "g", "g", "g/", "", "\xff")
+	case "consumer":
+		return d.one("ana", "ana", "ana/", "bo", "", "\xfe\x00")
+	case "idle":
+		return d.one("0", "0", "1000000000")
 	case "digits": // a list that SORT can read as numbers
 		return kind
 	case "reference":

@@ -20,7 +20,7 @@ import (
 //
 //	flags (1) | [more flags (1)] | [type (1) | key | member], if it writes | [value] | [increment] | [expiry]
 //
-// An exclusive change always has names and a value. Conditions and the second byte of flags need feature.Repairs.
+// An exclusive change always has names and a value. Conditions, the second byte of flags and the type of streams need feature.Repairs.
 const keyDocumentVersion = 2
 
 const (
@@ -108,7 +108,7 @@ func (r *Reader) keyChange() *rediskey.Change {
 		Condition: r.keyCondition(more & keyConditionBits), Restarts: more&keyRestarts != 0, Exclusive: more&keyExclusive != 0}
 	if flags&keyWrites != 0 || c.Exclusive {
 		c.Names = rediskey.Names{Type: rediskey.Type(r.Byte()), Key: r.String(), Member: r.String()}
-		if c.Type == rediskey.None || c.Type > rediskey.List {
+		if c.Type == rediskey.None || c.Type > rediskey.LastType {
 			r.FailNewer("the type of a Redis key is not known")
 		}
 	}

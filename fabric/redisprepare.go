@@ -10,6 +10,7 @@ import (
 	"github.com/selvedge-db/selvedge/crdt/rediskey"
 	"github.com/selvedge-db/selvedge/fabric/keyindex"
 	"github.com/selvedge-db/selvedge/fabric/schema"
+	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -67,6 +68,28 @@ func checkTakesKeys(c *schema.Collection) *Error {
 		return noKeysError(c, "has unique values or checks")
 	}
 	return nil
+}
+
+// checkStreamLevel keeps streams from a member that runs the previous release, which could not read their log entries.
+func checkStreamLevel(c *Core, coll *schema.Collection) *Error {
+	if c.allMembersHaveRepairs() {
+		return nil
+	}
+	return failure(UpgradeNeeded, "Redis streams need %s at all locations: upgrade them, or wait until all are reachable",
+		feature.Release(feature.Repairs)).in(coll.Name, "")
+}
+
+// checkTakesStreams refuses the write of a stream that another location could write concurrently. No merge would be right: both could
+// make the same id, and a reader would skip the entries that arrive behind its position.
+func (t *KeyTx) checkTakesStreams() error {
+	if refusal := checkStreamLevel(t.core, t.coll); refusal != nil {
+		return refusal
+	}
+	if t.prepared == nil || t.coll.Local || t.coll.Promises.Strong() || len(t.prepared.seen.members.Counted()) == 1 {
+		return nil
+	}
+	return failure(BadArgument, "Redis streams do not merge between locations: use a strong database, "+
+		"which \"selvedge collection create NAME --strong\" makes before its first write").in(t.coll.Name, "")
 }
 
 func writableKeyCollection(s *schema.Schema, name string) (*schema.Collection, *Error) {
@@ -303,6 +326,9 @@ func prepareKeyWrite(c *Core, p *Prepared, collection string, w *Write, position
 	coll, refusal := writableKeyCollection(p.schema, collection)
 	if refusal == nil && change.Writes() {
 		refusal = checkTakesKeys(coll)
+	}
+	if refusal == nil && change.Type == rediskey.Stream {
+		refusal = checkStreamLevel(c, coll)
 	}
 	if refusal != nil {
 		return refusal

@@ -46,8 +46,8 @@ type redisKey struct {
 	changed   []*keyDocument // own and members, in the order of their first change
 	lastRead  *keyDocument   // most commands read a member before they write it
 	stored    *keyindex.Head // nil until it is read
-	added     [rediskey.List + 1]int64
-	trees     [rediskey.List + 1]*keyindex.Tree
+	added     [rediskey.LastType + 1]int64
+	trees     [rediskey.LastType + 1]*keyindex.Tree
 	pending   []treeMove // changes of the trees that are not open yet
 	cleared   bool       // all stored documents are removed
 	restarted bool       // a write has removed it because it had expired
@@ -214,7 +214,7 @@ func (t *KeyTx) typeOf(k *redisKey) rediskey.Type {
 	if k.own.now.HasValue {
 		return rediskey.String
 	}
-	for typ := rediskey.Hash; typ <= rediskey.List; typ++ {
+	for typ := rediskey.Hash; typ <= rediskey.LastType; typ++ {
 		if t.size(k, typ) > 0 {
 			return typ
 		}
@@ -286,11 +286,14 @@ func (t *KeyTx) container(key string) (*redisKey, rediskey.Type, *keyindex.Tree)
 
 // Rank implements redis.Keyspace.
 func (t *KeyTx) Rank(key string, score float64, member string) int64 {
-	_, _, tree := t.container(key)
+	_, typ, tree := t.container(key)
 	if tree == nil {
 		return 0
 	}
-	rank, err := tree.Rank(rediskey.ScoreKey(score, member))
+	if typ == rediskey.SortedSet {
+		member = rediskey.ScoreKey(score, member)
+	}
+	rank, err := tree.Rank(member)
 	t.fail(err)
 	return rank
 }
@@ -370,6 +373,9 @@ func (t *KeyTx) set(k *redisKey, d *keyDocument, next rediskey.Content) {
 
 // write gives a document a value, and returns the earlier one. The caller describes the change.
 func (t *KeyTx) write(key string, typ rediskey.Type, member, value string) (d *keyDocument, before string) {
+	if typ == rediskey.Stream {
+		t.fail(t.checkTakesStreams())
+	}
 	k := t.writable(key)
 	if k == nil {
 		return nil, ""
@@ -530,7 +536,7 @@ func (t *KeyTx) remove(k *redisKey) {
 		t.removeDocument(k, &k.own)
 	}
 	members := int64(0)
-	for typ := rediskey.Hash; typ <= rediskey.List; typ++ {
+	for typ := rediskey.Hash; typ <= rediskey.LastType; typ++ {
 		members += t.size(k, typ)
 	}
 	if members > int64(min(maxListedRemovals, t.core.limits.Writes/2)) {
@@ -541,7 +547,7 @@ func (t *KeyTx) remove(k *redisKey) {
 		return
 	}
 	var listed []*keyDocument
-	for typ := rediskey.Hash; typ <= rediskey.List; typ++ {
+	for typ := rediskey.Hash; typ <= rediskey.LastType; typ++ {
 		if t.size(k, typ) > 0 && t.tree(k, typ) != nil {
 			t.fail(k.trees[typ].Range(0, false, func(sortKey string) bool {
 				listed = append(listed, t.member(k, memberName{typ, rediskey.MemberOf(typ, sortKey)}))

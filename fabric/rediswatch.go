@@ -67,7 +67,7 @@ func (w *keyWaiting) notify(key watchedKey, ch *changelog.Change) {
 	written := ch.Type == changelog.Write
 	for watch, absent := range w.watches[key] {
 		if written || !absent { // deleting the remains of an expired key changes nothing
-			watch.changed.Store(true)
+			watch.notice()
 		}
 	}
 	if !written {
@@ -87,7 +87,7 @@ func (w *keyWaiting) notifyAll(concerns func(collection string) bool) {
 	for key, watches := range w.watches {
 		if concerns(key.collection) {
 			for watch := range watches {
-				watch.changed.Store(true)
+				watch.notice()
 			}
 		}
 	}
@@ -104,10 +104,24 @@ type KeyWatch struct {
 	names     map[watchedKey]string
 	expiresMs int64 // the first expiry of a key that existed; 0 for none
 	changed   atomic.Bool
+	changes   chan struct{} // capacity 1
 }
 
+func (w *KeyWatch) notice() {
+	w.changed.Store(true)
+	select {
+	case w.changes <- struct{}{}:
+	default:
+	}
+}
+
+// Changes signals after each change of a key. Signals that nobody has received yet become one.
+func (w *KeyWatch) Changes() <-chan struct{} { return w.changes }
+
 // NewWatch returns a watch without keys. The caller must close it.
-func (k *Keys) NewWatch() *KeyWatch { return &KeyWatch{keys: k, names: map[watchedKey]string{}} }
+func (k *Keys) NewWatch() *KeyWatch {
+	return &KeyWatch{keys: k, names: map[watchedKey]string{}, changes: make(chan struct{}, 1)}
+}
 
 // Add watches more keys. The collection need not exist.
 func (w *KeyWatch) Add(ctx context.Context, collection string, keys []string) error {

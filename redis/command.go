@@ -23,7 +23,7 @@ type Command struct {
 	Group    string
 	Syntax   string // of the arguments
 	Write    bool
-	Blocking bool
+	Blocking bool // it can wait; see Waits
 	NoScript bool // scripts may not call it
 	Keyless  bool // it is a data command that needs only the time of its Keyspace
 	Handler  Handler
@@ -34,9 +34,11 @@ type Command struct {
 
 // keyRange says which words of a command are keys.
 type keyRange struct {
-	first, last, step int  // a negative last counts from the end
-	counted           int  // the position of a number that says how many more keys follow it, or 0
-	sorted            bool // the options of SORT follow, which can name a destination
+	first, last, step int          // a negative last counts from the end
+	counted           int          // the position of a number that says how many more keys follow it, or 0
+	sorted            bool         // the options of SORT follow, which can name a destination
+	streams           bool         // the keys follow the word STREAMS
+	subcommands       *subcommands // the second word chooses one, and HELP has no key
 }
 
 // maxNameBytes is at least the length of the longest name of a command.
@@ -81,15 +83,20 @@ func Check(args []string) (*Command, Reply) {
 	if !c.accepts(len(args)) {
 		return nil, wrongArity(c.Name)
 	}
+	if list := c.keys.subcommands; list != nil {
+		if failure := list.check(c.Name, args); failure.Failed() {
+			return nil, failure
+		}
+	}
 	return c, Reply{}
 }
 
 // IsCommand reports whether the table has a command of this name, in any letter case.
 func IsCommand(name string) bool { return lookup(name) != nil }
 
-func (c *Command) accepts(words int) bool {
-	return words == c.Arity || c.Arity < 0 && words >= -c.Arity
-}
+func (c *Command) accepts(words int) bool { return hasArity(words, c.Arity) }
+
+func hasArity(words, arity int) bool { return words == arity || arity < 0 && words >= -arity }
 
 // unknown begins with Redis's words also for a command that is refused by name, because clients look for them to fall back.
 func unknown(args []string) Reply {
@@ -127,8 +134,11 @@ func (c *Command) Run(ks Keyspace, args []string) Reply {
 
 // Keys returns the keys among arguments that have passed Check, or nil if their number is malformed.
 func (c *Command) Keys(args []string) []string {
+	if c.keys.streams {
+		return slices.Clone(new(check).streamRead(args).keys)
+	}
 	var keys []string
-	if k := c.keys; k.first > 0 {
+	if k := c.keys; k.first > 0 && k.first < len(args) {
 		last := k.last
 		if last < 0 {
 			last += len(args)
@@ -152,8 +162,21 @@ func (c *Command) Keys(args []string) []string {
 	return keys
 }
 
+// Waits reports whether a command with these arguments can wait. The reads of streams do so only with BLOCK.
+func (c *Command) Waits(args []string) bool {
+	if c.keys.streams {
+		return new(check).streamRead(args).blocks
+	}
+	return c.Blocking
+}
+
 // Wait returns the keys that a blocking command waits for, and how long; 0 is for ever. Wrong arguments give a failure.
 func (c *Command) Wait(args []string) (keys []string, timeoutMs int64, failure Reply) {
+	var v check
+	if c.keys.streams {
+		r := v.streamRead(args)
+		return r.keys, r.timeoutMs, v.Reply
+	}
 	if r := c.Run(Empty(0), args); r.Failed() {
 		return nil, 0, r
 	}
@@ -164,6 +187,5 @@ func (c *Command) Wait(args []string) (keys []string, timeoutMs int64, failure R
 	case "blmove", "brpoplpush":
 		keys = keys[:1]
 	}
-	var v check
 	return keys, v.timeoutMs(timeout), Reply{}
 }

@@ -78,7 +78,7 @@ func TestSizesFromUsersAreBounded(t *testing.T) {
 		"append big " + strings.Repeat("x", 6000): "maximum allowed size",
 		"incrbyfloat n 1e999999999":               "not a valid float",
 		"keys " + strings.Repeat("*a", 600):       "more than 1024 bytes",
-		"XADD events * a b":                       "use a stream",
+		"PFADD visitors a":                        "use SADD",
 	} {
 		if r := m.do(line); !r.Failed() || !strings.Contains(r.Text, want) {
 			t.Errorf("%.40s gave %.80v, want an error with %q", line, r.Text, want)

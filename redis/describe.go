@@ -63,7 +63,7 @@ func (c *Command) describe() Reply {
 	add("pubsub", c.Handler == PubSub)
 	add("noscript", c.NoScript)
 	add("blocking", c.Blocking)
-	add("movablekeys", c.keys.counted > 0 || c.keys.sorted)
+	add("movablekeys", c.keys.counted > 0 || c.keys.sorted || c.keys.streams)
 	return Array(Bulk(c.Name), Integer(int64(c.Arity)), flags,
 		Integer(int64(c.keys.first)), Integer(int64(c.keys.last)), Integer(int64(c.keys.step)), none, none, none, none)
 }

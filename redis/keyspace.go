@@ -7,6 +7,7 @@ import "github.com/selvedge-db/selvedge/crdt/rediskey"
 // An expired key and a container without members are absent. The methods that take a type require that the key has it or is absent.
 // A string has the one member "". The value of a set's member is "". That of a sorted set's member is its score, in a form that
 // strconv.ParseFloat reads and that strconv.FormatFloat(score, 'g', -1, 64) writes. The members of a list are opaque positions.
+// Those of a stream are its records, see stream.go.
 //
 // After a failure, such as an exceeded limit, Err is set, reads find nothing, and the transaction writes nothing.
 type Keyspace interface {
@@ -43,9 +44,9 @@ type Keyspace interface {
 	// Size counts the members of a container.
 	Size(key string) int64
 	// Range visits the members of a container from an index on, or from it down, until visit returns false. Sorted sets are ordered by
-	// score and name, lists by position, others by a hash. visit must not write.
+	// score and name, lists by position, streams by name, others by a hash. visit must not write.
 	Range(key string, from int64, reverse bool, visit func(member, value string) bool)
-	// Rank counts the members of a sorted set that precede the given score and name.
+	// Rank counts the members of a sorted set that precede the given score and name, or those of a stream that precede the name.
 	Rank(key string, score float64, member string) int64
 	// ScanMembers is like ScanKeys for a hash, set or sorted set.
 	ScanMembers(key string, cursor uint64, count int, visit func(member, value string)) (next uint64)

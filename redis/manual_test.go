@@ -30,7 +30,7 @@ func TestManualListsTheCommands(t *testing.T) {
 
 func manualTables() string {
 	titles := map[string]string{
-		"string": "Strings", "bitmap": "Bitmaps", "hash": "Hashes", "list": "Lists", "set": "Sets", "sorted-set": "Sorted sets", "generic": "Keys",
+		"string": "Strings", "bitmap": "Bitmaps", "hash": "Hashes", "list": "Lists", "set": "Sets", "sorted-set": "Sorted sets", "stream": "Streams", "generic": "Keys",
 		"server": "Database and server", "scripting": "Scripts", "pubsub": "Publish and subscribe", "transactions": "Transactions", "connection": "Connection",
 	}
 	var out strings.Builder

@@ -66,8 +66,11 @@ func (v *check) popAny(ks Keyspace, keys []string, t rediskey.Type, count int64,
 
 // Pops returns the type of the keys that a blocking command waits for.
 func (c *Command) Pops() rediskey.Type {
-	if c.Group == "sorted-set" {
+	switch c.Group {
+	case "sorted-set":
 		return rediskey.SortedSet
+	case "stream":
+		return rediskey.Stream
 	}
 	return rediskey.List
 }

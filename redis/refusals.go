@@ -16,8 +16,6 @@ type Refusal struct {
 func Refusals() []Refusal { return slices.Clone(refusals) }
 
 var refusals = []Refusal{
-	{"Redis streams are", "use a stream of the fabric, or a list as a queue",
-		strings.Fields("xack xadd xautoclaim xclaim xdel xgroup xinfo xlen xpending xrange xread xreadgroup xrevrange xsetid xtrim")},
 	{"geo commands are", "use documents with a geo index",
 		strings.Fields("geoadd geodist geohash geopos georadius georadius_ro georadiusbymember georadiusbymember_ro geosearch geosearchstore")},
 	{"HyperLogLog is", "use SADD and SCARD", strings.Fields("pfadd pfcount pfdebug pfmerge pfselftest")},

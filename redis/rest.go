@@ -127,6 +127,8 @@ func restValue(r Reply, scoresAsText bool) value.Value {
 		default:
 			return value.Float(f)
 		}
+	case KindKeyed:
+		return restValue(r.Pairs(), scoresAsText)
 	case KindArray, KindSet, KindMap, KindPairs, KindPush:
 		items := make([]value.Value, len(r.Items))
 		for i, item := range r.Items {

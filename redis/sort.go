@@ -65,7 +65,7 @@ func sortKey(mayStore bool) runner {
 			return v.Reply
 		}
 		t := ks.Type(args[1])
-		if t == rediskey.String || t == rediskey.Hash {
+		if t == rediskey.String || t == rediskey.Hash || t == rediskey.Stream {
 			return Error(errWrongType)
 		}
 		values := v.sortedValues(ks, v.sortedElements(ks, args[1], t, o), o.gets)

@@ -42,6 +42,7 @@ var (
 	countedAt2 = keyRange{counted: 2}
 	storedKeys = keyRange{first: 1, last: 1, step: 1, counted: 2}
 	sortedKeys = keyRange{first: 1, last: 1, step: 1, sorted: true}
+	streamKeys = keyRange{streams: true}
 )
 
 func table() []*Command {
@@ -52,6 +53,7 @@ func table() []*Command {
 		group("list", Data, listRows),
 		group("set", Data, setRows),
 		group("sorted-set", Data, sortedSetRows),
+		group("stream", Data, streamRows),
 		group("generic", Data, genericRows),
 		group("server", Data, serverRows),
 		group("scripting", Script, scriptRows),
@@ -207,6 +209,34 @@ var sortedSetRows = []row{
 	{"zscore", 3, reads, oneKey, zscore, "key member"},
 	{"zunion", -3, reads, countedAt1, combineSorted("zunion", union), "numkeys key ... [WEIGHTS weight ...] [AGGREGATE SUM|MIN|MAX] [WITHSCORES]"},
 	{"zunionstore", -4, writes, storedKeys, storeSorted("zunionstore", union), "destination numkeys key ... [WEIGHTS weight ...] [AGGREGATE SUM|MIN|MAX]"},
+}
+
+var streamRows = []row{
+	{"xack", -4, writes, oneKey, xack, "key group id ..."},
+	{"xadd", -5, writes, oneKey, xadd, "key [NOMKSTREAM] [MAXLEN|MINID [=|~] threshold [LIMIT count]] *|ms-*|id field value ..."},
+	{"xautoclaim", -6, writes, oneKey, xautoclaim, "key group consumer ms start [COUNT count] [JUSTID]"},
+	{"xclaim", -6, writes, oneKey, xclaim, "key group consumer ms id ... [IDLE ms] [TIME ms] [RETRYCOUNT count] [FORCE] [JUSTID] [LASTID id]"},
+	{"xdel", -3, writes, oneKey, xdel, "key id ..."},
+	withSubcommands("xgroup", writes, subcommands{
+		{"create", -5, xgroupCreate, "key group id [MKSTREAM] [ENTRIESREAD count]"},
+		{"setid", -5, xgroupSetID, "key group id [ENTRIESREAD count]"},
+		{"destroy", 4, xgroupDestroy, "key group"},
+		{"createconsumer", 5, xgroupCreateConsumer, "key group consumer"},
+		{"delconsumer", 5, xgroupDelConsumer, "key group consumer"},
+	}),
+	withSubcommands("xinfo", reads, subcommands{
+		{"stream", -3, xinfoStream, "key [FULL [COUNT count]]"},
+		{"groups", 3, xinfoGroups, "key"},
+		{"consumers", 4, xinfoConsumers, "key group"},
+	}),
+	{"xlen", 2, reads, oneKey, xlen, "key"},
+	{"xpending", -3, reads, oneKey, xpending, "key group [[IDLE ms] start end count [consumer]]"},
+	{"xrange", -4, reads, oneKey, xrange(front), "key start end [COUNT count]"},
+	{"xread", -4, blocks, streamKeys, xread, "[COUNT count] [BLOCK ms] STREAMS key ... id ..."},
+	{"xreadgroup", -7, writes | blocks, streamKeys, xread, "GROUP group consumer [COUNT count] [BLOCK ms] [NOACK] STREAMS key ... id ..."},
+	{"xrevrange", -4, reads, oneKey, xrange(back), "key end start [COUNT count]"},
+	{"xsetid", -3, writes, oneKey, xsetid, "key id [ENTRIESADDED count] [MAXDELETEDID id]"},
+	{"xtrim", -4, writes, oneKey, xtrim, "key MAXLEN|MINID [=|~] threshold [LIMIT count]"},
 }
 
 var genericRows = []row{

@@ -39,8 +39,16 @@ type PopResult struct {
 	Waiter string
 }
 
+// place tells a waiter when to try. It is a *fabric.KeyWaiter for a pop, and a streamWatch for a read of streams.
+type place interface {
+	Ready() <-chan struct{}
+	Begin(allKeys bool) (hasTurn bool)
+	Block(exhausted bool)
+	Close()
+}
+
 type waiter struct {
-	*fabric.KeyWaiter
+	place
 	fabric   *fabric.Fabric
 	deadline time.Duration // monotonic; 0 for none
 	tries    int
@@ -55,7 +63,7 @@ func (w *waiter) observed() *fabric.Fabric { return w.fabric }
 // TryPop runs a blocking command without waiting for a push.
 func TryPop(ctx context.Context, s *api.Service, c *api.Call, p Pop) (PopResult, error) {
 	cmd, _ := redis.Check(p.Command)
-	if cmd == nil || !cmd.Blocking {
+	if cmd == nil || !cmd.Waits(p.Command) {
 		return PopResult{}, api.Fail(api.BadParameter, "the command is no blocking pop")
 	}
 	keys, timeoutMs, failure := cmd.Wait(p.Command)
@@ -68,23 +76,28 @@ func TryPop(ctx context.Context, s *api.Service, c *api.Call, p Pop) (PopResult,
 	held, w := take[*waiter](ctx, s, c, p.Waiter)
 	if held == nil {
 		now := s.Monotonic()
-		w = &waiter{KeyWaiter: c.Fabric.Keys().NewWaiter(p.Collection, keys, cmd.Pops(), int64(now)), fabric: c.Fabric, allKeys: true}
+		w = &waiter{fabric: c.Fabric, allKeys: true}
+		var err error
+		if cmd.Pops() != rediskey.Stream {
+			w.place = c.Fabric.Keys().NewWaiter(p.Collection, keys, cmd.Pops(), int64(now))
+		} else if w.place, err = watchStreams(ctx, c, p.Collection, keys); err != nil {
+			return PopResult{}, err
+		}
 		if timeoutMs > 0 {
 			w.deadline = now + max(time.Duration(timeoutMs)*time.Millisecond, minHomeWait)
 		}
-		var err error
 		if held, err = s.Connections.Hold(ownerOf(c), w, waiterTTL); err != nil {
 			w.Close()
 			return PopResult{}, errTooManyLeases()
 		}
 	}
-	reply, popped, err := w.try(ctx, s, c, Batch{Collection: p.Collection, Commands: [][]string{p.Command}, Write: true})
+	reply, popped, err := w.try(ctx, s, c, Batch{Collection: p.Collection, Commands: [][]string{p.Command}, Write: cmd.Write})
 	if popped || err != nil {
 		held.Drop()
 		return PopResult{Reply: reply}, err
 	}
 	held.Return()
-	return PopResult{Reply: redis.Reply{Kind: redis.KindNullArray}, Waiter: held.ID}, nil
+	return PopResult{Reply: redis.Reply{Kind: redis.KindNullArray, Items: reply.Items}, Waiter: held.ID}, nil
 }
 
 // try runs the command once. Unless it fails or has a reply for the client, the waiter is blocked afterwards.
@@ -93,14 +106,20 @@ func (w *waiter) try(ctx context.Context, s *api.Service, c *api.Call, b Batch) 
 	defer cancel()
 	t := &popTry{waiter: w, isFirst: w.tries == 0, cancel: cancel}
 	hasTurn := w.Begin(w.allKeys)
-	replies, err := (&execution{ctx: ctx, service: s, call: c, Batch: b, pop: t}).run()
+	x := &execution{ctx: ctx, service: s, call: c, Batch: b, pop: t}
+	run := x.run
+	if _, ofStreams := w.place.(streamWatch); ofStreams {
+		run = x.readStreams
+	}
+	replies, err := run()
 	w.tries, w.ready, w.stalled = w.tries+1, false, w.stalled && hasTurn // a try of one key says nothing about the homes of the others
 	switch abandoned := t.end(); {
-	case err == nil && replies[0].Kind != redis.KindNull && replies[0].Kind != redis.KindNullArray:
+	case err == nil && !isNull(replies[0]):
 		return replies[0], true, nil
 	case err == nil:
 		w.allKeys, w.answered = false, true
 		w.Block(true)
+		return replies[0], false, nil
 	case abandoned && t.isFirst:
 		w.ready = true
 		w.Block(false)
@@ -112,6 +131,8 @@ func (w *waiter) try(ctx context.Context, s *api.Service, c *api.Call, b Batch) 
 	}
 	return redis.Reply{}, false, nil
 }
+
+func isNull(r redis.Reply) bool { return r.Kind == redis.KindNull || r.Kind == redis.KindNullArray }
 
 func isUnreachable(e *api.Error) bool {
 	return (e.Code == api.HomeUnreachable || e.Code == api.DeputyUnreachable) && !e.InDoubt
@@ -138,21 +159,29 @@ func (t *popTry) attempt(x *execution, tx *fabric.KeyTx) error {
 		t.cancel()
 		return api.Fail(api.HomeUnreachable, "nothing was popped: the home of a key did not answer in time")
 	}
-	err := x.runCommands(waiterKeys{tx, t.waiter})
+	var keys redis.Keyspace = tx
+	if turns, ok := t.waiter.place.(*fabric.KeyWaiter); ok {
+		keys = waiterKeys{tx, turns, t.waiter.answered}
+	}
+	err := x.runCommands(keys)
 	switch t.committing = !tx.LacksHome(); {
 	case t.committing:
 	case t.isFirst:
 		t.overdue = true
 		t.cancel()
 	case t.stopTimer == nil && t.waiter.deadline != 0:
-		timer, stop := context.WithTimeout(context.Background(), t.waiter.deadline-x.service.Monotonic())
-		forget := context.AfterFunc(timer, t.expire)
-		t.stopTimer = func() {
-			forget()
-			stop()
-		}
+		t.expireAfter(t.waiter.deadline - x.service.Monotonic())
 	}
 	return err
+}
+
+func (t *popTry) expireAfter(wait time.Duration) {
+	timer, stop := context.WithTimeout(context.Background(), wait)
+	forget := context.AfterFunc(timer, t.expire)
+	t.stopTimer = func() {
+		forget()
+		stop()
+	}
 }
 
 func (t *popTry) expire() {
@@ -176,12 +205,13 @@ func (t *popTry) end() (abandoned bool) {
 // waiterKeys hides the keys from which a waiter must not pop.
 type waiterKeys struct {
 	*fabric.KeyTx
-	waiter *waiter
+	waiter   *fabric.KeyWaiter
+	answered bool
 }
 
 // Type implements redis.Keyspace.
 func (k waiterKeys) Type(key string) rediskey.Type {
-	return k.waiter.Type(k.KeyTx, key, !k.waiter.answered)
+	return k.waiter.Type(k.KeyTx, key, !k.answered)
 }
 
 // yieldToWaiters lets blocked clients take what earlier writes have given them, before a batch sees their keys.

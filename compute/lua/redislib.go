@@ -157,6 +157,8 @@ func (s *state) toLua(r redis.Reply) interp.Value {
 		return float64(r.Int)
 	case redis.KindBulk, redis.KindDouble, redis.KindVerbatim:
 		return r.Text
+	case redis.KindKeyed:
+		r = r.Pairs()
 	}
 	values := make([]interp.Value, len(r.Items))
 	for i, item := range r.Items {
@@ -185,18 +187,14 @@ func (s *state) toLua3(r redis.Reply) (v interp.Value, differs bool) {
 			s.machine.RawSet(t, s.toLua(item), true)
 		}
 		return tagged("set", t), true
-	case redis.KindMap:
+	case redis.KindMap, redis.KindKeyed:
 		t := &interp.Table{}
 		for i := 1; i < len(r.Items); i += 2 {
 			s.machine.RawSet(t, s.toLua(r.Items[i-1]), s.toLua(r.Items[i]))
 		}
 		return tagged("map", t), true
 	case redis.KindPairs:
-		t := &interp.Table{}
-		for i := 1; i < len(r.Items); i += 2 {
-			t.SetInt((i+1)/2, s.toLua(redis.Array(r.Items[i-1:i+1]...)))
-		}
-		return t, true
+		return s.toLua(r.Pairs()), true
 	}
 	return nil, false
 }

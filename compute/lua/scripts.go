@@ -221,10 +221,12 @@ func (h *host) command(args []string) redis.Reply {
 		return redis.Error("ERR Unknown Redis command called from script")
 	case c == nil:
 		return redis.Error("ERR Wrong number of args calling Redis command from script")
-	case c.NoScript, c.Blocking:
+	case c.NoScript, c.Blocking && c.Group != "stream":
 		return redis.Error("ERR This Redis command is not allowed from script")
 	case h.readOnly && c.Write:
 		return redis.Error("ERR Write commands are not allowed from read-only scripts.")
+	case c.Waits(args):
+		return redis.Error("ERR " + args[0] + " command is not allowed with BLOCK option from scripts")
 	}
 	return h.call(args)
 }

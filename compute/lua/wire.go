@@ -43,7 +43,7 @@ func cutReply(b []byte, depth int) (r redis.Reply, rest []byte, ok bool) {
 		head[i], b = n, b[size:]
 	}
 	kind, length, count := uint64(head[0]), uint64(head[2]), uint64(head[3])
-	if kind >= uint64(redis.KindPush) || length > uint64(len(b)) || depth > maxReplyDepth {
+	if kind == uint64(redis.KindPush) || kind > uint64(redis.KindKeyed) || length > uint64(len(b)) || depth > maxReplyDepth {
 		return r, nil, false
 	}
 	r, b = redis.Reply{Kind: redis.Kind(kind), Int: head[1], Text: string(b[:length])}, b[length:]

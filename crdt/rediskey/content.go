@@ -22,6 +22,7 @@ import (
 //	{"key":"tags","member":"new","type":"set"}
 //	{"key":"board","member":"p1","score":12.5,"type":"zset"}
 //	{"key":"jobs","position":"80000000…","type":"list","value":"resize"}
+//	{"key":"log","member":"entry/…","type":"stream","value":"5:event4:done"}
 //
 // Bytes that are no UTF-8 stand in keyBase64, memberBase64 or valueBase64.
 type Content struct {
@@ -42,7 +43,7 @@ func (c *Content) AppendJSON(dst []byte) []byte {
 	}
 	dst = appendBytes(dst, `"key`, c.Key)
 	switch c.Type {
-	case Hash, Set, SortedSet:
+	case Hash, Set, SortedSet, Stream:
 		dst = appendBytes(dst, `,"member`, c.Member)
 	case List:
 		dst = append(hex.AppendEncode(append(dst, `,"position":"`...), []byte(c.Member)), '"')
@@ -187,6 +188,8 @@ func FromDocument(key string, document value.Value) (Content, error) {
 		return c, errors.New("its expiry is not possible")
 	case c.Type == List && !IsPosition(c.Member):
 		return c, errors.New("its position is not possible")
+	case c.Type == Stream && c.Member == "":
+		return c, errors.New("its member has no name")
 	case c.Type == SortedSet && !isScore(c.Value):
 		return c, errors.New("its score is no number")
 	}

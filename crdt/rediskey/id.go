@@ -21,7 +21,7 @@ const (
 	// KeyChars is the length of the _key of a key's document, which begins that of each member.
 	KeyChars    = len(Prefix) + digestChars
 	memberChars = KeyChars + 1 + digestChars
-	typeLetters = "..hszl" // by Type
+	typeLetters = "..hszlx" // by Type
 )
 
 // Digest identifies a name of any length: the first 128 bits of its SHA-256.

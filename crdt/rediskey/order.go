@@ -17,7 +17,7 @@ func (c *Content) SortKey(id ID) string {
 	case SortedSet:
 		score, _ := strconv.ParseFloat(c.Value, 64) // a sum beyond the range counts as infinite
 		return ScoreKey(score, c.Member)
-	case List:
+	case List, Stream:
 		return c.Member
 	}
 	return string(id.Member[:])
@@ -51,7 +51,7 @@ func MemberOf(t Type, sortKey string) Digest {
 	switch t {
 	case SortedSet:
 		return DigestOf(sortKey[scoreBytes:])
-	case List:
+	case List, Stream:
 		return DigestOf(sortKey)
 	}
 	return Digest([]byte(sortKey))

@@ -1,5 +1,5 @@
 // Package rediskey merges the documents of Redis keys. A key is one document, which has its string and its expiry, and each member of
-// a hash, set, sorted set or list is another.
+// a hash, set, sorted set, list or stream is another.
 //
 // A document holds at most one value, one sum of increments and one expiry for each origin. Every change first removes those that its
 // transaction had seen, so a removal takes only what it saw. The latest value shows, or the best score of ZADD GT or LT. The sums
@@ -17,9 +17,13 @@ const (
 	Set
 	SortedSet
 	List
+	Stream // needs feature.Repairs
 )
 
-var typeNames = [...]string{"none", "string", "hash", "set", "zset", "list"}
+// LastType is the highest type.
+const LastType = Stream
+
+var typeNames = [...]string{"none", "string", "hash", "set", "zset", "list", "stream"}
 
 // String returns the name that the command TYPE gives.
 func (t Type) String() string { return typeNames[t] }

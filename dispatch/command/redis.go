@@ -60,14 +60,19 @@ func codeRedisReply(c *Coder, r *redis.Reply) {
 	c.depth--
 }
 
-// RedisPop tries a blocking pop once. If that finds nothing, the result has a waiter for RedisAwaitPush and the next try.
+// RedisPop tries a blocking pop, or a blocking read of streams, once. If that finds nothing, the result has a waiter for RedisAwaitPush and the next try.
 type RedisPop verbs.Pop
 
 // Name implements Command.
 func (RedisPop) Name() string { return "redis-pop" }
 
 // Address implements Command.
-func (p RedisPop) Address() Address { return redisAddress("runRedis", p.Collection) }
+func (p RedisPop) Address() Address {
+	if cmd, _ := redis.Check(p.Command); cmd != nil && !cmd.Write {
+		return redisAddress("readRedis", p.Collection)
+	}
+	return redisAddress("runRedis", p.Collection)
+}
 
 // Run implements Command.
 func (p RedisPop) Run(ctx context.Context, s *api.Service, c *api.Call) (verbs.PopResult, error) {

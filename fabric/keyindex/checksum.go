@@ -50,7 +50,7 @@ func (x *Index) keyChecksum(key rediskey.Digest, check func() error) (sum uint64
 		return 0, err
 	}
 	sum = uint64(head.Sizes[rediskey.String]) * Entry{SortKey: stringSortKey}.Checksum(key, rediskey.String)
-	for typ := rediskey.Hash; typ <= rediskey.List; typ++ {
+	for typ := rediskey.Hash; typ <= rediskey.LastType; typ++ {
 		tree, err := x.Tree(key, typ, &head)
 		if err != nil {
 			return 0, err

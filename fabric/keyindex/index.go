@@ -29,7 +29,8 @@ const (
 	pageLetter   = 'p'
 	expiryLetter = 'x'
 
-	version = 1 // begins each head and page
+	version       = 1 // begins each head and page
+	streamVersion = 2 // begins the head of a stream instead
 )
 
 // Index reads the index of one collection.
@@ -66,11 +67,12 @@ func corrupt(key []byte, cause error) error {
 	return fmt.Errorf("index of Redis keys, record %x: %w: %w", key, kv.ErrCorrupt, cause)
 }
 
-// Head says what a key holds. Its stored form is the version, and then both numbers of each type.
+// Head says what a key holds. Its stored form is the version, and then both numbers of each type. Version 1 ends with
+// the lists, and stays in use for all other keys than streams, because the previous release must read them.
 type Head struct {
 	// Sizes counts the members by type; a string counts as one. Several are set only after concurrent writes.
-	Sizes    [rediskey.List + 1]int64
-	lastPage [rediskey.List + 1]uint64
+	Sizes    [rediskey.LastType + 1]int64
+	lastPage [rediskey.LastType + 1]uint64
 }
 
 // Type returns the type that shows.
@@ -82,8 +84,12 @@ func (h *Head) Type() rediskey.Type {
 }
 
 func (h *Head) appendTo(dst []byte) []byte {
-	dst = append(dst, version)
-	for t := rediskey.String; t <= rediskey.List; t++ {
+	form, last := byte(version), rediskey.List
+	if h.Sizes[rediskey.Stream] > 0 {
+		form, last = streamVersion, rediskey.Stream
+	}
+	dst = append(dst, form)
+	for t := rediskey.String; t <= last; t++ {
 		dst = codec.AppendUvarint(codec.AppendUvarint(dst, uint64(h.Sizes[t])), h.lastPage[t])
 	}
 	return dst
@@ -91,10 +97,13 @@ func (h *Head) appendTo(dst []byte) []byte {
 
 func (h *Head) decode(data []byte) error {
 	r := codec.NewReader("head of a Redis key", data)
-	if r.Byte() != version {
+	last := rediskey.List
+	if form := r.Byte(); form == streamVersion {
+		last = rediskey.Stream
+	} else if form != version {
 		r.FailNewer("the version is not known")
 	}
-	for t := rediskey.String; t <= rediskey.List; t++ {
+	for t := rediskey.String; t <= last; t++ {
 		h.Sizes[t], h.lastPage[t] = int64(r.Uvarint()), r.Uvarint()
 	}
 	return r.Done()

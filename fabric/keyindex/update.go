@@ -68,7 +68,7 @@ type Update struct {
 type keyUpdate struct {
 	digest       rediskey.Digest
 	before, head Head
-	trees        [rediskey.List + 1]*Tree
+	trees        [rediskey.LastType + 1]*Tree
 }
 
 type expiryUpdate struct {
@@ -202,7 +202,7 @@ func (u *Update) Flush(w Writer) (clashes []Clash, err error) {
 
 func (u *Update) appendClashes(clashes []Clash, k *keyUpdate) ([]Clash, error) {
 	shown := k.head.Type()
-	for typ := shown + 1; typ <= rediskey.List; typ++ {
+	for typ := shown + 1; typ <= rediskey.LastType; typ++ {
 		size := k.head.Sizes[typ]
 		if size == 0 || size <= k.before.Sizes[typ] && k.before.Type() != typ {
 			continue

@@ -50,8 +50,8 @@ func (q *request) answerRedis(commands [][]string, isPipeline bool) error {
 		if cmd == nil {
 			return api.Fail(api.BadParameter, "%s", failure.Text)
 		}
-		if cmd.Blocking {
-			return api.Fail(api.BadParameter, "%s waits, which needs a connection in the protocol of Redis: use the pop that does not wait", cmd.Name)
+		if cmd.Waits(args) {
+			return api.Fail(api.BadParameter, "%s waits, which needs a connection in the protocol of Redis: use the form that does not wait", cmd.Name)
 		}
 		batch.Write = batch.Write || cmd.Write
 	}

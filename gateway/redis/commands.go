@@ -40,7 +40,7 @@ func (c *conn) handle(args []string, size int) {
 	if c.server.counters.commands.Add(1); cmd != nil {
 		c.lastCommand = cmd.Name
 	}
-	if cmd != nil && c.login.accepted && c.transaction == nil && c.subscriber == nil && isPipelined(cmd) {
+	if cmd != nil && c.login.accepted && c.transaction == nil && c.subscriber == nil && isPipelined(cmd, args) {
 		if c.pipeline.add(cmd, args, size); len(c.pipeline.commands) == maxPipelineCommands {
 			c.runPipeline()
 		}
@@ -59,7 +59,7 @@ func (c *conn) handle(args []string, size int) {
 		c.queue(cmd, args, size)
 	case isSubscription(cmd.Name):
 		c.changeSubscriptions(cmd.Name, args[1:], size)
-	case cmd.Blocking:
+	case cmd.Waits(args):
 		c.reply(c.pop(cmd, args, size))
 	case usesKeys(cmd):
 		c.reply(c.runAlone(args, size))
@@ -73,8 +73,8 @@ func usesKeys(cmd *redis.Command) bool {
 	return cmd.Handler == redis.Script || cmd.Handler == redis.PubSub || cmd.Handler == redis.Data && !cmd.Keyless
 }
 
-func isPipelined(cmd *redis.Command) bool {
-	return cmd.Handler == redis.Data && !cmd.Blocking && usesKeys(cmd)
+func isPipelined(cmd *redis.Command, args []string) bool {
+	return cmd.Handler == redis.Data && !cmd.Waits(args) && usesKeys(cmd)
 }
 
 func precedesLogin(name string) bool {

@@ -45,7 +45,7 @@ func (c *conn) pop(cmd *redis.Command, args []string, size int) redis.Reply {
 	}
 	left, try := c.countdown(timeoutMs), command.RedisPop{Collection: c.collection, Command: args}
 	result, err := run(c, try, size)
-	if try.Waiter = result.Waiter; try.Waiter != "" {
+	if try.Waiter, try.Command = result.Waiter, redis.Resume(args, result.Reply); try.Waiter != "" {
 		c.untilClosed(func() { result, err = c.awaitPop(&try, left) })
 	}
 	if err == nil && result.Waiter == "" {
@@ -73,7 +73,7 @@ func (c *conn) awaitPop(try *command.RedisPop, left func() int64) (verbs.PopResu
 		if err != nil || result.Waiter == "" {
 			return result, err
 		}
-		try.Waiter = result.Waiter
+		try.Waiter, try.Command = result.Waiter, redis.Resume(try.Command, result.Reply)
 	}
 	return result, nil
 }

@@ -39,6 +39,8 @@ func (v Version) appendAs2(dst []byte, r redis.Reply) []byte {
 		return appendNumber(dst, ':', r.Int)
 	case redis.KindDouble, redis.KindVerbatim:
 		return appendBlob(dst, '$', r.Text)
+	case redis.KindKeyed:
+		return v.Append(dst, r.Pairs())
 	}
 	return v.appendItems(dst, '*', len(r.Items), r.Items)
 }
@@ -58,7 +60,7 @@ func (v Version) appendAs3(dst []byte, r redis.Reply) []byte {
 		return v.appendItems(dst, '~', len(r.Items), r.Items)
 	case redis.KindPush:
 		return v.appendItems(dst, '>', len(r.Items), r.Items)
-	case redis.KindMap:
+	case redis.KindMap, redis.KindKeyed:
 		return v.appendItems(dst, '%', len(r.Items)/2, r.Items)
 	case redis.KindPairs:
 		dst = appendNumber(dst, '*', int64(len(r.Items)/2))
