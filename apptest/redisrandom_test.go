@@ -165,7 +165,7 @@ func (d *redisDice) command() []string {
 	if d.IntN(6) == 0 {
 		args = d.damage(args)
 	}
-	if name == "flushdb" && d.IntN(10) > 0 {
+	if name == "flushdb" && d.IntN(6) > 0 {
 		args = append(args, "now")
 	}
 	d.tame(args)

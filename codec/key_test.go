@@ -98,6 +98,20 @@ func TestIntentsOfRedisCommandsKeepTheirFormat(t *testing.T) {
 	}
 }
 
+func TestRedisStreamsKeepTheirFormat(t *testing.T) {
+	t.Parallel()
+	const sample = "01017200017e010f0506016b0673747265616d0176"
+	c := rediskey.Change{Names: rediskey.Names{Key: "k", Type: rediskey.Stream, Member: "stream"}, Clear: true, HasValue: true, Value: "v"}
+	body := codec.AppendChange(nil, codec.Change{Kind: codec.Document, Collection: "r", Key: "~", Ops: []crdt.Op{crdt.KeyOp(&c)}})
+	if changes, err := codec.DecodeChanges(body); err != nil || *changes[0].Ops[0].Key != c || hex.EncodeToString(body) != sample {
+		t.Errorf("the body %x is read as %+v, %v", body, changes, err)
+	}
+	content, _ := c.Replacement()
+	if key, text := c.ID().AppendKey(nil), content.AppendJSON(nil); key[rediskey.KeyChars] != 'x' || string(text) != `{"key":"k","member":"stream","type":"stream","value":"v"}` {
+		t.Errorf("the document %s is %s", key, text)
+	}
+}
+
 func TestReplacementOfARedisKeyEqualsItsMerge(t *testing.T) {
 	t.Parallel()
 	replacements := 0

@@ -14,7 +14,7 @@ import (
 
 func filled() *memory {
 	m := newMemory()
-	for _, line := range []string{"set n 5", "hset h a 1 b x", "rpush l a b a", "sadd s a b", "zadd z 1 a 2 b"} {
+	for _, line := range []string{"set n 5", "hset h a 1 b x", "rpush l a b a", "sadd s a b", "zadd z 1 a 2 b", "xadd x 1 a b", "xgroup create x g 0"} {
 		m.do(line)
 	}
 	return m
@@ -123,13 +123,14 @@ func TestHotCommandsAllocateOnlyTheirResult(t *testing.T) {
 func TestWait(t *testing.T) {
 	t.Parallel()
 	for line, want := range map[string]string{
-		"blpop a b 0":                 "[a b] 0 ",
-		"bzpopmin a 0.0001":           "[a] 1 ",
-		"blmove a b left right 1.5":   "[a] 1500 ",
-		"brpoplpush a b 1e15":         "[a] 3153600000000 ",
-		"blmpop 2 2 a b left count 3": "[a b] 2000 ",
-		"bzmpop 2 3 a b min":          "[] 0 ERR syntax error",
-		"brpop a -1":                  "[] 0 ERR timeout is negative",
+		"blpop a b 0":                   "[a b] 0 ",
+		"bzpopmin a 0.0001":             "[a] 1 ",
+		"blmove a b left right 1.5":     "[a] 1500 ",
+		"brpoplpush a b 1e15":           "[a] 3153600000000 ",
+		"blmpop 2 2 a b left count 3":   "[a b] 2000 ",
+		"bzmpop 2 3 a b min":            "[] 0 ERR syntax error",
+		"xread block 5 streams a b 0 $": "[a b] 5 ",
+		"brpop a -1":                    "[] 0 ERR timeout is negative",
 	} {
 		args := strings.Fields(line)
 		c, _ := Check(args)
@@ -193,7 +194,7 @@ func TestRESTForm(t *testing.T) {
 // FuzzCommand checks that no arguments cause a panic, and that reads and failed commands write nothing.
 func FuzzCommand(f *testing.F) {
 	for _, c := range Commands() {
-		for _, rest := range []string{" l 1 -9223372036854775808", " 9223372036854775807 z z 0", " z 0x1p-2 a", " s"} {
+		for _, rest := range []string{" l 1 -9223372036854775808", " 9223372036854775807 z z 0", " z 0x1p-2 a", " s", " x g c 0 1 force", " x maxlen 0 * a"} {
 			f.Add(c.Name + rest)
 		}
 	}

@@ -50,6 +50,11 @@ func (k *memoryKey) index(member string) int {
 	return slices.IndexFunc(k.entries, func(e entry) bool { return e.name == member })
 }
 
+func (k *memoryKey) rankOfName(name string) int {
+	rank, _ := slices.BinarySearchFunc(k.entries, name, func(e entry, name string) int { return strings.Compare(e.name, name) })
+	return rank
+}
+
 func (m *memory) Err() error                       { return nil }
 func (m *memory) NowMs() int64                     { return 1_000_000 }
 func (m *memory) Random() uint64                   { return m.random.Uint64() }
@@ -89,6 +94,8 @@ func (m *memory) Put(key string, t rediskey.Type, member, value string) {
 	k := m.writable(key, t)
 	if i := k.index(member); i >= 0 {
 		k.entries[i].value = value
+	} else if t == rediskey.Stream {
+		k.entries = slices.Insert(k.entries, k.rankOfName(member), entry{member, value})
 	} else {
 		k.entries = append(k.entries, entry{member, value})
 	}
@@ -143,6 +150,9 @@ func (m *memory) Range(key string, from int64, reverse bool, visit func(member, 
 
 func (m *memory) Rank(key string, score float64, member string) int64 {
 	m.reads++
+	if k := m.at(key); k.t == rediskey.Stream {
+		return int64(k.rankOfName(member))
+	}
 	rank, _ := slices.BinarySearchFunc(m.at(key).entries, member, func(e entry, name string) int { return e.compare(score, name) })
 	return int64(rank)
 }

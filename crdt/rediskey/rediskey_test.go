@@ -13,10 +13,11 @@ import (
 func FuzzContent(f *testing.F) {
 	f.Add("k", "m", "1.5", byte(rediskey.SortedSet), int64(0))
 	f.Add("\xff", "\"\\\n", "\x00\":", byte(rediskey.Hash), int64(0))
+	f.Add("k", "stream", "3:1-0", byte(rediskey.Stream), int64(0))
 	f.Add("", "", `{"key":"k","type":"string","value":"\`, byte(rediskey.String), int64(9))
 	f.Fuzz(func(t *testing.T, key, member, text string, typ byte, expiresMs int64) {
 		_, _ = rediskey.ParseContent([]byte(text)) // any text is read or refused
-		c := rediskey.Content{Names: rediskey.Names{Key: key, Type: 1 + rediskey.Type(typ+4)%5, Member: member}, HasValue: true, Value: text, ExpiresMs: expiresMs}
+		c := rediskey.Content{Names: rediskey.Names{Key: key, Type: 1 + rediskey.Type(typ-1)%rediskey.LastType, Member: member}, HasValue: true, Value: text, ExpiresMs: expiresMs}
 		switch c.Type {
 		case rediskey.String:
 			c.Member = ""

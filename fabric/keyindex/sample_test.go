@@ -55,3 +55,16 @@ func TestIndexOfVersion1(t *testing.T) {
 		t.Errorf("it has %d keys, %d members, the rank %d and the expiry %d; %v", count, tree.Size(), rank, expiresMs, err)
 	}
 }
+
+func TestHeadOfAStreamHasVersion2(t *testing.T) {
+	t.Parallel()
+	const sample = "02" + "00000000000000000000" + "0100"
+	db, key := memory.New(memory.Options{}), rediskey.DigestOf("k")
+	update := keyindex.Update{Index: keyindex.Index{Reader: db, Keys: layout.NewKeys(1), Collection: 9}}
+	must(t, update.Apply(&keyindex.Change{Key: key, Type: rediskey.Stream, After: keyindex.Entry{SortKey: "stream"}}))
+	var written recorder
+	_, err := update.Flush(&written)
+	if must(t, err); !strings.Contains(written.String(), fmt.Sprintf("%x %s\n", key, sample)) {
+		t.Errorf("the index is stored as\n%s", written.String())
+	}
+}
