@@ -201,6 +201,10 @@ func (x *execution) read(strong bool) error {
 		keys = x.documentKeys()
 	}
 	if err := x.service.AwaitReadable(x.ctx, c, x.Collection, keys...); err != nil {
+		// A connection waits on after this error. The other reads of edition 1 keep their released one.
+		if e := api.AsError(err); strong && e.Code == api.DeadlineExceeded && (x.pop != nil || c.Has(edition.StrongRedis)) {
+			return api.Fail(api.HomeUnreachable, "nothing was read: the home of a key in %s does not answer", x.Collection).WithCause(err)
+		}
 		return err
 	}
 	if err := c.Fabric.Keys().Read(x.ctx, x.Collection, func(tx *fabric.KeyTx) error { return x.runCommands(tx) }); err != nil {

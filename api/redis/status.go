@@ -3,6 +3,7 @@ package redis
 import (
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/edition"
 )
 
 // Status is what a connection may know of its caller and its fabric.
@@ -14,6 +15,7 @@ type Status struct {
 	MaxBytes       int64  // of a command
 	Unreachable    int64  // locations of the fabric
 	CountsLocally  bool   // PUBSUB NUMSUB leaves out the other locations, because one has an older version
+	WaitsForHomes  bool   // the connection repeats commands whose home is unreachable
 	Databases      []DatabaseStatus
 }
 
@@ -27,7 +29,8 @@ type DatabaseStatus struct {
 func StatusOf(s *api.Service, c *api.Call, databases bool) (Status, error) {
 	_, members := c.Fabric.Membership()
 	status := Status{Tenant: c.Tenant, Fabric: c.FabricName, Created: int64(members.Created().Time), Bearer: c.Identity.Bearer(), IsAdmin: c.RequireAdmin() == nil,
-		MaxBytes: s.Limits().BodyBytes, Unreachable: int64(len(c.Fabric.Promises().Outage().Unreachable)), CountsLocally: countsLocally(c)}
+		MaxBytes: s.Limits().BodyBytes, Unreachable: int64(len(c.Fabric.Promises().Outage().Unreachable)), CountsLocally: countsLocally(c),
+		WaitsForHomes: c.Has(edition.StrongRedis)}
 	for n := 0; databases && n < Databases; n++ {
 		name := Database(n)
 		if _, exists := c.Fabric.Collection(name); !exists || authorizeOn(c, name, false) != nil || !c.Rights.Collection(name).SeesAll() {

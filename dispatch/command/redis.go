@@ -232,7 +232,7 @@ func (r RedisStatus) Code(c *Coder) RedisStatus {
 // CodeResult implements Command.
 func (RedisStatus) CodeResult(c *Coder, s *verbs.Status) {
 	c.Strings(&s.Tenant, &s.Fabric, &s.Bearer)
-	c.Bools(&s.IsAdmin, &s.CountsLocally)
+	c.Bools(&s.IsAdmin, &s.CountsLocally, &s.WaitsForHomes)
 	Int(c, &s.Created)
 	Int(c, &s.MaxBytes)
 	Int(c, &s.Unreachable)

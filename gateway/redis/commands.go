@@ -96,7 +96,7 @@ func (c *conn) runPipeline() {
 		return
 	}
 	c.session.Chained = true
-	replies, err := run(c, command.Redis{Collection: c.collection, Commands: p.commands, Write: p.write}, p.bytes)
+	replies, err := c.runBatch(command.Redis{Collection: c.collection, Commands: p.commands, Write: p.write}, p.bytes)
 	for i, args := range p.commands {
 		switch {
 		case err == nil:
@@ -131,7 +131,7 @@ func (c *conn) runAlone(args []string, size int) redis.Reply {
 	if cmd.Handler == redis.PubSub {
 		collection = verbs.ChannelCollection()
 	}
-	replies, err := run(c, command.Redis{Collection: collection, Commands: [][]string{args}, Write: cmd.Write}, size)
+	replies, err := c.runBatch(command.Redis{Collection: collection, Commands: [][]string{args}, Write: cmd.Write}, size)
 	if err != nil {
 		return errorReply(err)
 	}

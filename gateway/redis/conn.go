@@ -77,6 +77,8 @@ type conn struct {
 	transaction *batch // nil outside of MULTI
 	watch       watch
 	subscriber  *subscriber // nil without subscriptions
+
+	failsFastUntil time.Duration // monotonic; see longPartitionMemory
 }
 
 func (s *server) serve(ctx context.Context, socket net.Conn) {

@@ -7,6 +7,40 @@ import (
 	"github.com/selvedge-db/selvedge/internal/testnet"
 )
 
+func TestCommandsWaitThroughAShortPartitionInEdition2(t *testing.T) {
+	testnet.Run(t, func(t *testing.T) {
+		p := withRedis(t, "fra", "lon")
+		p.Call("fra", "_system", `PUT /database/edition {"edition":2}`)
+		p.Settle("_system")
+		fra, writer, reader, gone := logIn(p, "fra", rootKey), logIn(p, "lon", rootKey), logIn(p, "lon", rootKey), logIn(p, "lon", rootKey)
+		fra.Expect("MSET n 0 text a", "OK")
+		p.Settle("_system")
+
+		heal := p.Cut("fra", "lon")
+		writer.Send("INCR n; INCR n")
+		reader.Send("GET text")
+		gone.Send("INCRBY n 100")
+		p.Pass(5 * time.Second)
+		_ = gone.Close()
+		p.Pass(5 * time.Second)
+		heal()
+		receive(t, writer, "1")
+		receive(t, writer, "2")
+		receive(t, reader, "a")
+		p.Pass(time.Minute)
+		fra.Expect("INCR n", "3")
+		p.Settle("_system")
+
+		// After one wait in vain, the next command does not wait for the end of the partition.
+		heal = p.Cut("fra", "lon")
+		writer.Expect("INCR n", "-TRYAGAIN")
+		writer.Send("INCR n")
+		p.Pass(10 * time.Second)
+		heal()
+		receive(t, writer, "-TRYAGAIN")
+	})
+}
+
 func TestRefusedWriteMovesNoHome(t *testing.T) {
 	testnet.Run(t, func(t *testing.T) {
 		p := withRedis(t, "fra", "lon")

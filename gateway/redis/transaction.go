@@ -79,7 +79,7 @@ func (c *conn) exec() redis.Reply {
 	if request.Commands == nil { // an empty result would mean that a watched key has changed
 		request.Commands = [][]string{{"ping"}}
 	}
-	committed, err := run(c, request, t.bytes)
+	committed, err := c.runBatch(request, t.bytes)
 	if err != nil {
 		return errorReply(err)
 	}

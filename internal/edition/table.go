@@ -207,7 +207,7 @@ var table = [...]Row{
 		After:   "an import drops the shard of another layout from keys, edges and references",
 		Instead: "`POST /document`"},
 	StrongRedis: {Name: "strong-redis", Since: 2,
-		Before:  "the first write to a Redis database creates one that merges, so two locations can take one lock or pop one element",
-		After:   "the first write to a Redis database creates a strong one",
+		Before:  "the first write to a Redis database creates one that merges, so two locations can take one lock or pop one element. A command whose home is unreachable fails at once",
+		After:   "the first write to a Redis database creates a strong one. On the Redis port, a command waits up to 30 s for its home",
 		Instead: "create the collection, such as `redis0`, before its first write"},
 }
