@@ -6,7 +6,7 @@ const (
 	// trimStep is how many entries a trim with ~ removes at a time. Redis does the same for small entries.
 	trimStep = 100
 	// defaultTrimLimit keeps a trim with ~ well within the default limits of a transaction.
-	defaultTrimLimit = 5000
+	defaultTrimLimit = 100 * trimStep
 )
 
 // trimOptions has the options of XTRIM, which XADD shares.
