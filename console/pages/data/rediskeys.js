@@ -20,6 +20,7 @@ const TYPES = {
   list: { title: 'list', size: 'LLEN', one: 'element', columns: ['Index', 'Element'] },
   set: { title: 'set', size: 'SCARD', one: 'member', columns: ['Member'] },
   zset: { title: 'sorted set', size: 'ZCARD', one: 'member', columns: ['Member', 'Score'] },
+  stream: { title: 'stream', size: 'XLEN', one: 'message', columns: ['Id', 'Fields'] },
 }
 
 /** @param {any} host @param {AbortSignal} signal @returns {Run} */
@@ -96,6 +97,11 @@ function memberPages(run, { name, type }) {
       const [next, items] = await run([type === 'hash' ? 'HSCAN' : 'SSCAN', name, cursor, 'COUNT', PAGE])
       cursor = next
       return { rows: type === 'hash' ? pairs(items) : items.map(item => [item]), done: isLast(cursor) }
+    }
+    if (type === 'stream') {
+      const entries = await run(['XRANGE', name, `(${cursor}`, '+', 'COUNT', PAGE])
+      cursor = entries.at(-1)?.[0] ?? cursor
+      return { rows: entries.map(([id, fields]) => [id, fields.map(field => shown(field, 200)).join(' ')]), done: entries.length < PAGE }
     }
     const range = [name, from, from + PAGE - 1]
     const rows = type === 'zset' ? pairs(await run(['ZRANGE', ...range, 'WITHSCORES'])) : (await run(['LRANGE', ...range])).map((item, i) => [from + i, item])
