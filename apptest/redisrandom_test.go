@@ -102,7 +102,7 @@ xrange: stream -|-|idbound +|+|idbound [ COUNT count ]
 xrevrange: stream +|+|idbound -|-|idbound [ COUNT count ]
 xdel: stream { id }
 xtrim: stream MAXLEN,count|MAXLEN,=,count|MAXLEN,~,count|MINID,id|MINID,=,id|MINID,~,id [ [ LIMIT count ] ]
-xsetid: stream id|newid [ ENTRIESADDED count ] [ MAXDELETEDID id ]
+xsetid: stream id|lastid|lastid|lastid [ ENTRIESADDED count|900 ] [ MAXDELETEDID id ]
 xread: [ COUNT count ] [ BLOCK 1 ] STREAMS stream,id|stream,0|stream,$|stream,stream,id,id|stream,stream,$,0
 xgroup: CREATE stream group 0|0|$|id [ MKSTREAM ] [ [ ENTRIESREAD count ] ]
 xgroup: CREATE stream group 0|$ MKSTREAM
@@ -296,6 +296,8 @@ func (d *redisDice) word(kind string) string {
 		return d.one("stream", "stream", "stream", d.key(kind))
 	case "id", "newid":
 		return d.streamID(kind == "newid")
+	case "lastid":
+		return strconv.Itoa(d.idMs) + "-20"
 	case "idbound":
 		return d.one("", "", "(") + d.streamID(false)
 	case "group":
