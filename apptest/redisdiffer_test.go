@@ -23,7 +23,7 @@ import (
 
 var (
 	redisCommands = flag.Int("redis-commands", 12_000, "random commands that TestRedisMatchesRedisServer sends")
-	redisSeed     = flag.Uint64("redis-seed", 1, "the seed of their first connection")
+	redisSeed     = flag.Uint64("redis-seed", 9, "the seed of their first connection")
 )
 
 // TestRedisMatchesRedisServer sends the same random commands to a location and to redis-server, and compares replies and data.
