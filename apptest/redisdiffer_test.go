@@ -23,7 +23,7 @@ import (
 
 var (
 	redisCommands = flag.Int("redis-commands", 12_000, "random commands that TestRedisMatchesRedisServer sends")
-	redisSeed     = flag.Uint64("redis-seed", 9, "the seed of their first connection")
+	redisSeed     = flag.Uint64("redis-seed", 1, "the seed of their first connection")
 )
 
 // TestRedisMatchesRedisServer sends the same random commands to a location and to redis-server, and compares replies and data.
@@ -43,6 +43,7 @@ func TestRedisMatchesRedisServer(t *testing.T) {
 	runs := make([]*redisComparison, connections)
 	for i := range runs {
 		c := &redisComparison{t: t, seed: *redisSeed + uint64(i), ours: dialRESP(t, port+1), theirs: dialRESP(t, port+2), counts: map[string][2]int{}}
+		c.dice = newRedisDice(c.seed)
 		c.ours.do("auth", apiKey)
 		for _, conn := range []*respConn{c.ours, c.theirs} {
 			conn.do("hello", strconv.Itoa(2+int(c.seed%2)))
@@ -52,14 +53,34 @@ func TestRedisMatchesRedisServer(t *testing.T) {
 		running.Go(func() { c.run(*redisCommands / connections) })
 	}
 	running.Wait()
-	compareCorners(t, port+1, port+2, strconv.Itoa(connections))
 	for _, command := range redis.Commands() {
+		if command.Handler == redis.Data {
+			coverCommand(t, runs, command.Name)
+		}
+	}
+	for _, c := range runs {
+		running.Go(c.finish)
+	}
+	running.Wait()
+	compareCorners(t, port+1, port+2, strconv.Itoa(connections))
+}
+
+// coverCommand requires that enough successes and errors of a command were compared. Some outcomes are rare: DEL fails only without
+// arguments, three times in an average run. So a command that chance has left short gets more turns.
+func coverCommand(t *testing.T, runs []*redisComparison, name string) {
+	least := *redisCommands / 6000
+	for turn := 0; !t.Failed(); turn++ {
 		var succeeded, failed int
 		for _, c := range runs {
-			succeeded, failed = succeeded+c.counts[command.Name][0], failed+c.counts[command.Name][1]
+			succeeded, failed = succeeded+c.counts[name][0], failed+c.counts[name][1]
 		}
-		if least := *redisCommands / 6000; command.Handler == redis.Data && !t.Failed() && (succeeded < 3*least || failed < least) {
-			t.Errorf("%s succeeded %d times and failed %d times: give it a line in redisTemplates, or more turns", command.Name, succeeded, failed)
+		switch c := runs[turn%len(runs)]; {
+		case succeeded >= 3*least && failed >= least:
+			return
+		case turn < 100*least && c.dice.templates[name] != nil:
+			c.single(c.dice.commandNamed(name))
+		default:
+			t.Errorf("%s succeeded %d times and failed %d times: give it a line in redisTemplates, or a better one", name, succeeded, failed)
 		}
 	}
 }
@@ -149,6 +170,7 @@ func (c *respConn) read() respValue {
 type redisComparison struct {
 	t            *testing.T
 	seed         uint64
+	dice         *redisDice
 	ours, theirs *respConn
 	counts       map[string][2]int // successes and errors by command
 	sent         int
@@ -156,17 +178,19 @@ type redisComparison struct {
 }
 
 func (c *redisComparison) run(commands int) {
-	dice := newRedisDice(c.seed)
 	for turn := 1; c.sent < commands && !c.differed; turn++ {
 		switch {
 		case turn%500 == 0:
 			c.compareData()
-		case dice.IntN(20) == 0:
-			c.transaction(dice)
+		case c.dice.IntN(20) == 0:
+			c.transaction(c.dice)
 		default:
-			c.single(dice.command())
+			c.single(c.dice.command())
 		}
 	}
+}
+
+func (c *redisComparison) finish() {
 	if !c.differed {
 		c.compareData()
 		c.single([]string{"flushdb"})

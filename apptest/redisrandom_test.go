@@ -157,8 +157,9 @@ func newRedisDice(seed uint64) *redisDice {
 
 func (d *redisDice) one(words ...string) string { return words[d.IntN(len(words))] }
 
-func (d *redisDice) command() []string {
-	name := d.one(d.names...)
+func (d *redisDice) command() []string { return d.commandNamed(d.one(d.names...)) }
+
+func (d *redisDice) commandNamed(name string) []string {
 	d.many = slices.Contains([]string{"hset", "sadd", "rpush", "zadd"}, name) && d.IntN(25) == 0
 	templates := d.templates[name]
 	args := d.expand([]string{name}, templates[d.IntN(len(templates))])
