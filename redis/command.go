@@ -170,6 +170,11 @@ func (c *Command) Waits(args []string) bool {
 	return c.Blocking
 }
 
+// ShrinksStream reports whether a command only removes parts of a stream, although it may write the header or the rest anew.
+func (c *Command) ShrinksStream(args []string) bool {
+	return c.Name == "xdel" || c.Name == "xtrim" || c.Name == "xgroup" && is(args[1], "destroy")
+}
+
 // Wait returns the keys that a blocking command waits for, and how long; 0 is for ever. Wrong arguments give a failure.
 func (c *Command) Wait(args []string) (keys []string, timeoutMs int64, failure Reply) {
 	var v check

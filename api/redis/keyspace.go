@@ -17,6 +17,7 @@ type keyspace struct {
 	execution *execution
 	err       error
 	readBytes int64 // by the current command, which may hold all of them in memory
+	shrinks   bool  // the current command writes only what it keeps
 	flushed   bool
 }
 
@@ -71,7 +72,9 @@ func (k *keyspace) ScanKeys(cursor uint64, count int, visit func(key string, t r
 
 // mayGrow fails at the tenant's storage limit, where removals still run.
 func (k *keyspace) mayGrow() bool {
-	k.fail(k.execution.call.CheckStorage())
+	if !k.shrinks {
+		k.fail(k.execution.call.CheckStorage())
+	}
 	return k.err == nil
 }
 

@@ -279,7 +279,7 @@ func (x *execution) runCommand(args []string) redis.Reply {
 	case cmd.Handler == redis.PubSub:
 		return x.runOnChannels(cmd, args)
 	}
-	x.keyspace.readBytes = 0
+	x.keyspace.readBytes, x.keyspace.shrinks = 0, cmd.ShrinksStream(args)
 	return cmd.Run(&x.keyspace, args)
 }
 

@@ -31,6 +31,14 @@ func TestCommandsWaitThroughAShortPartitionInEdition2(t *testing.T) {
 		fra.Expect("INCR n", "3")
 		p.Settle("_system")
 
+		// The first try has ended the watch, so a repeat must not commit unwatched.
+		writer.Expect("WATCH n; MULTI; INCR n", "OK; OK; QUEUED")
+		heal = p.Cut("fra", "lon")
+		writer.Expect("EXEC", "nil")
+		heal()
+		p.Settle("_system")
+		fra.Expect("GET n", "3")
+
 		// After one wait in vain, the next command does not wait for the end of the partition.
 		heal = p.Cut("fra", "lon")
 		writer.Expect("INCR n", "-TRYAGAIN")

@@ -1,6 +1,7 @@
 package redis_test
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -83,6 +84,28 @@ func TestStreamsWaitForTheUpgrade(t *testing.T) {
 		p.Add("fra")
 		p.Call("fra", "_system", `POST /collection {"name":"redis0","strong":true}`)
 		logIn(p, "fra", rootKey).Expect("XADD s 1 n 1; XGROUP CREATE s g $ MKSTREAM; EXISTS s", "-ERR upgrade-needed; -ERR upgrade-needed; 0")
+	})
+}
+
+func TestStreamShrinksAtTheStorageLimit(t *testing.T) {
+	testnet.Run(t, func(t *testing.T) {
+		p := withRedis(t, "fra")
+		p.Call("fra", "_system", `POST /tenant {"name":"acme","passwd":"haystack1"}`)
+		c := logIn(p, "fra", "acme/root haystack1")
+		c.Expect("XGROUP CREATE s g $ MKSTREAM", "OK")
+		for i := range 1100 {
+			c.Expect(fmt.Sprint("XADD s ", i+1, " n v"), fmt.Sprint(i+1, "-0"))
+		}
+		c.Do("XREADGROUP GROUP g c STREAMS s >")
+		c.Expect("EXPIRE s 1000", "1")
+
+		p.Call("fra", "_system", `PUT /plan/tiny {"limits":{"stored-bytes":1}}`)
+		p.Call("fra", "_system", `PATCH /tenant/acme {"plan":"tiny"}`)
+		p.Node("fra").Service().MeasureTenants()
+		// DESTROY and XTRIM each remove most of the key, so they write the rest anew.
+		c.Expect("XACK s g 1; XDEL s 1; XGROUP DESTROY s g; XTRIM s MAXLEN 1", "1; 1; 1; 1098")
+		c.Expect("XRANGE s - +; XINFO GROUPS s; PERSIST s", "[[1100-0 [n v]]]; []; 1")
+		c.Expect("XDEL s 1; XADD s * n v; XGROUP CREATE s g $", "0; -OOM; -OOM")
 	})
 }
 
