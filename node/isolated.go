@@ -11,6 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env/disk"
 	"github.com/selvedge-db/selvedge/internal/location/registry"
 	"github.com/selvedge-db/selvedge/internal/location/restore"
+	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/replication"
 	"github.com/selvedge-db/selvedge/replication/plan"
@@ -48,13 +49,17 @@ func (r Restorer) OpenIsolated(ctx context.Context, tenant, database string) (_ 
 	if err != nil {
 		return nil, err
 	}
+	authority, err := mesh.NewRandomAuthority() // stretching a key would only delay the start
+	if err != nil {
+		return nil, err
+	}
 	cfg := DefaultConfig()
 	cfg.Data, cfg.Encryption, cfg.Mesh.Key, cfg.Location.Name = folder.Data, folder.Encryption, NewEncryptionKey(), folder.Location
 	cfg.Limits.fitInto(MachineResources(), folder.Data)
 	// Start the location without a network, authentication or console. Its only client connects through an in-memory listener.
 	e, listener := env.Real(), newPipeListener()
 	e.Net = noNetwork{}
-	n, err := start(ctx, cfg, shared{env: e, fs: disk.Real(), listener: listener, open: true, isolatedTenant: tenant, notables: newNotables(e.Clock),
+	n, err := start(ctx, cfg, shared{env: e, fs: disk.Real(), listener: listener, authority: authority, open: true, isolatedTenant: tenant, notables: newNotables(e.Clock),
 		plans: replication.NewPlans(plan.Default()), stateCache: state.NewCache(cfg.Limits.StateCache), searchCache: blockcache.New(cfg.Limits.SearchCache),
 		pages: func() map[string]http.Handler { return map[string]http.Handler{} }})
 	if err != nil {
