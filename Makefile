@@ -104,23 +104,38 @@ stress: test-binary
 # A test that it leaves out says so (internal/testrace).
 CONCURRENT = $(sort $(dir $(addprefix ./,$(shell git grep -lE '"sync(/atomic)?"$$|/waitlock"$$|go func|[.]Go.func' -- '*.go' ':!*_test.go' ':!*/testdata/*'; \
 	git grep -l '/testplanet"$$' -- '*.go'))))
-# The detector leaves out wazero's code generator, which works on one goroutine and is slow with it. It still sees wazero's runtime.
-RACEFLAGS  = -race $(foreach p,ssa frontend backend/...,'-gcflags=github.com/tetratelabs/wazero/internal/engine/wazevo/$p=-dwarf=false -race=false') \
-	-modfile=$(RACEMOD)
-# With the detector, Pebble records a stack trace whenever it reads a table, which is slow and only lengthens its error about a leaked
-# iterator. The tests use a copy that records none, because Go allows no overlay in its module cache.
+# The detector watches all of our code, but not the inner loops of the libraries below, which are slow with it. RACE_ALL=1 includes them.
+# Without intrinsics, their atomic operations still tell the detector about order. Those of the first list publish nothing that way.
+# A package with the directive go:nocheckptr cannot be listed: its callers would inline the function, and check it.
+ifndef RACE_ALL
+ARITHMETIC = $(addprefix crypto/internal/fips140/,edwards25519/... mlkem sha3 sha256 sha512 hmac nistec/... bigmod) crypto/ecdh \
+	$(addprefix golang.org/x/crypto/,argon2 blake2b blowfish) $(PEBBLE)/internal/arenaskl \
+	$(addprefix github.com/tetratelabs/wazero/internal/engine/wazevo/,ssa frontend backend/...)
+INTERNALS  = $(addprefix $(PEBBLE)/,$(addprefix internal/,base cache compact invalidating keyspan/... manual) sstable/... objstorage/... record vfs) \
+	encoding/json/jsontext encoding/json/internal/... encoding/base64 regexp/... compress/... go.yaml.in/yaml/... google.golang.org/grpc/internal/channelz \
+	$(addprefix github.com/,golang/snappy klauspost/compress/... andybalholm/brotli/... hashicorp/go-msgpack/... santhosh-tekuri/jsonschema/... yuin/goldmark/... evanw/esbuild/internal/...)
+endif
+# Go's own linker is quicker than the C compiler's, but cannot link the zstd written in C. The static program has the one in Go too.
+RACEFLAGS  = -race -modfile=$(RACEMOD) -tags pebblegozstd -ldflags=-linkmode=internal \
+	$(foreach p,$(ARITHMETIC),'-gcflags=$p=-dwarf=false -race=false') $(foreach p,$(INTERNALS),'-gcflags=$p=-dwarf=false -race=false -d=ssa/intrinsics/off')
+# Those libraries would call allocators that do not tell the detector that memory is new, and it would report races that are none.
+RACEENV    = CGO_ENABLED=1 GOEXPERIMENT=nosizespecializedmalloc
+# With the detector, Pebble records a stack trace whenever it reads a table, which only lengthens its error about a leaked iterator, and
+# it searches its whole block cache to check its own evictions. The tests use a copy that does neither, because Go allows no overlay in its module cache.
 # The checks of our source skip a hidden folder, and the check of links finds no pages in the copy.
 PEBBLE  := github.com/cockroachdb/pebble/v2
 RACEMOD := bin/.race/go.mod
-$(RACEMOD): go.mod go.sum
+$(RACEMOD): go.mod go.sum Makefile
 	$(GO) mod download $(PEBBLE)
 	rm -rf $(@D) && mkdir -p $(@D) && cp go.sum $(@D)
 	from=$$($(GO) list -m -f '{{.Dir}}' $(PEBBLE)) && cp -R "$$from" $(@D)/pebble && chmod -R u+w $(@D) && \
-		sed 's/invariants[.]RaceEnabled/false/' "$$from/file_cache.go" >$(@D)/pebble/file_cache.go
+		sed 's/invariants[.]RaceEnabled/false/' "$$from/file_cache.go" >$(@D)/pebble/file_cache.go && \
+		sed 's/invariants[.]Sometimes(1)/false/' "$$from/internal/cache/clockpro.go" >$(@D)/pebble/internal/cache/clockpro.go
 	find $(@D) -name '*.md' -delete
 	{ cat go.mod; echo 'replace $(PEBBLE) => ./$(@D)/pebble'; } >$@
 # By default the detector makes every process sleep for a second before it exits, and maps the shadow of each large allocation again.
-RACETEST = GORACE='atexit_sleep_ms=50 clear_shadow_mmap_threshold=67108864' CGO_ENABLED=1 $(GOTEST) $(RACEFLAGS)
+# It does not slow the garbage collector, and is quicker on a small heap.
+RACETEST = GORACE='atexit_sleep_ms=50 clear_shadow_mmap_threshold=67108864' $(RACEENV) $(GOTEST) $(RACEFLAGS) -exec 'env GOGC=100'
 # Threads can share the detector's state for the timers of a synctest bubble, which has crashed the detector.
 # If that is the only kind of failure, those packages run again on one processor.
 race: TEST_SIZE = short
@@ -131,7 +146,7 @@ race: test-binary $(RACEMOD)
 
 # Fills the build cache for `race`.
 race-compile: $(RACEMOD)
-	GOGC=400 CGO_ENABLED=1 $(GO) list $(RACEFLAGS) -export -test $(CONCURRENT) >/dev/null
+	GOGC=400 $(RACEENV) $(GO) list $(RACEFLAGS) -export -test $(CONCURRENT) >/dev/null
 
 # Everything that decides a merge. With CI set, a test that would skip fails.
 # .ci/run adds `packages` as CI_EXTRA. It installs a service, which developers may not want on their own machines.
@@ -150,7 +165,7 @@ ci-background:
 
 # What takes hours, or repeats a check of `make ci` at a larger size.
 nightly:
-	$(MAKE) -k -j1 test-full sim layouts differ redis-differ pipeline-kills region-faults fleet planet-200 fuzz
+	$(MAKE) -k -j1 RACE_ALL=1 test-full race sim layouts differ redis-differ pipeline-kills region-faults fleet planet-200 fuzz
 
 # Published clients, and a public validator of OpenAPI documents, against the real binary.
 jsc8 arangojs redis openapi: %: build apptest/%/$(INSTALLED)
