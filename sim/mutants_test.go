@@ -71,9 +71,9 @@ func (c *controls) run(cfg Config) (Result, error) {
 
 // firstSeed is where to begin, for mistakes that few runs show: a seed that has shown it.
 func firstSeed(name string) uint64 {
-	return max(1, map[string]uint64{"age-by-arrival": 7, "any-mark": 3, "claims-at-once": 4, "early-fold": 2, "early-mark": 3, "early-leave": 206, "early-purge": 8, "early-vouch": 2,
-		"forgotten-losers": 11, "forgotten-parent": 8, "forgotten-readers": 71, "halves": 28, "hasty-leave": 37, "obey-when-stable": 3, "purged-counters": 4,
-		"short-token": 2, "told-as-written": 24, "unfenced-slice": 9, "kept-windows": 4, "ignored-generation": 13}[name])
+	return max(1, map[string]uint64{"age-by-arrival": 7, "any-mark": 3, "claims-at-once": 4, "early-fold": 2, "early-mark": 3, "early-leave": 206, "early-purge": 13, "early-vouch": 3,
+		"forgotten-losers": 21, "forgotten-parent": 8, "forgotten-readers": 71, "halves": 28, "hasty-leave": 53, "obey-when-stable": 3, "purged-counters": 6,
+		"short-token": 2, "told-as-written": 24, "unfenced-slice": 18, "kept-windows": 4, "ignored-generation": 13, "early-heir": 2, "early-takeover": 2}[name])
 }
 
 // profile is the kind of run in which a mistake shows, and how many seeds it may take.
