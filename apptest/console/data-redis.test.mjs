@@ -12,6 +12,7 @@ test('keys are listed by pattern and type, and open page by page as text', async
   await api('POST', '/redis/game', [
     ['SET', 'session:kim', markup, 'EX', 4 * 3600], ['HSET', markup, 'avatar', binary], ['SADD', binary, 'red', 'blue'],
     ['ZADD', 'scores', 1.5, 'kim', '+inf', 'ada'], ['RPUSH', 'jobs', Array.from({ length: 250 }, (_, i) => `job ${i}`)],
+    ...Array.from({ length: 250 }, (_, i) => ['XADD', 'orders', `${i + 1}-0`, 'order', `no ${i}`]),
   ])
   await open('data/game')
   await page.getByTestId('data-tab-redis').click()
@@ -32,11 +33,14 @@ test('keys are listed by pattern and type, and open page by page as text', async
   await axe()
   await shot(page, 'data-redis')
 
-  await choose('250 elements')
-  await until(async () => {
-    await card.getByRole('grid').evaluate((grid) => { grid.scrollTop = grid.scrollHeight })
-    return card.getByText('job 249').isVisible()
-  }, 'the last page')
+  for (const [key, last] of [['250 elements', 'job 249'], ['250 messages', 'order no 249']]) {
+    await choose(key)
+    await until(async () => {
+      await card.getByRole('grid').evaluate((grid) => { grid.scrollTop = grid.scrollHeight })
+      return card.getByText(last).isVisible()
+    }, 'the last page')
+  }
+  await shot(page, 'data-redis-stream')
 
   await page.getByTestId('redis-pattern').fill('s*')
   await page.keyboard.press('Enter')
