@@ -170,7 +170,7 @@ func (c *Command) Waits(args []string) bool {
 	return c.Blocking
 }
 
-// ShrinksStream reports whether a command only removes parts of a stream, although it may write the header or the rest anew.
+// ShrinksStream reports whether a command only removes parts of a stream. It may still rewrite the header or the remaining members.
 func (c *Command) ShrinksStream(args []string) bool {
 	return c.Name == "xdel" || c.Name == "xtrim" || c.Name == "xgroup" && is(args[1], "destroy")
 }

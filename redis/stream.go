@@ -121,7 +121,7 @@ func (s stream) take(members span, count int64, from side) []entry {
 	return collect(s.ks, s.key, span{members.from + part.from, members.from + part.to}, from)
 }
 
-// minRewrittenRemovals is the number of removals from which it can be cheaper to write the rest of the stream anew.
+// minRewrittenRemovals is the fewest removals for which a command may delete the whole stream and rewrite the members that remain.
 const minRewrittenRemovals = 1000
 
 // drop removes spans, which must be in ascending order. If that is most of a large stream, it deletes the key and writes the rest

@@ -102,7 +102,7 @@ func TestStreamShrinksAtTheStorageLimit(t *testing.T) {
 		p.Call("fra", "_system", `PUT /plan/tiny {"limits":{"stored-bytes":1}}`)
 		p.Call("fra", "_system", `PATCH /tenant/acme {"plan":"tiny"}`)
 		p.Node("fra").Service().MeasureTenants()
-		// DESTROY and XTRIM each remove most of the key, so they write the rest anew.
+		// DESTROY and XTRIM each remove most of the key, so the server deletes the key and rewrites the remaining members.
 		c.Expect("XACK s g 1; XDEL s 1; XGROUP DESTROY s g; XTRIM s MAXLEN 1", "1; 1; 1; 1098")
 		c.Expect("XRANGE s - +; XINFO GROUPS s; PERSIST s", "[[1100-0 [n v]]]; []; 1")
 		c.Expect("XDEL s 1; XADD s * n v; XGROUP CREATE s g $", "0; -OOM; -OOM")
