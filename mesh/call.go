@@ -95,11 +95,11 @@ func callOnce(ctx context.Context, t *Transport, name, address, method string, b
 	if err := t.travel(ctx, t.cfg.Name, name); err != nil {
 		return nil, err
 	}
-	conn, err := t.connect(address)
+	conn, release, err := t.connectNow(ctx, address)
 	if err != nil {
 		return nil, err
 	}
-	defer func() { _ = conn.Close() }()
+	defer release()
 	if !t.isUp(name) {
 		if _, err := t.askLevel(ctx, conn, cmp.Or(name, address)); err != nil {
 			return nil, err

@@ -239,6 +239,8 @@ func (id *Identity) client() *tls.Config {
 		MinVersion:         tls.VersionTLS13,
 		Certificates:       []tls.Certificate{p.certificate},
 		InsecureSkipVerify: true, // replaced by VerifyConnection
+		// Every location accepts the first. By default Go also computes a key for the second, which is a sixth of a handshake's work.
+		CurvePreferences: []tls.CurveID{tls.X25519MLKEM768, tls.CurveP384},
 		VerifyConnection: func(state tls.ConnectionState) error {
 			if len(state.PeerCertificates) == 0 {
 				return errors.New("mesh: the other end showed no certificate")

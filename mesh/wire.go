@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
@@ -138,11 +139,46 @@ func serveCall(srv any, ctx context.Context, decode func(any) error, _ grpc.Unar
 
 // connect prepares a connection of its own to an address; nothing is sent before it is used.
 func (t *Transport) connect(address string) (*grpc.ClientConn, error) {
+	return t.newClient(address, func(ctx context.Context) (net.Conn, error) { return t.cfg.Env.Net.Dial(ctx, "tcp", address) })
+}
+
+// connectNow is connect for a single use. It dials first, because a client of gRPC costs far more than a refused dial, and locations
+// keep calling a peer that is down. The caller must call release.
+func (t *Transport) connectNow(ctx context.Context, address string) (conn *grpc.ClientConn, release func(), err error) {
+	dialing, cancel := context.WithTimeout(ctx, dialTimeout)
+	defer cancel()
+	socket, err := t.cfg.Env.Net.Dial(dialing, "tcp", address)
+	if err != nil {
+		if ctx.Err() != nil {
+			return nil, nil, explain(status.FromContextError(ctx.Err()).Err())
+		}
+		return nil, nil, fmt.Errorf("mesh: %v", err) // without its cause, which callers would take for the end of their own context
+	}
+	var used atomic.Bool
+	conn, err = t.newClient(address, func(ctx context.Context) (net.Conn, error) {
+		if used.Swap(true) {
+			return t.cfg.Env.Net.Dial(ctx, "tcp", address)
+		}
+		return socket, nil
+	})
+	if err != nil {
+		return nil, nil, errors.Join(err, socket.Close())
+	}
+	return conn, func() {
+		_ = conn.Close()
+		_ = socket.Close() // in case the client has not taken it
+	}, nil
+}
+
+// dialTimeout is as long as gRPC waits for its own dials.
+const dialTimeout = 20 * time.Second
+
+func (t *Transport) newClient(address string, dial func(context.Context) (net.Conn, error)) (*grpc.ClientConn, error) {
 	conn, err := grpc.NewClient("passthrough:///"+address,
 		grpc.WithTransportCredentials(credentials.NewTLS(t.cfg.Identity.client())),
 		grpc.WithPerRPCCredentials(requestHeaders{t}),
-		grpc.WithContextDialer(func(ctx context.Context, addr string) (net.Conn, error) {
-			conn, err := t.cfg.Env.Net.Dial(ctx, "tcp", addr)
+		grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) {
+			conn, err := dial(ctx)
 			return rawsocket.Wrap(conn), err
 		}),
 		grpc.WithDefaultCallOptions(
