@@ -46,7 +46,10 @@ func newPeer(ctx context.Context, l *link, member replicated.Member) *peer {
 	p := &peer{member: member, link: l, commandsLock: make(chan struct{}, 1)}
 	p.ctx, p.close = context.WithCancel(ctx)
 	p.streamsCtx, p.cancelStreams = context.WithCancel(p.ctx)
-	p.control = &http.Transport{DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) { return p.dialConn(ctx, controlStream) }}
+	p.control = &http.Transport{
+		DialContext:         func(ctx context.Context, _, _ string) (net.Conn, error) { return p.dialConn(ctx, controlStream) },
+		MaxIdleConnsPerHost: 16, // several loops poll at the same moment, and each new connection costs a handshake
+	}
 	return p
 }
 
