@@ -23,7 +23,7 @@ INSTALLED := node_modules/.package-lock.json
 %/$(INSTALLED): %/package.json %/package-lock.json
 	cd $* && npm ci --no-audit --no-fund
 
-.PHONY: build install dist packages vet format lint static test test-full test-binary test-arm64 race race-compile stress ci ci-foreground ci-background nightly
+.PHONY: build install dist packages vet format lint static test test-full test-binary test-arm64 race race-virtual race-rest race-compile stress ci ci-foreground ci-background nightly
 .PHONY: jsc8 arangojs redis openapi client-js board console planet-200 console-check quickjs-check console-lint screenshots bench bench-go sim pipeline-kills region-faults fleet differ redis-differ layouts fuzz clean
 .DEFAULT_GOAL := build
 
@@ -70,7 +70,7 @@ static:
 TEST_SIZE ?= quick
 TEST_BIN  := bin/test/selvedge
 # The locations that tests start share the compiled JavaScript engine.
-test race stress jsc8 arangojs redis client-js console: export SELVEDGE_TEST_ENGINE := $(CURDIR)/bin/engine
+test race race-virtual race-rest stress jsc8 arangojs redis client-js console: export SELVEDGE_TEST_ENGINE := $(CURDIR)/bin/engine
 # The compiler, the tests and the servers that they start have small heaps and much garbage, so they collect it less often.
 GOTEST = GOGC=400 GOMEMLIMIT=3GiB TEST_SIZE=$(TEST_SIZE) SELVEDGE_BINARY='$(CURDIR)/$(TEST_BIN)' $(GO) test -vet=off -count=1 -timeout 60m
 # These packages start real processes, which have real deadlines. So they run after the others, which fill the processors.
@@ -104,14 +104,15 @@ stress: test-binary
 # A test that it leaves out says so (internal/testrace).
 CONCURRENT = $(sort $(dir $(addprefix ./,$(shell git grep -lE '"sync(/atomic)?"$$|/waitlock"$$|go func|[.]Go.func' -- '*.go' ':!*_test.go' ':!*/testdata/*'; \
 	git grep -l '/testplanet"$$' -- '*.go'))))
-# The detector watches all of our code, but not the inner loops of the libraries below, which are slow with it. RACE_ALL=1 includes them.
+# The detector watches all of our code, but not the inside of the libraries below, which are slow with it. RACE_ALL=1 includes them.
 # Without intrinsics, their atomic operations still tell the detector about order. Those of the first list publish nothing that way.
 # A package with the directive go:nocheckptr cannot be listed: its callers would inline the function, and check it.
 ifndef RACE_ALL
-ARITHMETIC = $(addprefix crypto/internal/fips140/,edwards25519/... mlkem sha3 sha256 sha512 hmac nistec/... bigmod) crypto/ecdh \
+ARITHMETIC = $(addprefix crypto/internal/fips140/,edwards25519/... mlkem sha3 sha256 sha512 hmac hkdf pbkdf2 nistec/... bigmod) crypto/ecdh \
 	$(addprefix golang.org/x/crypto/,argon2 blake2b blowfish) $(PEBBLE)/internal/arenaskl \
 	$(addprefix github.com/tetratelabs/wazero/internal/engine/wazevo/,ssa frontend backend/...)
-INTERNALS  = $(addprefix $(PEBBLE)/,$(addprefix internal/,base cache compact invalidating keyspan/... manual) sstable/... objstorage/... record vfs) \
+INTERNALS  = $(PEBBLE) $(addprefix $(PEBBLE)/,$(addprefix internal/,base batchskl cache compact genericcache invalidating invariants keyspan/... manual) \
+	batchrepr bloom sstable/... objstorage/... record vfs wal) \
 	encoding/json/jsontext encoding/json/internal/... encoding/base64 regexp/... compress/... go.yaml.in/yaml/... google.golang.org/grpc/internal/channelz \
 	$(addprefix github.com/,golang/snappy klauspost/compress/... andybalholm/brotli/... hashicorp/go-msgpack/... santhosh-tekuri/jsonschema/... yuin/goldmark/... evanw/esbuild/internal/...)
 endif
@@ -135,12 +136,17 @@ $(RACEMOD): go.mod go.sum Makefile
 	{ cat go.mod; echo 'replace $(PEBBLE) => ./$(@D)/pebble'; } >$@
 # By default the detector makes every process sleep for a second before it exits, and maps the shadow of each large allocation again.
 # It does not slow the garbage collector, and is quicker on a small heap.
-RACETEST = GORACE='atexit_sleep_ms=50 clear_shadow_mmap_threshold=67108864' $(RACEENV) $(GOTEST) $(RACEFLAGS) -exec 'env GOGC=100'
+RACETEST = GORACE='atexit_sleep_ms=50 clear_shadow_mmap_threshold=67108864' $(RACEENV) $(GOTEST) $(RACEFLAGS) -timeout 2h -exec 'env GOGC=100'
+# All tests of these packages run in virtual time, so they pass however long they wait for a processor.
+VIRTUAL = ./apptest/layouts/ ./node/failovertest/ ./node/settest/
 # Threads can share the detector's state for the timers of a synctest bubble, which has crashed the detector.
 # If that is the only kind of failure, those packages run again on one processor.
-race: TEST_SIZE = short
-race: test-binary $(RACEMOD)
-	log=$$(mktemp) && trap 'rm -f "$$log" "$$log.ok"' EXIT && { $(RACETEST) $(CONCURRENT) 2>&1 && touch "$$log.ok"; } | tee "$$log" && { [ -e "$$log.ok" ] || { \
+race: RACED = $(CONCURRENT)
+race-virtual: RACED = $(VIRTUAL)
+race-rest: RACED = $(filter-out $(VIRTUAL),$(CONCURRENT))
+race race-virtual race-rest: TEST_SIZE = short
+race race-virtual race-rest: test-binary $(RACEMOD)
+	log=$$(mktemp) && trap 'rm -f "$$log" "$$log.ok"' EXIT && { $(RACETEST) $(RACED) 2>&1 && touch "$$log.ok"; } | tee "$$log" && { [ -e "$$log.ok" ] || { \
 		crashed=$$(awk '/^ThreadSanitizer: CHECK failed/ { crash = 1 } /--- FAIL|DATA RACE/ { bad = 1 } /^FAIL\t/ { if (crash) print $$2; else bad = 1; crash = 0 } END { exit bad }' "$$log") && \
 		[ -n "$$crashed" ] && GOMAXPROCS=1 $(RACETEST) $$crashed; }; }
 
@@ -153,15 +159,15 @@ race-compile: $(RACEMOD)
 ci: export CI := true
 ci: export SELVEDGE_KILLS ?= 20
 ci: export TEST_SIZE := short
-ci: build $(RACEMOD)
+ci: build test-binary $(RACEMOD)
 	$(MAKE) -k -j2 ci-foreground ci-background
 
 ci-foreground:
-	$(MAKE) -j1 format test console-check console-lint jsc8 arangojs redis openapi client-js $(CI_EXTRA) console race
+	$(MAKE) -j1 format test console-check console-lint jsc8 arangojs redis openapi client-js $(CI_EXTRA) console race-rest
 
 # These checks have no deadlines, so they run while the others wait.
 ci-background:
-	nice -n 19 $(MAKE) -j1 vet static race-compile test-arm64 quickjs-check
+	nice -n 19 $(MAKE) -j1 vet static race-compile test-arm64 quickjs-check race-virtual
 
 # What takes hours, or repeats a check of `make ci` at a larger size.
 nightly:
