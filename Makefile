@@ -24,7 +24,7 @@ INSTALLED := node_modules/.package-lock.json
 	cd $* && npm ci --no-audit --no-fund
 
 .PHONY: build install dist packages vet format lint static test test-full test-binary test-arm64 race race-virtual race-rest race-compile stress ci ci-foreground ci-background nightly
-.PHONY: jsc8 arangojs redis openapi client-js board console planet-200 console-check quickjs-check console-lint screenshots bench bench-go sim pipeline-kills region-faults fleet differ redis-differ layouts fuzz clean
+.PHONY: jsc8 arangojs redis redis-workers openapi client-js board console planet-200 console-check quickjs-check console-lint screenshots bench bench-go sim pipeline-kills region-faults fleet differ redis-differ layouts fuzz clean
 .DEFAULT_GOAL := build
 
 build:
@@ -171,11 +171,15 @@ ci-background:
 
 # What takes hours, or repeats a check of `make ci` at a larger size.
 nightly:
-	$(MAKE) -k -j1 RACE_ALL=1 test-full race sim layouts differ redis-differ pipeline-kills region-faults fleet planet-200 fuzz
+	$(MAKE) -k -j1 RACE_ALL=1 test-full race sim layouts differ redis-differ redis-workers pipeline-kills region-faults fleet planet-200 fuzz
 
 # Published clients, and a public validator of OpenAPI documents, against the real binary.
 jsc8 arangojs redis openapi: %: build apptest/%/$(INSTALLED)
 	cd apptest/$@ && npm test
+
+# Celery, RQ and Sidekiq at two locations, through a cut.
+redis-workers: build
+	cd apptest/redis && node workers.js
 
 # The JavaScript client in Node.js and in a browser, which the tests of the console bring along.
 client-js: build apptest/console/$(INSTALLED) client/js/$(INSTALLED)

@@ -53,7 +53,7 @@ async function run(name, test, places = ["--locations", "1", "--wan", "none"]) {
 let checks = 0;
 
 function check(got, want, what) {
-  assert.deepStrictEqual(got, want, what);
+  assert.deepStrictEqual(got, want, ...(what ? [what] : [])); // Node.js refuses an undefined message, and then hides the difference
   checks++;
 }
 

@@ -12,15 +12,16 @@ import globals from 'globals'
 const here = dirname(fileURLToPath(import.meta.url))
 const root = join(here, '..', '..')
 const older = new Set(readFileSync(join(root, 'internal/lint/testdata/older.txt'), 'utf8').split('\n'))
-const files = execFileSync('git', ['ls-files', '--cached', '--others', '--exclude-standard', 'console/*.js', 'compute/globals/scripts/*.js', 'compute/quickjs/action.js', 'compute/quickjs/handler.js', 'apptest/console/*.mjs'], { cwd: root, encoding: 'utf8' })
+const newFiles = (...patterns) => execFileSync('git', ['ls-files', '--cached', '--others', '--exclude-standard', ...patterns], { cwd: root, encoding: 'utf8' })
   .split('\n').filter((file) => file && !older.has(file) && !/^console\/vendor\/\w+\.js$/.test(file))
+const files = newFiles('console/*.js', 'compute/globals/scripts/*.js', 'compute/quickjs/action.js', 'compute/quickjs/handler.js', 'apptest/console/*.mjs')
 if (files.length === 0) throw new Error('no new file was found: has the list of older ones changed?')
 
 const eslint = new ESLint({
   cwd: root, overrideConfigFile: true,
   overrideConfig: [js.configs.recommended, { files: ['**/*.js', '**/*.mjs'], languageOptions: { globals: { ...globals.browser, ...globals.node } } }],
 })
-const results = await eslint.lintFiles(files)
+const results = await eslint.lintFiles([...files, ...newFiles('apptest/redis/*.js')]) // those tests need no types
 const found = results.flatMap((one) => one.messages.map((m) => `${relative(root, one.filePath)}:${m.line}: ${m.message} (${m.ruleId})`))
 
 // What tsc finds in files that the new ones import is not asked for.
