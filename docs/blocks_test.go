@@ -33,6 +33,7 @@ var tested = map[string]string{
 	"data/files.md":              "sh yaml js",
 	"data/exporting.md":          "sh",
 	"clients/redis.md":           "sh",
+	"clients/redis-moving.md":    "sh",
 	"streams/devices.md":         "sh sql js ini yaml",
 	"start/demos.md":             "sh c8ql",
 	"clients/go.md":              "sh go text",

@@ -32,6 +32,7 @@ var storied = []string{
 	"clients/console.md",
 	"clients/go.md",
 	"clients/javascript.md",
+	"clients/redis-moving.md",
 	"clients/redis-scripts.md",
 	"clients/redis.md",
 	"consistency/ticket-sale.md",
