@@ -24,6 +24,7 @@ func (w *regionWorld) delayMembers(delay time.Duration) {
 		case <-time.After(delay):
 			return serve(ctx, in)
 		case <-ctx.Done():
+			time.Sleep(10 * time.Millisecond) // the caller's deadline ends at the same instant, and no real reply travels in no time
 			return nil, api.Fail(api.RegionUnreachable, "no member of region %s answers", in.Region)
 		}
 	})
