@@ -167,10 +167,7 @@ func (l *lifecycle) runReplica(s *stores) error {
 	work.Go(func() {
 		(&maintenance{cfg: l.cfg, state: l.state, peers: l.peers, members: l.machine.members, stores: s, replica: replica}).run(ctx)
 	})
-	for v := l.state.load(); replica.Err() == nil; v = l.state.load() {
-		if ctx.Err() != nil {
-			return kv.ErrClosed // as the replica will say, for which awaitChange can no longer wait
-		}
+	for v := l.state.load(); ctx.Err() == nil && replica.Err() == nil; v = l.state.load() {
 		if !replica.IsLeader() || v.stopping {
 			l.state.awaitChange(ctx, v, pollInterval)
 		} else if err := l.runAsOwner(ctx, replica); err != nil {
