@@ -3,13 +3,12 @@
 
 import assert from 'node:assert/strict'
 import http from 'node:http'
-import { launch, start, test, until } from './harness.mjs'
+import { launch, serverGone, start, test, until } from './harness.mjs'
 
 await start({ locations: 1 })
 
 const names = ['planet', 'data', 'query', 'compute', 'graph', 'access', 'system']
 const listed = names.filter((name) => name !== 'graph') // a view of Data
-const gone = /ERR_CONNECTION|ERR_CONTENT_LENGTH|ERR_INCOMPLETE|ERR_EMPTY|ERR_NETWORK|ERR_ABORTED|network/i
 
 const text = (page, name) => page.getByTestId(`page-${name}`).innerText()
 
@@ -21,7 +20,7 @@ async function ending(page, planet) {
 
 test('the location dies under each page, and comes back', { timeout: 150_000 }, async ({ page, expect }) => {
   const planet = await launch({ locations: 1 })
-  expect.errors(gone)
+  expect.errors(serverGone, /ERR_ABORTED/)
   try {
     for (const name of names) {
       await page.goto(`${planet.url()}/console/${name}`)
@@ -42,7 +41,7 @@ test('the location dies under each page, and comes back', { timeout: 150_000 }, 
 
 test('the key ends under each page', { timeout: 150_000 }, async ({ page, expect }) => {
   const planet = await launch({ locations: 1, password: 'known to the test' })
-  expect.errors(gone)
+  expect.errors(serverGone, /ERR_ABORTED/)
   try {
     for (const name of names) {
       const { key } = await planet.api('POST', '/_api/key', { keyid: `guest-${name}` })

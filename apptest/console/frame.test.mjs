@@ -2,7 +2,7 @@
 // location that goes away.
 
 import assert from 'node:assert/strict'
-import { launch, start, test, until } from './harness.mjs'
+import { launch, serverGone, start, test, until } from './harness.mjs'
 
 await start({ locations: 3 })
 
@@ -197,7 +197,7 @@ test('signing in and out', async ({ page, axe, expect }) => {
     await page.getByTestId('signin-submit').click()
     await page.getByTestId('page-planet').waitFor()
     // What the page had open ends with the planet.
-    expect.errors(/ERR_CONNECTION|ERR_INCOMPLETE|ERR_EMPTY|network/i)
+    expect.errors(serverGone)
   } finally {
     await page.goto('about:blank')
     await planet.close()
@@ -225,7 +225,7 @@ test('a key in the address is taken and removed; one that ends is asked for anew
     await dialog.waitFor({ state: 'detached' })
     assert.equal(await page.getByTestId('page-system').getAttribute('data-kept'), 'yes', 'the page is kept')
     await until(() => page.getByTestId('location').getAttribute('data-state').then((state) => state === 'open'), 'the stream goes on')
-    expect.errors(/ERR_CONNECTION|ERR_INCOMPLETE|ERR_EMPTY|network/i)
+    expect.errors(serverGone)
   } finally {
     await page.goto('about:blank')
     await planet.close()
@@ -254,7 +254,7 @@ test('a link does not change by itself who is signed in', async ({ page, expect 
     await page.getByTestId('confirm-action').click()
     await page.getByText('Signed in with the key of the link').waitFor()
     assert.ok((await kept()).includes(key), 'asked, it is taken')
-    expect.errors(/ERR_CONNECTION|ERR_INCOMPLETE|ERR_EMPTY|network/i)
+    expect.errors(serverGone)
   } finally {
     await page.goto('about:blank')
     await planet.close()
@@ -266,7 +266,7 @@ test('the key of a link is verified before it is used', async ({ page, expect })
   const kept = () => page.evaluate(() => sessionStorage.getItem('selvedge.credential'))
   const used = []
   page.on('request', (request) => used.push([new URL(request.url()).pathname, request.headers().authorization ?? '']))
-  expect.errors(/ERR_CONNECTION|ERR_FAILED|ERR_INCOMPLETE|ERR_EMPTY|network/i)
+  expect.errors(serverGone, /ERR_FAILED/)
   try {
     await page.goto(`${planet.url()}/console/system#apikey=demo.root.nonsense`)
     await page.getByTestId('signin-user').waitFor()
@@ -313,7 +313,7 @@ test('what one user wrote in the query editor is not shown to the next', async (
     await page.keyboard.press('Escape')
     return found
   }
-  expect.errors(/ERR_CONNECTION|ERR_INCOMPLETE|ERR_EMPTY|network/i)
+  expect.errors(serverGone)
   try {
     await planet.api('POST', '/_api/user', { user: 'ada', passwd: 'a long password' })
     await page.goto(`${planet.url()}/console/query`)
@@ -378,7 +378,7 @@ test('a tab from before an upgrade of the location is loaded anew', async ({ pag
 
 test('each location is a site of its own: no key goes along to another one', async ({ page, expect }) => {
   const planet = await launch({ locations: 2, password: 'known to the test' })
-  expect.errors(/ERR_CONNECTION|ERR_INCOMPLETE|ERR_EMPTY|network/i)
+  expect.errors(serverGone)
   const addresses = []
   page.on('framenavigated', (frame) => addresses.push(frame.url()))
   try {
@@ -401,7 +401,7 @@ test('each location is a site of its own: no key goes along to another one', asy
 
 test('a location that goes away and comes back', async ({ page, expect, axe }) => {
   const planet = await launch({ locations: 1 })
-  expect.errors(/ERR_CONNECTION|ERR_INCOMPLETE|ERR_EMPTY|network/i)
+  expect.errors(serverGone)
   try {
     await page.clock.install() // it stands still later, so that nothing is tried again but by hand
     await page.goto(`${planet.url()}/console/planet`)
@@ -431,7 +431,7 @@ test('a location that goes away and comes back', async ({ page, expect, axe }) =
 
 test('a location that says nothing any more is told', { timeout: 90_000 }, async ({ page, expect }) => {
   const planet = await launch({ locations: 1 })
-  expect.errors(/ERR_ABORTED|ERR_CONNECTION|ERR_INCOMPLETE|ERR_EMPTY|network/i)
+  expect.errors(serverGone, /ERR_ABORTED/)
   try {
     await planet.api('POST', '/database', { name: 'shop', options: { dcList: '' } })
     await page.clock.install()

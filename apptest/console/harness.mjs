@@ -105,6 +105,9 @@ class Planet {
   }
 }
 
+// serverGone is what the browser says when a server ends. The name depends on how far the request had come.
+export const serverGone = /ERR_CONNECTION|ERR_SOCKET_NOT_CONNECTED|ERR_CONTENT_LENGTH|ERR_INCOMPLETE|ERR_EMPTY|network/i
+
 // launch starts a planet beside the one of the file, for a test of its own; end it with close().
 export async function launch(options) {
   return new Planet(options).open()

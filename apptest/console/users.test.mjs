@@ -3,7 +3,7 @@
 
 import assert from 'node:assert/strict'
 import { before } from 'node:test'
-import { launch, start, test, until } from './harness.mjs'
+import { launch, serverGone, start, test, until } from './harness.mjs'
 
 const { api, planet } = await start({ locations: 3, password: 'known to the test' })
 
@@ -134,7 +134,7 @@ test('a secret that is shown once does not go with the tab unseen', async ({ pag
 })
 
 test('on an open planet a link asks, and signing in can be called off', async ({ page, expect }) => {
-  expect.errors(/ERR_CONNECTION|ERR_INCOMPLETE|ERR_EMPTY|network/i)
+  expect.errors(serverGone)
   const open = await launch({ locations: 1 })
   try {
     await page.goto(`${open.url()}/console/data`)
