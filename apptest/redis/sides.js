@@ -9,9 +9,9 @@ import { binary, run } from "../planet.js";
 export function runOnTwoSides(name, tests) {
   return run(name, async ({ port, apiKey }) => {
     const link = (...args) => promisify(execFile)(binary, ["link", ...args, "--url", `http://127.0.0.1:${port}`, "--api-key", apiKey]);
-    const cutFor = async (ms, meanwhile = () => {}) => {
+    const cutFor = async (ms, duringCut = () => {}) => {
       await link("cut", "lon");
-      await Promise.all([meanwhile(), setTimeout(ms)]).finally(() => link("heal", "--all"));
+      await Promise.all([duringCut(), setTimeout(ms)]).finally(() => link("heal", "--all"));
     };
     for (const [db, test] of tests.entries()) {
       const sides = [0, 1].map((i) => ({ host: "127.0.0.1", port: port + i, password: apiKey, db }));
