@@ -74,12 +74,14 @@ func bitfield(mayWrite bool) runner {
 		}
 		value, replies := padded(old, int(bytes)), make([]Reply, len(operations))
 		written := len(value) > len(old) // as in Redis, also an operation that fails makes the string grow
+		changed := written               // a later operation may undo the change, which still has its event
 		for i, op := range operations {
 			before := op.read(value)
 			if !op.sets && !op.adds {
 				replies[i] = Integer(before)
 			} else if after, ok := op.result(before); ok {
 				op.write(value, after)
+				changed = changed || op.read(value) != before
 				if replies[i], written = Integer(before), true; op.adds {
 					replies[i] = Integer(op.read(value))
 				}
@@ -87,6 +89,9 @@ func bitfield(mayWrite bool) runner {
 		}
 		if written {
 			ks.Put(args[1], rediskey.String, "", string(value))
+		}
+		if changed {
+			notify(ks, stringEvents, "setbit", args[1])
 		}
 		return Array(replies...)
 	}

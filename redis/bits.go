@@ -39,6 +39,9 @@ func setbit(ks Keyspace, args []string) Reply {
 		value[offset/8] |= mask
 	}
 	ks.Put(args[1], rediskey.String, "", string(value))
+	if string(value) != old {
+		notify(ks, stringEvents, "setbit", args[1])
+	}
 	return oneIf(bitAt(old, offset))
 }
 
@@ -146,9 +149,9 @@ func bitop(ks Keyspace, args []string) Reply {
 	case v.Failed():
 		return v.Reply
 	case len(result) == 0:
-		ks.Delete(args[2])
+		deleteKey(ks, args[2])
 	default:
-		store(ks, args[2], string(result), 0)
+		setString(ks, args[2], string(result), 0)
 	}
 	return Integer(int64(len(result)))
 }

@@ -200,7 +200,7 @@ func storeSorted(command string, op operation) runner {
 		if v.Failed() {
 			return v.Reply
 		}
-		return replace(ks, args[1], rediskey.SortedSet, entries)
+		return storeResult(ks, command, args[1], rediskey.SortedSet, entries)
 	}
 }
 

@@ -36,6 +36,7 @@ func copyKey(ks Keyspace, args []string) Reply {
 		return Integer(0)
 	}
 	duplicate(ks, from, to)
+	notify(ks, genericEvents, "copy_to", to)
 	return Integer(1)
 }
 
@@ -47,6 +48,8 @@ func rename(ks Keyspace, args []string) Reply {
 	if from != to {
 		duplicate(ks, from, to)
 		ks.Delete(from)
+		notify(ks, genericEvents, "rename_from", from)
+		notify(ks, genericEvents, "rename_to", to)
 	}
 	return OK()
 }

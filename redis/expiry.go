@@ -25,6 +25,16 @@ func expiryTime(ks Keyspace, unit string, amount int64) (atMs int64, ok bool) {
 	return amount, true
 }
 
+// changeExpiry is Keyspace.SetExpiry with its event.
+func changeExpiry(ks Keyspace, key string, atMs int64) {
+	if atMs != 0 {
+		notify(ks, genericEvents, "expire", key)
+	} else if logsEvents(ks) && ks.ExpiresAt(key) != 0 {
+		notify(ks, genericEvents, "persist", key)
+	}
+	ks.SetExpiry(key, atMs)
+}
+
 func expire(command, unit string) runner {
 	return func(ks Keyspace, args []string) Reply {
 		var v check
@@ -57,9 +67,9 @@ func expire(command, unit string) runner {
 		case nx && old != 0, xx && old == 0, gt && (old == 0 || atMs <= old), lt && old != 0 && atMs >= old:
 			return Integer(0)
 		case atMs <= ks.NowMs():
-			ks.Delete(key)
+			deleteKey(ks, key)
 		default:
-			ks.SetExpiry(key, atMs)
+			changeExpiry(ks, key, atMs)
 		}
 		return Integer(1)
 	}
@@ -88,7 +98,7 @@ func readExpiry(unit string) runner {
 func persist(ks Keyspace, args []string) Reply {
 	expires := ks.Type(args[1]) != rediskey.None && ks.ExpiresAt(args[1]) != 0
 	if expires {
-		ks.SetExpiry(args[1], 0)
+		changeExpiry(ks, args[1], 0)
 	}
 	return oneIf(expires)
 }

@@ -23,6 +23,7 @@ func hset(ks Keyspace, args []string) Reply {
 			added++
 		}
 	}
+	notify(ks, hashEvents, "hset", args[1])
 	return Integer(added)
 }
 
@@ -42,6 +43,7 @@ func hsetnx(ks Keyspace, args []string) Reply {
 		return v.or(Integer(0))
 	}
 	ks.Put(args[1], rediskey.Hash, args[2], args[3])
+	notify(ks, hashEvents, "hset", args[1])
 	return Integer(1)
 }
 
@@ -65,7 +67,7 @@ func hincrby(ks Keyspace, args []string) Reply {
 		old, ok = parseInteger(text)
 		v.require(ok, "ERR hash value is not an integer")
 	}
-	return v.increment(ks, args[1], rediskey.Hash, args[2], old, by)
+	return v.increment(ks, "hincrby", args[1], rediskey.Hash, args[2], old, by)
 }
 
 func hincrbyfloat(ks Keyspace, args []string) Reply {
@@ -79,6 +81,7 @@ func hincrbyfloat(ks Keyspace, args []string) Reply {
 	sum := v.addLongDoubles(v.longDouble(old, "ERR hash value is not a float"), by)
 	if !v.Failed() {
 		ks.Increment(args[1], rediskey.Hash, args[2], sum)
+		notify(ks, hashEvents, "hincrbyfloat", args[1])
 	}
 	return v.or(Bulk(sum))
 }

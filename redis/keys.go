@@ -17,7 +17,9 @@ func countIf(names []string, do func(name string) bool) Reply {
 	return Integer(n)
 }
 
-func del(ks Keyspace, args []string) Reply { return countIf(args[1:], ks.Delete) }
+func del(ks Keyspace, args []string) Reply {
+	return countIf(args[1:], func(key string) bool { return deleteKey(ks, key) })
+}
 
 func exists(ks Keyspace, args []string) Reply {
 	return countIf(args[1:], func(key string) bool { return ks.Type(key) != rediskey.None })

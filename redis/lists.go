@@ -21,6 +21,7 @@ func push(at side) runner {
 			pushOne(ks, args[1], at, size, element)
 			size++
 		}
+		notify(ks, listEvents, at.choose("lpush", "rpush"), args[1])
 		return Integer(size)
 	}
 }
@@ -66,6 +67,8 @@ func (v *check) move(ks Keyspace, source, destination string, from, to side) Rep
 	pushOne(ks, destination, to, destinationSize, e.value)
 	ks.Claim(source, rediskey.List, e.name, e.value)
 	ks.Remove(source, rediskey.List, e.name)
+	notify(ks, listEvents, to.choose("lpush", "rpush"), destination)
+	notifyRemoval(ks, rediskey.List, from.choose("lpop", "rpop"), source)
 	return Bulk(e.value)
 }
 
@@ -98,6 +101,7 @@ func lset(ks Keyspace, args []string) Reply {
 	e, found := v.element(ks, args[1], size, args[2])
 	if v.require(found, "ERR index out of range"); found {
 		ks.Put(args[1], rediskey.List, e.name, args[3])
+		notify(ks, listEvents, "lset", args[1])
 	}
 	return v.or(OK())
 }
@@ -114,6 +118,9 @@ func ltrim(ks Keyspace, args []string) Reply {
 	kept := indexSpan(start, stop, size)
 	removeSpan(ks, args[1], rediskey.List, span{kept.to, size})
 	removeSpan(ks, args[1], rediskey.List, span{0, kept.from})
+	if size > 0 {
+		notifyRemoval(ks, rediskey.List, "ltrim", args[1])
+	}
 	return v.or(OK())
 }
 
@@ -153,6 +160,7 @@ func linsert(ks Keyspace, args []string) Reply {
 		at++
 	}
 	ks.Insert(args[1], at, args[4])
+	notify(ks, listEvents, "linsert", args[1])
 	return Integer(size + 1)
 }
 
@@ -166,7 +174,9 @@ func lrem(ks Keyspace, args []string) Reply {
 		}
 		return count == 0 || int64(len(found)) != max(count, -count)
 	})
-	removeAll(ks, args[1], rediskey.List, found)
+	if removeAll(ks, args[1], rediskey.List, found); len(found) > 0 {
+		notifyRemoval(ks, rediskey.List, "lrem", args[1])
+	}
 	return v.or(Integer(int64(len(found))))
 }
 

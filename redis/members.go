@@ -18,6 +18,14 @@ const (
 	back  side = true
 )
 
+// choose returns the name of an event at this end.
+func (s side) choose(atFront, atBack string) string {
+	if s == back {
+		return atBack
+	}
+	return atFront
+}
+
 // collect returns the members of a span, beginning at one of its ends.
 func collect(ks Keyspace, key string, s span, from side) []entry {
 	if s.size() == 0 {
@@ -87,6 +95,17 @@ func replace(ks Keyspace, key string, t rediskey.Type, entries []entry) Reply {
 	return Integer(int64(len(entries)))
 }
 
+// storeResult is replace for the destination of a command, with its event.
+func storeResult(ks Keyspace, event, key string, t rediskey.Type, entries []entry) Reply {
+	if len(entries) == 0 {
+		deleteKey(ks, key)
+		return Integer(0)
+	}
+	size := replace(ks, key, t, entries)
+	notify(ks, classOf(t), event, key)
+	return size
+}
+
 // form says what a reply has of each member.
 type form uint8
 
@@ -150,13 +169,17 @@ func lookUpMembers(t rediskey.Type, reply func(value string, found bool) Reply) 
 	}
 }
 
-func removeMembers(t rediskey.Type) runner {
+func removeMembers(command string, t rediskey.Type) runner {
 	return func(ks Keyspace, args []string) Reply {
 		var v check
 		if !v.holds(ks, args[1], t) {
 			return v.or(Integer(0))
 		}
-		return countIf(args[2:], func(name string) bool { return ks.Remove(args[1], t, name) })
+		removed := countIf(args[2:], func(name string) bool { return ks.Remove(args[1], t, name) })
+		if removed.Int > 0 {
+			notifyRemoval(ks, t, command, args[1])
+		}
+		return removed
 	}
 }
 

@@ -16,6 +16,11 @@ func pop(ks Keyspace, key string, t rediskey.Type, size, count int64, from side)
 	entries := collect(ks, key, endSpan(size, count, from), from)
 	claimAll(ks, key, t, entries)
 	removeAll(ks, key, t, entries)
+	if len(entries) > 0 && t == rediskey.List {
+		notifyRemoval(ks, t, from.choose("lpop", "rpop"), key)
+	} else if len(entries) > 0 {
+		notifyRemoval(ks, t, from.choose("zpopmin", "zpopmax"), key)
+	}
 	return entries
 }
 

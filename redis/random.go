@@ -101,6 +101,9 @@ func spop(ks Keyspace, args []string) Reply {
 	} else {
 		removeAll(ks, key, rediskey.Set, entries)
 	}
+	if len(entries) > 0 {
+		notifyRemoval(ks, rediskey.Set, "spop", key)
+	}
 	if len(args) == 2 {
 		return Bulk(entries[0].name)
 	}

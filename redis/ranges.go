@@ -96,11 +96,13 @@ func countRange(by measure) runner {
 	}
 }
 
-func removeRange(by measure) runner {
+func removeRange(command string, by measure) runner {
 	return func(ks Keyspace, args []string) Reply {
 		var v check
 		s := v.sortedSpan(ks, args[1], by, args[2], args[3], front)
-		removeSpan(ks, args[1], rediskey.SortedSet, s)
+		if removeSpan(ks, args[1], rediskey.SortedSet, s); s.size() > 0 {
+			notifyRemoval(ks, rediskey.SortedSet, command, args[1])
+		}
 		return v.or(Integer(s.size()))
 	}
 }
@@ -177,5 +179,5 @@ func zrangestore(ks Keyspace, args []string) Reply {
 	if v.Failed() {
 		return v.Reply
 	}
-	return replace(ks, args[1], rediskey.SortedSet, entries)
+	return storeResult(ks, "zrangestore", args[1], rediskey.SortedSet, entries)
 }

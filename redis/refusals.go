@@ -27,7 +27,7 @@ var refusals = []Refusal{
 	{"Redis's persistence is", "every write is durable; use backups for copies", strings.Fields("bgrewriteaof bgsave lastsave save")},
 	{"Redis's replication is", "add a location to the fabric", strings.Fields("failover psync replconf replicaof role slaveof sync")},
 	{"Redis's access lists are", "use the users, roles and API keys of the tenant", strings.Fields("acl")},
-	{"Redis's settings and keyspace events are", "use the location's configuration, and the collection's change feed", strings.Fields("config")},
+	{"Redis's settings, except notify-keyspace-events, are", "use the location's configuration", strings.Fields("config")},
 	{"Redis's administration is", "use the console, the metrics and the command line",
 		strings.Fields("debug latency lolwut memory module monitor object shutdown slowlog")},
 }

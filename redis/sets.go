@@ -7,7 +7,11 @@ func sadd(ks Keyspace, args []string) Reply {
 	if v.holds(ks, args[1], rediskey.Set); v.Failed() {
 		return v.Reply
 	}
-	return countIf(args[2:], func(member string) bool { return put(ks, args[1], rediskey.Set, member, "") })
+	added := countIf(args[2:], func(member string) bool { return put(ks, args[1], rediskey.Set, member, "") })
+	if added.Int > 0 {
+		notify(ks, setEvents, "sadd", args[1])
+	}
+	return added
 }
 
 func smove(ks Keyspace, args []string) Reply {
@@ -22,7 +26,10 @@ func smove(ks Keyspace, args []string) Reply {
 	_, found := ks.Get(source, rediskey.Set, member)
 	if found && source != destination {
 		ks.Remove(source, rediskey.Set, member)
-		ks.Put(destination, rediskey.Set, member, "")
+		notifyRemoval(ks, rediskey.Set, "srem", source)
+		if put(ks, destination, rediskey.Set, member, "") {
+			notify(ks, setEvents, "sadd", destination)
+		}
 	}
 	return oneIf(found)
 }
@@ -49,14 +56,14 @@ func combineSets(op operation) runner {
 	}
 }
 
-func storeSets(op operation) runner {
+func storeSets(command string, op operation) runner {
 	return func(ks Keyspace, args []string) Reply {
 		var v check
 		entries := v.combinedSets(ks, args[2:], op)
 		if v.Failed() {
 			return v.Reply
 		}
-		return replace(ks, args[1], rediskey.Set, entries)
+		return storeResult(ks, command, args[1], rediskey.Set, entries)
 	}
 }
 

@@ -76,7 +76,7 @@ func sortKey(mayStore bool) runner {
 		for i, value := range values {
 			entries[i].value = value.Text
 		}
-		return replace(ks, o.destination, rediskey.List, entries)
+		return storeResult(ks, "sortstore", o.destination, rediskey.List, entries)
 	}
 }
 

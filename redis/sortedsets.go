@@ -96,16 +96,19 @@ func zadd(defaults addOptions) runner {
 		if o.incr {
 			return incrementScore(ks, key, pairs[1], scores[0], o)
 		}
-		var counted int64
+		counted, changed := int64(0), false
 		for i, score := range scores {
 			member := pairs[2*i+1]
 			value, found := ks.Get(key, rediskey.SortedSet, member)
 			if old := (entry{value: value}).score(); o.allow(found, old, score) {
 				ks.PutScore(key, member, formatScore(score), o.condition())
-				if !found || o.ch && score != old {
+				if changed = changed || !found || score != old; !found || o.ch && score != old {
 					counted++
 				}
 			}
+		}
+		if changed {
+			notify(ks, sortedSetEvents, "zadd", key)
 		}
 		return Integer(counted)
 	}
@@ -126,6 +129,9 @@ func incrementScore(ks Keyspace, key, member string, by float64, o addOptions) R
 		ks.PutScore(key, member, formatScore(score), o.condition())
 	default:
 		ks.Increment(key, rediskey.SortedSet, member, formatScore(score))
+	}
+	if !found || score != old {
+		notify(ks, sortedSetEvents, "zincr", key)
 	}
 	return Double(score)
 }

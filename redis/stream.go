@@ -87,6 +87,8 @@ func (s stream) remove(name string) bool {
 	return s.exists && s.ks.Remove(s.key, rediskey.Stream, name)
 }
 
+func (s stream) notify(event string) { notify(s.ks, streamEvents, event, s.key) }
+
 func (s stream) rank(name string) int64 {
 	if !s.exists {
 		return 0

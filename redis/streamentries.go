@@ -73,6 +73,7 @@ func (s stream) trim(o trimOptions) (count int64) {
 	}
 	if count > 0 {
 		s.drop(span{entries.from, entries.from + count})
+		s.notify("xtrim")
 	}
 	return count
 }
@@ -148,6 +149,7 @@ func xadd(ks Keyspace, args []string) Reply {
 	h.last, h.added, s.exists = id, h.added+1, true
 	s.putHeader(h)
 	s.put(entryName(id), words...)
+	s.notify("xadd")
 	s.trim(o)
 	return id.reply()
 }
@@ -204,6 +206,9 @@ func xdel(ks Keyspace, args []string) Reply {
 	if h != old {
 		s.putHeader(h)
 	}
+	if deleted > 0 {
+		s.notify("xdel")
+	}
 	return Integer(deleted)
 }
 
@@ -238,5 +243,6 @@ func xsetid(ks Keyspace, args []string) Reply {
 		h.maxDeleted = old.maxDeleted
 	}
 	s.putHeader(h)
+	s.notify("xsetid")
 	return OK()
 }

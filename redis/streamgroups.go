@@ -68,6 +68,11 @@ func (g *consumerGroup) ownedBy(consumer string) string {
 
 // touch creates a consumer, or notes that it was seen.
 func (g *consumerGroup) touch(consumer string) {
+	if logsEvents(g.ks) {
+		if _, known := g.get(g.prefix(readerPrefix) + consumer); !known {
+			g.notify("xgroup-createconsumer")
+		}
+	}
 	g.put(g.prefix(readerPrefix)+consumer, decimal(g.ks.NowMs()))
 }
 
@@ -232,6 +237,7 @@ func xgroupCreate(ks Keyspace, args []string) Reply {
 		g.putHeader(streamHeader{})
 	}
 	g.save()
+	g.notify("xgroup-create")
 	return OK()
 }
 
@@ -248,6 +254,7 @@ func xgroupSetID(ks Keyspace, args []string) Reply {
 		return v.Reply
 	}
 	g.save()
+	g.notify("xgroup-setid")
 	return OK()
 }
 
@@ -259,6 +266,7 @@ func xgroupDestroy(ks Keyspace, args []string) Reply {
 	}
 	g.remove(groupPrefix + g.name)
 	g.drop(g.below(g.prefix(ownedPrefix)), g.below(g.prefix(pendingPrefix)), g.below(g.prefix(readerPrefix)))
+	g.notify("xgroup-destroy")
 	return Integer(1)
 }
 
@@ -285,6 +293,8 @@ func xgroupDelConsumer(ks Keyspace, args []string) Reply {
 	for _, e := range owned {
 		g.forget(delivery{id: e.id(), consumer: args[4]})
 	}
-	g.remove(g.prefix(readerPrefix) + args[4])
+	if g.remove(g.prefix(readerPrefix) + args[4]) {
+		g.notify("xgroup-delconsumer")
+	}
 	return Integer(int64(len(owned)))
 }

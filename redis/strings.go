@@ -24,6 +24,17 @@ func store(ks Keyspace, key, value string, atMs int64) {
 	ks.SetExpiry(key, atMs)
 }
 
+// setString is store with the events of SET.
+func setString(ks Keyspace, key, value string, atMs int64) {
+	store(ks, key, value, atMs)
+	if notify(ks, stringEvents, "set", key); atMs != 0 {
+		notify(ks, genericEvents, "expire", key)
+	}
+	if expired(ks, atMs) {
+		notify(ks, ExpiryEvents, "expired", key)
+	}
+}
+
 func expired(ks Keyspace, atMs int64) bool { return atMs != 0 && atMs <= ks.NowMs() }
 
 func get(ks Keyspace, args []string) Reply {
@@ -107,12 +118,14 @@ func set(ks Keyspace, args []string) Reply {
 	}
 	switch {
 	case o.expiry != "keepttl":
-		store(ks, key, args[2], atMs)
+		setString(ks, key, args[2], atMs)
+		return done
 	case ks.Type(key) == rediskey.String:
 		ks.Put(key, rediskey.String, "", args[2])
 	default:
 		store(ks, key, args[2], ks.ExpiresAt(key))
 	}
+	notify(ks, stringEvents, "set", key)
 	return done
 }
 
@@ -120,7 +133,7 @@ func setWithExpiry(command, unit string) runner {
 	return func(ks Keyspace, args []string) Reply {
 		var v check
 		if atMs := v.deadline(ks, setOptions{expiry: unit, amount: args[2]}, command); !v.Failed() {
-			store(ks, args[1], args[3], atMs)
+			setString(ks, args[1], args[3], atMs)
 		}
 		return v.or(OK())
 	}
@@ -129,7 +142,7 @@ func setWithExpiry(command, unit string) runner {
 func getset(ks Keyspace, args []string) Reply {
 	old := get(ks, args)
 	if !old.Failed() {
-		store(ks, args[1], args[2], 0)
+		setString(ks, args[1], args[2], 0)
 	}
 	return old
 }
@@ -137,7 +150,7 @@ func getset(ks Keyspace, args []string) Reply {
 func getdel(ks Keyspace, args []string) Reply {
 	old := get(ks, args)
 	if old.Kind == KindBulk {
-		ks.Delete(args[1])
+		deleteKey(ks, args[1])
 	}
 	return old
 }
@@ -153,9 +166,9 @@ func getex(ks Keyspace, args []string) Reply {
 	case v.Failed():
 		return v.Reply
 	case expired(ks, atMs):
-		ks.Delete(key)
+		deleteKey(ks, key)
 	case o.expiry != "":
-		ks.SetExpiry(key, atMs)
+		changeExpiry(ks, key, atMs)
 	}
 	return Bulk(value)
 }
@@ -186,7 +199,7 @@ func mset(ks Keyspace, args []string) Reply {
 		return wrongArity("mset")
 	}
 	for i := 1; i < len(args); i += 2 {
-		store(ks, args[i], args[i+1], 0)
+		setString(ks, args[i], args[i+1], 0)
 	}
 	return OK()
 }
@@ -220,16 +233,17 @@ func incrementBy(sign int64) runner {
 		if text, found := v.getString(ks, args[1]); found {
 			old = v.integer(text)
 		}
-		return v.increment(ks, args[1], rediskey.String, "", old, sign*by)
+		return v.increment(ks, "incrby", args[1], rediskey.String, "", old, sign*by)
 	}
 }
 
-func (v *check) increment(ks Keyspace, key string, t rediskey.Type, member string, old, by int64) Reply {
+func (v *check) increment(ks Keyspace, event, key string, t rediskey.Type, member string, old, by int64) Reply {
 	sum, ok := addIntegers(old, by)
 	if v.require(ok, errOverflow); v.Failed() {
 		return v.Reply
 	}
 	ks.Increment(key, t, member, strconv.FormatInt(sum, 10))
+	notify(ks, classOf(t), event, key)
 	return Integer(sum)
 }
 
@@ -242,6 +256,7 @@ func incrbyfloat(ks Keyspace, args []string) Reply {
 	sum := v.addLongDoubles(v.longDouble(old, errNotFloat), v.longDouble(args[2], errNotFloat))
 	if !v.Failed() {
 		ks.Increment(args[1], rediskey.String, "", sum)
+		notify(ks, stringEvents, "incrbyfloat", args[1])
 	}
 	return v.or(Bulk(sum))
 }
@@ -253,6 +268,7 @@ func appendString(ks Keyspace, args []string) Reply {
 		return v.Reply
 	}
 	ks.Put(args[1], rediskey.String, "", old+args[2])
+	notify(ks, stringEvents, "append", args[1])
 	return Integer(int64(len(old) + len(args[2])))
 }
 
@@ -295,6 +311,7 @@ func setrange(ks Keyspace, args []string) Reply {
 	value := padded(old, int(offset)+len(patch))
 	copy(value[offset:], patch)
 	ks.Put(args[1], rediskey.String, "", string(value))
+	notify(ks, stringEvents, "setrange", args[1])
 	return Integer(int64(len(value)))
 }
 

@@ -110,7 +110,7 @@ var bitmapRows = []row{
 }
 
 var hashRows = []row{
-	{"hdel", -3, writes, oneKey, removeMembers(rediskey.Hash), "key field ..."},
+	{"hdel", -3, writes, oneKey, removeMembers("hdel", rediskey.Hash), "key field ..."},
 	{"hexists", 3, reads, oneKey, hasMember(rediskey.Hash), "key field"},
 	{"hget", 3, reads, oneKey, hget, "key field"},
 	{"hgetall", 2, reads, oneKey, listMembers(rediskey.Hash, KindMap, namesAndValues), "key"},
@@ -157,20 +157,20 @@ var setRows = []row{
 	{"sadd", -3, writes, oneKey, sadd, "key member ..."},
 	{"scard", 2, reads, oneKey, countMembers(rediskey.Set), "key"},
 	{"sdiff", -2, reads, allKeys, combineSets(difference), "key ..."},
-	{"sdiffstore", -3, writes, allKeys, storeSets(difference), "destination key ..."},
+	{"sdiffstore", -3, writes, allKeys, storeSets("sdiffstore", difference), "destination key ..."},
 	{"sinter", -2, reads, allKeys, combineSets(intersection), "key ..."},
 	{"sintercard", -3, reads, countedAt1, sintercard, "numkeys key ... [LIMIT limit]"},
-	{"sinterstore", -3, writes, allKeys, storeSets(intersection), "destination key ..."},
+	{"sinterstore", -3, writes, allKeys, storeSets("sinterstore", intersection), "destination key ..."},
 	{"sismember", 3, reads, oneKey, hasMember(rediskey.Set), "key member"},
 	{"smembers", 2, reads, oneKey, listMembers(rediskey.Set, KindSet, namesOnly), "key"},
 	{"smismember", -3, reads, oneKey, lookUpMembers(rediskey.Set, oneIfFound), "key member ..."},
 	{"smove", 4, writes, twoKeys, smove, "source destination member"},
 	{"spop", -2, writes, oneKey, spop, "key [count]"},
 	{"srandmember", -2, reads, oneKey, randomMembers(rediskey.Set, "", namesOnly), "key [count]"},
-	{"srem", -3, writes, oneKey, removeMembers(rediskey.Set), "key member ..."},
+	{"srem", -3, writes, oneKey, removeMembers("srem", rediskey.Set), "key member ..."},
 	{"sscan", -3, reads, oneKey, scanMembers(rediskey.Set, namesOnly), "key cursor [MATCH pattern] [COUNT count]"},
 	{"sunion", -2, reads, allKeys, combineSets(union), "key ..."},
-	{"sunionstore", -3, writes, allKeys, storeSets(union), "destination key ..."},
+	{"sunionstore", -3, writes, allKeys, storeSets("sunionstore", union), "destination key ..."},
 }
 
 var sortedSetRows = []row{
@@ -197,10 +197,10 @@ var sortedSetRows = []row{
 	{"zrangebyscore", -4, reads, oneKey, zrange(rangeQuery{by: byScore}), "key min max [WITHSCORES] [LIMIT offset count]"},
 	{"zrangestore", -5, writes, twoKeys, zrangestore, "destination source start stop [BYSCORE|BYLEX] [REV] [LIMIT offset count]"},
 	{"zrank", 3, reads, oneKey, zrank(front), "key member"},
-	{"zrem", -3, writes, oneKey, removeMembers(rediskey.SortedSet), "key member ..."},
-	{"zremrangebylex", 4, writes, oneKey, removeRange(byName), "key min max"},
-	{"zremrangebyrank", 4, writes, oneKey, removeRange(byRank), "key start stop"},
-	{"zremrangebyscore", 4, writes, oneKey, removeRange(byScore), "key min max"},
+	{"zrem", -3, writes, oneKey, removeMembers("zrem", rediskey.SortedSet), "key member ..."},
+	{"zremrangebylex", 4, writes, oneKey, removeRange("zremrangebylex", byName), "key min max"},
+	{"zremrangebyrank", 4, writes, oneKey, removeRange("zremrangebyrank", byRank), "key start stop"},
+	{"zremrangebyscore", 4, writes, oneKey, removeRange("zremrangebyscore", byScore), "key min max"},
 	{"zrevrange", -4, reads, oneKey, zrange(rangeQuery{from: back}), "key start stop [WITHSCORES]"},
 	{"zrevrangebylex", -4, reads, oneKey, zrange(rangeQuery{by: byName, from: back}), "key max min [LIMIT offset count]"},
 	{"zrevrangebyscore", -4, reads, oneKey, zrange(rangeQuery{by: byScore, from: back}), "key max min [WITHSCORES] [LIMIT offset count]"},
