@@ -35,6 +35,7 @@ var receivers = byName(
 	receiverOf(command.RedisStatus{}),
 	receiverOf(command.RedisSubscribe{}),
 	receiverOf(command.RedisReceive{}),
+	receiverOf(command.RedisEventFlags{}),
 
 	// Queries and transactions.
 	receiverOf(command.Query{}),

@@ -32,6 +32,7 @@ type Keys struct {
 	mu      sync.Mutex
 	queues  map[string]*keyQueue // by collection, while they have writes
 	waiting keyWaiting
+	events  keyEvents
 	spare   sync.Pool // of answered *keyJob
 }
 
@@ -46,6 +47,8 @@ type KeyWrite struct {
 	Turn  rows.Turn // the caller's CPU slot, released while it waits
 	// KeepHomes makes Write fail with ErrHomeElsewhere, where it would acquire the home of a strong key.
 	KeepHomes bool
+	// Committed, unless nil, runs once if the last Run is durable, in the order of the collection's writes. They wait for it.
+	Committed func(Receipt)
 }
 
 // keyQueue holds the writes of one collection.
@@ -312,6 +315,7 @@ func (c *keyCommit) answer(receipt Receipt, err error) (left []*keyJob) {
 		if job.err == nil || job.err != ErrHomeElsewhere && (errors.Is(err, ErrNoDeputy) || errors.Is(err, ErrUnconfirmed)) {
 			job.receipt, job.err = receipt, err
 		}
+		job.announce(job.receipt, job.err)
 		job.done <- struct{}{}
 	}
 	return c.jobs[c.ran:]
@@ -371,12 +375,13 @@ func (job *keyJob) run(t *KeyTx) (err error) {
 }
 
 // commitAlone commits a job that needs other locations. It holds the queue's turn only while it lacks nothing.
-func (k *Keys) commitAlone(ctx context.Context, q *keyQueue, job *keyJob) (Receipt, error) {
+func (k *Keys) commitAlone(ctx context.Context, q *keyQueue, job *keyJob) (receipt Receipt, err error) {
 	var mu sync.Mutex // as in keyCommit
 	hasTurn, ended, requested := false, false, map[string]bool{}
 	defer func() {
 		mu.Lock()
 		defer mu.Unlock()
+		job.announce(receipt, err)
 		if ended = true; hasTurn {
 			q.turn.release()
 		}

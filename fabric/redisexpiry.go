@@ -55,6 +55,7 @@ type ExpiredKeys struct {
 	Collection string
 	digests    []rediskey.Digest
 	beforeMs   int64
+	removed    []ExpiredKey // by the last run of Remove
 }
 
 // ExpiredKeys returns the next keys that this location must remove, or nil. It runs between groups.
@@ -142,6 +143,7 @@ func removesExpiredKey(c *Core, coll *schema.Collection, digest rediskey.Digest)
 // Remove removes the keys that have not been written again. It stops when the commit is large.
 func (x *ExpiredKeys) Remove(t *KeyTx) error {
 	removed := int64(0)
+	x.removed = x.removed[:0]
 	for _, digest := range x.digests {
 		stored := t.storedKey(digest)
 		if !stored.own.now.Exists() {
@@ -150,6 +152,9 @@ func (x *ExpiredKeys) Remove(t *KeyTx) error {
 		k := t.key(stored.name)
 		if at := k.own.now.ExpiresMs; at != 0 && at < x.beforeMs {
 			removed += t.size(k, t.typeOf(k))
+			if t.typeOf(k) != rediskey.None { // a merge can leave an expiry without members
+				x.removed = append(x.removed, ExpiredKey{k.name, at})
+			}
 			t.remove(k)
 		}
 		if removed > maxListedRemovals {
@@ -169,7 +174,7 @@ func keyExpiryRound(ctx context.Context, f *Fabric, failures *upkeepFailures) (m
 	f.pipeline.betweenGroups(func(core *Core) { batch, err = core.ExpiredKeys(f.pipeline.wall()) })
 	var receipt Receipt
 	if batch != nil {
-		receipt, err = f.keys.Write(ctx, batch.Collection, KeyWrite{Run: batch.Remove})
+		receipt, err = f.keys.removeExpired(ctx, batch)
 	}
 	failures.report(ctx, "removing expired Redis keys", err)
 	return f.pipeline.latch(err) == nil && !receipt.Stamp.IsZero()

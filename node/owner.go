@@ -10,6 +10,7 @@ import (
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/functions"
 	"github.com/selvedge-db/selvedge/api/pipelines"
+	redisverbs "github.com/selvedge-db/selvedge/api/redis"
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/compute"
 	"github.com/selvedge-db/selvedge/compute/matview"
@@ -186,6 +187,7 @@ func startPipelines(h *hosted) (stop func()) {
 func startPresence(h *hosted) (stop func()) {
 	rooms := presence.New(h.node.cfg.Location.Name, h.node.env, h.sendRoomFrame)
 	rooms.OnShared = h.node.nudge // wakes the node's reconciliation loop
+	redisverbs.ConnectEvents(h.fabric, rooms)
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.rooms.Store(rooms)

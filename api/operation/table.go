@@ -500,5 +500,6 @@ var connectionOperations = []Spec{
 	{ID: "readRedis", Retry: Safe, Right: Read, Scope: OfCollection, Class: Reads, Fabric: true, Data: true, Machine: OnFabricMachine, Regional: InParent},
 	// It only waits, so it takes no turn.
 	{ID: "awaitRedis", Retry: Safe, Right: Read, Scope: OfCollection, Class: Reads, Unmetered: true, Fabric: true, Data: true, Machine: OnFabricMachine, Regional: InParent},
+	{ID: "configureRedis", Retry: Safe, Right: Admin, Scope: OfContent, Audit: AuditAlways, Fabric: true, Data: true, Machine: OnFabricMachine, Regional: InParent},
 	{ID: "connectRedis", Retry: Safe, Right: Read, Scope: OfNothing, Class: Reads, Unmetered: true, Fabric: true, Data: true, Machine: OnFabricMachine, Regional: InParent},
 }

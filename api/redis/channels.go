@@ -112,7 +112,7 @@ func (x *execution) describeChannels(channels *presence.Rooms, subcommand string
 		return redis.Error(fmt.Sprintf("ERR the pattern has more than %d bytes; use a shorter one", redis.MaxPatternBytes))
 	case name == "channels" && len(args) <= 1:
 		for _, channel := range slices.Sorted(slices.Values(channels.Channels(sharded))) {
-			if len(args) == 0 || redis.Match(args[0], channel) {
+			if (len(args) == 0 || redis.Match(args[0], channel)) && (sharded || mayListChannel(x.call, channel)) {
 				items = append(items, redis.Bulk(channel))
 			}
 		}
@@ -189,8 +189,8 @@ func Receive(ctx context.Context, s *api.Service, c *api.Call, id string) ([]Del
 	if sub.Wait(ctx); s.CheckRightsUnchanged(c) != nil {
 		return nil, nil // the next poll has the new rights
 	}
-	messages, err := sub.Take()
-	return messages, subscriberError(err)
+	mail, err := sub.Take()
+	return permittedMail(s, c, mail), subscriberError(err)
 }
 
 func subscriberError(err error) error {

@@ -93,6 +93,7 @@ type execution struct {
 	keyspace keyspace // of the last attempt
 	replies  []redis.Reply
 	outbox   outbox
+	events   *eventOutbox   // nil outside a write, and while keyspace events are off
 	busy     time.Duration  // spent in the attempts of a write
 	oneReply [1]redis.Reply // saves an allocation for a single command
 }
@@ -225,15 +226,20 @@ func (x *execution) write(keepHomes bool) error {
 	if err := c.CheckWriteLevel(x.Collection); err != nil {
 		return err
 	}
+	committed, err := x.collectEvents()
+	if err != nil {
+		return err
+	}
 	began := work.Now()
 	x.busy = 0
-	receipt, err := c.Fabric.Keys().Write(x.ctx, x.Collection, fabric.KeyWrite{Watch: x.watch, KeepHomes: keepHomes, Turn: work.Turn(false), Run: func(tx *fabric.KeyTx) error {
+	receipt, err := c.Fabric.Keys().Write(x.ctx, x.Collection, fabric.KeyWrite{Watch: x.watch, KeepHomes: keepHomes, Turn: work.Turn(false), Committed: committed, Run: func(tx *fabric.KeyTx) error {
 		defer func(began time.Duration) { x.busy += work.Now() - began }(work.Now())
-		if x.pop != nil {
+		if x.events.begin(tx); x.pop != nil {
 			return x.pop.attempt(x, tx)
 		}
 		return x.runCommands(tx)
 	}})
+	x.events = nil
 	work.Exclude(work.Now() - began - x.busy) // the tenant pays for the commands, and not for the wait
 	if err != nil {
 		return err
@@ -280,7 +286,7 @@ func (x *execution) runCommand(args []string) redis.Reply {
 		return x.runOnChannels(cmd, args)
 	}
 	x.keyspace.readBytes, x.keyspace.shrinks = 0, cmd.ShrinksStream(args)
-	return cmd.Run(&x.keyspace, args)
+	return x.runWithEvents(cmd, args)
 }
 
 // itemBytes is what an item of a reply takes besides its text.

@@ -45,6 +45,13 @@ type Delivery struct {
 	Channel, Message string
 }
 
+// Mail is a delivery in a mailbox. The caller of Take must check that the subscriber may see an event.
+type Mail struct {
+	Delivery
+	IsEvent  bool // it is a keyspace event, and no publication
+	Database int  // of an event
+}
+
 func (d *Delivery) size() int { return len(d.Channel) + len(d.Message) + entryBytes }
 
 type subscribersByName = map[string]map[*Subscriber]struct{}
@@ -57,6 +64,7 @@ type channels struct {
 	exact    subscribersByName
 	patterns subscribersByName
 	sharded  subscribersByName
+	expiries knownExpiries
 	bytes    int // for maxSubscriptionBytes
 }
 
@@ -96,7 +104,7 @@ func (c *channels) receivers(channel Subscription, visit func(*Subscriber, Subsc
 func (c *channels) deliver(channel Subscription, message string) int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.receivers(channel, func(s *Subscriber, via Subscription) { s.enqueue(Delivery{via, channel.Name, message}) })
+	return c.receivers(channel, func(s *Subscriber, via Subscription) { s.enqueue(Mail{Delivery: Delivery{via, channel.Name, message}}) })
 }
 
 // Publish delivers a message to the subscribers here, and returns their number. Unless local is set, it also sends the message to all
@@ -156,7 +164,7 @@ type Subscriber struct {
 
 	// Guarded by the mutex of the channels.
 	subscriptions map[Subscription]struct{} // nil after Close
-	backlog       []Delivery
+	backlog       []Mail
 	bytes         int
 	slow          bool
 }
@@ -238,11 +246,13 @@ func (s *Subscriber) Close() {
 	if s.subscriptions != nil {
 		s.remove(slices.Collect(maps.Keys(s.subscriptions)))
 		s.subscriptions, s.backlog, s.bytes = nil, nil, 0
-		c.subscribers.Add(-1)
+		if c.subscribers.Add(-1) == 0 {
+			c.expiries = knownExpiries{}
+		}
 	}
 }
 
-func (s *Subscriber) enqueue(d Delivery) {
+func (s *Subscriber) enqueue(d Mail) {
 	if s.slow = s.slow || s.bytes+d.size() > maxBacklogBytes; s.slow {
 		s.backlog, s.bytes = nil, 0
 	} else {
@@ -269,7 +279,7 @@ func (s *Subscriber) Wait(ctx context.Context) {
 }
 
 // Take removes the oldest messages from the mailbox, if any. After ErrSlow or ErrClosed no more arrive.
-func (s *Subscriber) Take() ([]Delivery, error) {
+func (s *Subscriber) Take() ([]Mail, error) {
 	s.rooms.channels.mu.Lock()
 	defer s.rooms.channels.mu.Unlock()
 	switch {

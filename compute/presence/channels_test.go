@@ -52,7 +52,7 @@ func TestChannelsAndRoomsAreApart(t *testing.T) {
 		}
 	}
 	syd.Broadcast("s/r", "", []byte("2"), false)
-	want := []presence.Delivery{{Subscription: to, Channel: name, Message: "\x00\xfe"}, {Subscription: to, Channel: "s/r", Message: "1"}}
+	want := []presence.Mail{{Subscription: to, Channel: name, Message: "\x00\xfe"}, {Subscription: to, Channel: "s/r", Message: "1"}}
 	if got, err := s.Take(); err != nil || !slices.Equal(got, want) {
 		t.Errorf("the subscriber got %v, %v", got, err)
 	}

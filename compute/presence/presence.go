@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/compute/room"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/invariant"
@@ -36,6 +37,8 @@ var (
 type Rooms struct {
 	// OnShared, unless nil, is called when HasSharedGuests becomes true. It must not block.
 	OnShared func()
+	// AwaitCommit waits until this location has a commit of another, and reports whether it does. Without it their keyspace events are dropped.
+	AwaitCommit func(context.Context, clock.Stamp) bool
 
 	location string
 	env      env.Env
@@ -49,6 +52,7 @@ type Rooms struct {
 	peers        map[string]bool              // the reachable locations
 	cancelRepair context.CancelFunc           // set while a repair is pending
 	censuses     map[uint64]*census           // that wait for answers, by id
+	held         map[string]*heldEvents       // by location, while it has some
 	work         sync.WaitGroup
 	closed       chan struct{}
 
@@ -58,7 +62,7 @@ type Rooms struct {
 // New returns the rooms of a fabric. The function send must not block; its error means that the frame is lost.
 func New(location string, e env.Env, send func(to string, frame []byte) error) *Rooms {
 	return &Rooms{location: location, env: e, send: send, machine: room.New(), guests: map[string]map[string]*Guest{},
-		censuses: map[uint64]*census{}, closed: make(chan struct{})}
+		censuses: map[uint64]*census{}, held: map[string]*heldEvents{}, closed: make(chan struct{})}
 }
 
 // Close closes the mailboxes of all guests. A closed Rooms sends no further frames, because its guest list would overwrite the
@@ -71,6 +75,9 @@ func (r *Rooms) Close() {
 	}
 	if r.cancelRepair != nil {
 		r.cancelRepair()
+	}
+	for _, held := range r.held {
+		held.cancel()
 	}
 	r.mu.Unlock()
 	r.work.Wait()
@@ -224,6 +231,7 @@ func (r *Rooms) Receive(location string, frame []byte) error {
 	r.mu.Lock()
 	result, err := r.machine.Receive(location, frame)
 	r.apply(result)
+	r.holdEvents(location, result.KeyEvents)
 	r.mu.Unlock()
 	for _, p := range result.Published {
 		r.channels.deliver(Subscription{Name: string(p.Channel), IsSharded: p.Sharded}, string(p.Message))

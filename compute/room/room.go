@@ -71,6 +71,7 @@ type Result struct {
 	Send      []Envelope    // in this order
 	Published []Publication // for the subscribers at this location
 	Census    *Census       // a question or an answer of the sender; may be nil
+	KeyEvents *KeyEvents    // for the subscribers at this location; may be nil
 }
 
 // Machine holds the rooms of a fabric at one location. It is not safe for concurrent use.
@@ -106,6 +107,7 @@ type frame struct {
 	Published  []Publication `json:"pub,omitempty"`    // has a frame to itself, which an older release reads as empty
 	Sharded    []Publication `json:"spub,omitempty"`   // likewise
 	Census     *Census       `json:"census,omitempty"` // likewise
+	KeyEvents  *KeyEvents    `json:"keys,omitempty"`   // likewise
 }
 
 type roomGuest struct {
@@ -161,7 +163,8 @@ func CensusFrame(c *Census) []byte { return encode(&frame{Census: c}) }
 
 // IsPublication reports whether a frame is about channels. Its loss needs no repair.
 func IsPublication(frame []byte) bool {
-	return bytes.HasPrefix(frame, []byte(`{"pub":`)) || bytes.HasPrefix(frame, []byte(`{"spub":`)) || bytes.HasPrefix(frame, []byte(`{"census":`))
+	return bytes.HasPrefix(frame, []byte(`{"pub":`)) || bytes.HasPrefix(frame, []byte(`{"spub":`)) || bytes.HasPrefix(frame, []byte(`{"census":`)) ||
+		bytes.HasPrefix(frame, []byte(`{"keys":`))
 }
 
 // Guests lists the guests of a room, ordered by id.
@@ -233,7 +236,7 @@ func (m *Machine) Receive(location string, text []byte) (r Result, err error) {
 	for _, s := range f.Messages {
 		r.Events = append(r.Events, Event{Room: s.Room, Kind: Message, Guest: Guest{ID: s.From}, Message: s.Message})
 	}
-	r.Published, r.Census = f.Published, f.Census
+	r.Published, r.Census, r.KeyEvents = f.Published, f.Census, f.KeyEvents
 	for _, p := range f.Sharded {
 		p.Sharded = true
 		r.Published = append(r.Published, p)
@@ -308,7 +311,7 @@ func (m *Machine) send(r *Result, f *frame, recipients map[string]bool) {
 		if recipients != nil && !recipients[location] {
 			continue
 		}
-		if p.needsList && len(f.Messages)+len(f.Published)+len(f.Sharded) == 0 {
+		if p.needsList && len(f.Messages)+len(f.Published)+len(f.Sharded) == 0 && f.KeyEvents == nil {
 			m.sendFullList(r, location)
 			continue
 		}

@@ -58,7 +58,8 @@ const (
 	Devices    = "_system.devices"    // how far the queue of each offline device has run
 	Takeovers  = "_system.takeovers"  // which location runs the entries that were pinned to an ended incarnation
 
-	Redis = "_system.redis" // empty; the fabric has had Redis keys
+	Redis         = "_system.redis"         // empty; the fabric has had Redis keys
+	RedisSettings = "_system.redissettings" // which keyspace events it sends
 
 	Edition2 = "_system.edition2" // empty; the fabric was raised to edition 2
 
@@ -160,6 +161,7 @@ var table = []collection{
 	{name: LocalFiles, local: true},
 	{name: LocalFileChunks, local: true},
 	{name: Redis},
+	{name: RedisSettings},
 	{name: Edition2},
 	{name: Devices},
 	{name: Takeovers, strong: true},

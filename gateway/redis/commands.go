@@ -25,10 +25,10 @@ func (b *batch) add(cmd *redis.Command, args []string, size int) {
 	b.commands, b.bytes, b.write = append(b.commands, args), b.bytes+size, b.write || cmd.Write
 }
 
-// check is redis.Check with CONFIG GET, which tools send when they connect.
+// check is redis.Check with the forms of CONFIG that a connection answers.
 func check(args []string) (*redis.Command, redis.Reply) {
 	cmd, failure := redis.Check(args)
-	if cmd == nil && len(args) > 2 && strings.EqualFold(args[0], "config") && strings.EqualFold(args[1], "get") {
+	if cmd == nil && (getsConfig(args) || setsEventFlags(args)) {
 		return &redis.Command{Name: "config", Handler: redis.Connection}, redis.Reply{}
 	}
 	return cmd, failure

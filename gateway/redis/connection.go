@@ -32,7 +32,7 @@ func (c *conn) answer(cmd *redis.Command, args []string) redis.Reply {
 	case "info":
 		return c.info(rest)
 	case "config":
-		return config(rest[1:])
+		return c.config(args)
 	case "command":
 		return redis.Describe(args)
 	case "reset":

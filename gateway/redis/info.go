@@ -2,9 +2,7 @@ package redis
 
 import (
 	"fmt"
-	"path"
 	"slices"
-	"strconv"
 	"strings"
 
 	verbs "github.com/selvedge-db/selvedge/api/redis"
@@ -82,19 +80,4 @@ func humanBytes(bytes int64) string {
 		size, units = size/1024, units[1:]
 	}
 	return fmt.Sprintf("%.2f%c", size, units[0])
-}
-
-// config answers CONFIG GET with the settings of Redis that describe this server.
-func config(patterns []string) redis.Reply {
-	reply := redis.Reply{Kind: redis.KindMap}
-	for _, setting := range [][2]string{{"appendfsync", "always"}, {"appendonly", "yes"}, {"databases", strconv.Itoa(verbs.Databases)}, {"maxmemory", "0"},
-		{"maxmemory-policy", "noeviction"}, {"notify-keyspace-events", ""}, {"save", ""}, {"timeout", "0"}} {
-		if slices.ContainsFunc(patterns, func(pattern string) bool {
-			matches, _ := path.Match(strings.ToLower(pattern), setting[0]) // a malformed pattern matches nothing
-			return matches
-		}) {
-			reply.Items = append(reply.Items, redis.Bulk(setting[0]), redis.Bulk(setting[1]))
-		}
-	}
-	return reply
 }

@@ -37,7 +37,7 @@ func (c *conn) multi() redis.Reply {
 func (c *conn) queue(cmd *redis.Command, args []string, size int) {
 	t := c.transaction
 	switch name := cmd.Name; {
-	case name == "select" || name == "auth" || name == "hello" || name == "wait" || isSubscription(name):
+	case name == "select" || name == "auth" || name == "hello" || name == "wait" || isSubscription(name) || setsEventFlags(args):
 		c.refuse(redis.Error("ERR Command not allowed inside a transaction: send '" + name + "' before MULTI or after EXEC"))
 	case t.bytes+size+argumentBytes*len(args) > c.login.maxBytes:
 		c.refuse(redis.Error("ERR the transaction is too large: send fewer commands between MULTI and EXEC"))
