@@ -74,14 +74,14 @@ func bitfield(mayWrite bool) runner {
 		}
 		value, replies := padded(old, int(bytes)), make([]Reply, len(operations))
 		written := len(value) > len(old) // as in Redis, also an operation that fails makes the string grow
-		changed := written               // a later operation may undo the change, which still has its event
+		changed := false                 // growth alone has no event
 		for i, op := range operations {
 			before := op.read(value)
 			if !op.sets && !op.adds {
 				replies[i] = Integer(before)
 			} else if after, ok := op.result(before); ok {
 				op.write(value, after)
-				changed = changed || op.read(value) != before
+				changed = changed || len(value) > len(old) || op.read(value) != before
 				if replies[i], written = Integer(before), true; op.adds {
 					replies[i] = Integer(op.read(value))
 				}
