@@ -16,8 +16,8 @@ import (
 const (
 	maxEventFrameBytes = 64 << 10 // a frame ends after the event that exceeds it
 	maxHeldEventBytes  = 16 << 20 // of one location; further events are dropped
-	maxKnownExpiries   = 1 << 16
-	eventBytes         = 64 // counted for each event, besides its key
+	maxKnownExpiries   = 1 << 15  // of one location
+	eventBytes         = 64       // counted for each event, besides its key
 
 	keyspacePrefix, keyeventPrefix = "__keyspace@", "__keyevent@"
 )
@@ -82,29 +82,36 @@ type expiry struct {
 
 // knownExpiries has the latest expiries that were delivered here. In a merging database several locations can remove one expired key.
 type knownExpiries struct {
-	reporters   map[expiry]string
-	order       []expiry         // oldest first
-	forgottenMs map[string]int64 // by location: the latest of its expiries that no longer fit
+	all       map[expiry]struct{}
+	reporters map[string]*reportedExpiries // by location, so that a mass expiry at one does not displace those of the others
+}
+
+type reportedExpiries struct {
+	order       []expiry // oldest first
+	forgottenMs int64    // the latest expiry that no longer fits
 }
 
 // add reports whether an expiry is certainly new. One that another location may have reported long ago is not.
 func (k *knownExpiries) add(location string, e expiry) bool {
-	if _, known := k.reporters[e]; known {
+	if _, known := k.all[e]; known {
 		return false
 	}
-	for other, ms := range k.forgottenMs {
-		if other != location && e.atMs <= ms {
+	for other, reported := range k.reporters {
+		if other != location && e.atMs <= reported.forgottenMs {
 			return false
 		}
 	}
-	if k.reporters == nil {
-		k.reporters, k.forgottenMs = map[expiry]string{}, map[string]int64{}
+	if k.all == nil {
+		k.all, k.reporters = map[expiry]struct{}{}, map[string]*reportedExpiries{}
 	}
-	if k.reporters[e], k.order = location, append(k.order, e); len(k.order) > maxKnownExpiries {
-		oldest := k.order[0]
-		reporter := k.reporters[oldest]
-		k.order, k.forgottenMs[reporter] = k.order[1:], max(k.forgottenMs[reporter], oldest.atMs)
-		delete(k.reporters, oldest)
+	own := k.reporters[location]
+	if own == nil {
+		own = new(reportedExpiries)
+		k.reporters[location] = own
+	}
+	if k.all[e], own.order = struct{}{}, append(own.order, e); len(own.order) > maxKnownExpiries {
+		delete(k.all, own.order[0])
+		own.order, own.forgottenMs = own.order[1:], max(own.forgottenMs, own.order[0].atMs)
 	}
 	return true
 }

@@ -71,8 +71,10 @@ func TestEventsWaitForTheirCommit(t *testing.T) {
 func TestMassExpiryIsDeliveredOnce(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		const batch, total = 10_000, 70_000 // more than a location remembers
+		const batch, total = 10_000, 50_000 // more than a location remembers
 		fra, syd, count := linkEvents(t, func(context.Context, clock.Stamp) bool { return true })
+		fra.PublishEvents(expiries(total, total+1, 9), false) // it must not hide the earlier expiries that follow
+		count()
 		for from := 0; from < total; from += batch {
 			syd.PublishEvents(expiries(from, from+batch, 5), true)
 			if got := count(); got != batch {
