@@ -2,12 +2,14 @@ package api
 
 import (
 	"context"
+	"slices"
 
 	"github.com/selvedge-db/selvedge/access"
 	"github.com/selvedge-db/selvedge/api/enduser"
 	"github.com/selvedge-db/selvedge/api/metering"
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/query"
 )
 
@@ -87,6 +89,34 @@ func (s *Service) AwaitHomes(ctx context.Context, c *Call, collection string, ke
 		c.deputy.add(marked)
 		return c.ConfirmReads(ctx)
 	}, err
+}
+
+// AwaitCreation precedes the read of a collection that is absent here, and that a first write anywhere creates as a strong one. That
+// write needs the anchor, which is therefore asked as a home is. So are the other locations that answer, because a collection that a
+// user has created has its home there. If the collection is still absent, the caller must call Call.ConfirmReads before it replies.
+func (s *Service) AwaitCreation(ctx context.Context, c *Call, collection string) error {
+	if c.level.explicit && !c.level.strong {
+		return nil
+	}
+	for asked := clock.Origin(0); ; {
+		self, members := c.Fabric.Membership()
+		if members.Anchor() == asked { // the anchor may have changed during the wait
+			c.newest = true
+			c.relyOnConstraint(false)
+			return nil
+		}
+		asked = members.Anchor()
+		need := readRequirement{strong: true, homeMayMove: true, includesNonStrong: true, collection: collection, homes: []clock.Origin{asked}}
+		silent := c.Fabric.Promises().Outage().Silent
+		for _, m := range members.Counted() {
+			if m.Origin != self && m.Origin != asked && m.State == member.Joined && !slices.Contains(silent, m.Origin) {
+				need.homes = append(need.homes, m.Origin)
+			}
+		}
+		if err := s.awaitAndRecheckRights(ctx, c, &need); err != nil {
+			return err
+		}
+	}
 }
 
 // CheckWriteLevel refuses a level of consistency or durability that writes to a collection cannot have.

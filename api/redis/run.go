@@ -109,7 +109,7 @@ func (x *execution) execute() error {
 	coll, exists := c.Fabric.Collection(x.Collection)
 	if !exists && IsDatabase(x.Collection) {
 		if !x.Write {
-			return x.readMissing()
+			return x.readUncreated()
 		}
 		if err := x.create(); err != nil {
 			return err
@@ -166,6 +166,33 @@ func (x *execution) create() error {
 	return err
 }
 
+// readUncreated reads a database that does not exist here. In edition 2 it may be a strong one whose creation has yet to arrive.
+func (x *execution) readUncreated() error {
+	c := x.call
+	if !c.Has(edition.StrongRedis) || len(x.keys()) == 0 { // a read without keys asks no home
+		return x.readMissing()
+	}
+	if err := x.service.AwaitCreation(x.ctx, c, x.Collection); err != nil {
+		return x.asUnreachableHome(err)
+	}
+	if coll, exists := c.Fabric.Collection(x.Collection); exists {
+		return x.read(coll.Promises.Strong())
+	}
+	if err := c.ConfirmReads(x.ctx); err != nil {
+		return err
+	}
+	return x.readMissing()
+}
+
+// asUnreachableHome turns the timeout of a strong read into the error after which a connection waits on. The reads of edition 1 that
+// do not block keep their released error.
+func (x *execution) asUnreachableHome(err error) error {
+	if api.AsError(err).Code == api.DeadlineExceeded && (x.pop != nil || x.call.Has(edition.StrongRedis)) {
+		return api.Fail(api.HomeUnreachable, "nothing was read: the home of a key in %s does not answer", x.Collection).WithCause(err)
+	}
+	return err
+}
+
 // readMissing reads a database that has never been written.
 func (x *execution) readMissing() error {
 	if x.watch != nil && x.watch.Changed() {
@@ -201,9 +228,8 @@ func (x *execution) read(strong bool) error {
 		keys = x.documentKeys()
 	}
 	if err := x.service.AwaitReadable(x.ctx, c, x.Collection, keys...); err != nil {
-		// A connection waits on after this error. The other reads of edition 1 keep their released one.
-		if e := api.AsError(err); strong && e.Code == api.DeadlineExceeded && (x.pop != nil || c.Has(edition.StrongRedis)) {
-			return api.Fail(api.HomeUnreachable, "nothing was read: the home of a key in %s does not answer", x.Collection).WithCause(err)
+		if strong {
+			return x.asUnreachableHome(err)
 		}
 		return err
 	}

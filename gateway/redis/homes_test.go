@@ -75,3 +75,31 @@ func TestRefusedWriteMovesNoHome(t *testing.T) {
 		other.Expect("SET lock lon NX", "-TRYAGAIN")
 	})
 }
+
+func TestReadOfANewDatabaseWaitsForItsCreationInEdition2(t *testing.T) {
+	testnet.Run(t, func(t *testing.T) {
+		p := withRedis(t, "fra", "lon")
+		fra, lon := logIn(p, "fra", rootKey), logIn(p, "lon", rootKey)
+		heal := p.Cut("fra", "lon")
+		lon.Expect("GET a", "nil") // edition 1 asks no other location
+		heal()
+		p.Call("fra", "_system", `PUT /database/edition {"edition":2}`)
+		p.Settle("_system")
+
+		undo := p.Delay("fra", "lon", 100*time.Millisecond)
+		lon.Expect("GET a", "nil")
+		fra.Expect("SET a 1", "OK")
+		lon.Expect("GET a", "1")
+		p.Call("lon", "_system", `POST /collection {"name":"redis1","strong":true}`) // its home is not the anchor
+		lon.Expect("SELECT 1; SET a 2", "OK; OK")
+		fra.Expect("SELECT 1; GET a", "OK; 2")
+		undo()
+
+		heal = p.Cut("fra", "lon")
+		fra.Expect("SELECT 2; GET a; SET a 3", "OK; nil; OK")
+		lon.Expect("SELECT 2; PUBLISH channel text; GET a", "OK; 0; -TRYAGAIN")
+		heal()
+		p.Settle("_system")
+		lon.Expect("GET a", "3")
+	})
+}
