@@ -209,10 +209,15 @@ func (documentKind) count(v *View, coll *schema.Collection) (int64, error) {
 			return 0, err
 		}
 	}
-	if buildsExpiry(coll) {
+	ofExpiredKeys, err := v.countExpiredKeyDocuments(coll.Number)
+	if err != nil {
+		return 0, err
+	}
+	if buildsExpiry(coll) || ofExpiredKeys > 0 && coll.Expiring() { // a document may have expired in both ways
 		return countByScan(v, coll)
 	}
-	return v.Estimate(coll)
+	n, err := v.Estimate(coll)
+	return n - ofExpiredKeys, err
 }
 
 func (documentKind) estimate(v *View, c *schema.Collection) (int64, error) {

@@ -115,6 +115,7 @@ type Feed struct {
 	order      uint64                       // the record being read, or read
 	index      uint32                       // transactions of it that are read
 	elsewhere  *foreignCursor               // what the reader was told at another location, nil when that no longer matters
+	extended   *extendedKeys                // nil unless the reader may have been told of expiries that did not happen here
 	vector     clock.Vector                 // what is read, of this feed alone: tokens take copies
 	expired    int64                        // Unix ms: what had expired by then is read
 	parts      uint64                       // as in Token
@@ -186,6 +187,9 @@ func openFeed(c *Core, f *Feed, since Token) (*Feed, error) {
 			return nil, err
 		}
 		f.elsewhere = newForeignCursor(seen, since.expired)
+		if f.extended, err = unseenExtensions(c, seen, since.expired); err != nil {
+			return nil, err
+		}
 	}
 	if f.opened = since; since.kind != tokenAt {
 		f.opened = Token{kind: tokenAt, self: c.state.Load().self, line: c.line, order: f.order, vector: f.vector.Clone(), expired: f.expired}
@@ -324,6 +328,9 @@ func (f *Feed) next() (Message, bool, error) {
 		m := Message{}
 		if !t.Stamp.IsZero() {
 			m.Transaction = t.Stamp.String()
+		}
+		if m.Changes, err = f.takeExtendedMembers(); err != nil {
+			return m, false, err
 		}
 		for _, list := range [...][]changelog.Change{removals, t.Changes} {
 			if m.Changes, err = f.appendChanges(m.Changes, list, t.Stamp); err != nil {

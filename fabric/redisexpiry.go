@@ -1,6 +1,7 @@
 package fabric
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -10,10 +11,12 @@ import (
 	"github.com/selvedge-db/selvedge/codec"
 	"github.com/selvedge-db/selvedge/crdt/rediskey"
 	"github.com/selvedge-db/selvedge/fabric/keyindex"
+	"github.com/selvedge-db/selvedge/fabric/layout"
 	"github.com/selvedge-db/selvedge/fabric/schema"
+	"github.com/selvedge-db/selvedge/store/kv"
 )
 
-// Commands hide an expired key at once. One location removes its documents with an ordinary commit: the anchor, or the home of a strong
+// Readers hide an expired key at once. One location removes its documents with an ordinary commit: the anchor, or the home of a strong
 // key. It waits for the watermark, so that it has every write that might have extended the expiry.
 
 const (
@@ -44,6 +47,19 @@ func (e *keyExpiry) note(collection uint32, atMs int64) {
 	}
 }
 
+// load makes every collection that has keys due, once after the fabric was opened.
+func (e *keyExpiry) load(c *Core) error {
+	if e.loaded {
+		return nil
+	}
+	collections, err := keyindex.Collections(c.db, c.keys)
+	for _, number := range collections {
+		e.note(number, 1)
+	}
+	e.loaded = err == nil
+	return err
+}
+
 // isNear reports whether an idle wait could last beyond the next expiry, whose removal needs the watermark to move.
 func (e *keyExpiry) isNear(wallMs int64) bool {
 	due := e.dueMs.Load()
@@ -64,15 +80,8 @@ func (c *Core) ExpiredKeys(wallMs int64) (*ExpiredKeys, error) {
 		return nil, nil
 	}
 	c.redis.forgetStable(c.pub.stable)
-	if !e.loaded {
-		collections, err := keyindex.Collections(c.db, c.keys)
-		if err != nil {
-			return nil, err
-		}
-		for _, number := range collections {
-			e.note(number, 1)
-		}
-		e.loaded = true
+	if err := e.load(c); err != nil {
+		return nil, err
 	}
 	due := int64(0)
 	for _, number := range slices.Sorted(maps.Keys(e.next)) {
@@ -178,24 +187,47 @@ func keyExpiryRound(ctx context.Context, f *Fabric, failures *upkeepFailures) (m
 // RedisKeyExpired reports whether a document belongs to a Redis key that has expired. Such documents stay until the watermark passes
 // the expiry, which does not happen during a partition.
 func (v *View) RedisKeyExpired(collection uint32, documentKey string) (bool, error) {
-	own, ok := keyPrefix(documentKey)
-	if !ok {
-		return false, nil
-	}
-	storeKey := v.core.keys.Document(nil, collection, own)
-	record, _, err := v.reader.Get(storeKey)
-	if err != nil || !codec.RecordOfKey(record) || codec.RecordHidden(record) {
-		return false, err
-	}
-	atMs := rediskey.ParseExpiry(codec.RecordText(record))
+	atMs, err := keyExpiryOf(v.reader, v.core.keys, collection, documentKey)
 	if atMs != 0 && v.tx != nil {
 		v.tx.judged(atMs)
 	}
-	return atMs != 0 && atMs <= v.wallMs, nil
+	return atMs != 0 && atMs <= v.wallMs, err
 }
 
-// CountExpiredRedisDocuments counts the documents of a collection for which RedisKeyExpired is true.
-func (v *View) CountExpiredRedisDocuments(collection uint32) (n int64, err error) {
+// keyExpiryOf returns the expiry of the Redis key that a document belongs to, or 0.
+func keyExpiryOf(r kv.Reader, keys layout.Keys, collection uint32, documentKey string) (atMs int64, _ error) {
+	own, ok := keyPrefix(documentKey)
+	if !ok {
+		return 0, nil
+	}
+	record, _, err := r.Get(keys.Document(nil, collection, own))
+	return expiryInKeyRecord(record), err
+}
+
+// expiryInKeyRecord returns the expiry in the record of a key's own document, or 0.
+func expiryInKeyRecord(record []byte) (atMs int64) {
+	if !codec.RecordOfKey(record) || codec.RecordHidden(record) {
+		return 0
+	}
+	return rediskey.ParseExpiry(codec.RecordText(record))
+}
+
+// eachUnexpired visits the documents of a collection, without those of expired Redis keys.
+func (v *View) eachUnexpired(coll *Collection, after string, reverse bool, visit func(Document) bool) error {
+	var failed error
+	lastKey, expired := "", false // the documents of a key are adjacent
+	err := kindOf(coll).each(v, coll, after, reverse, func(d Document) bool {
+		if own, _ := keyPrefix(d.Key); own != lastKey {
+			lastKey = own
+			expired, failed = v.RedisKeyExpired(coll.Number, own)
+		}
+		return failed == nil && (expired || visit(d))
+	})
+	return cmp.Or(failed, err)
+}
+
+// countExpiredKeyDocuments counts the documents of a collection for which RedisKeyExpired is true.
+func (v *View) countExpiredKeyDocuments(collection uint32) (n int64, err error) {
 	if !hasRedisKeys(v.state.schema) {
 		return 0, nil
 	}

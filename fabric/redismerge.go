@@ -20,7 +20,8 @@ import (
 
 // redisState is what a core keeps in memory about Redis keys. It belongs to the sequencing side.
 type redisState struct {
-	expiry keyExpiry
+	expiry  keyExpiry
+	reports expiryReports
 	// increments has, for each origin, the sums of the stretch of its log that was last asked about. Otherwise each removal that was
 	// made during a partition would read that whole stretch again.
 	increments map[clock.Origin]*incrementSums
@@ -156,7 +157,8 @@ func keyEffects(p *sequencer.Prepared, d *writing) error {
 // updateKeyIndexes adds what the open group does to the indexes of keys to its batch.
 func updateKeyIndexes(c *Core, wallMs int64) error {
 	var updates []*keyindex.Update
-	for _, commit := range c.seq.TakeKeyChanges() {
+	commits := c.seq.TakeKeyChanges()
+	for _, commit := range commits {
 		var u *keyindex.Update
 		for i := range commit {
 			change := &commit[i]
@@ -178,6 +180,9 @@ func updateKeyIndexes(c *Core, wallMs int64) error {
 			return err
 		}
 		c.redis.expiry.note(u.Collection, u.FirstExpiryMs)
+		if err := c.redis.reports.correct(c, coll, u, commits, wallMs); err != nil {
+			return err
+		}
 		for i := range clashes {
 			if err := reportClash(c, coll, &clashes[i], wallMs); err != nil {
 				return err

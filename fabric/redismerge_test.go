@@ -311,7 +311,9 @@ func TestExpiredKeysLeaveNothing(t *testing.T) {
 	anchor.wall += 5000
 	anchor.renew()
 	anchor.learn(p.all)
-	if anchor.removeExpiredKeys(); anchor.text("r", string(rediskey.Names{Key: "s", Type: rediskey.String}.ID().AppendKey(nil))) == "" {
+	anchor.removeExpiredKeys()
+	key := string(rediskey.Names{Key: "s", Type: rediskey.String}.ID().AppendKey(nil))
+	if _, stored, _, err := anchor.core.Get("r", key, other.wall); !stored || err != nil { // by a clock before the expiry
 		t.Fatal("a key was removed before the watermark had passed its expiry")
 	}
 	other.wall += 5000

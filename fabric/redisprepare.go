@@ -340,6 +340,9 @@ func prepareKeyWrite(c *Core, p *Prepared, collection string, w *Write, position
 	if id, _ := rediskey.ParseID(key); err == nil && coll.Promises.Strong() {
 		err = requireKeyHome(constraintCheck{c, p}, coll, id.Key)
 	}
+	if err == nil && w.keyChange == nil && w.Op != Insert && !d.dirty {
+		err = hideExpiredKey(c, p, d)
+	}
 	if err != nil {
 		return failure(Failed, "reading %s/%s failed", collection, key).from(err)
 	}
@@ -352,12 +355,21 @@ func prepareKeyWrite(c *Core, p *Prepared, collection string, w *Write, position
 			return refusal.in(collection, key)
 		}
 		d.last, d.depth, d.cause = position, max(d.depth, w.Depth), max(d.cause, w.cause)
-		if d.exists || change.Writes() {
+		if d.exists || d.stored || change.Writes() {
 			d.dirty, d.exists, d.redis.change = true, change.Writes(), change
 		}
 	}
 	p.results = append(p.results, result)
 	return nil
+}
+
+// hideExpiredKey makes a document absent for a write if its key has expired, so that the reply does not show it.
+func hideExpiredKey(c *Core, p *Prepared, d *writing) error {
+	own, err := c.get(p, d.dkey[:documentKeyOffset+rediskey.KeyChars])
+	if atMs := expiryInKeyRecord(own); atMs != 0 && atMs <= p.wallMs {
+		d.exists, d.existed = false, false
+	}
+	return err
 }
 
 func keyChangeOf(w *Write) (key string, change *rediskey.Change, _ *Error) {

@@ -37,7 +37,7 @@ func (t *batchedTruncation) run(ctx context.Context, coll *Collection) (err erro
 		return cmp.Or(err, truncationRefusal(coll, child))
 	}
 	v := p.core.Load().NewView(p.wall())
-	err = v.Each(t.name, "", true, func(d Document) bool { t.last = d.Key; return false })
+	err = v.eachToTruncate(t.name, "", true, func(d Document) bool { t.last = d.Key; return false })
 	if err = errors.Join(err, v.Close()); err != nil {
 		return p.withCode(err)
 	}
@@ -75,7 +75,7 @@ func (t *batchedTruncation) nextRemovals(ctx context.Context, after string, limi
 	}
 	core, size := t.pipeline.core.Load(), 0
 	v := core.NewView(t.pipeline.wall())
-	err = v.Each(t.name, after, false, func(d Document) bool {
+	err = v.eachToTruncate(t.name, after, false, func(d Document) bool {
 		if d.Key > t.last {
 			return false
 		}

@@ -127,6 +127,6 @@ func (b indexBuild) addExpiry(dkey, record []byte) error {
 }
 
 func countByScan(v *View, coll *schema.Collection) (n int64, err error) {
-	err = v.each(coll, "", false, func(Document) bool { n++; return true })
+	err = v.eachUnexpired(coll, "", false, func(Document) bool { n++; return true })
 	return n, err
 }

@@ -525,7 +525,7 @@ func (t *Tx) Truncate(collection string) error {
 	}
 	t.Target(collection, "")
 	var failed error
-	err := t.view.Each(collection, "", false, func(d Document) bool {
+	err := t.view.eachToTruncate(collection, "", false, func(d Document) bool {
 		w := NewWrite(Remove, collection, d.Key, value.Value{})
 		w.IgnoreAbsent = true
 		_, failed = t.Write(w)

@@ -153,6 +153,12 @@ func (c *Core) quietly(work *sequencer.Prepared) error {
 // expire reports documents that have expired and deletes those that nothing can bring back.
 func (c *Core) expire(wallMs int64) (more bool, err error) {
 	whole := c.schema == c.pub.schema // else the store may lack the last expiry entries of a build
+	if c.seq.HasKeyChanges() {
+		whole = false // the index of Redis keys lags behind the open group
+	} else if more, err = c.redis.reports.advance(c, wallMs); err != nil {
+		return false, err
+	}
+	whole = whole && !more
 	for _, collection := range c.schema.WithUpkeep() {
 		if !collection.Expiring() {
 			continue

@@ -169,6 +169,9 @@ func (v *View) read(c *Collection, key string) (Document, bool, error) {
 	if err != nil || !found || codec.RecordHidden(record) {
 		return Document{}, false, err
 	}
+	if expired, err := v.RedisKeyExpired(c.Number, key); expired || err != nil {
+		return Document{}, false, err
+	}
 	v.judge(c, record)
 	return visible(c, key, record, v.wallMs)
 }
@@ -216,6 +219,10 @@ func (c *Core) Get(collection, key string, wallMs int64) (d Document, found bool
 	if err := kindOf(in).checkKeyed(in, key); err != nil {
 		return d, false, 0, err
 	}
+	// There is no snapshot, so the expiry is read first: the removal of an expired key could come between the two reads.
+	if atMs, err := keyExpiryOf(c.db, c.keys, in.Number, key); atMs != 0 && atMs <= wallMs || err != nil {
+		return d, false, c.applying.Load(), err
+	}
 	d, found, err = read(c.db, c.keys, in, key, wallMs)
 	return d, found, c.applying.Load(), err
 }
@@ -249,6 +256,18 @@ func (v *View) Each(collection, after string, reverse bool, visit func(Document)
 	if err != nil {
 		return err
 	}
+	if hasRedisKeys(v.state.schema) {
+		return v.eachUnexpired(c, after, reverse, visit)
+	}
+	return kindOf(c).each(v, c, after, reverse, visit)
+}
+
+// eachToTruncate is like Each, but includes the documents of expired Redis keys, which a late extension would otherwise bring back.
+func (v *View) eachToTruncate(collection, after string, reverse bool, visit func(Document) bool) error {
+	c, err := v.collection(collection)
+	if err != nil {
+		return err
+	}
 	return kindOf(c).each(v, c, after, reverse, visit)
 }
 
@@ -263,7 +282,8 @@ func (v *View) each(c *Collection, after string, reverse bool, visit func(Docume
 	return v.eachInRange(c, lower, upper, reverse, visit)
 }
 
-// EachBetween is Each for the keys from first to last. It reads no tombstone outside that range.
+// EachBetween is Each for the keys from first to last. It reads no tombstone outside that range. It serves system collections, and so
+// ignores the expiry of Redis keys.
 func (v *View) EachBetween(collection, first, last string, visit func(Document) bool) error {
 	c, err := v.collection(collection)
 	if err != nil || first > last {

@@ -83,6 +83,11 @@ func (h *Head) Type() rediskey.Type {
 	return rediskey.None
 }
 
+// HasMembers reports whether the key has other documents than its own.
+func (h *Head) HasMembers() bool {
+	return slices.ContainsFunc(h.Sizes[rediskey.Hash:], func(size int64) bool { return size > 0 })
+}
+
 func (h *Head) appendTo(dst []byte) []byte {
 	form, last := byte(version), rediskey.List
 	if h.Sizes[rediskey.Stream] > 0 {
@@ -159,7 +164,12 @@ func (x *Index) EachKey(from rediskey.Digest, visit func(rediskey.Digest) bool) 
 
 // EachExpiry visits the expiries from a time on, in their order, until visit returns false.
 func (x *Index) EachExpiry(fromMs int64, visit func(atMs int64, d rediskey.Digest) bool) error {
-	lower := x.expiryKey(fromMs, rediskey.Digest{})
+	return x.EachExpiryFrom(fromMs, rediskey.Digest{}, visit)
+}
+
+// EachExpiryFrom is like EachExpiry, but skips the keys of the first millisecond that are before a digest.
+func (x *Index) EachExpiryFrom(fromMs int64, from rediskey.Digest, visit func(atMs int64, d rediskey.Digest) bool) error {
+	lower := x.expiryKey(fromMs, from)
 	return x.scan(lower, x.key(expiryLetter+1, 0), len(lower), func(key []byte, d rediskey.Digest) bool {
 		return visit(int64(binary.BigEndian.Uint64(key[len(key)-len(d)-8:])), d)
 	})

@@ -158,6 +158,15 @@ func (u *Update) open(c *Change) (k *keyUpdate, err error) {
 	return k, nil
 }
 
+// HasMembers reports whether a key is a container after the changes. It follows Flush.
+func (u *Update) HasMembers(key rediskey.Digest) (bool, error) {
+	if k := u.keys[key]; k != nil {
+		return k.head.HasMembers(), nil
+	}
+	head, err := u.Head(key)
+	return head.HasMembers(), err
+}
+
 // Flush writes the result.
 func (u *Update) Flush(w Writer) (clashes []Clash, err error) {
 	for _, e := range u.expiries {

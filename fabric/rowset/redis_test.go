@@ -45,7 +45,8 @@ func TestExpiredRedisKeysAreHiddenBeforeTheirRemoval(t *testing.T) {
 		}
 		v := w.f.View()
 		defer func() { _ = v.Close() }()
-		if stored, err := v.Count("r"); stored != 9 || err != nil {
+		coll, _ := v.Collection("r")
+		if stored, err := v.Estimate(coll); stored != 9 || err != nil {
 			t.Errorf("only %d documents are still stored: %v", stored, err)
 		}
 	})

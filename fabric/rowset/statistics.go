@@ -78,12 +78,7 @@ func (s *Snapshot) Count(c *rows.Collection) (int64, error) {
 	if virtual(c) {
 		return int64(len(s.listing(c))), nil
 	}
-	stored, err := s.view.Count(c.Name)
-	if err != nil || stored == 0 {
-		return 0, err
-	}
-	expired, err := s.view.CountExpiredRedisDocuments(c.Number)
-	return stored - expired, err
+	return s.view.Count(c.Name)
 }
 
 // Within implements rows.Statistics.

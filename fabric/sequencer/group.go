@@ -54,6 +54,9 @@ func (m *Machine) Record(changes []changelog.Change) {
 	m.record.Transactions = append(m.record.Transactions, changelog.Transaction{Changes: m.withoutShadowed(changes)})
 }
 
+// Recorded returns the transactions of the open group's order record. The caller must not change them.
+func (m *Machine) Recorded() []changelog.Transaction { return m.record.Transactions }
+
 // withoutShadowed returns the changes that belong in the changelog. It leaves its argument unchanged.
 func (m *Machine) withoutShadowed(changes []changelog.Change) []changelog.Change {
 	if m.shadowed == nil {

@@ -18,6 +18,9 @@ func (m *Machine) addKeyChanges(changes []keyindex.Change) {
 	}
 }
 
+// HasKeyChanges reports whether the open group changes Redis keys, which their index does not show yet.
+func (m *Machine) HasKeyChanges() bool { return len(m.keyChanges) > 0 }
+
 // TakeKeyChanges returns what each commit of the open group does to Redis keys, for the caller to update their index before Seal.
 func (m *Machine) TakeKeyChanges() [][]keyindex.Change {
 	changes := m.keyChanges

@@ -1,0 +1,49 @@
+package redis_test
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/selvedge-db/selvedge/client"
+	"github.com/selvedge-db/selvedge/crdt/rediskey"
+	"github.com/selvedge-db/selvedge/internal/testnet"
+)
+
+func TestReadersOfDocumentsFollowExpiriesInAPartition(t *testing.T) {
+	testnet.Run(t, func(t *testing.T) {
+		p := withRedis(t, "fra", "lon")
+		fra, lon := logIn(p, "fra", rootKey), logIn(p, "lon", rootKey)
+		fra.Expect("HSET h f v; EXPIRE h 60; SET s v EX 60", "1; 1; OK")
+		const values = "FOR d IN redis0 FILTER d.value == 'v' RETURN {key: d.key}"
+		p.Call("fra", "_system", fmt.Sprintf(`POST /collection {"name":"m","materialized":%q}`, values))
+		p.Settle("_system")
+		live := p.Client("lon", "_system").Live(client.Query{Text: values}, 0)
+		defer func() { _ = live.Close() }()
+		field := rediskey.Names{Key: "h", Type: rediskey.Hash, Member: "f"}.ID().AppendKey(nil)
+		expect := func(rows int, documents int64) {
+			t.Helper()
+			for ctx := p.Ctx(); ; {
+				result, err := live.Next(ctx)
+				if p.Must(err); len(result) == rows {
+					break
+				}
+			}
+			p.Await("the materialized rows", func() bool { return p.Query("lon", "_system", "RETURN LENGTH(m)") == fmt.Sprintf("[%d]", rows) })
+			count, _ := p.Call("lon", "_system", "GET /collection/redis0/count").Get("count")
+			_, err := p.Try("lon", "_system", "GET /document/redis0/"+string(field))
+			if n, _ := count.Int64(); n != documents || (err == nil) != (rows > 0) {
+				t.Errorf("%d documents are counted, want %d; reading the field: %v", n, documents, err)
+			}
+		}
+		expect(2, 3)
+
+		heal := p.Cut("fra", "lon")
+		fra.Expect("PERSIST h", "1")
+		p.Pass(61 * time.Second)
+		lon.Expect("DBSIZE", "0")
+		expect(0, 0)
+		heal()
+		expect(1, 2)
+	})
+}
