@@ -55,6 +55,8 @@ type Recommit struct {
 	refused map[documentID]bool
 	// touchedKeys holds the documents of Redis keys in which an earlier transaction has missed a write. Later ones have built on that.
 	touchedKeys map[documentID]bool
+	// extendedKeys holds the Redis keys whose expiry a transaction has changed. The value is true if the key had expired here by then.
+	extendedKeys map[documentID]bool
 	// resumedMs is the time of the last unsent entry that an earlier Recommit has handled, as before a restart; 0 if there is none.
 	resumedMs int64
 	started   bool // it has got an unsent entry
@@ -88,7 +90,10 @@ func (r *Recommit) ReplayEntry(ctx context.Context, stamp clock.Stamp, record []
 	if len(old.schema) > 0 {
 		return r.redeclareAll(ctx, old)
 	}
-	if err := r.expandKeyRemovals(old); err != nil {
+	if len(old.extended) > 0 {
+		return r.reportExtendedKeys(ctx, old)
+	}
+	if err := cmp.Or(r.noteExtensions(old), r.expandKeyRemovals(old)); err != nil {
 		return RecommitSkipped, err
 	}
 	if err := r.keepExtendedKeys(old); err != nil {
@@ -169,9 +174,10 @@ type unsentTransaction struct {
 	other          []codec.Change // Points, Messages and Truncate
 	events         originalEvents
 	keyRemovals    []codec.Change
-	clientRecords  [][]byte // idempotency records of clients, which begin with the 16-byte hash of the key
-	carried        [][]byte // those of them that the new commit stores again
-	item           string   // see markItem
+	extended       []codec.Change // see unsentExtensions; a record that has some has nothing else
+	clientRecords  [][]byte       // idempotency records of clients, which begin with the 16-byte hash of the key
+	carried        [][]byte       // those of them that the new commit stores again
+	item           string         // see markItem
 	schema         []*unsentDocument
 	reads          []strongRead // of single-writer documents
 	queued         unsentEntries
@@ -239,24 +245,31 @@ func (r *Recommit) decodeEntry(stamp clock.Stamp, record []byte) (*unsentTransac
 			old.add(ch)
 		}
 	}
-	for i := range before {
-		if isReadList(&before[i]) {
-			old.reads = decodeReads(&before[i])
-		} else if isSalvageMarker(&before[i], sharedKey) {
-			old.shared = true
-		} else if isSalvageMarker(&before[i], itemKey) {
-			old.item = before[i].Ops[0].Value.Str()
-		} else if isSalvageMarker(&before[i], unstableKey) {
-			at, _ := before[i].Ops[0].Value.Int64()
-			old.unstableMs = min(at, cmp.Or(old.unstableMs, at))
-		} else if d := old.document(&before[i]); d != nil {
-			d.before = append(d.before, before[i].Ops...)
-		}
-	}
-	if len(old.docs)+len(old.other)+len(old.schema)+len(old.keyRemovals) == 0 {
+	old.addLocal(before)
+	if len(old.docs)+len(old.other)+len(old.schema)+len(old.keyRemovals)+len(old.extended) == 0 {
 		return nil, nil
 	}
 	return old, nil
+}
+
+// addLocal takes in the unreplicated part of the entry.
+func (t *unsentTransaction) addLocal(local []codec.Change) {
+	for i := range local {
+		if isReadList(&local[i]) {
+			t.reads = decodeReads(&local[i])
+		} else if isSalvageMarker(&local[i], sharedKey) {
+			t.shared = true
+		} else if isSalvageMarker(&local[i], itemKey) {
+			t.item = local[i].Ops[0].Value.Str()
+		} else if isSalvageMarker(&local[i], unstableKey) {
+			at, _ := local[i].Ops[0].Value.Int64()
+			t.unstableMs = min(at, cmp.Or(t.unstableMs, at))
+		} else if isExtendedDocument(&local[i]) {
+			t.extended = append(t.extended, local[i])
+		} else if d := t.document(&local[i]); d != nil {
+			d.before = append(d.before, local[i].Ops...)
+		}
+	}
 }
 
 func (t *unsentTransaction) add(ch *codec.Change) {

@@ -182,9 +182,24 @@ func (r *Recommit) storeAsConflicts(ctx context.Context, old *unsentTransaction,
 	if err != nil {
 		return err
 	}
-	err = r.Fabric.pipeline.exclusive(ctx, func(core *Core, wall int64) error {
+	if err := r.storeConflicts(ctx, old.stamp.Origin, records, refusal); err != nil {
+		return err
+	}
+	if r.refused == nil {
+		r.refused = map[documentID]bool{}
+	}
+	// Remember the documents, because later transactions may depend on the refused writes.
+	for _, d := range old.docs {
+		r.refused[d.documentID] = createdOrRemoved[d.documentID] || r.refused[d.documentID]
+	}
+	return nil
+}
+
+// storeConflicts stores records about the writes of an evicted incarnation, at this location only.
+func (r *Recommit) storeConflicts(ctx context.Context, evicted clock.Origin, records []ConflictRecord, refusal string) error {
+	return r.Fabric.pipeline.exclusive(ctx, func(core *Core, wall int64) error {
 		m := merging{core: core, wallMs: wall}
-		writer, _ := core.members.ByOrigin(old.stamp.Origin)
+		writer, _ := core.members.ByOrigin(evicted)
 		for i := range records {
 			records[i].Reason, records[i].At = reasonSalvaged+": "+refusal, wall
 			key := m.conflictAt(records[i].Lost.Stamp, records[i])
@@ -196,17 +211,6 @@ func (r *Recommit) storeAsConflicts(ctx context.Context, old *unsentTransaction,
 		m.out.Quiet, m.out.Snapshot = true, core.seq.Number()
 		return core.quietly(&m.out)
 	})
-	if err != nil {
-		return err
-	}
-	if r.refused == nil {
-		r.refused = map[documentID]bool{}
-	}
-	// Remember the documents, because later transactions may depend on the refused writes.
-	for _, d := range old.docs {
-		r.refused[d.documentID] = createdOrRemoved[d.documentID] || r.refused[d.documentID]
-	}
-	return nil
 }
 
 // conflictRecords returns one record for each path that the transaction wrote, and the documents that a replay would create or remove.

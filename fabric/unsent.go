@@ -1,6 +1,7 @@
 package fabric
 
 import (
+	"cmp"
 	"encoding/binary"
 
 	"github.com/selvedge-db/selvedge/clock"
@@ -22,6 +23,8 @@ import (
 // The Local field of each record holds the values that the transaction overwrote, as far as the retained history has them, and its reads
 // of single-writer documents (recommitreads.go). Its causal dependencies include this location's log only up to after: if the location
 // was started from an old copy of its disk, the later entries that other locations have may belong to a fork.
+//
+// Records without a transaction follow, with the content of the Redis keys that the transactions have extended (redisextended.go).
 func (f *Fabric) EachUnsent(after clock.Time, visit func(stamp clock.Stamp, record []byte) error) error {
 	v := f.View()
 	defer func() { _ = v.Close() }()
@@ -35,7 +38,8 @@ func (f *Fabric) EachUnsent(after clock.Time, visit func(stamp clock.Stamp, reco
 	var past codec.Past
 	first := true
 	space := c.keys.LogSpace(self)
-	return each(v.reader, c.keys.LogRecord(nil, self, after.Next()), layout.End(space), func(key, data []byte) error {
+	var extensions unsentExtensions
+	err = each(v.reader, c.keys.LogRecord(nil, self, after.Next()), layout.End(space), func(key, data []byte) error {
 		t := clock.Time(binary.BigEndian.Uint64(key[len(space):]))
 		if first && !codec.RecordIsWhole(data) {
 			prev, _, err := codec.RecordChain(t, data)
@@ -53,12 +57,16 @@ func (f *Fabric) EachUnsent(after clock.Time, visit func(stamp clock.Stamp, reco
 		}
 		past = e.Past()
 		reads, err := loggedReads(e.Local)
-		if err != nil {
+		if err = cmp.Or(err, extensions.note(v, &e)); err != nil {
 			return corrupt(key, err)
 		}
 		e.Local, e.Deps = codec.AppendChanges(nil, append(reads, before[t]...)), e.Deps.With(self, after)
 		return visit(e.Stamp, codec.AppendLogRecord(nil, &e, codec.Past{}, true)) // encoded as a self-contained record
 	})
+	if err != nil {
+		return err
+	}
+	return extensions.eachRecord(v, visit)
 }
 
 // maxTraceBytes limits how much history is read to find overwritten values. Values that are not found stay unknown.
