@@ -2,6 +2,7 @@ package redis_test
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -45,5 +46,31 @@ func TestReadersOfDocumentsFollowExpiriesInAPartition(t *testing.T) {
 		expect(0, 0)
 		heal()
 		expect(1, 2)
+	})
+}
+
+func TestEvictedLocationReportsAKeyThatItAloneHadExtended(t *testing.T) {
+	testnet.Run(t, func(t *testing.T) {
+		p := withRedis(t, "fra", "lon")
+		p.Call("fra", "_system", `POST /database {"name":"shop"}`)
+		p.Must(p.Node("fra").SetFabricLocations(p.Ctx(), "demo", "shop", []string{"fra", "lon"}, false))
+		p.Await("lon has the fabric", func() bool { _, err := p.Try("lon", "shop", "GET /collection"); return err == nil })
+		p.Settle("_system", "shop")
+		fra, lon := logIn(p, "fra", "shop:apikey "+rootKey), logIn(p, "lon", "shop:apikey "+rootKey)
+		fra.Expect("HSET h f v; EXPIRE h 60", "1; 1")
+		p.Settle("shop")
+
+		heal := p.Cut("fra", "lon")
+		lon.Expect("PERSIST h", "1")
+		p.Pass(30 * time.Second)
+		p.Must(p.Node("fra").Evict(p.Ctx(), "demo", "shop", "lon"))
+		p.Pass(time.Minute)
+		heal()
+		p.Await("lon has given up its copy", func() bool { _, err := p.Node("lon").Fabric("demo", "shop"); return err != nil })
+		p.Must(p.Node("fra").SetFabricLocations(p.Ctx(), "demo", "shop", []string{"fra", "lon"}, false))
+		p.Await("lon lists the field", func() bool {
+			conflicts, err := p.Try("lon", "shop", "GET /conflicts")
+			return err == nil && strings.Contains(conflicts.String(), `"member":"f"`)
+		})
 	})
 }
