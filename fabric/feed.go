@@ -24,6 +24,8 @@ type Token struct {
 	// expired is in Unix milliseconds: what had expired by then was told. It travels as a row of the vector, which earlier
 	// versions carry along.
 	expired int64
+	// expiring is later than expired if the expiries of Redis keys up to it were told only in part. Then it travels as a row, too.
+	expiring int64
 	// parts is 0 unless the next transaction is a truncation that was delivered in part: with the removals in the records up to this
 	// one. It travels as a row, too.
 	parts uint64
@@ -31,6 +33,9 @@ type Token struct {
 
 // expiredRow is the origin of that row. No location has it.
 const expiredRow = clock.Origin(math.MaxUint32)
+
+// expiringRow is the origin of the row for Token.expiring.
+const expiringRow = partsRow - 1
 
 type tokenKind uint8
 
@@ -64,9 +69,9 @@ func ParseToken(text string) (Token, error) {
 	if err := r.Done(); err != nil {
 		return Token{}, failure(BadArgument, "%q is no feed token: %v", text, err)
 	}
-	t.expired = t.vector.At(expiredRow).Millis()
+	t.expired, t.expiring = t.vector.At(expiredRow).Millis(), t.vector.At(expiringRow).Millis()
 	t.parts = uint64(t.vector.At(partsRow))
-	t.vector = t.vector.Without(expiredRow).Without(partsRow)
+	t.vector = t.vector.Without(expiredRow).Without(expiringRow).Without(partsRow)
 	return t, nil
 }
 
@@ -81,6 +86,9 @@ func (t Token) String() string {
 	data = codec.AppendUvarint(data, uint64(t.line))
 	data = codec.AppendUvarint(data, t.order)
 	data = codec.AppendUvarint(data, uint64(t.index))
+	if t.expiring > t.expired {
+		t.vector = t.vector.With(expiringRow, clock.TimeOf(t.expiring))
+	}
 	if t.parts != 0 {
 		t.vector = t.vector.With(partsRow, clock.Time(t.parts))
 	}
@@ -118,6 +126,7 @@ type Feed struct {
 	extended   *extendedKeys                // nil unless the reader may have been told of expiries that did not happen here
 	vector     clock.Vector                 // what is read, of this feed alone: tokens take copies
 	expired    int64                        // Unix ms: what had expired by then is read
+	expiring   int64                        // as in Token
 	parts      uint64                       // as in Token
 	removals   *removalReader               // set while the feed stands before a deferred truncation
 	record     *changelog.Record
@@ -187,10 +196,11 @@ func openFeed(c *Core, f *Feed, since Token) (*Feed, error) {
 			return nil, err
 		}
 		f.elsewhere = newForeignCursor(seen, since.expired)
-		if f.extended, err = unseenExtensions(c, seen, since.expired); err != nil {
+		if f.extended, err = unseenExtensions(c, seen, max(since.expired, since.expiring)); err != nil {
 			return nil, err
 		}
 	}
+	f.expiring = since.expiring
 	if f.opened = since; since.kind != tokenAt {
 		f.opened = Token{kind: tokenAt, self: c.state.Load().self, line: c.line, order: f.order, vector: f.vector.Clone(), expired: f.expired}
 	}
@@ -371,7 +381,7 @@ func (f *Feed) token() Token {
 		}
 		f.pass(t)
 	}
-	t := Token{kind: tokenAt, self: f.core.state.Load().self, line: f.core.line, order: f.order, index: f.index, vector: f.vector.Clone(), expired: f.expired}
+	t := Token{kind: tokenAt, self: f.core.state.Load().self, line: f.core.line, order: f.order, index: f.index, vector: f.vector.Clone(), expired: f.expired, expiring: f.expiring}
 	if int(f.index) == len(f.record.Transactions) {
 		t.index = 0
 	}
@@ -386,6 +396,10 @@ func (f *Feed) pass(t *changelog.Transaction) {
 		f.vector.Raise(t.Stamp.Origin, t.Stamp.Time)
 	case len(t.Changes) == 0:
 		f.expired = f.record.At
+	case t.Changes[0].Type == changelog.Expire:
+		if _, isRedis := keyPrefix(t.Changes[0].Key); isRedis {
+			f.expiring = max(f.expiring, f.record.At)
+		}
 	}
 }
 

@@ -49,7 +49,7 @@ func (f *Feed) Done() <-chan struct{} { return f.core.retired.done }
 // position in the local changelog (order), which is valid only for this copy of the fabric (self and line), and a version vector
 // for resuming at other locations.
 func (f *Feed) ResumeToken() Token {
-	t := Token{kind: tokenAt, self: f.core.state.Load().self, line: f.core.line, order: f.order, vector: f.vector.Clone(), expired: f.expired, parts: f.parts}
+	t := Token{kind: tokenAt, self: f.core.state.Load().self, line: f.core.line, order: f.order, vector: f.vector.Clone(), expired: f.expired, expiring: f.expiring, parts: f.parts}
 	if f.removals != nil { // the record is read only up to the truncation
 		if t.index = f.index; t.index == 0 {
 			t.order--

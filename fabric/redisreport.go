@@ -19,14 +19,19 @@ import (
 // One document holds the expiry of all members. A change of that document can therefore hide them or bring them back, and the
 // changelog needs a change for each.
 
-// revivalMarginMs covers the time from the seal of a group until it is visible. Meanwhile a reader may still find a key expired that the
-// group extends.
-const revivalMarginMs = 100
-
 // expiryReports has how far the expiries of each collection are reported. It is not stored, so a restart reports those keys again
 // that still await their removal.
 type expiryReports struct {
 	upTo map[uint32]expiryPosition // only of collections that may have expired keys
+	// extended has the containers that were extended in time since the last round. A group becomes visible some time after its seal,
+	// and until then a reader may have found the old expiry passed.
+	extended []extendedContainer
+}
+
+type extendedContainer struct {
+	collection uint32
+	key        rediskey.Digest
+	beforeMs   int64 // the old expiry
 }
 
 // expiryPosition is a place in the order of expiry times and document keys.
@@ -42,6 +47,9 @@ func (r *expiryReports) advance(c *Core, wallMs int64) (more bool, _ error) {
 	}
 	e := &c.redis.expiry
 	if err := e.load(c); err != nil {
+		return false, err
+	}
+	if err := r.reviveExtended(c, wallMs); err != nil {
 		return false, err
 	}
 	earlier := r.upTo
@@ -69,6 +77,41 @@ func (r *expiryReports) advance(c *Core, wallMs int64) (more bool, _ error) {
 		}
 	}
 	return more, nil
+}
+
+// reviveExtended reports the members of the extended containers whose old expiry has passed.
+func (r *expiryReports) reviveExtended(c *Core, wallMs int64) error {
+	due := slices.DeleteFunc(r.extended, func(e extendedContainer) bool { return e.beforeMs > wallMs })
+	r.extended = nil
+	var changes []changelog.Change
+	done := map[extendedContainer]bool{}
+	for _, e := range due {
+		coll, exists := c.schema.Numbered(e.collection)
+		if e.beforeMs = 0; !exists || done[e] {
+			continue
+		}
+		done[e] = true
+		own := keyHome(e.key)
+		if atMs, err := keyExpiryOf(c.db, c.keys, coll.Number, own); err != nil {
+			return err
+		} else if atMs != 0 && atMs <= wallMs {
+			continue
+		}
+		index := keyindex.Index{Reader: c.db, Keys: c.keys, Collection: coll.Number}
+		if err := eachKeyDocument(&index, e.key, own, func(key string, record []byte) bool {
+			if _, shows, _ := visible(coll, key, record, wallMs); shows {
+				changes = append(changes, revivalChange(coll, key, record))
+			}
+			return true
+		}); err != nil {
+			return err
+		}
+	}
+	if len(changes) > 0 {
+		c.seq.Record(changes)
+		c.upkeep.reporting = true
+	}
+	return nil
 }
 
 // nextExpiredDocuments returns the changes for the next expired documents, and the position after them.
@@ -182,17 +225,20 @@ type expiryCorrection struct {
 
 func (x *expiryCorrection) isReported(atMs int64) bool { return atMs != 0 && atMs <= x.reportedMs }
 
-func (x *expiryCorrection) mayBeHidden(atMs int64) bool {
-	return atMs != 0 && atMs <= x.wallMs+revivalMarginMs
-}
+func (x *expiryCorrection) isHidden(atMs int64) bool { return atMs != 0 && atMs <= x.wallMs }
 
 func (x *expiryCorrection) noteExpiryChange(u *keyindex.Update, change *keyindex.Change) error {
 	before, after := change.Before.ExpiresMs, change.After.ExpiresMs
-	if change.Collection != x.coll.Number || before == after || !x.mayBeHidden(before) && !x.isReported(after) {
+	extendedInTime := before > x.wallMs && (after == 0 || after > before)
+	if change.Collection != x.coll.Number || before == after || !extendedInTime && !x.isHidden(before) && !x.isReported(after) {
 		return nil
 	}
 	if hasMembers, err := u.HasMembers(change.Key); !hasMembers || err != nil {
 		return err
+	}
+	if reports := &x.core.redis.reports; extendedInTime {
+		reports.extended = append(reports.extended, extendedContainer{x.coll.Number, change.Key, before})
+		return nil
 	}
 	own := keyHome(change.Key)
 	if _, noted := x.beforeMs[own]; !noted {
@@ -253,7 +299,7 @@ func (x *expiryCorrection) updateMembers(stored *keyindex.Index, digest rediskey
 	before, after := x.beforeMs[own], expiryInKeyRecord(record)
 	describe := expiryChange
 	switch {
-	case x.mayBeHidden(before) && (after == 0 || after > x.wallMs):
+	case x.isHidden(before) && (after == 0 || after > x.wallMs):
 		describe = revivalChange
 	case !x.isReported(after), before != 0 && before < x.reportedMs: // advance will report them, or has done so
 		return nil

@@ -3,6 +3,7 @@ package fabric_test
 import (
 	"fmt"
 	"maps"
+	"math"
 	"testing"
 
 	"github.com/selvedge-db/selvedge/crdt/rediskey"
@@ -26,13 +27,22 @@ func newRevisionMirror() *revisionMirror {
 func (m *revisionMirror) check(r *replica) (documents int) {
 	r.t.Helper()
 	r.upkeep()
+	m.read(r, math.MaxInt)
+	return m.compare(r)
+}
+
+// read takes some messages of the feed.
+func (m *revisionMirror) read(r *replica, messages int) {
+	r.t.Helper()
 	feed, err := r.core.Changes(mustToken(r.t, m.token), "r")
 	noError(r.t, err)
-	for {
+	for range messages {
 		message, found, err := feed.Poll()
 		if noError(r.t, err); !found {
-			break
+			m.token = feed.ResumeToken().String()
+			return
 		}
+		m.token = message.Token.String()
 		for _, ch := range message.Changes {
 			if m.revs[ch.Key] = ch.Rev; ch.Type != "write" {
 				delete(m.revs, ch.Key)
@@ -42,7 +52,10 @@ func (m *revisionMirror) check(r *replica) (documents int) {
 			}
 		}
 	}
-	m.token = feed.ResumeToken().String()
+}
+
+func (m *revisionMirror) compare(r *replica) (documents int) {
+	r.t.Helper()
 	v := r.core.NewView(r.wall)
 	defer func() { _ = v.Close() }()
 	listed := map[string]string{}
@@ -114,6 +127,39 @@ func TestFeedThatMovesGetsTheMembersOfAnExtendedKey(t *testing.T) {
 	a.wall, b.wall = a.wall+1000, b.wall+1000
 	if atB, atA := mirror.check(b), mirror.check(a); atB != 0 || atA != 3 {
 		t.Errorf("the reader has %d documents, and then %d", atB, atA)
+	}
+}
+
+func TestFeedThatMovesAmidExpiriesGetsTheMembersOfAnExtendedKey(t *testing.T) {
+	t.Parallel()
+	p, mirror := newRedisPlanet(t, 1, 2), newRevisionMirror()
+	a, b := p.all[0], p.all[1]
+	a.redis("FILL big 600;PEXPIRE big 500")
+	exchange(p.all)
+	mirror.check(b)
+	a.wall += 300
+	a.redis("PEXPIRE big 90000")
+	a.upkeep()
+	a.wall, b.wall = a.wall+700, b.wall+1000
+	b.upkeep()
+	if mirror.read(b, 1); mirror.expired == 0 || mirror.expired > 600 {
+		t.Fatalf("the first message has %d expiries", mirror.expired)
+	}
+	if shown := mirror.check(a); shown != 601 {
+		t.Errorf("the reader has %d documents", shown)
+	}
+}
+
+func TestReaderBesideASlowExtensionGetsTheMembers(t *testing.T) {
+	t.Parallel()
+	a, mirror := newRedisPlanet(t, 1, 2).all[0], newRevisionMirror()
+	a.redis("HSET h a 1 b 2;PEXPIRE h 5000")
+	mirror.check(a)
+	a.redis("PEXPIRE h 90000")
+	a.wall += 6000
+	clear(mirror.revs) // a snapshot at this time, before the extension was visible
+	if shown := mirror.check(a); shown != 3 {
+		t.Errorf("the reader has %d documents", shown)
 	}
 }
 
