@@ -12,6 +12,7 @@ import (
 	"github.com/selvedge-db/selvedge/internal/edition"
 	"github.com/selvedge-db/selvedge/query/check"
 	"github.com/selvedge-db/selvedge/query/parse"
+	"github.com/selvedge-db/selvedge/redis"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -23,8 +24,6 @@ type PromisesRequest struct {
 	Invariants *value.Value // {"unique": ..., "check": ..., "reference": ..., "increasing": ...}
 	// Base holds the invariants that the caller has read. With it, only the differences between Base and Invariants are applied.
 	Base *value.Value
-	// AtAnchor makes the anchor the default home in place of this location, so that concurrent creations of a collection agree on it.
-	AtAnchor bool
 }
 
 // declare parses the request. It returns nil if the request changes no constraint.
@@ -35,10 +34,6 @@ func (r *PromisesRequest) declare(c *Call, collection string) (*fabric.Declarati
 	d, err := c.Fabric.Promises().Declare(r.Strong, r.Invariants)
 	if err != nil {
 		return nil, AsError(err)
-	}
-	if r.AtAnchor {
-		_, members := c.Fabric.Membership()
-		d.By = members.Anchor()
 	}
 	if r.Base != nil {
 		base, err := schema.ParseInvariants(*r.Base)
@@ -179,6 +174,11 @@ func (r *CollectionRequest) addPromises(ctx context.Context, c *Call, spec *fabr
 	d, err := r.Promises.declare(c, r.Name)
 	if err != nil || d == nil {
 		return err
+	}
+	// A write at any location can create a database of Redis, and a read must know whom to ask. So all agree on its first home.
+	if c.Has(edition.StrongRedis) && redis.IsDatabase(r.Name) {
+		_, members := c.Fabric.Membership()
+		d.By = members.Anchor()
 	}
 	promises := new(schema.Promises).WithDeclaration(*d) // applies the change to an empty set of constraints
 	if promises.Empty() {

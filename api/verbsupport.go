@@ -2,14 +2,12 @@ package api
 
 import (
 	"context"
-	"slices"
 
 	"github.com/selvedge-db/selvedge/access"
 	"github.com/selvedge-db/selvedge/api/enduser"
 	"github.com/selvedge-db/selvedge/api/metering"
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/fabric"
-	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/query"
 )
 
@@ -91,15 +89,14 @@ func (s *Service) AwaitHomes(ctx context.Context, c *Call, collection string, ke
 	}, err
 }
 
-// AwaitCreation precedes the read of a collection that is absent here, and that a first write anywhere creates as a strong one. That
-// write needs the anchor, which is therefore asked as a home is. So are the other locations that answer, because a collection that a
-// user has created has its home there. If the collection is still absent, the caller must call Call.ConfirmReads before it replies.
+// AwaitCreation precedes the read of a Redis database that is absent here. The first write of a strong one needs the anchor, which is
+// therefore asked as a home is. If the collection is still absent, the caller must call Call.ConfirmReads before it replies.
 func (s *Service) AwaitCreation(ctx context.Context, c *Call, collection string) error {
 	if c.level.explicit && !c.level.strong {
 		return nil
 	}
 	for asked := clock.Origin(0); ; {
-		self, members := c.Fabric.Membership()
+		_, members := c.Fabric.Membership()
 		if members.Anchor() == asked { // the anchor may have changed during the wait
 			c.newest = true
 			c.relyOnConstraint(false)
@@ -107,12 +104,6 @@ func (s *Service) AwaitCreation(ctx context.Context, c *Call, collection string)
 		}
 		asked = members.Anchor()
 		need := readRequirement{strong: true, homeMayMove: true, includesNonStrong: true, collection: collection, homes: []clock.Origin{asked}}
-		silent := c.Fabric.Promises().Outage().Silent
-		for _, m := range members.Counted() {
-			if m.Origin != self && m.Origin != asked && m.State == member.Joined && !slices.Contains(silent, m.Origin) {
-				need.homes = append(need.homes, m.Origin)
-			}
-		}
 		if err := s.awaitAndRecheckRights(ctx, c, &need); err != nil {
 			return err
 		}

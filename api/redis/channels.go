@@ -30,7 +30,7 @@ type (
 )
 
 // ChannelCollection returns the collection whose rights apply to channels.
-func ChannelCollection() string { return Database(0) }
+func ChannelCollection() string { return redis.Database(0) }
 
 func openChannels(s *api.Service, c *api.Call, write bool) (*presence.Rooms, error) {
 	if err := authorizeOn(c, ChannelCollection(), write); err != nil {

@@ -2,7 +2,6 @@ package redis
 
 import (
 	"context"
-	"strconv"
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/operation"
@@ -67,7 +66,7 @@ func SetEventFlags(ctx context.Context, c *api.Call, text string) error {
 // flagsFor returns the flags that apply to a collection. Only databases have events.
 func flagsFor(ctx context.Context, f *fabric.Fabric, collection string) (redis.EventFlags, error) {
 	text, err := f.Keys().EventFlags(ctx)
-	if text == "" || !IsDatabase(collection) {
+	if text == "" || !redis.IsDatabase(collection) {
 		return 0, err
 	}
 	return redis.ParseEventFlags(text)
@@ -118,7 +117,7 @@ func (o *eventOutbox) send(f *fabric.Fabric, collection string, commit clock.Sta
 	if !exists || len(o.Events) == 0 {
 		return
 	}
-	database, _ := strconv.Atoi(collection[len(databasePrefix):])
+	database, _ := redis.DatabaseNumber(collection)
 	all := room.KeyEvents{Database: database, Commit: commit, Events: make([]room.KeyEvent, len(o.Events)),
 		Keyspace: o.Flags&redis.OnKeyspaceChannel != 0, Keyevent: o.Flags&redis.OnKeyeventChannel != 0}
 	for i, e := range o.Events {
@@ -150,7 +149,7 @@ func ConnectEvents(f *fabric.Fabric, channels *presence.Rooms) {
 
 // mayListKeys reports whether the caller may run KEYS in a database, and so may learn the names of its keys.
 func mayListKeys(c *api.Call, database int) bool {
-	name := Database(database)
+	name := redis.Database(database)
 	return authorizeOn(c, name, false) == nil && c.Rights.Collection(name).SeesAll() && checkOperations(c, "exportCollection") == nil
 }
 

@@ -10,8 +10,6 @@ package redis
 import (
 	"context"
 	"errors"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/selvedge-db/selvedge/access/policy"
@@ -23,24 +21,6 @@ import (
 	"github.com/selvedge-db/selvedge/redis"
 	"github.com/selvedge-db/selvedge/value"
 )
-
-// Databases is the number of databases that SELECT accepts.
-const Databases = 16
-
-const databasePrefix = "redis"
-
-// Database returns the collection of a database.
-func Database(n int) string { return databasePrefix + strconv.Itoa(n) }
-
-// IsDatabase reports whether a collection is one that the first write creates.
-func IsDatabase(collection string) bool {
-	digits, ok := strings.CutPrefix(collection, databasePrefix)
-	if !ok {
-		return false
-	}
-	n, err := strconv.ParseUint(digits, 10, 8)
-	return err == nil && n < Databases && (digits[0] != '0' || len(digits) == 1)
-}
 
 // Batch is a list of commands that run as one transaction.
 type Batch struct {
@@ -108,7 +88,7 @@ func (x *execution) execute() error {
 	}
 	x.yieldToWaiters()
 	coll, exists := c.Fabric.Collection(x.Collection)
-	if !exists && IsDatabase(x.Collection) {
+	if !exists && redis.IsDatabase(x.Collection) {
 		if !x.Write {
 			return x.readUncreated()
 		}
@@ -148,7 +128,7 @@ func checkOperations(c *api.Call, ids ...string) error {
 func (x *execution) create() error {
 	request := api.CollectionRequest{Name: x.Collection}
 	if x.call.Has(edition.StrongRedis) {
-		request.Promises = api.PromisesRequest{Strong: new(value.Bool(true)), AtAnchor: true}
+		request.Promises = api.PromisesRequest{Strong: new(value.Bool(true))}
 	} else if strong, err := x.call.Fabric.Keys().WasStrong(x.Collection); err != nil {
 		return err
 	} else if strong { // a plain one would give a lock to several locations

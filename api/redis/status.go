@@ -4,6 +4,7 @@ import (
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/edition"
+	"github.com/selvedge-db/selvedge/redis"
 )
 
 // Status is what a connection may know of its caller and its fabric.
@@ -31,8 +32,8 @@ func StatusOf(s *api.Service, c *api.Call, databases bool) (Status, error) {
 	status := Status{Tenant: c.Tenant, Fabric: c.FabricName, Created: int64(members.Created().Time), Bearer: c.Identity.Bearer(), IsAdmin: c.RequireAdmin() == nil,
 		MaxBytes: s.Limits().BodyBytes, Unreachable: int64(len(c.Fabric.Promises().Outage().Unreachable)), CountsLocally: countsLocally(c),
 		WaitsForHomes: c.Has(edition.StrongRedis)}
-	for n := 0; databases && n < Databases; n++ {
-		name := Database(n)
+	for n := 0; databases && n < redis.Databases; n++ {
+		name := redis.Database(n)
 		if _, exists := c.Fabric.Collection(name); !exists || authorizeOn(c, name, false) != nil || !c.Rights.Collection(name).SeesAll() {
 			continue
 		}

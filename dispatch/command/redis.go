@@ -11,7 +11,7 @@ import (
 
 // redisAddress audits a database that is not found as a refusal, because it exists for every caller who has a right to it.
 func redisAddress(operation, collection string) Address {
-	return Address{Operation: operation, Target: api.Target{Collection: collection}, NotFoundIsRefusal: verbs.IsDatabase(collection)}
+	return Address{Operation: operation, Target: api.Target{Collection: collection}, NotFoundIsRefusal: redis.IsDatabase(collection)}
 }
 
 // Redis runs commands of Redis as one transaction. Its result has a reply for each, or is empty if a watched key has changed.

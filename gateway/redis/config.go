@@ -6,7 +6,6 @@ import (
 	"strconv"
 	"strings"
 
-	verbs "github.com/selvedge-db/selvedge/api/redis"
 	"github.com/selvedge-db/selvedge/dispatch/command"
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/redis"
@@ -31,7 +30,7 @@ func (c *conn) config(args []string) redis.Reply {
 		return redis.OK()
 	}
 	reply := redis.Reply{Kind: redis.KindMap}
-	for _, setting := range [][2]string{{"appendfsync", "always"}, {"appendonly", "yes"}, {"databases", strconv.Itoa(verbs.Databases)}, {"maxmemory", "0"},
+	for _, setting := range [][2]string{{"appendfsync", "always"}, {"appendonly", "yes"}, {"databases", strconv.Itoa(redis.Databases)}, {"maxmemory", "0"},
 		{"maxmemory-policy", "noeviction"}, {redis.EventsSetting, ""}, {"save", ""}, {"timeout", "0"}} {
 		if !slices.ContainsFunc(args[2:], func(pattern string) bool {
 			matches, _ := path.Match(strings.ToLower(pattern), setting[0]) // a malformed pattern matches nothing

@@ -12,7 +12,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	verbs "github.com/selvedge-db/selvedge/api/redis"
 	"github.com/selvedge-db/selvedge/dispatch"
 	"github.com/selvedge-db/selvedge/gateway/listen"
 	"github.com/selvedge-db/selvedge/internal/env"
@@ -84,7 +83,7 @@ type conn struct {
 func (s *server) serve(ctx context.Context, socket net.Conn) {
 	from, _ := netip.ParseAddrPort(socket.RemoteAddr().String()) // without an address the client is not local
 	c := &conn{server: s, ctx: ctx, socket: socket, in: resp.NewReader(socket, maxBytesBeforeLogin), address: from.Addr().Unmap(),
-		id: s.accepted.Add(1), version: 2, collection: verbs.Database(0), openedMs: s.clock.WallMs()}
+		id: s.accepted.Add(1), version: 2, collection: redis.Database(0), openedMs: s.clock.WallMs()}
 	s.counters.open.Add(1)
 	defer s.counters.open.Add(-1)
 	defer s.clients.remove(&c.client)

@@ -5,7 +5,6 @@ import (
 	"strconv"
 	"strings"
 
-	verbs "github.com/selvedge-db/selvedge/api/redis"
 	"github.com/selvedge-db/selvedge/redis"
 	"github.com/selvedge-db/selvedge/redis/resp"
 )
@@ -101,10 +100,10 @@ func (c *conn) selectDatabase(text string) redis.Reply {
 	if err != nil {
 		return errNoInteger()
 	}
-	if n < 0 || n >= verbs.Databases {
+	if n < 0 || n >= redis.Databases {
 		return redis.Error("ERR DB index is out of range")
 	}
-	c.database, c.collection = n, verbs.Database(n)
+	c.database, c.collection = n, redis.Database(n)
 	return redis.OK()
 }
 
@@ -112,7 +111,7 @@ func (c *conn) reset() redis.Reply {
 	c.unsubscribeAll()
 	c.unwatch()
 	c.logOut()
-	c.transaction, c.version, c.labels.name, c.database, c.collection = nil, 2, "", 0, verbs.Database(0)
+	c.transaction, c.version, c.labels.name, c.database, c.collection = nil, 2, "", 0, redis.Database(0)
 	return redis.Status("RESET")
 }
 

@@ -90,7 +90,7 @@ func TestReadOfANewDatabaseWaitsForItsCreationInEdition2(t *testing.T) {
 		lon.Expect("GET a", "nil")
 		fra.Expect("SET a 1", "OK")
 		lon.Expect("GET a", "1")
-		p.Call("lon", "_system", `POST /collection {"name":"redis1","strong":true}`) // its home is not the anchor
+		p.Call("lon", "_system", `POST /collection {"name":"redis1","strong":true}`)
 		lon.Expect("SELECT 1; SET a 2", "OK; OK")
 		fra.Expect("SELECT 1; GET a", "OK; 2")
 		undo()
@@ -98,6 +98,9 @@ func TestReadOfANewDatabaseWaitsForItsCreationInEdition2(t *testing.T) {
 		heal = p.Cut("fra", "lon")
 		fra.Expect("SELECT 2; GET a; SET a 3", "OK; nil; OK")
 		lon.Expect("SELECT 2; PUBLISH channel text; GET a", "OK; 0; -TRYAGAIN")
+		p.Call("lon", "_system", `POST /collection {"name":"redis3","strong":true}`)
+		lon.Expect("SELECT 3; SET a 4; SELECT 2", "OK; -TRYAGAIN; OK") // or the next read would be wrong
+		fra.Expect("SELECT 3; GET a", "OK; nil")
 		heal()
 		p.Settle("_system")
 		lon.Expect("GET a", "3")
