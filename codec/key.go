@@ -20,7 +20,8 @@ import (
 //
 //	flags (1) | [more flags (1)] | [type (1) | key | member], if it writes | [value] | [increment] | [expiry]
 //
-// An exclusive change always has names and a value. Conditions, the second byte of flags and the type of streams need feature.Repairs.
+// An exclusive change always has names and a value, and a decided one names. Conditions, the second byte of flags and the type of
+// streams need feature.Repairs.
 const keyDocumentVersion = 2
 
 const (
@@ -39,7 +40,8 @@ const (
 	keyConditionBits = 3
 	keyRestarts      = 4
 	keyExclusive     = 8
-	keyKnownBits     = keyConditionBits | keyRestarts | keyExclusive
+	keyDecided       = 16
+	keyKnownBits     = keyConditionBits | keyRestarts | keyExclusive | keyDecided
 )
 
 // RecordOfKey reports whether a record is that of a Redis key or of a member.
@@ -53,13 +55,13 @@ func bitIf(on bool, bit byte) byte {
 }
 
 func appendKeyChange(dst []byte, c *rediskey.Change) []byte {
-	more := byte(c.Condition) | bitIf(c.Restarts, keyRestarts) | bitIf(c.Exclusive, keyExclusive)
+	more := byte(c.Condition) | bitIf(c.Restarts, keyRestarts) | bitIf(c.Exclusive, keyExclusive) | bitIf(c.Decided, keyDecided)
 	dst = append(dst, bitIf(c.Clear, keyClear)|bitIf(c.ClearExpiry, keyClearExpiry)|bitIf(c.HasValue, keyValue)|
 		bitIf(c.Increment != "", keyIncrement)|bitIf(c.ExpiresMs != 0, keyExpiry)|bitIf(more != 0, keyMoreFlags))
 	if more != 0 {
 		dst = append(dst, more)
 	}
-	if c.Writes() || c.Exclusive {
+	if c.HasNames() {
 		dst = AppendBytes(AppendBytes(append(dst, byte(c.Type)), c.Key), c.Member)
 	}
 	if c.HasValue || c.Exclusive {
@@ -105,8 +107,9 @@ func (r *Reader) keyChange() *rediskey.Change {
 		r.FailNewer("a flag of a Redis key's change is not known")
 	}
 	c := &rediskey.Change{Clear: flags&keyClear != 0, ClearExpiry: flags&keyClearExpiry != 0, HasValue: flags&keyValue != 0,
-		Condition: r.keyCondition(more & keyConditionBits), Restarts: more&keyRestarts != 0, Exclusive: more&keyExclusive != 0}
-	if flags&keyWrites != 0 || c.Exclusive {
+		Condition: r.keyCondition(more & keyConditionBits), Restarts: more&keyRestarts != 0, Exclusive: more&keyExclusive != 0,
+		Decided: more&keyDecided != 0}
+	if flags&keyWrites != 0 || c.Exclusive || c.Decided {
 		c.Names = rediskey.Names{Type: rediskey.Type(r.Byte()), Key: r.String(), Member: r.String()}
 		if c.Type == rediskey.None || c.Type > rediskey.LastType {
 			r.FailNewer("the type of a Redis key is not known")

@@ -52,9 +52,9 @@ func TestRedisKeysKeepTheirFormat(t *testing.T) {
 	}
 }
 
-// Samples of feature.Repairs: two conditional scores with their record, a restart by SET NX, and a pop.
+// Samples of feature.Repairs: two conditional scores with their record, a restart by SET NX, a pop, and a removal by a script.
 const (
-	keyIntentBodySample   = "01017200017e010f250104017a016d013901017200017e010f250204017a016d02313201017200017e010f250c01016b00017601017200017e010f230804017a016d0139"
+	keyIntentBodySample   = "01017200017e010f250104017a016d013901017200017e010f250204017a016d02313201017200017e010f250c01016b00017601017200017e010f230804017a016d013901017200017e010f231004017a016d"
 	keyIntentRecordSample = "228b9d47630000000003e80000000000022100020000000003e8000000000001030000000003e80000000000020402313200007b226b6579223a227a222c226d656d626572223a226d222c2273636f7265223a392c2274797065223a227a736574227d"
 )
 
@@ -66,6 +66,7 @@ func TestIntentsOfRedisCommandsKeepTheirFormat(t *testing.T) {
 		{Names: member, Clear: true, HasValue: true, Value: "12", Condition: rediskey.IfLess},
 		{Names: rediskey.Names{Key: "k", Type: rediskey.String}, Clear: true, HasValue: true, Value: "v", Restarts: true, Exclusive: true},
 		{Names: member, Clear: true, ClearExpiry: true, Value: "9", Exclusive: true},
+		{Names: member, Clear: true, ClearExpiry: true, Decided: true},
 	}
 	var body []byte
 	for _, c := range written {

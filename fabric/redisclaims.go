@@ -14,8 +14,12 @@ import (
 // undoes that. So the log marks such changes as exclusive, and a location that finds a rival writes a conflict record with the cure.
 
 const (
-	reasonSecondPop = "duplicate: one location popped an element that another had popped or removed; use a strong collection for queues"
-	reasonSecondSet = "duplicate: SET NX succeeded at one location while another wrote the key; use a strong collection for locks"
+	reasonSecondPop      = "duplicate: one location popped an element that another had popped or removed; use a strong collection for queues"
+	reasonSecondSet      = "duplicate: SET NX succeeded at one location while another wrote the key; use a strong collection for locks"
+	reasonSecondDecision = "duplicate: scripts, or EXEC after WATCH, changed the key at two locations concurrently; use a strong collection"
+
+	// duplicateWarningMs is how long the health mentions a duplicate.
+	duplicateWarningMs = 60 * 60 * 1000
 
 	// maxPoppedBytes is how much of a popped value the log repeats. It only has to identify the element.
 	maxPoppedBytes = 128
@@ -24,6 +28,10 @@ const (
 // Claim implements redis.Keyspace.
 func (t *KeyTx) Claim(key string, typ rediskey.Type, member, value string) {
 	if t.prepared == nil || !t.logsIntent() {
+		return
+	}
+	if typ == rediskey.None {
+		t.key(key).decided = true
 		return
 	}
 	end := min(len(value), maxPoppedBytes)
@@ -54,7 +62,7 @@ func (t *KeyTx) markClaims() {
 // reportSecondPop records the pop of an absent element. The entry had seen the element, so a concurrent change has removed it.
 // The field "removes" keeps the shortened value from being restored as a document.
 func (m *merging) reportSecondPop(d *writing, pop crdt.Op) {
-	m.conflict(ConflictRecord{Collection: d.collection.Name, Key: d.key, Reason: reasonSecondPop, At: m.wallMs,
+	m.duplicate(ConflictRecord{Collection: d.collection.Name, Key: d.key, Reason: reasonSecondPop, At: m.wallMs,
 		Kept: ConflictSide{Stamp: m.entry.Stamp}, Lost: ConflictSide{Value: pop.Described(), Present: true, Stamp: m.entry.Stamp}})
 }
 
@@ -82,10 +90,22 @@ func (m *merging) reportSecondSet(d *writing, set crdt.Op, rival ConflictSide, l
 	r := ConflictRecord{Collection: d.collection.Name, Key: d.key, Reason: reasonSecondSet, At: m.wallMs,
 		Kept: ConflictSide{Value: set.Described(), Present: true, Stamp: m.entry.Stamp}, Lost: rival}
 	if len(losses) == 0 {
-		m.conflict(r)
+		m.duplicate(r)
 	}
 	for _, l := range losses {
 		r.Kept, r.Lost = ConflictSide{Value: l.Kept, Present: l.KeptPresent, Stamp: l.KeptStamp}, ConflictSide{Value: l.Lost, Present: l.LostPresent, Stamp: l.LostStamp}
-		m.conflict(r)
+		m.duplicate(r)
 	}
+}
+
+// duplicate stores the record of something that two locations have both done.
+func (m *merging) duplicate(r ConflictRecord) {
+	m.conflict(r)
+	m.core.redis.duplicateMs.Store(m.wallMs)
+}
+
+// HasRecentDuplicate reports whether the conflicts feed got the reason "duplicate" within the last hour. A restart forgets that.
+func (k *Keys) HasRecentDuplicate() bool {
+	at := k.fabric.Core().redis.duplicateMs.Load()
+	return at != 0 && k.fabric.pipeline.wall()-at < duplicateWarningMs
 }

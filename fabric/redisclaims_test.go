@@ -4,6 +4,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/selvedge-db/selvedge/crdt/rediskey"
+	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -67,5 +69,45 @@ func TestSalvageReportsADuplicatePop(t *testing.T) {
 	if got := mustRedis(t, current, "r", "LRANGE jobs 0 -1"); got != "[c]" || err != nil || len(records) != 1 ||
 		!strings.Contains(string(value.AppendJSON(nil, records[0].Lost.Value)), `"value":"a"`) {
 		t.Errorf("the list is %s, and the conflicts are %v; %v", got, records, err)
+	}
+}
+
+// decide runs commands as a script that changes the key k.
+func (r *replica) decide(script string) {
+	r.writeKeys(func(tx *fabric.KeyTx) error {
+		tx.Claim("k", rediskey.None, "", "")
+		runScript(tx, script)
+		return nil
+	})
+	r.seal()
+	r.sync()
+}
+
+func TestConcurrentDecisionsAreReported(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		before, one, other string
+		records            int
+	}{
+		{"SET j 1", "HSET k a 1", "HSET k b 1", 1},
+		{"SET j 1", "SET k a", "SET k b", 2}, // the lost value has its own record
+		{"SADD k a b", "SREM k a", "SREM k b", 1},
+		{"FILL k 1100", "DEL k", "SADD k new;DEL k", 1},
+		{"SADD k a", "SREM k a", "SADD k b;SREM k b", 0},
+	} {
+		p := newRedisPlanet(t, 1, 3)
+		p.all[0].decide(c.before)
+		replicateAndMaintain(p.all)
+		p.all[0].decide(c.one)
+		p.all[1].decide(c.other)
+		p.finish()
+		p.all[2].decide("DEL k;SADD k later")
+		p.finish()
+		for _, r := range p.all {
+			records, _, err := r.core.Conflicts("", "", 10)
+			if noError(t, err); len(records) != c.records {
+				t.Errorf("%s against %s: %s has the conflicts %v", c.one, c.other, r.name, records)
+			}
+		}
 	}
 }

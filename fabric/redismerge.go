@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"strings"
+	"sync/atomic"
 
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/codec"
@@ -23,7 +24,9 @@ type redisState struct {
 	expiry keyExpiry
 	// increments has, for each origin, the sums of the stretch of its log that was last asked about. Otherwise each removal that was
 	// made during a partition would read that whole stretch again.
-	increments map[clock.Origin]*incrementSums
+	increments  map[clock.Origin]*incrementSums
+	decisions   map[clock.Origin]*decisionIndex
+	duplicateMs atomic.Int64 // when it last reported a duplicate; any goroutine may read it
 }
 
 type incrementSums struct {
@@ -64,11 +67,16 @@ func (l *logReader) Increments(o clock.Origin, after clock.Time) (string, error)
 	return sum, nil
 }
 
-// forgetStable drops the sums that no entry can ask for any more.
+// forgetStable drops the sums and decisions that no entry can ask for any more.
 func (r *redisState) forgetStable(stable clock.Vector) {
 	for o, s := range r.increments {
 		if stable.At(o) >= s.upTo {
 			delete(r.increments, o)
+		}
+	}
+	for o, index := range r.decisions {
+		if index.forgetUpTo(stable.At(o)); index.after >= index.upTo {
+			delete(r.decisions, o)
 		}
 	}
 }
@@ -81,6 +89,11 @@ func (m *merging) key(ch *codec.Change, d *writing, old []byte) error {
 	writes := ch.Ops[0].Key.Writes()
 	if ch.Ops[0].Key.Exclusive && !writes && (old == nil || codec.RecordHidden(old)) {
 		m.reportSecondPop(d, ch.Ops[0])
+	}
+	if ch.Ops[0].Key.Decided {
+		if err := m.checkDecision(ch, d.collection); err != nil {
+			return err
+		}
 	}
 	if old == nil && !writes {
 		return nil

@@ -191,8 +191,9 @@ func (t *KeyTx) finish() error {
 	p.Body, p.Keys = slices.Grow(p.Body, t.bytes), slices.Grow(p.Keys, t.writes)
 	for _, k := range t.keys {
 		k.own.change.Restarts = k.restarted && t.logsIntent()
+		k.markDecision()
 		for _, d := range k.changed {
-			if d.record != nil || d.change.Writes() {
+			if d.isLogged() {
 				writings = append(writings, t.writingOf(d))
 				w := &writings[len(writings)-1]
 				w.redis.head, p.docs = k.stored, append(p.docs, w)
@@ -216,6 +217,9 @@ func (t *KeyTx) finish() error {
 	p.Quiet = t.validates && p.Empty()
 	return nil
 }
+
+// isLogged is false for a document that the transaction has both added and removed.
+func (d *keyDocument) isLogged() bool { return d.record != nil || d.change.Writes() }
 
 func (t *KeyTx) writingOf(d *keyDocument) writing {
 	w := writing{collection: t.coll, key: string(d.storeKey[documentKeyOffset:]), dkey: d.storeKey, dirty: true,

@@ -51,6 +51,7 @@ type redisKey struct {
 	pending   []treeMove // changes of the trees that are not open yet
 	cleared   bool       // all stored documents are removed
 	restarted bool       // a write has removed it because it had expired
+	decided   bool       // see redisdecisions.go
 	needHome  bool       // the transaction has asked for its home
 
 	// Room for what most keys need, so that a key takes one allocation.
@@ -542,6 +543,9 @@ func (t *KeyTx) remove(k *redisKey) {
 	if members > int64(min(maxListedRemovals, t.core.limits.Writes/2)) {
 		if t.cleared += members; t.cleared > t.maxCleared && t.cleared > members { // merges can make one key larger
 			t.fail(tooLarge(TruncateLimit, "the command removes more than %d members: use several commands", t.core.limits.maxKeyMembers()))
+		}
+		if k.decided {
+			t.listOneRemoval(k)
 		}
 		k.clear()
 		return

@@ -155,6 +155,12 @@ func (w *KeyWatch) Add(ctx context.Context, collection string, keys []string) er
 	return err
 }
 
+// Has reports whether a key is watched.
+func (w *KeyWatch) Has(collection, key string) bool {
+	_, watched := w.names[watchedKey{collection, keyHome(rediskey.DigestOf(key))}]
+	return watched
+}
+
 // Changed reports whether a key has changed or expired, for a transaction that only reads: it asks after its Keys.Read.
 func (w *KeyWatch) Changed() bool {
 	f := w.keys.fabric

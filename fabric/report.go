@@ -26,6 +26,7 @@ type Report struct {
 	Checked         map[uint32]int64 `json:",omitempty"` // documents that were checked for new promises, by collection number
 	AwaitsWatermark bool             // expired messages cannot be deleted until Watermark advances, so the fabric is not idle
 	NextExpiry      int64            `json:",omitempty"` // see expiryDeadline
+	DuplicateMs     int64            `json:",omitempty"` // see Keys.HasRecentDuplicate
 	Confirmed       bool             // it may act as the home of strong documents; see restart.go
 	Refusal         string           // why writes are refused; empty if they are not
 	// Other locations should apply a commit only after the changes that it saw in the system fabric, which holds users and roles. A log
@@ -42,6 +43,7 @@ func ReportOf(f *Fabric) (r Report) {
 	f.pipeline.betweenGroups(func(c *Core) {
 		r = Report{Self: c.pub.self, Line: c.line, Vector: c.pub.vector, Stable: c.pub.stable, Watermark: c.watermark,
 			Counters: c.counters, Filled: map[uint32]int64{}, AwaitsWatermark: c.streams.awaitsWatermark.Load(), NextExpiry: c.expiry.wallMs.Load()}
+		r.DuplicateMs = c.redis.duplicateMs.Load()
 		if len(c.promises.checked) > 0 {
 			r.Checked = maps.Clone(c.promises.checked)
 		}
@@ -72,6 +74,7 @@ func Mirror(followed *Fabric, r Report) {
 		clear(c.promises.checked)
 		maps.Copy(c.promises.checked, r.Checked)
 		c.expiry.wallMs.Store(r.NextExpiry)
+		c.redis.duplicateMs.Store(r.DuplicateMs)
 		clear(c.filling)
 		for number, documents := range r.Filled {
 			c.filling[number] = filling{documents: documents}

@@ -36,7 +36,8 @@ type Keyspace interface {
 	// Remove removes a member of a container, and reports whether it existed.
 	Remove(key string, t rediskey.Type, member string) bool
 	// Claim says that the command pops a member with this value, or sets a string because it was absent. If two locations do that
-	// concurrently, they report it. Claim itself changes nothing.
+	// concurrently, they report it. With the type None it says that a script or a watching EXEC changes the key, and precedes a Delete.
+	// Claim itself changes nothing.
 	Claim(key string, t rediskey.Type, member, value string)
 	// Insert adds an element to a list, where it gets the given index, from 0 to Size.
 	Insert(key string, index int64, value string)

@@ -19,6 +19,7 @@ type keyspace struct {
 	readBytes int64 // by the current command, which may hold all of them in memory
 	shrinks   bool  // the current command writes only what it keeps
 	flushed   bool
+	script    *scriptReads // nil outside of a script
 }
 
 func (k *keyspace) fail(err error) { k.err = cmp.Or(k.err, err) }
@@ -41,16 +42,19 @@ func (k *keyspace) Get(key string, t rediskey.Type, member string) (string, bool
 	}
 	value, found := k.Keyspace.Get(key, t, member)
 	k.count(len(value))
+	k.script.note(key)
 	return value, found
 }
 
 // Range implements redis.Keyspace.
 func (k *keyspace) Range(key string, from int64, reverse bool, visit func(member, value string) bool) {
+	k.script.note(key)
 	k.Keyspace.Range(key, from, reverse, func(member, value string) bool { return k.count(len(member)+len(value)) && visit(member, value) })
 }
 
 // ScanMembers implements redis.Keyspace.
 func (k *keyspace) ScanMembers(key string, cursor uint64, count int, visit func(member, value string)) uint64 {
+	k.script.note(key)
 	return k.Keyspace.ScanMembers(key, cursor, count, func(member, value string) {
 		if k.count(len(member) + len(value)) {
 			visit(member, value)
@@ -81,6 +85,7 @@ func (k *keyspace) mayGrow() bool {
 // Put implements redis.Keyspace.
 func (k *keyspace) Put(key string, t rediskey.Type, member, value string) {
 	if k.mayGrow() {
+		k.noteChange(key, t == rediskey.String && value == "0") // that starts a counter
 		k.Keyspace.Put(key, t, member, value)
 	}
 }
@@ -88,6 +93,7 @@ func (k *keyspace) Put(key string, t rediskey.Type, member, value string) {
 // PutScore implements redis.Keyspace.
 func (k *keyspace) PutScore(key, member, score string, condition rediskey.Condition) {
 	if k.mayGrow() {
+		k.noteChange(key, false)
 		k.Keyspace.PutScore(key, member, score, condition)
 	}
 }
@@ -95,6 +101,7 @@ func (k *keyspace) PutScore(key, member, score string, condition rediskey.Condit
 // Increment implements redis.Keyspace.
 func (k *keyspace) Increment(key string, t rediskey.Type, member, result string) {
 	if k.mayGrow() {
+		k.noteChange(key, true)
 		k.Keyspace.Increment(key, t, member, result)
 	}
 }
@@ -102,6 +109,7 @@ func (k *keyspace) Increment(key string, t rediskey.Type, member, result string)
 // Insert implements redis.Keyspace.
 func (k *keyspace) Insert(key string, index int64, value string) {
 	if k.mayGrow() {
+		k.noteChange(key, false)
 		k.Keyspace.Insert(key, index, value)
 	}
 }

@@ -280,6 +280,9 @@ func (x *execution) runCommand(args []string) redis.Reply {
 		return x.runOnChannels(cmd, args)
 	}
 	x.keyspace.readBytes, x.keyspace.shrinks = 0, cmd.ShrinksStream(args)
+	if script := x.keyspace.script; script != nil {
+		script.isReading = !cmd.Write
+	}
 	return cmd.Run(&x.keyspace, args)
 }
 

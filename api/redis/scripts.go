@@ -15,7 +15,9 @@ func (x *execution) runScript(cmd *redis.Command, args []string) (result redis.R
 	scripts, owner := x.service.Compute.Scripts, x.call.Tenant+"/"+x.call.FabricName
 	var err error
 	if cmd.Name != "script" {
+		x.keyspace.script = new(scriptReads)
 		result, err = scripts.Eval(x.ctx, owner, args, x.runForScript)
+		x.keyspace.script = nil
 	} else if err = authorizeOn(x.call, x.Collection, strings.EqualFold(args[1], "flush")); err == nil {
 		result, err = scripts.Manage(x.ctx, owner, args)
 	}

@@ -13,7 +13,7 @@ const Never = math.MaxInt64
 
 // Change is all that one transaction does to one document. Its parts take effect in the order of the fields.
 type Change struct {
-	Names            // empty unless it Writes or is Exclusive
+	Names            // empty unless it HasNames
 	Clear       bool // removes the values and increments that the transaction had seen
 	ClearExpiry bool // the same for expiries
 	HasValue    bool // needs Clear
@@ -26,6 +26,8 @@ type Change struct {
 	// Exclusive marks what only one caller should achieve: a value of SET NX, or the removal of a pop. For a pop, Names and Value
 	// describe the element.
 	Exclusive bool
+	// Decided is set in one change of a key that a script, or an EXEC that had watched it, has changed. A removal then names the key.
+	Decided bool
 }
 
 // Removal returns the change that takes all that its transaction had seen.
@@ -33,6 +35,9 @@ func Removal() Change { return Change{Clear: true, ClearExpiry: true} }
 
 // Writes reports whether the change does more than remove.
 func (c *Change) Writes() bool { return c.HasValue || c.Increment != "" || c.ExpiresMs != 0 }
+
+// HasNames reports whether the change says which key it is about.
+func (c *Change) HasNames() bool { return c.Writes() || c.Exclusive || c.Decided }
 
 // Replacement returns what a document shows after the change, if the change leaves nothing of what it has seen. Where it has seen
 // everything, the state is then Uniform.
