@@ -37,7 +37,7 @@ var notSent = map[string]string{
 // addedLater has the fields that the released samples lack. Each has a test of its own.
 var addedLater = map[string]bool{"Stats.SpilledBytes": true, "Envelope.CopyRun": true, "Error.Reason": true, "WriteReply.LacksFiles": true,
 	"Truncate.InSteps": true, "TruncateAtomically.InSteps": true, "Remote.SawLateRows": true, "Routing.MigratedAt": true,
-	"Subscription.IsSharded": true}
+	"Subscription.IsSharded": true, "Redis.Pipelined": true}
 
 // filler gives every field a value of its own. Only the flag with the number onlyFlag is set, or all for 0.
 type filler struct {
@@ -186,6 +186,15 @@ func TestInStepsTravelsInAnUnusedBit(t *testing.T) {
 	c := command.NewEncoder(nil)
 	command.Truncate{InSteps: true}.Code(c)
 	if got := (command.Truncate{}).Code(command.NewDecoder(c.Message())); string(c.Message()) != "\x01\x00\x00\x04" || !got.InSteps {
+		t.Errorf("encoded as %q, decoded as %+v", c.Message(), got)
+	}
+}
+
+func TestPipelinedTravelsInAnUnusedBit(t *testing.T) {
+	t.Parallel()
+	c := command.NewEncoder(nil)
+	command.Redis{Pipelined: true}.Code(c)
+	if got := (command.Redis{}).Code(command.NewDecoder(c.Message())); string(c.Message()) != "\x01\x00\x00\x00\x04" || !got.Pipelined || got.Write {
 		t.Errorf("encoded as %q, decoded as %+v", c.Message(), got)
 	}
 }

@@ -11,6 +11,7 @@ import (
 // Redis serves its blocked clients right after the command that fills a key: key by key in the order of the writes, and the clients of
 // a key in the order of their arrival. Here each waiter pops in a transaction of its own, so that a client that has gone pops nothing.
 // Two rules give the same order. The waiters of a written key take turns, and other commands on the key wait until they are served.
+// A command that shares a transaction with the push finds that out through OwesWaiters.
 
 // maxTurnTime is how long one waiter can hold up other commands, because its connection may have failed.
 const maxTurnTime = time.Second
@@ -92,6 +93,32 @@ func (w *keyWaiting) advance(q *waitQueue) {
 // IsServing reports whether some waiter has its turn. It is much cheaper than Serving.
 func (k *Keys) IsServing() bool { return k.waiting.serving.Load() > 0 }
 
+// HasWaiters reports whether some key has a waiter. It is much cheaper than OwesWaiters.
+func (k *Keys) HasWaiters() bool { return k.waiting.awaited.Load() > 0 }
+
+// OwesWaiters reports whether a key has blocked waiters, and whether a transaction sees elements in it that they have yet to take.
+// A waiter that has overrun its turn does not count.
+func (k *Keys) OwesWaiters(t *KeyTx, name string) (awaited, owes bool) {
+	w, key := k.observed(), watchedKey{t.coll.Name, keyHome(rediskey.DigestOf(name))}
+	var wanted [rediskey.LastType + 1]bool
+	w.mu.Lock()
+	for _, typ := range [...]rediskey.Type{rediskey.List, rediskey.SortedSet} {
+		if q := w.queues[awaitedKey{key, typ}]; q != nil && q.first() != nil && (q.served == nil || w.clock.Monotonic() < q.turnAt+maxTurnTime) {
+			wanted[typ], awaited = true, true
+		}
+	}
+	w.mu.Unlock()
+	return awaited, awaited && wanted[t.Type(name)]
+}
+
+// AwaitServed waits until the waiters of a key have taken what a transaction has seen in it.
+func (k *Keys) AwaitServed(ctx context.Context, collection, key string) {
+	k.fabric.pipeline.betweenGroups(func(*Core) {}) // a group that the transaction has seen may still be notifying
+	if await := k.Serving(collection, []string{key}); await != nil {
+		await(ctx)
+	}
+}
+
 // Serving returns a function that waits until the waiters of some keys have taken what earlier writes gave them, or nil if they have.
 func (k *Keys) Serving(collection string, keys []string) (await func(context.Context)) {
 	w, documents := k.observed(), make([]string, len(keys))
@@ -169,6 +196,7 @@ func (k *Keys) NewWaiter(collection string, keys []string, typ rediskey.Type, ar
 		if q == nil {
 			q = &waitQueue{key: key, name: name}
 			waiting.queues[key] = q
+			waiting.awaited.Add(1)
 		}
 		at := len(q.waiters)
 		for at > 0 && q.waiters[at-1].arrival > arrival {
@@ -272,6 +300,7 @@ func (w *KeyWaiter) Close() {
 		wasFirst := q.first() == w
 		if q.waiters = slices.Delete(q.waiters, i, i+1); len(q.waiters) == 0 {
 			delete(waiting.queues, q.key)
+			waiting.awaited.Add(-1)
 		}
 		if wasFirst && q.first() != nil {
 			inherited[q] = q.writes

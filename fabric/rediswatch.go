@@ -24,6 +24,7 @@ type keyWaiting struct {
 	observing sync.Once
 	clock     env.Clock
 	serving   atomic.Int64 // the queues in which a waiter has its turn
+	awaited   atomic.Int64 // the size of queues
 	expiries  expiryCounts
 
 	mu      sync.Mutex

@@ -170,6 +170,11 @@ func (c *Command) Waits(args []string) bool {
 	return c.Blocking
 }
 
+// Pushes reports whether a command only adds to a list or sorted set.
+func (c *Command) Pushes() bool {
+	return c.Name == "lpush" || c.Name == "rpush" || c.Name == "zadd"
+}
+
 // ShrinksStream reports whether a command only removes parts of a stream. It may still rewrite the header or the remaining members.
 func (c *Command) ShrinksStream(args []string) bool {
 	return c.Name == "xdel" || c.Name == "xtrim" || c.Name == "xgroup" && is(args[1], "destroy")

@@ -48,6 +48,8 @@ type Batch struct {
 	Commands   [][]string
 	Write      bool   // some command may write
 	Watch      string // the id of a watch, which the batch ends; may be empty
+	// Pipelined says that the commands need not be atomic together. Run may then stop after any of them, and the caller sends the rest again.
+	Pipelined bool
 }
 
 // Run returns a reply for each command, or none if a watched key has changed. A command that replies with an error undoes no other.
@@ -93,6 +95,7 @@ type execution struct {
 	keyspace keyspace // of the last attempt
 	replies  []redis.Reply
 	outbox   outbox
+	yield    yield
 	busy     time.Duration  // spent in the attempts of a write
 	oneReply [1]redis.Reply // saves an allocation for a single command
 }
@@ -116,7 +119,7 @@ func (x *execution) execute() error {
 		}
 	}
 	if x.Write {
-		return x.writeOrRefuse()
+		return x.writeAfterWaiters()
 	}
 	return x.read(exists && coll.Promises.Strong())
 }
@@ -253,9 +256,16 @@ func (x *execution) runCommands(stored redis.Keyspace) error {
 	ks := &x.keyspace
 	*ks = keyspace{Keyspace: stored, execution: x}
 	x.replies, x.outbox = append(x.oneReply[:0], make([]redis.Reply, len(x.Commands))...), outbox{}
+	x.yield.isDue = false
 	var replyBytes int64
 	for i, args := range x.Commands {
-		x.replies[i] = x.runCommand(args)
+		if i == 0 || x.Pipelined {
+			x.yield.owed = nil
+		}
+		if x.replies[i] = x.runCommand(args); x.yield.isDue {
+			x.stopBefore(i)
+			break
+		}
 		replyBytes += sizeOf(&x.replies[i])
 		if ks.fail(x.service.CheckReadBytes(replyBytes)); ks.Err() != nil {
 			break
@@ -278,6 +288,8 @@ func (x *execution) runCommand(args []string) redis.Reply {
 		return x.runScript(cmd, args)
 	case cmd.Handler == redis.PubSub:
 		return x.runOnChannels(cmd, args)
+	case x.overtakesWaiters(cmd, args):
+		return redis.Reply{}
 	}
 	x.keyspace.readBytes, x.keyspace.shrinks = 0, cmd.ShrinksStream(args)
 	if script := x.keyspace.script; script != nil {

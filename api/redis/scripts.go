@@ -34,7 +34,9 @@ func (x *execution) runScript(cmd *redis.Command, args []string) (result redis.R
 // runForScript answers redis.call.
 func (x *execution) runForScript(args []string) redis.Reply {
 	if x.keyspace.Err() == nil {
-		if result := x.runCommand(args); x.keyspace.Err() == nil {
+		if result := x.runCommand(args); x.yield.isDue {
+			x.keyspace.fail(errWaitersFirst)
+		} else if x.keyspace.Err() == nil {
 			return result
 		}
 	}

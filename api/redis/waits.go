@@ -214,17 +214,6 @@ func (k waiterKeys) Type(key string) rediskey.Type {
 	return k.waiter.Type(k.KeyTx, key, !k.answered)
 }
 
-// yieldToWaiters lets blocked clients take what earlier writes have given them, before a batch sees their keys.
-func (x *execution) yieldToWaiters() {
-	keys := x.call.Fabric.Keys()
-	if !keys.IsServing() || x.pop != nil && !x.pop.isFirst {
-		return
-	}
-	if await := keys.Serving(x.Collection, x.keys()); await != nil {
-		x.call.Work().Wait(x.ctx, func() { await(x.ctx) })
-	}
-}
-
 func waitContext(ctx context.Context, timeoutMs int64) (context.Context, context.CancelFunc) {
 	return context.WithTimeout(ctx, time.Duration(min(timeoutMs, maxWaitMs))*time.Millisecond)
 }

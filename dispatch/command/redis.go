@@ -15,6 +15,7 @@ func redisAddress(operation, collection string) Address {
 }
 
 // Redis runs commands of Redis as one transaction. Its result has a reply for each, or is empty if a watched key has changed.
+// That of a pipeline may have only the first replies.
 type Redis verbs.Batch
 
 // Name implements Command.
@@ -40,7 +41,7 @@ func (r Redis) Run(ctx context.Context, s *api.Service, c *api.Call) ([]redis.Re
 func (r Redis) Code(c *Coder) Redis {
 	c.Strings(&r.Collection, &r.Watch)
 	Slice(c, &r.Commands, codeStrings)
-	c.Bools(&r.Write)
+	c.Bools(&r.Write, &r.Pipelined) // 0.4.0 ignores the second flag, and runs all commands
 	return r
 }
 

@@ -92,23 +92,31 @@ func (c *conn) refuse(failure redis.Reply) {
 // runPipeline answers the queued commands.
 func (c *conn) runPipeline() {
 	p := &c.pipeline
-	if len(p.commands) == 0 {
-		return
-	}
-	c.session.Chained = true
-	replies, err := c.runBatch(command.Redis{Collection: c.collection, Commands: p.commands, Write: p.write}, p.bytes)
-	for i, args := range p.commands {
-		switch {
-		case err == nil:
-			c.reply(replies[i])
-		case len(p.commands) > 1 && mayBeCausedByOne(errcode.From(err)):
-			c.reply(c.runAlone(args, 0))
-		default:
-			c.reply(errorReply(err))
-		}
+	for rest, bytes := p.commands, p.bytes; len(rest) > 0; bytes = 0 {
+		rest = rest[c.runSome(rest, p.write, bytes):]
 	}
 	clear(p.commands)
 	*p = batch{commands: p.commands[:0]}
+}
+
+// runSome answers the commands of a pipeline up to one that must wait for blocked clients, and returns their number.
+func (c *conn) runSome(commands [][]string, write bool, bytes int) (answered int) {
+	c.session.Chained = true
+	replies, err := c.runBatch(command.Redis{Collection: c.collection, Commands: commands, Write: write, Pipelined: true}, bytes)
+	if err == nil {
+		for _, reply := range replies {
+			c.reply(reply)
+		}
+		return len(replies)
+	}
+	for _, args := range commands {
+		if len(commands) > 1 && mayBeCausedByOne(errcode.From(err)) {
+			c.reply(c.runAlone(args, 0))
+		} else {
+			c.reply(errorReply(err))
+		}
+	}
+	return len(commands)
 }
 
 // mayBeCausedByOne reports whether a failed request has written nothing, and some of its commands could succeed alone.

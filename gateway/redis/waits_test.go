@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/redistest"
 	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/internal/testplanet"
@@ -43,6 +44,54 @@ func TestWaitersAreServedInTheOrderOfRedis(t *testing.T) {
 		receive(t, second, "[k m 1]")
 		c.Expect("BLPOP j 0; RPUSH k 6", "-WRONGTYPE; 1")
 		receive(t, first, "[k 6]")
+	})
+}
+
+// The replies are those of redis-server.
+func TestPipelinesDoNotOvertakeWaiters(t *testing.T) {
+	testnet.Run(t, func(t *testing.T) {
+		p := withRedis(t, "fra")
+		c, waiter := logIn(p, "fra", rootKey), logIn(p, "fra", rootKey)
+		for _, step := range []struct{ blocks, commands, replies, gets string }{
+			{"BLPOP k 0", "INCR n; RPUSH k 1; LPOP k; INCR n", "1; 1; nil; 2", "[k 1]"},
+			{"BLPOP j k 0", "RPUSH k 1 2; LLEN k; LMPOP 2 j k LEFT", "2; 1; [k [2]]", "[k 1]"},
+			{"BZPOPMIN k 0", "ZADD k 1 a 2 b; ZPOPMIN k", "2; [b 2]", "[k a 1]"},
+			{"BLPOP k 0", "RPUSH j 1; LMOVE j k LEFT LEFT; DEL k", "1; 1; 0", "[k 1]"},
+			{"BLPOP k 0", "MULTI; RPUSH k 1; LPOP k; EXEC; RPUSH k 2", "OK; QUEUED; QUEUED; [1 1]; 1", "[k 2]"},
+			{"BLPOP k 0", "EVAL redis.call('rpush','k',1)return(redis.call('lpop','k')) 0; RPUSH k 2", "1; 1", "[k 2]"},
+		} {
+			waiter.Block(step.blocks)
+			c.Expect(step.commands, step.replies)
+			receive(t, waiter, step.gets)
+		}
+	})
+}
+
+func TestPopsDoNotOvertakeWaitersInASharedCommit(t *testing.T) {
+	testnet.Run(t, func(t *testing.T) {
+		p := withRedis(t, "fra")
+		pusher, popper, waiter := logIn(p, "fra", rootKey), logIn(p, "fra", rootKey), logIn(p, "fra", rootKey)
+		for _, step := range []struct{ commands, replies string }{
+			{"LPOP k", "nil"},
+			{"LMPOP 2 j k LEFT", "nil"},
+			{"BLPOP j k 0.01", "nil"},
+			{"MULTI; INCR n; RPUSH k 2; LPOP k; EXEC", "OK; QUEUED; QUEUED; QUEUED; [1 1 2]"},
+			{"EVAL return{redis.call('incr','n'),redis.call('lpop','k')} 0", "[2 nil]"},
+		} {
+			waiter.Block("BLPOP k 0")
+			go func() { // it holds up the writes of the collection, so the next two share a commit
+				_, _ = p.Fabric("fra", "_system").Keys().Write(t.Context(), "redis0", fabric.KeyWrite{Run: func(*fabric.KeyTx) error {
+					p.Pass(300 * time.Millisecond)
+					return nil
+				}})
+			}()
+			p.Pass(100 * time.Millisecond)
+			pusher.Send("RPUSH k 1")
+			p.Pass(100 * time.Millisecond)
+			popper.Expect(step.commands, step.replies)
+			receive(t, pusher, "1")
+			receive(t, waiter, "[k 1]")
+		}
 	})
 }
 
