@@ -55,6 +55,10 @@ type Recommit struct {
 	refused map[documentID]bool
 	// touchedKeys holds the documents of Redis keys in which an earlier transaction has missed a write. Later ones have built on that.
 	touchedKeys map[documentID]bool
+	// decidedKeys holds the Redis keys of decisions that it has checked. The value is true once it has reported a rival.
+	decidedKeys map[documentID]bool
+	// forkedStreams holds the Redis streams of which it has refused entries.
+	forkedStreams map[documentID]bool
 	// resumedMs is the time of the last unsent entry that an earlier Recommit has handled, as before a restart; 0 if there is none.
 	resumedMs int64
 	started   bool // it has got an unsent entry

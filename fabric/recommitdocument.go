@@ -192,6 +192,7 @@ func (r *Recommit) storeAsConflicts(ctx context.Context, old *unsentTransaction,
 				m.out.Puts = append(m.out.Puts, sequencer.Put{Key: conflictNote(core.keys, noteUnseen, key)})
 			}
 		}
+		core.redis.noteRefusal(refusal, wall)
 		// Commit without a log entry (Quiet), so that the records do not replicate.
 		m.out.Quiet, m.out.Snapshot = true, core.seq.Number()
 		return core.quietly(&m.out)

@@ -55,7 +55,14 @@ func (r *Recommit) recommitEachDocument(ctx context.Context, old *unsentTransact
 		}
 	}
 	items := itemRecords(old)
-	worst, done := RecommitSkipped, map[string]clock.Stamp{}
+	if err := r.reportMissedWrites(ctx, old); err != nil {
+		return RecommitSkipped, err
+	}
+	worst, err := r.recommitStreams(ctx, old)
+	if err != nil {
+		return RecommitSkipped, err
+	}
+	done := map[string]clock.Stamp{}
 	for i, d := range old.docs {
 		part := strconv.Itoa(i)
 		if d.keyChange() != nil { // a removal by prefix lists fewer documents in each attempt

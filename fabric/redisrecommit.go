@@ -111,8 +111,8 @@ func (d *documentReplay) keyWrite(change rediskey.Change, untouched bool) (write
 		return nil, d.refusal(untouched)
 	}
 	exists := d.rev != ""
-	if change.Exclusive && !change.Writes() && !exists {
-		return nil, reasonSecondPop
+	if refusal := claimRefusal(&change, exists, untouched); refusal != "" {
+		return nil, refusal
 	}
 	if exists && !untouched {
 		current, err := rediskey.FromDocument(d.key, d.current)

@@ -22,12 +22,12 @@ import (
 // An ID has 20 digits in each part. Each word of a value, and a name before a slash, is written as LENGTH:BYTES. An import can bring
 // any text, so a malformed word reads as empty or zero.
 const (
-	entryPrefix   = "entry/"
-	groupPrefix   = "group/"
+	entryPrefix   = rediskey.StreamEntryPrefix
+	groupPrefix   = rediskey.StreamGroupPrefix
 	ownedPrefix   = "owned/"
 	pendingPrefix = "pending/"
 	readerPrefix  = "reader/"
-	headerName    = "stream"
+	headerName    = rediskey.StreamHeader
 )
 
 func packWords(words ...string) string {
@@ -171,7 +171,7 @@ func (s stream) state() streamState {
 	if state.entries.size() > 0 {
 		state.top = entryAt(s.ks, s.key, state.entries.to-1).id()
 	}
-	if state.last.before(state.top) { // salvage or an import has brought entries without their header, and XADD must not overwrite them
+	if state.last.before(state.top) { // an import has brought entries without their header, and XADD must not overwrite them
 		state.last = state.top
 	}
 	return state

@@ -17,7 +17,7 @@ func duplicatesAt(p *testplanet.Planet, location string) string {
 	p.Must(err)
 	var keys []string
 	for _, r := range records {
-		if key, _ := r.Lost.Value.Get("key"); strings.HasPrefix(r.Reason, "duplicate: ") {
+		if key, _ := r.Lost.Value.Get("key"); strings.Contains(r.Reason, "duplicate: ") {
 			keys = append(keys, key.Str())
 		}
 	}
