@@ -75,6 +75,10 @@ func checkStreamLevel(c *Core, coll *schema.Collection) *Error {
 	if c.allMembersHaveRepairs() {
 		return nil
 	}
+	// Replication tells the level only a moment after the start, and a sole member has stored none.
+	if f := c.promises.fabric; f != nil && f.FeatureLevel() == 0 && len(c.state.Load().members.Counted()) == 1 {
+		return nil
+	}
 	return failure(UpgradeNeeded, "Redis streams need %s at all locations: upgrade them, or wait until all are reachable",
 		feature.Release(feature.Repairs)).in(coll.Name, "")
 }

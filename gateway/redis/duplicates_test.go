@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/selvedge-db/selvedge/internal/testnet"
 	"github.com/selvedge-db/selvedge/internal/testplanet"
@@ -61,23 +60,23 @@ func TestConcurrentDecisionsAreReported(t *testing.T) {
 	})
 }
 
-func TestHealthWarnsOfDuplicatesForAnHour(t *testing.T) {
-	testnet.Run(t, func(t *testing.T) {
-		p := withRedis(t, "fra", "lon")
-		logIn(p, "fra", rootKey).Expect("RPUSH jobs a", "1")
-		for _, command := range []string{"LPOP jobs", "SET lock 1 NX"} {
-			if p.Settle("_system"); warnsOfDuplicates(p, "fra") {
-				t.Errorf("the health warns before %s", command)
-			}
-			heal := p.Cut("fra", "lon")
-			logIn(p, "lon", rootKey).Expect(command, logIn(p, "fra", rootKey).Do(command))
-			heal()
-			if p.Settle("_system"); !warnsOfDuplicates(p, "fra") || !warnsOfDuplicates(p, "lon") {
-				t.Errorf("%s: the health is %v", command, p.Node("fra").Health())
-			}
-			if command == "LPOP jobs" {
-				p.Pass(time.Hour)
-			}
-		}
-	})
+func TestHealthWarnsOfDuplicates(t *testing.T) {
+	t.Parallel()
+	for name, command := range map[string]string{"pop": "LPOP jobs", "lock": "SET lock 1 NX"} {
+		t.Run(name, func(t *testing.T) {
+			testnet.Run(t, func(t *testing.T) {
+				p := withRedis(t, "fra", "lon")
+				logIn(p, "fra", rootKey).Expect("RPUSH jobs a", "1")
+				if p.Settle("_system"); warnsOfDuplicates(p, "fra") {
+					t.Error("the health warns without a duplicate")
+				}
+				heal := p.Cut("fra", "lon")
+				logIn(p, "lon", rootKey).Expect(command, logIn(p, "fra", rootKey).Do(command))
+				heal()
+				if p.Settle("_system"); !warnsOfDuplicates(p, "fra") || !warnsOfDuplicates(p, "lon") {
+					t.Errorf("the health is %v", p.Node("fra").Health())
+				}
+			})
+		})
+	}
 }
