@@ -57,6 +57,10 @@ type Recommit struct {
 	touchedKeys map[documentID]bool
 	// extendedKeys holds the Redis keys whose expiry a transaction has changed. The value is true if the key had expired here by then.
 	extendedKeys map[documentID]bool
+	// decidedKeys holds the Redis keys of decisions that it has checked. The value is true once it has reported a rival.
+	decidedKeys map[documentID]bool
+	// forkedStreams holds the Redis streams of which it has refused entries.
+	forkedStreams map[documentID]bool
 	// resumedMs is the time of the last unsent entry that an earlier Recommit has handled, as before a restart; 0 if there is none.
 	resumedMs int64
 	started   bool // it has got an unsent entry

@@ -24,6 +24,7 @@ type keyWaiting struct {
 	observing sync.Once
 	clock     env.Clock
 	serving   atomic.Int64 // the queues in which a waiter has its turn
+	awaited   atomic.Int64 // the size of queues
 	expiries  expiryCounts
 
 	mu      sync.Mutex
@@ -153,6 +154,12 @@ func (w *KeyWatch) Add(ctx context.Context, collection string, keys []string) er
 		return nil
 	}
 	return err
+}
+
+// Has reports whether a key is watched.
+func (w *KeyWatch) Has(collection, key string) bool {
+	_, watched := w.names[watchedKey{collection, keyHome(rediskey.DigestOf(key))}]
+	return watched
 }
 
 // Changed reports whether a key has changed or expired, for a transaction that only reads: it asks after its Keys.Read.
