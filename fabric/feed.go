@@ -9,6 +9,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/codec"
+	"github.com/selvedge-db/selvedge/crdt/rediskey"
 	"github.com/selvedge-db/selvedge/fabric/changelog"
 	"github.com/selvedge-db/selvedge/fabric/schema"
 )
@@ -24,8 +25,8 @@ type Token struct {
 	// expired is in Unix milliseconds: what had expired by then was told. It travels as a row of the vector, which earlier
 	// versions carry along.
 	expired int64
-	// expiring is later than expired if the expiries of Redis keys up to it were told only in part. Then it travels as a row, too.
-	expiring int64
+	// expiring says that some later expiries of Redis keys were told too. It travels in the counter of that row, which earlier versions ignore.
+	expiring bool
 	// parts is 0 unless the next transaction is a truncation that was delivered in part: with the removals in the records up to this
 	// one. It travels as a row, too.
 	parts uint64
@@ -33,9 +34,6 @@ type Token struct {
 
 // expiredRow is the origin of that row. No location has it.
 const expiredRow = clock.Origin(math.MaxUint32)
-
-// expiringRow is the origin of the row for Token.expiring.
-const expiringRow = partsRow - 1
 
 type tokenKind uint8
 
@@ -69,9 +67,10 @@ func ParseToken(text string) (Token, error) {
 	if err := r.Done(); err != nil {
 		return Token{}, failure(BadArgument, "%q is no feed token: %v", text, err)
 	}
-	t.expired, t.expiring = t.vector.At(expiredRow).Millis(), t.vector.At(expiringRow).Millis()
+	t.expired = t.vector.At(expiredRow).Millis()
+	t.expiring = t.vector.At(expiredRow) != clock.TimeOf(t.expired)
 	t.parts = uint64(t.vector.At(partsRow))
-	t.vector = t.vector.Without(expiredRow).Without(expiringRow).Without(partsRow)
+	t.vector = t.vector.Without(expiredRow).Without(partsRow)
 	return t, nil
 }
 
@@ -86,13 +85,14 @@ func (t Token) String() string {
 	data = codec.AppendUvarint(data, uint64(t.line))
 	data = codec.AppendUvarint(data, t.order)
 	data = codec.AppendUvarint(data, uint64(t.index))
-	if t.expiring > t.expired {
-		t.vector = t.vector.With(expiringRow, clock.TimeOf(t.expiring))
+	expired := clock.TimeOf(t.expired)
+	if t.expiring {
+		expired = expired.Next()
 	}
 	if t.parts != 0 {
 		t.vector = t.vector.With(partsRow, clock.Time(t.parts))
 	}
-	return base64.RawURLEncoding.EncodeToString(codec.AppendVector(data, t.vector.With(expiredRow, clock.TimeOf(t.expired))))
+	return base64.RawURLEncoding.EncodeToString(codec.AppendVector(data, t.vector.With(expiredRow, expired)))
 }
 
 // FeedChange is one change that a feed delivers.
@@ -126,7 +126,7 @@ type Feed struct {
 	extended   *extendedKeys                // nil unless the reader may have been told of expiries that did not happen here
 	vector     clock.Vector                 // what is read, of this feed alone: tokens take copies
 	expired    int64                        // Unix ms: what had expired by then is read
-	expiring   int64                        // as in Token
+	expiring   bool                         // as in Token
 	parts      uint64                       // as in Token
 	removals   *removalReader               // set while the feed stands before a deferred truncation
 	record     *changelog.Record
@@ -196,7 +196,7 @@ func openFeed(c *Core, f *Feed, since Token) (*Feed, error) {
 			return nil, err
 		}
 		f.elsewhere = newForeignCursor(seen, since.expired)
-		if f.extended, err = unseenExtensions(c, seen, max(since.expired, since.expiring)); err != nil {
+		if f.extended, err = unseenExtensions(c, seen, &since); err != nil {
 			return nil, err
 		}
 	}
@@ -395,11 +395,9 @@ func (f *Feed) pass(t *changelog.Transaction) {
 	case !t.Stamp.IsZero():
 		f.vector.Raise(t.Stamp.Origin, t.Stamp.Time)
 	case len(t.Changes) == 0:
-		f.expired = f.record.At
-	case t.Changes[0].Type == changelog.Expire:
-		if _, isRedis := keyPrefix(t.Changes[0].Key); isRedis {
-			f.expiring = max(f.expiring, f.record.At)
-		}
+		f.expired, f.expiring = f.record.At, false
+	case t.Changes[0].Type == changelog.Expire && rediskey.IsKey(t.Changes[0].Key) && f.wantsAny(t):
+		f.expiring = true
 	}
 }
 

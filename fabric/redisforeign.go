@@ -23,7 +23,7 @@ type extendedKeys struct {
 var errPastExpiries = errors.New("the rest of the log is later than the reader's expiries")
 
 // unseenExtensions returns nil if there are no such keys, as is usual without a partition.
-func unseenExtensions(c *Core, seen clock.Vector, expiredMs int64) (*extendedKeys, error) {
+func unseenExtensions(c *Core, seen clock.Vector, since *Token) (*extendedKeys, error) {
 	state := c.state.Load()
 	if !hasRedisKeys(state.schema) {
 		return nil, nil
@@ -31,7 +31,7 @@ func unseenExtensions(c *Core, seen clock.Vector, expiredMs int64) (*extendedKey
 	out, listed := extendedKeys{seen: seen}, map[documentID]bool{}
 	for _, m := range state.members.Members() {
 		_, err := c.EachEntry(m.Origin, seen.At(m.Origin), func(stamp clock.Stamp, changes []codec.Change) error {
-			if stamp.Time.Millis() > expiredMs {
+			if stamp.Time.Millis() > since.expired && !since.expiring {
 				return errPastExpiries
 			}
 			for i := range changes {
@@ -60,7 +60,7 @@ func (f *Feed) takeExtendedMembers() ([]FeedChange, error) {
 	}
 	v := f.core.NewView(f.core.state.Load().now.Millis())
 	defer func() { _ = v.Close() }()
-	var members changelog.Transaction
+	var members []changelog.Change
 	for _, key := range f.extended.keys {
 		coll, exists := v.state.schema.Identified(schema.Identity{Name: key.collection, Generation: key.generation})
 		if !exists || !f.wants(&changelog.Change{Collection: coll.Number, Name: coll.Name}) {
@@ -75,7 +75,7 @@ func (f *Feed) takeExtendedMembers() ([]FeedChange, error) {
 		index := keyindex.Index{Reader: v.reader, Keys: v.core.keys, Collection: coll.Number}
 		err := eachKeyDocument(&index, id.Key, key.key, func(member string, record []byte) bool {
 			if change := revivalChange(coll, member, record); f.extended.seen.Covers(change.Stamp) {
-				members.Changes = append(members.Changes, change)
+				members = append(members, change)
 			}
 			return true
 		})
@@ -83,8 +83,6 @@ func (f *Feed) takeExtendedMembers() ([]FeedChange, error) {
 			return nil, err
 		}
 	}
-	if f.extended = nil; f.elsewhere != nil && !f.elsewhere.recordDelivery(&members) {
-		f.elsewhere = nil
-	}
-	return f.appendChanges(nil, members.Changes, clock.Stamp{})
+	f.extended = nil
+	return f.appendChanges(nil, members, clock.Stamp{})
 }
