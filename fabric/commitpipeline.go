@@ -342,6 +342,9 @@ func (p *commitPipeline) seal(core *Core, wall int64, acks []ack) {
 	if err != nil {
 		p.fail(err)
 	}
+	if reports := &core.redis.reports; len(reports.extended) > 0 {
+		reports.onVisible(p.wall())
+	}
 	queued := 0
 	for i := range acks {
 		a := &acks[i]

@@ -79,9 +79,15 @@ func (r *expiryReports) advance(c *Core, wallMs int64) (more bool, _ error) {
 	return more, nil
 }
 
-// reviveExtended reports the members of the extended containers whose old expiry has passed.
+// onVisible forgets the extensions that have become visible before their old expiry.
+func (r *expiryReports) onVisible(wallMs int64) {
+	r.extended = slices.DeleteFunc(r.extended, func(e extendedContainer) bool { return e.beforeMs > wallMs })
+}
+
+// reviveExtended reports the members of the extended containers that a reader may have found expired.
 func (r *expiryReports) reviveExtended(c *Core, wallMs int64) error {
-	due := slices.DeleteFunc(r.extended, func(e extendedContainer) bool { return e.beforeMs > wallMs })
+	r.onVisible(wallMs)
+	due := r.extended
 	r.extended = nil
 	var changes []changelog.Change
 	done := map[extendedContainer]bool{}
