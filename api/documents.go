@@ -7,6 +7,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/access/policy"
 	"github.com/selvedge-db/selvedge/api/regional"
+	"github.com/selvedge-db/selvedge/crdt/rediskey"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/value"
@@ -304,10 +305,10 @@ func (s *Service) Read(ctx context.Context, c *Call, collection, key string) (Do
 	if err != nil {
 		return Document{}, AsError(err)
 	}
-	if !found && !keyable(key) {
-		return Document{}, Fail(BadKey, "%s", quote(key))
-	}
 	if !found {
+		if _, isRedis := rediskey.ParseID(key); !isRedis && !keyable(key) {
+			return Document{}, Fail(BadKey, "%s", quote(key))
+		}
 		return Document{}, Fail(DocumentNotFound, "%s", quote(collection+"/"+key))
 	}
 	return doc, nil

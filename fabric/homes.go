@@ -29,7 +29,7 @@ func (ps *Promises) MoveHome(ctx context.Context, collection, key, location stri
 		if !known {
 			return nil, failure(BadArgument, "%q is not a location of this fabric", location).in(collection, key)
 		}
-		constraints, home := constraintCheck{core, tx}, homeResource(coll, key)
+		constraints, home := constraintCheck{core, tx}, homeResource(coll, documentWithHome(key))
 		// If another location is the home, commit requests a transfer from it and runs this function again.
 		owned, err := constraints.require(home)
 		if err != nil || !owned || target.Origin == tx.seen.self {

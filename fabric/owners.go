@@ -312,7 +312,7 @@ func (ps *Promises) Home(collection, key string) (clock.Origin, error) {
 	if !ok || !coll.Promises.Strong() {
 		return 0, nil
 	}
-	home := homeResource(coll, key)
+	home := homeResource(coll, documentWithHome(key))
 	ownershipKey := ownerKey(c, state.schema, home.name())
 	if ownershipKey == nil {
 		return ps.owners.successor(coll.Promises.Owner), nil

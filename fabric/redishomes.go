@@ -15,6 +15,14 @@ import (
 // A write that changes nothing, such as SET NX on a held lock, must not take the key's home from the holder. Keys.Try lets the caller
 // answer it as a read. If the refusal shows only after the home has arrived, the commit sends the home back.
 
+// documentWithHome returns the document whose home counts for another. The members of a Redis key have that of the key's own document.
+func documentWithHome(key string) string {
+	if own, isRedis := keyPrefix(key); isRedis {
+		return own
+	}
+	return key
+}
+
 // KeyTrial is what a write would do to the keys of this location.
 type KeyTrial struct {
 	Changes   bool     // it would write

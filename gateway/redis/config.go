@@ -41,6 +41,9 @@ func (c *conn) config(args []string) redis.Reply {
 		if setting[0] == redis.EventsSetting {
 			flags, err := run(c, command.RedisEventFlags{}, 0)
 			if err != nil && errcode.From(err).Code != errcode.UpgradeNeeded { // beside an older machine the events are off
+				if len(args) > 3 || !strings.EqualFold(args[2], redis.EventsSetting) {
+					continue // the other settings need no fabric
+				}
 				return errorReply(err)
 			}
 			setting[1] = flags

@@ -74,3 +74,35 @@ func TestEvictedLocationReportsAKeyThatItAloneHadExtended(t *testing.T) {
 		})
 	})
 }
+
+func TestExtensionJustBeforeTheExpiryDisturbsNoWatch(t *testing.T) {
+	testnet.Run(t, func(t *testing.T) {
+		c := logIn(withRedis(t, "fra"), "fra", rootKey)
+		for range 5 { // at different times between two rounds of upkeep
+			c.Expect("HSET h a 1; PEXPIRE h 50", "1; 1")
+			c.Expect("PEXPIRE h 90000; WATCH h", "1; OK")
+			time.Sleep(560 * time.Millisecond)
+			if c.Expect("MULTI; HGET h a", "OK; QUEUED"); !strings.Contains(c.Do("EXEC"), "1") {
+				t.Error("EXEC has failed")
+			}
+			c.Expect("DEL h", "1")
+		}
+	})
+}
+
+func TestDocumentsOfAKeyShareItsHomeAndEndWithIt(t *testing.T) {
+	testnet.Run(t, func(t *testing.T) {
+		p := withRedis(t, "fra", "lon")
+		p.Call("fra", "_system", `POST /collection {"name":"redis0","strong":true}`)
+		p.Settle("_system")
+		logIn(p, "lon", rootKey).Expect("HSET h a 1; PEXPIRE h 5000", "1; 1")
+		member := string(rediskey.Names{Key: "h", Type: rediskey.Hash, Member: "a"}.ID().AppendKey(nil))
+		if home := p.Call("lon", "_system", "GET /home/redis0/"+member); !strings.Contains(fmt.Sprint(home), "lon") {
+			t.Errorf("the home of a member is %v", home)
+		}
+		time.Sleep(5 * time.Second)
+		if _, err := p.Try("lon", "_system", "GET /document/redis0/"+member); !strings.Contains(fmt.Sprint(err), "document not found") {
+			t.Errorf("an expired member gives %v", err)
+		}
+	})
+}
