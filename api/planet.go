@@ -268,6 +268,8 @@ type Health struct {
 	Live, Ready bool
 	// Reasons says in plain words what is wrong, empty when nothing is.
 	Reasons []string
+	// Warnings are about what applications do, which an operator cannot repair. So they fail no check.
+	Warnings []string
 	// ReadOnly says why writes are refused, or is empty.
 	ReadOnly string
 	// TestDisk is the kind of faulty disk that SELVEDGE_TEST_DISK simulates, or empty. It is not among the Reasons.

@@ -166,6 +166,7 @@ type Self struct {
 	Vector        map[string]Text  `json:"vector"`
 	Stable        map[string]Text  `json:"stable"`
 	Watermark     Text             `json:"watermark"`
+	Warnings      []string         `json:"warnings,omitempty"` // about what applications do; they fail no check
 }
 
 // Wait is an entry of another location that cannot be applied yet.

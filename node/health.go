@@ -77,7 +77,17 @@ func (n *Node) Health() api.Health {
 	for _, reason := range n.warnings() {
 		because(reason)
 	}
+	h.Warnings = applicationWarnings(n.all())
 	return h
+}
+
+// applicationWarnings returns the problems that only an application's developers can repair.
+func applicationWarnings(fabrics []*hosted) []string {
+	if !slices.ContainsFunc(fabrics, func(f *hosted) bool { return f.fabric.Keys().HasRecentDuplicate() }) {
+		return nil
+	}
+	return []string{"within the last hour, two locations popped one Redis element, took one lock or changed one key in scripts: " +
+		"selvedge conflicts lists them as duplicate; use a strong collection for such keys"}
 }
 
 // rowWarnings returns the problems with the rows of a fabric.
@@ -87,10 +97,6 @@ func rowWarnings(f *fabric.Fabric, nowMs int64) (reasons []string) {
 	}
 	if api.HasLateRowBacklog(f, nowMs) {
 		reasons = append(reasons, "rows of an earlier version of an application are still being migrated, and reads may show their old form: GET /application lists them under unmigrated")
-	}
-	if f.Keys().HasRecentDuplicate() {
-		reasons = append(reasons, "within the last hour, two locations popped one Redis element, took one lock or changed one key in scripts: "+
-			"selvedge conflicts lists them as duplicate; use a strong collection for such keys")
 	}
 	if f.MayHaveDiverged() {
 		reasons = append(reasons, "locations may show different documents of a collection that the events and the log name: "+fabric.DivergenceAdvice)

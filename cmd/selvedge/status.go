@@ -88,7 +88,7 @@ func writeTroubles(w io.Writer, self *client.Self) {
 	if self.ReadOnly != "" {
 		fmt.Fprintf(w, "\n%s takes no writes: %s\n", self.Location, plain([]string{self.ReadOnly})[0])
 	}
-	for _, reason := range self.Reasons {
+	for _, reason := range slices.Concat(self.Reasons, self.Warnings) {
 		if reason != self.ReadOnly {
 			fmt.Fprintf(w, "\n%s: %s\n", self.Location, plain([]string{reason})[0])
 		}

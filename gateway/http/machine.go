@@ -152,7 +152,14 @@ func (q *request) sendHealth(h *api.Health, healthy bool) error {
 	if h.TestDisk != "" {
 		body = body.With("testDisk", value.String(h.TestDisk))
 	}
-	return q.plain(status, body)
+	return q.plain(status, withHealthWarnings(body, h))
+}
+
+func withHealthWarnings(body value.Value, h *api.Health) value.Value {
+	if len(h.Warnings) == 0 {
+		return body
+	}
+	return body.With("warnings", textArray(h.Warnings))
 }
 
 // getMetrics answers with the Prometheus metrics of the location and of the fabrics that the caller may see.

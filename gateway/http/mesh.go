@@ -375,9 +375,10 @@ func (q *request) getSelf() error {
 	if s.Storage.FreeBytes >= 0 {
 		storage = append(storage, bytes("freeBytes", s.Storage.FreeBytes))
 	}
-	return q.plain(http.StatusOK, q.server.extendSelf(q.call.Identity.Admin(), str("location", s.Location), str("incarnation", s.Incarnation.String()), str("version", q.server.service.Version()),
+	self := q.server.extendSelf(q.call.Identity.Admin(), str("location", s.Location), str("incarnation", s.Incarnation.String()), str("version", q.server.service.Version()),
 		member("uptimeMs", value.Int(s.UptimeMs)), member("ready", value.Bool(s.Health.Ready)), member("reasons", textArray(reasons)), str("readOnly", s.Health.ReadOnly),
 		float("clockOffsetMs", s.ClockOffsetMs), member("clockTrusted", value.Bool(s.ClockTrusted)), bytes("memoryBytes", s.MemoryBytes),
 		member("storage", value.Object(storage...)), member("vector", vectorValue(s.Vector, s.Names)), member("stable", vectorValue(s.Stable, s.Names)),
-		str("watermark", s.Watermark.String()), member("waits", each(s.Waits, wait)), member("peers", each(s.Peers, peer))))
+		str("watermark", s.Watermark.String()), member("waits", each(s.Waits, wait)), member("peers", each(s.Peers, peer)))
+	return q.plain(http.StatusOK, withHealthWarnings(self, &s.Health))
 }

@@ -25,8 +25,10 @@ func duplicatesAt(p *testplanet.Planet, location string) string {
 }
 
 func warnsOfDuplicates(p *testplanet.Planet, location string) bool {
-	health := p.Node(location).Health()
-	return health.Ready && strings.Contains(fmt.Sprint(health.Reasons), "use a strong collection")
+	isWarning := func(route string) bool {
+		return strings.Contains(fmt.Sprint(p.Call(location, "_system", route)), "use a strong collection")
+	}
+	return len(p.Node(location).Health().Reasons) == 0 && isWarning("GET /health/ready") && isWarning("GET /mesh/self")
 }
 
 func TestConcurrentDecisionsAreReported(t *testing.T) {
