@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"math"
 	"net"
 	"os/exec"
 	"slices"
@@ -223,12 +224,19 @@ func (c *redisComparison) both(args ...string) respValue {
 }
 
 func (c *redisComparison) compare(args []string, ours, theirs respValue) {
-	if nearInTime(args[0], ours, theirs) {
+	if nearInTime(args[0], ours, theirs) || refusesLowestRank(args, ours) {
 		return
 	}
 	if a, b := canonicalReply(args[0], ours).String(), canonicalReply(args[0], theirs).String(); a != b {
 		c.differ(args, a, b)
 	}
+}
+
+// refusesLowestRank reports the refusal of a rank that overflows in Redis 7.0, when that negates it.
+func refusesLowestRank(args []string, ours respValue) bool {
+	rank := slices.IndexFunc(args, func(arg string) bool { return strings.EqualFold(arg, "rank") }) + 1
+	return args[0] == "lpos" && rank > 0 && rank < len(args) && args[rank] == strconv.Itoa(math.MinInt64) &&
+		strings.HasPrefix(ours.text, "ERR value is out of range")
 }
 
 // nearInTime allows for the two servers having read their clocks at different moments.
@@ -337,16 +345,20 @@ func (c *redisComparison) single(args []string) {
 	}
 }
 
-// clearErrno changes no data. SORT in Redis 7.0 takes an errno that a command of any connection has left for its own failure to read a
-// number, so this must directly precede it.
-func clearErrno() []string { return []string{"zadd", "errno", "xx", "1.5", "m"} }
+// clearErrno returns commands that change no data, and must directly precede a SORT. In Redis 7.0 that takes an errno that a command of
+// any connection has left for its own failure to read a number. So does the first SORT of a sorted set, which parses scores such as 5e-324.
+func clearErrno(sort []string) [][]string {
+	return [][]string{{"sort_ro", sort[min(1, len(sort)-1)], "by", "nothing", "limit", "0", "0"}, {"zadd", "errno", "xx", "1.5", "m"}}
+}
 
 func (c *redisComparison) sort(args []string) respValue {
 	c.theirs.do("multi")
-	c.theirs.do(clearErrno()...)
+	for _, command := range clearErrno(args) {
+		c.theirs.do(command...)
+	}
 	theirs := c.theirs.do(args...)
-	if replies := c.theirs.do("exec").items; len(replies) == 2 { // otherwise SORT was not queued
-		theirs = replies[1]
+	if replies := c.theirs.do("exec").items; len(replies) > 0 { // otherwise SORT was not queued
+		theirs = replies[len(replies)-1]
 	}
 	c.compare(args, c.ours.do(args...), theirs)
 	return theirs
@@ -374,8 +386,10 @@ func (c *redisComparison) transaction(dice *redisDice) {
 			continue
 		}
 		if strings.HasPrefix(args[0], "sort") {
-			c.both(clearErrno()...)
-			queued = append(queued, clearErrno())
+			for _, command := range clearErrno(args) {
+				c.both(command...)
+				queued = append(queued, command)
+			}
 		}
 		if reply := c.both(args...); reply.kind == '-' {
 			c.count(args[0], reply)
@@ -463,6 +477,10 @@ func (c *redisComparison) scan(args []string) (reply respValue) {
 		found, next := map[string]string{}, slices.Clone(args)
 		for reply = conn.do(next...); len(reply.items) == 2; reply = conn.do(next...) {
 			for member := range slices.Chunk(canonicalReply(args[0], reply.items[1]).items, width) {
+				// Redis spells a large score in two ways, by the size of the key.
+				if score, err := strconv.ParseFloat(member[width-1].text, 64); args[0] == "zscan" && err == nil && math.Abs(score) >= 1e17 {
+					member[1].text = fmt.Sprint(score)
+				}
 				found[member[0].text] = fmt.Sprint(member)
 			}
 			if next[at] = reply.items[0].text; next[at] == "0" {
