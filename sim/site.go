@@ -144,6 +144,7 @@ func (s *site) start() error {
 		s.timing.offset = s.rng.between(-200, 200)
 	}
 	s.timing.guard, s.timing.good, s.timing.bad = clock.NewGuard(0), s.timing.offset, false
+	s.timing.checkAt = 0 // the guard must see the clock at the start, or it would take a jump for the right time
 	moved := s.host.open(&s.rng, s.w.mutant)
 	config := replication.Config{Fabric: fabricName, Location: s.name, Self: s.self, Start: s.host.start, Generation: s.host.generation, Join: s.join, Feature: feature.Current,
 		PromptSnapshot: s.w.scope.planet != nil,
