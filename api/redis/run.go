@@ -75,7 +75,7 @@ type execution struct {
 	keyspace keyspace // of the last attempt
 	replies  []redis.Reply
 	outbox   outbox
-	events   *eventOutbox   // nil outside a write, and while keyspace events are off
+	events   *eventOutbox // nil outside a write, and while keyspace events are off
 	yield    yield
 	busy     time.Duration  // spent in the attempts of a write
 	oneReply [1]redis.Reply // saves an allocation for a single command
