@@ -50,7 +50,7 @@ func (v *Views) resolveCollisions() (errs error) {
 		v.cfg.Log.Warn("a materialized query was renamed, because another location concurrently created a collection with its name",
 			"fabric", f.Name(), "was", name, "name", newName)
 	}
-	return errs
+	return errors.Join(errs, moveIndexes(v.ctx, f))
 }
 
 // alternativeName appends collisionSuffix, and a number if necessary, to name, and returns the first result that is free.
@@ -66,19 +66,35 @@ func alternativeName(name string, isFree func(string) bool) string {
 	}
 }
 
-// rename gives a materialized query another name, with its indexes.
+// rename gives a materialized query another name. moveIndexes lets its indexes follow.
 func rename(ctx context.Context, f *fabric.Fabric, from, newName string) error {
-	options := map[string]string{}
 	catalogue, _ := f.Collection(Catalogue)
+	text := catalogue.Extra[queryOption+from]
+	if text == "" { // the rename of another location has arrived
+		return nil
+	}
+	return setOptions(ctx, f, map[string]string{queryOption + from: "", queryOption + newName: text, renamedOption + from: newName})
+}
+
+// moveIndexes gives renamed queries the indexes that were defined under their former names. Those can arrive after the rename.
+func moveIndexes(ctx context.Context, f *fabric.Fabric) error {
+	catalogue, exists := f.Collection(Catalogue)
+	if !exists {
+		return nil
+	}
+	options := map[string]string{}
 	for option, text := range catalogue.Extra {
-		index, indexed := strings.CutPrefix(option, indexOption+from+"/")
-		switch {
-		case text == "":
-		case option == queryOption+from:
-			options[option], options[queryOption+newName] = "", text
-		case indexed:
+		rest, isIndex := strings.CutPrefix(option, indexOption)
+		from, index, _ := strings.Cut(rest, "/")
+		if !isIndex || text == "" || catalogue.Extra[queryOption+from] != "" {
+			continue
+		}
+		if newName := catalogue.Extra[renamedOption+from]; catalogue.Extra[queryOption+newName] != "" {
 			options[option], options[indexOption+newName+"/"+index] = "", text
 		}
+	}
+	if len(options) == 0 {
+		return nil
 	}
 	return setOptions(ctx, f, options)
 }

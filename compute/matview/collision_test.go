@@ -59,3 +59,32 @@ func TestNameCollisionRenamesTheQuery(t *testing.T) {
 		})
 	}
 }
+
+func TestIndexThatArrivesAfterTheRenameFollowsTheQuery(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		here := newLocation(t)
+		defer here.close()
+		here.createCollection("orders")
+		there := here.addLocation()
+		defer there.close()
+		here.createCollection("sums")
+		there.define("sums", `FOR o IN orders RETURN o.n`)
+		awaitIdle()
+		here.pull(there)
+		awaitIdle()
+		there.check(matview.DefineIndex(t.Context(), there.fabric, "sums", fabric.IndexSpec{Name: "byValue", Type: "persistent", Fields: []string{"value"}}))
+		there.pull(here)
+		awaitIdle()
+		here.pull(there)
+		awaitIdle()
+		for _, p := range []*location{here, there} {
+			if in, _ := p.fabric.Collection("sums_query"); in == nil || len(in.Indexes) != 1 {
+				t.Errorf("%s: the query has lost its index: %+v", p.name, in)
+			}
+			if catalogue, _ := p.fabric.Collection(matview.Catalogue); catalogue.Extra["renamed/sums"] != "sums_query" || catalogue.Extra["index/sums/byValue"] != "" {
+				t.Errorf("%s has the options %v", p.name, catalogue.Extra)
+			}
+		}
+	})
+}

@@ -23,6 +23,8 @@ const (
 
 	queryOption = "query/" // plus the name; the value is a Definition
 	indexOption = "index/" // plus the name, a slash and the name of the index; the value is an IndexSpec
+	// renamedOption, plus the former name of a query, has the name that a collision has given it.
+	renamedOption = "renamed/"
 	// readOption, plus an element of Definition.regionsRead, has the value 1. It outlives the query, as its rows do in logs and files.
 	readOption = "read/"
 )
