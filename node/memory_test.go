@@ -47,6 +47,15 @@ func TestSmallMachineLowersOnlyDefaults(t *testing.T) {
 	}
 }
 
+func TestHugePagesFitTheMachine(t *testing.T) {
+	t.Parallel()
+	const mib = 1 << 20
+	got := [...]int{hugePageBytes(0, ""), hugePageBytes(512*mib, ""), hugePageBytes(1500*mib, "disablethp=0"), hugePageBytes(1500*mib, "gctrace=1,disablethp=1")}
+	if want := [...]int{0, 64 * mib, 1500 * mib / 8, 0}; got != want {
+		t.Errorf("%v bytes use huge pages, want %v", got, want)
+	}
+}
+
 // The GC percentage rises with the share of the live heap that the garbage collector has to scan.
 func TestGCPercentFollowsScannedHeap(t *testing.T) {
 	t.Parallel()
