@@ -76,7 +76,8 @@ type inFlightGroup struct {
 	core   *Core
 	group  *Group // nil when there is nothing to write
 	acks   []ack
-	queued int // how many of the requests came through the queue
+	queued int           // how many of the requests came through the queue
+	began  time.Duration // monotonic
 }
 
 // ack is the answer to a request.
@@ -167,56 +168,6 @@ func (p *commitPipeline) resumeUpkeep() {
 	}
 }
 
-// requestQueue holds requests between their callers and the sequencing goroutine.
-type requestQueue struct {
-	mu     sync.Mutex
-	list   []*request
-	closed bool
-	wake   chan struct{} // signals a new request or the close; capacity 1
-}
-
-// put adds a request. It refuses the request if the queue is closed.
-func (q *requestQueue) put(r *request) (open bool) {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	if q.closed {
-		return false
-	}
-	q.list = append(q.list, r)
-	q.notify()
-	return true
-}
-
-func (q *requestQueue) notify() {
-	select {
-	case q.wake <- struct{}{}:
-	default:
-	}
-}
-
-// take returns all queued requests, and whether more may follow. The queue reuses spare as its next buffer.
-func (q *requestQueue) take(spare []*request) (list []*request, open bool) {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	list = q.list
-	q.list = spare[:0]
-	return list, !q.closed
-}
-
-// isDrained reports whether the queue is open and empty.
-func (q *requestQueue) isDrained() bool {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	return len(q.list) == 0 && !q.closed
-}
-
-func (q *requestQueue) close() {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	q.closed = true
-	q.notify()
-}
-
 // sequence is the sequencing goroutine. Each group takes all requests that queued during its delay and its wait for a slot.
 func (p *commitPipeline) sequence() {
 	defer close(p.sequenced)
@@ -228,15 +179,21 @@ func (p *commitPipeline) sequence() {
 			continue // the previous group took the request that sent this signal
 		}
 		p.delay.wait(p.cfg.Env.Clock.Monotonic)
+		var remote *remoteWork
 		err := p.group(func(core *Core, wall int64) []ack {
 			var list []*request
-			list, open = p.queue.take(spare)
+			list, remote, open = p.queue.take(spare)
 			p.delay.onTaken(len(list))
 			acks := p.sequenceRequests(core, wall, list)
-			clear(list) // or the buffer would keep the transactions of its largest group in memory
-			spare = list
+			clear(list)                      // or the buffer would keep the transactions of its largest group in memory
+			if spare = list; remote != nil { // after the requests, which it could make stale
+				remote.run(core, wall)
+			}
 			return acks
 		})
+		if remote != nil {
+			close(remote.sealed)
+		}
 		if err != nil {
 			return // close waits for this goroutine before it shuts the pipeline
 		}
@@ -256,11 +213,25 @@ func (p *commitPipeline) group(work func(core *Core, wall int64) []ack) error {
 		<-p.slots
 		return p.gate.closed()
 	}
-	core := p.core.Load()
+	core, began := p.core.Load(), p.cfg.Env.Clock.Monotonic()
 	core.Begin()
 	wall := p.checkClock(core)
-	p.seal(core, wall, work(core, wall))
+	p.seal(core, wall, began, work(core, wall))
 	return nil
+}
+
+// shareGroup is like group for work without answers. While many callers commit, the work joins their next group and needs no sync of its own.
+func (p *commitPipeline) shareGroup(work func(core *Core, wall int64)) error {
+	if p.delay.hasCallers.Load() && p.follower == nil {
+		if w := (&remoteWork{work, make(chan struct{})}); p.queue.putRemote(w) {
+			<-w.sealed
+			return nil
+		}
+	}
+	return p.group(func(core *Core, wall int64) []ack {
+		work(core, wall)
+		return nil
+	})
 }
 
 // betweenGroups runs work on the core while no group is open.
@@ -337,7 +308,7 @@ func (r *request) prepareAndSequence(core *Core, wall int64) (clock.Stamp, error
 }
 
 // seal ends the open group and passes it on to persist. It answers requests that need not wait for the disk.
-func (p *commitPipeline) seal(core *Core, wall int64, acks []ack) {
+func (p *commitPipeline) seal(core *Core, wall int64, began time.Duration, acks []ack) {
 	g, err := core.sealWith(wall, p.sequencing.apply)
 	if err != nil {
 		p.fail(err)
@@ -370,7 +341,7 @@ func (p *commitPipeline) seal(core *Core, wall int64, acks []ack) {
 		p.forgetExpiry(core)
 	}
 	p.delay.unanswered.Add(countUnanswered(acks))
-	p.groups <- inFlightGroup{core, g, acks, queued}
+	p.groups <- inFlightGroup{core, g, acks, queued, began}
 }
 
 // persist is the sync goroutine: it waits for each group in turn to become durable, and answers its requests.
@@ -389,7 +360,9 @@ func (p *commitPipeline) persist() {
 			}
 			a.request.reply <- a
 		}
-		p.arbiter.Answered(g.queued)
+		if p.arbiter.Answered(g.queued); g.queued > 0 {
+			p.delay.onAnswered(p.cfg.Env.Clock.Monotonic() - g.began)
+		}
 		if g.group != nil && err == nil {
 			p.changed.fire()
 			if p.cfg.OnDurable != nil {

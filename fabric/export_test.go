@@ -22,3 +22,19 @@ func HoldSearchRounds(ctx context.Context, f *Fabric) (pass func()) {
 
 // LastKnownLevel returns the feature level that a fabric assumes of its members.
 var LastKnownLevel = lastKnownLevel
+
+// HoldBusyGroup runs work while no group can begin, at a fabric that expects many callers. queued tells what waits for the next group.
+func HoldBusyGroup(f *Fabric, work func(queued func() (commits int, hasRemote bool))) {
+	p := f.pipeline
+	p.betweenGroups(func(*Core) {
+		p.delay.mu.Lock()
+		p.delay.peakCallers = 1000
+		p.delay.hasCallers.Store(true)
+		p.delay.mu.Unlock()
+		work(func() (int, bool) {
+			p.queue.mu.Lock()
+			defer p.queue.mu.Unlock()
+			return len(p.queue.list), p.queue.remote != nil
+		})
+	})
+}

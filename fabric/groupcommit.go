@@ -19,6 +19,8 @@ type GroupDelay struct {
 	released     atomic.Int64 // those of them whose wait has ended; changed under mu
 	unanswered   atomic.Int64 // requests that wait for their group to be durable
 	wakeAtLength atomic.Int64 // the result of waiting that ends the current sleep; 0 while not sleeping
+	groupTime    atomic.Int64 // moving average of the nanoseconds from the start of a group to its answers
+	hasCallers   atomic.Bool  // there are enough callers for a delay
 	napper       env.Napper   // an interruptible sleep
 
 	mu          sync.Mutex    // guards the rest, and is released during a sleep
@@ -28,9 +30,11 @@ type GroupDelay struct {
 }
 
 const (
-	maxGroupDelay   = 800 * time.Microsecond // counted from the start of the last group
-	minDelayCallers = 6                      // fewer callers are never delayed
-	fullGroupSize   = 16                     // transactions that are worth a sync of their own
+	// A group waits for at most twice the time that recent groups took, within these bounds, counted from the start of the last one.
+	minDelayLimit   = 800 * time.Microsecond
+	maxDelayLimit   = 4 * time.Millisecond
+	minDelayCallers = 6  // fewer callers are never delayed
+	fullGroupSize   = 16 // transactions that are worth a sync of their own
 )
 
 // waiting returns the number of requests for the next groups.
@@ -52,7 +56,7 @@ func (g *GroupDelay) wait(monotonic func() time.Duration) {
 		if g.round == nil {
 			g.round = make(chan struct{})
 		}
-		target, left := g.targetSize(), maxGroupDelay-(now-g.lastStart)
+		target, left := g.targetSize(), g.limit()-(now-g.lastStart)
 		g.mu.Unlock()
 		if g.wakeAtLength.Store(int64(target)); g.waiting() < target { // the last request may have queued before wakeAtLength was set
 			g.napper.Nap(left)
@@ -64,6 +68,7 @@ func (g *GroupDelay) wait(monotonic func() time.Duration) {
 	queued := g.queued.Load()
 	g.released.Store(queued)
 	g.peakCallers, g.lastStart = max(g.peakCallers, int(queued+g.unanswered.Load())), now
+	g.hasCallers.Store(g.peakCallers >= minDelayCallers)
 	if g.round != nil {
 		close(g.round)
 		g.round = nil
@@ -85,9 +90,20 @@ func (g *GroupDelay) onTaken(requests int) {
 	g.released.Store(max(g.released.Load()-int64(requests), 0))
 }
 
+// onAnswered notes how long a group took. With a slow disk or busy cores, a longer wait adds little to that, and saves more.
+func (g *GroupDelay) onAnswered(took time.Duration) {
+	average := g.groupTime.Load()
+	g.groupTime.Store(average + (int64(min(took, maxDelayLimit))-average)/8) // a lost update of a shared delay does no harm
+}
+
+// limit returns the longest time between the starts of two groups, if requests wait.
+func (g *GroupDelay) limit() time.Duration {
+	return min(max(2*time.Duration(g.groupTime.Load()), minDelayLimit), maxDelayLimit)
+}
+
 // shouldStart reports whether a group should begin with the requests that have queued.
 func (g *GroupDelay) shouldStart(queued int, sinceLast time.Duration) bool {
-	return g.peakCallers < minDelayCallers || queued >= g.targetSize() || sinceLast >= maxGroupDelay
+	return g.peakCallers < minDelayCallers || queued >= g.targetSize() || sinceLast >= g.limit()
 }
 
 // targetSize is the number of requests for which a group waits. With many callers that is half of them, so that the others prepare their

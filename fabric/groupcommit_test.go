@@ -17,7 +17,7 @@ func TestGroupCommitDelayShouldStart(t *testing.T) {
 	}{
 		{"one caller", 1, 1, 0, true},
 		{"some of many callers, right after a group", 20, 3, 0, false},
-		{"the same, later", 20, 3, maxGroupDelay, true},
+		{"the same, later", 20, 3, minDelayLimit, true},
 		{"all callers", 20, 20, 0, true},
 		{"less than half of many", 48, 23, 0, false},
 		{"half of many", 48, 24, 0, true},
@@ -67,7 +67,7 @@ func TestGroupDelayIsShared(t *testing.T) {
 			}
 			close(asleep)
 			<-resume
-			return maxGroupDelay
+			return minDelayLimit
 		})
 	})
 	<-asleep
@@ -81,5 +81,49 @@ func TestGroupDelayIsShared(t *testing.T) {
 	g.queued.Add(2)
 	if g.onTaken(1); g.waiting() != 2 {
 		t.Errorf("%d requests wait for the next groups, not 2", g.waiting())
+	}
+}
+
+func TestGroupDelayFollowsTheTimeOfGroups(t *testing.T) {
+	t.Parallel()
+	const ms = time.Millisecond
+	var g GroupDelay
+	for _, c := range []struct {
+		name   string
+		groups int
+		took   time.Duration
+		want   time.Duration
+	}{
+		{"a fast disk", 100, ms / 10, minDelayLimit},
+		{"a slower one", 200, ms, 2 * ms},
+		{"a very slow one", 100, 50 * ms, maxDelayLimit},
+		{"fast again", 100, 0, minDelayLimit},
+		{"one stall", 1, time.Minute, ms},
+	} {
+		for range c.groups {
+			g.onAnswered(c.took)
+		}
+		if got := g.limit().Round(time.Microsecond); got != c.want {
+			t.Errorf("%s: a group waits for up to %v, want %v", c.name, got, c.want)
+		}
+	}
+}
+
+func TestRedisWritesGatherOnlyForASlowDisk(t *testing.T) {
+	t.Parallel()
+	const ms = time.Millisecond
+	for _, c := range []struct {
+		name                  string
+		callers               int
+		took, preparing, want time.Duration
+	}{
+		{"a fast disk", 50, 2 * ms, ms / 2, 0},
+		{"a slow disk", 50, 4 * ms, ms / 4, 2 * ms},
+		{"a stall", 50, time.Second, ms, maxKeyGatherTime},
+		{"few callers", minDelayCallers - 1, 4 * ms, ms / 4, 0},
+	} {
+		if got := gatherTime(c.callers, c.took, c.preparing); got != c.want {
+			t.Errorf("%s: the queue waits for %v, want %v", c.name, got, c.want)
+		}
 	}
 }

@@ -6,7 +6,6 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/selvedge-db/selvedge/codec"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/store/kv"
 	"github.com/selvedge-db/selvedge/store/kv/memory"
@@ -29,16 +28,7 @@ func TestCostOfRemoteInserts(t *testing.T) {
 	db := &operationCounter{DB: memory.New(memory.Options{})}
 	f := openOn(t, db, fabric.Limits{})
 	noError(t, f.SchemaUpdate(t.Context(), fabric.CreateCollection(fabric.CollectionSpec{Name: "c", Type: 2}, nil)))
-	seen := f.Seen()
-	entries, last := make([]codec.Entry, inserts), codec.Entry{}
-	for i := range entries {
-		p, err := f.Core().Prepare(fabric.Transaction{Writes: []fabric.Write{write(t, fabric.Insert, "c", "", document)}}, seen.Newest().Millis())
-		noError(t, err)
-		e := codec.Entry{Prev: last.Stamp.Time, Deps: seen, Body: p.Body}
-		e.Stamp.Origin, e.Stamp.Time = 2, max(last.Stamp.Time, seen.Newest())+1
-		e.Chain = codec.ChainNext(last.Chain, e.Stamp.Time, codec.BodyHash(e.Body))
-		entries[i], last = e, e
-	}
+	entries := remoteInserts(t, f, document, make([]string, inserts)...)
 	before := db.operations.Load()
 	allocations := testing.AllocsPerRun(1, func() { // it also runs once to warm up
 		if refused, err := f.ApplyRemote(entries[:inserts/2]); err != nil || len(refused) > 0 {

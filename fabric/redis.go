@@ -79,6 +79,8 @@ const (
 	sharedKeyTime   = 50 * time.Millisecond
 	// maxKeyGatherTime bounds the wait for further jobs, which is also at most half the time of the last commit.
 	maxKeyGatherTime = 3 * time.Millisecond
+	// A commit that takes diskBoundFactor times as long as its preparation has mostly waited for the disk.
+	diskBoundFactor = 10
 	// keyCommitTimeout bounds a shared commit, which has no single caller whose deadline could.
 	keyCommitTimeout = 2 * time.Minute
 )
@@ -224,8 +226,8 @@ func (k *Keys) serve(q *keyQueue) {
 		callers := len(commit.jobs) + k.length(q)
 		left = commit.answer(receipt, err)
 		q.turn.release()
-		if len(left) == 0 && callers >= minDelayCallers {
-			k.gather(q, callers, min((k.fabric.cfg.Env.Clock.Monotonic()-began)/2, maxKeyGatherTime))
+		if len(left) == 0 {
+			k.gather(q, callers, gatherTime(callers, k.fabric.cfg.Env.Clock.Monotonic()-began, commit.preparing))
 		}
 	}
 }
@@ -236,12 +238,21 @@ func (k *Keys) length(q *keyQueue) int {
 	return len(q.jobs)
 }
 
-// gather waits briefly for the next writes of the callers that were just answered. Otherwise the callers would form two halves that
-// take turns, and each sync would serve only one of them.
+// gatherTime returns how long to wait for the next writes of the callers that were just answered. Without a wait they form two halves
+// that take turns, and each sync serves only one of them. That is faster unless the disk takes most of the time, because one half
+// uses the network while the other commits.
+func gatherTime(callers int, took, preparing time.Duration) time.Duration {
+	if callers < minDelayCallers || took < diskBoundFactor*preparing {
+		return 0
+	}
+	return min(took/2, maxKeyGatherTime)
+}
+
+// gather waits until most of the callers have queued, for at most limit.
 func (k *Keys) gather(q *keyQueue, callers int, limit time.Duration) {
 	k.mu.Lock()
 	enough := callers - callers/8
-	if len(q.jobs) >= enough {
+	if limit == 0 || len(q.jobs) >= enough {
 		k.mu.Unlock()
 		return
 	}
@@ -270,6 +281,7 @@ type keyCommit struct {
 	ran        int           // how many of them the last preparation has taken
 	limit      int           // how many it may take
 	deadline   time.Duration // monotonic
+	preparing  time.Duration // how long the last preparation took
 
 	mu    sync.Mutex // held by a preparation, which the sequencer may begin after the commit has timed out
 	ended bool
@@ -323,10 +335,12 @@ func (c *keyCommit) answer(receipt Receipt, err error) (left []*keyJob) {
 
 // prepare runs the jobs that have not failed. Failures are rare, so it starts again after one, and needs no savepoints.
 func (c *keyCommit) prepare(core *Core, wallMs int64) (*Prepared, error) {
-	c.limit, c.deadline = len(c.jobs), c.fabric.cfg.Env.Clock.Monotonic()+sharedKeyTime
+	began := c.fabric.cfg.Env.Clock.Monotonic()
+	c.limit, c.deadline = len(c.jobs), began+sharedKeyTime
 	for {
 		p, err := core.PrepareKeys(c.collection, wallMs, c.runJobs)
 		if !errors.Is(err, errJobFailed) {
+			c.preparing = c.fabric.cfg.Env.Clock.Monotonic() - began
 			return p, err
 		}
 	}

@@ -177,11 +177,12 @@ type remoteBatch struct {
 
 // apply merges entries into the open group until it is full or the quantum has expired.
 func (b *remoteBatch) apply(core *Core, wall int64, quantum priority.Quantum) error {
+	local := core.seq.OpenBytes() // of the commits that share the group
 	for {
 		step := b.queue.admit(core, b.entries[:min(len(b.entries), remoteStep)])
 		rest, refused, err := core.ApplySome(b.entries[:step], b.refused, wall)
 		b.entries, b.refused = b.entries[max(step, 1)-len(rest):], refused // at step 0 the queue has taken one
-		if size := core.seq.OpenBytes(); err != nil || len(b.entries) == 0 || size >= remoteBytes || quantum.Expired(b.clock.Monotonic(), size) {
+		if size := core.seq.OpenBytes(); err != nil || len(b.entries) == 0 || size >= remoteBytes || quantum.Expired(b.clock.Monotonic(), size-local) {
 			return err
 		}
 	}
@@ -211,10 +212,9 @@ func (f *Fabric) applyRemote(b remoteBatch) ([]Refusal, error) {
 		if !first { // only a backlog yields, so that single entries are visible without delay
 			arbiter.Yield(asked)
 		}
-		closed := f.pipeline.group(func(core *Core, wall int64) []ack {
+		closed := f.pipeline.shareGroup(func(core *Core, wall int64) {
 			now := b.clock.Monotonic()
 			err = b.apply(core, wall, arbiter.Quantum(now, now-asked, len(core.pub.vector)-1))
-			return nil
 		})
 		if closed != nil {
 			return nil, closed
