@@ -186,8 +186,12 @@ func (p *commitPipeline) sequence() {
 			p.delay.onTaken(len(list))
 			acks := p.sequenceRequests(core, wall, list)
 			clear(list)                      // or the buffer would keep the transactions of its largest group in memory
-			if spare = list; remote != nil { // after the requests, which it could make stale
+			if spare = list; len(list) == 0 {
+				p.delay.hasCallers.Store(false) // later remote entries must not wait for callers that have left
+			}
+			if remote != nil && core.seq.OpenBytes() <= maxSharedGroupBytes { // after the requests, which it could make stale
 				remote.run(core, wall)
+				remote.hasRun = true
 			}
 			return acks
 		})
@@ -220,12 +224,16 @@ func (p *commitPipeline) group(work func(core *Core, wall int64) []ack) error {
 	return nil
 }
 
+// maxSharedGroupBytes is the size of local commits above which remote entries get a group of their own, because too few would fit in.
+const maxSharedGroupBytes = remoteBytes / 4
+
 // shareGroup is like group for work without answers. While many callers commit, the work joins their next group and needs no sync of its own.
 func (p *commitPipeline) shareGroup(work func(core *Core, wall int64)) error {
 	if p.delay.hasCallers.Load() && p.follower == nil {
-		if w := (&remoteWork{work, make(chan struct{})}); p.queue.putRemote(w) {
-			<-w.sealed
-			return nil
+		if w := (&remoteWork{run: work, sealed: make(chan struct{})}); p.queue.putRemote(w) {
+			if <-w.sealed; w.hasRun {
+				return nil
+			}
 		}
 	}
 	return p.group(func(core *Core, wall int64) []ack {

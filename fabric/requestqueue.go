@@ -15,6 +15,7 @@ type requestQueue struct {
 type remoteWork struct {
 	run    func(core *Core, wall int64)
 	sealed chan struct{} // closed when readers can see the group
+	hasRun bool          // false if the group had no room
 }
 
 // put adds a request. It refuses the request if the queue is closed.

@@ -209,7 +209,7 @@ func (f *Fabric) applyRemote(b remoteBatch) ([]Refusal, error) {
 			b.entries, later = later[:scanned], later[scanned:]
 		}
 		before, asked := len(b.refused), b.clock.Monotonic()
-		if !first { // only a backlog yields, so that single entries are visible without delay
+		if !first { // only a backlog yields, so that single entries wait for one group at most
 			arbiter.Yield(asked)
 		}
 		closed := f.pipeline.shareGroup(func(core *Core, wall int64) {

@@ -3,6 +3,7 @@ package fabric_test
 import (
 	"fmt"
 	"runtime"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -29,22 +30,34 @@ func remoteInserts(t *testing.T, f *fabric.Fabric, document string, keys ...stri
 	return entries
 }
 
-// largestBatch notes the most operations that shared a sync.
-type largestBatch struct {
+// batchCounter counts the batches that have at least minOperations, which upkeep does not reach.
+type batchCounter struct {
 	kv.DB
-	operations atomic.Int64
+	minOperations int
+	batches       atomic.Int64
 }
 
-func (db *largestBatch) Apply(b kv.Batch) (kv.Pending, error) {
-	db.operations.Store(max(db.operations.Load(), int64(b.Count()))) // one group is applied at a time
+func (db *batchCounter) Apply(b kv.Batch) (kv.Pending, error) {
+	if b.Count() >= db.minOperations {
+		db.batches.Add(1)
+	}
 	return db.DB.Apply(b)
 }
 
 func TestRemoteEntriesShareTheSyncOfLocalCommits(t *testing.T) {
 	t.Parallel()
 	const each, writesPerInsert = 20, 2
-	for _, closes := range []bool{false, true} {
-		db := &largestBatch{DB: memory.New(memory.Options{})}
+	for _, c := range []struct {
+		name       string
+		localBytes int
+		closes     bool
+		batches    int64
+	}{
+		{name: "small commits", batches: 1},
+		{name: "commits that fill the group", localBytes: 64 << 10, batches: 2},
+		{name: "the fabric closes", closes: true},
+	} {
+		db := &batchCounter{DB: memory.New(memory.Options{}), minOperations: each * writesPerInsert}
 		f := openOn(t, db, fabric.Limits{})
 		noError(t, f.SchemaUpdate(t.Context(), fabric.CreateCollection(fabric.CollectionSpec{Name: "c", Type: fabric.DocumentCollection}, nil)))
 		var keys []string
@@ -55,33 +68,30 @@ func TestRemoteEntriesShareTheSyncOfLocalCommits(t *testing.T) {
 		var all sync.WaitGroup
 		fabric.HoldBusyGroup(f, func(queued func() (int, bool)) {
 			all.Go(func() {
-				if refused, err := f.ApplyRemote(entries); err != nil || len(refused) > 0 {
-					t.Error(refused, err)
+				if refused, err := f.ApplyRemote(entries); err != nil && !c.closes || len(refused) > 0 {
+					t.Error(c.name, refused, err)
 				}
 			})
 			for i := range each {
-				w := write(t, fabric.Insert, "c", fmt.Sprint(i), `{"here":1}`)
+				w := write(t, fabric.Insert, "c", fmt.Sprint(i), `{"here":"`+strings.Repeat("x", c.localBytes)+`"}`)
 				all.Go(func() {
-					if _, err := f.Commit(t.Context(), fabric.Transaction{Writes: []fabric.Write{w}}); err != nil && !closes {
-						t.Error(err)
+					if _, err := f.Commit(t.Context(), fabric.Transaction{Writes: []fabric.Write{w}}); err != nil && !c.closes {
+						t.Error(c.name, err)
 					}
 				})
 			}
 			for commits, hasRemote := queued(); commits < each || !hasRemote; commits, hasRemote = queued() {
 				runtime.Gosched()
 			}
-			if closes { // the commits may then be refused, but nobody is left waiting
+			if c.closes { // the writes may then be refused, but nobody is left waiting
 				all.Go(func() { _ = f.Close() })
 			}
 		})
-		if all.Wait(); closes {
+		if all.Wait(); c.closes {
 			continue
 		}
-		if got := db.operations.Load(); got < 2*each*writesPerInsert {
-			t.Errorf("the largest batch has %d writes, so the inserts did not share it", got)
-		}
-		if got := countOf(t, f, "c"); got != 2*each-1 {
-			t.Errorf("there are %d documents, want %d", got, 2*each-1)
+		if batches, documents := db.batches.Load(), countOf(t, f, "c"); batches != c.batches || documents != 2*each-1 {
+			t.Errorf("%s: %d batches have written %d documents, want %d and %d", c.name, batches, documents, c.batches, 2*each-1)
 		}
 	}
 }
