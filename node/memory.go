@@ -19,21 +19,22 @@ func LimitHeap(containerBytes int64, log *slog.Logger) {
 	}
 }
 
-// PreferHugePages lets the first part of the heap use huge pages, unless GODEBUG forbids them. Each new memtable otherwise costs
-// thousands of page faults. A process calls it once, while its heap is small.
-func PreferHugePages() {
-	if bytes := hugePageBytes(env.Memory(), os.Getenv("GODEBUG")); bytes > 0 {
-		env.PreferHugePages(bytes)
+// PreferHugePages lets the first part of the heap use huge pages. Each new memtable otherwise costs thousands of page faults.
+// A process calls it once, while its heap is small.
+func PreferHugePages(l LimitsConfig) {
+	if bytes := hugePageBytes(&l, int64(env.Memory()), os.Getenv); bytes > 0 {
+		env.PreferHugePages(int(bytes))
 		debug.FreeOSMemory() // or the unused addresses would count towards the limit of the heap
 	}
 }
 
-// hugePageBytes stays within what heapLimit leaves free, because the kernel may fill again what the runtime has returned of a huge page.
-func hugePageBytes(memory int, godebug string) int {
-	if slices.Contains(strings.Split(godebug, ","), "disablethp=1") {
+// hugePageBytes stays within every budget of memory, because the kernel may fill again what the runtime has returned of a huge page.
+func hugePageBytes(l *LimitsConfig, memory int64, getenv func(string) string) int64 {
+	if getenv("GOMEMLIMIT") != "" || slices.Contains(strings.Split(getenv("GODEBUG"), ","), "disablethp=1") {
 		return 0
 	}
-	return min(memory/8, 1<<30)
+	caches := searchCacheFit{caches: l.Cache + l.RecordCache + l.SearchCache}
+	return max(0, min(memory/8, caches.heapBytes()))
 }
 
 // heapLimit leaves a quarter of the container to the process that runs functions, the program's code and the buffers of sockets.

@@ -47,12 +47,21 @@ func TestSmallMachineLowersOnlyDefaults(t *testing.T) {
 	}
 }
 
-func TestHugePagesFitTheMachine(t *testing.T) {
+func TestHugePagesStayWithinTheBudgets(t *testing.T) {
 	t.Parallel()
 	const mib = 1 << 20
-	got := [...]int{hugePageBytes(0, ""), hugePageBytes(512*mib, ""), hugePageBytes(1500*mib, "disablethp=0"), hugePageBytes(1500*mib, "gctrace=1,disablethp=1")}
-	if want := [...]int{0, 64 * mib, 1500 * mib / 8, 0}; got != want {
-		t.Errorf("%v bytes use huge pages, want %v", got, want)
+	for _, c := range []struct {
+		cachesMiB, memoryMiB int64
+		variable, value      string
+		wantMiB              int64
+	}{
+		{640, 16384, "", "", 512}, {640, 1024, "", "", 128}, {100, 16384, "", "", 0}, {640, 0, "", "", 0},
+		{640, 16384, "GODEBUG", "disablethp=0", 512}, {640, 16384, "GODEBUG", "gctrace=1,disablethp=1", 0}, {640, 16384, "GOMEMLIMIT", "1GiB", 0},
+	} {
+		getenv := func(name string) string { return map[string]string{c.variable: c.value}[name] }
+		if got := hugePageBytes(&LimitsConfig{Cache: c.cachesMiB * mib}, c.memoryMiB*mib, getenv) / mib; got != c.wantMiB {
+			t.Errorf("%+v: %d MiB", c, got)
+		}
 	}
 }
 

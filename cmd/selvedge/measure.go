@@ -73,7 +73,7 @@ func (a *app) bench(w bench.Workload, o bench.Options, cpuProfile, allocProfile 
 	if allocProfile != "" {
 		runtime.MemProfileRate = 512 << 10 // Go's default, which main has turned off
 	}
-	node.PreferHugePages()
+	node.PreferHugePages(node.DefaultConfig().Limits)
 	node.PaceGC()
 	node.TuneThreads()
 	o.Functions = a.functions

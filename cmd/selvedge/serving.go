@@ -204,7 +204,7 @@ func (a *app) serveCommand() *cobra.Command {
 			}
 			cfg.Logger, cfg.FunctionCommand = newLogger(a.err, cfg.Log), a.functions
 			node.LimitHeap(resources.Container, cfg.Logger)
-			node.PreferHugePages()
+			node.PreferHugePages(cfg.Limits)
 			node.PaceGC()
 			node.TuneThreads()
 			stopProfile, err := startCPUProfile(cpuProfile)
