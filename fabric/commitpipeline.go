@@ -185,7 +185,7 @@ func (p *commitPipeline) sequence() {
 			list, remote, open = p.queue.take(spare)
 			p.delay.onTaken(len(list))
 			acks := p.sequenceRequests(core, wall, list)
-			clear(list)                      // or the buffer would keep the transactions of its largest group in memory
+			clear(list) // or the buffer would keep the transactions of its largest group in memory
 			if spare = list; len(list) == 0 {
 				p.delay.hasCallers.Store(false) // later remote entries must not wait for callers that have left
 			}

@@ -54,7 +54,7 @@ func TestRemoteEntriesShareTheSyncOfLocalCommits(t *testing.T) {
 		batches    int64
 	}{
 		{name: "small commits", batches: 1},
-		{name: "commits that fill the group", localBytes: 64 << 10, batches: 2},
+		{name: "large commits", localBytes: 8 << 10, batches: 2},
 		{name: "the fabric closes", closes: true},
 	} {
 		db := &batchCounter{DB: memory.New(memory.Options{}), minOperations: each * writesPerInsert}
