@@ -22,28 +22,36 @@ func TestContinuousWritesDoNotStarveReaders(t *testing.T) {
 	views.Notify()
 	p.check(views.AwaitBuilt(t.Context(), "number"))
 
+	// Each read has its own writers. Otherwise the backlog would grow from read to read whenever they are faster than the query.
 	const maxWrites = 20_000 // reached only if the reader waits until the writers finish
-	var written atomic.Int64
-	var writers sync.WaitGroup
-	ctx, stop := context.WithCancel(t.Context())
-	for w := range 4 {
-		writers.Go(func() {
-			for n := 0; n < maxWrites/4 && ctx.Err() == nil; n++ {
-				write := fabric.NewWrite(fabric.Insert, "orders", fmt.Sprint(w, "-", n), value.Object())
-				if _, err := p.fabric.Commit(t.Context(), fabric.Transaction{Writes: []fabric.Write{write}}); err != nil {
-					t.Error(err)
-					return
+	for round := range 20 {
+		var written atomic.Int64
+		var writers sync.WaitGroup
+		ctx, stop := context.WithCancel(t.Context())
+		busy := make(chan struct{})
+		begin := sync.OnceFunc(func() { close(busy) })
+		for w := range 4 {
+			writers.Go(func() {
+				defer begin()
+				for n := 0; n < maxWrites/4 && ctx.Err() == nil; n++ {
+					write := fabric.NewWrite(fabric.Insert, "orders", fmt.Sprint(round, "-", w, "-", n), value.Object())
+					if _, err := p.fabric.Commit(t.Context(), fabric.Transaction{Writes: []fabric.Write{write}}); err != nil {
+						t.Error(err)
+						return
+					}
+					if written.Add(1) == 100 {
+						begin()
+					}
 				}
-				written.Add(1)
-			}
-		})
-	}
-	for range 20 {
+			})
+		}
+		<-busy
+		p.check(views.Await(t.Context(), []string{"number"}))
+		if written.Load() == maxWrites {
+			t.Errorf("read %d returned only after the writers had finished", round)
+		}
+		stop()
+		writers.Wait()
 		p.check(views.Await(t.Context(), []string{"number"}))
 	}
-	if n := written.Load(); n == maxWrites {
-		t.Errorf("the reads returned only after the writers had finished")
-	}
-	stop()
-	writers.Wait()
 }
