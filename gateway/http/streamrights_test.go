@@ -6,6 +6,7 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/coder/websocket"
 
@@ -156,9 +157,10 @@ func TestFunctionAndPipelineSubscriptionsAreReserved(t *testing.T) {
 		for _, global := range []string{"true", "false"} {
 			w := newWorld(t)
 			w.good(202, "POST", ordersStream+"?global="+global, "")
-			w.deploy("count", "export default () => 1", `,"stream":"orders"`)
+			w.deploy("count", "export default () => { throw new Error('later') }", `,"stream":"orders","attempts":100`) // so that its message stays
 			name := field(t, w.good(200, "GET", ordersStream+"/subscriptions", ""), "result").Items()[0].Str()
 			id := field(t, w.good(202, "POST", ordersStream+"/publish", "1"), "result").Str()
+			time.Sleep(time.Second) // the function has had its turn
 			calls := append(consumingCalls(name, "1", id), managingCalls(name)...)
 			for _, caller := range [][]string{w.caller("ann", readsOrders), {"Authorization", "apikey " + rootKey}} {
 				w.expectStatus(403, calls, caller...)
